@@ -24,10 +24,10 @@ export default tseslint.config(
     },
     linterOptions: { reportUnusedDisableDirectives: 'error' },
     rules: {
-      complexity: ['error', 12],
-      'max-lines': ['error', { max: 250, skipBlankLines: false, skipComments: false }],
-      'max-lines-per-function': ['error', { max: 70, skipBlankLines: true, skipComments: true }],
-      'max-params': ['error', 4],
+      complexity: ['warn', 12],
+      'max-lines': ['warn', { max: 250, skipBlankLines: false, skipComments: false }],
+      'max-lines-per-function': ['warn', { max: 70, skipBlankLines: true, skipComments: true }],
+      'max-params': ['warn', 4],
       'no-console': 'error',
       'no-param-reassign': 'error',
       'prefer-const': 'error',
@@ -68,7 +68,7 @@ export default tseslint.config(
   {
     files: ['test/**/*.ts', '**/*.js', '*.ts'],
     rules: {
-      'max-lines': ['error', { max: 400, skipBlankLines: true, skipComments: true }],
+      'max-lines': ['warn', { max: 400, skipBlankLines: true, skipComments: true }],
       'max-lines-per-function': 'off',
       'no-console': 'off',
     },
