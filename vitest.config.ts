@@ -12,6 +12,8 @@ export default defineConfig({
     globalSetup: ['test/tools/build-bundle.ts'],
     testTimeout: 60_000,
     hookTimeout: 120_000,
+    // The default of one second is an assertion about time, which a busy machine fails.
+    expect: { poll: { timeout: 30_000 } },
     reporters: [
       'default',
       ['json', { outputFile: isKernelRun ? 'reports/kernel-tests.json' : 'reports/tests.json' }],

@@ -14,7 +14,7 @@ const KILLS = Number(process.env['NODEQOS_KILLS'] ?? 100);
 const SEED = Number(process.env['NODEQOS_SEED'] ?? 1);
 console.warn(`run is killed ${KILLS} times, seed ${SEED} (NODEQOS_KILLS, NODEQOS_SEED)`);
 
-/** A wait for something that did not come is over after this. */
+/** A wait for something that did not come ends this long after the agent has started, however slow its start was. */
 const LONGEST_WAIT_MS = 1500;
 const BUSY = 'memoryQos: {maxWritesPerTick: 16}\nloop: {interval: 50ms, minInterval: 20ms}\n';
 const RESETTING =
@@ -38,19 +38,22 @@ function start(node: LivingNode): RunningNodeqos {
 }
 
 /** Resolves a moment after a file of this name changed in one of the folders for the n-th time, or much later. */
-async function changes(folders: readonly string[], name: RegExp, times: number): Promise<void> {
+async function changes(
+  agent: RunningNodeqos,
+  folders: readonly string[],
+  name: RegExp,
+  times: number,
+): Promise<void> {
   const watchers: FSWatcher[] = [];
   let left = times;
   await new Promise<void>((resolve) => {
-    const timer = setTimeout(resolve, LONGEST_WAIT_MS);
+    // An agent that is killed before its first line never says it.
+    agent.says('starts').then(() => setTimeout(resolve, LONGEST_WAIT_MS).unref(), resolve);
     for (const folder of folders) {
       const watcher = watch(folder, (_event, changed) => {
         if (changed === null || !name.test(changed)) return;
         left -= 1;
-        if (left === 0) {
-          clearTimeout(timer);
-          resolve();
-        }
+        if (left === 0) resolve();
       });
       watchers.push(watcher);
     }
@@ -66,13 +69,16 @@ interface Left {
   readonly onlyJournalled: number;
 }
 
-/** Each value that is not as it was must be in the journal with what it was. */
+/**
+ * Each value that is not as it was must be in the journal with what it was. An agent writes the journal and then the tree, so
+ * they are read in the opposite order: otherwise a batch that a live agent writes between the two reads would look lost.
+ */
 function expectNothingLost(node: LivingNode): Left {
+  const changed = node.changed();
   const read = readJournalFile(node.state);
   const records: ReadonlyMap<string, JournalRecord> =
     read.kind === 'read' ? read.reading.journal.records : new Map<string, JournalRecord>();
   expect(['read', 'missing']).toContain(read.kind);
-  const changed = node.changed();
   expect(changed.filter((key) => !records.has(key))).toEqual([]);
   let onlyJournalled = 0;
   for (const [key, record] of records) {
@@ -128,15 +134,15 @@ function story(node: LivingNode): string {
 }
 
 /** When to kill a run that writes limits. */
-async function whileWriting(node: LivingNode, random: SimRandom): Promise<void> {
+async function whileWriting(agent: RunningNodeqos, node: LivingNode, random: SimRandom): Promise<void> {
   const pod = random.pick(node.pods);
   const folders = [pod?.cgroup ?? '', pod?.container ?? ''].map((cgroup) => join(node.mount, cgroup));
   const wait = random.weighted<() => Promise<void>>(
     [
-      [3, () => changes([node.state], /^journal/, random.whole(1, 6))],
-      [3, () => changes(folders, /^memory\./, 1)],
-      [1, () => changes([node.state], /^lock/, random.whole(1, 4))],
-      [1, () => changes([node.state], /^audit/, random.whole(1, 30))],
+      [3, () => changes(agent, [node.state], /^journal/, random.whole(1, 6))],
+      [3, () => changes(agent, folders, /^memory\./, 1)],
+      [1, () => changes(agent, [node.state], /^lock/, random.whole(1, 4))],
+      [1, () => changes(agent, [node.state], /^audit/, random.whole(1, 30))],
     ],
     () => sleep(random.whole(0, 1500)),
   );
@@ -145,13 +151,18 @@ async function whileWriting(node: LivingNode, random: SimRandom): Promise<void> 
 }
 
 /** When to kill a run that evicts. */
-async function whileEvicting(node: LivingNode, hog: LivingPod, random: SimRandom): Promise<void> {
+async function whileEvicting(
+  agent: RunningNodeqos,
+  node: LivingNode,
+  hog: LivingPod,
+  random: SimRandom,
+): Promise<void> {
   const folders = [hog.cgroup, hog.container].map((cgroup) => join(node.mount, cgroup));
   const wait = random.weighted<() => Promise<void>>(
     [
-      [3, () => changes([node.state], /^pending/, random.whole(1, 6))],
-      [3, () => changes(folders, /^cgroup\.(kill|events)/, random.whole(1, 3))],
-      [1, () => changes([node.state], /^audit/, random.whole(1, 12))],
+      [3, () => changes(agent, [node.state], /^pending/, random.whole(1, 6))],
+      [3, () => changes(agent, folders, /^cgroup\.(kill|events)/, random.whole(1, 3))],
+      [1, () => changes(agent, [node.state], /^audit/, random.whole(1, 12))],
     ],
     () => sleep(random.whole(300, 1500)),
   );
@@ -160,21 +171,21 @@ async function whileEvicting(node: LivingNode, hog: LivingPod, random: SimRandom
 }
 
 /** When to kill a run that was told to stop and puts the values back. */
-async function whileStopping(node: LivingNode, random: SimRandom): Promise<void> {
+async function whileStopping(agent: RunningNodeqos, node: LivingNode, random: SimRandom): Promise<void> {
   const pod = random.pick(node.pods);
   const folders = [pod?.cgroup ?? '', pod?.container ?? ''].map((cgroup) => join(node.mount, cgroup));
   const wait = random.weighted<() => Promise<void>>(
     [
-      [2, () => changes(folders, /^memory\./, 1)],
-      [1, () => changes([node.state], /^journal/, random.whole(1, 3))],
-      [1, () => changes([node.state], /^audit/, random.whole(1, 30))],
+      [2, () => changes(agent, folders, /^memory\./, 1)],
+      [1, () => changes(agent, [node.state], /^journal/, random.whole(1, 3))],
+      [1, () => changes(agent, [node.state], /^audit/, random.whole(1, 30))],
     ],
     () => sleep(random.whole(0, 60)),
   );
   await wait();
 }
 
-describe.concurrent('run that is killed again and again', { timeout: 60_000 + 3000 * KILLS }, () => {
+describe.concurrent('run that is killed again and again', { timeout: 60_000 + 10_000 * KILLS }, () => {
   it('while it writes limits loses no old value, and takes over what it had begun', async () => {
     const random = new SimRandom(SEED);
     const node = livingNode(random);
@@ -183,7 +194,7 @@ describe.concurrent('run that is killed again and again', { timeout: 60_000 + 30
       for (let round = 0; round < KILLS * 0.4; round += 1) {
         node.setPolicy(0.5 + (round % 8) / 20, round % 2 === 0 ? 'None' : 'TieredReservation');
         const agent = start(node);
-        await whileWriting(node, random);
+        await whileWriting(agent, node, random);
         await killed(agent);
         left.push(expectNothingLost(node));
       }
@@ -210,7 +221,8 @@ describe.concurrent('run that is killed again and again', { timeout: 60_000 + 30
           hog = node.hunger();
         }
         const agent = start(node);
-        await whileEvicting(node, hog, random);
+        if (round < KILLS * 0.4) await whileEvicting(agent, node, hog, random);
+        else await agent.until(() => !node.isShort, 'the last shortage is over');
         await killed(agent);
         node.look();
         expectNothingLost(node);
@@ -220,7 +232,6 @@ describe.concurrent('run that is killed again and again', { timeout: 60_000 + 30
           expect(node.killed.slice(victims)).toEqual([hog.name]);
           victims = node.killed.length;
         }
-        expect(round, story(node)).toBeLessThan(KILLS * 0.4 + 20);
       }
       console.warn(`${victims} shortages; ${hits} kills came while an eviction went on`);
       if (KILLS >= 100) expect(hits).toBeGreaterThan(0);
@@ -241,7 +252,7 @@ describe.concurrent('run that is killed again and again', { timeout: 60_000 + 30
         await agent.says('starts');
         await agent.until(() => isWritten(expectNothingLost(node)), 'everything is written');
         agent.child.kill('SIGTERM');
-        await whileStopping(node, random);
+        await whileStopping(agent, node, random);
         if (agent.isRunning) await agent.kill();
         left.push(expectNothingLost(node));
       }

@@ -2,6 +2,9 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { BINARY } from '../e2e/binary.ts';
 
+/** Only a failing test waits this long. Below the timeout of a test, so that the failure shows the agent's output. */
+const PATIENCE_MS = 45_000;
+
 /** How a process ended. */
 export interface Ended {
   readonly code: number | null;
@@ -45,7 +48,7 @@ export class RunningNodeqos {
   }
 
   /** Waits until it has said something; throws when it ends or is silent for too long. */
-  async says(text: string | RegExp, timeoutMs = 15_000): Promise<void> {
+  async says(text: string | RegExp, timeoutMs = PATIENCE_MS): Promise<void> {
     await this.until(
       () => {
         const all = `${this.stdout}\n${this.stderr}`;
@@ -57,7 +60,7 @@ export class RunningNodeqos {
   }
 
   /** Waits until something holds; looks again whenever the agent says something, and now and then. */
-  async until(isMet: () => boolean, what: string, timeoutMs = 15_000): Promise<void> {
+  async until(isMet: () => boolean, what: string, timeoutMs = PATIENCE_MS): Promise<void> {
     const endMs = performance.now() + timeoutMs;
     while (!isMet()) {
       const why = performance.now() > endMs ? 'in time' : this.isRunning ? undefined : 'before it ended';

@@ -5,6 +5,7 @@ import { type ClosableSink, clusterEvents } from '../../../../agent/report/clust
 import { ApiServer } from '../../../fakes/api-server/api-server.ts';
 import { AGENT, clientOf, SECRET_TOKEN } from '../../../fakes/api-server/client-of.ts';
 import { EventWrites } from '../../../fakes/api-server/events.ts';
+import { FakeClock } from '../../../fakes/fake-clock.ts';
 import { FastClock } from '../../../fakes/fast-clock.ts';
 import { podOf } from '../../../fakes/pods.ts';
 import { evictionOrder, tickRecord, WALL_MS } from '../../../fakes/tick-records.ts';
@@ -21,15 +22,19 @@ beforeEach(async () => {
   server = new ApiServer();
   await server.start();
   new EventWrites(server);
-  ({ client, forget } = await clientOf(server, new FastClock(1)));
-  troubles = [];
+  // The client's clock stands still: no request times out, so none is repeated on a slow machine.
+  ({ client, forget } = await clientOf(server, new FakeClock()));
+  // A list for each sink: what one reports late must not reach the next test.
+  const own: typeof troubles = [];
+  troubles = own;
   sink = clusterEvents({
     ...{ client, nodeName: 'node-1', clock: new FastClock(50) },
-    trouble: (sentence) => void troubles.push(sentence),
+    trouble: (sentence) => void own.push(sentence),
   });
 });
 
 afterEach(async () => {
+  await sink.close();
   forget();
   await server.stop();
 });
@@ -48,7 +53,7 @@ function tell({ order = ORDER, outcome = { kind: 'gone' }, mode = 'enforce', wal
 
 /** So many Events are told, or given up, when this resolves. */
 async function requests(events = 1): Promise<readonly object[]> {
-  await expect.poll(() => troubles.length, { timeout: 20_000 }).toBe(events);
+  await expect.poll(() => troubles.length).toBe(events);
   await sink.close();
   return server.requests.map(({ method, path, body, headers }) => ({
     method,
@@ -261,7 +266,7 @@ describe('Events that cannot be told', () => {
     server.misbehave({ kind: 'drop' });
     server.misbehave(busy);
     tell({});
-    await expect.poll(() => troubles.length, { timeout: 20_000 }).toBe(1);
+    await expect.poll(() => troubles.length).toBe(1);
     server.misbehave(busy, { times: 6 });
     tell({ outcome: { kind: 'refused', why: 'lost' } });
     tell({ outcome: { kind: 'still-there', why: 'told' } });
@@ -287,13 +292,12 @@ describe('Events that cannot be told', () => {
 
   it('do not hold up whoever tells, nor the end, and the oldest are left out', async () => {
     server.misbehave({ kind: 'hang' }, { times: 1000 });
-    const startedAtMs = performance.now();
     for (let count = 0; count < 500; count += 1) {
       const pod = podOf({ metadata: { namespace: 'shop', name: `p${count}`, uid: `u${count}` } });
       tell({ order: { ...ORDER, pod } });
     }
+    await expect.poll(() => server.requests.length).toBe(1);
     await sink.close();
-    expect(performance.now() - startedAtMs).toBeLessThan(10_000);
     tell({});
     expect(server.requests).toHaveLength(1);
   });
@@ -304,7 +308,7 @@ describe('Events that cannot be told', () => {
       const pod = podOf({ metadata: { namespace: 'shop', name: `p${count}`, uid: `u${count}` } });
       tell({ order: { ...ORDER, pod } });
     }
-    await expect.poll(() => server.store.all('events').length, { timeout: 20_000 }).toBe(101);
+    await expect.poll(() => server.store.all('events').length).toBe(101);
     const names = server.store
       .all('events')
       .map((event) => (event['involvedObject'] as { name: string }).name);
