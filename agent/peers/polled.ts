@@ -1,6 +1,7 @@
 import { EXIT, Failure } from '../exit.ts';
 import type { PodsRead } from '../model/pods-read.ts';
 import type { Clock, PodNews } from '../ports.ts';
+import { childController } from './child-controller.ts';
 
 /** A question to a peer, and how long its answer may take. */
 export interface Question<T> {
@@ -75,12 +76,7 @@ export async function poll<T extends object>(
 /** The answer, or why there is none; one that comes too late is none. Throws what is no Failure. */
 export async function askInTime<T>(question: Question<T>, signal: AbortSignal): Promise<T | Failure> {
   const { name, deadlineMs, clock } = question;
-  const over = new AbortController();
-  const end = (): void => {
-    over.abort();
-  };
-  // Not AbortSignal.any: the long-lived signal would keep a little of each question for good.
-  signal.addEventListener('abort', end, { once: true });
+  const over = childController(signal);
   const late = clock.sleep(deadlineMs, over.signal).then(() => tooLate(name, deadlineMs));
   try {
     return await Promise.race([question.list(over.signal), late]);
@@ -88,8 +84,7 @@ export async function askInTime<T>(question: Question<T>, signal: AbortSignal): 
     if (error instanceof Failure) return error;
     throw error;
   } finally {
-    signal.removeEventListener('abort', end);
-    end();
+    over.abort();
   }
 }
 

@@ -5,6 +5,7 @@ import { parseJson } from '../../../config/text/document.ts';
 import { asRecord, asString, valueAt } from '../../../config/text/plain-value.ts';
 import { Failure } from '../../exit.ts';
 import type { Clock } from '../../ports.ts';
+import { childController } from '../child-controller.ts';
 import type { ApiAnswer, ApiClient, ApiRequest, WatchEnd, WatchListener } from './api-port.ts';
 import { type ApiCredentials, type CredentialSources, nameOf, readApiCredentials } from './credentials.ts';
 import { bodyText, type Outgoing, send } from './exchange.ts';
@@ -63,7 +64,12 @@ class HttpsApiClient implements ApiClient {
   ): Promise<ApiAnswer> {
     const text = body === undefined ? undefined : stringify(body);
     const parts = { method, path, query, ...(text === undefined ? {} : { body: { text, contentType } }) };
-    return await this.#within(signal, (limited) => this.#authenticated(parts, limited, this.#answer));
+    const open = childController(signal);
+    try {
+      return await this.#within(open, () => this.#authenticated(parts, open.signal, this.#answer));
+    } finally {
+      open.abort();
+    }
   }
 
   async watch(
@@ -73,15 +79,11 @@ class HttpsApiClient implements ApiClient {
     signal: AbortSignal,
   ): Promise<WatchEnd> {
     // The request lives as long as the watch does; only its beginning has to be in time.
-    const stop = new AbortController();
-    const open = AbortSignal.any([signal, stop.signal]);
+    const open = childController(signal);
     const parts = { method: 'GET', path, query: { ...query, watch: 'true' } };
     try {
-      const begun = await this.#within(signal, async (limited) => {
-        limited.addEventListener('abort', () => {
-          stop.abort();
-        });
-        return await this.#authenticated(parts, open, async (response, asking) =>
+      const begun = await this.#within(open, async () => {
+        return await this.#authenticated(parts, open.signal, async (response, asking) =>
           response.statusCode === 200
             ? { response, asking, status: 200 }
             : await this.#answer(response, asking),
@@ -92,7 +94,7 @@ class HttpsApiClient implements ApiClient {
       await tellEvents(begun.response, begun.asking, listener);
       return { kind: 'closed' };
     } finally {
-      stop.abort();
+      open.abort();
     }
   }
 
@@ -139,18 +141,19 @@ class HttpsApiClient implements ApiClient {
     return Number.isFinite(ms) ? Math.max(0, ms) : undefined;
   }
 
-  /** Whatever comes later than the deadline is no answer. */
-  async #within<T>(signal: AbortSignal, work: (limited: AbortSignal) => Promise<T>): Promise<T> {
+  /** Aborts the request where `work` misses the deadline. */
+  async #within<T>(request: AbortController, work: () => Promise<T>): Promise<T> {
     const { access, clock } = this.#parts;
-    const answered = new AbortController();
-    const tooLate = new AbortController();
-    const late = clock.sleep(access.deadlineMs, AbortSignal.any([signal, answered.signal])).then(() => {
-      if (!answered.signal.aborted && !signal.aborted) tooLate.abort();
+    const answered = childController(request.signal);
+    const deadline = { isMissed: false };
+    const late = clock.sleep(access.deadlineMs, answered.signal).then(() => {
+      deadline.isMissed = !answered.signal.aborted;
+      if (deadline.isMissed) request.abort();
     });
     try {
-      return await work(AbortSignal.any([signal, tooLate.signal]));
+      return await work();
     } catch (error) {
-      throw tooLate.signal.aborted ? lateFailure(this.name, access.deadlineMs) : error;
+      throw deadline.isMissed ? lateFailure(this.name, access.deadlineMs) : error;
     } finally {
       answered.abort();
       await late;

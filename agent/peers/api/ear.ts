@@ -1,18 +1,20 @@
 import type { Clock } from '../../ports.ts';
+import { childController } from '../child-controller.ts';
 
 /** Listens to somebody who says something now and then, and gives up after too long a silence. */
 export class Ear {
   readonly #clock: Clock;
   readonly #patienceMs: number;
-  readonly #stopped = new AbortController();
+  readonly #stopped: AbortController;
   #heardMs = 0;
 
-  constructor(clock: Clock, patienceMs: number) {
+  constructor(clock: Clock, patienceMs: number, parent: AbortSignal) {
+    this.#stopped = childController(parent);
     this.#clock = clock;
     this.#patienceMs = patienceMs;
   }
 
-  /** Aborts after too long a silence, and when it is stopped. */
+  /** Aborts after too long a silence, with its parent, and when it is stopped. */
   get signal(): AbortSignal {
     return this.#stopped.signal;
   }

@@ -1,26 +1,22 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
-import { EXIT, Failure } from '../../exit.ts';
+import { Failure } from '../../exit.ts';
 import type { PodsRead } from '../../model/pods-read.ts';
 import type { Clock, PodNews } from '../../ports.ts';
 import type { ApiClient, WatchEvent } from './api-port.ts';
 import { Ear } from './ear.ts';
-import { ApiRefusal, isOfAnotherTime, listPods, PODS_PATH, podsOn, refusalOf } from './list-pods.ts';
+import { isOfAnotherTime, listPods, PODS_PATH, podsOn, refusalOf } from './list-pods.ts';
 import { type ReadEvent, readPodEvent } from './pod-answers.ts';
 import { afterChange, type PodLedger, podsInOrder } from './pod-ledger.ts';
+import { WatchBackoff } from './watch-backoff.ts';
 import { WatchPace } from './watch-pace.ts';
 
 /** How long the server keeps a watch open; then it is begun anew where it ended. */
 const WATCH_SECONDS = '300';
 /** A server tells once a minute that it is there (bookmarks), so that nothing for longer means that nothing arrives. */
 const SILENCE_MS = 90_000;
-const FIRST_PAUSE_MS = 1_000;
-/** Between two tries to reach one that is away: it may be back any moment, and a closed door costs nothing. */
-const LONGEST_PAUSE_MS = 4_000;
-/** Between two questions to one that answers and says no. */
-const LONGEST_REFUSED_PAUSE_MS = 30_000;
-/** A server that wants to be left alone for longer is asked all the same. */
-const LONGEST_RETRY_AFTER_MS = 60_000;
+/** Passing a list on costs time for every pod in it, so a burst of events is passed on in batches. */
+const BATCH_MS = 100;
 
 export interface ApiPodsParts {
   /** Gives the client, made when it is first wanted; throws Failure where its credentials are not there. */
@@ -68,8 +64,10 @@ export class PodWatch {
   #lack: string | undefined;
   /** What was wrong with watches that the server began, since the last good one: told once, as lists may be good meanwhile. */
   #complaint: string | undefined;
-  /** Tries in a row that came to nothing. */
-  #failures = 0;
+  readonly #backoff = new WatchBackoff();
+  /** Whether the ledger has changes that were not passed on yet. */
+  #hasUnreported = false;
+  #isBatching = false;
 
   constructor(parts: ApiPodsParts, told: (news: PodNews) => void) {
     this.#parts = parts;
@@ -96,9 +94,9 @@ export class PodWatch {
     } catch (error) {
       if (signal.aborted) return 0;
       if (!(error instanceof Failure)) throw error;
-      this.#failures += 1;
-      this.#tellLack(error);
-      return pauseAfter(error, this.#failures);
+      const { failure, pauseMs } = this.#backoff.failed({ failure: error, beganMs, endedMs: clock.nowMs() });
+      this.#tellLack(failure);
+      return pauseMs;
     }
   }
 
@@ -117,7 +115,7 @@ export class PodWatch {
     const isSame = known !== undefined && isDeepStrictEqual(known.pods, listed.pods);
     this.#ledger = isSame ? { ...listed, pods: known.pods } : listed;
     this.#listFrom = undefined;
-    this.#failures = 0;
+    this.#backoff.succeeded();
     if (!isSame) this.#pace.sawChange();
     if (!isSame || this.#lack !== undefined) this.#tellPods();
   }
@@ -130,23 +128,23 @@ export class PodWatch {
       allowWatchBookmarks: 'true',
       timeoutSeconds: WATCH_SECONDS,
     };
-    const ear = new Ear(clock, SILENCE_MS);
+    const ear = new Ear(clock, SILENCE_MS, signal);
     const before = this.#ledger;
     const state = { hasBegun: false, goesOn: true };
     const begun = (): void => {
       state.hasBegun = true;
       ear.begin();
-      this.#failures = 0;
+      this.#backoff.succeeded();
       if (this.#lack !== undefined) this.#tellPods();
     };
     const event = (told: WatchEvent): void => {
       ear.heard();
       if (state.goesOn) state.goesOn = this.#take(client.name, told);
       if (!state.goesOn) ear.stop();
+      else if (!this.#isBatching) void this.#reportInBatches(ear.signal);
     };
-    const open = AbortSignal.any([signal, ear.signal]);
     try {
-      const end = await client.watch(PODS_PATH, query, { begun, event }, open);
+      const end = await client.watch(PODS_PATH, query, { begun, event }, ear.signal);
       if (end.kind === 'refused') {
         if (!isOfAnotherTime(end.answer)) throw refusalOf(client, 'watch', end.answer);
         this.#listFrom = '';
@@ -158,7 +156,18 @@ export class PodWatch {
       return { goesOn: false, toldNews: this.#hasNews(before), failure: error };
     } finally {
       ear.stop();
+      if (this.#hasUnreported) this.#tellPods();
     }
+  }
+
+  /** Passes a change on at once, and those that follow closely together. */
+  async #reportInBatches(signal: AbortSignal): Promise<void> {
+    this.#isBatching = true;
+    while (this.#hasUnreported && !signal.aborted) {
+      this.#tellPods();
+      await this.#parts.clock.sleep(BATCH_MS, signal);
+    }
+    this.#isBatching = false;
   }
 
   #hasNews(before: PodLedger | undefined): boolean {
@@ -177,13 +186,14 @@ export class PodWatch {
       return false;
     }
     this.#ledger = afterChange(ledger, read);
-    if (this.#ledger.pods !== ledger.pods) this.#tellPods();
+    if (this.#ledger.pods !== ledger.pods) this.#hasUnreported = true;
     return true;
   }
 
   #tellPods(): void {
     if (this.#ledger === undefined) return;
     this.#lack = undefined;
+    this.#hasUnreported = false;
     this.#told({ kind: 'pods', read: podsRead(this.#ledger, this.#parts.nodeName) });
   }
 
@@ -201,18 +211,4 @@ function readable(name: string, told: WatchEvent): ReadEvent | 'unreadable' | un
     if (error instanceof Failure) return 'unreadable';
     throw error;
   }
-}
-
-/** The pause after so many tries that came to nothing: a second, and twice as long each time. */
-function grown(failures: number, longestMs: number): number {
-  return Math.min(longestMs, FIRST_PAUSE_MS * 2 ** Math.min(failures - 1, 16));
-}
-
-function pauseAfter(failure: Failure, failures: number): number {
-  if (failure instanceof ApiRefusal) {
-    const wantedMs = Math.min(failure.retryAfterMs, LONGEST_RETRY_AFTER_MS);
-    return Math.max(wantedMs, grown(failures, LONGEST_REFUSED_PAUSE_MS));
-  }
-  const isAway = failure.status === EXIT.unavailable;
-  return grown(failures, isAway ? LONGEST_PAUSE_MS : LONGEST_REFUSED_PAUSE_MS);
 }

@@ -2,6 +2,7 @@ import type { Client } from '@grpc/grpc-js';
 import type { MethodDefinition } from '@grpc/proto-loader';
 import { Failure } from '../../exit.ts';
 import type { Clock } from '../../ports.ts';
+import { childController } from '../child-controller.ts';
 import { failedCall, MOST_MIB, tooLate } from './failures.ts';
 import { CRI_READING, CRI_SERVICE, type CriCall, criDescriptor } from './wire.ts';
 
@@ -65,7 +66,7 @@ export class CriConnection {
     const method = methods.get(call);
     if (method === undefined) throw new Error(`the description of the service has no ${call}`);
     const { name, clock, socket } = this.#parts;
-    const over = new AbortController();
+    const over = childController(signal);
     try {
       const response = await new Promise<object | undefined>((resolve, reject) => {
         const sent = client.makeUnaryRequest(
@@ -81,10 +82,9 @@ export class CriConnection {
         const cancel = (): void => {
           sent.cancel();
         };
-        if (signal.aborted) cancel();
-        signal.addEventListener('abort', cancel, { once: true, signal: over.signal });
-        void clock.sleep(deadlineMs, AbortSignal.any([signal, over.signal])).then(() => {
-          if (signal.aborted || over.signal.aborted) return;
+        void clock.sleep(deadlineMs, over.signal).then(() => {
+          if (signal.aborted) cancel();
+          if (over.signal.aborted) return;
           reject(tooLate(name, call, deadlineMs));
           cancel();
         });

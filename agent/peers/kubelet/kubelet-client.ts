@@ -2,6 +2,7 @@ import { hostname } from 'node:os';
 import type { KubeletAccess } from '../../../config/nodeqos/settings.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import type { Clock } from '../../ports.ts';
+import { childController } from '../child-controller.ts';
 import { type KubeletAddress, kubeletAddress } from './address.ts';
 import { KubeletConnections } from './connections.ts';
 import { type Credentials, HOST_FILES, type KubeletFiles, readCredentials } from './credentials.ts';
@@ -72,25 +73,18 @@ export function kubeletClient({
     name: nameOf(address),
     deadlineMs,
     get: async (path, signal) => {
-      const over = new AbortController();
-      const end = (): void => {
-        over.abort();
-      };
-      // Not AbortSignal.any: the long-lived signal would keep a little of each question for good.
-      signal.addEventListener('abort', end, { once: true });
+      const over = childController(signal);
       const late = new AbortController();
       void clock.sleep(deadlineMs, over.signal).then(() => {
         if (!over.signal.aborted) late.abort();
-        end();
+        over.abort();
       });
       try {
-        if (signal.aborted) end();
         return await ask(path, over.signal);
       } catch (error) {
         throw late.signal.aborted ? tooLate(address, path, deadlineMs) : error;
       } finally {
-        signal.removeEventListener('abort', end);
-        end();
+        over.abort();
       }
     },
     close: () => {

@@ -105,6 +105,8 @@ describe('a day of disconnects', () => {
       if (random.chance(0.1)) node.store.compact();
       // A silence of a minute and a half and a pause are over, and a watch that was begun in bad weather has ended.
       if (minute % 60 >= 50) {
+        // The last batch of changes.
+        await clock.advance(100);
         expect(listener.shown).toEqual(node.truth);
         expect(listener.isLacking).toBe(false);
       }

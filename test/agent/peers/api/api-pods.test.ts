@@ -324,10 +324,10 @@ describe('refusals', () => {
       '77 the API server at URL does not let nodeqos (as me) list pods; allow it the verb "list" on pods in a ClusterRole',
     ],
     [
-      'no permission to watch',
+      'no permission to watch, for a moment',
       { verb: 'watch' },
       { code: 403, reason: 'Forbidden', message: '' },
-      '77 the API server at URL does not let nodeqos watch pods; allow it the verb "watch" on pods in a ClusterRole',
+      '77 the API server refuses requests for pods, as it does for a moment while it starts; asking again every second',
     ],
     [
       'too much to do',

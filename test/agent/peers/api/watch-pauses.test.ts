@@ -64,6 +64,30 @@ function status(code: number, details?: ApiAnswer['body']): ApiAnswer {
 const FORBIDDEN =
   'lack the API server does not let nodeqos watch pods; allow it the verb "watch" on pods in a ClusterRole';
 
+const STARTING =
+  'lack the API server refuses requests for pods, as it does for a moment while it starts; asking again every second';
+
+it('a burst of events is passed on as its first change and then as one list', async () => {
+  client.onWatch = async (listener, signal) => {
+    listener.begun();
+    for (const name of ['a', 'b', 'c', 'd']) client.add(listener, name);
+    await clock.sleep(1000, signal);
+    for (const name of ['e', 'f']) client.add(listener, name);
+    client.onWatch = isAway;
+    return CLOSED;
+  };
+  follow();
+  await clock.advance(1500);
+  expect(told).toEqual([
+    '0 x',
+    '0 a x',
+    '100 a b c d x',
+    '1000 a b c d e x',
+    '1000 a b c d e f x',
+    '1000 lack it does not listen',
+  ]);
+});
+
 describe('watches that end', () => {
   it('at once, each of them: the pods are listed every two seconds, and what is new is seen', async () => {
     follow();
@@ -240,28 +264,51 @@ describe('a server that does not answer', () => {
     ]);
   });
 
-  it('says no: asked every half a minute at most, and the lack stands', async () => {
+  it.each([401, 403])(
+    'restarts and answers %d at first: seen again within a second, and no role is blamed',
+    async (code) => {
+      client.onWatch = isAway;
+      follow();
+      await clock.advance(60_000);
+      client.onWatch = () => ({ kind: 'refused', answer: status(code) });
+      await clock.advance(5500);
+      client.onWatch = lasts(1e9);
+      await clock.advance(1000);
+      expect(told).toEqual(['0 x', '0 lack it does not listen', `63000 ${STARTING}`, '66000 x']);
+    },
+  );
+
+  it('behind a load balancer that answers 503 for it: seen again within four seconds', async () => {
+    client.onWatch = () => ({ kind: 'refused', answer: status(503) });
+    follow();
+    await clock.advance(64_000);
+    client.onWatch = lasts(1e9);
+    await clock.advance(4000);
+    expect(told.at(-1)).toBe('67000 x');
+  });
+
+  it('says no for good: the role is named after 15 s, and it is asked every half a minute', async () => {
     client.onWatch = () => ({ kind: 'refused', answer: status(403) });
     follow();
-    await clock.advance(92_000);
-    expect(client.asked.slice(1)).toEqual(
-      ['0', '1000', '3000', '7000', '15000', '31000', '61000', '91000'].map((ms) => `${ms} watch 10`),
+    await clock.advance(110_000);
+    expect(client.asked.slice(15)).toEqual(
+      [14, 15, 16, 18, 22, 30, 46, 76, 106].map((s) => `${s * 1000} watch 10`),
     );
-    expect(told).toEqual(['0 x', `0 ${FORBIDDEN}`]);
+    expect(told).toEqual(['0 x', `0 ${STARTING}`, `15000 ${FORBIDDEN}`]);
   });
 
   it('says no, then yes, then no: the pauses begin anew', async () => {
     const no = (): WatchEnd => ({ kind: 'refused', answer: status(403) });
     client.onWatch = no;
     follow();
-    await clock.advance(30_000);
+    await clock.advance(29_000);
     client.onWatch = lasts(3000);
     await clock.advance(3000);
     client.onWatch = no;
     client.asked.length = 0;
-    await clock.advance(5000);
-    expect(client.asked).toEqual(['34000 watch 10', '35000 watch 10', '37000 watch 10']);
-    expect(told).toEqual(['0 x', `0 ${FORBIDDEN}`, '31000 x', `34000 ${FORBIDDEN}`]);
+    await clock.advance(3000);
+    expect(client.asked).toEqual(['33000 watch 10', '34000 watch 10', '35000 watch 10']);
+    expect(told).toEqual(['0 x', `0 ${STARTING}`, `15000 ${FORBIDDEN}`, '30000 x', `33000 ${STARTING}`]);
   });
 
   it('at one time does not listen and at the other ends watches at once: never more than twice a second', async () => {
