@@ -79,13 +79,17 @@ class OpenCgroup implements HeldCgroup {
     }
   }
 
-  async write(file: WritableControlFile, value: '0' | '1'): Promise<ControlWritten> {
+  write(file: WritableControlFile, value: '0' | '1'): Promise<ControlWritten> {
+    return Promise.resolve(this.#write(file, value));
+  }
+
+  #write(file: WritableControlFile, value: '0' | '1'): ControlWritten {
     const { calls, isCgroup2 } = this.#mount;
     try {
       const fd = openFileIn(this.#mount, this.#fd, file, constants.O_WRONLY);
       try {
         const bytes = Buffer.from(`${value}\n`, 'latin1');
-        await calls.write(fd, bytes);
+        calls.writeNow(fd, bytes);
         if (!isCgroup2) {
           // A plain file keeps what is longer than the new text; the kernel's files have no length to cut.
           calls.truncate(fd, bytes.length);

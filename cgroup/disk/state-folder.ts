@@ -1,4 +1,4 @@
-import { closeSync, fsyncSync, openSync } from 'node:fs';
+import { closeSync, existsSync, fsyncSync, openSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { makeFolders } from './make-folders.ts';
 import { errorCode, failureSentence } from './system-error.ts';
@@ -14,6 +14,8 @@ export interface StateFailure {
  * holds is what will be written to cgroups.
  */
 export function makeStateFolder(folder: string): StateFailure | undefined {
+  // Even a mkdir that has nothing to make waits for a filesystem that takes no writes, and the whole agent with it.
+  if (existsSync(`${folder}/.`)) return undefined;
   return stateFailure(folder, () => {
     const first = makeFolders(folder, 0o700);
     if (first !== undefined) {

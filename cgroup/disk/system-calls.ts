@@ -1,4 +1,13 @@
-import { closeSync, fstatSync, ftruncateSync, openSync, readdirSync, readSync, write } from 'node:fs';
+import {
+  closeSync,
+  fstatSync,
+  ftruncateSync,
+  openSync,
+  readdirSync,
+  readSync,
+  write,
+  writeSync,
+} from 'node:fs';
 import { promisify } from 'node:util';
 
 interface FileStat {
@@ -21,6 +30,8 @@ export interface SystemCalls {
   readOn(fd: number, buffer: Uint8Array): number;
   /** Writes all at the start of the file in one call. */
   write(fd: number, bytes: Uint8Array): Promise<void>;
+  /** The same on the main thread, for a kill: every worker thread may be stuck on a slow disk or in reclaim. */
+  writeNow(fd: number, bytes: Uint8Array): void;
   truncate(fd: number, bytes: number): void;
   /** The names of the folders inside an open folder; a symbolic link is none. */
   folders(fd: number): readonly string[];
@@ -40,6 +51,9 @@ export const SYSTEM_CALLS: SystemCalls = {
   readOn: (fd, buffer) => readSync(fd, buffer, 0, buffer.length, null),
   write: async (fd, bytes) => {
     await writeInThread(fd, bytes, 0, bytes.length, 0);
+  },
+  writeNow: (fd, bytes) => {
+    writeSync(fd, bytes, 0, bytes.length, 0);
   },
   truncate: (fd, bytes) => {
     ftruncateSync(fd, bytes);

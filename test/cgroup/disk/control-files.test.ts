@@ -249,10 +249,16 @@ describe('a control file is left alone', () => {
     held.release();
   });
 
+  it('is killed although no worker thread is free to write', async () => {
+    const held = hold(mountWith({ write: () => new Promise(() => undefined) }));
+    expect(await held.write('cgroup.kill', '1')).toEqual({ kind: 'written' });
+    held.release();
+  });
+
   it('when the system does not let it be read, written, or listed', async () => {
     const failing = mountWith({
       readOn: throwing('EIO'),
-      write: throwing('EACCES'),
+      writeNow: throwing('EACCES'),
       folders: throwing('EACCES'),
     });
     const held = hold(failing);
