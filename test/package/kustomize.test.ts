@@ -3,10 +3,12 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join, relative, resolve } from 'node:path';
 import { DaemonSet } from 'kubernetes-models/apps/v1/DaemonSet';
+import { NetworkPolicy } from 'kubernetes-models/networking.k8s.io/v1/NetworkPolicy';
 import { ClusterRole } from 'kubernetes-models/rbac.authorization.k8s.io/v1/ClusterRole';
 import { ClusterRoleBinding } from 'kubernetes-models/rbac.authorization.k8s.io/v1/ClusterRoleBinding';
 import { ConfigMap } from 'kubernetes-models/v1/ConfigMap';
 import { Namespace } from 'kubernetes-models/v1/Namespace';
+import { ResourceQuota } from 'kubernetes-models/v1/ResourceQuota';
 import { ServiceAccount } from 'kubernetes-models/v1/ServiceAccount';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { readNodeQosFiles } from '../../agent/observe/configuration-files.ts';
@@ -25,6 +27,8 @@ const VALIDATED: Readonly<Record<string, new (value: never) => { validate(): voi
   ConfigMap,
   DaemonSet,
   Namespace,
+  NetworkPolicy,
+  ResourceQuota,
   ServiceAccount,
 };
 
@@ -72,7 +76,7 @@ function configurationOf(objects: readonly RenderedObject[]): Readonly<Record<st
   return (map?.['data'] ?? {}) as Readonly<Record<string, string>>;
 }
 
-const READS_PODS = ['pods get', 'pods list', 'pods watch'];
+const READS_PODS = ['pods list', 'pods watch'];
 
 describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
   let folder = '';
@@ -89,7 +93,9 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
       apiVersion: 'kustomize.config.k8s.io/v1beta1',
       kind: 'Kustomization',
       resources: [from('overlays/enforce'), from('overlays/podmonitor')],
-      components: [from('components/conditions'), from('components/kubelet')],
+      components: ['conditions', 'kubelet', 'evict', 'override-budgets', 'network-policy'].map((name) =>
+        from(`components/${name}`),
+      ),
       images: [{ name: 'localhost/nodeqos', newName: 'registry.example/tools/nodeqos' }],
     };
     writeFileSync(join(folder, 'kustomization.yaml'), JSON.stringify(wanted));
@@ -177,7 +183,7 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
   it.each<[string, readonly string[]]>([
     ['dry-run', READS_PODS],
     ['reset', READS_PODS],
-    ['enforce', ['events create', 'events patch', 'pods delete', 'pods/eviction create', ...READS_PODS]],
+    ['enforce', ['events create', 'events patch', 'pods get', 'pods/eviction create', ...READS_PODS]],
     ['podmonitor', []],
     [
       'everything',
@@ -190,7 +196,7 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
           'nodes/stats get',
           'nodes/status patch',
         ],
-        ...['pods delete', 'pods/eviction create', ...READS_PODS],
+        ...['pods delete', 'pods get', 'pods/eviction create', ...READS_PODS],
       ],
     ],
   ])('give the account these rights and no others: %s', (name, wanted) => {
@@ -260,7 +266,10 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
       listen: '0.0.0.0:9477',
       memoryQos: { onStop: 'keep' },
       api: { events: true, conditions: name === 'everything', taints: name === 'everything' },
-      eviction: { alongsideKubelet: 'observe' },
+      eviction:
+        name === 'everything'
+          ? { alongsideKubelet: 'act', budgetRefused: 'delete' }
+          : { alongsideKubelet: 'observe', budgetRefused: 'pass-over' },
     });
   });
 
@@ -299,6 +308,39 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
     expect(ofCluster('enforce').filter((one) => !ofCluster('reset').includes(one))).toContain(
       'ClusterRoleBinding nodeqos-evictor',
     );
+  });
+
+  it('close the port of the agents to all but the namespaces that scrape it', () => {
+    const daemonSet = daemonSetOf(of('everything'));
+    const podSelector = { matchLabels: { 'app.kubernetes.io/name': 'nodeqos' } };
+    const from = [{ namespaceSelector: { matchLabels: { 'nodeqos.dev/scrape': 'true' } } }];
+    expect(daemonSet).toHaveProperty('spec.selector', podSelector);
+    expect(of('everything').find(({ kind }) => kind === 'NetworkPolicy')?.['spec']).toEqual({
+      podSelector,
+      policyTypes: ['Ingress'],
+      ingress: [{ from, ports: [{ protocol: 'TCP', port: 9477 }] }],
+    });
+  });
+
+  it('take the kustomization of the documentation, and reset with its image from a layer above', () => {
+    const above = mkdtempSync(join(folder, 'above-'));
+    const own = join(above, 'own');
+    const [, example = ''] = /```yaml\n(.*?)```/s.exec(readFileSync('docs/cluster.md', 'utf8')) ?? [];
+    mkdirSync(own);
+    writeFileSync(
+      join(own, 'kustomization.yaml'),
+      example.replaceAll(`nodeqos/${KUSTOMIZE}`, relative(own, KUSTOMIZE)),
+    );
+    const components = [relative(above, `${KUSTOMIZE}/components/reset`)];
+    writeFileSync(join(above, 'kustomization.yaml'), JSON.stringify({ resources: ['own'], components }));
+    const objects = kustomized(above);
+    expect(Object.keys(configurationOf(objects)).toSorted().slice(-2)).toEqual([
+      '80-own.yaml',
+      'zz-reset.yaml',
+    ]);
+    expect(templateOf(daemonSetOf(objects)).spec.initContainers).toMatchObject([
+      { image: `registry.example/nodeqos:${VERSION}` },
+    ]);
   });
 
   it('take an image from another registry', () => {

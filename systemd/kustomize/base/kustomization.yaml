@@ -4,6 +4,7 @@ kind: Kustomization
 namespace: nodeqos
 resources:
   - namespace.yaml
+  - quota.yaml
   - service-account.yaml
   - pods-reader.yaml
   - daemonset.yaml

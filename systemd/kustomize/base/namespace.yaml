@@ -5,3 +5,6 @@ metadata:
   labels:
     # For hostPID and folders of the host; the container itself is not privileged.
     pod-security.kubernetes.io/enforce: privileged
+    # Else a cluster whose default is stricter warns at every apply.
+    pod-security.kubernetes.io/warn: privileged
+    pod-security.kubernetes.io/audit: privileged

@@ -6,10 +6,10 @@ rules:
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
-  # For an eviction that went past its grace, and for eviction.budgetRefused: delete.
+  # To see whether an evicted pod is gone.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [delete]
+    verbs: [get]
   # One for each eviction; what repeats is counted in the first.
   - apiGroups: [""]
     resources: [events]

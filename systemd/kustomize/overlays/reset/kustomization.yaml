@@ -1,10 +1,9 @@
-# Before nodeqos is removed: each node puts back every value that it wrote, once, and is in dry-run afterwards. When the
-# DaemonSet has rolled over, all nodes have done so. It has fewer roles than enforce: what is deleted then is the kustomization that
-# was applied before.
+# components/reset for whoever applied overlays/enforce unchanged. It has fewer roles than that, so delete overlays/enforce
+# afterwards, not this one.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: nodeqos
 resources:
   - ../../base
-patches:
-  - path: daemonset.yaml
+components:
+  - ../../components/reset
