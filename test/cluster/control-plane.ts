@@ -1,0 +1,212 @@
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { randomInt, randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { CertificateAuthority } from '../fakes/certificates.ts';
+import { Api } from './api.ts';
+import { type BinaryName, binary } from './binaries.ts';
+import { AUDIT_POLICY, ServerAudit } from './server-audit.ts';
+import { until } from './until.ts';
+
+/** Not the node lifecycle controller: it would evict the pods of nodes that send no heartbeat. */
+const CONTROLLERS = 'deployment,replicaset,daemonset,disruption,serviceaccount,resourcequota,namespace';
+
+interface Ports {
+  readonly api: number;
+  readonly etcd: number;
+  readonly etcdPeers: number;
+}
+
+/** Real etcd, kube-apiserver (RBAC, the default admission plugins, an audit log) and kube-controller-manager on the loopback. */
+export class ControlPlane {
+  readonly folder = mkdtempSync(join(tmpdir(), 'nodeqos-cluster-'));
+  readonly audit = new ServerAudit(this.#path('audit.jsonl'));
+  /** As the cluster's administrator. */
+  readonly api: Api;
+  readonly #authority = new CertificateAuthority();
+  readonly #running = new Map<BinaryName, ChildProcess>();
+  readonly #ports: Ports;
+
+  /** `admission`: settings for admission plugins, as the `plugins` of an AdmissionConfiguration. */
+  static async start(admission: readonly object[] = []): Promise<ControlPlane> {
+    const ports = { api: await freePort(), etcd: await freePort(), etcdPeers: await freePort() };
+    const plane = new ControlPlane(ports, admission);
+    try {
+      plane.#startEtcd();
+      await plane.#startServers();
+      return plane;
+    } catch (error) {
+      await plane.stop();
+      throw error;
+    }
+  }
+
+  private constructor(ports: Ports, plugins: readonly object[]) {
+    this.#ports = ports;
+    const token = randomUUID();
+    const { certificate, key } = this.#authority.issue({ commonName: 'kube-apiserver', use: 'server' });
+    const admission = { apiVersion: 'apiserver.config.k8s.io/v1', kind: 'AdmissionConfiguration', plugins };
+    const files = {
+      'server.crt': certificate,
+      'server.key': key,
+      'tokens.csv': `${token},admin,admin,system:masters\n`,
+      'audit-policy.json': JSON.stringify(AUDIT_POLICY),
+      'admission.json': JSON.stringify(admission),
+      kubeconfig: this.kubeconfig({ token }),
+    };
+    for (const [name, text] of Object.entries(files)) writeFileSync(this.#path(name), text);
+    this.api = new Api(`https://127.0.0.1:${ports.api}`, this.#authority.certificate, token);
+  }
+
+  /** The text of a kubeconfig for this server with the given `user`. */
+  kubeconfig(user: object): string {
+    const cluster = {
+      server: `https://127.0.0.1:${this.#ports.api}`,
+      'certificate-authority-data': Buffer.from(this.#authority.certificate).toString('base64'),
+    };
+    return JSON.stringify({
+      apiVersion: 'v1',
+      kind: 'Config',
+      'current-context': 'test',
+      contexts: [{ name: 'test', context: { cluster: 'test', user: 'test' } }],
+      clusters: [{ name: 'test', cluster }],
+      users: [{ name: 'test', user }],
+    });
+  }
+
+  /** Runs kubectl against this server and no other; throws where it fails. */
+  async kubectl(...args: readonly string[]): Promise<{ readonly stdout: string; readonly stderr: string }> {
+    const env = { HOME: this.folder, KUBECONFIG: this.#path('kubeconfig') };
+    return await promisify(execFile)(binary('kubectl'), args, { env });
+  }
+
+  /** Kills the API server, and starts it again after `during`. The controllers too: they would back off for up to a minute. */
+  async whileDown(during: () => Promise<void>): Promise<void> {
+    await this.#kill('kube-controller-manager');
+    await this.#kill('kube-apiserver');
+    try {
+      await during();
+    } finally {
+      await this.#startServers();
+    }
+  }
+
+  /** Freezes the API server for `during`: the kernel still accepts its connections, and nothing is answered. */
+  async whileHanging(during: () => Promise<void>): Promise<void> {
+    const server = this.#running.get('kube-apiserver');
+    server?.kill('SIGSTOP');
+    try {
+      await during();
+    } finally {
+      server?.kill('SIGCONT');
+      await this.#ready();
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.api.close();
+    for (const name of [...this.#running.keys()].reverse()) await this.#kill(name);
+    rmSync(this.folder, { recursive: true, force: true });
+  }
+
+  #startEtcd(): void {
+    const clients = `http://127.0.0.1:${this.#ports.etcd}`;
+    const peers = `http://127.0.0.1:${this.#ports.etcdPeers}`;
+    this.#spawn('etcd', {
+      'data-dir': 'etcd',
+      'unsafe-no-fsync': true,
+      'listen-client-urls': clients,
+      'advertise-client-urls': clients,
+      'listen-peer-urls': peers,
+      'initial-advertise-peer-urls': peers,
+      'initial-cluster': `default=${peers}`,
+    });
+  }
+
+  async #startServers(): Promise<void> {
+    this.#spawn('kube-apiserver', {
+      'etcd-servers': `http://127.0.0.1:${this.#ports.etcd}`,
+      'bind-address': '127.0.0.1',
+      'advertise-address': '127.0.0.1',
+      'secure-port': this.#ports.api,
+      'tls-cert-file': 'server.crt',
+      'tls-private-key-file': 'server.key',
+      'service-account-issuer': 'https://kubernetes.default.svc',
+      'service-account-key-file': 'server.crt',
+      'service-account-signing-key-file': 'server.key',
+      'service-cluster-ip-range': '10.96.0.0/24',
+      'endpoint-reconciler-type': 'none',
+      'authorization-mode': 'RBAC',
+      'token-auth-file': 'tokens.csv',
+      'admission-control-config-file': 'admission.json',
+      'audit-policy-file': 'audit-policy.json',
+      'audit-log-path': this.audit.file,
+    });
+    await this.#ready();
+    this.#spawn('kube-controller-manager', {
+      kubeconfig: 'kubeconfig',
+      controllers: CONTROLLERS,
+      'leader-elect': false,
+      'secure-port': 0,
+      'kube-api-qps': 200,
+      'kube-api-burst': 400,
+    });
+  }
+
+  async #ready(): Promise<void> {
+    await until('the API server is ready', async () => {
+      for (const [name, child] of this.#running) {
+        if (hasEnded(child)) {
+          throw new Error(`${name} ended:\n${readFileSync(this.#path(`${name}.log`), 'utf8').slice(-3000)}`);
+        }
+      }
+      return (await this.api.status('/readyz')) === 200;
+    });
+  }
+
+  #spawn(name: BinaryName, options: Readonly<Record<string, string | number | boolean>>): void {
+    const args = Object.entries(options).map(([key, value]) => `--${key}=${String(value)}`);
+    const log = openSync(this.#path(`${name}.log`), 'a');
+    // Collecting garbage less often saves much of the CPU time of a start.
+    const env = { GOGC: '400' };
+    this.#running.set(
+      name,
+      spawn(binary(name), args, { cwd: this.folder, env, stdio: ['ignore', log, log] }),
+    );
+    closeSync(log);
+  }
+
+  async #kill(name: BinaryName): Promise<void> {
+    const child = this.#running.get(name);
+    this.#running.delete(name);
+    if (child === undefined || hasEnded(child)) return;
+    child.kill('SIGKILL');
+    await once(child, 'exit');
+  }
+
+  #path(name: string): string {
+    return join(this.folder, name);
+  }
+}
+
+function hasEnded(child: ChildProcess): boolean {
+  return child.exitCode !== null || child.signalCode !== null;
+}
+
+/** Below the kernel's ephemeral range, so that no other socket is handed the port while its server is down. */
+async function freePort(): Promise<number> {
+  const port = randomInt(12_000, 30_000);
+  const server = createServer().listen(port, '127.0.0.1');
+  try {
+    await once(server, 'listening');
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error;
+    return await freePort();
+  }
+  await once(server.close(), 'close');
+  return port;
+}

@@ -1,0 +1,67 @@
+import { readFileSync, statSync } from 'node:fs';
+
+/** Leaves out the tests, the controllers and the server itself: the rest is the agents', whether authenticated or not. */
+export const AUDIT_POLICY = {
+  apiVersion: 'audit.k8s.io/v1',
+  kind: 'Policy',
+  omitStages: ['RequestReceived'],
+  rules: [
+    { level: 'None', userGroups: ['system:masters'] },
+    { level: 'None', nonResourceURLs: ['*'] },
+    { level: 'Metadata' },
+  ],
+};
+
+/** A request of an agent, as the API server logged it. */
+export interface AuditedRequest {
+  /** Such as `create pods/eviction`. */
+  readonly permission: string;
+  readonly uri: string;
+  readonly name: string | undefined;
+  readonly status: number | undefined;
+  readonly atMs: number;
+}
+
+interface AuditEvent {
+  readonly auditID: string;
+  readonly verb: string;
+  readonly requestURI: string;
+  readonly requestReceivedTimestamp: string;
+  readonly objectRef?: { readonly resource: string; readonly subresource?: string; readonly name?: string };
+  readonly responseStatus?: { readonly code: number };
+}
+
+/** The API server's audit log, read as it grows. */
+export class ServerAudit {
+  readonly file: string;
+  /** By ID, since a watch is logged at its start and at its end. */
+  readonly #requests = new Map<string, AuditedRequest>();
+  #readBytes = 0;
+
+  constructor(file: string) {
+    this.file = file;
+  }
+
+  requests(): readonly AuditedRequest[] {
+    if (statSync(this.file).size > this.#readBytes) {
+      const bytes = readFileSync(this.file);
+      const end = bytes.lastIndexOf('\n') + 1;
+      for (const line of bytes.toString('utf8', this.#readBytes, end).split('\n').slice(0, -1)) {
+        this.#add(JSON.parse(line) as AuditEvent);
+      }
+      this.#readBytes = end;
+    }
+    return [...this.#requests.values()];
+  }
+
+  #add({ objectRef, ...event }: AuditEvent): void {
+    const resource = [objectRef?.resource, objectRef?.subresource].filter((part) => part !== undefined);
+    this.#requests.set(event.auditID, {
+      permission: `${event.verb} ${resource.join('/')}`,
+      uri: decodeURIComponent(event.requestURI),
+      name: objectRef?.name,
+      status: event.responseStatus?.code,
+      atMs: Date.parse(event.requestReceivedTimestamp),
+    });
+  }
+}

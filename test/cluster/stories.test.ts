@@ -1,0 +1,227 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { beside } from '../e2e/agent-on-node.ts';
+import { BINDINGS, Cluster, SERVICE_ACCOUNT } from './cluster.ts';
+import { EVICT, play, type Story } from './story.ts';
+import { until } from './until.ts';
+
+const FIRST_SEED = Number(process.env['NODEQOS_SEED'] ?? 1);
+const SEED_COUNT = Number(process.env['NODEQOS_SEEDS'] ?? 1);
+/** So many seeds share a control plane. Each has an agent of some 120 MB. */
+const SIDE_BY_SIDE = 20;
+const SEEDS = Array.from({ length: SEED_COUNT }, (_, index) => FIRST_SEED + index);
+const BATCHES = SEEDS.flatMap((_, index) =>
+  index % SIDE_BY_SIDE === 0 ? [SEEDS.slice(index, index + SIDE_BY_SIDE)] : [],
+);
+
+/** Without the fallback of `auto`, which a slow machine would set off in a story that is not about it. */
+const API_ONLY = { evictor: 'api' };
+/** Long enough for the agent to run through all tries of one eviction, and for its watch to back off. */
+const OUTAGE_MS = 10_000;
+/** The same where each try takes `api.deadline`. */
+const HANG_MS = 25_000;
+const SHORT_DEADLINE = { deadline: '3s' };
+/** The watch's backoff for a refusal that lasts. */
+const LONGEST_BACKOFF_MS = 30_000;
+
+let cluster: Cluster;
+
+async function install(...components: readonly string[]): Promise<void> {
+  await cluster.install('enforce', ['evict', ...components]);
+}
+
+async function beginEvicting(story: Story): Promise<void> {
+  await story.beginShortage();
+  await story.until('an eviction is begun', () => story.node.records('evicting').length > 0);
+}
+
+/** The cache exceeds its request, so it may go in the place of a hog that a budget protects. Its successor does not. */
+async function beginWithBudgets(
+  story: Story,
+  budgets: readonly string[],
+  eviction: object = {},
+): Promise<void> {
+  await story.start({ eviction: { ...API_ONLY, backOff: '4s', ...eviction } });
+  for (const name of budgets) await story.protectHog(name);
+  for (const cache of story.node.running('cache')) story.mayGo.add(cache);
+  await story.beginShortage();
+}
+
+describe.each(BATCHES.map((seeds) => [seeds.join(' '), seeds] as const))('seeds %s', (_, seeds) => {
+  beforeAll(async () => {
+    cluster = await Cluster.start();
+    await install();
+  });
+  afterAll(() => cluster.stop());
+
+  describe('while the API server is well', { concurrent: seeds.length <= 4 }, () => {
+    it('a token that is bad for a moment costs no pod but the hog', () =>
+      play(cluster, seeds, (each) =>
+        each(async (story) => {
+          await story.start({ eviction: API_ONLY });
+          story.node.setToken('rubbish');
+          await story.beginShortage();
+          await story.hogAnswered(401);
+          await sleep(story.random.whole(0, 2000));
+          story.node.setToken(cluster.installation.token);
+          await story.hogReplaced();
+        }),
+      ));
+
+    it.each([
+      ['a budget', ['one'], 429],
+      ['two budgets', ['one', 'two'], 500],
+    ])(
+      'with %s over the hog, only pods above their requests go, and the remedy is named',
+      (_name, budgets, status) =>
+        play(cluster, seeds, (each) =>
+          each(async (story) => {
+            const { node } = story;
+            await beginWithBudgets(story, budgets);
+            await story.until('the cache is evicted', () =>
+              node.requests(EVICT).some((one) => one.status === 201),
+            );
+            await story.until('the remedy is on record', () =>
+              JSON.stringify(node.records('no-eviction')).includes('budgetRefused: delete'),
+            );
+            await story.hogAnswered(status, 2);
+            await story.removeBudgets();
+            await story.hogReplaced();
+            expect(node.requests('delete pods')).toEqual([]);
+          }),
+        ),
+    );
+
+    it('budgetRefused: retry asks until the budget lets the hog go', () =>
+      play(cluster, seeds, (each) =>
+        each(async (story) => {
+          await beginWithBudgets(story, ['one'], { budgetRefused: 'retry' });
+          await story.until('one round of retries has failed', () => /asked \d+ times/.test(story.node.log));
+          const refusals = story.node.requests(EVICT).filter(({ status }) => status === 429).length;
+          await story.hogAnswered(429, refusals + 1);
+          await story.removeBudgets();
+          await story.hogReplaced();
+        }),
+      ));
+
+    it('apply with another node’s name leaves the protection as it is, and ends with 65', () =>
+      play(cluster, seeds, (each) =>
+        each(async (story) => {
+          const { tree, name } = story.node;
+          const apply = (node: string) => beside(['apply', '--root', tree.root, '--node-name', node]);
+          const protection = (): readonly string[] =>
+            ['memory.min', 'memory.low', 'burstable/memory.low'].map((file) =>
+              tree.read(`sys/fs/cgroup/kubepods/${file}`),
+            );
+          await story.prepare({ api: { deadline: '60s' } });
+          expect(await apply(name)).toMatchObject({ status: 0 });
+          const before = protection();
+          expect(before).not.toContain('0\n');
+          const { status } = await apply('node-without-pods');
+          expect([status, protection()]).toEqual([65, before]);
+        }),
+      ));
+  });
+
+  it('components/override-budgets deletes the hog that a budget protects', async ({ onTestFinished }) => {
+    onTestFinished(() => install());
+    await install('override-budgets');
+    await play(cluster, seeds, (each) =>
+      each(async (story) => {
+        await story.start({ eviction: API_ONLY });
+        await story.protectHog('one');
+        await story.beginShortage();
+        await story.hogAnswered(429);
+        await story.hogReplaced();
+        expect(story.node.requests('delete pods')[0]).toMatchObject({ name: story.hog });
+      }),
+    );
+  });
+
+  it('a deleted service account costs no pod but the hog, once it is back', () =>
+    play(cluster, seeds, async (each) => {
+      const { api } = cluster.plane;
+      await each((story) => story.start({ eviction: API_ONLY }));
+      await api.send('DELETE', SERVICE_ACCOUNT);
+      try {
+        await until(
+          'the server has forgotten the token',
+          async () => (await api.status('/version', cluster.installation.token)) === 401,
+        );
+        await each(async (story) => {
+          await story.beginShortage();
+          await story.hogAnswered(401, 3);
+        });
+      } finally {
+        await install();
+      }
+      await each(async (story) => {
+        story.node.setToken(cluster.installation.token);
+        await story.hogReplaced();
+      });
+    }));
+
+  it('an API server that hangs costs no pod but the hog', () =>
+    play(cluster, seeds, async (each) => {
+      await each((story) => story.start({ eviction: API_ONLY, api: SHORT_DEADLINE }));
+      await cluster.plane.whileHanging(async () => {
+        await each(beginEvicting);
+        await sleep(HANG_MS);
+      });
+      await each((story) => story.hogReplaced());
+    }));
+
+  it('with evictor: auto the hog is ended through its cgroup while the API server hangs', () =>
+    play(cluster, seeds, async (each) => {
+      await each((story) => story.start());
+      await cluster.plane.whileHanging(() =>
+        each(async (story) => {
+          await story.beginShortage();
+          await story.until('the hog is killed', () => story.node.tree.killed.includes(story.hog));
+          await story.shortageOver();
+          expect(story.node.records('evicting')[0]).toMatchObject({ evictor: 'api' });
+        }),
+      );
+    }));
+
+  it('an API server that is down when the shortage begins costs no pod but the hog', () =>
+    play(cluster, seeds, async (each) => {
+      await each((story) => story.start({ eviction: API_ONLY }));
+      await cluster.plane.whileDown(async () => {
+        await each(beginEvicting);
+        await sleep(OUTAGE_MS);
+      });
+      await each((story) => story.hogReplaced());
+    }));
+
+  it('the first 403 of a restarted API server is neither blamed on the role nor followed by the longest backoff', () =>
+    play(cluster, seeds, async (each) => {
+      await each((story) => story.start());
+      // A starting server refuses until it has loaded its roles. Without the binding, no agent can miss that moment.
+      await cluster.plane.api.send('DELETE', `${BINDINGS}/nodeqos-pods-reader`);
+      try {
+        await cluster.plane.whileDown(() => sleep(OUTAGE_MS));
+        await each((story) => story.until('it is refused', () => sinceRefusalMs(story).length > 0));
+      } finally {
+        await install();
+      }
+      await each(async (story) => {
+        const { node } = story;
+        const count = node.podCount + 1;
+        await node.scale('db', 2);
+        await story.until('the agent sees a new pod', async () => (await node.state())?.pods.count === count);
+        const [refusedAtMs = 0, retriedAtMs = Infinity] = sinceRefusalMs(story);
+        expect(retriedAtMs - refusedAtMs).toBeLessThan(LONGEST_BACKOFF_MS);
+        // On a slow machine the refusal does last, and then the role is rightly named.
+        const blames = node.log.split('\n').filter((line) => line.includes('ClusterRole'));
+        expect(blames.filter((line) => !(Date.parse(line.split(' ')[0] ?? '') >= retriedAtMs))).toEqual([]);
+      });
+    }));
+});
+
+/** When the server received each list or watch of an agent, from the first one that it refused. */
+function sinceRefusalMs({ node }: Story): readonly number[] {
+  const requests = node.requests('list pods', 'watch pods');
+  const first = requests.findIndex(({ status }) => status === 403);
+  return first < 0 ? [] : requests.slice(first).map(({ atMs }) => atMs);
+}
