@@ -1,7 +1,14 @@
 import type { Failure } from './exit.ts';
 import type { TimedEvent } from './model/agent-event.ts';
 import type { EvictionOutcome } from './model/eviction.ts';
-import type { FilesystemLayout, Pressure, Readings, Taint, TaintedNode } from './model/node.ts';
+import type {
+  FilesystemLayout,
+  HugepageReservation,
+  Pressure,
+  Readings,
+  Taint,
+  TaintedNode,
+} from './model/node.ts';
 import type { Pod, UsageByUid } from './model/pod.ts';
 import type { PodsRead } from './model/pods-read.ts';
 import type { TickRecord } from './model/tick.ts';
@@ -22,6 +29,8 @@ export interface SignalLook {
   /** null: the kernel has none. Absent: not looked. */
   readonly psi?: Pressure | null;
   readonly memAvailableBytes?: bigint;
+  /** What memory.available excludes; absent where that is nothing. */
+  readonly hugepages?: HugepageReservation;
   readonly layout: FilesystemLayout;
   /** What could not be read and what follows from that, one sentence each. */
   readonly lacks: readonly string[];

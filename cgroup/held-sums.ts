@@ -28,7 +28,7 @@ export interface HeldUp {
  */
 export function holdUp(differences: Differences, notLowered: ReadonlySet<string> = new Set()): HeldUp {
   const { differing, summary } = differences;
-  const lowerings = differing.filter((entry) => isHeld(entry, notLowered));
+  const lowerings = differing.filter((entry) => notLowered.has(keyOf(entry)) && mayLower(entry));
   if (lowerings.length === 0) return { differences, held: new Set() };
   const held = new Set(lowerings.map(keyOf));
   return {
@@ -45,8 +45,21 @@ export function holdUp(differences: Differences, notLowered: ReadonlySet<string>
   };
 }
 
-function isHeld(entry: PlanEntry, notLowered: ReadonlySet<string>): boolean {
-  if (!notLowered.has(keyOf(entry))) return false;
+/** The entries of a plan with every write that may lower a memory.min or memory.low turned into `keep`. */
+export function raisesOnly(entries: readonly PlanEntry[]): readonly PlanEntry[] {
+  return entries.map((entry) =>
+    entry.action === 'write' && entry.file !== 'memory.high' && mayLower(entry)
+      ? { ...entry, action: 'keep', reason: `${entry.reason}; not lowered by an incomplete list of pods` }
+      : entry,
+  );
+}
+
+/** Whether `raisesOnly` has kept an entry from being written. */
+export function isHeld({ action, current, desired }: PlanEntry): boolean {
+  return action === 'keep' && current !== desired;
+}
+
+function mayLower(entry: PlanEntry): boolean {
   const current = entry.current === null ? undefined : parseLimit(entry.current);
   const desired = parseLimit(entry.desired);
   return current === undefined || desired === undefined || compareLimits(current, desired) > 0;

@@ -1,5 +1,6 @@
 import { absoluteAllocatableBytes, statusAllocatableBytes } from '../../cgroup/allocatable.ts';
 import { type EffectiveProtection, effectiveProtection } from '../../cgroup/effective.ts';
+import { isHeld, raisesOnly } from '../../cgroup/held-sums.ts';
 import type { Limit } from '../../cgroup/memory-files.ts';
 import { type Plan, planEntries, summarize } from '../../cgroup/plan.ts';
 import { desiredMemoryQos } from '../../cgroup/qos.ts';
@@ -10,6 +11,7 @@ import { type Warning, warning } from '../../cgroup/warning.ts';
 import { API_VERSION } from '../../config/api-version.ts';
 import type { CgroupDriver } from '../../config/kubelet/settings.ts';
 import type { MemoryQosPolicy } from '../../config/policy.ts';
+import { counted } from './human.ts';
 import type { PlanInputs, PlannedMachine } from './plan-inputs.ts';
 import { planWarnings } from './plan-warnings.ts';
 import { qosPods } from './qos-pods.ts';
@@ -38,8 +40,11 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
   const { machine, policy, snapshot } = inputs;
   const node = plannedNode(inputs);
   const { desired, warnings } = desiredValues(inputs);
-  const entries = planEntries(desired, snapshot);
-  const effective = snapshot === undefined ? undefined : effectiveAfter(desired, snapshot, machine);
+  const wanted = planEntries(desired, snapshot);
+  const entries = inputs.isListIncomplete === true ? raisesOnly(wanted) : wanted;
+  const held = new Set(entries.filter(isHeld).map(placeOf));
+  const written = held.size === 0 ? desired : desired.filter((value) => !held.has(placeOf(value)));
+  const effective = snapshot === undefined ? undefined : effectiveAfter(written, snapshot, machine);
   const read = [...inputs.warnings, ...(snapshot?.warnings ?? [])];
   return {
     apiVersion: API_VERSION,
@@ -52,9 +57,23 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
     },
     entries,
     summary: summarize(entries),
-    warnings: [...read, ...warnings, ...planWarnings(inputs, effective)],
+    warnings: [...read, ...warnings, ...planWarnings(inputs, effective), ...heldWarnings(held.size)],
     ...(effective === undefined ? {} : { effective }),
   };
+}
+
+function placeOf({ cgroup, file }: Pick<DesiredValue, 'cgroup' | 'file'>): string {
+  return `${cgroup ?? ''}/${file}`;
+}
+
+function heldWarnings(count: number): readonly Warning[] {
+  const values = counted(
+    BigInt(count),
+    'value of memory.min or memory.low is',
+    'values of memory.min and memory.low are',
+  );
+  const message = `${values} not lowered, since the list of pods is incomplete; give the whole list, or remove protection with nodeqos reset`;
+  return count === 0 ? [] : [warning('protection-not-lowered', message)];
 }
 
 /** Every value that is wanted, and what could not be told of the pods; the part of a plan that needs no look at limits. */

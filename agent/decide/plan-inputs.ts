@@ -28,6 +28,8 @@ export interface PlanInputs {
   readonly layout: CgroupLayout;
   /** Undefined: offline. */
   readonly snapshot: CgroupSnapshot | undefined;
+  /** Pods run on the node that `pods` lacks: the plan then lowers no protection. */
+  readonly isListIncomplete?: boolean;
   /** What reading the inputs had to say; it goes first among the plan's warnings. */
   readonly warnings: readonly Warning[];
 }

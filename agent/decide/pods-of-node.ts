@@ -1,6 +1,7 @@
 import { podWarning, type Warning, warning } from '../../cgroup/warning.ts';
 import { type Parsed, parsed, refused } from '../../config/result.ts';
 import type { Pod } from '../model/pod.ts';
+import { asAllocated } from './allocated.ts';
 import { isFinished } from './critical.ts';
 import { distinctPods } from './distinct-pods.ts';
 import { podName } from './pod-name.ts';
@@ -15,6 +16,7 @@ export interface CountedPods {
 /**
  * The pods that hold something of one node: those that are scheduled to it or name no node because they come from files,
  * each once (a static pod stands for its mirror), until they have succeeded or failed; a terminating one still counts.
+ * Each has the resources that are allocated to it, whatever a pending resize asks for.
  * `nodeName` says which node; without it the pods may name one node only. Refused: pods of several nodes without a
  * choice, and a UID that occurs twice.
  */
@@ -27,7 +29,7 @@ export function podsOfNode(pods: readonly Pod[], nodeName: string | undefined): 
   if (!distinct.ok) {
     return distinct;
   }
-  const counted = distinct.value.filter((pod) => !isFinished(pod) && !isUnscheduled(pod));
+  const counted = distinct.value.filter((pod) => !isFinished(pod) && !isUnscheduled(pod)).map(asAllocated);
   return parsed({
     pods: counted,
     warnings: [

@@ -3,10 +3,12 @@ import type { Signal } from '../../config/signal.ts';
 import type {
   FilesystemFigures,
   FilesystemLayout,
+  HugepageReservation,
   NodeFilesystems,
   Readings,
   SignalReading,
 } from '../model/node.ts';
+import { withoutHugepages } from './hugepages.ts';
 
 /** memory.stat of the cgroup2 root, as far as the node's usage needs it. */
 interface RootMemory {
@@ -26,6 +28,7 @@ export interface KubepodsMemory {
 export interface NodeCounters {
   /** MemTotal of /proc/meminfo. */
   readonly memTotalBytes?: bigint | undefined;
+  readonly hugepages?: HugepageReservation | undefined;
   readonly root?: RootMemory | undefined;
   readonly kubepods?: KubepodsMemory | undefined;
   readonly pidMax?: bigint | undefined;
@@ -55,7 +58,7 @@ export function signalReadings(counters: NodeCounters): Readings {
     add(`${name}.available`, figures === undefined ? undefined : bytesOf(name, figures));
     add(`${name}.inodesFree`, figures === undefined ? undefined : inodesOf(name, figures));
   }
-  return readings;
+  return withoutHugepages(readings, counters.hugepages);
 }
 
 /**

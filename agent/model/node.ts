@@ -17,6 +17,12 @@ export interface SignalReading {
 /** A signal that is absent was not observed: its thresholds are neither met nor forgotten. */
 export type Readings = ReadonlyMap<Signal, SignalReading>;
 
+/** Memory that is reserved for huge pages, and the capacity of the node that it is part of. */
+export interface HugepageReservation {
+  readonly reservedBytes: bigint;
+  readonly memoryCapacityBytes: bigint;
+}
+
 /** How a node's filesystems lie (kubelet: dedicatedImageFs, splitContainerImageFs). */
 export type FilesystemLayout = 'single' | 'dedicated-imagefs' | 'split';
 

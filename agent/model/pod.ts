@@ -25,6 +25,8 @@ export interface ContainerId {
 export interface StatusRequests {
   readonly allocatedRequests?: Resources;
   readonly actualRequests?: Resources;
+  /** `resources.limits`: the limits in force, which are not the spec's while a resize is pending. */
+  readonly actualLimits?: Resources;
 }
 
 export interface Container extends ResourceRequirements, StatusRequests {
@@ -102,6 +104,8 @@ export interface Pod extends StatusRequests {
   readonly hostPorts?: readonly HostPort[];
   /** Condition PodResizePending has the reason Infeasible: the node can never give what the spec asks for by now. */
   readonly isResizeInfeasible?: true;
+  /** Condition PodResizePending has the reason Deferred: the node has no room for the resize at present. */
+  readonly isResizeDeferred?: true;
   /** status.qosClass where it is one of the three. */
   readonly reportedQosClass?: QosClass;
   readonly containers: readonly Container[];

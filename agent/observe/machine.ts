@@ -3,6 +3,7 @@ import { endianness } from 'node:os';
 import type { FileTree } from '../../cgroup/file-tree.ts';
 import type { Warning } from '../../cgroup/warning.ts';
 import { warning } from '../../cgroup/warning.ts';
+import type { HugepageReservation } from '../model/node.ts';
 import { parsePageSize } from './auxiliary-vector.ts';
 import { cgroup2MountAt, type Mount, parseMounts } from './mounts.ts';
 import { ownNamespaceRoot } from './own-cgroup.ts';
@@ -15,8 +16,12 @@ export interface Machine {
   readonly memoryCapacityBytes?: bigint;
   /** MemAvailable of /proc/meminfo in bytes. */
   readonly memAvailableBytes?: bigint;
-  /** Memory set aside for huge pages of the default size, in bytes. */
+  /** Memory set aside for huge pages of all sizes, in bytes. */
   readonly hugepagesBytes?: bigint;
+  /** The sum of `hugepages-*` in the capacity of its Node, where one is given and has any. */
+  readonly nodeHugepagesBytes?: bigint;
+  /** Its kubelet has HugepageAwareEviction turned off. */
+  readonly hugepagesCountAsAvailable?: true;
   readonly pageSizeBytes: number;
   readonly kernelRelease?: string;
   /** Whether the cgroup2 mount in use has the option memory_recursiveprot. */
@@ -40,17 +45,12 @@ export const DEFAULT_PAGE_SIZE_BYTES = 4096;
  */
 export function observeMachine(root: NodeRoot): MachineObservation {
   const meminfo = readMeminfo(root.files);
-  const hugepages = meminfo.get('HugePages_Total');
-  const hugepageBytes = meminfo.get('Hugepagesize');
   const pageSize = observePageSize(root);
   const mount = observeMount(root);
   return {
     ...present('memoryCapacityBytes', meminfo.get('MemTotal')),
     ...present('memAvailableBytes', meminfo.get('MemAvailable')),
-    ...present(
-      'hugepagesBytes',
-      hugepages === undefined || hugepageBytes === undefined ? undefined : hugepages * hugepageBytes,
-    ),
+    ...present('hugepagesBytes', hugepagesIn(meminfo)),
     ...present('kernelRelease', readWord(root.files, 'proc/sys/kernel/osrelease')),
     ...present('memoryRecursiveProt', mount?.options.includes('memory_recursiveprot')),
     ...present('ownNamespaceRoot', observeOwnNamespaceRoot(root, mount)),
@@ -73,6 +73,45 @@ function readMeminfo(files: FileTree): ReadonlyMap<string, bigint> {
     }
   }
   return numbers;
+}
+
+/** `Hugetlb` (Linux 4.16) covers all page sizes, the older lines only the default one. */
+function hugepagesIn(meminfo: ReadonlyMap<string, bigint>): bigint | undefined {
+  const pages = meminfo.get('HugePages_Total');
+  const pageBytes = meminfo.get('Hugepagesize');
+  return larger(
+    meminfo.get('Hugetlb'),
+    pages === undefined || pageBytes === undefined ? undefined : pages * pageBytes,
+  );
+}
+
+function larger(a: bigint | undefined, b: bigint | undefined): bigint | undefined {
+  if (a === undefined || b === undefined) return a ?? b;
+  return a > b ? a : b;
+}
+
+/**
+ * Bytes in huge pages of all sizes right now; the pools can be resized at any time. The Node's figure may be stale, so it
+ * counts only where /proc/meminfo is missing (`files` is undefined offline), lacks the total or is another machine's.
+ */
+export function readHugepagesBytes(files: FileTree | undefined, machine: Machine): bigint | undefined {
+  const meminfo = files === undefined ? new Map<string, bigint>() : readMeminfo(files);
+  const isComplete = meminfo.has('Hugetlb') && meminfo.get('MemTotal') === machine.memoryCapacityBytes;
+  return larger(hugepagesIn(meminfo), isComplete ? undefined : machine.nodeHugepagesBytes);
+}
+
+/** What memory.available has to exclude right now; undefined where that is nothing. */
+export function readHugepageReservation(
+  files: FileTree | undefined,
+  machine: Machine,
+): HugepageReservation | undefined {
+  const { memoryCapacityBytes, hugepagesCountAsAvailable } = machine;
+  if (memoryCapacityBytes === undefined || hugepagesCountAsAvailable === true) return undefined;
+  const reservedBytes = readHugepagesBytes(files, machine) ?? 0n;
+  // A capacity below the pools, such as a container's, does not include them; subtracting would meet every threshold for ever.
+  return reservedBytes === 0n || reservedBytes > memoryCapacityBytes
+    ? undefined
+    : { reservedBytes, memoryCapacityBytes };
 }
 
 /** MemAvailable of a root's /proc/meminfo in bytes; undefined where it does not say. */

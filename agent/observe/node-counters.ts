@@ -5,7 +5,7 @@ import type { KubepodsMemory, NodeCounters } from '../decide/signals.ts';
 import type { NodeFilesystems } from '../model/node.ts';
 import { CgroupReader } from './cgroup-reader.ts';
 import { filesystemsOf } from './disk.ts';
-import type { Machine } from './machine.ts';
+import { type Machine, readHugepageReservation } from './machine.ts';
 import { type ProcNumbers, readProc } from './proc.ts';
 import type { NodeRoot } from './root.ts';
 
@@ -26,6 +26,7 @@ export function readNodeCounters(root: NodeRoot, layout: CgroupLayout, machine: 
   );
   const counters = {
     memTotalBytes: machine.memoryCapacityBytes,
+    hugepages: readHugepageReservation(root.files, machine),
     root: { anonBytes: stat.anon, fileBytes: stat.file, inactiveFileBytes: stat.inactive_file },
     kubepods: readKubepods(root, layout.kubepods, reader),
     ...readProc(root.files),

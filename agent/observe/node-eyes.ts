@@ -41,6 +41,7 @@ function lookAtSignals({ root, layout, machine }: Omit<NodeParts, 'pods'>, nowMs
     readings,
     psi: counters.memoryPressure ?? null,
     ...(memAvailableBytes === undefined ? {} : { memAvailableBytes }),
+    ...(counters.hugepages === undefined ? {} : { hugepages: counters.hugepages }),
     layout: filesystemLayout(counters.filesystems),
     lacks: [...warnings.map(({ message }) => message), ...lacks],
   };

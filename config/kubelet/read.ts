@@ -10,7 +10,7 @@ import { isZero, withDefaults } from './defaults.ts';
 import { readEviction } from './eviction.ts';
 import { KUBELET_FIELDS } from './fields.ts';
 import { readReserved } from './reserved.ts';
-import { checkRules, memoryQosGateOf } from './rules.ts';
+import { checkRules, statedGate } from './rules.ts';
 import type { KubeletSettings } from './settings.ts';
 import { checkShape } from './shape.ts';
 
@@ -130,7 +130,6 @@ function deriveSettings(configuration: PlainRecord, sources: readonly Source[]):
   const text = (field: string): string => asString(configuration[field]) ?? '';
   const number = (field: string): number | undefined =>
     typeof configuration[field] === 'number' ? configuration[field] : undefined;
-  const gate = memoryQosGateOf(configuration);
   const period = parseDuration(text('evictionPressureTransitionPeriod'));
   return {
     errors: [...eviction.errors, ...kubeReserved.errors, ...systemReserved.errors, ...rules.errors],
@@ -142,9 +141,7 @@ function deriveSettings(configuration: PlainRecord, sources: readonly Source[]):
       memoryThrottlingFactor: number('memoryThrottlingFactor') ?? null,
       memoryReservationPolicy:
         text('memoryReservationPolicy') === 'TieredReservation' ? 'TieredReservation' : 'None',
-      memoryQosGate: gate ?? true,
-      memoryQosGateStatedFalse: gate === false,
-      ...(gate === true ? { memoryQosGateStatedTrue: true } : {}),
+      ...gateSettings(configuration),
       cgroupDriver: text('cgroupDriver') === 'systemd' ? 'systemd' : 'cgroupfs',
       cgroupDriverStated: sources.some(({ record }) => !isZero(record['cgroupDriver'])),
       cgroupRoot: text('cgroupRoot') || '/',
@@ -179,4 +176,21 @@ function shutdownGrace(configuration: PlainRecord): Pick<KubeletSettings, 'shutd
     seconds: Number(asInteger(valueAt(range, 'shutdownGracePeriodSeconds')) ?? 0n),
   }));
   return ranges.length === 0 ? {} : { shutdownGraceByPriority: ranges };
+}
+
+function gateSettings(
+  configuration: PlainRecord,
+): Pick<
+  KubeletSettings,
+  'memoryQosGate' | 'memoryQosGateStatedFalse' | 'memoryQosGateStatedTrue' | 'hugepageGateStatedFalse'
+> {
+  const memoryQos = statedGate(configuration, 'MemoryQoS');
+  return {
+    memoryQosGate: memoryQos ?? true,
+    memoryQosGateStatedFalse: memoryQos === false,
+    ...(memoryQos === true ? { memoryQosGateStatedTrue: true } : {}),
+    ...(statedGate(configuration, 'HugepageAwareEviction') === false
+      ? { hugepageGateStatedFalse: true }
+      : {}),
+  };
 }

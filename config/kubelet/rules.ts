@@ -31,9 +31,9 @@ export function checkRules(configuration: PlainRecord): Faults {
   };
 }
 
-/** What the MemoryQoS gate is stated to be; null counts as false, as Go decodes it. */
-export function memoryQosGateOf(configuration: PlainRecord): boolean | undefined {
-  const value = valueAt(asRecord(configuration['featureGates']), 'MemoryQoS');
+/** What a feature gate is stated to be; null counts as false, as Go decodes it. */
+export function statedGate(configuration: PlainRecord, name: string): boolean | undefined {
+  const value = valueAt(asRecord(configuration['featureGates']), name);
   return value === null ? false : typeof value === 'boolean' ? value : undefined;
 }
 
@@ -59,7 +59,7 @@ function cgroupFaults(configuration: PlainRecord): readonly Fault[] {
 }
 
 function gateFaults(configuration: PlainRecord): readonly Fault[] {
-  if (memoryQosGateOf(configuration) !== false) {
+  if (statedGate(configuration, 'MemoryQoS') !== false) {
     return [];
   }
   const faults: Fault[] = [];

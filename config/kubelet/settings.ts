@@ -25,6 +25,8 @@ export interface KubeletSettings {
   readonly memoryQosGateStatedFalse: boolean;
   /** Stated true, which a kubelet before 1.37 needs. */
   readonly memoryQosGateStatedTrue?: true;
+  /** HugepageAwareEviction is stated false: memory.available counts huge pages as available, as before 1.37. */
+  readonly hugepageGateStatedFalse?: true;
   readonly cgroupDriver: CgroupDriver;
   readonly cgroupDriverStated: boolean;
   readonly cgroupRoot: string;

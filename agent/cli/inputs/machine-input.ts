@@ -2,8 +2,14 @@ import { parseQuantity, quantityToInteger } from '../../../config/numbers/quanti
 import { EXIT, Failure } from '../../exit.ts';
 import type { NodeObject } from '../../model/node.ts';
 import type { CapturedTexts } from '../../observe/captured/captured-inputs.ts';
-import { DEFAULT_PAGE_SIZE_BYTES, type MachineObservation, observeMachine } from '../../observe/machine.ts';
+import {
+  DEFAULT_PAGE_SIZE_BYTES,
+  type MachineObservation,
+  observeMachine,
+  readHugepagesBytes,
+} from '../../observe/machine.ts';
 import { readNodeFile, readNodeText } from '../../observe/node-object.ts';
+import { present } from '../../observe/present.ts';
 import type { NodeRoot } from '../../observe/root.ts';
 
 /** What the command line says of the machine. */
@@ -33,12 +39,15 @@ export function machineOf(
     root === undefined ? { pageSizeBytes: DEFAULT_PAGE_SIZE_BYTES, warnings: [] } : observeMachine(root);
   const { memoryCapacityBytes, ...rest } = seen;
   const capacity = statedCapacityBytes(args, nodeObject, captured) ?? memoryCapacityBytes;
-  return {
+  const nodeHugepagesBytes = nodeObject?.hugepagesCapacityBytes ?? 0n;
+  const machine = {
     ...rest,
+    ...(nodeHugepagesBytes === 0n ? {} : { nodeHugepagesBytes }),
     // No machine has 0 bytes: a file that says so does not know.
     ...(capacity === undefined || capacity <= 0n ? {} : { memoryCapacityBytes: capacity }),
-    ...(args.pageSize === undefined ? {} : { pageSizeBytes: pageSizeOf(args.pageSize), warnings: [] }),
+    ...statedPageSize(args),
   };
+  return { ...machine, ...present('hugepagesBytes', readHugepagesBytes(root?.files, machine)) };
 }
 
 /** What is given now wins over what a capture was given; in each, a capacity wins over a Node. */
@@ -60,6 +69,10 @@ export function capacityOf(text: string): bigint {
   if (bytes <= 0n)
     throw new Failure(EXIT.usage, `--memory-capacity ${text}: a capacity is above 0, such as 16Gi`);
   return bytes;
+}
+
+function statedPageSize({ pageSize }: MachineArguments): Partial<MachineObservation> {
+  return pageSize === undefined ? {} : { pageSizeBytes: pageSizeOf(pageSize), warnings: [] };
 }
 
 function pageSizeOf(text: string): number {

@@ -57,7 +57,8 @@ export function loadSetup(
     files,
     policy: memoryQosPolicy(kubelet, nodeqos, whatIfOf(args)),
     nodeObject,
-    machine,
+    machine:
+      kubelet.hugepageGateStatedFalse === true ? { ...machine, hugepagesCountAsAvailable: true } : machine,
     layout: cgroupLayout(driver.driver, kubelet.cgroupRoot),
     places: {
       named: args.pods,

@@ -2,6 +2,7 @@ import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { formatFinding, type TextFile } from '../../../config/finding.ts';
 import { readDocuments } from '../../../config/text/document.ts';
 import { foreignStatistics, type StatisticsOf } from '../../decide/foreign-statistics.ts';
+import { withoutHugepages } from '../../decide/hugepages.ts';
 import { filesystemLayout, signalReadings } from '../../decide/signals.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import type { FilesystemLayout, Readings } from '../../model/node.ts';
@@ -10,6 +11,7 @@ import { capturedTexts } from '../../observe/captured/captured-inputs.ts';
 import { readCgroupUsage } from '../../observe/cgroup-usage.ts';
 import { filesystemsOf } from '../../observe/disk.ts';
 import { readInputFile } from '../../observe/input-file.ts';
+import { readHugepageReservation } from '../../observe/machine.ts';
 import { readNodeCounters } from '../../observe/node-counters.ts';
 import { readSummary, type SummaryStatistics } from '../../observe/summary/summary.ts';
 import type { NodeInputs } from './inputs.ts';
@@ -56,14 +58,19 @@ export function storageWarning(source: StatsSource, inputs: NodeInputs): readonl
 /** Signals of one look. */
 export interface SignalStatistics {
   readonly readings: Readings;
+  /** The pods' statistics, where they come with the signals: in a summary. */
+  readonly usage?: UsageByUid;
   readonly warnings: readonly Warning[];
 }
 
 /** Reads the signals, from a summary or from /proc, the tree and the disks. Throws Failure. */
 export function loadReadings(source: StatsSource, inputs: StatisticsInputs): SignalStatistics {
   const summary = summaryOf(source, inputs);
-  if (summary !== undefined) return { readings: summary.readings, warnings: doubtful(summary) };
   const { root, layout, machine } = inputs;
+  if (summary !== undefined) {
+    const readings = withoutHugepages(summary.readings, readHugepageReservation(root?.files, machine));
+    return { readings, usage: summary.usage, warnings: doubtful(summary) };
+  }
   if (root === undefined) {
     const message = 'offline no signal is observed; give --stats summary:PATH';
     return { readings: new Map(), warnings: [warning('no-signals', message)] };

@@ -3,9 +3,11 @@ import type { PlanEntry } from '../../../cgroup/plan.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import type { NodeRoot } from '../../observe/root.ts';
 import { defineCommand } from '../console/command.ts';
+import { sayWarnings } from '../console/document.ts';
 import type { Io } from '../console/io.ts';
 import { NODE_OPTIONS, OUTPUT_OPTIONS, WHAT_IF_OPTIONS } from '../console/options.ts';
 import type { OutputFormat } from '../console/print.ts';
+import { coverageOf } from '../inputs/coverage.ts';
 import { loadInputs } from '../inputs/inputs.ts';
 import type { InputArguments } from '../inputs/node-setup.ts';
 import { applyResult, printApplyResult, statusOfResults } from './apply-result.ts';
@@ -37,7 +39,7 @@ interface ApplyArguments extends InputArguments {
 
 /**
  * Writes the plan of a node once. The lock is held from before the tree is read until the last write, so that no other
- * nodeqos writes in between. Throws Failure.
+ * nodeqos writes in between. Throws Failure; 65 for a list of pods that is not this node's.
  */
 async function applyPlan(args: ApplyArguments, io: Io): Promise<ExitStatus> {
   const inputs = await loadInputs(args, io, { pods: 'required', cgroups: 'required' });
@@ -46,6 +48,11 @@ async function applyPlan(args: ApplyArguments, io: Io): Promise<ExitStatus> {
     throw new Failure(EXIT.usage, 'apply writes to a node, so it takes no --offline; use plan --offline');
   }
   const places = writablePlaces(root, inputs.nodeqos.stateDir);
+  const { foreign } = coverageOf(inputs);
+  if (foreign !== undefined) {
+    sayWarnings(io, inputs.warnings);
+    throw new Failure(EXIT.badData, `nothing was written: ${foreign}`);
+  }
   const { plan, results } = await withWriteSession(
     root,
     places,

@@ -65,8 +65,8 @@ function summaryLine({ summary }: MemoryQosPlan, hidden: number): string {
 }
 
 /** 0 and max that are there already are most of a plan and say nothing to a reader. */
-function isRestingDefault({ action, file, desired }: PlanEntry): boolean {
-  return action === 'keep' && desired === (file === 'memory.high' ? 'max' : '0');
+function isRestingDefault({ action, file, current, desired }: PlanEntry): boolean {
+  return action === 'keep' && current === desired && desired === (file === 'memory.high' ? 'max' : '0');
 }
 
 /** Node and tiers first, then pods by namespace and name; within a pod, the pod and then its containers as they come. */
@@ -132,7 +132,7 @@ function withoutResult(reason: string, desired: string): string {
 function changeText(action: PlanEntry['action'], current: string | null, desired: string): string {
   switch (action) {
     case 'keep':
-      return desired;
+      return current === desired ? desired : `${current ?? 'unknown'} (not ${desired})`;
     case 'missing':
       return `(missing) ${desired}`;
     case 'write':

@@ -1,4 +1,5 @@
 import { API_VERSION } from '../../../config/api-version.ts';
+import { asAllocated } from '../../decide/allocated.ts';
 import { distinctPods } from '../../decide/distinct-pods.ts';
 import { podEntry } from '../../decide/pod-entry.ts';
 import { podWarnings } from '../../decide/pod-warnings.ts';
@@ -74,7 +75,7 @@ function listedPods(pods: readonly Pod[], nodeName: string | undefined, source: 
   if (!distinct.ok) {
     throw new Failure(EXIT.badData, `${source}${distinct.message}`);
   }
-  return distinct.value;
+  return distinct.value.map(asAllocated);
 }
 
 /**

@@ -1,10 +1,12 @@
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { evictionThresholds } from '../../../config/policy.ts';
+import { coverageWarnings } from '../../decide/list-coverage.ts';
 import { type NodeLook, type NodeStatus, nodeStatus, withAgentMemory } from '../../decide/node-status.ts';
 import { readMemoryPressure } from '../../observe/proc.ts';
 import type { NodeRoot } from '../../observe/root.ts';
 import { findRunningAgent } from '../../observe/running-agent.ts';
 import type { Io } from '../console/io.ts';
+import { coverageOf } from '../inputs/coverage.ts';
 import { loadInputs, type NodeInputs } from '../inputs/inputs.ts';
 import type { InputArguments } from '../inputs/node-setup.ts';
 import { loadReadings } from '../inputs/statistics.ts';
@@ -31,13 +33,14 @@ export async function lookAtNode(args: LookArguments, io: Io): Promise<NodeGlanc
     cgroups: 'unless-summary',
     statistics: 'required',
   });
-  const { readings, warnings } = loadReadings(statsSource(args.stats, inputs), inputs);
+  const { readings, usage, warnings } = loadReadings(statsSource(args.stats, inputs), inputs);
+  const ofList = inputs.podsRead === undefined ? [] : coverageWarnings(coverageOf(inputs, usage));
   const thresholds = evictionThresholds(inputs.kubelet, inputs.nodeqos);
   const seen = nodeStatus(readings, thresholds, lookAt(inputs));
   const known = await withAgent(seen, inputs, args.listen ?? inputs.nodeqos.listen);
   return {
     status: known.status,
-    warnings: [...inputs.warnings, ...warnings, ...known.warnings],
+    warnings: [...inputs.warnings, ...ofList, ...warnings, ...known.warnings],
     root: inputs.root,
     hugepagesBytes: inputs.machine.hugepagesBytes,
   };

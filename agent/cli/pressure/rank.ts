@@ -1,6 +1,7 @@
 import type { Warning } from '../../../cgroup/warning.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
 import { SIGNALS, type Signal } from '../../../config/signal.ts';
+import { coverageWarnings } from '../../decide/list-coverage.ts';
 import { standingWarnings } from '../../decide/pod-standing.ts';
 import { rankPods } from '../../decide/rank.ts';
 import { starvedResource } from '../../decide/usage.ts';
@@ -9,6 +10,7 @@ import { defineCommand } from '../console/command.ts';
 import { sayWarnings } from '../console/document.ts';
 import { NODE_OPTIONS, OUTPUT_OPTIONS, STATS_OPTIONS } from '../console/options.ts';
 import { printDocument } from '../console/print.ts';
+import { coverageOf } from '../inputs/coverage.ts';
 import type { NodeInputs } from '../inputs/inputs.ts';
 import { loadInputs } from '../inputs/inputs.ts';
 import { loadUsage, storageWarning } from '../inputs/statistics.ts';
@@ -67,6 +69,7 @@ export const rankCommand = defineCommand({
     };
     const warnings = [
       ...inputs.warnings,
+      ...coverageWarnings(coverageOf(inputs, usage.usage)),
       ...usage.warnings,
       ...diskWarnings(signal, source, inputs),
       ...standingWarnings(inputs.pods, rules),

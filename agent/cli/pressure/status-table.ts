@@ -100,7 +100,9 @@ function memoryNotes(view: StatusView): readonly string[] {
   }
   const hugepages = view.hugepagesBytes ?? 0n;
   if (hugepages > 0n) {
-    notes.push(`${humanBytes(hugepages)} are set aside as huge pages; memory.available counts them as free.`);
+    notes.push(
+      `${humanBytes(hugepages)} are set aside as huge pages; memory.available excludes them unless the feature gate HugepageAwareEviction is false.`,
+    );
   }
   return notes;
 }

@@ -2,6 +2,7 @@ import type { TextFile } from '../../../config/finding.ts';
 import { pathSignature } from '../../../config/watch.ts';
 import { credibleReadings } from '../../decide/credible.ts';
 import type { StatisticsOf } from '../../decide/foreign-statistics.ts';
+import { withoutHugepages } from '../../decide/hugepages.ts';
 import { Failure } from '../../exit.ts';
 import type { Pod } from '../../model/pod.ts';
 import { readInputFile } from '../../observe/input-file.ts';
@@ -100,7 +101,7 @@ function feedEyes(
       if (statistics instanceof Failure) {
         return { ...seen, readings: new Map(), lacks: [statistics.message, ...lacking] };
       }
-      const { readings, lacks } = credibleReadings(statistics.readings);
+      const { readings, lacks } = credibleReadings(withoutHugepages(statistics.readings, seen.hugepages));
       const { layout } = statistics;
       const timed = times.onMonotonicClock(readings, nowMs, clock.wallMs());
       return { ...seen, readings: timed, layout, lacks: [...lacks, ...statistics.doubts, ...lacking] };

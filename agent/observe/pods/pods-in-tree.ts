@@ -2,6 +2,7 @@ import type { FileTree } from '../../../cgroup/file-tree.ts';
 import { parseCgroupEvents } from '../../../cgroup/parse.ts';
 import { type CgroupLayout, parsePodCgroup } from '../../../cgroup/paths.ts';
 import { foreignList } from '../../decide/foreign-pods.ts';
+import type { ObservedPods } from '../../decide/list-coverage.ts';
 import { qosClassInForce } from '../../decide/qos-class.ts';
 import type { Pod } from '../../model/pod.ts';
 
@@ -42,10 +43,15 @@ export function anyHasCgroup(pods: readonly Pod[], { tree, layout }: PodTree): b
 /** The sentence for a list of pods that is another node's, by what the tree has now; undefined for any other list. */
 export function foreignListHere(pods: readonly Pod[], where: PodTree): string | undefined {
   if (pods.length === 0 || anyHasCgroup(pods, where)) return undefined;
+  return foreignList(pods, podsInTree(where));
+}
+
+/** The pods that have a cgroup now. */
+export function podsInTree(where: PodTree): ObservedPods {
   const found = podCgroups(where);
   const populated = found.filter(({ cgroup }) => isPopulated(where.tree, cgroup));
   const uids = (of: typeof found): ReadonlySet<string> => new Set(of.map(({ cgroupUid }) => cgroupUid));
-  return foreignList(pods, { here: uids(found), running: uids(populated) });
+  return { here: uids(found), running: uids(populated) };
 }
 
 /** What cannot be read may be populated. */

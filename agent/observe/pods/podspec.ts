@@ -6,7 +6,7 @@ import type { Pod, PodVolume, QosClass, ResourceRequirements, Toleration } from 
 import { FieldFault, Fields, type SharedAmounts } from '../fields.ts';
 import { readContainers } from './container-spec.ts';
 import { readHostPorts } from './host-ports.ts';
-import { isResizeInfeasible, readStatusRequests } from './status-requests.ts';
+import { pendingResizeReason, readStatusRequests } from './status-requests.ts';
 
 /** A pod, or what is wrong with it and where below the pod: assignable to Parsed<Pod>. */
 export type PodReading =
@@ -39,6 +39,7 @@ function podOf(pod: Fields): Pod {
   const podLevel = podLevelOf(spec);
   const hostPorts = readHostPorts(spec);
   const statusRequests = readStatusRequests(status);
+  const resize = pendingResizeReason(status);
   const read: Unfinished<Pod> = {
     namespace: metadata.text('namespace') ?? 'default',
     name: nameOf(metadata),
@@ -61,9 +62,11 @@ function podOf(pod: Fields): Pod {
   add(read, 'reportedQosClass', qosClassOf(status.text('qosClass')));
   add(read, 'podLevel', podLevel);
   add(read, 'hostPorts', hostPorts.length === 0 ? undefined : hostPorts);
-  add(read, 'isResizeInfeasible', isResizeInfeasible(status) ? true : undefined);
+  add(read, 'isResizeInfeasible', resize === 'Infeasible' ? true : undefined);
+  add(read, 'isResizeDeferred', resize === 'Deferred' ? true : undefined);
   add(read, 'allocatedRequests', statusRequests.allocatedRequests);
   add(read, 'actualRequests', statusRequests.actualRequests);
+  add(read, 'actualLimits', statusRequests.actualLimits);
   add(read, 'terminationGracePeriodSeconds', grace === undefined ? undefined : Number(grace));
   return read;
 }

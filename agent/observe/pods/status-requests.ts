@@ -7,18 +7,21 @@ import type { Fields } from '../fields.ts';
  */
 export function readStatusRequests(status: Fields): StatusRequests {
   const allocatedRequests = status.quantities('allocatedResources');
-  const actualRequests = status.map('resources').quantities('requests');
-  if (allocatedRequests.size + actualRequests.size === 0) return NOTHING_SAID;
+  const resources = status.map('resources');
+  const actualRequests = resources.quantities('requests');
+  const actualLimits = resources.quantities('limits');
+  if (allocatedRequests.size + actualRequests.size + actualLimits.size === 0) return NOTHING_SAID;
   return {
     ...(allocatedRequests.size === 0 ? {} : { allocatedRequests }),
     ...(actualRequests.size === 0 ? {} : { actualRequests }),
+    ...(actualLimits.size === 0 ? {} : { actualLimits }),
   };
 }
 
 const NOTHING_SAID: StatusRequests = {};
 
-/** Whether the kubelet says that its node can never give a pod what it asks for by now (upstream: IsPodResizeInfeasible). */
-export function isResizeInfeasible(status: Fields): boolean {
+/** Why the kubelet has not granted a resize: Infeasible or Deferred; undefined where none is pending. */
+export function pendingResizeReason(status: Fields): string | undefined {
   const pending = status.maps('conditions').find((one) => one.text('type') === 'PodResizePending');
-  return pending?.text('reason') === 'Infeasible';
+  return pending?.text('reason');
 }

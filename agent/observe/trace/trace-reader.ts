@@ -3,6 +3,7 @@ import { isSignal, type Signal } from '../../../config/signal.ts';
 import { parseJson, readDocuments } from '../../../config/text/document.ts';
 import { DEEPEST_LEVEL, formatPath, isDeeperThan, TOO_DEEP } from '../../../config/text/place.ts';
 import { asRecord, type PlainValue, typeName, valueAt } from '../../../config/text/plain-value.ts';
+import { asAllocated } from '../../decide/allocated.ts';
 import type { GroupTree } from '../../decide/group-tree.ts';
 import { withStanding } from '../../decide/pod-standing.ts';
 import { podsOfNode } from '../../decide/pods-of-node.ts';
@@ -135,7 +136,7 @@ function stepBack(last: number, atMs: number): string {
 function podOf(item: PlainValue, index: number): Pod {
   const pod = readPod(item);
   if (!pod.ok) throw new FieldFault(['pods', index, ...pod.path], pod.message);
-  return pod.value;
+  return asAllocated(pod.value);
 }
 
 /** The groups that the pods of a line are in. Throws FieldFault. */

@@ -95,8 +95,7 @@ export function podDocument(pod: Pod): PlainRecord {
       qosClass: pod.reportedQosClass,
       startTime: pod.startTime,
       ...statusRequests(pod),
-      conditions:
-        pod.isResizeInfeasible === true ? [{ type: 'PodResizePending', reason: 'Infeasible' }] : undefined,
+      conditions: resizeConditions(pod),
       initContainerStatuses: unlessEmpty(statuses(ofTypes(pod, 'init', 'sidecar'))),
       containerStatuses: unlessEmpty(statuses(ofTypes(pod, 'regular'))),
       ephemeralContainerStatuses: unlessEmpty(statuses(ofTypes(pod, 'ephemeral'))),
@@ -130,11 +129,18 @@ function containerSpec(container: Container): PlainRecord {
   });
 }
 
+function resizeConditions({ isResizeInfeasible, isResizeDeferred }: Pod): readonly PlainValue[] | undefined {
+  if (isResizeInfeasible === true) return [{ type: 'PodResizePending', reason: 'Infeasible' }];
+  return isResizeDeferred === true ? [{ type: 'PodResizePending', reason: 'Deferred' }] : undefined;
+}
+
 /** What the node says of requests that it holds and that the runtime was told. */
-function statusRequests({ allocatedRequests, actualRequests }: StatusRequests): PlainRecord {
+function statusRequests({ allocatedRequests, actualRequests, actualLimits }: StatusRequests): PlainRecord {
   return withoutAbsent({
     allocatedResources: allocatedRequests === undefined ? undefined : resources(allocatedRequests),
-    resources: actualRequests === undefined ? undefined : { requests: resources(actualRequests) },
+    resources: unlessEmpty(
+      requirements({ requests: actualRequests ?? new Map(), limits: actualLimits ?? new Map() }),
+    ),
   });
 }
 
@@ -146,7 +152,8 @@ function statuses(containers: readonly Container[]): readonly PlainValue[] {
         container.containerId !== undefined ||
         container.terminated ||
         container.allocatedRequests !== undefined ||
-        container.actualRequests !== undefined,
+        container.actualRequests !== undefined ||
+        container.actualLimits !== undefined,
     )
     .map((container) =>
       withoutAbsent({

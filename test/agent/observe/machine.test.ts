@@ -39,7 +39,7 @@ describe('a machine', () => {
     expect(observeMachine(root)).toEqual({
       memoryCapacityBytes: 25276502016n,
       memAvailableBytes: 23587368960n,
-      hugepagesBytes: 6291456n,
+      hugepagesBytes: 102398976n,
       kernelRelease: '6.1.0-18-amd64',
       memoryRecursiveProt: true,
       bootId: 'd1f2a3b4-0000-4000-8000-000000000001',

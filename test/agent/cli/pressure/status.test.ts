@@ -148,13 +148,14 @@ describe('the table of a status', () => {
     statusTable({ columns: 100, status, host: undefined, hugepagesBytes: undefined, nowMs: 0, ...more })
       .split('\n')
       .slice(3);
-  it('report 20: says that huge pages count as free, and that the numbers are far apart', () => {
+  it('report 20: names huge pages, and says that the numbers are far apart', () => {
     expect(lines(STATUS, { hugepagesBytes: 32n << 30n })).toEqual([
       'Conditions: none',
       'Memory available: 34Gi as the kubelet counts, 2Gi as the kernel does (MemAvailable)',
       "They are far apart: slab and other kernel memory are not in the kubelet's number, so memory can run",
       '  out unseen.',
-      '32Gi are set aside as huge pages; memory.available counts them as free.',
+      '32Gi are set aside as huge pages; memory.available excludes them unless the feature gate',
+      '  HugepageAwareEviction is false.',
       'Memory pressure (PSI): none offered by this kernel',
       '',
     ]);

@@ -1,0 +1,97 @@
+import { describe, expect, it } from 'vitest';
+import { observeMachine, readHugepageReservation } from '../../agent/observe/machine.ts';
+import { openRoot } from '../../agent/observe/root.ts';
+import type { PlainRecord } from '../../config/text/plain-value.ts';
+import { type Answer, answerOf, BuiltNode, GI, runningPod } from '../fakes/built-node.ts';
+
+const EIGHT_GI = 'Hugetlb: 8388608 kB';
+const NODE = {
+  apiVersion: 'v1',
+  kind: 'Node',
+  metadata: { name: 'n1' },
+  status: { capacity: { memory: '16Gi', 'hugepages-1Gi': '6Gi', 'hugepages-2Mi': '2Gi' } },
+};
+
+/** A node of 16Gi with a working set of 7Gi and a hard threshold of 2Gi. */
+async function nodeWith(meminfo: string, kubelet: PlainRecord = {}): Promise<BuiltNode> {
+  const node = await BuiltNode.of({
+    pods: [runningPod('web', '1Gi')],
+    usage: { 'web/app': '6Gi' },
+    kubelet: { evictionHard: { 'memory.available': '2Gi' }, ...kubelet },
+  });
+  node.edit('proc/meminfo', () => `MemTotal: 16777216 kB\nHugepagesize: 2048 kB\n${meminfo}\n`);
+  node.edit('sys/fs/cgroup/memory.stat', () => `anon ${7 * GI}\nfile 0\ninactive_file 0\n`);
+  return node;
+}
+
+function summary(node: BuiltNode, availableBytes: number): readonly string[] {
+  const pods = [{ podRef: { uid: 'web' }, memory: { workingSetBytes: 6 * GI } }];
+  const memory = { availableBytes, workingSetBytes: 7 * GI };
+  return ['--stats', `summary:${node.json('summary.json', { node: { memory }, pods })}`];
+}
+
+function available({ signals }: Answer): number | undefined {
+  return signals.find(({ signal }) => signal === 'memory.available')?.available;
+}
+
+describe('memory.available on a node with huge pages', () => {
+  it.each([
+    ['excludes the default size on a kernel without a total', 'HugePages_Total: 4096', GI],
+    ['excludes all sizes, each once', `HugePages_Total: 1024\n${EIGHT_GI}`, GI],
+    ['is not made negative by them', 'Hugetlb: 12582912 kB', 0],
+    ['is unchanged by empty pools', 'HugePages_Total: 0\nHugetlb: 0 kB', 9 * GI],
+  ])('%s', async (_, meminfo, bytes) => {
+    const node = await nodeWith(meminfo);
+    expect(available(await node.ask('status'))).toBe(bytes);
+  });
+
+  it('is the same for the agent, a trace and a capture, and allocatable excludes them too', async () => {
+    const node = await nodeWith(`HugePages_Total: 0\n${EIGHT_GI}`);
+    expect(await node.eviction()).toMatchObject({ name: 'web', available: GI });
+    expect(await node.replayed()).toMatchObject({ evict: { name: 'web' } });
+    expect(available(await node.askCapture('status'))).toBe(GI);
+    expect(await node.ask('plan')).toMatchObject({ node: { statusAllocatableBytes: 6 * GI } });
+  });
+
+  it('includes them where HugepageAwareEviction is false, which is a known gate', async () => {
+    const node = await nodeWith(EIGHT_GI, { featureGates: { HugepageAwareEviction: false } });
+    expect(available(await node.ask('status'))).toBe(9 * GI);
+    expect(available(await node.ask('status', ...summary(node, 9 * GI)))).toBe(9 * GI);
+    expect(await node.eviction()).toBeUndefined();
+    expect(JSON.stringify((await node.ask('check')).warnings)).not.toContain('Hugepage');
+  });
+
+  it.each([
+    ['has not subtracted them', 9 * GI],
+    ['has subtracted them', GI],
+  ])('excludes them once by the summary of a kubelet that %s', async (_, reported) => {
+    const node = await nodeWith(EIGHT_GI);
+    const stats = summary(node, reported);
+    const offline = ['--offline', '--node', node.json('node.json', NODE)];
+    expect(available(await node.ask('status', ...stats))).toBe(GI);
+    expect(available(await answerOf('status', ...offline, ...stats))).toBe(GI);
+    expect(await node.eviction(...stats)).toMatchObject({ available: GI });
+    expect(await node.replayed(...stats)).toMatchObject({ evict: { name: 'web' } });
+  });
+
+  it('leaves the summary of another machine alone', async () => {
+    const node = await nodeWith(EIGHT_GI);
+    expect(available(await node.ask('status', ...summary(node, 11 * GI)))).toBe(11 * GI);
+  });
+
+  it.each([
+    ['goes by the Node where the kernel has no total', 'HugePages_Total: 1024', GI],
+    ["goes by the kernel's total where the Node is stale", 'Hugetlb: 0 kB', 9 * GI],
+  ])('%s', async (_, meminfo, bytes) => {
+    const node = await nodeWith(meminfo);
+    expect(available(await node.ask('status', '--node', node.json('node.json', NODE)))).toBe(bytes);
+  });
+
+  it('follows pools that are resized after the start', async () => {
+    const node = await nodeWith(EIGHT_GI);
+    const root = await openRoot({ root: node.root, cgroupRoot: undefined });
+    const atStart = observeMachine(root);
+    node.edit('proc/meminfo', (text) => text.replace(EIGHT_GI, 'Hugetlb: 1048576 kB'));
+    expect(readHugepageReservation(root.files, atStart)?.reservedBytes).toBe(BigInt(GI));
+  });
+});

@@ -1,0 +1,100 @@
+import { describe, expect, it } from 'vitest';
+import { answerOf, BuiltNode, codesOf, GI, runningPod } from '../fakes/built-node.ts';
+
+const WEB = runningPod('web', '1Gi');
+const DB = runningPod('db', '2Gi');
+
+/** A node whose two pods are protected already. */
+async function protectedNode(): Promise<BuiltNode> {
+  const node = await BuiltNode.of({
+    pods: [WEB, DB],
+    kubelet: { memoryReservationPolicy: 'TieredReservation' },
+  });
+  await node.run('apply');
+  return node;
+}
+
+describe("a list that is not this node's", () => {
+  const lists: readonly (readonly [string, (node: BuiltNode) => readonly string[]])[] = [
+    ['other pods', (node) => ['--pods', node.list([runningPod('stranger', '5Gi')])]],
+    ['no pod', (node) => ['--pods', node.list([])]],
+    ['a wrong node name', () => ['--node-name', 'n2']],
+  ];
+
+  it.each(lists)('with %s is refused by apply and reported by the others', async (_, argumentsOf) => {
+    const node = await protectedNode();
+    const { status, stderr } = await node.run('apply', ...argumentsOf(node));
+    expect(status).toBe(65);
+    expect(stderr).toContain('nothing was written');
+    expect(node.cgroupValue('memory.min')).toBe(3 * GI);
+    for (const command of ['plan', 'rank', 'status']) {
+      expect(codesOf(await node.ask(command, ...argumentsOf(node)))).toContain('pods-of-another-node');
+    }
+  });
+
+  it('is not an empty list on a node where nothing runs any more', async () => {
+    const node = await protectedNode();
+    for (const pod of ['web', 'db']) {
+      node.edit(`sys/fs/cgroup/kubepods/burstable/pod${pod}/cgroup.events`, () => 'populated 0\n');
+    }
+    expect((await node.run('apply', '--pods', node.list([]))).status).toBe(0);
+    expect(node.cgroupValue('memory.min')).toBe(0);
+  });
+});
+
+describe('an incomplete list', () => {
+  it.each([['plan'], ['apply'], ['rank'], ['status'], ['explain', 'web']])(
+    'is reported by %s',
+    async (...command) => {
+      const node = await protectedNode();
+      expect(codesOf(await node.ask(...command))).not.toContain('pods-not-listed');
+      const codes = codesOf(await node.ask(...command, '--pods', node.list([WEB])));
+      expect(codes).toContain('pods-not-listed');
+      expect(codes).not.toContain('pods-of-another-node');
+    },
+  );
+
+  it('is recognised offline by the pods of a summary', async () => {
+    const node = await protectedNode();
+    const summary = node.json('summary.json', {
+      node: {},
+      pods: ['web', 'db'].map((uid) => ({ podRef: { uid } })),
+    });
+    const ranking = await answerOf(
+      'rank',
+      '--offline',
+      '--pods',
+      node.list([WEB]),
+      '--stats',
+      `summary:${summary}`,
+    );
+    expect(codesOf(ranking)).toContain('pods-not-listed');
+  });
+
+  it('lowers no protection, by apply or by the script of plan', async () => {
+    const node = await protectedNode();
+    const pods = ['--pods', node.list([runningPod('web', '512Mi')])];
+    expect((await node.run('plan', '-o', 'sh', ...pods)).stdout).not.toContain('printf');
+    const { status, warnings } = await node.run('apply', ...pods);
+    expect(status).toBe(0);
+    expect(warnings.join()).toContain('5 values of memory.min and memory.low are not lowered');
+    const files = ['memory.min', 'memory.low', 'burstable/memory.low', 'burstable/podweb/memory.low'];
+    expect(files.map((file) => node.cgroupValue(file) / GI)).toEqual([3, 3, 3, 1]);
+  });
+
+  it('raises protection', async () => {
+    const node = await protectedNode();
+    await node.run('apply', '--pods', node.list([runningPod('web', '4Gi')]));
+    expect(node.cgroupValue('memory.min')).toBe(4 * GI);
+  });
+
+  it('is not one that lists a pod as finished', async () => {
+    const node = await protectedNode();
+    await node.run(
+      'apply',
+      '--pods',
+      node.list([WEB, runningPod('db', '2Gi', { status: { phase: 'Failed' } })]),
+    );
+    expect(node.cgroupValue('memory.min')).toBe(GI);
+  });
+});
