@@ -1,3 +1,8 @@
+import { arch, cpus, release } from 'node:os';
+import { diskTree } from '../../cgroup/disk/disk-tree.ts';
+import type { FileTree } from '../../cgroup/file-tree.ts';
+import { present } from './present.ts';
+
 /** Facts about a host that nothing is decided by; for a person who reads a status or an audit log. */
 export interface HostFacts {
   readonly operatingSystem?: string;
@@ -9,56 +14,67 @@ export interface HostFacts {
   readonly memoryTotalBytes?: bigint;
 }
 
-/** Host facts are for people; nobody waits longer for them than a person likes to. */
-const DEADLINE_MS = 2000;
+type HostFiles = Pick<FileTree, 'readFile'>;
+
+/** Hypervisors by the vendor and product that their firmware reports. */
+const HYPERVISORS: readonly (readonly [RegExp, string])[] = [
+  [/\bkvm\b|google compute engine/i, 'KVM'],
+  [/qemu/i, 'QEMU'],
+  [/vmware/i, 'VMware'],
+  [/virtualbox/i, 'VirtualBox'],
+  [/\bxen\b/i, 'Xen'],
+  [/microsoft.*virtual machine/i, 'Hyper-V'],
+  [/parallels/i, 'Parallels'],
+  [/bochs/i, 'bochs'],
+];
 
 /** The facts of a root: of this machine, of a captured one, and none of a folder that looks like one. Throws nothing. */
 export async function hostFactsOf(root: {
   readonly kind: string;
   readonly capture?: { readonly host?: HostFacts };
 }): Promise<HostFacts | undefined> {
-  return root.kind === 'host' ? await observeHost(DEADLINE_MS) : root.capture?.host;
+  return root.kind === 'host' ? await observeHost(diskTree('/')) : root.capture?.host;
 }
 
 /**
- * Asks the real host, for at most `deadlineMs`; what does not answer in time or fails is left out. Each question runs
- * commands and takes some 0.1 s, so this belongs at a start, never into a loop. No host name, serial number or UUID is
- * in the answer: it may be handed around. Throws nothing.
+ * Describes this machine without running a program; what cannot be read from `files` is left out. No host name, serial number
+ * or UUID is in the answer: it may be handed around. Throws nothing.
  */
-export async function observeHost(deadlineMs: number): Promise<HostFacts> {
+export async function observeHost(files: HostFiles): Promise<HostFacts> {
   // In the bundle a CommonJS library that is imported late has no names of its own, only its default.
   const { default: information } = await import('systeminformation');
-  const { cpu, mem, osInfo, system } = information;
-  const timer = new AbortController();
-  const late = new Promise<undefined>((resolve) => {
-    const handle = setTimeout(() => {
-      resolve(undefined);
-    }, deadlineMs);
-    timer.signal.addEventListener('abort', () => {
-      clearTimeout(handle);
-    });
-  });
-  const inTime = <T>(answer: Promise<T>): Promise<T | undefined> =>
-    Promise.race([answer.catch(() => undefined), late]);
-  const [os, machine, processor, memory] = await Promise.all([
-    inTime(osInfo()),
-    inTime(system()),
-    inTime(cpu()),
-    inTime(mem()),
-  ]);
-  timer.abort();
+  // mem() only reads /proc. The library's osInfo(), system() and cpu() run programs through a shell.
+  const memory = await information.mem().catch(() => undefined);
   return {
-    ...(os === undefined
-      ? {}
-      : {
-          operatingSystem: `${os.distro} ${os.release}`.trim(),
-          kernel: os.kernel,
-          architecture: os.arch,
-        }),
-    ...(machine === undefined
-      ? {}
-      : { virtualisation: machine.virtual ? machine.virtualHost || 'unknown' : 'none' }),
-    ...(processor === undefined ? {} : { cpuCount: processor.cores }),
-    ...(memory === undefined ? {} : { memoryTotalBytes: BigInt(memory.total) }),
+    ...present('operatingSystem', operatingSystem(files)),
+    kernel: release(),
+    architecture: arch(),
+    ...present('virtualisation', virtualisation(files)),
+    ...present('cpuCount', cpus().length || undefined),
+    ...present('memoryTotalBytes', memory && BigInt(memory.total)),
   };
+}
+
+/** Name and version, from os-release(5). */
+function operatingSystem(files: HostFiles): string | undefined {
+  const text = textOf(files, 'etc/os-release') ?? textOf(files, 'usr/lib/os-release') ?? '';
+  const field = (name: string): string => new RegExp(`^${name}=(["']?)(.*)\\1$`, 'm').exec(text)?.[2] ?? '';
+  return `${field('NAME')} ${field('VERSION_ID')}`.trim() || undefined;
+}
+
+function virtualisation(files: HostFiles): string | undefined {
+  const firmware = ['sys/class/dmi/id/sys_vendor', 'sys/class/dmi/id/product_name', 'sys/hypervisor/type']
+    .map((path) => textOf(files, path) ?? '')
+    .join(' ');
+  const known = HYPERVISORS.find(([pattern]) => pattern.test(firmware));
+  if (known !== undefined) return known[1];
+  // Only x86 has this line; elsewhere bare metal cannot be distinguished from an unknown hypervisor.
+  const flags = /^flags\s*:.*/m.exec(textOf(files, 'proc/cpuinfo') ?? '')?.[0];
+  if (flags === undefined) return undefined;
+  return flags.includes(' hypervisor') ? 'unknown' : 'none';
+}
+
+function textOf(files: HostFiles, path: string): string | undefined {
+  const read = files.readFile(path);
+  return read.kind === 'read' ? read.text.trim() : undefined;
 }
