@@ -39,6 +39,16 @@ describe('output that nobody can read', () => {
     expect(statusOf(command, '2>&1 | true')).toBe(status);
   });
 
+  it.each(['plan -o sh', 'plan -o yaml', 'rank -o json', '--help'])(
+    'is 74 where a file takes only a part of %s',
+    (command) => {
+      const line = `ulimit -f 1; "$0" "$1" ${command} --root "$2" > "$2/out"`;
+      const run = spawnSync('bash', ['-c', line, process.execPath, BINARY, node.root], { encoding: 'utf8' });
+      expect(run.status).toBe(74);
+      expect(run.stderr).toContain('the output could not be written (EFBIG)');
+    },
+  );
+
   it.skipIf(!existsSync('/dev/full'))('is 74 and a sentence on a full disk, and the work is done', () => {
     expect(statusOf('apply', '> /dev/full')).toBe(74);
     expect(toWrite()).toBe(0);

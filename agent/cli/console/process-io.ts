@@ -1,3 +1,4 @@
+import { fstatSync, writeFileSync } from 'node:fs';
 import type { Logger } from 'winston';
 import { isJournalStream } from '../../report/log/journal-stream.ts';
 import { visible } from '../../report/visible.ts';
@@ -29,15 +30,26 @@ export function processIo(owner: NodeJS.Process): ProcessIo {
 
   const readerGone = new AbortController();
   const failed = new Map<NodeJS.WriteStream, string>();
+  const fail = (stream: NodeJS.WriteStream, error: NodeJS.ErrnoException): void => {
+    if (!failed.has(stream)) failed.set(stream, error.code ?? error.message);
+    if (stream === owner.stdout) readerGone.abort();
+  };
   for (const stream of [owner.stdout, owner.stderr]) {
     stream.on('error', (error: NodeJS.ErrnoException) => {
-      if (!failed.has(stream)) failed.set(stream, error.code ?? error.message);
-      if (stream === owner.stdout) readerGone.abort();
+      fail(stream, error);
     });
   }
+  const isOutFile = fstatSync(owner.stdout.fd).isFile();
   const unhurried = new Map<NodeJS.WriteStream, UnhurriedStream>();
   const write = (stream: NodeJS.WriteStream, text: string): void => {
-    if (!failed.has(stream)) (unhurried.get(stream) ?? stream).write(text);
+    if (failed.has(stream)) return;
+    try {
+      // Node's stream for a file ignores a short write, which is how a disk that fills up first shows. writeFileSync loops.
+      if (stream === owner.stdout && isOutFile) writeFileSync(owner.stdout.fd, Buffer.from(text));
+      else (unhurried.get(stream) ?? stream).write(text);
+    } catch (error) {
+      fail(stream, error as NodeJS.ErrnoException);
+    }
   };
   return {
     out: (text) => {

@@ -23,7 +23,8 @@ export function planDiff(entries: readonly PlanEntry[]): string {
 
 /**
  * A shell script that writes the plan, in write order, each line with its reason. `mount` is the absolute path of the
- * cgroup2 mount. What has no known cgroup is said in a comment.
+ * cgroup2 mount. What has no known cgroup is said in a comment. The writes are one compound command, which a shell parses to
+ * its end before it runs any of it: a truncated script is a syntax error and writes nothing.
  */
 export function planScript(entries: readonly PlanEntry[], mount: string): string {
   const lines = entries
@@ -34,7 +35,9 @@ export function planScript(entries: readonly PlanEntry[], mount: string): string
         ? `# cgroup not known: ${visible(ownerOf(entry))} ${file} ${desired}  # ${reason}`
         : `printf ${desired} > ${shellWord(`${mount}/${cgroup}/${file}`)}  # ${reason}`;
     });
-  return ['#!/bin/sh', 'set -eu', ...lines].map((line) => `${line}\n`).join('');
+  // Braces around no command are a syntax error too.
+  const body = lines.every((line) => line.startsWith('#')) ? lines : ['{', ...lines, '}  # end of plan'];
+  return ['#!/bin/sh', 'set -eu', ...body].map((line) => `${line}\n`).join('');
 }
 
 function ownerOf({ namespace, pod, container }: PlanEntry): string {

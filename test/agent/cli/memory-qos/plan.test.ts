@@ -1,5 +1,5 @@
-import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -70,12 +70,12 @@ shop/web  Burstable
     expect(Math.max(...table.split('\n').map((line) => line.length))).toBeLessThanOrEqual(100);
   });
 
-  it('makes hostile names harmless and long ones short', () => {
+  it('makes hostile names harmless and keeps long ones whole', () => {
     const metadata = { ...WEB.metadata, name: 'a\u001b[2J' };
     const spec = { containers: [{ name: 'c'.repeat(30) }] };
     const table = planTable(planOn(cgroupTree({}), [podOf({ metadata, spec })]));
     expect(table).toContain('shop/a\\u001b[2J  BestEffort');
-    expect(table).toContain(`  ${'c'.repeat(19)}…  min`);
+    expect(table).toContain(`${'c'.repeat(30)}  min`);
   });
 });
 
@@ -113,10 +113,28 @@ describe('plan as a script', () => {
     ];
     expect(planScript(entries, '/sys/fs/cgroup')).toBe(`#!/bin/sh
 set -eu
+{
 printf 4096 > /sys/fs/cgroup/k/b/memory.high  # why
 # cgroup not known: shop/web memory.high 4096  # why
 printf max > /sys/fs/cgroup/k/a/memory.high  # why
+}  # end of plan
 `);
+  });
+
+  it('writes nothing when it is truncated, at whatever byte', () => {
+    const folder = mkdtempSync(join(tmpdir(), 'plan-script-'));
+    const script = planScript([entry({ cgroup: '.' }), entry({ cgroup: '.', file: 'memory.low' })], '.');
+    for (let length = script.indexOf('{') + 1; length <= script.lastIndexOf('}'); length += 1) {
+      expect(spawnSync('sh', { cwd: folder, input: script.slice(0, length) }).status).not.toBe(0);
+    }
+    expect(readdirSync(folder)).toEqual([]);
+    execFileSync('sh', { cwd: folder, input: script });
+    expect(readdirSync(folder)).toEqual(['memory.high', 'memory.low']);
+    rmSync(folder, { recursive: true });
+  });
+
+  it('runs when there is nothing to write', () => {
+    expect(spawnSync('sh', { input: planScript([entry({ cgroup: null })], '.') }).status).toBe(0);
   });
 
   it('writes what it says, through names that a shell would read otherwise', () => {
@@ -186,7 +204,7 @@ describe('the command', () => {
   it.each([
     ['yaml', 'apiVersion: nodeqos.dev/v1alpha1\nkind: MemoryQosPlan\n'],
     ['diff', '--- kubepods.slice\n+memory.min 268435456\n'],
-    ['sh', '#!/bin/sh\nset -eu\nprintf 268435456 > /sys/fs/cgroup/kubepods.slice/memory.min  # '],
+    ['sh', '#!/bin/sh\nset -eu\n{\nprintf 268435456 > /sys/fs/cgroup/kubepods.slice/memory.min  # '],
     ['table', 'memory capacity 17179869184'],
   ])('-o %s', async (output, start) => {
     expect((await run({ output })).io.stdout.startsWith(start)).toBe(true);
