@@ -1,4 +1,5 @@
 import { stringify as stringifyJson } from 'lossless-json';
+import { visibleJson } from './visible.ts';
 
 /**
  * A document as JSON: bigint as exact integers, keys that are undefined left out; `indent` 0 is one line. The platform's own
@@ -16,7 +17,7 @@ export function jsonText(document: object, indent: 0 | 2): string {
     },
     indent,
   );
-  return inexact.length === 0 ? text : (stringifyJson(document, undefined, indent) ?? 'null');
+  return visibleJson(inexact.length === 0 ? text : (stringifyJson(document, undefined, indent) ?? 'null'));
 }
 
 const MAX_SAFE = BigInt(Number.MAX_SAFE_INTEGER);

@@ -3,11 +3,14 @@
  * escapes: a pod's name can neither move the cursor nor begin a line of its own.
  */
 export function visible(text: string): string {
-  return text.replace(
-    /[\u0000-\u001f\u007f-\u009f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/g,
-    (character) => {
-      const code = character.charCodeAt(0);
-      return `\\u${code.toString(16).padStart(4, '0')}`;
-    },
-  );
+  return visibleJson(text.replace(/[\u0000-\u001f]/g, escaped));
+}
+
+/** The same JSON, with the characters escaped that `visible` escapes and JSON.stringify leaves raw. */
+export function visibleJson(json: string): string {
+  return json.replace(/[\u007f-\u009f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/g, escaped);
+}
+
+function escaped(character: string): string {
+  return `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
 }

@@ -22,3 +22,6 @@ export interface Io {
   /** From now on nothing waits for a reader: what is not taken in time is dropped. For what must go on, whoever reads. */
   neverWait?(): void;
 }
+
+/** What a table or a paragraph is laid out for. */
+export type Screen = Pick<Io, 'columns' | 'isTerminal'>;

@@ -1,8 +1,8 @@
 import Table from 'cli-table3';
-import { stringify as stringifyYaml } from 'yaml';
 import { jsonText } from '../../report/json-text.ts';
 import { visible } from '../../report/visible.ts';
-import type { Io } from './io.ts';
+import type { Io, Screen } from './io.ts';
+import { yamlText } from './yaml-text.ts';
 
 export type OutputFormat = 'table' | 'json' | 'yaml';
 
@@ -18,7 +18,7 @@ export function printDocument(io: Io, format: OutputFormat, document: object, ta
       printJson(io, document);
       return;
     case 'yaml':
-      io.out(stringifyYaml(document, { aliasDuplicateObjects: false, lineWidth: 0 }));
+      io.out(yamlText(document));
       return;
     case 'table':
       io.out(table());
@@ -29,8 +29,8 @@ export function printDocument(io: Io, format: OutputFormat, document: object, ta
 export interface TableForm {
   /** The columns that are aligned to the right. */
   readonly right?: readonly number[];
-  /** The column whose cells are cut in the middle where the table would be wider than `columns`. */
-  readonly fit?: { readonly column: number; readonly columns: number };
+  /** The column whose cells are cut in the middle where the table would be wider than a terminal. Nothing is cut in a pipe. */
+  readonly fit?: { readonly column: number; readonly screen: Screen };
 }
 
 /**
@@ -68,21 +68,35 @@ function fitted(
   lines: readonly (readonly string[])[],
   fit: TableForm['fit'],
 ): readonly (readonly string[])[] {
-  if (fit === undefined) return lines;
-  const width = (column: number): number => Math.max(...lines.map((line) => (line[column] ?? '').length));
+  if (fit?.screen.isTerminal !== true) return lines;
+  const width = (column: number): number =>
+    lines.reduce((widest, line) => Math.max(widest, (line[column] ?? '').length), 0);
   const others = (lines[0] ?? []).map((_, column) =>
     column === fit.column ? 0 : width(column) + GAP_COLUMNS,
   );
-  const left = fit.columns - others.reduce((sum, one) => sum + one, 0);
-  return lines.map((line) =>
-    line.map((cell, column) =>
-      column === fit.column ? shortened(cell, Math.max(left, LEAST_NAME_COLUMNS)) : cell,
-    ),
+  const left = fit.screen.columns - others.reduce((sum, one) => sum + one, 0);
+  const shorten = nameShortener(
+    lines.map((line) => line[fit.column] ?? ''),
+    Math.max(left, LEAST_NAME_COLUMNS),
   );
+  return lines.map((line) => line.map((cell, column) => (column === fit.column ? shorten(cell) : cell)));
 }
 
-/** A text of at most `width` characters, cut in the middle: names differ at their ends. */
-export function shortened(text: string, width: number): string {
+/** Cuts names to `width`. Those that would then look like another of `names` stay whole, and the terminal wraps the line. */
+export function nameShortener(names: readonly string[], width: number): (name: string) => string {
+  const counts = new Map<string, number>();
+  for (const name of new Set(names)) {
+    const short = shortened(name, width);
+    counts.set(short, (counts.get(short) ?? 0) + 1);
+  }
+  return (name) => {
+    const short = shortened(name, width);
+    return counts.get(short) === 1 ? short : name;
+  };
+}
+
+/** A text of at most `width` characters, cut in the middle: most names differ at their ends. */
+function shortened(text: string, width: number): string {
   const kept = width - 1;
   return text.length <= width
     ? text

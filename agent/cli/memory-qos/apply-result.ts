@@ -7,7 +7,7 @@ import { API_VERSION } from '../../../config/api-version.ts';
 import { EXIT, type ExitStatus } from '../../exit.ts';
 import { visible } from '../../report/visible.ts';
 import type { Io } from '../console/io.ts';
-import { drawTable, type OutputFormat, printDocument, shortened } from '../console/print.ts';
+import { drawTable, nameShortener, type OutputFormat, printDocument } from '../console/print.ts';
 
 /** A plan's entry and what became of it; both are absent in a dry run. `error` is null where it was written. */
 interface ApplyEntry extends PlanEntry {
@@ -78,7 +78,7 @@ export function printApplyResult(io: Io, format: OutputFormat, result: ApplyResu
   }
   const direct = directWrites(result);
   if (direct !== undefined) io.warn(direct);
-  printDocument(io, format, result, () => resultTable(result));
+  printDocument(io, format, result, () => resultTable(result, io.isTerminal));
 }
 
 /** How many values did not go through systemd although they should have, and why; undefined where none did so. */
@@ -91,13 +91,14 @@ function directWrites({ entries }: ApplyResult): string | undefined {
   return `${reasons.length} of ${entries.length} values were written directly and not through systemd: ${first}${more}`;
 }
 
-/** The longest name that a row shows whole, so that a table fits 100 columns; JSON has the paths. */
+/** The longest name that a terminal shows whole, so that a table fits 100 columns; JSON has the paths. */
 const NAME_COLUMNS = 44;
 
-function resultTable(result: ApplyResult): string {
+function resultTable(result: ApplyResult, isTerminal: boolean): string {
+  const shorten = nameShortener(result.entries.map(nameOf), isTerminal ? NAME_COLUMNS : Infinity);
   const rows = result.entries.map((entry) => [
     entry.outcome ?? 'would write',
-    shortened(nameOf(entry), NAME_COLUMNS),
+    shorten(nameOf(entry)),
     entry.file,
     entry.current === null ? `-> ${entry.desired}` : `${entry.current} -> ${entry.desired}`,
   ]);

@@ -1,9 +1,10 @@
 import { humanBytes } from '../../decide/human.ts';
 import type { PodEntry } from '../../decide/pod-entry.ts';
+import type { Screen } from '../console/io.ts';
 import { drawTable } from '../console/print.ts';
 
 /** The pods of a QosReport for people: short numbers, and below them how to read them. */
-export function qosTable(pods: readonly PodEntry[], columns: number): string {
+export function qosTable(pods: readonly PodEntry[], screen: Screen): string {
   if (pods.length === 0) {
     return 'no pods\n';
   }
@@ -17,7 +18,7 @@ export function qosTable(pods: readonly PodEntry[], columns: number): string {
     pod.critical ? 'yes' : 'no',
     oomScores(pod),
   ]);
-  return `${drawTable(HEAD, rows, { right: RIGHT, fit: { column: 0, columns } })}\n${LEGEND}\n`;
+  return `${drawTable(HEAD, rows, { right: RIGHT, fit: { column: 0, screen } })}\n${LEGEND}\n`;
 }
 
 const HEAD = ['POD', 'CLASS', 'CPU', 'MEMORY', 'LIMIT', 'PRIORITY', 'CRITICAL', 'OOM'];

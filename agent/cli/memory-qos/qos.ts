@@ -65,7 +65,7 @@ export async function runQos(args: QosArguments, io: Io): Promise<ExitStatus> {
   ]);
   const entries = pods.map((pod) => podEntry(pod, memoryCapacityBytes));
   const report = { apiVersion: API_VERSION, kind: 'QosReport', pods: entries };
-  printDocument(io, args.output, report, () => qosTable(entries, io.columns));
+  printDocument(io, args.output, report, () => qosTable(entries, io));
   return EXIT.ok;
 }
 

@@ -3,6 +3,7 @@ import { humanBytes } from '../../decide/human.ts';
 import type { RankedPod } from '../../decide/rank.ts';
 import { starvedResource } from '../../decide/usage.ts';
 import { visible } from '../../report/visible.ts';
+import type { Screen } from '../console/io.ts';
 import { drawTable } from '../console/print.ts';
 import { wrapText } from '../console/wrap.ts';
 
@@ -14,7 +15,7 @@ const RIGHT_WITHOUT_REQUESTS = [0, 3, 4];
 const POD_COLUMN = 1;
 
 /** The ranking for people: the numbers of each pod, then in words who goes first and who is passed over before. */
-export function rankingTable(signal: Signal, order: readonly RankedPod[], columns: number): string {
+export function rankingTable(signal: Signal, order: readonly RankedPod[], screen: Screen): string {
   if (order.length === 0) return 'There is no pod to evict.\n';
   const resource = starvedResource(signal);
   const hasRequests = resource !== 'pids';
@@ -35,25 +36,25 @@ export function rankingTable(signal: Signal, order: readonly RankedPod[], column
   });
   const table = drawTable(hasRequests ? HEAD : HEAD_WITHOUT_REQUESTS, rows, {
     right: hasRequests ? RIGHT : RIGHT_WITHOUT_REQUESTS,
-    fit: { column: POD_COLUMN, columns },
+    fit: { column: POD_COLUMN, screen },
   });
-  return `${table}\n${outcome(signal, order, columns)}`;
+  return `${table}\n${outcome(signal, order, screen)}`;
 }
 
-function outcome(signal: Signal, order: readonly RankedPod[], columns: number): string {
+function outcome(signal: Signal, order: readonly RankedPod[], screen: Screen): string {
   const at = order.findIndex((pod) => pod.evictable);
-  const passedOver = (at < 0 ? order : order.slice(0, at)).map((pod) => sentence(pod, columns));
+  const passedOver = (at < 0 ? order : order.slice(0, at)).map((pod) => sentence(pod, screen));
   const first = order[at];
   const head =
     first === undefined
       ? `When ${signal} falls below its threshold, nobody may go:`
-      : `When ${signal} falls below its threshold, this pod goes first:\n${sentence(first, columns)}`;
+      : `When ${signal} falls below its threshold, this pod goes first:\n${sentence(first, screen)}`;
   if (passedOver.length === 0) return `${head}\n`;
   return first === undefined
     ? `${[head, ...passedOver].join('\n')}\n`
     : `${[head, 'Ahead of it:', ...passedOver].join('\n')}\n`;
 }
 
-function sentence(pod: RankedPod, columns: number): string {
-  return wrapText(visible(`  ${pod.namespace}/${pod.name}: ${pod.why}`), columns, 4);
+function sentence(pod: RankedPod, screen: Screen): string {
+  return wrapText(visible(`  ${pod.namespace}/${pod.name}: ${pod.why}`), screen.columns, 4);
 }

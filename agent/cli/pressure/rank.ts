@@ -77,7 +77,7 @@ export const rankCommand = defineCommand({
     sayWarnings(io, warnings);
     const order = rankPods(inputs.pods, usage.usage, rules);
     const document = { apiVersion: API_VERSION, kind: 'EvictionRanking', signal, order, warnings };
-    printDocument(io, args.output, document, () => rankingTable(signal, order, io.columns));
+    printDocument(io, args.output, document, () => rankingTable(signal, order, io));
     return EXIT.ok;
   },
 });

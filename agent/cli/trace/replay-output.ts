@@ -123,7 +123,7 @@ function table(io: Io): Sink<[ReplayedLook]> {
     },
     flush: () => undefined,
     end: () => {
-      io.out(rows.text(io.columns));
+      io.out(rows.text(io));
     },
   };
 }
@@ -139,7 +139,7 @@ function comparedTable(
     },
     flush: () => undefined,
     end: () => {
-      io.out(rows.text(io.columns));
+      io.out(rows.text(io));
     },
   };
 }

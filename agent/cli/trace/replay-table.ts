@@ -4,6 +4,7 @@ import { counted } from '../../decide/human.ts';
 import { type ComparisonSummary, isSameLook, NOTHING_COMPARED, withLooks } from '../../whatif/compare.ts';
 import { evictionsOf, type ReplayedEviction, type ReplayedLook } from '../../whatif/replay.ts';
 import { amountText } from '../check-report.ts';
+import type { Screen } from '../console/io.ts';
 import { drawTable } from '../console/print.ts';
 
 /** More rows than a person reads; -o jsonl has them all. */
@@ -26,11 +27,11 @@ export class ReplayTable {
     this.#evictions += evictionsOf(look).length;
   }
 
-  text(columns: number): string {
+  text(screen: Screen): string {
     const sum = `${looksText(this.#looks, this.#rows)}: ${evictionsText(this.#evictions)}.\n`;
     return this.#rows.isEmpty
       ? `No threshold was past its grace at any time.\n${sum}`
-      : `${this.#rows.text(HEAD, columns)}\n${sum}`;
+      : `${this.#rows.text(HEAD, screen)}\n${sum}`;
   }
 }
 
@@ -60,14 +61,14 @@ export class ComparisonTable {
     this.#last = { a, b };
   }
 
-  text(columns: number): string {
+  text(screen: Screen): string {
     const { observations, differing, evictionsA, evictionsB } = this.#summary;
     const names = `A is ${this.#names.a}, B is ${this.#names.b}.\n`;
     const evictions = `A: ${evictionsText(evictionsA)}, B: ${evictionsText(evictionsB)}.\n`;
     const looks = looksText(observations, this.#rows);
     return differing === 0
       ? `${names}${looks}: both lead to the same.\n${evictions}`
-      : `${names}\n${this.#rows.text(COMPARED_HEAD, columns)}\n${looks}: they part at ${differing}.\n${evictions}`;
+      : `${names}\n${this.#rows.text(COMPARED_HEAD, screen)}\n${looks}: they part at ${differing}.\n${evictions}`;
   }
 }
 
@@ -105,8 +106,8 @@ class Rows {
     this.#rows.push(...rows.map((cells, index) => [index === 0 ? since : '', ...cells]));
   }
 
-  text(head: readonly string[], columns: number): string {
-    const table = drawTable(head, this.#rows, { fit: { column: head.length - 1, columns } });
+  text(head: readonly string[], screen: Screen): string {
+    const table = drawTable(head, this.#rows, { fit: { column: head.length - 1, screen } });
     const more = `... and ${counted(BigInt(this.#leftOut), 'more change', 'more changes')}; -o jsonl has them all\n`;
     return this.#leftOut === 0 ? table : `${table}${more}`;
   }

@@ -1,5 +1,6 @@
 import { visible } from '../../report/visible.ts';
 import type { AdmissionAnswer } from '../../whatif/kubelet/admission.ts';
+import type { Screen } from '../console/io.ts';
 import { drawTable } from '../console/print.ts';
 import { wrapText } from '../console/wrap.ts';
 
@@ -14,7 +15,7 @@ interface NamedAnswer extends AdmissionAnswer {
 const HEAD = ['POD', 'CLASS', 'PRIORITY'];
 
 /** The kubelet's answer for people: yes or no and why, whom it would end, and what was not looked at. */
-export function admissionText(answer: NamedAnswer, columns: number): string {
+export function admissionText(answer: NamedAnswer, screen: Screen): string {
   const pod = `Pod ${answer.namespace}/${answer.name}`;
   const verdict = answer.admit
     ? `${pod} would be let in on node ${answer.node}.`
@@ -24,12 +25,12 @@ export function admissionText(answer: NamedAnswer, columns: number): string {
       ? []
       : [`Not looked at, though the pod uses it: ${answer.notModelled.join(', ')}`];
   return [verdict, ...unseen]
-    .map((text) => `${wrapText(visible(text), columns, 2)}\n`)
-    .concat(preempted(answer, columns))
+    .map((text) => `${wrapText(visible(text), screen.columns, 2)}\n`)
+    .concat(preempted(answer, screen))
     .join('');
 }
 
-function preempted({ preempts }: NamedAnswer, columns: number): readonly string[] {
+function preempted({ preempts }: NamedAnswer, screen: Screen): readonly string[] {
   if (preempts.length === 0) return [];
   const rows = preempts.map(({ namespace, name, qosClass, priority }) => [
     `${namespace}/${name}`,
@@ -38,6 +39,6 @@ function preempted({ preempts }: NamedAnswer, columns: number): readonly string[
   ]);
   return [
     `\nFor it would be ended, ${preempts.length === 1 ? '' : 'each '}within its own grace period:\n`,
-    drawTable(HEAD, rows, { right: [2], fit: { column: 0, columns } }),
+    drawTable(HEAD, rows, { right: [2], fit: { column: 0, screen } }),
   ];
 }

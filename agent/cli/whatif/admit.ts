@@ -92,7 +92,7 @@ async function runAdmit(args: AdmitArguments, io: Io): Promise<ExitStatus> {
     notModelled: notModelled(pod),
     warnings,
   };
-  printDocument(io, args.output, document, () => admissionText(document, io.columns));
+  printDocument(io, args.output, document, () => admissionText(document, io));
   return answer.admit ? EXIT.ok : EXIT.no;
 }
 

@@ -2,13 +2,14 @@ import { tolerationText } from '../../decide/taint-sentences.ts';
 import type { DevicePodEntry, DeviceReport, DeviceTaintEntry } from '../../decide/taints/device-report.ts';
 import { taintText } from '../../decide/taints/taint-text.ts';
 import type { DeviceName } from '../../model/device.ts';
+import type { Screen } from '../console/io.ts';
 import { drawTable } from '../console/print.ts';
 
 /** What taints of devices mean, for people: devices, claims, pods. A list that is empty is left out. */
-export function devicesTable(report: DeviceReport, columns: number): string {
+export function devicesTable(report: DeviceReport, screen: Screen): string {
   const { devices, claims, devicePods } = report;
   if (devices.length + claims.length + devicePods.length === 0) return '\nNo device has a taint.\n';
-  const fit = { fit: { column: 0, columns } };
+  const fit = { fit: { column: 0, screen } };
   return [
     ...table(['DEVICE', 'ALLOCATABLE', 'TAINTS'], devices, fit, (one) => [
       deviceText(one),

@@ -84,7 +84,7 @@ function runPreempt(args: PreemptArguments, io: Io): ExitStatus {
   const warnings = [...read.warnings, ...plan.value.warnings, ...ofGroups(question, read.snapshot)];
   sayWarnings(io, warnings);
   const document = { apiVersion: API_VERSION, kind: 'PreemptionPlan', ...plan.value, warnings };
-  printDocument(io, args.output, document, () => preemptionText(question, plan.value, io.columns));
+  printDocument(io, args.output, document, () => preemptionText(question, plan.value, io));
   return plan.value.outcome === 'planned' || plan.value.outcome === 'not-needed' ? EXIT.ok : EXIT.no;
 }
 

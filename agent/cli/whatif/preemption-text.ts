@@ -7,6 +7,7 @@ import type {
   PreemptionOutcome,
   PreemptionPlan,
 } from '../../whatif/preempt/preemption-plan.ts';
+import type { Screen } from '../console/io.ts';
 import { drawTable } from '../console/print.ts';
 import { wrapText } from '../console/wrap.ts';
 import type { PreemptionQuestion } from './preempt-question.ts';
@@ -18,9 +19,9 @@ import type { PreemptionQuestion } from './preempt-question.ts';
 export function preemptionText(
   question: PreemptionQuestion,
   plan: PreemptionPlan | GroupPreemptionPlan,
-  columns: number,
+  screen: Screen,
 ): string {
-  const line = (text: string): string => `${wrapText(visible(text), columns, 2)}\n`;
+  const line = (text: string): string => `${wrapText(visible(text), screen.columns, 2)}\n`;
   const spared = sparedOf(question, plan);
   const refused = plan.candidates.filter(({ feasible }) => !feasible);
   return [
@@ -28,14 +29,14 @@ export function preemptionText(
     ...(plan.notModelled.length === 0
       ? []
       : [line(`Not looked at, though it may matter: ${plan.notModelled.join(', ')}`)]),
-    section(`Who would go, ${orderOf(question)} first:`, VICTIMS, plan.victims.map(victimRow), columns),
-    section('Who may stay, in the order in which it was tried:', SPARED, spared.map(sparedRow), columns),
-    section('Where the members go:', PLACES, placesOf(plan), columns),
+    section(`Who would go, ${orderOf(question)} first:`, VICTIMS, plan.victims.map(victimRow), screen),
+    section('Who may stay, in the order in which it was tried:', SPARED, spared.map(sparedRow), screen),
+    section('Where the members go:', PLACES, placesOf(plan), screen),
     section(
       question.kind === 'group' ? 'Nodes that take members:' : 'Nodes that can be made free:',
       NODES,
       plan.candidates.filter(({ feasible }) => feasible).map(nodeRow),
-      columns,
+      screen,
     ),
     ...(refused.length === 0 ? [] : ['\nNodes that do not help:\n']),
     ...refused.map(({ node, reason }) => line(`  ${node}: ${reason}`)),
@@ -67,11 +68,11 @@ function section(
   title: string,
   { head, right }: Columns,
   rows: readonly (readonly string[])[],
-  columns: number,
+  screen: Screen,
 ): string {
   return rows.length === 0
     ? ''
-    : `\n${title}\n${drawTable(head, rows, { right, fit: { column: 0, columns } })}`;
+    : `\n${title}\n${drawTable(head, rows, { right, fit: { column: 0, screen } })}`;
 }
 
 function whoAsks(question: PreemptionQuestion): string {

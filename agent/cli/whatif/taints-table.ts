@@ -4,6 +4,7 @@ import { taintText } from '../../decide/taints/taint-text.ts';
 import type { PodTaintEntry } from '../../decide/tolerate.ts';
 import type { Taint } from '../../model/node.ts';
 import { visible } from '../../report/visible.ts';
+import type { Screen } from '../console/io.ts';
 import { drawTable } from '../console/print.ts';
 import { wrapText } from '../console/wrap.ts';
 
@@ -11,22 +12,22 @@ const HEAD = ['POD', 'SCHEDULABLE', 'AVOIDED', 'STAYS', 'DECIDED BY'];
 const RIGHT = [2];
 
 /** A report for people: the taints, where they differ from the conditions, and then each pod. */
-export function taintsTable(report: TaintReport, columns: number): string {
+export function taintsTable(report: TaintReport, screen: Screen): string {
   const { node, taints, drift, pods } = report;
   return [
     taints.length === 0 ? `Node ${visible(node)} has no taints.\n` : `Taints of node ${visible(node)}:\n`,
     ...taints.map((taint) => `  ${visible(taintText(taint))}\n`),
-    ...driftText('Missing, by its conditions', drift.missing, columns),
-    ...driftText('Unexpected, by its conditions', drift.unexpected, columns),
+    ...driftText('Missing, by its conditions', drift.missing, screen),
+    ...driftText('Unexpected, by its conditions', drift.unexpected, screen),
     pods.length === 0
       ? ''
-      : `\n${drawTable(HEAD, pods.map(row), { right: RIGHT, fit: { column: 0, columns } })}`,
+      : `\n${drawTable(HEAD, pods.map(row), { right: RIGHT, fit: { column: 0, screen } })}`,
   ].join('');
 }
 
-function driftText(what: string, taints: readonly Taint[], columns: number): readonly string[] {
+function driftText(what: string, taints: readonly Taint[], screen: Screen): readonly string[] {
   if (taints.length === 0) return [];
-  return [`${wrapText(visible(`${what}: ${taints.map(taintText).join(', ')}`), columns, 2)}\n`];
+  return [`${wrapText(visible(`${what}: ${taints.map(taintText).join(', ')}`), screen.columns, 2)}\n`];
 }
 
 function row(pod: PodTaintEntry): readonly string[] {

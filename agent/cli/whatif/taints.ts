@@ -103,9 +103,7 @@ async function runTaints(args: TaintsArguments, io: Io): Promise<ExitStatus> {
     io,
     args.output,
     document,
-    () =>
-      taintsTable(report.value, io.columns) +
-      (devices === undefined ? '' : devicesTable(devices, io.columns)),
+    () => taintsTable(report.value, io) + (devices === undefined ? '' : devicesTable(devices, io)),
   );
   return EXIT.ok;
 }

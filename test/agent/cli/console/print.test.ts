@@ -44,6 +44,10 @@ describe('documents', () => {
       `{\n  "a": {\n    "b": 1\n  },\n  "value": ${value}\n}\n`,
     );
   });
+  it.each([1n, 2n ** 60n])('escape in JSON what a terminal would obey, beside %s', (count) => {
+    const text = printed('json', { name: 'a\u009b\u202e\u2028ü', count });
+    expect(text).toContain('"a\\u009b\\u202e\\u2028ü"');
+  });
   it('are YAML without anchors, or what a person reads', () => {
     const shared = { min: 5n };
     expect(printed('yaml', { a: shared, b: shared })).toBe('a:\n  min: 5\nb:\n  min: 5\n');
@@ -59,13 +63,30 @@ describe('names that are too long for a table', () => {
     [35, `${'a'.repeat(15)}…${'z'.repeat(14)}`],
     [1, `${'a'.repeat(12)}…${'z'.repeat(11)}`],
   ])('are cut in the middle where %i columns are there', (columns, shown) => {
-    const fit = { column: 1, columns };
+    const fit = { column: 1, screen: { columns, isTerminal: true } };
     const lines = drawTable(['#', 'POD'], [['100', name]], { fit }).split('\n');
     expect(lines[1]).toBe(`100  ${shown}`);
   });
+  it('are never cut in a pipe', () => {
+    const fit = { column: 0, screen: { columns: 10, isTerminal: false } };
+    expect(drawTable(['POD'], [[name]], { fit })).toBe(`POD\n${name}\n`);
+  });
+  it('stay whole where two would look the same', () => {
+    const twins = ['blue', 'green'].map(
+      (colour) => `payments/transaction-service-${colour}-production-worker-0`,
+    );
+    const fit = { column: 0, screen: { columns: 25, isTerminal: true } };
+    const rows = [...twins, name, name].map((cell) => [cell]);
+    const cut = `${'a'.repeat(12)}…${'z'.repeat(12)}`;
+    expect(drawTable(['POD'], rows, { fit }).split('\n')).toEqual(['POD', ...twins, cut, cut, '']);
+  });
   it('are left alone without a width, and no other column is cut', () => {
     expect(drawTable(['POD'], [[name]])).toContain(name);
-    expect(drawTable(['POD', 'X'], [['a', name]], { fit: { column: 0, columns: 10 } })).toContain(name);
+    expect(
+      drawTable(['POD', 'X'], [['a', name]], {
+        fit: { column: 0, screen: { columns: 10, isTerminal: true } },
+      }),
+    ).toContain(name);
   });
 });
 

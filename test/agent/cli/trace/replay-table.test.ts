@@ -107,7 +107,7 @@ describe('the table of a comparison', () => {
   function comparedOf(looks: readonly (readonly [ReplayedLook, ReplayedLook])[]): readonly string[] {
     const table = new ComparisonTable({ a: 'now.yaml', b: 'new.yaml' });
     for (const [a, b] of looks) table.add(a, b);
-    return table.text(100).split('\n');
+    return table.text({ columns: 100, isTerminal: true }).split('\n');
   }
 
   it('says in words that both lead to the same', () => {

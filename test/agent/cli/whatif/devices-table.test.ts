@@ -30,7 +30,7 @@ describe('taints of devices for people', () => {
       claims: [{ namespace: 'ns', name: 'c', reservable: true, firstUntolerated: null }],
       devicePods: [calm, pod],
     };
-    expect(rows(devicesTable(report, 200))).toEqual([
+    expect(rows(devicesTable(report, { columns: 200, isTerminal: true }))).toEqual([
       [''],
       ['DEVICE', 'ALLOCATABLE', 'TAINTS'],
       ['gpu/p/a', 'yes', 'hot=9:NoExecute, hot:None'],
@@ -46,6 +46,8 @@ describe('taints of devices for people', () => {
   });
   it('leaves out what there is none of', () => {
     const claims = [{ namespace: 'ns', name: 'c', reservable: true, firstUntolerated: null }];
-    expect(rows(devicesTable({ devices: [], claims, devicePods: [] }, 200)).flat()).not.toContain('DEVICE');
+    expect(
+      rows(devicesTable({ devices: [], claims, devicePods: [] }, { columns: 200, isTerminal: true })).flat(),
+    ).not.toContain('DEVICE');
   });
 });
