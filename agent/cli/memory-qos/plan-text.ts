@@ -4,7 +4,7 @@ import { counted } from '../../decide/human.ts';
 import type { MemoryQosPlan } from '../../decide/memory-qos-plan.ts';
 import { visible } from '../../report/visible.ts';
 
-/** The longest name that a column is widened for. */
+/** The longest name that a column is widened for; a longer one shifts its own row. */
 const NAME_COLUMNS = 20;
 const HEAD: Row = { name: '', file: 'FILE', change: 'NOW -> WANTED', formula: 'WHY' };
 
@@ -116,7 +116,7 @@ function rowOf(entry: PlanEntry): Row {
   const { container, pod, file, current, desired, action, reason } = entry;
   const own = pod === null ? '' : '(pod)';
   return {
-    name: shortened(visible(container ?? own)),
+    name: visible(container ?? own),
     file: file.slice('memory.'.length),
     change: changeText(action, current, desired),
     formula: withoutResult(reason, desired),
@@ -138,10 +138,6 @@ function changeText(action: PlanEntry['action'], current: string | null, desired
     case 'write':
       return current === null ? `-> ${desired}` : `${current} -> ${desired}`;
   }
-}
-
-function shortened(name: string): string {
-  return name.length > NAME_COLUMNS ? `${name.slice(0, NAME_COLUMNS - 1)}…` : name;
 }
 
 function widest(texts: readonly string[]): number {
