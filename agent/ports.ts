@@ -157,7 +157,10 @@ export interface Evictor {
 /** One who is told what happens. A sink that throws is named and left out; it never ends the agent. */
 export interface EventSink {
   readonly name: string;
-  /** Told in order. Resolves when the event is where it has to be (audit: on its way to the disk). */
+  /**
+   * Called in order, also while earlier calls are pending: a slow sink keeps its own queue. Resolves when the event is where it
+   * has to be (audit: on its way to the disk).
+   */
   event(event: TimedEvent): Promise<void> | void;
   /** Told after each tick. */
   tick?(record: TickRecord): void;

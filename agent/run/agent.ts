@@ -45,6 +45,9 @@ export interface AgentParts {
   figures(): StandingFigures;
 }
 
+/** The longest that limits wait because comparing them was slow. */
+const LONGEST_RECONCILE_REST_MS = 1000;
+
 /** One tick after the other: observe, decide, act, report. Nothing in a tick waits for a pod or for a write to end. */
 export class Agent {
   readonly #parts: AgentParts;
@@ -53,6 +56,7 @@ export class Agent {
   #blindTicks = 0;
   #ownBlindTicks = 0;
   #reconciledAtMs: number | undefined;
+  #reconcileRestsUntilMs = 0;
   #reconciledPods: readonly Pod[] | undefined;
   #memoryQos: MemoryQosFigures | undefined;
   /** What Memory QoS had begun when it was turned off still ends some time. */
@@ -100,7 +104,11 @@ export class Agent {
     this.#before = now;
     this.#countBlindness(signals, pods, atMs);
     const untilTaintMs = Math.max(pace.minIntervalMs, evictions.taints.nextAtMs - atMs);
-    const nextInMs = Math.min(nextLookInMs(looks, decision.thresholds, pace), untilTaintMs);
+    const nextInMs = Math.min(
+      nextLookInMs(looks, decision.thresholds, pace),
+      untilTaintMs,
+      this.#untilReconcileMs(pods, atMs),
+    );
     const record = this.#record({ atMs, signals, pods, decision, nextInMs });
     this.#last = record;
     announcer.tick(record);
@@ -128,7 +136,8 @@ export class Agent {
 
   /**
    * Once an interval, and at once when other pods are there. Looks that come faster than that are for the signals: reading
-   * every limit ten times a second would cost the starving node more than it brings.
+   * every limit ten times a second would cost the starving node more than it brings. Where it is slow it rests for as
+   * long as it took, so that the ticks in between are quick.
    */
   async #reconcile({ pods }: PodLook, atMs: number): Promise<void> {
     const { memoryQos, pace } = this.#setup;
@@ -139,12 +148,24 @@ export class Agent {
     }
     const isDue =
       this.#reconciledAtMs === undefined ||
-      atMs - this.#reconciledAtMs >= pace.intervalMs * 0.9 ||
-      pods !== this.#reconciledPods;
+      (atMs >= this.#reconcileRestsUntilMs &&
+        (atMs - this.#reconciledAtMs >= pace.intervalMs * 0.9 || pods !== this.#reconciledPods));
     if (!isDue) return;
     this.#reconciledAtMs = atMs;
     this.#reconciledPods = pods;
+    const { clock } = this.#parts;
+    const beganMs = clock.nowMs();
     this.#memoryQos = await memoryQos.turn(pods, atMs);
+    const endedMs = clock.nowMs();
+    this.#reconcileRestsUntilMs = endedMs + Math.min(endedMs - beganMs, LONGEST_RECONCILE_REST_MS);
+  }
+
+  /** New pods that had to wait for that rest do not wait for a whole interval too. */
+  #untilReconcileMs({ pods }: PodLook, atMs: number): number {
+    const isOwed = this.#memoryQos !== undefined && pods !== this.#reconciledPods;
+    return isOwed
+      ? Math.max(this.#setup.pace.minIntervalMs, this.#reconcileRestsUntilMs - atMs)
+      : Number.POSITIVE_INFINITY;
   }
 
   #countBlindness(signals: SignalLook, pods: PodLook, atMs: number): void {

@@ -5,18 +5,19 @@ import { endsInTime } from './patience.ts';
 
 /** How long the agent waits until what happens is on record. */
 const PATIENCE_MS = 1000;
+/** Events handed over between two waits: few enough for the queue of the audit log. */
+const BATCH_SIZE = 256;
 
 /**
- * Tells every sink what happens, in the order in which it happens and in the order of the sinks. A sink that throws is
- * left out from then on, which is said to the others, and one that takes too long is not waited for: no log is worth the
- * agent.
+ * Hands every event to every sink at once, so that a line of the log never waits for the disk of the audit log. A sink that
+ * throws is left out from then on, which is said to the others, and one that takes too long is not waited for: no log is
+ * worth the agent.
  */
 export class Announcer {
   readonly #clock: Clock;
   #mode: AgentMode;
   #sinks: readonly EventSink[];
   readonly #troubles = new Map<AgentPart, string>();
-  #telling: Promise<void> = Promise.resolve();
   /** Events that some sink has not taken yet. */
   #untold = 0;
   #isBehind = false;
@@ -37,18 +38,26 @@ export class Announcer {
    * and then at once for all that follows until the sinks have caught up. Never rejects.
    */
   async event(event: AgentEvent): Promise<void> {
+    await this.events([event]);
+  }
+
+  /** The same for many events, which cost the audit log one write and not one each. */
+  async events(events: readonly AgentEvent[]): Promise<void> {
+    for (let from = 0; from < events.length; from += BATCH_SIZE) {
+      const delivered = Promise.all(
+        events.slice(from, from + BATCH_SIZE).map((event) => this.#deliver(event)),
+      );
+      if (this.#isBehind) continue;
+      if (!(await endsInTime(delivered, PATIENCE_MS, this.#clock))) this.#isBehind = this.#untold > 0;
+    }
+  }
+
+  async #deliver(event: AgentEvent): Promise<void> {
     const timed = { event, wallMs: this.#clock.wallMs(), mode: this.#mode };
     this.#untold += 1;
-    this.#telling = this.#telling.then(async () => {
-      for (const sink of this.#sinks) {
-        await this.#guarded(sink, () => sink.event(timed));
-      }
-      this.#untold -= 1;
-      this.#isBehind &&= this.#untold > 0;
-    });
-    if (!this.#isBehind) {
-      this.#isBehind = !(await endsInTime(this.#telling, PATIENCE_MS, this.#clock));
-    }
+    await Promise.all(this.#sinks.map((sink) => this.#guarded(sink, () => sink.event(timed))));
+    this.#untold -= 1;
+    this.#isBehind &&= this.#untold > 0;
   }
 
   /** Shows a finished tick to the sinks that want ticks. */
@@ -84,11 +93,13 @@ export class Announcer {
     try {
       await tell();
     } catch (error) {
+      if (!this.#sinks.includes(sink)) return;
       this.#sinks = this.#sinks.filter((other) => other !== sink);
       const why = error instanceof Error ? error.message : String(error);
       const sentence = `${sink.name} failed and is told nothing more: ${why}`;
-      // Not awaited: the failing sink was told by the very chain that this one is added to.
-      void this.event({ kind: 'trouble', part: 'audit', sentence, over: false });
+      // The other sinks get the event first over which this one failed.
+      await Promise.resolve();
+      await this.event({ kind: 'trouble', part: 'audit', sentence, over: false });
     }
   }
 }

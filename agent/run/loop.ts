@@ -1,4 +1,3 @@
-import type { TickRecord } from '../model/tick.ts';
 import type { Clock, ServiceManager } from '../ports.ts';
 import type { Agent } from './agent.ts';
 import { statusLine } from './status-line.ts';
@@ -35,13 +34,19 @@ export async function runLoop(parts: LoopParts): Promise<void> {
     told = status;
     if (parts.isHealthy()) manager.watchdog();
     const { pace } = agent.setup;
-    await wakeup.sleep(untilNext(record, manager, parts.clock), pace.minIntervalMs, signal);
+    const spentMs = parts.clock.nowMs() - record.atMs;
+    const recoveryMs = recoveryAfter(spentMs, record.nextInMs);
+    // At most half of what the watchdog grants, whatever the configured interval is.
+    const longestMs = (manager.watchdogMs ?? Number.POSITIVE_INFINITY) / 2;
+    const sleepMs = Math.min(Math.max(record.nextInMs - spentMs, recoveryMs), longestMs);
+    await wakeup.sleep(sleepMs, pace.minIntervalMs, signal, recoveryMs);
   }
 }
 
-/** At most half of what the watchdog grants, whatever the configured interval is. */
-function untilNext(record: TickRecord, manager: ServiceManager, clock: Clock): number {
-  const spentMs = clock.nowMs() - record.atMs;
-  const restMs = Math.max(0, record.nextInMs - spentMs);
-  return manager.watchdogMs === undefined ? restMs : Math.min(restMs, manager.watchdogMs / 2);
+/**
+ * The pause that follows every tick, however late the next one is. Watches, limit writes and evictions make progress only
+ * between ticks. It shrinks with the wanted distance of ticks, so it is short while memory runs out.
+ */
+function recoveryAfter(spentMs: number, nextInMs: number): number {
+  return Math.min(spentMs, nextInMs) / 2;
 }

@@ -200,9 +200,7 @@ export class MemoryQosLoop {
       atMs,
     );
     this.#drift = seen.state;
-    for (const drift of seen.drifts) {
-      await this.#parts.announcer.event(driftEvent(drift, differing));
-    }
+    await this.#parts.announcer.events(seen.drifts.map((drift) => driftEvent(drift, differing)));
     return seen.leftAlone;
   }
 
@@ -236,8 +234,8 @@ export class MemoryQosLoop {
     if (journal !== undefined) {
       await announcer.trouble('journal', obstacle?.part === 'journal' ? obstacle.sentence : undefined);
     }
-    for (const result of news) await announcer.event(endedWrite(result));
     const counts = this.#tally.note(taken);
-    if (news.length > 0) await announcer.event({ kind: 'plan-applied', ...counts, wanted: 0 });
+    if (news.length === 0) return;
+    await announcer.events([...news.map(endedWrite), { kind: 'plan-applied', ...counts, wanted: 0 }]);
   }
 }

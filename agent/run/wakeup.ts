@@ -4,6 +4,8 @@ import type { Clock } from '../ports.ts';
 export class Wakeup {
   readonly #clock: Clock;
   #isWanted = false;
+  #isUrgent = false;
+  #isRecovering = false;
   #end: (() => void) | undefined;
 
   constructor(clock: Clock) {
@@ -13,20 +15,34 @@ export class Wakeup {
   /** Ends the sleep that is on, or keeps the next one short. */
   wake(): void {
     this.#isWanted = true;
+    this.#isUrgent = true;
     this.#end?.();
   }
 
+  /** The same for routine changes, such as pods that come and go: they wait for the pause after a slow tick. */
+  wakeSoon(): void {
+    this.#isWanted = true;
+    if (!this.#isRecovering) this.#end?.();
+  }
+
   /**
-   * Sleeps `ms`, or until it is woken or the signal aborts; but always `leastMs`, so that a storm of wake-ups, such as a
-   * hundred pods that start at once, is answered by a few looks and not by a hundred.
+   * Sleeps `ms`, or until it is woken or the signal aborts. No wake-up ends the first `leastMs` of it, so that a storm of them
+   * costs a few ticks and not a hundred, and no routine one ends the first `recoveryMs`.
    */
-  async sleep(ms: number, leastMs: number, signal: AbortSignal): Promise<void> {
-    await this.#clock.sleep(Math.min(ms, leastMs), signal);
-    if (!this.#isWanted && ms > leastMs && !signal.aborted) await this.#rest(ms - leastMs, signal);
+  async sleep(ms: number, leastMs: number, signal: AbortSignal, recoveryMs = 0): Promise<void> {
+    const fixedMs = Math.min(ms, leastMs);
+    const recoveredMs = Math.min(ms, Math.max(fixedMs, recoveryMs));
+    this.#isRecovering = true;
+    await this.#clock.sleep(fixedMs, signal);
+    if (!this.#isUrgent) await this.#rest(recoveredMs - fixedMs, signal);
+    this.#isRecovering = false;
+    if (!this.#isWanted) await this.#rest(ms - recoveredMs, signal);
     this.#isWanted = false;
+    this.#isUrgent = false;
   }
 
   async #rest(ms: number, signal: AbortSignal): Promise<void> {
+    if (ms <= 0 || signal.aborted) return;
     const woken = new AbortController();
     const end = (): void => {
       woken.abort();

@@ -1,5 +1,6 @@
 import { placeKey } from '../../cgroup/journal.ts';
 import type { PlanEntry } from '../../cgroup/plan.ts';
+import type { AgentEvent } from '../model/agent-event.ts';
 import type { Announcer } from './announcer.ts';
 import { wantedWrite } from './limit-events.ts';
 
@@ -15,7 +16,7 @@ export class WantedWrites {
   async tell(differing: readonly PlanEntry[]): Promise<void> {
     const before = this.#told;
     this.#told = new Map();
-    let wanted = 0;
+    const events: AgentEvent[] = [];
     for (const entry of differing) {
       const { cgroup, file, current, desired } = entry;
       if (cgroup === null) continue;
@@ -23,9 +24,12 @@ export class WantedWrites {
       const what = `${current ?? 'unknown'} -> ${desired}`;
       this.#told.set(key, what);
       if (before.get(key) === what) continue;
-      wanted += 1;
-      await this.#announcer.event(wantedWrite({ ...entry, cgroup }));
+      events.push(wantedWrite({ ...entry, cgroup }));
     }
-    if (wanted > 0) await this.#announcer.event({ kind: 'plan-applied', written: 0, failed: 0, wanted });
+    if (events.length === 0) return;
+    await this.#announcer.events([
+      ...events,
+      { kind: 'plan-applied', written: 0, failed: 0, wanted: events.length },
+    ]);
   }
 }

@@ -166,7 +166,7 @@ describe.concurrent('an agent that is asked', () => {
       );
       on.kernel.use(FLOUR.leaf, 290);
       expect((await on.recorded(agent, 'eviction'))[0]).toMatchObject({ outcome: 'gone' });
-      expect(on.records('trouble')).toMatchObject([{ part: 'listen', over: false }]);
+      expect(await on.recorded(agent, 'trouble')).toMatchObject([{ part: 'listen', over: false }]);
       await free();
     }),
   );

@@ -14,13 +14,28 @@ const canSlowDown = spawnSync('strace', ['-f', '-o', '/dev/null', 'true']).statu
 if (!canSlowDown) console.log('skipped: reads that take seconds; apt-get install strace to run them');
 
 /** Holds every opening of a file of the node for a while, in the kernel, where nothing else of the agent goes on. */
-function slowedDown(file: string): readonly string[] {
-  const slow = ['-e', 'trace=openat', '-e', `inject=openat:delay_enter=${SLOW_MS * 1000}`];
+function slowedDown(file: string, ms = SLOW_MS, when = '1+'): readonly string[] {
+  const slow = ['-e', 'trace=openat', '-e', `inject=openat:delay_enter=${ms * 1000}:when=${when}`];
   // -D: the agent is the child, and the one that is told to end.
   return ['strace', '-D', '-f', '-qq', '-o', '/dev/null', '-P', file, ...slow];
 }
 
 describe.skipIf(!canSlowDown)('run where reads take seconds', () => {
+  it.concurrent('answers probes while a tick is blocked in the kernel, fails them when that lasts, and recovers', async ({
+    expect,
+  }) => {
+    await onCalmNode(async (on) => {
+      on.start([], {}, slowedDown(`${on.node.mount}/memory.stat`, 12_000, '10'));
+      const patience = { timeout: 60_000 };
+      const probe = (path: string) => async () => (await on.ask(path)).text;
+      // Only what runs beside the blocked tick can say this.
+      await expect.poll(probe('/healthz'), patience).toMatch(/^no tick has finished for/);
+      await expect.poll(probe('/readyz'), patience).toMatch(/^no tick has finished for/);
+      await expect.poll(probe('/readyz'), patience).toBe('ok\n');
+      expect((await on.ask('/state')).status).toBe(200);
+    })();
+  }, 180_000);
+
   it.concurrent.each([
     ['/proc', (on: AgentOnNode) => `${on.node.root}/proc/meminfo`],
     ['the cgroup tree', (on: AgentOnNode) => `${on.node.mount}/memory.stat`],

@@ -54,6 +54,7 @@ export async function untilAborted(all: Assembly): Promise<void> {
     isHealthy: () => health(healthLook(all.answerParts)).ok,
     betweenTicks: async () => {
       const isReloaded = await reload.ifWanted();
+      if (all.evictions.pending.length === 0) closeFormerPeers(all);
       lookAtStanding();
       await all.standingNews.tell(agent.setup);
       await hold.ensure(agent.setup.mode);
@@ -80,7 +81,7 @@ export async function end(all: Assembly): Promise<void> {
   await answers.close();
   await sinks.close();
   letGo(all.inForce.run);
-  for (const peers of all.formerPeers) peers.close();
+  closeFormerPeers(all);
   hold.release();
 }
 
@@ -106,6 +107,10 @@ async function restoreIfWanted({ inForce, hold, announcer }: Assembly): Promise<
     await announcer.event(endedWrite({ ...result, write: { ...result.write, ...owner } }));
   }
   await announcer.trouble('journal', notForgotten?.message);
+}
+
+function closeFormerPeers({ formerPeers }: Assembly): void {
+  for (const peers of formerPeers.splice(0)) peers.close();
 }
 
 function stopReason(signal: AbortSignal): string {

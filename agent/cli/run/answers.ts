@@ -1,7 +1,9 @@
 import type { Clock, EventSink } from '../../ports.ts';
-import { type Health, type HealthLook, health, readiness } from '../../report/answers/health.ts';
-import { type Server, startServer } from '../../report/answers/server.ts';
+import { type HealthLook, health, readiness } from '../../report/answers/health.ts';
+import { type Answers, type Server, startServer } from '../../report/answers/server.ts';
+import type { Heartbeat, ServerThread } from '../../report/answers/server-thread.ts';
 import { stateDocument } from '../../report/answers/state-document.ts';
+import { jsonText } from '../../report/json-text.ts';
 import { createMetrics } from '../../report/metrics/metrics.ts';
 import type { Agent } from '../../run/agent.ts';
 import type { Announcer } from '../../run/announcer.ts';
@@ -30,28 +32,65 @@ export function healthLook({ clock, startedAtMs, agent }: AnswerParts): HealthLo
 }
 
 /** Prepares the answers at `listen`; metrics are not even counted where nobody can ask for them. */
-export async function prepareAnswers(listen: string, parts: AnswerParts): Promise<RunAnswers> {
+export async function prepareAnswers(
+  listen: string,
+  parts: AnswerParts,
+  isOnce: boolean,
+): Promise<RunAnswers> {
   if (listen === 'none') {
     return { sinks: [], open: () => Promise.resolve(), close: () => Promise.resolve() };
   }
   const metrics = await createMetrics(VERSION);
+  const answers: Answers = {
+    metrics: async () => ({ text: await metrics.text(), contentType: metrics.contentType }),
+    state: () => {
+      const { last } = parts.agent();
+      return Promise.resolve(last && jsonText(stateDocument(last, { stateDir: parts.stateDir }), 0));
+    },
+    health: () => health(healthLook(parts)),
+    ready: () => readiness(healthLook(parts)),
+  };
   let server: Server | undefined;
+  let thread: ServerThread | undefined;
+  const heartbeats: EventSink = {
+    name: 'health',
+    event: () => undefined,
+    tick: () => thread?.beat(heartbeat(parts)),
+  };
   return {
-    sinks: [metrics],
+    sinks: [metrics, heartbeats],
     open: async (announcer) => {
-      server = await startServer(listen, {
-        metrics: async () => ({ text: await metrics.text(), contentType: metrics.contentType }),
-        state: () => {
-          const { last } = parts.agent();
-          return last === undefined ? undefined : stateDocument(last, { stateDir: parts.stateDir });
-        },
-        health: (): Health => health(healthLook(parts)),
-        ready: (): Health => readiness(healthLook(parts)),
-      });
-      await announcer.trouble('listen', server.kind === 'failed' ? server.sentence : undefined);
+      const use = async (started: Server, drawback?: string): Promise<void> => {
+        server = started;
+        await announcer.trouble('listen', started.kind === 'failed' ? started.sentence : drawback);
+      };
+      const fallBack = async (error: unknown): Promise<undefined> => {
+        const why = error instanceof Error ? error.message : String(error);
+        const drawback = `the thread that serves ${listen} failed (${why}); until a restart, probes are answered between ticks only`;
+        await use(await startServer(listen, answers), drawback);
+      };
+      // Nobody probes a single tick.
+      if (isOnce) {
+        await use(await startServer(listen, answers));
+        return;
+      }
+      const { startServerThread } = await import('../../report/answers/server-thread.ts');
+      const data = { listen, heartbeat: heartbeat(parts) };
+      thread = await startServerThread(data, answers, (error) => void fallBack(error)).catch(fallBack);
+      if (thread !== undefined) await use(thread.server);
     },
     close: async () => {
       if (server?.kind === 'listening') await server.close();
     },
+  };
+}
+
+/** Copied to another thread at every tick, so without the pods of the record. */
+function heartbeat(parts: AnswerParts): Heartbeat {
+  const { record, startedAtMs, intervalMs } = healthLook(parts);
+  return {
+    record: record && { atMs: record.atMs, tookMs: record.tookMs, agent: record.agent },
+    startedAtMs,
+    intervalMs,
   };
 }

@@ -57,8 +57,8 @@ export interface Assembly extends Outlets {
   readonly first: RunSetup;
   /** What it goes by now. */
   readonly inForce: { run: RunSetup };
-  /** Those who were asked under former settings. */
-  readonly formerPeers: readonly Peers[];
+  /** Those who were asked under former settings, until no eviction may need them. */
+  readonly formerPeers: Peers[];
   readonly native: Native | NativeLack;
   readonly manager: ServiceManager;
   readonly answerParts: AnswerParts;
@@ -86,7 +86,15 @@ export async function assemble(args: RunArguments, root: NodeRoot, io: Io): Prom
   const wake = (): void => {
     wakeup.wake();
   };
-  const parts: SetupParts = { args, root, io, clock, times: new SampleTimes(), processes, wake };
+  const parts: SetupParts = {
+    args,
+    root,
+    io,
+    clock,
+    times: new SampleTimes(),
+    processes,
+    wake: wakeup.wakeSoon.bind(wakeup),
+  };
   const first = await firstSetup(parts);
   const inForce = { run: first };
   const places = writablePlaces(root, first.settings.stateDir);
@@ -200,7 +208,7 @@ async function openOutlets(
   const sinks = openSinks(settings, stateFolder, io, ({ sentence, over }) => {
     void announcer.trouble('audit', over ? undefined : sentence);
   });
-  const answers = await prepareAnswers(settings.listen, answerParts);
+  const answers = await prepareAnswers(settings.listen, answerParts, parts.args.once);
   const cluster = clusterSinks(inForce, parts, async (part, sentence) => {
     await announcer.trouble(part, sentence);
   });

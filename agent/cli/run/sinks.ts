@@ -13,10 +13,7 @@ export interface RunSinks {
   close(): Promise<void>;
 }
 
-/**
- * The audit log first, so that what is done is on its way to the disk before anybody reads of it; then one line a decision
- * on stdout, and what cannot be done on stderr.
- */
+/** The audit log; one line a decision on stdout, and what cannot be done on stderr. */
 export function openSinks(
   { audit, log }: NodeQosSettings,
   stateFolder: string,

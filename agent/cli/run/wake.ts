@@ -31,6 +31,9 @@ export async function startWakeSources(
   const wake = (): void => {
     wakeup.wake();
   };
+  const wakeSoon = (): void => {
+    wakeup.wakeSoon();
+  };
   const readAgain = (): void => {
     reload.want();
     wakeup.wake();
@@ -40,7 +43,7 @@ export async function startWakeSources(
   };
   // The files of the configuration in force at the start: a reload that names others is asked for by SIGHUP.
   filesWake('configuration', configurationPaths(args, node.nodeqos), failed).start(readAgain, signal);
-  filesWake('pods', podPaths(node.places, node), failed).start(wake, signal);
+  filesWake('pods', podPaths(node.places, node), failed).start(wakeSoon, signal);
   filesWake('taints', taints.paths, failed).start(wake, signal);
   hangupWake.start(readAgain, signal);
   const lacks: string[] = [];
@@ -49,7 +52,7 @@ export async function startWakeSources(
     if (lack !== undefined) lacks.push(lack);
     return lack === undefined;
   };
-  if (root.cgroupMountPath !== undefined) start(cgroupWake(root.cgroupMountPath, node.layout));
+  if (root.cgroupMountPath !== undefined) start(cgroupWake(root.cgroupMountPath, node.layout, wakeSoon));
   // The pressure of this machine says nothing about a fake node.
   const isArmed =
     root.kind === 'host' && !root.isFake && start(pressureWake(native, '/proc/pressure/memory'));

@@ -9,15 +9,16 @@ const EVENTS_FILE = 'memory.events';
 /**
  * Wakes when the cgroup of a pod comes or goes, and when memory.events of all pods change, by inotify on kubepods and its
  * tiers. Their folders need not be there yet: those above are watched for them. Nothing is opened; a watch that the system
- * does not give is told, and the loop still looks by itself.
+ * does not give is told, and the loop still looks by itself. Cgroups that come and go call `onChurn`, where one is given.
  */
-export function cgroupWake(mountPath: string, layout: CgroupLayout): WakeSource {
+export function cgroupWake(mountPath: string, layout: CgroupLayout, onChurn?: () => void): WakeSource {
   const below = (cgroup: string): string => `${mountPath}/${cgroup}`;
   const tiers = [layout.kubepods, layout.burstable, layout.besteffort].map(below);
   const above = [mountPath, ...layout.ancestors.map(below)];
   return {
     name: 'cgroups',
-    start: (wake, signal) => new FolderWatches({ tiers, above, wake }, signal).start(),
+    start: (wake, signal) =>
+      new FolderWatches({ tiers, above, wake, onChurn: onChurn ?? wake }, signal).start(),
   };
 }
 
@@ -27,6 +28,7 @@ interface Watched {
   /** These are watched only because a tier may be made, or made again, in them. */
   readonly above: readonly string[];
   readonly wake: () => void;
+  readonly onChurn: () => void;
 }
 
 /** Watches on folders, made again when a folder is: the watch of one that is removed says nothing about its successor. */
@@ -84,14 +86,16 @@ class FolderWatches {
   }
 
   #happened(folder: string, event: string, name: string | null): void {
-    const { tiers, wake } = this.#watched;
+    const { tiers, wake, onChurn } = this.#watched;
     const isNaming = event === 'rename';
     const remade = isNaming && name !== null ? `${folder}/${name}` : undefined;
     const isOwn = remade !== undefined && this.#isWatched(remade);
     if (isOwn) {
       this.#watchFrom(remade);
     }
-    if (isOwn || (tiers.includes(folder) && (isNaming || name === EVENTS_FILE))) {
+    if (isOwn || (tiers.includes(folder) && isNaming)) {
+      onChurn();
+    } else if (tiers.includes(folder) && name === EVENTS_FILE) {
       wake();
     }
   }

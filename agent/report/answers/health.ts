@@ -1,13 +1,18 @@
 import { humanDuration } from '../../decide/human.ts';
-import type { TickRecord } from '../../model/tick.ts';
+import type { AgentFigures, TickRecord } from '../../model/tick.ts';
 
 /** Whether the agent does its work, or the sentence that says why it does not. */
 export type Health = { readonly ok: true } | { readonly ok: false; readonly why: string };
 
+/** What health depends on in a tick. */
+interface TickHealth extends Pick<TickRecord, 'atMs' | 'tookMs'> {
+  readonly agent: Pick<AgentFigures, 'blindTicks' | 'ownBlindTicks' | 'troubles'>;
+}
+
 /** What is known of the agent's ticks. Monotonic milliseconds. */
 export interface HealthLook {
   /** undefined: no tick has finished yet. */
-  readonly record: TickRecord | undefined;
+  readonly record: TickHealth | undefined;
   readonly startedAtMs: number;
   readonly nowMs: number;
   /** The configured interval between ticks. */
@@ -49,7 +54,7 @@ export function readiness(look: HealthLook): Health {
   return { ok: true };
 }
 
-function blindness(record: TickRecord | undefined): string {
+function blindness(record: TickHealth | undefined): string {
   const troubles = record?.agent.troubles ?? [];
   return troubles.length === 0 ? 'memory.available or the list of pods is missing' : troubles.join('; ');
 }

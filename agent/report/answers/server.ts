@@ -7,8 +7,8 @@ import {
 } from 'node:http';
 import { errorCode } from '../../../cgroup/disk/system-error.ts';
 import { type ListenAddress, parseListen } from '../../../config/nodeqos/listen-address.ts';
-import { jsonText } from '../json-text.ts';
 import { visible } from '../visible.ts';
+import { limitConnections } from './connection-limit.ts';
 import type { Health } from './health.ts';
 import { isTrustedHost } from './host-header.ts';
 import { clearStaleSocket } from './stale-socket.ts';
@@ -16,8 +16,8 @@ import { clearStaleSocket } from './stale-socket.ts';
 /** What the agent says when it is asked. */
 export interface Answers {
   metrics(): Promise<{ readonly text: string; readonly contentType: string }>;
-  /** undefined: before the first tick. */
-  state(): object | undefined;
+  /** JSON; undefined: before the first tick. */
+  state(): Promise<string | undefined>;
   health(): Health;
   ready(): Health;
 }
@@ -37,7 +37,7 @@ const LIMITS = {
   keepAlive: false,
 } as const;
 const IDLE_MS = 10_000;
-const MOST_CONNECTIONS = 32;
+const MOST_CONNECTIONS = 128;
 
 /**
  * Answers GET and HEAD of /metrics, /healthz, /readyz and /state at `listen`: ADDR:PORT, unix:PATH or none. Nothing can be
@@ -50,7 +50,9 @@ export async function startServer(listen: string, answers: Answers): Promise<Ser
   const server = createServer(LIMITS, (request, response) => {
     void answer({ request, response, answers });
   });
-  server.maxConnections = MOST_CONNECTIONS;
+  limitConnections(server, MOST_CONNECTIONS);
+  // Else a client that closes its side after the request, as netcat does, gets no answer that takes a moment.
+  Object.assign(server, { httpAllowHalfOpen: true });
   server.setTimeout(IDLE_MS);
   try {
     const blocked = await open(server, address.value);
@@ -164,7 +166,7 @@ async function replyTo(request: IncomingMessage, answers: Answers): Promise<Repl
     case '/readyz':
       return healthReply(answers.ready());
     case '/state':
-      return stateReply(answers.state());
+      return stateReply(await answers.state());
     case '/':
       return { status: 200, text: 'nodeqos: /metrics /healthz /readyz /state\n' };
     default:
@@ -176,10 +178,10 @@ function healthReply(health: Health): Reply {
   return health.ok ? { status: 200, text: 'ok\n' } : { status: 503, text: `${visible(health.why)}\n` };
 }
 
-function stateReply(state: object | undefined): Reply {
+function stateReply(state: string | undefined): Reply {
   return state === undefined
     ? { status: 503, text: 'no tick has finished yet\n' }
-    : { status: 200, text: `${jsonText(state, 0)}\n`, contentType: 'application/json' };
+    : { status: 200, text: `${state}\n`, contentType: 'application/json' };
 }
 
 function cannotListen(listen: string, code: string): string {

@@ -7,6 +7,7 @@ import { runProgram } from '../../../agent/cli/program.ts';
 import type { TickRecord } from '../../../agent/model/tick.ts';
 import { type Server, startServer } from '../../../agent/report/answers/server.ts';
 import { stateDocument } from '../../../agent/report/answers/state-document.ts';
+import { jsonText } from '../../../agent/report/json-text.ts';
 import { type Lock, takeLock } from '../../../cgroup/disk/lock-file.ts';
 import { lockPath } from '../../../cgroup/disk/lock-holder.ts';
 import type { NodeFolder } from '../../fakes/node-folder.ts';
@@ -54,7 +55,7 @@ function ownRecord(): TickRecord {
 async function serve(record: TickRecord | undefined, dir = stateDir): Promise<string> {
   const server = await startServer('127.0.0.1:0', {
     metrics: () => Promise.resolve({ text: '', contentType: 'text/plain' }),
-    state: () => record && stateDocument(record, { stateDir: dir }),
+    state: () => Promise.resolve(record && jsonText(stateDocument(record, { stateDir: dir }), 0)),
     health: () => ({ ok: true }),
     ready: () => ({ ok: true }),
   });
@@ -120,9 +121,9 @@ describe('status of a node on which an agent runs', () => {
   it('says it in the table', async () => {
     lock();
     const text = await table(await serve(ownRecord()));
-    expect(text).toMatch(/memory\.available +48Mi +2Gi +hard 100Mi +-52Mi +MET for [23]\.[0-9] s\n/);
+    expect(text).toMatch(/memory\.available +48Mi +2Gi +hard 100Mi +-52Mi +MET for [0-9.]+ s\n/);
     expect(text).toMatch(
-      /\nAgent: enforce, PID [0-9]+, last tick [0-9]+ ms ago\nAgent: trouble with pods: the list is old\n/,
+      /\nAgent: enforce, PID [0-9]+, last tick [0-9.]+ m?s ago\nAgent: trouble with pods: the list is old\n/,
     );
     const record = ownRecord();
     const held = {

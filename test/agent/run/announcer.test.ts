@@ -39,7 +39,7 @@ it('tells every sink every event, in order, with the time and the mode', async (
   ]);
 });
 
-it('waits for the slowest sink before it says that the event is told', async () => {
+it('waits for the slowest sink, and lets no other sink wait for it', async () => {
   const heard: string[] = [];
   let finish: (() => void) | undefined;
   const slow = recording('slow', heard, () => new Promise((resolve) => (finish = resolve)));
@@ -49,10 +49,10 @@ it('waits for the slowest sink before it says that the event is told', async () 
     isTold = true;
   });
   await settled();
-  expect({ heard, isTold }).toEqual({ heard: [], isTold: false });
+  expect({ heard, isTold }).toEqual({ heard: ['fast stop'], isTold: false });
   finish?.();
   await settled();
-  expect({ heard, isTold }).toEqual({ heard: ['slow stop', 'fast stop'], isTold: true });
+  expect({ heard, isTold }).toEqual({ heard: ['fast stop', 'slow stop'], isTold: true });
 });
 
 it('leaves out a sink that throws, tells the others why, and goes on', async () => {
@@ -120,4 +120,16 @@ it('does not wait for a sink that takes too long, nor for it again until it has 
   finish.shift()?.();
   await settled();
   expect(told.at(-1)).toBe('three at 1000');
+});
+
+it('hands many events over in batches, and waits once for each batch', async () => {
+  const finish: (() => void)[] = [];
+  const slow = recording('slow', [], () => new Promise((resolve) => finish.push(resolve)));
+  const announcer = new Announcer([slow], new FakeClock(), 'dry-run');
+  void announcer.events(Array.from({ length: 300 }, () => ({ kind: 'stop', reason: 'r' })));
+  await settled();
+  expect(finish).toHaveLength(256);
+  for (const done of finish) done();
+  await settled();
+  expect(finish).toHaveLength(300);
 });

@@ -61,7 +61,7 @@ it('ticks at its pace, and never a tick before the one before has ended', async 
   scene.nextInMs = 100;
   await scene.clock.advance(1000);
   await scene.end();
-  expect(scene.ticksAtMs).toEqual([0, 1000, 2000, 3000, 3300, 3600, 3900]);
+  expect(scene.ticksAtMs).toEqual([0, 1000, 2000, 3000, 3350, 3700]);
 });
 
 it('tells READY after the first tick, STATUS only when it changed, and is alive after each tick', async () => {
@@ -124,4 +124,21 @@ it('looks early when it is woken', async () => {
   await scene.clock.advance(300);
   await scene.end();
   expect(scene.ticksAtMs).toEqual([0, 250]);
+});
+
+it.each([
+  ['half an interval on a calm node', 1000, undefined, 500],
+  ['the same while pods come and go', 1000, 'wakeSoon', 500],
+  ['the shortest interval where memory pressure wakes it', 1000, 'wake', 100],
+  ['half of the shortest interval in a shortage', 100, undefined, 50],
+] as const)('pauses after a tick of three seconds: %s', async (_, nextInMs, wake, pauseMs) => {
+  const scene = new Scene();
+  scene.tookMs = 3000;
+  scene.nextInMs = nextInMs;
+  for (let step = 0; step < 100; step += 1) {
+    await scene.clock.advance(40);
+    if (wake !== undefined) scene.wakeup[wake]();
+  }
+  await scene.end();
+  expect(scene.ticksAtMs).toEqual([0, 3000 + pauseMs]);
 });

@@ -4,12 +4,16 @@ import { request } from 'node:http';
 import { connect, createServer } from 'node:net';
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text as readText } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type Answers, type Server, startServer } from '../../../../agent/report/answers/server.ts';
+import { jsonText } from '../../../../agent/report/json-text.ts';
 
 const ANSWERS: Answers = {
   metrics: () => Promise.resolve({ text: 'a 1\n', contentType: 'text/plain; version=0.0.4' }),
-  state: () => ({ kind: 'AgentState', bytes: 18446744073709551615n, name: '\u001b[31m' }),
+  state: () =>
+    Promise.resolve(jsonText({ kind: 'AgentState', bytes: 18446744073709551615n, name: '\u001b[31m' }, 0)),
   health: () => ({ ok: true }),
   ready: () => ({ ok: false, why: 'blind:\nno pods' }),
 };
@@ -123,7 +127,7 @@ describe('the server', () => {
   });
 
   it('has no state before the first tick', async () => {
-    const address = await startAt('127.0.0.1:0', { ...ANSWERS, state: () => undefined });
+    const address = await startAt('127.0.0.1:0', { ...ANSWERS, state: () => Promise.resolve(undefined) });
     expect(await ask(address, '/state')).toMatchObject({ status: 503, text: 'no tick has finished yet\n' });
   });
 
@@ -198,6 +202,29 @@ describe('the server', () => {
     await server.close();
     await once(idle, 'close');
     expect(await startAt(server.address)).toBe(server.address);
+  });
+
+  it('answers probes while hundreds of requests are never finished, at the cost of the address that holds them', async () => {
+    const address = await startAt('127.0.0.1:0');
+    const { port } = targetOf(address) as { port: number };
+    const unfinished = async (localAddress: string) => {
+      const socket = connect({ port, host: '127.0.0.1', localAddress }).on('error', () => undefined);
+      await once(socket, 'connect');
+      socket.write('GET /healthz HTTP/1.1\r\nHost: localhost\r\n');
+      return socket;
+    };
+    const ofAnother = await unfinished('127.0.0.2');
+    const slow = await Promise.all(Array.from({ length: 200 }, () => unfinished('127.0.0.1')));
+    expect((await ask(address, '/healthz')).status).toBe(200);
+    ofAnother.write('\r\n');
+    expect(await readText(ofAnother)).toMatch(/^HTTP\/1.1 200/);
+    await expect.poll(() => slow.filter(({ closed }) => !closed).length, { timeout: 4000 }).toBeLessThan(128);
+  });
+
+  it('answers a client that closes its side before the answer is ready', async () => {
+    const address = await startAt('127.0.0.1:0', { ...ANSWERS, state: () => sleep(50, '{}') });
+    const socket = connect(targetOf(address) as { port: number }).end('GET /state HTTP/1.0\r\n\r\n');
+    expect(await readText(socket)).toMatch(/\{\}\n$/);
   });
 
   it('survives who sends no HTTP, or too much of it', async () => {

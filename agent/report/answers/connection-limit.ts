@@ -1,0 +1,25 @@
+import type { Server, Socket } from 'node:net';
+
+/**
+ * Keeps at most so many connections. A new one is never refused: the address that holds the most loses its oldest, so clients
+ * that never finish a request displace each other and not a probe.
+ */
+export function limitConnections(server: Server, most: number): void {
+  /** With their addresses, oldest first. */
+  const open = new Map<Socket, string | undefined>();
+  server.on('connection', (socket) => {
+    open.set(socket, socket.remoteAddress);
+    socket.once('close', () => open.delete(socket));
+    const displaced = open.size > most ? oldestOfBusiest(open) : undefined;
+    if (displaced === undefined) return;
+    open.delete(displaced);
+    displaced.destroy();
+  });
+}
+
+function oldestOfBusiest(open: ReadonlyMap<Socket, string | undefined>): Socket | undefined {
+  const counts = new Map<string | undefined, number>();
+  for (const address of open.values()) counts.set(address, (counts.get(address) ?? 0) + 1);
+  const highest = Math.max(...counts.values());
+  return [...open].find(([, address]) => counts.get(address) === highest)?.[0];
+}
