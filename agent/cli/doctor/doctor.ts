@@ -20,6 +20,7 @@ export const doctorCommand = defineCommand({
     ...ROOT_OPTIONS,
     ...CONFIGURATION_OPTIONS,
     ...SEEN_MACHINE_OPTIONS,
+    'node-name': { type: 'string', requiresArg: true, describe: 'The name of this node in its cluster' },
     ...OUTPUT_OPTIONS,
   },
   run: async (args, io) => {

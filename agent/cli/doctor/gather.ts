@@ -1,9 +1,11 @@
+import { hostname } from 'node:os';
 import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
 import { chooseDriver, detectDriver } from '../../../cgroup/driver.ts';
 import { cgroupLayout } from '../../../cgroup/paths.ts';
 import { SystemBus } from '../../act/units/system-bus.ts';
 import { systemdVersion } from '../../act/units/unit-manager.ts';
 import type { DoctorFacts, SystemdFacts } from '../../decide/doctor/facts.ts';
+import { nodeNameOf } from '../../decide/node-name.ts';
 import { loadNative } from '../../native/load-native.ts';
 import { capturedTexts } from '../../observe/captured/captured-inputs.ts';
 import { cgroupFacts } from '../../observe/doctor/cgroup-facts.ts';
@@ -20,13 +22,14 @@ import { type MachineArguments, machineOf, nodeObjectOf } from '../inputs/machin
 import { hasSystemd, SYSTEM_BUS } from '../memory-qos/limit-writer.ts';
 import { type LenientConfiguration, readConfigurations } from './configurations.ts';
 import { ownFacts } from './own-facts.ts';
-import { credentialsOf, socketsOf } from './peer-facts.ts';
+import { credentialsOf, kubeconfigError, socketsOf } from './peer-facts.ts';
 import type { DoctorScene } from './scene.ts';
 import { writerFacts } from './writer-facts.ts';
 
 export interface DoctorArguments extends ConfigurationArguments, MachineArguments {
   readonly root: string;
   readonly cgroupRoot?: string | undefined;
+  readonly nodeName?: string | undefined;
   readonly cgroupDriver: 'systemd' | 'cgroupfs' | 'auto';
 }
 
@@ -62,7 +65,14 @@ export async function gatherFacts(args: DoctorArguments, env: Io['env']): Promis
     user,
     overrides: user?.capabilities.includes('CAP_DAC_OVERRIDE') === true,
   };
-  const own = ownFacts(scene, { machine, native, captured, env });
+  const own = ownFacts(scene, {
+    machine,
+    native,
+    captured,
+    env,
+    nodeName: nodeNameOf({ named: args.nodeName ?? node?.name, env, hostname: hostname() }),
+    kubeconfigError: await kubeconfigError(scene),
+  });
   return {
     root: { kind: kindOf(root), name: root.name },
     kernel: kernelFacts(root, { machine, native, isPageSizeGiven: args.pageSize !== undefined }),

@@ -39,6 +39,7 @@ export function ownFacts(scene: DoctorScene, { machine, native, ...inputs }: Own
     podsLook: pods,
     statsLook: statsLook(scene),
     ...present('runtimeLack', runtimeLack(scene)),
+    ...present('kubeconfigError', inputs.kubeconfigError),
     policy: {
       throttles: policy.memoryThrottlingFactor !== null,
       protects: policy.memoryReservationPolicy !== 'None',

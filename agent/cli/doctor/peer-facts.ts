@@ -1,7 +1,9 @@
 import type { CredentialLook, SocketLook } from '../../decide/doctor/facts.ts';
+import { Failure } from '../../exit.ts';
 import { readLack } from '../../observe/doctor/access.ts';
 import { type NamedSocket, runtimeSockets } from '../../observe/doctor/runtime-sockets.ts';
 import { socketPath } from '../../observe/runtime-socket.ts';
+import { readApiCredentials } from '../../peers/api/credentials.ts';
 import { SERVICE_ACCOUNT_FOLDER } from '../../peers/service-account.ts';
 import type { DoctorScene } from './scene.ts';
 
@@ -29,8 +31,8 @@ function named(endpoint: string | undefined, from: NamedSocket['from']): readonl
 }
 
 /**
- * The files with credentials that the configuration names, and the token of the pod that nodeqos may run in. They are never
- * opened. None on a captured node, whose credentials stayed there.
+ * The files with credentials that the configuration names, and the token of the pod that nodeqos may run in. They are not
+ * opened here. None on a captured node, whose credentials stayed there.
  */
 export function credentialsOf({ root, configuration, overrides }: DoctorScene): readonly CredentialLook[] {
   if (root.capture !== undefined || root.kind === 'archive') return [];
@@ -48,6 +50,25 @@ export function credentialsOf({ root, configuration, overrides }: DoctorScene): 
       ? [lookAt('api', `${SERVICE_ACCOUNT_FOLDER}/token`)].filter(({ state }) => state !== 'missing')
       : []),
   ];
+}
+
+/**
+ * What `run` would say against api.kubeconfig or a file that it names; no server is asked. Undefined where it is good, where none
+ * is named, and on a captured node.
+ */
+export async function kubeconfigError({ root, configuration }: DoctorScene): Promise<string | undefined> {
+  const { kubeconfig } = configuration.nodeqos.api;
+  if (kubeconfig === undefined || root.capture !== undefined || root.kind === 'archive') return undefined;
+  try {
+    await readApiCredentials({
+      access: { kubeconfig: root.files.nameOf(kubeconfig.replace(/^\/+/, '')) },
+      env: {},
+    });
+    return undefined;
+  } catch (error) {
+    if (error instanceof Failure) return error.message;
+    throw error;
+  }
 }
 
 function stateOf(path: string, overrides: boolean): CredentialLook['state'] {

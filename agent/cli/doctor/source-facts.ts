@@ -17,12 +17,15 @@ import type { DoctorScene } from './scene.ts';
 export interface SourceInputs {
   readonly captured: Pick<CapturedTexts, 'pods'> | undefined;
   readonly env: Readonly<Record<string, string | undefined>>;
+  /** Whose pods the API server would be asked for. */
+  readonly nodeName: string;
+  readonly kubeconfigError: string | undefined;
 }
 
 /** Looks whether the pods of pods.source can be had, as the commands would get them. Nobody is asked. Throws nothing. */
-export function podsLook(scene: DoctorScene, { captured, env }: SourceInputs): SourceLook {
+export function podsLook(scene: DoctorScene, inputs: SourceInputs): SourceLook {
   const { source } = scene.configuration.nodeqos.pods;
-  if (captured?.pods !== undefined) return there('the pods that were captured');
+  if (inputs.captured?.pods !== undefined) return there('the pods that were captured');
   const name = parseSourceName(source);
   if (scene.root.capture !== undefined && isRemote(name)) {
     return { kind: 'none', found: `${source}: it stayed on the node` };
@@ -38,7 +41,7 @@ export function podsLook(scene: DoctorScene, { captured, env }: SourceInputs): S
     case 'cri':
       return socketLook(scene, name.socket);
     case 'api':
-      return apiLook(scene, env);
+      return apiLook(scene, inputs);
   }
 }
 
@@ -161,21 +164,22 @@ function socketLook({ overrides }: DoctorScene, named: string): SourceLook {
       );
 }
 
-function apiLook(scene: DoctorScene, env: SourceInputs['env']): SourceLook {
+function apiLook(scene: DoctorScene, { env, nodeName, kubeconfigError }: SourceInputs): SourceLook {
   const { api } = scene.configuration.nodeqos;
   const remedy = 'name a kubeconfig that can be read in api.kubeconfig of nodeqos.yaml';
   if (api.kubeconfig !== undefined) {
     const file = scene.root.files.nameOf(relative(api.kubeconfig));
     const code = readLack(file, scene.overrides);
-    return code === undefined
-      ? there(`api, by ${file}; it was not asked`)
-      : lacking(`api: ${file} cannot be read (${code})`, remedy);
+    if (code !== undefined) return lacking(`api: ${file} cannot be read (${code})`, remedy);
+    return kubeconfigError === undefined
+      ? there(`api, by ${file}; it was not asked for the pods of node ${nodeName}`)
+      : lacking(kubeconfigError, 'correct the kubeconfig, or name another in api.kubeconfig of nodeqos.yaml');
   }
   const isInside = (env['KUBERNETES_SERVICE_HOST'] ?? '') !== '';
   const token = `${SERVICE_ACCOUNT_FOLDER}/token`;
   if (!isInside) return lacking('api: no kubeconfig is named, and this is no pod of a cluster', remedy);
   return readLack(token, scene.overrides) === undefined
-    ? there("api, by the pod's service account; it was not asked")
+    ? there(`api, by the pod's service account; it was not asked for the pods of node ${nodeName}`)
     : lacking(`api: ${token} cannot be read`, remedy);
 }
 

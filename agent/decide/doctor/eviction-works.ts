@@ -106,7 +106,7 @@ function runtimeWork({ runtime, own }: DoctorFacts): DoctorWork {
   }
 }
 
-function apiWork({ kubelet, root }: DoctorFacts): DoctorWork {
+function apiWork({ kubelet, own, root }: DoctorFacts): DoctorWork {
   const [first] = kubelet.credentials.filter((credential) => credential.of === 'api');
   if (root.kind === 'capture') return partly(BY_API, 'credentials are in no capture');
   if (first === undefined || first.state === 'missing') {
@@ -115,9 +115,10 @@ function apiWork({ kubelet, root }: DoctorFacts): DoctorWork {
       `there are no credentials: ${first?.path ?? 'no api.kubeconfig and no service account'}`,
     );
   }
-  return first.state === 'readable'
+  if (first.state !== 'readable') return no(BY_API, `${first.path} cannot be read (${first.state.code})`);
+  return own.kubeconfigError === undefined
     ? partly(BY_API, `${first.path} is there; whether the API server takes it was not asked`)
-    : no(BY_API, `${first.path} cannot be read (${first.state.code})`);
+    : no(BY_API, own.kubeconfigError);
 }
 
 /** How evictions would stand in enforce, whatever the mode is now. */

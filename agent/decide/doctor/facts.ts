@@ -190,6 +190,8 @@ export interface OwnFacts {
   readonly statsLook: SourceLook;
   /** Why no runtime could be asked on a root that is a folder; absent: that is looked at by its sockets. */
   readonly runtimeLack?: string;
+  /** Why `run` would refuse api.kubeconfig, in its words. */
+  readonly kubeconfigError?: string;
   /** Whether the policy in force gives any memory.high, and any memory.min or memory.low. */
   readonly policy: { readonly throttles: boolean; readonly protects: boolean };
   /** Signals with a threshold, and those that could be observed at this look; both sorted. */

@@ -6,11 +6,24 @@ import { RecordingIo } from '../../../fakes/recording-io.ts';
 
 const OWN = 'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\n';
 
+function kubeconfig(user: object, cluster: object = {}): string {
+  return JSON.stringify({
+    'current-context': 'a',
+    contexts: [{ name: 'a', context: { cluster: 'a', user: 'a' } }],
+    clusters: [{ name: 'a', cluster: { server: 'https://api.invalid', ...cluster } }],
+    users: [{ name: 'a', user }],
+  });
+}
+
 let node: NodeFolder;
 
 beforeEach(() => {
   node = new NodeFolder({ 'kubepods/cgroup.controllers': 'cpu memory\n' });
-  node.write({ 'srv/pods.yaml': 'kind: List\nitems: []\n', 'srv/token': 'secret', 'srv/config': '{}' });
+  node.write({
+    'srv/pods.yaml': 'kind: List\nitems: []\n',
+    'srv/token': 'secret',
+    'srv/config': kubeconfig({ tokenFile: 'token' }),
+  });
 });
 
 afterEach(() => {
@@ -20,7 +33,7 @@ afterEach(() => {
 async function told(id: string, yaml: string): Promise<string> {
   node.write({ 'etc/nodeqos/nodeqos.yaml': OWN + yaml });
   const io = new RecordingIo();
-  const status = await runProgram(['doctor', '--root', node.root, '-o', 'json'], io);
+  const status = await runProgram(['doctor', '--root', node.root, '--node-name', 'mill-1', '-o', 'json'], io);
   const { checks } = JSON.parse(io.stdout) as { readonly checks: readonly DoctorCheck[] };
   const check = checks.find((one) => one.id === id);
   return `${status} ${check?.state}: ${check?.found}`.replaceAll(node.root, 'NODE');
@@ -50,7 +63,7 @@ describe('the sources of a node', () => {
     ],
     [
       'pods: {source: api}\napi: {kubeconfig: /srv/config}',
-      '0 ok: api, by NODE/srv/config; it was not asked',
+      '0 ok: api, by NODE/srv/config; it was not asked for the pods of node mill-1',
     ],
     [
       'pods: {source: api}\napi: {kubeconfig: /srv/none}',
@@ -90,5 +103,30 @@ describe('the sources of a node', () => {
       /^69 missing: the evictor api has nobody/,
     );
     expect(await told('evictor', 'eviction: {evictor: cgroup}')).toBe('0 ok: cgroup');
+  });
+});
+
+describe('a kubeconfig that other commands refuse', () => {
+  it.each([
+    ['runs a command', kubeconfig({ exec: { command: 'aws' } })],
+    ['checks no certificate', kubeconfig({ token: 'secret' }, { 'insecure-skip-tls-verify': true })],
+    ['names a token file that is missing', kubeconfig({ tokenFile: 'none' })],
+    ['has a damaged authority', kubeconfig({ token: 'secret' }, { 'certificate-authority': 'token' })],
+    ['has no context', '{}'],
+  ])('is refused in their words, for pods and for evictions: it %s', async (_, text) => {
+    const api = 'api: {kubeconfig: /srv/config}\n';
+    node.write({ 'srv/config': text });
+    const ofPods = await told('pods-source', `${api}pods: {source: api}`);
+    const io = new RecordingIo();
+    await runProgram(['plan', '--root', node.root], io);
+    const refusal = /NODE\/srv\/.*/.exec(io.stderr.replaceAll(node.root, 'NODE'))?.[0] ?? io.stderr;
+    expect(ofPods).toBe(`69 missing: ${refusal}`);
+    expect(ofPods).not.toContain('secret');
+    const ofEvictor = await told(
+      'evictor',
+      `${api}pods: {source: "file:/srv/pods.yaml"}\neviction: {evictor: api}`,
+    );
+    expect(ofEvictor).toMatch(/^69 missing: /);
+    expect(ofEvictor).toContain(refusal);
   });
 });
