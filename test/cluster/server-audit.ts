@@ -1,11 +1,12 @@
 import { readFileSync, statSync } from 'node:fs';
 
-/** Leaves out the tests, the controllers and the server itself: the rest is the agents', whether authenticated or not. */
+/** Of the tests, the controllers and the server itself only deletions of pods: the rest is the agents', authenticated or not. */
 export const AUDIT_POLICY = {
   apiVersion: 'audit.k8s.io/v1',
   kind: 'Policy',
   omitStages: ['RequestReceived'],
   rules: [
+    { level: 'Metadata', verbs: ['delete'], resources: [{ group: '', resources: ['pods'] }] },
     { level: 'None', userGroups: ['system:masters'] },
     { level: 'None', nonResourceURLs: ['*'] },
     { level: 'Metadata' },
@@ -24,7 +25,9 @@ export interface AuditedRequest {
 
 interface AuditEvent {
   readonly auditID: string;
+  readonly user: { readonly username?: string };
   readonly verb: string;
+  readonly stageTimestamp: string;
   readonly requestURI: string;
   readonly requestReceivedTimestamp: string;
   readonly objectRef?: { readonly resource: string; readonly subresource?: string; readonly name?: string };
@@ -36,6 +39,7 @@ export class ServerAudit {
   readonly file: string;
   /** By ID, since a watch is logged at its start and at its end. */
   readonly #requests = new Map<string, AuditedRequest>();
+  readonly #podRemovalsMs = new Map<string, number>();
   #readBytes = 0;
 
   constructor(file: string) {
@@ -43,6 +47,17 @@ export class ServerAudit {
   }
 
   requests(): readonly AuditedRequest[] {
+    this.#read();
+    return [...this.#requests.values()];
+  }
+
+  /** When the server removed each pod that a fake kubelet had ended, in order. */
+  podRemovalsMs(): readonly number[] {
+    this.#read();
+    return [...this.#podRemovalsMs.values()].toSorted((a, b) => a - b);
+  }
+
+  #read(): void {
     if (statSync(this.file).size > this.#readBytes) {
       const bytes = readFileSync(this.file);
       const end = bytes.lastIndexOf('\n') + 1;
@@ -51,10 +66,15 @@ export class ServerAudit {
       }
       this.#readBytes = end;
     }
-    return [...this.#requests.values()];
   }
 
   #add({ objectRef, ...event }: AuditEvent): void {
+    if (event.user.username === 'admin') {
+      const isRemoval =
+        event.requestURI.endsWith('?gracePeriodSeconds=0') && event.responseStatus?.code === 200;
+      if (isRemoval) this.#podRemovalsMs.set(event.requestURI, Date.parse(event.stageTimestamp));
+      return;
+    }
     const resource = [objectRef?.resource, objectRef?.subresource].filter((part) => part !== undefined);
     this.#requests.set(event.auditID, {
       permission: `${event.verb} ${resource.join('/')}`,
