@@ -133,6 +133,8 @@ export interface NodeEyes {
   signals(nowMs: number): SignalLook;
   pods(nowMs: number): PodLook;
   usage(pods: readonly Pod[]): UsageByUid;
+  /** How many pods have processes here and are not in this list; absent where there is no tree to ask. */
+  unlistedPods?(pods: readonly Pod[]): number;
   /** Whether anything of the pod runs here: its cgroup is there and holds a process, as far as can be told. */
   isRunning(pod: Pod): boolean;
   /** undefined: the pod has no cgroup here. */
@@ -145,6 +147,10 @@ export interface EvictionTarget {
   /** undefined where the tree has no cgroup of it. */
   readonly place: PodPlace | undefined;
   readonly gracePeriodSeconds: number;
+  /** How long a peer has for its answer, where a fallback is waiting. */
+  readonly timeoutMs?: number | undefined;
+  /** Called by an evictor with a peer once that has answered; until then no other eviction begins. */
+  readonly onAnswer?: () => void;
 }
 
 /** Makes pods go. Never throws for what a machine or a peer can do to it: that is an outcome. */

@@ -4,7 +4,7 @@ import type { Pod, PodStanding, PodUsage, UsageByUid } from '../model/pod.ts';
 import { rankingPriority, standingThatCounts } from './pod-standing.ts';
 import type { Compatibility } from './resources.ts';
 import { measuredUsage, requestFor, starvedResource, storageRequest } from './usage.ts';
-import type { VictimRules } from './victims.ts';
+import { passedOverBecause, type VictimRules } from './victims.ts';
 
 /** What a ranking goes by. */
 export interface RankingRules extends VictimRules {
@@ -47,6 +47,21 @@ export function candidateOf(pod: Pod, usageByUid: UsageByUid, rules: RankingRule
     exceeds: usage !== undefined && request !== undefined && usage > request,
     over: usage === undefined ? 0n : usage - (subtracted(pod, rules) ?? request ?? 0n),
   };
+}
+
+/** Whether it is known to use no more than it requests; never so for PIDs, which nobody can request. */
+export function isWithinRequest({ usage, request, exceeds }: Candidate): boolean {
+  return usage !== undefined && request !== undefined && !exceeds;
+}
+
+/** Why a candidate may not be evicted, as the rest of "passed over: "; undefined where it may. */
+export function sparedBecause(candidate: Candidate, rules: RankingRules): string | undefined {
+  const isSpared =
+    rules.withinRequests === 'never' && rules.compat !== 'kubelet' && isWithinRequest(candidate);
+  return (
+    passedOverBecause(candidate.pod, candidate.usage !== undefined, rules) ??
+    (isSpared ? 'eviction.withinRequests is never' : undefined)
+  );
 }
 
 /** Active page cache: in the kubelet's number, and given back all the same when somebody else needs it. */

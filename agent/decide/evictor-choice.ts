@@ -36,6 +36,22 @@ export function chooseEvictor(
   };
 }
 
+/**
+ * Who may stand in for an evictor whose peer is unreachable, in order. None for one that the operator named, and not cgroups
+ * beside a live kubelet, which restarts what is killed behind its back.
+ */
+export function fallbackEvictors(
+  setting: NodeQosSettings['eviction']['evictor'],
+  chosen: ChosenEvictor['name'],
+  node: { readonly hasRuntime: boolean; readonly hasKubelet: boolean },
+): readonly ('cri' | 'cgroup')[] {
+  if (setting !== 'auto' || (chosen !== 'api' && chosen !== 'cri')) return [];
+  return [
+    ...(chosen === 'api' && node.hasRuntime ? (['cri'] as const) : []),
+    ...(node.hasKubelet ? [] : (['cgroup'] as const)),
+  ];
+}
+
 function evictorOf(podSource: string): 'cgroup' | 'cri' | 'api' {
   if (podSource === 'api' || podSource.startsWith('kubelet:')) {
     return 'api';

@@ -1,13 +1,12 @@
 import type { Signal } from '../../config/signal.ts';
 import type { Pod, QosClass, UsageByUid } from '../model/pod.ts';
-import { type Candidate, candidateOf, type RankingRules } from './candidate.ts';
+import { type Candidate, candidateOf, type RankingRules, sparedBecause } from './candidate.ts';
 import { isCritical, isFinished } from './critical.ts';
 import { byNumber, byText, type Comparator, orderedBy, reversed, whereFirst } from './ordered-by.ts';
 import { priorityOf } from './priority.ts';
 import { qosClassInForce } from './qos-class.ts';
 import { passedOver, reason } from './rank-reason.ts';
 import { starvedResource } from './usage.ts';
-import { passedOverBecause } from './victims.ts';
 
 /** One pod's place, as an entry of `order` in EvictionRanking. Bytes or a count; null as the contract has it. */
 export interface RankedPod {
@@ -55,7 +54,7 @@ export function rankCandidates(
 export function placesOf(ranking: readonly Candidate[], rules: RankingRules): readonly RankedPod[] {
   let evictableCount = 0;
   return ranking.map((candidate, index) => {
-    const because = passedOverBecause(candidate.pod, candidate.usage !== undefined, rules);
+    const because = sparedBecause(candidate, rules);
     if (because === undefined) evictableCount += 1;
     const why =
       because === undefined

@@ -13,6 +13,8 @@ interface ProtectedPods {
 
 export interface VictimRules extends GroupRules {
   readonly unmeasured: 'skip' | 'evict';
+  /** Default: `last`. */
+  readonly withinRequests?: 'last' | 'never';
   readonly protected: ProtectedPods;
   /** Why a pod is passed over for now, as the rest of a sentence; a pod that is not held back gives undefined. */
   readonly heldBack?: (pod: Pod) => string | undefined;

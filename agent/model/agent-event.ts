@@ -22,6 +22,7 @@ export type AgentPart =
   | 'configuration'
   | 'events'
   | 'eviction'
+  | 'evictor'
   | 'journal'
   | 'listen'
   | 'lock'
@@ -31,7 +32,9 @@ export type AgentPart =
   | 'notify'
   | 'pending'
   | 'pods'
+  | 'refusals'
   | 'statistics'
+  | 'stop-file'
   | 'taints'
   | 'trace'
   | 'unlisted'
@@ -106,7 +109,13 @@ export type AgentEvent =
       readonly leftAlone?: { readonly likelyWriter: string; readonly forMs: number };
     })
   /** Written, and flushed, before a process is signalled; the eviction record with the outcome follows. */
-  | { readonly kind: 'evicting'; readonly order: EvictionOrder; readonly evictor: string }
+  | {
+      readonly kind: 'evicting';
+      readonly order: EvictionOrder;
+      readonly evictor: string;
+      /** The configured evictor, where a fallback stands in for it. */
+      readonly insteadOf?: string;
+    }
   | {
       readonly kind: 'eviction';
       readonly order: EvictionOrder;
@@ -115,6 +124,8 @@ export type AgentEvent =
       /** From the sample that crossed the threshold to the call of the evictor. */
       readonly reactionMs: number | undefined;
       readonly tookMs: number;
+      /** The agent stopped first: the eviction has not failed, it stays pending for the next run. */
+      readonly isHandedOver?: boolean;
     }
   | ({ readonly kind: 'no-eviction' } & (Withheld | WithheldForTaint))
   /** A part cannot do its work, said once per change of `sentence`; `over` when it can again. */

@@ -60,12 +60,14 @@ export interface EvictionOrder<Cause extends EvictionCause = EvictionCause> {
   readonly gracePeriodSeconds: number;
   /** The pod's usage when this was decided; undefined where it was not measured. */
   readonly usage: PodUsage | undefined;
-  /** The first ten of the ranking; empty for storage limits and taints, which rank nobody. */
+  /** The first ten of the ranking, and the pod itself; empty for storage limits and taints, which rank nobody. */
   readonly candidates: readonly EvictionCandidate[];
   /** The text that goes with the eviction to whoever owns the pod. */
   readonly message: string;
   /** Absent where nobody looked: in what was worked out from a trace, and in what a former run had begun. */
   readonly evidence?: EvictionEvidence;
+  /** Set where the last request for this pod failed a moment ago; the first retry is attempt 2. */
+  readonly retry?: { readonly attempt: number; readonly lastError: string };
 }
 
 /** An eviction that a threshold or a local storage limit leads to. */
@@ -108,6 +110,14 @@ export type EvictionOutcome =
   | { readonly kind: 'gone' }
   | { readonly kind: 'still-there'; readonly why: string }
   | { readonly kind: 'refused'; readonly why: string }
+  /** Trouble with the peer (credentials, role, load, timeout, connection): it says nothing about the pod. */
+  | {
+      readonly kind: 'unreachable';
+      readonly why: string;
+      readonly retryAfterMs?: number;
+      /** The peer had taken the request before it failed. */
+      readonly wasAccepted?: boolean;
+    }
   /** Nothing was done, as asked for; `because` says by what, where that is known. */
   | { readonly kind: 'dry-run'; readonly because?: string };
 
@@ -122,10 +132,33 @@ export interface ThresholdStatus {
   readonly inGrace: boolean;
 }
 
+/** The limits on harm: those of `eviction.limits`, and the stop file. */
+export const EVICTION_LIMITS = ['perMinute', 'perHour', 'perOwner', 'stopFile'] as const;
+export type EvictionLimit = (typeof EVICTION_LIMITS)[number];
+
+/** An eviction as it counts towards the limits. */
+export interface RecentEviction {
+  /** The pod's UID; without one, `namespace/name`. */
+  readonly key: string;
+  readonly atMs: number;
+  /** Its controller, as `Kind namespace/name`. */
+  readonly owner?: string;
+  /** The keys of the owner's pods on the node at that time; not kept across a restart. */
+  readonly replicas?: ReadonlySet<string>;
+  /** Whether the pod had come to the node after another of its owner was evicted. */
+  readonly isSuccessor: boolean;
+}
+
 /** Why nobody is evicted although a threshold is past its grace. */
 export interface Withheld {
-  readonly signal: Signal;
+  readonly signal: Signal | StorageLimit;
   readonly why: string;
+  /** Set where a limit on harm refuses. */
+  readonly limit?: EvictionLimit;
+  /** `namespace/name`, where the limit holds back this pod only. */
+  readonly pod?: string;
+  /** Set for routine waiting: for a new sample, for what evicted pods release, or for a peer's answer. */
+  readonly waitsFor?: 'sample' | 'release' | 'peer';
 }
 
 /** Why a pod stays although a NoExecute taint of the node would have it go. */
@@ -133,6 +166,7 @@ export interface WithheldForTaint {
   readonly pod: Pick<Pod, 'namespace' | 'name' | 'uid'>;
   readonly taint: Taint;
   readonly why: string;
+  readonly limit?: EvictionLimit;
 }
 
 /** What one look leads to. */

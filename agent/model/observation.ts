@@ -14,4 +14,10 @@ export interface Observation {
   /** undefined: no statistics of pods have been taken yet, so nobody can be ranked. */
   readonly usage: UsageByUid | undefined;
   readonly layout: FilesystemLayout;
+  /** How many pods run on the node that the list lacks; absent: none is known to. */
+  readonly unlistedPods?: number;
+  /** `namespace/name` of a pod whose eviction the API server or the runtime has not answered yet. */
+  readonly unanswered?: string;
+  /** The path of the operator's stop file, while it exists. */
+  readonly stopFile?: string | undefined;
 }

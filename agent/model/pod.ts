@@ -98,6 +98,7 @@ export interface Pod extends StatusRequests {
   readonly mayBeCritical?: true;
   /** Kind of the owner that controls it, such as DaemonSet; absent where nothing does. */
   readonly controllerKind?: string;
+  readonly controllerName?: string;
   /** spec.hostNetwork. */
   readonly hostNetwork: boolean;
   /** Ports of regular containers and sidecars; absent where it takes none of the node's. */

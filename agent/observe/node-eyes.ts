@@ -9,6 +9,7 @@ import type { NodeEyes, PodLook, PodPlace, SeenPods, SignalLook } from '../ports
 import { readCgroupUsage } from './cgroup-usage.ts';
 import { type Machine, readMemAvailable } from './machine.ts';
 import { readNodeCounters } from './node-counters.ts';
+import { unlistedPodCount } from './pods/pods-in-tree.ts';
 import type { NodeRoot } from './root.ts';
 
 /** What a node is looked at with. */
@@ -25,6 +26,7 @@ export function nodeEyes({ root, layout, machine, pods }: NodeParts): NodeEyes {
     signals: (nowMs) => lookAtSignals({ root, layout, machine }, nowMs),
     pods: (nowMs): PodLook => pods.look(nowMs),
     usage: (list) => populatedUsage(root, layout, list),
+    unlistedPods: (list) => unlistedPodCount(list, { tree: root.cgroups, layout }),
     isRunning: (pod) => placeOf(root, layout, pod) !== undefined && isPopulated(root, layout, pod),
     placeOf: (pod) => placeOf(root, layout, pod),
   };

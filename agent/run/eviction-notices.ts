@@ -1,7 +1,16 @@
 import { conditionOf, type NodeCondition } from '../../config/signal.ts';
-import { podKey } from '../decide/eviction/state.ts';
+import { unended } from '../decide/clauses.ts';
+import { stoppedBy } from '../decide/eviction/limits.ts';
+import { signalOf } from '../decide/eviction/serve.ts';
+import { type EvictionState, podKey } from '../decide/eviction/state.ts';
 import { podName } from '../decide/pod-name.ts';
-import type { EvictionDecision, EvictionOutcome, PendingRelease, PressureOrder } from '../model/eviction.ts';
+import type {
+  EvictionDecision,
+  EvictionOutcome,
+  PendingRelease,
+  PressureOrder,
+  Withheld,
+} from '../model/eviction.ts';
 import type { Announcer } from './announcer.ts';
 import type { EvictionRules } from './eviction-rules.ts';
 
@@ -10,7 +19,13 @@ export class EvictionNotices {
   readonly #announcer: Announcer;
   #conditions: readonly NodeCondition[] = [];
   #dryRun: string | undefined;
-  #withheld = new Map<string, string>();
+  /** What was logged in the present shortages, by signal and topic. */
+  readonly #withheld = new Map<string, Withheld>();
+  /** The pod that each signal's last eviction was for. */
+  readonly #victims = new Map<Withheld['signal'], string>();
+  /** The pods that the troubles `eviction` and `refusals` are about, by `podKey`. */
+  #overdue: string | undefined;
+  #refused: string | undefined;
 
   constructor(announcer: Announcer) {
     this.#announcer = announcer;
@@ -26,11 +41,36 @@ export class EvictionNotices {
   }
 
   /** Pods that were told to go by a former run, and have not gone in their time. */
-  async failed(failed: readonly PendingRelease[]): Promise<void> {
+  async overdue(failed: readonly PendingRelease[], { backOffUntilMs }: EvictionState): Promise<void> {
     for (const release of failed) {
+      this.#overdue = podKey(release);
       const sentence = `${podName(release)} was told to go and is still there after its time; it is passed over for a while`;
-      await this.#announcer.event({ kind: 'trouble', part: 'eviction', sentence, over: false });
+      await this.#announcer.trouble('eviction', sentence);
     }
+    if (this.#overdue !== undefined && !backOffUntilMs.has(this.#overdue)) {
+      this.#overdue = undefined;
+      await this.#announcer.trouble('eviction', undefined);
+    }
+  }
+
+  /** What keeps evictions from happening, each a trouble with a beginning and an end, however often a request is repeated. */
+  async obstacles(
+    { outage, failures, backOffUntilMs, pending }: EvictionState,
+    stopFile: string | undefined,
+  ): Promise<void> {
+    await this.#announcer.trouble('stop-file', stopFile === undefined ? undefined : stoppedBy(stopFile).why);
+    await this.#announcer.trouble(
+      'evictor',
+      outage &&
+        `cannot evict ${outage.pod}: ${unended(outage.why)}; the request is repeated while the need lasts, and no other pod is evicted in its place`,
+    );
+    const refused = [...failures].filter(([key, { kind }]) => kind === 'refused' && backOffUntilMs.has(key));
+    const isStillRefused = refused.some(([key]) => key === this.#refused);
+    const isRetried = pending.some((one) => podKey(one) === this.#refused && one.goneAtMs === undefined);
+    if (isStillRefused || isRetried) return;
+    const [key, failure] = refused[0] ?? [];
+    this.#refused = key;
+    await this.#announcer.trouble('refusals', failure && `${failure.pod} was not evicted: ${failure.why}`);
   }
 
   /** Conditions that came or went. */
@@ -66,11 +106,28 @@ export class EvictionNotices {
     await this.#announcer.event(event);
   }
 
-  async #withheldNow({ withheld }: EvictionDecision): Promise<void> {
-    const before = this.#withheld;
-    this.#withheld = new Map(withheld.map(({ signal, why }) => [signal, why]));
-    for (const { signal, why } of withheld) {
-      if (before.get(signal) !== why) await this.#announcer.event({ kind: 'no-eviction', signal, why });
+  /** A reason is logged when it changes. Routine waiting, which comes and goes all the time, is logged once in a shortage. */
+  async #withheldNow({ withheld, thresholdsMet, evictions }: EvictionDecision): Promise<void> {
+    const short = new Set([...thresholdsMet, ...withheld].map(({ signal }) => signal));
+    const movedOn = evictions
+      .filter((order) => this.#victims.get(signalOf(order)) !== podKey(order.pod))
+      .map(signalOf);
+    for (const order of evictions) this.#victims.set(signalOf(order), podKey(order.pod));
+    for (const [topic, { signal, waitsFor, pod }] of this.#withheld) {
+      const isOutdated =
+        pod === undefined
+          ? waitsFor === undefined && movedOn.includes(signal)
+          : withheld.some((one) => one.signal === signal && one.pod !== undefined) &&
+            !withheld.some((one) => one.pod === pod);
+      if (!short.has(signal) || isOutdated) this.#withheld.delete(topic);
+    }
+    for (const one of withheld) {
+      const topic = `${one.signal} ${one.waitsFor ?? one.pod ?? ''}`;
+      const before = this.#withheld.get(topic);
+      this.#withheld.set(topic, one);
+      if (before === undefined || (one.waitsFor === undefined && before.why !== one.why)) {
+        await this.#announcer.event({ kind: 'no-eviction', ...one });
+      }
     }
   }
 }

@@ -11,6 +11,8 @@ export interface TaintRules extends TaintStanding {
 export interface EvictionRules {
   readonly policy: EvictionPolicy;
   readonly evictor: Evictor;
+  /** Who stands in, in this order, while the evictor's peer is unreachable at a hard memory threshold. */
+  readonly fallbacks?: readonly Evictor[];
   readonly evictions: 'on' | 'dry' | 'off';
   /** Why they are dry or off. */
   readonly because?: string;

@@ -1,4 +1,5 @@
 import { decideEviction } from '../decide/eviction/decide.ts';
+import { evictionCounted, stoppedBy } from '../decide/eviction/limits.ts';
 import { isOverdue, usageOfLeaving } from '../decide/eviction/pending.ts';
 import type { EvictionPolicy } from '../decide/eviction/policy.ts';
 import { reactionMs } from '../decide/eviction/reaction.ts';
@@ -9,14 +10,17 @@ import {
   evictionStarted,
   evictionsGoOn,
 } from '../decide/eviction/release.ts';
+import { planAttempt, waitingForPeer } from '../decide/eviction/retry.ts';
 import { freshReadings, needsUsage, secondLook } from '../decide/eviction/second-look.ts';
 import { type EvictionState, NO_HISTORY, podKey } from '../decide/eviction/state.ts';
+import { podName } from '../decide/pod-name.ts';
 import { passedOverBecause } from '../decide/victims.ts';
 import type {
   EvictionDecision,
   EvictionOrder,
   PendingRelease,
   PressureOrder,
+  RecentEviction,
   ThresholdStatus,
 } from '../model/eviction.ts';
 import type { Observation } from '../model/observation.ts';
@@ -33,12 +37,14 @@ import { TaintTurn } from './taint-turn.ts';
 /** Where evictions that were begun are kept, so that an agent that is killed does not begin others for the same shortage. */
 interface PendingStore {
   /** Durable when it resolves; a sentence where it could not be made so. */
-  save(pending: readonly PendingRelease[]): Promise<string | undefined>;
+  save(pending: readonly PendingRelease[], recent: readonly RecentEviction[]): Promise<string | undefined>;
 }
 
 export interface EvictionParts extends RunningParts {
   readonly announcer: Announcer;
   readonly pending: PendingStore;
+  /** The path of the operator's stop file while it exists. */
+  stopFile?(): string | undefined;
   /** Keeps an observation; gives a sentence where it could not. */
   trace(observation: Observation): string | undefined;
 }
@@ -75,7 +81,8 @@ export class EvictionTurn {
   }
 
   /** Takes over what a former run of the agent had begun. */
-  adopt(pending: readonly PendingRelease[]): void {
+  adopt(pending: readonly PendingRelease[], recent: readonly RecentEviction[] = []): void {
+    this.#state = { ...this.#state, recent };
     this.#adopted = pending;
     this.#unfinished = pending;
   }
@@ -87,20 +94,29 @@ export class EvictionTurn {
       this.#state = adoptPending(this.#state, this.#adopted, list, rules.policy);
       this.#adopted = [];
     }
-    if (rules.evictions === 'on') this.#seeThrough(seen, eyes, rules);
+    const stopFile = this.#parts.stopFile?.();
+    if (rules.evictions === 'on') this.#seeThrough(seen, eyes, rules, stopFile);
     await this.#takeOutcomes(rules.policy);
     this.#state = evictionsGoOn(this.#state, this.#running.begun, list, rules.policy);
-    const observation = this.#observe(seen, eyes, rules);
+    const observation = { ...this.#observe(seen, eyes, rules), stopFile };
     if (rules.isTraced) await this.#parts.announcer.trouble('trace', this.#parts.trace(observation));
     const { state, decision, failed } = decideEviction(this.#state, observation, rules.policy);
     this.#state = state;
-    await this.#notices.failed(failed);
+    // Where an evictor is still at work, its outcome is what gets reported.
+    const running = new Set(this.#running.begun.map(({ order }) => podKey(order.pod)));
+    await this.#notices.overdue(
+      failed.filter((release) => !running.has(podKey(release))),
+      state,
+    );
     if (failed.length > 0) await this.#save();
     await this.#notices.conditions(decision);
-    const done = await this.#act(withEvidence(decision, seen, this.#parts.clock), eyes, rules);
+    const done = await this.#act(withEvidence(decision, seen, this.#parts.clock), observation, eyes, rules);
     await this.#notices.decided(done, rules);
-    const isTaken = rules.evictions === 'on' && done.evictions.length > 0;
-    const order = await this.taints.look({ ...seen, eyes, rules, state: this.#state, isTaken });
+    await this.#notices.obstacles(this.#state, stopFile);
+    const isTaken =
+      rules.evictions === 'on' &&
+      (done.evictions.length > 0 || waitingForPeer(state, observation) !== undefined);
+    const order = await this.taints.look({ ...seen, eyes, rules, state: this.#state, isTaken, stopFile });
     if (order !== undefined) await this.#begin(order, eyes, rules, []);
     return done;
   }
@@ -115,9 +131,13 @@ export class EvictionTurn {
     const readings = freshReadings(signals.readings, atMs, rules.maxSampleAgeMs);
     const { pods: list } = pods;
     const isWanted = rules.isTraced || needsUsage(this.#state, readings, rules.policy, atMs);
+    const unanswered = this.#running.unanswered?.order.pod;
+    const unlistedPods = isWanted && list !== undefined ? (eyes.unlistedPods?.(list) ?? 0) : 0;
     return {
       atMs,
       readings,
+      ...(unanswered === undefined ? {} : { unanswered: podName(unanswered) }),
+      ...(unlistedPods === 0 ? {} : { unlistedPods }),
       ...listOf(pods),
       usage:
         isWanted && list !== undefined ? usageOfLeaving(eyes.usage(list), this.#state.pending) : undefined,
@@ -126,7 +146,12 @@ export class EvictionTurn {
   }
 
   /** Begins what was decided, if it still stands; gives the decision with what was not begun moved to `withheld`. */
-  async #act(decision: EvictionDecision, eyes: NodeEyes, rules: EvictionRules): Promise<EvictionDecision> {
+  async #act(
+    decision: EvictionDecision,
+    observation: Observation,
+    eyes: NodeEyes,
+    rules: EvictionRules,
+  ): Promise<EvictionDecision> {
     const begun: PressureOrder[] = [];
     const withheld = [...decision.withheld];
     for (const order of decision.evictions) {
@@ -142,29 +167,43 @@ export class EvictionTurn {
         continue;
       }
       begun.push(order);
-      if (rules.evictions === 'on') await this.#begin(order, eyes, rules, decision.thresholds);
+      if (rules.evictions !== 'on') continue;
+      this.#state = evictionCounted(this.#state, order.pod, observation, rules.policy);
+      await this.#begin(order, eyes, rules, decision.thresholds);
     }
     return { ...decision, evictions: begun, withheld };
   }
 
   async #begin(
-    order: EvictionOrder,
+    decided: EvictionOrder,
     eyes: NodeEyes,
-    { evictor }: EvictionRules,
+    { evictor: configured, fallbacks = [] }: EvictionRules,
     thresholds: readonly ThresholdStatus[],
   ): Promise<void> {
     const { clock, announcer } = this.#parts;
-    const place = eyes.placeOf(order.pod);
+    const place = eyes.placeOf(decided.pod);
     const startedAtMs = clock.nowMs();
+    const { order, fallback, timeoutMs } = planAttempt(this.#state, decided, {
+      atMs: startedAtMs,
+      fallbackCount: fallbacks.length,
+    });
+    const isFallback = fallback !== undefined;
+    const evictor = (isFallback ? fallbacks[fallback] : undefined) ?? configured;
     this.#state = evictionPlaced(evictionStarted(this.#state, order, startedAtMs), order, place);
     // On record first: what is on disk as pending is seen through by the next run, which knows no candidates any more.
-    await announcer.event({ kind: 'evicting', order, evictor: evictor.name });
+    await announcer.event({
+      kind: 'evicting',
+      order,
+      evictor: evictor.name,
+      ...(isFallback ? { insteadOf: configured.name } : {}),
+    });
     // On disk before anything is signalled: killed right after it, the next run knows of it.
     await this.#save();
     const { gracePeriodSeconds } = order;
     this.#running.start({
-      ...{ order, evictor, place, gracePeriodSeconds, startedAtMs },
-      reactionMs: reactionMs(order, thresholds, clock.nowMs()),
+      ...{ order, evictor, place, gracePeriodSeconds, startedAtMs, isFallback, timeoutMs },
+      evictedAtMs: startedAtMs,
+      reactionMs: order.retry === undefined ? reactionMs(order, thresholds, clock.nowMs()) : undefined,
     });
   }
 
@@ -173,13 +212,19 @@ export class EvictionTurn {
    * API server was told. Only the very pod of then is touched. One whose time is over has failed, and a pod that must not go
    * by now is let be, as by somebody who stopped the agent to protect it.
    */
-  #seeThrough({ atMs, pods }: Seen, eyes: NodeEyes, { evictor, policy }: EvictionRules): void {
+  #seeThrough(
+    { atMs, pods }: Seen,
+    eyes: NodeEyes,
+    { evictor, policy }: EvictionRules,
+    stopFile: string | undefined,
+  ): void {
     const { pods: list } = pods;
     if (this.#unfinished.length === 0 || list === undefined) return;
     // Evictions may have been dry until now: one that has come to its end meanwhile is not begun again.
     const pending = new Set(this.#state.pending.map(podKey));
     const unfinished = this.#unfinished.filter((release) => pending.has(podKey(release)));
     this.#unfinished = [];
+    const stopped = stopFile === undefined ? undefined : stoppedBy(stopFile).why;
     for (const release of unfinished) {
       const pod = list.find((candidate) => podKey(candidate) === podKey(release));
       if (pod === undefined || release.unfinished === undefined || isOverdue(release, atMs)) continue;
@@ -190,12 +235,12 @@ export class EvictionTurn {
         cause: unfinished.cause,
       };
       const found = { pod, release, place: eyes.placeOf(pod) };
-      const left = { gracePeriodSeconds: graceLeft(found, evictor, atMs) };
+      const left = { gracePeriodSeconds: graceLeft(found, evictor, atMs), evictedAtMs: release.evictedAtMs };
       const begun = { order, evictor, place: found.place, ...left, startedAtMs: atMs, reactionMs: undefined };
       // Whoever owns it may have deleted it meanwhile: that ends nothing that was begun.
       const why = isOnlyWaiting(found, evictor)
         ? undefined
-        : passedOverBecause({ ...pod, terminating: false }, true, policy);
+        : (stopped ?? passedOverBecause({ ...pod, terminating: false }, true, policy));
       const next = whatFollows(found, evictor);
       if (why !== undefined) this.#running.end(begun, { kind: 'refused', why });
       else if (next === 'go-on') this.#running.start(begun);
@@ -205,10 +250,15 @@ export class EvictionTurn {
 
   async #takeOutcomes(policy: EvictionPolicy): Promise<void> {
     const ended = this.#running.take();
-    for (const { order, outcome, evictor, startedAtMs, endedAtMs, reactionMs } of ended) {
+    for (const { order, outcome, evictor, startedAtMs, endedAtMs, reactionMs, isFallback = false } of ended) {
       // An agent that ends has not failed to evict: the next run sees it through.
       if (!this.#parts.signal.aborted) {
-        this.#state = evictionEnded(this.#state, order, { outcome, atMs: endedAtMs }, policy);
+        this.#state = evictionEnded(
+          this.#state,
+          order,
+          { outcome, atMs: endedAtMs, startedAtMs, isFallback },
+          policy,
+        );
       }
       const tookMs = endedAtMs - startedAtMs;
       await this.#parts.announcer.event({
@@ -218,6 +268,7 @@ export class EvictionTurn {
         outcome,
         reactionMs,
         tookMs,
+        ...(this.#parts.signal.aborted && outcome.kind === 'still-there' ? { isHandedOver: true } : {}),
       });
     }
     if (ended.length > 0 && !this.#parts.signal.aborted) await this.#save();
@@ -226,7 +277,9 @@ export class EvictionTurn {
   /** Waits for the disk, but not for ever: a pod that has to go now cannot wait for one that has no memory to write with. */
   async #save(): Promise<void> {
     const { pending, announcer, clock } = this.#parts;
-    const saving = pending.save(this.#state.pending).then((lack) => announcer.trouble('pending', lack));
+    const saving = pending
+      .save(this.#state.pending, this.#state.recent)
+      .then((lack) => announcer.trouble('pending', lack));
     if (!(await endsInTime(saving, PATIENCE_MS, clock))) {
       await announcer.trouble('pending', 'evictions that were begun are not on disk yet: it is slow');
     }

@@ -9,6 +9,10 @@ export interface BegunEviction {
   /** What is left of the grace. */
   readonly gracePeriodSeconds: number;
   readonly startedAtMs: number;
+  /** Earlier than `startedAtMs` where a former run had begun it. */
+  readonly evictedAtMs: number;
+  readonly isFallback?: boolean;
+  readonly timeoutMs?: number | undefined;
   /** From when the threshold called for it to the call of the evictor; undefined where no threshold did. */
   readonly reactionMs: number | undefined;
 }
@@ -31,6 +35,7 @@ export interface RunningParts {
 export class RunningEvictions {
   readonly #parts: RunningParts;
   readonly #running = new Map<Promise<void>, BegunEviction>();
+  readonly #unanswered = new Set<BegunEviction>();
   #ended: EndedEviction[] = [];
 
   constructor(parts: RunningParts) {
@@ -39,11 +44,16 @@ export class RunningEvictions {
 
   /** Lets the evictor do its work. */
   start(begun: BegunEviction): void {
-    const { evictor, order, place, gracePeriodSeconds } = begun;
+    const { evictor, order, place, gracePeriodSeconds, timeoutMs } = begun;
+    if (evictor.name === 'api' || evictor.name === 'cri') this.#unanswered.add(begun);
+    const onAnswer = (): void => {
+      this.#unanswered.delete(begun);
+    };
     const running = evictor
-      .evict({ pod: order.pod, place, gracePeriodSeconds }, this.#parts.signal)
+      .evict({ pod: order.pod, place, gracePeriodSeconds, timeoutMs, onAnswer }, this.#parts.signal)
       .catch((error: unknown) => failed(evictor, error))
       .then((outcome) => {
+        onAnswer();
         this.end(begun, outcome);
         this.#running.delete(running);
         this.#parts.wake();
@@ -54,6 +64,11 @@ export class RunningEvictions {
   /** Those that go on. */
   get begun(): readonly BegunEviction[] {
     return [...this.#running.values()];
+  }
+
+  /** One whose peer has not answered yet, or whose failure has not been taken yet. */
+  get unanswered(): BegunEviction | undefined {
+    return [...this.#unanswered][0] ?? this.#ended.find(({ outcome }) => outcome.kind !== 'gone');
   }
 
   /** Takes note of an end. */

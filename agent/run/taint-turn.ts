@@ -1,3 +1,4 @@
+import { stoppedBy } from '../decide/eviction/limits.ts';
 import { type EvictionState, podKey } from '../decide/eviction/state.ts';
 import { victimRules } from '../decide/eviction/victim-rules.ts';
 import { outdatedList } from '../decide/eviction/withheld.ts';
@@ -35,8 +36,9 @@ export interface TaintTurnLook extends Seen {
   readonly eyes: NodeEyes;
   readonly rules: EvictionRules;
   readonly state: EvictionState;
-  /** An eviction has begun at this look already, so that none may. */
+  /** An eviction has begun at this look already, or waits for its peer, so that none may. */
   readonly isTaken: boolean;
+  readonly stopFile: string | undefined;
 }
 
 type TaintOrder = EvictionOrder<TaintCause>;
@@ -120,14 +122,19 @@ export class TaintTurn {
   ): TaintChoice {
     const { policy, taints: rules } = look.rules;
     const { pending, backOffUntilMs } = look.state;
-    return chooseForTaints(due, {
+    const stopped = look.stopFile === undefined ? undefined : stoppedBy(look.stopFile);
+    const choice = chooseForTaints(due, {
       taints,
       victims: victimRules(policy, { pending, backOffUntilMs }),
-      because: outdated(look.pods.ageMs, taintsAgeMs, policy.maxPodListAgeMs),
+      because: stopped?.why ?? outdated(look.pods.ageMs, taintsAgeMs, policy.maxPodListAgeMs),
       isWanted: (order) =>
         look.eyes.isRunning(order.pod) &&
         (rules?.evictions === 'on' || this.#told.get(podKey(order.pod)) !== taintText(order.cause.taint)),
     });
+    return {
+      ...choice,
+      withheld: choice.withheld.map((one) => (one.why === stopped?.why ? { ...one, ...stopped } : one)),
+    };
   }
 
   async #act(

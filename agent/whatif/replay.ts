@@ -1,5 +1,6 @@
 import type { Amount, NodeCondition, Signal } from '../../config/signal.ts';
 import { decideEviction } from '../decide/eviction/decide.ts';
+import { evictionCounted } from '../decide/eviction/limits.ts';
 import { withoutUnlisted } from '../decide/eviction/pending.ts';
 import type { EvictionPolicy } from '../decide/eviction/policy.ts';
 import { evictionStarted } from '../decide/eviction/release.ts';
@@ -50,7 +51,9 @@ export class Replay {
     const { state, decision } = decideEviction(before, observation, this.#policy);
     // The kubelet remembers nobody whom it evicted.
     this.#state =
-      this.#policy.compat === 'kubelet' ? state : withReleases(state, decision.evictions, observation.atMs);
+      this.#policy.compat === 'kubelet'
+        ? state
+        : withReleases(state, decision.evictions, observation, this.#policy);
     return replayed(observation.atMs, decision);
   }
 }
@@ -58,9 +61,14 @@ export class Replay {
 function withReleases(
   state: EvictionState,
   evictions: readonly PressureOrder[],
-  atMs: number,
+  observation: Observation,
+  policy: EvictionPolicy,
 ): EvictionState {
-  return evictions.reduce((before, order) => evictionStarted(before, order, atMs), state);
+  return evictions.reduce(
+    (before, order) =>
+      evictionStarted(evictionCounted(before, order.pod, observation, policy), order, observation.atMs),
+    state,
+  );
 }
 
 function replayed(atMs: number, decision: EvictionDecision): ReplayedLook {

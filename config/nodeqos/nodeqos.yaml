@@ -82,13 +82,23 @@ eviction:
   # With a live kubelet on the node: observe keeps evictions dry, act evicts.
   alongsideKubelet: observe
   # api, cri, cgroup, or dry, which only tells. auto: api for pods from the API server or a kubelet, cri for pods from the
-  # runtime, cgroup for pods from files.
+  # runtime, cgroup for pods from files. With auto, at a hard memory threshold, a pod is ended through the runtime or its
+  # cgroup once the API server or the runtime has been unreachable for 15 s.
   evictor: auto
-  # Where a PodDisruptionBudget refuses (api): pass-over takes the next pod, retry asks again until the grace is over, delete
-  # deletes the pod, as the kubelet's own evictions do not ask budgets either.
+  # Where a PodDisruptionBudget refuses (api): pass-over takes the next pod that exceeds its request, retry asks again until
+  # the grace is over, delete deletes the pod, as the kubelet's own evictions do not ask budgets either.
   budgetRefused: pass-over
   # Pods without statistics: skip or evict.
   unmeasured: skip
+  # Pods within their requests: last, as in the kubelet, or never.
+  withinRequests: last
+  # Limits on harm. To stop all evictions at once, create the file stop-evictions in stateDir.
+  limits:
+    perMinute: 60
+    perHour: 300
+    # Replacements that one owner sends back to this node: at most so many are evicted within the window.
+    perOwner: 5
+    ownerWindow: 10m
   # count: a pod in a PodGroup has the priority of its group, or of the group above all of them. The groups are objects beside
   # the pods: kubectl get pods,podgroups,compositepodgroups -A -o yaml. ignore: every pod has its own.
   groups: ignore

@@ -180,6 +180,13 @@ function settingsOf(document: NodeQosDocument, reading: ThresholdReading | undef
       evictor: eviction.evictor,
       budgetRefused: eviction.budgetRefused,
       unmeasured: eviction.unmeasured,
+      withinRequests: eviction.withinRequests,
+      limits: {
+        perMinute: eviction.limits.perMinute,
+        perHour: eviction.limits.perHour,
+        perOwner: eviction.limits.perOwner,
+        ownerWindowMs: eviction.limits.ownerWindow,
+      },
       groups: eviction.groups,
       protected: {
         namespaces: guarded.namespaces,

@@ -126,6 +126,17 @@ const protectedPods = z.strictObject({
   priorityAtLeast: z.int32().optional().describe('Pods of this priority and above'),
 });
 
+const limits = z.strictObject({
+  perMinute: z.int().gte(1).default(60).describe('Most evictions in any minute'),
+  perHour: z.int().gte(1).default(300).describe('Most evictions in any hour'),
+  perOwner: z
+    .int()
+    .gte(1)
+    .default(5)
+    .describe('Most replacements of one owner that are evicted from this node within ownerWindow'),
+  ownerWindow: duration('above-zero').prefault('10m').describe('The period of perOwner'),
+});
+
 const eviction = z.strictObject({
   enabled: z.boolean().default(true).describe('Whether thresholds are watched and, in enforce, pods evicted'),
   thresholds: thresholds.optional(),
@@ -147,11 +158,16 @@ const eviction = z.strictObject({
       'What ends a pod: the API server, the runtime, its cgroup, or dry, which only tells; auto: api for pods from the API server or a kubelet, cri for pods from the runtime, cgroup for pods from files',
     ),
   unmeasured: z.enum(['skip', 'evict']).default('skip').describe('Pods without statistics'),
+  withinRequests: z
+    .enum(['last', 'never'])
+    .default('last')
+    .describe('Pods within their requests: evicted last, as by the kubelet, or never'),
+  limits: limits.prefault({}).describe('Limits on harm'),
   budgetRefused: z
     .enum(['pass-over', 'retry', 'delete'])
     .default('pass-over')
     .describe(
-      'What the evictor api does where a PodDisruptionBudget refuses: take the next pod, ask again until the grace is over, or delete the pod',
+      'What the evictor api does where a PodDisruptionBudget refuses: take the next pod that exceeds its request, ask again until the grace is over, or delete the pod',
     ),
   groups: z
     .enum(['ignore', 'count'])

@@ -32,6 +32,13 @@ export interface NodeQosSettings {
     readonly evictor: 'auto' | 'dry' | 'cgroup' | 'cri' | 'api';
     readonly budgetRefused: 'pass-over' | 'retry' | 'delete';
     readonly unmeasured: 'skip' | 'evict';
+    readonly withinRequests: 'last' | 'never';
+    readonly limits: {
+      readonly perMinute: number;
+      readonly perHour: number;
+      readonly perOwner: number;
+      readonly ownerWindowMs: number;
+    };
     readonly groups: 'ignore' | 'count';
     readonly protected: {
       readonly namespaces: readonly string[];

@@ -41,6 +41,8 @@ export function policyOf(
     pressureTransitionPeriodMs: 300_000,
     maxPodGracePeriodSeconds: 0,
     unmeasured: 'skip',
+    withinRequests: 'last',
+    limits: { perMinute: 60, perHour: 300, perOwner: 5, ownerWindowMs: 600_000 },
     groups: 'ignore',
     protected: { namespaces: [], labels: new Map() },
     backOffMs: 60_000,

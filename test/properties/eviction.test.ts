@@ -262,7 +262,7 @@ describe('evictions over a day', () => {
             expect(status.met !== true || status.metSinceMs !== undefined).toBe(true);
             expect(status.metSinceMs ?? 0).toBeLessThanOrEqual(observation.atMs);
           }
-          const served = new Set(
+          const served = new Set<unknown>(
             decision.evictions.map(({ cause }) => cause.kind === 'threshold' && cause.threshold.signal),
           );
           expect(decision.withheld.filter(({ signal: name }) => served.has(name))).toEqual([]);

@@ -13,8 +13,7 @@ export type PodSight =
       readonly endsBy?: string;
       readonly finalizers: readonly string[];
     }
-  /** `isForGood`: asking again will not help. */
-  | { readonly kind: 'unknown'; readonly why: string; readonly isForGood: boolean };
+  | { readonly kind: 'unknown'; readonly why: string };
 
 /**
  * Reads the answer to GET pods/NAME for the pod of this UID. One of another UID is another pod, so that the one of then is
@@ -22,13 +21,13 @@ export type PodSight =
  */
 export function readSight(answer: ApiAnswer, uid: string, asked: AskedOf): PodSight {
   if (isPodMissing(answer)) return { kind: 'gone' };
-  if (answer.status === 403) {
-    return { kind: 'unknown', why: forbiddenText(answer, asked), isForGood: true };
+  if (answer.status === 401 || answer.status === 403) {
+    return { kind: 'unknown', why: forbiddenText(answer, asked) };
   }
   const metadata = asRecord(asRecord(answer.body)?.['metadata']);
   const found = asString(metadata?.['uid']);
   if (answer.status !== 200 || metadata === undefined || found === undefined) {
-    return { kind: 'unknown', why: statusText(answer), isForGood: false };
+    return { kind: 'unknown', why: statusText(answer) };
   }
   if (found !== uid || hasEnded(answer.body)) return { kind: 'gone' };
   const endsBy = asString(metadata['deletionTimestamp']);

@@ -1,11 +1,14 @@
 import type { PlainRecord } from '../../../config/text/plain-value.ts';
+import { unended } from '../../decide/clauses.ts';
 import { isStaticOrMirror } from '../../decide/critical.ts';
+import { FALLBACK_AFTER_MS } from '../../decide/eviction/retry.ts';
 import type { EvictionOutcome } from '../../model/eviction.ts';
 import type { ApiAnswer, ApiClient } from '../../peers/api/api-client.ts';
 import { asked } from '../../peers/api/asked.ts';
 import type { Clock, EvictionTarget, Evictor } from '../../ports.ts';
 import { readVerdict, type Verdict } from './api-answers.ts';
 import { type PodSight, readSight, waitsFor } from './api-pod.ts';
+import { withDeadline } from './deadline.ts';
 
 /**
  * How long a pod may take to go after its grace, as with the other evictors: a second less than what a pending release is
@@ -16,13 +19,14 @@ const LONGEST_DYING_MS = 29_000;
 const SHORTEST_BUDGET_MS = 15_000;
 /** Where the server does not say when to ask a budget again. */
 const BUDGET_PAUSE_MS = 3000;
-/** A server that fails is asked so often, with pauses that double. */
-const MOST_FAILURES = 5;
-const FIRST_PAUSE_MS = 500;
 /** Between two looks at a pod that is on its way out. */
 const FIRST_LOOK_MS = 200;
 const LONGEST_LOOK_MS = 2000;
+/** What the last request before a deadline still gets for its answer. */
+const SHORTEST_REQUEST_MS = 500;
 const MS_PER_SECOND = 1000;
+const BUDGET_REMEDY =
+  "eviction.budgetRefused: delete would end it, as the kubelet's own evictions ignore budgets";
 
 /** What the API evictor works with. */
 export interface ApiEvictorParts {
@@ -38,7 +42,8 @@ export interface ApiEvictorParts {
  * Makes pods go by telling the API server: the Eviction subresource (policy/v1), which asks disruption budgets, with the grace
  * and, as a precondition, the UID, so that a pod of the same name is never touched. The pod is gone when the API has it no
  * more, or has another of its name, or says that it has ended. A grace below a second is sent as one: 0 would have the API
- * forget the pod without a word from its kubelet. One that is terminating already is only waited for.
+ * forget the pod without a word from its kubelet. One that is terminating already is only waited for. A request that fails for the
+ * server's own reasons is not repeated here: whether the pod still has to be evicted is decided anew each time.
  */
 export function createApiEvictor(parts: ApiEvictorParts): Evictor {
   return { name: 'api', evict: (target, signal) => evict(parts, target, signal) };
@@ -79,7 +84,8 @@ class ApiEviction {
   readonly #startedAtMs: number;
   readonly #endMs: number;
   #isDeletion = false;
-  #failures = 0;
+  /** Until when a fallback waits for the server's next answer. */
+  #answerByMs: number;
   #refusals = 0;
 
   constructor(parts: ApiEvictorParts, target: KnownTarget, signal: AbortSignal) {
@@ -90,11 +96,14 @@ class ApiEviction {
     this.#graceSeconds = Math.max(1, target.gracePeriodSeconds);
     this.#startedAtMs = clock.nowMs();
     this.#endMs = this.#startedAtMs + this.#graceSeconds * MS_PER_SECOND + longestDyingMs;
+    this.#answerByMs = this.#startedAtMs + (target.timeoutMs ?? Number.POSITIVE_INFINITY);
   }
 
   async run(): Promise<EvictionOutcome> {
     const outcome = this.#target.pod.terminating ? undefined : await this.#tell();
-    return outcome ?? (await this.#untilGone());
+    if (outcome !== undefined) return outcome;
+    this.#answered();
+    return await this.#untilGone();
   }
 
   /** undefined: the pod is told to end. */
@@ -111,21 +120,20 @@ class ApiEviction {
 
   async #step(): Promise<Step> {
     const verdict = await this.#asked();
-    if (this.#signal.aborted && verdict.kind === 'again') return { kind: 'pause', ms: 0 };
+    if (this.#signal.aborted && verdict.kind === 'unreachable') return { kind: 'pause', ms: 0 };
     switch (verdict.kind) {
       case 'told':
         return { kind: 'told' };
       case 'gone':
         return ended({ kind: 'gone' });
       case 'refused':
+      case 'unreachable':
         return ended(verdict);
       case 'budget':
         return this.#budgetStep(verdict.why, verdict.retryAfterMs);
-      case 'again':
-        return this.#failureStep(verdict.why, verdict.retryAfterMs);
       case 'conflict': {
         const sight = await this.#look();
-        return sight.kind === 'gone' ? ended(sight) : this.#failureStep(verdict.why, undefined);
+        return ended(sight.kind === 'gone' ? sight : { kind: 'unreachable', why: verdict.why });
       }
     }
   }
@@ -140,18 +148,24 @@ class ApiEviction {
     const pauseMs = Math.max(MS_PER_SECOND, retryAfterMs ?? BUDGET_PAUSE_MS);
     const longestMs = Math.max(this.#graceSeconds * MS_PER_SECOND, SHORTEST_BUDGET_MS);
     const isOver = clock.nowMs() + pauseMs > this.#startedAtMs + longestMs;
-    if (budgetRefused === 'retry' && !isOver) return { kind: 'pause', ms: pauseMs };
+    if (budgetRefused === 'retry' && !isOver) {
+      this.#answered();
+      return { kind: 'pause', ms: pauseMs };
+    }
     const often = this.#refusals === 1 ? '' : `, asked ${this.#refusals} times`;
-    return ended({ kind: 'refused', why: `a PodDisruptionBudget refuses it${often}: ${why}` });
+    return ended({
+      kind: 'refused',
+      why: `a PodDisruptionBudget refuses it${often}: ${unended(why)}; ${BUDGET_REMEDY}`,
+    });
   }
 
-  #failureStep(why: string, retryAfterMs: number | undefined): Step {
-    const pauseMs = Math.max(FIRST_PAUSE_MS * 2 ** this.#failures, retryAfterMs ?? 0);
-    this.#failures += 1;
-    const isOver = this.#failures >= MOST_FAILURES || this.#parts.clock.nowMs() + pauseMs >= this.#endMs;
-    if (!isOver) return { kind: 'pause', ms: pauseMs };
-    const often = this.#failures === 1 ? '' : `, asked ${this.#failures} times`;
-    return ended(stillThere(`the API server did not take it${often}: ${why}`));
+  /** The server has said something about the pod. */
+  #answered(): void {
+    const { timeoutMs, onAnswer } = this.#target;
+    if (timeoutMs !== undefined) {
+      this.#answerByMs = this.#parts.clock.nowMs() + FALLBACK_AFTER_MS;
+    }
+    onAnswer?.();
   }
 
   async #asked(): Promise<Verdict> {
@@ -163,7 +177,7 @@ class ApiEviction {
           { verb: 'create', resource: 'pods/eviction' },
         ] as const);
     return typeof answer === 'string'
-      ? { kind: 'again', why: answer }
+      ? { kind: 'unreachable', why: answer }
       : readVerdict(answer, { client, ...what });
   }
 
@@ -192,12 +206,15 @@ class ApiEviction {
     for (;;) {
       const sight = await this.#look();
       if (sight.kind === 'gone') return sight;
+      if (sight.kind === 'there') this.#answered();
       const waitedMs = clock.nowMs() - this.#startedAtMs;
-      const leftMs = this.#endMs - clock.nowMs();
+      const leftMs = Math.min(this.#endMs, this.#answerByMs) - clock.nowMs();
       if (this.#signal.aborted)
         return stillThere('it was told to end, and the agent ended before it was gone');
-      const isOver = leftMs <= 0 || (sight.kind === 'unknown' && sight.isForGood);
-      if (isOver) return stillThere(waitsFor(sight, waitedMs));
+      if (leftMs <= 0) {
+        const why = waitsFor(sight, waitedMs);
+        return sight.kind === 'unknown' ? { kind: 'unreachable', why, wasAccepted: true } : stillThere(why);
+      }
       await clock.sleep(Math.min(pauseMs, leftMs), this.#signal);
       pauseMs = Math.min(pauseMs * 2, LONGEST_LOOK_MS);
     }
@@ -206,7 +223,7 @@ class ApiEviction {
   async #look(): Promise<PodSight> {
     const answer = await this.#request('GET', '');
     return typeof answer === 'string'
-      ? { kind: 'unknown', why: answer, isForGood: false }
+      ? { kind: 'unknown', why: answer }
       : readSight(answer, this.#target.uid, { client: this.#parts.client, verb: 'get', resource: 'pods' });
   }
 
@@ -215,7 +232,14 @@ class ApiEviction {
     const { namespace, name } = this.#target.pod;
     const path = `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods/${encodeURIComponent(name)}${end}`;
     const sent = body === undefined ? {} : { body };
-    return await asked(this.#parts.client.request(method, path, sent, this.#signal));
+    const { client, clock } = this.#parts;
+    if (this.#target.timeoutMs === undefined)
+      return await asked(client.request(method, path, sent, this.#signal));
+    const ms = Math.max(SHORTEST_REQUEST_MS, this.#answerByMs - clock.nowMs());
+    return await withDeadline({ clock, ms, parent: this.#signal }, async (over) => {
+      const answer = await asked(client.request(method, path, sent, over));
+      return typeof answer === 'string' && over.aborted ? `${client.name} did not answer in time` : answer;
+    });
   }
 }
 

@@ -1,14 +1,19 @@
 import type { ControlFiles, HeldCgroup } from '../../../cgroup/control-port.ts';
-import { Failure } from '../../exit.ts';
+import { IMMEDIATE_GRACE_SECONDS } from '../../decide/eviction/grace.ts';
+import { EXIT, Failure } from '../../exit.ts';
 import type { EvictionOutcome } from '../../model/eviction.ts';
 import type { CriClient } from '../../peers/cri/cri-client.ts';
+import { RuntimeUnreachable } from '../../peers/cri/failures.ts';
 import type { Clock, EvictionTarget, Evictor } from '../../ports.ts';
+import { withDeadline } from './deadline.ts';
 import { holdPodCgroup, isCgroupOf, isEmpty, processesIn } from './pod-cgroup.ts';
 import { type RuntimeVictim, runtimeVictim } from './runtime-victim.ts';
 import { waitUntil } from './wait.ts';
 
 /** As long after its grace a pod may take to go: as in evict-cgroup.ts, a second less than what a pending release is granted. */
 const LONGEST_DYING_MS = 29_000;
+/** What a call gets at least for its answer, the grace aside. */
+const SHORTEST_CALL_MS = 1000;
 const MS_PER_SECOND = 1000;
 
 /** What the runtime's evictor works with. */
@@ -43,6 +48,8 @@ interface Eviction {
   readonly cgroup: HeldCgroup | undefined;
   /** By when it has to be gone. */
   readonly graceEndsMs: number;
+  /** When the runtime counts as unreachable if it has not answered. */
+  readonly answerByMs: number;
   /** The agent's own end, or the time is up. */
   readonly over: AbortSignal;
   /** The agent's own end. */
@@ -68,38 +75,38 @@ async function evict(
   const held = place === undefined ? undefined : holdPodCgroup(parts.control, pod, place);
   if (held?.kind === 'refused') return refused(held.why);
   const podCgroup = held?.kind === 'held' ? held.podCgroup : undefined;
-  const done = new AbortController();
-  const late = new AbortController();
   const graceEndsMs = parts.clock.nowMs() + gracePeriodSeconds * MS_PER_SECOND;
   const longestMs = gracePeriodSeconds * MS_PER_SECOND + LONGEST_DYING_MS;
-  void parts.clock.sleep(longestMs, AbortSignal.any([signal, done.signal])).then(() => {
-    if (!done.signal.aborted) late.abort();
-  });
+  const answerByMs = parts.clock.nowMs() + (target.timeoutMs ?? longestMs);
   try {
-    const over = AbortSignal.any([signal, late.signal]);
-    return await evictHeld({ parts, target, cgroup: podCgroup?.whole, graceEndsMs, over, signal });
+    return await withDeadline({ clock: parts.clock, ms: longestMs, parent: signal }, (over) =>
+      evictHeld({ parts, target, cgroup: podCgroup?.whole, graceEndsMs, answerByMs, over, signal }),
+    );
   } finally {
-    done.abort();
     podCgroup?.release();
   }
 }
 
 async function evictHeld(eviction: Eviction): Promise<EvictionOutcome> {
-  const { parts, target, cgroup, over, signal } = eviction;
+  const { parts, target, cgroup, signal } = eviction;
   if (cgroup !== undefined && processesIn(cgroup).includes(parts.ownPid)) {
     return refused('nodeqos itself runs in this pod');
   }
-  const victim = await orFailure(() => runtimeVictim(parts.client, target.pod, over));
-  if (victim instanceof Failure) return refused(victim.message);
+  const victim = await call(eviction, 0, (until) => runtimeVictim(parts.client, target.pod, until));
+  if (victim instanceof Failure) return { kind: 'unreachable', why: victim.message };
   if (victim.kind === 'refused') return refused(victim.why);
   if (victim.kind === 'none') {
     return isGone(eviction)
       ? { kind: 'gone' }
       : refused(`${parts.client.name} has no pod with its UID, and its cgroup is not empty`);
   }
+  // StopContainer answers only after the grace, and a long one must not hold up a more urgent eviction.
+  if (target.gracePeriodSeconds > IMMEDIATE_GRACE_SECONDS) target.onAnswer?.();
   const container = await stopContainers(eviction, victim);
   if (signal.aborted) return stillThere('the agent ended before the grace was over; its sandbox was left');
-  return await ended(eviction, victim, { container, sandbox: await stopSandboxes(eviction, victim) });
+  const sandbox = await stopSandboxes(eviction, victim);
+  if (sandbox === undefined) target.onAnswer?.();
+  return await ended(eviction, victim, { container, sandbox });
 }
 
 /** Stops every container by itself, so that one that cannot be stopped takes no grace from the others. */
@@ -110,7 +117,9 @@ async function stopContainers(
   const { parts, target, graceEndsMs, over } = eviction;
   const stopped = await Promise.all(
     containerIds.map((id) =>
-      orFailure(() => parts.client.stopContainer(id, target.gracePeriodSeconds, over)),
+      call(eviction, target.gracePeriodSeconds, (until) =>
+        parts.client.stopContainer(id, target.gracePeriodSeconds, until),
+      ),
     ),
   );
   const failure = stopped.find((one) => one instanceof Failure);
@@ -121,11 +130,11 @@ async function stopContainers(
 }
 
 async function stopSandboxes(
-  { parts, over }: Eviction,
+  eviction: Eviction,
   { sandboxIds }: RuntimeVictim,
 ): Promise<Failure | undefined> {
   const stopped = await Promise.all(
-    sandboxIds.map((id) => orFailure(() => parts.client.stopSandbox(id, over))),
+    sandboxIds.map((id) => call(eviction, 0, (until) => eviction.parts.client.stopSandbox(id, until))),
   );
   return stopped.find((one) => one instanceof Failure);
 }
@@ -142,6 +151,7 @@ async function ended(eviction: Eviction, victim: RuntimeVictim, left: LeftUndone
     return { kind: 'gone' };
   }
   if (signal.aborted) return stillThere('it was stopped, and the agent ended before it was gone');
+  if (left.sandbox instanceof RuntimeUnreachable) return { kind: 'unreachable', why: left.sandbox.message };
   const because = (left.sandbox ?? left.container)?.message;
   if (!over.aborted && because !== undefined) return stillThere(because);
   const after = `${target.gracePeriodSeconds + LONGEST_DYING_MS / MS_PER_SECOND} s after it was told to go`;
@@ -166,6 +176,21 @@ async function removeSandboxes({ parts, over }: Eviction, { sandboxIds }: Runtim
 /** Whether nothing runs in its cgroup any more; where it never had one, nobody can say so. */
 function isGone({ cgroup, target }: Eviction): boolean {
   return cgroup === undefined ? target.place !== undefined : isEmpty(cgroup);
+}
+
+/** One call to the runtime, which is unreachable if it takes longer than the eviction can wait. */
+async function call<T>(
+  { parts: { client, clock }, answerByMs, over }: Eviction,
+  graceSeconds: number,
+  ask: (until: AbortSignal) => Promise<T>,
+): Promise<T | Failure> {
+  const ms = Math.max(answerByMs - clock.nowMs(), graceSeconds * MS_PER_SECOND + SHORTEST_CALL_MS);
+  return await withDeadline({ clock, ms, parent: over }, async (until) => {
+    const answer = await orFailure(() => ask(until));
+    return answer instanceof Failure && until.aborted
+      ? new RuntimeUnreachable(EXIT.unavailable, `${client.name} did not answer in time`)
+      : answer;
+  });
 }
 
 async function orFailure<T>(ask: () => Promise<T>): Promise<T | Failure> {

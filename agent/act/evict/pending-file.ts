@@ -2,12 +2,14 @@ import { readFileSync } from 'node:fs';
 import { failureOf, replaceDurably } from '../../../cgroup/disk/durable-file.ts';
 import { makeStateFolder } from '../../../cgroup/disk/state-folder.ts';
 import { errorCode, failureSentence } from '../../../cgroup/disk/system-error.ts';
-import type { PendingRelease } from '../../model/eviction.ts';
-import { parsePending, printPending } from './pending-record.ts';
+import type { PendingRelease, RecentEviction } from '../../model/eviction.ts';
+import { parsePending, parseRecent, printPending, printRecent } from './pending-record.ts';
 
 /** What a former run left. `trouble`: its file could not be used, so that evictions of it may not be known. */
 export interface PendingRead {
   readonly pending: readonly PendingRelease[];
+  /** What counts towards the limits; absent where nothing does. */
+  readonly recent?: readonly RecentEviction[];
   readonly trouble?: string;
 }
 
@@ -48,21 +50,29 @@ export class PendingFile {
     if (typeof content === 'string') {
       return { pending: [], trouble: `${path} ${content}; evictions that it held are not waited for` };
     }
-    return { pending: content.bootId === this.#bootId ? content.pending : [] };
+    const { bootId, ...left } = content;
+    return bootId === this.#bootId ? left : { pending: [] };
   }
 
   /** Replaces the file, durably, when what it holds has changed; calls are done in order. Gives a sentence on failure. */
-  save(pending: readonly PendingRelease[]): Promise<string | undefined> {
-    const saved = this.#queue.then(() => this.#replace(pending));
+  save(
+    pending: readonly PendingRelease[],
+    recent: readonly RecentEviction[] = [],
+  ): Promise<string | undefined> {
+    const saved = this.#queue.then(() => this.#replace(pending, recent));
     this.#queue = saved;
     return saved;
   }
 
-  async #replace(pending: readonly PendingRelease[]): Promise<string | undefined> {
+  async #replace(
+    pending: readonly PendingRelease[],
+    recent: readonly RecentEviction[],
+  ): Promise<string | undefined> {
     const content = {
       schemaVersion: SCHEMA_VERSION,
       bootId: this.#bootId,
       pending: pending.map(printPending),
+      ...(recent.length === 0 ? {} : { recent: recent.map(printRecent) }),
     };
     const text = `${JSON.stringify(content)}\n`;
     if (text === this.#saved) {
@@ -79,9 +89,8 @@ export class PendingFile {
   }
 }
 
-interface Content {
+interface Content extends PendingRead {
   readonly bootId: unknown;
-  readonly pending: readonly PendingRelease[];
 }
 
 /** Gives the content, or what is wrong with the file as the end of a sentence. */
@@ -101,5 +110,9 @@ function parseContent(text: string): Content | string {
   }
   const pending = value.pending.map(parsePending);
   const whole = pending.filter((release) => release !== undefined);
-  return whole.length === pending.length ? { bootId, pending: whole } : 'is damaged';
+  const recent =
+    'recent' in value && Array.isArray(value.recent)
+      ? { recent: value.recent.flatMap((one) => parseRecent(one) ?? []) }
+      : {};
+  return whole.length === pending.length ? { bootId, pending: whole, ...recent } : 'is damaged';
 }

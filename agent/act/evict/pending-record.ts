@@ -2,6 +2,7 @@ import { type Amount, isSignal, type Threshold } from '../../../config/signal.ts
 import type {
   EvictionCause,
   PendingRelease,
+  RecentEviction,
   Shortage,
   StorageLimit,
   UnfinishedEviction,
@@ -44,6 +45,19 @@ export function parsePending(value: unknown): PendingRelease | undefined {
     ...(unfinished.value === undefined ? {} : { unfinished: unfinished.value }),
     ...(shortage.value === undefined ? {} : { shortage: shortage.value }),
   };
+}
+
+/** A counted eviction as plain JSON, without the replicas: the file is written on the way to a signal and has to stay small. */
+export function printRecent({ key, atMs, owner, isSuccessor }: RecentEviction): Json {
+  return { key, atMs, owner, isSuccessor };
+}
+
+/** Reads what printRecent wrote; undefined for anything else. */
+export function parseRecent(value: unknown): RecentEviction | undefined {
+  const { key, atMs, owner, isSuccessor } = asObject(value) ?? {};
+  return isText(key) && isNumber(atMs)
+    ? { key, atMs, ...(isText(owner) ? { owner } : {}), isSuccessor: isSuccessor === true }
+    : undefined;
 }
 
 type Optional<T> = { readonly ok: true; readonly value: T | undefined } | { readonly ok: false };

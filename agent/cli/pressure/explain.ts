@@ -112,7 +112,7 @@ function podNamed(text: string, pods: readonly Pod[]): Pod {
 }
 
 function rankingsOf(pod: Pod, inputs: NodeInputs, usage: UsageStatistics): PodFacts['rankings'] {
-  const { unmeasured, groups, protected: protectedPods } = inputs.nodeqos.eviction;
+  const { unmeasured, withinRequests, groups, protected: protectedPods } = inputs.nodeqos.eviction;
   const rankings: Partial<Record<Signal, RankedPod>> = {};
   for (const signal of EXPLAINED_SIGNALS) {
     const order = rankPods(inputs.pods, usage.usage, {
@@ -120,6 +120,7 @@ function rankingsOf(pod: Pod, inputs: NodeInputs, usage: UsageStatistics): PodFa
       layout: usage.layout,
       compat: 'nodeqos',
       unmeasured,
+      withinRequests,
       groups,
       protected: protectedPods,
     });

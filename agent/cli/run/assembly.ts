@@ -8,6 +8,7 @@ import { loadNative } from '../../native/load-native.ts';
 import type { Native, NativeLack } from '../../native/native.ts';
 import { readBootId } from '../../observe/machine.ts';
 import type { NodeRoot } from '../../observe/root.ts';
+import { findStopFile } from '../../observe/stop-file.ts';
 import { systemClock } from '../../observe/system-clock.ts';
 import type { ServiceManager } from '../../ports.ts';
 import { serviceManager } from '../../report/sd-notify.ts';
@@ -116,7 +117,15 @@ export async function assemble(args: RunArguments, root: NodeRoot, io: Io): Prom
   setMaxListeners(0, stopping.signal);
   const pending = new PendingFile(places.stateFolder, readBootId(root.files) ?? null);
   const trace = tracing(parts, inForce, places);
-  const evictions = new EvictionTurn({ clock, announcer, pending, trace, wake, signal: stopping.signal });
+  const evictions = new EvictionTurn({
+    clock,
+    announcer,
+    pending,
+    trace,
+    wake,
+    stopFile: () => findStopFile(places.stateFolder),
+    signal: stopping.signal,
+  });
   const limits = () => hold.limits;
   const memoryQos = new MemoryQosLoop(
     { tree: root.cgroups, limits, announcer },

@@ -54,7 +54,7 @@ function cgroupEvictor({ isOnce, processes, clock, hold }: EvictorParts): Evicto
     evict: async (target, signal) => {
       const { control } = hold;
       return control === undefined
-        ? { kind: 'refused', why: MOUNT_NOT_OPEN }
+        ? { kind: 'unreachable', why: MOUNT_NOT_OPEN }
         : await createCgroupEvictor({ control, processes, clock, ...patience }).evict(target, signal);
     },
   };
@@ -84,7 +84,7 @@ function lazyEvictor(name: 'cri' | 'api', make: () => Promise<Evictor | string>)
     name,
     evict: async (target, signal) => {
       const made = await make();
-      return typeof made === 'string' ? { kind: 'refused', why: made } : await made.evict(target, signal);
+      return typeof made === 'string' ? { kind: 'unreachable', why: made } : await made.evict(target, signal);
     },
   };
 }

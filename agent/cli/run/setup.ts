@@ -6,7 +6,7 @@ import { dryEvictor } from '../../act/evict/evict-dry.ts';
 import type { Processes } from '../../act/evict/processes.ts';
 import { type EvictionStanding, evictionStanding } from '../../decide/beside-kubelet.ts';
 import { evictionPolicy } from '../../decide/eviction/policy.ts';
-import { type ChosenEvictor, chooseEvictor } from '../../decide/evictor-choice.ts';
+import { type ChosenEvictor, chooseEvictor, fallbackEvictors } from '../../decide/evictor-choice.ts';
 import { unlistedSums } from '../../decide/held-sums.ts';
 import { likelyWriter } from '../../decide/likely-writer.ts';
 import { desiredValues } from '../../decide/memory-qos-plan.ts';
@@ -74,6 +74,8 @@ export interface RunStanding extends EvictionStanding {
   readonly taints: TaintStanding;
   /** Who ends pods where evictions are real. */
   readonly evictor: ChosenEvictor['name'];
+  /** Who stands in while its peer is unreachable. */
+  readonly fallbacks: readonly ChosenEvictor['name'][];
   /** By what a live kubelet was recognised, as a sentence; undefined where there is none. */
   readonly kubelet: string | undefined;
   /** The name of the source that the pods are from, as far as that is known. */
@@ -128,7 +130,11 @@ export function standingOf(
   const { eviction, mode } = settings;
   const standing = evictionStanding({ eviction, mode, kubelet, evictor });
   const taints = taintStanding(standing, { kubelet, podSource });
-  return { ...standing, taints, evictor: evictor.name, kubelet, podSource };
+  const fallbacks = fallbackEvictors(eviction.evictor, evictor.name, {
+    hasRuntime: peers.lacks.cri === undefined,
+    hasKubelet: kubelet !== undefined,
+  });
+  return { ...standing, taints, evictor: evictor.name, fallbacks, kubelet, podSource };
 }
 
 /** What Memory QoS goes by under a setup. */
@@ -207,7 +213,7 @@ export function evictionRules(
   run: RunSetup,
   parts: SetupParts,
   hold: NodeHold,
-  { evictions, because, evictor, taints: ofTaints }: RunStanding,
+  { evictions, because, evictor, fallbacks, taints: ofTaints }: RunStanding,
 ): EvictionRules {
   const { node, settings, taints } = run;
   const forTaints = { ...ofTaints, look: (nowMs: number) => taints.look(nowMs) };
@@ -215,6 +221,7 @@ export function evictionRules(
     ...(settings.taints.evict ? { taints: forTaints } : {}),
     policy: evictionPolicy(node.kubelet, settings, 'nodeqos'),
     evictor: evictions === 'on' ? evictorNamed(evictor, evictorParts(run, parts, hold)) : dryEvictor,
+    fallbacks: fallbacks.map((name) => evictorNamed(name, evictorParts(run, parts, hold))),
     evictions,
     ...(because === undefined ? {} : { because }),
     isTraced: settings.trace.enabled,

@@ -23,6 +23,7 @@ export function standingLook({ parts, inForce, agent, hold }: Assembly): () => v
     const { setup } = agent;
     const isSame =
       standing.evictor === run.standing.evictor &&
+      standing.fallbacks.join() === run.standing.fallbacks.join() &&
       standing.evictions === setup.eviction.evictions &&
       standing.because === setup.evictionsBecause &&
       (setup.eviction.taints === undefined || setup.eviction.taints.because === standing.taints.because);

@@ -15,7 +15,7 @@ export async function takeOver({
   agent,
 }: Assembly): Promise<void> {
   const left = pending.read();
-  evictions.adopt(left.pending);
+  evictions.adopt(left.pending, left.recent);
   await hold.ensure(agent.setup.mode);
   const lacks = left.trouble === undefined ? [] : [left.trouble];
   for (const { unfinished } of left.pending) {

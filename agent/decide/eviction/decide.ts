@@ -3,7 +3,8 @@ import type { EvictionDecision, PendingRelease } from '../../model/eviction.ts';
 import type { Observation } from '../../model/observation.ts';
 import { lookAtPending } from './pending.ts';
 import type { EvictionPolicy } from './policy.ts';
-import { serveThresholds } from './serve.ts';
+import { currentFailures } from './retry.ts';
+import { serve } from './serve.ts';
 import type { EvictionState } from './state.ts';
 import { lookAtStorage, storageOrders } from './storage-orders.ts';
 import { lastSamples, lookAtThresholds } from './threshold-look.ts';
@@ -30,16 +31,18 @@ export function decideEviction(
   const { statuses, past, conditions, ...seen } = lookAtThresholds(state, observation, policy);
   const storage = lookAtStorage(state.storage, observation);
   const ofLimits = storageOrders(storage.limited, observation, pending, policy);
-  const served =
-    ofLimits.length > 0 || past.length === 0
-      ? { order: undefined, withheld: [] }
-      : serveThresholds(past, { observation, policy, pending, lastSampleMs: state.lastSampleMs });
+  const current = {
+    ...state,
+    ...currentFailures(state, pending, observation),
+    pending: pending.pending,
+    backOffUntilMs: pending.backOffUntilMs,
+  };
+  const served = serve(past, ofLimits, { state: current, observation, policy });
   return {
     state: {
+      ...current,
       ...seen,
       lastSampleMs: lastSamples(state, observation.readings, policy),
-      pending: pending.pending,
-      backOffUntilMs: pending.backOffUntilMs,
       layout: observation.layout,
       storage,
     },
@@ -47,7 +50,7 @@ export function decideEviction(
       thresholds: statuses,
       thresholdsMet: sortThresholds(past),
       conditions,
-      evictions: served.order === undefined ? ofLimits : [served.order],
+      evictions: served.evictions,
       withheld: served.withheld,
     },
     failed: pending.failed,

@@ -17,6 +17,8 @@ export interface EvictionPolicy {
   /** The longest grace of a soft eviction; negative: the pod's own. */
   readonly maxPodGracePeriodSeconds: number;
   readonly unmeasured: VictimRules['unmeasured'];
+  readonly withinRequests: NodeQosSettings['eviction']['withinRequests'];
+  readonly limits: NodeQosSettings['eviction']['limits'];
   readonly protected: VictimRules['protected'];
   /** Whether a pod in a group counts with the priority of its group. */
   readonly groups: VictimRules['groups'];
@@ -39,6 +41,8 @@ export function evictionPolicy(
     pressureTransitionPeriodMs: pressureTransitionPeriodMs(kubelet, nodeqos),
     maxPodGracePeriodSeconds: maxPodGracePeriodSeconds(kubelet, nodeqos),
     unmeasured: nodeqos.eviction.unmeasured,
+    withinRequests: nodeqos.eviction.withinRequests,
+    limits: nodeqos.eviction.limits,
     protected: nodeqos.eviction.protected,
     groups: nodeqos.eviction.groups,
     backOffMs: nodeqos.eviction.backOffMs,

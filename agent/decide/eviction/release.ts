@@ -5,13 +5,17 @@ import type {
   UnfinishedEviction,
 } from '../../model/eviction.ts';
 import type { Observation } from '../../model/observation.ts';
+import { uncounted } from './limits.ts';
 import { isOverdue, listedKeys } from './pending.ts';
 import type { EvictionPolicy } from './policy.ts';
+import { type AttemptEnd, failuresAfter, outageAfter, saysNothingOfPod } from './retry.ts';
 import { type EvictionState, podKey } from './state.ts';
 
 /** The eviction has begun: until the pod is gone, what it uses counts as coming back. Neither for dry-run nor for compat. */
 export function evictionStarted(state: EvictionState, order: EvictionOrder, atMs: number): EvictionState {
-  return { ...state, pending: [...others(state, order.pod), pendingRelease(order, atMs)] };
+  const failures = new Map(state.failures);
+  failures.delete(podKey(order.pod));
+  return { ...state, failures, pending: [...others(state, order.pod), pendingRelease(order, atMs)] };
 }
 
 function pendingRelease(
@@ -53,18 +57,29 @@ export function evictionPlaced(
  * that was made before may still hold it. What a pod that is gone has used is not back at once: the kernel's sums lag, and
  * page cache and tmpfs stay for a while, so it goes on counting until it is seen to have come back (pending.ts). That begins
  * with whoever is first to say that it is gone, the list or the evictor; what the other says later, or that it cannot tell,
- * neither ends nor prolongs it. A dry run changes nothing.
+ * neither ends nor prolongs it. A dry run changes nothing, and a peer that failed costs the pod neither its place nor a back-off.
  */
 export function evictionEnded(
   state: EvictionState,
   order: EvictionOrder,
-  { outcome, atMs }: { readonly outcome: EvictionOutcome; readonly atMs: number },
+  end: AttemptEnd,
   policy: EvictionPolicy,
 ): EvictionState {
+  const { outcome, atMs } = end;
   if (outcome.kind === 'dry-run') return state;
   const backOffUntilMs = new Map(state.backOffUntilMs).set(podKey(order.pod), atMs + policy.backOffMs);
+  if (saysNothingOfPod(end)) backOffUntilMs.delete(podKey(order.pod));
   const settling = settlingRelease(state, order, outcome, atMs);
-  return { ...state, pending: [...others(state, order.pod), ...settling], backOffUntilMs };
+  const isUnharmed =
+    outcome.kind === 'refused' || (outcome.kind === 'unreachable' && outcome.wasAccepted !== true);
+  return {
+    ...state,
+    pending: [...others(state, order.pod), ...settling],
+    backOffUntilMs,
+    failures: failuresAfter(state.failures, order, end),
+    outage: outageAfter(state.outage, order, end),
+    recent: isUnharmed && order.cause.kind !== 'taint' ? uncounted(state.recent, order.pod) : state.recent,
+  };
 }
 
 /** None for a pod that had to go for a limit of its own: no shortage waits for what it used. */
@@ -88,7 +103,8 @@ function settlingRelease(
 interface RunningEviction {
   readonly order: EvictionOrder;
   readonly place: UnfinishedEviction['place'] | undefined;
-  readonly startedAtMs: number;
+  /** When it was begun, by this run of the agent or a former one. */
+  readonly evictedAtMs: number;
 }
 
 /**
@@ -116,9 +132,9 @@ function goesOn(
   const isBack = listed.has(key);
   const known = state.pending.find((release) => podKey(release) === key);
   if (known !== undefined && (known.goneAtMs === undefined || !isBack)) return state;
-  const { place, startedAtMs } = running;
+  const { place, evictedAtMs } = running;
   const order = { ...running.order, usage: known?.usage ?? running.order.usage };
-  const again = pendingRelease(order, known?.evictedAtMs ?? startedAtMs);
+  const again = pendingRelease(order, known?.evictedAtMs ?? evictedAtMs);
   if (isBack && !isOverdue(again, atMs)) {
     return evictionPlaced(evictionStarted(state, order, again.evictedAtMs), order, place);
   }

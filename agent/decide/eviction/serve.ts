@@ -1,17 +1,19 @@
-import { conditionOf, type Signal, type Threshold } from '../../../config/signal.ts';
+import { conditionOf, type Threshold } from '../../../config/signal.ts';
 import type { EvictionCandidate, PressureOrder, Withheld } from '../../model/eviction.ts';
 import type { SignalReading } from '../../model/node.ts';
-import type { Observation } from '../../model/observation.ts';
 import type { Pod, PodUsage } from '../../model/pod.ts';
-import type { Candidate, RankingRules } from '../candidate.ts';
+import { type Candidate, type RankingRules, sparedBecause } from '../candidate.ts';
 import { type Comparator, orderedBy, whereFirst } from '../ordered-by.ts';
+import { podName } from '../pod-name.ts';
 import { placesOf, type RankedPod, rankCandidates } from '../rank.ts';
 import { servingOrder } from '../thresholds.ts';
-import { passedOverBecause } from '../victims.ts';
 import { graceSeconds } from './grace.ts';
+import { blockedBecause, type Choice, type ChoiceContext, chooseVictim } from './innocence.ts';
+import { nodeLimit, ownerLimit } from './limits.ts';
 import { evictionMessage } from './message.ts';
-import { isCovered, type PendingLook } from './pending.ts';
+import { isCovered } from './pending.ts';
 import type { EvictionPolicy } from './policy.ts';
+import { waitingForPeer } from './retry.ts';
 import { usageOf } from './state.ts';
 import { isNewSample } from './threshold-look.ts';
 import { victimRules } from './victim-rules.ts';
@@ -27,38 +29,45 @@ import {
 /** How many of a ranking a record of an eviction shows. */
 const SHOWN_CANDIDATES = 10;
 
-/** What serving thresholds goes by at one look. */
-export interface ServingLook {
-  readonly observation: Observation;
-  readonly policy: EvictionPolicy;
-  readonly pending: PendingLook;
-  /** The samples of the look before. */
-  readonly lastSampleMs: ReadonlyMap<Signal, number>;
-}
-
-/** Who goes, and why nobody does for the thresholds that come to nothing. */
+/** Who is evicted at this tick, and why others are not. */
 export interface Served {
-  readonly order: PressureOrder | undefined;
+  readonly evictions: readonly PressureOrder[];
   readonly withheld: readonly Withheld[];
 }
 
 /**
- * Serves the thresholds that are past their grace, most urgent first, until one of them has a victim: one pod at most. The
- * kubelet takes memory before all else and tries one threshold only.
+ * Serves pods over their local storage limits and thresholds past their grace: one eviction at most. Storage limits come first,
+ * as in the kubelet, except during an outage, when they would keep a starving node from its fallback.
  */
-export function serveThresholds(past: readonly Threshold[], look: ServingLook): Served {
-  const isKubelet = look.policy.compat === 'kubelet';
-  const reasons: { readonly threshold: Threshold; readonly why: string }[] = [];
-  for (const threshold of past.toSorted(isKubelet ? memoryFirst : servingOrder)) {
-    const result = serveThreshold(threshold, look);
-    if (typeof result !== 'string') {
-      const withheld = oncePerSignal(reasons).filter(({ signal }) => signal !== threshold.signal);
-      return { order: result, withheld };
+export function serve(
+  past: readonly Threshold[],
+  overLimit: readonly PressureOrder[],
+  context: ChoiceContext,
+): Served {
+  const isKubelet = context.policy.compat === 'kubelet';
+  if (isKubelet && overLimit.length > 0) return { evictions: overLimit, withheld: [] };
+  const thresholds = past.toSorted(isKubelet ? memoryFirst : servingOrder);
+  const queue =
+    context.state.outage === undefined ? [...overLimit, ...thresholds] : [...thresholds, ...overLimit];
+  const reasons: Withheld[] = [];
+  for (const next of queue) {
+    const { evictions, withheld } =
+      'pod' in next ? serveStorageLimit(next, context) : serveThreshold(next, context);
+    const [order] = evictions;
+    if (order !== undefined) {
+      const others = reasons.filter(({ signal, pod }) => pod !== undefined || signal !== signalOf(order));
+      return { evictions, withheld: oncePerSignal([...others, ...withheld]) };
     }
-    reasons.push({ threshold, why: result });
-    if (isKubelet && result !== UNCHANGED_SAMPLE) break;
+    reasons.push(...withheld);
+    // The kubelet tries one threshold only.
+    if (isKubelet && withheld[0]?.waitsFor !== 'sample') break;
   }
-  return { order: undefined, withheld: oncePerSignal(reasons) };
+  return { evictions: [], withheld: oncePerSignal(reasons) };
+}
+
+/** The signal or the storage limit that an eviction is for. */
+export function signalOf({ cause }: PressureOrder): Withheld['signal'] {
+  return cause.kind === 'threshold' ? cause.threshold.signal : cause.limit;
 }
 
 const memoryFirst: Comparator<Threshold> = orderedBy(
@@ -66,31 +75,95 @@ const memoryFirst: Comparator<Threshold> = orderedBy(
   servingOrder,
 );
 
-/** The eviction that a threshold leads to, or why to none. */
-function serveThreshold(threshold: Threshold, look: ServingLook): PressureOrder | string {
-  const { observation, policy } = look;
+function serveStorageLimit(order: PressureOrder, { state, observation, policy }: ChoiceContext): Served {
+  const ofOwner = ownerLimit(state.recent, order.pod, observation.atMs, policy);
+  const reason =
+    waitingForPeer(state, observation) ??
+    nodeLimit(state.recent, observation, policy) ??
+    (ofOwner && { ...ofOwner, pod: podName(order.pod) });
+  return reason === undefined
+    ? { evictions: [order], withheld: [] }
+    : nobody({ signal: signalOf(order), ...reason });
+}
+
+function serveThreshold(threshold: Threshold, context: ChoiceContext): Served {
+  const { state, observation, policy } = context;
+  const { signal } = threshold;
   const { readings, layout, usage } = observation;
-  const reading = readings.get(threshold.signal);
-  if (reading === undefined || !isNewSample(reading, look.lastSampleMs.get(threshold.signal))) {
-    return UNCHANGED_SAMPLE;
+  const reading = readings.get(signal);
+  if (reading === undefined || !isNewSample(reading, state.lastSampleMs.get(signal))) {
+    return nobody({ signal, why: UNCHANGED_SAMPLE, waitsFor: 'sample' });
   }
-  const { pending } = look.pending;
-  if (isCovered(threshold, { reading, pending, layout })) return coveredBy(pending);
-  if ((observation.podsAgeMs ?? 0) > policy.maxPodListAgeMs) return outdatedList(policy.maxPodListAgeMs);
-  if (usage === undefined) return NO_STATISTICS;
-  const rules = { ...victimRules(policy, look.pending), signal: threshold.signal, layout };
+  const reason = whyNobody(threshold, reading, context);
+  if (reason !== undefined) return nobody({ signal, ...reason });
+  if (usage === undefined) return nobody({ signal, why: NO_STATISTICS });
+
+  const rules = { ...victimRules(policy, state), signal, layout };
   const ranking = rankCandidates(observation.pods, usage, rules);
-  const victim = ranking.find(
-    (candidate) => passedOverBecause(candidate.pod, candidate.usage !== undefined, rules) === undefined,
+  const choice =
+    policy.compat === 'kubelet' ? firstEvictable(ranking, rules) : chooseVictim(ranking, rules, context);
+  const { victim, blockedBy } = choice;
+  const ahead = victim === undefined ? ranking : ranking.slice(0, ranking.indexOf(victim));
+  const limited = choice.held.flatMap(({ candidate, by }) =>
+    typeof by === 'object' && ahead.includes(candidate)
+      ? [{ signal, ...by, pod: podName(candidate.pod) }]
+      : [],
   );
-  return victim === undefined
-    ? allPassedOver(ranking, rules)
-    : thresholdOrder(
-        { threshold, reading, pod: victim.pod, usage: usageOf(victim.pod, usage) },
-        ranking,
-        rules,
-        policy,
-      );
+  if (victim !== undefined) {
+    const cause = { threshold, reading, pod: victim.pod, usage: usageOf(victim.pod, usage) };
+    const heldBack = passedOverFor(victim, { ahead, limited, rules });
+    return { evictions: [thresholdOrder(cause, ranking, { ...rules, heldBack }, policy)], withheld: limited };
+  }
+  if (typeof blockedBy === 'object' && typeof blockedBy.by === 'object') return nobody(...limited);
+  const why = blockedBy === undefined ? allPassedOver(ranking, rules) : blockedBecause(blockedBy, state);
+  return nobody({ signal, why }, ...limited);
+}
+
+/** What keeps every pod from being evicted for a threshold, whatever the ranking. */
+function whyNobody(
+  threshold: Threshold,
+  reading: SignalReading,
+  { state, observation, policy }: ChoiceContext,
+): Omit<Withheld, 'signal'> | undefined {
+  const { pending } = state;
+  const { layout } = observation;
+  const waiting = waitingForPeer(state, observation);
+  if (waiting !== undefined) return waiting;
+  if (isCovered(threshold, { reading, pending, layout }))
+    return { why: coveredBy(pending), waitsFor: 'release' };
+  if ((observation.podsAgeMs ?? 0) > policy.maxPodListAgeMs)
+    return { why: outdatedList(policy.maxPodListAgeMs) };
+  return nodeLimit(state.recent, observation, policy);
+}
+
+function nobody(...withheld: readonly Withheld[]): Served {
+  return { evictions: [], withheld };
+}
+
+function firstEvictable(ranking: readonly Candidate[], rules: RankingRules): Choice {
+  const victim = ranking.find((candidate) => sparedBecause(candidate, rules) === undefined);
+  return { victim, held: [], blockedBy: undefined };
+}
+
+/** For the record of an eviction: why each pod that ranks before the victim was not taken. */
+function passedOverFor(
+  victim: Candidate,
+  {
+    ahead,
+    limited,
+    rules,
+  }: { ahead: readonly Candidate[]; limited: readonly Withheld[]; rules: RankingRules },
+): (pod: Pod) => string | undefined {
+  const skipped = new Set(
+    ahead.filter((one) => sparedBecause(one, rules) === undefined).map(({ pod }) => pod),
+  );
+  return (pod) => {
+    if (pod === victim.pod) return undefined;
+    if (!skipped.has(pod)) return rules.heldBack?.(pod);
+    return limited.some((one) => one.pod === podName(pod))
+      ? 'its owner keeps replacing evicted pods here (eviction.limits.perOwner)'
+      : 'it does not stand in for a pod whose eviction is held up';
+  };
 }
 
 interface Cause {
@@ -112,9 +185,17 @@ function thresholdOrder(
     cause: { kind: 'threshold', threshold, available, capacity },
     gracePeriodSeconds: graceSeconds(threshold, pod, policy.maxPodGracePeriodSeconds),
     usage,
-    candidates: placesOf(ranking.slice(0, SHOWN_CANDIDATES), rules).map(evictionCandidate),
+    candidates: shownPlaces(ranking, pod, rules).map(evictionCandidate),
     message: evictionMessage(threshold, reading, { pod, usage }, rules.compat),
   };
+}
+
+/** The top of the ranking, and the victim wherever it stands. */
+function shownPlaces(ranking: readonly Candidate[], victim: Pod, rules: RankingRules): readonly RankedPod[] {
+  const at = ranking.findIndex(({ pod }) => pod === victim);
+  return placesOf(ranking.slice(0, Math.max(SHOWN_CANDIDATES, at + 1)), rules).filter(
+    (_, index) => index < SHOWN_CANDIDATES || index === at,
+  );
 }
 
 function evictionCandidate(place: RankedPod): EvictionCandidate {

@@ -1,7 +1,8 @@
 import type { NodeCondition, Signal } from '../../../config/signal.ts';
-import type { PendingRelease } from '../../model/eviction.ts';
+import type { PendingRelease, RecentEviction } from '../../model/eviction.ts';
 import type { FilesystemLayout } from '../../model/node.ts';
 import type { Pod, PodUsage, UsageByUid } from '../../model/pod.ts';
+import type { StarvedResource } from '../usage.ts';
 import type { LimitedPod } from './storage.ts';
 
 /** What is known of local storage limits, which cost too much to work out at every look. */
@@ -11,6 +12,32 @@ export interface StorageHistory {
   readonly limited: readonly LimitedPod[];
   /** Whether the last statistics could tell if a limit is kept; taken for true until some have come. */
   readonly isMeasured: boolean;
+}
+
+/** The last attempt to evict a pod, which did not succeed. */
+export interface EvictionFailure {
+  readonly kind: 'refused' | 'still-there' | 'unreachable';
+  /** `namespace/name`. */
+  readonly pod: string;
+  readonly why: string;
+  readonly atMs: number;
+  /** Attempts in a row. */
+  readonly attempts: number;
+}
+
+/** The API server or the runtime does not take eviction requests. */
+export interface Outage {
+  /** The pod that was requested last, as `podKey` and as `namespace/name`, and for the shortage of what. */
+  readonly key: string;
+  readonly pod: string;
+  readonly resource: StarvedResource | undefined;
+  readonly why: string;
+  readonly sinceMs: number;
+  readonly attempts: number;
+  /** No request is made before this. */
+  readonly retryAtMs: number;
+  /** Since the last request to the peer itself. */
+  readonly fallbacksTried: number;
 }
 
 /** What one look leaves for the next: all memory that deciding on evictions has. Times are monotonic milliseconds. */
@@ -27,6 +54,11 @@ export interface EvictionState {
   readonly pending: readonly PendingRelease[];
   /** Until when a pod is passed over, by `podKey`. */
   readonly backOffUntilMs: ReadonlyMap<string, number>;
+  /** By `podKey`, as long as the pod is listed. */
+  readonly failures: ReadonlyMap<string, EvictionFailure>;
+  readonly outage: Outage | undefined;
+  /** What counts towards the limits, oldest first. */
+  readonly recent: readonly RecentEviction[];
   /** How the filesystems lay at the last look. */
   readonly layout: FilesystemLayout;
   readonly storage: StorageHistory;
@@ -40,6 +72,9 @@ export const NO_HISTORY: EvictionState = {
   lastSampleMs: new Map(),
   pending: [],
   backOffUntilMs: new Map(),
+  failures: new Map(),
+  outage: undefined,
+  recent: [],
   layout: 'single',
   storage: { listed: [], limited: [], isMeasured: true },
 };

@@ -26,8 +26,8 @@ export function lookAtStorage(history: StorageHistory, { pods, usage }: Observat
 }
 
 /**
- * The pods that go for exceeding their own limits, which needs no threshold: one a look, by namespace, name and UID. The
- * kubelet takes all of them in the order of its list.
+ * The pods that go for exceeding their own limits, which needs no threshold: by namespace, name and UID. The
+ * kubelet takes them in the order of its list.
  */
 export function storageOrders(
   limited: readonly LimitedPod[],
@@ -45,7 +45,7 @@ export function storageOrders(
   const orders = broken
     .filter(({ pod }) => !isFinished(pod) && passedOverBecause(pod, true, rules) === undefined)
     .map(storageOrder);
-  return policy.compat === 'kubelet' ? orders : orders.toSorted(byIdentity).slice(0, 1);
+  return policy.compat === 'kubelet' ? orders : orders.toSorted(byIdentity);
 }
 
 interface BrokenLimit extends StorageBreach {

@@ -17,6 +17,6 @@ export function victimRules(
       ? 'an eviction of it has just ended (eviction.backOff)'
       : undefined;
   };
-  const { compat, unmeasured, protected: guarded, groups } = policy;
-  return { compat, unmeasured, protected: guarded, groups, heldBack };
+  const { compat, unmeasured, withinRequests, protected: guarded, groups } = policy;
+  return { compat, unmeasured, withinRequests, protected: guarded, groups, heldBack };
 }

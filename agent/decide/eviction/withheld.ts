@@ -1,9 +1,8 @@
 import { formatDuration } from '../../../config/numbers/duration.ts';
-import type { Threshold } from '../../../config/signal.ts';
 import type { PendingRelease, Withheld } from '../../model/eviction.ts';
 import type { Candidate, RankingRules } from '../candidate.ts';
 import { isCritical } from '../critical.ts';
-import { criticalGroup } from '../victims.ts';
+import { criticalGroup, passedOverBecause } from '../victims.ts';
 
 /** The same sample has led to what it leads to. */
 export const UNCHANGED_SAMPLE = 'the sample has not changed since the last look';
@@ -39,16 +38,12 @@ export function allPassedOver(candidates: readonly Candidate[], rules: RankingRu
   return `no pod may be evicted (${kinds.join(', ')})`;
 }
 
-/** One sentence a signal: that of the threshold that comes first. */
-export function oncePerSignal(
-  reasons: readonly { readonly threshold: Threshold; readonly why: string }[],
-): readonly Withheld[] {
-  const bySignal = new Map<Threshold['signal'], Withheld>();
-  for (const { threshold, why } of reasons) {
-    const { signal } = threshold;
-    if (!bySignal.has(signal)) bySignal.set(signal, { signal, why });
-  }
-  return [...bySignal.values()];
+/** One sentence a signal, that of the threshold that comes first, and one for each pod that a limit holds back. */
+export function oncePerSignal(reasons: readonly Withheld[]): readonly Withheld[] {
+  return reasons.filter(
+    (one, index) =>
+      reasons.findIndex(({ signal, pod }) => signal === one.signal && pod === one.pod) === index,
+  );
 }
 
 /** In the order of victims.ts. */
@@ -57,5 +52,8 @@ function kindOf({ pod, usage }: Candidate, rules: RankingRules): string {
   if (pod.mayBeCritical === true) return 'of unknown priority';
   if (rules.heldBack?.(pod) !== undefined) return 'evicted a moment ago';
   if (pod.terminating) return 'terminating';
-  return usage === undefined ? 'unmeasured' : 'protected';
+  if (usage === undefined) return 'unmeasured';
+  return passedOverBecause(pod, true, rules) === undefined
+    ? 'spared by eviction.withinRequests: never'
+    : 'protected';
 }

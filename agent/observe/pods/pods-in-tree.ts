@@ -54,6 +54,14 @@ export function podsInTree(where: PodTree): ObservedPods {
   return { here: uids(found), running: uids(populated) };
 }
 
+/** How many pods have processes in the tree and are missing from a list. */
+export function unlistedPodCount(pods: readonly Pod[], where: PodTree): number {
+  const listed = new Set(pods.map(({ cgroupUid }) => cgroupUid));
+  return podCgroups(where).filter(
+    ({ cgroup, cgroupUid }) => !listed.has(cgroupUid) && isPopulated(where.tree, cgroup),
+  ).length;
+}
+
 /** What cannot be read may be populated. */
 function isPopulated(tree: PodTree['tree'], cgroup: string): boolean {
   const events = tree.readFile(`${cgroup}/cgroup.events`);

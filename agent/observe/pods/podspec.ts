@@ -58,7 +58,9 @@ function podOf(pod: Fields): Pod {
   add(read, 'priority', priority === undefined ? undefined : Number(priority));
   add(read, 'priorityClassName', spec.text('priorityClassName'));
   add(read, 'podGroupName', spec.map('schedulingGroup').text('podGroupName'));
-  add(read, 'controllerKind', controllerKindOf(metadata));
+  const controller = metadata.maps('ownerReferences').find((owner) => owner.flag('controller') === true);
+  add(read, 'controllerKind', controller?.text('kind'));
+  add(read, 'controllerName', controller?.text('name'));
   add(read, 'reportedQosClass', qosClassOf(status.text('qosClass')));
   add(read, 'podLevel', podLevel);
   add(read, 'hostPorts', hostPorts.length === 0 ? undefined : hostPorts);
@@ -113,13 +115,6 @@ function uidOf(fields: Fields, key: string): string | undefined {
     throw new FieldFault([...fields.path, key], 'a UID cannot contain a slash or a control character');
   }
   return uid;
-}
-
-function controllerKindOf(metadata: Fields): string | undefined {
-  return metadata
-    .maps('ownerReferences')
-    .find((owner) => owner.flag('controller') === true)
-    ?.text('kind');
 }
 
 function qosClassOf(text: string | undefined): QosClass | undefined {

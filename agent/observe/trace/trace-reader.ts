@@ -83,12 +83,14 @@ export class TraceReader {
     if (fields.has('pods')) this.#readPods(fields.items('pods'), fields.items('podGroups'));
     if (fields.has('usage')) this.#usage = readUsage(valueAt(record, 'usage'), ['usage']);
     const podsAgeMs = timeOf(valueAt(record, 'podsAgeMs'), ['podsAgeMs']);
+    const unlistedPods = signedInteger(valueAt(record, 'unlistedPods') ?? null);
     this.#lastMs = atMs;
     return {
       atMs,
       readings,
       pods: this.#pods,
       ...(podsAgeMs === undefined ? {} : { podsAgeMs }),
+      ...(unlistedPods === undefined ? {} : { unlistedPods: Number(unlistedPods) }),
       usage: this.#usage,
       layout: 'single',
     };

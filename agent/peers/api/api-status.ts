@@ -54,10 +54,15 @@ export function retryAfter(answer: ApiAnswer): { readonly retryAfterMs?: number 
  */
 export function forbiddenText(answer: ApiAnswer, asked: AskedOf): string {
   const message = asString(asRecord(answer.body)?.['message']) ?? '';
-  const isOfRole = answer.status === 401 || message === '' || / cannot [a-z]+ resource /.test(message);
-  return isOfRole
+  return isOfRole(answer)
     ? answerFailure(answer, asked).message
     : `${asked.client.name} forbids it: ${shortened(message)}`;
+}
+
+/** Whether a 401 or 403 comes from authentication or authorization, and so holds for every object alike. */
+export function isOfRole({ status, body }: ApiAnswer): boolean {
+  const message = asString(asRecord(body)?.['message']) ?? '';
+  return status === 401 || message === '' || / cannot [a-z]+ resource /.test(message);
 }
 
 function statusDetails({ body }: ApiAnswer): PlainRecord {

@@ -4,7 +4,7 @@ import type { Clock } from '../../ports.ts';
 import { type Called, CriConnection } from './connection.ts';
 import { containerDetailOf, sandboxDetailOf } from './details.ts';
 import type { ContainerDetail, RuntimeContainer, RuntimeVersion, Sandbox, SandboxDetail } from './facts.ts';
-import { ownError } from './failures.ts';
+import { ownError, RuntimeUnreachable } from './failures.ts';
 import {
   type ContainerStatusResponse,
   containersOf,
@@ -79,7 +79,8 @@ export function criClient({ socket: endpoint, access, clock }: CriClientParts): 
     return answer.kind === 'gone' ? 'gone' : 'unknown';
   };
   const done = (answer: Called<object>): void => {
-    if (answer.kind === 'away' || answer.kind === 'error') throw answer.failure;
+    if (answer.kind === 'away') throw new RuntimeUnreachable(answer.failure.status, answer.failure.message);
+    if (answer.kind === 'error') throw answer.failure;
   };
 
   return {

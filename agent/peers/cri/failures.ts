@@ -18,6 +18,9 @@ const STATUS = {
 
 const NAME_IT = 'name its socket in runtime.endpoint of nodeqos.yaml or after cri:';
 
+/** The runtime is down, hangs or refuses nodeqos, as opposed to failing with one container. */
+export class RuntimeUnreachable extends Failure {}
+
 /** What was asked of whom. */
 export interface Asked {
   readonly name: string;

@@ -26,7 +26,11 @@ function fieldsOf(event: AgentEvent): object {
     case 'drift':
       return driftFields(event);
     case 'evicting':
-      return { ...orderFields(event.order), evictor: event.evictor };
+      return {
+        ...orderFields(event.order),
+        evictor: event.evictor,
+        ...(event.insteadOf === undefined ? {} : { insteadOf: event.insteadOf }),
+      };
     case 'eviction':
       return evictionFields(event);
     case 'no-eviction':
@@ -87,9 +91,17 @@ function driftFields({ pod, container, cgroup, file, wrote, found, leftAlone }: 
 
 /** What goes for a taint has no signal. */
 function withheldFields(event: EventOf<'no-eviction'>): object {
-  if (!('taint' in event)) return { signal: event.signal, why: event.why };
+  const limit = event.limit === undefined ? {} : { limit: event.limit };
+  if (!('taint' in event)) {
+    return {
+      signal: event.signal,
+      ...limit,
+      ...(event.pod === undefined ? {} : { pod: event.pod }),
+      why: event.why,
+    };
+  }
   const { pod, taint, why } = event;
-  return { ...nameFields(pod), signal: null, taint, why };
+  return { ...nameFields(pod), signal: null, taint, ...limit, why };
 }
 
 function nameFields({ namespace, name, uid }: Pick<Pod, 'namespace' | 'name' | 'uid'>): object {
@@ -97,12 +109,20 @@ function nameFields({ namespace, name, uid }: Pick<Pod, 'namespace' | 'name' | '
 }
 
 /** Times are whole milliseconds: a monotonic clock has more digits than anybody can use. */
-function evictionFields({ order, evictor, outcome, reactionMs, tookMs }: EventOf<'eviction'>): object {
+function evictionFields({
+  order,
+  evictor,
+  outcome,
+  reactionMs,
+  tookMs,
+  isHandedOver,
+}: EventOf<'eviction'>): object {
   return {
     ...orderFields(order),
     evictor,
     outcome: outcome.kind,
     ...whyOf(outcome),
+    ...(isHandedOver === true ? { handedOver: true } : {}),
     ...(reactionMs === undefined ? {} : { reactionMs: Math.round(reactionMs) }),
     tookMs: Math.round(tookMs),
   };
@@ -112,6 +132,7 @@ function whyOf(outcome: EvictionOutcome): object {
   switch (outcome.kind) {
     case 'still-there':
     case 'refused':
+    case 'unreachable':
       return { why: outcome.why };
     case 'dry-run':
       return outcome.because === undefined ? {} : { because: outcome.because };
@@ -123,7 +144,11 @@ function whyOf(outcome: EvictionOutcome): object {
 function orderFields(order: EvictionOrder): object {
   const { pod, cause, gracePeriodSeconds, candidates, message, evidence } = order;
   // null: nothing controls the pod, so that nothing makes it again.
-  const name = { ...nameFields(pod), controller: pod.controllerKind ?? null };
+  const name = {
+    ...nameFields(pod),
+    controller: pod.controllerKind ?? null,
+    ...(order.retry === undefined ? {} : { attempt: order.retry.attempt }),
+  };
   if (cause.kind !== 'threshold') {
     const what = cause.kind === 'taint' ? { signal: null, taint: cause.taint } : { signal: cause.limit };
     const limit = { ...name, ...what, threshold: null, available: null };

@@ -36,6 +36,8 @@ const LONGEST_MESSAGE = 1024;
 export function newsOfEviction({ event, mode, wallMs }: TimedEvent): ClusterNews | undefined {
   if (mode !== 'enforce' || event.kind !== 'eviction' || event.outcome.kind === 'dry-run') return undefined;
   const { order, outcome } = event;
+  const isRepeat = outcome.kind !== 'gone' && order.retry?.lastError === outcome.why;
+  if (isRepeat || event.isHandedOver === true) return undefined;
   const [reason, message] = wordsOf(order, outcome);
   const bounded = boundedMessage(message);
   return {
@@ -79,6 +81,11 @@ function wordsOf(order: EvictionOrder, outcome: EvictionOutcome): readonly [reas
       return [
         'EvictionRefused',
         `nodeqos wants to evict this pod, and may not: ${unended(outcome.why)}. ${order.message}`,
+      ];
+    case 'unreachable':
+      return [
+        'EvictionFailed',
+        `nodeqos cannot evict this pod, and keeps trying: ${unended(outcome.why)}. ${order.message}`,
       ];
     case 'still-there':
       return [

@@ -43,11 +43,14 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
     case 'drift':
       return { level: 'warning', text: driftText(event) };
     case 'evicting':
-      return { level: 'notice', text: `evicting ${orderText(event.order)}` };
+      return evictingLine(event);
     case 'eviction':
       return evictionLine(event);
     case 'no-eviction':
-      return { level: 'warning', text: withheldText(event) };
+      return {
+        level: 'waitsFor' in event && event.waitsFor === 'peer' ? 'debug' : 'warning',
+        text: withheldText(event),
+      };
     default:
       return ownLine(event, mode);
   }
@@ -153,11 +156,28 @@ function driftText(event: EventOf<'drift'>): string {
 function withheldText(event: EventOf<'no-eviction'>): string {
   return 'taint' in event
     ? `${podName(event.pod)} is not evicted for the taint ${taintText(event.taint)}: ${event.why}`
-    : `nobody is evicted for ${event.signal}: ${event.why}`;
+    : `${event.pod === undefined ? 'nobody is' : `${event.pod} is not`} evicted for ${event.signal}: ${event.why}`;
 }
 
-function evictionLine({ order, evictor, outcome, tookMs }: EventOf<'eviction'>): Line {
+/** A request that is merely repeated has its audit record, but no line at the default level. */
+function evictingLine({ order, evictor, insteadOf }: EventOf<'evicting'>): Line {
+  const text = `evicting ${orderText(order)}`;
+  return insteadOf === undefined
+    ? { level: order.retry === undefined ? 'notice' : 'debug', text }
+    : {
+        level: 'warning',
+        text: `${text}; falling back to the evictor ${evictor}, since ${insteadOf} is unreachable`,
+      };
+}
+
+function evictionLine({ order, evictor, outcome, tookMs, isHandedOver }: EventOf<'eviction'>): Line {
   const name = podName(order.pod);
+  if (isHandedOver === true) {
+    return {
+      level: 'notice',
+      text: `the eviction of ${name} stays pending; the next run of nodeqos continues it`,
+    };
+  }
   switch (outcome.kind) {
     case 'gone':
       return {
@@ -168,9 +188,12 @@ function evictionLine({ order, evictor, outcome, tookMs }: EventOf<'eviction'>):
       return { level: 'notice', text: `would evict ${orderText(order)}` };
     case 'still-there':
       return { level: 'error', text: `${name} is still there: ${unended(outcome.why)} (evictor ${evictor})` };
+    case 'unreachable':
+      // The outage has its lines as the trouble `evictor`.
+      return { level: 'debug', text: `cannot evict ${name}: ${unended(outcome.why)} (evictor ${evictor})` };
     case 'refused':
       return {
-        level: 'error',
+        level: order.retry?.lastError === outcome.why ? 'debug' : 'error',
         text: `${name} was not evicted: ${unended(outcome.why)} (evictor ${evictor})`,
       };
   }
@@ -215,7 +238,7 @@ function causeText(cause: EvictionCause): string {
 
 function troubleLine({ part, sentence, over }: EventOf<'trouble'>): Line {
   if (over) {
-    const now = part === 'unlisted' ? 'every pod on the node is in the list' : `${part} works again`;
+    const now = RECOVERY.get(part) ?? `${part} works again`;
     return { level: 'notice', isTrouble: true, text: `${now}; it was: ${sentence}` };
   }
   return { level: GRAVITY.get(part) ?? 'error', isTrouble: true, text: `${part}: ${sentence}` };
@@ -229,5 +252,16 @@ const GRAVITY: ReadonlyMap<AgentPart, LineLevel> = new Map([
   ['native', 'warning'],
   ['node', 'warning'],
   ['notify', 'warning'],
+  // The outcome of the eviction has said it.
+  ['refusals', 'debug'],
+  ['stop-file', 'warning'],
   ['unlisted', 'warning'],
+]);
+
+/** How the end of a trouble is put where "works again" would not be true. */
+const RECOVERY: ReadonlyMap<AgentPart, string> = new Map([
+  ['evictor', 'no eviction is waiting for its peer any more'],
+  ['refusals', 'no eviction is being refused any more'],
+  ['stop-file', 'the stop file is gone'],
+  ['unlisted', 'every pod on the node is in the list'],
 ]);

@@ -1,12 +1,18 @@
 import type { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import type { Signal } from '../../../config/signal.ts';
 import type { AgentEvent, WriteOutcome } from '../../model/agent-event.ts';
-import type { EvictionCause, EvictionOutcome } from '../../model/eviction.ts';
+import { EVICTION_LIMITS, type EvictionCause, type EvictionOutcome } from '../../model/eviction.ts';
 import type { MetricKinds } from './metric-kinds.ts';
 
 const FILES = ['memory.min', 'memory.low', 'memory.high'] as const;
 const WRITE_OUTCOMES: readonly WriteOutcome[] = ['written', 'failed', 'vanished', 'wanted'];
-const EVICTION_OUTCOMES: readonly EvictionOutcome['kind'][] = ['gone', 'still-there', 'refused', 'dry-run'];
+const EVICTION_OUTCOMES: readonly EvictionOutcome['kind'][] = [
+  'gone',
+  'still-there',
+  'refused',
+  'unreachable',
+  'dry-run',
+];
 const REACTION_BUCKETS = [0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 const EVICTION_BUCKETS = [0.1, 0.5, 1, 5, 10, 30, 60, 120];
 
@@ -22,6 +28,7 @@ export class EventMetrics {
   readonly #leftAlone: Counter<'file'>;
   readonly #evictions: Counter<'signal' | 'outcome'>;
   readonly #withheld: Counter<'signal'>;
+  readonly #limited: Counter<'limit'>;
   readonly #reaction: Histogram;
   readonly #took: Histogram;
   readonly #reloads: Counter<'outcome'>;
@@ -39,6 +46,12 @@ export class EventMetrics {
       name: 'nodeqos_evictions_withheld_total',
       help: 'Times that nobody was evicted although a threshold was past its grace, or a pod stayed in spite of a taint; counted once per change of the reason.',
       labelNames: ['signal'],
+      registers,
+    });
+    this.#limited = new Counter({
+      name: 'nodeqos_evictions_limited_total',
+      help: 'Times that a limit of eviction.limits or the stop file began to hold back an eviction.',
+      labelNames: ['limit'],
       registers,
     });
     this.#reaction = new Histogram({
@@ -99,6 +112,7 @@ export class EventMetrics {
       this.#drifts.inc({ file }, 0);
       this.#leftAlone.inc({ file }, 0);
     }
+    for (const limit of EVICTION_LIMITS) this.#limited.inc({ limit }, 0);
     for (const outcome of ['success', 'failure']) this.#reloads.inc({ outcome }, 0);
   }
 
@@ -123,6 +137,7 @@ export class EventMetrics {
         return;
       case 'no-eviction':
         this.#withheld.inc({ signal: 'taint' in event ? TAINT : event.signal });
+        if (event.limit !== undefined) this.#limited.inc({ limit: event.limit });
         return;
       case 'reload':
         this.#countReload(event.ok);

@@ -69,7 +69,15 @@ export function podDocument(pod: Pod): PlainRecord {
       labels: unlessEmpty(Object.fromEntries(pod.labels)),
       annotations: unlessEmpty(annotations(pod)),
       ownerReferences:
-        pod.controllerKind === undefined ? undefined : [{ kind: pod.controllerKind, controller: true }],
+        pod.controllerKind === undefined
+          ? undefined
+          : [
+              {
+                kind: pod.controllerKind,
+                ...(pod.controllerName === undefined ? {} : { name: pod.controllerName }),
+                controller: true,
+              },
+            ],
     }),
     spec: withoutAbsent({
       nodeName: pod.nodeName,

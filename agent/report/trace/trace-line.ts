@@ -24,6 +24,7 @@ export function traceLine(observation: Observation, before: TraceLine | undefine
   const usage = usageOf(observation, before);
   const head = {
     atMs: observation.atMs,
+    ...(observation.unlistedPods === undefined ? {} : { unlistedPods: observation.unlistedPods }),
     ...(observation.podsAgeMs === undefined ? {} : { podsAgeMs: observation.podsAgeMs }),
     signals: signalsDocument(observation.readings),
   };

@@ -15,6 +15,8 @@ const EVICTION: NodeQosSettings['eviction'] = {
   evictor: 'auto',
   budgetRefused: 'pass-over',
   unmeasured: 'skip',
+  withinRequests: 'last',
+  limits: { perMinute: 60, perHour: 300, perOwner: 5, ownerWindowMs: 600_000 },
   groups: 'ignore',
   protected: { namespaces: [], labels: new Map() },
   backOffMs: 60_000,

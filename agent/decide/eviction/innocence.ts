@@ -1,0 +1,120 @@
+import type { Observation } from '../../model/observation.ts';
+import { type Candidate, isWithinRequest, type RankingRules, sparedBecause } from '../candidate.ts';
+import { unended } from '../clauses.ts';
+import { podName } from '../pod-name.ts';
+import { starvedResource } from '../usage.ts';
+import { type LimitReached, ownerLimit } from './limits.ts';
+import type { EvictionPolicy } from './policy.ts';
+import { isRefusalOld } from './retry.ts';
+import { type EvictionFailure, type EvictionState, podKey } from './state.ts';
+
+/** What the choice of a victim goes by; pending evictions and failures in `state` are those of this tick. */
+export interface ChoiceContext {
+  readonly state: EvictionState;
+  readonly observation: Observation;
+  readonly policy: EvictionPolicy;
+}
+
+/** A pod that could be evicted, only not at this tick. */
+export interface HeldPod {
+  readonly candidate: Candidate;
+  /** `evicted`: it is on its way out, or was evicted a moment ago. */
+  readonly by: 'evicted' | EvictionFailure['kind'] | LimitReached;
+}
+
+/** The pod to evict, or why none of those that are evictable is taken. */
+export interface Choice {
+  readonly victim: Candidate | undefined;
+  readonly held: readonly HeldPod[];
+  /** The first evictable pod must not stand in for this one, or for a pod that the list lacks. */
+  readonly blockedBy: HeldPod | 'unlisted' | undefined;
+}
+
+/**
+ * Picks the victim from a ranking, keeping the promise of innocence: while a pod that exceeds its request could be evicted, none
+ * within its request is, whatever went wrong with the first one. During an outage the pod that was requested keeps its turn.
+ * When nobody may stand in for a pod that was refused, it is requested again.
+ */
+export function chooseVictim(
+  ranking: readonly Candidate[],
+  rules: RankingRules,
+  context: ChoiceContext,
+): Choice {
+  const { state, observation } = context;
+  const candidates = ranking.filter((candidate) => couldBeEvicted(candidate, rules, state));
+  const held = candidates.flatMap((candidate) => heldPod(candidate, rules, context) ?? []);
+  const free = candidates.filter((candidate) => !held.some((one) => one.candidate === candidate));
+  const isListIncomplete = (observation.unlistedPods ?? 0) > 0;
+  const isAnyOverRequest = candidates.some(({ exceeds }) => exceeds);
+  const isInnocent = (one: Candidate): boolean =>
+    isWithinRequest(one) && (isAnyOverRequest || isListIncomplete);
+  const blockerOf = (one: Candidate): HeldPod | undefined =>
+    held.find((ahead) => ranking.indexOf(ahead.candidate) < ranking.indexOf(one) && !mayStandIn(one, ahead));
+
+  const allowed = free.filter((one) => !isInnocent(one) && blockerOf(one) === undefined);
+  const requested = state.outage?.resource === starvedResource(rules.signal) ? state.outage.key : undefined;
+  const victim =
+    allowed.find(({ pod }) => podKey(pod) === requested) ??
+    allowed[0] ??
+    held.find((one) => !isInnocent(one.candidate) && isDueAgain(one, context))?.candidate;
+  const [first] = free;
+  const blockedBy =
+    first === undefined ? held.find(({ by }) => by !== 'evicted') : (blockerOf(first) ?? 'unlisted');
+  return { victim, held, blockedBy: victim === undefined ? blockedBy : undefined };
+}
+
+/** Pods that are never evicted shield nobody. One that is terminating at nodeqos' own request does, as long as it is there. */
+function couldBeEvicted(candidate: Candidate, rules: RankingRules, state: EvictionState): boolean {
+  const key = podKey(candidate.pod);
+  const isOurs =
+    candidate.pod.terminating &&
+    (rules.heldBack?.(candidate.pod) !== undefined ||
+      state.failures.has(key) ||
+      state.recent.some((one) => one.key === key));
+  const pod = isOurs ? { ...candidate.pod, terminating: false } : candidate.pod;
+  return sparedBecause({ ...candidate, pod }, { ...rules, heldBack: () => undefined }) === undefined;
+}
+
+function heldPod(candidate: Candidate, rules: RankingRules, context: ChoiceContext): HeldPod | undefined {
+  const { state, observation, policy } = context;
+  const { pod } = candidate;
+  const key = podKey(pod);
+  const failure = state.failures.get(key);
+  if (failure !== undefined && state.backOffUntilMs.has(key)) return { candidate, by: failure.kind };
+  if (pod.terminating || rules.heldBack?.(pod) !== undefined) return { candidate, by: 'evicted' };
+  const limit = ownerLimit(state.recent, pod, observation.atMs, policy);
+  return limit && { candidate, by: limit };
+}
+
+/** Whether a pod may be evicted although one that ranks before it is held. */
+function mayStandIn(next: Candidate, { candidate: ahead, by }: HeldPod): boolean {
+  if (by === 'evicted') return !(ahead.exceeds && isWithinRequest(next));
+  if (isWithinRequest(next)) return false;
+  // A limit on harm must not turn one eviction into many, and nobody has a request of PIDs: only a worse pod stands in.
+  const needsWorse = typeof by === 'object' || (by === 'refused' && next.request === undefined);
+  return !needsWorse || next.over > ahead.over;
+}
+
+function isDueAgain(
+  { candidate: { pod }, by }: HeldPod,
+  { state, observation, policy }: ChoiceContext,
+): boolean {
+  return (
+    by === 'refused' &&
+    !pod.terminating &&
+    isRefusalOld(state.failures.get(podKey(pod)), observation.atMs) &&
+    ownerLimit(state.recent, pod, observation.atMs, policy) === undefined
+  );
+}
+
+/** Why nobody is evicted, with what would help. */
+export function blockedBecause(blocker: HeldPod | 'unlisted', { failures }: EvictionState): string {
+  if (blocker === 'unlisted') {
+    return 'pods are running that the list lacks, and the listed ones are within their requests; check pods.source';
+  }
+  const { pod } = blocker.candidate;
+  const failure = failures.get(podKey(pod));
+  return failure === undefined || failure.kind === 'unreachable'
+    ? `${podName(pod)} was evicted and still uses more than its request; pods within their requests are spared`
+    : `${podName(pod)} is first in line, and no other pod is evicted in its place, even if the kernel has to step in: ${unended(failure.why)}`;
+}
