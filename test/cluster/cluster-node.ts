@@ -1,7 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Answer, type AuditRecord, answerOf, type State } from '../e2e/agent-on-node.ts';
+import type { AuditRecord, State } from '../e2e/agent-on-node.ts';
+import { type Answer, answerOf } from '../e2e/http-answer.ts';
 import { RunningNodeqos } from '../fakes/running-nodeqos.ts';
 import type { Api } from './api.ts';
 import type { Cluster } from './cluster.ts';
@@ -9,7 +10,7 @@ import { NodeTree } from './node-tree.ts';
 import type { AuditedRequest } from './server-audit.ts';
 import { until } from './until.ts';
 
-const AUDIT_LOG = 'var/lib/nodeqos/audit.jsonl';
+export const AUDIT_LOG = 'var/lib/nodeqos/audit.jsonl';
 
 /** A Deployment whose pods are bound to one node, so that successors come back to it. */
 export interface Workload {
@@ -43,6 +44,10 @@ export class ClusterNode {
     this.#cluster.kubelets.trees.set(this.name, this.tree);
     await this.#api.send('POST', '/api/v1/nodes', { metadata });
     await this.#api.send('POST', '/api/v1/namespaces', { metadata });
+    await this.deploy(workloads);
+  }
+
+  async deploy(workloads: readonly Workload[]): Promise<void> {
     for (const workload of workloads)
       await this.#api.send('POST', this.#deployments, deployment(workload, this.name));
     await until('the pods run', () =>
@@ -96,23 +101,22 @@ export class ClusterNode {
     return join(this.tree.root, 'agent.sock');
   }
 
-  /** Starts the agent, and waits until it knows the pods and watches them. */
-  async startAgent(): Promise<void> {
-    const agent = new RunningNodeqos([
-      'run',
-      '--root',
-      this.tree.root,
-      '--node-name',
-      this.name,
-      '--listen',
-      `unix:${this.socket}`,
-    ]);
+  /** Starts the agent, and waits until it knows the pods and watches them. `command` runs it. */
+  async startAgent(command: readonly string[] = []): Promise<void> {
+    const agent = new RunningNodeqos(
+      ['run', '--root', this.tree.root, '--node-name', this.name, '--listen', `unix:${this.socket}`],
+      command,
+    );
     this.#agent = agent;
     await until('the agent watches the pods', () => {
       if (!agent.isRunning) throw new Error(`the agent ended: ${agent.stderr}`);
       return this.requests('watch pods').some(({ status }) => status === 200);
     });
     await until('the agent knows the pods', async () => (await this.state())?.pods.count === this.podCount);
+  }
+
+  get pid(): number | undefined {
+    return this.#agent?.child.pid;
   }
 
   /** All that the agent has printed. */

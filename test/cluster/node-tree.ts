@@ -4,7 +4,6 @@ import { BOOT_ID } from '../fakes/living-node.ts';
 
 const MIB = 2 ** 20;
 const CAPACITY_MIB = 16_384;
-const SYSTEM_MIB = 1024;
 const TIERS = { Guaranteed: 'kubepods', Burstable: 'kubepods/burstable', BestEffort: 'kubepods/besteffort' };
 export type QosClass = keyof typeof TIERS;
 
@@ -42,6 +41,7 @@ export class NodeTree {
   /** The pods that somebody ended through `cgroup.kill`. */
   readonly killed: string[] = [];
   readonly #pods = new Map<string, RunningPod>();
+  #systemMib = 1024;
 
   constructor(root: string) {
     this.root = root;
@@ -55,7 +55,7 @@ export class NodeTree {
   }
 
   get availableMib(): number {
-    return CAPACITY_MIB - SYSTEM_MIB - this.#usageMibOf(TIERS.Guaranteed);
+    return CAPACITY_MIB - this.#systemMib - this.#usageMibOf(TIERS.Guaranteed);
   }
 
   /** Replaces a file in one step. */
@@ -88,6 +88,12 @@ export class NodeTree {
     if (pod === undefined) throw new Error(`${name} does not run here`);
     pod.usageMib += byMib;
     for (const cgroup of [pod.container, pod.cgroup]) this.#writeUsage(cgroup, pod.usageMib);
+    this.#writeSums();
+  }
+
+  /** Takes memory outside of all pods. */
+  growSystem(byMib: number): void {
+    this.#systemMib += byMib;
     this.#writeSums();
   }
 

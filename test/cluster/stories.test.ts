@@ -17,7 +17,7 @@ const BATCHES = SEEDS.flatMap((_, index) =>
 /** Without the fallback of `auto`, which a slow machine would set off in a story that is not about it. */
 const API_ONLY = { evictor: 'api' };
 /** Long enough for the agent to run through all tries of one eviction, and for its watch to back off. */
-const OUTAGE_MS = 10_000;
+const OUTAGE_MS = 16_000;
 /** The same where each try takes `api.deadline`. */
 const HANG_MS = 25_000;
 const SHORT_DEADLINE = { deadline: '3s' };

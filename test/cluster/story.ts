@@ -121,7 +121,8 @@ export class Story {
     try {
       await run(this);
     } catch (cause) {
-      throw new Error(`seed ${this.#seed}: ${String(cause)}\n${this.node.log.slice(-6000)}`, { cause });
+      const log = this.node.log.replace(/^.* wrote memory\..*\n/gm, '');
+      throw new Error(`seed ${this.#seed}: ${String(cause)}\n${log.slice(-6000)}`, { cause });
     }
   }
 }

@@ -1,10 +1,10 @@
 import { existsSync, readFileSync } from 'node:fs';
-import { request } from 'node:http';
 import { join } from 'node:path';
 import { FixtureNode } from '../fakes/fixture-node.ts';
 import { LiveKernel } from '../fakes/live-kernel.ts';
 import { RunningNodeqos } from '../fakes/running-nodeqos.ts';
 import type { BinaryRun } from './binary.ts';
+import { type Answer, answerOf } from './http-answer.ts';
 
 /** A record of the audit log, as far as a test knows it. */
 export interface AuditRecord {
@@ -12,13 +12,6 @@ export interface AuditRecord {
   readonly kind: string;
   readonly mode: string;
   readonly [field: string]: unknown;
-}
-
-/** An answer of the agent. */
-export interface Answer {
-  readonly status: number;
-  readonly type: string;
-  readonly text: string;
 }
 
 /** What a test looks at in /state. */
@@ -117,32 +110,6 @@ export class AgentOnNode {
     this.kernel.stop();
     this.node.remove();
   }
-}
-
-type Where = { readonly socketPath: string } | { readonly host: string; readonly port: number };
-
-/** Asks somebody once. Rejects where nobody answers. */
-export async function answerOf(
-  where: Where,
-  path: string,
-  method = 'GET',
-  host = 'localhost',
-): Promise<Answer> {
-  return await new Promise((resolve, reject) => {
-    const headers = { Host: host };
-    const asking = request({ ...where, path, method, headers, agent: false, timeout: 5000 }, (response) => {
-      const parts: Buffer[] = [];
-      response.on('data', (part: Buffer) => parts.push(part));
-      response.on('error', reject);
-      response.on('end', () => {
-        const type = response.headers['content-type'] ?? '';
-        resolve({ status: response.statusCode ?? 0, type, text: Buffer.concat(parts).toString('utf8') });
-      });
-    });
-    asking.on('timeout', () => asking.destroy(new Error('no answer in time')));
-    asking.on('error', reject);
-    asking.end();
-  });
 }
 
 /** The cgroups of the fixture's pods, and the container in each whose usage decides. */

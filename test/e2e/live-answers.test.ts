@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { answerOf } from './agent-on-node.ts';
 import { BINARY, nodeqos } from './binary.ts';
+import { answerOf } from './http-answer.ts';
 
 const ESCAPES = '\u001b[31mred\u001b[0m';
 const HOSTILE = `a"b\\c{d}\n<0>${ESCAPES}\nnodeqos_evil 1\n`.padEnd(253, 'x');

@@ -3,7 +3,8 @@ import { once } from 'node:events';
 import { existsSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { describe, expect, it } from 'vitest';
-import { type AgentOnNode, answerOf, beside, FLOUR, onCalmNode, type State } from './agent-on-node.ts';
+import { type AgentOnNode, beside, FLOUR, onCalmNode, type State } from './agent-on-node.ts';
+import { answerOf } from './http-answer.ts';
 
 const mustBeThere = process.env['CI'] === 'true';
 const hasPromtool = spawnSync('promtool', ['--version']).error === undefined;

@@ -1,0 +1,156 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { beside } from '../e2e/agent-on-node.ts';
+import { lacking } from '../package/tools.ts';
+import { Cluster } from './cluster.ts';
+import { AUDIT_LOG } from './cluster-node.ts';
+import { play, type Story } from './story.ts';
+
+let cluster: Cluster;
+
+beforeAll(async () => {
+  cluster = await Cluster.start();
+  await cluster.install('enforce', ['evict']);
+});
+afterAll(() => cluster.stop());
+
+function onNode(test: (story: Story) => Promise<void>): () => Promise<void> {
+  return () => play(cluster, [1], (each) => each(test));
+}
+
+describe('an agent beside a real API server', () => {
+  it(
+    'stays healthy and follows the list while pods are deleted and every tick overruns its interval',
+    onNode(async (story) => {
+      const { node } = story;
+      await story.prepare({ loop: { interval: '10ms', minInterval: '10ms' } });
+      await node.scale('cache', 100);
+      await story.until('the pods run', () => node.running('cache').length === 100);
+      await node.startAgent();
+      const left = node.podCount - 100;
+      await node.scale('cache', 0);
+      await story.until('the agent has seen them go', async () => {
+        expect(await node.ask('/healthz')).toMatchObject({ status: 200 });
+        return (await node.state())?.pods.count === left;
+      });
+    }),
+  );
+
+  it.skipIf(lacking('the agent on a stalled disk', { strace: 'strace' }))(
+    'evicts, logs and writes Events while the disk of its audit log is stalled',
+    onNode(async (story) => {
+      const { node } = story;
+      const stall = [
+        '-P',
+        join(node.tree.root, AUDIT_LOG),
+        '-e',
+        'trace=openat',
+        '-e',
+        'inject=openat:delay_enter=900s',
+      ];
+      await story.prepare({ eviction: { evictor: 'api' } });
+      try {
+        await node.startAgent(['strace', '-Df', '--seccomp-bpf', '-o', '/dev/null', ...stall]);
+        await story.beginShortage();
+        await story.until('the eviction is logged', () =>
+          node.log.includes(`evicted ${node.name}/${story.hog}`),
+        );
+        await story.until('it is an Event', () => node.requests('create events').length > 0);
+        expect(node.records('evicting')).toEqual([]);
+      } finally {
+        // strace would hold even a killed agent until the delay is over.
+        const [, tracer] =
+          /^TracerPid:\s+([1-9]\d*)/m.exec(readFileSync(`/proc/${node.pid}/status`, 'utf8')) ?? [];
+        if (tracer !== undefined) process.kill(Number(tracer), 'SIGKILL');
+      }
+    }),
+  );
+
+  it(
+    'is found by status at the address of its --listen',
+    onNode(async (story) => {
+      const { node } = story;
+      await story.start();
+      const run = await beside(['status', '--root', node.tree.root, '--node-name', node.name, '-o', 'json']);
+      expect(JSON.parse(run.stdout)).toMatchObject({ agent: { mode: 'enforce' } });
+    }),
+  );
+
+  it(
+    'names the component where api.conditions lacks its role',
+    onNode(async (story) => {
+      await story.start({ api: { conditions: true } });
+      await story.until('the refusal is logged', () => story.node.log.includes('get nodes'));
+      expect(story.node.log).toContain('components/conditions');
+    }),
+  );
+
+  it(
+    'does not log anew for each pod that goes that it waits for evicted pods',
+    onNode(async (story) => {
+      const { node } = story;
+      await story.prepare({ eviction: { evictor: 'api' } });
+      const apps = ['a', 'b', 'c', 'd'];
+      await node.deploy(
+        apps.map((app, index) => ({
+          app,
+          replicas: 1,
+          resources: {},
+          usageMib: 1,
+          endsInMs: 6000 + 1500 * index,
+        })),
+      );
+      await node.startAgent();
+      const pods = apps.flatMap((app) => node.running(app));
+      for (const pod of pods) {
+        story.mayGo.add(pod);
+        node.tree.grow(pod, 60);
+      }
+      // It takes all four to be above 300Mi again.
+      node.tree.growSystem(node.tree.availableMib - 90);
+      await story.until('all four are gone', () => node.records('eviction').length >= pods.length);
+      await story.shortageOver();
+      const sinceLast = node.log.slice(node.log.lastIndexOf(': evicting '));
+      const waits = sinceLast.split('\n').filter((line) => line.includes('not gone yet'));
+      expect(waits.length).toBeLessThanOrEqual(1);
+    }),
+  );
+
+  it(
+    'takes the kubeconfigs that doctor calls good, and refuses the others in the doctor’s words',
+    onNode(async (story) => {
+      const { node } = story;
+      const run = (...command: readonly string[]) =>
+        beside([...command, '--root', node.tree.root, '--node-name', node.name]);
+      await story.prepare();
+      expect(await run('doctor')).toMatchObject({ status: 0 });
+      expect(await run('run', '--once')).toMatchObject({ status: 0 });
+      node.tree.write('etc/nodeqos/kubeconfig', cluster.plane.kubeconfig({ exec: { command: 'aws' } }));
+      const [doctor, agent] = [await run('doctor'), await run('run', '--once')];
+      expect([doctor.status, agent.status]).toEqual([69, 77]);
+      expect(doctor.stderr).toContain(
+        /\S+ users\[0\]\.user\.exec: .*/.exec(agent.stderr)?.[0] ?? agent.stderr,
+      );
+    }),
+  );
+
+  it(
+    'stays healthy while the server is down, and ready until its list is older than pods.maxAge',
+    onNode(async (story) => {
+      const { node } = story;
+      const readiness = async () => (await node.ask('/readyz'))?.status;
+      await story.start();
+      await cluster.plane.whileDown(async () => {
+        await story.until('the outage is noticed', async () =>
+          /API server/.test((await node.state())?.troubles.join() ?? ''),
+        );
+        expect(await readiness()).toBe(200);
+        node.configure({ pods: { maxAge: '3s' } });
+        await story.until('it is not ready', async () => (await readiness()) === 503);
+        expect(await node.ask('/healthz')).toMatchObject({ status: 200 });
+      });
+      await story.until('it is ready again', async () => (await readiness()) === 200);
+    }),
+  );
+});
