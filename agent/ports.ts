@@ -147,6 +147,8 @@ export interface EvictionTarget {
   /** undefined where the tree has no cgroup of it. */
   readonly place: PodPlace | undefined;
   readonly gracePeriodSeconds: number;
+  /** Aborted when the grace has to end early, or from the start where there is no time for one. */
+  readonly graceCut?: AbortSignal;
   /** How long a peer has for its answer, where a fallback is waiting. */
   readonly timeoutMs?: number | undefined;
   /** Called by an evictor with a peer once that has answered; until then no other eviction begins. */
@@ -156,6 +158,8 @@ export interface EvictionTarget {
 /** Makes pods go. Never throws for what a machine or a peer can do to it: that is an outcome. */
 export interface Evictor {
   readonly name: 'dry' | 'cgroup' | 'cri' | 'api';
+  /** Loads what the first eviction would otherwise wait for. Touches no pod and never rejects. */
+  prepare?(signal: AbortSignal): Promise<void>;
   /** Resolves when the pod is gone, or when it is clear that it will not go. `signal` is the agent's own end. */
   evict(target: EvictionTarget, signal: AbortSignal): Promise<EvictionOutcome>;
 }

@@ -2,6 +2,7 @@ import { amountIn } from '../../config/numbers/percent.ts';
 import type { Threshold } from '../../config/signal.ts';
 import type { ThresholdStatus } from '../model/eviction.ts';
 import type { Readings, SignalReading } from '../model/node.ts';
+import { usable } from './own-pages.ts';
 
 /** Between which bounds a look follows the one before, in milliseconds. */
 export interface PaceRules {
@@ -9,10 +10,16 @@ export interface PaceRules {
   readonly minIntervalMs: number;
 }
 
+interface Sample {
+  readonly readings: Readings;
+  readonly atMs: number;
+  readonly memAvailableBytes?: bigint | undefined;
+}
+
 /** Two looks at the signals; the earlier one is absent at the first. */
 export interface TwoLooks {
-  readonly before?: { readonly readings: Readings; readonly atMs: number };
-  readonly now: { readonly readings: Readings; readonly atMs: number };
+  readonly before?: Sample;
+  readonly now: Sample;
 }
 
 /** How many looks there shall be at least before a signal that goes on falling as fast reaches its threshold. */
@@ -49,7 +56,7 @@ function waitFor(status: ThresholdStatus, looks: TwoLooks, rules: PaceRules): nu
 
 /** How far available is above the threshold; enough precision for a speed. */
 function headroomOf(threshold: Threshold, reading: SignalReading): number {
-  return Number(reading.available - amountIn(threshold.value, reading.capacity));
+  return Number(usable(reading) - amountIn(threshold.value, reading.capacity));
 }
 
 /** When the threshold would be reached at the speed since the last look; Infinity while the signal does not fall. */
@@ -57,7 +64,13 @@ function timeToCrossMs(threshold: Threshold, headroom: number, { before, now }: 
   const earlier = before?.readings.get(threshold.signal);
   const current = now.readings.get(threshold.signal);
   if (before === undefined || earlier === undefined || current === undefined) return Infinity;
-  const fell = Number(earlier.available - current.available);
+  const hiddenFall = threshold.signal === 'memory.available' ? memAvailableFall(before, now) : 0;
+  const fell = Math.max(Number(usable(earlier) - usable(current)), hiddenFall);
   const tookMs = now.atMs - before.atMs;
   return fell > 0 && tookMs > 0 ? (headroom * tookMs) / fell : Infinity;
+}
+
+/** While a leak displaces active page cache, memory.available hovers and then drops at once; MemAvailable shows its speed. */
+function memAvailableFall({ memAvailableBytes: before }: Sample, { memAvailableBytes: now }: Sample): number {
+  return before === undefined || now === undefined ? 0 : Number(before - now);
 }

@@ -2,20 +2,21 @@ import { amountIn } from '../../config/numbers/percent.ts';
 import { type Amount, conditionOf, type Threshold } from '../../config/signal.ts';
 import type { Readings, SignalReading } from '../model/node.ts';
 import { byNumber, byText, type Comparator, orderedBy, whereFirst } from './ordered-by.ts';
+import { usable } from './own-pages.ts';
 
 /**
- * Whether available is strictly below the threshold; with `withMinReclaim`, strictly below threshold + minimum reclaim,
+ * Whether what is usable is strictly below the threshold; with `withMinReclaim`, strictly below threshold + minimum reclaim,
  * which is how a threshold that was acted on stays met until enough came back (kubelet: thresholdsMet, enforceMinReclaim).
  */
 export function isMet(
   threshold: Threshold,
-  reading: Pick<SignalReading, 'available' | 'capacity'>,
+  reading: Pick<SignalReading, 'available' | 'capacity' | 'ownProtectedBytes'>,
   withMinReclaim = false,
 ): boolean {
   const quantity = amountIn(threshold.value, reading.capacity);
   const reclaim =
     withMinReclaim && threshold.minReclaim !== null ? amountIn(threshold.minReclaim, reading.capacity) : 0n;
-  return reading.available < quantity + reclaim;
+  return usable(reading) < quantity + reclaim;
 }
 
 /** The thresholds met at this one look, in serving order. One whose signal has no reading is not met. */

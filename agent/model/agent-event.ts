@@ -124,6 +124,8 @@ export type AgentEvent =
       /** From the sample that crossed the threshold to the call of the evictor. */
       readonly reactionMs: number | undefined;
       readonly tookMs: number;
+      /** The grace that the pod really got, which memory can make shorter than the order's. */
+      readonly graceGrantedMs?: number | undefined;
       /** The agent stopped first: the eviction has not failed, it stays pending for the next run. */
       readonly isHandedOver?: boolean;
     }

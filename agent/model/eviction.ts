@@ -1,6 +1,6 @@
 import type { NodeCondition, Signal, Threshold } from '../../config/signal.ts';
 import type { Pressure, Taint } from './node.ts';
-import type { Pod, PodUsage } from './pod.ts';
+import type { Pod, PodUsage, UsageByUid } from './pod.ts';
 
 /** The local storage limits that a pod can exceed, by the names of the kubelet's metric label. */
 export type StorageLimit = 'emptydirfs.limit' | 'ephemeralpodfs.limit' | 'ephemeralcontainerfs.limit';
@@ -12,6 +12,8 @@ type PressureCause =
       readonly threshold: Threshold;
       readonly available: bigint;
       readonly capacity: bigint;
+      /** What was taken off `available` before it was compared with the threshold; absent: nothing. */
+      readonly ownProtectedBytes?: bigint;
     }
   /** `message` names the limit and the usage, in the kubelet's words. */
   | { readonly kind: 'storage-limit'; readonly limit: StorageLimit; readonly message: string };
@@ -60,6 +62,8 @@ export interface EvictionOrder<Cause extends EvictionCause = EvictionCause> {
   readonly gracePeriodSeconds: number;
   /** The pod's usage when this was decided; undefined where it was not measured. */
   readonly usage: PodUsage | undefined;
+  /** What all pods used at that time; absent where nobody was ranked. */
+  readonly podUsage?: UsageByUid;
   /** The first ten of the ranking, and the pod itself; empty for storage limits and taints, which rank nobody. */
   readonly candidates: readonly EvictionCandidate[];
   /** The text that goes with the eviction to whoever owns the pod. */
@@ -96,6 +100,10 @@ export interface Shortage {
   readonly signal: Signal;
   readonly available: bigint;
   readonly back: bigint;
+  /** What all pods used at that time. Like `expected`, it is not kept on disk. */
+  readonly podUsage?: UsageByUid;
+  /** For memory, once the pod's cgroup is empty: what the signal will show when the kernel's sums have caught up. */
+  readonly expected?: bigint | undefined;
 }
 
 /** An eviction that was begun, as it is kept on disk. */

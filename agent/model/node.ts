@@ -8,6 +8,8 @@ export type { Taint };
 export interface SignalReading {
   readonly available: bigint;
   readonly capacity: bigint;
+  /** The part of `available` that is the agent's own protected page cache, taken off before deciding; absent: none. */
+  readonly ownProtectedBytes?: bigint;
   /** Monotonic or wall-clock milliseconds of the sample, as its source has them; absent where the source has no time. */
   readonly atMs?: number;
   /** Where the number is from, for people: "root memory.stat and /proc/meminfo". */

@@ -99,7 +99,7 @@ export class Agent {
     await announcer.trouble('pods', pods.lack ?? pods.remark);
     const decision = await evictions.turn({ atMs, signals, pods }, eyes, eviction);
     await this.#reconcile(pods, atMs);
-    const now = { readings: signals.readings, atMs };
+    const now = { readings: signals.readings, memAvailableBytes: signals.memAvailableBytes, atMs };
     const looks = this.#before === undefined ? { now } : { before: this.#before, now };
     this.#before = now;
     this.#countBlindness(signals, pods, atMs);

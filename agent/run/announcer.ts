@@ -21,6 +21,7 @@ export class Announcer {
   /** Events that some sink has not taken yet. */
   #untold = 0;
   #isBehind = false;
+  #deadlineMs = Infinity;
 
   constructor(sinks: readonly EventSink[], clock: Clock, mode: AgentMode) {
     this.#sinks = sinks;
@@ -31,6 +32,18 @@ export class Announcer {
   /** Events from now on are of this mode. */
   use(mode: AgentMode): void {
     this.#mode = mode;
+  }
+
+  /** Limits all waiting from now on to `budgetMs` together, while memory is running out; undefined lifts the limit. */
+  hurry(budgetMs: number | undefined): void {
+    this.#deadlineMs = this.#clock.nowMs() + (budgetMs ?? Infinity);
+  }
+
+  /** Waits for a write to disk as long as `hurry` allows; the write goes on all the same. */
+  async withinBudget(write: Promise<unknown>): Promise<void> {
+    const leftMs = this.#deadlineMs - this.#clock.nowMs();
+    if (leftMs === Infinity) await write;
+    else if (leftMs > 0) await endsInTime(write, leftMs, this.#clock);
   }
 
   /**
@@ -47,9 +60,12 @@ export class Announcer {
       const delivered = Promise.all(
         events.slice(from, from + BATCH_SIZE).map((event) => this.#deliver(event)),
       );
-      if (this.#isBehind) continue;
-      if (!(await endsInTime(delivered, PATIENCE_MS, this.#clock))) this.#isBehind = this.#untold > 0;
+      if (!this.#isBehind) await this.withinBudget(this.#waitFor(delivered));
     }
+  }
+
+  async #waitFor(delivered: Promise<unknown>): Promise<void> {
+    if (!(await endsInTime(delivered, PATIENCE_MS, this.#clock))) this.#isBehind = this.#untold > 0;
   }
 
   async #deliver(event: AgentEvent): Promise<void> {

@@ -13,6 +13,7 @@ import {
 import { planAttempt, waitingForPeer } from '../decide/eviction/retry.ts';
 import { freshReadings, needsUsage, secondLook } from '../decide/eviction/second-look.ts';
 import { type EvictionState, NO_HISTORY, podKey } from '../decide/eviction/state.ts';
+import { diskBudgetMs, type MemoryTrend, withSamples } from '../decide/memory-trend.ts';
 import { podName } from '../decide/pod-name.ts';
 import { passedOverBecause } from '../decide/victims.ts';
 import type {
@@ -26,6 +27,7 @@ import type {
 import type { Observation } from '../model/observation.ts';
 import type { NodeEyes } from '../ports.ts';
 import type { Announcer } from './announcer.ts';
+import { DeferredTrace } from './deferred-trace.ts';
 import { EvictionNotices } from './eviction-notices.ts';
 import type { EvictionRules, Seen } from './eviction-rules.ts';
 import { withEvidence } from './evidence.ts';
@@ -58,6 +60,8 @@ const TAKEN_OVER = 'begun by a run of nodeqos that ended before it was through';
 /** The part of a tick that evicts: decides, looks a second time, begins at most one eviction, and never waits for its end. */
 export class EvictionTurn {
   #state: EvictionState = NO_HISTORY;
+  #trend: MemoryTrend = new Map();
+  readonly #trace: DeferredTrace;
   readonly #parts: EvictionParts;
   readonly #notices: EvictionNotices;
   readonly #running: RunningEvictions;
@@ -70,6 +74,7 @@ export class EvictionTurn {
 
   constructor(parts: EvictionParts) {
     this.#parts = parts;
+    this.#trace = new DeferredTrace((observation) => parts.trace(observation));
     this.#notices = new EvictionNotices(parts.announcer);
     this.#running = new RunningEvictions(parts);
     this.taints = new TaintTurn(parts);
@@ -89,6 +94,7 @@ export class EvictionTurn {
 
   /** One look: what it leads to is begun when this resolves, and on record before that. */
   async turn(seen: Seen, eyes: NodeEyes, rules: EvictionRules): Promise<EvictionDecision> {
+    const isUrgent = this.#followMemory(seen, rules);
     const list = { atMs: seen.atMs, ...listOf(seen.pods) };
     if (seen.pods.pods !== undefined) {
       this.#state = adoptPending(this.#state, this.#adopted, list, rules.policy);
@@ -99,7 +105,7 @@ export class EvictionTurn {
     await this.#takeOutcomes(rules.policy);
     this.#state = evictionsGoOn(this.#state, this.#running.begun, list, rules.policy);
     const observation = { ...this.#observe(seen, eyes, rules), stopFile };
-    if (rules.isTraced) await this.#parts.announcer.trouble('trace', this.#parts.trace(observation));
+    if (rules.isTraced) await this.#parts.announcer.trouble('trace', this.#trace.add(observation, isUrgent));
     const { state, decision, failed } = decideEviction(this.#state, observation, rules.policy);
     this.#state = state;
     // Where an evictor is still at work, its outcome is what gets reported.
@@ -123,8 +129,19 @@ export class EvictionTurn {
 
   /** Resolves when every eviction that was begun has ended and is on record. */
   async idle(policy: EvictionPolicy): Promise<void> {
+    this.#parts.announcer.hurry(undefined);
+    this.#trace.flush();
     await this.#running.idle();
     await this.#takeOutcomes(policy);
+  }
+
+  /** Does what falling memory calls for before anything is waited for; returns whether it is running out. */
+  #followMemory({ atMs, signals }: Seen, { maxSampleAgeMs, evictions }: EvictionRules): boolean {
+    this.#trend = withSamples(this.#trend, freshReadings(signals.readings, atMs, maxSampleAgeMs), atMs);
+    this.#running.reviewGraces(this.#trend);
+    const budgetMs = evictions === 'on' ? diskBudgetMs(this.#trend) : undefined;
+    this.#parts.announcer.hurry(budgetMs);
+    return budgetMs !== undefined;
   }
 
   #observe({ atMs, signals, pods }: Seen, eyes: NodeEyes, rules: EvictionRules): Observation {
@@ -200,11 +217,14 @@ export class EvictionTurn {
     // On disk before anything is signalled: killed right after it, the next run knows of it.
     await this.#save();
     const { gracePeriodSeconds } = order;
-    this.#running.start({
-      ...{ order, evictor, place, gracePeriodSeconds, startedAtMs, isFallback, timeoutMs },
-      evictedAtMs: startedAtMs,
-      reactionMs: order.retry === undefined ? reactionMs(order, thresholds, clock.nowMs()) : undefined,
-    });
+    this.#running.start(
+      {
+        ...{ order, evictor, place, gracePeriodSeconds, startedAtMs, isFallback, timeoutMs },
+        evictedAtMs: startedAtMs,
+        reactionMs: order.retry === undefined ? reactionMs(order, thresholds, clock.nowMs()) : undefined,
+      },
+      this.#trend,
+    );
   }
 
   /**
@@ -243,14 +263,23 @@ export class EvictionTurn {
         : (stopped ?? passedOverBecause({ ...pod, terminating: false }, true, policy));
       const next = whatFollows(found, evictor);
       if (why !== undefined) this.#running.end(begun, { kind: 'refused', why });
-      else if (next === 'go-on') this.#running.start(begun);
+      else if (next === 'go-on') this.#running.start(begun, this.#trend);
       else if (next === 'gone') this.#running.end(begun, { kind: 'gone' });
     }
   }
 
   async #takeOutcomes(policy: EvictionPolicy): Promise<void> {
     const ended = this.#running.take();
-    for (const { order, outcome, evictor, startedAtMs, endedAtMs, reactionMs, isFallback = false } of ended) {
+    for (const {
+      order,
+      outcome,
+      evictor,
+      startedAtMs,
+      endedAtMs,
+      reactionMs,
+      graceGrantedMs,
+      isFallback = false,
+    } of ended) {
       // An agent that ends has not failed to evict: the next run sees it through.
       if (!this.#parts.signal.aborted) {
         this.#state = evictionEnded(
@@ -268,6 +297,7 @@ export class EvictionTurn {
         outcome,
         reactionMs,
         tookMs,
+        graceGrantedMs,
         ...(this.#parts.signal.aborted && outcome.kind === 'still-there' ? { isHandedOver: true } : {}),
       });
     }
@@ -276,6 +306,10 @@ export class EvictionTurn {
 
   /** Waits for the disk, but not for ever: a pod that has to go now cannot wait for one that has no memory to write with. */
   async #save(): Promise<void> {
+    await this.#parts.announcer.withinBudget(this.#saveOrWarn());
+  }
+
+  async #saveOrWarn(): Promise<void> {
     const { pending, announcer, clock } = this.#parts;
     const saving = pending
       .save(this.#state.pending, this.#state.recent)

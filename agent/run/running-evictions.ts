@@ -1,5 +1,7 @@
+import type { MemoryTrend } from '../decide/memory-trend.ts';
 import type { EvictionOrder, EvictionOutcome } from '../model/eviction.ts';
 import type { Clock, Evictor, PodPlace } from '../ports.ts';
+import { GraceTimer } from './grace-timer.ts';
 
 /** An eviction that was begun. */
 export interface BegunEviction {
@@ -21,6 +23,8 @@ export interface BegunEviction {
 export interface EndedEviction extends BegunEviction {
   readonly outcome: EvictionOutcome;
   readonly endedAtMs: number;
+  /** undefined: the pod was not asked to end. */
+  readonly graceGrantedMs: number | undefined;
 }
 
 export interface RunningParts {
@@ -36,6 +40,7 @@ export class RunningEvictions {
   readonly #parts: RunningParts;
   readonly #running = new Map<Promise<void>, BegunEviction>();
   readonly #unanswered = new Set<BegunEviction>();
+  readonly #graces = new Map<BegunEviction, GraceTimer>();
   #ended: EndedEviction[] = [];
 
   constructor(parts: RunningParts) {
@@ -43,22 +48,40 @@ export class RunningEvictions {
   }
 
   /** Lets the evictor do its work. */
-  start(begun: BegunEviction): void {
+  start(begun: BegunEviction, trend: MemoryTrend): void {
     const { evictor, order, place, gracePeriodSeconds, timeoutMs } = begun;
     if (evictor.name === 'api' || evictor.name === 'cri') this.#unanswered.add(begun);
     const onAnswer = (): void => {
       this.#unanswered.delete(begun);
     };
+    // Through the API it is the kubelet that ends the pod, and it takes no grace shorter than a second.
+    const grace =
+      evictor.name === 'api'
+        ? undefined
+        : new GraceTimer(order.cause, gracePeriodSeconds * 1000, trend, this.#parts.clock);
+    if (grace !== undefined) this.#graces.set(begun, grace);
+    const graceCut = grace === undefined ? {} : { graceCut: grace.cut };
     const running = evictor
-      .evict({ pod: order.pod, place, gracePeriodSeconds, timeoutMs, onAnswer }, this.#parts.signal)
+      .evict(
+        { pod: order.pod, place, gracePeriodSeconds, timeoutMs, onAnswer, ...graceCut },
+        this.#parts.signal,
+      )
       .catch((error: unknown) => failed(evictor, error))
       .then((outcome) => {
         onAnswer();
-        this.end(begun, outcome);
+        const grantedMs = grace?.grantedMs ?? gracePeriodSeconds * 1000;
+        const wasAsked = outcome.kind === 'gone' || outcome.kind === 'still-there';
+        this.end(begun, outcome, wasAsked ? grantedMs : undefined);
+        this.#graces.delete(begun);
         this.#running.delete(running);
         this.#parts.wake();
       });
     this.#running.set(running, begun);
+  }
+
+  /** Cuts short each grace that memory no longer allows. */
+  reviewGraces(trend: MemoryTrend): void {
+    for (const grace of this.#graces.values()) grace.update(trend);
   }
 
   /** Those that go on. */
@@ -72,8 +95,8 @@ export class RunningEvictions {
   }
 
   /** Takes note of an end. */
-  end(begun: BegunEviction, outcome: EvictionOutcome): void {
-    this.#ended.push({ ...begun, outcome, endedAtMs: this.#parts.clock.nowMs() });
+  end(begun: BegunEviction, outcome: EvictionOutcome, graceGrantedMs?: number): void {
+    this.#ended.push({ ...begun, outcome, graceGrantedMs, endedAtMs: this.#parts.clock.nowMs() });
   }
 
   /** What has ended since it was asked for last. */

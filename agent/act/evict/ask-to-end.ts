@@ -13,6 +13,7 @@ export async function askToEnd(
   { whole, containers }: PodCgroup,
   processes: Processes,
   clock: Clock,
+  graceCut: AbortSignal,
 ): Promise<number> {
   // A pod without cgroups of its own inside has its processes in itself.
   const asked = containers.length === 0 ? [whole] : containers;
@@ -20,6 +21,7 @@ export async function askToEnd(
     whole,
     clock,
     () => asked.filter((container) => endFirstProcess(container, processes)).length,
+    graceCut,
   );
 }
 

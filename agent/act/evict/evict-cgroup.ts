@@ -5,7 +5,7 @@ import { askToEnd } from './ask-to-end.ts';
 import { killPod } from './kill-pod.ts';
 import { holdPodCgroup, isCgroupOf, isEmpty, type PodCgroup, processesIn } from './pod-cgroup.ts';
 import type { Processes } from './processes.ts';
-import { waitUntil } from './wait.ts';
+import { untilEither, waitUntil } from './wait.ts';
 
 /**
  * How long what was killed may take to go before the eviction has failed: a process that waits for a disk dies only when
@@ -80,15 +80,27 @@ async function evictHeld(
   if (processesIn(podCgroup.whole).includes(processes.ownPid)) {
     return refused('nodeqos itself runs in this pod');
   }
-  const graceMs = target.gracePeriodSeconds * MS_PER_SECOND;
-  if (graceMs > 0 && (await askToEnd(podCgroup, processes, clock)) > 0) {
-    // The sandbox is not asked, and stays until the end: once the containers are gone there is nothing to wait for.
-    const hasEnded = (): boolean => isEmpty(podCgroup.whole) || endedContainers(podCgroup);
-    if ((await waitUntil(clock, hasEnded, graceMs, signal)) === 'aborted') {
-      return stillThere('the agent ended before the grace was over; nothing was killed');
-    }
+  if ((await grantGrace({ clock, processes }, podCgroup, target, signal)) === 'aborted') {
+    return stillThere('the agent ended before the grace was over; nothing was killed');
   }
   return await killAndWait(parts, podCgroup, signal);
+}
+
+/** Asks the containers to end, and waits until they have, or the grace is over or cut short. */
+async function grantGrace(
+  { clock, processes }: { readonly clock: Clock; readonly processes: Processes },
+  podCgroup: PodCgroup,
+  { gracePeriodSeconds, graceCut = new AbortController().signal }: EvictionTarget,
+  signal: AbortSignal,
+): Promise<'over' | 'aborted'> {
+  if (gracePeriodSeconds <= 0 || graceCut.aborted) return 'over';
+  if ((await askToEnd(podCgroup, processes, clock, graceCut)) === 0) return 'over';
+  // The sandbox is not asked, and stays until the end: once the containers are gone there is nothing to wait for.
+  const hasEnded = (): boolean => isEmpty(podCgroup.whole) || endedContainers(podCgroup);
+  const waited = await untilEither(signal, graceCut, (inGrace) =>
+    waitUntil(clock, hasEnded, gracePeriodSeconds * MS_PER_SECOND, inGrace),
+  );
+  return waited === 'aborted' && signal.aborted ? 'aborted' : 'over';
 }
 
 function endedContainers({ containers }: PodCgroup): boolean {

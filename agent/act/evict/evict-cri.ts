@@ -8,7 +8,7 @@ import type { Clock, EvictionTarget, Evictor } from '../../ports.ts';
 import { withDeadline } from './deadline.ts';
 import { holdPodCgroup, isCgroupOf, isEmpty, processesIn } from './pod-cgroup.ts';
 import { type RuntimeVictim, runtimeVictim } from './runtime-victim.ts';
-import { waitUntil } from './wait.ts';
+import { untilEither, waitUntil } from './wait.ts';
 
 /** As long after its grace a pod may take to go: as in evict-cgroup.ts, a second less than what a pending release is granted. */
 const LONGEST_DYING_MS = 29_000;
@@ -102,7 +102,9 @@ async function evictHeld(eviction: Eviction): Promise<EvictionOutcome> {
   }
   // StopContainer answers only after the grace, and a long one must not hold up a more urgent eviction.
   if (target.gracePeriodSeconds > IMMEDIATE_GRACE_SECONDS) target.onAnswer?.();
-  const container = await stopContainers(eviction, victim);
+  const container = await untilEither(eviction.over, target.graceCut, (inGrace) =>
+    stopContainers(eviction, victim, inGrace),
+  );
   if (signal.aborted) return stillThere('the agent ended before the grace was over; its sandbox was left');
   const sandbox = await stopSandboxes(eviction, victim);
   if (sandbox === undefined) target.onAnswer?.();
@@ -113,19 +115,26 @@ async function evictHeld(eviction: Eviction): Promise<EvictionOutcome> {
 async function stopContainers(
   eviction: Eviction,
   { containerIds }: RuntimeVictim,
+  inGrace: AbortSignal,
 ): Promise<Failure | undefined> {
   const { parts, target, graceEndsMs, over } = eviction;
-  const stopped = await Promise.all(
-    containerIds.map((id) =>
-      call(eviction, target.gracePeriodSeconds, (until) =>
-        parts.client.stopContainer(id, target.gracePeriodSeconds, until),
+  const stopAll = (graceSeconds: number, until: AbortSignal) =>
+    Promise.all(
+      containerIds.map((id) =>
+        call({ ...eviction, over: until }, graceSeconds, (signal) =>
+          parts.client.stopContainer(id, graceSeconds, signal),
+        ),
       ),
-    ),
-  );
+    );
+  const isCut = (): boolean => inGrace.aborted && !over.aborted;
+  const asked = isCut() ? [] : await stopAll(target.gracePeriodSeconds, inGrace);
+  // A timeout of 0 kills at once, also a container that an earlier call has asked to end.
+  const stopped = isCut() ? await stopAll(0, over) : asked;
   const failure = stopped.find((one) => one instanceof Failure);
   // What could not be asked to end has its grace all the same: the sandbox is ended without any.
   const leftMs = graceEndsMs - parts.clock.nowMs();
-  if (failure !== undefined && leftMs > 0) await waitUntil(parts.clock, () => isGone(eviction), leftMs, over);
+  if (failure !== undefined && leftMs > 0)
+    await waitUntil(parts.clock, () => isGone(eviction), leftMs, inGrace);
   return failure;
 }
 

@@ -8,16 +8,22 @@ const LONGEST_FREEZING_MS = 500;
 
 /**
  * Does something while no process of a cgroup can run, fork or end by itself, as far as it can be frozen, and lets them run
- * again. One that somebody else froze stays frozen. `act` must not wait. The end of the agent does not interrupt it.
+ * again. One that somebody else froze stays frozen. `act` must not wait. The end of the agent does not interrupt it;
+ * `hurry` ends the wait for processes that are slow to freeze.
  */
-export async function whileFrozen<T>(cgroup: HeldCgroup, clock: Clock, act: () => T): Promise<T> {
+export async function whileFrozen<T>(
+  cgroup: HeldCgroup,
+  clock: Clock,
+  act: () => T,
+  hurry: AbortSignal = new AbortController().signal,
+): Promise<T> {
   const before = cgroup.read('cgroup.freeze');
   if (before.kind !== 'read' || before.text.trim() !== '0') {
     return act();
   }
   try {
     if ((await cgroup.write('cgroup.freeze', '1')).kind === 'written') {
-      await waitUntil(clock, () => isFrozen(cgroup), LONGEST_FREEZING_MS, new AbortController().signal);
+      await waitUntil(clock, () => isFrozen(cgroup), LONGEST_FREEZING_MS, hurry);
     }
     return act();
   } finally {

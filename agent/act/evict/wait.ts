@@ -1,3 +1,4 @@
+import { childController } from '../../peers/child-controller.ts';
 import type { Clock } from '../../ports.ts';
 
 const SHORTEST_PAUSE_MS = 5;
@@ -25,5 +26,25 @@ export async function waitUntil(
     }
     await clock.sleep(Math.min(pauseMs, leftMs), signal);
     pauseMs = Math.min(pauseMs * GROWTH, LONGEST_PAUSE_MS);
+  }
+}
+
+/** Runs work with a signal that aborts as soon as one of the two does. */
+export async function untilEither<T>(
+  one: AbortSignal,
+  other: AbortSignal | undefined,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const either = childController(one);
+  const abort = (): void => {
+    either.abort();
+  };
+  other?.addEventListener('abort', abort);
+  if (other?.aborted === true) abort();
+  try {
+    return await work(either.signal);
+  } finally {
+    other?.removeEventListener('abort', abort);
+    abort();
   }
 }

@@ -1,5 +1,6 @@
 import { restoreJournal } from '../../act/limits/restore.ts';
 import { EXIT, type ExitStatus } from '../../exit.ts';
+import type { Evictor } from '../../ports.ts';
 import { health } from '../../report/answers/health.ts';
 import { endedWrite } from '../../run/limit-events.ts';
 import { runLoop } from '../../run/loop.ts';
@@ -14,6 +15,7 @@ import { toldStanding } from './standing-news.ts';
 import { startFacts, startWarnings } from './start.ts';
 import { takeOver } from './take-over.ts';
 import { startWakeSources } from './wake.ts';
+import { warmUp } from './warm-up.ts';
 
 /** How long the end of the agent waits for writes that block in the kernel. */
 const LAST_WRITES_MS = 5000;
@@ -45,6 +47,8 @@ export async function untilAborted(all: Assembly): Promise<void> {
   const { signal } = stopping;
   const lookAtStanding = standingLook(all);
   all.pressureTrigger.isArmed = await startWakeSources(parts, first, { ...all, signal });
+  await warmUp(agent.setup, parts.clock);
+  let prepared: Evictor | undefined;
   await runLoop({
     agent,
     clock: parts.clock,
@@ -56,6 +60,9 @@ export async function untilAborted(all: Assembly): Promise<void> {
       const isReloaded = await reload.ifWanted();
       if (all.evictions.pending.length === 0) closeFormerPeers(all);
       lookAtStanding();
+      const { evictor } = agent.setup.eviction;
+      if (evictor !== prepared) void evictor.prepare?.(signal);
+      prepared = evictor;
       await all.standingNews.tell(agent.setup);
       await hold.ensure(agent.setup.mode);
       return isReloaded;

@@ -30,7 +30,7 @@ export interface EvictorParts {
   readonly isOnce: boolean;
 }
 
-/** The evictor of that name. Whom it asks is looked up, and connected to, when it is first wanted. */
+/** The evictor of that name. Whom it asks is looked up, and connected to, when it is prepared or first wanted. */
 export function evictorNamed(name: ChosenEvictor['name'], parts: EvictorParts): Evictor {
   switch (name) {
     case 'dry':
@@ -38,9 +38,17 @@ export function evictorNamed(name: ChosenEvictor['name'], parts: EvictorParts): 
     case 'cgroup':
       return cgroupEvictor(parts);
     case 'cri':
-      return lazyEvictor('cri', () => Promise.resolve(criEvictor(parts)));
+      return lazyEvictor(
+        'cri',
+        () => Promise.resolve(criEvictor(parts)),
+        (signal) => connectToRuntime(parts, signal),
+      );
     case 'api':
-      return lazyEvictor('api', async () => await apiEvictor(parts));
+      return lazyEvictor(
+        'api',
+        async () => await apiEvictor(parts),
+        () => parts.peers.api(),
+      );
   }
 }
 
@@ -69,6 +77,11 @@ function criEvictor({ peers, clock, root, hold: { control } }: EvictorParts): Ev
   return createCriEvictor({ client: peers.runtime(socket), control, ownPid: process.pid, clock, removes });
 }
 
+async function connectToRuntime({ peers }: EvictorParts, signal: AbortSignal): Promise<void> {
+  const socket = peers.runtimeSocket;
+  if (socket !== undefined) await peers.runtime(socket).version(signal);
+}
+
 async function apiEvictor({ peers, clock, budgetRefused }: EvictorParts): Promise<Evictor | string> {
   try {
     const client = await peers.api();
@@ -79,9 +92,17 @@ async function apiEvictor({ peers, clock, budgetRefused }: EvictorParts): Promis
   }
 }
 
-function lazyEvictor(name: 'cri' | 'api', make: () => Promise<Evictor | string>): Evictor {
+function lazyEvictor(
+  name: 'cri' | 'api',
+  make: () => Promise<Evictor | string>,
+  load: (signal: AbortSignal) => Promise<unknown>,
+): Evictor {
   return {
     name,
+    prepare: async (signal) => {
+      // An eviction tries again, and reports what is wrong then.
+      await load(signal).catch(() => undefined);
+    },
     evict: async (target, signal) => {
       const made = await make();
       return typeof made === 'string' ? { kind: 'unreachable', why: made } : await made.evict(target, signal);

@@ -15,6 +15,7 @@ import { type TaintStanding, taintStanding } from '../../decide/taints/taint-sta
 import { EXIT, Failure } from '../../exit.ts';
 import { liveKubelet } from '../../observe/kubelet-process.ts';
 import { nodeEyes } from '../../observe/node-eyes.ts';
+import { countingOwnPages } from '../../observe/own-memory.ts';
 import { tellingUnnamedPods } from '../../observe/pods/unnamed-pods.ts';
 import type { NodeRoot } from '../../observe/root.ts';
 import { tierReader } from '../../observe/tiers.ts';
@@ -183,7 +184,7 @@ export function agentSetup(
   const { root } = parts;
   return {
     mode: settings.mode,
-    eyes: eyesOf(run, parts),
+    eyes: countingOwnPages(eyesOf(run, parts), root),
     eviction: evictionRules(run, parts, hold, standing),
     evictionsBecause: standing.because,
     pace: settings.loop,

@@ -1,6 +1,7 @@
 import { sortThresholds } from '../../../config/eviction/threshold-order.ts';
 import type { EvictionDecision, PendingRelease } from '../../model/eviction.ts';
 import type { Observation } from '../../model/observation.ts';
+import { withOwnProtected } from '../own-pages.ts';
 import { lookAtPending } from './pending.ts';
 import type { EvictionPolicy } from './policy.ts';
 import { currentFailures } from './retry.ts';
@@ -24,9 +25,14 @@ export interface EvictionLook {
  */
 export function decideEviction(
   state: EvictionState,
-  observation: Observation,
+  observed: Observation,
   policy: EvictionPolicy,
 ): EvictionLook {
+  // The kubelet knows nothing of the agent's own pages.
+  const observation =
+    policy.compat === 'kubelet'
+      ? { ...observed, readings: withOwnProtected(observed.readings, 0n) }
+      : observed;
   const pending = lookAtPending(state, observation, policy);
   const { statuses, past, conditions, ...seen } = lookAtThresholds(state, observation, policy);
   const storage = lookAtStorage(state.storage, observation);

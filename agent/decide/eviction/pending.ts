@@ -6,7 +6,8 @@ import type { Observation } from '../../model/observation.ts';
 import type { Pod, PodUsage, UsageByUid } from '../../model/pod.ts';
 import { USAGE_NUMBERS } from '../../model/usage-fields.ts';
 import { isFinished } from '../critical.ts';
-import { measuredUsage } from '../usage.ts';
+import { usable } from '../own-pages.ts';
+import { measuredUsage, starvedResource } from '../usage.ts';
 import type { EvictionPolicy } from './policy.ts';
 import { type EvictionState, podKey } from './state.ts';
 
@@ -49,7 +50,9 @@ export function lookAtPending(
   const held = [...state.backOffUntilMs].filter(([key, untilMs]) => atMs < untilMs && isListed(key));
   const failedUntil = failed.map((release) => [podKey(release), atMs + policy.backOffMs] as const);
   return {
-    pending: there.filter((release) => !isOverdue(release, atMs)).map((release) => measured(release, usage)),
+    pending: there
+      .filter((release) => !isOverdue(release, atMs))
+      .map((release) => withExpected(measured(release, usage), usage)),
     backOffUntilMs: new Map([...held, ...failedUntil]),
     failed,
   };
@@ -129,11 +132,34 @@ export interface Shortage {
 export function isCovered(threshold: Threshold, { reading, pending, layout }: Shortage): boolean {
   if (pending.length === 0) return false;
   const rules = { signal: threshold.signal, layout, compat: 'nodeqos' } as const;
-  const comingBack = pending.reduce(
-    (sum, release) => sum + stillToCome(release, measuredUsage(release.usage, rules) ?? 0n, rules.signal),
-    0n,
-  );
-  return reading.available + comingBack >= amountIn(threshold.value, reading.capacity);
+  const comingBack = pending.reduce((sum, release) => {
+    const owed = stillToCome(release, measuredUsage(release.usage, rules) ?? 0n, rules.signal);
+    const expected = release.shortage?.signal === rules.signal ? release.shortage.expected : undefined;
+    const lagging = expected === undefined ? owed : expected - reading.available;
+    return lagging <= 0n ? sum : sum + (lagging < owed ? lagging : owed);
+  }, 0n);
+  return usable(reading) + comingBack >= amountIn(threshold.value, reading.capacity);
+}
+
+/**
+ * Tells memory that is still to come back from memory that came back and was taken by other pods: the signal stays low either
+ * way, but their own counters do not lag. Only pods that were measured at the eviction count, and one that is no longer
+ * measured counts as freed, so that a gap in the statistics errs on the side of waiting.
+ */
+function withExpected(release: PendingRelease, usage: UsageByUid | undefined): PendingRelease {
+  const { shortage, cgroupUid } = release;
+  if (shortage?.podUsage === undefined || starvedResource(shortage.signal) !== 'memory') return release;
+  const isEmpty =
+    release.goneAtMs !== undefined || (cgroupUid !== undefined && usage?.has(cgroupUid) === false);
+  let expected = shortage.available;
+  for (const [uid, { memoryWorkingSetBytes: before }] of shortage.podUsage) {
+    if (before !== undefined) expected += before - (uid === cgroupUid ? 0n : workingSetOf(uid, usage));
+  }
+  return { ...release, shortage: { ...shortage, expected: isEmpty ? expected : undefined } };
+}
+
+function workingSetOf(uid: string, usage: UsageByUid | undefined): bigint {
+  return usage?.get(uid)?.memoryWorkingSetBytes ?? 0n;
 }
 
 /** What a pod used, less what has come back of it where it is gone. */

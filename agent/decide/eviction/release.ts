@@ -19,13 +19,18 @@ export function evictionStarted(state: EvictionState, order: EvictionOrder, atMs
 }
 
 function pendingRelease(
-  { pod, cause, gracePeriodSeconds, usage }: EvictionOrder,
+  { pod, cause, gracePeriodSeconds, usage, podUsage }: EvictionOrder,
   atMs: number,
 ): PendingRelease {
   const { namespace, name, uid, cgroupUid } = pod;
   const shortage =
     cause.kind === 'threshold'
-      ? { signal: cause.threshold.signal, available: cause.available, back: 0n }
+      ? {
+          signal: cause.threshold.signal,
+          available: cause.available,
+          back: 0n,
+          ...(podUsage && { podUsage }),
+        }
       : undefined;
   return {
     namespace,

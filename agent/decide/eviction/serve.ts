@@ -112,7 +112,10 @@ function serveThreshold(threshold: Threshold, context: ChoiceContext): Served {
   if (victim !== undefined) {
     const cause = { threshold, reading, pod: victim.pod, usage: usageOf(victim.pod, usage) };
     const heldBack = passedOverFor(victim, { ahead, limited, rules });
-    return { evictions: [thresholdOrder(cause, ranking, { ...rules, heldBack }, policy)], withheld: limited };
+    return {
+      evictions: [thresholdOrder(cause, ranking, { ...rules, heldBack }, policy)],
+      withheld: limited,
+    };
   }
   if (typeof blockedBy === 'object' && typeof blockedBy.by === 'object') return nobody(...limited);
   const why = blockedBy === undefined ? allPassedOver(ranking, rules) : blockedBecause(blockedBy, state);
@@ -179,10 +182,11 @@ function thresholdOrder(
   rules: RankingRules,
   policy: EvictionPolicy,
 ): PressureOrder {
-  const { available, capacity } = reading;
+  const { available, capacity, ownProtectedBytes } = reading;
+  const own = ownProtectedBytes === undefined ? {} : { ownProtectedBytes };
   return {
     pod,
-    cause: { kind: 'threshold', threshold, available, capacity },
+    cause: { kind: 'threshold', threshold, available, capacity, ...own },
     gracePeriodSeconds: graceSeconds(threshold, pod, policy.maxPodGracePeriodSeconds),
     usage,
     candidates: shownPlaces(ranking, pod, rules).map(evictionCandidate),

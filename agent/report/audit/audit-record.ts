@@ -114,6 +114,7 @@ function evictionFields({
   evictor,
   outcome,
   reactionMs,
+  graceGrantedMs,
   tookMs,
   isHandedOver,
 }: EventOf<'eviction'>): object {
@@ -125,6 +126,7 @@ function evictionFields({
     ...(isHandedOver === true ? { handedOver: true } : {}),
     ...(reactionMs === undefined ? {} : { reactionMs: Math.round(reactionMs) }),
     tookMs: Math.round(tookMs),
+    ...(graceGrantedMs === undefined ? {} : { graceGrantedMs: Math.round(graceGrantedMs) }),
   };
 }
 
@@ -154,7 +156,7 @@ function orderFields(order: EvictionOrder): object {
     const limit = { ...name, ...what, threshold: null, available: null };
     return { ...limit, ...evidenceFields(evidence), gracePeriodSeconds, rank: candidates, message };
   }
-  const { threshold, available, capacity } = cause;
+  const { threshold, available, capacity, ownProtectedBytes } = cause;
   const { signal, type, value } = threshold;
   return {
     ...name,
@@ -162,6 +164,7 @@ function orderFields(order: EvictionOrder): object {
     threshold: { signal, type, value },
     available,
     capacity,
+    ...(ownProtectedBytes === undefined ? {} : { ownProtectedBytes }),
     ...evidenceFields(evidence),
     gracePeriodSeconds,
     rank: candidates,

@@ -2,6 +2,7 @@ import { amountIn } from '../../../config/numbers/percent.ts';
 import { amountText, valueText } from '../../decide/amount-text.ts';
 import { unended, withClauses } from '../../decide/clauses.ts';
 import { humanDuration } from '../../decide/human.ts';
+import { usable } from '../../decide/own-pages.ts';
 import { podName } from '../../decide/pod-name.ts';
 import { taintText } from '../../decide/taints/taint-text.ts';
 import type { AgentEvent, AgentMode, AgentPart, LimitOwner, TimedEvent } from '../../model/agent-event.ts';
@@ -170,7 +171,14 @@ function evictingLine({ order, evictor, insteadOf }: EventOf<'evicting'>): Line 
       };
 }
 
-function evictionLine({ order, evictor, outcome, tookMs, isHandedOver }: EventOf<'eviction'>): Line {
+function evictionLine({
+  order,
+  evictor,
+  outcome,
+  graceGrantedMs,
+  tookMs,
+  isHandedOver,
+}: EventOf<'eviction'>): Line {
   const name = podName(order.pod);
   if (isHandedOver === true) {
     return {
@@ -182,7 +190,7 @@ function evictionLine({ order, evictor, outcome, tookMs, isHandedOver }: EventOf
     case 'gone':
       return {
         level: 'notice',
-        text: `evicted ${name}: gone after ${humanDuration(tookMs)} (evictor ${evictor})`,
+        text: `evicted ${name}: gone after ${humanDuration(tookMs)}${graceText(order, graceGrantedMs)} (evictor ${evictor})`,
       };
     case 'dry-run':
       return { level: 'notice', text: `would evict ${orderText(order)}` };
@@ -197,6 +205,15 @@ function evictionLine({ order, evictor, outcome, tookMs, isHandedOver }: EventOf
         text: `${name} was not evicted: ${unended(outcome.why)} (evictor ${evictor})`,
       };
   }
+}
+
+function graceText({ cause, gracePeriodSeconds, candidates }: EvictionOrder, grantedMs = Infinity): string {
+  // An eviction that was taken over has no candidates, and had part of its grace under the former run.
+  if (cause.kind !== 'threshold' || candidates.length === 0 || grantedMs >= gracePeriodSeconds * 1000)
+    return '';
+  return grantedMs === 0
+    ? ', without grace as memory was running out'
+    : `, its grace cut to ${humanDuration(grantedMs)} as memory kept falling`;
 }
 
 function orderText(order: EvictionOrder): string {
@@ -227,13 +244,17 @@ function kernelsNumber({ cause, evidence }: EvictionOrder): string {
 
 function causeText(cause: EvictionCause): string {
   if (cause.kind !== 'threshold') return cause.message;
-  const { threshold, available, capacity } = cause;
+  const { threshold, available, capacity, ownProtectedBytes } = cause;
   const { signal, type, value } = threshold;
   const where =
-    available < amountIn(value, capacity)
+    usable(cause) < amountIn(value, capacity)
       ? `below its ${type} threshold of ${valueText(signal, value)}`
       : `not yet above its ${type} threshold of ${valueText(signal, value)} by the minimum reclaim`;
-  return `${signal} is ${amountText(signal, available)}, ${where}`;
+  const own =
+    ownProtectedBytes === undefined
+      ? ''
+      : ` less ${amountText(signal, ownProtectedBytes)} of nodeqos' own protected pages`;
+  return `${signal} is ${amountText(signal, available)}${own}, ${where}`;
 }
 
 function troubleLine({ part, sentence, over }: EventOf<'trouble'>): Line {

@@ -50,9 +50,10 @@ function usageOf({ usage }: Observation, before: TraceLine | undefined): TraceLi
 }
 
 function signalsDocument(readings: Readings): Readonly<Record<string, Omit<SignalReading, 'source'>>> {
-  return mapped(readings, ({ available, capacity, atMs }) => ({
+  return mapped(readings, ({ available, capacity, ownProtectedBytes, atMs }) => ({
     available,
     capacity,
+    ...(ownProtectedBytes === undefined ? {} : { ownProtectedBytes }),
     ...(atMs === undefined ? {} : { atMs }),
   }));
 }

@@ -26,6 +26,12 @@ function status(threshold: Threshold, met: boolean | undefined, metSinceMs?: num
 }
 
 describe('nextLookInMs', () => {
+  it('goes by the fall of MemAvailable while page cache hides a leak from memory.available', () => {
+    const before = { readings: available(900n), memAvailableBytes: 3000n, atMs: 0 };
+    const now = { readings: available(900n), memAvailableBytes: 2000n, atMs: 1000 };
+    expect(nextLookInMs({ before, now }, [status(HARD, false)], RULES)).toBe(200);
+  });
+
   const cases: readonly {
     readonly name: string;
     readonly before?: bigint;

@@ -31,15 +31,17 @@ interface Wish {
   /** What happens at which time, in order. */
   readonly at?: readonly (readonly [number, () => void])[];
   readonly signal?: AbortSignal;
+  readonly graceCut?: AbortSignal;
 }
 
 async function evicted(wish: Wish = {}): Promise<{ outcome: EvictionOutcome; tookMs: number }> {
   const { pod = cart(), graceS = 3, removes = false, at = [], signal = new AbortController().signal } = wish;
+  const { graceCut = new AbortController().signal } = wish;
   const place = 'place' in wish ? wish.place : PLACE;
   const { client, control, clock, ownPid } = runtime;
   const evictor = createCriEvictor({ client, control, clock, ownPid, removes });
   let endedAtMs: number | undefined;
-  const going = evictor.evict({ pod, place, gracePeriodSeconds: graceS }, signal).finally(() => {
+  const going = evictor.evict({ pod, place, gracePeriodSeconds: graceS, graceCut }, signal).finally(() => {
     endedAtMs = clock.nowMs();
   });
   for (const [ms, happen] of at) {
@@ -59,6 +61,18 @@ describe('an eviction through the runtime', () => {
     expect(runtime.log).toEqual([...LISTS, '0 stop app 3', '0 stop proxy 3', '3000 stopSandbox s1']);
     expect(tookMs).toBeGreaterThanOrEqual(3000);
     expect(runtime.sandboxIds).toEqual(['s1']);
+  });
+
+  it('kills at once where there is no time for a grace', async () => {
+    expect((await evicted({ graceCut: AbortSignal.abort() })).outcome).toEqual({ kind: 'gone' });
+    expect(runtime.log).toEqual([...LISTS, '0 stop app 0', '0 stop proxy 0', '0 stopSandbox s1']);
+  });
+
+  it('kills when the grace is cut short', async () => {
+    const cut = new AbortController();
+    const { outcome } = await evicted({ graceCut: cut.signal, at: [[200, cut.abort.bind(cut)]] });
+    expect(outcome).toEqual({ kind: 'gone' });
+    expect(runtime.log.slice(-3)).toEqual(['200 stop app 0', '200 stop proxy 0', '200 stopSandbox s1']);
   });
 
   it('goes on as soon as all have ended', async () => {
