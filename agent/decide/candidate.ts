@@ -2,6 +2,7 @@ import type { Signal } from '../../config/signal.ts';
 import type { FilesystemLayout } from '../model/node.ts';
 import type { Pod, PodStanding, PodUsage, UsageByUid } from '../model/pod.ts';
 import { rankingPriority, standingThatCounts } from './pod-standing.ts';
+import { hasUnresolvedClass } from './priority.ts';
 import type { Compatibility } from './resources.ts';
 import { measuredUsage, requestFor, starvedResource, storageRequest } from './usage.ts';
 import { passedOverBecause, type VictimRules } from './victims.ts';
@@ -18,12 +19,16 @@ export interface Candidate {
   readonly pod: Pod;
   /** That of its group where groups count and it is in one. */
   readonly priority: number;
+  /** Its class could not be resolved, so `priority` is a guess; absent in the kubelet's mode, which takes 0. */
+  readonly isPriorityUnknown?: true;
   /** Absent where groups do not count, or it is in none. */
   readonly group?: PodStanding;
   /** undefined: not measured. */
   readonly usage: bigint | undefined;
   /** How much of a usage of memory is page cache that the kernel can take back; undefined: not measured, or not of memory. */
   readonly pageCache?: bigint;
+  /** How many processes the process IDs of `usage` belong to, where those include threads; null: not known. */
+  readonly processCount?: bigint | null;
   /** undefined: nobody can request it. */
   readonly request: bigint | undefined;
   readonly exceeds: boolean;
@@ -39,10 +44,11 @@ export function candidateOf(pod: Pod, usageByUid: UsageByUid, rules: RankingRule
   const group = standingThatCounts(pod, rules);
   return {
     pod,
-    priority: rankingPriority(pod, rules),
+    ...priorityFields(pod, rules),
     ...(group === undefined ? {} : { group }),
     usage,
     ...pageCacheOf(podUsage, rules),
+    ...processesOf(podUsage, rules),
     request,
     exceeds: usage !== undefined && request !== undefined && usage > request,
     over: usage === undefined ? 0n : usage - (subtracted(pod, rules) ?? request ?? 0n),
@@ -62,6 +68,22 @@ export function sparedBecause(candidate: Candidate, rules: RankingRules): string
     passedOverBecause(candidate.pod, candidate.usage !== undefined, rules) ??
     (isSpared ? 'eviction.withinRequests is never' : undefined)
   );
+}
+
+/** A priority that the pod has from its group is known, whatever class the pod names. */
+function priorityFields(pod: Pod, rules: RankingRules): Pick<Candidate, 'priority' | 'isPriorityUnknown'> {
+  const priority = rankingPriority(pod, rules);
+  const isUnknown = rules.compat === 'nodeqos' && priority === 0 && hasUnresolvedClass(pod);
+  return isUnknown ? { priority, isPriorityUnknown: true } : { priority };
+}
+
+function processesOf(
+  podUsage: PodUsage | undefined,
+  { signal, compat }: RankingRules,
+): Pick<Candidate, 'processCount'> {
+  const countsTasks =
+    starvedResource(signal) === 'pids' && compat === 'nodeqos' && podUsage?.taskCount !== undefined;
+  return countsTasks ? { processCount: podUsage.processCount ?? null } : {};
 }
 
 /** Active page cache: in the kubelet's number, and given back all the same when somebody else needs it. */

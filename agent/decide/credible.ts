@@ -1,5 +1,8 @@
 import type { Readings } from '../model/node.ts';
+import { type Pod, type UsageByUid } from '../model/pod.ts';
 import { amountText } from './amount-text.ts';
+import { humanBytes } from './human.ts';
+import { podName } from './pod-name.ts';
 
 /** Readings that can be right, and a sentence about each of the others; the sentence stays the same as long as it is so. */
 export interface CredibleReadings {
@@ -23,4 +26,42 @@ export function credibleReadings(readings: Readings): CredibleReadings {
         `${signal} is not observed: more than twice its capacity of ${amountText(signal, capacity)} would be in use, which cannot be right`,
     ),
   };
+}
+
+/** Usage that can be right, and a sentence about each pod whose usage cannot. */
+export interface CredibleUsage {
+  readonly usage: UsageByUid;
+  readonly lacks: readonly string[];
+}
+
+/** The same rule for pods: one whose working set is more than twice the node's memory counts as unmeasured. */
+export function credibleUsage(
+  usage: UsageByUid,
+  pods: readonly Pod[],
+  capacityBytes: bigint | undefined,
+): CredibleUsage {
+  if (capacityBytes === undefined || capacityBytes <= 0n) return { usage, lacks: [] };
+  const mostBytes = 2n * capacityBytes;
+  const wrong = pods.filter(
+    ({ cgroupUid = '' }) => (usage.get(cgroupUid)?.memoryWorkingSetBytes ?? 0n) > mostBytes,
+  );
+  if (wrong.length === 0) return { usage, lacks: [] };
+  const credible = new Map(usage);
+  for (const { cgroupUid = '' } of wrong) {
+    const rest = { ...usage.get(cgroupUid) };
+    delete rest.memoryWorkingSetBytes;
+    credible.set(cgroupUid, rest);
+  }
+  return {
+    usage: credible,
+    lacks: wrong.map(
+      (pod) =>
+        `pod ${podName(pod)} is unmeasured: its working set would be more than twice the node's memory of ${humanBytes(capacityBytes)}, which cannot be right`,
+    ),
+  };
+}
+
+/** The node's memory as its readings have it. */
+export function memoryCapacityIn(readings: Readings): bigint | undefined {
+  return readings.get('memory.available')?.capacity;
 }

@@ -9,8 +9,8 @@ export function isStaticOrMirror(pod: Pod): boolean {
 }
 
 /**
- * Whether the kubelet counts the pod as critical: static, mirror, or of a priority of at least 2000000000. The name of
- * its priority class alone means nothing (kubelet: IsCriticalPod).
+ * Whether the kubelet counts the pod as critical: static, mirror, or of a priority of at least 2000000000 (kubelet:
+ * IsCriticalPod). Defaulting has given that to a pod that names a system class.
  */
 export function isCritical(pod: Pod): boolean {
   return isStaticOrMirror(pod) || (pod.priority !== undefined && isCriticalPriority(pod.priority));

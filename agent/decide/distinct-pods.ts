@@ -1,5 +1,7 @@
+import { podWarning } from '../../cgroup/warning.ts';
 import { type Parsed, parsed, refused } from '../../config/result.ts';
 import type { Pod } from '../model/pod.ts';
+import type { PodsRead } from '../model/pods-read.ts';
 import { isStaticOrMirror } from './critical.ts';
 import { podName } from './pod-name.ts';
 
@@ -22,6 +24,18 @@ export function distinctPods(pods: readonly Pod[]): Parsed<readonly Pod[]> {
     return doubledUid(uid, group);
   }
   return parsed(distinct);
+}
+
+/** Captures by earlier versions hold a static pod once for each copy of its manifest; the first one counts. */
+export function withoutManifestCopies({ pods, warnings }: PodsRead): PodsRead {
+  const manifests = pods.filter(({ isStatic, isMirror }) => isStatic && !isMirror);
+  const copies = sharing(manifests, podName).flatMap(([, group]) =>
+    group.slice(1).filter(({ uid }) => uid === undefined),
+  );
+  const ofCopies = copies
+    .map(podName)
+    .map((name) => podWarning('manifest-duplicate', name, `a second manifest of pod ${name} is left out`));
+  return { pods: pods.filter((pod) => !copies.includes(pod)), warnings: [...warnings, ...ofCopies] };
 }
 
 /** The mirror among two pods of which the other one is its static pod; undefined for any other group. */

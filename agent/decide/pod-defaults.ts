@@ -1,5 +1,6 @@
 import { isPositive, type Quantity, ZERO } from '../../config/numbers/quantity.ts';
 import type { Container, Pod, ResourceRequirements, Resources } from '../model/pod.ts';
+import { systemClass } from './priority-class.ts';
 import { aggregateLimit, aggregateResource, isPodLevelResource } from './resources.ts';
 
 /**
@@ -7,9 +8,15 @@ import { aggregateLimit, aggregateResource, isPodLevelResource } from './resourc
  * in this order (KEP-2837). 1. A container's missing request is its limit. And where the pod states resources of its
  * own: 2. its missing request is what its containers request together, if any of them does, else its limit; 3. its
  * missing limit is what the containers' limits add up to, if every container and init container has one. A request of 0
- * is not missing; a limit of 0 is none. Doing it twice changes nothing.
+ * is not missing; a limit of 0 is none. A pod that names a system class has its priority. Doing it twice
+ * changes nothing.
  */
 export function withDefaults(pod: Pod): Pod {
+  const system = pod.priority === undefined ? systemClass(pod.priorityClassName) : undefined;
+  return withResourceDefaults(system === undefined ? pod : { ...pod, priority: system.value });
+}
+
+function withResourceDefaults(pod: Pod): Pod {
   const containers = pod.containers.map(withRequests);
   if (pod.podLevel === undefined && containers.every((container, at) => container === pod.containers[at])) {
     return pod;

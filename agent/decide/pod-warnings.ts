@@ -1,6 +1,7 @@
 import { podWarning, type Warning } from '../../cgroup/warning.ts';
 import type { Pod } from '../model/pod.ts';
 import { podName } from './pod-name.ts';
+import { hasUnresolvedClass } from './priority.ts';
 import { computeQosClass } from './qos-class.ts';
 
 /**
@@ -15,8 +16,8 @@ export function podWarnings(pod: Pod): readonly Warning[] {
     const message = `pod ${name}: its status says ${pod.reportedQosClass}, its resources make it ${computed}; plan and rank go by the status`;
     warnings.push(podWarning('qos-class-differs', name, message));
   }
-  if (pod.priority === undefined && pod.priorityClassName !== undefined) {
-    const message = `pod ${name}: no priority is given for its priority class ${pod.priorityClassName}, so 0 is taken; add the PriorityClass objects to the pods to have it resolved`;
+  if (hasUnresolvedClass(pod)) {
+    const message = `pod ${name}: no priority is given for its priority class ${pod.priorityClassName ?? ''}, so 0 is taken, and it is evicted after pods of known priority; add the PriorityClass objects to the pods to have it resolved`;
     warnings.push(podWarning('priority-not-resolved', name, message));
   }
   return warnings;

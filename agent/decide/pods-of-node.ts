@@ -34,6 +34,7 @@ export function podsOfNode(pods: readonly Pod[], nodeName: string | undefined): 
     pods: counted,
     warnings: [
       ...otherNodeWarning(pods, selected.value, nodeName),
+      ...distinct.value.filter(isUnscheduled).map(unscheduledWarning),
       ...counted.flatMap((pod) => [...podWarnings(pod), ...missingUid(pod)]),
     ],
   });
@@ -71,6 +72,11 @@ export function otherNodeWarning(
 /** Whether the API knows the pod and no scheduler has found a node for it: it holds nothing anywhere. */
 export function isUnscheduled(pod: Pod): boolean {
   return pod.nodeName === undefined && pod.phase === 'Pending' && pod.uid !== undefined && !pod.isStatic;
+}
+
+function unscheduledWarning(pod: Pod): Warning {
+  const message = `pod ${podName(pod)} is waiting for a node and is left out; to count it, give its manifest without a status`;
+  return podWarning('pods-without-node', podName(pod), message);
 }
 
 function missingUid(pod: Pod): readonly Warning[] {

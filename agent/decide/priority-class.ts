@@ -12,6 +12,11 @@ export const SYSTEM_CLASSES: readonly PriorityClass[] = [
   { name: 'system-node-critical', value: 2_000_001_000, globalDefault: false },
 ];
 
+/** The built-in class of a name; it exists whether or not an input holds it. */
+export function systemClass(name: string | undefined): PriorityClass | undefined {
+  return SYSTEM_CLASSES.find((one) => one.name === name);
+}
+
 /** What the API says to a class that it does not take: at which field, of which kind, and in a sentence. */
 export interface PriorityClassRefusal {
   readonly field: 'metadata.name' | 'value' | 'globalDefault' | 'preemptionPolicy';
@@ -81,7 +86,7 @@ function nameRefusal({ name, value, globalDefault }: PriorityClass): PriorityCla
     return refusal('metadata.name', 'Invalid', message);
   }
   if (!name.startsWith(SYSTEM_PREFIX)) return undefined;
-  const known = SYSTEM_CLASSES.find((one) => one.name === name);
+  const known = systemClass(name);
   if (known === undefined) {
     return refusal('metadata.name', 'Forbidden', `names that begin with ${SYSTEM_PREFIX} are reserved`);
   }

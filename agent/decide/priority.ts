@@ -3,7 +3,8 @@ import { type Parsed, parsed, refused } from '../../config/result.ts';
 import type { PreemptionPolicy, PriorityClass } from '../model/cluster.ts';
 import type { Pod } from '../model/pod.ts';
 import { byNumber, byText, orderedBy } from './ordered-by.ts';
-import { policyOf, SYSTEM_CLASSES } from './priority-class.ts';
+import { podName } from './pod-name.ts';
+import { policyOf, SYSTEM_CLASSES, systemClass } from './priority-class.ts';
 
 /** What a pod or group says of its priority. */
 export interface StatedPriority {
@@ -78,6 +79,18 @@ export function priorityOf({ priority }: Pick<Pod, 'priority'>): number {
   return priority ?? 0;
 }
 
+/** Whether a pod names a class that no input resolves, so that its priority could be any. */
+export function hasUnresolvedClass({ priority, priorityClassName }: StatedPriority): boolean {
+  return priority === undefined && priorityClassName !== undefined;
+}
+
+/** Why the API would not create a pod: its class does not exist. Undefined for any other, and for a static pod. */
+export function unresolvedClassRefusal(pod: Pod): string | undefined {
+  return hasUnresolvedClass(pod) && !pod.isStatic
+    ? `pod ${podName(pod)}: there is no PriorityClass ${pod.priorityClassName ?? ''} in the input, and the API refuses a pod whose class does not exist; add what this prints: kubectl get priorityclasses -o yaml`
+    : undefined;
+}
+
 /** A thing of an input with its priority resolved as far as the input says it. */
 export interface Resolved<T> {
   readonly value: T;
@@ -111,7 +124,8 @@ export function resolvePriority<T extends StatedPriority>(
   if (holder.priority !== undefined || holder.priorityClassName === undefined) {
     return { value: holder, warnings: [] };
   }
-  const found = classes.find(({ name }) => name === holder.priorityClassName);
+  const found =
+    systemClass(holder.priorityClassName) ?? classes.find(({ name }) => name === holder.priorityClassName);
   return found === undefined
     ? { value: holder, warnings: [notResolved(called(), holder.priorityClassName)] }
     : { value: { preemptionPolicy: policyOf(found), ...holder, priority: found.value }, warnings: [] };

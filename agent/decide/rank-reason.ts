@@ -29,7 +29,10 @@ function standing(candidate: Candidate, rules: RankingRules): string {
 }
 
 /** Of a pod in a group both priorities are told: who looks at the pod sees its own. */
-function priorityText({ pod, priority, group }: Candidate): string {
+function priorityText({ pod, priority, isPriorityUnknown, group }: Candidate): string {
+  if (isPriorityUnknown === true) {
+    return `priority unknown (class ${pod.priorityClassName ?? ''}), which ranks after every known one`;
+  }
   return group === undefined
     ? `priority ${priority}`
     : `priority ${priority} of its group ${group.root} (its own is ${priorityOf(pod)})`;
@@ -41,7 +44,7 @@ function consumption(candidate: Candidate, rules: RankingRules): string {
   if (usage === undefined) return unmeasured(resource);
   switch (resource) {
     case 'pids':
-      return `runs ${counted(usage, 'process', 'processes')}`;
+      return `runs ${processesText(usage, candidate)}`;
     case 'inodes':
       return `uses ${counted(usage, 'inode', 'inodes')}${byteFault(candidate)}`;
     case 'memory':
@@ -49,6 +52,13 @@ function consumption(candidate: Candidate, rules: RankingRules): string {
     case 'disk':
       return `uses ${humanBytes(usage)} of disk${comparison(usage, request ?? 0n)}`;
   }
+}
+
+function processesText(usage: bigint, { processCount = usage }: Candidate): string {
+  const threads = counted(usage, 'thread', 'threads');
+  if (processCount === null) return threads;
+  const processes = counted(processCount, 'process', 'processes');
+  return processCount === usage ? processes : `${threads} in ${processes}`;
 }
 
 /** Process IDs go by priority before anything else, so a pod that nobody measured is first only among its equals. */

@@ -74,7 +74,11 @@ export function evictionOrder(signal: Signal): Comparator<Candidate> {
 
 const unmeasuredFirst = whereFirst<Candidate>((candidate) => candidate.usage === undefined);
 const exceedingFirst = whereFirst<Candidate>((candidate) => candidate.exceeds);
-const lowPriorityFirst = byNumber<Candidate>((candidate) => candidate.priority);
+/** An unknown priority may be the highest one. */
+const lowPriorityFirst = orderedBy<Candidate>(
+  whereFirst((candidate) => candidate.isPriorityUnknown !== true),
+  byNumber((candidate) => candidate.priority),
+);
 const mostFirst = reversed(byNumber<Candidate>((candidate) => candidate.over));
 const byIdentity = orderedBy<Candidate>(
   byText((candidate) => candidate.pod.namespace),

@@ -48,7 +48,8 @@ function measuredPart(usage: PodUsage, rules: MeasureRules): bigint | undefined 
     case 'memory':
       return usage.memoryWorkingSetBytes;
     case 'pids':
-      return usage.processCount;
+      // Threads use up process IDs too, which the kubelet's ranking overlooks.
+      return rules.compat === 'kubelet' ? usage.processCount : (usage.taskCount ?? usage.processCount);
     case 'disk':
       return localStorage(rules, usage.ephemeralStorageBytes, {
         rootfs: usage.rootfsBytes,

@@ -144,6 +144,8 @@ export interface PodUsage {
   /** active_file of the pod's cgroup: page cache in its working set that the kernel takes back when it has to. */
   readonly activeFileBytes?: bigint;
   readonly processCount?: bigint;
+  /** pids.current: processes and their threads, each of which takes a process ID. Only the cgroup tree has it. */
+  readonly taskCount?: bigint;
   readonly ephemeralStorageBytes?: bigint;
   readonly inodes?: bigint;
   /** The parts that ranking needs where image and node filesystems differ (kubelet: fsStatsType). */

@@ -5,6 +5,7 @@ export const USAGE_NUMBERS = [
   'memoryWorkingSetBytes',
   'activeFileBytes',
   'processCount',
+  'taskCount',
   'ephemeralStorageBytes',
   'inodes',
   'rootfsBytes',

@@ -1,11 +1,16 @@
-import type { FileTree } from '../../cgroup/file-tree.ts';
-import { parseCounter, parseProcs, workingSetBytes } from '../../cgroup/parse.ts';
+import type { DirectoryRead, FileTree } from '../../cgroup/file-tree.ts';
+import { parseCounter, parseProcs, workingSetBytes, workingSetInText } from '../../cgroup/parse.ts';
 import type { CgroupLayout } from '../../cgroup/paths.ts';
 import { podWarning, type Warning } from '../../cgroup/warning.ts';
 import { isFinished } from '../decide/critical.ts';
 import { qosClassInForce } from '../decide/qos-class.ts';
 import type { Pod, PodUsage, UsageByUid } from '../model/pod.ts';
 import { CgroupReader } from './cgroup-reader.ts';
+import { present } from './present.ts';
+
+const MISSING: DirectoryRead = { kind: 'missing' };
+/** Stands in for the listing of a cgroup without children, which costs more than reading its files. */
+const LEAF: DirectoryRead = { kind: 'read', directories: [], files: [] };
 
 /** Usage of pods, and what could not be read for it. */
 export interface CgroupUsage {
@@ -24,11 +29,16 @@ export function readCgroupUsage(cgroups: FileTree, layout: CgroupLayout, pods: r
   for (const pod of pods) {
     if (isFinished(pod) || pod.cgroupUid === undefined) continue;
     const cgroup = layout.podCgroup(qosClassInForce(pod), pod.cgroupUid);
-    if (cgroup === undefined || cgroups.readDirectory(cgroup).kind === 'missing') {
+    const listing = cgroup === undefined ? MISSING : cgroups.readDirectory(cgroup);
+    if (cgroup === undefined || listing.kind === 'missing') {
       warnings.push(absentCgroup(pod, cgroup));
       continue;
     }
-    usage.set(pod.cgroupUid, readPodUsage(cgroups, reader, pod, cgroup));
+    usage.set(pod.cgroupUid, {
+      ...readPodUsage(cgroups, reader, pod, cgroup),
+      ...present('processCount', countProcesses(cgroups, cgroup, listing)),
+      ...present('containerMemoryBytes', containerWorkingSets(cgroups, layout, pod, cgroup)),
+    });
   }
   return { usage, warnings: [...warnings, ...reader.warnings] };
 }
@@ -45,31 +55,58 @@ function readPodUsage(cgroups: FileTree, reader: CgroupReader, pod: Pod, cgroup:
   const current = reader.counter(cgroup, 'memory.current', name, consequence);
   const keys = { needed: ['inactive_file'], wanted: ['active_file'] } as const;
   const stat = reader.memoryStat(cgroup, keys, name, consequence);
-  const processes = processCount(cgroups, cgroup);
+  const tasks = textOf(cgroups, `${cgroup}/pids.current`);
   return {
     ...(current === undefined || stat.inactive_file === undefined
       ? {}
       : { memoryWorkingSetBytes: workingSetBytes(current, stat.inactive_file) }),
     ...(stat.active_file === undefined ? {} : { activeFileBytes: stat.active_file }),
-    ...(processes === undefined ? {} : { processCount: processes }),
+    ...present('taskCount', tasks === undefined ? undefined : parseCounter(tasks)),
   };
 }
 
-/** pids.current of the pod's cgroup, else the processes in it and below; undefined where neither can be read. */
-function processCount(cgroups: FileTree, cgroup: string): bigint | undefined {
-  const read = cgroups.readFile(`${cgroup}/pids.current`);
-  const current = read.kind === 'read' ? parseCounter(read.text) : undefined;
-  return current ?? countProcesses(cgroups, cgroup);
+/**
+ * Working sets by container name, for the eviction message; undefined where there is none. Containers come and go, and no
+ * decision depends on them, so one that cannot be read is left out without a warning.
+ */
+function containerWorkingSets(
+  cgroups: FileTree,
+  layout: CgroupLayout,
+  pod: Pod,
+  cgroup: string,
+): ReadonlyMap<string, bigint> | undefined {
+  const workingSets = new Map<string, bigint>();
+  for (const { name, containerId, terminated } of pod.containers) {
+    if (containerId === undefined || terminated) continue;
+    for (const leaf of layout.containerLeafNames(containerId.runtime, containerId.id)) {
+      const bytes = workingSetOf(cgroups, `${cgroup}/${leaf}`);
+      if (bytes !== undefined) workingSets.set(name, bytes);
+    }
+  }
+  return workingSets.size === 0 ? undefined : workingSets;
 }
 
-function countProcesses(cgroups: FileTree, cgroup: string): bigint | undefined {
+function workingSetOf(cgroups: FileTree, cgroup: string): bigint | undefined {
+  const current = parseCounter(textOf(cgroups, `${cgroup}/memory.current`) ?? '');
+  return workingSetInText(current, textOf(cgroups, `${cgroup}/memory.stat`));
+}
+
+function textOf(cgroups: FileTree, path: string): string | undefined {
+  const read = cgroups.readFile(path);
+  return read.kind === 'read' ? read.text : undefined;
+}
+
+/** The processes in a cgroup and below it, as the kubelet counts them: without their threads. */
+function countProcesses(cgroups: FileTree, cgroup: string, children: DirectoryRead): bigint | undefined {
   const procs = cgroups.readFile(`${cgroup}/cgroup.procs`);
-  const children = cgroups.readDirectory(cgroup);
   if (procs.kind !== 'read' || children.kind !== 'read') return undefined;
   let count = BigInt(parseProcs(procs.text).length);
   for (const child of children.directories) {
+    const path = `${cgroup}/${child}`;
     // A child that went away between the listing and the look has no processes any more.
-    count += countProcesses(cgroups, `${cgroup}/${child}`) ?? 0n;
+    count +=
+      countProcesses(cgroups, path, cgroups.isLeaf?.(path) === true ? LEAF : cgroups.readDirectory(path)) ??
+      0n;
   }
   return count;
 }

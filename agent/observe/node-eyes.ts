@@ -1,5 +1,5 @@
 import type { CgroupLayout } from '../../cgroup/paths.ts';
-import { credibleReadings } from '../decide/credible.ts';
+import { credibleReadings, credibleUsage } from '../decide/credible.ts';
 import { isFinished } from '../decide/critical.ts';
 import { qosClassInForce } from '../decide/qos-class.ts';
 import { filesystemLayout, signalReadings } from '../decide/signals.ts';
@@ -25,8 +25,9 @@ export function nodeEyes({ root, layout, machine, pods }: NodeParts): NodeEyes {
   return {
     signals: (nowMs) => lookAtSignals({ root, layout, machine }, nowMs),
     pods: (nowMs): PodLook => pods.look(nowMs),
-    usage: (list) => populatedUsage(root, layout, list),
     unlistedPods: (list) => unlistedPodCount(list, { tree: root.cgroups, layout }),
+    usage: (list) =>
+      credibleUsage(populatedUsage(root, layout, list), list, machine.memoryCapacityBytes).usage,
     isRunning: (pod) => placeOf(root, layout, pod) !== undefined && isPopulated(root, layout, pod),
     placeOf: (pod) => placeOf(root, layout, pod),
   };

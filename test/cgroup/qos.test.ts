@@ -224,7 +224,7 @@ describe('pods and containers, each value with its reason', () => {
     );
   });
 
-  it('a pod-level limit stands in for a container without its own, and throttles the pod', () => {
+  it('a pod-level limit throttles the pod, and not a container without a limit of its own', () => {
     const podLevel = { podLevel: true, limitBytes: 1024n * MI, podLevelLimitBytes: 1024n * MI };
     const containers = [
       { name: 'a', requestBytes: 0n, limitBytes: null, cgroup: 'pod/a' },
@@ -234,9 +234,9 @@ describe('pods and containers, each value with its reason', () => {
     const given = pod('Burstable', 512n, { ...podLevel, containers });
     expect(of(given).filter((line) => line.includes('memory.high'))).toEqual([
       'pod memory.high 1020051456: floor_page(536870912 + 0.9 x (1073741824 - 536870912)) = 1020051456',
-      'pod/a memory.high 966365184: floor_page(0 + 0.9 x (1073741824 - 0)) = 966365184 (pod-level limit)',
+      "pod/a memory.high max: max: no limit of its own; the pod's memory.high applies",
       'pod/b memory.high 496603136: floor_page(134217728 + 0.9 x (536870912 - 134217728)) = 496603136',
-      'pod/c memory.high max: max: request equals limit (1073741824)',
+      "pod/c memory.high max: max: no limit of its own; the pod's memory.high applies",
     ]);
     expect(of({ ...given, qosClass: 'Guaranteed' }).filter((line) => line.includes('memory.high '))).toEqual([
       'pod memory.high max: max: a Guaranteed pod is not throttled',

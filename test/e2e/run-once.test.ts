@@ -54,7 +54,7 @@ describe('run --once', () => {
 
   it('--enforce once more has nothing to say of values that are as planned', async () => {
     on.kernel.use(FLOUR.leaf, 20);
-    expect((await transcript('--enforce')).match(/wrote/g)).toHaveLength(18);
+    expect((await transcript('--enforce')).match(/wrote/g)).toHaveLength(16);
     expectGolden('run-once-enforce-again.txt', await transcript('--enforce'));
   });
 

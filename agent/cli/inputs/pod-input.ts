@@ -1,5 +1,6 @@
 import type { TextFile } from '../../../config/finding.ts';
 import { formatFinding } from '../../../config/finding.ts';
+import { withoutManifestCopies } from '../../decide/distinct-pods.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { PODS_FILE } from '../../fake/fake-node.ts';
 import type { PodsRead } from '../../model/pods-read.ts';
@@ -24,7 +25,7 @@ export function podsNamed({ named, captured, nodeName }: PodPlaces): PodsRead | 
   if (named !== undefined) return readPods(named, undefined, nodeName);
   return captured?.pods === undefined
     ? undefined
-    : { pods: podsInText(captured.pods).pods, warnings: captured.podWarnings };
+    : withoutManifestCopies({ pods: podsInText(captured.pods).pods, warnings: captured.podWarnings });
 }
 
 /**

@@ -1,15 +1,16 @@
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { formatFinding, type TextFile } from '../../../config/finding.ts';
 import { readDocuments } from '../../../config/text/document.ts';
+import { credibleReadings, credibleUsage, memoryCapacityIn } from '../../decide/credible.ts';
 import { foreignStatistics, type StatisticsOf } from '../../decide/foreign-statistics.ts';
 import { withoutHugepages } from '../../decide/hugepages.ts';
+import type { Compatibility } from '../../decide/resources.ts';
 import { filesystemLayout, signalReadings } from '../../decide/signals.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import type { FilesystemLayout, Readings } from '../../model/node.ts';
 import type { UsageByUid } from '../../model/pod.ts';
 import { capturedTexts } from '../../observe/captured/captured-inputs.ts';
 import { readCgroupUsage } from '../../observe/cgroup-usage.ts';
-import { filesystemsOf } from '../../observe/disk.ts';
 import { readInputFile } from '../../observe/input-file.ts';
 import { readHugepageReservation } from '../../observe/machine.ts';
 import { readNodeCounters } from '../../observe/node-counters.ts';
@@ -30,20 +31,62 @@ export interface StatisticsInputs extends NodeInputs {
   readonly summary?: TextFile;
 }
 
-/** Reads usage from its source, from the captured summary where there is one, else from the tree. Throws Failure. */
-export function loadUsage(source: StatsSource, inputs: StatisticsInputs): UsageStatistics {
+/**
+ * Reads usage from its source, from the captured summary where there is one, else from the tree. Impossible readings are
+ * warned of and left out, as by the agent; the kubelet has no such guard. Throws Failure.
+ */
+export function loadUsage(
+  source: StatsSource,
+  inputs: StatisticsInputs,
+  compat: Compatibility = 'nodeqos',
+): UsageStatistics {
+  const { readings, capacityBytes, ...read } = readUsage(source, inputs);
+  if (compat === 'kubelet') return read;
+  const { usage, lacks } = credibleUsage(read.usage, inputs.pods, capacityBytes);
+  const ofNode = credibleReadings(readings).lacks.map((lack) => `${lack}; the agent evicts no pod for it`);
+  return { ...read, usage, warnings: [...read.warnings, ...[...ofNode, ...lacks].map(impossible)] };
+}
+
+function impossible(message: string): Warning {
+  return warning('impossible-reading', message);
+}
+
+/** Usage as it was read, with the node's numbers from the same source. */
+interface UncheckedUsage extends UsageStatistics {
+  readonly readings: Readings;
+  readonly capacityBytes?: bigint | undefined;
+}
+
+function readUsage(source: StatsSource, inputs: StatisticsInputs): UncheckedUsage {
   const summary = summaryOf(source, inputs);
   if (summary !== undefined) {
-    const { usage, layout } = summary;
-    return { usage, layout, warnings: doubtful(summary) };
+    const { usage, layout, readings } = summary;
+    return {
+      usage,
+      layout,
+      readings,
+      capacityBytes: memoryCapacityIn(readings),
+      warnings: doubtful(summary),
+    };
   }
-  const { root, layout, pods } = inputs;
+  const { root, layout, pods, machine } = inputs;
   if (root === undefined) {
     const message = 'offline nothing is known of usage, so no pod is measured; give --stats summary:PATH';
-    return { usage: new Map(), layout: 'single', warnings: [warning('no-usage', message)] };
+    return {
+      usage: new Map(),
+      layout: 'single',
+      readings: new Map(),
+      warnings: [warning('no-usage', message)],
+    };
   }
   const read = readCgroupUsage(root.cgroups, layout, pods);
-  return { usage: read.usage, layout: filesystemLayout(filesystemsOf(root)), warnings: read.warnings };
+  const { counters } = readNodeCounters(root, layout, machine);
+  return {
+    ...read,
+    layout: filesystemLayout(counters.filesystems),
+    readings: signalReadings(counters),
+    capacityBytes: machine.memoryCapacityBytes,
+  };
 }
 
 /** What the cgroup tree cannot tell; for rankings by disk or inodes. */
@@ -63,8 +106,14 @@ export interface SignalStatistics {
   readonly warnings: readonly Warning[];
 }
 
-/** Reads the signals, from a summary or from /proc, the tree and the disks. Throws Failure. */
+/** Reads the signals, from a summary or from /proc, the tree and the disks; impossible ones are left out. Throws Failure. */
 export function loadReadings(source: StatsSource, inputs: StatisticsInputs): SignalStatistics {
+  const read = readSignals(source, inputs);
+  const { readings, lacks } = credibleReadings(read.readings);
+  return { ...read, readings, warnings: [...read.warnings, ...lacks.map(impossible)] };
+}
+
+function readSignals(source: StatsSource, inputs: StatisticsInputs): SignalStatistics {
   const summary = summaryOf(source, inputs);
   const { root, layout, machine } = inputs;
   if (summary !== undefined) {

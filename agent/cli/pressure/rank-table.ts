@@ -10,7 +10,7 @@ import { wrapText } from '../console/wrap.ts';
 const HEAD = ['#', 'POD', 'CLASS', 'PRIORITY', 'USAGE', 'REQUEST', 'OVER', 'GOES'];
 const RIGHT = [0, 3, 4, 5, 6];
 /** Nobody can request process IDs, so the columns about requests would be empty. */
-const HEAD_WITHOUT_REQUESTS = ['#', 'POD', 'CLASS', 'PRIORITY', 'PROCESSES', 'GOES'];
+const HEAD_WITHOUT_REQUESTS = ['#', 'POD', 'CLASS', 'PRIORITY', 'PIDS', 'GOES'];
 const RIGHT_WITHOUT_REQUESTS = [0, 3, 4];
 const POD_COLUMN = 1;
 

@@ -57,7 +57,7 @@ export const rankCommand = defineCommand({
     });
     const source = statsSource(args.stats, inputs);
     const { signal } = args;
-    const usage = loadUsage(source, inputs);
+    const usage = loadUsage(source, inputs, args.compat);
     const { unmeasured, groups, protected: protectedPods } = inputs.nodeqos.eviction;
     const rules = {
       signal,

@@ -1,6 +1,6 @@
 import type { TextFile } from '../../../config/finding.ts';
 import { pathSignature } from '../../../config/watch.ts';
-import { credibleReadings } from '../../decide/credible.ts';
+import { credibleReadings, credibleUsage, memoryCapacityIn } from '../../decide/credible.ts';
 import type { StatisticsOf } from '../../decide/foreign-statistics.ts';
 import { withoutHugepages } from '../../decide/hugepages.ts';
 import { Failure } from '../../exit.ts';
@@ -109,7 +109,8 @@ function feedEyes(
     usage: () => {
       const { summary } = feed.now();
       const statistics = summary === undefined ? undefined : read(summary);
-      return statistics === undefined || statistics instanceof Failure ? new Map() : statistics.usage;
+      if (statistics === undefined || statistics instanceof Failure) return new Map();
+      return credibleUsage(statistics.usage, pods, memoryCapacityIn(statistics.readings)).usage;
     },
   };
 }

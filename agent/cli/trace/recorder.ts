@@ -1,3 +1,4 @@
+import { coverageWarnings } from '../../decide/list-coverage.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod } from '../../model/pod.ts';
@@ -8,6 +9,7 @@ import type { SeenPods } from '../../ports.ts';
 import { sayWarnings } from '../console/document.ts';
 import type { Io } from '../console/io.ts';
 import { loadConfiguration } from '../inputs/configuration.ts';
+import { coverageOf } from '../inputs/coverage.ts';
 import type { NodeInputs } from '../inputs/inputs.ts';
 import { type InputArguments, loadSetup, type NodeSetup } from '../inputs/node-setup.ts';
 import { podsNotKnown } from '../inputs/pod-input.ts';
@@ -49,6 +51,10 @@ export async function recorder(args: RecorderArguments, io: Io, nowMs: number): 
     throw first;
   }
   sayWarnings(io, [...setup.machineWarnings, ...watched.warnings(), ...setup.driverWarnings]);
+  sayWarnings(
+    io,
+    coverageWarnings(coverageOf({ root, layout: setup.layout, pods: first, podsRead: undefined })),
+  );
   await summary?.first();
   const pods = watched.list;
   const look =

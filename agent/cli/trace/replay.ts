@@ -1,3 +1,4 @@
+import { credibleReadings, credibleUsage, memoryCapacityIn } from '../../decide/credible.ts';
 import { type EvictionPolicy, evictionPolicy } from '../../decide/eviction/policy.ts';
 import type { Compatibility } from '../../decide/resources.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
@@ -64,7 +65,8 @@ export const replayCommand = defineCommand({
 
 /** Prints what each observation leads to; a trace that breaks off in the middle of its last line is replayed up to there. */
 async function replayTrace(args: ReplayArguments, io: Io): Promise<ExitStatus> {
-  const output = replayOutput(args.output, io, policiesOf(args, io));
+  const printed = replayOutput(args.output, io, policiesOf(args, io));
+  const output = args.compat === 'kubelet' ? printed : guarded(printed, io);
   const reader = new TraceReader(args.trace, {
     nodeName: args.nodeName,
     warn: (message) => {
@@ -89,6 +91,20 @@ async function replayTrace(args: ReplayArguments, io: Io): Promise<ExitStatus> {
   }
   output.end();
   return EXIT.ok;
+}
+
+/** Leaves out impossible readings, as the agent does; the kubelet has no such guard. */
+function guarded(output: ReplayOutput, io: Io): ReplayOutput {
+  return {
+    ...output,
+    look: (observation) => {
+      const { readings, usage, pods } = observation;
+      const ofNode = credibleReadings(readings);
+      const ofPods = usage && credibleUsage(usage, pods, memoryCapacityIn(readings));
+      for (const lack of [...ofNode.lacks, ...(ofPods?.lacks ?? [])]) io.warn(lack);
+      output.look({ ...observation, readings: ofNode.readings, usage: ofPods?.usage });
+    },
+  };
 }
 
 /** Gives the number of observations. Throws Failure 65 for a line that is none. */

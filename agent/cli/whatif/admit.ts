@@ -2,6 +2,7 @@ import type { Warning } from '../../../cgroup/warning.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
 import { isFinished } from '../../decide/critical.ts';
 import { podName } from '../../decide/pod-name.ts';
+import { unresolvedClassRefusal } from '../../decide/priority.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import type { SchedulingPod } from '../../model/cluster.ts';
@@ -76,7 +77,7 @@ async function runAdmit(args: AdmitArguments, io: Io): Promise<ExitStatus> {
   const allocatable = allocatableOf(node);
   const warnings = [
     ...incoming.warnings,
-    ...read.warnings,
+    ...read.warnings.filter((one) => one.code !== 'pods-without-node' || one.pod !== podName(pod)),
     ...tolerationWarnings(pod),
     ...affinityWarnings(pod),
     ...nodeWarnings([{ name: node.name, ...(allocatable === undefined ? {} : { allocatable }) }]),
@@ -116,6 +117,8 @@ function incomingPod(args: AdmitArguments): {
       `${args.pod}: pod ${podName(pod)} has ended; give one that is still to be let in`,
     );
   }
+  const refusal = args.static ? undefined : unresolvedClassRefusal(pod);
+  if (refusal !== undefined) throw new Failure(EXIT.badData, `${args.pod}: ${refusal}`);
   const isAboutTheNode = ({ code }: Warning): boolean => code === 'node-not-in-snapshot';
   return {
     pod: args.static ? { ...pod, isStatic: true } : pod,

@@ -1,4 +1,4 @@
-import { isUnscheduled, podsOfNode } from '../../decide/pods-of-node.ts';
+import { podsOfNode } from '../../decide/pods-of-node.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import type { NodeObject } from '../../model/node.ts';
 import type { PodsRead } from '../../model/pods-read.ts';
@@ -9,11 +9,6 @@ import type { Io } from '../console/io.ts';
 import { type ConfigurationArguments, loadConfiguration } from '../inputs/configuration.ts';
 import { podsRead } from '../inputs/pods-here.ts';
 
-/** Pods of a source that count on a node, and how many of it no node has. */
-export interface PodsOnNode extends PodsRead {
-  readonly unscheduled: number;
-}
-
 /** From where the pods of a node are wanted. */
 export interface NodePodsArguments extends ConfigurationArguments {
   readonly pods: string;
@@ -23,7 +18,7 @@ export interface NodePodsArguments extends ConfigurationArguments {
  * The pods of a source that count on a node. Of what there is to say about them only that is said which matters to a
  * question about a node. Throws Failure 64, 65, 66, 69 and 77.
  */
-export async function podsOnNode(args: NodePodsArguments, node: NodeObject, io: Io): Promise<PodsOnNode> {
+export async function podsOnNode(args: NodePodsArguments, node: NodeObject, io: Io): Promise<PodsRead> {
   const { pods: source } = args;
   const read = isRemote(parseSourceName(source))
     ? await podsAsked(args, node, io)
@@ -34,7 +29,6 @@ export async function podsOnNode(args: NodePodsArguments, node: NodeObject, io: 
   return {
     pods: counted.value.pods,
     warnings: [...read.warnings, ...warnings],
-    unscheduled: read.pods.filter(isUnscheduled).length,
   };
 }
 

@@ -11,6 +11,7 @@ import { taintText } from '../../decide/taints/taint-text.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import type { NodeObject } from '../../model/node.ts';
+import type { PodsRead } from '../../model/pods-read.ts';
 import { readDevices } from '../../observe/devices/read-devices.ts';
 import { readNodeFile } from '../../observe/node-object.ts';
 import { defineCommand } from '../console/command.ts';
@@ -20,7 +21,7 @@ import { CONFIGURATION_OPTIONS, OUTPUT_OPTIONS } from '../console/options.ts';
 import { type OutputFormat, printDocument } from '../console/print.ts';
 import type { ConfigurationArguments } from '../inputs/configuration.ts';
 import { devicesTable } from './devices-table.ts';
-import { type PodsOnNode, podsOnNode } from './node-pods.ts';
+import { podsOnNode } from './node-pods.ts';
 import { taintsTable } from './taints-table.ts';
 
 interface TaintsArguments extends ConfigurationArguments {
@@ -93,7 +94,6 @@ async function runTaints(args: TaintsArguments, io: Io): Promise<ExitStatus> {
   const warnings = [
     ...read.warnings,
     ...cordonStays(node, edits),
-    ...leftOut(read),
     ...pods.flatMap(tolerationWarnings),
     ...(found?.warnings ?? []),
   ];
@@ -108,14 +108,7 @@ async function runTaints(args: TaintsArguments, io: Io): Promise<ExitStatus> {
   return EXIT.ok;
 }
 
-const NO_PODS: PodsOnNode = { pods: [], warnings: [], unscheduled: 0 };
-
-function leftOut({ unscheduled }: PodsOnNode): readonly Warning[] {
-  if (unscheduled === 0) return [];
-  const what = unscheduled === 1 ? '1 pod that no node has was' : `${unscheduled} pods that no node has were`;
-  const message = `${what} left out; to ask for one, give its manifest without a status`;
-  return [warning('pods-without-node', message)];
-}
+const NO_PODS: PodsRead = { pods: [], warnings: [] };
 
 /** Who takes the taint away expects pods to come. */
 function cordonStays({ name, isUnschedulable }: NodeObject, { remove }: TaintEdits): readonly Warning[] {

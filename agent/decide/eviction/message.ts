@@ -61,13 +61,13 @@ function printed(amount: bigint, signal: Signal): string {
 
 /**
  * The line of a pod that states a memory request for itself as a whole. The kubelet says "larger" of a pod within its
- * request too.
+ * request too. The request is printed as stated, without the overhead that counts in the ranking.
  */
 function podConsumption({ pod, usage }: Victim, compat: Compatibility): readonly string[] {
   const used = usage?.memoryWorkingSetBytes;
-  if (used === undefined || pod.podLevel?.requests.has('memory') !== true) return [];
-  const request = rankingRequest(pod, 'memory', compat);
-  return compat === 'kubelet' || isOver(used, request)
+  const request = pod.podLevel?.requests.get('memory');
+  if (used === undefined || request === undefined) return [];
+  return compat === 'kubelet' || isOver(used, rankingRequest(pod, 'memory', compat))
     ? [consumption(`Pod ${pod.name}`, used, request, 'memory')]
     : [];
 }

@@ -1,7 +1,8 @@
-import { type Warning, warning } from '../../../cgroup/warning.ts';
+import { podWarning, type Warning, warning } from '../../../cgroup/warning.ts';
 import { formatFinding, type TextFile } from '../../../config/finding.ts';
 import { type Parsed, parsed, refused } from '../../../config/result.ts';
 import { readFirstDocument, type StructuredDocument } from '../../../config/text/document.ts';
+import { podName } from '../../decide/pod-name.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import type { Pod, Toleration } from '../../model/pod.ts';
 import type { PodsRead } from '../../model/pods-read.ts';
@@ -19,19 +20,30 @@ const TOLERATES_EVICTION: Toleration = { key: '', operator: 'Exists', value: '',
 /**
  * The static pods of a manifest folder, as the kubelet reads it: each file directly in it whose name does not start
  * with a dot, by name, its first document, which must be one Pod. What is no such file is left out with a warning and
- * ends nothing. `nodeName`, where it is known, becomes the pods' node and, in small letters, the end of their names. A
+ * ends nothing; so is a later file for the same pod, such as a backup copy.
+ * `nodeName`, where it is known, becomes the pods' node and, in small letters, the end of their names. A
  * manifest without UID stays without: the kubelet's own is a hash that is read, not guessed. Throws a Failure (66, 77,
  * 74) where the folder itself cannot be read.
  */
 export function readManifestFolder(folder: string, tree: InputTree, nodeName: string | undefined): PodsRead {
   const pods: Pod[] = [];
   const warnings: Warning[] = [];
+  const fileByPod = new Map<string, string>();
   for (const name of manifestNames(folder, tree)) {
-    const manifest = readManifest(`${folder}/${name}`, tree);
-    if (manifest.ok) {
-      pods.push(asStaticPod(manifest.value, nodeName));
-    } else {
+    const path = `${folder}/${name}`;
+    const manifest = readManifest(path, tree);
+    if (!manifest.ok) {
       warnings.push(warning('manifest-left-out', `left out of the manifests: ${manifest.message}`));
+      continue;
+    }
+    const pod = asStaticPod(manifest.value, nodeName);
+    const first = fileByPod.get(podName(pod));
+    if (first === undefined) {
+      fileByPod.set(podName(pod), name);
+      pods.push(pod);
+    } else {
+      const message = `left out of the manifests: ${tree.nameOf(path)} defines pod ${podName(pod)} again, after ${first}; move the copy out of the folder, since the kubelet may run either`;
+      warnings.push(podWarning('manifest-duplicate', podName(pod), message));
     }
   }
   return { pods, warnings };

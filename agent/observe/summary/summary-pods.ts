@@ -34,6 +34,7 @@ function podUsage(entry: PlainRecord, volumes: readonly PodVolume[]): PodUsage {
     // A summary does not tell the page cache that is in use from the rest.
     activeFileBytes: undefined,
     processCount: partOf(entry, 'process_stats', 'process_count'),
+    taskCount: undefined,
     ephemeralStorageBytes: partOf(entry, 'ephemeral-storage', 'usedBytes'),
     inodes: partOf(entry, 'ephemeral-storage', 'inodesUsed'),
     rootfsBytes: ofContainers(entry, 'rootfs', 'usedBytes'),

@@ -37,10 +37,7 @@ export function heldAtKubelet(pod: Pod, resource: string): Quantity {
   );
 }
 
-/**
- * What the kubelet set aside for a pod, else what its spec asks for: what a pod has to be let in with, and what its end is
- * counted to free (kubelet: getPodsToPreempt).
- */
+/** What the kubelet set aside for a pod, else what its spec asks for: what a pod has to be let in with. */
 export function allocatedRequest(pod: Pod, resource: string): Quantity {
   return isAsSpecified(pod)
     ? podRequest(pod, resource)

@@ -1,6 +1,7 @@
 import { type Parsed, parsed, refused } from '../../../config/result.ts';
 import { GroupTree } from '../../decide/group-tree.ts';
 import { podName } from '../../decide/pod-name.ts';
+import { unresolvedClassRefusal } from '../../decide/priority.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
 import type { ClusterSnapshot } from '../../model/cluster.ts';
 import { nodeWarnings } from '../fit/node-warnings.ts';
@@ -54,6 +55,8 @@ export function planGroupPreemption(
   if (tooDeep !== undefined) return refused(tooDeep);
   const scene = sceneOf(root, { snapshot, tree, release });
   const { pending } = scene;
+  const [refusal] = pending.flatMap((pod) => unresolvedClassRefusal(pod) ?? []);
+  if (refusal !== undefined) return refused(refusal);
   const core = top === wanted.value ? planForRoot(scene, question) : parsed(toldToAskFor(scene));
   if (!core.ok) return core;
   return parsed({

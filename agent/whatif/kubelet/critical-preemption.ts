@@ -3,7 +3,7 @@ import { byNumber, byText, type Comparator, orderedBy } from '../../decide/order
 import { qosClassInForce } from '../../decide/qos-class.ts';
 import type { Pod, QosClass } from '../../model/pod.ts';
 import { groupedBy } from '../grouped-by.ts';
-import { requestOf, type Shortage } from './shortage.ts';
+import { freedBy, type Shortage } from './shortage.ts';
 
 /** An amount of a resource that has to be freed; above 0. */
 export interface Requirement {
@@ -72,7 +72,7 @@ class Freed {
   of(pod: Pod, resource: string): bigint {
     const ofResource = this.#known.get(resource) ?? new Map<Pod, bigint>();
     this.#known.set(resource, ofResource);
-    const amount = ofResource.get(pod) ?? requestOf(pod, resource);
+    const amount = ofResource.get(pod) ?? freedBy(pod, resource);
     ofResource.set(pod, amount);
     return amount;
   }

@@ -1,7 +1,7 @@
 import { type Parsed, parsed, refused } from '../../../config/result.ts';
 import { byNumber, reversed } from '../../decide/ordered-by.ts';
 import { podName } from '../../decide/pod-name.ts';
-import { priorityOf } from '../../decide/priority.ts';
+import { priorityOf, unresolvedClassRefusal } from '../../decide/priority.ts';
 import type { ClusterNode, ClusterSnapshot, SchedulingPod } from '../../model/cluster.ts';
 import { amountText } from '../fit/lack-text.ts';
 import { nodeWarnings } from '../fit/node-warnings.ts';
@@ -30,6 +30,8 @@ export function planKubeletPreemption(
   if (pod === undefined) {
     return refused(`the snapshot holds no pod ${called}; name one that is to be let in`);
   }
+  const refusal = unresolvedClassRefusal(pod);
+  if (refusal !== undefined) return refused(refusal);
   const why = notIncoming(pod, nodeName);
   return why === undefined
     ? parsed(planFor(pod, node, snapshot))

@@ -1,4 +1,6 @@
 import { quantityToInteger, quantityToMilli, ZERO } from '../../../config/numbers/quantity.ts';
+import { asAllocated } from '../../decide/allocated.ts';
+import { rankingRequest } from '../../decide/resources.ts';
 import type { Pod, Resources } from '../../model/pod.ts';
 import { resourcesOf } from '../fit/load.ts';
 import { allocatedRequest, heldAtKubelet } from '../fit/pod-requests.ts';
@@ -34,9 +36,14 @@ export function shortages(pod: Pod, others: readonly Pod[], allocatable: Resourc
 }
 
 /**
- * What a pod is let in with, and what its end frees, of a resource: one of `pods`, thousandths of cpu, else whole units, rounded
- * up for the whole pod.
+ * What the kubelet's preemption expects a pod's end to free. It counts as in the eviction ranking: overhead only on top of a
+ * request above zero, and with pod-level resources only what those name (kubelet: GetResourceRequest).
  */
+export function freedBy(pod: Pod, resource: string): bigint {
+  return resource === 'pods' ? 1n : amountOf(resource, rankingRequest(asAllocated(pod), resource, 'kubelet'));
+}
+
+/** What a pod is let in with: one of `pods`, thousandths of cpu, else whole units, rounded up for the whole pod. */
 export function requestOf(pod: Pod, resource: string): bigint {
   return resource === 'pods' ? 1n : amountOf(resource, allocatedRequest(pod, resource));
 }

@@ -134,7 +134,7 @@ describe('oom_score_adj', () => {
     expect(scores({ spec: { containers: [container('a')] } })).toEqual([1000]);
     expect(scores(critical('system-node-critical', 2_000_001_000))).toEqual([-997]);
     expect(scores(critical('system-cluster-critical', 2_000_000_000))).toEqual([938]);
-    expect(scores(critical('system-node-critical'))).toEqual([938]);
+    expect(scores(critical('system-node-critical'))).toEqual([-997]);
     expect(scores(critical('system-node-critical', 1_999_999_999))).toEqual([938]);
   });
 

@@ -53,7 +53,11 @@ describe('critical, static and finished pods', () => {
     ['no priority', podOf(), false],
     ['just below the system priorities', podOf({ spec: { priority: 1_999_999_999 } }), false],
     ['the lowest system priority', podOf({ spec: { priority: 2_000_000_000 } }), true],
-    ['a class name alone', podOf({ spec: { priorityClassName: 'system-node-critical' } }), false],
+    [
+      'the name of a system class alone',
+      podOf({ spec: { priorityClassName: 'system-node-critical' } }),
+      true,
+    ],
     ['a static pod of priority 0', staticPod('a'), true],
     ['a mirror pod', mirrorPod('a'), true],
     ['a mirror pod that names no source', named('a', { annotations: { [MIRROR]: '' } }), true],
@@ -288,7 +292,7 @@ describe('what a pod is warned of', () => {
       {
         code: 'priority-not-resolved',
         message:
-          'pod kube-system/web: no priority is given for its priority class high, so 0 is taken; add the PriorityClass objects to the pods to have it resolved',
+          'pod kube-system/web: no priority is given for its priority class high, so 0 is taken, and it is evicted after pods of known priority; add the PriorityClass objects to the pods to have it resolved',
         cgroup: null,
         pod: 'kube-system/web',
       },

@@ -48,8 +48,8 @@ const ROWS: readonly Row[] = [
     undefined,
   ],
   [
-    'report 14: a pod with the name of a critical class alone',
-    { spec: { priorityClassName: 'system-node-critical' } },
+    'report 14: a pod with the name of a critical class and a priority of 0',
+    { spec: { priorityClassName: 'system-node-critical', priority: 0 } },
     NODEQOS,
     undefined,
   ],

@@ -27,7 +27,7 @@ describe('usage from the tree', () => {
       [`${CGROUP}/cgroup.procs`]: '1\n',
     };
     expect(usageOf(files)).toEqual({
-      usage: new Map([['u1', { memoryWorkingSetBytes: 70n, processCount: 7n }]]),
+      usage: new Map([['u1', { memoryWorkingSetBytes: 70n, processCount: 1n, taskCount: 7n }]]),
       warnings: [],
     });
   });

@@ -83,7 +83,7 @@ describe('nodeEyes', () => {
   it('measures pods that have a cgroup with processes in it', async () => {
     const usage = (await eyesOf()).usage([API, CACHE, NEW]);
     expect([...usage]).toEqual([
-      ['uid-api', { memoryWorkingSetBytes: 500n * MI, processCount: 7n }],
+      ['uid-api', { memoryWorkingSetBytes: 500n * MI, taskCount: 7n }],
       ['uid-cache', { memoryWorkingSetBytes: 60n * MI, processCount: 2n }],
     ]);
   });

@@ -169,13 +169,13 @@ describe('the wrong pod was expected to go', () => {
         .filter(({ critical }) => critical)
         .map(({ name }) => name)
         .toSorted(),
-    ).toEqual([...['critical', 'mirror', 'static']]);
+    ).toEqual(['by-class-only', 'critical', 'mirror', 'static']);
     expect(
       order
         .filter(({ evictable }) => evictable)
         .map(({ name }) => name)
         .toSorted(),
-    ).toEqual([...['by-class-only', 'from-api', 'nearly']]);
+    ).toEqual(['from-api', 'nearly']);
     expect(order).toHaveLength(6);
   });
 

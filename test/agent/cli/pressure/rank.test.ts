@@ -172,7 +172,7 @@ describe('rank', () => {
     expect(protecting.io.stdout).toContain(
       'When pid.available falls below its threshold, nobody may go:\n  shop/cache: passed',
     );
-    expect(protecting.io.stdout).toContain('2  shop/new    BestEffort           0          -  no');
+    expect(protecting.io.stdout).toContain('2  shop/new    BestEffort           0     -  no');
     const io = new RecordingIo();
     node.write({ 'none.json': '{"apiVersion":"v1","kind":"PodList","items":[]}' });
     expect(await runProgram(['rank', '--root', node.root, '--pods', node.path('none.json')], io)).toBe(0);

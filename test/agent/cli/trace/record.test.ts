@@ -60,7 +60,7 @@ describe('record', () => {
     expect(seen?.pods.map(({ name }) => name)).toEqual(['api', 'cache', 'new', 'vital']);
     expect(seen?.usage).toEqual(
       new Map([
-        ['uid-api', { memoryWorkingSetBytes: 500n * MI, processCount: 7n }],
+        ['uid-api', { memoryWorkingSetBytes: 500n * MI, taskCount: 7n }],
         ['uid-cache', { memoryWorkingSetBytes: 60n * MI, processCount: 2n }],
         ['uid-vital', { memoryWorkingSetBytes: 350n * MI }],
       ]),

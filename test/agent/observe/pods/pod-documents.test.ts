@@ -108,10 +108,10 @@ describe('priority classes beside pods', () => {
     expect(priorities(list(usual, high, ...pods))).toEqual([0, undefined, undefined]);
   });
 
-  it('bring the two classes of the system with them, without which these are not known', () => {
+  it('are not needed for the two classes of the system', () => {
     const pod = podDocument({ spec: { priorityClassName: 'system-node-critical' } });
     expect(priorities(list(high, pod))).toEqual([2_000_001_000]);
-    expect(priorities(list(pod))).toEqual([undefined]);
+    expect(priorities(list(pod))).toEqual([2_000_001_000]);
   });
 
   it('without name or value are passed over, with a broken value refused', () => {
