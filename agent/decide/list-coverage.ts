@@ -46,7 +46,8 @@ export function coverageWarnings(coverage: ListCoverage): readonly Warning[] {
     : [...foreignListWarnings(coverage), warning('pods-not-listed', incompleteList(length))];
 }
 
-function incompleteList(unlistedCount: number): string {
+/** The sentence for a list that lacks this many running pods. */
+export function incompleteList(unlistedCount: number): string {
   const pods = counted(BigInt(unlistedCount), 'pod runs here that is', 'pods run here that are');
   return `${pods} not in the list, and cannot be ranked or evicted; check that the list is whole and of this node (kubectl get pods --all-namespaces)`;
 }

@@ -11,6 +11,8 @@ export interface Observation {
   readonly pods: readonly Pod[];
   /** How old the list of pods is; absent: fresh. */
   readonly podsAgeMs?: number;
+  /** Why there is no newer list: its source does not answer, or the answer was rejected. */
+  readonly podsError?: string;
   /** undefined: no statistics of pods have been taken yet, so nobody can be ranked. */
   readonly usage: UsageByUid | undefined;
   readonly layout: FilesystemLayout;

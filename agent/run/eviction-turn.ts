@@ -321,6 +321,8 @@ export class EvictionTurn {
 }
 
 /** A list that nobody has given yet says of no pod that it is gone. */
-function listOf({ pods, ageMs }: Seen['pods']): Required<Pick<Observation, 'pods' | 'podsAgeMs'>> {
-  return pods === undefined ? { pods: [], podsAgeMs: Number.POSITIVE_INFINITY } : { pods, podsAgeMs: ageMs };
+function listOf({ pods, ageMs, lack }: Seen['pods']): Pick<Observation, 'pods' | 'podsAgeMs' | 'podsError'> {
+  const list =
+    pods === undefined ? { pods: [], podsAgeMs: Number.POSITIVE_INFINITY } : { pods, podsAgeMs: ageMs };
+  return lack === undefined ? list : { ...list, podsError: lack };
 }

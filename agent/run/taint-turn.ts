@@ -126,7 +126,7 @@ export class TaintTurn {
     const choice = chooseForTaints(due, {
       taints,
       victims: victimRules(policy, { pending, backOffUntilMs }),
-      because: stopped?.why ?? outdated(look.pods.ageMs, taintsAgeMs, policy.maxPodListAgeMs),
+      because: stopped?.why ?? outdated(look.pods, taintsAgeMs, policy.maxPodListAgeMs),
       isWanted: (order) =>
         look.eyes.isRunning(order.pod) &&
         (rules?.evictions === 'on' || this.#told.get(podKey(order.pod)) !== taintText(order.cause.taint)),
@@ -208,8 +208,12 @@ function figuresOf(
 }
 
 /** Pods may be others by now, and so may taints. */
-function outdated(podsAgeMs: number, taintsAgeMs: number, maxAgeMs: number): string | undefined {
-  if (podsAgeMs > maxAgeMs) return outdatedList(maxAgeMs);
+function outdated(
+  { ageMs, lack }: TaintTurnLook['pods'],
+  taintsAgeMs: number,
+  maxAgeMs: number,
+): string | undefined {
+  if (ageMs > maxAgeMs) return outdatedList(maxAgeMs, lack === undefined ? {} : { podsError: lack });
   return taintsAgeMs > maxAgeMs ? outdatedTaints(maxAgeMs) : undefined;
 }
 

@@ -55,13 +55,13 @@ describe('run --dry-run on a node that is short of memory', () => {
       ['dry-run', 'flour-report-28841760-kk8dp'],
     ]);
     const wanted = on.records('write');
-    expect(new Set(wanted.map(({ cgroup, file }) => `${String(cgroup)}/${String(file)}`)).size).toBe(18);
-    expect(wanted.map(({ outcome }) => outcome)).toEqual(Array(18).fill('wanted'));
+    expect(new Set(wanted.map(({ cgroup, file }) => `${String(cgroup)}/${String(file)}`)).size).toBe(16);
+    expect(wanted.map(({ outcome }) => outcome)).toEqual(Array(16).fill('wanted'));
     expect(on.records().map(({ kind }) => kind)).toEqual([
       'start',
       'condition',
       'eviction',
-      ...Array<string>(18).fill('write'),
+      ...Array<string>(16).fill('write'),
       'plan-applied',
       'stop',
     ]);

@@ -84,7 +84,7 @@ describe.concurrent('run --enforce and the limits of cgroups', () => {
       const steps = on.records('plan-applied').map(({ written }) => Number(written));
       // What two ticks have begun may end together; a single tick would have begun all of it.
       expect(steps.length).toBeGreaterThan(1);
-      expect(steps.reduce((sum, step) => sum + step, 0)).toBe(18);
+      expect(steps.reduce((sum, step) => sum + step, 0)).toBe(16);
       expect((await beside(['plan', '--root', on.node.root, '--check'])).status).toBe(0);
       expect(read(on, HIGH)).toBe(PLANNED_HIGH);
     }),

@@ -32,6 +32,18 @@ describe("a list that is not this node's", () => {
     }
   });
 
+  it.each([
+    [[runningPod('stranger', '5Gi')], /^there is no usable list of pods: .* it is another node's/],
+    [[], /^the list names none of the pods that run here$/],
+  ])('is the reason that the agent gives for evicting nobody: %#', async (pods, why) => {
+    const node = await BuiltNode.of({
+      pods: [WEB, DB],
+      kubelet: { evictionHard: { 'memory.available': '15Gi' } },
+    });
+    const records = await node.tick('--pods', node.list(pods));
+    expect(records.find(({ kind }) => kind === 'no-eviction')?.['why']).toMatch(why);
+  });
+
   it('is not an empty list on a node where nothing runs any more', async () => {
     const node = await protectedNode();
     for (const pod of ['web', 'db']) {
@@ -53,6 +65,15 @@ describe('an incomplete list', () => {
       expect(codes).not.toContain('pods-of-another-node');
     },
   );
+
+  it('is reported by record, and by a replay of its trace', async () => {
+    const node = await protectedNode();
+    const trace = node.path('trace.jsonl');
+    const recorded = await node.run('record', '--out', trace, '--duration', '0s', '--pods', node.list([WEB]));
+    for (const { warnings } of [recorded, await node.replay(trace)]) {
+      expect(warnings.join()).toContain('1 pod runs here that is not in the list');
+    }
+  });
 
   it('is recognised offline by the pods of a summary', async () => {
     const node = await protectedNode();

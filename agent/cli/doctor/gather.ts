@@ -92,6 +92,7 @@ export async function gatherFacts(args: DoctorArguments, env: Io['env']): Promis
       configuration: configuration.kubeletLook,
       ...present('version', node?.kubeletVersion),
       ...gateOf(configuration),
+      ...reservationOf(configuration),
       ...present('readOnlyPort', kubelet.readOnlyPort),
       credentials: credentialsOf(scene),
     },
@@ -114,6 +115,14 @@ function aliveOf({ root, processes }: DoctorScene): string | null | undefined {
 function gateOf({ kubelet }: LenientConfiguration): { readonly gate?: boolean } {
   if (kubelet.memoryQosGateStatedFalse) return { gate: false };
   return kubelet.memoryQosGateStatedTrue === true ? { gate: true } : {};
+}
+
+function reservationOf({ kubelet, kubeletLook }: LenientConfiguration): {
+  readonly reservesMemory?: boolean;
+} {
+  return kubeletLook.kind === 'valid'
+    ? { reservesMemory: kubelet.memoryReservationPolicy === 'TieredReservation' }
+    : {};
 }
 
 async function busOf(root: NodeRoot): Promise<Pick<SystemdFacts, 'bus'>> {

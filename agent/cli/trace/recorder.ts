@@ -1,15 +1,15 @@
-import { coverageWarnings } from '../../decide/list-coverage.ts';
+import { incompleteList } from '../../decide/list-coverage.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod } from '../../model/pod.ts';
 import { nodeEyes } from '../../observe/node-eyes.ts';
+import { unlistedPodCount } from '../../observe/pods/pods-in-tree.ts';
 import { type NodeRoot, openRoot, requireCgroup2 } from '../../observe/root.ts';
 import { systemClock } from '../../observe/system-clock.ts';
 import type { SeenPods } from '../../ports.ts';
 import { sayWarnings } from '../console/document.ts';
 import type { Io } from '../console/io.ts';
 import { loadConfiguration } from '../inputs/configuration.ts';
-import { coverageOf } from '../inputs/coverage.ts';
 import type { NodeInputs } from '../inputs/inputs.ts';
 import { type InputArguments, loadSetup, type NodeSetup } from '../inputs/node-setup.ts';
 import { podsNotKnown } from '../inputs/pod-input.ts';
@@ -51,10 +51,6 @@ export async function recorder(args: RecorderArguments, io: Io, nowMs: number): 
     throw first;
   }
   sayWarnings(io, [...setup.machineWarnings, ...watched.warnings(), ...setup.driverWarnings]);
-  sayWarnings(
-    io,
-    coverageWarnings(coverageOf({ root, layout: setup.layout, pods: first, podsRead: undefined })),
-  );
   await summary?.first();
   const pods = watched.list;
   const look =
@@ -67,7 +63,15 @@ export async function recorder(args: RecorderArguments, io: Io, nowMs: number): 
       const seen = orNothing(() => look(list, nowMs), io);
       if (seen === undefined) return undefined;
       if (seen.layout !== 'single') io.warn(OTHER_FILESYSTEMS);
-      return { ...seen, atMs: nowMs, pods: list, ...(ageMs === 0 ? {} : { podsAgeMs: ageMs }) };
+      const unlistedPods = unlistedPodCount(list, { tree: root.cgroups, layout: setup.layout });
+      if (unlistedPods > 0) io.warn(incompleteList(unlistedPods));
+      return {
+        ...seen,
+        atMs: nowMs,
+        pods: list,
+        ...(unlistedPods === 0 ? {} : { unlistedPods }),
+        ...(ageMs === 0 ? {} : { podsAgeMs: ageMs }),
+      };
     },
   };
 }

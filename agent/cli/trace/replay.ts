@@ -1,5 +1,6 @@
 import { credibleReadings, credibleUsage, memoryCapacityIn } from '../../decide/credible.ts';
 import { type EvictionPolicy, evictionPolicy } from '../../decide/eviction/policy.ts';
+import { incompleteList } from '../../decide/list-coverage.ts';
 import type { Compatibility } from '../../decide/resources.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import type { Observation } from '../../model/observation.ts';
@@ -114,6 +115,8 @@ function replayPart(part: TraceLines, reader: TraceReader, output: ReplayOutput,
   for (const [index, line] of lines.entries()) {
     const observation = observationOf(line, firstNumber + index, reader, isTorn ? io : undefined);
     if (observation !== undefined) {
+      const { unlistedPods = 0 } = observation;
+      if (unlistedPods > 0) io.warn(`when it was recorded: ${incompleteList(unlistedPods)}`);
       output.look(observation);
       observations += 1;
     }

@@ -117,6 +117,8 @@ export interface KubeletFacts {
   readonly version?: string;
   /** featureGates.MemoryQoS; absent: not stated. */
   readonly gate?: boolean;
+  /** Whether its own memoryReservationPolicy is TieredReservation; absent: its configuration could not be read. */
+  readonly reservesMemory?: boolean;
   /** Absent: off. */
   readonly readOnlyPort?: number;
   /** Credentials for the kubelet's authenticated port and for the API server, each with whether it can be read. */

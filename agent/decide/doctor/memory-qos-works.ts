@@ -3,7 +3,7 @@ import type { AncestorProtection, DoctorFacts } from './facts.ts';
 import { WITHOUT_LIVELOCK } from './kernel-checks.ts';
 import { isAtLeast, kernelVersion } from './kernel-version.ts';
 import { type DoctorWork, type Job, no, partly, yes } from './work.ts';
-import { kubeletMayWrite } from './writer-checks.ts';
+import { kubeletMayWrite, kubeletRewrites } from './writer-checks.ts';
 
 const PLAN: Job = { id: 'memory-qos-plan', title: 'Memory QoS: plan' };
 const WRITES: Job = { id: 'memory-qos-writes', title: 'Memory QoS: writes' };
@@ -111,7 +111,9 @@ function isUnprotected({ min, low }: AncestorProtection): boolean {
 function driftWork(facts: DoctorFacts, writes: DoctorWork): DoctorWork {
   if (writes.works === 'no') return no(DRIFT, writes.because);
   const others = [
-    ...(kubeletMayWrite(facts) && facts.kubelet.alive !== undefined ? ['the kubelet'] : []),
+    ...(kubeletMayWrite(facts) && kubeletRewrites(facts.kubelet) && facts.kubelet.alive !== undefined
+      ? ['the kubelet']
+      : []),
     ...((facts.writers.units ?? []).length > 0 ? ['systemd'] : []),
     ...(facts.writers.agents ?? []).filter(({ does }) => does === 'limits').map(({ name }) => name),
   ];

@@ -35,9 +35,22 @@ export function kubeletMayWrite({ kubelet }: Pick<DoctorFacts, 'kubelet'>): bool
 /** The version from which the gate is on unless it is said to be false (KEP-2570). */
 const ON_FROM_MINOR = 37;
 
-function isOffByVersion({ gate, version }: KubeletFacts): boolean {
+function minorOf(version: string | undefined): number | undefined {
   const [, minor] = /^v?1\.(\d{1,4})(?:\D|$)/.exec(version ?? '') ?? [];
-  return gate === undefined && minor !== undefined && Number(minor) < ON_FROM_MINOR;
+  return minor === undefined ? undefined : Number(minor);
+}
+
+function isOffByVersion({ gate, version }: KubeletFacts): boolean {
+  return gate === undefined && (minorOf(version) ?? ON_FROM_MINOR) < ON_FROM_MINOR;
+}
+
+/**
+ * Whether a kubelet with the gate on rewrites the sums each minute: from 1.37 on only under TieredReservation. Of unknown
+ * version, it can be an older one only where the gate is stated.
+ */
+export function kubeletRewrites({ gate, version, reservesMemory }: KubeletFacts): boolean {
+  const mayBeOlder = gate === true && (minorOf(version) ?? 0) < ON_FROM_MINOR;
+  return reservesMemory !== false || mayBeOlder;
 }
 
 function kubeletCheck({ kubelet }: DoctorFacts): DoctorCheck {
@@ -45,6 +58,12 @@ function kubeletCheck({ kubelet }: DoctorFacts): DoctorCheck {
   if (gate === false) return fine(KUBELET, 'its gate is false: it leaves memory.min, low and high alone');
   if (alive === null) return fine(KUBELET, 'no kubelet lives here');
   if (isOffByVersion(kubelet)) return fine(KUBELET, `its gate is off, as ${version ?? ''} has it by default`);
+  if (!kubeletRewrites(kubelet)) {
+    return fine(
+      KUBELET,
+      'its memoryReservationPolicy is None: it writes limits only when it starts, and when it creates or resizes a container',
+    );
+  }
   const found =
     gate === true
       ? 'its gate is on, by KubeletConfiguration'

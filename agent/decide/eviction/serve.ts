@@ -118,7 +118,8 @@ function serveThreshold(threshold: Threshold, context: ChoiceContext): Served {
     };
   }
   if (typeof blockedBy === 'object' && typeof blockedBy.by === 'object') return nobody(...limited);
-  const why = blockedBy === undefined ? allPassedOver(ranking, rules) : blockedBecause(blockedBy, state);
+  const why =
+    blockedBy === undefined ? allPassedOver(ranking, rules, observation) : blockedBecause(blockedBy, state);
   return nobody({ signal, why }, ...limited);
 }
 
@@ -135,7 +136,7 @@ function whyNobody(
   if (isCovered(threshold, { reading, pending, layout }))
     return { why: coveredBy(pending), waitsFor: 'release' };
   if ((observation.podsAgeMs ?? 0) > policy.maxPodListAgeMs)
-    return { why: outdatedList(policy.maxPodListAgeMs) };
+    return { why: outdatedList(policy.maxPodListAgeMs, observation) };
   return nodeLimit(state.recent, observation, policy);
 }
 

@@ -1,5 +1,6 @@
 import { formatDuration } from '../../../config/numbers/duration.ts';
 import type { PendingRelease, Withheld } from '../../model/eviction.ts';
+import type { Observation } from '../../model/observation.ts';
 import type { Candidate, RankingRules } from '../candidate.ts';
 import { isCritical } from '../critical.ts';
 import { criticalGroup, passedOverBecause } from '../victims.ts';
@@ -13,8 +14,15 @@ export const NO_STATISTICS = 'there are no statistics of the pods yet';
 /**
  * The pods may be others by now. None of the sentences changes from look to look without a cause, so that each is told once.
  */
-export function outdatedList(maxPodListAgeMs: number): string {
-  return `the list of pods is older than ${formatDuration(maxPodListAgeMs)}`;
+export function outdatedList(
+  maxPodListAgeMs: number,
+  { podsAgeMs, podsError }: Pick<Observation, 'podsAgeMs' | 'podsError'>,
+): string {
+  const what =
+    podsAgeMs === Number.POSITIVE_INFINITY
+      ? 'there is no usable list of pods'
+      : `the list of pods is older than ${formatDuration(maxPodListAgeMs)}`;
+  return podsError === undefined ? what : `${what}: ${podsError}`;
 }
 
 /** Enough is on its way. */
@@ -27,8 +35,16 @@ export function coveredBy(pending: readonly PendingRelease[]): string {
 }
 
 /** Everybody on the node is passed over; how many for which reason. */
-export function allPassedOver(candidates: readonly Candidate[], rules: RankingRules): string {
-  if (candidates.length === 0) return 'there is no pod on this node';
+export function allPassedOver(
+  candidates: readonly Candidate[],
+  rules: RankingRules,
+  { unlistedPods = 0 }: Observation,
+): string {
+  if (candidates.length === 0) {
+    return unlistedPods === 0
+      ? 'there is no pod on this node'
+      : 'the list names none of the pods that run here';
+  }
   const counts = new Map<string, number>();
   for (const candidate of candidates) {
     const kind = kindOf(candidate, rules);

@@ -4,6 +4,19 @@ import { type FactsChange, toldOf } from '../../../fakes/doctor-facts.ts';
 const ALIVE = 'process 812 is a kubelet';
 
 describe('who else writes', () => {
+  it.each([
+    ['ok', { version: 'v1.37.0', reservesMemory: false }],
+    ['ok', { version: 'v1.37.0', gate: true, reservesMemory: false }],
+    ['ok', { version: undefined, reservesMemory: false }],
+    ['warning', { version: 'v1.37.0', reservesMemory: true }],
+    ['warning', { version: 'v1.35.0', gate: true, reservesMemory: false }],
+    ['warning', { version: undefined, gate: true, reservesMemory: false }],
+  ])('warns of a kubelet only where it writes periodically: %s for %o', (verdict, kubelet) => {
+    expect(toldOf('kubelet-memory-qos', { kubelet: { alive: ALIVE, ...kubelet } })).toMatch(
+      new RegExp(`^${verdict}:`),
+    );
+  });
+
   it.each<[string, string, FactsChange, string]>([
     ['no kubelet', 'kubelet-memory-qos', {}, 'ok: no kubelet lives here'],
     [
