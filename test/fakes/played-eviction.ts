@@ -10,6 +10,8 @@ export const POD = '/api/v1/namespaces/shop/pods/cache';
 export const TOLD = answered({ kind: 'Status', status: 'Success' }, 201);
 export const GONE = podNotFound('cache');
 export const NEEDED = 'The disruption budget cache needs 2 healthy pods and has 2 currently';
+export const REMEDY =
+  "eviction.budgetRefused: delete would end it, as the kubelet's own evictions ignore budgets";
 export const BUDGET = refusal(429, {
   reason: 'TooManyRequests',
   message: "Cannot evict pod as it would violate the pod's disruption budget.",

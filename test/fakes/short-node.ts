@@ -18,6 +18,10 @@ export class ShortNode {
   /** undefined: the tree has no cgroup of any pod. */
   inode: bigint | undefined = 7n;
   evictor: Evictor;
+  fallbacks: readonly Evictor[] = [];
+  policy = policyOf([hard('memory.available', '100Mi')]);
+  stopFile: string | undefined;
+  unlistedPods = 0;
   saved: readonly PendingRelease[] = [];
   readonly turn: EvictionTurn;
 
@@ -34,6 +38,7 @@ export class ShortNode {
           return Promise.resolve(undefined);
         },
       },
+      stopFile: () => this.stopFile,
       trace: () => undefined,
       wake: () => undefined,
       signal: new AbortController().signal,
@@ -46,7 +51,8 @@ export class ShortNode {
     const atMs = this.clock.nowMs();
     const eyes = this.#eyes();
     const rules = {
-      policy: policyOf([hard('memory.available', '100Mi')]),
+      policy: this.policy,
+      fallbacks: this.fallbacks,
       evictor: this.evictor,
       evictions: 'on',
       maxSampleAgeMs: 3000,
@@ -80,6 +86,7 @@ export class ShortNode {
       }),
       pods: () => ({ pods: this.pods, ageMs: 0 }),
       usage: () => usage,
+      unlistedPods: () => this.unlistedPods,
       isRunning: () => true,
       placeOf,
     };

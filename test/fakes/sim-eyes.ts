@@ -1,3 +1,5 @@
+import { asAllocated } from '../../agent/decide/allocated.ts';
+import { withoutHugepages } from '../../agent/decide/hugepages.ts';
 import type { FilesystemLayout, SignalReading } from '../../agent/model/node.ts';
 import type { Pod, PodUsage, UsageByUid } from '../../agent/model/pod.ts';
 import type { NodeEyes, PodLook, PodPlace, SignalLook } from '../../agent/ports.ts';
@@ -21,6 +23,8 @@ export class SimSight {
   /** What the source of pods answers; undefined until it does for the first time. */
   listed: readonly Pod[] | undefined;
   listFails = false;
+  /** The stop file exists. */
+  isStopped = false;
   /** Nothing of the pods' usage can be read. */
   usageFails = false;
   /** The same pods in the other order, for an agent to which that must not matter. */
@@ -33,12 +37,22 @@ export interface Seen {
   readonly signals: { readonly look: SignalLook; readonly atMs: number }[];
   pods: PodLook | undefined;
   usage: UsageByUid | undefined;
+  unlistedPods: number;
+  isStopped: boolean;
   /** When somebody looked where a pod is. */
   readonly placedAtMs: Map<Pod, number>;
 }
 
 export function nothingSeen(): Seen {
-  return { atMs: undefined, signals: [], pods: undefined, usage: undefined, placedAtMs: new Map() };
+  return {
+    atMs: undefined,
+    signals: [],
+    pods: undefined,
+    usage: undefined,
+    unlistedPods: 0,
+    isStopped: false,
+    placedAtMs: new Map(),
+  };
 }
 
 interface EyesParts {
@@ -46,6 +60,7 @@ interface EyesParts {
   readonly sight: SimSight;
   readonly time: SimTime;
   readonly lifeline: Lifeline;
+  readonly broken: (sentence: string) => void;
 }
 
 const LAYOUT: FilesystemLayout = 'single';
@@ -84,7 +99,7 @@ export class SimEyes implements NodeEyes {
         this.#goodAtMs = nowMs;
         if (listed !== this.#listOf) {
           this.#listOf = listed;
-          this.#list = isReversed ? listed?.toReversed() : listed;
+          this.#list = (isReversed ? listed?.toReversed() : listed)?.map(asAllocated);
         }
       }
       const look = {
@@ -107,8 +122,34 @@ export class SimEyes implements NodeEyes {
         }
       }
       this.seen.usage = usage;
+      this.seen.unlistedPods = this.unlistedPods(pods);
       return usage;
     });
+  }
+
+  unlistedPods(pods: readonly Pod[]): number {
+    const listed = new Set(pods.map(({ cgroupUid }) => cgroupUid));
+    return this.#parts.node.cgroups.filter(
+      ({ pod, isPopulated }) => isPopulated && !listed.has(pod.cgroupUid),
+    ).length;
+  }
+
+  stopFile(): string | undefined {
+    this.seen.isStopped = this.#parts.sight.isStopped;
+    return this.seen.isStopped ? '/state/stop-evictions' : undefined;
+  }
+
+  /** The counters show huge pages as free; the agent's own rule has to get from them to what is really left. */
+  #available(signal: SimSignal): bigint {
+    const { node, broken } = this.#parts;
+    const [left, reservedBytes, capacity] = [node.available(signal), node.reserved(signal), CAPACITY[signal]];
+    if (reservedBytes === 0n) return left;
+    const counted = new Map([[signal, { available: left + reservedBytes, capacity, source: 'counters' }]]);
+    const seen =
+      withoutHugepages(counted, { reservedBytes, memoryCapacityBytes: capacity }).get(signal)?.available ??
+      capacity;
+    if (left > 0n ? seen !== left : seen > 0n) broken(`${seen} bytes count as available where ${left} are`);
+    return seen;
   }
 
   isRunning(pod: Pod): boolean {
@@ -125,16 +166,16 @@ export class SimEyes implements NodeEyes {
   }
 
   #reading(signal: SimSignal, nowMs: number): SignalReading | undefined {
-    const { node, sight } = this.#parts;
+    const { sight } = this.#parts;
     const sampling = sight.sampling.get(signal) ?? 'live';
     if (sampling === 'absent') return undefined;
     const reading = { capacity: CAPACITY[signal], source: 'the simulation' };
-    if (sampling === 'timeless') return { ...reading, available: node.available(signal) };
+    if (sampling === 'timeless') return { ...reading, available: this.#available(signal) };
     const before = sight.samples.get(signal);
     const isKept =
       before !== undefined &&
       (sampling === 'frozen' || (sampling === 'sampled' && nowMs - before.atMs < sight.samplePeriodMs));
-    const sample = isKept ? before : { available: node.available(signal), atMs: nowMs };
+    const sample = isKept ? before : { available: this.#available(signal), atMs: nowMs };
     sight.samples.set(signal, sample);
     return { ...reading, ...sample };
   }

@@ -115,6 +115,8 @@ export class SimNode {
   };
   /** How long the node's memory stays taken after those who had it have ended. */
   sumsLagMs = 0;
+  /** Memory that is in no working set and that nobody can have. */
+  hugepagesBytes = 0n;
   #inode = 100n;
   readonly #limits = new Map<string, LimitGroup>();
 
@@ -178,12 +180,16 @@ export class SimNode {
   }
 
   available(signal: SimSignal): bigint {
-    return CAPACITY[signal] - this.others[signal] - this.#takenByPods(signal);
+    return CAPACITY[signal] - this.others[signal] - this.#takenByPods(signal) - this.reserved(signal);
+  }
+
+  reserved(signal: SimSignal): bigint {
+    return signal === 'memory.available' ? this.hugepagesBytes : 0n;
   }
 
   /** Turns what others take, so that so much is left. */
   leave(signal: SimSignal, available: bigint): void {
-    this.others[signal] = CAPACITY[signal] - this.#takenByPods(signal) - available;
+    this.others[signal] = CAPACITY[signal] - this.#takenByPods(signal) - this.reserved(signal) - available;
   }
 
   /** So many bytes of memory more are taken by none of the pods. */

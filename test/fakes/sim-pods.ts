@@ -42,6 +42,20 @@ const TEMPERS = [
   [1, 'undying'],
 ] as const satisfies readonly (readonly [number, Temper])[];
 
+/** The ReplicaSets of the node. */
+export const OWNERS = ['web', 'worker', 'db'] as const;
+
+/** The pod with another memory request in its spec, which the kubelet has not granted. */
+export function resizing(pod: Pod, memory: string): Pod {
+  const [wanted] = podOf({ spec: { containers: [container('main', { memory })] } }).containers;
+  const containers = pod.containers.map((one) => ({
+    ...one,
+    requests: new Map([...one.requests, ...(wanted?.requests ?? [])]),
+    allocatedRequests: one.allocatedRequests ?? one.requests,
+  }));
+  return { ...pod, containers };
+}
+
 /** A pod with the serial number in its name; two may share a name. */
 export function randomPod(random: SimRandom, serial: number, name = `p${serial}`): Pod {
   const standing: Standing = random.weighted(STANDINGS, 'ordinary');
@@ -54,6 +68,9 @@ export function randomPod(random: SimRandom, serial: number, name = `p${serial}`
     name,
     namespace: standing === 'in-protected-namespace' ? 'kept' : `n${random.whole(1, 2)}`,
     ...(standing === 'without-uid' ? {} : { uid }),
+    ownerReferences: random.chance(0.6)
+      ? [{ kind: 'ReplicaSet', name: random.pick(OWNERS) ?? '', controller: true }]
+      : [],
     annotations: annotationsOf(standing, uid),
     labels: standing === 'labelled' ? { keep: 'yes' } : { keep: 'no' },
   };

@@ -5,7 +5,7 @@ import type { Pod } from '../../agent/model/pod.ts';
 import type { Evictor } from '../../agent/ports.ts';
 import { hard } from '../fakes/eviction.ts';
 import type { FakeClock } from '../fakes/fake-clock.ts';
-import { BUDGET, NEEDED } from '../fakes/played-eviction.ts';
+import { BUDGET, NEEDED, REMEDY } from '../fakes/played-eviction.ts';
 import { podOf } from '../fakes/pods.ts';
 import { answered, podNotFound, type ScriptedAnswer, ScriptedApi } from '../fakes/scripted-api.ts';
 import { ShortNode } from '../fakes/short-node.ts';
@@ -32,7 +32,7 @@ function nodeWith(answer: (request: string) => ScriptedAnswer): { node: ShortNod
 }
 
 describe('a budget that refuses the first to go', () => {
-  it('makes the next one go in the next look, and the first is passed over for the back-off', async () => {
+  it('makes the next one go in the next look, and the first is requested again when no other is left', async () => {
     const { node } = nodeWith((request) => {
       if (request === 'POST web/eviction') return BUDGET;
       return request.startsWith('POST') ? answered({}, 201) : podNotFound('x');
@@ -50,17 +50,16 @@ describe('a budget that refuses the first to go', () => {
     node.available = '99Mi';
     await node.look(15);
     node.pods = [pod('web')];
-    await node.look(30);
-    await node.look(59);
+    await node.look(16);
     expect(node.told).toEqual([
       'evicting web',
-      `refused web: a PodDisruptionBudget refuses it: ${NEEDED}`,
+      `refused web: a PodDisruptionBudget refuses it: ${NEEDED}; ${REMEDY}`,
       'evicting db',
       'gone db',
       'evicting job',
       'gone job',
     ]);
-    await node.look(62);
+    await node.look(30);
     expect(node.told.slice(6)).toEqual(['evicting web']);
     const second = node.events.find((event) => event.kind === 'evicting' && event.order.pod.name === 'db');
     expect(second?.kind === 'evicting' ? second.order.candidates : []).toMatchObject([

@@ -154,7 +154,9 @@ describe('an eviction that fails', () => {
     expect(story.failed).toEqual([]);
     expect(story.look(62, low, { pods }).evict).toEqual(EVICTS('c'));
     expect(story.look(90.999, low, { pods: [A] }).evict).toEqual([]);
-    expect(story.withheld).toEqual({ 'memory.available': 'no pod may be evicted (1 evicted a moment ago)' });
+    expect(story.withheld['memory.available']).toMatch(
+      /^default\/a is first in line.*still there 30 s after/,
+    );
     expect(story.look(91, low, { pods: [A] }).evict).toEqual(EVICTS('a'));
   });
   it('a soft one has the grace that it was given', () => {
@@ -168,26 +170,29 @@ describe('an eviction that fails', () => {
     ]);
   });
   it.each([
-    ['refused', { kind: 'refused', why: 'another inode' }],
-    ['still there', { kind: 'still-there', why: 'a process does not die' }],
-  ] as const)('%s: the next pod at the next look, and the first after the back-off', (_, outcome) => {
-    const story = new Story(policyOf(THRESHOLDS, { backOffMs: 10_000 }));
-    const low = { 'memory.available': '600Mi' } as const;
-    story.look(0, low, { pods: [A, B] });
-    story.end(1, outcome);
-    expect(story.look(2, low, { pods: [A, B] }).evict).toEqual(EVICTS('b'));
-    expect(story.orders[0]?.candidates.map(({ name, why }) => [name, why])).toEqual([
-      [
-        'a',
-        'passed over: an eviction of it has just ended (eviction.backOff); uses 500Mi, all of it over, since it requests none; priority 0',
-      ],
-      ['b', 'uses 400Mi, all of it over, since it requests none; priority 0; first to go'],
-    ]);
-    // Less than what comes back of the other.
-    const lower = { 'memory.available': '599Mi' } as const;
-    expect(story.look(10.999, lower, { pods: [A] }).evict).toEqual([]);
-    expect(story.look(11, lower, { pods: [A] }).evict).toEqual(EVICTS('a'));
-  });
+    ['refused', { kind: 'refused', why: 'another inode' }, 6],
+    ['still there', { kind: 'still-there', why: 'a process does not die' }, 11],
+  ] as const)(
+    '%s: the next pod at the next look, and the first again after its pause',
+    (_, outcome, againAt) => {
+      const story = new Story(policyOf(THRESHOLDS, { backOffMs: 10_000 }));
+      const low = { 'memory.available': '600Mi' } as const;
+      story.look(0, low, { pods: [A, B] });
+      story.end(1, outcome);
+      expect(story.look(2, low, { pods: [A, B] }).evict).toEqual(EVICTS('b'));
+      expect(story.orders[0]?.candidates.map(({ name, why }) => [name, why])).toEqual([
+        [
+          'a',
+          'passed over: an eviction of it has just ended (eviction.backOff); uses 500Mi, all of it over, since it requests none; priority 0',
+        ],
+        ['b', 'uses 400Mi, all of it over, since it requests none; priority 0; first to go'],
+      ]);
+      // Less than what comes back of the other.
+      const lower = { 'memory.available': '599Mi' } as const;
+      expect(story.look(againAt - 0.001, lower, { pods: [A] }).evict).toEqual([]);
+      expect(story.look(againAt, lower, { pods: [A] }).evict).toEqual(EVICTS('a'));
+    },
+  );
   it('a back-off ends with the pod: one that is listed anew is a new pod', () => {
     const story = new Story(policyOf(THRESHOLDS));
     const low = { 'memory.available': '600Mi' } as const;

@@ -13,7 +13,7 @@ describe('an agent on a node with a NoExecute taint', () => {
     node.taints = [GONE];
     await node.look(1000);
     await node.look(2000);
-    expect(node.targets).toEqual([
+    expect(node.targets).toMatchObject([
       { pod: pod('web'), place: { cgroup: 'kubepods/poduid-web', inode: 7n }, gracePeriodSeconds: 7 },
     ]);
     const message = 'The node has the taint gone:NoExecute, which the pod does not tolerate.';
@@ -259,7 +259,11 @@ describe('who goes for a taint, one a look', () => {
     expect(node.evicted).toEqual(['web']);
     await node.look(60_000);
     expect(node.evicted).toEqual(['web', 'web']);
-    expect(node.told).toEqual(['refused web']);
+    expect(node.told).toEqual([
+      'refused web',
+      'trouble default/web was not evicted: no',
+      'over default/web was not evicted: no',
+    ]);
   });
 });
 

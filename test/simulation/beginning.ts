@@ -39,10 +39,16 @@ export function faultsOfSeeingThrough(
 ): readonly string[] {
   const name = nameOf(target.pod);
   const why = whyNot({ ...target.pod, terminating: false }, rules.policy);
+  const isByUid = rules.evictor.name === 'api';
+  const isOnlyWaiting = isByUid && target.pod.terminating;
   const isOnRecord = recorded !== undefined && recorded.atMs >= stored.evictedAtMs;
   return [
-    ...when(why !== undefined, why ?? ''),
-    ...when(stored.unfinished?.place?.inode !== target.place?.inode, 'its cgroup is not that of then'),
+    ...when(why !== undefined && !isOnlyWaiting, why ?? ''),
+    ...when(seen.isStopped && !isOnlyWaiting, 'the stop file exists'),
+    ...when(
+      !isByUid && stored.unfinished?.place?.inode !== target.place?.inode,
+      'its cgroup is not that of then',
+    ),
     ...when(isOver(stored, seen.atMs ?? 0), 'its time is over'),
     ...when(!isOnRecord, 'it is on no record'),
   ].map((fault) => `the eviction of ${name} is seen through: ${fault}`);

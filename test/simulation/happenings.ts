@@ -2,18 +2,21 @@ import type { Pod } from '../../agent/model/pod.ts';
 import { amountIn } from '../../config/numbers/percent.ts';
 import type { Threshold } from '../../config/signal.ts';
 import { MI } from '../fakes/ranking.ts';
+import { API_TROUBLES, type SimApi } from '../fakes/sim-api.ts';
 import type { Sampling, SimSight } from '../fakes/sim-eyes.ts';
 import { CAPACITY, SIM_SIGNALS, type SimCgroup, type SimNode, type SimSignal } from '../fakes/sim-node.ts';
-import { randomInside, randomPod } from '../fakes/sim-pods.ts';
+import { OWNERS, randomInside, randomPod, resizing } from '../fakes/sim-pods.ts';
 import type { SimRandom } from '../fakes/sim-random.ts';
 import type { SimTime } from '../fakes/sim-time.ts';
-import { nameOf, storageLimitBytes } from './pod-rules.ts';
+import { nameOf, requestBytes, storageLimitBytes } from './pod-rules.ts';
 
 interface WorldParts {
   readonly random: SimRandom;
   readonly time: SimTime;
   readonly node: SimNode;
   readonly sight: SimSight;
+  readonly api: SimApi;
+  readonly count: (what: string) => void;
   /** The thresholds that are in force, and what pods that were told to go still hold: numbers worth coming close to. */
   readonly thresholds: () => readonly Threshold[];
   readonly comingBack: (signal: SimSignal) => bigint;
@@ -35,103 +38,40 @@ export class World {
   #serial = 0;
   /** The pods that should run, as whoever owns them says. */
   #wanted: Pod[] = [];
+  /** The pod that every list lacks. */
+  #unlisted: string | undefined;
   #olderLists: (readonly Pod[])[] = [];
   readonly #steps: readonly (readonly [number, () => void])[];
 
   constructor(parts: WorldParts) {
     this.#parts = parts;
     this.#steps = [
-      [
-        3,
-        () => {
-          this.#squeeze();
-        },
-      ],
-      [
-        3,
-        () => {
-          this.#relax();
-        },
-      ],
-      [
-        2,
-        () => {
-          this.#start();
-        },
-      ],
-      [
-        0.7,
-        () => {
-          this.#fill();
-        },
-      ],
-      [
-        3,
-        () => {
-          this.#grow();
-        },
-      ],
-      [
-        1,
-        () => {
-          this.#finish();
-        },
-      ],
-      [
-        1,
-        () => {
-          this.#terminate();
-        },
-      ],
-      [
-        1,
-        () => {
-          this.#makeAgain();
-        },
-      ],
-      [
-        1,
-        () => {
-          this.#replace();
-        },
-      ],
-      [
-        1,
-        () => {
-          this.#resample();
-        },
-      ],
-      [
-        0.5,
-        () => {
-          this.#failList();
-        },
-      ],
-      [
-        0.4,
-        () => {
-          this.#olderList();
-        },
-      ],
-      [
-        0.3,
-        () => {
-          this.#loseUsage();
-        },
-      ],
-      [
-        0.5,
-        () => {
-          this.#loseMeasure();
-        },
-      ],
-      [
-        3,
-        () => {
-          this.#tidy();
-        },
-      ],
+      [3, this.#squeeze.bind(this)],
+      [3, this.#relax.bind(this)],
+      [2, this.#start.bind(this)],
+      [0.7, this.#fill.bind(this)],
+      [3, this.#grow.bind(this)],
+      [1, this.#finish.bind(this)],
+      [1, this.#terminate.bind(this)],
+      [1, this.#makeAgain.bind(this)],
+      [1, this.#replace.bind(this)],
+      [1, this.#resample.bind(this)],
+      [0.5, this.#failList.bind(this)],
+      [0.4, this.#olderList.bind(this)],
+      [0.3, this.#loseUsage.bind(this)],
+      [0.5, this.#loseMeasure.bind(this)],
+      [3, this.#tidy.bind(this)],
+      [0.5, this.#troubleApi.bind(this)],
+      [0.5, this.#changeBudget.bind(this)],
+      [1, this.#resize.bind(this)],
+      [0.3, this.#reserveHugepages.bind(this)],
+      [0.3, this.#unlist.bind(this)],
+      [0.1, this.#touchStopFile.bind(this)],
     ];
+    parts.api.pods = () => this.#wanted;
+    parts.api.terminate = (pod) => {
+      this.#deleted(pod);
+    };
     for (let count = 0; count < 2 * FEWEST_PODS; count += 1) this.#start();
     this.#publish();
   }
@@ -151,7 +91,7 @@ export class World {
   #publish(): void {
     const { sight } = this.#parts;
     if (sight.listed !== undefined) this.#olderLists = [...this.#olderLists.slice(-3), sight.listed];
-    sight.listed = [...this.#wanted];
+    sight.listed = this.#wanted.filter((pod) => nameOf(pod) !== this.#unlisted);
   }
 
   #start(): void {
@@ -161,6 +101,73 @@ export class World {
     const pod = randomPod(random, this.#serial);
     this.#wanted.push(pod);
     if (random.chance(0.95)) node.make(pod, randomInside(random));
+  }
+
+  #troubleApi(): void {
+    const { random, api, time } = this.#parts;
+    api.trouble = random.pick(API_TROUBLES);
+    time.in(random.pick([1000, 5000, 20_000, 60_000]) ?? 0, () => {
+      api.trouble = undefined;
+    });
+  }
+
+  #changeBudget(): void {
+    const { random, api } = this.#parts;
+    const owner = random.pick(OWNERS) ?? '';
+    if (!api.budgets.delete(owner)) api.budgets.add(owner);
+  }
+
+  /** The API server has accepted an eviction: the kubelet ends the pod, and its controller sends another to this node. */
+  #deleted(pod: Pod): void {
+    const { random, node, time, count } = this.#parts;
+    this.#put(pod, { ...pod, terminating: true });
+    this.#publish();
+    time.in(node.of(pod)?.temper === 'undying' ? 120_000 : random.whole(1, 8) * 500, () => {
+      this.#wanted = this.#wanted.filter((one) => nameOf(one) !== nameOf(pod));
+      node.remove(node.cgroupOf(pod) ?? '');
+      if (pod.controllerName !== undefined) {
+        count('successor');
+        this.#serial += 1;
+        const uid = `u${this.#serial}`;
+        const successor = { ...pod, name: `p${this.#serial}`, uid, cgroupUid: uid };
+        this.#wanted.push(successor);
+        node.make(successor, randomInside(random));
+      }
+      this.#publish();
+    });
+  }
+
+  #resize(): void {
+    const { random, count } = this.#parts;
+    const pod = random.pick(
+      this.#wanted.filter((one) => !one.terminating && requestBytes(one, 'memory') > 0n),
+    );
+    if (pod === undefined) return;
+    count('resize');
+    this.#put(pod, resizing(pod, random.pick(['1Mi', '100Gi']) ?? '1Mi'));
+  }
+
+  #reserveHugepages(): void {
+    const { random, node, count } = this.#parts;
+    count('huge pages');
+    node.hugepagesBytes = BigInt(random.whole(0, 4)) * 256n * MI;
+  }
+
+  #unlist(): void {
+    const { random, time } = this.#parts;
+    const pod = random.pick(this.#wanted);
+    this.#unlisted = pod && nameOf(pod);
+    time.in(random.whole(1, 30) * 1000, () => {
+      this.#unlisted = undefined;
+    });
+  }
+
+  #touchStopFile(): void {
+    const { random, sight, time } = this.#parts;
+    sight.isStopped = true;
+    time.in(random.whole(1, 20) * 1000, () => {
+      sight.isStopped = false;
+    });
   }
 
   #squeeze(): void {

@@ -31,9 +31,9 @@ export function whyNot(pod: Pod, { protected: kept }: EvictionPolicy): string | 
   return undefined;
 }
 
-/** The pods of the simulation have one container. */
+/** The pods of the simulation have one container. What the kubelet has allocated counts, not a resize that waits. */
 export function requestBytes({ containers }: Pod, resource: string): bigint {
-  const request = containers[0]?.requests.get(resource);
+  const request = (containers[0]?.allocatedRequests ?? containers[0]?.requests)?.get(resource);
   return request === undefined ? 0n : quantityToInteger(request);
 }
 

@@ -23,6 +23,7 @@ export const POLICIES: readonly EvictionPolicy[] = [
     protected: PROTECTED,
     pressureTransitionPeriodMs: 10_000,
     backOffMs: 5000,
+    limits: { perMinute: 4, perHour: 300, perOwner: 2, ownerWindowMs: 300_000 },
     maxPodGracePeriodSeconds: 10,
   }),
   policyOf([PID_SOFT, MEMORY_SOFT, MEMORY_HARD], {
@@ -35,6 +36,8 @@ export const POLICIES: readonly EvictionPolicy[] = [
     pressureTransitionPeriodMs: 0,
     maxPodGracePeriodSeconds: -1,
     backOffMs: 3000,
+    withinRequests: 'never',
+    limits: { perMinute: 60, perHour: 25, perOwner: 1, ownerWindowMs: 120_000 },
   }),
   policyOf([MEMORY_SOFT, hard('memory.available', '300Mi'), PODS_HARD], {
     protected: { namespaces: [], labels: new Map(), priorityAtLeast: 2 },

@@ -1,14 +1,16 @@
 import type { AgentEvent } from '../../agent/model/agent-event.ts';
-import type { EvictionOrder, EvictionOutcome, PendingRelease } from '../../agent/model/eviction.ts';
+import type { EvictionOrder, EvictionOutcome, PendingRelease, Withheld } from '../../agent/model/eviction.ts';
 import type { Pod } from '../../agent/model/pod.ts';
 import type { TickRecord } from '../../agent/model/tick.ts';
-import type { EvictionTarget } from '../../agent/ports.ts';
+import type { EvictionTarget, Evictor } from '../../agent/ports.ts';
 import type { EvictionRules } from '../../agent/run/eviction-rules.ts';
 import { nothingSeen, type Seen } from '../fakes/sim-eyes.ts';
 import type { SimCgroup } from '../fakes/sim-node.ts';
 import { faultsOfBeginning, faultsOfSeeingThrough } from './beginning.ts';
+import { breachOfInnocence } from './innocence.ts';
 import { nameOf } from './pod-rules.ts';
 import { amountOf, type Expected, fresh, isShort, Reference } from './reference.ts';
+import type { Attempt } from './restraints.ts';
 import type { Witness } from './witness.ts';
 
 /** What one process of the agent may be held to; asked for anew each time, since a reload changes it. */
@@ -43,6 +45,7 @@ export class Promises {
   readonly #running = new Map<string, EvictionTarget>();
   /** What each of those was when it was begun here. */
   readonly #begun = new Map<string, PendingRelease>();
+  readonly #attempts = new Map<string, Attempt>();
   readonly #noEviction = new Map<string, string>();
   readonly #conditions = new Set<string>();
   #blindTicks = 0;
@@ -53,7 +56,7 @@ export class Promises {
     this.#parts = parts;
     this.#witness = witness;
     witness.beginAnew();
-    this.#reference = new Reference(witness.stored);
+    this.#reference = new Reference(witness.stored, witness.storedRecent);
     this.#adopted = new Map(
       witness.stored
         .filter(({ goneAtMs }) => goneAtMs === undefined)
@@ -77,7 +80,7 @@ export class Promises {
         this.#outcomeOnRecord(event.order, event.outcome);
         break;
       case 'no-eviction':
-        if (!('taint' in event)) this.#noEviction.set(event.signal, event.why);
+        if (!('taint' in event)) this.#noEviction.set(topicOf(event), event.why);
         break;
       case 'condition':
         if (event.status) this.#conditions.add(event.type);
@@ -88,7 +91,7 @@ export class Promises {
   }
 
   /** The evictor is called. */
-  evict(target: EvictionTarget): void {
+  evict(target: EvictionTarget, evictor: Evictor['name']): void {
     const name = nameOf(target.pod);
     const adopted = this.#adopted.get(name);
     const { rules, mode } = this.#parts.duties();
@@ -97,7 +100,8 @@ export class Promises {
     const standing = this.#reference.pending.get(name);
     if (adopted !== undefined && standing !== undefined && standing.goneAtMs === undefined) {
       this.#breakAll(faultsOfSeeingThrough(call, adopted, this.#witness.recorded.get(name)));
-      this.#begun.set(name, { ...adopted, evictedAtMs: call.seen.atMs ?? 0 });
+      this.#begun.set(name, adopted);
+      this.#attempts.set(name, { startedAtMs: call.seen.atMs ?? 0, isFallback: false });
     } else {
       this.#look();
       this.#begunInTick += 1;
@@ -105,14 +109,34 @@ export class Promises {
       if (this.#running.has(name)) this.#break(`${name} is told to go while that goes on already`);
       this.#breakAll(faultsOfBeginning(call, this.#witness));
       this.#remember(name);
+      this.#attempt(target.pod, evictor !== rules.evictor.name);
     }
+    if (evictor === 'api') this.#reference.restraints.unanswered.add(name);
     this.#begunNow.add(name);
     this.#running.set(name, target);
+  }
+
+  /** The API server has answered a request. */
+  answered({ pod }: EvictionTarget): void {
+    this.#reference.restraints.unanswered.delete(nameOf(pod));
+  }
+
+  #attempt(pod: Pod, isFallback: boolean): void {
+    const { restraints } = this.#reference;
+    const { policy, fallbacks = [] } = this.#parts.duties().rules;
+    const { pods, atMs = 0, placedAtMs } = this.seen();
+    const startedAtMs = placedAtMs.get(pod) ?? atMs;
+    const order = this.#witness.recorded.get(nameOf(pod))?.order;
+    const isDue = fallbacks.length > 0 && order !== undefined && restraints.isFallbackDue(order, startedAtMs);
+    this.#same(`a fallback evicts ${nameOf(pod)}`, isFallback, isDue);
+    this.#attempts.set(nameOf(pod), { startedAtMs, isFallback });
+    restraints.begun(pod, pods?.pods ?? [], atMs, policy);
   }
 
   /** The evictor has said what became of it. */
   ended(target: EvictionTarget, outcome: EvictionOutcome): void {
     const name = nameOf(target.pod);
+    this.answered(target);
     this.#running.delete(name);
     this.#begun.delete(name);
     this.#ended.set(name, { outcome, atMs: this.#parts.nowMs() });
@@ -130,6 +154,10 @@ export class Promises {
   tick(record: TickRecord): void {
     const { decision, pending, agent } = record;
     const expected = this.#look();
+    for (const order of decision.evictions) {
+      const breach = breachOfInnocence(order, this.seen(), this.#parts.duties().rules.policy);
+      if (breach !== undefined) this.#break(breach);
+    }
     this.#same('past their grace', decision.thresholdsMet.map(({ id }) => id).sort(), expected.past);
     this.#same('conditions', decision.conditions, expected.conditions);
     this.#same('conditions on record', [...this.#conditions].sort(), expected.conditions);
@@ -208,9 +236,12 @@ export class Promises {
   }
 
   #refusalsOnRecord({ decision }: TickRecord, expected: Expected): void {
-    const said = new Map<string, string>(decision.withheld.map(({ signal, why }) => [signal, why]));
-    for (const [signal, why] of said) {
-      if (this.#noEviction.get(signal) !== why) this.#break(`no record says of ${signal}: ${why}`);
+    const said = new Set<string>(decision.withheld.map(({ signal }) => signal));
+    for (const one of decision.withheld) {
+      // Routine waiting is on record once, whoever is waited for by now.
+      const recorded = this.#noEviction.get(topicOf(one));
+      const isOnRecord = one.waitsFor === undefined ? recorded === one.why : recorded !== undefined;
+      if (!isOnRecord) this.#break(`no record says of ${one.signal}: ${one.why}`);
     }
     // Where a second look has kept one from going, the others come with the next tick.
     if (decision.evictions.length > 0 || expected.victim !== undefined) return;
@@ -228,7 +259,7 @@ export class Promises {
     if (cause.kind !== 'threshold') return;
     if (candidates.length === 0) this.#break(`the record of ${name} names no candidates`);
     const own = candidates.find((one) => one.uid === (pod.uid ?? null) && one.name === pod.name);
-    if (own?.evictable === false) this.#break(`the record says that ${name} may not go`);
+    if (own?.evictable !== true) this.#break(`the record does not say why ${name} is evicted`);
   }
 
   #outcomeOnRecord(order: EvictionOrder, outcome: EvictionOutcome): void {
@@ -249,7 +280,8 @@ export class Promises {
     this.#witness.told.delete(name);
     // Of one that a former process had begun, that its cgroup is another one by now is seen at once.
     const atMs = ended?.atMs ?? this.seen().placedAtMs.get(pod) ?? this.#parts.nowMs();
-    this.#reference.ended(order, outcome, atMs, rules.policy);
+    const attempt = this.#attempts.get(name) ?? { startedAtMs: this.seen().atMs ?? 0, isFallback: false };
+    this.#reference.ended(order, outcome, { atMs, ...attempt }, rules.policy);
   }
 
   #same(what: string, is: unknown, should: unknown): void {
@@ -264,6 +296,10 @@ export class Promises {
   #break(sentence: string): void {
     this.#parts.broken(sentence);
   }
+}
+
+function topicOf({ signal, waitsFor, pod }: Withheld): string {
+  return `${signal} ${waitsFor ?? pod ?? ''}`;
 }
 
 function causeOf({ cause }: EvictionOrder): NonNullable<Expected['victim']>['cause'] {

@@ -1,5 +1,10 @@
 import type { EvictionPolicy } from '../../agent/decide/eviction/policy.ts';
-import type { EvictionOrder, EvictionOutcome, PendingRelease } from '../../agent/model/eviction.ts';
+import type {
+  EvictionOrder,
+  EvictionOutcome,
+  PendingRelease,
+  RecentEviction,
+} from '../../agent/model/eviction.ts';
 import type { Readings, SignalReading } from '../../agent/model/node.ts';
 import type { Pod, PodUsage, UsageByUid } from '../../agent/model/pod.ts';
 import type { PodLook } from '../../agent/ports.ts';
@@ -8,6 +13,7 @@ import type { NodeCondition, Signal, Threshold } from '../../config/signal.ts';
 import type { Seen } from '../fakes/sim-eyes.ts';
 import { CAPACITY, type SimSignal } from '../fakes/sim-node.ts';
 import { isFinished, mayGo, nameOf, requestBytes, storageLimitBytes } from './pod-rules.ts';
+import { type Attempt, Restraints, resourceOf } from './restraints.ts';
 
 /** What one tick should come to, by the book. */
 export interface Expected {
@@ -18,6 +24,12 @@ export interface Expected {
   readonly victim: { readonly pod: Pod; readonly cause: Threshold | 'storage' } | undefined;
   /** Whether a pod could have been wanted, so that usage had to be looked at. */
   readonly needsUsage: boolean;
+}
+
+interface InLine {
+  readonly pod: Pod;
+  readonly over: bigint;
+  readonly isWithin: boolean;
 }
 
 interface Rule {
@@ -47,19 +59,30 @@ export class Reference {
   #backOffMs = new Map<string, number>();
   /** Before there is a list of pods, nothing is made of what a former process had begun. */
   #hasList = false;
+  /** What the pods that were on their way out at the start of the tick had used, by cgroup UID. */
+  #leaving = new Map<string, PodUsage | undefined>();
 
-  constructor(adopted: readonly PendingRelease[]) {
+  readonly restraints: Restraints;
+
+  constructor(adopted: readonly PendingRelease[], recent: readonly RecentEviction[]) {
+    this.restraints = new Restraints(recent);
     for (const release of adopted) this.pending.set(nameOf(release), release);
   }
 
   /** An eviction has come to its end; what a pod that is gone used is still to be seen coming back. */
-  ended(order: EvictionOrder, outcome: EvictionOutcome, atMs: number, policy: EvictionPolicy): void {
+  ended(
+    order: EvictionOrder,
+    outcome: EvictionOutcome,
+    { atMs, ...attempt }: Attempt & { atMs: number },
+    policy: EvictionPolicy,
+  ): void {
     const { pod, cause, gracePeriodSeconds, usage } = order;
     const name = nameOf(pod);
     const known = this.pending.get(name);
     this.pending.delete(name);
     const wasPassedOver = this.#backOffMs.has(name);
     this.#backOffMs.set(name, atMs + policy.backOffMs);
+    if (this.restraints.ended(order, outcome, atMs, attempt)) this.#backOffMs.delete(name);
     if (known?.goneAtMs !== undefined) this.pending.set(name, known);
     if (known?.goneAtMs !== undefined || outcome.kind !== 'gone' || cause.kind !== 'threshold') return;
     // Its list has told before that it is gone, and all that it used is back.
@@ -93,11 +116,17 @@ export class Reference {
     const atMs = seen.atMs ?? 0;
     const readings = fresh(seen.signals[0]?.look.readings ?? new Map(), atMs, rule.maxSampleAgeMs);
     this.#firstList(seen.pods, rule.policy);
+    const leaving = [...this.pending.values()].filter(({ goneAtMs }) => goneAtMs === undefined);
+    this.#leaving = new Map(leaving.map(({ cgroupUid = '', usage }) => [cgroupUid, usage]));
     this.#leaveList(seen.pods, atMs, rule.policy);
     if (this.#hasList) this.#lookAtGone(readings, atMs);
     if (seen.pods?.pods !== undefined)
       this.#lookAtReleases(seen.pods, seen.usage, { atMs, policy: rule.policy });
     const { past, conditions } = this.#lookAtThresholds(readings, atMs, rule.policy);
+    const { outage } = this.restraints;
+    if (outage !== undefined && atMs - outage.retryAtMs >= 30_000 && !this.pending.has(outage.name)) {
+      this.restraints.outage = undefined;
+    }
     const victim = this.#victim(past, readings, seen, rule.policy);
     for (const [signal, reading] of readings) {
       if (reading.atMs === undefined) this.#samplesMs.delete(signal);
@@ -172,12 +201,15 @@ export class Reference {
     { atMs, policy }: { readonly atMs: number; readonly policy: EvictionPolicy },
   ): void {
     const listed = new Set(pods.filter((pod) => !isFinished(pod)).map(nameOf));
+    const { failures } = this.restraints;
+    for (const name of failures.keys()) if (!listed.has(name)) failures.delete(name);
     // Nobody is gone for not being on a list that is too old.
     const isThere = (name: string): boolean => ageMs > policy.maxPodListAgeMs || listed.has(name);
     for (const [name, release] of this.pending) {
       if (release.goneAtMs !== undefined) continue;
       const newer = release.cgroupUid === undefined ? undefined : usage?.get(release.cgroupUid);
       if (isOver(release, atMs)) {
+        failures.set(name, { kind: 'still-there', atMs });
         this.pending.delete(name);
         this.#backOffMs.set(name, atMs + policy.backOffMs);
       } else if (newer !== undefined) {
@@ -235,23 +267,77 @@ export class Reference {
     seen: Seen,
     policy: EvictionPolicy,
   ): Expected['victim'] {
-    const { usage } = seen;
+    const { usage, atMs = 0 } = seen;
+    const { restraints } = this;
+    if (seen.isStopped || restraints.holdsEverybody(atMs, policy)) return undefined;
     const { pods: listed = [], ageMs } = seen.pods ?? { ageMs: 0 };
     if (usage === undefined || ageMs > policy.maxPodListAgeMs) return undefined;
     const pods = listed.filter((pod) => !isFinished(pod));
     const overLimit = pods.filter((pod) => isOverLimit(pod, usage) && this.#allows(pod, true, policy));
-    const [first] = overLimit.sort(byIdentity);
-    if (first !== undefined) return { pod: first, cause: 'storage' };
+    const [first] = overLimit.filter((pod) => !restraints.holdsOwnerOf(pod, atMs, policy)).sort(byIdentity);
+    if (first !== undefined && restraints.outage === undefined) return { pod: first, cause: 'storage' };
     for (const threshold of past.toSorted(moreUrgent)) {
       const { signal } = threshold;
       const reading = readings.get(signal);
       if (reading === undefined || !this.#isUnserved(threshold, reading, seen.atMs ?? 0)) continue;
-      const victim = ranked(pods, usage, signal).find((pod) =>
-        this.#allows(pod, amountOf(signal, usageOf(pod, usage)) !== undefined, policy),
-      );
+      const victim = this.#choose(this.#inLine(pods, usage, signal, policy), signal, seen, policy);
       if (victim !== undefined) return { pod: victim, cause: threshold };
     }
-    return undefined;
+    return first && { pod: first, cause: 'storage' };
+  }
+
+  /** The pods that could be ended, in their order; one on its way out counts with the most that it has used. */
+  #inLine(pods: readonly Pod[], measured: UsageByUid, signal: Signal, policy: EvictionPolicy): InLine[] {
+    const usage = new Map(measured);
+    for (const [uid, before] of this.#leaving) {
+      const now = measured.get(uid);
+      if (now !== undefined) usage.set(uid, atLeast(before, now));
+    }
+    const { failures, recent } = this.restraints;
+    return ranked(pods, usage, signal).flatMap((pod) => {
+      const name = nameOf(pod);
+      const over = overRequest(pod, usage, signal);
+      const isWithin = signal !== 'pid.available' && over !== undefined && over <= 0n;
+      const wasAsked =
+        [this.pending, this.#backOffMs, failures].some((known) => known.has(name)) ||
+        recent.some(({ key }) => key === name);
+      const couldEnd =
+        mayGo(wasAsked ? { ...pod, terminating: false } : pod, policy) &&
+        (over !== undefined || policy.unmeasured === 'evict') &&
+        !(isWithin && policy.withinRequests === 'never');
+      return couldEnd ? [{ pod, over: over ?? 0n, isWithin }] : [];
+    });
+  }
+
+  /** Walks down the line; each pod that is held raises the bar for those behind it. */
+  #choose(
+    line: readonly InLine[],
+    signal: Signal,
+    { atMs = 0, unlistedPods }: Seen,
+    policy: EvictionPolicy,
+  ): Pod | undefined {
+    const { failures, outage } = this.restraints;
+    const sparesInnocents = unlistedPods > 0 || line.some(({ over }) => over > 0n);
+    const [allowed, again, bars]: [Pod[], Pod[], bigint[]] = [[], [], []];
+    let isOneHeld = false;
+    for (const { pod, over, isWithin } of line.filter((one) => !(one.isWithin && sparesInnocents))) {
+      const failure = this.#backOffMs.has(nameOf(pod)) ? failures.get(nameOf(pod)) : undefined;
+      const isLimited = this.restraints.holdsOwnerOf(pod, atMs, policy);
+      if (failure !== undefined) {
+        isOneHeld = true;
+        if (failure.kind !== 'refused') continue;
+        if (signal === 'pid.available') bars.push(over);
+        if (atMs - failure.atMs >= 5000 && !pod.terminating && !isLimited) again.push(pod);
+      } else if (this.#allows(pod, true, policy)) {
+        if (isLimited) bars.push(over);
+        isOneHeld ||= isLimited;
+        if (!(isWithin && isOneHeld) && bars.every((bar) => over > bar)) allowed.push(pod);
+      }
+    }
+    const asked = allowed.find(
+      (pod) => outage?.name === nameOf(pod) && outage.resource === resourceOf(signal),
+    );
+    return asked ?? allowed[0] ?? again[0];
   }
 
   #isUnserved(threshold: Threshold, reading: SignalReading, atMs: number): boolean {
@@ -300,6 +386,13 @@ export function isOver({ evictedAtMs, gracePeriodSeconds, goneAtMs }: PendingRel
 
 function usageOf({ cgroupUid }: Pod, usage: UsageByUid): PodUsage | undefined {
   return cgroupUid === undefined ? undefined : usage.get(cgroupUid);
+}
+
+/** By how much a pod exceeds its request; of PIDs, how many it uses. undefined: unmeasured. */
+export function overRequest(pod: Pod, usage: UsageByUid, signal: Signal): bigint | undefined {
+  const used = amountOf(signal, usageOf(pod, usage));
+  if (used === undefined || signal === 'pid.available') return used;
+  return used - requestBytes(pod, signal === 'nodefs.available' ? 'ephemeral-storage' : 'memory');
 }
 
 /** What a pod uses of what a signal is about. */

@@ -1,8 +1,10 @@
+import { type ApiEvictorParts, createApiEvictor } from '../../agent/act/evict/evict-api.ts';
 import { createCgroupEvictor } from '../../agent/act/evict/evict-cgroup.ts';
+import { parseRecent, printRecent } from '../../agent/act/evict/pending-record.ts';
 import type { EvictionPolicy } from '../../agent/decide/eviction/policy.ts';
 import { desiredValues } from '../../agent/decide/memory-qos-plan.ts';
 import type { AgentMode, TimedEvent } from '../../agent/model/agent-event.ts';
-import type { PendingRelease } from '../../agent/model/eviction.ts';
+import type { PendingRelease, RecentEviction } from '../../agent/model/eviction.ts';
 import type { TickRecord } from '../../agent/model/tick.ts';
 import type { EventSink, Evictor, ServiceManager } from '../../agent/ports.ts';
 import { Agent, type AgentSetup } from '../../agent/run/agent.ts';
@@ -16,6 +18,7 @@ import { Wakeup } from '../../agent/run/wakeup.ts';
 import { readCgroupSnapshot } from '../../cgroup/snapshot.ts';
 import type { MemoryQosPolicy } from '../../config/policy.ts';
 import { planInputs } from '../fakes/planning.ts';
+import type { SimApi } from '../fakes/sim-api.ts';
 import { SimControl } from '../fakes/sim-control.ts';
 import { nothingSeen, SimEyes, type SimSight } from '../fakes/sim-eyes.ts';
 import { type SimLimitState, SimLimits } from '../fakes/sim-limits.ts';
@@ -31,6 +34,9 @@ export interface SimSettings {
   readonly policy: EvictionPolicy;
   readonly mode: AgentMode;
   readonly evictions: EvictionRules['evictions'];
+  /** `auto` is the API server, with cgroups as its fallback. */
+  readonly evictor: 'cgroup' | 'api' | 'auto';
+  readonly budgetRefused: ApiEvictorParts['budgetRefused'];
   readonly memoryQos: {
     readonly isEnabled: boolean;
     readonly maxWritesPerTick: number;
@@ -42,6 +48,7 @@ export interface AgentParts {
   readonly lifeline: Lifeline;
   readonly time: SimTime;
   readonly node: SimNode;
+  readonly api: SimApi;
   readonly sight: SimSight;
   readonly witness: Witness;
   readonly limitState: SimLimitState;
@@ -54,7 +61,7 @@ export interface AgentParts {
   logFails(): boolean;
   readonly broken: (sentence: string) => void;
   ticked(): void;
-  count(what: string): void;
+  readonly count: (what: string) => void;
 }
 
 const INTERVAL_MS = 1000;
@@ -94,7 +101,7 @@ export class SimulatedAgent {
     const { lifeline, time, node, sight, witness, first } = parts;
     this.#clock = new SimClock(time, lifeline);
     this.#wakeup = new Wakeup(this.#clock);
-    this.#eyes = new SimEyes({ node, sight, time, lifeline });
+    this.#eyes = new SimEyes({ node, sight, time, lifeline, broken: parts.broken });
     this.promises = new Promises(
       {
         duties: () => ({ rules: this.#agent.setup.eviction, mode: this.#agent.setup.mode }),
@@ -109,7 +116,8 @@ export class SimulatedAgent {
     this.#evictions = new EvictionTurn({
       clock: this.#clock,
       announcer,
-      pending: { save: (pending) => this.#save(pending) },
+      pending: { save: (pending, recent) => this.#save(pending, recent) },
+      stopFile: () => this.#eyes.stopFile(),
       trace: () => undefined,
       wake: () => {
         this.#wakeup.wake();
@@ -150,7 +158,7 @@ export class SimulatedAgent {
   /** Goes on until it is killed or told to end. */
   start(): void {
     const { witness, time } = this.#parts;
-    this.#evictions.adopt(witness.stored);
+    this.#evictions.adopt(witness.stored, witness.storedRecent);
     runLoop({
       agent: this.#agent,
       clock: this.#clock,
@@ -203,13 +211,19 @@ export class SimulatedAgent {
     return { kind: 'loaded', loaded: { setup: this.#setup(settings), settings, later: [] } };
   }
 
-  #setup({ mode, policy, evictions, memoryQos }: SimSettings): AgentSetup {
+  #setup({ mode, policy, evictions, evictor, budgetRefused, memoryQos }: SimSettings): AgentSetup {
+    const clock = this.#clock;
+    const client = this.#parts.api.client(clock, this.#parts.count);
     return {
       mode,
       eyes: this.#eyes,
       eviction: {
         policy,
-        evictor: this.#evictor,
+        evictor:
+          evictor === 'cgroup'
+            ? this.#evictor
+            : this.#witnessed(createApiEvictor({ client, clock, budgetRefused })),
+        fallbacks: evictor === 'auto' ? [this.#evictor] : [],
         evictions,
         maxSampleAgeMs: MAX_SAMPLE_AGE_MS,
         isTraced: false,
@@ -262,17 +276,25 @@ export class SimulatedAgent {
       evict: (target, signal) =>
         lifeline
           .later('calling the evictor', () => {
-            this.promises.evict(target);
-            return evictor.evict(target, signal);
+            this.promises.evict(target, evictor.name);
+            const onAnswer = () => {
+              this.promises.answered(target);
+              target.onAnswer?.();
+            };
+            return evictor.evict({ ...target, onAnswer }, signal);
           })
           .then((outcome) => {
+            const isBlamed =
+              evictor.name === 'api' && outcome.kind === 'refused' && target.pod.uid !== undefined;
+            if (isBlamed && this.#parts.api.wasTroubled(target.pod))
+              this.#parts.broken(`the server's trouble is held against ${target.pod.name}`);
             if (!lifeline.isDead) this.promises.ended(target, outcome);
             return outcome;
           }),
     };
   }
 
-  #save(pending: readonly PendingRelease[]): Promise<string | undefined> {
+  #save(pending: readonly PendingRelease[], recent: readonly RecentEviction[]): Promise<string | undefined> {
     const { witness, lifeline } = this.#parts;
     return lifeline.later('saving what is pending', () => {
       witness.asked = pending;
@@ -281,6 +303,7 @@ export class SimulatedAgent {
         return 'the disk is full';
       }
       witness.stored = pending;
+      witness.storedRecent = recent.flatMap((one) => parseRecent(printRecent(one)) ?? []);
       witness.isBehind = false;
       return undefined;
     });
@@ -321,6 +344,11 @@ export class SimulatedAgent {
 /** What a simulation counts, to show that it met what it is about. */
 function countedAs(event: TimedEvent['event']): string {
   if (event.kind === 'drift' && event.leftAlone !== undefined) return 'drift left alone';
+  if (event.kind === 'evicting' && event.insteadOf !== undefined) return 'fallback';
+  if (event.kind === 'no-eviction' && event.limit !== undefined) return `limit ${event.limit}`;
+  if (event.kind === 'no-eviction' && event.why.includes('the list lacks'))
+    return 'spared for an incomplete list';
+  if (event.kind === 'no-eviction' && event.why.includes('in its place')) return 'spared after a failure';
   if (event.kind === 'write') return `write ${event.outcome}`;
   return event.kind === 'eviction' ? `eviction ${event.outcome.kind}` : event.kind;
 }

@@ -1,4 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { EVICTION_LIMITS } from '../../agent/model/eviction.ts';
+import { API_TROUBLES } from '../fakes/sim-api.ts';
 import { type SimOptions, type SimResult, simulate } from './simulation.ts';
 
 /** The seeds of every run; together at least 100,000 ticks. */
@@ -83,6 +85,16 @@ describe.skipIf(ONE_SEED !== undefined)('a node that is made up', () => {
 
 /** What a run has to have met to be worth anything. */
 const MET = [
+  ...API_TROUBLES.map((trouble) => `api ${trouble}`),
+  ...EVICTION_LIMITS.map((limit) => `limit ${limit}`),
+  'api budget',
+  'eviction unreachable',
+  'fallback',
+  'huge pages',
+  'resize',
+  'successor',
+  'spared after a failure',
+  'spared for an incomplete list',
   'condition',
   'deaths',
   'drift',

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { POLICY } from '../fakes/planning.ts';
+import { SimApi } from '../fakes/sim-api.ts';
 import { SimSight } from '../fakes/sim-eyes.ts';
 import { SimLimitState } from '../fakes/sim-limits.ts';
 import { SimNode } from '../fakes/sim-node.ts';
@@ -42,6 +43,7 @@ class Simulation {
   readonly #random: SimRandom;
   readonly #time = new SimTime();
   readonly #node = new SimNode();
+  readonly #api = new SimApi();
   readonly #sight = new SimSight();
   readonly #witness = new Witness();
   readonly #story: Story;
@@ -70,6 +72,10 @@ class Simulation {
       time: this.#time,
       node: this.#node,
       sight: this.#sight,
+      api: this.#api,
+      count: (what) => {
+        this.#count(what);
+      },
       thresholds: () => this.#settings.policy.thresholds,
       comingBack: (signal) => this.#agent.promises.comingBack(signal),
     });
@@ -150,6 +156,8 @@ class Simulation {
     };
     return {
       memoryQos,
+      evictor: random.pick(['cgroup', 'cgroup', 'api', 'auto', 'auto'] as const) ?? 'auto',
+      budgetRefused: random.pick(['pass-over', 'pass-over', 'retry', 'delete'] as const) ?? 'pass-over',
       policy,
       mode: isDry ? 'dry-run' : 'enforce',
       evictions: isDry && evictions === 'on' ? 'dry' : evictions,
@@ -198,6 +206,7 @@ class Simulation {
       time: this.#time,
       node: this.#node,
       sight: this.#sight,
+      api: this.#api,
       witness: this.#witness,
       limitState: this.#limitState,
       limitPromises: this.#limitPromises,

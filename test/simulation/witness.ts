@@ -1,4 +1,4 @@
-import type { EvictionOrder, PendingRelease } from '../../agent/model/eviction.ts';
+import type { EvictionOrder, PendingRelease, RecentEviction } from '../../agent/model/eviction.ts';
 import { amountIn } from '../../config/numbers/percent.ts';
 import type { Seen } from '../fakes/sim-eyes.ts';
 import { isFinished, nameOf } from './pod-rules.ts';
@@ -17,6 +17,7 @@ export class Witness {
   readonly recorded = new Map<string, Recorded>();
   /** What is on disk. */
   stored: readonly PendingRelease[] = [];
+  storedRecent: readonly RecentEviction[] = [];
   /** What the disk was last asked to keep, whether it could or not. */
   asked: readonly PendingRelease[] = [];
   /** The disk is full. */

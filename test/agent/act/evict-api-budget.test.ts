@@ -1,12 +1,15 @@
 import { describe, expect, it } from 'vitest';
 import type { ApiAnswer } from '../../../agent/peers/api/api-client.ts';
-import { BUDGET, NEEDED, POD, play, TOLD } from '../../fakes/played-eviction.ts';
+import { BUDGET, NEEDED, POD, play, REMEDY, TOLD } from '../../fakes/played-eviction.ts';
 import { refusal } from '../../fakes/scripted-api.ts';
 
 describe('a budget that refuses', () => {
   it('pass-over: is a refusal in the budget’s words', async () => {
     const { outcome, asked } = await play({ tell: [BUDGET] });
-    expect(outcome).toEqual({ kind: 'refused', why: `a PodDisruptionBudget refuses it: ${NEEDED}` });
+    expect(outcome).toEqual({
+      kind: 'refused',
+      why: `a PodDisruptionBudget refuses it: ${NEEDED}; ${REMEDY}`,
+    });
     expect(asked).toEqual(['POST/eviction 0']);
   });
 
@@ -14,7 +17,7 @@ describe('a budget that refuses', () => {
     [
       'without a message of the cause',
       refusal(429, { message: 'Cannot evict pod.', details: { causes: [{ reason: 'DisruptionBudget' }] } }),
-      'a PodDisruptionBudget refuses it: Cannot evict pod',
+      `a PodDisruptionBudget refuses it: Cannot evict pod; ${REMEDY}`,
     ],
     [
       'where two cover the pod, which the server calls an error of its own',
@@ -22,7 +25,7 @@ describe('a budget that refuses', () => {
         message:
           'This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.',
       }),
-      'a PodDisruptionBudget refuses it: This pod has more than one PodDisruptionBudget, which the eviction subresource does not support',
+      `a PodDisruptionBudget refuses it: This pod has more than one PodDisruptionBudget, which the eviction subresource does not support; ${REMEDY}`,
     ],
   ])('is one %s', async (_, answer, why) => {
     const { outcome } = await play({ tell: [answer] });
@@ -34,7 +37,7 @@ describe('a budget that refuses', () => {
     expect(asked).toEqual([0, 3, 6, 9, 12, 15].map((second) => `POST/eviction ${second}`));
     expect(outcome).toEqual({
       kind: 'refused',
-      why: `a PodDisruptionBudget refuses it, asked 6 times: ${NEEDED}`,
+      why: `a PodDisruptionBudget refuses it, asked 6 times: ${NEEDED}; ${REMEDY}`,
     });
   });
 
@@ -75,7 +78,7 @@ describe('a budget that refuses', () => {
     const { outcome } = await play({ tell: [BUDGET], remove: [refusal(403)], budgetRefused: 'delete' });
     const why =
       'the API server at https://10.0.0.1:443 does not let nodeqos delete pods; allow it the verb "delete" on pods in a ClusterRole';
-    expect(outcome).toEqual({ kind: 'refused', why });
+    expect(outcome).toEqual({ kind: 'unreachable', why });
   });
 
   it('delete: a server that speaks of budgets there too is not asked for ever', async () => {

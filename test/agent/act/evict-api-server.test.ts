@@ -6,6 +6,7 @@ import { ApiServer } from '../../fakes/api-server/api-server.ts';
 import { AGENT, clientOf, SECRET_TOKEN } from '../../fakes/api-server/client-of.ts';
 import { Evictions } from '../../fakes/api-server/eviction.ts';
 import { FastClock } from '../../fakes/fast-clock.ts';
+import { REMEDY } from '../../fakes/played-eviction.ts';
 import { podOf } from '../../fakes/pods.ts';
 
 const CACHE = { namespace: 'shop', name: 'cache', uid: 'u1' };
@@ -94,7 +95,7 @@ describe('over the wire, the API evictor', () => {
     evictions.budgets.push({ name: 'cache-budget', needed: 2, healthy: 2, pods: ['shop/cache'] });
     expect(await evicted()).toEqual({
       kind: 'refused',
-      why: 'a PodDisruptionBudget refuses it: The disruption budget cache-budget needs 2 healthy pods and has 2 currently',
+      why: `a PodDisruptionBudget refuses it: The disruption budget cache-budget needs 2 healthy pods and has 2 currently; ${REMEDY}`,
     });
     expect(evictions.told).toEqual([]);
     expect(server.store.get('pods', 'cache', 'shop')?.metadata).not.toHaveProperty('deletionTimestamp');
@@ -125,7 +126,7 @@ describe('over the wire, the API evictor', () => {
       evictions.budgets.push({ name, needed: 0, healthy: 9, pods: ['shop/cache'] });
     expect(await evicted()).toEqual({
       kind: 'refused',
-      why: 'a PodDisruptionBudget refuses it: This pod has more than one PodDisruptionBudget, which the eviction subresource does not support',
+      why: `a PodDisruptionBudget refuses it: This pod has more than one PodDisruptionBudget, which the eviction subresource does not support; ${REMEDY}`,
     });
   });
 
@@ -133,12 +134,12 @@ describe('over the wire, the API evictor', () => {
     server.forbidden.add('create pods/eviction');
     const outcome = await evicted();
     expect(outcome).toEqual({
-      kind: 'refused',
+      kind: 'unreachable',
       why: `${client.name} does not let nodeqos (as ${AGENT}) create pods/eviction; allow it the verb "create" on pods/eviction in a ClusterRole`,
     });
     server.tokens.clear();
     const unknown = await evicted();
-    expect(unknown).toMatchObject({ kind: 'refused' });
+    expect(unknown).toMatchObject({ kind: 'unreachable' });
     expect(JSON.stringify([outcome, unknown])).not.toContain(SECRET_TOKEN);
   });
 
@@ -152,16 +153,20 @@ describe('over the wire, the API evictor', () => {
       { kind: 'status', code: 500, reason: 'InternalError', message: 'no leader' },
       { verb: 'get' },
     );
-    expect(await evicted()).toEqual({ kind: 'gone' });
+    expect([await evicted(), await evicted(), await evicted()].map(({ kind }) => kind)).toEqual([
+      'unreachable',
+      'unreachable',
+      'gone',
+    ]);
     expect(writes()).toHaveLength(3);
     expect(evictions.told).toHaveLength(1);
   });
 
-  it('gives up on a server that stays away', async () => {
+  it('reports a server that is down as unreachable', async () => {
     await server.stop();
     expect(await evicted()).toEqual({
-      kind: 'still-there',
-      why: `the API server did not take it, asked 5 times: ${client.name} does not listen there; check the address, and whether it runs`,
+      kind: 'unreachable',
+      why: `${client.name} does not listen there; check the address, and whether it runs`,
     });
   });
 

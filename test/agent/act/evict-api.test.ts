@@ -3,7 +3,7 @@ import { createApiEvictor } from '../../../agent/act/evict/evict-api.ts';
 import type { ApiAnswer } from '../../../agent/peers/api/api-client.ts';
 import type { PlainRecord } from '../../../config/text/plain-value.ts';
 import { FakeClock } from '../../fakes/fake-clock.ts';
-import { BUSY, DYING, GONE, POD, play, TOLD, there } from '../../fakes/played-eviction.ts';
+import { BUDGET, BUSY, DYING, GONE, POD, play, TOLD, there } from '../../fakes/played-eviction.ts';
 import { answered, noAnswer, refusal, type ScriptedAnswer, ScriptedApi } from '../../fakes/scripted-api.ts';
 
 describe('the API evictor', () => {
@@ -67,13 +67,13 @@ describe('the API evictor', () => {
     expect(asked).toEqual(['POST/eviction 0', 'GET 0']);
   });
 
-  it('asks again after a conflict about the very pod', async () => {
+  it('does not hold a conflict against the pod', async () => {
     const { outcome, asked } = await play({
       tell: [refusal(409, { message: 'busy' }), TOLD],
       look: [there(), GONE],
     });
-    expect(outcome).toEqual({ kind: 'gone' });
-    expect(asked).toEqual(['POST/eviction 0', 'GET 0', 'POST/eviction 0.5', 'GET 0.5']);
+    expect(outcome).toEqual({ kind: 'unreachable', why: 'busy' });
+    expect(asked).toEqual(['POST/eviction 0', 'GET 0']);
   });
 
   it('only waits for one that is terminating, as after a restart of the agent', async () => {
@@ -112,26 +112,14 @@ describe('the API evictor', () => {
 
   it.each<[string, ApiAnswer, string]>([
     [
-      'its role may not',
-      refusal(403, {
-        message: 'pods "cache" is forbidden: User "n" cannot create resource "pods/eviction" in API group ""',
-      }),
-      'the API server at https://10.0.0.1:443 does not let nodeqos (as n) create pods/eviction; allow it the verb "create" on pods/eviction in a ClusterRole',
-    ],
-    [
-      'nobody says why it may not',
-      { status: 403, body: undefined },
-      'the API server at https://10.0.0.1:443 does not let nodeqos create pods/eviction; allow it the verb "create" on pods/eviction in a ClusterRole',
+      'a webhook denies it with the status of a busy server',
+      refusal(429, { message: 'admission webhook "vm" denied the request: migrating' }),
+      'the API server at https://10.0.0.1:443 forbids it: admission webhook "vm" denied the request: migrating',
     ],
     [
       'admission forbids it',
       refusal(403, { message: 'admission webhook "keep.example" denied the request: no.' }),
       'the API server at https://10.0.0.1:443 forbids it: admission webhook "keep.example" denied the request: no',
-    ],
-    [
-      'it is not known',
-      refusal(401),
-      'the API server at https://10.0.0.1:443 does not accept a token; give nodeqos a service account, or one that its cluster has issued as api.kubeconfig',
     ],
     [
       'the server does not understand',
@@ -152,6 +140,24 @@ describe('the API evictor', () => {
 
 describe('a server that fails', () => {
   it.each<[string, ScriptedAnswer, string]>([
+    [
+      'its role may not',
+      refusal(403, {
+        message: 'pods "cache" is forbidden: User "n" cannot create resource "pods/eviction" in API group ""',
+      }),
+      'the API server at https://10.0.0.1:443 does not let nodeqos (as n) create pods/eviction; allow it the verb "create" on pods/eviction in a ClusterRole',
+    ],
+    [
+      'nobody says why it may not',
+      { status: 403, body: undefined },
+      'the API server at https://10.0.0.1:443 does not let nodeqos create pods/eviction; allow it the verb "create" on pods/eviction in a ClusterRole',
+    ],
+    [
+      'it is not known',
+      refusal(401),
+      'the API server at https://10.0.0.1:443 does not accept a token; give nodeqos a service account, or one that its cluster has issued as api.kubeconfig',
+    ],
+    ['a timeout of a proxy', { status: 408, body: undefined }, 'it answers with status 408'],
     ['an error', refusal(503, { message: 'etcdserver: leader changed' }), 'etcdserver: leader changed'],
     ['too many requests', BUSY, 'too many requests, please try again later'],
     ['a page of something else', { status: 404, body: undefined }, 'it answers with status 404'],
@@ -160,24 +166,15 @@ describe('a server that fails', () => {
       noAnswer('the API server at https://10.0.0.1:443 did not answer within 10 s'),
       'the API server at https://10.0.0.1:443 did not answer within 10 s',
     ],
-  ])('is asked five times after %s, less and less often', async (_, answer, why) => {
+  ])('is unreachable, which says nothing about the pod: %s', async (_, answer, why) => {
     const { outcome, asked } = await play({ tell: [answer] });
-    expect(asked).toEqual([0, 0.5, 1.5, 3.5, 7.5].map((second) => `POST/eviction ${second}`));
-    expect(outcome).toEqual({
-      kind: 'still-there',
-      why: `the API server did not take it, asked 5 times: ${why}`,
-    });
+    expect(asked).toEqual(['POST/eviction 0']);
+    expect(outcome).toEqual({ kind: 'unreachable', why });
   });
 
-  it('is left alone for as long as it says, unless the time is over by then', async () => {
-    const { asked } = await play({ tell: [{ ...BUSY, retryAfterMs: 20_000 }] });
-    expect(asked).toEqual(['POST/eviction 0', 'POST/eviction 20']);
-  });
-
-  it('is told once it answers again', async () => {
-    const { outcome, asked } = await play({ tell: [noAnswer('it is away'), BUSY, TOLD] });
-    expect(outcome).toEqual({ kind: 'gone' });
-    expect(asked).toEqual(['POST/eviction 0', 'POST/eviction 0.5', 'POST/eviction 1.5', 'GET 1.5']);
+  it('has its Retry-After passed on', async () => {
+    const { outcome } = await play({ tell: [{ ...BUSY, retryAfterMs: 20_000 }] });
+    expect(outcome).toMatchObject({ kind: 'unreachable', retryAfterMs: 20_000 });
   });
 
   it('does not keep a pod from being seen to go', async () => {
@@ -208,6 +205,11 @@ describe('a pod that does not go', () => {
       30_000,
       'the API server took it, and after 30 s nothing says that the pod has to end',
     ],
+  ])('waits for %s', async (_, look, endedAtMs, why) => {
+    expect(await play({ look: [look] })).toMatchObject({ outcome: { kind: 'still-there', why }, endedAtMs });
+  });
+
+  it.each<[string, ScriptedAnswer, number, string]>([
     [
       'a server that does not answer',
       noAnswer('the API server is away'),
@@ -215,14 +217,14 @@ describe('a pod that does not go', () => {
       'it was told to end, and whether it did is not known: the API server is away',
     ],
     [
-      'a role that may not look, and not a moment longer',
+      'a role that may not look, as after a restart of the server',
       refusal(403),
-      0,
+      30_000,
       'it was told to end, and whether it did is not known: the API server at https://10.0.0.1:443 does not let nodeqos get pods; allow it the verb "get" on pods in a ClusterRole',
     ],
   ])('waits for %s', async (_, look, endedAtMs, why) => {
     const played = await play({ look: [look] });
-    expect(played.outcome).toEqual({ kind: 'still-there', why });
+    expect(played.outcome).toEqual({ kind: 'unreachable', why, wasAccepted: true });
     expect(played.endedAtMs).toBe(endedAtMs);
   });
 
@@ -234,7 +236,7 @@ describe('a pod that does not go', () => {
 
 describe('when the agent ends', () => {
   it('nobody is told any more', async () => {
-    const { outcome, asked } = await play({ tell: [BUSY], abortAtMs: 300 });
+    const { outcome, asked } = await play({ tell: [BUDGET], budgetRefused: 'retry', abortAtMs: 300 });
     expect(outcome).toEqual({
       kind: 'still-there',
       why: 'the agent ended before the API server had answered',

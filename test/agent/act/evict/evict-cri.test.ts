@@ -27,6 +27,7 @@ interface Wish {
   readonly pod?: Pod;
   readonly place?: PodPlace | undefined;
   readonly graceS?: number;
+  readonly timeoutMs?: number;
   readonly removes?: boolean;
   /** What happens at which time, in order. */
   readonly at?: readonly (readonly [number, () => void])[];
@@ -41,9 +42,11 @@ async function evicted(wish: Wish = {}): Promise<{ outcome: EvictionOutcome; too
   const { client, control, clock, ownPid } = runtime;
   const evictor = createCriEvictor({ client, control, clock, ownPid, removes });
   let endedAtMs: number | undefined;
-  const going = evictor.evict({ pod, place, gracePeriodSeconds: graceS, graceCut }, signal).finally(() => {
-    endedAtMs = clock.nowMs();
-  });
+  const going = evictor
+    .evict({ pod, place, timeoutMs: wish.timeoutMs, gracePeriodSeconds: graceS, graceCut }, signal)
+    .finally(() => {
+      endedAtMs = clock.nowMs();
+    });
   for (const [ms, happen] of at) {
     await clock.advance(ms - clock.nowMs());
     happen();
@@ -203,9 +206,9 @@ describe('whom an eviction through the runtime never touches', () => {
 });
 
 describe('a runtime that does not do it', () => {
-  it('and does not answer is a refusal, in which nothing was done', async () => {
+  it('and does not answer is unreachable, and nothing was done', async () => {
     runtime.fails.add('containers');
-    expect((await evicted()).outcome).toEqual({ kind: 'refused', why: 'containers failed' });
+    expect((await evicted()).outcome).toEqual({ kind: 'unreachable', why: 'containers failed' });
   });
 
   it('for one container takes no grace from the others, and the sandbox ends what is left', async () => {
@@ -233,12 +236,18 @@ describe('a runtime that does not do it', () => {
     });
   });
 
+  it('and hangs does not keep a fallback waiting', async () => {
+    runtime.hangs.add('stop proxy').add('stopSandbox s1');
+    const { outcome, tookMs } = await evicted({ timeoutMs: 15_000 });
+    expect([outcome.kind, tookMs]).toEqual(['unreachable', 16_000]);
+  });
+
   it('and hangs is given up 29 s after the grace', async () => {
     runtime.hangs.add('stop proxy');
     const { outcome, tookMs } = await evicted();
     expect(outcome).toEqual({
-      kind: 'still-there',
-      why: 'it is still there 32 s after it was told to go: stopSandbox s1 failed',
+      kind: 'unreachable',
+      why: 'the container runtime at /cri.sock did not answer in time',
     });
     expect(tookMs).toBe(32_000);
   });

@@ -86,8 +86,8 @@ describe('an eviction that has ended', () => {
     (outcome) => {
       const settling = { ...RELEASE, goneAtMs: 500 };
       const left = { ...NO_HISTORY, pending: [settling] };
-      expect(evictionEnded(left, order, { outcome, atMs: 1000 }, POLICY)).toEqual({
-        ...left,
+      expect(evictionEnded(left, order, { outcome, atMs: 1000 }, POLICY)).toMatchObject({
+        pending: left.pending,
         backOffUntilMs: new Map([['uid-a', 61_000]]),
       });
     },
@@ -109,6 +109,7 @@ describe('an eviction that has ended', () => {
       ...NO_HISTORY,
       pending: begun.pending.slice(0, 1),
       backOffUntilMs: new Map([['uid-a', 61_000]]),
+      failures: new Map([['uid-a', { ...outcome, pod: 'default/a', atMs: 1000, attempts: 1 }]]),
     });
   });
   it('dry-run: changes nothing', () => {

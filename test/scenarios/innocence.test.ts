@@ -1,0 +1,294 @@
+import { describe, expect, it } from 'vitest';
+import { createApiEvictor } from '../../agent/act/evict/evict-api.ts';
+import { fallbackEvictors } from '../../agent/decide/evictor-choice.ts';
+import type { EvictionOutcome } from '../../agent/model/eviction.ts';
+import type { Pod } from '../../agent/model/pod.ts';
+import { eventLine } from '../../agent/report/log/event-line.ts';
+import { hard, policyOf, soft } from '../fakes/eviction.ts';
+import { container, podOf } from '../fakes/pods.ts';
+import { MI } from '../fakes/ranking.ts';
+import { ShortNode } from '../fakes/short-node.ts';
+import { API_TROUBLES, SimApi } from '../fakes/sim-api.ts';
+
+/** A node below its hard threshold with a database within its request, and an API server that ends pods at once. */
+class Shop {
+  readonly api = new SimApi();
+  readonly node = new ShortNode((clock) =>
+    createApiEvictor({ client: this.api.client(clock, () => undefined), clock, budgetRefused: 'pass-over' }),
+  );
+  readonly ended: string[] = [];
+  #seconds = 0;
+
+  constructor() {
+    this.add('db', 900, { request: '1Gi' });
+    this.api.pods = () => this.node.pods;
+    this.api.terminate = (pod) => {
+      this.end(pod);
+    };
+  }
+
+  /** The owner is the name up to its dash. */
+  add(name: string, usedMi: number, { request = '0', priority = 0 } = {}): this {
+    const ownerReferences = [{ kind: 'ReplicaSet', name: name.split('-')[0] ?? '', controller: true }];
+    const spec = { priority, containers: [container('main', { memory: request })] };
+    this.node.pods = [
+      ...this.node.pods,
+      podOf({ metadata: { namespace: 'shop', name, uid: name, ownerReferences }, spec }),
+    ];
+    this.node.used = new Map([...this.node.used, [name, BigInt(usedMi) * MI]]);
+    return this;
+  }
+
+  /** Only the end of a hog ends the shortage. */
+  end({ name }: Pod): void {
+    this.ended.push(name);
+    this.node.pods = this.node.pods.filter((pod) => pod.name !== name);
+    if (name.startsWith('hog')) this.node.available = '15Gi';
+  }
+
+  fallBackTo(name: 'cri' | 'cgroup', outcome: EvictionOutcome = { kind: 'gone' }): void {
+    const evict = ({ pod }: { pod: Pod }) => {
+      if (outcome.kind === 'gone') this.end(pod);
+      return Promise.resolve(outcome);
+    };
+    this.node.fallbacks = [...this.node.fallbacks, { name, evict }];
+  }
+
+  limit(limits: Partial<ShortNode['policy']['limits']>): void {
+    this.node.policy = { ...this.node.policy, limits: { ...this.node.policy.limits, ...limits } };
+  }
+
+  async run(seconds: number): Promise<void> {
+    for (const until = this.#seconds + seconds; this.#seconds < until; this.#seconds += 0.5) {
+      await this.node.look(this.#seconds);
+    }
+  }
+
+  get requests(): string[] {
+    return this.node.events.flatMap((event) => (event.kind === 'evicting' ? [event.order.pod.name] : []));
+  }
+
+  get limitsMet(): string[] {
+    return this.node.events.flatMap((event) => (event.kind === 'no-eviction' ? (event.limit ?? []) : []));
+  }
+
+  get log(): string[] {
+    const lines = this.node.events.map((event) => eventLine({ event, wallMs: 0, mode: 'enforce' }));
+    return lines.filter(({ level }) => level !== 'debug').map(({ line }) => line);
+  }
+}
+
+const OUTAGES = API_TROUBLES.filter((trouble) => trouble !== 'loses-answers');
+
+describe('trouble with the API server', () => {
+  it.each(OUTAGES)(
+    '%s: only the same pod is requested, with pauses, and evicted once it is over',
+    async (trouble) => {
+      const shop = new Shop().add('hog', 14_000).add('batch', 30);
+      shop.limit({ perMinute: 2 });
+      shop.api.trouble = trouble;
+      await shop.run(5);
+      shop.add('newcomer', 30, { priority: -1 });
+      await shop.run(115);
+      shop.api.trouble = undefined;
+      await shop.run(17);
+      expect(shop.ended).toEqual(['hog']);
+      expect(new Set(shop.requests)).toEqual(new Set(['hog']));
+      expect(shop.requests.length).toBeLessThan(30);
+      expect(
+        shop.log.filter((line) => !line.startsWith('nobody')).map((line) => line.split(/[:;,]/)[0]),
+      ).toEqual([
+        'MemoryPressure begins (memory.available)',
+        'evicting shop/hog',
+        'evictor',
+        'evicted shop/hog',
+        'no eviction is waiting for its peer any more',
+      ]);
+    },
+  );
+
+  it('evicts nobody when the shortage ends before the outage', async () => {
+    const shop = new Shop().add('hog', 14_000);
+    shop.api.trouble = 'down';
+    await shop.run(10);
+    shop.node.available = '1Gi';
+    shop.api.trouble = undefined;
+    await shop.run(40);
+    expect(shop.ended).toEqual([]);
+    expect(shop.log.at(-1)).toMatch(/^no eviction is waiting/);
+  });
+
+  it.each(OUTAGES)('%s: the pod is ended on the node after 15 s', async (trouble) => {
+    const shop = new Shop().add('hog', 14_000);
+    shop.fallBackTo('cgroup');
+    shop.api.trouble = trouble;
+    await shop.run(15);
+    expect(shop.ended).toEqual([]);
+    await shop.run(1);
+    expect(shop.ended).toEqual(['hog']);
+  });
+
+  it.each(['unreachable', 'refused'] as const)(
+    'falls back to the cgroup where the runtime is %s too',
+    async (kind) => {
+      const shop = new Shop().add('hog', 14_000).add('batch', 30);
+      shop.fallBackTo('cri', { kind, why: 'no' });
+      shop.fallBackTo('cgroup');
+      shop.api.trouble = 'down';
+      await shop.run(17);
+      expect(shop.ended).toEqual(['hog']);
+    },
+  );
+
+  it('has no fallback at a soft threshold', async () => {
+    const shop = new Shop().add('hog', 14_000);
+    shop.node.policy = policyOf([soft('memory.available', '100Mi', 1)]);
+    shop.fallBackTo('cgroup');
+    shop.api.trouble = 'down';
+    await shop.run(60);
+    expect([shop.requests[0], shop.ended]).toEqual(['hog', []]);
+  });
+
+  it.each([
+    ['auto', 'api', true, false, ['cri', 'cgroup']],
+    ['auto', 'api', true, true, ['cri']],
+    ['auto', 'api', false, true, []],
+    ['auto', 'cri', true, false, ['cgroup']],
+    ['auto', 'cgroup', true, false, []],
+    ['api', 'api', true, false, []],
+  ] as const)(
+    'evictor %s (%s), runtime %s, kubelet %s: falls back to %j',
+    (setting, chosen, hasRuntime, hasKubelet, to) => {
+      expect(fallbackEvictors(setting, chosen, { hasRuntime, hasKubelet })).toEqual(to);
+    },
+  );
+});
+
+describe('a pod within its request', () => {
+  it('is not evicted for a culprit whose budget refuses, and no fallback overrides the budget', async () => {
+    const shop = new Shop().add('hog', 14_000).add('batch', 30);
+    shop.fallBackTo('cgroup');
+    shop.api.budgets.add('hog');
+    await shop.run(200);
+    expect(shop.ended).toEqual(['batch']);
+    expect(shop.log.at(-1)).toMatch(/shop\/hog is first in line.*budgetRefused: delete/);
+    expect(shop.log.length).toBeLessThan(10);
+    shop.api.budgets.clear();
+    await shop.run(7);
+    expect(shop.ended).toEqual(['batch', 'hog']);
+    expect(shop.log.at(-1)).toMatch(/^no eviction is being refused/);
+  });
+
+  it('is not evicted for a culprit that stays terminating', async () => {
+    const shop = new Shop().add('hog', 14_000);
+    shop.api.terminate = ({ name }) => {
+      shop.node.pods = shop.node.pods.map((pod) => (pod.name === name ? { ...pod, terminating: true } : pod));
+    };
+    await shop.run(200);
+    expect(shop.requests).toEqual(['hog']);
+  });
+
+  it('is evicted last, once the list is complete and only pods that are never evicted exceed theirs', async () => {
+    const shop = new Shop().add('proxy', 100, { priority: 2_000_001_000 });
+    shop.node.unlistedPods = 1;
+    await shop.run(5);
+    expect(shop.requests).toEqual([]);
+    shop.node.unlistedPods = 0;
+    await shop.run(1);
+    expect(shop.ended).toEqual(['db']);
+  });
+
+  it('is never evicted with withinRequests: never', async () => {
+    const shop = new Shop().add('batch', 30);
+    shop.node.policy = { ...shop.node.policy, withinRequests: 'never' };
+    await shop.run(20);
+    expect(shop.ended).toEqual(['batch']);
+    expect(shop.log.at(-1)).toContain('1 spared by eviction.withinRequests: never');
+  });
+});
+
+describe('limits on harm', () => {
+  it.each([
+    ['perMinute', 60],
+    ['perHour', 3600],
+  ] as const)('%s holds evictions back until its window has moved on', async (limit, seconds) => {
+    const shop = new Shop().add('a', 3).add('b', 2).add('c', 1);
+    shop.limit({ [limit]: 2 });
+    await shop.run(seconds);
+    expect([shop.ended, shop.limitsMet]).toEqual([['a', 'b'], [limit]]);
+    await shop.run(1);
+    expect(shop.ended).toEqual(['a', 'b', 'c']);
+  });
+
+  it('perOwner stops a loop of successors; only a worse pod is evicted meanwhile', async () => {
+    const shop = new Shop().add('batch', 30);
+    for (let round = 0; round < 7; round += 1) {
+      shop.add(`hog-${round}`, 7000).node.available = '50Mi';
+      await shop.run(15);
+    }
+    expect(shop.ended).toEqual([0, 1, 2, 3, 4, 5].map((round) => `hog-${round}`));
+    expect(shop.limitsMet).toEqual(['perOwner']);
+    expect(shop.log.at(-1)).toMatch(
+      /^shop\/hog-6 is not evicted.*ReplicaSet shop\/hog keep coming back.*api.taints/,
+    );
+    await shop.add('worse', 8000, { priority: 10 }).run(20);
+    expect(shop.ended.slice(6)).toEqual(['worse']);
+  });
+
+  it('perOwner does not count replicas that were there all along', async () => {
+    const shop = new Shop();
+    for (let index = 0; index < 20; index += 1) shop.add(`web-${index}`, 1);
+    await shop.run(30);
+    expect([shop.ended.length, shop.limitsMet]).toEqual([21, []]);
+  });
+
+  it('the stop file holds back retries and the fallback too, until it is removed', async () => {
+    const shop = new Shop().add('hog', 14_000);
+    shop.fallBackTo('cgroup');
+    shop.api.trouble = 'down';
+    await shop.run(0.5);
+    shop.node.stopFile = '/state/stop-evictions';
+    await shop.run(20);
+    expect([shop.requests, shop.limitsMet]).toEqual([['hog'], ['stopFile']]);
+    shop.node.stopFile = undefined;
+    await shop.run(1);
+    expect(shop.ended).toEqual(['hog']);
+  });
+});
+
+it('names the victim in its record when more than ten pods are passed over before it', async () => {
+  const shop = new Shop().add('hog', 14_000);
+  for (let index = 0; index < 12; index += 1) shop.add(`gone-${index}`, 1);
+  shop.node.used = new Map([['hog', 14_000n * MI]]);
+  await shop.run(1);
+  expect(shop.log.find((line) => line.startsWith('evicting'))).toContain('the pod uses 13.7Gi');
+});
+
+it('does not report an eviction that goes on after a restart as failed while it is pending', async () => {
+  const shop = new Shop().add('hog', 14_000);
+  shop.node.pods = shop.node.pods.map((pod) => ({ ...pod, terminating: pod.name === 'hog' }));
+  const cause = {
+    kind: 'threshold',
+    threshold: hard('memory.available', '100Mi'),
+    available: 0n,
+    capacity: MI,
+  } as const;
+  shop.node.turn.adopt([
+    {
+      namespace: 'shop',
+      name: 'hog',
+      uid: 'hog',
+      evictedAtMs: -20_000,
+      gracePeriodSeconds: 1,
+      usage: undefined,
+      unfinished: { cause },
+    },
+  ]);
+  const failures = () =>
+    shop.log.filter((line) => !line.startsWith('nobody') && line.includes('still there'));
+  for (let second = 0; second < 40; second += 1) {
+    await shop.run(1);
+    expect(failures().length + shop.node.turn.pending.length).toBeLessThan(2);
+  }
+  expect([failures().length, shop.requests]).toEqual([1, []]);
+});

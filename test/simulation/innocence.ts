@@ -1,0 +1,26 @@
+import type { EvictionPolicy } from '../../agent/decide/eviction/policy.ts';
+import type { EvictionOrder } from '../../agent/model/eviction.ts';
+import type { Seen } from '../fakes/sim-eyes.ts';
+import { isFinished, mayGo, nameOf } from './pod-rules.ts';
+import { overRequest } from './reference.ts';
+
+/**
+ * The ninth promise, in its own words and without any memory, so that no backoff, limit or outage can excuse a breach: while
+ * a pod that exceeds its request could be ended, none within its request is begun.
+ */
+export function breachOfInnocence(
+  { pod, cause }: EvictionOrder,
+  seen: Seen,
+  policy: EvictionPolicy,
+): string | undefined {
+  if (cause.kind !== 'threshold' || cause.threshold.signal === 'pid.available') return undefined;
+  const over = (one: typeof pod) => overRequest(one, seen.usage ?? new Map(), cause.threshold.signal);
+  if ((over(pod) ?? 1n) > 0n) return undefined;
+  const breach = `innocence: ${nameOf(pod)} is within its request and is evicted`;
+  if (policy.withinRequests === 'never') return `${breach}, which the configuration forbids`;
+  if (seen.unlistedPods > 0) return `${breach} while the list lacks pods`;
+  const culprit = seen.pods?.pods?.find(
+    (one) => !isFinished(one) && mayGo(one, policy) && (over(one) ?? 0n) > 0n,
+  );
+  return culprit && `${breach} while ${nameOf(culprit)} exceeds its own`;
+}
