@@ -1,4 +1,4 @@
-import { rmSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { KUBEPODS } from '../fakes/fixture-node.ts';
@@ -56,6 +56,27 @@ describe.concurrent('run --enforce when memory runs short', () => {
       expect(begins).toMatchObject({ type: 'MemoryPressure', status: true, signal: HARD });
       expect(ends).toMatchObject({ type: 'MemoryPressure', status: false, signal: null });
       expect(agent.stdout.match(/ evicted bakery/g)).toHaveLength(1);
+    }),
+  );
+
+  it(
+    'evicts nobody while the stop file exists, and keeps its limits across a restart',
+    onCalmNode(async (on) => {
+      on.configure('eviction: {limits: {perHour: 1}, thresholds: {hard: {memory.available: 200Mi}}}');
+      const agent = await on.started(['--enforce']);
+      const stopFile = join(on.node.root, 'var/lib/nodeqos/stop-evictions');
+      const heldBy = (limit: string) => () => on.records('no-eviction').some((one) => one['limit'] === limit);
+      writeFileSync(stopFile, '');
+      on.kernel.use(FLOUR.leaf, SHORT_MIB);
+      await expect.poll(heldBy('stopFile'), { timeout: 30_000 }).toBe(true);
+      expect(on.records('evicting')).toEqual([]);
+      rmSync(stopFile);
+      await on.recorded(agent, 'eviction');
+      await agent.kill('SIGTERM');
+      on.kernel.use(ORDERS.leaf, 2 * VERY_SHORT_MIB);
+      await on.started(['--enforce']);
+      await expect.poll(heldBy('perHour'), { timeout: 30_000 }).toBe(true);
+      expect(on.kernel.killedPods).toEqual([FLOUR.pod]);
     }),
   );
 

@@ -58,12 +58,13 @@ export const rankCommand = defineCommand({
     const source = statsSource(args.stats, inputs);
     const { signal } = args;
     const usage = loadUsage(source, inputs, args.compat);
-    const { unmeasured, groups, protected: protectedPods } = inputs.nodeqos.eviction;
+    const { unmeasured, withinRequests, groups, protected: protectedPods } = inputs.nodeqos.eviction;
     const rules = {
       signal,
       layout: usage.layout,
       compat: args.compat,
       unmeasured,
+      withinRequests,
       groups: args.groups ?? groups,
       protected: protectedPods,
     };

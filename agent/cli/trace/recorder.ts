@@ -85,14 +85,23 @@ async function firstList(watched: WatchedPods, nowMs: number): Promise<readonly 
 const OTHER_FILESYSTEMS =
   'images or writable layers have a filesystem of their own here; a trace is replayed as if all were on one';
 
-type Look = (pods: readonly Pod[], nowMs: number) => Pick<Observation, 'readings' | 'usage' | 'layout'>;
+type Look = (
+  pods: readonly Pod[],
+  nowMs: number,
+) => Pick<Observation, 'readings' | 'usage' | 'layout' | 'unlistedPods'>;
 
 /** As the agent itself looks. */
 function looksAtTree(root: NodeRoot, { layout, machine }: NodeSetup, pods: SeenPods): Look {
   const eyes = nodeEyes({ root, layout, machine, pods });
   return (list, nowMs) => {
     const { readings, layout: filesystems } = eyes.signals(nowMs);
-    return { readings, usage: eyes.usage(list), layout: filesystems };
+    const unlistedPods = eyes.unlistedPods?.(list) ?? 0;
+    return {
+      readings,
+      usage: eyes.usage(list),
+      layout: filesystems,
+      ...(unlistedPods === 0 ? {} : { unlistedPods }),
+    };
   };
 }
 
