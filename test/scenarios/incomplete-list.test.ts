@@ -1,5 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { runProgram } from '../../agent/cli/program.ts';
 import { answerOf, BuiltNode, codesOf, GI, runningPod } from '../fakes/built-node.ts';
+import { RecordingIo } from '../fakes/recording-io.ts';
 
 const WEB = runningPod('web', '1Gi');
 const DB = runningPod('db', '2Gi');
@@ -33,15 +35,24 @@ describe("a list that is not this node's", () => {
   });
 
   it.each([
-    [[runningPod('stranger', '5Gi')], /^there is no usable list of pods: .* it is another node's/],
-    [[], /^the list names none of the pods that run here$/],
+    [
+      [runningPod('stranger', '5Gi')],
+      /memory.available: there is no usable list of pods: .* it is another node's/,
+    ],
+    [[], /memory.available: the list names none of the pods that run here/],
   ])('is the reason that the agent gives for evicting nobody: %#', async (pods, why) => {
     const node = await BuiltNode.of({
       pods: [WEB, DB],
       kubelet: { evictionHard: { 'memory.available': '15Gi' } },
     });
-    const records = await node.tick('--pods', node.list(pods));
-    expect(records.find(({ kind }) => kind === 'no-eviction')?.['why']).toMatch(why);
+    const io = new RecordingIo();
+    const agent = runProgram(['run', '--root', node.root, '--listen', 'none', '--pods', node.list(pods)], io);
+    try {
+      await expect.poll(() => io.stdout + io.stderr).toMatch(why);
+    } finally {
+      io.stop.abort();
+      await agent;
+    }
   });
 
   it('is not an empty list on a node where nothing runs any more', async () => {
