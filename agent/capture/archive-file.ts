@@ -18,6 +18,8 @@ import type { CapturedFiles } from './captured-files.ts';
 interface ArchiveBytes {
   readonly packed: Uint8Array;
   readonly unpackedBytes: number;
+  /** Names and contents of its entries. */
+  readonly contentBytes: number;
 }
 
 /**
@@ -47,7 +49,11 @@ export async function archiveBytes(captured: CapturedFiles): Promise<ArchiveByte
     chunks.push(chunk as Uint8Array);
   }
   const unpacked = Buffer.concat(chunks);
-  return { packed: gzipSync(unpacked), unpackedBytes: unpacked.length };
+  const contentBytes = [...entries].reduce(
+    (sum, [path, text = '']) => sum + path.length + Buffer.byteLength(text),
+    0,
+  );
+  return { packed: gzipSync(unpacked), unpackedBytes: unpacked.length, contentBytes };
 }
 
 /**

@@ -1,8 +1,13 @@
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { constants, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { readTextFile } from '../../cgroup/disk/bounded-read.ts';
 import type { DirectoryRead, FileRead, FileTree } from '../../cgroup/file-tree.ts';
 import type { TextFile } from '../../config/finding.ts';
 import { EXIT, Failure } from '../exit.ts';
+import { aboutToParse, aboutToRead } from './slow-input.ts';
+
+const TOO_LARGE =
+  'is too large or does not end: YAML of more than 64 MB and JSON of more than 512 MB (2 GB for a List in a file) are refused; split it, or if it is YAML give the same as JSON (kubectl get -o json)';
 
 /** What reading inputs needs of a tree. */
 export type InputTree = Pick<FileTree, 'readFile' | 'readDirectory' | 'nameOf'>;
@@ -28,6 +33,7 @@ export function readInputFile(
   const read = tree.readFile(path);
   switch (read.kind) {
     case 'read':
+      aboutToParse(read.text);
       return { file, text: read.text };
     case 'missing':
       throw new Failure(EXIT.noInput, `${file}: there is no such file; check the path`);
@@ -46,9 +52,8 @@ export function failedRead(file: string, code: string, instead = 'a file was exp
     case 'EACCES':
     case 'EPERM':
       return new Failure(EXIT.notPermitted, `${file}: not permitted to read it; run as a user who may`);
-    case 'ERR_STRING_TOO_LONG':
-    case 'ERR_FS_FILE_TOO_LARGE':
-      return new Failure(EXIT.badData, `${file}: the file is too long to be read; split it`);
+    case 'EFBIG':
+      return new Failure(EXIT.badData, `${file}: ${TOO_LARGE}`);
     default:
       return new Failure(EXIT.ioError, `${file}: reading it failed (${code})`);
   }
@@ -56,7 +61,10 @@ export function failedRead(file: string, code: string, instead = 'a file was exp
 
 function readHostFile(path: string): FileRead {
   try {
-    return { kind: 'read', text: readFileSync(path, 'utf8') };
+    const stats = statSync(path);
+    aboutToRead(stats.isFile() || stats.isDirectory() ? stats.size : Infinity);
+    // A pipe that a person names is waited for: --pods <(kubectl get pods -o json).
+    return { kind: 'read', text: readTextFile(path, constants.O_RDONLY) };
   } catch (error) {
     return missingOrFailed(error);
   }

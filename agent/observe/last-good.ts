@@ -38,8 +38,9 @@ export class LastGood<T> {
     // Taken before the reading: a change that comes in between is seen by the next look.
     const signature = this.#source.paths.map(pathSignature).join('\n');
     if (signature !== this.#signature) {
-      this.#signature = signature;
       this.#read();
+      // Only now: a read that was put off (SlowInput) is still to be done.
+      this.#signature = signature;
     }
     if (this.#failure === undefined) this.#goodAtMs = nowMs;
     return {

@@ -11,6 +11,7 @@ import type { CaptureManifest } from './captured/manifest.ts';
 import { CAPTURED_CGROUPS, MANIFEST_FILE } from './captured/manifest.ts';
 import { readManifest } from './captured/manifest-text.ts';
 import { cgroup2Fault } from './cgroup2.ts';
+import { failedRead } from './input-file.ts';
 import { kindOfPath, readPacked } from './root-path.ts';
 
 /** A node to look at: this machine, a folder that looks like one, or a captured one in an archive. */
@@ -131,6 +132,7 @@ function manifestOf(files: FileTree, name: string): CaptureManifest | undefined 
   }
   const file = `${name}/${MANIFEST_FILE}`;
   if (read.kind === 'failed') {
+    if (read.code === 'EFBIG') throw failedRead(file, read.code);
     throw new Failure(
       read.code === 'EACCES' ? EXIT.notPermitted : EXIT.ioError,
       `${file} cannot be read (${read.code})`,

@@ -1,6 +1,7 @@
 import { closeSync, constants, openSync, readdirSync, readSync, statSync } from 'node:fs';
 import { sortBytewise } from '../byte-order.ts';
 import type { DirectoryRead, FileRead, FileTree } from '../file-tree.ts';
+import { readToEnd } from './bounded-read.ts';
 
 /** Kernel files of interest are far smaller than this; larger ones are read in several rounds. */
 const BUFFER_BYTES = 64 * 1024;
@@ -74,7 +75,7 @@ function readWhole(name: string, buffer: Buffer, flags: number): FileRead {
   try {
     const length = readSync(descriptor, buffer, 0, BUFFER_BYTES, null);
     if (length >= WHOLE_IF_SHORTER_BYTES) {
-      return { kind: 'read', text: readRest(descriptor, buffer, length) };
+      return { kind: 'read', text: readToEnd(descriptor, buffer.subarray(0, length)) };
     }
     return defaultIn(buffer, length) ?? { kind: 'read', text: buffer.toString('utf8', 0, length) };
   } catch (error) {
@@ -89,18 +90,6 @@ function defaultIn(buffer: Buffer, length: number): FileRead | undefined {
     return ZERO;
   }
   return length === MAX_LINE_LENGTH && buffer.readUInt32BE(0) === MAX_LINE ? MAX : undefined;
-}
-
-/** Reads on until nothing is left; pieces are joined as bytes, since a character may lie across two of them. */
-function readRest(descriptor: number, buffer: Buffer, first: number): string {
-  const pieces: Buffer[] = [Buffer.from(buffer.subarray(0, first))];
-  for (;;) {
-    const length = readSync(descriptor, buffer, 0, BUFFER_BYTES, null);
-    if (length === 0) {
-      return Buffer.concat(pieces).toString('utf8');
-    }
-    pieces.push(Buffer.from(buffer.subarray(0, length)));
-  }
 }
 
 function listDirectory(name: string): DirectoryRead {

@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import type { JournalPort } from '../apply.ts';
 import {
   emptyJournal,
@@ -13,6 +12,7 @@ import {
   recordWrites,
   unusableJournal,
 } from '../journal.ts';
+import { readTextFile } from './bounded-read.ts';
 import { appendDurably, failureOf, replaceDurably } from './durable-file.ts';
 import { makeStateFolder, type StateFailure } from './state-folder.ts';
 import { errorCode, failureSentence } from './system-error.ts';
@@ -39,7 +39,7 @@ export function journalPath(stateFolder: string): string {
 export function readJournalFile(stateFolder: string): JournalFileRead {
   const file = journalPath(stateFolder);
   try {
-    const reading = parseJournal({ file, text: readFileSync(file, 'utf8') });
+    const reading = parseJournal({ file, text: readTextFile(file) });
     return reading.ok
       ? { kind: 'read', reading: reading.value }
       : { kind: 'damaged', message: reading.message };

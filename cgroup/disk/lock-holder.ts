@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readTextFile } from './bounded-read.ts';
 import { isRunning, type ProcessIdentity } from './process-identity.ts';
 import { errorCode } from './system-error.ts';
 
@@ -38,7 +38,7 @@ export function lockHolder(stateFolder: string): LockHolder {
 export function readHolder(path: string): Holder | 'missing' | 'damaged' {
   let text: string;
   try {
-    text = readFileSync(path, 'utf8');
+    text = readTextFile(path);
   } catch (error) {
     if (errorCode(error) === 'ENOENT') {
       return 'missing';

@@ -1,5 +1,7 @@
 import type { Finding, TextFile } from '../finding.ts';
+import { isJsonTooDeep } from './json-list.ts';
 import { type JsonScan, scanJson } from './json-scan.ts';
+import { MAX_YAML_BYTES, startsLikeJson } from './limits.ts';
 import {
   DEEPEST_LEVEL,
   type DuplicateKey,
@@ -24,27 +26,29 @@ export type DocumentsReading =
 
 /** Above this a JSON text is not read a second time for places: its findings go without. */
 const LARGEST_TEXT_WITH_PLACES = 16 * 1024 * 1024;
-const LARGEST_YAML = 64 * 1024 * 1024;
+/** A shorter JSON text is parsed quickly however it is nested. */
+const DEPTH_CHECK_FROM = 1024 * 1024;
 const LARGE_YAML =
   'is YAML of more than 64 MB, which takes too long and too much memory; give the same as JSON (kubectl get -o json)';
 const BROKEN_LARGE_JSON =
   'is no JSON, though it begins like it, and is too large to be YAML (64 MB); it may be cut off or damaged, so make it anew';
 
 /**
- * Reads the documents of a file: as JSON where it is JSON, which has no limit of size but memory, else as YAML the way the
+ * Reads the documents of a file: as JSON where it is JSON, else as YAML the way the
  * kubelet reads it. A text of blanks and comments has no documents. Integers come exactly; see PlainValue.
  */
 export function readDocuments(input: TextFile): DocumentsReading {
   const text = input.text.startsWith('\ufeff') ? input.text.slice(1) : input.text;
-  const isLikeJson = /^\s*[[{]/.test(text);
+  const isLikeJson = startsLikeJson(text);
   const json = isLikeJson ? parseJson(text) : undefined;
   if (json !== undefined) {
     return isDeeperThan(json, DEEPEST_LEVEL)
       ? { finding: { file: input.file, path: '', message: TOO_DEEP } }
       : { documents: [jsonDocument(text, json)] };
   }
-  if (text.length > LARGEST_YAML) {
-    return { finding: { file: input.file, path: '', message: isLikeJson ? BROKEN_LARGE_JSON : LARGE_YAML } };
+  if (text.length > MAX_YAML_BYTES) {
+    const ofJson = isLikeJson && isJsonTooDeep(text) ? TOO_DEEP : BROKEN_LARGE_JSON;
+    return { finding: { file: input.file, path: '', message: isLikeJson ? ofJson : LARGE_YAML } };
   }
   const control = controlCharacter(text);
   if (control !== undefined) {
@@ -59,7 +63,9 @@ export type FirstDocumentReading =
   | { readonly finding: Finding };
 
 /** Blanks, comments and at most a marker: what makes no document. */
-const NO_CONTENT = /^(?:---)?(?:[ \t]*(?:#.*)?(?:\r?\n|$))*$/;
+function hasNoContent(text: string): boolean {
+  return !/^[ \t]*[^ \t#\r\n]/m.test(text.startsWith('---') ? text.slice(3) : text);
+}
 
 /**
  * Reads what the kubelet reads of a configuration or a manifest: the first document. What comes after it may be anything,
@@ -68,16 +74,16 @@ const NO_CONTENT = /^(?:---)?(?:[ \t]*(?:#.*)?(?:\r?\n|$))*$/;
 export function readFirstDocument(input: TextFile): FirstDocumentReading {
   // What is too large is refused as a whole, before it is taken apart; JSON of any size has no pieces.
   const pieces =
-    input.text.length > LARGEST_YAML ? [{ text: input.text, linesBefore: 0 }] : splitDocuments(input.text);
+    input.text.length > MAX_YAML_BYTES ? [{ text: input.text, linesBefore: 0 }] : splitDocuments(input.text);
   const [first, second] = pieces;
   // What stands before the first marker is a document only if there is something in it.
-  const isPrefix = first !== undefined && !first.text.startsWith('---') && NO_CONTENT.test(first.text);
+  const isPrefix = first !== undefined && !first.text.startsWith('---') && hasNoContent(first.text);
   const own = pieces.slice(0, isPrefix && second !== undefined ? 2 : 1);
   const reading = readDocuments({ file: input.file, text: own.map(({ text }) => text).join('') });
   if ('finding' in reading) {
     return reading;
   }
-  const next = pieces.slice(own.length).find(({ text }) => !NO_CONTENT.test(text));
+  const next = pieces.slice(own.length).find(({ text }) => !hasNoContent(text));
   const document = reading.documents[0];
   return next === undefined
     ? { document }
@@ -87,15 +93,20 @@ export function readFirstDocument(input: TextFile): FirstDocumentReading {
 /** An integer that a double may not hold and that stands outside a string, or looks as if it did. */
 const LONG_INTEGER = /[:[,\s-](?:9[0-9]{15}|[0-9]{17})/;
 
-/** Reads a text that has to be JSON, integers exactly; undefined where it is not JSON. It may be nested ever so deep. */
+/**
+ * Reads a text that has to be JSON, integers exactly; undefined where it is not JSON, or where its nesting would make parsing
+ * expensive. A short text may still be nested deeper than DEEPEST_LEVEL.
+ */
 export function parseJson(text: string): PlainValue | undefined {
+  const hasLongInteger = LONG_INTEGER.test(text);
+  if ((hasLongInteger || text.length >= DEPTH_CHECK_FROM) && isJsonTooDeep(text)) return undefined;
   let value: PlainValue;
   try {
     value = JSON.parse(text) as PlainValue;
   } catch {
     return undefined;
   }
-  return LONG_INTEGER.test(text) ? scanJson(text, 'without-places').value : value;
+  return hasLongInteger ? scanJson(text, 'without-places').value : value;
 }
 
 function jsonDocument(text: string, value: PlainValue): StructuredDocument {

@@ -1,3 +1,4 @@
+import { DEEPEST_LEVEL } from './place.ts';
 import { asList, asRecord, type PlainRecord, valueAt } from './plain-value.ts';
 
 /** A JSON map with a list of items, taken apart: what is beside the items, and the text of each. */
@@ -32,6 +33,7 @@ function* slices(text: string, items: readonly (readonly [number, number])[]): G
 }
 
 function parsedRecord(text: string): PlainRecord | undefined {
+  if (isJsonTooDeep(text)) return undefined;
   try {
     return asRecord(JSON.parse(text) as PlainRecord);
   } catch {
@@ -115,6 +117,18 @@ function endOfValue(text: string, start: number): number {
     }
   }
   return text.length;
+}
+
+/** Whether the brackets of a JSON text nest too deeply, found without building any value. */
+export function isJsonTooDeep(text: string): boolean {
+  let depth = 0;
+  for (let at = 0; at < text.length && depth <= DEEPEST_LEVEL; at += 1) {
+    const code = text.charCodeAt(at);
+    if (code === QUOTE) at = endOfString(text, at) - 1;
+    else if (code === OPEN_MAP || code === OPEN_LIST) depth += 1;
+    else if (code === CLOSE_MAP || code === CLOSE_LIST) depth -= 1;
+  }
+  return depth > DEEPEST_LEVEL;
 }
 
 /** Right behind the string that opens at `start`; the end of the text where it does not close. */

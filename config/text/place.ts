@@ -27,6 +27,11 @@ export interface StructuredDocument {
   readonly duplicates: readonly DuplicateKey[];
 }
 
+/** A document of a text that is too large to keep places for. */
+export function withoutPlaces(value: PlainValue): StructuredDocument {
+  return { value, placeOf: () => undefined, duplicates: [] };
+}
+
 /** The place of an offset, counted in UTF-16 units as editors do. */
 export function placeAt(text: string, offset: number): Place {
   const before = text.slice(0, offset);

@@ -59,13 +59,15 @@ function integerIn(text: string): bigint | undefined {
 export function taggedScalar(tag: string, text: string): Parsed<YamlScalar> {
   const kind = tag.startsWith(CORE_TAG) ? tag.slice(CORE_TAG.length) : '';
   if (!['int', 'float', 'bool', 'null'].includes(kind)) {
-    return kind === 'binary' ? binary(text) : parsed(text);
+    return kind === 'binary'
+      ? refused('!!binary is not something that a configuration can hold; write the text itself')
+      : parsed(text);
   }
   const plain = plainScalar(text);
   if (plain.ok && kindsOf(plain.value).includes(kind)) {
     return plain;
   }
-  return refused(`${JSON.stringify(text)} is not what its tag !!${kind} says`);
+  return refused(`this value is not what its tag !!${kind} says`);
 }
 
 function kindsOf(value: YamlScalar): readonly string[] {
@@ -80,10 +82,4 @@ function kindsOf(value: YamlScalar): readonly string[] {
     default:
       return Number.isInteger(Number(value)) ? ['int', 'float'] : ['float'];
   }
-}
-
-function binary(text: string): Parsed<string> {
-  return refused(
-    `!!binary ${JSON.stringify(text.slice(0, 20))} is not something that a configuration can hold; write the text itself`,
-  );
 }

@@ -150,13 +150,17 @@ export class YamlWalk {
     return undefined;
   }
 
+  /** Messages leave out the name: it may be a password that lacks its quotes. */
   #aliasValue(alias: Alias): PlainValue | YamlFault {
     const anchored = this.#anchors.get(alias.source);
     if (anchored === undefined) {
-      return new YamlFault(`*${alias.source} names no anchor above it; define &${alias.source} first`, alias);
+      return new YamlFault(
+        'this alias names no anchor above it; define the anchor first, or quote a text that starts with *',
+        alias,
+      );
     }
     if (anchored.value === undefined) {
-      return new YamlFault(`&${alias.source} contains itself; write out what it stands for`, alias);
+      return new YamlFault('the anchor of this alias contains itself; write out what it stands for', alias);
     }
     this.#targets.set(alias, anchored.node);
     this.#size += anchored.size;

@@ -1,6 +1,24 @@
-import { isAlias, isMap, isScalar, isSeq, type Node, parseAllDocuments, type YAMLError } from 'yaml';
+import {
+  Composer,
+  type CST,
+  isAlias,
+  isMap,
+  isScalar,
+  isSeq,
+  Lexer,
+  type Node,
+  Parser,
+  type YAMLError,
+} from 'yaml';
 import type { Finding, TextFile } from '../finding.ts';
-import { type KeyPath, placeAt, type StructuredDocument, TOO_DEEP } from './place.ts';
+import {
+  DEEPEST_LEVEL,
+  type KeyPath,
+  placeAt,
+  type StructuredDocument,
+  TOO_DEEP,
+  withoutPlaces,
+} from './place.ts';
 import { asList, asRecord, type PlainValue } from './plain-value.ts';
 import { type ListPieces, type Piece, splitDocuments, splitItems } from './yaml-split.ts';
 import { keyText, YamlFault, YamlWalk } from './yaml-walk.ts';
@@ -10,6 +28,10 @@ type Reading = { readonly documents: readonly StructuredDocument[] } | { readonl
 /** Above this a text is read in pieces, since its syntax tree takes a hundred times its size; places are not kept then. */
 const LARGEST_WHOLE = 2 * 1024 * 1024;
 const LARGEST_PIECE = 8 * 1024 * 1024;
+/** How much of a larger piece is parsed to see whether nesting is the better reason to give. */
+const DEPTH_SAMPLE = 1024 * 1024;
+/** The walk over the nodes enforces the exact depth, and knows the place. */
+const DEEPEST_PARSER_STACK = 2 * DEEPEST_LEVEL;
 
 /**
  * Reads the documents of a YAML text as the kubelet does (sigs.k8s.io/yaml over go-yaml v2): YAML 1.1 scalars, merge keys in
@@ -17,7 +39,7 @@ const LARGEST_PIECE = 8 * 1024 * 1024;
  */
 export function readYamlDocuments(input: TextFile): Reading {
   if (input.text.length <= LARGEST_WHOLE || input.text.startsWith('%')) {
-    return readWhole(input);
+    return readPiece(input.file, { text: input.text, linesBefore: 0 });
   }
   const documents: StructuredDocument[] = [];
   for (const piece of splitDocuments(input.text)) {
@@ -42,7 +64,7 @@ function readList(file: string, { frame, groups }: ListPieces): Reading {
     if ('finding' in reading) {
       return reading;
     }
-    items.push(...(asList(reading.documents[0]?.value) ?? []));
+    for (const item of asList(reading.documents[0]?.value) ?? []) items.push(item);
   }
   const record = asRecord(around.documents[0]?.value) ?? {};
   return { documents: [withoutPlaces({ ...record, items })] };
@@ -51,7 +73,9 @@ function readList(file: string, { frame, groups }: ListPieces): Reading {
 function readPiece(file: string, { text, linesBefore }: Piece): Reading {
   if (text.length > LARGEST_PIECE) {
     const message =
-      'holds a YAML document of more than 8 MB that is no list of items, which takes too much memory; give it as JSON';
+      syntaxTree(text.slice(0, DEPTH_SAMPLE)) === undefined
+        ? TOO_DEEP
+        : 'holds a YAML document of more than 8 MB that is no list of items, which takes too much memory; give it as JSON';
     return { finding: { file, line: linesBefore + 1, column: 1, path: '', message } };
   }
   const reading = readWhole({ file, text });
@@ -61,23 +85,18 @@ function readPiece(file: string, { text, linesBefore }: Piece): Reading {
   return { finding: { ...reading.finding, line: reading.finding.line + linesBefore } };
 }
 
-function withoutPlaces(value: PlainValue): StructuredDocument {
-  return { value, placeOf: () => undefined, duplicates: [] };
-}
-
 function readWhole(input: TextFile): Reading {
-  const nodes = parseAllDocuments(input.text, {
+  const tokens = syntaxTree(input.text);
+  if (tokens === undefined) return { finding: { file: input.file, path: '', message: TOO_DEEP } };
+  const composer = new Composer({
     schema: 'failsafe',
     uniqueKeys: false,
     prettyErrors: false,
     resolveKnownTags: false,
     logLevel: 'error',
   });
-  if (!Array.isArray(nodes)) {
-    return { documents: [] };
-  }
   const documents: StructuredDocument[] = [];
-  for (const node of nodes) {
+  for (const node of composer.compose(tokens)) {
     const [error] = node.errors;
     if (error !== undefined) {
       return { finding: syntaxFinding(input, error) };
@@ -92,11 +111,34 @@ function readWhole(input: TextFile): Reading {
   return { documents };
 }
 
+/** The parser is fed token by token, so that it stops at excessive nesting (undefined), and at the first stray token. */
+function syntaxTree(text: string): readonly CST.Token[] | undefined {
+  const parser = new Parser();
+  const tokens: CST.Token[] = [];
+  let hasDocument = false;
+  for (const lexeme of new Lexer().lex(text)) {
+    for (const token of parser.next(lexeme)) {
+      tokens.push(token);
+      hasDocument ||= token.type === 'document';
+      if (hasDocument && token.type === 'error') return tokens;
+    }
+    if (parser.stack.length > DEEPEST_PARSER_STACK) return undefined;
+  }
+  return [...tokens, ...parser.end()];
+}
+
+/** The library's message without the text that it quotes, which may be a password that lacks its quotes. */
+function withoutSource({ code, message }: YAMLError): string {
+  if (code === 'TAG_RESOLVE_FAILED') return 'Invalid tag';
+  if (code === 'BAD_DQ_ESCAPE') return 'Invalid escape sequence';
+  return message.replace(/(?<=\w): .*|\.$/s, '');
+}
+
 function syntaxFinding(input: TextFile, error: YAMLError): Finding {
   if (error.message.startsWith('Maximum call stack size exceeded')) {
     return { file: input.file, path: '', message: TOO_DEEP };
   }
-  const message = `is not YAML: ${error.message.replace(/\.$/, '')}; mend this line or the one before it`;
+  const message = `is not YAML: ${withoutSource(error)}; mend this line or the one before it`;
   return { file: input.file, ...placeAt(input.text, error.pos[0]), path: '', message };
 }
 

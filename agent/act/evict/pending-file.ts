@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readTextFile } from '../../../cgroup/disk/bounded-read.ts';
 import { failureOf, replaceDurably } from '../../../cgroup/disk/durable-file.ts';
 import { makeStateFolder } from '../../../cgroup/disk/state-folder.ts';
 import { errorCode, failureSentence } from '../../../cgroup/disk/system-error.ts';
@@ -41,7 +41,7 @@ export class PendingFile {
     const path = pendingPath(this.#folder);
     let text: string;
     try {
-      text = readFileSync(path, 'utf8');
+      text = readTextFile(path);
     } catch (error) {
       const code = errorCode(error);
       return code === 'ENOENT' ? { pending: [] } : { pending: [], trouble: failureSentence(path, code) };

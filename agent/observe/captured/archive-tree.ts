@@ -10,11 +10,17 @@ import { MemoryFolder } from './memory-folder.ts';
 /** What an archive may unpack to, so that a few kilobytes cannot fill the memory. */
 export interface ArchiveLimits {
   readonly unpackedBytes: number;
+  /** Names and contents of its entries: what stays in memory. Most of a capture is tar's padding, which does not. */
+  readonly contentBytes: number;
   readonly entries: number;
 }
 
 /** Enough for a node of several thousand pods. */
-export const ARCHIVE_LIMITS: ArchiveLimits = { unpackedBytes: 1024 * 1024 * 1024, entries: 1_000_000 };
+export const ARCHIVE_LIMITS: ArchiveLimits = {
+  unpackedBytes: 1024 * 1024 * 1024,
+  contentBytes: 256 * 1024 * 1024,
+  entries: 1_000_000,
+};
 
 const DEEPEST_PATH = 64;
 const LONGEST_PATH = 4096;
@@ -34,10 +40,21 @@ export async function readArchive(
   }
   const folder = new MemoryFolder(nameOf);
   try {
+    await checkUnpackedSize(bytes, limits);
     const message = await unpack(bytes, folder, limits);
     return message === undefined ? parsed(folder) : refused(message);
   } catch (error) {
     return refused(`cannot be unpacked: ${error instanceof Error ? error.message : String(error)}`);
+  }
+}
+
+/** Inflates the archive once and keeps nothing, so that a bomb costs no memory. Throws what is wrong. */
+async function checkUnpackedSize(bytes: Uint8Array, limits: ArchiveLimits): Promise<void> {
+  let unpackedBytes = 0;
+  for await (const chunk of createGunzip({ chunkSize: 1024 * 1024 }).end(bytes)) {
+    unpackedBytes += (chunk as Buffer).length;
+    if (unpackedBytes > limits.unpackedBytes)
+      throw new Error(`it holds more than ${limits.unpackedBytes} bytes`);
   }
 }
 
@@ -47,16 +64,10 @@ async function unpack(
   folder: MemoryFolder,
   limits: ArchiveLimits,
 ): Promise<string | undefined> {
-  let unpackedBytes = 0;
+  let contentBytes = 0;
   let entries = 0;
   const gunzip = createGunzip();
   const reader = extract();
-  gunzip.on('data', (chunk: Buffer) => {
-    unpackedBytes += chunk.length;
-    if (unpackedBytes > limits.unpackedBytes) {
-      gunzip.destroy(new Error(`it holds more than ${limits.unpackedBytes} bytes`));
-    }
-  });
   gunzip.on('error', (error) => {
     reader.destroy(error);
   });
@@ -64,10 +75,12 @@ async function unpack(
   try {
     for await (const entry of reader) {
       entries += 1;
+      contentBytes += entry.header.name.length + entry.header.size;
+      if (contentBytes > limits.contentBytes) return `holds files of more than ${limits.contentBytes} bytes`;
       const message =
         entries > limits.entries
           ? `holds more than ${limits.entries} entries`
-          : await takeEntry(entry, folder, limits);
+          : await takeEntry(entry, folder);
       if (message !== undefined) {
         return message;
       }
@@ -83,12 +96,8 @@ async function unpack(
 type Entry = ExtractEvents['entry'][1];
 
 /** Puts one entry into the folder; gives a sentence's end where it cannot be. */
-async function takeEntry(
-  entry: Entry,
-  folder: MemoryFolder,
-  limits: ArchiveLimits,
-): Promise<string | undefined> {
-  const { name, type, size } = entry.header;
+async function takeEntry(entry: Entry, folder: MemoryFolder): Promise<string | undefined> {
+  const { name, type } = entry.header;
   const path = entryPath(name);
   if (path === undefined) {
     return `holds the name ${JSON.stringify(name.slice(0, 200))}, which is not a path within it`;
@@ -99,9 +108,6 @@ async function takeEntry(
   }
   if (type !== 'file' && type !== 'contiguous-file') {
     return `holds ${JSON.stringify(path)}, which is a ${type}; only files and folders are read`;
-  }
-  if (size > limits.unpackedBytes) {
-    return `holds ${JSON.stringify(path)} with ${size} bytes; at most ${limits.unpackedBytes} are read`;
   }
   const chunks: Buffer[] = [];
   for await (const chunk of entry) {

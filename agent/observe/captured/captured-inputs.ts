@@ -3,6 +3,7 @@ import type { TextFile } from '../../../config/finding.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { present } from '../present.ts';
 import type { NodeRoot } from '../root.ts';
+import { aboutToParse } from '../slow-input.ts';
 import type { CapturedInput } from './manifest.ts';
 
 /** The inputs that lie in a captured root, each under the name it had on the node. */
@@ -54,5 +55,6 @@ function readInput(root: NodeRoot, input: CapturedInput): TextFile {
       `${root.name} is an incomplete capture: ${input.path} cannot be read from it; capture the node again`,
     );
   }
+  aboutToParse(read.text);
   return { file: input.name, text: read.text };
 }

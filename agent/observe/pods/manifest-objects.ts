@@ -13,7 +13,7 @@ export interface ManifestObject {
 
 /** What one document of a file holds. */
 export interface DocumentObjects {
-  readonly objects: readonly ManifestObject[];
+  readonly objects: Iterable<ManifestObject>;
   /** Whether the document is a list that may be empty: no pods is then an answer, not a mistake. */
   readonly isEmptyList: boolean;
 }
@@ -24,9 +24,10 @@ export const POD_FILE_WANTED =
 
 /**
  * The objects of one document: itself, or the items of a List or PodList (which need no kind in a PodList). An empty
- * document holds none. Throws FieldFault where it is no Kubernetes object.
+ * document holds none. `streamed` are the items of a List that is read item by item. Throws FieldFault, also while objects
+ * are taken, where something is no Kubernetes object.
  */
-export function objectsOf(document: StructuredDocument): DocumentObjects {
+export function objectsOf(document: StructuredDocument, streamed?: Iterable<PlainValue>): DocumentObjects {
   if (document.value === null) {
     return { objects: [], isEmptyList: false };
   }
@@ -37,12 +38,20 @@ export function objectsOf(document: StructuredDocument): DocumentObjects {
   }
   requireV1(root, kind);
   const items = root.items('items');
-  const objects = items.map((value, at): ManifestObject => {
+  return {
+    objects: itemObjects(streamed ?? items, kind),
+    isEmptyList: streamed === undefined && items.length === 0,
+  };
+}
+
+function* itemObjects(items: Iterable<PlainValue>, listKind: string): Generator<ManifestObject> {
+  let at = 0;
+  for (const value of items) {
     const path = ['items', at];
     const item = new Fields(value, path);
-    return { kind: kind === 'PodList' && !item.has('kind') ? 'Pod' : kindOf(item), value, path };
-  });
-  return { objects, isEmptyList: items.length === 0 };
+    yield { kind: listKind === 'PodList' && !item.has('kind') ? 'Pod' : kindOf(item), value, path };
+    at += 1;
+  }
 }
 
 /** Refuses an object of another version of the API than v1, where it says which one it is of. */

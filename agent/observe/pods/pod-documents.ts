@@ -1,6 +1,7 @@
 import { type Warning, warning } from '../../../cgroup/warning.ts';
-import { type Finding, formatFinding, type TextFile } from '../../../config/finding.ts';
+import { type Finding, formatFinding } from '../../../config/finding.ts';
 import { readDocuments, type StructuredDocument } from '../../../config/text/document.ts';
+import { withoutPlaces } from '../../../config/text/place.ts';
 import { asRecord, asString, type PlainValue, valueAt } from '../../../config/text/plain-value.ts';
 import { podName } from '../../decide/pod-name.ts';
 import { withStanding } from '../../decide/pod-standing.ts';
@@ -9,6 +10,7 @@ import type { PriorityClass } from '../../model/cluster.ts';
 import type { Pod } from '../../model/pod.ts';
 import type { PodsRead } from '../../model/pods-read.ts';
 import { FieldFault, Fields } from '../fields.ts';
+import type { ListFile } from '../list-file.ts';
 import { GroupsBeside } from './groups-beside.ts';
 import { findingOf, type ManifestObject, objectsOf, POD_FILE_WANTED, requireV1 } from './manifest-objects.ts';
 import { readPod } from './podspec.ts';
@@ -34,7 +36,7 @@ interface Gathered {
  * pods in them count for, where groups count. Nodes are passed over; other kinds are left out
  * with a warning where there are pods too, and are refused where there are none. One malformed pod refuses the file.
  */
-export function readPodDocuments(input: TextFile): PodDocumentsReading {
+export function readPodDocuments(input: ListFile): PodDocumentsReading {
   const reading = readDocuments(input);
   if ('finding' in reading) {
     return refusal(reading.finding);
@@ -47,7 +49,11 @@ export function readPodDocuments(input: TextFile): PodDocumentsReading {
     holdsEmptyList: false,
   };
   for (const document of reading.documents) {
-    const finding = gather(input.file, document, gathered);
+    const finding = gather(
+      input,
+      input.items === undefined ? document : withoutPlaces(document.value),
+      gathered,
+    );
     if (finding !== undefined) {
       return refusal(finding);
     }
@@ -75,9 +81,13 @@ function refusal(finding: Finding): PodDocumentsReading {
   return { ok: false, message: formatFinding(finding), finding };
 }
 
-function gather(file: string, document: StructuredDocument, gathered: Gathered): Finding | undefined {
+function gather(
+  { file, items }: ListFile,
+  document: StructuredDocument,
+  gathered: Gathered,
+): Finding | undefined {
   try {
-    const { objects, isEmptyList } = objectsOf(document);
+    const { objects, isEmptyList } = objectsOf(document, items);
     gathered.holdsEmptyList ||= isEmptyList;
     for (const object of objects) {
       gatherObject(object, document, gathered);

@@ -2,6 +2,7 @@ import type { FileTree } from '../../../cgroup/file-tree.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import type { PodsRead } from '../../model/pods-read.ts';
 import { HOST_PATHS, readInputFile } from '../input-file.ts';
+import { readListFile } from '../list-file.ts';
 import { readManifestFolder } from './manifest-folder.ts';
 import { readPodDocuments } from './pod-documents.ts';
 import { parseSourceName } from './source-name.ts';
@@ -32,8 +33,9 @@ export function readPods(source: string, root?: FileTree, nodeName?: string): Po
 }
 
 function podsOfFile(path: string, tree: typeof HOST_PATHS): PodsRead {
+  const instead = `name a file, or the folder of manifests as dir:${path}`;
   const reading = readPodDocuments(
-    readInputFile(path, tree, `name a file, or the folder of manifests as dir:${path}`),
+    tree === HOST_PATHS ? readListFile(path, instead) : readInputFile(path, tree, instead),
   );
   if (!reading.ok) {
     throw new Failure(EXIT.badData, reading.message);

@@ -1,5 +1,5 @@
 import { type Warning, warning } from '../../../cgroup/warning.ts';
-import { formatFinding, type TextFile } from '../../../config/finding.ts';
+import { formatFinding } from '../../../config/finding.ts';
 import type { StructuredDocument } from '../../../config/text/document.ts';
 import { asRecord, asString, valueAt } from '../../../config/text/plain-value.ts';
 import { firstOf } from '../../decide/first-of.ts';
@@ -8,7 +8,7 @@ import { knownClasses } from '../../decide/priority.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import type { ClusterSnapshot } from '../../model/cluster.ts';
 import { FieldFault } from '../fields.ts';
-import { readInputFile } from '../input-file.ts';
+import { type ListFile, readListFile } from '../list-file.ts';
 import { findingOf } from '../pods/manifest-objects.ts';
 import { Gathered } from './gathered.ts';
 import { resolvedPod } from './pod-priority.ts';
@@ -29,13 +29,13 @@ export interface SnapshotRead {
  */
 export function readSnapshot(paths: readonly string[], wanted = SNAPSHOT_WANTED): SnapshotRead {
   return readSnapshotTexts(
-    paths.map((path) => readInputFile(path)),
+    paths.map((path) => readListFile(path)),
     wanted,
   );
 }
 
 /** The same of texts that are read already. */
-export function readSnapshotTexts(inputs: readonly TextFile[], wanted = SNAPSHOT_WANTED): SnapshotRead {
+export function readSnapshotTexts(inputs: readonly ListFile[], wanted = SNAPSHOT_WANTED): SnapshotRead {
   try {
     return readAll(inputs, { how: 'by-pieces', wanted });
   } catch (error) {
@@ -50,7 +50,7 @@ interface Reading {
   readonly wanted: string;
 }
 
-function readAll(inputs: readonly TextFile[], reading: Reading): SnapshotRead {
+function readAll(inputs: readonly ListFile[], reading: Reading): SnapshotRead {
   const gathered = new Gathered();
   const warnings = inputs.flatMap((input) => gatherFile(input, reading, gathered));
   const classes = knownClasses(gathered.priorityClasses);
@@ -75,7 +75,7 @@ function readAll(inputs: readonly TextFile[], reading: Reading): SnapshotRead {
   };
 }
 
-function gatherFile(input: TextFile, { how, wanted }: Reading, gathered: Gathered): readonly Warning[] {
+function gatherFile(input: ListFile, { how, wanted }: Reading, gathered: Gathered): readonly Warning[] {
   const leftOut: string[] = [];
   const documents = snapshotDocuments(input, how);
   if (documents.every(({ document }) => document.value === null)) {
@@ -97,7 +97,7 @@ function gatherFile(input: TextFile, { how, wanted }: Reading, gathered: Gathere
 
 /** Does something with a document; a fault in it becomes a Failure that says where. */
 function placed(
-  { input, document, wanted }: { input: TextFile; document: StructuredDocument; wanted: string },
+  { input, document, wanted }: { input: ListFile; document: StructuredDocument; wanted: string },
   work: () => void,
 ): void {
   try {

@@ -1,8 +1,10 @@
 import { formatFinding, type TextFile } from '../../../config/finding.ts';
 import { parseJson, readDocuments, type StructuredDocument } from '../../../config/text/document.ts';
 import { splitJsonList } from '../../../config/text/json-list.ts';
+import { withoutPlaces } from '../../../config/text/place.ts';
 import type { PlainValue } from '../../../config/text/plain-value.ts';
 import { EXIT, Failure } from '../../exit.ts';
+import type { ListFile } from '../list-file.ts';
 
 /** A document, and its items where they are read one by one. */
 export interface SnapshotDocument {
@@ -21,7 +23,10 @@ const LARGE_TEXT = 1024 * 1024;
  * say about them, since a snapshot of a large cluster takes as long to walk as to parse. Throws Failure 65 for a text that
  * is neither JSON nor YAML; taking items throws BrokenPiece.
  */
-export function snapshotDocuments(input: TextFile, how: 'by-pieces' | 'whole'): readonly SnapshotDocument[] {
+export function snapshotDocuments(input: ListFile, how: 'by-pieces' | 'whole'): readonly SnapshotDocument[] {
+  if (input.items !== undefined) {
+    return [{ document: withoutPlaces(parseJson(input.text) ?? null), items: input.items }];
+  }
   const placeOf: StructuredDocument['placeOf'] = (path) => documentsOf(input)[0]?.placeOf(path);
   const list = how === 'whole' || input.text.length < LARGE_TEXT ? undefined : splitJsonList(input.text);
   if (list !== undefined) {

@@ -1,6 +1,7 @@
 import { type Finding, formatFinding } from '../../../config/finding.ts';
 import { isSignal, type Signal } from '../../../config/signal.ts';
 import { parseJson, readDocuments } from '../../../config/text/document.ts';
+import { isJsonTooDeep } from '../../../config/text/json-list.ts';
 import { DEEPEST_LEVEL, formatPath, isDeeperThan, TOO_DEEP } from '../../../config/text/place.ts';
 import { asRecord, type PlainValue, typeName, valueAt } from '../../../config/text/plain-value.ts';
 import { asAllocated } from '../../decide/allocated.ts';
@@ -57,7 +58,10 @@ export class TraceReader {
   read(line: string, number: number): TraceReading {
     const text = number === 1 && line.startsWith('\ufeff') ? line.slice(1) : line;
     const value = parseJson(text);
-    if (value === undefined) return this.#refused({ path: '', message: NO_JSON }, number, true);
+    if (value === undefined) {
+      const isTooDeep = isJsonTooDeep(text);
+      return this.#refused({ path: '', message: isTooDeep ? TOO_DEEP : NO_JSON }, number, !isTooDeep);
+    }
     try {
       return { ok: true, value: this.#observation(value) };
     } catch (error) {

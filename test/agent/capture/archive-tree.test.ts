@@ -4,7 +4,7 @@ import { ARCHIVE_LIMITS, readArchive } from '../../../agent/observe/captured/arc
 import { type ArchiveEntry, archiveOf, tarOf } from '../../fakes/archives.ts';
 
 const nameOf = (path: string): string => `node.tar.gz:${path}`;
-const SMALL = { unpackedBytes: 100_000, entries: 5 };
+const SMALL = { unpackedBytes: 100_000, contentBytes: 50_000, entries: 5 };
 
 async function messageOf(bytes: Uint8Array, limits = ARCHIVE_LIMITS): Promise<string> {
   const archive = await readArchive(bytes, nameOf, limits);
@@ -116,8 +116,8 @@ describe('an archive', () => {
   });
 
   it('that unpacks to more than the limit is refused without being unpacked whole', async () => {
-    const bomb = await archiveOf([{ name: 'x', text: 'a'.repeat(300_000) }]);
-    expect(await messageOf(bomb, SMALL)).toBe('holds "x" with 300000 bytes; at most 100000 are read');
+    const bomb = await archiveOf([{ name: 'x', text: 'a'.repeat(60_000) }]);
+    expect(await messageOf(bomb, SMALL)).toBe('holds files of more than 50000 bytes');
     const many = await archiveOf([1, 2, 3].map((n) => ({ name: `x${n}`, text: 'a'.repeat(60_000) })));
     expect(await messageOf(many, SMALL)).toBe('cannot be unpacked: it holds more than 100000 bytes');
     const padded = gzipSync(

@@ -76,14 +76,14 @@ describe('YAML as the kubelet reads it', () => {
   it.each([
     ['.nan', 'f:1:4: .nan is not a number that a configuration can hold'],
     ['-.Inf', 'f:1:4: -.Inf is not a number that a configuration can hold'],
-    ['!!int 1.5', 'f:1:10: "1.5" is not what its tag !!int says'],
-    ['!!int x', 'f:1:10: "x" is not what its tag !!int says'],
-    ['!!bool 1', 'f:1:11: "1" is not what its tag !!bool says'],
-    ['!!null 1', 'f:1:11: "1" is not what its tag !!null says'],
-    ['!!float x', 'f:1:12: "x" is not what its tag !!float says'],
+    ['!!int 1.5', 'f:1:10: this value is not what its tag !!int says'],
+    ['!!int x', 'f:1:10: this value is not what its tag !!int says'],
+    ['!!bool 1', 'f:1:11: this value is not what its tag !!bool says'],
+    ['!!null 1', 'f:1:11: this value is not what its tag !!null says'],
+    ['!!float x', 'f:1:12: this value is not what its tag !!float says'],
     [
       '!!binary aGVsbG8gd29ybGQgaGVsbG8=',
-      'f:1:13: !!binary "aGVsbG8gd29ybGQgaGVs" is not something that a configuration can hold; write the text itself',
+      'f:1:13: !!binary is not something that a configuration can hold; write the text itself',
     ],
   ])('refuses %s', (text, sentence) => {
     expect(refusalOf(`a: ${text}`)).toBe(sentence);
@@ -108,8 +108,12 @@ describe('YAML as the kubelet reads it', () => {
     expect(documentOf('a:\n  <<: [{k: 1}, {k: 2, l: 3}]').value).toEqual({ a: { k: 1, l: 3 } });
     expect(documentOf("a:\n  '<<': {k: 1}").value).toEqual({ a: { '<<': { k: 1 } } });
     expect(refusalOf('a:\n  <<: 1')).toBe('f:2:3: the merge key << needs a map, or a list of maps');
-    expect(refusalOf('a: *x')).toBe('f:1:4: *x names no anchor above it; define &x first');
-    expect(refusalOf('a: &x [*x]')).toBe('f:1:8: &x contains itself; write out what it stands for');
+    expect(refusalOf('a: *x')).toBe(
+      'f:1:4: this alias names no anchor above it; define the anchor first, or quote a text that starts with *',
+    );
+    expect(refusalOf('a: &x [*x]')).toBe(
+      'f:1:8: the anchor of this alias contains itself; write out what it stands for',
+    );
   });
 
   it('takes the last one of doubled keys and says where they are', () => {
@@ -201,4 +205,29 @@ describe('YAML as the kubelet reads it', () => {
     const text = `a: &a [1, 2, 3]\nb: [${Array.from({ length: 5000 }, () => '*a').join(', ')}]`;
     expect(refusalOf(text)).toBe('read');
   });
+});
+
+describe('a refusal', () => {
+  it.each([
+    '*hunter2',
+    '|hunter2',
+    '>hunter2',
+    '!a!hunter2',
+    '!hunter2!',
+    '!!int hunter2',
+    '!!binary hunter2',
+    '"\\Uhunter22"',
+    ']hunter2',
+    '"a"hunter2',
+    '@hunter2',
+  ])('does not repeat the password %s', (password) => {
+    expect(refusalOf(`password: ${password}\n`)).toMatch(/^f:1:\d+: (?!.*hunter)/);
+  });
+
+  it.each(['[', '{a: ', '- ', '? ', '- a: [', '{"a":', '[99999999999999999,'])(
+    'names the nesting of a million times %j',
+    (level) => {
+      expect(refusalOf(level.repeat(1_000_000))).toMatch(/is nested more than 500 levels deep/);
+    },
+  );
 });

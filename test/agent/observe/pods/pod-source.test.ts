@@ -107,8 +107,11 @@ describe('the failures of a file that cannot be read', () => {
   it.each([
     ['EACCES', 77, 'f: not permitted to read it; run as a user who may'],
     ['EPERM', 77, 'f: not permitted to read it; run as a user who may'],
-    ['ERR_STRING_TOO_LONG', 65, 'f: the file is too long to be read; split it'],
-    ['ERR_FS_FILE_TOO_LARGE', 65, 'f: the file is too long to be read; split it'],
+    [
+      'EFBIG',
+      65,
+      'f: is too large or does not end: YAML of more than 64 MB and JSON of more than 512 MB (2 GB for a List in a file) are refused; split it, or if it is YAML give the same as JSON (kubectl get -o json)',
+    ],
     ['EIO', 74, 'f: reading it failed (EIO)'],
   ])('%s', (code, status, sentence) => {
     const { status: found, message } = failedRead('f', code);
