@@ -6,6 +6,8 @@ import { EXIT } from './exit.ts';
 // The exit code is set, not called for: what stdout still holds is written out before the process ends.
 const io = processIo(process);
 const status = await runProgram(process.argv.slice(2), io);
+// Set already, since the deadline after a signal may pass while a reader is waited for.
+process.exitCode = status;
 const { fault, areTaken } = await io.close();
 if (fault !== undefined) {
   process.stderr.write(

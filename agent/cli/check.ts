@@ -8,7 +8,7 @@ import type { ConfigurationTexts } from '../observe/configuration-files.ts';
 import { type NodeRoot, openRoot } from '../observe/root.ts';
 import { type ConfigReport, configReport, configReportText } from './check-report.ts';
 import { defineCommand } from './console/command.ts';
-import type { Io } from './console/io.ts';
+import { type Io, interruptibly } from './console/io.ts';
 import { CONFIGURATION_OPTIONS, OUTPUT_OPTIONS, ROOT_OPTIONS } from './console/options.ts';
 import { type OutputFormat, printDocument } from './console/print.ts';
 import {
@@ -52,6 +52,7 @@ async function check(args: CheckArguments, io: Io): Promise<ExitStatus> {
   }
   let { status } = first;
   let running = Promise.resolve();
+  io.signals?.catch();
   await watchFiles(
     configurationPaths(args, first.nodeqos),
     () => {
@@ -78,7 +79,7 @@ async function checkOnce(
 /** A file that went away while it is watched does not end the watching: it may come back. */
 async function checkAgain(args: CheckArguments, io: Io): Promise<ExitStatus> {
   try {
-    return (await checkOnce(args, io)).status;
+    return (await interruptibly(io, () => checkOnce(args, io))).status;
   } catch (error) {
     if (error instanceof Failure) {
       io.err(`nodeqos: ${error.message}\n`);

@@ -31,7 +31,7 @@ const TMPFS_MAGIC = 0x01021994;
 
 /** Cleans up whatever happens, an interrupt included. */
 async function tellInFolder(runCommand: RunCommand, io: Io): Promise<ExitStatus> {
-  // Asking for the signal is what has it caught: it must be so before there is anything to clean up.
+  io.signals?.catch();
   const folded = foldedIo(io);
   const folder = temporaryFolder(io);
   const cleanUp = (): void => {

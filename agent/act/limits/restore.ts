@@ -18,6 +18,8 @@ export interface Restored {
 
 interface RestorePorts extends Pick<ApplyPorts, 'files' | 'interrupted'> {
   readonly journal: JournalFile;
+  /** Called before the first write and after each. */
+  readonly onProgress?: (done: number, total: number) => void;
 }
 
 /** Puts back what the journal holds, and takes what is done with out of it; what failed stays for the next time. */
@@ -25,7 +27,12 @@ export async function restoreJournal(ports: RestorePorts): Promise<Restored> {
   const { files, journal } = ports;
   const records = journal.journal;
   const found = restorations(records, await lookAt([...records.records.values()], files));
-  const results = await writeInOrder(found.writes, ports);
+  const results: Restored['results'][number][] = [];
+  ports.onProgress?.(0, found.writes.length);
+  for (const write of found.writes) {
+    results.push(...(await writeInOrder([write], ports)));
+    ports.onProgress?.(results.length, found.writes.length);
+  }
   const done = results.filter(({ outcome }) => outcome !== 'failed').map(({ write }) => placeKey(write));
   const notForgotten = await journal.forget(new Set([...found.done.map(placeKey), ...done]));
   const { unchanged, changedByOthers } = found;

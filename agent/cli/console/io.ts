@@ -1,3 +1,5 @@
+import type { StopSignals } from './stop-signals.ts';
+
 /** What a command may do to the outside besides its files: data to `out`, everything for people to `err` or `warn`. */
 export interface Io {
   /** Writes data to stdout, as it is. */
@@ -15,8 +17,10 @@ export interface Io {
   /** Height of the terminal, or 24 where there is none; absent: as 24. */
   readonly rows?: number;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Aborted at SIGINT and SIGTERM: long commands end tidily. */
+  /** Aborted at SIGINT and SIGTERM once `signals.catch` was called; until then they end the process. */
   readonly signal: AbortSignal;
+  /** Absent where the command does not own the process. */
+  readonly signals?: StopSignals;
   /** Aborted when stdout can no longer be written: what only talks, such as watching, has nobody to talk to. */
   readonly readerGone?: AbortSignal;
   /** From now on nothing waits for a reader: what is not taken in time is dropped. For what must go on, whoever reads. */
@@ -25,3 +29,12 @@ export interface Io {
 
 /** What a table or a paragraph is laid out for. */
 export type Screen = Pick<Io, 'columns' | 'isTerminal'>;
+
+/** Reads inputs in a command that catches signals, without delaying them; see `StopSignals.interruptible`. */
+export async function interruptibly<T>(
+  io: Io,
+  read: () => T | Promise<T>,
+  beforeSlow?: () => void,
+): Promise<T> {
+  return await (io.signals === undefined ? read() : io.signals.interruptible(read, beforeSlow));
+}

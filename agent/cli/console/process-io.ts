@@ -4,6 +4,7 @@ import { isJournalStream } from '../../report/log/journal-stream.ts';
 import { visible } from '../../report/visible.ts';
 import type { Io } from './io.ts';
 import { neverWait, type UnhurriedStream } from './never-wait.ts';
+import { StopSignals } from './stop-signals.ts';
 
 /** An Io with an end: what was handed to the logger is written before the process goes. */
 export interface ProcessIo extends Io {
@@ -24,7 +25,7 @@ interface LastWords {
  * reads must still do its work and give its own status.
  */
 export function processIo(owner: NodeJS.Process): ProcessIo {
-  const stop = new AbortController();
+  const signals = new StopSignals(owner);
   const said = new Set<string>();
   let logging: Promise<Logger> | undefined;
 
@@ -87,16 +88,8 @@ export function processIo(owner: NodeJS.Process): ProcessIo {
       return owner.stdout.isTTY ? owner.stdout.rows : 24;
     },
     env: owner.env,
-    // A signal is caught only for a command that asked to be told of it, and only once: any other ends as usual.
-    get signal() {
-      for (const name of ['SIGINT', 'SIGTERM'] as const) {
-        if (owner.listenerCount(name) === 0)
-          owner.once(name, () => {
-            stop.abort(name);
-          });
-      }
-      return stop.signal;
-    },
+    signal: signals.signal,
+    signals,
     close: async () => {
       (await logging)?.end();
       const open = [...unhurried].filter(([stream]) => !failed.has(stream));

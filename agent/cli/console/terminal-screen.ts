@@ -10,13 +10,14 @@ export interface Show {
   glance(glance: NodeGlance, said: readonly string[]): void;
   /** A look that failed after one that did not: the node may be back in a moment. */
   trouble(sentence: string): void;
-  /** Leaves everything as it was. */
+  /** Leaves everything as it was. What is shown afterwards needs no cleaning up, so the process may be killed then. */
   close(): void;
 }
 
 /** ECMA-48 and xterm: another screen and back, no cursor and back, and drawing over what is there without a flicker. */
 const ENTER = '\u001b[?1049h\u001b[?25l\u001b[2J';
 const LEAVE = '\u001b[?25h\u001b[?1049l';
+const CLEAR_SCREEN = '\u001b[2J';
 const HOME = '\u001b[H';
 const CLEAR_LINE = '\u001b[K';
 const CLEAR_BELOW = '\u001b[J';
@@ -28,13 +29,14 @@ const CLEAR_BELOW = '\u001b[J';
 export function terminalScreen(io: Io, interval: string): Show {
   const isLive = io.isTerminal && io.env['TERM'] !== 'dumb';
   let isOpen = false;
+  let opening = ENTER;
   let shown = '';
   const draw = (text: string): void => {
     if (!isLive) {
       io.out(`${text}\n`);
       return;
     }
-    if (!isOpen) io.out(ENTER);
+    if (!isOpen) io.out(opening);
     isOpen = true;
     const rows = text
       .trimEnd()
@@ -55,7 +57,10 @@ export function terminalScreen(io: Io, interval: string): Show {
       draw(`${head(Date.now(), interval)}\n${note(sentence, io.columns)}\n${shown}`);
     },
     close: () => {
+      if (opening !== ENTER) return;
       if (isOpen) io.out(LEAVE);
+      isOpen = false;
+      opening = CLEAR_SCREEN;
     },
   };
 }

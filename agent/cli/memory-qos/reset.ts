@@ -60,7 +60,7 @@ export const resetCommand = defineCommand({
     }
     const writer = {
       command: 'reset',
-      signal: io.signal,
+      io,
       limitWriter: nodeqos.memoryQos.writer,
       ...(args.neutral ? {} : { withoutLock: sayWithoutLock(io) }),
     };

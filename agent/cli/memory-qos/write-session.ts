@@ -7,6 +7,7 @@ import type { LimitFiles } from '../../../cgroup/limit-port.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import { readBootId } from '../../observe/machine.ts';
 import type { NodeRoot } from '../../observe/root.ts';
+import type { Io } from '../console/io.ts';
 import { nodeLimits, type WriterSetting } from './limit-writer.ts';
 
 /** Where a root can be written: its cgroup mount, and the folder of nodeqos' own state. */
@@ -26,7 +27,7 @@ export interface WriteSession {
 /** Who writes, and what tells it to stop. */
 export interface Writer {
   readonly command: string;
-  readonly signal: AbortSignal;
+  readonly io: Pick<Io, 'signal' | 'signals'>;
   /** `memoryQos.writer`. */
   readonly limitWriter: WriterSetting;
   /**
@@ -86,6 +87,7 @@ export async function withWriteSession<T>(
       `stateDir: ${stateFolder} ${why}; name a place outside of the mount in nodeqos.yaml`,
     );
   }
+  writer.io.signals?.catch();
   const release = lockFor(writer, takeLock(stateFolder, writer.command, Date.now()));
   process.once('exit', release);
   try {
@@ -95,7 +97,7 @@ export async function withWriteSession<T>(
       return await act({
         files,
         journal: openJournal(root, places),
-        interrupted: () => writer.signal.aborted,
+        interrupted: () => writer.io.signal.aborted,
       });
     } finally {
       close();

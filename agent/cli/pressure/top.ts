@@ -4,7 +4,7 @@ import { parseDuration } from '../../../config/numbers/duration.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import { jsonText } from '../../report/json-text.ts';
 import { defineCommand } from '../console/command.ts';
-import type { Io } from '../console/io.ts';
+import { type Io, interruptibly } from '../console/io.ts';
 import { ASK_OPTIONS, NODE_OPTIONS, STATS_OPTIONS } from '../console/options.ts';
 import { type Show, terminalScreen } from '../console/terminal-screen.ts';
 import { type LookArguments, lookAtNode } from './node-look.ts';
@@ -50,6 +50,7 @@ interface Watching {
 
 /** Looks until it is told to end, or nobody reads. Throws Failure where already the first look fails. */
 async function watch({ args, io, show, intervalMs, count }: Watching): Promise<ExitStatus> {
+  io.signals?.catch();
   const { signal, readerGone } = io;
   const ends = AbortSignal.any(readerGone === undefined ? [signal] : [signal, readerGone]);
   try {
@@ -76,7 +77,14 @@ async function lookOnce(args: LookArguments, io: Io, show: Show, isFirst: boolea
     warn: (message) => said.push(message),
   };
   try {
-    const glance = await lookAtNode(args, listening);
+    const glance = await interruptibly(
+      io,
+      () => lookAtNode(args, listening),
+      () => {
+        show.close();
+      },
+    );
+    io.signals?.catch();
     show.glance(glance, [...said, ...glance.warnings.map(({ message }) => message)]);
   } catch (error) {
     if (isFirst || !(error instanceof Failure)) throw error;

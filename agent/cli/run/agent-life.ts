@@ -5,7 +5,9 @@ import { health } from '../../report/answers/health.ts';
 import { endedWrite } from '../../run/limit-events.ts';
 import { runLoop } from '../../run/loop.ts';
 import { sayWarnings } from '../console/document.ts';
+import { interruptibly } from '../console/io.ts';
 import { VERSION } from '../console/version.ts';
+import { statsSource } from '../inputs/stats-source.ts';
 import { statusOfFailures } from '../memory-qos/apply-result.ts';
 import { healthLook } from './answers.ts';
 import type { Assembly } from './assembly.ts';
@@ -19,10 +21,15 @@ import { warmUp } from './warm-up.ts';
 
 /** How long the end of the agent waits for writes that block in the kernel. */
 const LAST_WRITES_MS = 5000;
+/** After a signal the agent ends within a second. Of that it waits this long for writes, and until this for the API server. */
+const WRITES_AFTER_SIGNAL_MS = 400;
+const CLUSTER_AFTER_SIGNAL_MS = 750;
+const RESET_PROGRESS_MS = 1000;
 
 /** Tells that the agent starts, takes over what a former run had begun, and answers who asks from now on. */
 export async function begin(all: Assembly): Promise<void> {
   const { parts, first, announcer, manager, answers, agent } = all;
+  await readChangedFiles(all);
   sayWarnings(parts.io, startWarnings(first, parts, agent.setup.eyes));
   const host = await startFacts(first, parts);
   const standing = toldStanding(agent.setup);
@@ -59,6 +66,7 @@ export async function untilAborted(all: Assembly): Promise<void> {
     betweenTicks: async () => {
       const isReloaded = await reload.ifWanted();
       if (all.evictions.pending.length === 0) closeFormerPeers(all);
+      await readChangedFiles(all);
       lookAtStanding();
       const { evictor } = agent.setup.eviction;
       if (evictor !== prepared) void evictor.prepare?.(signal);
@@ -67,6 +75,18 @@ export async function untilAborted(all: Assembly): Promise<void> {
       await hold.ensure(agent.setup.mode);
       return isReloaded;
     },
+  });
+}
+
+/** Reads ahead of a tick what it would read itself, so that a large file or a pipe does not delay a signal. */
+async function readChangedFiles({ parts, inForce, agent }: Assembly): Promise<void> {
+  const { args, root, io, clock } = parts;
+  const { node, pods, taints, settings } = inForce.run;
+  await interruptibly(io, () => {
+    if (!pods.isRemote) pods.list.look(clock.nowMs());
+    if (settings.taints.evict) taints.look(clock.nowMs());
+    if (statsSource(args.stats, { root, nodeqos: node.nodeqos }).kind === 'summary')
+      agent.setup.eyes.signals(clock.nowMs());
   });
 }
 
@@ -79,12 +99,25 @@ export async function end(all: Assembly): Promise<void> {
   manager.stopping();
   stopping.abort();
   memoryQos.halt();
+  const overdue = (ms: number): Promise<void> =>
+    parts.io.signals?.overdue(ms) ?? new Promise(() => undefined);
+  const clusterOverdue = overdue(CLUSTER_AFTER_SIGNAL_MS).then(() => 'overdue');
+  if (resetsOnStop(all))
+    parts.io.err('onStop is reset: restoring limits; a second signal ends nodeqos at once\n');
   const ended = new AbortController();
-  await Promise.race([agent.idle(), parts.clock.sleep(LAST_WRITES_MS, ended.signal)]);
+  await Promise.race([
+    agent.idle(),
+    parts.clock.sleep(LAST_WRITES_MS, ended.signal),
+    overdue(WRITES_AFTER_SIGNAL_MS),
+  ]);
   ended.abort();
   await restoreIfWanted(all);
   await announcer.event({ kind: 'stop', reason: stopReason(parts.io.signal) });
-  await all.cluster.close();
+  if ((await Promise.race([all.cluster.close(), clusterOverdue])) === 'overdue') {
+    parts.io.warn(
+      'the API server did not answer before shutdown: Events may be missing, and nodeqos.dev taints and conditions may stay on the Node until the next run in enforce',
+    );
+  }
   await answers.close();
   await sinks.close();
   letGo(all.inForce.run);
@@ -103,11 +136,34 @@ export function statusOfRun({ memoryQos, hold, parts }: Assembly): ExitStatus {
   return isHeldBack ? hold.statusOfLack : EXIT.ok;
 }
 
-async function restoreIfWanted({ inForce, hold, announcer }: Assembly): Promise<void> {
-  const { limits } = hold;
+/** Whether the limits are restored when the agent ends, which takes as long as it takes. */
+export function resetsOnStop({ inForce }: Assembly): boolean {
   const { mode, memoryQos } = inForce.run.settings;
-  if (mode !== 'enforce' || memoryQos.onStop !== 'reset' || limits === undefined) return;
-  const { results, notForgotten } = await restoreJournal({ ...limits, interrupted: () => false });
+  return mode === 'enforce' && memoryQos.onStop === 'reset';
+}
+
+async function restoreIfWanted(all: Assembly): Promise<void> {
+  const {
+    hold: { limits },
+    announcer,
+    parts,
+  } = all;
+  if (!resetsOnStop(all) || limits === undefined) return;
+  let progress = `checking ${limits.journal.journal.records.size} limits`;
+  const report = (): void => {
+    parts.io.err(`onStop is reset: ${progress}\n`);
+  };
+  const timer = setInterval(report, RESET_PROGRESS_MS);
+  const { results, notForgotten } = await restoreJournal({
+    ...limits,
+    interrupted: () => false,
+    onProgress: (done, total) => {
+      progress = `${done} of ${total} limits done`;
+    },
+  }).finally(() => {
+    clearInterval(timer);
+  });
+  report();
   for (const result of results) {
     // The journal knows cgroups only.
     const owner = { pod: null, container: null, from: result.write.current };

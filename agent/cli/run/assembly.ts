@@ -19,7 +19,7 @@ import { EvictionTurn } from '../../run/eviction-turn.ts';
 import { MemoryQosLoop } from '../../run/memory-qos-loop.ts';
 import { Reload } from '../../run/reload.ts';
 import { Wakeup } from '../../run/wakeup.ts';
-import type { Io } from '../console/io.ts';
+import { type Io, interruptibly } from '../console/io.ts';
 import { VERSION } from '../console/version.ts';
 import type { Peers } from '../inputs/peers.ts';
 import { statsSource } from '../inputs/stats-source.ts';
@@ -97,6 +97,21 @@ export async function assemble(args: RunArguments, root: NodeRoot, io: Io): Prom
     wake: wakeup.wakeSoon.bind(wakeup),
   };
   const first = await firstSetup(parts);
+  try {
+    return await assembleFrom(first, parts, { native, wakeup, wake });
+  } catch (error) {
+    // A source that is still followed would keep the process from ending, as when the lock is taken.
+    letGo(first);
+    throw error;
+  }
+}
+
+async function assembleFrom(
+  first: RunSetup,
+  parts: SetupParts,
+  { native, wakeup, wake }: Pick<Assembly, 'native' | 'wakeup'> & { readonly wake: () => void },
+): Promise<Assembly> {
+  const { root, io, clock } = parts;
   const inForce = { run: first };
   const places = writablePlaces(root, first.settings.stateDir);
   const startedAtMs = clock.wallMs();
@@ -146,7 +161,7 @@ export async function assemble(args: RunArguments, root: NodeRoot, io: Io): Prom
   );
   const formerPeers: Peers[] = [];
   const lasting = { hold, memoryQos, inForce, formerPeers };
-  const load = () => Promise.resolve(loadAgain(parts, lasting));
+  const load = () => interruptibly(io, () => loadAgain(parts, lasting));
   const reload: Reload = new Reload({ agent, announcer, manager, clock, load }, comparable(first));
   const turns = { evictions, memoryQos, reload, agent, pressureTrigger };
   const holding = { hold, pending, wakeup, stopping };

@@ -3,7 +3,7 @@ import { openRoot, requireCgroup2 } from '../../observe/root.ts';
 import { defineCommand } from '../console/command.ts';
 import type { Io } from '../console/io.ts';
 import { NODE_OPTIONS, WHAT_IF_OPTIONS } from '../console/options.ts';
-import { begin, end, once, statusOfRun, untilAborted } from './agent-life.ts';
+import { begin, end, once, resetsOnStop, statusOfRun, untilAborted } from './agent-life.ts';
 import { assemble } from './assembly.ts';
 import type { RunArguments } from './run-settings.ts';
 
@@ -63,6 +63,8 @@ async function run(args: RunArguments, io: Io): Promise<ExitStatus> {
     all.stopping.abort();
   };
   io.signal.addEventListener('abort', stop, { once: true });
+  io.signals?.waiveDeadlineWhile(() => resetsOnStop(all));
+  io.signals?.catch();
   try {
     await begin(all);
     await (args.once ? once(all) : untilAborted(all));

@@ -4,7 +4,7 @@ import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import { systemClock } from '../../observe/system-clock.ts';
 import { type TraceLine, traceLine } from '../../report/trace/trace-line.ts';
 import { defineCommand } from '../console/command.ts';
-import type { Io } from '../console/io.ts';
+import { type Io, interruptibly } from '../console/io.ts';
 import { SEEN_NODE_OPTIONS, STATS_OPTIONS } from '../console/options.ts';
 import type { InputArguments } from '../inputs/node-setup.ts';
 import { type Recorder, recorder } from './recorder.ts';
@@ -52,10 +52,9 @@ async function recordTrace(args: RecordArguments, io: Io): Promise<ExitStatus> {
   }
   const durationMs =
     args.duration === undefined ? Number.POSITIVE_INFINITY : durationOf('--duration', args.duration);
-  const { signal } = io;
   const node = await recorder(args, io, monotonicMs());
   try {
-    const lines = await recordInto(args, node, { intervalMs, durationMs, signal });
+    const lines = await recordInto(args, node, { intervalMs, durationMs, io });
     io.err(`${args.out}: ${counted(BigInt(lines), 'observation', 'observations')}\n`);
     return EXIT.ok;
   } finally {
@@ -77,22 +76,26 @@ async function recordInto({ out, force }: RecordArguments, node: Recorder, pace:
 interface Pace {
   readonly intervalMs: number;
   readonly durationMs: number;
-  readonly signal: AbortSignal;
+  readonly io: Io;
 }
 
 /** Looks at once and then at every full interval; a look that takes longer makes the next ones fall out, not pile up. */
 async function recordUntil(
   node: Recorder,
   file: TraceFileWriter,
-  { intervalMs, durationMs, signal }: Pace,
+  { intervalMs, durationMs, io }: Pace,
 ): Promise<void> {
+  const { signal } = io;
+  io.signals?.catch();
   const startMs = monotonicMs();
   let before: TraceLine | undefined;
   for (let atMs = startMs; !signal.aborted; atMs = monotonicMs()) {
-    const observation = node.look(atMs);
+    const observation = await interruptibly(io, () => node.look(atMs));
+    // Before the line is written, so that it is written whole.
+    io.signals?.catch();
     if (observation !== undefined) {
       const line = traceLine(observation, before);
-      file.append(line.text);
+      await file.append(line.text);
       before = line;
     }
     const sinceMs = monotonicMs() - startMs;

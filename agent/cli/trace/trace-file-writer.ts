@@ -1,4 +1,17 @@
-import { closeSync, fstatSync, fsyncSync, ftruncateSync, openSync, statSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  fstatSync,
+  fsyncSync,
+  ftruncateSync,
+  lstatSync,
+  openSync,
+  statSync,
+  unlinkSync,
+  write,
+  writeSync,
+} from 'node:fs';
+import { resolve } from 'node:path';
+import { promisify } from 'node:util';
 import { EXIT, Failure } from '../../exit.ts';
 
 /** A trace that is being written, whole lines only. */
@@ -25,18 +38,21 @@ export class TraceFileWriter {
       if (!replace && holdsSomething(path)) {
         throw new Failure(EXIT.usage, `${path} is already there; --force replaces it`);
       }
-      return new TraceFileWriter(path, openSync(path, 'w', 0o600));
+      return new TraceFileWriter(path, openPrivate(path));
     } catch (error) {
       throw failureOf(path, error);
     }
   }
 
   /** Appends a line, all of it or nothing. Throws Failure 74. */
-  append(line: string): void {
+  async append(line: string): Promise<void> {
     const bytes = Buffer.from(line);
     try {
       for (let written = 0; written < bytes.length; ) {
-        written += writeSync(this.#descriptor, bytes, written);
+        // A pipe that nobody reads blocks, and must not block the thread that handles signals.
+        written += this.#isRegular
+          ? writeSync(this.#descriptor, bytes, written)
+          : (await promisify(write)(this.#descriptor, bytes, written)).bytesWritten;
       }
     } catch (error) {
       // A full disk takes the beginning of a line and then no more.
@@ -52,6 +68,19 @@ export class TraceFileWriter {
     if (this.#isRegular) fsyncSync(this.#descriptor);
     closeSync(this.#descriptor);
   }
+}
+
+/**
+ * A file that is there, or a link to one, is replaced by a new file: it would keep its mode, its owner and its readers. Pipes,
+ * devices and descriptors that the shell opened are written to as they are.
+ */
+function openPrivate(path: string): number {
+  const isStream =
+    /^\/(?:dev\/(?:std|fd\/)|proc\/)/.test(resolve(path)) ||
+    statSync(path, { throwIfNoEntry: false })?.isFile() === false;
+  if (isStream) return openSync(path, 'w', 0o600);
+  if (lstatSync(path, { throwIfNoEntry: false }) !== undefined) unlinkSync(path);
+  return openSync(path, 'wx', 0o600);
 }
 
 /** Pipes and devices hold nothing that could be lost. */

@@ -1,0 +1,97 @@
+import { once } from 'node:events';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import { SlowInput, withQuickInputsOnly } from '../../observe/slow-input.ts';
+
+const NAMES = ['SIGINT', 'SIGTERM'] as const;
+/** From a caught signal to the end of the process, whatever it still waits for. */
+const DEADLINE_MS = 850;
+/** Time is counted in steps, so that a process that is short of CPU is not mistaken for one that hangs. */
+const STEP_MS = 25;
+
+/**
+ * SIGINT and SIGTERM. A handler runs only when the event loop turns, while the default action ends the process whatever it is
+ * doing. So signals are caught only while there is something to clean up, never during a long read, and with a deadline.
+ */
+export class StopSignals {
+  readonly #owner: NodeJS.Process;
+  readonly #stop = new AbortController();
+  #isCatching = false;
+  #mustFinish = (): boolean => false;
+
+  constructor(owner: NodeJS.Process) {
+    this.#owner = owner;
+  }
+
+  /** Aborted by a caught signal, with its name as the reason. */
+  get signal(): AbortSignal {
+    return this.#stop.signal;
+  }
+
+  /** From now on the first signal aborts `signal`; a second one ends the process. */
+  catch(): void {
+    if (this.#isCatching || this.signal.aborted) return;
+    this.#isCatching = true;
+    for (const name of NAMES) this.#owner.on(name, this.#caught);
+  }
+
+  /** While `mustFinish` holds, cleaning up matters more than ending promptly: no deadline, and signals stay caught. */
+  waiveDeadlineWhile(mustFinish: () => boolean): void {
+    this.#mustFinish = mustFinish;
+  }
+
+  /** Resolves `ms` after a caught signal, or after this call if that is later; never while the deadline is waived. */
+  async overdue(ms: number): Promise<void> {
+    if (!this.signal.aborted) await once(this.signal, 'abort');
+    for (let waitedMs = 0; waitedMs < ms || this.#mustFinish(); waitedMs += STEP_MS) {
+      await sleep(STEP_MS, undefined, { ref: false });
+    }
+  }
+
+  /**
+   * Runs `read`, which must be safe to repeat. If its inputs turn out to be slow, it is started again after `beforeSlow`, with
+   * signals left to their default action until the event loop turns again or `catch` is called.
+   */
+  async interruptible<T>(read: () => T | Promise<T>, beforeSlow?: () => void): Promise<T> {
+    if (this.#mustFinish()) return await read();
+    try {
+      return await withQuickInputsOnly(read);
+    } catch (error) {
+      if (!(error instanceof SlowInput)) throw error;
+    }
+    beforeSlow?.();
+    // A signal that is caught but not yet delivered would be lost with its handler. Two turns have a poll between them.
+    await nextTurn();
+    await nextTurn();
+    if (this.signal.aborted) this.#die();
+    this.#release();
+    try {
+      return await read();
+    } finally {
+      setImmediate(() => {
+        this.catch();
+      });
+    }
+  }
+
+  readonly #caught = (name: NodeJS.Signals): void => {
+    this.#release();
+    this.#stop.abort(name);
+    void this.overdue(DEADLINE_MS).then(() => {
+      // exit() joins the thread pool, so it would hang on a write that blocks in the kernel, or on a name lookup.
+      const isBlocked = this.#owner
+        .getActiveResourcesInfo()
+        .some((kind) => /^(?:FSReq|GetAddrInfo)/.test(kind));
+      if (this.#owner.exitCode !== undefined && !isBlocked) this.#owner.exit();
+      this.#die();
+    });
+  };
+
+  #release(): void {
+    this.#isCatching = false;
+    for (const name of NAMES) this.#owner.off(name, this.#caught);
+  }
+
+  #die(): void {
+    this.#owner.kill(this.#owner.pid, String(this.signal.reason));
+  }
+}
