@@ -18,6 +18,7 @@ import { captureCgroups } from './captured-cgroups.ts';
 import { CapturedFiles } from './captured-files.ts';
 import { nodeText } from './node-document.ts';
 import { redactedConfiguration } from './redacted-configuration.ts';
+import { type FieldRules, KUBELET_RULES, NODEQOS_RULES } from './secret-fields.ts';
 
 /** A configuration's texts: its main file where there is one, and its drop-ins in order. */
 interface CapturedConfiguration {
@@ -99,11 +100,11 @@ function cgroupLines(mounts: string): string {
 
 function addInputs(captured: CapturedFiles, source: CaptureSource): Parsed<CapturedInputs> {
   const { pods, node, statsSummary } = source;
-  const kubelet = addConfiguration(captured, source.kubelet, 'var/lib/kubelet/config.yaml');
+  const kubelet = addConfiguration(captured, source.kubelet, 'var/lib/kubelet/config.yaml', KUBELET_RULES);
   if (!kubelet.ok) {
     return kubelet;
   }
-  const nodeqos = addConfiguration(captured, source.nodeqos, 'etc/nodeqos/nodeqos.yaml');
+  const nodeqos = addConfiguration(captured, source.nodeqos, 'etc/nodeqos/nodeqos.yaml', NODEQOS_RULES);
   if (!nodeqos.ok) {
     return nodeqos;
   }
@@ -139,6 +140,7 @@ function addConfiguration(
   captured: CapturedFiles,
   texts: CapturedConfiguration,
   path: string,
+  rules: FieldRules,
 ): Parsed<AddedConfiguration> {
   const places = [
     ...(texts.main === undefined ? [] : [{ path, input: texts.main }]),
@@ -149,7 +151,7 @@ function addConfiguration(
   ];
   const added: CapturedInput[] = [];
   for (const { path: place, input } of places) {
-    const text = redactedConfiguration(input.text);
+    const text = redactedConfiguration(input.text, rules);
     if (text === undefined) {
       return refused(
         `${input.file}: its secrets cannot be told apart, since it is not valid YAML; mend it first`,

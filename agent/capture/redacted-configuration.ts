@@ -1,76 +1,147 @@
-import type { Document, Node } from 'yaml';
-import { isNode, isScalar, parseAllDocuments, visit } from 'yaml';
+import {
+  CST,
+  type Document,
+  isAlias,
+  isMap,
+  isScalar,
+  isSeq,
+  Lexer,
+  parseDocument,
+  type Scalar,
+  visit,
+} from 'yaml';
+import { readFirstDocument } from '../../config/text/document.ts';
+import type { KeyPath } from '../../config/text/place.ts';
+import { type FieldRules, withoutUrlSecrets } from './secret-fields.ts';
 
-/** The one field of a KubeletConfiguration whose values are secrets: headers, such as a token, sent for static pods. */
-const SECRET_KEY = 'staticPodURLHeader';
-const REPLACEMENT = '"redacted"';
-
-/**
- * A KubeletConfiguration without its secrets: every value below staticPodURLHeader is replaced, the rest stays as it is,
- * letter by letter, so that lines and columns in messages stay those of the node. A text that is no YAML at all gives
- * undefined where it mentions the field, since then nobody can say what belongs to it.
- */
-export function redactedConfiguration(text: string): string | undefined {
-  if (!text.toLowerCase().includes(SECRET_KEY.toLowerCase()) && !text.includes('\\')) {
-    return text;
-  }
-  const documents = parseAllDocuments(text, {
-    uniqueKeys: false,
-    keepSourceTokens: false,
-    logLevel: 'silent',
-  });
-  const ranges: (readonly [number, number])[] = [];
-  for (const document of documents) {
-    if (document.errors.length > 0) {
-      return undefined;
-    }
-    ranges.push(...secretRanges(document));
-  }
-  ranges.sort(([a], [b]) => b - a);
-  let redacted = text;
-  for (const [start, end] of new Map(ranges)) {
-    redacted = redacted.slice(0, start) + replacementOf(redacted.slice(start, end)) + redacted.slice(end);
-  }
-  return redacted;
+/** A part of a text, and what takes its place. */
+interface Edit {
+  readonly start: number;
+  readonly end: number;
+  readonly text: string;
 }
 
-/** The places of the secret values in the text, those that an alias stands for included. */
-function secretRanges(document: Document): readonly (readonly [number, number])[] {
-  const ranges: (readonly [number, number])[] = [];
-  const seen = new Set<Node>();
-  const addScalars = (node: Node): void => {
-    if (seen.has(node)) {
-      return;
-    }
-    seen.add(node);
-    visit(node, {
-      Scalar: (key, scalar) => {
-        const [start, end] = scalar.range ?? [0, 0];
-        if (key !== 'key' && end > start) {
-          ranges.push([start, end]);
-        }
-      },
-      Alias: (_, alias) => {
-        const source = alias.resolve(document);
-        if (source !== undefined) {
-          addScalars(source);
-        }
-      },
-    });
-  };
+/**
+ * A configuration with nothing in it but what `rules` keep: other values, comments, names of anchors and tags, and further
+ * documents are replaced. It is edited in place, so that lines and columns in messages stay those of the node. Undefined for a
+ * text that is no YAML, since then nobody can say what is what.
+ */
+export function redactedConfiguration(text: string, rules: FieldRules): string | undefined {
+  const reading = readFirstDocument({ file: '', text });
+  if ('finding' in reading) return undefined;
+  const document = parseDocument(text, {
+    schema: 'failsafe',
+    uniqueKeys: false,
+    resolveKnownTags: false,
+    logLevel: 'silent',
+  });
+  const own = text.slice(0, document.range[2]);
+  const redacted = edited(own, [...scalarEdits(document, own, rules), ...decorationEdits(own)]);
+  if (reading.followedAt === undefined) return redacted;
+  // The warning about further documents names their line.
+  return `${redacted}${'\n'.repeat(Math.max(0, reading.followedAt.line - redacted.split('\n').length))}--- redacted\n`;
+}
+
+function scalarEdits(document: Document, source: string, rules: FieldRules): readonly Edit[] {
+  const kept = keptScalars(document, rules);
+  const keyName = numbering();
+  const edits: Edit[] = [];
   visit(document, {
-    Pair: (_, pair) => {
-      const isSecret =
-        isScalar(pair.key) && String(pair.key.value).toLowerCase() === SECRET_KEY.toLowerCase();
-      if (isSecret && isNode(pair.value)) {
-        addScalars(pair.value);
+    Scalar: (role, scalar) => {
+      const [start, end] = scalar.range ?? [0, 0];
+      const value = String(scalar.value);
+      if (kept.has(scalar)) {
+        const clean = withoutUrlSecrets(value);
+        if (clean !== value) edits.push({ start, end, text: JSON.stringify(clean) });
+      } else if (!/^(?:|~|null|true|false|<<|""|'')$/i.test(source.slice(start, end))) {
+        const room = endsLine(source, end) ? Infinity : end - start;
+        edits.push({ start, end, text: role === 'key' ? `"${keyName(value)}"` : placeholder(scalar, room) });
       }
     },
   });
-  return ranges;
+  return edits;
 }
 
-/** A value over several lines keeps its line breaks, so that what comes after it stays on its line. */
-function replacementOf(value: string): string {
-  return REPLACEMENT + '\n'.repeat(value.split('\n').length - 1);
+/** The keys and values that are read, wherever aliases and merge keys have them from. */
+function keptScalars(document: Document, rules: FieldRules): ReadonlySet<unknown> {
+  const kept = new Set<unknown>();
+  const resolved = (node: unknown): unknown => (isAlias(node) ? node.resolve(document) : node);
+  const walkPair = (key: unknown, value: unknown, path: KeyPath): void => {
+    const name = isScalar(key) ? String(key.value) : '';
+    if (rules.keepsKeysOf(path)) kept.add(key);
+    if (name === '<<') for (const map of isSeq(value) ? value.items : [value]) walk(resolved(map), path);
+    else walk(value, [...path, name]);
+  };
+  const walk = (node: unknown, path: KeyPath): void => {
+    if (isMap(node)) for (const { key, value } of node.items) walkPair(resolved(key), resolved(value), path);
+    else if (isSeq(node))
+      for (const [index, item] of node.items.entries()) walk(resolved(item), [...path, index]);
+    else if (isScalar(node) && rules.keepsValue(path, String(node.value))) kept.add(node);
+  };
+  walk(document.contents, []);
+  return kept;
+}
+
+/** Valid under the scalar's tag, and no longer than `room`, so that what follows on its line keeps its column. */
+function placeholder({ tag = '' }: Scalar, room: number): string {
+  if (/:(?:int|float)$/.test(tag)) return '0';
+  if (tag.endsWith(':bool')) return 'no';
+  return ['"redacted"', '""'].find(({ length }) => length <= room) ?? 'x';
+}
+
+/** Comments, and what a password without quotes is taken for when it starts with & or !. */
+function decorationEdits(source: string): readonly Edit[] {
+  const anchorName = numbering();
+  const edits: Edit[] = [];
+  let start = 0;
+  let isScalarNext = false;
+  for (const lexeme of new Lexer().lex(source)) {
+    const type: string | null = isScalarNext ? null : CST.tokenType(lexeme);
+    isScalarNext = type === 'scalar';
+    // The lexer's own markers, which are not in the text.
+    if ([CST.SCALAR, CST.DOCUMENT, CST.FLOW_END].includes(lexeme)) continue;
+    const end = start + lexeme.length;
+    if (type === 'comment') edits.push({ start, end, text: '#' });
+    if (type === 'anchor' || type === 'alias')
+      edits.push({ start, end, text: lexeme.charAt(0) + anchorName(lexeme.slice(1)) });
+    if (type === 'tag' && !/^!!(?:str|int|float|bool|null|map|seq)$/.test(lexeme))
+      edits.push({ start, end, text: '!' });
+    start = end;
+  }
+  return edits;
+}
+
+/** Replaces names by numbers, the same name by the same number. */
+function numbering(): (name: string) => string {
+  const numbers = new Map<string, number>();
+  return (name) => {
+    const number = numbers.get(name) ?? numbers.size + 1;
+    numbers.set(name, number);
+    return String(number);
+  };
+}
+
+/** Line breaks are kept, and so is the width of what has something after it on its line. */
+function edited(source: string, edits: readonly Edit[]): string {
+  let result = '';
+  let done = 0;
+  for (const { start, end, text } of edits.toSorted((a, b) => a.start - b.start)) {
+    // A comment in the header of a block scalar went with the scalar.
+    if (start < done) continue;
+    const lines = source.slice(start, end).split('\n');
+    const blank = lines.map((line, index) => {
+      const width = index < lines.length - 1 || endsLine(source, end) ? 0 : line.length;
+      return (index === 0 ? text : '').padEnd(width);
+    });
+    result += source.slice(done, start) + blank.join('\n');
+    done = end;
+  }
+  return result + source.slice(done);
+}
+
+/** Whether no key can follow on the line, so that no message has a column after `offset`. */
+function endsLine(source: string, offset: number): boolean {
+  const rest = /[^:\n#]*(?:\n|(?<=\s)#|$)/y;
+  rest.lastIndex = offset;
+  return source[offset - 1] === '\n' || rest.test(source);
 }

@@ -1,9 +1,12 @@
+import { stringify } from 'lossless-json';
 import { cgroupLayout } from '../../cgroup/paths.ts';
 import { reservedCgroups } from '../../cgroup/reserved.ts';
-import type { TextFile } from '../../config/finding.ts';
+import { formatFinding, type TextFile } from '../../config/finding.ts';
+import { readDocuments } from '../../config/text/document.ts';
 import { archiveBytes, writeWhole } from '../capture/archive-file.ts';
 import type { CaptureSource } from '../capture/capture-node.ts';
 import { captureNode } from '../capture/capture-node.ts';
+import { withoutSecretLabels, withoutUrlSecrets } from '../capture/secret-fields.ts';
 import type { ExitStatus } from '../exit.ts';
 import { EXIT, Failure } from '../exit.ts';
 import { ARCHIVE_LIMITS } from '../observe/captured/archive-tree.ts';
@@ -13,6 +16,7 @@ import { hostFactsOf } from '../observe/host.ts';
 import { readInputFile } from '../observe/input-file.ts';
 import { present } from '../observe/present.ts';
 import type { NodeRoot } from '../observe/root.ts';
+import { knownFieldsOf } from '../observe/summary/summary-junk.ts';
 import { defineCommand } from './console/command.ts';
 import type { Io } from './console/io.ts';
 import { SEEN_NODE_OPTIONS, STATS_OPTIONS } from './console/options.ts';
@@ -57,11 +61,13 @@ async function writeCapture(args: CaptureArguments, io: Io): Promise<ExitStatus>
   if (!captured.ok) {
     throw new Failure(EXIT.badData, captured.message);
   }
-  const { packed, unpackedBytes } = await archiveBytes(captured.value);
+  const { packed, unpackedBytes, contentBytes } = await archiveBytes(captured.value);
+  // Dying now would leave the temporary file behind.
+  io.signals?.catch();
   if (!attemptToWrite(args, packed)) {
     throw new Failure(EXIT.usage, `${args.archive} is already there; --force replaces it`);
   }
-  if (unpackedBytes > ARCHIVE_LIMITS.unpackedBytes) {
+  if (unpackedBytes > ARCHIVE_LIMITS.unpackedBytes || contentBytes > ARCHIVE_LIMITS.contentBytes) {
     io.warn(`${args.archive} is too large to be read as it is; unpack it and give the folder with --root`);
   }
   const { failures } = captured.value;
@@ -95,7 +101,7 @@ async function sourceOf(
     kubelet: kubeletConfigurationTexts(args, root, inputs.nodeqos),
     nodeqos: nodeqosConfigurationTexts(args, root),
     ...podsAndNode(args, inputs, earlier),
-    ...present('statsSummary', summaryOf(args, inputs, io) ?? earlier?.statsSummary),
+    ...present('statsSummary', summaryOf(args, inputs, io) ?? reduced(earlier?.statsSummary)),
     ...whatWasGiven(args, earlier),
   };
 }
@@ -110,7 +116,14 @@ function podsAndNode(
   const podsName = args.pods ?? earlier?.pods?.file ?? inputs.nodeqos.pods.source;
   const nodeName = args.node ?? earlier?.node?.file ?? 'node';
   return {
-    ...present('pods', podsRead && { name: podsName, ...podsRead }),
+    ...present(
+      'pods',
+      podsRead && {
+        name: withoutUrlSecrets(podsName),
+        ...podsRead,
+        pods: podsRead.pods.map((pod) => withoutSecretLabels(pod, inputs.nodeqos.eviction.protected.labels)),
+      },
+    ),
     ...present('node', nodeObject && { name: nodeName, node: nodeObject }),
   };
 }
@@ -119,12 +132,21 @@ function podsAndNode(
 function summaryOf(args: CaptureArguments, inputs: NodeInputs, io: Io): TextFile | undefined {
   try {
     const source = statsSource(args.stats, inputs);
-    return source.kind === 'summary' ? readInputFile(source.path) : inputs.summary;
+    return reduced(source.kind === 'summary' ? readInputFile(source.path) : inputs.summary);
   } catch (error) {
     if (args.stats !== undefined || !(error instanceof Failure)) throw error;
     io.warn(`${error.message}; it is left out of the capture`);
     return undefined;
   }
+}
+
+/** A summary written anew from the fields that are read. Throws Failure 65 for one that cannot be parsed. */
+function reduced(summary: TextFile | undefined): TextFile | undefined {
+  if (summary === undefined) return undefined;
+  const reading = readDocuments(summary);
+  if ('finding' in reading) throw new Failure(EXIT.badData, formatFinding(reading.finding));
+  const known = knownFieldsOf(reading.documents[0]?.value ?? null);
+  return { file: summary.file, text: `${stringify(known, undefined, 2) ?? ''}\n` };
 }
 
 function whatWasGiven(

@@ -28,7 +28,7 @@ const FILESYSTEM: Shape = {
 };
 const USED: Shape = { keys: { name: 'text', usedBytes: 'integer', inodesUsed: 'integer' } };
 
-/** As much of /stats/summary as is read here (kubelet: stats/v1alpha1). */
+/** As much of /stats/summary as is read here (kubelet: stats/v1alpha1). A capture keeps nothing else. */
 const SUMMARY: Shape = {
   keys: {
     node: {
@@ -65,6 +65,24 @@ export function junkSentence(summary: PlainValue): string | undefined {
   if (first === undefined) return undefined;
   const more = others.length === 0 ? '' : ` (and ${others.length} more)`;
   return `${first}, so it is taken for nothing${more}; check who writes this summary`;
+}
+
+/** A summary without the fields that are not read. Of junk only the type is left, which is all that is said of it. */
+export function knownFieldsOf(value: PlainValue, shape: Shape = SUMMARY): PlainValue {
+  if (typeof value === 'string') return shape === 'text' ? value : '';
+  if (isList(value)) {
+    return typeof shape === 'object' && 'listOf' in shape
+      ? value.map((item) => knownFieldsOf(item, shape.listOf))
+      : [];
+  }
+  if (!isRecord(value)) return value;
+  const keys = typeof shape === 'object' && 'keys' in shape ? shape.keys : {};
+  return Object.fromEntries(
+    Object.entries(keys).flatMap(([key, inside]) => {
+      const field = valueAt(value, key);
+      return field === undefined ? [] : [[key, knownFieldsOf(field, inside)] as const];
+    }),
+  );
 }
 
 function wrongTypes(value: PlainValue | undefined, shape: Shape, at: string): readonly string[] {

@@ -86,14 +86,32 @@ describe('a capture', () => {
     }
   });
 
-  it('keeps lines and columns of the configuration', () => {
-    const text = readFileSync(join(unpacked, 'var/lib/kubelet/config.yaml'), 'utf8');
-    expect(text).toBe(
-      SECRETIVE_KUBELET.replace('Bearer hunter2', '"redacted"').replace(
-        '\'hunter2\', "hunter2"',
-        '"redacted", "redacted"',
-      ),
+  it('holds no secret label, and nothing of a summary that is not read', async () => {
+    const metadata = { name: 'a', uid: 'u', labels: { 'api-token': 'hunter2', app: 'storefront' } };
+    const pod = work.write(
+      'labelled.json',
+      JSON.stringify({ kind: 'Pod', metadata, spec: { containers: [{ name: 'c' }] } }),
     );
+    const summary = work.write(
+      'summary.json',
+      JSON.stringify({
+        token: 'hunter2',
+        node: {
+          memory: { availableBytes: 5, workingSetBytes: 7 },
+          fs: 'hunter2',
+          rlimit: { maxpid: { a: 'hunter2' } },
+        },
+        pods: [{ podRef: { uid: 'u' }, memory: { workingSetBytes: 3 }, env: ['hunter2'] }],
+      }),
+    );
+    const inputs = ['--root', node, '--pods', pod, '--stats', `summary:${summary}`];
+    const path = work.path('summary.tar.gz');
+    await run('capture', path, ...inputs);
+    const text = gunzipSync(readFileSync(path)).toString();
+    expect([text.includes('hunter2'), text.includes('storefront')]).toEqual([false, true]);
+    const live = await run('rank', '-o', 'json', ...inputs);
+    expect(live.stdout).toContain('node.fs is a string');
+    expect(await run('rank', '-o', 'json', '--root', path)).toEqual(live);
   });
 
   it("is its owner's alone, and its files are nobody's and of no time", () => {
