@@ -2,6 +2,7 @@ import type { LimitWriter } from '../../cgroup/limit-port.ts';
 import type { MemoryFile } from '../../cgroup/memory-files.ts';
 import type { NodeCondition } from '../../config/signal.ts';
 import type { EvictionOrder, EvictionOutcome, Withheld, WithheldForTaint } from './eviction.ts';
+import type { OomKill } from './oom-kill.ts';
 
 export type AgentMode = 'dry-run' | 'enforce';
 
@@ -18,6 +19,7 @@ export interface LimitOwner {
 /** A part of the agent that can fail by itself while the others go on. */
 export type AgentPart =
   | 'audit'
+  | 'blindness'
   | 'cgroups'
   | 'configuration'
   | 'events'
@@ -130,6 +132,7 @@ export type AgentEvent =
       readonly isHandedOver?: boolean;
     }
   | ({ readonly kind: 'no-eviction' } & (Withheld | WithheldForTaint))
+  | (OomKill & { readonly kind: 'oom-kill' })
   /** A part cannot do its work, said once per change of `sentence`; `over` when it can again. */
   | { readonly kind: 'trouble'; readonly part: AgentPart; readonly sentence: string; readonly over: boolean }
   | { readonly kind: 'stop'; readonly reason: string };

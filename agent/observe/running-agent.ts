@@ -41,6 +41,12 @@ export async function findRunningAgent(stateFolder: string, listen: string): Pro
   };
 }
 
+/** The address that the running agent was started with, as its lock says; undefined where none does. */
+export function addressInLock(stateFolder: string): string | undefined {
+  const holder = lockHolder(stateFolder);
+  return holder.kind === 'held' ? holder.listen : undefined;
+}
+
 function answerOfHolder(
   answer: AgentAnswer | string,
   { pid, since }: Extract<LockHolder, { kind: 'held' }>,

@@ -1,7 +1,7 @@
-import { freshReadings } from '../decide/eviction/second-look.ts';
 import { nextLookInMs, type PaceRules, type TwoLooks } from '../decide/pace.ts';
 import type { AgentMode } from '../model/agent-event.ts';
 import type { EvictionDecision } from '../model/eviction.ts';
+import type { OomKill } from '../model/oom-kill.ts';
 import type { Pod } from '../model/pod.ts';
 import type { AgentFigures, MemoryQosFigures, TickRecord, TierFigures } from '../model/tick.ts';
 import type { Clock, NodeEyes, PodLook, SignalLook } from '../ports.ts';
@@ -9,6 +9,7 @@ import type { Announcer } from './announcer.ts';
 import type { EvictionRules } from './eviction-rules.ts';
 import type { EvictionTurn } from './eviction-turn.ts';
 import type { MemoryQosLoop } from './memory-qos-loop.ts';
+import { type PerInput, Visibility } from './visibility.ts';
 
 /** What the agent goes by; a reload replaces all of it between two ticks. */
 export interface AgentSetup {
@@ -19,7 +20,7 @@ export interface AgentSetup {
   readonly evictionsBecause: string | undefined;
   readonly pace: PaceRules;
   /** What is asked for over a connection: that it is missing is the peer's outage, and not the agent's. */
-  readonly overConnection: { readonly pods: boolean; readonly statistics: boolean };
+  readonly overConnection: PerInput;
   /** undefined: not enabled. */
   readonly memoryQos: MemoryQosLoop | undefined;
   /** What the tiers have and are given; read at each tick. */
@@ -43,6 +44,8 @@ export interface AgentParts {
   readonly announcer: Announcer;
   readonly evictions: EvictionTurn;
   figures(): StandingFigures;
+  /** What the kernel's OOM killer killed since the call before. */
+  oomKills?(pods: readonly Pod[]): readonly OomKill[];
 }
 
 /** The longest that limits wait because comparing them was slow. */
@@ -53,8 +56,7 @@ export class Agent {
   readonly #parts: AgentParts;
   #setup: AgentSetup;
   #before: TwoLooks['before'];
-  #blindTicks = 0;
-  #ownBlindTicks = 0;
+  readonly #visibility: Visibility;
   #reconciledAtMs: number | undefined;
   #reconcileRestsUntilMs = 0;
   #reconciledPods: readonly Pod[] | undefined;
@@ -65,6 +67,7 @@ export class Agent {
 
   constructor(parts: AgentParts, setup: AgentSetup) {
     this.#parts = parts;
+    this.#visibility = new Visibility(parts.announcer, parts.clock);
     this.#setup = setup;
   }
 
@@ -95,14 +98,14 @@ export class Agent {
     const atMs = clock.nowMs();
     const signals = eyes.signals(atMs);
     const pods = eyes.pods(atMs);
-    await announcer.trouble('statistics', signals.lacks.length === 0 ? undefined : signals.lacks.join('; '));
-    await announcer.trouble('pods', pods.lack ?? pods.remark);
+    await this.#visibility.update({ atMs, signals, pods }, eviction, this.#setup.overConnection);
     const decision = await evictions.turn({ atMs, signals, pods }, eyes, eviction);
+    const kills = this.#parts.oomKills?.(pods.pods ?? []) ?? [];
+    await announcer.events(kills.map((kill) => ({ kind: 'oom-kill', ...kill })));
     await this.#reconcile(pods, atMs);
     const now = { readings: signals.readings, memAvailableBytes: signals.memAvailableBytes, atMs };
     const looks = this.#before === undefined ? { now } : { before: this.#before, now };
     this.#before = now;
-    this.#countBlindness(signals, pods, atMs);
     const untilTaintMs = Math.max(pace.minIntervalMs, evictions.taints.nextAtMs - atMs);
     const nextInMs = Math.min(
       nextLookInMs(looks, decision.thresholds, pace),
@@ -137,7 +140,7 @@ export class Agent {
   /**
    * Once an interval, and at once when other pods are there. Looks that come faster than that are for the signals: reading
    * every limit ten times a second would cost the starving node more than it brings. Where it is slow it rests for as
-   * long as it took, so that the ticks in between are quick.
+   * long as it took, so that the ticks in between are quick, unless more is to write than one tick may begin.
    */
   async #reconcile({ pods }: PodLook, atMs: number): Promise<void> {
     const { memoryQos, pace } = this.#setup;
@@ -157,7 +160,11 @@ export class Agent {
     const beganMs = clock.nowMs();
     this.#memoryQos = await memoryQos.turn(pods, atMs);
     const endedMs = clock.nowMs();
-    this.#reconcileRestsUntilMs = endedMs + Math.min(endedMs - beganMs, LONGEST_RECONCILE_REST_MS);
+    const { write, inFlight, leftAlone } = this.#memoryQos;
+    const hasBacklog = memoryQos.hasBegun && write > inFlight + leftAlone;
+    this.#reconcileRestsUntilMs = hasBacklog
+      ? 0
+      : endedMs + Math.min(endedMs - beganMs, LONGEST_RECONCILE_REST_MS);
   }
 
   /** New pods that had to wait for that rest do not wait for a whole interval too. */
@@ -166,14 +173,6 @@ export class Agent {
     return isOwed
       ? Math.max(this.#setup.pace.minIntervalMs, this.#reconcileRestsUntilMs - atMs)
       : Number.POSITIVE_INFINITY;
-  }
-
-  #countBlindness(signals: SignalLook, pods: PodLook, atMs: number): void {
-    const { eviction, overConnection } = this.#setup;
-    const lacks = { statistics: lacksMemory(signals, eviction, atMs), pods: lacksPods(pods, eviction) };
-    const isOwn = (lacks.statistics && !overConnection.statistics) || (lacks.pods && !overConnection.pods);
-    this.#blindTicks = lacks.statistics || lacks.pods ? this.#blindTicks + 1 : 0;
-    this.#ownBlindTicks = isOwn ? this.#ownBlindTicks + 1 : 0;
   }
 
   #record(seen: {
@@ -206,20 +205,9 @@ export class Agent {
         mode,
         evictions: eviction.evictions,
         ...(evictionsBecause === undefined ? {} : { evictionsBecause }),
-        blindTicks: this.#blindTicks,
-        ownBlindTicks: this.#ownBlindTicks,
+        ...this.#visibility.figures,
         troubles: announcer.troubles,
       },
     };
   }
-}
-
-/** Whether there is no new enough memory signal. */
-function lacksMemory(signals: SignalLook, { maxSampleAgeMs }: EvictionRules, atMs: number): boolean {
-  return !freshReadings(signals.readings, atMs, maxSampleAgeMs).has('memory.available');
-}
-
-/** Whether there has been no answer about pods for too long. */
-function lacksPods({ lack, pods, ageMs }: PodLook, { policy }: EvictionRules): boolean {
-  return lack !== undefined && (pods === undefined || ageMs > policy.maxPodListAgeMs);
 }

@@ -36,7 +36,10 @@ export class EvictionNotices {
     decision: EvictionDecision,
     { evictions, because }: Pick<EvictionRules, 'evictions' | 'because'>,
   ): Promise<void> {
-    if (evictions === 'dry') await this.#wouldEvict(decision.evictions[0], because);
+    // A tick between two samples decides nothing, so it does not end what would be evicted.
+    const isBetweenSamples =
+      decision.evictions.length === 0 && decision.withheld.some(({ waitsFor }) => waitsFor === 'sample');
+    if (evictions === 'dry' && !isBetweenSamples) await this.#wouldEvict(decision.evictions[0], because);
     await this.#withheldNow(decision);
   }
 

@@ -51,6 +51,8 @@ export interface MemoryQosParts {
 
 /** What is wanted is worked out anew after this, whatever did not change: a runtime may have made cgroups meanwhile. */
 const WANTED_FOR_MS = 30_000;
+/** The list and the tree are never read at the same instant: a pod that comes or goes is in only one of them for a moment. */
+const UNLISTED_GRACE_MS = 3000;
 
 interface Wanted extends Desired {
   readonly pods: readonly Pod[];
@@ -73,6 +75,8 @@ export class MemoryQosLoop {
   #wanted: Wanted | undefined;
   readonly #tally = new WriteTally();
   #hasBegun = false;
+  /** From when on pods that are not in the list are reported; at the start, at once. */
+  #unlistedDueMs: number | undefined = Number.NEGATIVE_INFINITY;
   readonly #wantedWrites: WantedWrites;
 
   constructor(parts: MemoryQosParts, rules: MemoryQosRules) {
@@ -103,7 +107,7 @@ export class MemoryQosLoop {
     const { differences, held } = holdUp(read, wanted.notLowered);
     this.#wanted = wanted;
     await this.#parts.announcer.trouble('cgroups', this.#obstacleOr(differences));
-    await this.#parts.announcer.trouble('unlisted', wanted.unlisted);
+    await this.#reportUnlisted(wanted, atMs);
     this.#tally.isHeldBack =
       this.#rules.mode === 'enforce' && writes === undefined && differences.summary.write > 0;
     if (this.#rules.mode === 'dry-run') {
@@ -143,6 +147,12 @@ export class MemoryQosLoop {
     this.#writes?.stop();
   }
 
+  async #reportUnlisted({ unlisted }: Wanted, atMs: number): Promise<void> {
+    this.#unlistedDueMs =
+      unlisted === undefined ? undefined : (this.#unlistedDueMs ?? atMs + UNLISTED_GRACE_MS);
+    if (atMs >= (this.#unlistedDueMs ?? atMs)) await this.#parts.announcer.trouble('unlisted', unlisted);
+  }
+
   #opened(): LimitWrites | undefined {
     const limits = this.#rules.mode === 'enforce' ? this.#parts.limits() : undefined;
     if (limits === this.#limits) return this.#writes;
@@ -161,6 +171,8 @@ export class MemoryQosLoop {
       this.#rules.isStable &&
       known?.pods === pods &&
       known.rules === this.#rules &&
+      // Until unlisted pods are reported, the tree is read again to confirm them.
+      known.atMs >= (this.#unlistedDueMs ?? known.atMs) &&
       atMs - known.atMs < WANTED_FOR_MS;
     if (isGood) return known;
     const desired = this.#rules.desired(pods);

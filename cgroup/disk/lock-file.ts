@@ -33,13 +33,13 @@ const ATTEMPTS = 8;
  * half-written. A lock whose holder is gone is taken over. Where the filesystem takes no new file, a living holder's lock that
  * is there all the same makes it busy; `failed` with such a code then says that no holder is known.
  */
-export function takeLock(stateFolder: string, command: string, nowMs: number): Lock {
+export function takeLock(stateFolder: string, command: string, nowMs: number, listen?: string): Lock {
   const failure = makeStateFolder(stateFolder);
   if (failure !== undefined) {
     return { kind: 'failed', ...failure };
   }
   const path = lockPath(stateFolder);
-  const lock = takeOnDisk(path, command, nowMs);
+  const lock = takeOnDisk(path, command, nowMs, listen);
   if (lock.kind !== 'failed' || !takesNothing(lock.code)) return lock;
   let other: Lock | undefined;
   const unread = stateFailure(path, () => {
@@ -48,12 +48,13 @@ export function takeLock(stateFolder: string, command: string, nowMs: number): L
   return unread === undefined ? (other ?? lock) : { kind: 'failed', ...unread };
 }
 
-function takeOnDisk(path: string, command: string, nowMs: number): Lock {
+function takeOnDisk(path: string, command: string, nowMs: number, listen?: string): Lock {
   const holder: Holder = {
     ...ownIdentity(),
     command,
     since: new Date(nowMs).toISOString(),
     token: randomUUID(),
+    ...(listen === undefined ? {} : { listen }),
   };
   const own = `${path}.${holder.token}`;
   let lock: Lock | undefined;

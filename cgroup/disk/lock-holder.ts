@@ -8,6 +8,8 @@ export interface Holder extends ProcessIdentity {
   /** RFC 3339, for people. */
   readonly since: string;
   readonly token: string;
+  /** The address at which an agent answers. */
+  readonly listen?: string;
 }
 
 /** The lock's file in a state folder. */
@@ -18,7 +20,7 @@ export function lockPath(stateFolder: string): string {
 /** Who holds the lock of a state folder; `unknown` where that cannot be read. */
 export type LockHolder =
   | { readonly kind: 'free' | 'unknown' }
-  | { readonly kind: 'held'; readonly pid: number; readonly command: string; readonly since: string };
+  | ({ readonly kind: 'held' } & Pick<Holder, 'pid' | 'command' | 'since' | 'listen'>);
 
 /** Looks who holds the lock of a state folder at this moment, and takes nothing. A holder that has ended holds nothing. */
 export function lockHolder(stateFolder: string): LockHolder {
@@ -31,7 +33,8 @@ export function lockHolder(stateFolder: string): LockHolder {
   if (seen === 'missing') return { kind: 'free' };
   if (seen === 'damaged') return { kind: 'unknown' };
   if (isRunning(seen) === 'gone') return { kind: 'free' };
-  return { kind: 'held', pid: seen.pid, command: seen.command, since: seen.since };
+  const { pid, command, since, listen } = seen;
+  return { kind: 'held', pid, command, since, ...(typeof listen === 'string' ? { listen } : {}) };
 }
 
 /** Who a lock's file names. Throws what the system has against reading it. */

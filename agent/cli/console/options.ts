@@ -130,7 +130,8 @@ export const ASK_OPTIONS = {
   listen: {
     type: 'string',
     requiresArg: true,
-    describe: 'Where the agent answers: ADDR:PORT, unix:PATH or none [default: listen of nodeqos.yaml]',
+    describe:
+      'Where the agent answers: ADDR:PORT, unix:PATH or none [default: where the running agent listens]',
   },
 } as const satisfies Record<string, Options>;
 

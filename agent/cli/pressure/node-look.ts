@@ -4,7 +4,7 @@ import { coverageWarnings } from '../../decide/list-coverage.ts';
 import { type NodeLook, type NodeStatus, nodeStatus, withAgentMemory } from '../../decide/node-status.ts';
 import { readMemoryPressure } from '../../observe/proc.ts';
 import type { NodeRoot } from '../../observe/root.ts';
-import { findRunningAgent } from '../../observe/running-agent.ts';
+import { addressInLock, findRunningAgent } from '../../observe/running-agent.ts';
 import type { Io } from '../console/io.ts';
 import { coverageOf } from '../inputs/coverage.ts';
 import { loadInputs, type NodeInputs } from '../inputs/inputs.ts';
@@ -14,7 +14,7 @@ import { statsSource } from '../inputs/stats-source.ts';
 import { writablePlaces } from '../memory-qos/write-session.ts';
 
 export interface LookArguments extends InputArguments {
-  /** Where the agent answers, if not as nodeqos.yaml says. */
+  /** Where the agent answers, if not as its lock or nodeqos.yaml says. */
   readonly listen?: string | undefined;
 }
 
@@ -37,7 +37,7 @@ export async function lookAtNode(args: LookArguments, io: Io): Promise<NodeGlanc
   const ofList = inputs.podsRead === undefined ? [] : coverageWarnings(coverageOf(inputs, usage));
   const thresholds = evictionThresholds(inputs.kubelet, inputs.nodeqos);
   const seen = nodeStatus(readings, thresholds, lookAt(inputs));
-  const known = await withAgent(seen, inputs, args.listen ?? inputs.nodeqos.listen);
+  const known = await withAgent(seen, inputs, args.listen);
   return {
     status: known.status,
     warnings: [...inputs.warnings, ...ofList, ...warnings, ...known.warnings],
@@ -63,11 +63,11 @@ interface KnownStatus {
 async function withAgent(
   status: NodeStatus,
   { root, nodeqos }: NodeInputs,
-  listen: string,
+  listen: string | undefined,
 ): Promise<KnownStatus> {
   if (root?.stateFolder === undefined || root.capture !== undefined) return { status, warnings: [] };
   const { stateFolder } = writablePlaces(root, nodeqos.stateDir);
-  const found = await findRunningAgent(stateFolder, listen);
+  const found = await findRunningAgent(stateFolder, listen ?? addressInLock(stateFolder) ?? nodeqos.listen);
   switch (found.kind) {
     case 'none':
       return { status, warnings: [] };

@@ -7,6 +7,7 @@ import type { Observation } from '../../model/observation.ts';
 import { loadNative } from '../../native/load-native.ts';
 import type { Native, NativeLack } from '../../native/native.ts';
 import { readBootId } from '../../observe/machine.ts';
+import { OomKills } from '../../observe/oom-kills.ts';
 import type { NodeRoot } from '../../observe/root.ts';
 import { findStopFile } from '../../observe/stop-file.ts';
 import { systemClock } from '../../observe/system-clock.ts';
@@ -124,7 +125,7 @@ async function assembleFrom(
   const outlets = await openOutlets(parts, inForce, places, answerParts);
   const { announcer } = outlets;
   const limitWriter = () => inForce.run.settings.memoryQos.writer;
-  const hold = new NodeHold({ root, places, clock, announcer, limitWriter });
+  const hold = new NodeHold({ root, places, clock, announcer, limitWriter, listen: first.settings.listen });
   hold.begin();
 
   const stopping = new AbortController();
@@ -155,8 +156,9 @@ async function assembleFrom(
     psiTrigger: pressureTrigger.isArmed,
     ...reload.figures,
   });
+  const kills = new OomKills(root.cgroups);
   const agent: Agent = new Agent(
-    { clock, announcer, evictions, figures },
+    { clock, announcer, evictions, figures, oomKills: (pods) => kills.take(pods, inForce.run.node.layout) },
     agentSetup(first, parts, hold, memoryQos),
   );
   const formerPeers: Peers[] = [];

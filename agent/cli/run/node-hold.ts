@@ -23,6 +23,8 @@ interface HeldLimits extends WritableLimits {
 export interface HoldParts {
   readonly root: NodeRoot;
   readonly places: WritablePlaces;
+  /** Where the agent answers; `status` finds it in the lock. */
+  readonly listen?: string;
   readonly clock: Clock;
   readonly announcer: Announcer;
   /** `memoryQos.writer` as it is in force. */
@@ -68,7 +70,12 @@ export class NodeHold {
    * others. Throws Failure 75 where another nodeqos holds it.
    */
   begin(): void {
-    const lock = takeLock(this.#parts.places.stateFolder, 'run', this.#parts.clock.wallMs());
+    const lock = takeLock(
+      this.#parts.places.stateFolder,
+      'run',
+      this.#parts.clock.wallMs(),
+      this.#parts.listen,
+    );
     if (lock.kind === 'busy') throw new Failure(EXIT.tryAgain, lock.message);
     if (lock.kind === 'held') this.#lock = lock;
   }
@@ -83,7 +90,9 @@ export class NodeHold {
     if (isComplete || !isDue) return;
     this.#triedAtMs = nowMs;
     if (this.#lock === undefined) {
-      await this.#took(takeLock(this.#parts.places.stateFolder, 'run', this.#parts.clock.wallMs()));
+      await this.#took(
+        takeLock(this.#parts.places.stateFolder, 'run', this.#parts.clock.wallMs(), this.#parts.listen),
+      );
     }
     if (mode === 'enforce' && this.#lock !== undefined) await this.#openLimits();
   }

@@ -1,16 +1,15 @@
 import type { TextFile } from '../../../config/finding.ts';
-import { pathSignature } from '../../../config/watch.ts';
 import { credibleReadings, credibleUsage, memoryCapacityIn } from '../../decide/credible.ts';
 import type { StatisticsOf } from '../../decide/foreign-statistics.ts';
 import { withoutHugepages } from '../../decide/hugepages.ts';
 import { Failure } from '../../exit.ts';
 import type { Pod } from '../../model/pod.ts';
-import { readInputFile } from '../../observe/input-file.ts';
 import type { SummaryStatistics } from '../../observe/summary/summary.ts';
-import type { FollowedSummary, SummaryNow } from '../../peers/kubelet/kubelet-summary.ts';
+import type { FollowedSummary } from '../../peers/kubelet/kubelet-summary.ts';
 import type { Clock, NodeEyes, SignalLook } from '../../ports.ts';
 import { readSummaryText } from '../inputs/statistics.ts';
 import { SampleTimes } from './sample-times.ts';
+import { savedSummary } from './saved-summary.ts';
 
 /** Where a summary is had from; asking for it waits for nobody. */
 type SummaryFeed = Pick<FollowedSummary, 'now'>;
@@ -40,7 +39,7 @@ export function summaryEyes(
   path: string,
   { clock, times = new SampleTimes(), nodeName }: SummaryParts,
 ): NodeEyes {
-  return feedEyes(eyes, savedSummary(path), { clock, times, nodeName });
+  return feedEyes(eyes, savedSummary(path, clock), { clock, times, nodeName });
 }
 
 /** The same with the /stats/summary of a kubelet that is asked in the background. */
@@ -50,27 +49,6 @@ export function kubeletEyes(
   { clock, times = new SampleTimes(), nodeName }: SummaryParts,
 ): NodeEyes {
   return feedEyes(eyes, followed, { clock, times, nodeName });
-}
-
-/** A file that is read again when it has changed. */
-function savedSummary(path: string): SummaryFeed {
-  let last: { readonly signature: string; readonly now: SummaryNow } | undefined;
-  return {
-    now: () => {
-      const signature = pathSignature(path);
-      if (last?.signature !== signature) last = { signature, now: readFile(path) };
-      return last.now;
-    },
-  };
-}
-
-function readFile(path: string): SummaryNow {
-  try {
-    return { summary: readInputFile(path) };
-  } catch (error) {
-    if (error instanceof Failure) return { summary: undefined, lack: error.message };
-    throw error;
-  }
 }
 
 function feedEyes(

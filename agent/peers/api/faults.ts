@@ -12,10 +12,12 @@ export interface AskedOf {
   readonly verb: string;
   /** Such as `pods`, or `pods/eviction`. */
   readonly resource: string;
+  /** All that the same task needs, where that is more, so that a role is mended in one go. */
+  readonly needs?: string;
 }
 
 /** The failure that an answer is where another one was needed, in a sentence with the remedy. */
-export function answerFailure(answer: ApiAnswer, { client, verb, resource }: AskedOf): Failure {
+export function answerFailure(answer: ApiAnswer, { client, verb, resource, needs }: AskedOf): Failure {
   const { status, body } = answer;
   const who = client.name;
   switch (status) {
@@ -24,7 +26,7 @@ export function answerFailure(answer: ApiAnswer, { client, verb, resource }: Ask
         `${who} does not accept ${client.identity}; give nodeqos a service account, or one that its cluster has issued as api.kubeconfig`,
       );
     case 403: {
-      const remedy = `allow it the verb "${verb}" on ${resource} in a ClusterRole`;
+      const remedy = `allow it the verb "${verb}" on ${resource} in a ClusterRole${needs === undefined ? '' : ` (${needs})`}`;
       return notPermitted(`${who} does not let nodeqos${knownAs(answer)} ${verb} ${resource}; ${remedy}`);
     }
     case 404:

@@ -24,7 +24,8 @@ export class ApiRefusal extends Failure {
 
 /** The refusal that an answer to a question about pods is. */
 export function refusalOf(client: ApiClient, verb: 'list' | 'watch', answer: ApiAnswer): ApiRefusal {
-  const { status, message } = answerFailure(answer, { client, verb, resource: 'pods' });
+  const more = verb === 'list' ? { needs: 'the agent needs "watch" too' } : {};
+  const { status, message } = answerFailure(answer, { client, verb, resource: 'pods', ...more });
   return new ApiRefusal(status, message, answer.retryAfterMs ?? 0);
 }
 

@@ -55,6 +55,6 @@ export function readiness(look: HealthLook): Health {
 }
 
 function blindness(record: TickHealth | undefined): string {
-  const troubles = record?.agent.troubles ?? [];
+  const troubles = (record?.agent.troubles ?? []).filter((trouble) => !trouble.startsWith('blindness: '));
   return troubles.length === 0 ? 'memory.available or the list of pods is missing' : troubles.join('; ');
 }

@@ -23,6 +23,8 @@ function fieldsOf(event: AgentEvent): object {
       return { written: event.written, failed: event.failed, wanted: event.wanted };
     case 'write':
       return writeFields(event);
+    case 'oom-kill':
+      return oomFields(event);
     case 'drift':
       return driftFields(event);
     case 'evicting':
@@ -83,6 +85,11 @@ function writeFields(event: EventOf<'write'>): object {
     ...(writer === undefined ? {} : { writer }),
     ...(because === undefined ? {} : { because }),
   };
+}
+
+function oomFields({ pod, container, qosClass, cgroup, processes, isInferred }: EventOf<'oom-kill'>): object {
+  const names = pod === undefined ? { namespace: null, name: null, uid: null } : nameFields(pod);
+  return { ...names, container: container ?? null, qosClass, cgroup, processes, inferred: isInferred };
 }
 
 function driftFields({ pod, container, cgroup, file, wrote, found, leftAlone }: EventOf<'drift'>): object {

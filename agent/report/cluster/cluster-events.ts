@@ -6,7 +6,13 @@ import { forbiddenText, isDone, missingKind, retryAfter, statusCauses } from '..
 import { asked } from '../../peers/api/asked.ts';
 import { answerFailure } from '../../peers/api/faults.ts';
 import type { Clock, EventSink } from '../../ports.ts';
-import { type ClusterNews, newsOfEviction, newsOfThresholds } from './cluster-news.ts';
+import {
+  type ClusterNews,
+  CONTAINER_ANNOTATION,
+  newsOfEviction,
+  newsOfOomKill,
+  newsOfThresholds,
+} from './cluster-news.ts';
 import { eventDocument, eventName, eventNamespace, type KnownEvent, repetition } from './event-document.ts';
 import { endedOrLate } from './patient.ts';
 
@@ -43,7 +49,7 @@ interface Lack {
 }
 
 /**
- * Tells evictions as Kubernetes Events about their pods, and the beginning of each shortage as one about the Node. Nobody
+ * Tells evictions and OOM kills as Kubernetes Events about their pods, and the beginning of each shortage as one about the Node. Nobody
  * waits for it: Events are told in order from a queue that has an end, and one that cannot be told is left out.
  */
 export function clusterEvents(parts: ClusterEventsParts): ClosableSink {
@@ -66,7 +72,7 @@ class ClusterEvents implements ClosableSink {
   }
 
   event(event: TimedEvent): void {
-    const news = newsOfEviction(event);
+    const news = newsOfEviction(event) ?? newsOfOomKill(event, this.#parts.nodeName);
     if (news !== undefined) this.#add(news);
   }
 
@@ -103,7 +109,8 @@ class ClusterEvents implements ClosableSink {
     let pauseMs = FIRST_PAUSE_MS;
     for (let tries = 1; ; tries += 1) {
       const lack = await this.#tellOnce(news);
-      const isOver = lack === undefined || !lack.isWorthATry || tries === MOST_TRIES;
+      // A refusal that follows an outage may be that of a server that is starting.
+      const isOver = lack === undefined || (!lack.isWorthATry && tries === 1) || tries === MOST_TRIES;
       if (isOver) trouble(lack?.sentence);
       if (isOver || this.#ending.signal.aborted) return;
       await clock.sleep(
@@ -152,7 +159,12 @@ class ClusterEvents implements ClosableSink {
     if (typeof answer === 'string') return { sentence: answer, isWorthATry: true };
     if (isDone(answer) || isNamespaceGone(answer)) return undefined;
     const { status } = answer;
-    const asking = { client: this.#parts.client, verb, resource: 'events' };
+    const asking = {
+      client: this.#parts.client,
+      verb,
+      resource: 'events',
+      needs: 'api.events needs create and patch',
+    };
     if (status === 401 || status === 403)
       return { sentence: forbiddenText(answer, asking), isWorthATry: false };
     const isWorthATry = status === 409 || status === 429 || status >= 500;
@@ -182,9 +194,9 @@ function isNamespaceGone(answer: ApiAnswer): boolean {
   );
 }
 
-function keyOf({ involved, reason }: ClusterNews): string {
+function keyOf({ involved, reason, annotations }: ClusterNews): string {
   const { kind, namespace = '', name, uid = '' } = involved;
-  return [kind, namespace, name, uid, reason].join(' ');
+  return [kind, namespace, name, uid, reason, annotations[CONTAINER_ANNOTATION] ?? ''].join(' ');
 }
 
 function eventPath(namespace: string, name?: string): string {

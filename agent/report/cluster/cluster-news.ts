@@ -5,6 +5,7 @@ import type { AgentEvent, TimedEvent } from '../../model/agent-event.ts';
 import type { EvictionOrder, EvictionOutcome } from '../../model/eviction.ts';
 import type { Pod } from '../../model/pod.ts';
 import type { TickRecord } from '../../model/tick.ts';
+import { oomText } from '../oom-text.ts';
 import { visible } from '../visible.ts';
 
 /** What a Kubernetes Event is about. */
@@ -26,6 +27,9 @@ export interface ClusterNews {
   readonly wallMs: number;
 }
 
+/** Names the container that an Event is about. */
+export const CONTAINER_ANNOTATION = 'nodeqos.dev/container';
+
 /** What readers of Events take at most (events.k8s.io: note), in bytes. */
 const LONGEST_MESSAGE = 1024;
 
@@ -45,6 +49,22 @@ export function newsOfEviction({ event, mode, wallMs }: TimedEvent): ClusterNews
     reason,
     message: bounded,
     annotations: reasonsOf(event),
+    wallMs,
+  };
+}
+
+/** The Event of a kill by the kernel, about the Node where the pod is not known; undefined for everything else, and in dry-run. */
+export function newsOfOomKill(
+  { event, mode, wallMs }: TimedEvent,
+  nodeName: string,
+): ClusterNews | undefined {
+  if (mode !== 'enforce' || event.kind !== 'oom-kill') return undefined;
+  const { pod, container } = event;
+  return {
+    involved: pod === undefined ? { kind: 'Node', name: nodeName, uid: nodeName } : involvedPod(pod),
+    reason: 'OOMKilled',
+    message: boundedMessage(oomText(event)),
+    annotations: container === undefined ? {} : { [CONTAINER_ANNOTATION]: container },
     wallMs,
   };
 }
@@ -98,7 +118,7 @@ function wordsOf(order: EvictionOrder, outcome: EvictionOutcome): readonly [reas
   }
 }
 
-function involvedPod({ namespace, name, uid }: Pod): Involved {
+function involvedPod({ namespace, name, uid }: Pick<Pod, 'namespace' | 'name' | 'uid'>): Involved {
   return { kind: 'Pod', namespace, name, ...(uid === undefined ? {} : { uid }) };
 }
 

@@ -62,6 +62,8 @@ class NodeStatusSink implements ClosableSink {
   /** The Node as it was read last. */
   #node: PlainRecord | undefined;
   #hasLooked = false;
+  /** Answers with 401 or 403 since the Node was last kept, or the server was away. */
+  #refusals = 0;
 
   constructor(parts: NodeStatusParts) {
     this.#parts = parts;
@@ -127,8 +129,15 @@ class NodeStatusSink implements ClosableSink {
 
   async #work(): Promise<void> {
     const wish = this.#wish ?? NOTHING;
+    const followsOutage = this.#failures > 0 && this.#refusals === 0;
     const lack = await this.#keep(wish);
     if (this.#ending.signal.aborted) return;
+    if (followsOutage && this.#refusals > 0) {
+      // A server that is starting refuses everybody: the role is blamed only if it does so again.
+      this.#nextAtMs = this.#parts.clock.nowMs() + FIRST_PAUSE_MS;
+      return;
+    }
+    if (lack === undefined) this.#refusals = 0;
     this.#failures = lack === undefined ? 0 : this.#failures + 1;
     if (lack === undefined) this.#said = wish;
     const pauseMs = Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** (this.#failures - 1));
@@ -177,15 +186,19 @@ class NodeStatusSink implements ClosableSink {
   }
 
   #read(answer: ApiAnswer | string, verb: string, resource: string): NodeAnswer {
-    if (typeof answer === 'string') return { kind: 'lack', sentence: answer };
+    if (typeof answer === 'string') {
+      this.#refusals = 0;
+      return { kind: 'lack', sentence: answer };
+    }
     const node = asRecord(answer.body);
     if (isDone(answer) && node !== undefined) {
       this.#node = node;
       return { kind: 'node', node };
     }
     const { client, nodeName } = this.#parts;
-    const asking = { client, verb, resource };
+    const asking = { client, verb, resource, needs: neededVerbs(this.#parts) };
     if (answer.status === 401 || answer.status === 403) {
+      this.#refusals += 1;
       return { kind: 'lack', sentence: forbiddenText(answer, asking) };
     }
     const sentence =
@@ -194,4 +207,13 @@ class NodeStatusSink implements ClosableSink {
         : answerFailure(answer, asking).message;
     return { kind: 'lack', sentence };
   }
+}
+
+function neededVerbs({ conditions, taints }: NodeStatusParts): string {
+  const verbs = [
+    'get nodes',
+    ...(conditions ? ['patch nodes/status'] : []),
+    ...(taints ? ['patch nodes'] : []),
+  ];
+  return `marking the Node needs ${verbs.join(', ')}, which components/conditions grants`;
 }

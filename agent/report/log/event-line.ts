@@ -7,6 +7,7 @@ import { podName } from '../../decide/pod-name.ts';
 import { taintText } from '../../decide/taints/taint-text.ts';
 import type { AgentEvent, AgentMode, AgentPart, LimitOwner, TimedEvent } from '../../model/agent-event.ts';
 import type { EvictionCause, EvictionOrder } from '../../model/eviction.ts';
+import { oomText } from '../oom-text.ts';
 import { visible } from '../visible.ts';
 import { standingText } from './standing-text.ts';
 
@@ -41,6 +42,8 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
       return appliedLine(event);
     case 'write':
       return writeLine(event);
+    case 'oom-kill':
+      return { level: 'warning', text: oomText(event) };
     case 'drift':
       return { level: 'warning', text: driftText(event) };
     case 'evicting':
@@ -267,6 +270,7 @@ function troubleLine({ part, sentence, over }: EventOf<'trouble'>): Line {
 
 /** Without statistics or pods the agent is blind; without its native part or the service manager it only lacks something. */
 const GRAVITY: ReadonlyMap<AgentPart, LineLevel> = new Map([
+  ['blindness', 'crit'],
   ['pods', 'crit'],
   ['statistics', 'crit'],
   ['events', 'warning'],
@@ -281,6 +285,7 @@ const GRAVITY: ReadonlyMap<AgentPart, LineLevel> = new Map([
 
 /** How the end of a trouble is put where "works again" would not be true. */
 const RECOVERY: ReadonlyMap<AgentPart, string> = new Map([
+  ['blindness', 'no longer blind'],
   ['evictor', 'no eviction is waiting for its peer any more'],
   ['refusals', 'no eviction is being refused any more'],
   ['stop-file', 'the stop file is gone'],

@@ -2,6 +2,7 @@ import type { TickRecord } from '../../model/tick.ts';
 import type { EventSink } from '../../ports.ts';
 import type { MetricKinds } from './metric-kinds.ts';
 import { EventMetrics } from './metrics-of-events.ts';
+import { OomMetrics } from './metrics-of-oom-kills.ts';
 import { type ProcessFigures, ProcessMetrics, processFigures } from './metrics-of-process.ts';
 import { TickMetrics } from './metrics-of-ticks.ts';
 
@@ -13,9 +14,9 @@ export interface Metrics extends EventSink {
 }
 
 /**
- * Metrics in a registry of their own, named and in units as Prometheus has them. No label holds a pod's name, so the number
- * of series is bounded by signals, thresholds, classes and parts. A number that is not known has no series: it is never 0
- * for that.
+ * Metrics in a registry of their own, named and in units as Prometheus has them. The number of series is bounded by
+ * signals, thresholds, classes, parts and the latest victims of the OOM killer. A number that is not known has no series: it is
+ * never 0 for that.
  */
 export async function createMetrics(
   version: string,
@@ -35,12 +36,14 @@ export async function createMetrics(
   }).set({ version }, 1);
   const ticks = new TickMetrics(kinds, registers);
   const events = new EventMetrics(kinds, registers);
+  const oomKills = new OomMetrics(kinds, registers);
   const process = new ProcessMetrics(kinds, registers);
   let last: TickRecord | undefined;
   return {
     name: 'metrics',
     event: (timed) => {
       events.count(timed.event);
+      if (timed.event.kind === 'oom-kill') oomKills.count(timed.event, timed.wallMs);
     },
     tick: (record) => {
       last = record;

@@ -86,20 +86,20 @@ describe('pods that run here and are not in the list', () => {
     scene.unlisted = 'one pod is not in the list';
     scene.notLowered = new Set(['pods/memory.min', 'pods/memory.low']);
     scene.wanted = sums(0n);
-    expect(await scene.turn(30_000)).toEqual([trouble('one pod is not in the list', false)]);
-    expect(await scene.turn(31_000)).toEqual([]);
+    expect(await scene.turn(30_000)).toEqual([]);
+    expect(await scene.turn(33_000)).toEqual([trouble('one pod is not in the list', false)]);
     expect(scene.loop.hasBegun).toBe(false);
     expect(scene.files.contents()).toMatchObject({
       'pods/memory.min': '8192\n',
       'pods/memory.low': '8192\n',
     });
     scene.wanted = sums(12288n);
-    await scene.turn(60_000);
+    await scene.turn(63_000);
     expect(scene.files.contents()).toMatchObject({ 'pods/memory.min': '12288\n' });
     scene.wanted = sums(4096n);
     scene.unlisted = undefined;
     scene.notLowered = new Set();
-    const told = await scene.turn(90_000);
+    const told = await scene.turn(93_000);
     expect(told.filter(({ kind }) => kind === 'drift')).toEqual([]);
     expect(scene.files.contents()).toMatchObject({
       'pods/memory.min': '4096\n',

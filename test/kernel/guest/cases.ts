@@ -8,6 +8,7 @@ import { LAYOUT_CASES } from './layout-cases.ts';
 import { LIMIT_FILE_CASES } from './limit-file-cases.ts';
 import { MEMORY_QOS_CASES } from './memory-qos-cases.ts';
 import { NEGATIVE_CASES } from './negative-cases.ts';
+import { OOM_CASES } from './oom-cases.ts';
 import { PRESSURE_CASES } from './pressure-cases.ts';
 import { PROMISE_CASES } from './promise-cases.ts';
 import { PROMISE_EVICTION_CASES } from './promise-eviction-cases.ts';
@@ -43,6 +44,7 @@ const KERNEL_CASES: readonly KernelCase[] = [
     ...PRESSURE_CASES,
     ...PROMISE_EVICTION_CASES,
     ...AGENT_CASES,
+    ...OOM_CASES,
   ]),
 ];
 

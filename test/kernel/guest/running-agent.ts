@@ -71,7 +71,7 @@ export class RunningAgent {
     return this.records(kind);
   }
 
-  /** Waits until it has said something: a line comes after its record. */
+  /** Waits until it has said something. */
   async says(wanted: RegExp): Promise<void> {
     await until(() => wanted.test(this.said) || !this.isRunning, String(wanted)).catch(() => undefined);
     if (!wanted.test(this.said)) throw new Error(this.#unseen(String(wanted)));

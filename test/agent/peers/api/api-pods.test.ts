@@ -321,7 +321,7 @@ describe('refusals', () => {
       'no permission to list',
       { verb: 'list' },
       { code: 403, reason: 'Forbidden', message: 'User "me" cannot' },
-      '77 the API server at URL does not let nodeqos (as me) list pods; allow it the verb "list" on pods in a ClusterRole',
+      '77 the API server at URL does not let nodeqos (as me) list pods; allow it the verb "list" on pods in a ClusterRole (the agent needs "watch" too)',
     ],
     [
       'no permission to watch, for a moment',

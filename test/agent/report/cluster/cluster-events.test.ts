@@ -251,7 +251,7 @@ describe('Events that cannot be told', () => {
     tell({});
     await expect.poll(() => troubles.length).toBe(1);
     expect(troubles).toEqual([
-      `${client.name} does not let nodeqos (as ${AGENT}) create events; allow it the verb "create" on events in a ClusterRole`,
+      `${client.name} does not let nodeqos (as ${AGENT}) create events; allow it the verb "create" on events in a ClusterRole (api.events needs create and patch)`,
     ]);
     expect(server.requests).toHaveLength(1);
     expect(JSON.stringify(troubles)).not.toContain(SECRET_TOKEN);
@@ -317,4 +317,40 @@ describe('Events that cannot be told', () => {
     expect(names).toContain('p50');
     expect(names).toContain('p149');
   });
+});
+
+it('an Event outlasts the restart of the server, which refuses everybody at first', async () => {
+  for (const code of [503, 403]) server.misbehave({ kind: 'status', code, reason: '', message: '' });
+  tell({});
+  expect(await requests()).toHaveLength(3);
+  expect(troubles).toEqual([undefined]);
+});
+
+it('OOM kills are Events in enforce: one for each container, about the Node where the pod is not known', async () => {
+  const pod = { namespace: 'shop', name: 'web', uid: 'u' };
+  const kill = {
+    kind: 'oom-kill',
+    cgroup: 'kubepods',
+    processes: 1,
+    qosClass: 'Guaranteed',
+    isInferred: false,
+    pod,
+    container: 'app',
+  } as const;
+  void sink.event({ event: kill, mode: 'dry-run', wallMs: WALL_MS });
+  for (const event of [
+    kill,
+    { ...kill, container: 'proxy' },
+    kill,
+    { ...kill, pod: undefined, container: undefined },
+  ]) {
+    void sink.event({ event, mode: 'enforce', wallMs: WALL_MS });
+  }
+  const message = "the kernel's OOM killer killed 1 process of shop/web, container app";
+  expect(await requests(4)).toMatchObject([
+    { method: 'POST', body: { reason: 'OOMKilled', involvedObject: { kind: 'Pod', ...pod }, message } },
+    { method: 'POST', body: { metadata: { annotations: { 'nodeqos.dev/container': 'proxy' } } } },
+    { method: 'PATCH', body: { count: 2, message } },
+    { method: 'POST', body: { involvedObject: { kind: 'Node', name: 'node-1' } } },
+  ]);
 });

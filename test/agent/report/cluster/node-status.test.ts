@@ -294,9 +294,20 @@ describe('a Node that cannot be kept', () => {
     server.forbidden.add(forbidden);
     await tick(['MemoryPressure']);
     expect(troubles).toEqual([
-      `${client.name} does not let nodeqos (as ${AGENT}) ${verb} ${resource}; allow it the verb "${verb}" on ${resource} in a ClusterRole`,
+      `${client.name} does not let nodeqos (as ${AGENT}) ${verb} ${resource}; allow it the verb "${verb}" on ${resource} in a ClusterRole (marking the Node needs get nodes, patch nodes/status, patch nodes, which components/conditions grants)`,
     ]);
     expect(JSON.stringify(troubles)).not.toContain(SECRET_TOKEN);
+  });
+
+  it('after an outage blames no role for the first refusal', async () => {
+    for (const code of [503, 403]) server.misbehave({ kind: 'status', code, reason: '', message: '' });
+    const nextTick = async (): Promise<number> => {
+      await clock.advance(1000);
+      sink.tick?.(recordOf([]));
+      return troubles.length;
+    };
+    await expect.poll(nextTick, { timeout: 30_000 }).toBe(2);
+    expect(troubles).toEqual([expect.stringContaining('status 503'), undefined]);
   });
 
   it('since there is none of the name', async () => {

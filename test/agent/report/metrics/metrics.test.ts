@@ -119,6 +119,7 @@ describe('metrics', () => {
       'nodeqos_memory_qos_drifts_total',
       'nodeqos_memory_qos_left_alone_total',
       'nodeqos_config_reloads_total',
+      'nodeqos_oom_kills_total',
     ]);
   });
 
@@ -226,4 +227,29 @@ describe.skipIf(!promtool && !mustBeThere)('promtool check metrics', () => {
       said: '',
     });
   });
+});
+
+it('counts every OOM kill, and names only the latest victims', async () => {
+  const own = await createMetrics('1', () => FIGURES);
+  const kill = {
+    kind: 'oom-kill',
+    cgroup: 'c',
+    processes: 2,
+    qosClass: 'Burstable',
+    container: 'app',
+    isInferred: false,
+  } as const;
+  for (let index = 0; index < 100; index += 1) {
+    await own.event({
+      event: { ...kill, pod: { namespace: 'a', name: `p${index}` } },
+      mode: 'dry-run',
+      wallMs: 5000,
+    });
+  }
+  const text = await own.text();
+  expect(text).toContain('nodeqos_oom_kills_total{qos_class="Burstable"} 200\n');
+  expect(text).toContain(
+    'nodeqos_last_oom_kill_timestamp_seconds{namespace="a",pod="p99",container="app"} 5\n',
+  );
+  expect(text.match(/^nodeqos_last_oom_kill/gm)).toHaveLength(32);
 });

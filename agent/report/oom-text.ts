@@ -1,0 +1,10 @@
+import { podName } from '../decide/pod-name.ts';
+import type { OomKill } from '../model/oom-kill.ts';
+
+/** An OOM kill in a sentence, for the log and for an Event. */
+export function oomText({ processes, pod, container, cgroup, isInferred }: OomKill): string {
+  const killed = `the kernel's OOM killer killed ${processes === 1 ? '1 process' : `${processes} processes`}`;
+  if (pod === undefined) return `${killed} of an unknown pod in ${cgroup}`;
+  const inferred = isInferred ? ' (inferred: the only one without a cgroup)' : '';
+  return `${killed} of ${podName(pod)}, ${container === undefined ? 'in an unknown container' : `container ${container}`}${inferred}`;
+}

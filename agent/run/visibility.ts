@@ -1,0 +1,88 @@
+import type { Signal } from '../../config/signal.ts';
+import { freshReadings } from '../decide/eviction/second-look.ts';
+import { humanDuration } from '../decide/human.ts';
+import type { Readings } from '../model/node.ts';
+import type { AgentFigures } from '../model/tick.ts';
+import type { Clock } from '../ports.ts';
+import type { Announcer } from './announcer.ts';
+import type { EvictionRules, Seen } from './eviction-rules.ts';
+
+/** Something that is true or not of each of the agent's two inputs. */
+export interface PerInput {
+  readonly pods: boolean;
+  readonly statistics: boolean;
+}
+
+/** What the agent cannot see: reports missing and stale inputs and the blindness that follows, each once, and counts blind ticks. */
+export class Visibility {
+  readonly #announcer: Announcer;
+  readonly #clock: Clock;
+  #figures = { blindTicks: 0, ownBlindTicks: 0 };
+  /** Kept while it lasts: a source that is always late has another time in every sample. */
+  #stale: { readonly signal: Signal; readonly sentence: string } | undefined;
+
+  constructor(announcer: Announcer, clock: Clock) {
+    this.#announcer = announcer;
+    this.#clock = clock;
+  }
+
+  get figures(): Pick<AgentFigures, 'blindTicks' | 'ownBlindTicks'> {
+    return this.#figures;
+  }
+
+  /** Once a tick. `isRemote`: which inputs come over a connection, so that no restart would bring them back. */
+  async update(seen: Seen, rules: EvictionRules, isRemote: PerInput): Promise<void> {
+    const { atMs, signals, pods } = seen;
+    const fresh = freshReadings(signals.readings, atMs, rules.maxSampleAgeMs);
+    const problems = [...signals.lacks, ...this.#staleness(seen, fresh, rules)];
+    const isListUseless = pods.pods === undefined || pods.ageMs > rules.policy.maxPodListAgeMs;
+    const lacks = {
+      statistics: !fresh.has('memory.available'),
+      pods: pods.lack !== undefined && isListUseless,
+    };
+    this.#count(lacks, isRemote);
+    await this.#announcer.trouble('statistics', problems.length === 0 ? undefined : problems.join('; '));
+    await this.#announcer.trouble('pods', pods.lack ?? pods.remark);
+    await this.#announcer.trouble('blindness', blindnessText(lacks));
+  }
+
+  #count(lacks: PerInput, isRemote: PerInput): void {
+    const { blindTicks, ownBlindTicks } = this.#figures;
+    const isOwn = (lacks.statistics && !isRemote.statistics) || (lacks.pods && !isRemote.pods);
+    this.#figures = {
+      blindTicks: lacks.statistics || lacks.pods ? blindTicks + 1 : 0,
+      ownBlindTicks: isOwn ? ownBlindTicks + 1 : 0,
+    };
+  }
+
+  /** Of the first signal that matters and whose sample is too old. */
+  #staleness(
+    { atMs, signals: { readings } }: Seen,
+    fresh: Readings,
+    rules: EvictionRules,
+  ): readonly string[] {
+    const watched: readonly Signal[] = [
+      'memory.available',
+      ...rules.policy.thresholds.map(({ signal }) => signal),
+    ];
+    const signal = watched.find((one) => readings.has(one) && !fresh.has(one));
+    if (signal === undefined) {
+      this.#stale = undefined;
+      return [];
+    }
+    if (this.#stale?.signal !== signal) {
+      const ageMs = this.#clock.nowMs() - (readings.get(signal)?.atMs ?? atMs);
+      const time = new Date(Math.round((this.#clock.wallMs() - ageMs) / 1000) * 1000)
+        .toISOString()
+        .replace('.000', '');
+      const sentence = `the sample of ${signal} from ${time} is older than ${humanDuration(rules.maxSampleAgeMs)}, and no pod is evicted on a stale sample; check what writes the statistics, and its clock`;
+      this.#stale = { signal, sentence };
+    }
+    return [this.#stale.sentence];
+  }
+}
+
+function blindnessText({ statistics, pods }: PerInput): string | undefined {
+  if (statistics) return 'there is no current reading of memory.available, so no pod is evicted for it';
+  return pods ? 'there is no list of pods newer than pods.maxAge' : undefined;
+}
