@@ -54,7 +54,11 @@ async function evict(
   target: EvictionTarget,
   signal: AbortSignal,
 ): Promise<EvictionOutcome> {
-  const { uid } = target.pod;
+  const { uid, namespace, name } = target.pod;
+  // Encoding leaves these as they are, and in a path they would name another resource.
+  if ([namespace, name].some((part) => /^\.{0,2}$/.test(part))) {
+    return { kind: 'refused', why: 'no pod of an API server can have its name or namespace' };
+  }
   if (uid === undefined) {
     return { kind: 'refused', why: 'it has no UID, so the API server cannot be told which pod is meant' };
   }

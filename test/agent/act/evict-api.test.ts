@@ -31,6 +31,11 @@ describe('the API evictor', () => {
     expect(api.requests[1]).toEqual({ atMs: 0, method: 'GET', path: POD });
   });
 
+  it.each([{ name: '..' }, { name: '.' }, { namespace: '..' }])('makes no path of %j', async (metadata) => {
+    const { outcome, asked } = await play({ metadata });
+    expect([outcome.kind, asked]).toEqual(['refused', []]);
+  });
+
   it('never sends a grace of 0, which would have the API forget a pod that still runs', async () => {
     const { api } = await play({ grace: 0 });
     expect(api.requests[0]?.body).toMatchObject({ deleteOptions: { gracePeriodSeconds: 1 } });
