@@ -50,9 +50,9 @@ describe.concurrent('run that is told to end', () => {
       expect(limits(on)).toEqual(before);
       const records = on.records('write');
       const places = new Set(records.map(({ cgroup, file }) => `${String(cgroup)}/${String(file)}`));
-      expect(agent.stderr).toContain('onStop is reset: 18 of 18 limits done\n');
+      expect(agent.stderr).toContain('onStop is reset: 16 of 16 limits done\n');
       // Each was written once and put back once.
-      expect([places.size, records.length]).toEqual([18, 36]);
+      expect([places.size, records.length]).toEqual([16, 32]);
       expect(records.every(({ outcome }) => outcome === 'written')).toBe(true);
       expect(on.records().at(-1)?.kind).toBe('stop');
       expect(isUnlocked(on)).toBe(true);

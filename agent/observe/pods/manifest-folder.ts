@@ -8,6 +8,7 @@ import type { Pod, Toleration } from '../../model/pod.ts';
 import type { PodsRead } from '../../model/pods-read.ts';
 import { FieldFault } from '../fields.ts';
 import { failedRead, type InputTree } from '../input-file.ts';
+import { aboutToParse } from '../slow-input.ts';
 import { findingOf } from './manifest-objects.ts';
 import { podOfDocument } from './pod-documents.ts';
 
@@ -80,6 +81,7 @@ function readManifest(path: string, tree: InputTree): Parsed<Pod> {
 }
 
 function podOfText(input: TextFile): Parsed<Pod> {
+  aboutToParse(input.text);
   const reading = readFirstDocument(input);
   if ('finding' in reading) {
     return refused(formatFinding(reading.finding));

@@ -19,7 +19,7 @@ function look(atMs: number, parts: Partial<ReplayedLook> = {}): ReplayedLook {
 function tableOf(looks: readonly ReplayedLook[], columns = 100): readonly string[] {
   const table = new ReplayTable();
   for (const one of looks) table.add(one);
-  return table.text({ columns: columns).split('\n', isTerminal: true });
+  return table.text({ columns, isTerminal: true }).split('\n');
 }
 
 describe('the table of a replay', () => {
