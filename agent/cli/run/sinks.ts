@@ -21,14 +21,19 @@ export function openSinks(
   onTrouble: (trouble: AuditTrouble) => void,
 ): RunSinks {
   const file = audit.file ?? `${stateFolder}/audit.jsonl`;
-  const auditFile = openAuditFile({ file, maxBytes: audit.maxBytes, keep: audit.keep }, onTrouble);
+  const auditFile = openAuditFile(
+    { file, maxBytes: audit.maxBytes, keep: audit.keep },
+    onTrouble,
+    `${stateFolder}/unwritten-records`,
+  );
   const level = syslogLevel(log.level);
   const lines = createLogSink({ decisions: target(io, 1, level), troubles: target(io, 2, level) });
   return {
     sinks: [auditFile, lines],
     close: async () => {
-      lines.close();
+      // The audit log first: what it has lost is logged.
       await auditFile.close();
+      lines.close();
     },
   };
 }

@@ -222,6 +222,8 @@ export interface StateFolderLook {
   readonly path: string;
   /** `to-be-made`: it is not there, and its nearest folder may be written. */
   readonly state: 'writable' | 'to-be-made' | 'no-folder' | { readonly code: string };
+  /** How another user could have tampered with it. */
+  readonly risk?: 'writable-by-others' | 'foreign-links';
 }
 
 export interface ListenLook {

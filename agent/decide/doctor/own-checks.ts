@@ -47,7 +47,15 @@ function stateCheck({ stateFolder }: OwnFacts): DoctorCheck {
       remedy: 'run the doctor on the node',
     });
   }
-  const { path, state } = stateFolder;
+  const { path, state, risk } = stateFolder;
+  if (state === 'writable' && risk !== undefined) {
+    const found =
+      risk === 'foreign-links' ? 'belongs to another user and holds links' : 'is writable by other users';
+    return amiss(STATE, 'warning', `${path} ${found}`, {
+      consequence: 'they can change the journal and the audit log; links in it are not written through',
+      remedy: 'remove the links, and give the folder mode 0700 and the user of the agent',
+    });
+  }
   if (state === 'writable') return fine(STATE, `${path} may be written`);
   if (state === 'to-be-made') return fine(STATE, `${path} is not there and can be made`);
   if (state === 'no-folder') {

@@ -1,5 +1,6 @@
-import { accessSync, constants, statSync } from 'node:fs';
+import { accessSync, constants, readdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { isSharedFolder, isWritableByOthers } from '../../../cgroup/disk/shared-folder.ts';
 import { errorCode } from '../../../cgroup/disk/system-error.ts';
 import type { StateFolderLook } from '../../decide/doctor/facts.ts';
 
@@ -30,12 +31,26 @@ function accessLack(path: string, mode: number, overrides: boolean): string | un
 /** Whether nodeqos could keep its state in a folder, which it makes where it is not there. Nothing is made. */
 export function stateFolderLook(path: string, overrides: boolean): StateFolderLook {
   const what = kindOf(path);
-  if (what === 'folder') return { path, state: stateOf(writeLack(path, overrides), 'writable') };
+  if (what === 'folder')
+    return { path, state: stateOf(writeLack(path, overrides), 'writable'), ...riskOf(path) };
   if (what === 'other') return { path, state: 'no-folder' };
   if (what !== 'missing') return { path, state: { code: what.code } };
   let nearest = dirname(path);
   while (kindOf(nearest) === 'missing' && nearest !== dirname(nearest)) nearest = dirname(nearest);
   return { path, state: stateOf(writeLack(nearest, overrides), 'to-be-made') };
+}
+
+/** Another owner alone is no risk: root looks at the folder of the service's user. */
+function riskOf(path: string): Pick<StateFolderLook, 'risk'> {
+  try {
+    const folder = statSync(path);
+    if (isWritableByOthers(folder)) return { risk: 'writable-by-others' };
+    const hasLinks = readdirSync(path, { withFileTypes: true }).some((entry) => entry.isSymbolicLink());
+    return hasLinks && isSharedFolder(folder) ? { risk: 'foreign-links' } : {};
+  } catch {
+    // It may not be read, which its state says.
+    return {};
+  }
 }
 
 function stateOf(

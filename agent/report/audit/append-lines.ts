@@ -2,6 +2,7 @@ import { constants } from 'node:fs';
 import { type FileHandle, open, rename, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { makeFolders } from '../../../cgroup/disk/make-folders.ts';
+import { linkFlag } from '../../../cgroup/disk/shared-folder.ts';
 import { errorCode } from '../../../cgroup/disk/system-error.ts';
 
 /** A file that lines are added to, and how large it and its predecessors may become. */
@@ -83,11 +84,11 @@ async function openForAppending(file: string): Promise<FileHandle> {
   // A regular file is also read: its last line may have been torn by a power cut.
   const flags = APPENDING | (isPlain ? constants.O_RDWR : constants.O_WRONLY);
   try {
-    return await open(file, flags, 0o600);
+    return await open(file, flags | linkFlag(await stat(dirname(file))), 0o600);
   } catch (error) {
     if (errorCode(error) !== 'ENOENT') throw error;
     makeFolders(dirname(file), 0o700);
-    return open(file, flags, 0o600);
+    return open(file, flags | constants.O_NOFOLLOW, 0o600);
   }
 }
 

@@ -1,8 +1,10 @@
+import { counted } from '../../decide/human.ts';
 import type { TimedEvent } from '../../model/agent-event.ts';
 import type { EventSink } from '../../ports.ts';
 import { jsonText } from '../json-text.ts';
 import { type Appended, appendLines, type RotatedFile } from './append-lines.ts';
 import { auditRecord, lostRecord } from './audit-record.ts';
+import { UnwrittenCount } from './unwritten-count.ts';
 
 /** Why records cannot be written, said once per change; `over` when they can again. */
 export interface AuditTrouble {
@@ -17,39 +19,51 @@ const MOST_WAITING_BYTES = 4 << 20;
 /**
  * The audit log: one JSON object a line, handed to the system before event() resolves. Where it cannot be written, records
  * wait and are tried again at each event and each tick; those that do not fit in the wait are counted in a record of kind
- * `lost`. It never fails the agent: what it cannot do it says through `onTrouble`.
+ * `lost`, and so, at the next start, are those that still wait when the process ends (`countFile` keeps their number).
+ * It never fails the agent: what it cannot do it says through `onTrouble`.
  */
 export function openAuditFile(
   target: RotatedFile,
   onTrouble: (trouble: AuditTrouble) => void,
+  countFile?: string,
 ): EventSink & { close(): Promise<void> } {
-  const file = new AuditFile(target, onTrouble);
+  const file = new AuditFile(target, onTrouble, countFile);
   return {
     name: 'audit',
     event: (timed) => file.add(timed),
     tick: () => {
       file.retry();
     },
-    close: () => file.flush(),
+    close: () => file.close(),
   };
 }
 
 class AuditFile {
   readonly #target: RotatedFile;
   readonly #onTrouble: (trouble: AuditTrouble) => void;
-  #waiting: string[] = [];
+  readonly #unwritten: UnwrittenCount | undefined;
+  #isStarted = false;
+  /** A line stands for one record, or for all that a `lost` record counts. */
+  #waiting: { readonly line: string; readonly records: number }[] = [];
   #waitingBytes = 0;
   #lost = 0;
   #lastLost: TimedEvent | undefined;
   #flushing: Promise<void> = Promise.resolve();
   #trouble: string | undefined;
 
-  constructor(target: RotatedFile, onTrouble: (trouble: AuditTrouble) => void) {
+  constructor(
+    target: RotatedFile,
+    onTrouble: (trouble: AuditTrouble) => void,
+    countFile: string | undefined,
+  ) {
+    this.#unwritten = countFile === undefined ? undefined : new UnwrittenCount(countFile);
     this.#target = target;
     this.#onTrouble = onTrouble;
   }
 
   add(timed: TimedEvent): Promise<void> {
+    if (!this.#isStarted) this.#flushing = this.#inheritLoss(timed);
+    this.#isStarted = true;
     const line = `${jsonText(auditRecord(timed), 0)}\n`;
     if (this.#lost > 0 || !this.#hasRoomFor(line)) {
       // The first ones are kept: what is missing is then one gap, and the record that names it stands at its place.
@@ -67,25 +81,59 @@ class AuditFile {
 
   /** Writes what waits, after what is being written. */
   flush(): Promise<void> {
-    this.#flushing = this.#flushing.then(() => this.#write());
+    this.#flushing = this.#flushing.then(async () => {
+      await this.#write();
+      if (this.#isStarted) await this.#unwritten?.save(this.#unwrittenRecords());
+    });
     return this.#flushing;
+  }
+
+  /** Tries once more, and reports what is lost. */
+  async close(): Promise<void> {
+    await this.flush();
+    const records = this.#unwrittenRecords();
+    if (records === 0) {
+      await this.#unwritten?.remove();
+      return;
+    }
+    const next =
+      (await this.#unwritten?.save(records)) === true ? '; the next start logs a record of kind lost' : '';
+    this.#tell(
+      `${this.#target.file} lacks ${counted(BigInt(records), 'record', 'records')} that could not be written${next}`,
+    );
+  }
+
+  /** What an earlier run could not write comes before the first record of this one. */
+  async #inheritLoss(first: TimedEvent): Promise<void> {
+    const loss = await this.#unwritten?.load();
+    if (loss === undefined) return;
+    const line = `${jsonText(lostRecord({ ...first, wallMs: loss.wallMs }, loss.records), 0)}\n`;
+    this.#waiting.unshift({ line, records: loss.records });
+    this.#waitingBytes += line.length;
+  }
+
+  #unwrittenRecords(): number {
+    return this.#waiting.reduce((sum, { records }) => sum + records, this.#lost);
   }
 
   #hasRoomFor(line: string): boolean {
     return this.#waiting.length < MOST_WAITING && this.#waitingBytes + line.length <= MOST_WAITING_BYTES;
   }
 
-  #enqueue(line: string): void {
-    this.#waiting.push(line);
+  #enqueue(line: string, records = 1): void {
+    this.#waiting.push({ line, records });
     this.#waitingBytes += line.length;
   }
 
   async #write(): Promise<void> {
-    if (this.#waiting.length === 0) return;
-    const done = await appendLines(this.#target, this.#waiting);
-    for (const line of this.#waiting.splice(0, done.written)) this.#waitingBytes -= line.length;
+    if (this.#waiting.length === 0 && this.#lost === 0) return;
+    const done = await appendLines(
+      this.#target,
+      this.#waiting.map(({ line }) => line),
+    );
+    for (const { line } of this.#waiting.splice(0, done.written)) this.#waitingBytes -= line.length;
     if (this.#waiting.length === 0 && this.#lastLost !== undefined) {
-      this.#enqueue(`${jsonText(lostRecord(this.#lastLost, this.#lost), 0)}\n`);
+      this.#enqueue(`${jsonText(lostRecord(this.#lastLost, this.#lost), 0)}\n`, this.#lost);
       this.#lost = 0;
       this.#lastLost = undefined;
       await this.#write();
@@ -119,6 +167,8 @@ function inWords(code: string): string {
     case 'EACCES':
     case 'EPERM':
       return 'permission denied';
+    case 'ELOOP':
+      return 'it is a link in a folder that another user can write to';
     case 'EISDIR':
       return 'it is a folder';
     case 'ENOENT':

@@ -1,6 +1,17 @@
-import { closeSync, fstatSync, ftruncateSync, openSync, readSync, renameSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  constants,
+  fstatSync,
+  ftruncateSync,
+  openSync,
+  readSync,
+  renameSync,
+  statSync,
+  writeSync,
+} from 'node:fs';
 import { dirname } from 'node:path';
 import { makeFolders } from '../../../cgroup/disk/make-folders.ts';
+import { linkFlag } from '../../../cgroup/disk/shared-folder.ts';
 import type { Observation } from '../../model/observation.ts';
 import { type TraceLine, traceLine } from './trace-line.ts';
 
@@ -86,8 +97,10 @@ export class TraceRing {
       this.close();
     }
     makeFolders(dirname(this.#file), 0o750);
+    const flags =
+      constants.O_RDWR | constants.O_APPEND | constants.O_CREAT | linkFlag(statSync(dirname(this.#file)));
     const open: OpenTrace = {
-      descriptor: openSync(this.#file, 'a+', 0o600),
+      descriptor: openSync(this.#file, flags, 0o600),
       bytes: 0,
       lastMs: Number.NEGATIVE_INFINITY,
     };

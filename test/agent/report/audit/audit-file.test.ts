@@ -274,3 +274,34 @@ describe.skipIf(!canMount)('the audit file on a full disk', () => {
     expect(results.reduce((sum, { written }) => sum + written, 0)).toBe(50);
   });
 });
+
+describe('records that still wait when a run ends', () => {
+  it('are counted in a lost record at the next start, whether it was stopped or killed', async () => {
+    const start = (): ReturnType<typeof openAuditFile> =>
+      openAuditFile(
+        { file, maxBytes: 1n << 20n, keep: 2 },
+        (trouble) => troubles.push(trouble),
+        join(folder, 'count'),
+      );
+    mkdirSync(file, { recursive: true });
+    const killed = start();
+    for (const reason of ['a', 'b']) await killed.event(stop(reason));
+    const stopped = start();
+    await stopped.event(stop('c'));
+    await stopped.close();
+    expect(troubles.at(-1)?.sentence).toContain('lacks 3 records');
+    rmSync(file, { recursive: true });
+    for (const reason of ['d', 'e']) {
+      const next = start();
+      await next.event(stop(reason));
+      await next.close();
+    }
+    expect(
+      read()
+        .trimEnd()
+        .split('\n')
+        .map((text): unknown => JSON.parse(text)),
+    ).toMatchObject([{ kind: 'lost', records: 3 }, { reason: 'd' }, { reason: 'e' }]);
+    expect(readdirSync(folder)).toEqual(['state']);
+  });
+});

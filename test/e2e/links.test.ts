@@ -1,0 +1,45 @@
+import { chmodSync, lstatSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { beside, onCalmNode } from './agent-on-node.ts';
+
+describe('a link in the place of a file that is written', () => {
+  it(
+    'is followed in a private state folder only, and the doctor warns of another',
+    onCalmNode(async (on) => {
+      on.configure('trace: {enabled: true}');
+      mkdirSync(on.node.state, { recursive: true });
+      const names = ['audit.jsonl', 'trace.jsonl'];
+      for (const name of names) symlinkSync(on.node.write(name, ''), join(on.node.state, name));
+      const written = (): readonly string[] => names.filter((name) => lstatSync(on.node.path(name)).size > 0);
+
+      chmodSync(on.node.state, 0o777);
+      const refused = on.start(['--once']);
+      await refused.ended;
+      expect(written()).toEqual([]);
+      expect(refused.stderr).toMatch(/audit.jsonl lacks \d+ records/);
+      expect((await beside(['doctor', '--root', on.node.root, '-o', 'json'])).stdout).toContain(
+        'is writable by other users',
+      );
+
+      chmodSync(on.node.state, 0o700);
+      await on.start(['--once']).ended;
+      expect(written()).toEqual(names);
+      expect(on.records().slice(0, 2)).toMatchObject([{ kind: 'lost' }, { kind: 'start' }]);
+    }),
+  );
+
+  it(
+    'is replaced by record --force with a private file, as is a file that all may read',
+    onCalmNode(async ({ node }) => {
+      const target = node.write('target', 'old');
+      chmodSync(target, 0o666);
+      symlinkSync(target, node.path('link'));
+      for (const out of [node.path('link'), target]) {
+        expect(readFileSync(target, 'utf8')).toBe('old');
+        await beside(['record', '--root', node.root, '--duration', '0s', '--force', '--out', out]);
+        expect(lstatSync(out).mode).toBe(0o100600);
+      }
+    }),
+  );
+});
