@@ -33,7 +33,7 @@ describe('the API evictor', () => {
 
   it.each([{ name: '..' }, { name: '.' }, { namespace: '..' }])('makes no path of %j', async (metadata) => {
     const { outcome, asked } = await play({ metadata });
-    expect([outcome.kind, asked]).toEqual(['refused', []]);
+    expect([outcome?.kind, asked]).toEqual(['refused', []]);
   });
 
   it('never sends a grace of 0, which would have the API forget a pod that still runs', async () => {
