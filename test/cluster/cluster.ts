@@ -61,7 +61,15 @@ export class Cluster {
     };
     mkdirSync(folder, { recursive: true });
     writeFileSync(join(folder, 'kustomization.yaml'), JSON.stringify(kustomization));
-    const { stdout, stderr } = await this.plane.kubectl('apply', '-k', folder, '-o', 'json');
+    // Reading the server's OpenAPI would take kubectl seconds each time, for kinds that it knows anyway.
+    const { stdout, stderr } = await this.plane.kubectl(
+      'apply',
+      '-k',
+      folder,
+      '--openapi-patch=false',
+      '-o',
+      'json',
+    );
     const { items } = JSON.parse(stdout) as { readonly items: readonly AppliedObject[] };
     await this.#unbindAllBut(items.map(({ metadata }) => metadata.name));
     this.#installation = {

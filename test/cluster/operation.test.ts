@@ -1,11 +1,15 @@
+import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { beside } from '../e2e/agent-on-node.ts';
-import { lacking } from '../package/tools.ts';
 import { Cluster } from './cluster.ts';
 import { AUDIT_LOG } from './cluster-node.ts';
 import { play, type Story } from './story.ts';
+
+/** strace may be missing, or not be allowed to trace its parent. */
+const canTrace = spawnSync('strace', ['-Df', '-o', '/dev/null', 'true']).status === 0;
+if (!canTrace) console.log('skipped: the agent on a stalled disk; apt-get install strace to run it');
 
 let cluster: Cluster;
 
@@ -37,7 +41,7 @@ describe('an agent beside a real API server', () => {
     }),
   );
 
-  it.skipIf(lacking('the agent on a stalled disk', { strace: 'strace' }))(
+  it.skipIf(!canTrace)(
     'evicts, logs and writes Events while the disk of its audit log is stalled',
     onNode(async (story) => {
       const { node } = story;

@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { answerOf } from './agent-on-node.ts';
 import { BINARY, nodeqos } from './binary.ts';
 import { answerOf } from './http-answer.ts';
 
