@@ -58,7 +58,9 @@ const api = z.strictObject({
   events: z
     .boolean()
     .default(true)
-    .describe('Whether an Event tells of each eviction, where the API server is spoken to anyway'),
+    .describe(
+      'Whether an Event tells of each eviction and OOM kill, where the API server is spoken to anyway',
+    ),
   conditions: z
     .boolean()
     .default(false)

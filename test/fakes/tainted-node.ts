@@ -61,7 +61,10 @@ export class TaintedNode {
   constructor(nowMs = 0) {
     this.clock = new FakeClock(nowMs);
     const { clock } = this;
-    const event = ({ event }: { readonly event: AgentEvent }) => void this.events.push(event);
+    const event = ({ event }: { readonly event: AgentEvent }) => {
+      // This node has no memory signal, which taints do not need.
+      if (event.kind !== 'trouble' || event.part !== 'blindness') this.events.push(event);
+    };
     const announcer = new Announcer([{ name: 'test', event }], clock, 'enforce');
     this.#turn = new EvictionTurn({
       clock,
