@@ -68,14 +68,14 @@ describe.concurrent('run --enforce when memory runs short', () => {
       const heldBy = (limit: string) => () => on.records('no-eviction').some((one) => one['limit'] === limit);
       writeFileSync(stopFile, '');
       on.kernel.use(FLOUR.leaf, SHORT_MIB);
-      await expect.poll(heldBy('stopFile'), { timeout: 30_000 }).toBe(true);
+      await agent.until(heldBy('stopFile'), 'the stop file');
       expect(on.records('evicting')).toEqual([]);
       rmSync(stopFile);
       await on.recorded(agent, 'eviction');
       await agent.kill('SIGTERM');
       on.kernel.use(ORDERS.leaf, 2 * VERY_SHORT_MIB);
-      await on.started(['--enforce']);
-      await expect.poll(heldBy('perHour'), { timeout: 30_000 }).toBe(true);
+      const next = await on.started(['--enforce']);
+      await next.until(heldBy('perHour'), 'the hourly limit');
       expect(on.kernel.killedPods).toEqual([FLOUR.pod]);
     }),
   );
