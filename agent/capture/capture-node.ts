@@ -58,6 +58,7 @@ const CAPTURED_PROC_FILES = [
   'proc/sys/kernel/pid_max',
   'proc/sys/kernel/random/boot_id',
   'proc/sys/kernel/threads-max',
+  'proc/sys/vm/min_free_kbytes',
 ] as const;
 
 /**

@@ -13,6 +13,13 @@ import {
   pressureTransitionPeriodMs,
 } from '../../config/policy.ts';
 import type { Amount, Signal, Threshold } from '../../config/signal.ts';
+import {
+  type HiddenMemory,
+  type MemoryRoom,
+  memoryRoom,
+  roomRemedy,
+  roomText,
+} from '../decide/memory-room.ts';
 import { visible } from '../report/visible.ts';
 import { drawTable } from './console/print.ts';
 
@@ -23,6 +30,8 @@ export interface ConfigReport {
   readonly errors: readonly Finding[];
   readonly warnings: readonly Finding[];
   readonly effective?: EffectiveConfiguration;
+  /** null: there is no hard memory threshold. Absent: not checked on a node. */
+  readonly memoryRoom?: MemoryRoom | null;
 }
 
 interface EffectiveConfiguration {
@@ -41,14 +50,27 @@ interface EffectiveConfiguration {
 }
 
 /** The document of `check`: what is wrong with both configurations, and, where nothing is, what is in force. */
-export function configReport(kubelet: KubeletReading, nodeqos: NodeQosReading): ConfigReport {
+export function configReport(
+  kubelet: KubeletReading,
+  nodeqos: NodeQosReading,
+  hidden?: HiddenMemory,
+): ConfigReport {
   const errors = [...nodeqos.errors, ...kubelet.errors].map(ordered);
   const warnings = [...nodeqos.warnings, ...kubelet.warnings].map(ordered);
   const head = { apiVersion: API_VERSION, kind: 'ConfigReport' } as const;
   if (kubelet.settings === undefined || nodeqos.settings === undefined) {
     return { ...head, valid: false, errors, warnings };
   }
-  return { ...head, valid: true, errors, warnings, effective: effective(kubelet.settings, nodeqos.settings) };
+  const thresholds = evictionThresholds(kubelet.settings, nodeqos.settings);
+  const room = hidden === undefined ? {} : { memoryRoom: memoryRoom(thresholds, hidden) };
+  return {
+    ...head,
+    valid: true,
+    errors,
+    warnings,
+    effective: effective(kubelet.settings, nodeqos.settings),
+    ...room,
+  };
 }
 
 /** The fields in the order of the contract. */
@@ -101,7 +123,13 @@ export function configReportText(report: ConfigReport): string {
   ];
   const verdict = report.valid ? 'The configuration is valid.\n' : 'The configuration is not valid.\n';
   const meaning = report.effective === undefined ? '' : `\n${effectiveText(report.effective)}`;
-  return `${findings.join('')}${findings.length === 0 ? '' : '\n'}${verdict}${meaning}`;
+  return `${findings.join('')}${findings.length === 0 ? '' : '\n'}${verdict}${meaning}${roomLines(report)}`;
+}
+
+function roomLines({ memoryRoom: room }: ConfigReport): string {
+  if (room === undefined || room === null) return '';
+  const remedy = roomRemedy(room);
+  return `\nOn this node ${roomText(room).replaceAll('; ', ';\n')}.\n${remedy === undefined ? '' : `That is too little: ${remedy}.\n`}`;
 }
 
 function effectiveText(configuration: EffectiveConfiguration): string {

@@ -1,3 +1,4 @@
+import { detectDriver } from '../../cgroup/driver.ts';
 import type { Finding } from '../../config/finding.ts';
 import { readKubeletConfiguration } from '../../config/kubelet/read.ts';
 import { readNodeQosConfiguration } from '../../config/nodeqos/read.ts';
@@ -5,6 +6,7 @@ import type { NodeQosSettings, TaintSettings } from '../../config/nodeqos/settin
 import { watchFiles } from '../../config/watch.ts';
 import { EXIT, type ExitStatus, Failure } from '../exit.ts';
 import type { ConfigurationTexts } from '../observe/configuration-files.ts';
+import { readHiddenMemory } from '../observe/hidden-memory.ts';
 import { type NodeRoot, openRoot } from '../observe/root.ts';
 import { type ConfigReport, configReport, configReportText } from './check-report.ts';
 import { defineCommand } from './console/command.ts';
@@ -99,10 +101,18 @@ function readBoth(
   const nodeqos = nodeqosReading.settings ?? defaultSettings();
   const texts = kubeletConfigurationTexts(args, root, nodeqos);
   warnWithoutKubelet(texts, io);
-  const report = configReport(readKubeletConfiguration(texts.main, texts.dropIns), {
-    ...nodeqosReading,
-    warnings: [...nodeqosReading.warnings, ...taintWarnings(nodeqos.taints, root, own)],
-  });
+  const kubelet = readKubeletConfiguration(texts.main, texts.dropIns);
+  // The memory of a workstation on which a file is checked says nothing about the node that it is for.
+  const isNode =
+    root.kind !== 'host' || detectDriver(root.cgroups, kubelet.settings?.cgroupRoot ?? '/') !== undefined;
+  const report = configReport(
+    kubelet,
+    {
+      ...nodeqosReading,
+      warnings: [...nodeqosReading.warnings, ...taintWarnings(nodeqos.taints, root, own)],
+    },
+    isNode ? readHiddenMemory(root) : undefined,
+  );
   return { report, nodeqos };
 }
 

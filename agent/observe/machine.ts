@@ -60,7 +60,7 @@ export function observeMachine(root: NodeRoot): MachineObservation {
 }
 
 /** Numbers of /proc/meminfo by key; those in kB as bytes, plain counts as they are. */
-function readMeminfo(files: FileTree): ReadonlyMap<string, bigint> {
+export function readMeminfo(files: FileTree): ReadonlyMap<string, bigint> {
   const numbers = new Map<string, bigint>();
   const read = files.readFile('proc/meminfo');
   if (read.kind !== 'read') {

@@ -91,6 +91,7 @@ function soundFacts(): DoctorFacts {
       statsLook: { kind: 'there', found: 'the cgroup tree' },
       policy: { throttles: true, protects: true },
       signals: { wanted: ['memory.available'], observed: ['memory.available', 'pid.available'] },
+      memoryRoom: { thresholdBytes: 100n << 20n, kernelBytes: 20n << 20n, roomBytes: 80n << 20n },
       stateFolder: { path: '/var/lib/nodeqos', state: 'writable' },
       lock: { kind: 'free' },
       user: { uid: 0, capabilities: ['CAP_DAC_OVERRIDE', 'CAP_KILL', 'CAP_SYS_RESOURCE'] },

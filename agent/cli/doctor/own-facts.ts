@@ -3,10 +3,12 @@ import { evictionThresholds, memoryQosPolicy } from '../../../config/policy.ts';
 import type { Signal } from '../../../config/signal.ts';
 import { credibleReadings } from '../../decide/credible.ts';
 import type { OwnFacts } from '../../decide/doctor/facts.ts';
+import { memoryRoom } from '../../decide/memory-room.ts';
 import { signalReadings } from '../../decide/signals.ts';
 import { isNative, type Native, type NativeLack } from '../../native/native.ts';
 import { stateFolderLook } from '../../observe/doctor/access.ts';
 import { listenLook } from '../../observe/doctor/listening.ts';
+import { readHiddenMemory } from '../../observe/hidden-memory.ts';
 import type { Machine } from '../../observe/machine.ts';
 import { readNodeCounters } from '../../observe/node-counters.ts';
 import { present } from '../../observe/present.ts';
@@ -31,6 +33,8 @@ export function ownFacts(scene: DoctorScene, { machine, native, ...inputs }: Own
   const { readings } = credibleReadings(signalReadings(counters));
   const stateFolder = stateFolderOf(scene);
   const pods = podsLook(scene, inputs);
+  const thresholds = evictionThresholds(kubelet, nodeqos);
+  const hidden = readHiddenMemory(root);
   const isHost = root.kind === 'host';
   return {
     configuration: nodeqosLook,
@@ -44,8 +48,9 @@ export function ownFacts(scene: DoctorScene, { machine, native, ...inputs }: Own
       throttles: policy.memoryThrottlingFactor !== null,
       protects: policy.memoryReservationPolicy !== 'None',
     },
+    ...present('memoryRoom', hidden && memoryRoom(thresholds, hidden)),
     signals: {
-      wanted: sorted(evictionThresholds(kubelet, nodeqos).map(({ signal }) => signal)),
+      wanted: sorted(thresholds.map(({ signal }) => signal)),
       observed: sorted([...readings.keys()]),
     },
     ...present(

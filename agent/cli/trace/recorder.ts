@@ -3,6 +3,7 @@ import { EXIT, Failure } from '../../exit.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod } from '../../model/pod.ts';
 import { nodeEyes } from '../../observe/node-eyes.ts';
+import { countingOwnPages } from '../../observe/own-memory.ts';
 import { unlistedPodCount } from '../../observe/pods/pods-in-tree.ts';
 import { type NodeRoot, openRoot, requireCgroup2 } from '../../observe/root.ts';
 import { systemClock } from '../../observe/system-clock.ts';
@@ -92,7 +93,7 @@ type Look = (
 
 /** As the agent itself looks. */
 function looksAtTree(root: NodeRoot, { layout, machine }: NodeSetup, pods: SeenPods): Look {
-  const eyes = nodeEyes({ root, layout, machine, pods });
+  const eyes = countingOwnPages(nodeEyes({ root, layout, machine, pods }), root);
   return (list, nowMs) => {
     const { readings, layout: filesystems } = eyes.signals(nowMs);
     const unlistedPods = eyes.unlistedPods?.(list) ?? 0;

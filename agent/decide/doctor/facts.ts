@@ -1,6 +1,7 @@
 import type { CgroupDriver } from '../../../config/kubelet/settings.ts';
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
 import type { Signal } from '../../../config/signal.ts';
+import type { MemoryRoom } from '../memory-room.ts';
 
 /** All that the doctor found out. A field that is absent could not be looked at here; nothing absent counts as "none". */
 export interface DoctorFacts {
@@ -198,6 +199,8 @@ export interface OwnFacts {
   readonly policy: { readonly throttles: boolean; readonly protects: boolean };
   /** Signals with a threshold, and those that could be observed at this look; both sorted. */
   readonly signals: { readonly wanted: readonly Signal[]; readonly observed: readonly Signal[] };
+  /** null: there is no hard memory threshold. Absent: the node's memory is not known. */
+  readonly memoryRoom?: MemoryRoom | null;
   /** Absent: the state stayed on the node. */
   readonly stateFolder?: StateFolderLook;
   readonly lock?:

@@ -1,5 +1,6 @@
 import { amiss, type DoctorCheck, fine, type Subject } from './check.ts';
 import type { DoctorFacts, PressureFacts } from './facts.ts';
+import { roomCheck } from './room-check.ts';
 
 const group = 'pressure' as const;
 const PSI: Subject = { id: 'psi', group, title: 'Pressure (PSI)' };
@@ -8,9 +9,13 @@ const TRIGGER: Subject = { id: 'psi-trigger', group, title: 'Pressure triggers' 
 const ASLEEP =
   'memory that runs out between two looks wakes nobody; they are at least loop.minInterval apart then';
 
-/** What the kernel tells of memory pressure, and whether it wakes the agent. */
+/** What the kernel tells of memory pressure, whether it wakes the agent, and how much room the agent has to act in. */
 export function pressureChecks({ pressure, own, root }: DoctorFacts): readonly DoctorCheck[] {
-  return [psiCheck(pressure), triggerCheck(pressure, own.nativeLack, root.kind === 'host')];
+  return [
+    psiCheck(pressure),
+    triggerCheck(pressure, own.nativeLack, root.kind === 'host'),
+    roomCheck(own.memoryRoom),
+  ];
 }
 
 function psiCheck({ memory, file, bootOption, built }: PressureFacts): DoctorCheck {

@@ -167,7 +167,7 @@ function isSameList(a: readonly Pod[], b: readonly Pod[]): boolean {
 
 /** Numbers that wrapped around 2^64 are the negative ones that they stand for, as the kubelet's are. */
 function readingOf(record: ReturnType<typeof asRecord>, path: FieldFault['path']): SignalReading {
-  const amount = (key: 'available' | 'capacity'): bigint => {
+  const amount = (key: 'available' | 'capacity' | 'ownProtectedBytes'): bigint => {
     const value = valueAt(record, key) ?? null;
     const integer = signedInteger(value);
     if (integer !== undefined) return integer;
@@ -178,6 +178,9 @@ function readingOf(record: ReturnType<typeof asRecord>, path: FieldFault['path']
   return {
     available: amount('available'),
     capacity: amount('capacity'),
+    ...(valueAt(record, 'ownProtectedBytes') === undefined
+      ? {}
+      : { ownProtectedBytes: amount('ownProtectedBytes') }),
     ...(atMs === undefined ? {} : { atMs }),
     source: 'the trace',
   };

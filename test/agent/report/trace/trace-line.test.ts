@@ -4,7 +4,9 @@ import type { Observation } from '../../../../agent/model/observation.ts';
 import type { Pod, PodUsage } from '../../../../agent/model/pod.ts';
 import { TraceReader } from '../../../../agent/observe/trace/trace-reader.ts';
 import { type TraceLine, traceLine } from '../../../../agent/report/trace/trace-line.ts';
+import { Replay } from '../../../../agent/whatif/replay.ts';
 import { SIGNALS, type Signal } from '../../../../config/signal.ts';
+import { amount, hard, policyOf, readingsOf } from '../../../fakes/eviction.ts';
 import { container, podOf } from '../../../fakes/pods.ts';
 
 const WEB = podOf({ name: 'web', metadata: { uid: 'u1' }, spec: { containers: [{ name: 'main' }] } });
@@ -26,6 +28,25 @@ const POD_TEXT =
   '"pods":[{"apiVersion":"v1","kind":"Pod","metadata":{"name":"web","namespace":"default","uid":"u1"},"spec":{"containers":[{"name":"main"}]},"status":{}}]';
 
 describe('a line of a trace', () => {
+  it.each([
+    ['nodeqos', 'web'],
+    ['kubelet', undefined],
+  ] as const)(
+    "keeps the agent's own pages, so that a replay by the rules of %s evicts %s",
+    (compat, victim) => {
+      const readings = readingsOf({
+        'memory.available': { available: amount('140Mi'), ownProtectedBytes: amount('50Mi') },
+      });
+      const { text } = traceLine(
+        observation({ readings, usage: new Map([['u1', { memoryWorkingSetBytes: 1n }]]) }),
+        undefined,
+      );
+      const read = new TraceReader('t', { warn: () => undefined }).read(text, 1);
+      const replay = new Replay(policyOf([hard('memory.available', '100Mi')], { compat }));
+      expect(read.ok && replay.look(read.value).evict?.name).toBe(victim);
+    },
+  );
+
   it('has time, signals, pods and usage, with exact numbers and without where a reading is from', () => {
     const { text } = traceLine(
       observation({

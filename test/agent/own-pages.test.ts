@@ -1,0 +1,106 @@
+import { describe, expect, it } from 'vitest';
+import { roomCheck } from '../../agent/decide/doctor/room-check.ts';
+import { memoryRoom } from '../../agent/decide/memory-room.ts';
+import { readHiddenMemory } from '../../agent/observe/hidden-memory.ts';
+import { countingOwnPages } from '../../agent/observe/own-memory.ts';
+import type { NodeRoot } from '../../agent/observe/root.ts';
+import type { NodeEyes } from '../../agent/ports.ts';
+import { hard, readingsOf, soft } from '../fakes/eviction.ts';
+import { LiteralTree } from '../fakes/literal-tree.ts';
+import { MI } from '../fakes/ranking.ts';
+
+type Files = Readonly<Record<string, string>>;
+const SERVICE = 'nodeqos.slice/nodeqos.service';
+
+function agentIn(cgroup: string): Files {
+  return {
+    'nodeqos.slice/memory.min': `${128n * MI}\n`,
+    [`${cgroup}/memory.min`]: `${128n * MI}\n`,
+    [`${cgroup}/memory.current`]: `${100n * MI}\n`,
+    [`${cgroup}/memory.stat`]: `inactive_file ${50n * MI}\nactive_file ${10n * MI}\n`,
+  };
+}
+
+function rootOf(cgroups: Files, files: Files = {}): NodeRoot {
+  return {
+    kind: 'folder',
+    name: 'node',
+    isFake: true,
+    files: new LiteralTree(files),
+    cgroups: new LiteralTree(cgroups),
+  };
+}
+
+/** In MiB, of a memory.available of 120Mi. */
+function takenOff(root: NodeRoot, memAvailableMib = 80n): bigint {
+  const readings = readingsOf({ 'memory.available': '120Mi' });
+  const eyes: NodeEyes = {
+    signals: () => ({ readings, memAvailableBytes: memAvailableMib * MI, layout: 'single', lacks: [] }),
+    pods: () => ({ pods: [], ageMs: 0 }),
+    usage: () => new Map(),
+    isRunning: () => false,
+    placeOf: () => undefined,
+  };
+  const reading = countingOwnPages(eyes, root).signals(0).readings.get('memory.available');
+  expect(reading?.available).toBe(120n * MI);
+  return (reading?.ownProtectedBytes ?? 0n) / MI;
+}
+
+describe("the agent's own page cache", () => {
+  it.each<[string, Files, bigint]>([
+    ['is taken off where memory.min covers it', {}, 50n],
+    ['counts less what lies above memory.min', { [`${SERVICE}/memory.current`]: `${148n * MI}\n` }, 30n],
+    ['has no more protection than its slice', { 'nodeqos.slice/memory.min': `${60n * MI}\n` }, 10n],
+    ['does not count without protection', { [`${SERVICE}/memory.min`]: '0\n' }, 0n],
+    ['does not count where it cannot be read', { [`${SERVICE}/memory.current`]: '!EIO' }, 0n],
+  ])('%s', (_, changed, mib) => {
+    expect(takenOff(rootOf({ ...agentIn(SERVICE), ...changed }))).toBe(mib);
+  });
+
+  it('is found by the cgroup of the process outside of the shipped unit', () => {
+    expect(takenOff(rootOf(agentIn('agent'), { 'proc/self/cgroup': '0::/agent\n' }))).toBe(50n);
+  });
+
+  it('is not taken off as far as the kernel can reclaim hot page cache instead', () => {
+    expect([1300n, 180n, 160n, 130n].map((mib) => takenOff(rootOf(agentIn(SERVICE)), mib))).toEqual([
+      0n,
+      0n,
+      20n,
+      50n,
+    ]);
+  });
+});
+
+describe('the room below a threshold', () => {
+  const meminfo = 'MemTotal: 2097152 kB\nSUnreclaim: 61440 kB\nKernelStack: 10240 kB\nPageTables: 30720 kB\n';
+
+  function roomOf(threshold = hard('memory.available', '100Mi'), text = meminfo) {
+    const files = { 'proc/meminfo': text, 'proc/sys/vm/min_free_kbytes': '20480\n' };
+    const hidden = readHiddenMemory(rootOf(agentIn(SERVICE), files));
+    return hidden && memoryRoom([threshold], hidden);
+  }
+
+  it("is the threshold less the kernel's memory and reserve", () => {
+    const room = roomOf(hard('memory.available', '25%'));
+    expect(room).toEqual({
+      thresholdBytes: 512n * MI,
+      kernelBytes: 120n * MI,
+      ownProtectedBytes: 50n * MI,
+      roomBytes: 392n * MI,
+    });
+    expect(roomCheck(room).state).toBe('ok');
+  });
+
+  it('is none where the kernel holds more, and the doctor names a threshold that would do', () => {
+    const { state, found, remedy } = roomCheck(roomOf());
+    expect(state).toBe('warning');
+    expect(found).toContain('leaves no room');
+    expect(remedy).toContain('to 400Mi');
+  });
+
+  it('says what is missing', () => {
+    expect(roomCheck(roomOf(undefined, 'MemTotal: 2097152 kB\n')).found).toContain('is not known');
+    expect(roomCheck(roomOf(undefined, '')).state).toBe('not-known');
+    expect(roomCheck(roomOf(soft('memory.available', '1Gi', 30))).found).toContain('no hard threshold');
+  });
+});
