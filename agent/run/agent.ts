@@ -9,6 +9,7 @@ import type { Announcer } from './announcer.ts';
 import type { EvictionRules } from './eviction-rules.ts';
 import type { EvictionTurn } from './eviction-turn.ts';
 import type { MemoryQosLoop } from './memory-qos-loop.ts';
+import { UnlistedCheck } from './unlisted-check.ts';
 import { type PerInput, Visibility } from './visibility.ts';
 
 /** What the agent goes by; a reload replaces all of it between two ticks. */
@@ -57,6 +58,7 @@ export class Agent {
   #setup: AgentSetup;
   #before: TwoLooks['before'];
   readonly #visibility: Visibility;
+  readonly #unlisted = new UnlistedCheck();
   #reconciledAtMs: number | undefined;
   #reconcileRestsUntilMs = 0;
   #reconciledPods: readonly Pod[] | undefined;
@@ -103,6 +105,7 @@ export class Agent {
     const kills = this.#parts.oomKills?.(pods.pods ?? []) ?? [];
     await announcer.events(kills.map((kill) => ({ kind: 'oom-kill', ...kill })));
     await this.#reconcile(pods, atMs);
+    if (this.#setup.memoryQos === undefined) await this.#reportUnlisted(pods, atMs);
     const now = { readings: signals.readings, memAvailableBytes: signals.memAvailableBytes, atMs };
     const looks = this.#before === undefined ? { now } : { before: this.#before, now };
     this.#before = now;
@@ -165,6 +168,11 @@ export class Agent {
     this.#reconcileRestsUntilMs = hasBacklog
       ? 0
       : endedMs + Math.min(endedMs - beganMs, LONGEST_RECONCILE_REST_MS);
+  }
+
+  async #reportUnlisted({ pods }: PodLook, atMs: number): Promise<void> {
+    const count = (): number => (pods === undefined ? 0 : (this.#setup.eyes.unlistedPods?.(pods) ?? 0));
+    await this.#parts.announcer.trouble('unlisted', this.#unlisted.message(atMs, count));
   }
 
   /** New pods that had to wait for that rest do not wait for a whole interval too. */

@@ -13,6 +13,7 @@ import type { Pod } from '../model/pod.ts';
 import type { MemoryQosFigures } from '../model/tick.ts';
 import type { Announcer } from './announcer.ts';
 import { driftEvent, endedWrite, orderedWrite } from './limit-events.ts';
+import { UNLISTED_GRACE_MS } from './unlisted-check.ts';
 import { WantedWrites } from './wanted-writes.ts';
 import { WriteTally } from './write-tally.ts';
 
@@ -51,8 +52,6 @@ export interface MemoryQosParts {
 
 /** What is wanted is worked out anew after this, whatever did not change: a runtime may have made cgroups meanwhile. */
 const WANTED_FOR_MS = 30_000;
-/** The list and the tree are never read at the same instant: a pod that comes or goes is in only one of them for a moment. */
-const UNLISTED_GRACE_MS = 3000;
 
 interface Wanted extends Desired {
   readonly pods: readonly Pod[];
@@ -138,8 +137,6 @@ export class MemoryQosLoop {
   async settle(atMs: number): Promise<void> {
     this.halt();
     await this.#takeResults(atMs);
-    // Nobody looks any more, and so nobody could say that it is over.
-    await this.#parts.announcer.trouble('unlisted', undefined);
   }
 
   /** Begins no further write. */

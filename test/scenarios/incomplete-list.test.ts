@@ -77,6 +77,17 @@ describe('an incomplete list', () => {
     },
   );
 
+  it.each([true, false])('is reported by the agent with memoryQos.enabled: %s', async (enabled) => {
+    const node = await protectedNode();
+    const config = node.json('nodeqos.json', {
+      apiVersion: 'nodeqos.dev/v1alpha1',
+      kind: 'NodeQosConfiguration',
+      memoryQos: { enabled },
+    });
+    const records = await node.tick('--config', config, '--pods', node.list([WEB]));
+    expect(records.filter(({ part }) => part === 'unlisted')).toMatchObject([{ over: false }]);
+  });
+
   it('is reported by record, and by a replay of its trace', async () => {
     const node = await protectedNode();
     const trace = node.path('trace.jsonl');

@@ -31,7 +31,7 @@ interface Gathered {
 
 /**
  * Reads the pods of a file: a Pod, a PodList, a List, or several documents of these. PriorityClass objects beside them
- * give their number to pods that name a class and have no priority, and where there are any, the two system classes do
+ * give their number to pods that name a class and have no priority
  * (the global default does not: it is for pods that are made after it). PodGroup and CompositePodGroup objects say what the
  * pods in them count for, where groups count. Nodes are passed over; other kinds are left out
  * with a warning where there are pods too, and are refused where there are none. One malformed pod refuses the file.

@@ -70,15 +70,6 @@ describe('pods that run here and are not in the list', () => {
     expect(await scene.turn(60_000)).toEqual([trouble('2 pods are not in the list', true)]);
   });
 
-  it('are nobody to warn of when Memory QoS has been turned off', async () => {
-    scene.wanted = [];
-    scene.unlisted = 'one pod is not in the list';
-    await scene.turn(0);
-    scene.events.length = 0;
-    await scene.loop.settle(1000);
-    expect(scene.events).toEqual([trouble('one pod is not in the list', true)]);
-  });
-
   it('keep sums from being lowered, which is no drift and is not written again and again', async () => {
     const sums = (bytes: bigint) => [want('pods', 'memory.min', bytes), want('pods', 'memory.low', bytes)];
     scene.wanted = sums(8192n);

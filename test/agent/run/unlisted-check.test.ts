@@ -1,0 +1,16 @@
+import { expect, it } from 'vitest';
+import { UNLISTED_GRACE_MS, UnlistedCheck } from '../../../agent/run/unlisted-check.ts';
+
+it('reports unlisted pods at the start, and later only when a second check confirms them', () => {
+  const check = new UnlistedCheck();
+  const isReported = [1, 0, 1, 0, 1, 1, 0].map(
+    (count, at) => check.message(at * UNLISTED_GRACE_MS, () => count) !== undefined,
+  );
+  expect(isReported).toEqual([true, false, false, false, false, true, false]);
+});
+
+it('keeps its answer between two checks', () => {
+  const check = new UnlistedCheck();
+  check.message(0, () => 2);
+  expect(check.message(UNLISTED_GRACE_MS - 1, () => 0)).toContain('2 pods run here');
+});
