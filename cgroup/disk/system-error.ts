@@ -26,6 +26,7 @@ const REASONS: Readonly<Record<string, string>> = {
   ELOOP: NOT_FOLLOWED,
   EISDIR: 'it is a folder; move it away',
   EEXIST: 'something else is in its place; move it away',
+  EFBIG: 'the file is too large (EFBIG); move it away',
   EBUSY: 'the kernel says that it is busy (EBUSY)',
   EINVAL: 'the kernel refused the value (EINVAL)',
 };

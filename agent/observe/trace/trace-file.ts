@@ -18,6 +18,8 @@ export interface TraceLines {
 const CHUNK_BYTES = 1 << 16;
 /** A line of a node with thousands of whole v1 pods is some ten times smaller. */
 const LONGEST_LINE_BYTES = 128 << 20;
+/** Blank lines are skipped, so nothing else would end an endless stream of them. */
+const MAX_BLANK_LINES = 1_000_000;
 const LINE_FEED = 10;
 
 /**
@@ -43,12 +45,20 @@ async function* linesOf(
   const rest = new Rest();
   let firstNumber = 1;
   let bytesRead = 0;
+  let blankLines = 0;
   for (;;) {
     const { bytesRead: length } = await attempt(file, () => handle.read(chunk, 0, CHUNK_BYTES, null));
     if (length === 0) break;
     bytesRead += length;
     const lines = wholeLines(chunk.subarray(0, length), rest);
     if (rest.bytes > LONGEST_LINE_BYTES) throw tooLong(file, firstNumber + lines.length);
+    blankLines = lines.every((line) => line.trim() === '') ? blankLines + lines.length : 0;
+    if (blankLines > MAX_BLANK_LINES) {
+      throw new Failure(
+        EXIT.badData,
+        `${file}:${firstNumber}: a million blank lines in a row; a trace has one observation a line`,
+      );
+    }
     if (lines.length > 0) yield { lines, firstNumber, isTorn: false, bytesRead, bytesInAll };
     firstNumber += lines.length;
   }

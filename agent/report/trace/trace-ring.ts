@@ -106,6 +106,9 @@ export class TraceRing {
     };
     this.#open = open;
     const { size } = fstatSync(open.descriptor);
+    // One that is over its limit is rotated by the next write, so there is no need to search it for its last line.
+    open.bytes = size;
+    if (size > this.#maxFileBytes) return open;
     open.bytes = afterLineBreak(open.descriptor, size);
     if (open.bytes < size) ftruncateSync(open.descriptor, open.bytes);
     open.lastMs = lastTime(open);

@@ -61,6 +61,10 @@ describe('a trace', () => {
     expect([number, bytes, parts.length > 1]).toEqual([201, 200_000, true]);
   });
 
+  it('cannot be blank lines without end', async () => {
+    await expect(partsOf('\n'.repeat(2e6))).rejects.toThrow('a million blank lines in a row');
+  });
+
   it('of a pipe has no length', async () => {
     // What is no regular file and can be read to its end without anybody at the other one.
     expect(await allOf(traceLines('/dev/null'))).toEqual([]);

@@ -6,6 +6,7 @@ import {
   readFileSync,
   rmSync,
   statSync,
+  truncateSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -65,6 +66,13 @@ describe('a ring of observations', () => {
     expect(texts()).toEqual([full(4) + short(5), full(1) + short(2) + short(3)]);
     for (const atMs of [6, 7]) ring.write(at(atMs));
     expect(texts()).toEqual([full(7), full(4) + short(5) + short(6)]);
+  });
+
+  it('rotates an oversized file without reading it', () => {
+    ringOf().write(at(1));
+    truncateSync(file, 10e9);
+    ringOf().write(at(2));
+    expect([readFileSync(file, 'utf8'), statSync(`${file}.1`).size]).toEqual([full(2), 10e9]);
   });
 
   it('puts it aside one byte earlier where one byte less is allowed', () => {
