@@ -65,7 +65,8 @@ describe('names that somebody made up to do harm', () => {
     ['253 characters', 'x'.repeat(253)],
   ])('%s stay text in every format, and in the script', (_what, hostile) => {
     const name = hostile.replaceAll('OWNED', node.path('owned'));
-    const uid = '5f0c1a10-0000-4000-8000-0000000000ee';
+    // Of a pod that runs there, since apply refuses the list of another node.
+    const uid = '5f0c1a10-0000-4000-8000-000000000003';
     const containers = [{ name, resources: { requests: { memory: '64Mi' }, limits: { memory: '1Gi' } } }];
     const metadata = { namespace: name, name, uid };
     const pod = { apiVersion: 'v1', kind: 'Pod', metadata, spec: { nodeName: 'mill-1', containers } };
