@@ -1,4 +1,4 @@
-import type { Signal } from '../../config/signal.ts';
+import type { Signal, Threshold } from '../../config/signal.ts';
 import type { Readings } from '../model/node.ts';
 import { usable } from './own-pages.ts';
 
@@ -54,8 +54,9 @@ const DISK_SHARE = 0.1;
 /** Enough for a healthy disk, so that records still come before the signal there. */
 const LEAST_DISK_BUDGET_MS = 50;
 
-/** How long one tick may wait for the disk in all while memory is running out; undefined while it is not. */
-export function diskBudgetMs(trend: MemoryTrend): number | undefined {
-  const leftMs = Math.min(...MEMORY_SIGNALS.map((signal) => timeLeftMs(trend, signal)));
+/** How long one tick may wait for the disk in all while memory with a hard threshold is running out; else undefined. */
+export function diskBudgetMs(trend: MemoryTrend, thresholds: readonly Threshold[]): number | undefined {
+  const hard = thresholds.filter(({ type }) => type === 'hard');
+  const leftMs = Math.min(...hard.map(({ signal }) => timeLeftMs(trend, signal)));
   return leftMs < URGENT_MS ? Math.max(LEAST_DISK_BUDGET_MS, leftMs * DISK_SHARE) : undefined;
 }

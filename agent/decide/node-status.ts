@@ -10,6 +10,8 @@ export interface SignalEntry {
   readonly signal: Signal;
   readonly available: bigint;
   readonly capacity: bigint;
+  /** What the running agent takes off `available` before it decides; only in its own answers. */
+  readonly ownProtectedBytes?: bigint;
   readonly source: string;
 }
 

@@ -136,10 +136,10 @@ export class EvictionTurn {
   }
 
   /** Does what falling memory calls for before anything is waited for; returns whether it is running out. */
-  #followMemory({ atMs, signals }: Seen, { maxSampleAgeMs, evictions }: EvictionRules): boolean {
+  #followMemory({ atMs, signals }: Seen, { maxSampleAgeMs, evictions, policy }: EvictionRules): boolean {
     this.#trend = withSamples(this.#trend, freshReadings(signals.readings, atMs, maxSampleAgeMs), atMs);
     this.#running.reviewGraces(this.#trend);
-    const budgetMs = evictions === 'on' ? diskBudgetMs(this.#trend) : undefined;
+    const budgetMs = evictions === 'on' ? diskBudgetMs(this.#trend, policy.thresholds) : undefined;
     this.#parts.announcer.hurry(budgetMs);
     return budgetMs !== undefined;
   }

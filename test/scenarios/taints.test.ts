@@ -34,6 +34,7 @@ describe('an agent on a node with a NoExecute taint', () => {
         outcome: { kind: 'gone' },
         reactionMs: undefined,
         tookMs: 0,
+        graceGrantedMs: order.gracePeriodSeconds * 1000,
       },
     ]);
   });

@@ -41,6 +41,8 @@ export class Promises {
   #begunInTick = 0;
   /** Those whose evictor was called in this tick. */
   readonly #begunNow = new Set<string>();
+  /** Those whose grace this tick cut short: they may end in it, and are recorded by the next. */
+  readonly #cutNow = new Set<string>();
   readonly #ended = new Map<string, Ended>();
   readonly #running = new Map<string, EvictionTarget>();
   /** What each of those was when it was begun here. */
@@ -113,6 +115,7 @@ export class Promises {
     }
     if (evictor === 'api') this.#reference.restraints.unanswered.add(name);
     this.#begunNow.add(name);
+    target.graceCut?.addEventListener('abort', () => this.#cutNow.add(name));
     this.#running.set(name, target);
   }
 
@@ -171,11 +174,13 @@ export class Promises {
     this.#blindTicks = this.#isBlind() ? this.#blindTicks + 1 : 0;
     this.#same('blind ticks', agent.blindTicks, this.#blindTicks);
     for (const name of this.#ended.keys()) {
-      if (!this.#begunNow.has(name)) this.#break(`what became of ${name} is not on record after the tick`);
+      if (!this.#begunNow.has(name) && !this.#cutNow.has(name))
+        this.#break(`what became of ${name} is not on record after the tick`);
     }
     this.#expected = undefined;
     this.#begunInTick = 0;
     this.#begunNow.clear();
+    this.#cutNow.clear();
   }
 
   /** By the book, worked out once a tick from what the agent has seen until now. */

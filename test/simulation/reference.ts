@@ -59,6 +59,7 @@ export class Reference {
   #backOffMs = new Map<string, number>();
   /** Before there is a list of pods, nothing is made of what a former process had begun. */
   #hasList = false;
+  #usage: UsageByUid | undefined;
   /** What the pods that were on their way out at the start of the tick had used, by cgroup UID. */
   #leaving = new Map<string, PodUsage | undefined>();
 
@@ -87,7 +88,12 @@ export class Reference {
     if (known?.goneAtMs !== undefined || outcome.kind !== 'gone' || cause.kind !== 'threshold') return;
     // Its list has told before that it is gone, and all that it used is back.
     if (known === undefined && !wasPassedOver) return;
-    const shortage = { signal: cause.threshold.signal, available: cause.available, back: 0n };
+    const shortage = {
+      signal: cause.threshold.signal,
+      available: cause.available,
+      back: 0n,
+      ...(order.podUsage && { podUsage: order.podUsage }),
+    };
     const { namespace, uid, cgroupUid } = pod;
     const who = { namespace, name: pod.name, ...(uid === undefined ? {} : { uid }) };
     const cgroup = cgroupUid === undefined ? {} : { cgroupUid };
@@ -118,6 +124,7 @@ export class Reference {
     this.#firstList(seen.pods, rule.policy);
     const leaving = [...this.pending.values()].filter(({ goneAtMs }) => goneAtMs === undefined);
     this.#leaving = new Map(leaving.map(({ cgroupUid = '', usage }) => [cgroupUid, usage]));
+    this.#usage = seen.usage;
     this.#leaveList(seen.pods, atMs, rule.policy);
     if (this.#hasList) this.#lookAtGone(readings, atMs);
     if (seen.pods?.pods !== undefined)
@@ -153,8 +160,33 @@ export class Reference {
       (release) => !isOver(release, atMs) && !without.has(nameOf(release)),
     );
     if (waiting.length === 0) return false;
-    const back = waiting.reduce((sum, release) => sum + stillOwed(release, threshold.signal), 0n);
+    const back = waiting.reduce(
+      (sum, release) => sum + this.#stillHidden(release, threshold.signal, reading),
+      0n,
+    );
     return reading.available + back >= amountIn(threshold.value, reading.capacity);
+  }
+
+  /** Of the memory of a pod without processes, what the signal has shown and what other pods have taken is not to come. */
+  #stillHidden(release: PendingRelease, signal: Signal, { available }: SignalReading): bigint {
+    const { shortage, goneAtMs, cgroupUid = '' } = release;
+    const owed = stillOwed(release, signal);
+    const hasEnded = goneAtMs !== undefined || this.#usage?.has(cgroupUid) === false;
+    const isMemory = CONDITIONS[signal as SimSignal] === 'MemoryPressure';
+    if (!hasEnded || !isMemory || shortage?.signal !== signal || shortage.podUsage === undefined) return owed;
+    const freed = amountOf(signal, shortage.podUsage.get(cgroupUid)) ?? 0n;
+    const taken = [...shortage.podUsage]
+      .filter(([uid]) => uid !== cgroupUid)
+      .reduce((sum, [uid, then]) => sum + this.#growth(uid, then), 0n);
+    const hidden = freed - (available - shortage.available) - taken;
+    if (hidden < 0n) return 0n;
+    return hidden < owed ? hidden : owed;
+  }
+
+  #growth(uid: string, { memoryWorkingSetBytes: then }: PodUsage): bigint {
+    const measured = this.#usage?.get(uid);
+    const now = measured && atLeast(this.#leaving.get(uid), measured).memoryWorkingSetBytes;
+    return then === undefined ? 0n : (now ?? 0n) - then;
   }
 
   /** Ten seconds at most, and no longer than until the number that it went for has shown all of it at one time. */

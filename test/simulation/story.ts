@@ -23,7 +23,10 @@ export class Story {
 
 /** An event as the line that has to come out the same for the same seed. */
 export function eventLine({ event, wallMs, mode }: TimedEvent): string {
-  return JSON.stringify({ wallMs, mode, event }, exact);
+  // The usage of all pods is in the order of their list, and in no record.
+  return JSON.stringify({ wallMs, mode, event }, (key, value: unknown) =>
+    key === 'podUsage' ? undefined : exact(key, value),
+  );
 }
 
 /** A tick as a line. */

@@ -51,7 +51,12 @@ export class Witness {
     if (cause.kind !== 'threshold') return undefined;
     const { value, signal } = cause.threshold;
     const reading = seen.signals.at(-1)?.look.readings.get(signal);
-    const going = [...this.told].filter(([name]) => this.isGoing(name, seen, nowMs));
+    // The memory of a pod without processes may have been taken by others already; the reference judges that.
+    const holds = ({ cgroupUid = '' }: PendingRelease): boolean =>
+      !/memory/i.test(signal) || seen.usage?.has(cgroupUid) !== false;
+    const going = [...this.told].filter(
+      ([name, release]) => this.isGoing(name, seen, nowMs) && holds(release),
+    );
     if (going.length === 0 || reading === undefined) return undefined;
     const back = going.reduce((sum, [, { usage }]) => sum + (amountOf(signal, usage) ?? 0n), 0n);
     const isEnough = reading.available + back >= amountIn(value, reading.capacity);

@@ -35,6 +35,9 @@ export function evictionMessage(
   return [
     `The node was low on resource: ${RESOURCE_NAMES[resource]}. `,
     `Threshold quantity: ${quantity}, available: ${available}. `,
+    ...(reading.ownProtectedBytes === undefined
+      ? []
+      : [`Of that, nodeqos itself holds ${printed(reading.ownProtectedBytes, threshold.signal)}. `]),
     ...(resource === 'memory' ? podConsumption(victim, compat) : []),
     ...containerConsumption(victim, resource),
   ].join('');

@@ -113,7 +113,7 @@ function serveThreshold(threshold: Threshold, context: ChoiceContext): Served {
     const cause = { threshold, reading, pod: victim.pod, usage: usageOf(victim.pod, usage) };
     const heldBack = passedOverFor(victim, { ahead, limited, rules });
     return {
-      evictions: [thresholdOrder(cause, ranking, { ...rules, heldBack }, policy)],
+      evictions: [{ ...thresholdOrder(cause, ranking, { ...rules, heldBack }, policy), podUsage: usage }],
       withheld: limited,
     };
   }

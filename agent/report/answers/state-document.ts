@@ -42,7 +42,13 @@ export function stateDocument(record: TickRecord, { stateDir }: StatePlaces): ob
 
 function signalEntries({ readings }: TickRecord): readonly SignalEntry[] {
   return [...readings]
-    .map(([signal, { available, capacity, source }]) => ({ signal, available, capacity, source }))
+    .map(([signal, { available, capacity, ownProtectedBytes, source }]) => ({
+      signal,
+      available,
+      capacity,
+      ...(ownProtectedBytes === undefined ? {} : { ownProtectedBytes }),
+      source,
+    }))
     .toSorted((a, b) => (a.signal < b.signal ? -1 : 1));
 }
 

@@ -8,7 +8,8 @@ import { deafHog, forkBomb, hog } from './workload.ts';
 
 async function rightOneDies(node: TestNode, notes: Notes): Promise<void> {
   const { till, cart, batch, batchProcess } = await shop(node);
-  const shortage = await Shortage.near(node);
+  // At a hard threshold it depends on the speed of the machine whether there is time for SIGTERM.
+  const shortage = await Shortage.near(node, { isSoft: true });
   const { agent } = shortage;
   const state = await agent.state(() => true, 'a state');
   assert.equal(state.agent['psiTrigger'], true, `no trigger: ${state.troubles.join('; ')}`);

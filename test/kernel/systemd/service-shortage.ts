@@ -43,5 +43,7 @@ export async function crossThreshold(service: Service, process: Workload): Promi
 
 async function availableMib(service: Service): Promise<number> {
   const { signals } = await service.state(() => true, 'a state');
-  return (signals.find(({ signal }) => signal === SIGNAL)?.available ?? Number.NaN) / MIB;
+  const { available = Number.NaN, ownProtectedBytes = 0 } =
+    signals.find(({ signal }) => signal === SIGNAL) ?? {};
+  return (available - ownProtectedBytes) / MIB;
 }

@@ -30,7 +30,11 @@ export interface JournalLine {
 
 /** What a case looks at in /state. */
 export interface ServiceState {
-  readonly signals: readonly { readonly signal: string; readonly available: number }[];
+  readonly signals: readonly {
+    readonly signal: string;
+    readonly available: number;
+    readonly ownProtectedBytes?: number;
+  }[];
   readonly thresholds: readonly object[];
   readonly agent: Readonly<Record<string, unknown>>;
   readonly memoryQos: { readonly write: number } | null;

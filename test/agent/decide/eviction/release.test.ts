@@ -17,7 +17,9 @@ function orderFor(one: UsedPod): EvictionOrder {
   story.look(0, { 'memory.available': '600Mi' }, { pods: [one] });
   const [order] = story.orders;
   if (order === undefined) throw new Error('nothing was decided');
-  return order;
+  const { podUsage, ...ofThePod } = order;
+  expect(podUsage).toBeDefined();
+  return ofThePod;
 }
 
 const RELEASE: PendingRelease = {

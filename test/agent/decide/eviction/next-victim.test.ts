@@ -1,0 +1,44 @@
+import { describe, expect, it } from 'vitest';
+import { hard, policyOf, Story } from '../../../fakes/eviction.ts';
+import { memoryPod, type UsedPod, used } from '../../../fakes/ranking.ts';
+
+const DATABASE = memoryPod('database', 300, { memory: '400Mi' });
+
+/** `first` is evicted with 500Mi at 90Mi available; two seconds later the signal still shows 90Mi. */
+function nextVictims(pods: readonly UsedPod[], isReportedGone = true): readonly string[] {
+  const story = new Story(policyOf([hard('memory.available', '100Mi')]));
+  story.look(
+    0,
+    { 'memory.available': '90Mi' },
+    { pods: [memoryPod('first', 500), memoryPod('second', 200), DATABASE] },
+  );
+  if (isReportedGone) story.end(1, { kind: 'gone' });
+  story.look(2, { 'memory.available': '90Mi' }, { pods });
+  return story.orders.map(({ pod }) => pod.name);
+}
+
+describe('after an eviction for memory', () => {
+  const first = used('first');
+
+  it('the next leaker is evicted as soon as it has taken what was freed', () => {
+    expect(nextVictims([first, memoryPod('second', 691), DATABASE])).toEqual(['second']);
+  });
+
+  it('an empty cgroup is enough for that, though the API server still lists the pod', () => {
+    expect(nextVictims([first, memoryPod('second', 691), DATABASE], false)).toEqual(['second']);
+  });
+
+  it('nobody else is evicted while the first pod still holds its memory', () => {
+    expect(nextVictims([memoryPod('first', 500), memoryPod('second', 691), DATABASE], false)).toEqual([]);
+  });
+
+  it.each<[string, readonly UsedPod[]]>([
+    ["only the kernel's sum lags", [memoryPod('second', 200), DATABASE]],
+    ['what others took leaves just enough', [memoryPod('second', 690), DATABASE]],
+    ['one pod freed what another took', [memoryPod('second', 700), memoryPod('database', 100)]],
+    ['a pod is measured for the first time', [memoryPod('second', 200), DATABASE, memoryPod('late', 900)]],
+    ['a pod that may have freed enough is not measured', [memoryPod('second', 700), used('database')]],
+  ])('nobody else is evicted where %s', (_, others) => {
+    expect(nextVictims([first, ...others])).toEqual([]);
+  });
+});
