@@ -132,7 +132,9 @@ export class LimitPromises implements LimitWitness {
   dirtied(place: KnownLimitPlace, before: string, text: string): void {
     const key = placeKey(place);
     const isOurs = this.#settled.get(ownKey(place)) === before && this.#desired.get(key) === before.trim();
-    const settled = isOurs && !this.#writing.has(key) ? before : undefined;
+    // After a write that failed, the journal is ahead of the file, and the agent cannot tell drift from that.
+    const isKnown = this.#journal?.records.get(key)?.written === before.trim();
+    const settled = isOurs && isKnown && !this.#writing.has(key) ? before : undefined;
     this.#dirt.set(ownKey(place), { text, settled, isTold: false });
     this.#disturbed.add(key);
   }
