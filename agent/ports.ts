@@ -44,6 +44,8 @@ export interface PodLook {
   readonly ageMs: number;
   /** Why the source does not answer, or what is wrong with its answer. */
   readonly lack?: string;
+  /** The source has been asked for the first time, as after a reload, and has neither answered nor failed yet. */
+  readonly isAwaited?: true;
   /** What a person should know of the list although its source answers, or although there is none. */
   readonly remark?: string;
   /** The name of the source that the list is from, where one among several is taken; it decides who can evict. */

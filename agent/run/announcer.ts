@@ -101,7 +101,10 @@ export class Announcer {
 
   /** What is wrong at the moment, by part. */
   get troubles(): readonly string[] {
-    const behind = this.#isBehind ? [`audit: ${this.#untold} records wait for a slow disk`] : [];
+    const behind =
+      this.#isBehind && !this.#troubles.has('audit')
+        ? [`audit: ${this.#untold} records wait for a slow disk`]
+        : [];
     return [...[...this.#troubles].map(([part, sentence]) => `${part}: ${sentence}`), ...behind].sort();
   }
 

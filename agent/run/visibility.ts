@@ -3,7 +3,7 @@ import { freshReadings } from '../decide/eviction/second-look.ts';
 import { humanDuration } from '../decide/human.ts';
 import type { Readings } from '../model/node.ts';
 import type { AgentFigures } from '../model/tick.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock, PodLook } from '../ports.ts';
 import type { Announcer } from './announcer.ts';
 import type { EvictionRules, Seen } from './eviction-rules.ts';
 
@@ -18,6 +18,8 @@ export class Visibility {
   readonly #announcer: Announcer;
   readonly #clock: Clock;
   #figures = { blindTicks: 0, ownBlindTicks: 0 };
+  /** The last word of the source of pods: a reload does not end an outage. */
+  #source: Pick<PodLook, 'lack' | 'remark'> = {};
   /** Kept while it lasts: a source that is always late has another time in every sample. */
   #stale: { readonly signal: Signal; readonly sentence: string } | undefined;
 
@@ -33,16 +35,18 @@ export class Visibility {
   /** Once a tick. `isRemote`: which inputs come over a connection, so that no restart would bring them back. */
   async update(seen: Seen, rules: EvictionRules, isRemote: PerInput): Promise<void> {
     const { atMs, signals, pods } = seen;
+    if (pods.isAwaited !== true) this.#source = pods;
+    const { lack, remark } = this.#source;
     const fresh = freshReadings(signals.readings, atMs, rules.maxSampleAgeMs);
     const problems = [...signals.lacks, ...this.#staleness(seen, fresh, rules)];
     const isListUseless = pods.pods === undefined || pods.ageMs > rules.policy.maxPodListAgeMs;
     const lacks = {
       statistics: !fresh.has('memory.available'),
-      pods: pods.lack !== undefined && isListUseless,
+      pods: lack !== undefined && isListUseless,
     };
     this.#count(lacks, isRemote);
     await this.#announcer.trouble('statistics', problems.length === 0 ? undefined : problems.join('; '));
-    await this.#announcer.trouble('pods', pods.lack ?? pods.remark);
+    await this.#announcer.trouble('pods', lack ?? remark);
     await this.#announcer.trouble('blindness', blindnessText(lacks));
   }
 

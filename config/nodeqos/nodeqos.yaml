@@ -40,7 +40,7 @@ kubelet:
 api:
   # Without it, the service account of the pod that nodeqos runs in.
   # kubeconfig: /etc/nodeqos/kubeconfig
-  # An Event for each eviction.
+  # An Event for each eviction and OOM kill.
   events: true
   # Conditions and taints of the Node, under names of nodeqos' own (nodeqos.dev/...), in enforce.
   conditions: false

@@ -2,6 +2,8 @@ import { readFileSync, renameSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { expect, it } from 'vitest';
 import { FakeCriServer } from '../fakes/cri-server.ts';
+import { KubeletScene, TOKEN } from '../fakes/kubelet-scene.ts';
+import { KubeletServer } from '../fakes/kubelet-server.ts';
 import { type AgentOnNode, beside, FLOUR, onCalmNode } from './agent-on-node.ts';
 
 const HARD_ONLY = 'eviction: {thresholds: {hard: {memory.available: 200Mi}}}';
@@ -124,6 +126,35 @@ it(
       await agent.until(() => sockets() === 2, 'the listening socket and one connection');
     } finally {
       runtime.remove();
+    }
+  }),
+);
+
+it(
+  'a reload during an outage neither ends nor repeats its troubles',
+  onCalmNode(async (on) => {
+    const scene = new KubeletScene();
+    // It knows no token, and so refuses everything.
+    const kubelet = await KubeletServer.start({ serving: scene.serving });
+    try {
+      on.node.write('token', TOKEN);
+      on.node.write('ca.crt', readFileSync(scene.path('ca.crt')));
+      const source = `{source: "kubelet:https://127.0.0.1:${kubelet.port}"}`;
+      on.configure(
+        `pods: ${source}`,
+        `stats: ${source}`,
+        'kubelet: {tokenFile: /token, caFile: /ca.crt, deadline: 30s}',
+      );
+      const agent = await on.started([]);
+      const before = await on.recorded(agent, 'trouble', 3);
+      for (let reloads = 1; reloads <= 3; reloads += 1) {
+        agent.child.kill('SIGHUP');
+        await on.recorded(agent, 'reload', reloads);
+      }
+      expect(on.records('trouble')).toEqual(before);
+    } finally {
+      await kubelet.stop();
+      scene.remove();
     }
   }),
 );

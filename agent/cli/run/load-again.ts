@@ -41,7 +41,7 @@ export function loadAgain(parts: SetupParts, { hold, memoryQos, inForce, formerP
     formerPeers.push(before.peers);
     // Not waited for: until it has answered, what the source before said is the last good list.
     void run.pods.first();
-    void run.summary?.first();
+    void run.summary?.first(before.summary?.now());
     return {
       kind: 'loaded',
       loaded: { setup, settings: comparable(run), later: changedForLater(before, run) },

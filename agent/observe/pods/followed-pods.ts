@@ -55,6 +55,7 @@ export class FollowedPods implements SeenPods {
       pods: this.#pods,
       ageMs: this.#goodAtMs === undefined ? 0 : nowMs - this.#goodAtMs,
       ...present('remark', remark),
+      ...(this.#hasHeard ? {} : { isAwaited: true }),
       ...(this.#failure === undefined ? {} : { lack: this.#failure.message }),
       ...(this.#from === undefined ? {} : { from: this.#from }),
     };

@@ -48,7 +48,7 @@ describe('pods that are followed', () => {
   it('are not known before their source has said anything', () => {
     const { pods } = followed();
     pods.start();
-    expect(pods.look(1000)).toEqual({ pods: undefined, ageMs: 0 });
+    expect(pods.look(1000)).toEqual({ pods: undefined, ageMs: 0, isAwaited: true });
   });
 
   it('are those that were told last, and of no age while their source is there', () => {
@@ -103,7 +103,7 @@ describe('pods that are followed', () => {
     const { pods, clock, list } = followed();
     pods.adopt({ pods: WEB, atMs: 400 });
     pods.start();
-    expect(pods.look(1000)).toEqual({ pods: WEB, ageMs: 600 });
+    expect(pods.look(1000)).toEqual({ pods: WEB, ageMs: 600, isAwaited: true });
     list(DB);
     pods.adopt({ pods: WEB, atMs: 400 });
     await clock.advance(100);
