@@ -25,6 +25,8 @@ export function main(args: readonly string[]): number {
     console.log(`skipped: the tests against a real API server; ${missing}`);
     return env['CI'] === 'true' ? EXIT.unavailable : EXIT.ok;
   }
-  const vitest = ['node_modules/vitest/vitest.mjs', 'run', ...words];
+  // Only the stories have seeds.
+  const files = [...VARIABLES.values()].some((variable) => variable in env) ? ['test/cluster/stories'] : [];
+  const vitest = ['node_modules/vitest/vitest.mjs', 'run', ...files, ...words];
   return spawnSync(process.execPath, vitest, { stdio: 'inherit', env }).status ?? 1;
 }

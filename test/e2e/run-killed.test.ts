@@ -94,8 +94,9 @@ function isWritten({ changed, onlyJournalled }: Left): boolean {
   return changed > 40 && onlyJournalled === 0;
 }
 
-async function killed(agent: RunningNodeqos): Promise<void> {
+async function killed(agent: RunningNodeqos, node: LivingNode): Promise<void> {
   const ended = await agent.kill();
+  node.finishWrites();
   expect(ended, agent.stderr).toEqual({ code: null, signal: 'SIGKILL' });
   expect(agent.stderr).not.toMatch(/another nodeqos|internal error|^\s+at /m);
 }
@@ -195,7 +196,7 @@ describe.concurrent('run that is killed again and again', { timeout: 60_000 + 10
         node.setPolicy(0.5 + (round % 8) / 20, round % 2 === 0 ? 'None' : 'TieredReservation');
         const agent = start(node);
         await whileWriting(agent, node, random);
-        await killed(agent);
+        await killed(agent, node);
         left.push(expectNothingLost(node));
       }
       const hits = left.filter(({ onlyJournalled }) => onlyJournalled > 0).length;
@@ -223,7 +224,7 @@ describe.concurrent('run that is killed again and again', { timeout: 60_000 + 10
         const agent = start(node);
         if (round < KILLS * 0.4) await whileEvicting(agent, node, hog, random);
         else await agent.until(() => !node.isShort, 'the last shortage is over');
-        await killed(agent);
+        await killed(agent, node);
         node.look();
         expectNothingLost(node);
         expect(others(node, victims, hog), story(node)).toEqual([]);
@@ -254,6 +255,7 @@ describe.concurrent('run that is killed again and again', { timeout: 60_000 + 10
         agent.child.kill('SIGTERM');
         await whileStopping(agent, node, random);
         if (agent.isRunning) await agent.kill();
+        node.finishWrites();
         left.push(expectNothingLost(node));
       }
       const hits = left.filter(({ changed }) => changed > 0).length;

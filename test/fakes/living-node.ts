@@ -6,6 +6,7 @@ import {
   renameSync,
   rmSync,
   statSync,
+  truncateSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -160,6 +161,18 @@ evictionHard: {memory.available: ${THRESHOLD_MI}Mi}
     return [...this.originals]
       .filter(([key, { text }]) => readFileSync(join(this.mount, key), 'latin1') !== text)
       .map(([key]) => key);
+  }
+
+  /**
+   * The kernel takes a limit in one step. A plain file is written and then truncated, and an agent that is killed in between
+   * leaves the tail of a longer value behind the new one. This cuts it off.
+   */
+  finishWrites(): void {
+    for (const key of this.originals.keys()) {
+      const text = this.read(`sys/fs/cgroup/${key}`);
+      const length = text.indexOf('\n') + 1;
+      if (length > 0 && length < text.length) truncateSync(join(this.mount, key), length);
+    }
   }
 
   /** The kernel of this node: looks whom somebody wants dead. */

@@ -302,13 +302,16 @@ describe('Events that cannot be told', () => {
     expect(server.requests).toHaveLength(1);
   });
 
-  it('are the oldest where there are too many', async () => {
+  it('are the oldest where there are too many', { timeout: 600_000 }, async () => {
     server.misbehave({ kind: 'status', code: 500, reason: 'InternalError', message: 'x' });
     for (let count = 0; count < 150; count += 1) {
       const pod = podOf({ metadata: { namespace: 'shop', name: `p${count}`, uid: `u${count}` } });
       tell({ order: { ...ORDER, pod } });
     }
-    await expect.poll(() => server.store.all('events').length).toBe(101);
+    // One wait for each Event: together their TLS handshakes can outlast any single one.
+    for (let count = 0; count < 101; count += 1)
+      await expect.poll(() => troubles.length).toBeGreaterThan(count);
+    expect(server.store.all('events')).toHaveLength(101);
     const names = server.store
       .all('events')
       .map((event) => (event['involvedObject'] as { name: string }).name);
