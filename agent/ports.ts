@@ -9,8 +9,7 @@ import type {
   Taint,
   TaintedNode,
 } from './model/node.ts';
-import type { Pod, UsageByUid } from './model/pod.ts';
-import type { PodsRead } from './model/pods-read.ts';
+import type { Pod, PodSnapshot, UsageByUid } from './model/pod.ts';
 import type { TickRecord } from './model/tick.ts';
 
 /** Time, as the agent knows it. */
@@ -24,7 +23,7 @@ export interface Clock {
 }
 
 /** The signals at one moment, each reading with the time of its sample on the monotonic clock. */
-export interface SignalLook {
+export interface SignalObservation {
   readonly readings: Readings;
   /** null: the kernel has none. Absent: not looked. */
   readonly psi?: Pressure | null;
@@ -37,7 +36,7 @@ export interface SignalLook {
 }
 
 /** The list of pods as it is known now. */
-export interface PodLook {
+export interface CachedPods {
   /** undefined: nobody has told yet which pods run here. */
   readonly pods: readonly Pod[] | undefined;
   /** Milliseconds since the source last answered; 0 while it does. */
@@ -53,38 +52,38 @@ export interface PodLook {
 }
 
 /** What a source of pods that is asked over a connection tells. */
-export type PodNews =
+export type PodUpdate =
   /** The whole list as it is now. */
-  | { readonly kind: 'pods'; readonly read: PodsRead }
+  | { readonly kind: 'pods'; readonly read: PodSnapshot }
   /** It does not answer, or not with a list of pods; what it told before is all that is known. */
   | { readonly kind: 'lack'; readonly failure: Failure };
 
 /** A source of pods that is asked over a connection: a kubelet, the API server, a container runtime. */
-export interface RemotePods {
+export interface PodSource {
   /** As the configuration has it, such as `cri:/run/containerd/containerd.sock`. */
   readonly name: string;
   /** The list as it is now. Throws Failure: 69 where nobody answers, 77 where nodeqos may not ask, 65 for no list of pods, 66. */
-  list(signal: AbortSignal): Promise<PodsRead>;
+  list(signal: AbortSignal): Promise<PodSnapshot>;
   /**
    * Tells the whole list at first and whenever it has changed, a lack whenever its sentence has, and the list again once the
    * source is back, until the signal aborts. Throws nothing that a peer can cause.
    */
-  follow(told: (news: PodNews) => void, signal: AbortSignal): Promise<void>;
+  follow(told: (news: PodUpdate) => void, signal: AbortSignal): Promise<void>;
 }
 
 /** A feed of pods: a source, or several of which it takes the best, which may find that nothing says which pods run. */
 export interface PodFeed {
   /** As the configuration has it, such as `auto`. */
   readonly name: string;
-  /** As of RemotePods; undefined where nothing says which pods run here. */
+  /** As of PodSource; undefined where nothing says which pods run here. */
   list(signal: AbortSignal): Promise<FedPods | undefined>;
-  /** As of RemotePods. */
+  /** As of PodSource. */
   follow(told: (news: FeedNews) => void, signal: AbortSignal): Promise<void>;
 }
 
 /** A list of pods, and of whom it is. */
 export interface FedPods {
-  readonly read: PodsRead;
+  readonly read: PodSnapshot;
   /** The name of the source that it is from. */
   readonly from: string;
 }
@@ -96,9 +95,9 @@ export type FeedNews =
   | { readonly kind: 'none' };
 
 /** The pods of this node as they are known at each look; looking waits for nobody. */
-export interface SeenPods {
+export interface PodCache {
   /** Throws nothing that a source can cause. */
-  look(nowMs: number): PodLook;
+  look(nowMs: number): CachedPods;
   /** What it knew last, and when that was right. */
   readonly lastGood: LastGoodPods | undefined;
   /** Begins with what another one knew: that is the last good list until this one's source has answered. */
@@ -113,7 +112,7 @@ export interface LastGoodPods {
 }
 
 /** The NoExecute taints of the node as they are known now, others among them or not. */
-export interface TaintLook {
+export interface TaintReading {
   /** undefined: they have never been known. */
   readonly taints: readonly Taint[] | undefined;
   /** Milliseconds since they could last be read; 0 while they can. */
@@ -125,29 +124,29 @@ export interface TaintLook {
 }
 
 /** Where a pod's processes are: its cgroup relative to the mount, and which one of that name it is. */
-export interface PodPlace {
+export interface CgroupIdentity {
   readonly cgroup: string;
   readonly inode: bigint;
 }
 
 /** The node as the loop sees it. Looking changes nothing and throws nothing. */
-export interface NodeEyes {
-  signals(nowMs: number): SignalLook;
-  pods(nowMs: number): PodLook;
+export interface NodeReader {
+  signals(nowMs: number): SignalObservation;
+  pods(nowMs: number): CachedPods;
   usage(pods: readonly Pod[]): UsageByUid;
   /** How many pods have processes here and are not in this list; absent where there is no tree to ask. */
   unlistedPods?(pods: readonly Pod[]): number;
   /** Whether anything of the pod runs here: its cgroup is there and holds a process, as far as can be told. */
   isRunning(pod: Pod): boolean;
   /** undefined: the pod has no cgroup here. */
-  placeOf(pod: Pod): PodPlace | undefined;
+  placeOf(pod: Pod): CgroupIdentity | undefined;
 }
 
 /** The pod that is to go, nailed down: what is at `cgroup` when the time comes must still have this inode. */
 export interface EvictionTarget {
   readonly pod: Pod;
   /** undefined where the tree has no cgroup of it. */
-  readonly place: PodPlace | undefined;
+  readonly place: CgroupIdentity | undefined;
   readonly gracePeriodSeconds: number;
   /** Aborted when the grace has to end early, or from the start where there is no time for one. */
   readonly graceCut?: AbortSignal;

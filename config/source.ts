@@ -1,8 +1,7 @@
-import type { Fault } from './fault.ts';
-import type { Finding, TextFile } from './finding.ts';
+import type { Fault, Finding, TextFile } from './finding.ts';
 import { readFirstDocument } from './text/document.ts';
-import { formatPath, type KeyPath, type Place, type StructuredDocument } from './text/place.ts';
-import { isRecord, type PlainRecord, typeName } from './text/plain-value.ts';
+import { isRecord, type PlainRecord, type PlainValue, typeName } from './text/plain-value.ts';
+import { formatPath, type KeyPath, type Position, type StructuredDocument } from './text/position.ts';
 
 /** What a configuration file must call itself. */
 export interface Identity {
@@ -81,7 +80,10 @@ export function findingIn(sources: readonly Source[], { path, message, cause }: 
   return { ...(found ?? { file: sources[0]?.file ?? '' }), path: formatPath(path), message };
 }
 
-function placeIn(sources: readonly Source[], path: KeyPath): (Place & { readonly file: string }) | undefined {
+function placeIn(
+  sources: readonly Source[],
+  path: KeyPath,
+): (Position & { readonly file: string }) | undefined {
   for (const { file, document } of sources.toReversed()) {
     const place = document.placeOf(path);
     if (place !== undefined) {
@@ -105,4 +107,22 @@ export function sortFindings(findings: readonly Finding[], files: readonly strin
 
 function compareTexts(a: string, b: string): number {
   return a < b ? -1 : Number(a > b);
+}
+
+/**
+ * RFC 7386: maps are merged key by key, null deletes, all else (lists too) replaces what was there. Neither argument is
+ * changed.
+ */
+export function mergePatch(target: PlainValue | undefined, patch: PlainRecord): PlainRecord {
+  // Without a prototype a key such as __proto__ is a key like any other.
+  const merged = Object.create(null) as Record<string, PlainValue>;
+  Object.assign(merged, isRecord(target) ? target : {});
+  for (const [key, value] of Object.entries(patch)) {
+    if (value === null) {
+      Reflect.deleteProperty(merged, key);
+    } else {
+      merged[key] = isRecord(value) ? mergePatch(merged[key], value) : value;
+    }
+  }
+  return merged;
 }

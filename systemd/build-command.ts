@@ -1,10 +1,10 @@
 import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { makeFolders } from '../cgroup/disk/make-folders.ts';
-import { errorCode, failureSentence } from '../cgroup/disk/system-error.ts';
+import { makeDirectories } from '../cgroup/disk/directories.ts';
+import { errorCode, systemErrorMessage } from '../cgroup/disk/system-error.ts';
 import { ARCHITECTURES, type Architecture } from './deb/architecture.ts';
-import { wrongVersion } from './deb/version.ts';
+import { versionError } from './deb/version.ts';
 
 /** A command that builds something to hand out, one file for each architecture. */
 export interface BuildCommand<Compression extends string> {
@@ -60,10 +60,10 @@ export async function runBuild<Compression extends string>(
 /** Makes the folder of what is built before that is done, which takes long. Gives a sentence where it cannot be made. */
 function outFolderFailure(out: string): string | undefined {
   try {
-    makeFolders(resolve(out));
+    makeDirectories(resolve(out));
     return undefined;
   } catch (error) {
-    return failureSentence(`--out ${out}`, errorCode(error));
+    return systemErrorMessage(`--out ${out}`, errorCode(error));
   }
 }
 
@@ -81,7 +81,7 @@ function requestOf<Compression extends string>(
   if (compression === undefined)
     return `--compression ${values.compression}: give one of ${compressions.join(', ')}`;
   const { version, out } = values;
-  const fault = version === undefined ? undefined : wrongVersion(version);
+  const fault = version === undefined ? undefined : versionError(version);
   return fault ?? { architectures, compression, version, out };
 }
 

@@ -60,7 +60,7 @@ export async function archiveBytes(captured: CapturedFiles): Promise<ArchiveByte
  * Writes a file that only its owner may read, whole or not at all: under another name first, then under its own. Gives
  * false where the name is taken and `replace` is not given. Throws what the system throws.
  */
-export function writeWhole(path: string, bytes: Uint8Array, replace: boolean): boolean {
+export function writeAtomically(path: string, bytes: Uint8Array, replace: boolean): boolean {
   const temporary = join(dirname(path), `.${basename(path)}.${process.pid}.part`);
   const descriptor = openSync(temporary, 'wx', 0o600);
   try {

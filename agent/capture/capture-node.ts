@@ -1,22 +1,24 @@
-import type { CgroupLayout } from '../../cgroup/paths.ts';
+import { stringify } from 'lossless-json';
+import type { CgroupLayout } from '../../cgroup/tree/layout.ts';
 import type { Warning } from '../../cgroup/warning.ts';
 import type { TextFile } from '../../config/finding.ts';
-import type { Parsed } from '../../config/result.ts';
-import { parsed, refused } from '../../config/result.ts';
-import type { NodeFilesystems, NodeObject } from '../model/node.ts';
-import type { Pod } from '../model/pod.ts';
-import type { CapturedInput, CapturedInputs } from '../observe/captured/manifest.ts';
-import { MANIFEST_FILE } from '../observe/captured/manifest.ts';
-import { formatManifest } from '../observe/captured/manifest-text.ts';
-import type { HostFacts } from '../observe/host.ts';
-import { cgroupMountPoint } from '../observe/machine.ts';
-import { present } from '../observe/present.ts';
-import type { NodeRoot } from '../observe/root.ts';
-import { FAKE_MARKER } from '../observe/root.ts';
+import { formatQuantity } from '../../config/numbers/quantity.ts';
+import { type Parsed, parsed, refused } from '../../config/result.ts';
+import { isCordonTaint } from '../decide/taints/taint.ts';
+import type { NodeFilesystems, NodeObject, Taint } from '../model/node.ts';
+import type { Pod, Resources } from '../model/pod.ts';
+import {
+  type CapturedInput,
+  type CapturedInputs,
+  formatManifest,
+  MANIFEST_FILE,
+} from '../observe/captured/manifest.ts';
+import { present } from '../observe/files/present.ts';
+import type { HostFacts } from '../observe/node/host.ts';
+import { cgroupMountPoint } from '../observe/node/machine.ts';
+import { FAKE_MARKER, type NodeRoot } from '../observe/node/root.ts';
 import { podListText } from '../report/trace/pod-document.ts';
-import { captureCgroups } from './captured-cgroups.ts';
-import { CapturedFiles } from './captured-files.ts';
-import { nodeText } from './node-document.ts';
+import { CapturedFiles, captureCgroups } from './captured-files.ts';
 import { redactedConfiguration } from './redacted-configuration.ts';
 import { type FieldRules, KUBELET_RULES, NODEQOS_RULES } from './secret-fields.ts';
 
@@ -170,4 +172,33 @@ function addConfiguration(
 
 function baseName(file: string): string {
   return file.slice(file.lastIndexOf('/') + 1);
+}
+
+/**
+ * A v1 Node in JSON that reading gives back the same node from: capacity, what pods may request, taints,
+ * conditions and the kubelet's version. Addresses, images, labels and annotations are not in it.
+ */
+export function nodeText(node: NodeObject): string {
+  const document = {
+    apiVersion: 'v1',
+    kind: 'Node',
+    metadata: { name: node.name },
+    spec: { taints: listedTaints(node), ...(node.isUnschedulable ? { unschedulable: true } : {}) },
+    status: {
+      capacity: quantityTexts(node.capacity),
+      ...(node.allocatable === undefined ? {} : { allocatable: quantityTexts(node.allocatable) }),
+      conditions: node.conditions,
+      ...(node.kubeletVersion === undefined ? {} : { nodeInfo: { kubeletVersion: node.kubeletVersion } }),
+    },
+  };
+  return `${stringify(document, undefined, 2) ?? ''}\n`;
+}
+
+/** What a cordon alone stands for is no taint of the list. */
+function listedTaints({ taints, isCordonUnlisted }: NodeObject): readonly Taint[] {
+  return isCordonUnlisted === true ? taints.filter((taint) => !isCordonTaint(taint)) : taints;
+}
+
+function quantityTexts(resources: Resources): Readonly<Record<string, string>> {
+  return Object.fromEntries([...resources].map(([name, quantity]) => [name, formatQuantity(quantity)]));
 }

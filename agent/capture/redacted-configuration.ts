@@ -11,7 +11,7 @@ import {
   visit,
 } from 'yaml';
 import { readFirstDocument } from '../../config/text/document.ts';
-import type { KeyPath } from '../../config/text/place.ts';
+import type { KeyPath } from '../../config/text/position.ts';
 import { type FieldRules, withoutUrlSecrets } from './secret-fields.ts';
 
 /** A part of a text, and what takes its place. */

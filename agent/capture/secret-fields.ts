@@ -1,6 +1,6 @@
 import { type FieldType, struct } from '../../config/kubelet/field-type.ts';
 import { KUBELET_FIELDS } from '../../config/kubelet/fields.ts';
-import type { KeyPath } from '../../config/text/place.ts';
+import type { KeyPath } from '../../config/text/position.ts';
 import type { Pod } from '../model/pod.ts';
 
 /** What of a configuration goes into a capture. */

@@ -1,31 +1,31 @@
 import { stringify } from 'lossless-json';
-import { cgroupLayout } from '../../cgroup/paths.ts';
-import { reservedCgroups } from '../../cgroup/reserved.ts';
+import { reservedCgroups } from '../../cgroup/memory-qos/allocatable.ts';
+import { cgroupLayout } from '../../cgroup/tree/layout.ts';
 import { formatFinding, type TextFile } from '../../config/finding.ts';
 import { readDocuments } from '../../config/text/document.ts';
-import { archiveBytes, writeWhole } from '../capture/archive-file.ts';
+import { archiveBytes, writeAtomically } from '../capture/archive-file.ts';
 import type { CaptureSource } from '../capture/capture-node.ts';
 import { captureNode } from '../capture/capture-node.ts';
 import { withoutSecretLabels, withoutUrlSecrets } from '../capture/secret-fields.ts';
 import type { ExitStatus } from '../exit.ts';
 import { EXIT, Failure } from '../exit.ts';
+import { kubeletConfigurationTexts, nodeqosConfigurationTexts } from '../inputs/configuration.ts';
+import type { LoadedNode } from '../inputs/load-node.ts';
+import { loadNode } from '../inputs/load-node.ts';
+import type { InputArguments } from '../inputs/machine.ts';
+import { capacityOf } from '../inputs/machine.ts';
+import { statsSource } from '../inputs/stats-source.ts';
+import type { Io } from '../io.ts';
 import { ARCHIVE_LIMITS } from '../observe/captured/archive-tree.ts';
 import { type CapturedTexts, capturedTexts } from '../observe/captured/captured-inputs.ts';
-import { filesystemsOf } from '../observe/disk.ts';
-import { hostFactsOf } from '../observe/host.ts';
-import { readInputFile } from '../observe/input-file.ts';
-import { present } from '../observe/present.ts';
-import type { NodeRoot } from '../observe/root.ts';
-import { knownFieldsOf } from '../observe/summary/summary-junk.ts';
+import { readInputFile } from '../observe/files/input-file.ts';
+import { present } from '../observe/files/present.ts';
+import { filesystemsOf } from '../observe/node/disk.ts';
+import { hostFactsOf } from '../observe/node/host.ts';
+import type { NodeRoot } from '../observe/node/root.ts';
+import { knownFieldsOf } from '../observe/summary/summary-shape.ts';
 import { defineCommand } from './console/command.ts';
-import type { Io } from './console/io.ts';
-import { SEEN_NODE_OPTIONS, STATS_OPTIONS } from './console/options.ts';
-import { kubeletConfigurationTexts, nodeqosConfigurationTexts } from './inputs/configuration.ts';
-import type { NodeInputs } from './inputs/inputs.ts';
-import { loadInputs } from './inputs/inputs.ts';
-import { capacityOf } from './inputs/machine-input.ts';
-import type { InputArguments } from './inputs/node-setup.ts';
-import { statsSource } from './inputs/stats-source.ts';
+import { SEEN_NODE_OPTIONS, STATS_OPTIONS } from './options.ts';
 
 interface CaptureArguments extends Omit<InputArguments, 'offline'> {
   readonly archive: string;
@@ -48,7 +48,7 @@ export const captureCommand = defineCommand({
 
 /** Prints the archive's path. */
 async function writeCapture(args: CaptureArguments, io: Io): Promise<ExitStatus> {
-  const inputs = await loadInputs({ ...args, offline: false }, io, {
+  const inputs = await loadNode({ ...args, offline: false }, io, {
     pods: 'if-known',
     cgroups: 'required',
     statistics: 'if-told',
@@ -84,7 +84,7 @@ async function writeCapture(args: CaptureArguments, io: Io): Promise<ExitStatus>
 
 async function sourceOf(
   args: CaptureArguments,
-  inputs: NodeInputs,
+  inputs: LoadedNode,
   root: NodeRoot,
   io: Io,
 ): Promise<CaptureSource> {
@@ -109,7 +109,7 @@ async function sourceOf(
 /** Pods and Node under the names that they were given by, now or when a root that is a capture itself was captured. */
 function podsAndNode(
   args: CaptureArguments,
-  inputs: NodeInputs,
+  inputs: LoadedNode,
   earlier: CapturedTexts | undefined,
 ): Pick<CaptureSource, 'pods' | 'node'> {
   const { nodeObject, podsRead } = inputs;
@@ -129,7 +129,7 @@ function podsAndNode(
 }
 
 /** One that only the configuration names may be missing: most of what is captured needs none. */
-function summaryOf(args: CaptureArguments, inputs: NodeInputs, io: Io): TextFile | undefined {
+function summaryOf(args: CaptureArguments, inputs: LoadedNode, io: Io): TextFile | undefined {
   try {
     const source = statsSource(args.stats, inputs);
     return reduced(source.kind === 'summary' ? readInputFile(source.path) : inputs.summary);
@@ -164,7 +164,7 @@ function whatWasGiven(
 
 function attemptToWrite(args: CaptureArguments, bytes: Uint8Array): boolean {
   try {
-    return writeWhole(args.archive, bytes, args.force);
+    return writeAtomically(args.archive, bytes, args.force);
   } catch (error) {
     const code = error instanceof Error && 'code' in error ? String(error.code) : 'EIO';
     switch (code) {

@@ -15,12 +15,12 @@ import {
 import type { Amount, Signal, Threshold } from '../../config/signal.ts';
 import {
   type HiddenMemory,
-  type MemoryRoom,
-  memoryRoom,
-  roomRemedy,
-  roomText,
-} from '../decide/memory-room.ts';
-import { visible } from '../report/visible.ts';
+  headroomRemedy,
+  headroomText,
+  type MemoryHeadroom,
+  memoryHeadroom,
+} from '../decide/eviction/thresholds/memory-headroom.ts';
+import { visible } from '../text/visible.ts';
 import { drawTable } from './console/print.ts';
 
 export interface ConfigReport {
@@ -31,7 +31,7 @@ export interface ConfigReport {
   readonly warnings: readonly Finding[];
   readonly effective?: EffectiveConfiguration;
   /** null: there is no hard memory threshold. Absent: not checked on a node. */
-  readonly memoryRoom?: MemoryRoom | null;
+  readonly memoryRoom?: MemoryHeadroom | null;
 }
 
 interface EffectiveConfiguration {
@@ -62,7 +62,7 @@ export function configReport(
     return { ...head, valid: false, errors, warnings };
   }
   const thresholds = evictionThresholds(kubelet.settings, nodeqos.settings);
-  const room = hidden === undefined ? {} : { memoryRoom: memoryRoom(thresholds, hidden) };
+  const room = hidden === undefined ? {} : { memoryRoom: memoryHeadroom(thresholds, hidden) };
   return {
     ...head,
     valid: true,
@@ -128,8 +128,8 @@ export function configReportText(report: ConfigReport): string {
 
 function roomLines({ memoryRoom: room }: ConfigReport): string {
   if (room === undefined || room === null) return '';
-  const remedy = roomRemedy(room);
-  return `\nOn this node ${roomText(room).replaceAll('; ', ';\n')}.\n${remedy === undefined ? '' : `That is too little: ${remedy}.\n`}`;
+  const remedy = headroomRemedy(room);
+  return `\nOn this node ${headroomText(room).replaceAll('; ', ';\n')}.\n${remedy === undefined ? '' : `That is too little: ${remedy}.\n`}`;
 }
 
 function effectiveText(configuration: EffectiveConfiguration): string {

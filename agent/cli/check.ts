@@ -1,26 +1,26 @@
-import { detectDriver } from '../../cgroup/driver.ts';
+import { detectDriver } from '../../cgroup/tree/layout.ts';
 import type { Finding } from '../../config/finding.ts';
 import { readKubeletConfiguration } from '../../config/kubelet/read.ts';
 import { readNodeQosConfiguration } from '../../config/nodeqos/read.ts';
 import type { NodeQosSettings, TaintSettings } from '../../config/nodeqos/settings.ts';
 import { watchFiles } from '../../config/watch.ts';
 import { EXIT, type ExitStatus, Failure } from '../exit.ts';
-import type { ConfigurationTexts } from '../observe/configuration-files.ts';
-import { readHiddenMemory } from '../observe/hidden-memory.ts';
-import { type NodeRoot, openRoot } from '../observe/root.ts';
-import { type ConfigReport, configReport, configReportText } from './check-report.ts';
-import { defineCommand } from './console/command.ts';
-import { type Io, interruptibly } from './console/io.ts';
-import { CONFIGURATION_OPTIONS, OUTPUT_OPTIONS, ROOT_OPTIONS } from './console/options.ts';
-import { type OutputFormat, printDocument } from './console/print.ts';
 import {
   type ConfigurationArguments,
   configurationPaths,
   kubeletConfigurationTexts,
   nodeqosConfigurationTexts,
   warnWithoutKubelet,
-} from './inputs/configuration.ts';
-import { WatchedTaints } from './inputs/watched-taints.ts';
+} from '../inputs/configuration.ts';
+import { WatchedTaints } from '../inputs/watched-taints.ts';
+import { type Io, interruptibly } from '../io.ts';
+import type { ConfigurationTexts } from '../observe/files/configuration-files.ts';
+import { readHiddenMemory } from '../observe/node/own-memory.ts';
+import { type NodeRoot, openRoot } from '../observe/node/root.ts';
+import { type ConfigReport, configReport, configReportText } from './check-report.ts';
+import { defineCommand } from './console/command.ts';
+import { type OutputFormat, printDocument } from './console/print.ts';
+import { CONFIGURATION_OPTIONS, OUTPUT_OPTIONS, ROOT_OPTIONS } from './options.ts';
 
 interface CheckArguments extends ConfigurationArguments {
   readonly root: string;

@@ -1,25 +1,24 @@
 import { join, resolve } from 'node:path';
-import { cgroupLayout } from '../../cgroup/paths.ts';
+import { cgroupLayout } from '../../cgroup/tree/layout.ts';
 import type { TextFile } from '../../config/finding.ts';
 import { formatFinding } from '../../config/finding.ts';
 import { readKubeletConfiguration } from '../../config/kubelet/read.ts';
 import type { KubeletSettings } from '../../config/kubelet/settings.ts';
 import { readDocuments } from '../../config/text/document.ts';
-import { podsOfNode } from '../decide/pods-of-node.ts';
+import { podsOfNode } from '../decide/pods/pods-of-node.ts';
 import type { ExitStatus } from '../exit.ts';
 import { EXIT, Failure } from '../exit.ts';
-import { fakeNodeFiles, KUBELET_FILE, PODS_FILE } from '../fake/fake-node.ts';
+import type { TargetState } from '../fake/fake-node.ts';
+import { fakeNodeFiles, KUBELET_FILE, PODS_FILE, targetState, writeFakeNode } from '../fake/fake-node.ts';
 import { withIdentities } from '../fake/identities.ts';
-import type { FolderState } from '../fake/node-folder.ts';
-import { folderState, writeFakeNode } from '../fake/node-folder.ts';
-import type { UsageByContainer } from '../fake/usage-file.ts';
-import { readUsage } from '../fake/usage-file.ts';
+import type { UsageByContainer } from '../fake/memory-usage.ts';
+import { readUsage } from '../fake/memory-usage.ts';
+import { capacityOf } from '../inputs/machine.ts';
+import type { Io } from '../io.ts';
 import type { Pod } from '../model/pod.ts';
-import { readInputFile } from '../observe/input-file.ts';
-import { readPods } from '../observe/pods/pod-source.ts';
+import { readInputFile } from '../observe/files/input-file.ts';
+import { readPods } from '../observe/pods/pod-files.ts';
 import { defineCommand } from './console/command.ts';
-import type { Io } from './console/io.ts';
-import { capacityOf } from './inputs/machine-input.ts';
 
 interface FakeTreeArguments {
   readonly pods: string;
@@ -105,8 +104,8 @@ function buildFakeTree(args: FakeTreeArguments, io: Io): ExitStatus {
   return EXIT.ok;
 }
 
-function stateOf(folder: string, name: string): FolderState {
-  const state = attempt(name, () => folderState(folder));
+function stateOf(folder: string, name: string): TargetState {
+  const state = attempt(name, () => targetState(folder));
   if (state === 'taken' || folder === '/') {
     throw new Failure(
       EXIT.badData,
@@ -117,7 +116,7 @@ function stateOf(folder: string, name: string): FolderState {
 }
 
 /** What was given, else what a fake node that goes on already has. */
-function kubeletTextOf(args: FakeTreeArguments, folder: string, state: FolderState): TextFile | undefined {
+function kubeletTextOf(args: FakeTreeArguments, folder: string, state: TargetState): TextFile | undefined {
   if (args.kubeletConfig !== undefined) {
     return readInputFile(args.kubeletConfig);
   }

@@ -1,14 +1,14 @@
 import yargs from 'yargs';
 import { EXIT, type ExitStatus, Failure } from '../exit.ts';
-import { visible } from '../report/visible.ts';
+import type { Io } from '../io.ts';
+import { visible } from '../text/visible.ts';
+import { VERSION } from '../version.ts';
 import { captureCommand } from './capture.ts';
 import { checkCommand } from './check.ts';
 import type { Command } from './console/command.ts';
-import type { Io } from './console/io.ts';
-import { lastOfRepeated, refuseEmptyValues, refuseValuesOfSwitches, usageSentence } from './console/usage.ts';
-import { VERSION } from './console/version.ts';
+import { lastOfRepeated, rejectEmptyValues, rejectFlagValues, usageMessage } from './console/usage.ts';
 import { demoCommand } from './demo.ts';
-import { doctorCommand } from './doctor/doctor.ts';
+import { doctorCommand } from './doctor.ts';
 import { fakeTreeCommand } from './fake-tree.ts';
 import { applyCommand } from './memory-qos/apply.ts';
 import { planCommand } from './memory-qos/plan.ts';
@@ -18,7 +18,7 @@ import { explainCommand } from './pressure/explain.ts';
 import { rankCommand } from './pressure/rank.ts';
 import { statusCommand } from './pressure/status.ts';
 import { topCommand } from './pressure/top.ts';
-import { runCommand } from './run/run.ts';
+import { runCommand } from './run.ts';
 import { recordCommand } from './trace/record.ts';
 import { replayCommand } from './trace/replay.ts';
 import { admitCommand } from './whatif/admit.ts';
@@ -71,11 +71,11 @@ async function parseArguments(
     .recommendCommands()
     .demandCommand(1, 'a command is missing; see nodeqos --help')
     .fail((message, error) => {
-      throw new Failure(EXIT.usage, usageSentence(message || error.message));
+      throw new Failure(EXIT.usage, usageMessage(message || error.message));
     });
 
   const all = commands();
-  refuseValuesOfSwitches(argv, all);
+  rejectFlagValues(argv, all);
   for (const command of all) {
     parser.command(
       command.signature,
@@ -88,7 +88,7 @@ async function parseArguments(
       },
       (parsed) => {
         const args = lastOfRepeated(parsed, command);
-        refuseEmptyValues(args, command as Command);
+        rejectEmptyValues(args, command as Command);
         selected = () => command.run(args as never, io);
       },
     );

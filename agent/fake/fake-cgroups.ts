@@ -1,14 +1,13 @@
 import { compareBytewise } from '../../cgroup/byte-order.ts';
-import type { CgroupLayout } from '../../cgroup/paths.ts';
-import { isFinished } from '../decide/critical.ts';
-import { qosClassInForce } from '../decide/qos-class.ts';
-import { memoryLimitBytes, memoryRequestBytes, podMemoryLimitBytes } from '../decide/resources.ts';
+import type { CgroupLayout } from '../../cgroup/tree/layout.ts';
+import { isFinished } from '../decide/pods/pod.ts';
+import { qosClassInForce } from '../decide/pods/qos-class.ts';
+import { memoryLimitBytes, memoryRequestBytes, podMemoryLimitBytes } from '../decide/pods/resources.ts';
 import type { Container, Pod } from '../model/pod.ts';
 import type { FakeCgroup } from './cgroup-files.ts';
-import { lotOf, sandboxId } from './identities.ts';
-import type { MemoryUsage } from './memory-usage.ts';
+import { sandboxId, stablePercentile } from './identities.ts';
+import type { MemoryUsage, UsageByContainer } from './memory-usage.ts';
 import { addUsage, NO_USAGE, plausibleUsage, usageOf } from './memory-usage.ts';
-import type { UsageByContainer } from './usage-file.ts';
 
 /** What the cgroups of a fake node are made from. */
 export interface FakeCgroupInputs {
@@ -124,7 +123,7 @@ function usageOfContainer(
   usage: UsageByContainer,
 ): MemoryUsage {
   const key = `${pod.namespace}/${pod.name}/${container.name}`;
-  return usage.get(key) ?? plausibleUsage(memoryRequestBytes(container), maxBytes, lotOf(key));
+  return usage.get(key) ?? plausibleUsage(memoryRequestBytes(container), maxBytes, stablePercentile(key));
 }
 
 type Leaf = Pick<FakeCgroup, 'cgroup' | 'usage' | 'maxBytes' | 'isContainer'>;

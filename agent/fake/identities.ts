@@ -1,4 +1,7 @@
 import { createHash } from 'node:crypto';
+import type { FileTree } from '../../cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '../../cgroup/tree/layout.ts';
+import { qosClassInForce } from '../decide/pods/qos-class.ts';
 import type { Container, ContainerId, Pod } from '../model/pod.ts';
 
 /**
@@ -37,7 +40,7 @@ export function sandboxId(pod: Pod): string {
 }
 
 /** A number from 0 to 99 that a text always draws again. */
-export function lotOf(text: string): bigint {
+export function stablePercentile(text: string): bigint {
   return BigInt(`0x${digest(text).slice(0, 8)}`) % 100n;
 }
 
@@ -59,4 +62,36 @@ function started(container: Container, containerId: ContainerId): Container {
 
 function digest(text: string): string {
   return createHash('sha256').update(text).digest('hex');
+}
+
+/**
+ * The pods of a fake node, whose containers without an ID get the one that the fake node invented for them, where its cgroup
+ * is there: so the file that a fake node was built from can be planned for as it is. Pods without a UID stay without.
+ */
+export function identitiesInTree(pods: readonly Pod[], layout: CgroupLayout, tree: FileTree): readonly Pod[] {
+  const invented = withIdentities(pods);
+  return pods.map((pod, index) => {
+    const folder = pod.cgroupUid && layout.podCgroup(qosClassInForce(pod), pod.cgroupUid);
+    const candidates = invented[index]?.containers ?? [];
+    if (folder === undefined || folder === '') return pod;
+    return {
+      ...pod,
+      containers: pod.containers.map((container, position) => {
+        const candidate = candidates[position];
+        return container.containerId === undefined && candidate && isInTree(candidate, folder, layout, tree)
+          ? candidate
+          : container;
+      }),
+    };
+  });
+}
+
+function isInTree(container: Container, folder: string, layout: CgroupLayout, tree: FileTree): boolean {
+  const { containerId } = container;
+  return (
+    containerId !== undefined &&
+    layout
+      .containerLeafNames(containerId.runtime, containerId.id)
+      .some((leaf) => tree.readDirectory(`${folder}/${leaf}`).kind === 'read')
+  );
 }

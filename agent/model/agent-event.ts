@@ -1,8 +1,8 @@
-import type { LimitWriter } from '../../cgroup/limit-port.ts';
-import type { MemoryFile } from '../../cgroup/memory-files.ts';
+import type { LimitWriter } from '../../cgroup/tree/limit-port.ts';
+import type { MemoryFile } from '../../cgroup/tree/memory-files.ts';
 import type { NodeCondition } from '../../config/signal.ts';
 import type { EvictionOrder, EvictionOutcome, Withheld, WithheldForTaint } from './eviction.ts';
-import type { OomKill } from './oom-kill.ts';
+import type { Pod, QosClass } from './pod.ts';
 
 export type AgentMode = 'dry-run' | 'enforce';
 
@@ -17,7 +17,7 @@ export interface LimitOwner {
 }
 
 /** A part of the agent that can fail by itself while the others go on. */
-export type AgentPart =
+export type AgentComponent =
   | 'audit'
   | 'blindness'
   | 'cgroups'
@@ -43,7 +43,7 @@ export type AgentPart =
   | 'writer';
 
 /** Whether evictions are real, and why not. */
-export interface ToldStanding {
+export interface ReportedEvictionMode {
   readonly evictions: 'on' | 'dry' | 'off';
   /** Absent when they are on. */
   readonly because?: string;
@@ -62,10 +62,10 @@ export type AgentEvent =
       readonly version: string;
       /** Facts about the host for the first record: kernel, memory, cgroup driver, root, thresholds. */
       readonly host: Readonly<Record<string, unknown>>;
-      readonly standing: ToldStanding;
+      readonly standing: ReportedEvictionMode;
     }
   /** How evictions stand, where the mode alone does not say it: at the start, and whenever that changes. */
-  | (ToldStanding & { readonly kind: 'standing' })
+  | (ReportedEvictionMode & { readonly kind: 'standing' })
   | {
       readonly kind: 'reload';
       readonly ok: boolean;
@@ -134,7 +134,12 @@ export type AgentEvent =
   | ({ readonly kind: 'no-eviction' } & (Withheld | WithheldForTaint))
   | (OomKill & { readonly kind: 'oom-kill' })
   /** A part cannot do its work, said once per change of `sentence`; `over` when it can again. */
-  | { readonly kind: 'trouble'; readonly part: AgentPart; readonly sentence: string; readonly over: boolean }
+  | {
+      readonly kind: 'trouble';
+      readonly part: AgentComponent;
+      readonly sentence: string;
+      readonly over: boolean;
+    }
   | { readonly kind: 'stop'; readonly reason: string };
 
 /** An event with its time. */
@@ -143,4 +148,17 @@ export interface TimedEvent {
   /** Wall clock, milliseconds since the epoch. */
   readonly wallMs: number;
   readonly mode: AgentMode;
+}
+
+/** Processes of one cgroup below kubepods that the kernel's OOM killer killed since the tick before. */
+export interface OomKill {
+  /** The deepest cgroup that is still there and counted them. */
+  readonly cgroup: string;
+  readonly processes: number;
+  readonly qosClass: QosClass;
+  /** undefined: not known. */
+  readonly pod: Pick<Pod, 'namespace' | 'name' | 'uid'> | undefined;
+  readonly container: string | undefined;
+  /** Whether a name was found by elimination, as the only pod or container without a cgroup. */
+  readonly isInferred: boolean;
 }

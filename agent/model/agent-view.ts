@@ -21,7 +21,7 @@ export interface AgentView {
 }
 
 /** What an agent remembers of one threshold, as it tells others: amounts are as exact as a double. */
-export interface RememberedThreshold {
+export interface ReportedThreshold {
   readonly signal: Signal;
   readonly type: 'hard' | 'soft';
   readonly value: { readonly quantity: number } | { readonly percentage: number };
@@ -31,9 +31,9 @@ export interface RememberedThreshold {
 }
 
 /** What the running agent knows of its node that one look cannot tell. */
-export interface AgentMemory {
+export interface ReportedAgentState {
   readonly view: AgentView;
   /** With their transition period. */
   readonly conditions: readonly NodeCondition[];
-  readonly thresholds: readonly RememberedThreshold[];
+  readonly thresholds: readonly ReportedThreshold[];
 }

@@ -78,7 +78,7 @@ export interface EvictionOrder<Cause extends EvictionCause = EvictionCause> {
 export type PressureOrder = EvictionOrder<PressureCause>;
 
 /** A pod that was told to go and has not gone yet: it counts as coming back with its last usage (decisions: pending release). */
-export interface PendingRelease {
+export interface PendingEviction {
   readonly namespace: string;
   readonly name: string;
   readonly uid?: string;

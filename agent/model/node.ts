@@ -29,7 +29,7 @@ export interface HugepageReservation {
 export type FilesystemLayout = 'single' | 'dedicated-imagefs' | 'split';
 
 /** One filesystem as statfs has it. Available is what an unprivileged process may take, as in df. */
-export interface FilesystemFigures {
+export interface FilesystemStats {
   readonly capacityBytes: bigint;
   readonly availableBytes: bigint;
   readonly inodes: bigint;
@@ -40,7 +40,7 @@ export interface FilesystemFigures {
  * The filesystems that eviction looks at, by what they are to the kubelet: `nodefs` holds its folder, `imagefs` the runtime's
  * images, `containerfs` the writable layers. One that is absent was not observed; filesystems that are one have equal figures.
  */
-export type NodeFilesystems = ReadonlyMap<string, FilesystemFigures>;
+export type NodeFilesystems = ReadonlyMap<string, FilesystemStats>;
 
 /** A condition of a Node with its status as written: True, False or Unknown. */
 export interface ReportedCondition {

@@ -1,4 +1,5 @@
-import type { QosClass } from '../../cgroup/paths.ts';
+import type { QosClass } from '../../cgroup/tree/layout.ts';
+import type { Warning } from '../../cgroup/warning.ts';
 import type { Quantity } from '../../config/numbers/quantity.ts';
 
 export type { QosClass };
@@ -89,7 +90,7 @@ export interface Pod extends StatusRequests {
   /** spec.schedulingGroup.podGroupName, a PodGroup of the pod's own namespace. */
   readonly podGroupName?: string;
   /** Absent where it is in no group, or the input does not hold the group that it names. */
-  readonly group?: PodStanding;
+  readonly group?: GroupPriority;
   /** kubernetes.io/config.source is there and is not "api". */
   readonly isStatic: boolean;
   /** kubernetes.io/config.mirror is there. */
@@ -120,7 +121,7 @@ export interface Pod extends StatusRequests {
 }
 
 /** What a pod's groups make of it. */
-export interface PodStanding {
+export interface GroupPriority {
   /** `namespace/name` of its PodGroup. */
   readonly name: string;
   /** `namespace/name` of the group at the root, whose priority counts: its PodGroup where nothing is above that. */
@@ -165,3 +166,25 @@ export interface PodUsage {
 
 /** Usage by cgroup UID. A pod that is not in it has no statistics at all. */
 export type UsageByUid = ReadonlyMap<string, PodUsage>;
+
+/** The fields of a pod's usage that are one number each. */
+export const USAGE_NUMBERS = [
+  'memoryWorkingSetBytes',
+  'activeFileBytes',
+  'processCount',
+  'taskCount',
+  'ephemeralStorageBytes',
+  'inodes',
+  'rootfsBytes',
+  'logsBytes',
+  'localVolumesBytes',
+  'rootfsInodes',
+  'logsInodes',
+  'localVolumesInodes',
+] as const satisfies readonly (keyof PodUsage)[];
+
+/** Pods in the order of the input, and what a person should know about the rest of it. */
+export interface PodSnapshot {
+  readonly pods: readonly Pod[];
+  readonly warnings: readonly Warning[];
+}

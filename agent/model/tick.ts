@@ -1,10 +1,10 @@
 import type { AgentMode } from './agent-event.ts';
-import type { EvictionDecision, PendingRelease } from './eviction.ts';
+import type { EvictionDecision, PendingEviction } from './eviction.ts';
 import type { Pressure, Readings, Taint } from './node.ts';
 import type { QosClass } from './pod.ts';
 
 /** What one tier of pods has and is given, in bytes. */
-export interface TierFigures {
+export interface TierStats {
   readonly qosClass: QosClass;
   readonly pods: number;
   readonly requestBytes: bigint;
@@ -13,7 +13,7 @@ export interface TierFigures {
 }
 
 /** Where Memory QoS stands after a tick. */
-export interface MemoryQosFigures {
+export interface MemoryQosStats {
   readonly write: number;
   readonly keep: number;
   readonly missing: number;
@@ -33,7 +33,7 @@ export interface WaitingForTaint {
 }
 
 /** Where evictions for NoExecute taints stand after a tick. */
-export interface TaintFigures {
+export interface TaintEvictionStatus {
   readonly evictions: 'on' | 'dry';
   /** Why they are dry, for people; absent when they are on. */
   readonly evictionsBecause?: string;
@@ -44,7 +44,7 @@ export interface TaintFigures {
 }
 
 /** How the agent itself stands. */
-export interface AgentFigures {
+export interface AgentStatus {
   readonly pid: number;
   readonly version: string;
   readonly mode: AgentMode;
@@ -79,13 +79,13 @@ export interface TickRecord {
   readonly memAvailableBytes?: bigint;
   readonly podCount: number;
   readonly podsAgeMs?: number;
-  readonly tiers: readonly TierFigures[];
+  readonly tiers: readonly TierStats[];
   readonly decision: EvictionDecision;
   /** Pods that were told to go and have not gone yet. */
-  readonly pending: readonly PendingRelease[];
+  readonly pending: readonly PendingEviction[];
   /** absent: taints do not evict. */
-  readonly taints?: TaintFigures;
+  readonly taints?: TaintEvictionStatus;
   /** absent: Memory QoS is off, or the tree could not be read. */
-  readonly memoryQos?: MemoryQosFigures;
-  readonly agent: AgentFigures;
+  readonly memoryQos?: MemoryQosStats;
+  readonly agent: AgentStatus;
 }

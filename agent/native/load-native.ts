@@ -1,9 +1,9 @@
-import type { Native, NativeLack } from './native.ts';
+import type { Native, NativeUnavailable } from './native.ts';
 import { nativeOver } from './native-calls.ts';
 import { bindSystem } from './system.ts';
 
 /** Loads the native part, `koffi`, which is an optional library: where it cannot be had, gives a sentence. */
-export async function loadNative(): Promise<Native | NativeLack> {
+export async function loadNative(): Promise<Native | NativeUnavailable> {
   try {
     const koffi = await import('koffi');
     return nativeOver(bindSystem(koffi));

@@ -24,11 +24,11 @@ export interface Native {
 }
 
 /** Why there is no native part, as a sentence that says what is lost. */
-export interface NativeLack {
+export interface NativeUnavailable {
   readonly lack: string;
 }
 
 /** Whether there is a native part. */
-export function isNative(loaded: Native | NativeLack): loaded is Native {
+export function isNative(loaded: Native | NativeUnavailable): loaded is Native {
   return !('lack' in loaded);
 }

@@ -1,18 +1,18 @@
 import { warning } from '../../cgroup/warning.ts';
 import { EXIT, Failure } from '../exit.ts';
-import type { PodsRead } from '../model/pods-read.ts';
+import type { PodSnapshot } from '../model/pod.ts';
 import type { Clock, FedPods, FeedNews, PodFeed } from '../ports.ts';
-import { askInTime } from './polled.ts';
+import { askWithTimeout } from './polling.ts';
 
 /** One of the sources that `auto` can take. */
 export interface AutoSource {
   /** As the configuration would name it, such as `kubelet:https://127.0.0.1:10250`; it decides who can evict. */
   readonly name: string;
   /** undefined: it is not there at the moment, which is no fault. Throws Failure. */
-  list(signal: AbortSignal): Promise<PodsRead | undefined>;
+  list(signal: AbortSignal): Promise<PodSnapshot | undefined>;
 }
 
-export interface AutoParts {
+export interface AutoPodsOptions {
   /** The best first. */
   readonly sources: readonly AutoSource[];
   readonly everyMs: number;
@@ -32,7 +32,7 @@ type Answer = { readonly kind: 'taken'; readonly index: number; readonly fed: Fe
  * is restarted is back in seconds, and what the runtime knows of the same pods is less (no requests, no priorities), so
  * that to change over and back would change every value twice. A better one is taken as soon as it answers.
  */
-export function autoPods(parts: AutoParts): PodFeed {
+export function autoPods(parts: AutoPodsOptions): PodFeed {
   return {
     name: 'auto',
     list: async (signal) => {
@@ -46,10 +46,14 @@ export function autoPods(parts: AutoParts): PodFeed {
   };
 }
 
-async function follow(parts: AutoParts, told: (news: FeedNews) => void, signal: AbortSignal): Promise<void> {
+async function follow(
+  parts: AutoPodsOptions,
+  told: (news: FeedNews) => void,
+  signal: AbortSignal,
+): Promise<void> {
   const { clock, everyMs } = parts;
   const inUse = new SourceInUse(parts);
-  let last: string | PodsRead | undefined;
+  let last: string | PodSnapshot | undefined;
   const isOver = (): boolean => signal.aborted;
   while (!isOver()) {
     const askedAtMs = clock.nowMs();
@@ -63,7 +67,7 @@ async function follow(parts: AutoParts, told: (news: FeedNews) => void, signal: 
 }
 
 /** What has to differ for somebody to be told again: the very list, or the sentence. */
-function markOf(news: FeedNews): string | PodsRead {
+function markOf(news: FeedNews): string | PodSnapshot {
   switch (news.kind) {
     case 'pods':
       return news.read;
@@ -76,14 +80,14 @@ function markOf(news: FeedNews): string | PodsRead {
 
 /** Which source is in use, and since when it has not answered. */
 class SourceInUse {
-  readonly #parts: AutoParts;
+  readonly #parts: AutoPodsOptions;
   #index: number | undefined;
   #goodAtMs = Number.NEGATIVE_INFINITY;
   #soughtAtMs = Number.NEGATIVE_INFINITY;
   /** The reading as its source gave it, and as it is told, which is with a word on those who were passed over. */
-  #told: { readonly read: PodsRead; readonly fed: FedPods } | undefined;
+  #told: { readonly read: PodSnapshot; readonly fed: FedPods } | undefined;
 
-  constructor(parts: AutoParts) {
+  constructor(parts: AutoPodsOptions) {
     this.#parts = parts;
   }
 
@@ -127,7 +131,7 @@ class SourceInUse {
     return { kind: 'pods', ...fed };
   }
 
-  #keep(read: PodsRead, from: string): FeedNews {
+  #keep(read: PodSnapshot, from: string): FeedNews {
     this.#goodAtMs = this.#parts.clock.nowMs();
     // The same pods stay the same value, so that nobody works through them again.
     const isSame = this.#told?.read.pods === read.pods;
@@ -137,7 +141,7 @@ class SourceInUse {
 }
 
 /** The first of the best `count` sources that answers; else why the best that is there does not; else undefined. */
-async function best(parts: AutoParts, count: number, signal: AbortSignal): Promise<Answer> {
+async function best(parts: AutoPodsOptions, count: number, signal: AbortSignal): Promise<Answer> {
   const failures: Failure[] = [];
   for (const [index, source] of parts.sources.slice(0, count).entries()) {
     const answer = await askOne(source, parts, signal);
@@ -155,11 +159,11 @@ async function best(parts: AutoParts, count: number, signal: AbortSignal): Promi
 
 async function askOne(
   source: AutoSource,
-  { deadlineMs, clock }: AutoParts,
+  { deadlineMs, clock }: AutoPodsOptions,
   signal: AbortSignal,
-): Promise<PodsRead | undefined | Failure> {
-  const list = (within: AbortSignal): Promise<PodsRead | undefined> => source.list(within);
-  return await askInTime({ name: source.name, list, deadlineMs, clock }, signal);
+): Promise<PodSnapshot | undefined | Failure> {
+  const list = (within: AbortSignal): Promise<PodSnapshot | undefined> => source.list(within);
+  return await askWithTimeout({ name: source.name, list, deadlineMs, clock }, signal);
 }
 
 function gone(name: string): Failure {

@@ -1,5 +1,5 @@
-import { podName } from '../decide/pod-name.ts';
-import type { OomKill } from '../model/oom-kill.ts';
+import { podName } from '../decide/pods/pod.ts';
+import type { OomKill } from '../model/agent-event.ts';
 
 /** An OOM kill in a sentence, for the log and for an Event. */
 export function oomText({ processes, pod, container, cgroup, isInferred }: OomKill): string {

@@ -1,4 +1,4 @@
-import { isNative, type Native, type NativeLack } from '../native/native.ts';
+import { isNative, type Native, type NativeUnavailable } from '../native/native.ts';
 import type { ServiceManager } from '../ports.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -14,7 +14,7 @@ const MOST_UNSENT = 8;
  */
 export function serviceManager(
   env: Environment,
-  native: Native | NativeLack,
+  native: Native | NativeUnavailable,
   ownPid: number = process.pid,
 ): ServiceManager {
   const address = env['NOTIFY_SOCKET'];
@@ -30,7 +30,7 @@ export function serviceManager(
   );
 }
 
-function lackOf(address: string, native: Native | NativeLack): string | undefined {
+function lackOf(address: string, native: Native | NativeUnavailable): string | undefined {
   if (!isNative(native)) {
     return `the service manager waits for news and cannot be told any: ${native.lack}`;
   }

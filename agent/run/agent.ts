@@ -1,36 +1,39 @@
-import { nextLookInMs, type PaceRules, type TwoLooks } from '../decide/pace.ts';
-import type { AgentMode } from '../model/agent-event.ts';
+import {
+  type LastTwoSamples,
+  nextTickInMs,
+  type TickIntervals,
+} from '../decide/eviction/thresholds/tick-interval.ts';
+import type { AgentMode, OomKill } from '../model/agent-event.ts';
 import type { EvictionDecision } from '../model/eviction.ts';
-import type { OomKill } from '../model/oom-kill.ts';
 import type { Pod } from '../model/pod.ts';
-import type { AgentFigures, MemoryQosFigures, TickRecord, TierFigures } from '../model/tick.ts';
-import type { Clock, NodeEyes, PodLook, SignalLook } from '../ports.ts';
-import type { Announcer } from './announcer.ts';
-import type { EvictionRules } from './eviction-rules.ts';
-import type { EvictionTurn } from './eviction-turn.ts';
-import type { MemoryQosLoop } from './memory-qos-loop.ts';
+import type { AgentStatus, MemoryQosStats, TickRecord, TierStats } from '../model/tick.ts';
+import type { CachedPods, Clock, NodeReader, SignalObservation } from '../ports.ts';
+import type { EventReporter } from './event-reporter.ts';
+import type { EvictionRules } from './eviction/rules.ts';
+import type { EvictionStep } from './eviction/step.ts';
+import type { MemoryQosReconciler } from './memory-qos/reconciler.ts';
 import { UnlistedCheck } from './unlisted-check.ts';
 import { type PerInput, Visibility } from './visibility.ts';
 
 /** What the agent goes by; a reload replaces all of it between two ticks. */
-export interface AgentSetup {
+export interface ActiveConfiguration {
   readonly mode: AgentMode;
-  readonly eyes: NodeEyes;
+  readonly eyes: NodeReader;
   readonly eviction: EvictionRules;
   /** Why evictions are dry or off; undefined when they are on. */
   readonly evictionsBecause: string | undefined;
-  readonly pace: PaceRules;
+  readonly pace: TickIntervals;
   /** What is asked for over a connection: that it is missing is the peer's outage, and not the agent's. */
   readonly overConnection: PerInput;
   /** undefined: not enabled. */
-  readonly memoryQos: MemoryQosLoop | undefined;
+  readonly memoryQos: MemoryQosReconciler | undefined;
   /** What the tiers have and are given; read at each tick. */
-  tiers(pods: readonly Pod[]): readonly TierFigures[];
+  tiers(pods: readonly Pod[]): readonly TierStats[];
 }
 
 /** What of the agent's figures no tick finds out by itself. */
-export type StandingFigures = Pick<
-  AgentFigures,
+export type ProcessStatus = Pick<
+  AgentStatus,
   | 'pid'
   | 'version'
   | 'startedAtMs'
@@ -42,9 +45,9 @@ export type StandingFigures = Pick<
 
 export interface AgentParts {
   readonly clock: Clock;
-  readonly announcer: Announcer;
-  readonly evictions: EvictionTurn;
-  figures(): StandingFigures;
+  readonly announcer: EventReporter;
+  readonly evictions: EvictionStep;
+  figures(): ProcessStatus;
   /** What the kernel's OOM killer killed since the call before. */
   oomKills?(pods: readonly Pod[]): readonly OomKill[];
 }
@@ -55,30 +58,30 @@ const LONGEST_RECONCILE_REST_MS = 1000;
 /** One tick after the other: observe, decide, act, report. Nothing in a tick waits for a pod or for a write to end. */
 export class Agent {
   readonly #parts: AgentParts;
-  #setup: AgentSetup;
-  #before: TwoLooks['before'];
+  #setup: ActiveConfiguration;
+  #before: LastTwoSamples['before'];
   readonly #visibility: Visibility;
   readonly #unlisted = new UnlistedCheck();
   #reconciledAtMs: number | undefined;
   #reconcileRestsUntilMs = 0;
   #reconciledPods: readonly Pod[] | undefined;
-  #memoryQos: MemoryQosFigures | undefined;
+  #memoryQos: MemoryQosStats | undefined;
   /** What Memory QoS had begun when it was turned off still ends some time. */
-  #turnedOff: MemoryQosLoop | undefined;
+  #turnedOff: MemoryQosReconciler | undefined;
   #last: TickRecord | undefined;
 
-  constructor(parts: AgentParts, setup: AgentSetup) {
+  constructor(parts: AgentParts, setup: ActiveConfiguration) {
     this.#parts = parts;
     this.#visibility = new Visibility(parts.announcer, parts.clock);
     this.#setup = setup;
   }
 
-  get setup(): AgentSetup {
+  get setup(): ActiveConfiguration {
     return this.#setup;
   }
 
   /** Takes a new setup; only between two ticks. */
-  use(setup: AgentSetup): void {
+  use(setup: ActiveConfiguration): void {
     if (setup.memoryQos === undefined) {
       this.#turnedOff = this.#setup.memoryQos ?? this.#turnedOff;
       this.#turnedOff?.halt();
@@ -111,7 +114,7 @@ export class Agent {
     this.#before = now;
     const untilTaintMs = Math.max(pace.minIntervalMs, evictions.taints.nextAtMs - atMs);
     const nextInMs = Math.min(
-      nextLookInMs(looks, decision.thresholds, pace),
+      nextTickInMs(looks, decision.thresholds, pace),
       untilTaintMs,
       this.#untilReconcileMs(pods, atMs),
     );
@@ -145,7 +148,7 @@ export class Agent {
    * every limit ten times a second would cost the starving node more than it brings. Where it is slow it rests for as
    * long as it took, so that the ticks in between are quick, unless more is to write than one tick may begin.
    */
-  async #reconcile({ pods }: PodLook, atMs: number): Promise<void> {
+  async #reconcile({ pods }: CachedPods, atMs: number): Promise<void> {
     const { memoryQos, pace } = this.#setup;
     if (memoryQos === undefined || pods === undefined) {
       await this.#turnedOff?.settle(atMs);
@@ -170,13 +173,13 @@ export class Agent {
       : endedMs + Math.min(endedMs - beganMs, LONGEST_RECONCILE_REST_MS);
   }
 
-  async #reportUnlisted({ pods }: PodLook, atMs: number): Promise<void> {
+  async #reportUnlisted({ pods }: CachedPods, atMs: number): Promise<void> {
     const count = (): number => (pods === undefined ? 0 : (this.#setup.eyes.unlistedPods?.(pods) ?? 0));
     await this.#parts.announcer.trouble('unlisted', this.#unlisted.message(atMs, count));
   }
 
   /** New pods that had to wait for that rest do not wait for a whole interval too. */
-  #untilReconcileMs({ pods }: PodLook, atMs: number): number {
+  #untilReconcileMs({ pods }: CachedPods, atMs: number): number {
     const isOwed = this.#memoryQos !== undefined && pods !== this.#reconciledPods;
     return isOwed
       ? Math.max(this.#setup.pace.minIntervalMs, this.#reconcileRestsUntilMs - atMs)
@@ -185,8 +188,8 @@ export class Agent {
 
   #record(seen: {
     readonly atMs: number;
-    readonly signals: SignalLook;
-    readonly pods: PodLook;
+    readonly signals: SignalObservation;
+    readonly pods: CachedPods;
     readonly decision: EvictionDecision;
     readonly nextInMs: number;
   }): TickRecord {

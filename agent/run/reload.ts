@@ -1,11 +1,11 @@
-import { settingsDiff } from '../decide/settings-diff.ts';
 import type { Clock, ServiceManager } from '../ports.ts';
-import type { Agent, AgentSetup } from './agent.ts';
-import type { Announcer } from './announcer.ts';
+import { settingsDiff } from '../text/settings-diff.ts';
+import type { ActiveConfiguration, Agent } from './agent.ts';
+import type { EventReporter } from './event-reporter.ts';
 
 /** A setup, and the settings that it was made from, for people to compare. */
 interface LoadedSetup {
-  readonly setup: AgentSetup;
+  readonly setup: ActiveConfiguration;
   readonly settings: object;
   /** Settings that changed and are taken at the next start only. */
   readonly later: readonly string[];
@@ -18,7 +18,7 @@ export type Loading =
 
 export interface ReloadParts {
   readonly agent: Pick<Agent, 'use'>;
-  readonly announcer: Announcer;
+  readonly announcer: EventReporter;
   readonly manager: ServiceManager;
   readonly clock: Clock;
   /** Reads everything again. Throws nothing that a file can cause. */

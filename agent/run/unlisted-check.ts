@@ -1,4 +1,4 @@
-import { incompleteList } from '../decide/list-coverage.ts';
+import { incompleteList } from '../decide/pods/list-coverage.ts';
 
 /** The list and the tree are never read at the same instant: a pod that comes or goes is in only one of them for a moment. */
 export const UNLISTED_GRACE_MS = 3000;

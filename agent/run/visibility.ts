@@ -1,11 +1,11 @@
 import type { Signal } from '../../config/signal.ts';
-import { freshReadings } from '../decide/eviction/second-look.ts';
-import { humanDuration } from '../decide/human.ts';
+import { freshReadings } from '../decide/eviction/recheck.ts';
 import type { Readings } from '../model/node.ts';
-import type { AgentFigures } from '../model/tick.ts';
-import type { Clock, PodLook } from '../ports.ts';
-import type { Announcer } from './announcer.ts';
-import type { EvictionRules, Seen } from './eviction-rules.ts';
+import type { AgentStatus } from '../model/tick.ts';
+import type { CachedPods, Clock } from '../ports.ts';
+import { humanDuration } from '../text/human.ts';
+import type { EventReporter } from './event-reporter.ts';
+import type { EvictionRules, Seen } from './eviction/rules.ts';
 
 /** Something that is true or not of each of the agent's two inputs. */
 export interface PerInput {
@@ -15,20 +15,20 @@ export interface PerInput {
 
 /** What the agent cannot see: reports missing and stale inputs and the blindness that follows, each once, and counts blind ticks. */
 export class Visibility {
-  readonly #announcer: Announcer;
+  readonly #announcer: EventReporter;
   readonly #clock: Clock;
   #figures = { blindTicks: 0, ownBlindTicks: 0 };
   /** The last word of the source of pods: a reload does not end an outage. */
-  #source: Pick<PodLook, 'lack' | 'remark'> = {};
+  #source: Pick<CachedPods, 'lack' | 'remark'> = {};
   /** Kept while it lasts: a source that is always late has another time in every sample. */
   #stale: { readonly signal: Signal; readonly sentence: string } | undefined;
 
-  constructor(announcer: Announcer, clock: Clock) {
+  constructor(announcer: EventReporter, clock: Clock) {
     this.#announcer = announcer;
     this.#clock = clock;
   }
 
-  get figures(): Pick<AgentFigures, 'blindTicks' | 'ownBlindTicks'> {
+  get figures(): Pick<AgentStatus, 'blindTicks' | 'ownBlindTicks'> {
     return this.#figures;
   }
 

@@ -2,18 +2,17 @@ import { Buffer } from 'node:buffer';
 import { constants } from 'node:fs';
 import { sortBytewise } from '../byte-order.ts';
 import type {
+  CgroupHandle,
+  CgroupOpenResult,
   ControlChildren,
   ControlFiles,
   ControlRead,
-  ControlWritten,
-  HeldCgroup,
-  HeldOrNot,
+  ControlWriteResult,
   ReadableControlFile,
   WritableControlFile,
-} from '../control-port.ts';
-import { isCgroupPath, type LimitFailure, type LimitVanished } from '../limit-port.ts';
-import { type Mount, openCgroup, openFileIn } from './mount.ts';
-import { failed, notDone } from './not-done.ts';
+} from '../tree/control-port.ts';
+import { isCgroupPath, type LimitFailure, type LimitVanished } from '../tree/limit-port.ts';
+import { accessFailure, failed, type Mount, openCgroup, openFileIn } from './mount.ts';
 
 /** cgroup.procs of a pod with very many processes is longer than this, and is read in several rounds. */
 const BUFFER_BYTES = 64 * 1024;
@@ -32,7 +31,7 @@ export function controlFiles(mount: Mount): ControlFiles {
   };
 }
 
-function hold(mount: Mount, cgroup: string, inode: bigint): HeldOrNot {
+function hold(mount: Mount, cgroup: string, inode: bigint): CgroupOpenResult {
   const name = `${mount.path}/${cgroup}`;
   if (!isCgroupPath(cgroup)) {
     return failed('EXDEV', `${name} is not a cgroup below the mount: it is left alone`);
@@ -50,7 +49,7 @@ function hold(mount: Mount, cgroup: string, inode: bigint): HeldOrNot {
 }
 
 /** A cgroup by its handle. */
-class OpenCgroup implements HeldCgroup {
+class OpenCgroup implements CgroupHandle {
   readonly cgroup: string;
   readonly inode: bigint;
   readonly #mount: Mount;
@@ -79,11 +78,11 @@ class OpenCgroup implements HeldCgroup {
     }
   }
 
-  write(file: WritableControlFile, value: '0' | '1'): Promise<ControlWritten> {
+  write(file: WritableControlFile, value: '0' | '1'): Promise<ControlWriteResult> {
     return Promise.resolve(this.#write(file, value));
   }
 
-  #write(file: WritableControlFile, value: '0' | '1'): ControlWritten {
+  #write(file: WritableControlFile, value: '0' | '1'): ControlWriteResult {
     const { calls, isCgroup2 } = this.#mount;
     try {
       const fd = openFileIn(this.#mount, this.#fd, file, constants.O_WRONLY);
@@ -107,11 +106,11 @@ class OpenCgroup implements HeldCgroup {
     try {
       return { kind: 'read', names: sortBytewise([...this.#mount.calls.folders(this.#fd)]) };
     } catch (error) {
-      return notDone(this.#nameOf(''), error);
+      return accessFailure(this.#nameOf(''), error);
     }
   }
 
-  child(name: string): HeldOrNot {
+  child(name: string): CgroupOpenResult {
     const cgroup = `${this.cgroup}/${name}`;
     if (name.includes('/') || !isCgroupPath(name)) {
       return failed('EXDEV', `${this.#nameOf(name)} is not a cgroup in this one: it is left alone`);
@@ -136,7 +135,7 @@ class OpenCgroup implements HeldCgroup {
   }
 
   #notDone(file: string, error: unknown): { readonly kind: 'missing' } | LimitVanished | LimitFailure {
-    const result = notDone(this.#nameOf(file), error);
+    const result = accessFailure(this.#nameOf(file), error);
     return result.kind === 'vanished' && !this.#isGone() ? { kind: 'missing' } : result;
   }
 
@@ -171,7 +170,7 @@ function readWhole(mount: Mount, fd: number): string | undefined {
   }
 }
 
-function notHeld(name: string, error: unknown): HeldOrNot {
-  const result = notDone(name, error);
+function notHeld(name: string, error: unknown): CgroupOpenResult {
+  const result = accessFailure(name, error);
   return result.kind === 'vanished' ? { ...result, remade: false } : result;
 }

@@ -1,6 +1,6 @@
 import { closeSync, constants, openSync, readdirSync, readSync, statSync } from 'node:fs';
 import { sortBytewise } from '../byte-order.ts';
-import type { DirectoryRead, FileRead, FileTree } from '../file-tree.ts';
+import type { DirectoryRead, FileRead, FileTree } from '../tree/file-tree.ts';
 import { readToEnd } from './bounded-read.ts';
 
 /** Kernel files of interest are far smaller than this; larger ones are read in several rounds. */

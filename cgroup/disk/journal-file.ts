@@ -1,7 +1,6 @@
-import type { JournalPort } from '../apply.ts';
+import type { JournalPort } from '../write/apply.ts';
 import {
   emptyJournal,
-  forgetPlaces,
   type Journal,
   type JournalReading,
   type JournalRecord,
@@ -10,12 +9,18 @@ import {
   printRecords,
   pruneJournal,
   recordWrites,
+  removeRecords,
   unusableJournal,
-} from '../journal.ts';
+} from '../write/journal.ts';
 import { readTextFile } from './bounded-read.ts';
-import { appendDurably, failureOf, replaceDurably } from './durable-file.ts';
-import { makeStateFolder, type StateFailure } from './state-folder.ts';
-import { errorCode, failureSentence } from './system-error.ts';
+import {
+  appendDurably,
+  failureOf,
+  makeStateDirectory,
+  replaceDurably,
+  type StateFailure,
+} from './state-files.ts';
+import { errorCode, systemErrorMessage } from './system-error.ts';
 
 export type JournalFileRead =
   | { readonly kind: 'read'; readonly reading: JournalReading }
@@ -48,7 +53,7 @@ export function readJournalFile(stateFolder: string): JournalFileRead {
     if (code === 'ENOENT') return { kind: 'missing' };
     return code === 'EISDIR'
       ? { kind: 'damaged', message: unusableJournal(file, 'it is a folder') }
-      : { kind: 'failed', code, message: failureSentence(file, code) };
+      : { kind: 'failed', code, message: systemErrorMessage(file, code) };
   }
 }
 
@@ -118,7 +123,7 @@ export function journalFile(
 
   async function replace(next: Journal): Promise<StateFailure | undefined> {
     const failure =
-      makeStateFolder(stateFolder) ??
+      makeStateDirectory(stateFolder) ??
       (await failureOf(path, () => replaceDurably(stateFolder, path, printJournal(next))));
     if (failure === undefined) {
       repeats = 0;
@@ -141,7 +146,7 @@ export function journalFile(
   }
 
   async function forget(keys: ReadonlySet<string>): Promise<StateFailure | undefined> {
-    const next = forgetPlaces(journal, keys);
+    const next = removeRecords(journal, keys);
     const isSame = next.records.size === journal.records.size;
     return isSame && onDisk !== 'outdated' ? undefined : await replace(next);
   }

@@ -11,10 +11,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
-import { type Holder, lockPath, readHolder } from './lock-holder.ts';
-import { isRunning, ownIdentity } from './process-identity.ts';
-import { makeStateFolder, type StateFailure, stateFailure } from './state-folder.ts';
-import { errorCode, takesNothing } from './system-error.ts';
+import { isRunning, type LockOwner, lockPath, ownIdentity, readLockOwner } from './lock-owner.ts';
+import { makeStateDirectory, type StateFailure, stateFailure } from './state-files.ts';
+import { errorCode, isFullOrReadOnly } from './system-error.ts';
 
 export type Lock =
   /** `isOurs`: whether it still is, since somebody can remove the folder that it lies in. */
@@ -33,14 +32,14 @@ const ATTEMPTS = 8;
  * half-written. A lock whose holder is gone is taken over. Where the filesystem takes no new file, a living holder's lock that
  * is there all the same makes it busy; `failed` with such a code then says that no holder is known.
  */
-export function takeLock(stateFolder: string, command: string, nowMs: number, listen?: string): Lock {
-  const failure = makeStateFolder(stateFolder);
+export function acquireLock(stateFolder: string, command: string, nowMs: number, listen?: string): Lock {
+  const failure = makeStateDirectory(stateFolder);
   if (failure !== undefined) {
     return { kind: 'failed', ...failure };
   }
   const path = lockPath(stateFolder);
   const lock = takeOnDisk(path, command, nowMs, listen);
-  if (lock.kind !== 'failed' || !takesNothing(lock.code)) return lock;
+  if (lock.kind !== 'failed' || !isFullOrReadOnly(lock.code)) return lock;
   let other: Lock | undefined;
   const unread = stateFailure(path, () => {
     other = heldByOther(path);
@@ -49,7 +48,7 @@ export function takeLock(stateFolder: string, command: string, nowMs: number, li
 }
 
 function takeOnDisk(path: string, command: string, nowMs: number, listen?: string): Lock {
-  const holder: Holder = {
+  const holder: LockOwner = {
     ...ownIdentity(),
     command,
     since: new Date(nowMs).toISOString(),
@@ -72,7 +71,7 @@ function takeOnDisk(path: string, command: string, nowMs: number, listen?: strin
 
 /** The lock of somebody who may live, looked at and not taken; undefined where there is none. */
 function heldByOther(path: string): Lock | undefined {
-  const seen = readHolder(path);
+  const seen = readLockOwner(path);
   if (seen === 'missing') return undefined;
   if (seen === 'damaged') return { kind: 'busy', message: damagedSentence(path) };
   const state = isRunning(seen);
@@ -97,7 +96,7 @@ function takeWith(taking: Taking, depth: number): Lock {
         },
       };
     }
-    const seen = readHolder(taking.path);
+    const seen = readLockOwner(taking.path);
     if (seen === 'damaged') {
       return { kind: 'busy', message: damagedSentence(taking.path) };
     }
@@ -120,13 +119,13 @@ function takeWith(taking: Taking, depth: number): Lock {
  * the faster: so a taker first takes a lock on taking over (in the same way), and under it looks again whether the lock is
  * still the dead one's. Then nobody else changes it: the dead do not, and others cannot link over it.
  */
-function takeOver(taking: Taking, dead: Holder, depth: number): Lock | undefined {
+function takeOver(taking: Taking, dead: LockOwner, depth: number): Lock | undefined {
   const guard = takeWith({ ...taking, path: `${taking.path}.takeover` }, depth + 1);
   if (guard.kind !== 'held') {
     return guard;
   }
   try {
-    const seen = readHolder(taking.path);
+    const seen = readLockOwner(taking.path);
     if (typeof seen !== 'string' && seen.token === dead.token) {
       const copy = `${taking.own}.over`;
       linkSync(taking.own, copy);
@@ -153,7 +152,7 @@ function removeLeftovers(path: string): void {
   stateFailure(path, () => {
     const folder = dirname(path);
     for (const name of readdirSync(folder).filter((one) => OWN_FILE.test(one))) {
-      const seen = readHolder(`${folder}/${name}`);
+      const seen = readLockOwner(`${folder}/${name}`);
       if (typeof seen !== 'string' && isRunning(seen) === 'gone')
         rmSync(`${folder}/${name}`, { force: true });
     }
@@ -182,7 +181,7 @@ function release(taking: Taking): void {
 }
 
 function isTakers({ path, token }: Taking): boolean {
-  const seen = readHolder(path);
+  const seen = readLockOwner(path);
   return typeof seen !== 'string' && seen.token === token;
 }
 
@@ -190,7 +189,7 @@ function damagedSentence(path: string): string {
   return `${path}: this lock cannot be read; remove it if no nodeqos runs`;
 }
 
-function busySentence(path: string, holder: Holder, state: 'running' | 'gone' | 'unknown'): string {
+function busySentence(path: string, holder: LockOwner, state: 'running' | 'gone' | 'unknown'): string {
   const who = `nodeqos ${holder.command} (PID ${holder.pid}) has written here since ${holder.since}`;
   const doubt =
     state === 'unknown'

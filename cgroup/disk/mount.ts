@@ -1,7 +1,8 @@
 import { constants, statfsSync } from 'node:fs';
 import { type Parsed, parsed, refused } from '../../config/result.ts';
+import type { LimitFailure, LimitVanished } from '../tree/limit-port.ts';
 import { SYSTEM_CALLS, type SystemCalls } from './system-calls.ts';
-import { errorCode, failureSentence } from './system-error.ts';
+import { errorCode, systemErrorMessage } from './system-error.ts';
 
 /** f_type of cgroup2 (linux/magic.h: CGROUP2_SUPER_MAGIC). */
 const CGROUP2_MAGIC = 0x63677270;
@@ -34,7 +35,7 @@ export function openMount(path: string, isFake: boolean, calls: SystemCalls = SY
     }
     return parsed({ path, fd, device: calls.stat(fd).device, isCgroup2, calls });
   } catch (error) {
-    return refused(failureSentence(path, errorCode(error)));
+    return refused(systemErrorMessage(path, errorCode(error)));
   }
 }
 
@@ -44,11 +45,11 @@ export function closeMount(mount: Mount): void {
 }
 
 /** Why a place below a mount was not opened, as a sentence. */
-export class PlaceError extends Error {}
+export class UnsafePathError extends Error {}
 
 /**
  * Opens the folder of a cgroup component by component, each below the one before by its handle and never through a symbolic
- * link, so that no rename or link made meanwhile leads out of the mount. Throws PlaceError or the system's error.
+ * link, so that no rename or link made meanwhile leads out of the mount. Throws UnsafePathError or the system's error.
  */
 export function openCgroup(mount: Mount, cgroup: string): { readonly fd: number; readonly inode: bigint } {
   const { calls } = mount;
@@ -61,7 +62,7 @@ export function openCgroup(mount: Mount, cgroup: string): { readonly fd: number;
       fd = next;
       const stat = calls.stat(fd);
       if (stat.device !== mount.device) {
-        throw new PlaceError('the cgroup leads to another filesystem; it is left alone');
+        throw new UnsafePathError('the cgroup leads to another filesystem; it is left alone');
       }
       inode = stat.inode;
     }
@@ -88,10 +89,27 @@ export function openFileIn(mount: Mount, folder: number, file: string, flags: nu
   try {
     const stat = calls.stat(named);
     if (!stat.isFile || stat.links > 1n || stat.device !== mount.device) {
-      throw new PlaceError('this is not a plain file of the mount; it is left alone');
+      throw new UnsafePathError('this is not a plain file of the mount; it is left alone');
     }
     return calls.open(`/proc/self/fd/${named}`, flags);
   } finally {
     calls.close(named);
   }
+}
+
+/** What the system, or a place that was not opened, had against something with a file of a cgroup. */
+export function accessFailure(name: string, error: unknown): LimitVanished | LimitFailure {
+  if (error instanceof UnsafePathError) {
+    return failed('EXDEV', `${name}: ${error.message}`);
+  }
+  const code = errorCode(error);
+  // ENODEV is what an open file of a removed cgroup says.
+  return code === 'ENOENT' || code === 'ENODEV'
+    ? { kind: 'vanished', error: `${name} is gone` }
+    : failed(code, systemErrorMessage(name, code));
+}
+
+/** A failure with a code and a sentence. */
+export function failed(code: string, error: string): LimitFailure {
+  return { kind: 'failed', code, error };
 }

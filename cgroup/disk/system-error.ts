@@ -32,11 +32,11 @@ const REASONS: Readonly<Record<string, string>> = {
 };
 
 /** Codes of a filesystem that takes nothing new, while what is there can be read. */
-export function takesNothing(code: string): boolean {
+export function isFullOrReadOnly(code: string): boolean {
   return code === 'ENOSPC' || code === 'EDQUOT' || code === 'EROFS';
 }
 
 /** What a person should know of a failed call on `path`, by the system's code. */
-export function failureSentence(path: string, code: string): string {
+export function systemErrorMessage(path: string, code: string): string {
   return `${path}: ${REASONS[code] ?? code}`;
 }

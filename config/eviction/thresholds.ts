@@ -1,10 +1,11 @@
-import type { Fault } from '../fault.ts';
+import type { Fault } from '../finding.ts';
 import { parseDuration } from '../numbers/duration.ts';
-import { type Parsed, refused } from '../result.ts';
+import { parsePercent } from '../numbers/percent.ts';
+import { parseQuantity, quantityToInteger } from '../numbers/quantity.ts';
+import { type Parsed, parsed, refused } from '../result.ts';
 import { type Amount, isSignal, SIGNALS, type Signal, type Threshold } from '../signal.ts';
-import type { KeyPath } from '../text/place.ts';
 import { asRecord, type PlainRecord, type PlainValue } from '../text/plain-value.ts';
-import { readAmount, readReclaim } from './amount.ts';
+import type { KeyPath } from '../text/position.ts';
 
 /** The four maps that state thresholds; a map that is absent or of a wrong type states nothing. */
 export interface ThresholdMaps {
@@ -172,4 +173,117 @@ function warnAboutIdleEntries(context: Context): void {
       context.warnings.push({ path: [...paths.minimumReclaim, signal], message });
     }
   }
+}
+
+/** A threshold's amount, and what is odd about it. `amount` is null where the statement turns the threshold off. */
+export interface StatedAmount {
+  readonly amount: Amount | null;
+  readonly warning?: string;
+}
+
+/**
+ * Reads what a threshold is compared with (eviction: parseThresholdStatement). Exactly "0%" and "100%" turn it off; other
+ * spellings of the two numbers do not, and are never or always met. An amount must be above 0.
+ */
+export function readAmount(text: string): Parsed<StatedAmount> {
+  if (text === '0%' || text === '100%') {
+    return parsed({ amount: null });
+  }
+  if (text.endsWith('%')) {
+    return readShare(text);
+  }
+  const quantity = parseQuantity(text);
+  if (!quantity.ok) {
+    return quantity;
+  }
+  return quantity.value.unscaled > 0n
+    ? parsed({ amount: { quantity: quantityToInteger(quantity.value) } })
+    : refused(`a threshold must be above 0, and ${text} is not; to turn it off write "0%"`);
+}
+
+function readShare(text: string): Parsed<StatedAmount> {
+  const share = parsePercent(text);
+  if (!share.ok) {
+    return share;
+  }
+  if (share.value < 0 || share.value > 1) {
+    return refused(`a threshold must be from 0% to 100%, and ${text} is not`);
+  }
+  const amount = { percentage: share.value };
+  switch (share.value) {
+    case 0:
+      return parsed({
+        amount,
+        warning: `${text} is a threshold that is never met; to turn it off write "0%"`,
+      });
+    case 1:
+      return parsed({
+        amount,
+        warning: `${text} is a threshold that is always met; to turn it off write "100%"`,
+      });
+    default:
+      return parsed({ amount });
+  }
+}
+
+/** Reads a minimum reclaim: 0 or more as an amount, above 0% as a share, which has no upper bound. */
+export function readReclaim(text: string): Parsed<Amount> {
+  if (text.endsWith('%')) {
+    const share = parsePercent(text);
+    return share.ok && share.value <= 0
+      ? refused(
+          `a minimum reclaim in percent must be above 0%, and ${text} is not; for none write "0" or remove it`,
+        )
+      : withPercentage(share);
+  }
+  const quantity = parseQuantity(text);
+  if (!quantity.ok) {
+    return quantity;
+  }
+  return quantity.value.unscaled < 0n
+    ? refused(`a minimum reclaim must not be negative, and ${text} is; for none write "0"`)
+    : parsed({ quantity: quantityToInteger(quantity.value) });
+}
+
+function withPercentage(share: Parsed<number>): Parsed<Amount> {
+  return share.ok ? parsed({ percentage: share.value }) : share;
+}
+
+/**
+ * The copies on allocatableMemory.available of every hard memory.available threshold, which the kubelet adds where it
+ * enforces allocatable on pods (eviction: addAllocatableThresholds). A soft one with a grace of 0s is hard by then.
+ */
+export function allocatableCopies(thresholds: readonly Threshold[]): readonly Threshold[] {
+  return thresholds
+    .filter(({ signal, type }) => signal === 'memory.available' && type === 'hard')
+    .map((threshold) => ({
+      ...threshold,
+      id: threshold.id.replace('memory.available', 'allocatableMemory.available'),
+      signal: 'allocatableMemory.available',
+      derived: true,
+    }));
+}
+
+/** By signal, hard before soft, amounts before percentages, then by size; a total order over what can be told apart. */
+export function sortThresholds(thresholds: readonly Threshold[]): readonly Threshold[] {
+  return thresholds.toSorted(
+    (a, b) =>
+      compare(a.signal, b.signal) ||
+      compare(a.type, b.type) ||
+      compareAmounts(a.value, b.value) ||
+      a.gracePeriodMs - b.gracePeriodMs ||
+      Number(a.derived) - Number(b.derived) ||
+      compare(a.id, b.id),
+  );
+}
+
+function compareAmounts(a: Amount, b: Amount): number {
+  if ('quantity' in a) {
+    return 'quantity' in b ? compare(a.quantity, b.quantity) : -1;
+  }
+  return 'quantity' in b ? 1 : a.percentage - b.percentage;
+}
+
+function compare<T extends string | bigint>(a: T, b: T): number {
+  return a < b ? -1 : Number(a > b);
 }

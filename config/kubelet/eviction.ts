@@ -1,10 +1,15 @@
-import { allocatableCopies, sortThresholds } from '../eviction/threshold-order.ts';
-import { readThresholds, type ThresholdPaths, type ThresholdReading } from '../eviction/thresholds.ts';
-import type { Fault } from '../fault.ts';
+import {
+  allocatableCopies,
+  readThresholds,
+  sortThresholds,
+  type ThresholdPaths,
+  type ThresholdReading,
+} from '../eviction/thresholds.ts';
+import type { Fault } from '../finding.ts';
 import type { Amount, Threshold } from '../signal.ts';
 import { isRecord, type PlainRecord } from '../text/plain-value.ts';
-import { enforcedKeys } from './allocatable-rules.ts';
 import { DEFAULT_EVICTION_HARD } from './defaults.ts';
+import { enforcedKeys } from './rules.ts';
 
 const PATHS: ThresholdPaths = {
   hard: ['evictionHard'],

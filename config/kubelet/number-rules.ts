@@ -1,4 +1,4 @@
-import type { Fault } from '../fault.ts';
+import type { Fault } from '../finding.ts';
 import { parseDuration } from '../numbers/duration.ts';
 import type { PlainRecord, PlainValue } from '../text/plain-value.ts';
 

@@ -1,16 +1,12 @@
-import type { Fault } from '../fault.ts';
-import type { Finding, TextFile } from '../finding.ts';
-import { mergePatch } from '../merge-patch.ts';
+import type { Fault, Finding, TextFile } from '../finding.ts';
 import { parseDuration } from '../numbers/duration.ts';
-import { findingIn, readSource, type Source, sortFindings } from '../source.ts';
-import { formatPath } from '../text/place.ts';
+import { findingIn, mergePatch, readSource, type Source, sortFindings } from '../source.ts';
 import { asInteger, asList, asRecord, asString, type PlainRecord, valueAt } from '../text/plain-value.ts';
-import { enforcedKeys } from './allocatable-rules.ts';
+import { formatPath } from '../text/position.ts';
 import { isZero, withDefaults } from './defaults.ts';
 import { readEviction } from './eviction.ts';
 import { KUBELET_FIELDS } from './fields.ts';
-import { readReserved } from './reserved.ts';
-import { checkRules, statedGate } from './rules.ts';
+import { checkRules, enforcedKeys, readReserved, statedGate } from './rules.ts';
 import type { KubeletSettings } from './settings.ts';
 import { checkShape } from './shape.ts';
 

@@ -1,8 +1,8 @@
-import type { Fault } from '../fault.ts';
+import type { Fault } from '../finding.ts';
 import { parseDuration } from '../numbers/duration.ts';
 import { parseQuantity } from '../numbers/quantity.ts';
-import { formatPath, type KeyPath } from '../text/place.ts';
 import { isList, isRecord, type PlainValue, typeName } from '../text/plain-value.ts';
+import { formatPath, type KeyPath } from '../text/position.ts';
 import type { Fields, FieldType } from './field-type.ts';
 
 export interface Shape {

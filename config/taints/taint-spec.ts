@@ -1,6 +1,5 @@
 import { type Parsed, parsed, refused } from '../result.ts';
-import { labelValueFault, qualifiedNameFault } from './label-syntax.ts';
-import { TAINT_EFFECTS, type Taint } from './taint.ts';
+import { labelValueFault, qualifiedNameFault, TAINT_EFFECTS, type Taint } from './taint.ts';
 
 /** Which taints are to be taken away: those of the key, or the one of key and effect. */
 export interface TaintRemoval {

@@ -2,22 +2,22 @@ import type { Finding, TextFile } from '../finding.ts';
 import { isJsonTooDeep } from './json-list.ts';
 import { type JsonScan, scanJson } from './json-scan.ts';
 import { MAX_YAML_BYTES, startsLikeJson } from './limits.ts';
+import type { PlainValue } from './plain-value.ts';
 import {
   DEEPEST_LEVEL,
   type DuplicateKey,
   isDeeperThan,
   type KeyPath,
-  type Place,
-  type PlaceNode,
-  placeAt,
+  type Position,
+  type PositionNode,
+  positionAt,
   type StructuredDocument,
   TOO_DEEP,
-} from './place.ts';
-import type { PlainValue } from './plain-value.ts';
+} from './position.ts';
 import { readYamlDocuments } from './yaml.ts';
 import { splitDocuments } from './yaml-split.ts';
 
-export type { KeyPath, StructuredDocument } from './place.ts';
+export type { KeyPath, StructuredDocument } from './position.ts';
 
 /** The documents of a file, or the one thing that is wrong with its text. */
 export type DocumentsReading =
@@ -59,7 +59,7 @@ export function readDocuments(input: TextFile): DocumentsReading {
 
 /** The first document of a file, where there is any, and the line at which something follows it. */
 export type FirstDocumentReading =
-  | { readonly document: StructuredDocument | undefined; readonly followedAt?: Place }
+  | { readonly document: StructuredDocument | undefined; readonly followedAt?: Position }
   | { readonly finding: Finding };
 
 /** Blanks, comments and at most a marker: what makes no document. */
@@ -119,27 +119,27 @@ function jsonDocument(text: string, value: PlainValue): StructuredDocument {
     value,
     placeOf: (path) => placeIn(look()?.root, path, text),
     get duplicates(): readonly DuplicateKey[] {
-      return (look()?.duplicates ?? []).map(({ path, offset }) => ({ path, ...placeAt(text, offset) }));
+      return (look()?.duplicates ?? []).map(({ path, offset }) => ({ path, ...positionAt(text, offset) }));
     },
   };
 }
 
-function placeIn(root: PlaceNode | undefined, path: KeyPath, text: string): Place | undefined {
+function placeIn(root: PositionNode | undefined, path: KeyPath, text: string): Position | undefined {
   let node = root;
   for (const part of path) {
     node = node?.children.get(part);
   }
-  return node === undefined ? undefined : placeAt(text, node.offset);
+  return node === undefined ? undefined : positionAt(text, node.offset);
 }
 
-function controlCharacter(text: string): (Place & { message: string }) | undefined {
+function controlCharacter(text: string): (Position & { message: string }) | undefined {
   const offset = text.search(/[\u0000-\u0008\u000b\u000c\u000e-\u001f\u007f]/);
   if (offset === -1) {
     return undefined;
   }
   const code = text.charCodeAt(offset).toString(16).toUpperCase().padStart(4, '0');
   return {
-    ...placeAt(text, offset),
+    ...positionAt(text, offset),
     message: `holds the control character U+${code}, so it is neither YAML nor JSON; give a text file`,
   };
 }

@@ -1,4 +1,4 @@
-import { DEEPEST_LEVEL } from './place.ts';
+import { DEEPEST_LEVEL } from './position.ts';
 
 const BATCH_BYTES = 32 * 1024;
 

@@ -1,5 +1,5 @@
-import { DEEPEST_LEVEL } from './place.ts';
 import { asList, asRecord, type PlainRecord, valueAt } from './plain-value.ts';
+import { DEEPEST_LEVEL } from './position.ts';
 
 /** A JSON map with a list of items, taken apart: what is beside the items, and the text of each. */
 export interface JsonListPieces {

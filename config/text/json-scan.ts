@@ -1,10 +1,10 @@
-import type { KeyPath, PlaceNode } from './place.ts';
 import type { PlainValue } from './plain-value.ts';
+import type { KeyPath, PositionNode } from './position.ts';
 
 export interface JsonScan {
   readonly value: PlainValue;
   /** Only where places were asked for. */
-  readonly root: PlaceNode | undefined;
+  readonly root: PositionNode | undefined;
   /** Keys that a map holds more than once, each with the offset of the later one. */
   readonly duplicates: readonly { readonly path: KeyPath; readonly offset: number }[];
 }
@@ -12,7 +12,7 @@ export interface JsonScan {
 /** A list or map that is being read: where its values go, and the key that a value is awaited for. */
 interface Frame {
   readonly target: PlainValue[] | Record<string, PlainValue>;
-  readonly node: PlaceNode | undefined;
+  readonly node: PositionNode | undefined;
   /** Absent for the frame around the whole document. */
   readonly path: KeyPath | undefined;
   key: string | undefined;
@@ -82,7 +82,7 @@ function emptyRecord(): Record<string, PlainValue> {
   return Object.create(null) as Record<string, PlainValue>;
 }
 
-function placeNode(offset: number): PlaceNode {
+function placeNode(offset: number): PositionNode {
   return { offset, children: new Map() };
 }
 

@@ -11,15 +11,15 @@ import {
   type YAMLError,
 } from 'yaml';
 import type { Finding, TextFile } from '../finding.ts';
+import { asList, asRecord, type PlainValue } from './plain-value.ts';
 import {
   DEEPEST_LEVEL,
   type KeyPath,
-  placeAt,
+  positionAt,
   type StructuredDocument,
   TOO_DEEP,
-  withoutPlaces,
-} from './place.ts';
-import { asList, asRecord, type PlainValue } from './plain-value.ts';
+  withoutPositions,
+} from './position.ts';
 import { type ListPieces, type Piece, splitDocuments, splitItems } from './yaml-split.ts';
 import { keyText, YamlFault, YamlWalk } from './yaml-walk.ts';
 
@@ -48,7 +48,7 @@ export function readYamlDocuments(input: TextFile): Reading {
     if ('finding' in reading) {
       return reading;
     }
-    documents.push(...reading.documents.map(({ value }) => withoutPlaces(value)));
+    documents.push(...reading.documents.map(({ value }) => withoutPositions(value)));
   }
   return { documents };
 }
@@ -67,7 +67,7 @@ function readList(file: string, { frame, groups }: ListPieces): Reading {
     for (const item of asList(reading.documents[0]?.value) ?? []) items.push(item);
   }
   const record = asRecord(around.documents[0]?.value) ?? {};
-  return { documents: [withoutPlaces({ ...record, items })] };
+  return { documents: [withoutPositions({ ...record, items })] };
 }
 
 function readPiece(file: string, { text, linesBefore }: Piece): Reading {
@@ -104,7 +104,7 @@ function readWhole(input: TextFile): Reading {
     const document = yamlDocument(node.contents, input.text);
     if (document instanceof YamlFault) {
       const message = document.message;
-      return { finding: { file: input.file, ...placeAt(input.text, document.offset), path: '', message } };
+      return { finding: { file: input.file, ...positionAt(input.text, document.offset), path: '', message } };
     }
     documents.push(document);
   }
@@ -139,7 +139,7 @@ function syntaxFinding(input: TextFile, error: YAMLError): Finding {
     return { file: input.file, path: '', message: TOO_DEEP };
   }
   const message = `is not YAML: ${withoutSource(error)}; mend this line or the one before it`;
-  return { file: input.file, ...placeAt(input.text, error.pos[0]), path: '', message };
+  return { file: input.file, ...positionAt(input.text, error.pos[0]), path: '', message };
 }
 
 function yamlDocument(contents: Node | null, text: string): StructuredDocument | YamlFault {
@@ -152,9 +152,9 @@ function yamlDocument(contents: Node | null, text: string): StructuredDocument |
     value,
     placeOf: (path) => {
       const offset = offsetOf(contents, path, walk);
-      return offset === undefined ? undefined : placeAt(text, offset);
+      return offset === undefined ? undefined : positionAt(text, offset);
     },
-    duplicates: walk.duplicates.map(({ path, offset }) => ({ path, ...placeAt(text, offset) })),
+    duplicates: walk.duplicates.map(({ path, offset }) => ({ path, ...positionAt(text, offset) })),
   };
 }
 

@@ -1,7 +1,7 @@
-import { COMMON_OPTIONS, type CommandFacts, type OptionFacts } from './command-tree.ts';
+import { COMMON_OPTIONS, type CommandDescription, type OptionDescription } from './command-tree.ts';
 
 /** The completion for bash, which bash-completion loads; it calls nothing of bash-completion's. */
-export function bashCompletion(tree: readonly CommandFacts[]): string {
+export function bashCompletion(tree: readonly CommandDescription[]): string {
   const names = tree.map(({ name }) => name);
   return `# bash completion for nodeqos(8), made from its own commands and options
 
@@ -73,15 +73,15 @@ complete -F _nodeqos nodeqos
 `;
 }
 
-function dashed(options: readonly OptionFacts[]): string {
+function dashed(options: readonly OptionDescription[]): string {
   return options.flatMap(spellings).join(' ');
 }
 
-function spellings({ name, letter }: OptionFacts): readonly string[] {
+function spellings({ name, letter }: OptionDescription): readonly string[] {
   return [`--${name}`, ...(letter === undefined ? [] : [`-${letter}`])];
 }
 
-function valueCases(command: CommandFacts): readonly string[] {
+function valueCases(command: CommandDescription): readonly string[] {
   return command.options.flatMap((option) => {
     if (option.value === undefined) return [];
     const patterns = spellings(option).map((spelling) => `'${command.name} ${spelling}'`);
@@ -90,6 +90,6 @@ function valueCases(command: CommandFacts): readonly string[] {
   });
 }
 
-function argumentCases(command: CommandFacts): readonly string[] {
+function argumentCases(command: CommandDescription): readonly string[] {
   return command.arguments.slice(0, 1).map(({ kind }) => `    ${command.name}) echo '@${kind}' ;;`);
 }

@@ -5,7 +5,7 @@ import { commands } from '../../agent/cli/program.ts';
 export type ValueKind = 'file' | 'folder' | 'text';
 
 /** One option as a person writes it. */
-export interface OptionFacts {
+export interface OptionDescription {
   /** Without dashes. */
   readonly name: string;
   readonly letter?: string;
@@ -17,17 +17,17 @@ export interface OptionFacts {
 }
 
 /** What stands after the command without dashes. */
-export interface ArgumentFacts {
+export interface ArgumentDescription {
   readonly name: string;
   readonly describe: string;
   readonly kind: ValueKind;
 }
 
-export interface CommandFacts {
+export interface CommandDescription {
   readonly name: string;
   readonly summary: string;
-  readonly arguments: readonly ArgumentFacts[];
-  readonly options: readonly OptionFacts[];
+  readonly arguments: readonly ArgumentDescription[];
+  readonly options: readonly OptionDescription[];
 }
 
 /** The values that are places on disk; a test holds that each option with a value is either here or known to be none. */
@@ -49,13 +49,13 @@ const FOLDERS: readonly string[] = ['kubelet-config-dir', 'cgroup-root', 'dir'];
 const EITHER: readonly string[] = ['root', 'pod'];
 
 /** What every command takes. */
-export const COMMON_OPTIONS: readonly OptionFacts[] = [
+export const COMMON_OPTIONS: readonly OptionDescription[] = [
   { name: 'help', letter: 'h', describe: 'Show help', isRequired: false },
   { name: 'version', describe: 'Show version number', isRequired: false },
 ];
 
 /** The whole command line as data: the program's own commands and options, in the order of its help. */
-export function commandTree(): readonly CommandFacts[] {
+export function commandTree(): readonly CommandDescription[] {
   return commands().map(({ signature, summary, positionals, options }) => ({
     name: signature.split(' ', 1)[0] ?? signature,
     summary,
@@ -68,7 +68,7 @@ export function commandTree(): readonly CommandFacts[] {
   }));
 }
 
-function optionFacts(name: string, option: Options): OptionFacts {
+function optionFacts(name: string, option: Options): OptionDescription {
   const { alias, describe = '', type, choices = [], demandOption } = option;
   const byDefault: unknown = option.default;
   const letter = typeof alias === 'string' && alias.length === 1 ? alias : undefined;

@@ -1,7 +1,7 @@
-import { COMMON_OPTIONS, type CommandFacts, type OptionFacts } from './command-tree.ts';
+import { COMMON_OPTIONS, type CommandDescription, type OptionDescription } from './command-tree.ts';
 
 /** The completion for fish. */
-export function fishCompletion(tree: readonly CommandFacts[]): string {
+export function fishCompletion(tree: readonly CommandDescription[]): string {
   return [
     '# fish completion for nodeqos(8), made from its own commands and options',
     'complete -c nodeqos -f',
@@ -11,7 +11,7 @@ export function fishCompletion(tree: readonly CommandFacts[]): string {
   ].join('\n');
 }
 
-function commandLines(command: CommandFacts): readonly string[] {
+function commandLines(command: CommandDescription): readonly string[] {
   const within = `complete -c nodeqos -n '__fish_seen_subcommand_from ${command.name}'`;
   const takesFile = command.arguments.some(({ kind }) => kind === 'file');
   return [
@@ -21,12 +21,12 @@ function commandLines(command: CommandFacts): readonly string[] {
   ];
 }
 
-function optionWords({ name, letter, describe, value }: OptionFacts): string {
+function optionWords({ name, letter, describe, value }: OptionDescription): string {
   const spelling = ` -l ${name}${letter === undefined ? '' : ` -s ${letter}`}`;
   return `${spelling}${valueWords(value)} -d ${quoted(describe)}`;
 }
 
-function valueWords(value: OptionFacts['value']): string {
+function valueWords(value: OptionDescription['value']): string {
   if (value === undefined) return '';
   if (value.choices.length > 0) return ` -x -a ${quoted(value.choices.join(' '))}`;
   if (value.kind === 'folder') return " -x -a '(__fish_complete_directories)'";

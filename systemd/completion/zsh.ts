@@ -1,9 +1,14 @@
-import { COMMON_OPTIONS, type CommandFacts, type OptionFacts, type ValueKind } from './command-tree.ts';
+import {
+  COMMON_OPTIONS,
+  type CommandDescription,
+  type OptionDescription,
+  type ValueKind,
+} from './command-tree.ts';
 
 const ACTIONS: Readonly<Record<ValueKind, string>> = { file: '_files', folder: '_files -/', text: '' };
 
 /** The completion for zsh, by _arguments (zshcompsys(1)). */
-export function zshCompletion(tree: readonly CommandFacts[]): string {
+export function zshCompletion(tree: readonly CommandDescription[]): string {
   return `#compdef nodeqos
 # Made from the program's own commands and options.
 
@@ -27,7 +32,7 @@ esac
 `;
 }
 
-function commandCase(command: CommandFacts): string {
+function commandCase(command: CommandDescription): string {
   const specs = [
     ...command.options.flatMap(optionSpecs),
     ...COMMON_OPTIONS.flatMap(aloneSpecs),
@@ -40,13 +45,13 @@ ${specs.map((spec) => `          ${spec}`).join(' \\\n')}
 }
 
 /** An option that ends the line: nothing else makes sense beside it. */
-function aloneSpecs({ name, letter, describe }: OptionFacts): readonly string[] {
+function aloneSpecs({ name, letter, describe }: OptionDescription): readonly string[] {
   return [`--${name}`, ...(letter === undefined ? [] : [`-${letter}`])].map((spelling) =>
     quoted(`(- *)${spelling}[${inBrackets(describe)}]`),
   );
 }
 
-function optionSpecs({ name, letter, describe, value }: OptionFacts): readonly string[] {
+function optionSpecs({ name, letter, describe, value }: OptionDescription): readonly string[] {
   const both = letter === undefined ? '' : `(--${name} -${letter})`;
   const choices = value?.choices ?? [];
   const action = choices.length > 0 ? `(${choices.join(' ')})` : ACTIONS[value?.kind ?? 'text'];

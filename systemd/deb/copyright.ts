@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import type { BundledLibrary } from './bundled-libraries.ts';
+import type { BundledLibrary } from './bundle.ts';
 
 const APACHE = '/usr/share/common-licenses/Apache-2.0';
 /** The licence of Node.js with those of all that is in it: 150 KB, so it is a file of its own. */

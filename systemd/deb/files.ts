@@ -6,7 +6,7 @@ import { fishCompletion } from '../completion/fish.ts';
 import { zshCompletion } from '../completion/zsh.ts';
 import { manPages } from '../man/pages.ts';
 import type { Edition } from '../man/roff.ts';
-import type { BundledLibrary } from './bundled-libraries.ts';
+import type { BundledLibrary } from './bundle.ts';
 import { copyrightText, NODE_NOTICES } from './copyright.ts';
 import { dataFile, type PackagedFile, programFile } from './packaged-file.ts';
 import type { NodeRuntime } from './runtime.ts';

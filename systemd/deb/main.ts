@@ -3,12 +3,10 @@ import { resolve } from 'node:path';
 import { type BuildRequest, runBuild } from '../build-command.ts';
 import type { Architecture } from './architecture.ts';
 import { COMPRESSIONS, type Compression, writeArchive } from './archive.ts';
-import { builtBundle } from './bundle.ts';
-import { bundledLibraries, libraryAt } from './bundled-libraries.ts';
-import { newestEntry } from './changelog.ts';
+import { builtBundle, bundledLibraries, libraryAt } from './bundle.ts';
 import { completionFiles, documentationFiles, manFiles, programFiles, sourceFiles } from './files.ts';
 import { nodeRuntime, runtimeFiles } from './runtime.ts';
-import { versionOfSources } from './version.ts';
+import { newestEntry, packageVersion } from './version.ts';
 
 const HELP = `npm run package -- [options]
 
@@ -31,7 +29,7 @@ export async function main(argv: readonly string[]): Promise<number> {
 function buildPackage(architecture: Architecture, request: BuildRequest<Compression>): string {
   const changelog = readFileSync('systemd/deb/changelog', 'utf8');
   const newest = newestEntry(changelog);
-  const version = request.version ?? versionOfSources();
+  const version = request.version ?? packageVersion();
   if (request.version === undefined && newest.version !== version) {
     throw new Error(`systemd/deb/changelog ends with ${newest.version}, and package.json has ${version}`);
   }

@@ -19,7 +19,7 @@ export function linkEntry(path: string, target: string): LayerEntry {
 }
 
 /** A folder; those above a file need not be named. */
-export function folderEntry(path: string, mode = 0o755): LayerEntry {
+export function directoryEntry(path: string, mode = 0o755): LayerEntry {
   return { kind: 'folder', path, mode };
 }
 
@@ -63,7 +63,7 @@ function complete(entries: readonly LayerEntry[]): readonly LayerEntry[] {
     const parts = path.split('/');
     for (let depth = 1; depth < parts.length; depth += 1) {
       const folder = parts.slice(0, depth).join('/');
-      if (!found.has(folder)) found.set(folder, folderEntry(folder));
+      if (!found.has(folder)) found.set(folder, directoryEntry(folder));
     }
   }
   return [...found.values()].toSorted((a, b) => (a.path < b.path ? -1 : 1));

@@ -2,7 +2,7 @@ import { renameSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { type BuildRequest, runBuild } from '../build-command.ts';
 import type { Architecture } from '../deb/architecture.ts';
-import { versionOfSources } from '../deb/version.ts';
+import { packageVersion } from '../deb/version.ts';
 import { nodeqosImage } from './nodeqos-image.ts';
 import { LAYER_COMPRESSIONS, type LayerCompression, ociArchive } from './oci.ts';
 
@@ -28,7 +28,7 @@ async function buildImage(
   architecture: Architecture,
   request: BuildRequest<LayerCompression>,
 ): Promise<string> {
-  const version = request.version ?? versionOfSources();
+  const version = request.version ?? packageVersion();
   const archive = await ociArchive(nodeqosImage(architecture, version), request.compression);
   const out = resolve(request.out, `nodeqos-${version}-${architecture}.oci.tar`);
   const unfinished = `${out}.${process.pid}`;

@@ -1,14 +1,13 @@
 import { readFileSync } from 'node:fs';
 import type { Architecture } from '../deb/architecture.ts';
-import { builtBundle } from '../deb/bundle.ts';
-import { bundledLibraries, libraryAt } from '../deb/bundled-libraries.ts';
-import { newestEntry } from '../deb/changelog.ts';
+import { builtBundle, bundledLibraries, libraryAt } from '../deb/bundle.ts';
 import { copyrightText, NODE_NOTICES } from '../deb/copyright.ts';
 import { documentationFiles } from '../deb/files.ts';
 import type { PackagedFile } from '../deb/packaged-file.ts';
 import { nodeRuntime, runtimeFiles } from '../deb/runtime.ts';
+import { newestEntry } from '../deb/version.ts';
 import { debianFiles } from './debian.ts';
-import { fileEntry, folderEntry, type LayerEntry, linkEntry } from './layer.ts';
+import { directoryEntry, fileEntry, type LayerEntry, linkEntry } from './layer.ts';
 import type { Image } from './oci.ts';
 
 const PROGRAM = 'usr/lib/nodeqos';
@@ -57,8 +56,8 @@ export function nodeqosImage(architecture: Architecture, version: string): Image
         entries: [
           ...debian.entries,
           ...Object.entries(SYSTEM_FILES).map(([path, text]) => fileEntry(path, text)),
-          ...FOLDERS.map((path) => folderEntry(path)),
-          folderEntry('tmp', 0o1777),
+          ...FOLDERS.map((path) => directoryEntry(path)),
+          directoryEntry('tmp', 0o1777),
         ],
       },
       {

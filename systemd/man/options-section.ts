@@ -1,4 +1,8 @@
-import type { ArgumentFacts, CommandFacts, OptionFacts } from '../completion/command-tree.ts';
+import type {
+  ArgumentDescription,
+  CommandDescription,
+  OptionDescription,
+} from '../completion/command-tree.ts';
 import { roffText, taggedParagraph } from './roff.ts';
 
 /** What stands for a value where there is nothing to choose from. */
@@ -26,7 +30,7 @@ const VALUE_NAMES: Readonly<Record<string, string>> = {
 };
 
 /** How a command is called, for SYNOPSIS. */
-export function synopsis(command: CommandFacts): string {
+export function synopsis(command: CommandDescription): string {
   const required = command.options.filter(({ isRequired }) => isRequired);
   return [
     `.B nodeqos ${roffText(command.name)}`,
@@ -38,24 +42,24 @@ export function synopsis(command: CommandFacts): string {
 }
 
 /** A paragraph an option: its spellings, its value, what it does, what it can be, and its default. */
-export function optionParagraphs(options: readonly OptionFacts[]): string {
+export function optionParagraphs(options: readonly OptionDescription[]): string {
   return options.map((option) => taggedParagraph(optionTag(option), optionBody(option))).join('');
 }
 
 /** A paragraph an argument. */
-export function argumentParagraphs(list: readonly ArgumentFacts[]): string {
+export function argumentParagraphs(list: readonly ArgumentDescription[]): string {
   return list
     .map(({ name, describe }) => taggedParagraph(`.I ${roffText(name.toUpperCase())}`, sentence(describe)))
     .join('');
 }
 
-function optionTag(option: OptionFacts): string {
+function optionTag(option: OptionDescription): string {
   const letter = option.letter === undefined ? '' : `\\fB\\-${option.letter}\\fR, `;
   const value = option.value === undefined ? '' : ` \\fI${valueName(option)}\\fR`;
   return `${letter}\\fB${spelling(option)}\\fR${value}`;
 }
 
-function optionBody(option: OptionFacts): string {
+function optionBody(option: OptionDescription): string {
   const [, text = '', inText] = /^(.*?)(?: \[default: (.*)\])?$/s.exec(option.describe) ?? [];
   const choices = option.value?.choices ?? [];
   const byDefault = inText ?? option.default;
@@ -75,10 +79,10 @@ function sentence(text: string): string {
   return `${roffText(text)}.`;
 }
 
-function spelling({ name }: OptionFacts): string {
+function spelling({ name }: OptionDescription): string {
   return roffText(`--${name}`);
 }
 
-function valueName({ name, value }: OptionFacts): string {
+function valueName({ name, value }: OptionDescription): string {
   return VALUE_NAMES[name] ?? (value?.kind === 'file' ? 'FILE' : roffText(name.toUpperCase()));
 }

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { COMMON_OPTIONS, type CommandFacts, commandTree } from '../completion/command-tree.ts';
+import { COMMON_OPTIONS, type CommandDescription, commandTree } from '../completion/command-tree.ts';
 import { exitStatusParagraphs } from './exit-statuses.ts';
 import { argumentParagraphs, optionParagraphs, synopsis } from './options-section.ts';
 import { type Edition, roffText, taggedParagraph, titleLine } from './roff.ts';
@@ -44,7 +44,7 @@ export function manPages(edition: Edition): readonly ManPage[] {
   ];
 }
 
-function commandPage(command: CommandFacts, edition: Edition): ManPage {
+function commandPage(command: CommandDescription, edition: Edition): ManPage {
   const name = `nodeqos-${command.name}`;
   const given = [...command.options].sort((a, b) => Number(b.isRequired) - Number(a.isRequired));
   return {
@@ -63,7 +63,7 @@ function commandPage(command: CommandFacts, edition: Edition): ManPage {
   };
 }
 
-function commandParagraph({ name, summary }: CommandFacts): string {
+function commandParagraph({ name, summary }: CommandDescription): string {
   return taggedParagraph(
     `.B ${roffText(name)}`,
     `${roffText(summary)}.\nSee\n.BR ${roffText(`nodeqos-${name}`)} (8).`,

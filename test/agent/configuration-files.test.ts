@@ -7,7 +7,7 @@ import {
   type ConfigurationTexts,
   readKubeletFiles,
   readNodeQosFiles,
-} from '../../agent/observe/configuration-files.ts';
+} from '../../agent/observe/files/configuration-files.ts';
 import { diskTree } from '../../cgroup/disk/disk-tree.ts';
 
 let root: string;

@@ -1,13 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { roomCheck } from '../../agent/decide/doctor/room-check.ts';
-import { memoryRoom } from '../../agent/decide/memory-room.ts';
-import { readHiddenMemory } from '../../agent/observe/hidden-memory.ts';
-import { countingOwnPages } from '../../agent/observe/own-memory.ts';
-import type { NodeRoot } from '../../agent/observe/root.ts';
-import type { NodeEyes } from '../../agent/ports.ts';
-import { hard, readingsOf, soft } from '../fakes/eviction.ts';
-import { LiteralTree } from '../fakes/literal-tree.ts';
-import { MI } from '../fakes/ranking.ts';
+import { headroomCheck } from '../../agent/decide/doctor/pressure-checks.ts';
+import { memoryHeadroom } from '../../agent/decide/eviction/thresholds/memory-headroom.ts';
+import { countingOwnPages, readHiddenMemory } from '../../agent/observe/node/own-memory.ts';
+import type { NodeRoot } from '../../agent/observe/node/root.ts';
+import type { NodeReader } from '../../agent/ports.ts';
+import { hard, readingsOf, soft } from '../fakes/eviction/eviction.ts';
+import { MI } from '../fakes/eviction/ranking.ts';
+import { LiteralTree } from '../fakes/files/literal-tree.ts';
 
 type Files = Readonly<Record<string, string>>;
 const SERVICE = 'nodeqos.slice/nodeqos.service';
@@ -34,7 +33,7 @@ function rootOf(cgroups: Files, files: Files = {}): NodeRoot {
 /** In MiB, of a memory.available of 120Mi. */
 function takenOff(root: NodeRoot, memAvailableMib = 80n): bigint {
   const readings = readingsOf({ 'memory.available': '120Mi' });
-  const eyes: NodeEyes = {
+  const eyes: NodeReader = {
     signals: () => ({ readings, memAvailableBytes: memAvailableMib * MI, layout: 'single', lacks: [] }),
     pods: () => ({ pods: [], ageMs: 0 }),
     usage: () => new Map(),
@@ -77,7 +76,7 @@ describe('the room below a threshold', () => {
   function roomOf(threshold = hard('memory.available', '100Mi'), text = meminfo) {
     const files = { 'proc/meminfo': text, 'proc/sys/vm/min_free_kbytes': '20480\n' };
     const hidden = readHiddenMemory(rootOf(agentIn(SERVICE), files));
-    return hidden && memoryRoom([threshold], hidden);
+    return hidden && memoryHeadroom([threshold], hidden);
   }
 
   it("is the threshold less the kernel's memory and reserve", () => {
@@ -88,19 +87,19 @@ describe('the room below a threshold', () => {
       ownProtectedBytes: 50n * MI,
       roomBytes: 392n * MI,
     });
-    expect(roomCheck(room).state).toBe('ok');
+    expect(headroomCheck(room).state).toBe('ok');
   });
 
   it('is none where the kernel holds more, and the doctor names a threshold that would do', () => {
-    const { state, found, remedy } = roomCheck(roomOf());
+    const { state, found, remedy } = headroomCheck(roomOf());
     expect(state).toBe('warning');
     expect(found).toContain('leaves no room');
     expect(remedy).toContain('to 400Mi');
   });
 
   it('says what is missing', () => {
-    expect(roomCheck(roomOf(undefined, 'MemTotal: 2097152 kB\n')).found).toContain('is not known');
-    expect(roomCheck(roomOf(undefined, '')).state).toBe('not-known');
-    expect(roomCheck(roomOf(soft('memory.available', '1Gi', 30))).found).toContain('no hard threshold');
+    expect(headroomCheck(roomOf(undefined, 'MemTotal: 2097152 kB\n')).found).toContain('is not known');
+    expect(headroomCheck(roomOf(undefined, '')).state).toBe('not-known');
+    expect(headroomCheck(roomOf(soft('memory.available', '1Gi', 30))).found).toContain('no hard threshold');
   });
 });

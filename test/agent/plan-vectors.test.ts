@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { memoryQosPlan } from '../../agent/decide/memory-qos-plan.ts';
-import { qosPods } from '../../agent/decide/qos-pods.ts';
+import { memoryQosPlan } from '../../agent/decide/memory-qos/plan.ts';
+import { qosPods } from '../../agent/decide/memory-qos/qos-pods.ts';
 import type { Pod } from '../../agent/model/pod.ts';
-import type { MemoryFile } from '../../cgroup/memory-files.ts';
-import type { PlanEntry } from '../../cgroup/plan.ts';
+import type { PlanEntry } from '../../cgroup/plan/plan.ts';
+import type { MemoryFile } from '../../cgroup/tree/memory-files.ts';
 import { quantityToInteger } from '../../config/numbers/quantity.ts';
 import {
   kubeletSettings,
@@ -13,7 +13,7 @@ import {
   planInputs,
   podOf,
   quantity,
-} from '../fakes/planning.ts';
+} from '../fakes/memory-qos/planning.ts';
 import {
   MEMORY_QOS_VECTORS,
   type MemoryQosVector,

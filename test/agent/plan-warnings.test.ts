@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import type { PlanInputs } from '../../agent/decide/plan-inputs.ts';
-import { planWarnings } from '../../agent/decide/plan-warnings.ts';
-import { cgroupLayout } from '../../cgroup/paths.ts';
-import { readCgroupSnapshot } from '../../cgroup/snapshot.ts';
-import { kubeletSettings, MACHINE, POLICY, planInputs, planOn, podOf } from '../fakes/planning.ts';
-import { cgroupTree, type FakeTree } from '../fakes/tree.ts';
+import type { PlanInputs } from '../../agent/decide/memory-qos/plan-inputs.ts';
+import { planWarnings } from '../../agent/decide/memory-qos/plan-warnings.ts';
+import { cgroupLayout } from '../../cgroup/tree/layout.ts';
+import { readCgroupSnapshot } from '../../cgroup/tree/snapshot.ts';
+import { cgroupTree, type FakeTree } from '../fakes/files/tree.ts';
+import { kubeletSettings, MACHINE, POLICY, planInputs, planOn, podOf } from '../fakes/memory-qos/planning.ts';
 
 function warned(changes: Partial<PlanInputs>) {
   return planWarnings(planInputs([], changes), undefined);

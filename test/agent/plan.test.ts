@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { memoryQosPlan } from '../../agent/decide/memory-qos-plan.ts';
-import { cgroupLayout } from '../../cgroup/paths.ts';
+import { memoryQosPlan } from '../../agent/decide/memory-qos/plan.ts';
+import { cgroupLayout } from '../../cgroup/tree/layout.ts';
+import { cgroupTree } from '../fakes/files/tree.ts';
 import {
   kubeletSettings,
   MACHINE,
@@ -10,8 +11,7 @@ import {
   planOn,
   podOf,
   quantity,
-} from '../fakes/planning.ts';
-import { cgroupTree } from '../fakes/tree.ts';
+} from '../fakes/memory-qos/planning.ts';
 
 const ID = 'c'.repeat(64);
 

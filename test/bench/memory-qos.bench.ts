@@ -1,13 +1,13 @@
 import { spawnSync } from 'node:child_process';
 import { closeSync, openSync, readdirSync, readSync, rmSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import type { Io } from '../../agent/cli/console/io.ts';
-import { loadInputs, type NodeInputs } from '../../agent/cli/inputs/inputs.ts';
-import type { InputArguments } from '../../agent/cli/inputs/node-setup.ts';
-import { planOfNode } from '../../agent/cli/memory-qos/plan-of-node.ts';
+import { planOfNode } from '../../agent/assembly/limits/plan.ts';
+import { type LoadedNode, loadNode } from '../../agent/inputs/load-node.ts';
+import type { InputArguments } from '../../agent/inputs/machine.ts';
+import type { Io } from '../../agent/io.ts';
 import { diskTree } from '../../cgroup/disk/disk-tree.ts';
-import type { FileTree } from '../../cgroup/file-tree.ts';
-import { type CgroupSnapshot, readCgroupSnapshot } from '../../cgroup/snapshot.ts';
+import type { FileTree } from '../../cgroup/tree/file-tree.ts';
+import { type CgroupSnapshot, readCgroupSnapshot } from '../../cgroup/tree/snapshot.ts';
 import { type BenchNode, benchNode } from './fake-node.ts';
 import { medians, ratioLine } from './measure.ts';
 
@@ -21,9 +21,9 @@ const SILENT: Io = {
   signal: new AbortController().signal,
 };
 
-async function inputsOf(node: BenchNode): Promise<NodeInputs> {
+async function inputsOf(node: BenchNode): Promise<LoadedNode> {
   const args: InputArguments = { root: node.root, pods: node.pods, cgroupDriver: 'auto', offline: false };
-  return loadInputs(args, SILENT, { pods: 'required', cgroups: 'required' });
+  return loadNode(args, SILENT, { pods: 'required', cgroups: 'required' });
 }
 
 /** What a full read asks of the system: the files that it opens, the folders that it lists, and the ones it looks at. */

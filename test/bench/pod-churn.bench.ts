@@ -8,8 +8,8 @@ import { missingBinaries } from '../cluster/binaries.ts';
 import { Cluster } from '../cluster/cluster.ts';
 import { ClusterNode } from '../cluster/cluster-node.ts';
 import { until } from '../cluster/until.ts';
-import type { State } from '../e2e/agent-on-node.ts';
-import { answerOf } from '../e2e/http-answer.ts';
+import type { State } from '../e2e/support/agent-on-node.ts';
+import { answerOf } from '../e2e/support/http-answer.ts';
 import { ratioLine } from './measure.ts';
 
 const PODS = 500;

@@ -1,12 +1,12 @@
 import { rmSync } from 'node:fs';
 import { dirname } from 'node:path';
-import type { Io } from '../../agent/cli/console/io.ts';
-import { loadInputs } from '../../agent/cli/inputs/inputs.ts';
-import type { InputArguments } from '../../agent/cli/inputs/node-setup.ts';
-import { planOfNode } from '../../agent/cli/memory-qos/plan-of-node.ts';
-import { desiredValues } from '../../agent/decide/memory-qos-plan.ts';
-import { readDifferences } from '../../cgroup/differences.ts';
-import { readCgroupSnapshot } from '../../cgroup/snapshot.ts';
+import { planOfNode } from '../../agent/assembly/limits/plan.ts';
+import { desiredValues } from '../../agent/decide/memory-qos/plan.ts';
+import { loadNode } from '../../agent/inputs/load-node.ts';
+import type { InputArguments } from '../../agent/inputs/machine.ts';
+import type { Io } from '../../agent/io.ts';
+import { readDifferences } from '../../cgroup/plan/plan.ts';
+import { readCgroupSnapshot } from '../../cgroup/tree/snapshot.ts';
 import { evictionThresholds } from '../../config/policy.ts';
 import { benchNode } from './fake-node.ts';
 import { medians } from './measure.ts';
@@ -24,7 +24,7 @@ const SILENT: Io = {
 const node = benchNode(110, 2);
 try {
   const args: InputArguments = { root: node.root, pods: node.pods, cgroupDriver: 'auto', offline: false };
-  const inputs = await loadInputs(args, SILENT, { pods: 'required', cgroups: 'required' });
+  const inputs = await loadNode(args, SILENT, { pods: 'required', cgroups: 'required' });
   const { root, kubelet, policy, layout } = inputs;
   if (root === undefined) throw new Error('there is no root');
   const read = () => readCgroupSnapshot(root.cgroups, { layout, reserved: [], workingSets: false });

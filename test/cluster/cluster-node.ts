@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { AuditRecord, State } from '../e2e/agent-on-node.ts';
-import { type Answer, answerOf } from '../e2e/http-answer.ts';
-import { RunningNodeqos } from '../fakes/running-nodeqos.ts';
+import type { AuditRecord, State } from '../e2e/support/agent-on-node.ts';
+import { type Answer, answerOf } from '../e2e/support/http-answer.ts';
+import { RunningNodeqos } from '../fakes/program/running-nodeqos.ts';
 import type { Api } from './api.ts';
 import type { Cluster } from './cluster.ts';
 import { NodeTree } from './node-tree.ts';

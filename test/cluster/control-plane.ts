@@ -6,7 +6,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { CertificateAuthority } from '../fakes/certificates.ts';
+import { CertificateAuthority } from '../fakes/peers/certificates.ts';
 import { Api } from './api.ts';
 import { type BinaryName, binary } from './binaries.ts';
 import { AUDIT_POLICY, ServerAudit } from './server-audit.ts';

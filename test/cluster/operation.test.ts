@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { beside } from '../e2e/agent-on-node.ts';
+import { beside } from '../e2e/support/agent-on-node.ts';
 import { Cluster } from './cluster.ts';
 import { AUDIT_LOG } from './cluster-node.ts';
 import { play, type Story } from './story.ts';

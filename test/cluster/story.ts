@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
-import { SimRandom } from '../fakes/sim-random.ts';
+import { SimRandom } from '../fakes/simulation/sim-random.ts';
 import type { Api } from './api.ts';
 import type { Cluster } from './cluster.ts';
 import { ClusterNode, type Workload } from './cluster-node.ts';

@@ -1,8 +1,8 @@
 import { existsSync, renameSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { FixtureNode } from '../fakes/fixture-node.ts';
-import { BadFiles, type BadKind } from './bad-input.ts';
-import { type BinaryRun, nodeqos } from './binary.ts';
+import { FixtureNode } from '../fakes/node/fixture-node.ts';
+import { BadFiles, type BadKind } from './support/bad-input.ts';
+import { type BinaryRun, nodeqos } from './support/binary.ts';
 
 const NOBODY = 65534;
 const isRoot = process.getuid?.() === 0;

@@ -2,8 +2,8 @@ import { spawnSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { BURSTABLE, FixtureNode, KUBEPODS, ORDERS_POD, RECIPES_POD } from '../fakes/fixture-node.ts';
-import { type BinaryRun, nodeqos } from './binary.ts';
+import { BURSTABLE, FixtureNode, KUBEPODS, ORDERS_POD, RECIPES_POD } from '../fakes/node/fixture-node.ts';
+import { type BinaryRun, nodeqos } from './support/binary.ts';
 
 const NOBODY = 65534;
 const isRoot = process.getuid?.() === 0;

@@ -1,8 +1,8 @@
 import { chmodSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { run, SECRETIVE_PODS, Workplace } from '../fakes/fake-nodes.ts';
-import { nodeqos } from './binary.ts';
+import { run, SECRETIVE_PODS, Workplace } from '../fakes/program/fake-nodes.ts';
+import { nodeqos } from './support/binary.ts';
 
 const NOBODY = 65534;
 const work = new Workplace();

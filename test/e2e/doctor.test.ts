@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { FixtureNode } from '../fakes/fixture-node.ts';
-import { type BinaryRun, nodeqos } from './binary.ts';
+import { FixtureNode } from '../fakes/node/fixture-node.ts';
+import { type BinaryRun, nodeqos } from './support/binary.ts';
 
 const IS_ROOT = process.getuid?.() === 0;
 const NOBODY = 65534;

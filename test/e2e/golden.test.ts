@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, it } from 'vitest';
-import { FixtureNode } from '../fakes/fixture-node.ts';
-import { nodeqos } from './binary.ts';
-import { expectGolden } from './golden-file.ts';
+import { FixtureNode } from '../fakes/node/fixture-node.ts';
+import { nodeqos } from './support/binary.ts';
+import { expectGolden } from './support/golden-file.ts';
 
 /** What was run, what it said to people and to other programs, and how it ended; the node's folder is NODE. */
 function transcript(args: readonly string[], root: string): string {

@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { NodeFolder } from '../fakes/node-folder.ts';
-import { BINARY, nodeqos } from './binary.ts';
+import { NodeFolder } from '../fakes/node/node-folder.ts';
+import { BINARY, nodeqos } from './support/binary.ts';
 
 const PODS = 250;
 

@@ -1,7 +1,7 @@
 import { chmodSync, lstatSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { beside, onCalmNode } from './agent-on-node.ts';
+import { beside, onCalmNode } from './support/agent-on-node.ts';
 
 describe('a link in the place of a file that is written', () => {
   it(

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { BINARY, nodeqos } from './binary.ts';
-import { answerOf } from './http-answer.ts';
+import { BINARY, nodeqos } from './support/binary.ts';
+import { answerOf } from './support/http-answer.ts';
 
 const ESCAPES = '\u001b[31mred\u001b[0m';
 const HOSTILE = `a"b\\c{d}\n<0>${ESCAPES}\nnodeqos_evil 1\n`.padEnd(253, 'x');

@@ -1,8 +1,8 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { FixtureNode } from '../fakes/fixture-node.ts';
-import { BINARY, nodeqos } from './binary.ts';
+import { FixtureNode } from '../fakes/node/fixture-node.ts';
+import { BINARY, nodeqos } from './support/binary.ts';
 
 let node: FixtureNode;
 beforeEach(() => {

@@ -1,8 +1,8 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
-import { FixtureNode } from '../fakes/fixture-node.ts';
-import { BINARY } from './binary.ts';
+import { FixtureNode } from '../fakes/node/fixture-node.ts';
+import { BINARY } from './support/binary.ts';
 
 const canTrace = spawnSync('strace', ['-e', 'trace=none', 'true']).status === 0;
 const node = new FixtureNode();

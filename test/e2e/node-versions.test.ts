@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { nodeqos } from './binary.ts';
-import { NODE_LINES, nodeRuntime } from './node-runtimes.ts';
+import { nodeqos } from './support/binary.ts';
+import { NODE_LINES, nodeRuntime } from './support/node-runtimes.ts';
 
 const PODS = {
   apiVersion: 'v1',

@@ -4,8 +4,8 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { FixtureNode } from '../fakes/fixture-node.ts';
-import { BINARY, nodeqos } from './binary.ts';
+import { FixtureNode } from '../fakes/node/fixture-node.ts';
+import { BINARY, nodeqos } from './support/binary.ts';
 
 let node: FixtureNode;
 let inputs: readonly string[];

@@ -3,9 +3,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { FixtureNode } from '../fakes/fixture-node.ts';
-import { BINARY, nodeqos } from './binary.ts';
-import { expectGolden } from './golden-file.ts';
+import { FixtureNode } from '../fakes/node/fixture-node.ts';
+import { BINARY, nodeqos } from './support/binary.ts';
+import { expectGolden } from './support/golden-file.ts';
 
 const TRACES = resolve('test/fixtures/traces');
 

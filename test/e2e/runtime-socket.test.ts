@@ -2,8 +2,8 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { FakeCriServer } from '../fakes/cri-server.ts';
-import { nodeqos } from './binary.ts';
+import { FakeCriServer } from '../fakes/peers/cri-server.ts';
+import { nodeqos } from './support/binary.ts';
 
 const NOBODY = 65_534;
 const NAME_IT = 'name its socket in runtime.endpoint of nodeqos.yaml or after cri:';

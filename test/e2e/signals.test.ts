@@ -4,8 +4,8 @@ import { closeSync, constants, openSync, readFileSync, renameSync } from 'node:f
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { describe, expect, it } from 'vitest';
-import { RunningNodeqos } from '../fakes/running-nodeqos.ts';
-import { type AgentOnNode, onCalmNode } from './agent-on-node.ts';
+import { RunningNodeqos } from '../fakes/program/running-nodeqos.ts';
+import { type AgentOnNode, onCalmNode } from './support/agent-on-node.ts';
 
 function fifoAt(path: string): string {
   execFileSync('mkfifo', [`${path}.fifo`]);

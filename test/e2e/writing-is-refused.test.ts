@@ -10,9 +10,9 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { takeLock } from '../../cgroup/disk/lock-file.ts';
-import { ownIdentity } from '../../cgroup/disk/process-identity.ts';
-import type { NodeFolder } from '../fakes/node-folder.ts';
+import { acquireLock } from '../../cgroup/disk/lock-file.ts';
+import { ownIdentity } from '../../cgroup/disk/lock-owner.ts';
+import type { NodeFolder } from '../fakes/node/node-folder.ts';
 import {
   argumentsFor,
   BURSTABLE_CONTAINER,
@@ -20,8 +20,8 @@ import {
   GUARANTEED_POD,
   nodeWithPods,
   PLANNED,
-} from '../fakes/node-with-pods.ts';
-import { BINARY, nodeqos } from './binary.ts';
+} from '../fakes/node/node-with-pods.ts';
+import { BINARY, nodeqos } from './support/binary.ts';
 
 const NOBODY = 65534;
 const isRoot = process.getuid?.() === 0;
@@ -212,7 +212,7 @@ describe.skipIf(!canMount)(
         ['one that lives', '', /nodeqos run \(PID \d+\) has written here since/],
         ['one that cannot be read', ': > "$STATE/lock";', /lock: this lock cannot be read; remove it/],
       ])('gives way to a lock that is there, %s: 75', (_, damage, sentence) => {
-        const lock = takeLock(node.state, 'run', Date.now());
+        const lock = acquireLock(node.state, 'run', Date.now());
         if (lock.kind !== 'held') throw new Error(lock.message);
         const { status, stdout, stderr } = afterMounting(`${damage} ${full}`, undo());
         expect([status, stdout]).toEqual([75, '']);

@@ -3,7 +3,7 @@ import { readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { DEPENDS } from '../../systemd/deb/control.ts';
+import { DEPENDS } from '../../systemd/deb/archive.ts';
 import { builtPackage, unpackedPackage, VERSION } from './built.ts';
 import { lackingPackage } from './tools.ts';
 

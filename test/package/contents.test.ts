@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs
 import { performance } from 'node:perf_hooks';
 import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { DEPENDS } from '../../systemd/deb/control.ts';
+import { DEPENDS } from '../../systemd/deb/archive.ts';
 import pinned from '../../systemd/deb/runtime.json' with { type: 'json' };
 import { builtPackage, unpackedPackage, VERSION } from './built.ts';
 import { lackingPackage } from './tools.ts';

@@ -3,7 +3,7 @@ import { Readable } from 'node:stream';
 import { gunzipSync } from 'node:zlib';
 import { extract } from 'tar-stream';
 import { describe, expect, it } from 'vitest';
-import { fileEntry, folderEntry, type LayerEntry, linkEntry, tarOf } from '../../systemd/image/layer.ts';
+import { directoryEntry, fileEntry, type LayerEntry, linkEntry, tarOf } from '../../systemd/image/layer.ts';
 import { type Image, ociArchive } from '../../systemd/image/oci.ts';
 
 const EPOCH = Date.UTC(2026, 10, 30, 9) / 1000;
@@ -26,7 +26,7 @@ async function listed(tar: Uint8Array): Promise<readonly (readonly unknown[])[]>
 const ENTRIES: readonly LayerEntry[] = [
   fileEntry('usr/bin/tool', 'run me', 0o755),
   linkEntry('bin', 'usr/bin'),
-  folderEntry('tmp', 0o1777),
+  directoryEntry('tmp', 0o1777),
   fileEntry('etc/note', 'read me'),
 ];
 

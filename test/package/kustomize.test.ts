@@ -11,7 +11,7 @@ import { Namespace } from 'kubernetes-models/v1/Namespace';
 import { ResourceQuota } from 'kubernetes-models/v1/ResourceQuota';
 import { ServiceAccount } from 'kubernetes-models/v1/ServiceAccount';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { readNodeQosFiles } from '../../agent/observe/configuration-files.ts';
+import { readNodeQosFiles } from '../../agent/observe/files/configuration-files.ts';
 import { readNodeQosConfiguration } from '../../config/nodeqos/read.ts';
 import { unknownFields } from './api-fields.ts';
 import { VERSION } from './built.ts';

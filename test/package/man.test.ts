@@ -104,7 +104,7 @@ describe.skipIf(lacking('reading the man pages', { mandoc: 'mandoc', man: 'man-d
   it('SIGNALS has those that the program listens to', () => {
     const list = section(rendered('nodeqos.8'), 'SIGNALS');
     const found = [...list.matchAll(/^ {7}(SIG.*)$/gm)].flatMap(([line]) => line.match(/SIG[A-Z]+/g) ?? []);
-    const sources = ['agent/observe/wake/hangup.ts', 'agent/cli/console/process-io.ts']
+    const sources = ['agent/observe/wake/reload.ts', 'agent/cli/console/process-io.ts']
       .map((path) => readFileSync(path, 'utf8'))
       .join('');
     const listened = new Set([...sources.matchAll(/'(SIG\w+)'/g)].map(([, name]) => name));

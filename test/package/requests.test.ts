@@ -1,10 +1,10 @@
 import { spawnSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
-import { wrongVersion } from '../../systemd/deb/version.ts';
+import { versionError } from '../../systemd/deb/version.ts';
 
 describe('a version for a package', () => {
   it.each(['0', '0.1.0', '1.3.0~rc1', '1.2+git20260102', '1.2a'])('is taken: %s', (version) => {
-    expect(wrongVersion(version)).toBeUndefined();
+    expect(versionError(version)).toBeUndefined();
   });
 
   it.each([
@@ -23,7 +23,7 @@ describe('a version for a package', () => {
     '1_0',
     '1.0é',
   ])('is refused: %j', (version) => {
-    expect(wrongVersion(version)).toBe(
+    expect(versionError(version)).toBe(
       `--version ${JSON.stringify(version)}: give a Debian version without epoch and revision, such as 1.2.3 or 1.3.0~rc1: a digit, then letters, digits and . + ~`,
     );
   });

@@ -1,11 +1,15 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { isCritical } from '../../agent/decide/critical.ts';
-import { decideEviction, type EvictionLook } from '../../agent/decide/eviction/decide.ts';
-import type { EvictionPolicy } from '../../agent/decide/eviction/policy.ts';
-import { evictionEnded, evictionStarted } from '../../agent/decide/eviction/release.ts';
-import { type EvictionState, NO_HISTORY, podKey } from '../../agent/decide/eviction/state.ts';
-import { measuredUsage } from '../../agent/decide/usage.ts';
+import { decideEviction, type EvictionDecisionResult } from '../../agent/decide/eviction/decide.ts';
+import { evictionEnded, evictionStarted } from '../../agent/decide/eviction/pending/lifecycle.ts';
+import { measuredUsage } from '../../agent/decide/eviction/signals/usage.ts';
+import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
+import {
+  type EvictionState,
+  INITIAL_EVICTION_STATE,
+  podKey,
+} from '../../agent/decide/eviction/state/state.ts';
+import { isCritical } from '../../agent/decide/pods/pod.ts';
 import type { EvictionOutcome } from '../../agent/model/eviction.ts';
 import type { SignalReading } from '../../agent/model/node.ts';
 import type { Observation } from '../../agent/model/observation.ts';
@@ -13,8 +17,8 @@ import type { Pod, PodUsage } from '../../agent/model/pod.ts';
 import { amountIn } from '../../config/numbers/percent.ts';
 import { quantityOf } from '../../config/numbers/quantity.ts';
 import type { Signal, Threshold } from '../../config/signal.ts';
-import { policyOf } from '../fakes/eviction.ts';
-import { podOf } from '../fakes/pods.ts';
+import { podOf } from '../fakes/cluster/pods.ts';
+import { policyOf } from '../fakes/eviction/eviction.ts';
 
 // Few values, so that thresholds are met often, ties are common and releases cover shortages by a hair.
 const small = fc.bigInt({ min: 0n, max: 6n });
@@ -146,7 +150,7 @@ function observationOf(
   };
 }
 
-interface Seen extends EvictionLook {
+interface Seen extends EvictionDecisionResult {
   readonly observation: Observation;
 }
 
@@ -156,7 +160,7 @@ function play(
   list: readonly Pod[],
   policy: EvictionPolicy,
 ): readonly Seen[] {
-  let state: EvictionState = NO_HISTORY;
+  let state: EvictionState = INITIAL_EVICTION_STATE;
   let atMs = 0;
   return days.map((day) => {
     atMs += day.afterMs;

@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { effectiveOfChildren } from '../../cgroup/effective.ts';
-import { parseLimit } from '../../cgroup/memory-files.ts';
-import type { PlanEntry } from '../../cgroup/plan.ts';
-import { podList, policies, treeOf, uncovered } from '../fakes/planned-nodes.ts';
-import { planOn } from '../fakes/planning.ts';
-import type { FakeTree } from '../fakes/tree.ts';
+import { effectiveOfChildren } from '../../cgroup/memory-qos/effective.ts';
+import type { PlanEntry } from '../../cgroup/plan/plan.ts';
+import { parseLimit } from '../../cgroup/tree/memory-files.ts';
+import type { FakeTree } from '../fakes/files/tree.ts';
+import { podList, policies, treeOf, uncovered } from '../fakes/memory-qos/planned-nodes.ts';
+import { planOn } from '../fakes/memory-qos/planning.ts';
 
 function write(tree: FakeTree, { cgroup, file, desired }: PlanEntry): void {
   tree.write(`${cgroup}/${file}`, `${desired}\n`);

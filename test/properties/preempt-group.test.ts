@@ -1,15 +1,22 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { effectivePriority, GroupTree } from '../../agent/decide/group-tree.ts';
+import { effectivePriority, GroupTree } from '../../agent/decide/pods/group-tree.ts';
 import type { ClusterSnapshot } from '../../agent/model/cluster.ts';
-import type { GroupPreemptionPlan } from '../../agent/whatif/group/group-plan.ts';
-import type { GroupQuestion } from '../../agent/whatif/group/plan-group.ts';
-import type { SchedulerRelease } from '../../agent/whatif/preempt/scheduler-release.ts';
+import type { GroupPreemptionPlan, GroupQuestion } from '../../agent/whatif/group/plan-group.ts';
+import type { SchedulerRelease } from '../../agent/whatif/preempt/preemption-plan.ts';
 import { type PreemptionUnit, preemptionUnits } from '../../agent/whatif/preempt/units.ts';
 import type { PlainRecord } from '../../config/text/plain-value.ts';
-import { budgetFor, compositeNamed, podGroupNamed, snapshotOf } from '../fakes/cluster.ts';
-import { ALL, counted, gang, gangOfGroups, groupPlanFor, roomy, SINGLE } from '../fakes/group-cluster.ts';
-import { shuffled } from '../fakes/shuffled-snapshot.ts';
+import { budgetFor, compositeNamed, podGroupNamed, snapshotOf } from '../fakes/cluster/cluster.ts';
+import {
+  ALL,
+  counted,
+  gang,
+  gangOfGroups,
+  groupPlanFor,
+  roomy,
+  SINGLE,
+} from '../fakes/cluster/group-cluster.ts';
+import { shuffled } from '../fakes/cluster/shuffled-snapshot.ts';
 
 const NODES = ['n0', 'n1', 'n2'];
 const mode = fc.constantFrom<PlainRecord>({}, SINGLE, ALL);

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { effectivePriority, GroupTree } from '../../agent/decide/group-tree.ts';
+import { effectivePriority, GroupTree } from '../../agent/decide/pods/group-tree.ts';
 import type { ClusterSnapshot, SchedulingPod } from '../../agent/model/cluster.ts';
-import type { SchedulerRelease } from '../../agent/whatif/preempt/scheduler-release.ts';
+import type { SchedulerRelease } from '../../agent/whatif/preempt/preemption-plan.ts';
 import { preemptionUnits } from '../../agent/whatif/preempt/units.ts';
 import type { PlainRecord } from '../../config/text/plain-value.ts';
 import {
@@ -13,8 +13,8 @@ import {
   podGroupNamed,
   podNamed,
   snapshotOf,
-} from '../fakes/cluster.ts';
-import { shuffled } from '../fakes/shuffled-snapshot.ts';
+} from '../fakes/cluster/cluster.ts';
+import { shuffled } from '../fakes/cluster/shuffled-snapshot.ts';
 
 const NODES = ['n0', 'n1', 'n2'];
 const GROUPS = ['g0', 'g1'];

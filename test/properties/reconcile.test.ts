@@ -1,17 +1,17 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { LimitWrites } from '../../agent/act/limits/limit-writes.ts';
-import { desiredValues } from '../../agent/decide/memory-qos-plan.ts';
+import { LimitWrites } from '../../agent/act/memory-qos/limit-writes.ts';
+import { desiredValues } from '../../agent/decide/memory-qos/plan.ts';
 import type { Pod } from '../../agent/model/pod.ts';
-import { readDifferences } from '../../cgroup/differences.ts';
-import { emptyJournal } from '../../cgroup/journal.ts';
-import type { LimitFiles } from '../../cgroup/limit-port.ts';
-import { writesOfTick } from '../../cgroup/reconcile.ts';
+import { readDifferences } from '../../cgroup/plan/plan.ts';
+import type { LimitFiles } from '../../cgroup/tree/limit-port.ts';
+import { emptyJournal } from '../../cgroup/write/journal.ts';
+import { writesOfTick } from '../../cgroup/write/reconcile.ts';
 import type { MemoryQosPolicy } from '../../config/policy.ts';
-import { FakeJournal } from '../fakes/limit-files.ts';
-import { podList, policies, treeOf, uncovered } from '../fakes/planned-nodes.ts';
-import { planInputs, planOn } from '../fakes/planning.ts';
-import type { FakeTree } from '../fakes/tree.ts';
+import type { FakeTree } from '../fakes/files/tree.ts';
+import { FakeJournal } from '../fakes/memory-qos/limit-files.ts';
+import { podList, policies, treeOf, uncovered } from '../fakes/memory-qos/planned-nodes.ts';
+import { planInputs, planOn } from '../fakes/memory-qos/planning.ts';
 
 /** The limit files of a tree in memory; `afterWrite` is called after each write. */
 function filesOf(tree: FakeTree, afterWrite: () => void): LimitFiles {

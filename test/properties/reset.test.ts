@@ -1,15 +1,15 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runProgram } from '../../agent/cli/program.ts';
-import { applyWrites, type LimitWrite } from '../../cgroup/apply.ts';
-import { limitFiles } from '../../cgroup/disk/cgroup-writer.ts';
 import { diskTree } from '../../cgroup/disk/disk-tree.ts';
 import { journalFile, readJournalFile } from '../../cgroup/disk/journal-file.ts';
+import { limitFiles } from '../../cgroup/disk/limit-files.ts';
 import { closeMount, openMount } from '../../cgroup/disk/mount.ts';
-import type { LimitFiles } from '../../cgroup/limit-port.ts';
-import { MEMORY_FILES } from '../../cgroup/memory-files.ts';
-import { NodeFolder } from '../fakes/node-folder.ts';
-import { RecordingIo } from '../fakes/recording-io.ts';
+import type { LimitFiles } from '../../cgroup/tree/limit-port.ts';
+import { MEMORY_FILES } from '../../cgroup/tree/memory-files.ts';
+import { applyWrites, type LimitWrite } from '../../cgroup/write/apply.ts';
+import { NodeFolder } from '../fakes/node/node-folder.ts';
+import { RecordingIo } from '../fakes/program/recording-io.ts';
 
 const POD = 'kubepods.slice/kubepods-burstable.slice/kubepods-burstable-pod1.slice';
 const CGROUPS = [

@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import { createApiEvictor } from '../../agent/act/evict/evict-api.ts';
-import type { PendingRelease } from '../../agent/model/eviction.ts';
+import { createApiEvictor } from '../../agent/act/eviction/evict-api.ts';
+import type { PendingEviction } from '../../agent/model/eviction.ts';
 import type { Pod } from '../../agent/model/pod.ts';
 import type { Evictor } from '../../agent/ports.ts';
-import { hard } from '../fakes/eviction.ts';
-import type { FakeClock } from '../fakes/fake-clock.ts';
-import { BUDGET, NEEDED, REMEDY } from '../fakes/played-eviction.ts';
-import { podOf } from '../fakes/pods.ts';
-import { answered, podNotFound, type ScriptedAnswer, ScriptedApi } from '../fakes/scripted-api.ts';
-import { ShortNode } from '../fakes/short-node.ts';
+import { BUDGET, NEEDED, REMEDY } from '../fakes/api-server/played-eviction.ts';
+import { answered, podNotFound, type ScriptedAnswer, ScriptedApi } from '../fakes/api-server/scripted-api.ts';
+import type { FakeClock } from '../fakes/clocks/fake-clock.ts';
+import { podOf } from '../fakes/cluster/pods.ts';
+import { hard } from '../fakes/eviction/eviction.ts';
+import { ShortNode } from '../fakes/eviction/short-node.ts';
 
 const MI = 1024n * 1024n;
 const THRESHOLD = hard('memory.available', '100Mi');
@@ -75,7 +75,7 @@ describe('a budget that refuses the first to go', () => {
 });
 
 describe('an eviction that a former run had begun through the API server', () => {
-  const left: PendingRelease = {
+  const left: PendingEviction = {
     ...{ namespace: 'shop', name: 'web', uid: 'uid-web', evictedAtMs: 1000, gracePeriodSeconds: 20 },
     usage: { memoryWorkingSetBytes: 300n * MI },
     unfinished: {
@@ -133,7 +133,7 @@ describe('an eviction that a former run had begun through the API server', () =>
     };
     const { node, asked } = nodeWith(() => podNotFound('web'));
     node.pods = [pod('web', { terminating: true })];
-    node.turn.adopt([placed as PendingRelease]);
+    node.turn.adopt([placed as PendingEviction]);
     await node.look(5);
     expect(asked).toEqual(['GET web']);
     const called: string[] = [];
@@ -145,7 +145,7 @@ describe('an eviction that a former run had begun through the API server', () =>
       },
     }));
     other.pods = [pod('web')];
-    other.turn.adopt([placed as PendingRelease]);
+    other.turn.adopt([placed as PendingEviction]);
     await other.look(5);
     await other.look(6);
     expect(called).toEqual([]);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { hard, policyOf, Story, soft } from '../fakes/eviction.ts';
-import { memoryPod } from '../fakes/ranking.ts';
+import { hard, policyOf, Story, soft } from '../fakes/eviction/eviction.ts';
+import { memoryPod } from '../fakes/eviction/ranking.ts';
 
 const BOTH = ['nodeqos', 'kubelet'] as const;
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { observeMachine, readHugepageReservation } from '../../agent/observe/machine.ts';
-import { openRoot } from '../../agent/observe/root.ts';
+import { observeMachine, readHugepageReservation } from '../../agent/observe/node/machine.ts';
+import { openRoot } from '../../agent/observe/node/root.ts';
 import type { PlainRecord } from '../../config/text/plain-value.ts';
-import { type Answer, answerOf, BuiltNode, GI, runningPod } from '../fakes/built-node.ts';
+import { type Answer, answerOf, BuiltNode, GI, runningPod } from '../fakes/node/built-node.ts';
 
 const EIGHT_GI = 'Hugetlb: 8388608 kB';
 const NODE = {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { runProgram } from '../../agent/cli/program.ts';
-import { answerOf, BuiltNode, codesOf, GI, runningPod } from '../fakes/built-node.ts';
-import { RecordingIo } from '../fakes/recording-io.ts';
+import { answerOf, BuiltNode, codesOf, GI, runningPod } from '../fakes/node/built-node.ts';
+import { RecordingIo } from '../fakes/program/recording-io.ts';
 
 const WEB = runningPod('web', '1Gi');
 const DB = runningPod('db', '2Gi');

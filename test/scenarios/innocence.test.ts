@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import { createApiEvictor } from '../../agent/act/evict/evict-api.ts';
-import { fallbackEvictors } from '../../agent/decide/evictor-choice.ts';
+import { createApiEvictor } from '../../agent/act/eviction/evict-api.ts';
+import { fallbackEvictors } from '../../agent/decide/eviction/mode.ts';
 import type { EvictionOutcome } from '../../agent/model/eviction.ts';
 import type { Pod } from '../../agent/model/pod.ts';
 import { eventLine } from '../../agent/report/log/event-line.ts';
-import { hard, policyOf, soft } from '../fakes/eviction.ts';
-import { container, podOf } from '../fakes/pods.ts';
-import { MI } from '../fakes/ranking.ts';
-import { ShortNode } from '../fakes/short-node.ts';
-import { API_TROUBLES, SimApi } from '../fakes/sim-api.ts';
+import { container, podOf } from '../fakes/cluster/pods.ts';
+import { hard, policyOf, soft } from '../fakes/eviction/eviction.ts';
+import { MI } from '../fakes/eviction/ranking.ts';
+import { ShortNode } from '../fakes/eviction/short-node.ts';
+import { API_TROUBLES, SimApi } from '../fakes/simulation/sim-api.ts';
 
 /** A node below its hard threshold with a database within its request, and an API server that ends pods at once. */
 class Shop {

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import type { PodUsage } from '../../agent/model/pod.ts';
 import type { PlainRecord } from '../../config/text/plain-value.ts';
-import { hard, policyOf, Story } from '../fakes/eviction.ts';
-import { container, sidecar } from '../fakes/pods.ts';
-import { GI, MI, type RankedParts, type UsedPod, used } from '../fakes/ranking.ts';
+import { container, sidecar } from '../fakes/cluster/pods.ts';
+import { hard, policyOf, Story } from '../fakes/eviction/eviction.ts';
+import { GI, MI, type RankedParts, type UsedPod, used } from '../fakes/eviction/ranking.ts';
 
 const BOTH = ['nodeqos', 'kubelet'] as const;
 const NO_THRESHOLDS = policyOf([]);

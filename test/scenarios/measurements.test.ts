@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { BuiltNode, codesOf, GI, runningPod } from '../fakes/built-node.ts';
-import { container, sidecar } from '../fakes/pods.ts';
+import { container, sidecar } from '../fakes/cluster/pods.ts';
+import { BuiltNode, codesOf, GI, runningPod } from '../fakes/node/built-node.ts';
 
 const SHORT = { evictionHard: { 'memory.available': '15Gi' }, enforceNodeAllocatable: ['none'] };
 const PODS = [runningPod('web', '1Gi'), runningPod('db', '1Gi')];

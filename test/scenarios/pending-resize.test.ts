@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { asAllocated } from '../../agent/decide/allocated.ts';
-import { podEntry } from '../../agent/decide/pod-entry.ts';
+import { asAllocated } from '../../agent/decide/pods/allocated.ts';
+import { podEntry } from '../../agent/decide/pods/pod-entry.ts';
 import type { PlainRecord } from '../../config/text/plain-value.ts';
-import { BuiltNode, GI, MI, runningPod } from '../fakes/built-node.ts';
-import { container, type PodParts, podOf, sidecar } from '../fakes/pods.ts';
+import { container, type PodParts, podOf, sidecar } from '../fakes/cluster/pods.ts';
+import { BuiltNode, GI, MI, runningPod } from '../fakes/node/built-node.ts';
 
 const memory = (amount: string): PlainRecord => ({ memory: amount });
 const withCpu = (amount: string): PlainRecord => ({ memory: amount, cpu: 1 });

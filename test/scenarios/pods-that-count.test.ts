@@ -1,8 +1,8 @@
 import { mkdirSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { withoutManifestCopies } from '../../agent/decide/distinct-pods.ts';
-import { answerOf, BuiltNode, MI, runningPod } from '../fakes/built-node.ts';
-import { container, podDocument, podOf } from '../fakes/pods.ts';
+import { withoutManifestCopies } from '../../agent/decide/pods/pods-of-node.ts';
+import { container, podDocument, podOf } from '../fakes/cluster/pods.ts';
+import { answerOf, BuiltNode, MI, runningPod } from '../fakes/node/built-node.ts';
 
 describe('a copy of a manifest', () => {
   it.each([

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { resolvePriority } from '../../agent/decide/priority.ts';
+import { resolvePriority } from '../../agent/decide/pods/priority.ts';
 import type { PlainRecord } from '../../config/text/plain-value.ts';
-import { type Answer, BuiltNode, codesOf, runningPod } from '../fakes/built-node.ts';
-import { type ProgramRun, run } from '../fakes/fake-nodes.ts';
-import { container, podDocument } from '../fakes/pods.ts';
+import { container, podDocument } from '../fakes/cluster/pods.ts';
+import { type Answer, BuiltNode, codesOf, runningPod } from '../fakes/node/built-node.ts';
+import { type ProgramRun, run } from '../fakes/program/fake-nodes.ts';
 
 const SHORT = { evictionHard: { 'memory.available': '15Gi' } };
 const NODE = {

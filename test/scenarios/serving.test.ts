@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { hard, policyOf, Story, soft } from '../fakes/eviction.ts';
-import { MI, memoryPod, used } from '../fakes/ranking.ts';
+import { hard, policyOf, Story, soft } from '../fakes/eviction/eviction.ts';
+import { MI, memoryPod, used } from '../fakes/eviction/ranking.ts';
 
 const BOTH = ['nodeqos', 'kubelet'] as const;
 const LOW_MEMORY = { 'memory.available': '50Mi' } as const;

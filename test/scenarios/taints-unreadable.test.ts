@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { GONE, pod, TaintedNode, tolerates } from '../fakes/tainted-node.ts';
+import { GONE, pod, TaintedNode, tolerates } from '../fakes/eviction/tainted-node.ts';
 
 const OTHER =
   'node.json: it is the Node other, and the pods here are on n1, so nobody is evicted for its taints; taints.node names the file of this node';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Taint } from '../../agent/model/node.ts';
-import { hard, policyOf, readingsOf } from '../fakes/eviction.ts';
-import { GONE, pod, TaintedNode, tolerates } from '../fakes/tainted-node.ts';
+import { hard, policyOf, readingsOf } from '../fakes/eviction/eviction.ts';
+import { GONE, pod, TaintedNode, tolerates } from '../fakes/eviction/tainted-node.ts';
 
 const SOFT: Taint = { ...GONE, effect: 'NoSchedule' };
 

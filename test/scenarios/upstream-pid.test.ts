@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { hard, policyOf, Story, soft, type Told } from '../fakes/eviction.ts';
-import { used } from '../fakes/ranking.ts';
+import { hard, policyOf, Story, soft, type Told } from '../fakes/eviction/eviction.ts';
+import { used } from '../fakes/eviction/ranking.ts';
 
 const pidPod = (name: string, priority: number, processCount: bigint): ReturnType<typeof used> =>
   used(name, { priority, usage: { processCount } });

@@ -1,7 +1,7 @@
-import type { EvictionOrder, PendingRelease } from '../../agent/model/eviction.ts';
+import type { EvictionOrder, PendingEviction } from '../../agent/model/eviction.ts';
 import type { EvictionTarget } from '../../agent/ports.ts';
-import type { EvictionRules } from '../../agent/run/eviction-rules.ts';
-import type { Seen } from '../fakes/sim-eyes.ts';
+import type { EvictionRules } from '../../agent/run/eviction/rules.ts';
+import type { Seen } from '../fakes/simulation/sim-reader.ts';
 import { isFinished, nameOf, whyNot } from './pod-rules.ts';
 import { isOver, isShort } from './reference.ts';
 import type { Recorded, Witness } from './witness.ts';
@@ -34,7 +34,7 @@ export function faultsOfBeginning(call: Call, witness: Witness): readonly string
 /** What is wrong with seeing through what a former process had begun: the same pod in the same cgroup, in its time. */
 export function faultsOfSeeingThrough(
   { target, seen, rules }: Call,
-  stored: PendingRelease,
+  stored: PendingEviction,
   recorded: Recorded | undefined,
 ): readonly string[] {
   const name = nameOf(target.pod);

@@ -1,20 +1,26 @@
 import type { Pod } from '../../agent/model/pod.ts';
 import { amountIn } from '../../config/numbers/percent.ts';
 import type { Threshold } from '../../config/signal.ts';
-import { MI } from '../fakes/ranking.ts';
-import { API_TROUBLES, type SimApi } from '../fakes/sim-api.ts';
-import type { Sampling, SimSight } from '../fakes/sim-eyes.ts';
-import { CAPACITY, SIM_SIGNALS, type SimCgroup, type SimNode, type SimSignal } from '../fakes/sim-node.ts';
-import { OWNERS, randomInside, randomPod, resizing } from '../fakes/sim-pods.ts';
-import type { SimRandom } from '../fakes/sim-random.ts';
-import type { SimTime } from '../fakes/sim-time.ts';
+import { MI } from '../fakes/eviction/ranking.ts';
+import { API_TROUBLES, type SimApi } from '../fakes/simulation/sim-api.ts';
+import {
+  CAPACITY,
+  SIM_SIGNALS,
+  type SimCgroup,
+  type SimNode,
+  type SimSignal,
+} from '../fakes/simulation/sim-node.ts';
+import { OWNERS, randomInside, randomPod, resizing } from '../fakes/simulation/sim-pods.ts';
+import type { SimRandom } from '../fakes/simulation/sim-random.ts';
+import type { Sampling, SimVisibility } from '../fakes/simulation/sim-reader.ts';
+import type { SimTime } from '../fakes/simulation/sim-time.ts';
 import { nameOf, requestBytes, storageLimitBytes } from './pod-rules.ts';
 
 interface WorldParts {
   readonly random: SimRandom;
   readonly time: SimTime;
   readonly node: SimNode;
-  readonly sight: SimSight;
+  readonly sight: SimVisibility;
   readonly api: SimApi;
   readonly count: (what: string) => void;
   /** The thresholds that are in force, and what pods that were told to go still hold: numbers worth coming close to. */

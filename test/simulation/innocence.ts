@@ -1,6 +1,6 @@
-import type { EvictionPolicy } from '../../agent/decide/eviction/policy.ts';
+import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
 import type { EvictionOrder } from '../../agent/model/eviction.ts';
-import type { Seen } from '../fakes/sim-eyes.ts';
+import type { Seen } from '../fakes/simulation/sim-reader.ts';
 import { isFinished, mayGo, nameOf } from './pod-rules.ts';
 import { overRequest } from './reference.ts';
 

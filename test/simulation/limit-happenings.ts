@@ -1,8 +1,8 @@
-import { MEMORY_FILES, type MemoryFile } from '../../cgroup/memory-files.ts';
-import type { SimLimitState } from '../fakes/sim-limits.ts';
-import type { SimNode } from '../fakes/sim-node.ts';
-import type { SimRandom } from '../fakes/sim-random.ts';
-import type { SimTime } from '../fakes/sim-time.ts';
+import { MEMORY_FILES, type MemoryFile } from '../../cgroup/tree/memory-files.ts';
+import type { SimLimitState } from '../fakes/simulation/sim-limits.ts';
+import type { SimNode } from '../fakes/simulation/sim-node.ts';
+import type { SimRandom } from '../fakes/simulation/sim-random.ts';
+import type { SimTime } from '../fakes/simulation/sim-time.ts';
 import type { LimitPromises } from './limit-promises.ts';
 
 interface LimitWorldParts {

@@ -1,12 +1,12 @@
 import type { AgentEvent } from '../../agent/model/agent-event.ts';
-import type { MemoryQosFigures } from '../../agent/model/tick.ts';
-import { type Journal, type JournalRecord, placeKey } from '../../cgroup/journal.ts';
-import type { KnownLimitPlace, LimitPlace, LimitRead } from '../../cgroup/limit-port.ts';
-import { formatLimit, MEMORY_FILES, type MemoryFile, parseLimit } from '../../cgroup/memory-files.ts';
-import type { DesiredValue } from '../../cgroup/qos-pod.ts';
-import { restorations } from '../../cgroup/reset.ts';
-import type { LimitWitness } from '../fakes/sim-limits.ts';
-import { parentOf, type SimNode } from '../fakes/sim-node.ts';
+import type { MemoryQosStats } from '../../agent/model/tick.ts';
+import type { DesiredValue } from '../../cgroup/memory-qos/model.ts';
+import type { LimitRead, LimitTarget, PinnedLimitTarget } from '../../cgroup/tree/limit-port.ts';
+import { formatLimit, MEMORY_FILES, type MemoryFile, parseLimit } from '../../cgroup/tree/memory-files.ts';
+import { type Journal, type JournalRecord, targetKey } from '../../cgroup/write/journal.ts';
+import { restorations } from '../../cgroup/write/reset.ts';
+import type { LimitWitness } from '../fakes/simulation/sim-limits.ts';
+import { parentOf, type SimNode } from '../fakes/simulation/sim-node.ts';
 
 interface Parts {
   readonly node: SimNode;
@@ -32,7 +32,7 @@ const PATIENT_TICKS = 15;
 /** What the world knows of limit files whichever agent writes them, and what it holds each agent to. */
 export class LimitPromises implements LimitWitness {
   readonly #parts: Parts;
-  /** What each file of each cgroup read before nodeqos came to it, by `placeKey` and inode. */
+  /** What each file of each cgroup read before nodeqos came to it, by `targetKey` and inode. */
   readonly #originals = new Map<string, string>();
   readonly #dirt = new Map<string, Dirt>();
   /** Places that somebody else changed, or that could not be read or written, until nodeqos has written them. */
@@ -51,7 +51,7 @@ export class LimitPromises implements LimitWitness {
   readonly #ending = new Set<string>();
   /** Writes that are over and not on record yet, and for how many ticks. */
   readonly #unrecorded = new Map<string, number>();
-  #figures: MemoryQosFigures | undefined;
+  #figures: MemoryQosStats | undefined;
   mode: () => 'dry-run' | 'enforce' = () => 'dry-run';
   budget: () => number = () => 0;
 
@@ -77,7 +77,7 @@ export class LimitPromises implements LimitWitness {
   wants(desired: readonly DesiredValue[]): void {
     this.#desired = new Map(
       desired.flatMap(({ cgroup, file, desired: limit }) =>
-        cgroup === null ? [] : [[placeKey({ cgroup, file }), formatLimit(limit)] as const],
+        cgroup === null ? [] : [[targetKey({ cgroup, file }), formatLimit(limit)] as const],
       ),
     );
   }
@@ -88,8 +88,8 @@ export class LimitPromises implements LimitWitness {
     if (records.length > this.budget()) this.#break(`${records.length} writes are begun in one tick`);
   }
 
-  begins(place: KnownLimitPlace, text: string): void {
-    const key = placeKey(place);
+  begins(place: PinnedLimitTarget, text: string): void {
+    const key = targetKey(place);
     const record = this.#journal?.records.get(key);
     if (this.mode() !== 'enforce') this.#break(`${key} is written in dry-run`);
     if (record?.inode !== place.inode || `${record.written}\n` !== text) {
@@ -106,8 +106,8 @@ export class LimitPromises implements LimitWitness {
     this.#repairIsTold(place, text);
   }
 
-  written(place: KnownLimitPlace, before: string, text: string): void {
-    const key = placeKey(place);
+  written(place: PinnedLimitTarget, before: string, text: string): void {
+    const key = targetKey(place);
     const own = ownKey(place);
     this.#originalIsKept(place, before);
     this.#dirt.delete(own);
@@ -117,20 +117,20 @@ export class LimitPromises implements LimitWitness {
     if (place.file !== 'memory.high') this.#parentsCover(place, before);
   }
 
-  over(place: KnownLimitPlace): void {
-    const key = placeKey(place);
+  over(place: PinnedLimitTarget): void {
+    const key = targetKey(place);
     this.#writing.delete(key);
     if (this.#ending.delete(key)) this.#unrecorded.set(key, 0);
   }
 
-  failed(place: LimitPlace | undefined): void {
-    if (place !== undefined) this.#disturbed.add(placeKey(place));
+  failed(place: LimitTarget | undefined): void {
+    if (place !== undefined) this.#disturbed.add(targetKey(place));
     this.#excusedUntilMs = this.#parts.nowMs() + EXCUSED_MS;
   }
 
   /** Somebody else has written a file. */
-  dirtied(place: KnownLimitPlace, before: string, text: string): void {
-    const key = placeKey(place);
+  dirtied(place: PinnedLimitTarget, before: string, text: string): void {
+    const key = targetKey(place);
     const isOurs = this.#settled.get(ownKey(place)) === before && this.#desired.get(key) === before.trim();
     // After a write that failed, the journal is ahead of the file, and the agent cannot tell drift from that.
     const isKnown = this.#journal?.records.get(key)?.written === before.trim();
@@ -140,12 +140,12 @@ export class LimitPromises implements LimitWitness {
   }
 
   event(event: AgentEvent): void {
-    if (event.kind === 'write') this.#unrecorded.delete(placeKey(event));
+    if (event.kind === 'write') this.#unrecorded.delete(targetKey(event));
     if (event.kind === 'write' && event.outcome === 'wanted' && this.mode() === 'enforce') {
       this.#break(`a write of ${event.cgroup} is only wanted in enforce`);
     }
     if (event.kind !== 'drift') return;
-    const key = placeKey(event);
+    const key = targetKey(event);
     const own = ownKey({ ...event, inode: this.#parts.node.limitsOf(event.cgroup)?.inode ?? 0n });
     const dirt = this.#dirt.get(own);
     if (dirt?.text.trim() !== event.found)
@@ -157,7 +157,7 @@ export class LimitPromises implements LimitWitness {
   }
 
   /** A tick is over: what was written comes on record, and what is not as it should be does not stay so for long. */
-  tick(figures: MemoryQosFigures | undefined): void {
+  tick(figures: MemoryQosStats | undefined): void {
     for (const [key, ticks] of this.#unrecorded) {
       this.#unrecorded.set(key, ticks + 1);
       if (ticks > PATIENT_TICKS) this.#break(`${key} was written and that is on no record`);
@@ -188,7 +188,7 @@ export class LimitPromises implements LimitWitness {
     }
   }
 
-  #isExcused(place: KnownLimitPlace): boolean {
+  #isExcused(place: PinnedLimitTarget): boolean {
     const nowMs = this.#parts.nowMs();
     const isLeftAlone = (this.#leftAloneUntilMs.get(ownKey(place)) ?? 0) > nowMs;
     return isLeftAlone || nowMs < this.#excusedUntilMs || this.#writing.size > 0;
@@ -211,15 +211,19 @@ export class LimitPromises implements LimitWitness {
         const own = ownKey({ cgroup, file, inode });
         const original = this.#originals.get(own);
         const left = writes.get(own) ?? files[file];
-        if (original !== undefined && left !== original && !this.#disturbed.has(placeKey({ cgroup, file }))) {
+        if (
+          original !== undefined &&
+          left !== original &&
+          !this.#disturbed.has(targetKey({ cgroup, file }))
+        ) {
           this.#break(`${own} would be left at ${left.trim()} and read ${original.trim()} before nodeqos`);
         }
       }
     }
   }
 
-  #originalIsKept(place: KnownLimitPlace, before: string): void {
-    const key = placeKey(place);
+  #originalIsKept(place: PinnedLimitTarget, before: string): void {
+    const key = targetKey(place);
     const known = this.#originals.get(ownKey(place));
     const record = this.#journal?.records.get(key);
     const isOurs = record?.inode === place.inode;
@@ -229,20 +233,20 @@ export class LimitPromises implements LimitWitness {
     this.#break(`the journal has ${record.before.trim()} for ${key}, which read ${(known ?? before).trim()}`);
   }
 
-  #repairIsTold(place: KnownLimitPlace, text: string): void {
+  #repairIsTold(place: PinnedLimitTarget, text: string): void {
     const dirt = this.#dirt.get(ownKey(place));
     if (dirt?.settled === undefined || dirt.isTold || dirt.settled !== text) return;
-    this.#break(`${placeKey(place)} is repaired and nobody told that it had been changed`);
+    this.#break(`${targetKey(place)} is repaired and nobody told that it had been changed`);
   }
 
   /** A parent that covered its children before a write still does. */
-  #parentsCover(place: KnownLimitPlace, before: string): void {
+  #parentsCover(place: PinnedLimitTarget, before: string): void {
     for (const parent of [parentOf(place.cgroup), place.cgroup]) {
       const group = this.#parts.node.limitsOf(parent);
       if (group === undefined) continue;
       const children = this.#parts.node.childrenOf(parent);
       const isTrusted = [parent, ...children].every((cgroup) => {
-        const key = placeKey({ cgroup, file: place.file });
+        const key = targetKey({ cgroup, file: place.file });
         const isWanted = this.#desired.has(key) && this.#planned.has(key);
         return isWanted ? !this.#disturbed.has(key) : this.#bytes(cgroup, place.file) === 0n;
       });
@@ -250,7 +254,7 @@ export class LimitPromises implements LimitWitness {
       const raisedBy = this.#bytes(place.cgroup, place.file) - bytesOf(before);
       const was = parent === place.cgroup ? now + raisedBy : now - raisedBy;
       if (isTrusted && was <= 0n && now > 0n) {
-        this.#break(`${parent} does not cover what is in it any more, since ${placeKey(place)} was written`);
+        this.#break(`${parent} does not cover what is in it any more, since ${targetKey(place)} was written`);
       }
     }
   }
@@ -269,8 +273,8 @@ export class LimitPromises implements LimitWitness {
   }
 }
 
-function ownKey(place: KnownLimitPlace): string {
-  return `${placeKey(place)} of ${place.inode}`;
+function ownKey(place: PinnedLimitTarget): string {
+  return `${targetKey(place)} of ${place.inode}`;
 }
 
 function bytesOf(text: string): bigint {

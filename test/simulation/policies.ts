@@ -1,5 +1,5 @@
-import type { EvictionPolicy } from '../../agent/decide/eviction/policy.ts';
-import { hard, policyOf, soft } from '../fakes/eviction.ts';
+import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
+import { hard, policyOf, soft } from '../fakes/eviction/eviction.ts';
 
 const PROTECTED: EvictionPolicy['protected'] = {
   namespaces: ['kept'],

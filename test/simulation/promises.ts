@@ -1,11 +1,16 @@
 import type { AgentEvent } from '../../agent/model/agent-event.ts';
-import type { EvictionOrder, EvictionOutcome, PendingRelease, Withheld } from '../../agent/model/eviction.ts';
+import type {
+  EvictionOrder,
+  EvictionOutcome,
+  PendingEviction,
+  Withheld,
+} from '../../agent/model/eviction.ts';
 import type { Pod } from '../../agent/model/pod.ts';
 import type { TickRecord } from '../../agent/model/tick.ts';
 import type { EvictionTarget, Evictor } from '../../agent/ports.ts';
-import type { EvictionRules } from '../../agent/run/eviction-rules.ts';
-import { nothingSeen, type Seen } from '../fakes/sim-eyes.ts';
-import type { SimCgroup } from '../fakes/sim-node.ts';
+import type { EvictionRules } from '../../agent/run/eviction/rules.ts';
+import type { SimCgroup } from '../fakes/simulation/sim-node.ts';
+import { nothingSeen, type Seen } from '../fakes/simulation/sim-reader.ts';
 import { faultsOfBeginning, faultsOfSeeingThrough } from './beginning.ts';
 import { breachOfInnocence } from './innocence.ts';
 import { nameOf } from './pod-rules.ts';
@@ -36,7 +41,7 @@ export class Promises {
   readonly #parts: Parts;
   readonly #witness: Witness;
   readonly #reference: Reference;
-  readonly #adopted: ReadonlyMap<string, PendingRelease>;
+  readonly #adopted: ReadonlyMap<string, PendingEviction>;
   #expected: Expected | undefined;
   #begunInTick = 0;
   /** Those whose evictor was called in this tick. */
@@ -46,7 +51,7 @@ export class Promises {
   readonly #ended = new Map<string, Ended>();
   readonly #running = new Map<string, EvictionTarget>();
   /** What each of those was when it was begun here. */
-  readonly #begun = new Map<string, PendingRelease>();
+  readonly #begun = new Map<string, PendingEviction>();
   readonly #attempts = new Map<string, Attempt>();
   readonly #noEviction = new Map<string, string>();
   readonly #conditions = new Set<string>();

@@ -1,17 +1,17 @@
-import type { EvictionPolicy } from '../../agent/decide/eviction/policy.ts';
+import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
 import type {
   EvictionOrder,
   EvictionOutcome,
-  PendingRelease,
+  PendingEviction,
   RecentEviction,
 } from '../../agent/model/eviction.ts';
 import type { Readings, SignalReading } from '../../agent/model/node.ts';
 import type { Pod, PodUsage, UsageByUid } from '../../agent/model/pod.ts';
-import type { PodLook } from '../../agent/ports.ts';
+import type { CachedPods } from '../../agent/ports.ts';
 import { amountIn } from '../../config/numbers/percent.ts';
 import type { NodeCondition, Signal, Threshold } from '../../config/signal.ts';
-import type { Seen } from '../fakes/sim-eyes.ts';
-import { CAPACITY, type SimSignal } from '../fakes/sim-node.ts';
+import { CAPACITY, type SimSignal } from '../fakes/simulation/sim-node.ts';
+import type { Seen } from '../fakes/simulation/sim-reader.ts';
 import { isFinished, mayGo, nameOf, requestBytes, storageLimitBytes } from './pod-rules.ts';
 import { type Attempt, Restraints, resourceOf } from './restraints.ts';
 
@@ -55,7 +55,7 @@ export class Reference {
   #past = new Set<string>();
   readonly #conditionsMs = new Map<NodeCondition, number>();
   readonly #samplesMs = new Map<Signal, number>();
-  pending = new Map<string, PendingRelease>();
+  pending = new Map<string, PendingEviction>();
   #backOffMs = new Map<string, number>();
   /** Before there is a list of pods, nothing is made of what a former process had begun. */
   #hasList = false;
@@ -65,7 +65,7 @@ export class Reference {
 
   readonly restraints: Restraints;
 
-  constructor(adopted: readonly PendingRelease[], recent: readonly RecentEviction[]) {
+  constructor(adopted: readonly PendingEviction[], recent: readonly RecentEviction[]) {
     this.restraints = new Restraints(recent);
     for (const release of adopted) this.pending.set(nameOf(release), release);
   }
@@ -105,7 +105,7 @@ export class Reference {
    * Who is being ended is passed over until that has come to an end, however late; who had left the list and is on it again
    * while it is being ended had not gone.
    */
-  goOn(running: ReadonlyMap<string, PendingRelease>, seen: Seen, policy: EvictionPolicy): void {
+  goOn(running: ReadonlyMap<string, PendingEviction>, seen: Seen, policy: EvictionPolicy): void {
     const { pods: look, atMs = 0 } = seen;
     for (const [name, begun] of running) {
       const known = this.pending.get(name);
@@ -168,7 +168,7 @@ export class Reference {
   }
 
   /** Of the memory of a pod without processes, what the signal has shown and what other pods have taken is not to come. */
-  #stillHidden(release: PendingRelease, signal: Signal, { available }: SignalReading): bigint {
+  #stillHidden(release: PendingEviction, signal: Signal, { available }: SignalReading): bigint {
     const { shortage, goneAtMs, cgroupUid = '' } = release;
     const owed = stillOwed(release, signal);
     const hasEnded = goneAtMs !== undefined || this.#usage?.has(cgroupUid) === false;
@@ -207,7 +207,7 @@ export class Reference {
 
   /** Who is not on a list that is new has gone, at the end of its time at the latest. */
   /** Who went while no process looked is not waited for: nobody knows when that was. */
-  #firstList(look: PodLook | undefined, policy: EvictionPolicy): void {
+  #firstList(look: CachedPods | undefined, policy: EvictionPolicy): void {
     if (this.#hasList || look?.pods === undefined) return;
     this.#hasList = true;
     if (look.ageMs > policy.maxPodListAgeMs) return;
@@ -216,7 +216,7 @@ export class Reference {
     }
   }
 
-  #leaveList(look: PodLook | undefined, atMs: number, policy: EvictionPolicy): void {
+  #leaveList(look: CachedPods | undefined, atMs: number, policy: EvictionPolicy): void {
     if (look?.pods === undefined || look.ageMs > policy.maxPodListAgeMs) return;
     const { pods } = look;
     for (const [name, release] of this.pending) {
@@ -228,7 +228,7 @@ export class Reference {
   }
 
   #lookAtReleases(
-    { pods = [], ageMs }: PodLook,
+    { pods = [], ageMs }: CachedPods,
     usage: UsageByUid | undefined,
     { atMs, policy }: { readonly atMs: number; readonly policy: EvictionPolicy },
   ): void {
@@ -406,12 +406,15 @@ export function fresh(readings: Readings, atMs: number, maxAgeMs: number): Readi
   );
 }
 
-function isOnNewList(name: string, look: PodLook | undefined, policy: EvictionPolicy): boolean {
+function isOnNewList(name: string, look: CachedPods | undefined, policy: EvictionPolicy): boolean {
   if (look?.pods === undefined || look.ageMs > policy.maxPodListAgeMs) return false;
   return look.pods.some((pod) => nameOf(pod) === name && !isFinished(pod));
 }
 
-export function isOver({ evictedAtMs, gracePeriodSeconds, goneAtMs }: PendingRelease, atMs: number): boolean {
+export function isOver(
+  { evictedAtMs, gracePeriodSeconds, goneAtMs }: PendingEviction,
+  atMs: number,
+): boolean {
   if (goneAtMs !== undefined) return false;
   return atMs - evictedAtMs >= gracePeriodSeconds * 1000 + CLEAN_UP_MS;
 }
@@ -490,7 +493,7 @@ export function atLeast(before: PodUsage | undefined, now: PodUsage): PodUsage {
 }
 
 /** What a pod that was told to go still owes: all that it used, but for what a pod that is gone is seen to have given back. */
-function stillOwed({ usage, shortage, goneAtMs }: PendingRelease, signal: Signal): bigint {
+function stillOwed({ usage, shortage, goneAtMs }: PendingEviction, signal: Signal): bigint {
   const used = amountOf(signal, usage) ?? 0n;
   if (goneAtMs === undefined || shortage?.signal !== signal) return used;
   return shortage.back >= used ? 0n : used - shortage.back;

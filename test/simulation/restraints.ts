@@ -1,4 +1,4 @@
-import type { EvictionPolicy } from '../../agent/decide/eviction/policy.ts';
+import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
 import type { EvictionOrder, EvictionOutcome, RecentEviction } from '../../agent/model/eviction.ts';
 import type { Pod } from '../../agent/model/pod.ts';
 import { nameOf } from './pod-rules.ts';

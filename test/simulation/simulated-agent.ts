@@ -1,29 +1,29 @@
-import { type ApiEvictorParts, createApiEvictor } from '../../agent/act/evict/evict-api.ts';
-import { createCgroupEvictor } from '../../agent/act/evict/evict-cgroup.ts';
-import { parseRecent, printRecent } from '../../agent/act/evict/pending-record.ts';
-import type { EvictionPolicy } from '../../agent/decide/eviction/policy.ts';
-import { desiredValues } from '../../agent/decide/memory-qos-plan.ts';
+import { type ApiEvictorOptions, createApiEvictor } from '../../agent/act/eviction/evict-api.ts';
+import { createCgroupEvictor } from '../../agent/act/eviction/evict-cgroup.ts';
+import { parseRecent, printRecent } from '../../agent/act/eviction/pending-record.ts';
+import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
+import { desiredValues } from '../../agent/decide/memory-qos/plan.ts';
 import type { AgentMode, TimedEvent } from '../../agent/model/agent-event.ts';
-import type { PendingRelease, RecentEviction } from '../../agent/model/eviction.ts';
+import type { PendingEviction, RecentEviction } from '../../agent/model/eviction.ts';
 import type { TickRecord } from '../../agent/model/tick.ts';
 import type { EventSink, Evictor, ServiceManager } from '../../agent/ports.ts';
-import { Agent, type AgentSetup } from '../../agent/run/agent.ts';
-import { Announcer } from '../../agent/run/announcer.ts';
-import type { EvictionRules } from '../../agent/run/eviction-rules.ts';
-import { EvictionTurn } from '../../agent/run/eviction-turn.ts';
+import { type ActiveConfiguration, Agent } from '../../agent/run/agent.ts';
+import { EventReporter } from '../../agent/run/event-reporter.ts';
+import type { EvictionRules } from '../../agent/run/eviction/rules.ts';
+import { EvictionStep } from '../../agent/run/eviction/step.ts';
 import { runLoop } from '../../agent/run/loop.ts';
-import { MemoryQosLoop, type MemoryQosRules } from '../../agent/run/memory-qos-loop.ts';
+import { MemoryQosReconciler, type MemoryQosRules } from '../../agent/run/memory-qos/reconciler.ts';
 import { type Loading, Reload } from '../../agent/run/reload.ts';
 import { Wakeup } from '../../agent/run/wakeup.ts';
-import { readCgroupSnapshot } from '../../cgroup/snapshot.ts';
+import { readCgroupSnapshot } from '../../cgroup/tree/snapshot.ts';
 import type { MemoryQosPolicy } from '../../config/policy.ts';
-import { planInputs } from '../fakes/planning.ts';
-import type { SimApi } from '../fakes/sim-api.ts';
-import { SimControl } from '../fakes/sim-control.ts';
-import { nothingSeen, SimEyes, type SimSight } from '../fakes/sim-eyes.ts';
-import { type SimLimitState, SimLimits } from '../fakes/sim-limits.ts';
-import type { SimNode } from '../fakes/sim-node.ts';
-import { Killed, type Lifeline, SimClock, type SimTime } from '../fakes/sim-time.ts';
+import { planInputs } from '../fakes/memory-qos/planning.ts';
+import type { SimApi } from '../fakes/simulation/sim-api.ts';
+import { SimControl } from '../fakes/simulation/sim-control.ts';
+import { type SimLimitState, SimLimits } from '../fakes/simulation/sim-limits.ts';
+import type { SimNode } from '../fakes/simulation/sim-node.ts';
+import { nothingSeen, SimReader, type SimVisibility } from '../fakes/simulation/sim-reader.ts';
+import { Killed, type Lifeline, SimClock, type SimTime } from '../fakes/simulation/sim-time.ts';
 import type { LimitPromises } from './limit-promises.ts';
 import { Promises } from './promises.ts';
 import { eventLine, type Story, tickLine } from './story.ts';
@@ -36,7 +36,7 @@ export interface SimSettings {
   readonly evictions: EvictionRules['evictions'];
   /** `auto` is the API server, with cgroups as its fallback. */
   readonly evictor: 'cgroup' | 'api' | 'auto';
-  readonly budgetRefused: ApiEvictorParts['budgetRefused'];
+  readonly budgetRefused: ApiEvictorOptions['budgetRefused'];
   readonly memoryQos: {
     readonly isEnabled: boolean;
     readonly maxWritesPerTick: number;
@@ -49,7 +49,7 @@ export interface AgentParts {
   readonly time: SimTime;
   readonly node: SimNode;
   readonly api: SimApi;
-  readonly sight: SimSight;
+  readonly sight: SimVisibility;
   readonly witness: Witness;
   readonly limitState: SimLimitState;
   readonly limitPromises: LimitPromises;
@@ -86,14 +86,14 @@ export class SimulatedAgent {
   readonly #stopping = new AbortController();
   readonly #clock: SimClock;
   readonly #wakeup: Wakeup;
-  readonly #eyes: SimEyes;
+  readonly #eyes: SimReader;
   readonly #evictor: Evictor;
-  readonly #evictions: EvictionTurn;
+  readonly #evictions: EvictionStep;
   readonly #agent: Agent;
   readonly #reload: Reload;
   #settings: SimSettings;
   readonly #limits: SimLimits;
-  readonly #memoryQos: MemoryQosLoop;
+  readonly #memoryQos: MemoryQosReconciler;
 
   constructor(parts: AgentParts) {
     this.#parts = parts;
@@ -101,7 +101,7 @@ export class SimulatedAgent {
     const { lifeline, time, node, sight, witness, first } = parts;
     this.#clock = new SimClock(time, lifeline);
     this.#wakeup = new Wakeup(this.#clock);
-    this.#eyes = new SimEyes({ node, sight, time, lifeline, broken: parts.broken });
+    this.#eyes = new SimReader({ node, sight, time, lifeline, broken: parts.broken });
     this.promises = new Promises(
       {
         duties: () => ({ rules: this.#agent.setup.eviction, mode: this.#agent.setup.mode }),
@@ -111,9 +111,9 @@ export class SimulatedAgent {
       witness,
     );
     this.promises.seen = () => this.#eyes.seen;
-    const announcer = new Announcer([this.#audit(), this.#log()], this.#clock, first.mode);
+    const announcer = new EventReporter([this.#audit(), this.#log()], this.#clock, first.mode);
     this.#evictor = this.#witnessed(this.#cgroupEvictor());
-    this.#evictions = new EvictionTurn({
+    this.#evictions = new EvictionStep({
       clock: this.#clock,
       announcer,
       pending: { save: (pending, recent) => this.#save(pending, recent) },
@@ -130,7 +130,7 @@ export class SimulatedAgent {
     limitPromises.mode = () => this.#agent.setup.mode;
     limitPromises.budget = () => this.#settings.memoryQos.maxWritesPerTick;
     const writable = { files: this.#limits, journal: this.#limits.journal };
-    this.#memoryQos = new MemoryQosLoop(
+    this.#memoryQos = new MemoryQosReconciler(
       { tree: this.#limits.tree, limits: () => writable, announcer },
       this.#memoryQosRules(first),
     );
@@ -199,7 +199,7 @@ export class SimulatedAgent {
     this.#wakeup.wake();
   }
 
-  get setup(): AgentSetup {
+  get setup(): ActiveConfiguration {
     return this.#agent.setup;
   }
 
@@ -211,7 +211,7 @@ export class SimulatedAgent {
     return { kind: 'loaded', loaded: { setup: this.#setup(settings), settings, later: [] } };
   }
 
-  #setup({ mode, policy, evictions, evictor, budgetRefused, memoryQos }: SimSettings): AgentSetup {
+  #setup({ mode, policy, evictions, evictor, budgetRefused, memoryQos }: SimSettings): ActiveConfiguration {
     const clock = this.#clock;
     const client = this.#parts.api.client(clock, this.#parts.count);
     return {
@@ -294,7 +294,7 @@ export class SimulatedAgent {
     };
   }
 
-  #save(pending: readonly PendingRelease[], recent: readonly RecentEviction[]): Promise<string | undefined> {
+  #save(pending: readonly PendingEviction[], recent: readonly RecentEviction[]): Promise<string | undefined> {
     const { witness, lifeline } = this.#parts;
     return lifeline.later('saving what is pending', () => {
       witness.asked = pending;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { EVICTION_LIMITS } from '../../agent/model/eviction.ts';
-import { API_TROUBLES } from '../fakes/sim-api.ts';
+import { API_TROUBLES } from '../fakes/simulation/sim-api.ts';
 import { type SimOptions, type SimResult, simulate } from './simulation.ts';
 
 /** The seeds of every run; together at least 100,000 ticks. */

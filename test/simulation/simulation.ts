@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
-import { POLICY } from '../fakes/planning.ts';
-import { SimApi } from '../fakes/sim-api.ts';
-import { SimSight } from '../fakes/sim-eyes.ts';
-import { SimLimitState } from '../fakes/sim-limits.ts';
-import { SimNode } from '../fakes/sim-node.ts';
-import { SimRandom } from '../fakes/sim-random.ts';
-import { Lifeline, SimTime, untilAllWait } from '../fakes/sim-time.ts';
+import { POLICY } from '../fakes/memory-qos/planning.ts';
+import { SimApi } from '../fakes/simulation/sim-api.ts';
+import { SimLimitState } from '../fakes/simulation/sim-limits.ts';
+import { SimNode } from '../fakes/simulation/sim-node.ts';
+import { SimRandom } from '../fakes/simulation/sim-random.ts';
+import { SimVisibility } from '../fakes/simulation/sim-reader.ts';
+import { Lifeline, SimTime, untilAllWait } from '../fakes/simulation/sim-time.ts';
 import { World } from './happenings.ts';
 import { LimitWorld } from './limit-happenings.ts';
 import { LimitPromises } from './limit-promises.ts';
@@ -44,7 +44,7 @@ class Simulation {
   readonly #time = new SimTime();
   readonly #node = new SimNode();
   readonly #api = new SimApi();
-  readonly #sight = new SimSight();
+  readonly #sight = new SimVisibility();
   readonly #witness = new Witness();
   readonly #story: Story;
   readonly #hash = createHash('sha256');

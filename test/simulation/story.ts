@@ -1,5 +1,5 @@
 import type { TimedEvent } from '../../agent/model/agent-event.ts';
-import type { EvictionDecision, PendingRelease } from '../../agent/model/eviction.ts';
+import type { EvictionDecision, PendingEviction } from '../../agent/model/eviction.ts';
 import type { TickRecord } from '../../agent/model/tick.ts';
 
 /** Where a simulated agent leaves its lines: what survives it when it is killed. */
@@ -45,7 +45,7 @@ function decisionText({ thresholdsMet, conditions, evictions, withheld }: Evicti
   return `[${met}] ${conditions.join(' ')} evict [${orders.join(', ')}] not [${withheld.map(({ signal, why }) => `${signal}: ${why}`).join('; ')}]`;
 }
 
-function pendingText(pending: readonly PendingRelease[]): string {
+function pendingText(pending: readonly PendingEviction[]): string {
   return `[${pending.map(({ namespace, name, evictedAtMs }) => `${namespace}/${name}@${evictedAtMs}`).join(', ')}]`;
 }
 

@@ -1,6 +1,6 @@
-import type { EvictionOrder, PendingRelease, RecentEviction } from '../../agent/model/eviction.ts';
+import type { EvictionOrder, PendingEviction, RecentEviction } from '../../agent/model/eviction.ts';
 import { amountIn } from '../../config/numbers/percent.ts';
-import type { Seen } from '../fakes/sim-eyes.ts';
+import type { Seen } from '../fakes/simulation/sim-reader.ts';
 import { isFinished, nameOf } from './pod-rules.ts';
 import { amountOf, atLeast, isOver } from './reference.ts';
 
@@ -13,13 +13,13 @@ export interface Recorded {
 /** What survives an agent: who was told to go, what is on record, what the disk has. */
 export class Witness {
   /** Pods that were told to go, as the world knows it: whatever the agent remembers. */
-  readonly told = new Map<string, PendingRelease>();
+  readonly told = new Map<string, PendingEviction>();
   readonly recorded = new Map<string, Recorded>();
   /** What is on disk. */
-  stored: readonly PendingRelease[] = [];
+  stored: readonly PendingEviction[] = [];
   storedRecent: readonly RecentEviction[] = [];
   /** What the disk was last asked to keep, whether it could or not. */
-  asked: readonly PendingRelease[] = [];
+  asked: readonly PendingEviction[] = [];
   /** The disk is full. */
   storeFails = false;
   /** What is on disk is not what the agent last asked to be kept. */
@@ -52,7 +52,7 @@ export class Witness {
     const { value, signal } = cause.threshold;
     const reading = seen.signals.at(-1)?.look.readings.get(signal);
     // The memory of a pod without processes may have been taken by others already; the reference judges that.
-    const holds = ({ cgroupUid = '' }: PendingRelease): boolean =>
+    const holds = ({ cgroupUid = '' }: PendingEviction): boolean =>
       !/memory/i.test(signal) || seen.usage?.has(cgroupUid) !== false;
     const going = [...this.told].filter(
       ([name, release]) => this.isGoing(name, seen, nowMs) && holds(release),

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { BY_IMPORTANCE } from '../../agent/whatif/preempt/importance.ts';
 import type { PreemptionUnit } from '../../agent/whatif/preempt/units.ts';
+import { BY_IMPORTANCE } from '../../agent/whatif/preempt/units.ts';
 import type { PlainRecord } from '../../config/text/plain-value.ts';
 import {
   budgetFor,
@@ -10,7 +10,7 @@ import {
   podGroupNamed,
   podNamed,
   snapshotOf,
-} from '../fakes/cluster.ts';
+} from '../fakes/cluster/cluster.ts';
 import {
   ALL,
   counted,
@@ -24,7 +24,7 @@ import {
   run,
   SINGLE,
   wait,
-} from '../fakes/group-cluster.ts';
+} from '../fakes/cluster/group-cluster.ts';
 
 const below = (parent: string): PlainRecord => ({ parentCompositePodGroupName: parent });
 

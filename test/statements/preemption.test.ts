@@ -10,7 +10,7 @@ import {
   podNamed,
   snapshotOf,
   victimsByNode,
-} from '../fakes/cluster.ts';
+} from '../fakes/cluster/cluster.ts';
 
 /** What is commonly said of preemption, by the number of the statement. */
 describe('pod priority and preemption', () => {

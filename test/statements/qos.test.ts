@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import { memoryQosPlan } from '../../agent/decide/memory-qos-plan.ts';
-import { podEntry } from '../../agent/decide/pod-entry.ts';
-import { computeQosClass } from '../../agent/decide/qos-class.ts';
-import { podMemoryRequestBytes } from '../../agent/decide/resources.ts';
-import { memoryHighBytes } from '../../cgroup/memory-high.ts';
+import { memoryQosPlan } from '../../agent/decide/memory-qos/plan.ts';
+import { podEntry } from '../../agent/decide/pods/pod-entry.ts';
+import { computeQosClass } from '../../agent/decide/pods/qos-class.ts';
+import { podMemoryRequestBytes } from '../../agent/decide/pods/resources.ts';
+import { memoryHighBytes } from '../../cgroup/memory-qos/throttling.ts';
 import { readKubeletConfiguration } from '../../config/kubelet/read.ts';
 import { readNodeQosConfiguration } from '../../config/nodeqos/read.ts';
 import { memoryQosPolicy } from '../../config/policy.ts';
 import type { PlainRecord, PlainValue } from '../../config/text/plain-value.ts';
-import { kubeletSettings, NO_RESERVATIONS, planInputs } from '../fakes/planning.ts';
-import { container, podOf } from '../fakes/pods.ts';
-import { memoryPod, namesOf, rankOf } from '../fakes/ranking.ts';
+import { container, podOf } from '../fakes/cluster/pods.ts';
+import { memoryPod, namesOf, rankOf } from '../fakes/eviction/ranking.ts';
+import { kubeletSettings, NO_RESERVATIONS, planInputs } from '../fakes/memory-qos/planning.ts';
 
 const MI = 1024n * 1024n;
 const BOTH: PlainRecord = { cpu: '1', memory: '1Gi' };

@@ -4,18 +4,17 @@ import {
   withDefaultSeconds,
 } from '../../agent/decide/taints/automatic-tolerations.ts';
 import { deviceReport } from '../../agent/decide/taints/device-report.ts';
-import { editTaints } from '../../agent/decide/taints/edit-taints.ts';
 import { expectedTaints } from '../../agent/decide/taints/expected-taints.ts';
-import { taintText } from '../../agent/decide/taints/taint-text.ts';
-import { podTaintEntry, tolerates } from '../../agent/decide/tolerate.ts';
+import { editTaints, taintText } from '../../agent/decide/taints/taint.ts';
+import { podTaintEntry, tolerates } from '../../agent/decide/taints/tolerations.ts';
 import type { Taint } from '../../agent/model/node.ts';
 import type { Pod, Toleration } from '../../agent/model/pod.ts';
-import { readNodeObject } from '../../agent/observe/node-object.ts';
+import { readNodeObject } from '../../agent/observe/cluster/node-object.ts';
 import { kubeletAdmission } from '../../agent/whatif/kubelet/admission.ts';
 import { parseTaintAddition, parseTaintRemoval } from '../../config/taints/taint-spec.ts';
 import type { PlainRecord } from '../../config/text/plain-value.ts';
-import { nodeNamed, planFor, podNamed, snapshotOf } from '../fakes/cluster.ts';
-import { podOf } from '../fakes/pods.ts';
+import { nodeNamed, planFor, podNamed, snapshotOf } from '../fakes/cluster/cluster.ts';
+import { podOf } from '../fakes/cluster/pods.ts';
 
 /** `k=v:NoSchedule`. */
 function taint(text: string): Taint {

@@ -1,7 +1,7 @@
 import Table from 'cli-table3';
-import { jsonText } from '../../report/json-text.ts';
-import { visible } from '../../report/visible.ts';
-import type { Io, Screen } from './io.ts';
+import type { Io, Screen } from '../../io.ts';
+import { jsonText } from '../../text/json-text.ts';
+import { visible } from '../../text/visible.ts';
 import { yamlText } from './yaml-text.ts';
 
 export type OutputFormat = 'table' | 'json' | 'yaml';

@@ -1,9 +1,8 @@
 import { fstatSync, writeFileSync } from 'node:fs';
 import type { Logger } from 'winston';
-import { isJournalStream } from '../../report/log/journal-stream.ts';
-import { visible } from '../../report/visible.ts';
-import type { Io } from './io.ts';
-import { neverWait, type UnhurriedStream } from './never-wait.ts';
+import type { Io } from '../../io.ts';
+import { isJournalStream } from '../../report/log/log.ts';
+import { visible } from '../../text/visible.ts';
 import { StopSignals } from './stop-signals.ts';
 
 /** An Io with an end: what was handed to the logger is written before the process goes. */
@@ -41,7 +40,7 @@ export function processIo(owner: NodeJS.Process): ProcessIo {
     });
   }
   const isOutFile = fstatSync(owner.stdout.fd).isFile();
-  const unhurried = new Map<NodeJS.WriteStream, UnhurriedStream>();
+  const unhurried = new Map<NodeJS.WriteStream, NonBlockingStream>();
   const write = (stream: NodeJS.WriteStream, text: string): void => {
     if (failed.has(stream)) return;
     try {
@@ -100,4 +99,50 @@ export function processIo(owner: NodeJS.Process): ProcessIo {
       return { fault: code === 'EPIPE' ? undefined : code, areTaken: !taken.includes(false) };
     },
   };
+}
+
+/** What may wait for a reader; beyond it lines are dropped, since memory is what the node is short of. */
+const MOST_WAITING_BYTES = 1024 * 1024;
+/** At the end, how long a reader may take for what still waits. */
+const LAST_WORDS_MS = 1000;
+
+/** A stream whose writer never waits for its reader. */
+export interface NonBlockingStream {
+  write(text: string): void;
+  /** Resolves when all was taken, or after a while; then with false. */
+  end(): Promise<boolean>;
+}
+
+/**
+ * Writes to a stream without ever waiting for its reader, and without keeping all that it does not take: a journal that is
+ * starved itself must neither stop the agent nor have it take the memory that the node is short of. What is too much is
+ * dropped and counted.
+ */
+export function neverWait(stream: NodeJS.WriteStream): NonBlockingStream {
+  let lost = 0;
+  return {
+    write: (text) => {
+      if (stream.writableLength > MOST_WAITING_BYTES) {
+        lost += 1;
+        return;
+      }
+      const missed = lost === 0 ? '' : `${lost} lines before this one were not taken and are lost\n`;
+      lost = 0;
+      stream.write(`${missed}${text}`);
+    },
+    end: async () => {
+      if (stream.writableLength > 0) await takenOrLate(stream);
+      return stream.writableLength === 0;
+    },
+  };
+}
+
+function takenOrLate(stream: NodeJS.WriteStream): Promise<void> {
+  return new Promise((resolve) => {
+    const timer = setTimeout(resolve, LAST_WORDS_MS);
+    stream.write('', () => {
+      clearTimeout(timer);
+      resolve();
+    });
+  });
 }

@@ -1,4 +1,4 @@
-import type { Io } from './io.ts';
+import type { Io } from '../../io.ts';
 
 /** What is done before nobody needs to be told how far it is. */
 const QUIET_MS = 500;

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
-import { SlowInput, withQuickInputsOnly } from '../../observe/slow-input.ts';
+import { SlowInput, withQuickInputsOnly } from '../../observe/files/slow-input.ts';
 
 const NAMES = ['SIGINT', 'SIGTERM'] as const;
 /** From a caught signal to the end of the process, whatever it still waits for. */

@@ -1,5 +1,5 @@
 import { EXIT, Failure } from '../../exit.ts';
-import { visible } from '../../report/visible.ts';
+import { visible } from '../../text/visible.ts';
 import type { Command } from './command.ts';
 
 type OptionsOf = Pick<Command, 'options'>;
@@ -8,7 +8,7 @@ type OptionsOf = Pick<Command, 'options'>;
  * Refuses `--check=foo`: the parser takes any text after a switch's `=` for a yes or a no. Throws Failure 64. `argv` is
  * what follows `nodeqos`.
  */
-export function refuseValuesOfSwitches(argv: readonly string[], commands: readonly OptionsOf[]): void {
+export function rejectFlagValues(argv: readonly string[], commands: readonly OptionsOf[]): void {
   const switches = new Set(
     commands
       .flatMap(({ options }) => Object.entries(options))
@@ -45,7 +45,7 @@ function camelCase(name: string): string {
  * Refuses an option or argument that is there and empty, which mostly is a shell variable that nobody set: an empty node
  * name would choose no pod, and an empty root the folder one is in. Throws Failure 64.
  */
-export function refuseEmptyValues(args: Readonly<Record<string, unknown>>, command: Command): void {
+export function rejectEmptyValues(args: Readonly<Record<string, unknown>>, command: Command): void {
   for (const name of Object.keys(command.positionals)) {
     if (args[name] === '') throw new Failure(EXIT.usage, `${name} is empty; give a value`);
   }
@@ -58,7 +58,7 @@ export function refuseEmptyValues(args: Readonly<Record<string, unknown>>, comma
 }
 
 /** The parser's own words as one sentence that names the option, what is wrong and where to look further. */
-export function usageSentence(message: string): string {
+export function usageMessage(message: string): string {
   const sentence = message.replaceAll(/\s*\n\s*/g, ' ').trim();
   if (sentence.includes('--help')) return sentence;
   if (sentence.endsWith('?')) return `unknown command. ${sentence} See nodeqos --help`;
@@ -78,4 +78,18 @@ function rephrased(sentence: string): string {
   if (sentence.startsWith('Not enough non-option arguments'))
     return 'an argument is missing after the command';
   return sentence.replace(/^Unknown (arguments?|commands?): /, 'unknown $1: ');
+}
+
+/**
+ * For options that say what is asked about (yargs: `coerce`). Of most options that are given twice the last one counts, so that
+ * they can be added to a line; here an answer about the last would pass for one about all. Throws Failure 64.
+ */
+export function singleValue<T>(option: string): (value: T) => T {
+  return (value) => {
+    if (!Array.isArray(value)) return value;
+    throw new Failure(
+      EXIT.usage,
+      `--${option} is given ${value.length} times; give it once, and ask again for the other`,
+    );
+  };
 }

@@ -1,19 +1,23 @@
-import { applyWrites, type LimitWrite } from '../../../cgroup/apply.ts';
-import type { PlanEntry } from '../../../cgroup/plan.ts';
+import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
+import { applyWrites, type LimitWrite } from '../../../cgroup/write/apply.ts';
+import { applyResult, printApplyResult, statusOfResults } from '../../assembly/limits/apply-result.ts';
+import { planOfNode } from '../../assembly/limits/plan.ts';
+import {
+  statusOf,
+  type WriteSession,
+  withWriteSession,
+  writablePaths,
+} from '../../assembly/limits/write-session.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
-import type { NodeRoot } from '../../observe/root.ts';
+import { coverageOf, loadNode } from '../../inputs/load-node.ts';
+import type { InputArguments } from '../../inputs/machine.ts';
+import type { Io } from '../../io.ts';
+import { reportWarnings } from '../../io.ts';
+import type { NodeRoot } from '../../observe/node/root.ts';
 import { defineCommand } from '../console/command.ts';
-import { sayWarnings } from '../console/document.ts';
-import type { Io } from '../console/io.ts';
-import { NODE_OPTIONS, OUTPUT_OPTIONS, WHAT_IF_OPTIONS } from '../console/options.ts';
 import type { OutputFormat } from '../console/print.ts';
-import { coverageOf } from '../inputs/coverage.ts';
-import { loadInputs } from '../inputs/inputs.ts';
-import type { InputArguments } from '../inputs/node-setup.ts';
-import { applyResult, printApplyResult, statusOfResults } from './apply-result.ts';
+import { NODE_OPTIONS, OUTPUT_OPTIONS, WHAT_IF_OPTIONS } from '../options.ts';
 import { planCommand } from './plan.ts';
-import { planOfNode } from './plan-of-node.ts';
-import { statusOf, type WriteSession, withWriteSession, writablePlaces } from './write-session.ts';
 
 export const applyCommand = defineCommand({
   signature: 'apply',
@@ -42,15 +46,15 @@ interface ApplyArguments extends InputArguments {
  * nodeqos writes in between. Throws Failure; 65 for a list of pods that is not this node's.
  */
 async function applyPlan(args: ApplyArguments, io: Io): Promise<ExitStatus> {
-  const inputs = await loadInputs(args, io, { pods: 'required', cgroups: 'required' });
+  const inputs = await loadNode(args, io, { pods: 'required', cgroups: 'required' });
   const { root } = inputs;
   if (root === undefined) {
     throw new Failure(EXIT.usage, 'apply writes to a node, so it takes no --offline; use plan --offline');
   }
-  const places = writablePlaces(root, inputs.nodeqos.stateDir);
+  const places = writablePaths(root, inputs.nodeqos.stateDir);
   const { foreign } = coverageOf(inputs);
   if (foreign !== undefined) {
-    sayWarnings(io, inputs.warnings);
+    reportWarnings(io, inputs.warnings);
     throw new Failure(EXIT.badData, `nothing was written: ${foreign}`);
   }
   const { plan, results } = await withWriteSession(

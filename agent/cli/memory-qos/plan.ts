@@ -1,16 +1,17 @@
 import { resolve } from 'node:path';
-import type { MemoryQosPlan } from '../../decide/memory-qos-plan.ts';
+import { compareBytewise } from '../../../cgroup/byte-order.ts';
+import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
+import { planOfNode } from '../../assembly/limits/plan.ts';
+import type { MemoryQosPlan } from '../../decide/memory-qos/plan.ts';
 import { EXIT, type ExitStatus } from '../../exit.ts';
-import type { NodeRoot } from '../../observe/root.ts';
+import { type LoadedNode, loadNode } from '../../inputs/load-node.ts';
+import { type Io, reportWarnings } from '../../io.ts';
+import type { NodeRoot } from '../../observe/node/root.ts';
+import { counted } from '../../text/human.ts';
+import { visible } from '../../text/visible.ts';
 import { defineCommand } from '../console/command.ts';
-import { sayWarnings } from '../console/document.ts';
-import type { Io } from '../console/io.ts';
-import { NODE_OPTIONS, WHAT_IF_OPTIONS } from '../console/options.ts';
 import { type OutputFormat, printDocument } from '../console/print.ts';
-import { loadInputs, type NodeInputs } from '../inputs/inputs.ts';
-import { planOfNode } from './plan-of-node.ts';
-import { planDiff, planScript } from './plan-script.ts';
-import { nothingToWrite, planTable } from './plan-text.ts';
+import { NODE_OPTIONS, WHAT_IF_OPTIONS } from '../options.ts';
 
 /** Where a cgroup2 mount is unless something else is known. */
 const USUAL_MOUNT = '/sys/fs/cgroup';
@@ -33,9 +34,9 @@ export const planCommand = defineCommand({
     check: { type: 'boolean', default: false, describe: 'Exit 1 if anything would be written' },
   },
   run: async (args, io) => {
-    const inputs = await loadInputs(args, io, { pods: 'required', cgroups: 'required' });
+    const inputs = await loadNode(args, io, { pods: 'required', cgroups: 'required' });
     const { plan } = planOfNode(inputs);
-    sayWarnings(io, plan.warnings);
+    reportWarnings(io, plan.warnings);
     if (args.check && args.output === 'table' && plan.summary.write === 0) {
       io.out(nothingToWrite(plan));
     } else {
@@ -49,7 +50,7 @@ function printPlan(
   io: Io,
   format: OutputFormat | 'diff' | 'sh',
   plan: MemoryQosPlan,
-  inputs: NodeInputs,
+  inputs: LoadedNode,
 ): void {
   switch (format) {
     case 'diff':
@@ -72,4 +73,192 @@ function mountOf(root: NodeRoot | undefined): string {
 
 function statusOf(plan: MemoryQosPlan, check: boolean): ExitStatus {
   return check && plan.summary.write > 0 ? EXIT.no : EXIT.ok;
+}
+
+/** The longest name that a column is widened for; a longer one shifts its own row. */
+const NAME_COLUMNS = 20;
+const HEAD: Row = { name: '', file: 'FILE', change: 'NOW -> WANTED', formula: 'WHY' };
+
+interface Row {
+  readonly name: string;
+  readonly file: string;
+  readonly change: string;
+  readonly formula: string;
+}
+
+interface Group {
+  readonly title: string;
+  readonly rows: readonly Row[];
+}
+
+/** The plan for people: the node first, then pod by pod, each value with its formula; defaults that stay are counted only. */
+export function planTable(plan: MemoryQosPlan): string {
+  const shown = plan.entries.filter((entry) => !isRestingDefault(entry));
+  const groups = groupEntries(shown);
+  const rows = [HEAD, ...groups.flatMap(({ rows: own }) => own)];
+  const widths = {
+    name: Math.min(NAME_COLUMNS, widest(rows.map(({ name }) => name))),
+    file: widest(rows.map(({ file }) => file)),
+    change: widest(rows.map(({ change }) => change)),
+  };
+  const line = ({ name, file, change, formula }: Row): string =>
+    `  ${name.padEnd(widths.name)}  ${file.padEnd(widths.file)}  ${change.padEnd(widths.change)}  ${formula}`.trimEnd();
+  const lines = [...headLines(plan), line(HEAD)];
+  for (const group of groups) {
+    lines.push(group.title, ...group.rows.map(line));
+  }
+  return `${[...lines, '', summaryLine(plan, plan.entries.length - shown.length)].join('\n')}\n`;
+}
+
+/** The short answer of a check, where a table would only repeat what is there. */
+export function nothingToWrite({ summary: { keep, missing } }: MemoryQosPlan): string {
+  const kept = counted(BigInt(keep), 'value is', 'values are');
+  const rest = counted(BigInt(missing), 'belongs', 'belong');
+  const absent = missing === 0 ? '' : `; ${rest} to cgroups that are not there`;
+  return `Nothing is to be written: ${kept} as planned${absent}.\n`;
+}
+
+function headLines({ node, policy }: MemoryQosPlan): readonly string[] {
+  const factor = policy.memoryThrottlingFactor ?? 'none';
+  const capacity = node.memoryCapacityBytes ?? 'not known';
+  const allocatable = node.memoryAllocatableBytes ?? 'not known';
+  return [
+    `memory capacity ${capacity}, allocatable ${allocatable}, page ${node.pageSizeBytes}, driver ${node.cgroupDriver}`,
+    `throttling factor ${factor}, reservation policy ${policy.memoryReservationPolicy}, protection ${policy.protection}`,
+    '',
+  ];
+}
+
+function summaryLine({ summary }: MemoryQosPlan, hidden: number): string {
+  const { write, keep, missing } = summary;
+  const resting = hidden === 0 ? '' : ` (${hidden} of them defaults, not shown)`;
+  return `${write} to write, ${keep} to keep${resting}, ${missing} missing`;
+}
+
+/** 0 and max that are there already are most of a plan and say nothing to a reader. */
+function isRestingDefault({ action, file, current, desired }: PlanEntry): boolean {
+  return action === 'keep' && current === desired && desired === (file === 'memory.high' ? 'max' : '0');
+}
+
+/** Node and tiers first, then pods by namespace and name; within a pod, the pod and then its containers as they come. */
+function groupEntries(entries: readonly PlanEntry[]): readonly Group[] {
+  const groups = new Map<string, PlanEntry[]>();
+  for (const entry of entries) {
+    const key = groupKey(entry);
+    const group = groups.get(key);
+    if (group === undefined) {
+      groups.set(key, [entry]);
+    } else {
+      group.push(entry);
+    }
+  }
+  return [...groups]
+    .sort(([a], [b]) => compareBytewise(a, b))
+    .map(([, own]) => ({
+      title: groupTitle(own[0]),
+      rows: own.sort(compareWithin).map(rowOf),
+    }));
+}
+
+function groupKey({ namespace, pod, uid, cgroup }: PlanEntry): string {
+  return pod === null ? `0\0${cgroup ?? ''}` : `1\0${namespace ?? ''}\0${pod}\0${uid ?? ''}`;
+}
+
+function groupTitle(entry: PlanEntry | undefined): string {
+  if (entry === undefined) {
+    return '';
+  }
+  const { namespace, pod, qosClass, cgroup } = entry;
+  return pod === null
+    ? visible(cgroup ?? 'cgroup not known')
+    : `${visible(`${namespace ?? ''}/${pod}`)}  ${qosClass ?? ''}`;
+}
+
+const FILE_ORDER = ['memory.min', 'memory.low', 'memory.high'];
+
+function compareWithin(a: PlanEntry, b: PlanEntry): number {
+  return (
+    compareBytewise(a.container ?? '', b.container ?? '') ||
+    FILE_ORDER.indexOf(a.file) - FILE_ORDER.indexOf(b.file)
+  );
+}
+
+function rowOf(entry: PlanEntry): Row {
+  const { container, pod, file, current, desired, action, reason } = entry;
+  const own = pod === null ? '' : '(pod)';
+  return {
+    name: visible(container ?? own),
+    file: file.slice('memory.'.length),
+    change: changeText(action, current, desired),
+    formula: withoutResult(reason, desired),
+  };
+}
+
+/** The reason without the value itself, which stands in the column before it. */
+function withoutResult(reason: string, desired: string): string {
+  const prefix = `${desired}: `;
+  return reason.startsWith(prefix) ? reason.slice(prefix.length) : reason.replace(` = ${desired}`, '');
+}
+
+function changeText(action: PlanEntry['action'], current: string | null, desired: string): string {
+  switch (action) {
+    case 'keep':
+      return current === desired ? desired : `${current ?? 'unknown'} (not ${desired})`;
+    case 'missing':
+      return `(missing) ${desired}`;
+    case 'write':
+      return current === null ? `-> ${desired}` : `${current} -> ${desired}`;
+  }
+}
+
+function widest(texts: readonly string[]): number {
+  return texts.reduce((width, text) => Math.max(width, text.length), 0);
+}
+
+/** What would change, cgroup by cgroup in bytewise order. A value that is not known has no line with a minus. */
+export function planDiff(entries: readonly PlanEntry[]): string {
+  const sections = new Map<string, string[]>();
+  for (const entry of entries.filter(({ action }) => action === 'write')) {
+    const title = visible(entry.cgroup ?? `(cgroup not known) ${ownerOf(entry)}`);
+    const lines = sections.get(title) ?? [`--- ${title}`];
+    if (entry.current !== null) {
+      lines.push(`-${entry.file} ${entry.current}`);
+    }
+    lines.push(`+${entry.file} ${entry.desired}`);
+    sections.set(title, lines);
+  }
+  return [...sections]
+    .sort(([a], [b]) => compareBytewise(a, b))
+    .flatMap(([, lines]) => lines)
+    .map((line) => `${line}\n`)
+    .join('');
+}
+
+/**
+ * A shell script that writes the plan, in write order, each line with its reason. `mount` is the absolute path of the
+ * cgroup2 mount. What has no known cgroup is said in a comment. The writes are one compound command, which a shell parses to
+ * its end before it runs any of it: a truncated script is a syntax error and writes nothing.
+ */
+export function planScript(entries: readonly PlanEntry[], mount: string): string {
+  const lines = entries
+    .filter(({ action }) => action === 'write')
+    .map((entry) => {
+      const { cgroup, file, desired, reason } = entry;
+      return cgroup === null
+        ? `# cgroup not known: ${visible(ownerOf(entry))} ${file} ${desired}  # ${reason}`
+        : `printf ${desired} > ${shellWord(`${mount}/${cgroup}/${file}`)}  # ${reason}`;
+    });
+  // Braces around no command are a syntax error too.
+  const body = lines.every((line) => line.startsWith('#')) ? lines : ['{', ...lines, '}  # end of plan'];
+  return ['#!/bin/sh', 'set -eu', ...body].map((line) => `${line}\n`).join('');
+}
+
+function ownerOf({ namespace, pod, container }: PlanEntry): string {
+  const name = `${namespace ?? ''}/${pod ?? ''}`;
+  return container === null ? name : `${name}/${container}`;
+}
+
+/** A path as one word of sh. Names come from files that anybody may have written, so all but plain ones are quoted. */
+function shellWord(path: string): string {
+  return /^[A-Za-z0-9_./:@%+=,-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;
 }

@@ -1,25 +1,26 @@
 import { API_VERSION } from '../../../config/api-version.ts';
-import { asAllocated } from '../../decide/allocated.ts';
-import { distinctPods } from '../../decide/distinct-pods.ts';
-import { podEntry } from '../../decide/pod-entry.ts';
-import { podWarnings } from '../../decide/pod-warnings.ts';
-import { otherNodeWarning, podsNamingNode } from '../../decide/pods-of-node.ts';
+import { asAllocated } from '../../decide/pods/allocated.ts';
+import { type PodEntry, podEntry } from '../../decide/pods/pod-entry.ts';
+import {
+  distinctPods,
+  otherNodeWarning,
+  podsNamingNode,
+  podWarnings,
+} from '../../decide/pods/pods-of-node.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
-import type { Pod } from '../../model/pod.ts';
-import type { PodsRead } from '../../model/pods-read.ts';
+import { type ConfigurationArguments, loadConfiguration } from '../../inputs/configuration.ts';
+import { type MachineArguments, machineOf, nodeObjectOf } from '../../inputs/machine.ts';
+import { type PodOrigin, podSourceName, podsNamed, podsNotKnown } from '../../inputs/pod-files.ts';
+import { podsRead } from '../../inputs/pods.ts';
+import { type Io, reportWarnings, type Screen } from '../../io.ts';
+import type { Pod, PodSnapshot } from '../../model/pod.ts';
 import { capturedTexts } from '../../observe/captured/captured-inputs.ts';
+import { openRoot } from '../../observe/node/root.ts';
 import { isRemote, parseSourceName } from '../../observe/pods/source-name.ts';
-import { openRoot } from '../../observe/root.ts';
+import { humanBytes } from '../../text/human.ts';
 import { defineCommand } from '../console/command.ts';
-import { sayWarnings } from '../console/document.ts';
-import type { Io } from '../console/io.ts';
-import { NODE_OPTIONS, OUTPUT_OPTIONS } from '../console/options.ts';
-import { type OutputFormat, printDocument } from '../console/print.ts';
-import { type ConfigurationArguments, loadConfiguration } from '../inputs/configuration.ts';
-import { type MachineArguments, machineOf, nodeObjectOf } from '../inputs/machine-input.ts';
-import { type PodPlaces, podSourceName, podsNamed, podsNotKnown } from '../inputs/pod-input.ts';
-import { podsRead } from '../inputs/pods-here.ts';
-import { qosTable } from './qos-table.ts';
+import { drawTable, type OutputFormat, printDocument } from '../console/print.ts';
+import { NODE_OPTIONS, OUTPUT_OPTIONS } from '../options.ts';
 
 /** What `qos` takes from the command line. */
 export interface QosArguments extends ConfigurationArguments, MachineArguments {
@@ -54,11 +55,11 @@ export async function runQos(args: QosArguments, io: Io): Promise<ExitStatus> {
   const node = nodeObjectOf(args, captured);
   const { memoryCapacityBytes } = machineOf(args, root, node, captured);
   const nodeName = args.nodeName ?? node?.name ?? captured?.nodeName;
-  const places: PodPlaces = { named: args.pods, root, captured, nodeName };
+  const places: PodOrigin = { named: args.pods, root, captured, nodeName };
   const read = await podsOf(args, places, io);
   const pods = listedPods(read.pods, nodeName, podSourceName(places));
 
-  sayWarnings(io, [
+  reportWarnings(io, [
     ...read.warnings,
     ...otherNodeWarning(read.pods, pods, nodeName),
     ...pods.flatMap(podWarnings),
@@ -82,7 +83,7 @@ function listedPods(pods: readonly Pod[], nodeName: string | undefined, source: 
  * Classes follow from the pods alone, so the configurations are read only where they are named, or where only they can say
  * which pods run here, or how somebody is asked for them.
  */
-async function podsOf(args: QosArguments, places: PodPlaces, io: Io): Promise<PodsRead> {
+async function podsOf(args: QosArguments, places: PodOrigin, io: Io): Promise<PodSnapshot> {
   const isAsked = places.named !== undefined && isRemote(parseSourceName(places.named));
   const named = isAsked ? undefined : podsNamed(places);
   const isConfigured = args.kubeletConfig ?? args.kubeletConfigDir ?? args.config;
@@ -95,4 +96,56 @@ async function podsOf(args: QosArguments, places: PodPlaces, io: Io): Promise<Po
     throw podsNotKnown();
   }
   return read;
+}
+
+/** The pods of a QosReport for people: short numbers, and below them how to read them. */
+export function qosTable(pods: readonly PodEntry[], screen: Screen): string {
+  if (pods.length === 0) {
+    return 'no pods\n';
+  }
+  const rows = pods.map((pod) => [
+    `${pod.namespace}/${pod.name}`,
+    className(pod),
+    cores(pod.cpuRequestMilli),
+    shortBytes(pod.memoryRequestBytes),
+    pod.memoryLimitBytes === null ? '-' : shortBytes(pod.memoryLimitBytes),
+    String(pod.priority),
+    pod.critical ? 'yes' : 'no',
+    oomScores(pod),
+  ]);
+  return `${drawTable(HEAD, rows, { right: RIGHT, fit: { column: 0, screen } })}\n${LEGEND}\n`;
+}
+
+const HEAD = ['POD', 'CLASS', 'CPU', 'MEMORY', 'LIMIT', 'PRIORITY', 'CRITICAL', 'OOM'];
+const RIGHT = [2, 3, 4, 5, 7];
+const LEGEND = [
+  'CPU and MEMORY: what the pod requests, in cores (m: thousandths) and bytes. LIMIT: its memory limit,',
+  '- if it has none. OOM: oom_score_adj of its containers, lowest to highest; - without a capacity.',
+  'Sizes are rounded; exact numbers, and those of each container: -o json',
+].join('\n');
+
+/** The computed class, and what the status says where that is another one. */
+function className(pod: PodEntry): string {
+  return pod.reportedQosClass === null || pod.reportedQosClass === pod.qosClass
+    ? pod.qosClass
+    : `${pod.qosClass} (status: ${pod.reportedQosClass})`;
+}
+
+/** Thousandths of a core as Kubernetes writes them: 250m, 2. */
+function cores(milli: bigint): string {
+  return milli % 1000n === 0n ? String(milli / 1000n) : `${milli}m`;
+}
+
+function shortBytes(bytes: bigint): string {
+  return bytes === 0n ? '0' : humanBytes(bytes);
+}
+
+function oomScores(pod: PodEntry): string {
+  const scores = pod.containers.flatMap(({ oomScoreAdj }) => oomScoreAdj ?? []);
+  if (scores.length === 0) {
+    return '-';
+  }
+  const lowest = Math.min(...scores);
+  const highest = Math.max(...scores);
+  return lowest === highest ? String(lowest) : `${lowest} to ${highest}`;
 }

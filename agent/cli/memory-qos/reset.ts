@@ -1,32 +1,41 @@
-import { applyWrites, type WriteResult } from '../../../cgroup/apply.ts';
-import { limitFiles } from '../../../cgroup/disk/cgroup-writer.ts';
+import { limitFiles } from '../../../cgroup/disk/limit-files.ts';
 import { closeMount } from '../../../cgroup/disk/mount.ts';
-import { chooseDriver, detectDriver } from '../../../cgroup/driver.ts';
-import { placeKey } from '../../../cgroup/journal.ts';
-import type { LimitFiles, LimitPlace } from '../../../cgroup/limit-port.ts';
-import { MEMORY_FILES } from '../../../cgroup/memory-files.ts';
-import { cgroupLayout } from '../../../cgroup/paths.ts';
-import { cgroupsAtAndBelow, neutralWrites, type ResetWrite, restorations } from '../../../cgroup/reset.ts';
-import { resetEntry } from '../../../cgroup/reset-entry.ts';
+import { cgroupLayout, chooseDriver, detectDriver } from '../../../cgroup/tree/layout.ts';
+import type { LimitFiles, LimitTarget } from '../../../cgroup/tree/limit-port.ts';
+import { MEMORY_FILES } from '../../../cgroup/tree/memory-files.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
+import { applyWrites, type WriteResult } from '../../../cgroup/write/apply.ts';
+import { targetKey } from '../../../cgroup/write/journal.ts';
+import {
+  cgroupsAtAndBelow,
+  neutralWrites,
+  type ResetWrite,
+  resetEntry,
+  restorations,
+} from '../../../cgroup/write/reset.ts';
 import type { KubeletSettings } from '../../../config/kubelet/settings.ts';
-import { lookAt, restoreJournal } from '../../act/limits/restore.ts';
-import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
-import { type NodeRoot, openRoot, requireCgroup2 } from '../../observe/root.ts';
-import { defineCommand } from '../console/command.ts';
-import type { Io } from '../console/io.ts';
-import { CONFIGURATION_OPTIONS, MACHINE_OPTIONS, OUTPUT_OPTIONS, ROOT_OPTIONS } from '../console/options.ts';
-import { loadConfiguration } from '../inputs/configuration.ts';
-import { applyResult, dryRunResult, printApplyResult, statusOfResults } from './apply-result.ts';
+import { readLimits, restoreJournal } from '../../act/memory-qos/restore.ts';
+import {
+  applyResult,
+  dryRunResult,
+  printApplyResult,
+  statusOfResults,
+} from '../../assembly/limits/apply-result.ts';
 import {
   mountOf,
   openJournal,
   statusOf,
-  type WritablePlaces,
+  type WritablePaths,
   type WriteSession,
   withWriteSession,
-  writablePlaces,
-} from './write-session.ts';
+  writablePaths,
+} from '../../assembly/limits/write-session.ts';
+import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
+import { loadConfiguration } from '../../inputs/configuration.ts';
+import type { Io } from '../../io.ts';
+import { type NodeRoot, openRoot, requireCgroup2 } from '../../observe/node/root.ts';
+import { defineCommand } from '../console/command.ts';
+import { CONFIGURATION_OPTIONS, MACHINE_OPTIONS, OUTPUT_OPTIONS, ROOT_OPTIONS } from '../options.ts';
 
 export const resetCommand = defineCommand({
   signature: 'reset',
@@ -47,7 +56,7 @@ export const resetCommand = defineCommand({
   run: async (args, io) => {
     const root = await openRoot({ root: args.root, cgroupRoot: args.cgroupRoot });
     const { kubelet, nodeqos } = loadConfiguration(args, root, io);
-    const places = writablePlaces(root, nodeqos.stateDir);
+    const places = writablePaths(root, nodeqos.stateDir);
     requireCgroup2(root);
     const reset: Reset = {
       root,
@@ -116,7 +125,7 @@ function kubepodsOf(
   return cgroupLayout(driver, kubelet.cgroupRoot).kubepods;
 }
 
-async function onlyLook(reset: Reset, places: WritablePlaces): Promise<Looked> {
+async function onlyLook(reset: Reset, places: WritablePaths): Promise<Looked> {
   const mount = mountOf(reset.root, places);
   try {
     const files = limitFiles(mount);
@@ -125,7 +134,7 @@ async function onlyLook(reset: Reset, places: WritablePlaces): Promise<Looked> {
       return { writes, others: {}, warnings };
     }
     const { journal, stale } = openJournal(reset.root, places);
-    const found = restorations(journal, await lookAt([...journal.records.values()], files));
+    const found = restorations(journal, await readLimits([...journal.records.values()], files));
     const writes = found.writes.map((one) => (one.kind === 'ready' ? one.write : one.result.write));
     return {
       writes,
@@ -171,9 +180,9 @@ async function makeNeutral(root: NodeRoot, top: string, session: WriteSession, i
     );
   }
   const failed = new Set(
-    applied.results.filter(({ outcome }) => outcome === 'failed').map(({ write }) => placeKey(write)),
+    applied.results.filter(({ outcome }) => outcome === 'failed').map(({ write }) => targetKey(write)),
   );
-  const keys = cgroups.flatMap((cgroup) => MEMORY_FILES.map((file) => placeKey({ cgroup, file })));
+  const keys = cgroups.flatMap((cgroup) => MEMORY_FILES.map((file) => targetKey({ cgroup, file })));
   const neutral = new Set(keys.filter((key) => !failed.has(key)));
   const failure = await journal.forget(neutral);
   if (failure !== undefined) {
@@ -210,10 +219,10 @@ async function lookNeutral(
       cgroup,
     })),
   ];
-  return { cgroups, writes: neutralWrites(cgroups, await lookAt(places, files)), others: {}, warnings };
+  return { cgroups, writes: neutralWrites(cgroups, await readLimits(places, files)), others: {}, warnings };
 }
 
-function changedByOther(record: LimitPlace): Warning {
+function changedByOther(record: LimitTarget): Warning {
   const message = `${record.cgroup}/${record.file} was changed by somebody else since nodeqos wrote it; the value from before nodeqos is put back all the same`;
   return { ...warning('changed-by-others', message), cgroup: record.cgroup };
 }

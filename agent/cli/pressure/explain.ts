@@ -1,27 +1,26 @@
 import type { Warning } from '../../../cgroup/warning.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
 import type { Signal } from '../../../config/signal.ts';
-import { cgroupsOfPod, explanationSentences, type PodFacts } from '../../decide/explain.ts';
-import { nearNames } from '../../decide/near-names.ts';
-import { podEntry } from '../../decide/pod-entry.ts';
-import { podName } from '../../decide/pod-name.ts';
-import { priorityOf } from '../../decide/priority.ts';
-import { type RankedPod, rankPods } from '../../decide/rank.ts';
-import { shutdownGraceSeconds } from '../../decide/shutdown-grace.ts';
+import { planOfNode } from '../../assembly/limits/plan.ts';
+import { type RankedPod, rankPods } from '../../decide/eviction/ranking/rank.ts';
+import { cgroupsOfPod, explanationSentences, type PodFacts } from '../../decide/explain/explain.ts';
+import { podName } from '../../decide/pods/pod.ts';
+import { podEntry } from '../../decide/pods/pod-entry.ts';
+import { priorityOf, shutdownGraceSeconds } from '../../decide/pods/priority.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
-import { podTaintEntry } from '../../decide/tolerate.ts';
+import { podTaintEntry } from '../../decide/taints/tolerations.ts';
 import { EXIT, Failure } from '../../exit.ts';
+import { type LoadedNode, loadNode } from '../../inputs/load-node.ts';
+import { statsSource } from '../../inputs/stats-source.ts';
+import { loadUsage, storageWarning, type UsageStatistics } from '../../inputs/usage.ts';
+import { reportWarnings } from '../../io.ts';
 import type { Pod } from '../../model/pod.ts';
-import { visible } from '../../report/visible.ts';
+import { nearNames } from '../../text/near-names.ts';
+import { visible } from '../../text/visible.ts';
 import { defineCommand } from '../console/command.ts';
-import { sayWarnings } from '../console/document.ts';
-import { NODE_OPTIONS, OUTPUT_OPTIONS, STATS_OPTIONS, WHAT_IF_OPTIONS } from '../console/options.ts';
 import { printDocument } from '../console/print.ts';
 import { wrapText } from '../console/wrap.ts';
-import { loadInputs, type NodeInputs } from '../inputs/inputs.ts';
-import { loadUsage, storageWarning, type UsageStatistics } from '../inputs/statistics.ts';
-import { statsSource } from '../inputs/stats-source.ts';
-import { planOfNode } from '../memory-qos/plan-of-node.ts';
+import { NODE_OPTIONS, OUTPUT_OPTIONS, STATS_OPTIONS, WHAT_IF_OPTIONS } from '../options.ts';
 
 /** The rankings that a pod is shown in; writable layers are ranked like images or the node's own disk. */
 const EXPLAINED_SIGNALS = [
@@ -47,7 +46,7 @@ export const explainCommand = defineCommand({
     ...OUTPUT_OPTIONS,
   },
   run: async (args, io) => {
-    const inputs = await loadInputs(args, io, {
+    const inputs = await loadNode(args, io, {
       pods: 'required',
       cgroups: 'required',
       statistics: 'required',
@@ -62,7 +61,7 @@ export const explainCommand = defineCommand({
       ...storageWarning(source, inputs),
       ...tolerationWarnings(pod),
     ].filter((one) => one.pod === null || one.pod === podName(pod));
-    sayWarnings(io, warnings);
+    reportWarnings(io, warnings);
     const graceSeconds = shutdownGraceSeconds(priorityOf(pod), inputs.kubelet.shutdownGraceByPriority ?? []);
     const facts: PodFacts = {
       pod: podEntry(pod, inputs.machine.memoryCapacityBytes),
@@ -111,7 +110,7 @@ function podNamed(text: string, pods: readonly Pod[]): Pod {
   );
 }
 
-function rankingsOf(pod: Pod, inputs: NodeInputs, usage: UsageStatistics): PodFacts['rankings'] {
+function rankingsOf(pod: Pod, inputs: LoadedNode, usage: UsageStatistics): PodFacts['rankings'] {
   const { unmeasured, withinRequests, groups, protected: protectedPods } = inputs.nodeqos.eviction;
   const rankings: Partial<Record<Signal, RankedPod>> = {};
   for (const signal of EXPLAINED_SIGNALS) {

@@ -1,21 +1,21 @@
 import type { Warning } from '../../../cgroup/warning.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
 import { SIGNALS, type Signal } from '../../../config/signal.ts';
-import { coverageWarnings } from '../../decide/list-coverage.ts';
-import { standingWarnings } from '../../decide/pod-standing.ts';
-import { rankPods } from '../../decide/rank.ts';
-import { starvedResource } from '../../decide/usage.ts';
+import { type RankedPod, rankPods } from '../../decide/eviction/ranking/rank.ts';
+import { starvedResource } from '../../decide/eviction/signals/usage.ts';
+import { podGroupWarnings } from '../../decide/pods/group-priority.ts';
+import { coverageWarnings } from '../../decide/pods/list-coverage.ts';
 import { EXIT, Failure } from '../../exit.ts';
+import { coverageOf, type LoadedNode, loadNode } from '../../inputs/load-node.ts';
+import { type StatsSource, statsSource } from '../../inputs/stats-source.ts';
+import { loadUsage, storageWarning } from '../../inputs/usage.ts';
+import { reportWarnings, type Screen } from '../../io.ts';
+import { humanBytes } from '../../text/human.ts';
+import { visible } from '../../text/visible.ts';
 import { defineCommand } from '../console/command.ts';
-import { sayWarnings } from '../console/document.ts';
-import { NODE_OPTIONS, OUTPUT_OPTIONS, STATS_OPTIONS } from '../console/options.ts';
-import { printDocument } from '../console/print.ts';
-import { coverageOf } from '../inputs/coverage.ts';
-import type { NodeInputs } from '../inputs/inputs.ts';
-import { loadInputs } from '../inputs/inputs.ts';
-import { loadUsage, storageWarning } from '../inputs/statistics.ts';
-import { type StatsSource, statsSource } from '../inputs/stats-source.ts';
-import { rankingTable } from './rank-table.ts';
+import { drawTable, printDocument } from '../console/print.ts';
+import { wrapText } from '../console/wrap.ts';
+import { NODE_OPTIONS, OUTPUT_OPTIONS, STATS_OPTIONS } from '../options.ts';
 
 export const rankCommand = defineCommand({
   signature: 'rank',
@@ -50,7 +50,7 @@ export const rankCommand = defineCommand({
         '--groups count does not go with --compat kubelet, which knows no groups',
       );
     }
-    const inputs = await loadInputs(args, io, {
+    const inputs = await loadNode(args, io, {
       pods: 'required',
       cgroups: 'unless-summary',
       statistics: 'required',
@@ -73,9 +73,9 @@ export const rankCommand = defineCommand({
       ...coverageWarnings(coverageOf(inputs, usage.usage)),
       ...usage.warnings,
       ...diskWarnings(signal, source, inputs),
-      ...standingWarnings(inputs.pods, rules),
+      ...podGroupWarnings(inputs.pods, rules),
     ];
-    sayWarnings(io, warnings);
+    reportWarnings(io, warnings);
     const order = rankPods(inputs.pods, usage.usage, rules);
     const document = { apiVersion: API_VERSION, kind: 'EvictionRanking', signal, order, warnings };
     printDocument(io, args.output, document, () => rankingTable(signal, order, io));
@@ -83,7 +83,59 @@ export const rankCommand = defineCommand({
   },
 });
 
-function diskWarnings(signal: Signal, source: StatsSource, inputs: NodeInputs): readonly Warning[] {
+function diskWarnings(signal: Signal, source: StatsSource, inputs: LoadedNode): readonly Warning[] {
   const resource = starvedResource(signal);
   return resource === 'disk' || resource === 'inodes' ? storageWarning(source, inputs) : [];
+}
+
+const HEAD = ['#', 'POD', 'CLASS', 'PRIORITY', 'USAGE', 'REQUEST', 'OVER', 'GOES'];
+const RIGHT = [0, 3, 4, 5, 6];
+/** Nobody can request process IDs, so the columns about requests would be empty. */
+const HEAD_WITHOUT_REQUESTS = ['#', 'POD', 'CLASS', 'PRIORITY', 'PIDS', 'GOES'];
+const RIGHT_WITHOUT_REQUESTS = [0, 3, 4];
+const POD_COLUMN = 1;
+
+/** The ranking for people: the numbers of each pod, then in words who goes first and who is passed over before. */
+export function rankingTable(signal: Signal, order: readonly RankedPod[], screen: Screen): string {
+  if (order.length === 0) return 'There is no pod to evict.\n';
+  const resource = starvedResource(signal);
+  const hasRequests = resource !== 'pids';
+  const amount = resource === 'memory' || resource === 'disk' ? humanBytes : String;
+  const shown = (value: bigint | null): string => (value === null ? '-' : value === 0n ? '0' : amount(value));
+  let turn = 0;
+  const rows = order.map((pod) => {
+    if (pod.evictable) turn += 1;
+    return [
+      String(pod.rank),
+      `${pod.namespace}/${pod.name}`,
+      pod.qosClass,
+      String(pod.priority),
+      shown(pod.usage),
+      ...(hasRequests ? [shown(pod.request), shown(pod.overRequest)] : []),
+      pod.evictable ? `${turn}.` : 'no',
+    ];
+  });
+  const table = drawTable(hasRequests ? HEAD : HEAD_WITHOUT_REQUESTS, rows, {
+    right: hasRequests ? RIGHT : RIGHT_WITHOUT_REQUESTS,
+    fit: { column: POD_COLUMN, screen },
+  });
+  return `${table}\n${outcome(signal, order, screen)}`;
+}
+
+function outcome(signal: Signal, order: readonly RankedPod[], screen: Screen): string {
+  const at = order.findIndex((pod) => pod.evictable);
+  const passedOver = (at < 0 ? order : order.slice(0, at)).map((pod) => sentence(pod, screen));
+  const first = order[at];
+  const head =
+    first === undefined
+      ? `When ${signal} falls below its threshold, nobody may go:`
+      : `When ${signal} falls below its threshold, this pod goes first:\n${sentence(first, screen)}`;
+  if (passedOver.length === 0) return `${head}\n`;
+  return first === undefined
+    ? `${[head, ...passedOver].join('\n')}\n`
+    : `${[head, 'Ahead of it:', ...passedOver].join('\n')}\n`;
+}
+
+function sentence(pod: RankedPod, screen: Screen): string {
+  return wrapText(visible(`  ${pod.namespace}/${pod.name}: ${pod.why}`), screen.columns, 4);
 }

@@ -1,14 +1,14 @@
 import { parseDuration } from '../../../config/numbers/duration.ts';
-import { counted } from '../../decide/human.ts';
+import { type Recorder, recorder } from '../../assembly/commands/record.ts';
+import { TraceFileWriter } from '../../capture/trace-file-writer.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
-import { systemClock } from '../../observe/system-clock.ts';
+import type { InputArguments } from '../../inputs/machine.ts';
+import { type Io, interruptibly } from '../../io.ts';
+import { systemClock } from '../../observe/node/system-clock.ts';
 import { type TraceLine, traceLine } from '../../report/trace/trace-line.ts';
+import { counted } from '../../text/human.ts';
 import { defineCommand } from '../console/command.ts';
-import { type Io, interruptibly } from '../console/io.ts';
-import { SEEN_NODE_OPTIONS, STATS_OPTIONS } from '../console/options.ts';
-import type { InputArguments } from '../inputs/node-setup.ts';
-import { type Recorder, recorder } from './recorder.ts';
-import { TraceFileWriter } from './trace-file-writer.ts';
+import { SEEN_NODE_OPTIONS, STATS_OPTIONS } from '../options.ts';
 
 interface RecordArguments extends Omit<InputArguments, 'offline'> {
   readonly out: string;

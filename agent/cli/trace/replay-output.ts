@@ -1,15 +1,15 @@
-import type { EvictionPolicy } from '../../decide/eviction/policy.ts';
+import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
+import type { Io } from '../../io.ts';
 import type { Observation } from '../../model/observation.ts';
-import { jsonText } from '../../report/json-text.ts';
+import { jsonText } from '../../text/json-text.ts';
 import {
   type ComparisonSummary,
-  isDiskShort,
-  isSameLook,
+  isDiskThresholdMet,
+  isSameTick,
   NOTHING_COMPARED,
-  withLooks,
-} from '../../whatif/compare.ts';
-import { Replay, type ReplayedLook } from '../../whatif/replay.ts';
-import type { Io } from '../console/io.ts';
+  withComparedTick,
+} from '../../whatif/replay/compare.ts';
+import { Replay, type ReplayedTick } from '../../whatif/replay/replay.ts';
 import { ComparisonTable, ReplayTable } from './replay-table.ts';
 
 /** Takes the observations of a trace and prints what they lead to. */
@@ -34,9 +34,9 @@ export function replayOutput(
 ): ReplayOutput {
   const [first, second] = policies.map(({ name, policy }) => ({ name, replay: new Replay(policy) }));
   if (first === undefined) throw new Error('a replay needs a policy');
-  const look = (replay: Replay, observation: Observation): ReplayedLook => {
+  const look = (replay: Replay, observation: Observation): ReplayedTick => {
     const replayed = replay.look(observation);
-    if (isDiskShort(replayed)) io.warn(NO_GARBAGE);
+    if (isDiskThresholdMet(replayed)) io.warn(NO_GARBAGE);
     return replayed;
   };
   if (second === undefined) {
@@ -61,11 +61,11 @@ export function replayOutput(
 const NO_GARBAGE =
   'nodeqos collects no garbage: a kubelet under the same disk threshold first removes dead containers and unused images, and may then evict nobody';
 
-type Sink<Looks extends readonly ReplayedLook[]> = Omit<ReplayOutput, 'look'> & {
+type Sink<Looks extends readonly ReplayedTick[]> = Omit<ReplayOutput, 'look'> & {
   readonly add: (...looks: Looks) => void;
 };
 
-function lines(io: Io): Sink<[ReplayedLook]> {
+function lines(io: Io): Sink<[ReplayedTick]> {
   const ready = new ReadyLines(io);
   return {
     add: (look) => {
@@ -78,13 +78,13 @@ function lines(io: Io): Sink<[ReplayedLook]> {
   };
 }
 
-function comparedLines(io: Io): Sink<[ReplayedLook, ReplayedLook]> {
+function comparedLines(io: Io): Sink<[ReplayedTick, ReplayedTick]> {
   const ready = new ReadyLines(io);
   let summary: ComparisonSummary = NOTHING_COMPARED;
   return {
     add: (a, b) => {
-      summary = withLooks(summary, a, b);
-      if (!isSameLook(a, b)) ready.add({ a, b });
+      summary = withComparedTick(summary, a, b);
+      if (!isSameTick(a, b)) ready.add({ a, b });
     },
     flush: () => {
       ready.flush();
@@ -115,7 +115,7 @@ class ReadyLines {
   }
 }
 
-function table(io: Io): Sink<[ReplayedLook]> {
+function table(io: Io): Sink<[ReplayedTick]> {
   const rows = new ReplayTable();
   return {
     add: (look) => {
@@ -131,7 +131,7 @@ function table(io: Io): Sink<[ReplayedLook]> {
 function comparedTable(
   io: Io,
   names: { readonly a: string; readonly b: string },
-): Sink<[ReplayedLook, ReplayedLook]> {
+): Sink<[ReplayedTick, ReplayedTick]> {
   const rows = new ComparisonTable(names);
   return {
     add: (a, b) => {

@@ -1,10 +1,15 @@
 import { formatDuration } from '../../../config/numbers/duration.ts';
 import { isSignal } from '../../../config/signal.ts';
-import { counted } from '../../decide/human.ts';
-import { type ComparisonSummary, isSameLook, NOTHING_COMPARED, withLooks } from '../../whatif/compare.ts';
-import { evictionsOf, type ReplayedEviction, type ReplayedLook } from '../../whatif/replay.ts';
+import type { Screen } from '../../io.ts';
+import { counted } from '../../text/human.ts';
+import {
+  type ComparisonSummary,
+  isSameTick,
+  NOTHING_COMPARED,
+  withComparedTick,
+} from '../../whatif/replay/compare.ts';
+import { evictionsOf, type ReplayedEviction, type ReplayedTick } from '../../whatif/replay/replay.ts';
 import { amountText } from '../check-report.ts';
-import type { Screen } from '../console/io.ts';
 import { drawTable } from '../console/print.ts';
 
 /** More rows than a person reads; -o jsonl has them all. */
@@ -15,13 +20,13 @@ const COMPARED_HEAD = ['AT', '', ...HEAD.slice(1)];
 /** What a trace leads to, for people: a row where something changes, counted from the first observation, and the sum. */
 export class ReplayTable {
   readonly #rows = new Rows();
-  #last: ReplayedLook | undefined;
+  #last: ReplayedTick | undefined;
   #looks = 0;
   #evictions = 0;
 
-  add(look: ReplayedLook): void {
+  add(look: ReplayedTick): void {
     this.#rows.at(look.atMs);
-    if (!isSameLook(this.#last ?? NOTHING, look)) this.#rows.add(look.atMs, [cellsOf(look)]);
+    if (!isSameTick(this.#last ?? NOTHING, look)) this.#rows.add(look.atMs, [cellsOf(look)]);
     this.#last = look;
     this.#looks += 1;
     this.#evictions += evictionsOf(look).length;
@@ -39,7 +44,7 @@ export class ReplayTable {
 export class ComparisonTable {
   readonly #rows = new Rows();
   readonly #names: { readonly a: string; readonly b: string };
-  #last: { readonly a: ReplayedLook; readonly b: ReplayedLook } | undefined;
+  #last: { readonly a: ReplayedTick; readonly b: ReplayedTick } | undefined;
   #summary: ComparisonSummary = NOTHING_COMPARED;
 
   /** Takes the names of the two configurations. */
@@ -47,12 +52,12 @@ export class ComparisonTable {
     this.#names = names;
   }
 
-  add(a: ReplayedLook, b: ReplayedLook): void {
+  add(a: ReplayedTick, b: ReplayedTick): void {
     this.#rows.at(a.atMs);
-    this.#summary = withLooks(this.#summary, a, b);
+    this.#summary = withComparedTick(this.#summary, a, b);
     const last = this.#last;
-    const isNew = last === undefined || !isSameLook(last.a, a) || !isSameLook(last.b, b);
-    if (isNew && !isSameLook(a, b)) {
+    const isNew = last === undefined || !isSameTick(last.a, a) || !isSameTick(last.b, b);
+    if (isNew && !isSameTick(a, b)) {
       this.#rows.add(a.atMs, [
         ['A', ...cellsOf(a)],
         ['B', ...cellsOf(b)],
@@ -73,7 +78,7 @@ export class ComparisonTable {
 }
 
 /** Before the first observation: nothing is short and nobody goes. */
-const NOTHING: ReplayedLook = { atMs: 0, conditions: [], thresholdsMet: [], evict: null };
+const NOTHING: ReplayedTick = { atMs: 0, conditions: [], thresholdsMet: [], evict: null };
 
 /** Rows with their times, as many as a person reads. */
 class Rows {
@@ -113,7 +118,7 @@ class Rows {
   }
 }
 
-function cellsOf(look: ReplayedLook): readonly string[] {
+function cellsOf(look: ReplayedTick): readonly string[] {
   const pressure = look.conditions.map((condition) => condition.replace('Pressure', ''));
   const thresholds = look.thresholdsMet.map(({ signal, type, value }, index, all) => {
     const amount = `${type} ${amountText(value, signal)}`;
@@ -124,7 +129,7 @@ function cellsOf(look: ReplayedLook): readonly string[] {
 }
 
 /** The pod, what it goes for as far as the thresholds do not say it, and its grace. */
-function evictedText(eviction: ReplayedEviction, { thresholdsMet }: ReplayedLook): string {
+function evictedText(eviction: ReplayedEviction, { thresholdsMet }: ReplayedTick): string {
   const { namespace, name, signal, type, gracePeriodSeconds } = eviction;
   const isClear = thresholdsMet.every((threshold) => threshold.signal === signal);
   const cause = thresholdsMet.length > 0 && isClear ? type : isSignal(signal) ? `${signal} ${type}` : signal;

@@ -1,16 +1,20 @@
-import { credibleReadings, credibleUsage, memoryCapacityIn } from '../../decide/credible.ts';
-import { type EvictionPolicy, evictionPolicy } from '../../decide/eviction/policy.ts';
-import { incompleteList } from '../../decide/list-coverage.ts';
-import type { Compatibility } from '../../decide/resources.ts';
+import {
+  memoryCapacityIn,
+  plausiblePodUsage,
+  plausibleReadings,
+} from '../../decide/eviction/signals/plausibility.ts';
+import { type EvictionPolicy, evictionPolicy } from '../../decide/eviction/state/policy.ts';
+import { incompleteList } from '../../decide/pods/list-coverage.ts';
+import type { Compatibility } from '../../decide/pods/resources.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
+import { loadConfiguration } from '../../inputs/configuration.ts';
+import type { Io } from '../../io.ts';
 import type { Observation } from '../../model/observation.ts';
 import { type TraceLines, traceLines } from '../../observe/trace/trace-file.ts';
 import { TraceReader } from '../../observe/trace/trace-reader.ts';
 import { defineCommand } from '../console/command.ts';
-import type { Io } from '../console/io.ts';
-import { CONFIGURATION_OPTIONS, POD_OPTIONS } from '../console/options.ts';
 import { Progress } from '../console/progress.ts';
-import { loadConfiguration } from '../inputs/configuration.ts';
+import { CONFIGURATION_OPTIONS, POD_OPTIONS } from '../options.ts';
 import { type ReplayOutput, replayOutput } from './replay-output.ts';
 
 interface ReplayArguments {
@@ -100,8 +104,8 @@ function guarded(output: ReplayOutput, io: Io): ReplayOutput {
     ...output,
     look: (observation) => {
       const { readings, usage, pods } = observation;
-      const ofNode = credibleReadings(readings);
-      const ofPods = usage && credibleUsage(usage, pods, memoryCapacityIn(readings));
+      const ofNode = plausibleReadings(readings);
+      const ofPods = usage && plausiblePodUsage(usage, pods, memoryCapacityIn(readings));
       for (const lack of [...ofNode.lacks, ...(ofPods?.lacks ?? [])]) io.warn(lack);
       output.look({ ...observation, readings: ofNode.readings, usage: ofPods?.usage });
     },

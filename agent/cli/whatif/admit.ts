@@ -1,25 +1,24 @@
 import type { Warning } from '../../../cgroup/warning.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
-import { isFinished } from '../../decide/critical.ts';
-import { podName } from '../../decide/pod-name.ts';
-import { unresolvedClassRefusal } from '../../decide/priority.ts';
+import { isFinished, podName } from '../../decide/pods/pod.ts';
+import { unresolvedClassRefusal } from '../../decide/pods/priority.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
+import type { ConfigurationArguments } from '../../inputs/configuration.ts';
+import { podsOnNode } from '../../inputs/pods.ts';
+import { type Io, reportWarnings, type Screen } from '../../io.ts';
 import type { SchedulingPod } from '../../model/cluster.ts';
-import { readNodeFile } from '../../observe/node-object.ts';
-import { readSnapshot } from '../../observe/snapshot/read-snapshot.ts';
-import { nodeWarnings } from '../../whatif/fit/node-warnings.ts';
-import { affinityWarnings } from '../../whatif/fit/selector-warnings.ts';
-import { allocatableOf, kubeletAdmission } from '../../whatif/kubelet/admission.ts';
+import { readNodeFile } from '../../observe/cluster/node-object.ts';
+import { readSnapshot } from '../../observe/cluster/read-snapshot.ts';
+import { visible } from '../../text/visible.ts';
+import { nodeWarnings } from '../../whatif/fit/node-fit.ts';
+import { affinityWarnings } from '../../whatif/fit/selectors.ts';
+import { type AdmissionAnswer, allocatableOf, kubeletAdmission } from '../../whatif/kubelet/admission.ts';
 import { defineCommand } from '../console/command.ts';
-import { sayWarnings } from '../console/document.ts';
-import type { Io } from '../console/io.ts';
-import { CONFIGURATION_OPTIONS, OUTPUT_OPTIONS } from '../console/options.ts';
-import { type OutputFormat, printDocument } from '../console/print.ts';
-import type { ConfigurationArguments } from '../inputs/configuration.ts';
-import { admissionText } from './admission-text.ts';
-import { askedOnce } from './asked-once.ts';
-import { podsOnNode } from './node-pods.ts';
+import { drawTable, type OutputFormat, printDocument } from '../console/print.ts';
+import { singleValue } from '../console/usage.ts';
+import { wrapText } from '../console/wrap.ts';
+import { CONFIGURATION_OPTIONS, OUTPUT_OPTIONS } from '../options.ts';
 
 interface AdmitArguments extends ConfigurationArguments {
   readonly pod: string;
@@ -38,21 +37,21 @@ export const admitCommand = defineCommand({
       type: 'string',
       demandOption: true,
       requiresArg: true,
-      coerce: askedOnce<string>('pod'),
+      coerce: singleValue<string>('pod'),
       describe: 'A file with the pod; PriorityClass objects beside it give its priority',
     },
     node: {
       type: 'string',
       demandOption: true,
       requiresArg: true,
-      coerce: askedOnce<string>('node'),
+      coerce: singleValue<string>('node'),
       describe: 'A v1 Node: allocatable resources, conditions, taints',
     },
     pods: {
       type: 'string',
       demandOption: true,
       requiresArg: true,
-      coerce: askedOnce<string>('pods'),
+      coerce: singleValue<string>('pods'),
       describe:
         'The pods that are on the node: PATH or file:PATH (Pod, PodList, List; YAML or JSON), dir:PATH (a manifest folder), kubelet:URL, api, cri:SOCKET',
     },
@@ -82,7 +81,7 @@ async function runAdmit(args: AdmitArguments, io: Io): Promise<ExitStatus> {
     ...affinityWarnings(pod),
     ...nodeWarnings([{ name: node.name, ...(allocatable === undefined ? {} : { allocatable }) }]),
   ];
-  sayWarnings(io, warnings);
+  reportWarnings(io, warnings);
   const document = {
     apiVersion: API_VERSION,
     kind: 'Admission',
@@ -129,4 +128,43 @@ function incomingPod(args: AdmitArguments): {
 /** What the kubelet would look at besides, as far as the pod uses it. */
 function notModelled(pod: SchedulingPod): readonly string[] {
   return pod.unmodelledUses.filter((use) => use === 'resource claims' || use === 'volumes');
+}
+
+/** An answer with whose and which node's it is. */
+interface NamedAnswer extends AdmissionAnswer {
+  readonly namespace: string;
+  readonly name: string;
+  readonly node: string;
+  readonly notModelled: readonly string[];
+}
+
+const HEAD = ['POD', 'CLASS', 'PRIORITY'];
+
+/** The kubelet's answer for people: yes or no and why, whom it would end, and what was not looked at. */
+export function admissionText(answer: NamedAnswer, screen: Screen): string {
+  const pod = `Pod ${answer.namespace}/${answer.name}`;
+  const verdict = answer.admit
+    ? `${pod} would be let in on node ${answer.node}.`
+    : `${pod} would be refused on node ${answer.node}: ${answer.reason ?? ''}. ${answer.message ?? ''}`;
+  const unseen =
+    answer.notModelled.length === 0
+      ? []
+      : [`Not looked at, though the pod uses it: ${answer.notModelled.join(', ')}`];
+  return [verdict, ...unseen]
+    .map((text) => `${wrapText(visible(text), screen.columns, 2)}\n`)
+    .concat(preempted(answer, screen))
+    .join('');
+}
+
+function preempted({ preempts }: NamedAnswer, screen: Screen): readonly string[] {
+  if (preempts.length === 0) return [];
+  const rows = preempts.map(({ namespace, name, qosClass, priority }) => [
+    `${namespace}/${name}`,
+    qosClass,
+    String(priority),
+  ]);
+  return [
+    `\nFor it would be ended, ${preempts.length === 1 ? '' : 'each '}within its own grace period:\n`,
+    drawTable(HEAD, rows, { right: [2], fit: { column: 0, screen } }),
+  ];
 }

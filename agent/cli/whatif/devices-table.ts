@@ -1,8 +1,8 @@
-import { tolerationText } from '../../decide/taint-sentences.ts';
 import type { DevicePodEntry, DeviceReport, DeviceTaintEntry } from '../../decide/taints/device-report.ts';
-import { taintText } from '../../decide/taints/taint-text.ts';
+import { taintText } from '../../decide/taints/taint.ts';
+import { tolerationText } from '../../decide/taints/taint-report.ts';
+import type { Screen } from '../../io.ts';
 import type { DeviceName } from '../../model/device.ts';
-import type { Screen } from '../console/io.ts';
 import { drawTable } from '../console/print.ts';
 
 /** What taints of devices mean, for people: devices, claims, pods. A list that is empty is left out. */

@@ -1,22 +1,34 @@
 import type { Warning } from '../../../cgroup/warning.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
 import type { Parsed } from '../../../config/result.ts';
+import { podName } from '../../decide/pods/pod.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
+import { type Io, reportWarnings, type Screen } from '../../io.ts';
 import type { ClusterSnapshot } from '../../model/cluster.ts';
-import { readSnapshot } from '../../observe/snapshot/read-snapshot.ts';
-import { hierarchyWarnings } from '../../whatif/group/hierarchy-warnings.ts';
-import { planGroupPreemption } from '../../whatif/group/plan-group.ts';
+import { readSnapshot } from '../../observe/cluster/read-snapshot.ts';
+import { visible } from '../../text/visible.ts';
+import { parsePlacement } from '../../whatif/group/placement.ts';
+import {
+  type GroupPreemptionPlan,
+  type GroupQuestion,
+  planGroupPreemption,
+} from '../../whatif/group/plan-group.ts';
+import { hierarchyWarnings } from '../../whatif/group/warnings.ts';
 import { planKubeletPreemption } from '../../whatif/kubelet/plan-preemption.ts';
+import type { PodReference } from '../../whatif/preempt/pending-pod.ts';
 import { planPodPreemption } from '../../whatif/preempt/plan-pod.ts';
-import type { PreemptionPlan } from '../../whatif/preempt/preemption-plan.ts';
+import type {
+  PlannedVictim,
+  PreemptionCandidate,
+  PreemptionOutcome,
+  PreemptionPlan,
+  SchedulerRelease,
+} from '../../whatif/preempt/preemption-plan.ts';
 import { defineCommand } from '../console/command.ts';
-import { sayWarnings } from '../console/document.ts';
-import type { Io } from '../console/io.ts';
-import { OUTPUT_OPTIONS } from '../console/options.ts';
-import { type OutputFormat, printDocument } from '../console/print.ts';
-import { askedOnce } from './asked-once.ts';
-import { type PreemptionQuestion, preemptionQuestion } from './preempt-question.ts';
-import { preemptionText } from './preemption-text.ts';
+import { drawTable, type OutputFormat, printDocument } from '../console/print.ts';
+import { singleValue } from '../console/usage.ts';
+import { wrapText } from '../console/wrap.ts';
+import { OUTPUT_OPTIONS } from '../options.ts';
 
 interface PreemptArguments {
   readonly snapshot: readonly string[];
@@ -44,19 +56,19 @@ export const preemptCommand = defineCommand({
     pod: {
       type: 'string',
       requiresArg: true,
-      coerce: askedOnce<string | undefined>('pod'),
+      coerce: singleValue<string | undefined>('pod'),
       describe: 'NAMESPACE/NAME of a pod that is pending',
     },
     group: {
       type: 'string',
       requiresArg: true,
-      coerce: askedOnce<string | undefined>('group'),
+      coerce: singleValue<string | undefined>('group'),
       describe: 'NAMESPACE/NAME of a PodGroup or CompositePodGroup with pods that are pending',
     },
     kubelet: {
       type: 'string',
       requiresArg: true,
-      coerce: askedOnce<string | undefined>('kubelet'),
+      coerce: singleValue<string | undefined>('kubelet'),
       describe: 'A node: whom its kubelet would end to let --pod in, rather than the scheduler',
     },
     compat: {
@@ -67,7 +79,7 @@ export const preemptCommand = defineCommand({
     placement: {
       type: 'string',
       requiresArg: true,
-      coerce: askedOnce<string | undefined>('placement'),
+      coerce: singleValue<string | undefined>('placement'),
       describe: 'Where the pods of --group go, POD=NODE,POD=NODE [default: first fit in name order of nodes]',
     },
     ...OUTPUT_OPTIONS,
@@ -82,7 +94,7 @@ function runPreempt(args: PreemptArguments, io: Io): ExitStatus {
   const plan = planFor(question, read.snapshot);
   if (!plan.ok) throw new Failure(EXIT.badData, `${args.snapshot.join(', ')}: ${plan.message}`);
   const warnings = [...read.warnings, ...plan.value.warnings, ...ofGroups(question, read.snapshot)];
-  sayWarnings(io, warnings);
+  reportWarnings(io, warnings);
   const document = { apiVersion: API_VERSION, kind: 'PreemptionPlan', ...plan.value, warnings };
   printDocument(io, args.output, document, () => preemptionText(question, plan.value, io));
   return plan.value.outcome === 'planned' || plan.value.outcome === 'not-needed' ? EXIT.ok : EXIT.no;
@@ -102,4 +114,175 @@ function planFor(question: PreemptionQuestion, snapshot: ClusterSnapshot): Parse
     case 'kubelet':
       return planKubeletPreemption(snapshot, question.pod, question.node);
   }
+}
+
+/** What is asked about preemption: who goes for a pod, for a group, or at the kubelet of one node. */
+export type PreemptionQuestion =
+  | { readonly kind: 'pod'; readonly pod: PodReference; readonly release: SchedulerRelease }
+  | ({ readonly kind: 'group' } & GroupQuestion)
+  | { readonly kind: 'kubelet'; readonly pod: PodReference; readonly node: string };
+
+interface QuestionArguments {
+  readonly pod?: string | undefined;
+  readonly group?: string | undefined;
+  readonly kubelet?: string | undefined;
+  readonly compat?: string | undefined;
+  readonly placement?: string | undefined;
+}
+
+/** Reads what is asked from the command line. Throws Failure 64 where options do not go together or are no names. */
+export function preemptionQuestion(args: QuestionArguments): PreemptionQuestion {
+  refuseMixtures(args);
+  const release = args.compat === '1.36' ? '1.36' : '1.37';
+  if (args.group !== undefined) {
+    const group = referenceOf('group', args.group);
+    if (args.placement === undefined) return { kind: 'group', group, release };
+    return { kind: 'group', group, release, placement: given('placement', parsePlacement(args.placement)) };
+  }
+  const pod = referenceOf('pod', args.pod ?? '');
+  return args.kubelet === undefined
+    ? { kind: 'pod', pod, release }
+    : { kind: 'kubelet', pod, node: args.kubelet };
+}
+
+function refuseMixtures({ pod, group, kubelet, compat, placement }: QuestionArguments): void {
+  if ((pod === undefined) === (group === undefined)) {
+    throw new Failure(EXIT.usage, 'give either --pod or --group: who is looking for a place');
+  }
+  if (kubelet !== undefined && pod === undefined) {
+    throw new Failure(EXIT.usage, '--kubelet goes with --pod: a kubelet lets pods in one by one');
+  }
+  if (kubelet !== undefined && compat !== undefined) {
+    throw new Failure(EXIT.usage, '--compat is about the scheduler and does not go with --kubelet');
+  }
+  if (placement !== undefined && group === undefined) {
+    throw new Failure(EXIT.usage, '--placement goes with --group: a single pod is tried on every node');
+  }
+}
+
+function referenceOf(option: string, text: string): PodReference {
+  const [namespace = '', name = '', ...more] = text.split('/');
+  if (namespace !== '' && name !== '' && more.length === 0) return { namespace, name };
+  throw new Failure(EXIT.usage, `--${option}: ${JSON.stringify(text)} is not NAMESPACE/NAME`);
+}
+
+function given<T>(option: string, reading: Parsed<T>): T {
+  if (reading.ok) return reading.value;
+  throw new Failure(EXIT.usage, `--${option}: ${reading.message}`);
+}
+
+/**
+ * A plan for people: what comes of it and why, who goes, who was spared, where the members of a group go, and each node with
+ * what it would cost or why it does not help.
+ */
+export function preemptionText(
+  question: PreemptionQuestion,
+  plan: PreemptionPlan | GroupPreemptionPlan,
+  screen: Screen,
+): string {
+  const line = (text: string): string => `${wrapText(visible(text), screen.columns, 2)}\n`;
+  const spared = sparedOf(question, plan);
+  const refused = plan.candidates.filter(({ feasible }) => !feasible);
+  return [
+    line(`${whoAsks(question)} ${VERDICTS[plan.outcome]}: ${plan.reason}.`),
+    ...(plan.notModelled.length === 0
+      ? []
+      : [line(`Not looked at, though it may matter: ${plan.notModelled.join(', ')}`)]),
+    section(`Who would go, ${orderOf(question)} first:`, VICTIMS, plan.victims.map(victimRow), screen),
+    section('Who may stay, in the order in which it was tried:', SPARED, spared.map(sparedRow), screen),
+    section('Where the members go:', PLACES, placesOf(plan), screen),
+    section(
+      question.kind === 'group' ? 'Nodes that take members:' : 'Nodes that can be made free:',
+      NODES,
+      plan.candidates.filter(({ feasible }) => feasible).map(nodeRow),
+      screen,
+    ),
+    ...(refused.length === 0 ? [] : ['\nNodes that do not help:\n']),
+    ...refused.map(({ node, reason }) => line(`  ${node}: ${reason}`)),
+  ].join('');
+}
+
+const VERDICTS: Readonly<Record<PreemptionOutcome, string>> = {
+  'not-needed': 'needs no preemption',
+  planned: 'preempts',
+  'no-candidate': 'finds no place by preemption',
+  'not-eligible': 'may not preempt',
+};
+
+interface Columns {
+  readonly head: readonly string[];
+  /** Columns of numbers, and the one of names that is cut where lines are too long. */
+  readonly right: readonly number[];
+}
+
+const VICTIMS: Columns = { head: ['POD', 'NODE', 'PRIORITY', 'BUDGET'], right: [2] };
+const SPARED: Columns = { head: ['POD', 'NODE', 'PRIORITY', 'WHY'], right: [2] };
+const PLACES: Columns = { head: ['POD', 'NODE'], right: [] };
+const NODES: Columns = {
+  head: ['NODE', 'VICTIMS', 'AGAINST BUDGETS', 'HIGHEST PRIORITY', 'SUM', 'RUN SINCE'],
+  right: [1, 2, 3, 4],
+};
+
+function section(
+  title: string,
+  { head, right }: Columns,
+  rows: readonly (readonly string[])[],
+  screen: Screen,
+): string {
+  return rows.length === 0
+    ? ''
+    : `\n${title}\n${drawTable(head, rows, { right, fit: { column: 0, screen } })}`;
+}
+
+function whoAsks(question: PreemptionQuestion): string {
+  switch (question.kind) {
+    case 'pod':
+      return `Pod ${podName(question.pod)}`;
+    case 'group':
+      return `Group ${podName(question.group)}`;
+    case 'kubelet':
+      return `Pod ${podName(question.pod)} on node ${question.node}`;
+  }
+}
+
+/** A kubelet knows no importance beyond the priority: groups and starts are the scheduler's. */
+function orderOf({ kind }: PreemptionQuestion): string {
+  return kind === 'kubelet' ? 'highest priority' : 'most important';
+}
+
+/** Those of the nodes that the plan is about: of the chosen one, or of all that take members. */
+function sparedOf(
+  question: PreemptionQuestion,
+  { candidates, nominatedNode }: PreemptionPlan,
+): readonly PlannedVictim[] {
+  return candidates
+    .filter(({ node }) => question.kind === 'group' || node === nominatedNode)
+    .flatMap(({ spared }) => spared);
+}
+
+function victimRow(victim: PlannedVictim): readonly string[] {
+  const { node, priority, violatesPdb } = victim;
+  return [podName(victim), node, String(priority), violatesPdb ? 'broken' : '-'];
+}
+
+function sparedRow(spared: PlannedVictim): readonly string[] {
+  const why = spared.violatesPdb
+    ? 'there is room beside it; its budget put it first'
+    : 'there is room beside it';
+  return [podName(spared), spared.node, String(spared.priority), why];
+}
+
+function placesOf(plan: PreemptionPlan | GroupPreemptionPlan): readonly (readonly string[])[] {
+  return 'placement' in plan ? plan.placement.map((place) => [podName(place), place.node]) : [];
+}
+
+function nodeRow(candidate: PreemptionCandidate): readonly string[] {
+  return [
+    candidate.node,
+    String(candidate.victimCount),
+    String(candidate.pdbViolations),
+    String(candidate.highestVictimPriority ?? '-'),
+    String(candidate.prioritySum),
+    candidate.latestStartTime ?? '-',
+  ];
 }

@@ -3,26 +3,25 @@ import { API_VERSION } from '../../../config/api-version.ts';
 import type { Parsed } from '../../../config/result.ts';
 import { parseTaintAddition, parseTaintRemoval } from '../../../config/taints/taint-spec.ts';
 import { withAutomaticTolerations } from '../../decide/taints/automatic-tolerations.ts';
-import { isCordonTaint } from '../../decide/taints/cordon.ts';
 import { deviceReport } from '../../decide/taints/device-report.ts';
-import { addedTwice, type TaintEdits } from '../../decide/taints/edit-taints.ts';
-import { taintReport } from '../../decide/taints/taint-report.ts';
-import { taintText } from '../../decide/taints/taint-text.ts';
+import { addedTwice, isCordonTaint, type TaintEdits, taintText } from '../../decide/taints/taint.ts';
+import { type TaintReport, taintReport, tolerationText } from '../../decide/taints/taint-report.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
+import type { PodTaintEntry } from '../../decide/taints/tolerations.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
-import type { NodeObject } from '../../model/node.ts';
-import type { PodsRead } from '../../model/pods-read.ts';
+import type { ConfigurationArguments } from '../../inputs/configuration.ts';
+import { podsOnNode } from '../../inputs/pods.ts';
+import { type Io, reportWarnings, type Screen } from '../../io.ts';
+import type { NodeObject, Taint } from '../../model/node.ts';
+import type { PodSnapshot } from '../../model/pod.ts';
+import { readNodeFile } from '../../observe/cluster/node-object.ts';
 import { readDevices } from '../../observe/devices/read-devices.ts';
-import { readNodeFile } from '../../observe/node-object.ts';
+import { visible } from '../../text/visible.ts';
 import { defineCommand } from '../console/command.ts';
-import { sayWarnings } from '../console/document.ts';
-import type { Io } from '../console/io.ts';
-import { CONFIGURATION_OPTIONS, OUTPUT_OPTIONS } from '../console/options.ts';
-import { type OutputFormat, printDocument } from '../console/print.ts';
-import type { ConfigurationArguments } from '../inputs/configuration.ts';
+import { drawTable, type OutputFormat, printDocument } from '../console/print.ts';
+import { wrapText } from '../console/wrap.ts';
+import { CONFIGURATION_OPTIONS, OUTPUT_OPTIONS } from '../options.ts';
 import { devicesTable } from './devices-table.ts';
-import { podsOnNode } from './node-pods.ts';
-import { taintsTable } from './taints-table.ts';
 
 interface TaintsArguments extends ConfigurationArguments {
   readonly node: string;
@@ -97,7 +96,7 @@ async function runTaints(args: TaintsArguments, io: Io): Promise<ExitStatus> {
     ...pods.flatMap(tolerationWarnings),
     ...(found?.warnings ?? []),
   ];
-  sayWarnings(io, warnings);
+  reportWarnings(io, warnings);
   const document = { apiVersion: API_VERSION, kind: 'TaintReport', ...report.value, ...devices, warnings };
   printDocument(
     io,
@@ -108,7 +107,7 @@ async function runTaints(args: TaintsArguments, io: Io): Promise<ExitStatus> {
   return EXIT.ok;
 }
 
-const NO_PODS: PodsRead = { pods: [], warnings: [] };
+const NO_PODS: PodSnapshot = { pods: [], warnings: [] };
 
 /** Who takes the taint away expects pods to come. */
 function cordonStays({ name, isUnschedulable }: NodeObject, { remove }: TaintEdits): readonly Warning[] {
@@ -135,4 +134,55 @@ function editsOf(args: TaintsArguments): TaintEdits {
 function given<T>(option: string, reading: Parsed<T>): T {
   if (reading.ok) return reading.value;
   throw new Failure(EXIT.usage, `--${option}: ${reading.message}`);
+}
+
+const HEAD = ['POD', 'SCHEDULABLE', 'AVOIDED', 'STAYS', 'DECIDED BY'];
+const RIGHT = [2];
+
+/** A report for people: the taints, where they differ from the conditions, and then each pod. */
+export function taintsTable(report: TaintReport, screen: Screen): string {
+  const { node, taints, drift, pods } = report;
+  return [
+    taints.length === 0 ? `Node ${visible(node)} has no taints.\n` : `Taints of node ${visible(node)}:\n`,
+    ...taints.map((taint) => `  ${visible(taintText(taint))}\n`),
+    ...driftText('Missing, by its conditions', drift.missing, screen),
+    ...driftText('Unexpected, by its conditions', drift.unexpected, screen),
+    pods.length === 0
+      ? ''
+      : `\n${drawTable(HEAD, pods.map(row), { right: RIGHT, fit: { column: 0, screen } })}`,
+  ].join('');
+}
+
+function driftText(what: string, taints: readonly Taint[], screen: Screen): readonly string[] {
+  if (taints.length === 0) return [];
+  return [`${wrapText(visible(`${what}: ${taints.map(taintText).join(', ')}`), screen.columns, 2)}\n`];
+}
+
+function row(pod: PodTaintEntry): readonly string[] {
+  const { firstUntolerated } = pod;
+  return [
+    `${pod.namespace}/${pod.name}`,
+    firstUntolerated === null ? 'yes' : `no: ${taintText(firstUntolerated)}`,
+    pod.preferNoScheduleCount === 0 ? '-' : String(pod.preferNoScheduleCount),
+    stays(pod),
+    decider(pod),
+  ];
+}
+
+function stays({ noExecute, evictAfterSeconds }: PodTaintEntry): string {
+  switch (noExecute) {
+    case 'stay':
+      return 'yes';
+    case 'evict-now':
+      return 'no: evicted at once';
+    case 'evict-after':
+      return `for ${evictAfterSeconds ?? 0n} s`;
+  }
+}
+
+/** The taint that decides how long the pod stays, and the toleration that meets it. */
+function decider({ decidedBy }: PodTaintEntry): string {
+  if (decidedBy === null) return '-';
+  const { taint, toleration } = decidedBy;
+  return toleration === null ? taintText(taint) : `${taintText(taint)}, ${tolerationText(toleration)}`;
 }

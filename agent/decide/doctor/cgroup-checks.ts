@@ -1,6 +1,6 @@
-import { amiss, type DoctorCheck, fine, type Subject } from './check.ts';
+import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
 import type { CgroupFacts, CgroupFile, CgroupLevel, DoctorFacts, Hierarchy } from './facts.ts';
-import { isAtLeast, type KernelVersion, kernelVersion } from './kernel-version.ts';
+import { isAtLeast, type KernelVersion, kernelVersion } from './kernel-checks.ts';
 
 const group = 'cgroup' as const;
 const MOUNT: Subject = { id: 'cgroup-mount', group, title: 'cgroup v2' };
@@ -33,26 +33,26 @@ function mountCheck(cgroup: CgroupFacts): DoctorCheck {
   const consequence =
     'memory.high, memory.min and memory.low are files of cgroup v2: nothing can be planned or written';
   if (isOnV1(hierarchy))
-    return amiss(MOUNT, 'missing', ON_V1[hierarchy], { consequence, remedy: UNIFIED_REMEDY });
+    return problem(MOUNT, 'missing', ON_V1[hierarchy], { consequence, remedy: UNIFIED_REMEDY });
   if (fault !== undefined && typeof rootRead !== 'string') {
-    return amiss(MOUNT, 'not-known', fault, {
+    return problem(MOUNT, 'not-known', fault, {
       consequence,
       remedy: 'run the doctor as a user who may read it',
     });
   }
   if (fault !== undefined && !isWithoutController(cgroup)) {
-    return amiss(MOUNT, 'missing', fault, {
+    return problem(MOUNT, 'missing', fault, {
       consequence,
       remedy: `mount cgroup2 at /sys/fs/cgroup (${UNIFIED_REMEDY}), or name the mount with --cgroup-root`,
     });
   }
   return options?.includes('ro') === true
-    ? amiss(MOUNT, 'warning', `${mountPoint} is mounted read-only`, {
+    ? problem(MOUNT, 'warning', `${mountPoint} is mounted read-only`, {
         consequence: 'no limit can be written and no pod can be ended through it from here',
         remedy:
           'in a container, mount /sys/fs/cgroup of the host writable; on a host, mount -o remount,rw /sys/fs/cgroup',
       })
-    : fine(MOUNT, `${mountPoint} is a cgroup2 mount`);
+    : ok(MOUNT, `${mountPoint} is a cgroup2 mount`);
 }
 
 /** There is cgroup v2, and all that is wrong with it is its controllers. */
@@ -68,20 +68,20 @@ function isOnV1(hierarchy: Hierarchy | undefined): hierarchy is 'hybrid' | 'v1' 
 function controllerCheck({ hierarchy, levels }: CgroupFacts): DoctorCheck {
   const consequence = 'without it no cgroup has a memory file';
   if (isOnV1(hierarchy)) {
-    return amiss(CONTROLLER, 'missing', 'on the old hierarchy', { consequence, remedy: UNIFIED_REMEDY });
+    return problem(CONTROLLER, 'missing', 'on the old hierarchy', { consequence, remedy: UNIFIED_REMEDY });
   }
   const root = levels.find(({ role }) => role === 'root');
   if (root?.controllers === undefined) {
     const state = hierarchy === 'unified' ? 'not-known' : 'missing';
-    return amiss(CONTROLLER, state, 'there is no cgroup.controllers that can be read', {
+    return problem(CONTROLLER, state, 'there is no cgroup.controllers that can be read', {
       consequence,
       remedy: 'have a cgroup2 mount that this user may read',
     });
   }
   const all = root.controllers.join(' ');
   return root.controllers.includes('memory')
-    ? fine(CONTROLLER, `available; the root has ${all}`)
-    : amiss(CONTROLLER, 'missing', `not among those of the root: ${all === '' ? 'it has none' : all}`, {
+    ? ok(CONTROLLER, `available; the root has ${all}`)
+    : problem(CONTROLLER, 'missing', `not among those of the root: ${all === '' ? 'it has none' : all}`, {
         consequence,
         remedy: 'boot without cgroup_disable=memory, or with cgroup_enable=memory',
       });
@@ -89,7 +89,7 @@ function controllerCheck({ hierarchy, levels }: CgroupFacts): DoctorCheck {
 
 function handedDownCheck({ levels, kubepods, hierarchy }: CgroupFacts): DoctorCheck {
   if (isOnV1(hierarchy)) {
-    return amiss(HANDED_DOWN, 'missing', 'on the old hierarchy', {
+    return problem(HANDED_DOWN, 'missing', 'on the old hierarchy', {
       consequence: 'the cgroups of pods have no memory file of cgroup v2',
       remedy: UNIFIED_REMEDY,
     });
@@ -97,14 +97,14 @@ function handedDownCheck({ levels, kubepods, hierarchy }: CgroupFacts): DoctorCh
   const cut = levels.find((level) => lacksMemory(level, parentOf(level, levels)));
   if (cut !== undefined) {
     const above = folderOf(cut.cgroup);
-    return amiss(HANDED_DOWN, 'missing', `${cut.cgroup} has no memory controller`, {
+    return problem(HANDED_DOWN, 'missing', `${cut.cgroup} has no memory controller`, {
       consequence: 'the cgroups of pods below it have no memory file: nothing can be written there',
       remedy: `write +memory to cgroup.subtree_control of ${above === '' ? 'the root cgroup' : above}, which the kubelet and systemd do by themselves`,
     });
   }
   const pods = levels.find(({ role }) => role === 'kubepods');
   if (pods?.isThere !== true) {
-    return amiss(HANDED_DOWN, 'warning', `there is no cgroup ${kubepods}`, {
+    return problem(HANDED_DOWN, 'warning', `there is no cgroup ${kubepods}`, {
       consequence:
         'no pod runs under the cgroup driver and cgroupRoot that are gone by, so there is nothing to write yet',
       remedy: 'start the kubelet, or give --cgroup-driver and the KubeletConfiguration that it runs with',
@@ -112,8 +112,8 @@ function handedDownCheck({ levels, kubepods, hierarchy }: CgroupFacts): DoctorCh
   }
   const there = levels.filter(({ role, isThere }) => isThere && (role === 'kubepods' || role === 'tier'));
   return there.every(isKnownToHaveMemory)
-    ? fine(HANDED_DOWN, there.map(({ cgroup }) => baseName(cgroup)).join(', '))
-    : amiss(HANDED_DOWN, 'not-known', `cgroup.controllers below ${kubepods} cannot be read`, {
+    ? ok(HANDED_DOWN, there.map(({ cgroup }) => baseName(cgroup)).join(', '))
+    : problem(HANDED_DOWN, 'not-known', `cgroup.controllers below ${kubepods} cannot be read`, {
         consequence: 'where memory is not handed down, cgroups of pods have no memory file',
         remedy: 'run the doctor as a user who may read the cgroup tree',
       });
@@ -174,15 +174,15 @@ function optionCheck(
 ): DoctorCheck {
   if (options === undefined) {
     return isOnV1(hierarchy)
-      ? amiss(subject, 'missing', 'no cgroup2 mount is in use', { consequence, remedy: UNIFIED_REMEDY })
-      : amiss(subject, 'not-known', 'the options of the mount are not known', {
+      ? problem(subject, 'missing', 'no cgroup2 mount is in use', { consequence, remedy: UNIFIED_REMEDY })
+      : problem(subject, 'not-known', 'the options of the mount are not known', {
           consequence,
           remedy: 'look at the line of cgroup2 in /proc/mounts on the node',
         });
   }
   return options.includes(option)
-    ? fine(subject, `on: ${on}`)
-    : amiss(subject, 'warning', 'off', {
+    ? ok(subject, `on: ${on}`)
+    : problem(subject, 'warning', 'off', {
         consequence,
         remedy: `mount -o remount,${option} /sys/fs/cgroup (${since})`,
       });
@@ -226,22 +226,22 @@ function fileCheck(
 ): DoctorCheck {
   const subject: Subject = { id: file.replace('.', '-'), group, title: file };
   const sinceText = since.join('.');
-  if (files[file] === true) return fine(subject, 'there');
+  if (files[file] === true) return ok(subject, 'there');
   if (files[file] === false) {
-    return amiss(subject, 'missing', 'not there', {
+    return problem(subject, 'missing', 'not there', {
       consequence,
       remedy: `use kernel ${sinceText} or newer`,
     });
   }
   if (version === undefined) {
-    return amiss(subject, 'not-known', 'no cgroup tells', {
+    return problem(subject, 'not-known', 'no cgroup tells', {
       consequence,
       remedy: `look at ${file} of any cgroup on the node; kernel ${sinceText} or newer has it`,
     });
   }
   return isAtLeast(version, since)
-    ? fine(subject, `this kernel has it (from ${sinceText})`)
-    : amiss(subject, 'missing', `this kernel does not have it (from ${sinceText})`, {
+    ? ok(subject, `this kernel has it (from ${sinceText})`)
+    : problem(subject, 'missing', `this kernel does not have it (from ${sinceText})`, {
         consequence,
         remedy: `use kernel ${sinceText} or newer`,
       });

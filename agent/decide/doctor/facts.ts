@@ -1,7 +1,7 @@
 import type { CgroupDriver } from '../../../config/kubelet/settings.ts';
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
 import type { Signal } from '../../../config/signal.ts';
-import type { MemoryRoom } from '../memory-room.ts';
+import type { MemoryHeadroom } from '../eviction/thresholds/memory-headroom.ts';
 
 /** All that the doctor found out. A field that is absent could not be looked at here; nothing absent counts as "none". */
 export interface DoctorFacts {
@@ -13,7 +13,7 @@ export interface DoctorFacts {
   readonly kubelet: KubeletFacts;
   readonly runtime: RuntimeFacts;
   readonly writers: WriterFacts;
-  readonly own: OwnFacts;
+  readonly own: NodeqosFacts;
 }
 
 /** What was looked at: this machine, a folder that looks like a node, or what a capture took of one. */
@@ -104,7 +104,7 @@ export interface SystemdFacts {
 }
 
 /** How the reading of a configuration ended. `message` is a sentence with file and line. */
-export type ConfigurationLook =
+export type ConfigurationFacts =
   | { readonly kind: 'valid'; readonly file: string; readonly warnings: number }
   | { readonly kind: 'absent'; readonly place: string }
   | { readonly kind: 'refused'; readonly message: string; readonly more: number }
@@ -113,7 +113,7 @@ export type ConfigurationLook =
 export interface KubeletFacts {
   /** By what a live one was recognised; null: none lives here. */
   readonly alive?: string | null;
-  readonly configuration: ConfigurationLook;
+  readonly configuration: ConfigurationFacts;
   /** status.nodeInfo.kubeletVersion of a Node object, such as v1.36.1. */
   readonly version?: string;
   /** featureGates.MemoryQoS; absent: not stated. */
@@ -123,10 +123,10 @@ export interface KubeletFacts {
   /** Absent: off. */
   readonly readOnlyPort?: number;
   /** Credentials for the kubelet's authenticated port and for the API server, each with whether it can be read. */
-  readonly credentials: readonly CredentialLook[];
+  readonly credentials: readonly CredentialFacts[];
 }
 
-export interface CredentialLook {
+export interface CredentialFacts {
   readonly of: 'kubelet' | 'api';
   readonly path: string;
   readonly state: 'readable' | 'missing' | { readonly code: string };
@@ -134,10 +134,10 @@ export interface CredentialLook {
 
 interface RuntimeFacts {
   /** Absent: not looked, since sockets are of a running machine. */
-  readonly sockets?: readonly SocketLook[];
+  readonly sockets?: readonly SocketFacts[];
 }
 
-export interface SocketLook {
+export interface SocketFacts {
   readonly path: string;
   /** Whose socket it is, for people: containerd, CRI-O. */
   readonly runtime: string;
@@ -154,7 +154,7 @@ export interface WriterFacts {
   /** By what systemd-oomd was recognised; null: it does not run. */
   readonly oomd?: string | null;
   /** Other agents by the names of their processes or cgroups, sorted. */
-  readonly agents?: readonly AgentLook[];
+  readonly agents?: readonly OtherAgent[];
   /** PIDs of other nodeqos that run and do not hold the lock, ascending. */
   readonly otherNodeqos?: readonly number[];
   readonly values: ForeignValues;
@@ -166,7 +166,7 @@ export interface UnitSetting {
   readonly keys: readonly string[];
 }
 
-export interface AgentLook {
+export interface OtherAgent {
   readonly name: string;
   /** What such an agent does to memory: it ends processes, or writes limits. */
   readonly does: 'kills' | 'limits';
@@ -184,13 +184,13 @@ export interface ForeignValues {
   readonly journalLack?: string;
 }
 
-export interface OwnFacts {
-  readonly configuration: ConfigurationLook;
+export interface NodeqosFacts {
+  readonly configuration: ConfigurationFacts;
   readonly settings: Pick<NodeQosSettings, 'mode' | 'eviction' | 'memoryQos' | 'listen'>;
   /** What pods.source names, or what `auto` would take. */
   readonly podsSource: string;
-  readonly podsLook: SourceLook;
-  readonly statsLook: SourceLook;
+  readonly podsLook: SourceFacts;
+  readonly statsLook: SourceFacts;
   /** Why no runtime could be asked on a root that is a folder; absent: that is looked at by its sockets. */
   readonly runtimeLack?: string;
   /** Why `run` would refuse api.kubeconfig, in its words. */
@@ -200,9 +200,9 @@ export interface OwnFacts {
   /** Signals with a threshold, and those that could be observed at this look; both sorted. */
   readonly signals: { readonly wanted: readonly Signal[]; readonly observed: readonly Signal[] };
   /** null: there is no hard memory threshold. Absent: the node's memory is not known. */
-  readonly memoryRoom?: MemoryRoom | null;
+  readonly memoryRoom?: MemoryHeadroom | null;
   /** Absent: the state stayed on the node. */
-  readonly stateFolder?: StateFolderLook;
+  readonly stateFolder?: StateDirectoryFacts;
   readonly lock?:
     | { readonly kind: 'free' | 'unknown' }
     | { readonly kind: 'held'; readonly pid: number; readonly command: string; readonly since: string };
@@ -212,16 +212,16 @@ export interface OwnFacts {
   readonly nativeLack?: string;
   readonly node: { readonly version: string; readonly isSupported: boolean };
   /** Absent: not looked. */
-  readonly listen?: ListenLook;
+  readonly listen?: ListenFacts;
 }
 
 /** Whether a source of nodeqos.yaml can be had, as far as looking tells; `none`: only --pods helps. */
-export type SourceLook =
+export type SourceFacts =
   | { readonly kind: 'there'; readonly found: string; readonly takes?: string }
   | { readonly kind: 'lacking'; readonly found: string; readonly remedy: string }
   | { readonly kind: 'none'; readonly found: string };
 
-export interface StateFolderLook {
+export interface StateDirectoryFacts {
   readonly path: string;
   /** `to-be-made`: it is not there, and its nearest folder may be written. */
   readonly state: 'writable' | 'to-be-made' | 'no-folder' | { readonly code: string };
@@ -229,7 +229,7 @@ export interface StateFolderLook {
   readonly risk?: 'writable-by-others' | 'foreign-links';
 }
 
-export interface ListenLook {
+export interface ListenFacts {
   /** Who is there already, whoever it is. */
   readonly isTaken: boolean;
   /** Whether other machines can ask. */

@@ -1,7 +1,6 @@
-import { humanBytes } from '../human.ts';
-import { amiss, type DoctorCheck, fine, type Subject } from './check.ts';
+import { humanBytes } from '../../text/human.ts';
+import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
 import type { DoctorFacts, KernelFacts } from './facts.ts';
-import { isAtLeast, type KernelVersion, kernelVersion } from './kernel-version.ts';
 
 const group = 'kernel' as const;
 const RELEASE: Subject = { id: 'kernel-release', group, title: 'Kernel' };
@@ -36,19 +35,19 @@ function releaseCheck({ release }: KernelFacts): DoctorCheck {
   if (release === undefined || version === undefined) {
     const found =
       release === undefined ? 'its release cannot be read' : `the release ${release} is no version`;
-    return amiss(RELEASE, 'not-known', found, {
+    return problem(RELEASE, 'not-known', found, {
       consequence: 'what memory.high, memory.min and memory.low do depends on it',
       remedy: 'make /proc/sys/kernel/osrelease readable',
     });
   }
   if (!isAtLeast(version, OLDEST)) {
-    return amiss(RELEASE, 'missing', `${release} is too old`, {
+    return problem(RELEASE, 'missing', `${release} is too old`, {
       consequence: 'cgroup v2 has no freezer and its memory controller is not what nodeqos goes by',
       remedy: 'use kernel 5.9 or newer; 6.1 or newer is better',
     });
   }
   if (!isAtLeast(version, WITHOUT_LIVELOCK)) {
-    return amiss(RELEASE, 'warning', `${release} is older than 5.9`, {
+    return problem(RELEASE, 'warning', `${release} is older than 5.9`, {
       consequence: 'a process over memory.high can be held back for ever and never be ended',
       remedy: 'use kernel 5.9 or newer, or leave memoryThrottlingFactor unset',
     });
@@ -57,58 +56,72 @@ function releaseCheck({ release }: KernelFacts): DoctorCheck {
   const known = isTried
     ? 'memory.high, min and low were tried on this version'
     : 'memory.high, min and low were tried on 6.1 and 6.12';
-  return fine(RELEASE, `${release}; ${known}`);
+  return ok(RELEASE, `${release}; ${known}`);
 }
 
 function memoryCheck({ memoryCapacityBytes }: KernelFacts): DoctorCheck {
   return memoryCapacityBytes === undefined
-    ? amiss(MEMORY, 'missing', 'the capacity is not known: proc/meminfo has no MemTotal that can be read', {
+    ? problem(MEMORY, 'missing', 'the capacity is not known: proc/meminfo has no MemTotal that can be read', {
         consequence:
           'memory.high of containers without a limit, and every threshold in percent, are made of it',
         remedy: 'give --memory-capacity Q or --node FILE, or make /proc/meminfo readable',
       })
-    : fine(MEMORY, humanBytes(memoryCapacityBytes));
+    : ok(MEMORY, humanBytes(memoryCapacityBytes));
 }
 
 function pageSizeCheck({ pageSizeBytes }: KernelFacts): DoctorCheck {
   return pageSizeBytes === undefined
-    ? amiss(PAGE_SIZE, 'not-known', '4096 bytes are assumed', {
+    ? problem(PAGE_SIZE, 'not-known', '4096 bytes are assumed', {
         consequence:
           'the kernel keeps limits in whole pages, so a wrong size plans the same writes again and again',
         remedy: 'give --page-size N if the node has others (getconf PAGESIZE)',
       })
-    : fine(PAGE_SIZE, `${pageSizeBytes} bytes`);
+    : ok(PAGE_SIZE, `${pageSizeBytes} bytes`);
 }
 
 function swapCheck({ swapTotalBytes }: KernelFacts): DoctorCheck {
   if (swapTotalBytes === undefined) {
-    return amiss(SWAP, 'not-known', 'proc/meminfo has no SwapTotal', {
+    return problem(SWAP, 'not-known', 'proc/meminfo has no SwapTotal', {
       consequence:
         'without swap, memory.high can take nothing but page cache from a process, and holds it back instead',
       remedy: 'look at SwapTotal in /proc/meminfo on the node',
     });
   }
   return swapTotalBytes === 0n
-    ? fine(SWAP, 'none: memory.high takes page cache, and holds back a process that has none')
-    : fine(SWAP, `${humanBytes(swapTotalBytes)}: memory.high moves anonymous memory there`);
+    ? ok(SWAP, 'none: memory.high takes page cache, and holds back a process that has none')
+    : ok(SWAP, `${humanBytes(swapTotalBytes)}: memory.high moves anonymous memory there`);
 }
 
 function pidfdCheck({ pidfd }: KernelFacts, hasNoNative: boolean, isHost: boolean): DoctorCheck {
-  if (pidfd === 'works') return fine(PIDFD, 'pidfd_open works');
+  if (pidfd === 'works') return ok(PIDFD, 'pidfd_open works');
   const consequence = 'processes of a pod are signalled by PID, after a look at their frozen cgroup';
   if (pidfd !== undefined) {
-    return amiss(PIDFD, 'missing', `pidfd_open is refused (${pidfd.code})`, {
+    return problem(PIDFD, 'missing', `pidfd_open is refused (${pidfd.code})`, {
       consequence,
       remedy: 'use kernel 5.3 or newer; in a container, let its seccomp profile pass pidfd_open',
     });
   }
   return hasNoNative && isHost
-    ? amiss(PIDFD, 'missing', 'not to be had without the native part', {
+    ? problem(PIDFD, 'missing', 'not to be had without the native part', {
         consequence,
         remedy: 'install the package of nodeqos, or the library koffi beside it',
       })
-    : amiss(PIDFD, 'not-known', 'only the node itself tells', {
+    : problem(PIDFD, 'not-known', 'only the node itself tells', {
         consequence,
         remedy: 'run the doctor on the node',
       });
+}
+
+/** Major and minor number of a kernel. */
+export type KernelVersion = readonly [major: number, minor: number];
+
+/** The version of a release such as `6.1.0-25-cloud-amd64`; undefined for a text that is none. */
+export function kernelVersion(release: string | undefined): KernelVersion | undefined {
+  const [, major, minor] = /^(\d{1,4})\.(\d{1,4})(?:\D|$)/.exec(release ?? '') ?? [];
+  return major === undefined || minor === undefined ? undefined : [Number(major), Number(minor)];
+}
+
+/** Whether a kernel is of a version or newer. */
+export function isAtLeast([major, minor]: KernelVersion, [wantedMajor, wantedMinor]: KernelVersion): boolean {
+  return major > wantedMajor || (major === wantedMajor && minor >= wantedMinor);
 }

@@ -1,5 +1,4 @@
-import { amiss, type DoctorCheck, fine, type Subject, unseen } from './check.ts';
-import { configurationCheck } from './configuration-check.ts';
+import { configurationCheck, type DoctorCheck, notObservable, ok, problem, type Subject } from './check.ts';
 import type { DoctorFacts, KubeletFacts } from './facts.ts';
 
 const group = 'kubelet' as const;
@@ -28,30 +27,30 @@ export function kubeletChecks({ kubelet, root }: DoctorFacts): readonly DoctorCh
 
 function aliveCheck({ alive }: KubeletFacts, isHost: boolean): DoctorCheck {
   if (alive === undefined) {
-    const { found, remedy } = unseen(isHost);
-    return amiss(ALIVE, 'not-known', found, {
+    const { found, remedy } = notObservable(isHost);
+    return problem(ALIVE, 'not-known', found, {
       consequence: 'beside a live kubelet evictions stay dry unless eviction.alongsideKubelet says otherwise',
       remedy,
     });
   }
-  return fine(ALIVE, alive ?? 'none lives here');
+  return ok(ALIVE, alive ?? 'none lives here');
 }
 
 function versionCheck({ version, alive }: KubeletFacts): DoctorCheck {
-  if (version === undefined && alive === null) return fine(VERSION, 'no kubelet lives here');
+  if (version === undefined && alive === null) return ok(VERSION, 'no kubelet lives here');
   return version === undefined
-    ? amiss(VERSION, 'not-known', 'no Node object tells', {
+    ? problem(VERSION, 'not-known', 'no Node object tells', {
         consequence:
           'from 1.37 on a kubelet writes memory.min, memory.low and memory.high itself unless it is told not to',
         remedy: 'give --node FILE (kubectl get node NAME -o yaml)',
       })
-    : fine(VERSION, version);
+    : ok(VERSION, version);
 }
 
 function readOnlyPortCheck({ readOnlyPort }: KubeletFacts): DoctorCheck {
   return readOnlyPort === undefined
-    ? fine(READ_ONLY_PORT, 'off: the kubelet is asked at port 10250, with credentials')
-    : amiss(READ_ONLY_PORT, 'warning', `port ${readOnlyPort} answers without credentials`, {
+    ? ok(READ_ONLY_PORT, 'off: the kubelet is asked at port 10250, with credentials')
+    : problem(READ_ONLY_PORT, 'warning', `port ${readOnlyPort} answers without credentials`, {
         consequence:
           'nodeqos can have the pods there without credentials, and so can whoever reaches the port',
         remedy: 'set readOnlyPort: 0 and give nodeqos credentials (kubelet.tokenFile in nodeqos.yaml)',
@@ -63,10 +62,10 @@ function accessCheck({ credentials }: KubeletFacts): DoctorCheck {
   const bad = own.find(({ state }) => state !== 'readable');
   if (bad !== undefined) {
     const why = typeof bad.state === 'string' ? 'is not there' : `cannot be read (${bad.state.code})`;
-    return amiss(ACCESS, 'missing', `${bad.path} ${why}`, {
+    return problem(ACCESS, 'missing', `${bad.path} ${why}`, {
       consequence: 'a kubelet with authentication gives its pods to nobody without them',
       remedy: 'mend the path in the section kubelet of nodeqos.yaml, or let nodeqos read the file',
     });
   }
-  return fine(ACCESS, own.length === 0 ? 'none configured' : own.map(({ path }) => path).join(', '));
+  return ok(ACCESS, own.length === 0 ? 'none configured' : own.map(({ path }) => path).join(', '));
 }

@@ -1,6 +1,6 @@
-import { amiss, type DoctorCheck, fine, type Subject } from './check.ts';
+import { headroomRemedy, headroomText, type MemoryHeadroom } from '../eviction/thresholds/memory-headroom.ts';
+import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
 import type { DoctorFacts, PressureFacts } from './facts.ts';
-import { roomCheck } from './room-check.ts';
 
 const group = 'pressure' as const;
 const PSI: Subject = { id: 'psi', group, title: 'Pressure (PSI)' };
@@ -14,26 +14,26 @@ export function pressureChecks({ pressure, own, root }: DoctorFacts): readonly D
   return [
     psiCheck(pressure),
     triggerCheck(pressure, own.nativeLack, root.kind === 'host'),
-    roomCheck(own.memoryRoom),
+    headroomCheck(own.memoryRoom),
   ];
 }
 
 function psiCheck({ memory, file, bootOption, built }: PressureFacts): DoctorCheck {
   const consequence = 'pressure is not shown beside decisions, and wakes nobody';
-  if (memory === 'read') return fine(PSI, `${file} is read`);
+  if (memory === 'read') return ok(PSI, `${file} is read`);
   if (typeof memory !== 'string' && memory.code !== 'EOPNOTSUPP') {
-    return amiss(PSI, 'not-known', `${file} cannot be read (${memory.code})`, {
+    return problem(PSI, 'not-known', `${file} cannot be read (${memory.code})`, {
       consequence,
       remedy: 'run the doctor as a user who may read it',
     });
   }
   if (built === 'no') {
-    return amiss(PSI, 'missing', 'this kernel is built without CONFIG_PSI', {
+    return problem(PSI, 'missing', 'this kernel is built without CONFIG_PSI', {
       consequence,
       remedy: 'use a kernel that is built with CONFIG_PSI',
     });
   }
-  return amiss(PSI, 'missing', whyOff(memory, bootOption, built), {
+  return problem(PSI, 'missing', whyOff(memory, bootOption, built), {
     consequence,
     remedy: 'boot with psi=1',
   });
@@ -60,27 +60,27 @@ function triggerCheck(
   if (trigger !== undefined && 'windowSeconds' in trigger) {
     const { windowSeconds } = trigger;
     return windowSeconds === 1
-      ? fine(TRIGGER, '150 ms of stall within 1 s wake the agent')
-      : fine(TRIGGER, `150 ms of stall within ${windowSeconds} s wake the agent (1 s with CAP_SYS_RESOURCE)`);
+      ? ok(TRIGGER, '150 ms of stall within 1 s wake the agent')
+      : ok(TRIGGER, `150 ms of stall within ${windowSeconds} s wake the agent (1 s with CAP_SYS_RESOURCE)`);
   }
   if (memory === 'missing' || (typeof memory !== 'string' && memory.code === 'EOPNOTSUPP')) {
-    return amiss(TRIGGER, 'missing', 'there is no PSI to set one on', {
+    return problem(TRIGGER, 'missing', 'there is no PSI to set one on', {
       consequence: ASLEEP,
       remedy: 'boot with psi=1',
     });
   }
   if (trigger !== undefined) {
-    return amiss(TRIGGER, 'missing', `the kernel refused one on /proc/pressure/memory (${trigger.code})`, {
+    return problem(TRIGGER, 'missing', `the kernel refused one on /proc/pressure/memory (${trigger.code})`, {
       consequence: ASLEEP,
       remedy: remedyFor(trigger.code),
     });
   }
   return isHost && nativeLack !== undefined
-    ? amiss(TRIGGER, 'missing', 'not to be had without the native part', {
+    ? problem(TRIGGER, 'missing', 'not to be had without the native part', {
         consequence: ASLEEP,
         remedy: 'install the package of nodeqos, or the library koffi beside it',
       })
-    : amiss(TRIGGER, 'not-known', 'only the node itself tells', {
+    : problem(TRIGGER, 'not-known', 'only the node itself tells', {
         consequence: ASLEEP,
         remedy: 'run the doctor on the node',
       });
@@ -97,4 +97,27 @@ function remedyFor(code: string): string {
     default:
       return 'look into the log of the kernel; nodeqos goes on without it';
   }
+}
+
+const ROOM: Subject = { id: 'memory-room', group: 'pressure', title: 'Room to evict in' };
+
+/** Whether the hard memory threshold is met early enough to evict before the kernel kills. */
+export function headroomCheck(room: MemoryHeadroom | null | undefined): DoctorCheck {
+  const consequence = "the kernel's OOM killer may act before nodeqos does";
+  if (room === undefined) {
+    return problem(ROOM, 'not-known', 'proc/meminfo has no MemTotal', {
+      consequence,
+      remedy: 'run the doctor on the node',
+    });
+  }
+  if (room === null) {
+    return problem(ROOM, 'warning', 'memory.available has no hard threshold', {
+      consequence,
+      remedy: 'set one in evictionHard, or in eviction.thresholds.hard of nodeqos.yaml',
+    });
+  }
+  const remedy = headroomRemedy(room);
+  return remedy === undefined
+    ? ok(ROOM, headroomText(room))
+    : problem(ROOM, 'warning', headroomText(room), { consequence, remedy });
 }

@@ -1,21 +1,20 @@
 import { cgroupChecks } from './cgroup-checks.ts';
-import type { CheckState, DoctorCheck } from './check.ts';
-import { evictionWorks } from './eviction-works.ts';
+import type { CheckState, DoctorCheck, DoctorFeature } from './check.ts';
+import { evictionFeatures } from './eviction-features.ts';
 import type { DoctorFacts } from './facts.ts';
 import { kernelChecks } from './kernel-checks.ts';
 import { kubeletChecks } from './kubelet-checks.ts';
-import { memoryQosWorks } from './memory-qos-works.ts';
-import { ownChecks } from './own-checks.ts';
+import { memoryQosFeatures } from './memory-qos-features.ts';
+import { nodeqosChecks } from './nodeqos-checks.ts';
 import { pressureChecks } from './pressure-checks.ts';
 import { runtimeChecks } from './runtime-checks.ts';
 import { systemdChecks } from './systemd-checks.ts';
-import type { DoctorWork } from './work.ts';
 import { writerChecks } from './writer-checks.ts';
 
 /** DoctorReport without its envelope, in the order of its fields. */
 export interface DoctorReport {
   readonly checks: readonly DoctorCheck[];
-  readonly works: readonly DoctorWork[];
+  readonly works: readonly DoctorFeature[];
   readonly summary: {
     readonly ok: number;
     readonly warning: number;
@@ -49,14 +48,14 @@ export function doctorReport(facts: DoctorFacts): DoctorReport {
     ...kubeletChecks(facts),
     ...runtimeChecks(facts),
     ...writerChecks(facts),
-    ...ownChecks(facts),
+    ...nodeqosChecks(facts),
   ];
   const because = told(missingOf(checks, NEEDED));
   const noEvictions = because ?? told(missingOf(checks, new Set(['stats-source'])));
   const count = (state: CheckState): number => checks.filter((check) => check.state === state).length;
   return {
     checks,
-    works: [...memoryQosWorks(facts, because), ...evictionWorks(facts, noEvictions)],
+    works: [...memoryQosFeatures(facts, because), ...evictionFeatures(facts, noEvictions)],
     summary: {
       ok: count('ok'),
       warning: count('warning'),
@@ -67,7 +66,7 @@ export function doctorReport(facts: DoctorFacts): DoctorReport {
 }
 
 /** The first thing that nodeqos cannot do its main job without and that is not there; undefined where it can. */
-export function lackOf(checks: readonly DoctorCheck[]): DoctorCheck | undefined {
+export function firstBlocker(checks: readonly DoctorCheck[]): DoctorCheck | undefined {
   return missingOf(checks, NEEDED) ?? missingOf(checks, NEEDED_TO_EVICT);
 }
 

@@ -1,5 +1,5 @@
-import { amiss, type DoctorCheck, fine, type Subject } from './check.ts';
-import type { DoctorFacts, SocketLook } from './facts.ts';
+import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
+import type { DoctorFacts, SocketFacts } from './facts.ts';
 
 const group = 'runtime' as const;
 const SOCKET: Subject = { id: 'runtime-socket', group, title: 'Container runtime' };
@@ -14,7 +14,7 @@ export function runtimeChecks({ runtime }: DoctorFacts): readonly DoctorCheck[] 
   if (sockets === undefined) {
     const advice = { consequence: NOT_ASKED, remedy: 'run the doctor on the node' };
     return [SOCKET, ACCESS].map((subject) =>
-      amiss(subject, 'not-known', 'only the node itself tells', advice),
+      problem(subject, 'not-known', 'only the node itself tells', advice),
     );
   }
   const chosen = chosenSocket(sockets);
@@ -22,7 +22,7 @@ export function runtimeChecks({ runtime }: DoctorFacts): readonly DoctorCheck[] 
 }
 
 /** The socket that is meant: one that a configuration names, whatever it is, else the first that is there. */
-export function chosenSocket(sockets: readonly SocketLook[]): SocketLook | undefined {
+export function chosenSocket(sockets: readonly SocketFacts[]): SocketFacts | undefined {
   return (
     sockets.find(({ from }) => from === 'nodeqos.yaml') ??
     sockets.find(({ from }) => from === 'KubeletConfiguration') ??
@@ -30,9 +30,9 @@ export function chosenSocket(sockets: readonly SocketLook[]): SocketLook | undef
   );
 }
 
-function socketCheck(chosen: SocketLook | undefined, sockets: readonly SocketLook[]): DoctorCheck {
+function socketCheck(chosen: SocketFacts | undefined, sockets: readonly SocketFacts[]): DoctorCheck {
   if (chosen === undefined) {
-    return amiss(
+    return problem(
       SOCKET,
       'missing',
       'no socket at the places of containerd, CRI-O, cri-dockerd, k3s and microk8s',
@@ -46,29 +46,34 @@ function socketCheck(chosen: SocketLook | undefined, sockets: readonly SocketLoo
   const { path, state, from } = chosen;
   if (state === 'missing' || state === 'no-socket') {
     const named = from === 'usual-place' ? '' : `, which ${from} names,`;
-    return amiss(SOCKET, 'missing', `${path}${named} is ${state === 'missing' ? 'not there' : 'no socket'}`, {
-      consequence: NOT_ASKED,
-      remedy: 'start the runtime, or set runtime.endpoint in nodeqos.yaml to where it listens',
-    });
+    return problem(
+      SOCKET,
+      'missing',
+      `${path}${named} is ${state === 'missing' ? 'not there' : 'no socket'}`,
+      {
+        consequence: NOT_ASKED,
+        remedy: 'start the runtime, or set runtime.endpoint in nodeqos.yaml to where it listens',
+      },
+    );
   }
   const others = sockets.filter((one) => one !== chosen && (one.state === 'open' || one.state === 'denied'));
   const beside = others.length === 0 ? '' : `; also ${others.map((one) => one.path).join(', ')}`;
-  return fine(SOCKET, `${chosen.runtime} at ${path}${beside}`);
+  return ok(SOCKET, `${chosen.runtime} at ${path}${beside}`);
 }
 
-function accessCheck(chosen: SocketLook | undefined): DoctorCheck {
+function accessCheck(chosen: SocketFacts | undefined): DoctorCheck {
   switch (chosen?.state) {
     case 'open':
-      return fine(ACCESS, 'yes; what answers there was not asked');
+      return ok(ACCESS, 'yes; what answers there was not asked');
     case 'denied':
-      return amiss(ACCESS, 'warning', `this user may not open ${chosen.path}`, {
+      return problem(ACCESS, 'warning', `this user may not open ${chosen.path}`, {
         consequence: NOT_ASKED,
         remedy: 'run as root, or as a user of the group that owns the socket, or with CAP_DAC_OVERRIDE',
       });
     case 'missing':
     case 'no-socket':
     case undefined:
-      return amiss(ACCESS, 'missing', 'there is none', {
+      return problem(ACCESS, 'missing', 'there is none', {
         consequence: NOT_ASKED,
         remedy: 'start the runtime, or set runtime.endpoint in nodeqos.yaml',
       });

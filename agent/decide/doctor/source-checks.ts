@@ -1,8 +1,7 @@
-import { evictionStanding } from '../beside-kubelet.ts';
-import { chooseEvictor } from '../evictor-choice.ts';
-import { amiss, type DoctorCheck, fine, type Subject } from './check.ts';
-import { evictorLacks } from './eviction-works.ts';
-import type { DoctorFacts, SourceLook } from './facts.ts';
+import { chooseEvictor, evictionMode } from '../eviction/mode.ts';
+import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
+import { unavailableEvictors } from './eviction-features.ts';
+import type { DoctorFacts, SourceFacts } from './facts.ts';
 
 const group = 'nodeqos' as const;
 const PODS: Subject = { id: 'pods-source', group, title: 'Source of pods' };
@@ -21,14 +20,14 @@ export function sourceChecks(facts: DoctorFacts): readonly DoctorCheck[] {
   ];
 }
 
-function sourceCheck(subject: Subject, look: SourceLook, consequence: string): DoctorCheck {
+function sourceCheck(subject: Subject, look: SourceFacts, consequence: string): DoctorCheck {
   switch (look.kind) {
     case 'there':
-      return fine(subject, look.found);
+      return ok(subject, look.found);
     case 'lacking':
-      return amiss(subject, 'missing', look.found, { consequence, remedy: look.remedy });
+      return problem(subject, 'missing', look.found, { consequence, remedy: look.remedy });
     case 'none':
-      return amiss(subject, 'warning', look.found, {
+      return problem(subject, 'warning', look.found, {
         consequence,
         remedy: 'give --pods to each command, or set pods.source in nodeqos.yaml',
       });
@@ -39,17 +38,17 @@ function sourceCheck(subject: Subject, look: SourceLook, consequence: string): D
 function evictorCheck(facts: DoctorFacts): DoctorCheck {
   const { own, kubelet } = facts;
   const { eviction } = own.settings;
-  const evictor = chooseEvictor(eviction.evictor, own.podsSource, evictorLacks(facts));
-  const { because } = evictionStanding({
+  const evictor = chooseEvictor(eviction.evictor, own.podsSource, unavailableEvictors(facts));
+  const { because } = evictionMode({
     eviction,
     mode: 'enforce',
     kubelet: kubelet.alive ?? undefined,
     evictor,
   });
   if (evictor.lack === undefined || because !== evictor.lack) {
-    return fine(EVICTOR, because === undefined ? evictor.name : `none: ${because}`);
+    return ok(EVICTOR, because === undefined ? evictor.name : `none: ${because}`);
   }
-  return amiss(EVICTOR, 'missing', evictor.lack, {
+  return problem(EVICTOR, 'missing', evictor.lack, {
     consequence: 'no pod is ended, whatever the memory',
     remedy:
       evictor.name === 'api'

@@ -1,5 +1,5 @@
-import { unitNameOf } from '../../../cgroup/units/unit-name.ts';
-import { amiss, type DoctorCheck, fine, type Subject } from './check.ts';
+import { unitNameOf } from '../../../cgroup/write/systemd-unit.ts';
+import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
 import type { DoctorFacts, SystemdFacts } from './facts.ts';
 
 const group = 'systemd' as const;
@@ -14,7 +14,7 @@ export function systemdChecks(facts: DoctorFacts): readonly DoctorCheck[] {
 function driverCheck({ driver }: SystemdFacts): DoctorCheck {
   const { found, configured, isStated, used } = driver;
   if (found !== undefined && isStated && found !== configured) {
-    return amiss(
+    return problem(
       DRIVER,
       'warning',
       `the tree is laid out by ${found}, KubeletConfiguration says ${configured}`,
@@ -25,7 +25,7 @@ function driverCheck({ driver }: SystemdFacts): DoctorCheck {
     );
   }
   if (found === undefined) {
-    return amiss(
+    return problem(
       DRIVER,
       'not-known',
       `${used} by ${isStated ? 'KubeletConfiguration' : 'default'}; the tree has no pods to tell`,
@@ -35,23 +35,23 @@ function driverCheck({ driver }: SystemdFacts): DoctorCheck {
       },
     );
   }
-  return fine(DRIVER, isStated ? `${found}, by the tree and KubeletConfiguration` : `${found}, by the tree`);
+  return ok(DRIVER, isStated ? `${found}, by the tree and KubeletConfiguration` : `${found}, by the tree`);
 }
 
 function busCheck({ systemd, own, cgroup, root }: DoctorFacts): DoctorCheck {
   const { bus } = systemd;
   const { writer } = own.settings.memoryQos;
-  if (bus !== undefined && 'version' in bus) return fine(BUS, `systemd ${bus.version} answers`);
+  if (bus !== undefined && 'version' in bus) return ok(BUS, `systemd ${bus.version} answers`);
   if (bus === undefined && root.kind !== 'host') {
-    return amiss(BUS, 'not-known', 'only the node itself tells', {
+    return problem(BUS, 'not-known', 'only the node itself tells', {
       consequence: 'whether limits can be set through systemd is not known',
       remedy: 'run the doctor on the node',
     });
   }
   if (unitNameOf(cgroup.kubepods) === undefined) {
-    return fine(BUS, `not needed: ${cgroup.kubepods} is no unit of systemd`);
+    return ok(BUS, `not needed: ${cgroup.kubepods} is no unit of systemd`);
   }
-  return amiss(BUS, writer === 'systemd' ? 'missing' : 'warning', bus?.lack ?? 'it was not asked', {
+  return problem(BUS, writer === 'systemd' ? 'missing' : 'warning', bus?.lack ?? 'it was not asked', {
     consequence:
       writer === 'systemd'
         ? 'memoryQos.writer is systemd, so no limit of a unit can be written'

@@ -1,6 +1,6 @@
-import { likelyWriter } from '../likely-writer.ts';
-import { amiss, type DoctorCheck, fine, type Subject, unseen } from './check.ts';
-import type { AgentLook, DoctorFacts, KubeletFacts, WriterFacts } from './facts.ts';
+import { likelyWriter } from '../memory-qos/likely-writer.ts';
+import { type DoctorCheck, notObservable, ok, problem, type Subject } from './check.ts';
+import type { DoctorFacts, KubeletFacts, OtherAgent, WriterFacts } from './facts.ts';
 
 const group = 'writers' as const;
 const KUBELET: Subject = { id: 'kubelet-memory-qos', group, title: 'Kubelet (MemoryQoS)' };
@@ -55,11 +55,11 @@ export function kubeletRewrites({ gate, version, reservesMemory }: KubeletFacts)
 
 function kubeletCheck({ kubelet }: DoctorFacts): DoctorCheck {
   const { alive, gate, version } = kubelet;
-  if (gate === false) return fine(KUBELET, 'its gate is false: it leaves memory.min, low and high alone');
-  if (alive === null) return fine(KUBELET, 'no kubelet lives here');
-  if (isOffByVersion(kubelet)) return fine(KUBELET, `its gate is off, as ${version ?? ''} has it by default`);
+  if (gate === false) return ok(KUBELET, 'its gate is false: it leaves memory.min, low and high alone');
+  if (alive === null) return ok(KUBELET, 'no kubelet lives here');
+  if (isOffByVersion(kubelet)) return ok(KUBELET, `its gate is off, as ${version ?? ''} has it by default`);
   if (!kubeletRewrites(kubelet)) {
-    return fine(
+    return ok(
       KUBELET,
       'its memoryReservationPolicy is None: it writes limits only when it starts, and when it creates or resizes a container',
     );
@@ -68,7 +68,7 @@ function kubeletCheck({ kubelet }: DoctorFacts): DoctorCheck {
     gate === true
       ? 'its gate is on, by KubeletConfiguration'
       : 'its gate is not said to be false, and from 1.37 on it is on';
-  return amiss(KUBELET, alive === undefined ? 'not-known' : 'warning', found, {
+  return problem(KUBELET, alive === undefined ? 'not-known' : 'warning', found, {
     consequence: 'it may write the same files each minute, and values are then changed back and forth',
     remedy:
       'set featureGates: {MemoryQoS: false} for the kubelet, or leave Memory QoS to it (memoryQos.enabled: false)',
@@ -79,18 +79,18 @@ function unitsCheck({ units, hiddenUnits }: WriterFacts): DoctorCheck {
   const remedy = 'remove them (systemctl revert UNIT), or leave those limits to systemd';
   const consequence = 'systemd writes them at each daemon-reload, over what nodeqos wrote to the file';
   if (units === undefined) {
-    return amiss(UNITS, 'not-known', 'only the node itself tells', {
+    return problem(UNITS, 'not-known', 'only the node itself tells', {
       consequence,
       remedy: 'run the doctor on the node',
     });
   }
   if (units.length > 0) {
     const list = shortList(units.map(({ file, keys }) => `${file} (${keys.join(', ')})`));
-    return amiss(UNITS, 'warning', list, { consequence, remedy });
+    return problem(UNITS, 'warning', list, { consequence, remedy });
   }
   return hiddenUnits.length === 0
-    ? fine(UNITS, 'none sets a memory limit')
-    : amiss(UNITS, 'not-known', `${hiddenUnits.join(', ')} may not be looked into`, {
+    ? ok(UNITS, 'none sets a memory limit')
+    : problem(UNITS, 'not-known', `${hiddenUnits.join(', ')} may not be looked into`, {
         consequence,
         remedy: 'run the doctor as root',
       });
@@ -99,12 +99,12 @@ function unitsCheck({ units, hiddenUnits }: WriterFacts): DoctorCheck {
 function oomdCheck({ oomd }: WriterFacts, isHost: boolean): DoctorCheck {
   const consequence = 'it ends whole cgroups by swap and pressure, beside the evictions of nodeqos';
   if (oomd === undefined) {
-    const { found, remedy } = unseen(isHost);
-    return amiss(OOMD, 'not-known', found, { consequence, remedy });
+    const { found, remedy } = notObservable(isHost);
+    return problem(OOMD, 'not-known', found, { consequence, remedy });
   }
   return oomd === null
-    ? fine(OOMD, 'does not run')
-    : amiss(OOMD, 'warning', `runs (${oomd})`, {
+    ? ok(OOMD, 'does not run')
+    : problem(OOMD, 'warning', `runs (${oomd})`, {
         consequence,
         remedy:
           'keep ManagedOOMSwap and ManagedOOMMemoryPressure off for kubepods.slice, or stop systemd-oomd',
@@ -113,20 +113,20 @@ function oomdCheck({ oomd }: WriterFacts, isHost: boolean): DoctorCheck {
 
 function agentsCheck({ agents }: WriterFacts, isHost: boolean): DoctorCheck {
   if (agents === undefined) {
-    const { found, remedy } = unseen(isHost);
-    return amiss(AGENTS, 'not-known', found, {
+    const { found, remedy } = notObservable(isHost);
+    return problem(AGENTS, 'not-known', found, {
       consequence: 'two agents take two victims, or write the same limits',
       remedy,
     });
   }
-  if (agents.length === 0) return fine(AGENTS, 'none that is known by name');
-  return amiss(AGENTS, 'warning', agents.map(({ name, where }) => `${name} (${where})`).join(', '), {
+  if (agents.length === 0) return ok(AGENTS, 'none that is known by name');
+  return problem(AGENTS, 'warning', agents.map(({ name, where }) => `${name} (${where})`).join(', '), {
     consequence: whatAgentsDo(agents),
     remedy: 'let one of them do it: stop the other, or keep nodeqos in dry-run for its part',
   });
 }
 
-function whatAgentsDo(agents: readonly AgentLook[]): string {
+function whatAgentsDo(agents: readonly OtherAgent[]): string {
   const kills = agents.some(({ does }) => does === 'kills');
   const limits = agents.some(({ does }) => does === 'limits');
   const first = kills ? ['it ends processes for want of memory, so two victims go where one was enough'] : [];
@@ -136,12 +136,12 @@ function whatAgentsDo(agents: readonly AgentLook[]): string {
 
 function otherNodeqosCheck({ otherNodeqos }: WriterFacts, isHost: boolean): DoctorCheck {
   if (otherNodeqos === undefined) {
-    const { found, remedy } = unseen(isHost);
-    return amiss(NODEQOS, 'not-known', found, { consequence: 'two agents take two victims', remedy });
+    const { found, remedy } = notObservable(isHost);
+    return problem(NODEQOS, 'not-known', found, { consequence: 'two agents take two victims', remedy });
   }
   return otherNodeqos.length === 0
-    ? fine(NODEQOS, 'none besides the one that holds the lock')
-    : amiss(
+    ? ok(NODEQOS, 'none besides the one that holds the lock')
+    : problem(
         NODEQOS,
         'warning',
         `runs without the lock of this state folder (PID ${otherNodeqos.join(', ')})`,
@@ -157,16 +157,16 @@ function valuesCheck(facts: DoctorFacts): DoctorCheck {
   const consequence =
     'somebody else set them: nodeqos takes them over with apply and run, and reset puts them back';
   if (found === undefined) {
-    return amiss(VALUES, 'not-known', 'the cgroups of pods were not read', {
+    return problem(VALUES, 'not-known', 'the cgroups of pods were not read', {
       consequence,
       remedy: 'have cgroup v2 first',
     });
   }
   if (found.length === 0)
-    return fine(VALUES, own === 0 ? 'every limit is the default' : `none; ${own} are nodeqos' own`);
+    return ok(VALUES, own === 0 ? 'every limit is the default' : `none; ${own} are nodeqos' own`);
   const list = shortList(found);
   if (journalLack !== undefined) {
-    return amiss(VALUES, 'not-known', `${list}; ${journalLack}`, {
+    return problem(VALUES, 'not-known', `${list}; ${journalLack}`, {
       consequence: 'whether nodeqos or somebody else set them is not known',
       remedy: 'run the doctor as root on the node',
     });
@@ -176,7 +176,7 @@ function valuesCheck(facts: DoctorFacts): DoctorCheck {
     kubeletWrites: kubeletMayWrite(facts),
     driver: driver.used,
   });
-  return amiss(VALUES, 'warning', list, {
+  return problem(VALUES, 'warning', list, {
     consequence,
     remedy: `see who writes: most likely ${writer}`,
   });

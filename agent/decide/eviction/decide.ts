@@ -1,21 +1,21 @@
-import { sortThresholds } from '../../../config/eviction/threshold-order.ts';
-import type { EvictionDecision, PendingRelease } from '../../model/eviction.ts';
+import { sortThresholds } from '../../../config/eviction/thresholds.ts';
+import type { EvictionDecision, PendingEviction } from '../../model/eviction.ts';
 import type { Observation } from '../../model/observation.ts';
-import { withOwnProtected } from '../own-pages.ts';
-import { lookAtPending } from './pending.ts';
-import type { EvictionPolicy } from './policy.ts';
-import { currentFailures } from './retry.ts';
+import { updatePending } from './pending/pending.ts';
+import { currentFailures } from './pending/retry.ts';
 import { serve } from './serve.ts';
-import type { EvictionState } from './state.ts';
-import { lookAtStorage, storageOrders } from './storage-orders.ts';
-import { lastSamples, lookAtThresholds } from './threshold-look.ts';
+import { withOwnProtected } from './signals/own-pages.ts';
+import type { EvictionPolicy } from './state/policy.ts';
+import type { EvictionState } from './state/state.ts';
+import { storageOrders, updateStorageHistory } from './storage-orders.ts';
+import { evaluateThresholds, lastSamples } from './thresholds/evaluate.ts';
 
 /** What one look leads to, and what is to be remembered of it. */
-export interface EvictionLook {
+export interface EvictionDecisionResult {
   readonly state: EvictionState;
   readonly decision: EvictionDecision;
   /** Evictions whose time is over at this look with the pod still listed: they have failed. */
-  readonly failed: readonly PendingRelease[];
+  readonly failed: readonly PendingEviction[];
 }
 
 /**
@@ -27,15 +27,15 @@ export function decideEviction(
   state: EvictionState,
   observed: Observation,
   policy: EvictionPolicy,
-): EvictionLook {
+): EvictionDecisionResult {
   // The kubelet knows nothing of the agent's own pages.
   const observation =
     policy.compat === 'kubelet'
       ? { ...observed, readings: withOwnProtected(observed.readings, 0n) }
       : observed;
-  const pending = lookAtPending(state, observation, policy);
-  const { statuses, past, conditions, ...seen } = lookAtThresholds(state, observation, policy);
-  const storage = lookAtStorage(state.storage, observation);
+  const pending = updatePending(state, observation, policy);
+  const { statuses, past, conditions, ...seen } = evaluateThresholds(state, observation, policy);
+  const storage = updateStorageHistory(state.storage, observation);
   const ofLimits = storageOrders(storage.limited, observation, pending, policy);
   const current = {
     ...state,

@@ -1,7 +1,7 @@
 import type { Threshold } from '../../../config/signal.ts';
 import type { EvictionCause } from '../../model/eviction.ts';
 import type { Pod } from '../../model/pod.ts';
-import { bytesLeft, type MemoryTrend, NOISE_BYTES, timeLeftMs } from '../memory-trend.ts';
+import { bytesLeft, type MemoryTrend, NOISE_BYTES, timeLeftMs } from './signals/memory-trend.ts';
 
 /** The grace of an eviction for a hard threshold or a local storage limit, in seconds (kubelet: immediateEvictionGracePeriodSeconds). */
 export const IMMEDIATE_GRACE_SECONDS = 1;

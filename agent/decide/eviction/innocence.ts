@@ -1,12 +1,17 @@
 import type { Observation } from '../../model/observation.ts';
-import { type Candidate, isWithinRequest, type RankingRules, sparedBecause } from '../candidate.ts';
-import { unended } from '../clauses.ts';
-import { podName } from '../pod-name.ts';
-import { starvedResource } from '../usage.ts';
-import { type LimitReached, ownerLimit } from './limits.ts';
-import type { EvictionPolicy } from './policy.ts';
-import { isRefusalOld } from './retry.ts';
-import { type EvictionFailure, type EvictionState, podKey } from './state.ts';
+import { withoutFullStop } from '../../text/sentences.ts';
+import { podName } from '../pods/pod.ts';
+import { type LimitReached, ownerLimit } from './pending/limits.ts';
+import { isRefusalOld } from './pending/retry.ts';
+import {
+  type Candidate,
+  candidateExclusion,
+  isWithinRequest,
+  type RankingRules,
+} from './ranking/candidate.ts';
+import { starvedResource } from './signals/usage.ts';
+import type { EvictionPolicy } from './state/policy.ts';
+import { type EvictionFailure, type EvictionState, podKey } from './state/state.ts';
 
 /** What the choice of a victim goes by; pending evictions and failures in `state` are those of this tick. */
 export interface ChoiceContext {
@@ -72,7 +77,7 @@ function couldBeEvicted(candidate: Candidate, rules: RankingRules, state: Evicti
       state.failures.has(key) ||
       state.recent.some((one) => one.key === key));
   const pod = isOurs ? { ...candidate.pod, terminating: false } : candidate.pod;
-  return sparedBecause({ ...candidate, pod }, { ...rules, heldBack: () => undefined }) === undefined;
+  return candidateExclusion({ ...candidate, pod }, { ...rules, heldBack: () => undefined }) === undefined;
 }
 
 function heldPod(candidate: Candidate, rules: RankingRules, context: ChoiceContext): HeldPod | undefined {
@@ -116,5 +121,5 @@ export function blockedBecause(blocker: HeldPod | 'unlisted', { failures }: Evic
   const failure = failures.get(podKey(pod));
   return failure === undefined || failure.kind === 'unreachable'
     ? `${podName(pod)} was evicted and still uses more than its request; pods within their requests are spared`
-    : `${podName(pod)} is first in line, and no other pod is evicted in its place, even if the kernel has to step in: ${unended(failure.why)}`;
+    : `${podName(pod)} is first in line, and no other pod is evicted in its place, even if the kernel has to step in: ${withoutFullStop(failure.why)}`;
 }

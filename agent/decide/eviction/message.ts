@@ -9,8 +9,8 @@ import {
 import type { Signal, Threshold } from '../../../config/signal.ts';
 import type { SignalReading } from '../../model/node.ts';
 import type { Container, Pod, PodUsage } from '../../model/pod.ts';
-import { type Compatibility, rankingRequest } from '../resources.ts';
-import { type StarvedResource, starvedResource } from '../usage.ts';
+import { type Compatibility, rankingRequest } from '../pods/resources.ts';
+import { type StarvedResource, starvedResource } from './signals/usage.ts';
 
 /** The victim of a threshold, as the message needs it. */
 export interface Victim {

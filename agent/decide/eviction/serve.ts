@@ -2,24 +2,23 @@ import { conditionOf, type Threshold } from '../../../config/signal.ts';
 import type { EvictionCandidate, PressureOrder, Withheld } from '../../model/eviction.ts';
 import type { SignalReading } from '../../model/node.ts';
 import type { Pod, PodUsage } from '../../model/pod.ts';
-import { type Candidate, type RankingRules, sparedBecause } from '../candidate.ts';
-import { type Comparator, orderedBy, whereFirst } from '../ordered-by.ts';
-import { podName } from '../pod-name.ts';
-import { placesOf, type RankedPod, rankCandidates } from '../rank.ts';
-import { servingOrder } from '../thresholds.ts';
+import { type Comparator, orderedBy, whereFirst } from '../../text/ordered-by.ts';
+import { podName } from '../pods/pod.ts';
 import { graceSeconds } from './grace.ts';
 import { blockedBecause, type Choice, type ChoiceContext, chooseVictim } from './innocence.ts';
-import { nodeLimit, ownerLimit } from './limits.ts';
 import { evictionMessage } from './message.ts';
-import { isCovered } from './pending.ts';
-import type { EvictionPolicy } from './policy.ts';
-import { waitingForPeer } from './retry.ts';
-import { usageOf } from './state.ts';
-import { isNewSample } from './threshold-look.ts';
-import { victimRules } from './victim-rules.ts';
+import { nodeLimit, ownerLimit } from './pending/limits.ts';
+import { eligibilityRules, isCovered } from './pending/pending.ts';
+import { waitingForPeer } from './pending/retry.ts';
+import { type Candidate, candidateExclusion, type RankingRules } from './ranking/candidate.ts';
+import { type RankedPod, rankCandidates, rankingEntries } from './ranking/rank.ts';
+import type { EvictionPolicy } from './state/policy.ts';
+import { usageOf } from './state/state.ts';
+import { isNewSample } from './thresholds/evaluate.ts';
+import { servingOrder } from './thresholds/thresholds.ts';
 import {
-  allPassedOver,
   coveredBy,
+  exclusionSummary,
   NO_STATISTICS,
   oncePerSignal,
   outdatedList,
@@ -98,7 +97,7 @@ function serveThreshold(threshold: Threshold, context: ChoiceContext): Served {
   if (reason !== undefined) return nobody({ signal, ...reason });
   if (usage === undefined) return nobody({ signal, why: NO_STATISTICS });
 
-  const rules = { ...victimRules(policy, state), signal, layout };
+  const rules = { ...eligibilityRules(policy, state), signal, layout };
   const ranking = rankCandidates(observation.pods, usage, rules);
   const choice =
     policy.compat === 'kubelet' ? firstEvictable(ranking, rules) : chooseVictim(ranking, rules, context);
@@ -119,7 +118,9 @@ function serveThreshold(threshold: Threshold, context: ChoiceContext): Served {
   }
   if (typeof blockedBy === 'object' && typeof blockedBy.by === 'object') return nobody(...limited);
   const why =
-    blockedBy === undefined ? allPassedOver(ranking, rules, observation) : blockedBecause(blockedBy, state);
+    blockedBy === undefined
+      ? exclusionSummary(ranking, rules, observation)
+      : blockedBecause(blockedBy, state);
   return nobody({ signal, why }, ...limited);
 }
 
@@ -145,7 +146,7 @@ function nobody(...withheld: readonly Withheld[]): Served {
 }
 
 function firstEvictable(ranking: readonly Candidate[], rules: RankingRules): Choice {
-  const victim = ranking.find((candidate) => sparedBecause(candidate, rules) === undefined);
+  const victim = ranking.find((candidate) => candidateExclusion(candidate, rules) === undefined);
   return { victim, held: [], blockedBy: undefined };
 }
 
@@ -159,7 +160,7 @@ function passedOverFor(
   }: { ahead: readonly Candidate[]; limited: readonly Withheld[]; rules: RankingRules },
 ): (pod: Pod) => string | undefined {
   const skipped = new Set(
-    ahead.filter((one) => sparedBecause(one, rules) === undefined).map(({ pod }) => pod),
+    ahead.filter((one) => candidateExclusion(one, rules) === undefined).map(({ pod }) => pod),
   );
   return (pod) => {
     if (pod === victim.pod) return undefined;
@@ -198,7 +199,7 @@ function thresholdOrder(
 /** The top of the ranking, and the victim wherever it stands. */
 function shownPlaces(ranking: readonly Candidate[], victim: Pod, rules: RankingRules): readonly RankedPod[] {
   const at = ranking.findIndex(({ pod }) => pod === victim);
-  return placesOf(ranking.slice(0, Math.max(SHOWN_CANDIDATES, at + 1)), rules).filter(
+  return rankingEntries(ranking.slice(0, Math.max(SHOWN_CANDIDATES, at + 1)), rules).filter(
     (_, index) => index < SHOWN_CANDIDATES || index === at,
   );
 }

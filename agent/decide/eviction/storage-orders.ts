@@ -1,24 +1,24 @@
 import type { PressureOrder } from '../../model/eviction.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod, PodUsage, UsageByUid } from '../../model/pod.ts';
-import { isFinished } from '../critical.ts';
-import { byText, orderedBy } from '../ordered-by.ts';
-import { passedOverBecause } from '../victims.ts';
+import { byText, orderedBy } from '../../text/ordered-by.ts';
+import { isFinished } from '../pods/pod.ts';
 import { IMMEDIATE_GRACE_SECONDS } from './grace.ts';
-import type { PendingLook } from './pending.ts';
-import type { EvictionPolicy } from './policy.ts';
-import { type StorageHistory, usageOf } from './state.ts';
+import type { PendingUpdate } from './pending/pending.ts';
+import { eligibilityRules } from './pending/pending.ts';
+import { exclusionOf } from './ranking/eligibility.ts';
+import type { EvictionPolicy } from './state/policy.ts';
+import { type StorageHistory, usageOf } from './state/state.ts';
 import {
-  hasStorageFigures,
+  hasStorageStats,
   type LimitedPod,
   limitedPods,
   type StorageBreach,
   storageBreach,
 } from './storage.ts';
-import { victimRules } from './victim-rules.ts';
 
 /** What one look knows of local storage limits. */
-export function lookAtStorage(history: StorageHistory, { pods, usage }: Observation): StorageHistory {
+export function updateStorageHistory(history: StorageHistory, { pods, usage }: Observation): StorageHistory {
   const limited = history.listed === pods ? history.limited : limitedPods(pods);
   const isMeasured =
     usage === undefined ? history.isMeasured : limited.some(({ pod }) => isStorageMeasured(pod, usage));
@@ -32,7 +32,7 @@ export function lookAtStorage(history: StorageHistory, { pods, usage }: Observat
 export function storageOrders(
   limited: readonly LimitedPod[],
   observation: Observation,
-  pending: PendingLook,
+  pending: PendingUpdate,
   policy: EvictionPolicy,
 ): readonly PressureOrder[] {
   const { usage, podsAgeMs = 0 } = observation;
@@ -41,9 +41,9 @@ export function storageOrders(
     breachOf(one, usage, { layout: observation.layout, compat: policy.compat }),
   );
   if (broken.length === 0) return [];
-  const rules = victimRules(policy, pending);
+  const rules = eligibilityRules(policy, pending);
   const orders = broken
-    .filter(({ pod }) => !isFinished(pod) && passedOverBecause(pod, true, rules) === undefined)
+    .filter(({ pod }) => !isFinished(pod) && exclusionOf(pod, true, rules) === undefined)
     .map(storageOrder);
   return policy.compat === 'kubelet' ? orders : orders.toSorted(byIdentity);
 }
@@ -61,7 +61,7 @@ const byIdentity = orderedBy<PressureOrder>(
 
 function isStorageMeasured(pod: Pod, usage: UsageByUid): boolean {
   const own = usageOf(pod, usage);
-  return own !== undefined && hasStorageFigures(own);
+  return own !== undefined && hasStorageStats(own);
 }
 
 function breachOf(

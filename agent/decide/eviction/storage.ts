@@ -11,7 +11,7 @@ import {
 import type { StorageLimit } from '../../model/eviction.ts';
 import type { FilesystemLayout } from '../../model/node.ts';
 import type { ContainerStorage, Pod, PodUsage } from '../../model/pod.ts';
-import { aggregateResource, type Compatibility } from '../resources.ts';
+import { aggregateResource, type Compatibility } from '../pods/resources.ts';
 
 /** A limit, as stated and as the most bytes that keep it. */
 interface Limit {
@@ -68,7 +68,7 @@ export function storageBreach(
 }
 
 /** Whether statistics hold anything that a local storage limit could be held against. */
-export function hasStorageFigures(usage: PodUsage): boolean {
+export function hasStorageStats(usage: PodUsage): boolean {
   return (
     totalBytes(usage, 'nodeqos') !== undefined ||
     usage.volumeBytes !== undefined ||

@@ -1,9 +1,9 @@
 import { formatDuration } from '../../../config/numbers/duration.ts';
-import type { PendingRelease, Withheld } from '../../model/eviction.ts';
+import type { PendingEviction, Withheld } from '../../model/eviction.ts';
 import type { Observation } from '../../model/observation.ts';
-import type { Candidate, RankingRules } from '../candidate.ts';
-import { isCritical } from '../critical.ts';
-import { criticalGroup, passedOverBecause } from '../victims.ts';
+import { isCritical } from '../pods/pod.ts';
+import type { Candidate, RankingRules } from './ranking/candidate.ts';
+import { criticalGroup, exclusionOf } from './ranking/eligibility.ts';
 
 /** The same sample has led to what it leads to. */
 export const UNCHANGED_SAMPLE = 'the sample has not changed since the last look';
@@ -26,7 +26,7 @@ export function outdatedList(
 }
 
 /** Enough is on its way. */
-export function coveredBy(pending: readonly PendingRelease[]): string {
+export function coveredBy(pending: readonly PendingEviction[]): string {
   const names = pending.map(({ namespace, name }) => `${namespace}/${name}`).join(', ');
   const how = pending.every(({ goneAtMs }) => goneAtMs !== undefined)
     ? 'evicted'
@@ -35,7 +35,7 @@ export function coveredBy(pending: readonly PendingRelease[]): string {
 }
 
 /** Everybody on the node is passed over; how many for which reason. */
-export function allPassedOver(
+export function exclusionSummary(
   candidates: readonly Candidate[],
   rules: RankingRules,
   { unlistedPods = 0 }: Observation,
@@ -69,7 +69,7 @@ function kindOf({ pod, usage }: Candidate, rules: RankingRules): string {
   if (rules.heldBack?.(pod) !== undefined) return 'evicted a moment ago';
   if (pod.terminating) return 'terminating';
   if (usage === undefined) return 'unmeasured';
-  return passedOverBecause(pod, true, rules) === undefined
+  return exclusionOf(pod, true, rules) === undefined
     ? 'spared by eviction.withinRequests: never'
     : 'protected';
 }

@@ -1,9 +1,14 @@
 import type { Device, DeviceName, DeviceSnapshot, DeviceTaint, ResourceClaim } from '../../model/device.ts';
 import type { Pod } from '../../model/pod.ts';
-import { byText, orderedBy } from '../ordered-by.ts';
-import { type TolerationEntry, tolerationEntry } from '../tolerate.ts';
-import { claimEviction, type DeviceEviction, earliest } from './device-evictions.ts';
-import { taintsOfDevice, untoleratedOfDevice } from './device-taints.ts';
+import { byText, orderedBy } from '../../text/ordered-by.ts';
+import {
+  claimEviction,
+  type DeviceEviction,
+  earliest,
+  taintsOfDevice,
+  untoleratedOfDevice,
+} from './device-taints.ts';
+import { type TolerationEntry, tolerationEntry } from './tolerations.ts';
 
 /** A device's taint in a document; `timeAdded` in RFC 3339, null where it is not known. */
 export interface DeviceTaintEntry {

@@ -1,5 +1,5 @@
 import type { ReportedCondition, Taint } from '../../model/node.ts';
-import { isSameTaint } from './taint-text.ts';
+import { isSameTaint } from './taint.ts';
 
 /** What of a Node the control plane makes taints of. */
 export interface TaintedNode {

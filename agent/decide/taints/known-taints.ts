@@ -1,8 +1,7 @@
 import { formatDuration } from '../../../config/numbers/duration.ts';
 import type { Taint, TaintedNode } from '../../model/node.ts';
 import type { Pod } from '../../model/pod.ts';
-import { withClauses } from '../clauses.ts';
-import { taintsOfAnotherNode } from './taint-node.ts';
+import { withClauses } from '../../text/sentences.ts';
 
 /** Taints as they were read. */
 interface ReadTaints {
@@ -46,4 +45,19 @@ function consequence(taints: readonly Taint[] | undefined, ageMs: number, maxAge
   return ageMs > maxAgeMs
     ? `the taints that were read last are older than ${limit}, so nobody is evicted for taints`
     : `the taints that were read last stay in force for ${limit}`;
+}
+
+/**
+ * Why the taints of a Node are none of the node that these pods are on, as a sentence with file and remedy; undefined where
+ * they may be. Pods say on which node they are (spec.nodeName); those from manifests do not, and say nothing against a Node.
+ */
+export function taintsOfAnotherNode(
+  node: TaintedNode | undefined,
+  pods: readonly Pick<Pod, 'nodeName'>[],
+): string | undefined {
+  if (node === undefined) return undefined;
+  const other = pods.find(({ nodeName }) => nodeName !== undefined && nodeName !== node.name)?.nodeName;
+  return other === undefined
+    ? undefined
+    : `${node.file}: it is the Node ${node.name}, and the pods here are on ${other}, so nobody is evicted for its taints; taints.node names the file of this node`;
 }

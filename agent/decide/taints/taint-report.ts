@@ -1,10 +1,9 @@
 import { type Parsed, parsed } from '../../../config/result.ts';
 import type { NodeObject, Taint } from '../../model/node.ts';
 import type { Pod } from '../../model/pod.ts';
-import { type PodTaintEntry, podTaintEntry } from '../tolerate.ts';
-import { isCordonTaint, withCordon } from './cordon.ts';
-import { editTaints, type TaintEdits } from './edit-taints.ts';
 import { expectedTaints, type TaintDrift, taintDrift } from './expected-taints.ts';
+import { editTaints, isCordonTaint, type TaintEdits, taintText, withCordon } from './taint.ts';
+import { type PodTaintEntry, podTaintEntry, type TolerationEntry } from './tolerations.ts';
 
 /** What a node's taints are, should be, and mean for its pods. */
 export interface TaintReport {
@@ -32,4 +31,48 @@ export function taintReport(node: NodeObject, pods: readonly Pod[], edits: Taint
     drift: taintDrift(taints, node),
     pods: pods.map((pod) => podTaintEntry(pod, taints)),
   });
+}
+
+/** What the node's taints mean for a pod, in sentences. */
+export function taintSentences(entry: PodTaintEntry): readonly string[] {
+  const scheduling =
+    entry.firstUntolerated === null
+      ? 'It tolerates every taint of the node that keeps pods away.'
+      : `It would not be scheduled here again: it does not tolerate ${taintText(entry.firstUntolerated)}.`;
+  const preferred =
+    entry.preferNoScheduleCount === 0
+      ? []
+      : [
+          `The scheduler avoids the node for it: PreferNoSchedule taints not tolerated: ${entry.preferNoScheduleCount}.`,
+        ];
+  return [scheduling, ...preferred, ...noExecuteSentences(entry)];
+}
+
+function noExecuteSentences(entry: PodTaintEntry): readonly string[] {
+  const { decidedBy } = entry;
+  if (decidedBy === null) return [];
+  const taint = taintText(decidedBy.taint);
+  const by =
+    decidedBy.toleration === null ? '' : `, by its toleration ${tolerationText(decidedBy.toleration)}`;
+  switch (entry.noExecute) {
+    case 'stay':
+      return [`It stays in spite of ${taint}${by}.`];
+    case 'evict-after':
+      return [`${taint} evicts it after ${entry.evictAfterSeconds ?? 0n} s${by}.`];
+    case 'evict-now':
+      return [`${taint} evicts it at once${by === '' ? ': nothing tolerates it' : by}.`];
+  }
+}
+
+/** A toleration as a short text: `node.kubernetes.io/not-ready Exists NoExecute 300 s`. */
+export function tolerationText(toleration: TolerationEntry): string {
+  return [
+    toleration.key ?? 'every key',
+    toleration.operator,
+    toleration.value,
+    toleration.effect,
+    toleration.tolerationSeconds === undefined ? undefined : `${toleration.tolerationSeconds} s`,
+  ]
+    .filter((part) => part !== undefined)
+    .join(' ');
 }

@@ -1,7 +1,7 @@
 import { podWarning, type Warning } from '../../../cgroup/warning.ts';
 import { TAINT_EFFECTS } from '../../../config/taints/taint.ts';
 import type { Pod, Toleration } from '../../model/pod.ts';
-import { podName } from '../pod-name.ts';
+import { podName } from '../pods/pod.ts';
 
 const OPERATORS = ['', 'Equal', 'Exists', 'Gt', 'Lt'];
 

@@ -1,11 +1,8 @@
 import { Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
-import type { ExtractEvents } from 'tar-stream';
-import { extract } from 'tar-stream';
-import type { FileTree } from '../../../cgroup/file-tree.ts';
-import type { Parsed } from '../../../config/result.ts';
-import { parsed, refused } from '../../../config/result.ts';
-import { MemoryFolder } from './memory-folder.ts';
+import { type ExtractEvents, extract } from 'tar-stream';
+import type { DirectoryRead, FileRead, FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { type Parsed, parsed, refused } from '../../../config/result.ts';
 
 /** What an archive may unpack to, so that a few kilobytes cannot fill the memory. */
 export interface ArchiveLimits {
@@ -38,7 +35,7 @@ export async function readArchive(
   if (bytes[0] !== 0x1f || bytes[1] !== 0x8b) {
     return refused('is not a gzip-compressed archive');
   }
-  const folder = new MemoryFolder(nameOf);
+  const folder = new MemoryTree(nameOf);
   try {
     await checkUnpackedSize(bytes, limits);
     const message = await unpack(bytes, folder, limits);
@@ -61,7 +58,7 @@ async function checkUnpackedSize(bytes: Uint8Array, limits: ArchiveLimits): Prom
 /** Fills the folder; gives what is wrong with the first bad entry. Throws what zlib and the tar reader throw. */
 async function unpack(
   bytes: Uint8Array,
-  folder: MemoryFolder,
+  folder: MemoryTree,
   limits: ArchiveLimits,
 ): Promise<string | undefined> {
   let contentBytes = 0;
@@ -96,7 +93,7 @@ async function unpack(
 type Entry = ExtractEvents['entry'][1];
 
 /** Puts one entry into the folder; gives a sentence's end where it cannot be. */
-async function takeEntry(entry: Entry, folder: MemoryFolder): Promise<string | undefined> {
+async function takeEntry(entry: Entry, folder: MemoryTree): Promise<string | undefined> {
   const { name, type } = entry.header;
   const path = entryPath(name);
   if (path === undefined) {
@@ -125,4 +122,77 @@ function entryPath(name: string): string | undefined {
   }
   const parts = name.split('/').filter((part) => part !== '' && part !== '.');
   return parts.includes('..') || parts.length > DEEPEST_PATH ? undefined : parts.join('/');
+}
+
+interface Listing {
+  readonly directories: Set<string>;
+  readonly files: Set<string>;
+  readonly inode: bigint;
+}
+
+/** A folder in memory: what an archive unpacks to. Adding gives false where a name is taken, and changes nothing then. */
+export class MemoryTree implements FileTree {
+  private readonly texts = new Map<string, string>();
+  private readonly listings = new Map<string, Listing>([['', emptyListing(1n)]]);
+  private readonly name: (path: string) => string;
+
+  constructor(name: (path: string) => string) {
+    this.name = name;
+  }
+
+  addFolder(path: string): boolean {
+    if (this.listings.has(path)) {
+      return true;
+    }
+    const [parent, base] = splitPath(path);
+    if (this.texts.has(path) || !this.addFolder(parent)) {
+      return false;
+    }
+    this.listings.get(parent)?.directories.add(base);
+    this.listings.set(path, emptyListing(BigInt(this.listings.size + 1)));
+    return true;
+  }
+
+  addFile(path: string, text: string): boolean {
+    const [parent, base] = splitPath(path);
+    if (this.texts.has(path) || this.listings.has(path) || !this.addFolder(parent)) {
+      return false;
+    }
+    this.listings.get(parent)?.files.add(base);
+    this.texts.set(path, text);
+    return true;
+  }
+
+  readFile(path: string): FileRead {
+    const text = this.texts.get(path);
+    if (text !== undefined) {
+      return { kind: 'read', text };
+    }
+    return this.listings.has(path) ? { kind: 'failed', code: 'EISDIR' } : { kind: 'missing' };
+  }
+
+  readDirectory(path: string): DirectoryRead {
+    const listing = this.listings.get(path);
+    if (listing !== undefined) {
+      return { kind: 'read', directories: [...listing.directories].sort(), files: [...listing.files].sort() };
+    }
+    return this.texts.has(path) ? { kind: 'failed', code: 'ENOTDIR' } : { kind: 'missing' };
+  }
+
+  inodeOf(path: string): bigint | undefined {
+    return this.listings.get(path)?.inode;
+  }
+
+  nameOf(path: string): string {
+    return this.name(path);
+  }
+}
+
+function emptyListing(inode: bigint): Listing {
+  return { directories: new Set(), files: new Set(), inode };
+}
+
+function splitPath(path: string): [parent: string, base: string] {
+  const slash = path.lastIndexOf('/');
+  return slash === -1 ? ['', path] : [path.slice(0, slash), path.slice(slash + 1)];
 }

@@ -1,10 +1,11 @@
+import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { Warning } from '../../../cgroup/warning.ts';
 import type { TextFile } from '../../../config/finding.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import { present } from '../present.ts';
-import type { NodeRoot } from '../root.ts';
-import { aboutToParse } from '../slow-input.ts';
-import type { CapturedInput } from './manifest.ts';
+import { present } from '../files/present.ts';
+import { aboutToParse } from '../files/slow-input.ts';
+import type { NodeRoot } from '../node/root.ts';
+import type { CapturedInput, CaptureManifest } from './manifest.ts';
 
 /** The inputs that lie in a captured root, each under the name it had on the node. */
 export interface CapturedTexts {
@@ -57,4 +58,23 @@ function readInput(root: NodeRoot, input: CapturedInput): TextFile {
   }
   aboutToParse(read.text);
   return { file: input.name, text: read.text };
+}
+
+/**
+ * The files of a captured root, answering as the node did: what could not be read there cannot be read here, with the
+ * same code, and messages call a file what it was called there.
+ */
+export function capturedTree(files: FileTree, manifest: CaptureManifest): FileTree {
+  const failures = new Map(manifest.failures.map(({ path, code }) => [path, code]));
+  const prefix = manifest.root === '/' ? '' : manifest.root;
+  const failureAt = (path: string): { readonly kind: 'failed'; readonly code: string } | undefined => {
+    const code = failures.get(path);
+    return code === undefined ? undefined : { kind: 'failed', code };
+  };
+  return {
+    readFile: (path) => failureAt(path) ?? files.readFile(path),
+    readDirectory: (path) => failureAt(path) ?? files.readDirectory(path),
+    inodeOf: (path) => files.inodeOf(path),
+    nameOf: (path) => (path === '' ? manifest.root : `${prefix}/${path}`),
+  };
 }

@@ -7,7 +7,7 @@ import type {
   ResourceClaim,
 } from '../../model/device.ts';
 import type { Toleration } from '../../model/pod.ts';
-import { FieldFault, type Fields } from '../fields.ts';
+import { FieldFault, type Fields } from '../files/fields.ts';
 
 /** The devices of one ResourceSlice, and which state of its pool it belongs to. */
 export interface SliceDevices {

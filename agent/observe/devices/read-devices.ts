@@ -3,10 +3,10 @@ import { formatFinding, type TextFile } from '../../../config/finding.ts';
 import { readDocuments, type StructuredDocument } from '../../../config/text/document.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import type { DeviceSnapshot, DeviceTaintRule, ResourceClaim } from '../../model/device.ts';
-import { FieldFault, Fields } from '../fields.ts';
-import { readInputFile } from '../input-file.ts';
-import { findingOf } from '../pods/manifest-objects.ts';
-import { type SnapshotObject, snapshotObjects } from '../snapshot/snapshot-objects.ts';
+import { type SnapshotObject, snapshotObjects } from '../cluster/snapshot-documents.ts';
+import { FieldFault, Fields } from '../files/fields.ts';
+import { readInputFile } from '../files/input-file.ts';
+import { findingOf } from '../files/manifest-objects.ts';
 import {
   readDeviceTaintRule,
   readResourceClaim,

@@ -1,20 +1,22 @@
 import { accessSync, constants, readdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { isSharedFolder, isWritableByOthers } from '../../../cgroup/disk/shared-folder.ts';
+import { isSharedDirectory, isWritableByOthers } from '../../../cgroup/disk/directories.ts';
 import { errorCode } from '../../../cgroup/disk/system-error.ts';
-import type { StateFolderLook } from '../../decide/doctor/facts.ts';
+import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import type { SocketFacts, StateDirectoryFacts } from '../../decide/doctor/facts.ts';
+import { DEFAULT_SOCKETS } from '../node/runtime-socket.ts';
 
 /**
  * Whether a file or folder of this machine may be written: undefined if so, else the system's code. access(2) asks for the
  * real user and leaves out what a capability allows, so with `overrides` (CAP_DAC_OVERRIDE) a lack of permission is none.
  * Nothing is opened.
  */
-export function writeLack(path: string, overrides: boolean): string | undefined {
+export function writeAccessError(path: string, overrides: boolean): string | undefined {
   return accessLack(path, constants.W_OK, overrides);
 }
 
 /** The same for reading. */
-export function readLack(path: string, overrides: boolean): string | undefined {
+export function readAccessError(path: string, overrides: boolean): string | undefined {
   return accessLack(path, constants.R_OK, overrides);
 }
 
@@ -29,24 +31,24 @@ function accessLack(path: string, mode: number, overrides: boolean): string | un
 }
 
 /** Whether nodeqos could keep its state in a folder, which it makes where it is not there. Nothing is made. */
-export function stateFolderLook(path: string, overrides: boolean): StateFolderLook {
+export function probeStateDirectory(path: string, overrides: boolean): StateDirectoryFacts {
   const what = kindOf(path);
   if (what === 'folder')
-    return { path, state: stateOf(writeLack(path, overrides), 'writable'), ...riskOf(path) };
+    return { path, state: stateOf(writeAccessError(path, overrides), 'writable'), ...riskOf(path) };
   if (what === 'other') return { path, state: 'no-folder' };
   if (what !== 'missing') return { path, state: { code: what.code } };
   let nearest = dirname(path);
   while (kindOf(nearest) === 'missing' && nearest !== dirname(nearest)) nearest = dirname(nearest);
-  return { path, state: stateOf(writeLack(nearest, overrides), 'to-be-made') };
+  return { path, state: stateOf(writeAccessError(nearest, overrides), 'to-be-made') };
 }
 
 /** Another owner alone is no risk: root looks at the folder of the service's user. */
-function riskOf(path: string): Pick<StateFolderLook, 'risk'> {
+function riskOf(path: string): Pick<StateDirectoryFacts, 'risk'> {
   try {
     const folder = statSync(path);
     if (isWritableByOthers(folder)) return { risk: 'writable-by-others' };
     const hasLinks = readdirSync(path, { withFileTypes: true }).some((entry) => entry.isSymbolicLink());
-    return hasLinks && isSharedFolder(folder) ? { risk: 'foreign-links' } : {};
+    return hasLinks && isSharedDirectory(folder) ? { risk: 'foreign-links' } : {};
   } catch {
     // It may not be read, which its state says.
     return {};
@@ -68,5 +70,64 @@ function kindOf(path: string): 'folder' | 'other' | 'missing' | { readonly code:
   } catch (error) {
     const code = errorCode(error);
     return code === 'ENOTDIR' ? 'missing' : { code };
+  }
+}
+
+/** Numbers of capabilities that nodeqos can use (linux/capability.h). */
+const CAPABILITIES = [
+  ['CAP_DAC_OVERRIDE', 1n],
+  ['CAP_KILL', 5n],
+  ['CAP_SYS_RESOURCE', 24n],
+] as const;
+
+/** Who this process is. */
+export interface OwnUser {
+  readonly uid: number;
+  /** Those in force, of those that nodeqos can use. */
+  readonly capabilities: readonly string[];
+}
+
+/** The effective user and capabilities of this process by /proc/self/status; undefined where it does not say. */
+export function readOwnUser(files: Pick<FileTree, 'readFile'>): OwnUser | undefined {
+  const read = files.readFile('proc/self/status');
+  const text = read.kind === 'read' ? read.text : '';
+  const [, uid] = /^Uid:\t\d+\t(\d+)\t/m.exec(text) ?? [];
+  const [, hex] = /^CapEff:\t([0-9a-f]+)$/m.exec(text) ?? [];
+  if (uid === undefined || hex === undefined) return undefined;
+  const effective = BigInt(`0x${hex}`);
+  const capabilities = CAPABILITIES.filter(([, bit]) => (effective & (1n << bit)) !== 0n);
+  return { uid: Number(uid), capabilities: capabilities.map(([name]) => name) };
+}
+
+/** A socket that may be a runtime's, and who names it. */
+export type NamedSocket = Pick<SocketFacts, 'path' | 'runtime' | 'from'>;
+
+const USUAL_PLACES: readonly NamedSocket[] = DEFAULT_SOCKETS.map((socket) => ({
+  ...socket,
+  from: 'usual-place',
+}));
+
+/**
+ * Looks which sockets are there and whether this user may connect to them, which takes the right to write to one. Nobody is
+ * connected to. `stated` comes first, and a usual place that it names is not listed twice.
+ */
+export function runtimeSockets(stated: readonly NamedSocket[], overrides: boolean): readonly SocketFacts[] {
+  const named = stated.map((socket) => ({
+    ...socket,
+    runtime: USUAL_PLACES.find(({ path }) => path === socket.path)?.runtime ?? socket.runtime,
+  }));
+  const others = USUAL_PLACES.filter(({ path }) => named.every((socket) => socket.path !== path));
+  return [...named, ...others].map((socket) => ({ ...socket, state: socketState(socket.path, overrides) }));
+}
+
+function socketState(path: string, overrides: boolean): SocketFacts['state'] {
+  try {
+    const found = statSync(path, { throwIfNoEntry: false });
+    if (found === undefined) return 'missing';
+    if (!found.isSocket()) return 'no-socket';
+    return writeAccessError(path, overrides) === undefined ? 'open' : 'denied';
+  } catch (error) {
+    const code = errorCode(error);
+    return code === 'ENOTDIR' ? 'missing' : 'denied';
   }
 }

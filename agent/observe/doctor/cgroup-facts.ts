@@ -1,6 +1,6 @@
-import type { FileTree } from '../../../cgroup/file-tree.ts';
-import { parseLimit } from '../../../cgroup/memory-files.ts';
-import type { CgroupLayout } from '../../../cgroup/paths.ts';
+import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { parseLimit } from '../../../cgroup/tree/memory-files.ts';
 import type {
   AncestorProtection,
   CgroupFacts,
@@ -8,12 +8,11 @@ import type {
   CgroupLevel,
   Hierarchy,
 } from '../../decide/doctor/facts.ts';
-import { cgroup2Fault } from '../cgroup2.ts';
-import { cgroupMountPoint } from '../machine.ts';
-import { cgroup2MountAt, type Mount, memoryIsOnV1, parseMounts } from '../mounts.ts';
-import { present } from '../present.ts';
-import type { NodeRoot } from '../root.ts';
-import { writeLack } from './access.ts';
+import { present } from '../files/present.ts';
+import { cgroup2Fault, cgroup2MountAt, type Mount, memoryIsOnV1, parseMounts } from '../node/cgroup2.ts';
+import { cgroupMountPoint } from '../node/machine.ts';
+import type { NodeRoot } from '../node/root.ts';
+import { writeAccessError } from './access.ts';
 
 /** What cgroup v2 is on a root, under a layout. `overrides`: this user has CAP_DAC_OVERRIDE. Throws nothing. */
 export function cgroupFacts(root: NodeRoot, layout: CgroupLayout, overrides: boolean): CgroupFacts {
@@ -90,7 +89,7 @@ function limitWrite(
   overrides: boolean,
 ): CgroupFacts['limitWrite'] {
   if (cgroupMountPath === undefined || capture !== undefined) return undefined;
-  const code = writeLack(`${cgroupMountPath}/${kubepods}/memory.low`, overrides);
+  const code = writeAccessError(`${cgroupMountPath}/${kubepods}/memory.low`, overrides);
   if (code === undefined) return 'allowed';
   return code === 'ENOENT' || code === 'ENOTDIR' ? undefined : { code };
 }

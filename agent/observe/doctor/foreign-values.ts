@@ -1,13 +1,19 @@
 import { sortBytewise } from '../../../cgroup/byte-order.ts';
-import type { FileTree } from '../../../cgroup/file-tree.ts';
-import { type JournalRecord, placeKey } from '../../../cgroup/journal.ts';
-import { formatLimit, kernelDefault, type Limit, type MemoryFile } from '../../../cgroup/memory-files.ts';
-import type { CgroupLayout } from '../../../cgroup/paths.ts';
-import { type CgroupReading, readCgroupSnapshot } from '../../../cgroup/snapshot.ts';
-import type { ForeignValues } from '../../decide/doctor/facts.ts';
+import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
+import {
+  formatLimit,
+  kernelDefault,
+  type Limit,
+  type MemoryFile,
+} from '../../../cgroup/tree/memory-files.ts';
+import { type CgroupReading, readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
+import { type JournalRecord, targetKey } from '../../../cgroup/write/journal.ts';
+import type { ForeignValues, UnitSetting } from '../../decide/doctor/facts.ts';
+import { byText } from '../../text/ordered-by.ts';
 
 /** What the journal of a node says, or why it says nothing. */
-export type JournalLook =
+export type JournalContents =
   | { readonly records: ReadonlyMap<string, JournalRecord> }
   | { readonly lack: string };
 
@@ -15,14 +21,14 @@ export type JournalLook =
  * The limits of kubepods and below it that are not the kernel's defaults, told apart by the journal: its own are those of a
  * cgroup that is still the same and that read what was written last. Throws nothing.
  */
-export function foreignValues(tree: FileTree, layout: CgroupLayout, journal: JournalLook): ForeignValues {
+export function foreignValues(tree: FileTree, layout: CgroupLayout, journal: JournalContents): ForeignValues {
   const { byCgroup } = readCgroupSnapshot(tree, { layout, reserved: [], workingSets: false });
   const set = sortBytewise([...byCgroup.keys()]).flatMap((cgroup) => {
     const reading = byCgroup.get(cgroup);
     return reading === undefined ? [] : setLimits(reading);
   });
   if ('lack' in journal) return { found: set.map(nameOf), own: 0, journalLack: journal.lack };
-  const found = set.filter((limit) => !isOwn(limit, journal.records.get(placeKey(limit)), tree));
+  const found = set.filter((limit) => !isOwn(limit, journal.records.get(targetKey(limit)), tree));
   return { found: found.map(nameOf), own: set.length - found.length };
 }
 
@@ -49,4 +55,56 @@ function isOwn({ cgroup, value }: SetLimit, record: JournalRecord | undefined, t
 
 function nameOf({ cgroup, file, value }: SetLimit): string {
   return `${cgroup}/${file} ${formatLimit(value)}`;
+}
+
+/** Where systemd has units and their drop-ins from (systemd.unit(5)); those in /run are gone at the next boot. */
+const FOLDERS = [
+  'etc/systemd/system.control',
+  'run/systemd/system.control',
+  'run/systemd/transient',
+  'etc/systemd/system',
+  'run/systemd/system',
+  'usr/lib/systemd/system',
+] as const;
+
+/** Slices of pods under any cgroupRoot, and scopes of containers by the three runtimes. */
+const UNIT_OF_PODS =
+  /^(?:(?:.+-)?kubepods(?:-.+)?\.slice|(?:cri-containerd|crio|docker)-[0-9a-f]{64}\.scope)$/;
+const MEMORY_LIMIT = /^[ \t]*(MemoryHigh|MemoryLow|MemoryMin)[ \t]*=/gm;
+
+/** What was found of drop-ins, and the folders that may not be looked into. */
+export interface UnitDropIns {
+  readonly units: readonly UnitSetting[];
+  readonly hidden: readonly string[];
+}
+
+/**
+ * Unit files and drop-ins that set a memory limit of a pods' unit, sorted. `isOwn` says of a unit and a key, such as
+ * MemoryHigh, whether nodeqos set it through systemd itself. Throws nothing.
+ */
+export function unitDropIns(files: FileTree, isOwn: (unit: string, key: string) => boolean): UnitDropIns {
+  const units: UnitSetting[] = [];
+  const hidden: string[] = [];
+  const look = (path: string, unit: string): void => {
+    const read = files.readFile(path);
+    if (read.kind === 'failed') hidden.push(files.nameOf(path));
+    const text = read.kind === 'read' ? read.text : '';
+    const keys = [...new Set([...text.matchAll(MEMORY_LIMIT)].map(([, key = '']) => key))].toSorted();
+    const others = keys.filter((key) => !isOwn(unit, key));
+    if (others.length > 0) units.push({ file: files.nameOf(path), keys: others });
+  };
+  for (const folder of FOLDERS) {
+    const listed = files.readDirectory(folder);
+    if (listed.kind === 'failed') hidden.push(files.nameOf(folder));
+    if (listed.kind !== 'read') continue;
+    for (const name of listed.files.filter((one) => UNIT_OF_PODS.test(one))) look(`${folder}/${name}`, name);
+    for (const name of listed.directories.filter((one) => UNIT_OF_PODS.test(one.replace(/\.d$/, '')))) {
+      const inside = files.readDirectory(`${folder}/${name}`);
+      if (inside.kind === 'failed') hidden.push(files.nameOf(`${folder}/${name}`));
+      for (const file of inside.kind === 'read' ? inside.files : []) {
+        if (file.endsWith('.conf')) look(`${folder}/${name}/${file}`, name.replace(/\.d$/, ''));
+      }
+    }
+  }
+  return { units: units.toSorted(byText(({ file }) => file)), hidden: hidden.toSorted() };
 }

@@ -1,6 +1,6 @@
-import type { FileTree } from '../../../cgroup/file-tree.ts';
+import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { type ListenAddress, parseListen } from '../../../config/nodeqos/listen-address.ts';
-import type { ListenLook } from '../../decide/doctor/facts.ts';
+import type { ListenFacts } from '../../decide/doctor/facts.ts';
 
 /** TCP_LISTEN (linux/tcp_states.h), and __SO_ACCEPTCON of a Unix socket. */
 const LISTENS_TCP = '0A';
@@ -8,13 +8,13 @@ const LISTENS_UNIX = '00010000';
 const ANY_ADDRESS: ReadonlySet<string> = new Set(['00000000', '0'.repeat(32)]);
 
 /** Whether somebody listens already where the agent would; undefined where nobody can tell. Nothing is opened there. */
-export function listenLook(files: FileTree, listen: string): ListenLook | undefined {
+export function probeListenAddress(files: FileTree, listen: string): ListenFacts | undefined {
   const address = parseListen(listen);
   if (!address.ok || address.value.kind === 'none') return undefined;
   return address.value.kind === 'unix' ? unixLook(files, address.value.path) : tcpLook(files, address.value);
 }
 
-function unixLook(files: FileTree, path: string): ListenLook | undefined {
+function unixLook(files: FileTree, path: string): ListenFacts | undefined {
   const read = files.readFile('proc/net/unix');
   if (read.kind !== 'read') return undefined;
   const isTaken = read.text.split('\n').some((line) => {
@@ -28,7 +28,7 @@ function unixLook(files: FileTree, path: string): ListenLook | undefined {
 function tcpLook(
   files: FileTree,
   { host, port }: Extract<ListenAddress, { kind: 'tcp' }>,
-): ListenLook | undefined {
+): ListenFacts | undefined {
   const tables = ['proc/net/tcp', 'proc/net/tcp6'].map((path) => files.readFile(path));
   if (tables.every(({ kind }) => kind !== 'read')) return undefined;
   const wanted = port.toString(16).toUpperCase().padStart(4, '0');

@@ -1,9 +1,12 @@
 import { readlinkSync } from 'node:fs';
-import { parseProcs } from '../../../cgroup/parse.ts';
-import type { NodeRoot } from '../root.ts';
+import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { parseProcs } from '../../../cgroup/tree/parse.ts';
+import type { OtherAgent } from '../../decide/doctor/facts.ts';
+import { byText } from '../../text/ordered-by.ts';
+import type { NodeRoot } from '../node/root.ts';
 
 /** One process of this machine. */
-export interface ProcessLook {
+export interface ProcessInfo {
   readonly pid: number;
   /** At most 15 characters (proc_pid_comm(5)). */
   readonly comm: string;
@@ -13,7 +16,7 @@ export interface ProcessLook {
 
 /** The processes that are seen, and whether these are all of the machine. */
 export interface ProcessList {
-  readonly processes: readonly ProcessLook[];
+  readonly processes: readonly ProcessInfo[];
   readonly isWhole: boolean;
 }
 
@@ -46,11 +49,54 @@ function pidNamespace(): string {
 }
 
 /** PIDs of nodeqos that act, ascending: `nodeqos run`, by the program's name among the first words of its command. */
-export function runningNodeqos(processes: readonly ProcessLook[]): readonly number[] {
+export function runningNodeqos(processes: readonly ProcessInfo[]): readonly number[] {
   return processes
     .filter(({ argv }) => {
       const program = argv.slice(0, 3).findIndex((word) => /(?:^|\/)nodeqos(?:\.mjs)?$/.test(word));
       return program >= 0 && argv[program + 1] === 'run';
     })
     .map(({ pid }) => pid);
+}
+
+type Known = Omit<OtherAgent, 'where'> & { readonly comm: string };
+
+/** Programs that end processes for want of memory, or write memory limits of pods; by their names, cut to 15 characters. */
+const KNOWN: readonly Known[] = [
+  { name: 'earlyoom', comm: 'earlyoom', does: 'kills' },
+  { name: 'nohang', comm: 'nohang', does: 'kills' },
+  { name: 'oomd', comm: 'oomd', does: 'kills' },
+  { name: 'bustd', comm: 'bustd', does: 'kills' },
+  { name: 'low-memory-monitor', comm: 'low-memory-moni', does: 'kills' },
+  { name: 'koordlet', comm: 'koordlet', does: 'limits' },
+  { name: 'katalyst-agent', comm: 'katalyst-agent', does: 'limits' },
+  { name: 'crane-agent', comm: 'crane-agent', does: 'limits' },
+  { name: 'vc-agent', comm: 'vc-agent', does: 'limits' },
+  { name: 'senpai', comm: 'senpai', does: 'limits' },
+];
+
+/** Other agents by their processes, else by the cgroup of their service; undefined where none is seen and not all can be. */
+export function otherAgents(
+  { processes, isWhole }: ProcessList,
+  cgroups: FileTree,
+): readonly OtherAgent[] | undefined {
+  const found = KNOWN.flatMap(({ name, comm, does }) => {
+    const process = processes.find((one) => one.comm === comm);
+    if (process !== undefined) return [{ name, does, where: `process ${process.pid}` }];
+    const service = serviceCgroup(cgroups, name);
+    return service === undefined ? [] : [{ name, does, where: service }];
+  });
+  return found.length === 0 && !isWhole ? undefined : found.toSorted(byText(({ name }) => name));
+}
+
+/** By what systemd-oomd is recognised; null where it does not run, undefined where that is not known. */
+export function findOomd({ processes, isWhole }: ProcessList, cgroups: FileTree): string | null | undefined {
+  const process = processes.find(({ comm }) => comm === 'systemd-oomd');
+  if (process !== undefined) return `process ${process.pid}`;
+  return serviceCgroup(cgroups, 'systemd-oomd') ?? (isWhole ? null : undefined);
+}
+
+/** A service has a cgroup as long as it runs. */
+function serviceCgroup(cgroups: FileTree, name: string): string | undefined {
+  const cgroup = `system.slice/${name}.service`;
+  return cgroups.readDirectory(cgroup).kind === 'read' ? cgroup : undefined;
 }

@@ -2,11 +2,11 @@ import type {
   Container,
   ContainerId,
   ContainerType,
+  HostPort,
   ResourceRequirements,
   StatusRequests,
 } from '../../model/pod.ts';
-import type { Fields } from '../fields.ts';
-import { readStatusRequests } from './status-requests.ts';
+import { FieldFault, type Fields } from '../files/fields.ts';
 
 /**
  * The containers of a pod in the order of the model: init containers and sidecars as in the spec, regular ones,
@@ -66,3 +66,69 @@ function containerIdOf(text: string): ContainerId | undefined {
 const KNOWN_RUNTIMES = ['containerd', 'cri-o', 'docker'] as const;
 
 const NO_RESOURCES: ResourceRequirements = { requests: new Map(), limits: new Map() };
+
+/**
+ * What the status of a container, or of a pod, says of requests that were allocated and that the runtime was told; one that
+ * is empty says nothing. Throws FieldFault.
+ */
+export function readStatusRequests(status: Fields): StatusRequests {
+  const allocatedRequests = status.quantities('allocatedResources');
+  const resources = status.map('resources');
+  const actualRequests = resources.quantities('requests');
+  const actualLimits = resources.quantities('limits');
+  if (allocatedRequests.size + actualRequests.size + actualLimits.size === 0) return NOTHING_SAID;
+  return {
+    ...(allocatedRequests.size === 0 ? {} : { allocatedRequests }),
+    ...(actualRequests.size === 0 ? {} : { actualRequests }),
+    ...(actualLimits.size === 0 ? {} : { actualLimits }),
+  };
+}
+
+const NOTHING_SAID: StatusRequests = {};
+
+/** Why the kubelet has not granted a resize: Infeasible or Deferred; undefined where none is pending. */
+export function pendingResizeReason(status: Fields): string | undefined {
+  const pending = status.maps('conditions').find((one) => one.text('type') === 'PodResizePending');
+  return pending?.text('reason');
+}
+
+/**
+ * The ports of the node that a pod takes: those of regular containers and sidecars; on the host's network every port is one
+ * of the host's (API defaulting). Throws FieldFault for a port of any container that the API would not take.
+ */
+export function readHostPorts(spec: Fields): readonly HostPort[] {
+  const isOnHostNetwork = spec.flag('hostNetwork') === true;
+  const taken: HostPort[] = [];
+  for (const container of spec.maps('initContainers')) {
+    const lasts = container.text('restartPolicy') === 'Always';
+    for (const port of portsOf(container, isOnHostNetwork)) if (lasts) taken.push(port);
+  }
+  for (const container of spec.maps('containers')) taken.push(...portsOf(container, isOnHostNetwork));
+  return taken;
+}
+
+function portsOf(container: Fields, isOnHostNetwork: boolean): readonly HostPort[] {
+  return container.maps('ports').flatMap((port) => {
+    const containerPort = numberOf(port, 'containerPort', 1);
+    const stated = numberOf(port, 'hostPort', 0) ?? 0;
+    const taken = stated === 0 && isOnHostNetwork ? (containerPort ?? 0) : stated;
+    return taken === 0 ? [] : [hostPort(port, taken)];
+  });
+}
+
+/** A host port of 0 is none; a container's own port cannot be 0. */
+function numberOf(port: Fields, key: 'containerPort' | 'hostPort', lowest: 0 | 1): number | undefined {
+  const stated = port.integer(key, 32);
+  if (stated === undefined) return undefined;
+  if (stated < BigInt(lowest) || stated > HIGHEST_PORT) {
+    const message = `${stated} is not a port; write a number from 1 to ${HIGHEST_PORT}`;
+    throw new FieldFault([...port.path, key], message);
+  }
+  return Number(stated);
+}
+
+const HIGHEST_PORT = 65_535n;
+
+function hostPort(fields: Fields, port: number): HostPort {
+  return { protocol: fields.text('protocol') ?? 'TCP', hostIp: fields.text('hostIP') ?? '0.0.0.0', port };
+}

@@ -1,30 +1,35 @@
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { type Finding, formatFinding } from '../../../config/finding.ts';
 import { readDocuments, type StructuredDocument } from '../../../config/text/document.ts';
-import { withoutPlaces } from '../../../config/text/place.ts';
 import { asRecord, asString, type PlainValue, valueAt } from '../../../config/text/plain-value.ts';
-import { podName } from '../../decide/pod-name.ts';
-import { withStanding } from '../../decide/pod-standing.ts';
-import { knownClasses, resolvePriority } from '../../decide/priority.ts';
+import { withoutPositions } from '../../../config/text/position.ts';
+import { withGroupPriority } from '../../decide/pods/group-priority.ts';
+import { podName } from '../../decide/pods/pod.ts';
+import { knownClasses, resolvePriority } from '../../decide/pods/priority.ts';
 import type { PriorityClass } from '../../model/cluster.ts';
-import type { Pod } from '../../model/pod.ts';
-import type { PodsRead } from '../../model/pods-read.ts';
-import { FieldFault, Fields } from '../fields.ts';
-import type { ListFile } from '../list-file.ts';
-import { GroupsBeside } from './groups-beside.ts';
-import { findingOf, type ManifestObject, objectsOf, POD_FILE_WANTED, requireV1 } from './manifest-objects.ts';
+import type { Pod, PodSnapshot } from '../../model/pod.ts';
+import { FieldFault, Fields } from '../files/fields.ts';
+import type { ListFile } from '../files/list-file.ts';
+import {
+  findingOf,
+  type ManifestObject,
+  objectsOf,
+  POD_FILE_HINT,
+  requireV1,
+} from '../files/manifest-objects.ts';
+import { PodGroupCollector } from './pod-groups.ts';
 import { readPod } from './podspec.ts';
 
-/** Pods, or the first thing that is wrong: `message` is the finding as a sentence. Assignable to Parsed<PodsRead>. */
+/** Pods, or the first thing that is wrong: `message` is the finding as a sentence. Assignable to Parsed<PodSnapshot>. */
 export type PodDocumentsReading =
-  | { readonly ok: true; readonly value: PodsRead }
+  | { readonly ok: true; readonly value: PodSnapshot }
   | { readonly ok: false; readonly message: string; readonly finding: Finding };
 
 /** What a file's documents hold, as it is gathered. */
 interface Gathered {
   readonly pods: Pod[];
   readonly priorityClasses: Map<string, PriorityClass>;
-  readonly groups: GroupsBeside;
+  readonly groups: PodGroupCollector;
   readonly others: { readonly document: StructuredDocument; readonly object: ManifestObject }[];
   holdsEmptyList: boolean;
 }
@@ -44,14 +49,14 @@ export function readPodDocuments(input: ListFile): PodDocumentsReading {
   const gathered: Gathered = {
     pods: [],
     priorityClasses: new Map(),
-    groups: new GroupsBeside(),
+    groups: new PodGroupCollector(),
     others: [],
     holdsEmptyList: false,
   };
   for (const document of reading.documents) {
     const finding = gather(
       input,
-      input.items === undefined ? document : withoutPlaces(document.value),
+      input.items === undefined ? document : withoutPositions(document.value),
       gathered,
     );
     if (finding !== undefined) {
@@ -63,7 +68,7 @@ export function readPodDocuments(input: ListFile): PodDocumentsReading {
   }
   const classes = knownClasses([...gathered.priorityClasses.values()]);
   const tree = gathered.groups.tree(classes);
-  const pods = gathered.pods.map((pod) => withStanding(withPriority(pod, classes), tree.value));
+  const pods = gathered.pods.map((pod) => withGroupPriority(withPriority(pod, classes), tree.value));
   return { ok: true, value: { pods, warnings: [...leftOut(input.file, gathered), ...tree.warnings] } };
 }
 
@@ -96,7 +101,7 @@ function gather(
   } catch (error) {
     if (error instanceof FieldFault) {
       // A document that is no object at all: what it should have been helps more than where.
-      const wanted = error.path.length === 0 ? `; ${POD_FILE_WANTED}` : '';
+      const wanted = error.path.length === 0 ? `; ${POD_FILE_HINT}` : '';
       return findingOf(file, document, new FieldFault(error.path, `${error.message}${wanted}`));
     }
     throw error;
@@ -153,10 +158,10 @@ function noPods(file: string, gathered: Gathered): Finding {
   if (first === undefined) {
     const isNothing = gathered.priorityClasses.size === 0 && gathered.groups.isEmpty;
     const holds = isNothing ? 'is empty' : 'holds no pods';
-    return { file, path: '', message: `the file ${holds}; ${POD_FILE_WANTED}` };
+    return { file, path: '', message: `the file ${holds}; ${POD_FILE_HINT}` };
   }
   const { document, object } = first;
-  const fault = new FieldFault([...object.path, 'kind'], `found a ${object.kind}; ${POD_FILE_WANTED}`);
+  const fault = new FieldFault([...object.path, 'kind'], `found a ${object.kind}; ${POD_FILE_HINT}`);
   return findingOf(file, document, fault);
 }
 

@@ -1,9 +1,9 @@
-import type { FileTree } from '../../../cgroup/file-tree.ts';
-import { parseCgroupEvents } from '../../../cgroup/parse.ts';
-import { type CgroupLayout, parsePodCgroup } from '../../../cgroup/paths.ts';
-import { foreignList } from '../../decide/foreign-pods.ts';
-import type { ObservedPods } from '../../decide/list-coverage.ts';
-import { qosClassInForce } from '../../decide/qos-class.ts';
+import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { type CgroupLayout, parsePodCgroup } from '../../../cgroup/tree/layout.ts';
+import { parseCgroupEvents } from '../../../cgroup/tree/parse.ts';
+import type { ObservedPods } from '../../decide/pods/list-coverage.ts';
+import { foreignList } from '../../decide/pods/list-coverage.ts';
+import { qosClassInForce } from '../../decide/pods/qos-class.ts';
 import type { Pod } from '../../model/pod.ts';
 
 /** What pods are looked for in. */

@@ -1,12 +1,10 @@
 import type { KeyPath } from '../../../config/text/document.ts';
 import type { PlainValue } from '../../../config/text/plain-value.ts';
-import { withDefaults } from '../../decide/pod-defaults.ts';
-import { isPodLevelResource } from '../../decide/resources.ts';
+import { withDefaults } from '../../decide/pods/pod-defaults.ts';
+import { isPodLevelResource } from '../../decide/pods/resources.ts';
 import type { Pod, PodVolume, QosClass, ResourceRequirements, Toleration } from '../../model/pod.ts';
-import { FieldFault, Fields, type SharedAmounts } from '../fields.ts';
-import { readContainers } from './container-spec.ts';
-import { readHostPorts } from './host-ports.ts';
-import { pendingResizeReason, readStatusRequests } from './status-requests.ts';
+import { FieldFault, Fields, type SharedAmounts } from '../files/fields.ts';
+import { pendingResizeReason, readContainers, readHostPorts, readStatusRequests } from './container-spec.ts';
 
 /** A pod, or what is wrong with it and where below the pod: assignable to Parsed<Pod>. */
 export type PodReading =

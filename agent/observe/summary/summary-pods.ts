@@ -7,7 +7,7 @@ import {
   valueAt,
 } from '../../../config/text/plain-value.ts';
 import type { ContainerStorage, Pod, PodUsage, PodVolume, UsageByUid } from '../../model/pod.ts';
-import { unsignedCount } from './summary-number.ts';
+import { unsignedCount } from './summary-shape.ts';
 
 /** The numbers of one kind that the summary has of a pod: bytes, or inodes. */
 type FigureKey = 'usedBytes' | 'inodesUsed';

@@ -9,14 +9,13 @@ import {
   type PlainValue,
   valueAt,
 } from '../../../config/text/plain-value.ts';
-import { podsWithCgroups } from '../../decide/foreign-pods.ts';
-import { counted } from '../../decide/human.ts';
-import { filesystemLayout, type PartialFigures } from '../../decide/signals.ts';
+import { filesystemLayout, type PartialFilesystemStats } from '../../decide/eviction/signals/signals.ts';
+import { podsWithCgroups } from '../../decide/pods/list-coverage.ts';
 import type { FilesystemLayout, Readings, SignalReading } from '../../model/node.ts';
 import type { Pod, UsageByUid } from '../../model/pod.ts';
-import { junkSentence } from './summary-junk.ts';
-import { signedInteger, unsignedCount } from './summary-number.ts';
+import { counted } from '../../text/human.ts';
 import { summaryUsage } from './summary-pods.ts';
+import { signedInteger, unsignedCount, wrongTypeMessage } from './summary-shape.ts';
 
 /** A saved kubelet /stats/summary, read for a set of pods (their volumes decide what counts as local storage). */
 export interface SummaryStatistics {
@@ -48,7 +47,7 @@ export function readSummary(value: PlainValue, pods: readonly Pod[]): Parsed<Sum
     usage,
     layout: filesystemLayout(filesystems),
     nodeName: asString(valueAt(node, 'nodeName')),
-    doubts: [junkSentence(summary), nobodyMeasured(usage, pods)].filter((doubt) => doubt !== undefined),
+    doubts: [wrongTypeMessage(summary), nobodyMeasured(usage, pods)].filter((doubt) => doubt !== undefined),
   });
 }
 
@@ -60,7 +59,7 @@ function nobodyMeasured(usage: UsageByUid, pods: readonly Pod[]): string | undef
   return `the summary has statistics of no pod, while ${others} in the list: nobody is measured; check that it is whole and of this node`;
 }
 
-interface SummaryFigures extends PartialFigures {
+interface SummaryFigures extends PartialFilesystemStats {
   readonly atMs: number | undefined;
 }
 

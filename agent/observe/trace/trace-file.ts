@@ -1,6 +1,6 @@
 import { type FileHandle, open } from 'node:fs/promises';
 import { EXIT, Failure } from '../../exit.ts';
-import { failedRead } from '../input-file.ts';
+import { failedRead } from '../files/input-file.ts';
 
 /** Some lines of a trace, in order. */
 export interface TraceLines {

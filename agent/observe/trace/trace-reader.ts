@@ -2,19 +2,19 @@ import { type Finding, formatFinding } from '../../../config/finding.ts';
 import { isSignal, type Signal } from '../../../config/signal.ts';
 import { parseJson, readDocuments } from '../../../config/text/document.ts';
 import { isJsonTooDeep } from '../../../config/text/json-list.ts';
-import { DEEPEST_LEVEL, formatPath, isDeeperThan, TOO_DEEP } from '../../../config/text/place.ts';
 import { asRecord, type PlainValue, typeName, valueAt } from '../../../config/text/plain-value.ts';
-import { asAllocated } from '../../decide/allocated.ts';
-import type { GroupTree } from '../../decide/group-tree.ts';
-import { withStanding } from '../../decide/pod-standing.ts';
-import { podsOfNode } from '../../decide/pods-of-node.ts';
+import { DEEPEST_LEVEL, formatPath, isDeeperThan, TOO_DEEP } from '../../../config/text/position.ts';
+import { asAllocated } from '../../decide/pods/allocated.ts';
+import { withGroupPriority } from '../../decide/pods/group-priority.ts';
+import type { GroupTree } from '../../decide/pods/group-tree.ts';
+import { podsOfNode } from '../../decide/pods/pods-of-node.ts';
 import type { Readings, SignalReading } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod, UsageByUid } from '../../model/pod.ts';
-import { FieldFault, Fields } from '../fields.ts';
-import { GroupsBeside } from '../pods/groups-beside.ts';
+import { FieldFault, Fields } from '../files/fields.ts';
+import { PodGroupCollector } from '../pods/pod-groups.ts';
 import { readPod } from '../pods/podspec.ts';
-import { signedInteger } from '../summary/summary-number.ts';
+import { signedInteger } from '../summary/summary-shape.ts';
 import { readUsage } from './trace-usage.ts';
 
 /** An observation, or what is wrong with its line as a sentence with file, line and, where it is known, column. */
@@ -120,7 +120,8 @@ export class TraceReader {
     const pods = items.map((item, index) => {
       if (isDeeperThan(item, DEEPEST_LEVEL)) throw new FieldFault(['pods', index], TOO_DEEP);
       const text = `${textOf(item)}${standing}`;
-      const pod = byText.get(text) ?? this.#podsByText.get(text) ?? withStanding(podOf(item, index), tree);
+      const pod =
+        byText.get(text) ?? this.#podsByText.get(text) ?? withGroupPriority(podOf(item, index), tree);
       byText.set(text, pod);
       return pod;
     });
@@ -147,7 +148,7 @@ function podOf(item: PlainValue, index: number): Pod {
 
 /** The groups that the pods of a line are in. Throws FieldFault. */
 function groupsOf(items: readonly PlainValue[]): GroupTree {
-  const groups = new GroupsBeside();
+  const groups = new PodGroupCollector();
   items.forEach((value, index) => {
     if (isDeeperThan(value, DEEPEST_LEVEL)) throw new FieldFault(['podGroups', index], TOO_DEEP);
     const kind = new Fields(value, ['podGroups', index]).text('kind') ?? '';

@@ -7,9 +7,9 @@ import {
   valueAt,
 } from '../../../config/text/plain-value.ts';
 import type { ContainerStorage, PodUsage, UsageByUid } from '../../model/pod.ts';
-import { USAGE_NUMBERS } from '../../model/usage-fields.ts';
-import { FieldFault } from '../fields.ts';
-import { unsignedCount } from '../summary/summary-number.ts';
+import { USAGE_NUMBERS } from '../../model/pod.ts';
+import { FieldFault } from '../files/fields.ts';
+import { unsignedCount } from '../summary/summary-shape.ts';
 
 /**
  * Reads the usage of one line of a trace, by UID. What is absent or null was not measured; a counter that came out negative

@@ -1,6 +1,6 @@
 import { type FSWatcher, watch } from 'node:fs';
 import { errorCode } from '../../../cgroup/disk/system-error.ts';
-import type { CgroupLayout } from '../../../cgroup/paths.ts';
+import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import type { WakeSource } from '../../ports.ts';
 
 /** The one file of these folders whose change matters: limits are hit and processes killed anywhere below (kernel: memory.events). */

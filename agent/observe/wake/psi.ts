@@ -1,4 +1,4 @@
-import { isNative, type Native, type NativeLack } from '../../native/native.ts';
+import { isNative, type Native, type NativeUnavailable } from '../../native/native.ts';
 import type { WakeSource } from '../../ports.ts';
 
 /**
@@ -11,7 +11,7 @@ export const PRESSURE_TRIGGERS = [
 ] as const;
 
 /** Wakes when tasks stall on memory, by a PSI trigger on `path`, /proc/pressure/memory of the machine that nodeqos runs on. */
-export function pressureWake(native: Native | NativeLack, path: string): WakeSource {
+export function pressureWake(native: Native | NativeUnavailable, path: string): WakeSource {
   return {
     name: 'psi',
     start: (wake, signal) => (isNative(native) ? arm(native, path, wake, signal) : native.lack),

@@ -1,6 +1,6 @@
 import { isIPv6 } from 'node:net';
 import { EXIT, Failure } from '../../exit.ts';
-import { SERVICE_ACCOUNT_FOLDER } from '../service-account.ts';
+import { SERVICE_ACCOUNT_FOLDER } from '../https.ts';
 
 /** Something that a file holds, or that is written where the file would be named. */
 export type FileOrText = { readonly file: string } | { readonly text: string };

@@ -3,18 +3,23 @@ import { stringify } from 'lossless-json';
 import type { ApiAccess } from '../../../config/nodeqos/settings.ts';
 import { parseJson } from '../../../config/text/document.ts';
 import { asRecord, asString, valueAt } from '../../../config/text/plain-value.ts';
+import { childController } from '../../deadline.ts';
 import { Failure } from '../../exit.ts';
 import type { Clock } from '../../ports.ts';
-import { childController } from '../child-controller.ts';
 import type { ApiAnswer, ApiClient, ApiRequest, WatchEnd, WatchListener } from './api-port.ts';
 import { type ApiCredentials, type CredentialSources, nameOf, readApiCredentials } from './credentials.ts';
-import { bodyText, type Outgoing, send } from './exchange.ts';
-import { type Asking, connectionFailure, lateFailure, noEventFailure, redirectFailure } from './faults.ts';
-import { LineSplitter } from './line-splitter.ts';
+import {
+  type Asking,
+  connectionFailure,
+  noEventFailure,
+  redirectFailure,
+  timeoutFailure,
+} from './failures.ts';
+import { bodyText, LineSplitter, type Outgoing, send } from './transport.ts';
 
 export type * from './api-port.ts';
 
-export interface ApiClientParts extends CredentialSources {
+export interface ApiClientOptions extends CredentialSources {
   readonly access: Pick<ApiAccess, 'kubeconfig' | 'deadlineMs'>;
   readonly clock: Clock;
 }
@@ -24,7 +29,7 @@ export interface ApiClientParts extends CredentialSources {
  * what it would ask with: rejects with Failure 66 for what is missing, 77 for what may not be read or used, 65 for what
  * is malformed.
  */
-export async function apiClient(parts: ApiClientParts): Promise<ApiClient> {
+export async function apiClient(parts: ApiClientOptions): Promise<ApiClient> {
   return new HttpsApiClient(parts, await readApiCredentials(parts));
 }
 
@@ -35,10 +40,10 @@ const LONGEST_LINE = 16 * 1024 * 1024;
 type Take<T> = (response: IncomingMessage, asking: Asking) => Promise<T>;
 
 class HttpsApiClient implements ApiClient {
-  readonly #parts: ApiClientParts;
+  readonly #parts: ApiClientOptions;
   #credentials: ApiCredentials;
 
-  constructor(parts: ApiClientParts, credentials: ApiCredentials) {
+  constructor(parts: ApiClientOptions, credentials: ApiCredentials) {
     this.#parts = parts;
     this.#credentials = credentials;
   }
@@ -153,7 +158,7 @@ class HttpsApiClient implements ApiClient {
     try {
       return await work();
     } catch (error) {
-      throw deadline.isMissed ? lateFailure(this.name, access.deadlineMs) : error;
+      throw deadline.isMissed ? timeoutFailure(this.name, access.deadlineMs) : error;
     } finally {
       answered.abort();
       await late;

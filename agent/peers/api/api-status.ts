@@ -1,6 +1,7 @@
 import { asInteger, asList, asRecord, asString, type PlainRecord } from '../../../config/text/plain-value.ts';
+import { Failure } from '../../exit.ts';
 import type { ApiAnswer } from './api-client.ts';
-import { type AskedOf, answerFailure } from './faults.ts';
+import { answerFailure, type RbacRequest } from './failures.ts';
 
 /** A sentence of a server is somebody's data, and may be a page. */
 const LONGEST_MESSAGE = 300;
@@ -52,19 +53,29 @@ export function retryAfter(answer: ApiAnswer): { readonly retryAfterMs?: number 
  * Why a server says that nodeqos may not (401, 403), with the remedy. Authorization names verb and resource; whoever else
  * forbids, such as admission, says it in words of his own.
  */
-export function forbiddenText(answer: ApiAnswer, asked: AskedOf): string {
+export function forbiddenText(answer: ApiAnswer, asked: RbacRequest): string {
   const message = asString(asRecord(answer.body)?.['message']) ?? '';
-  return isOfRole(answer)
+  return isAuthFailure(answer)
     ? answerFailure(answer, asked).message
     : `${asked.client.name} forbids it: ${shortened(message)}`;
 }
 
 /** Whether a 401 or 403 comes from authentication or authorization, and so holds for every object alike. */
-export function isOfRole({ status, body }: ApiAnswer): boolean {
+export function isAuthFailure({ status, body }: ApiAnswer): boolean {
   const message = asString(asRecord(body)?.['message']) ?? '';
   return status === 401 || message === '' || / cannot [a-z]+ resource /.test(message);
 }
 
 function statusDetails({ body }: ApiAnswer): PlainRecord {
   return asRecord(asRecord(body)?.['details']) ?? {};
+}
+
+/** The answer to a request, or the sentence that says why there is none; for whoever takes both as they come. */
+export async function asked(request: Promise<ApiAnswer>): Promise<ApiAnswer | string> {
+  try {
+    return await request;
+  } catch (error) {
+    if (error instanceof Failure) return error.message;
+    return error instanceof Error ? error.message : String(error);
+  }
 }

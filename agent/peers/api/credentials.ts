@@ -3,8 +3,8 @@ import type { RequestOptions } from 'node:https';
 import { createSecureContext } from 'node:tls';
 import type { ApiAccess } from '../../../config/nodeqos/settings.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import { readInputFile } from '../../observe/input-file.ts';
-import { SERVICE_ACCOUNT_FOLDER } from '../service-account.ts';
+import { readInputFile } from '../../observe/files/input-file.ts';
+import { SERVICE_ACCOUNT_FOLDER } from '../https.ts';
 import { type ApiAccount, type FileOrText, inClusterAccount } from './account.ts';
 import { readKubeconfig } from './kubeconfig.ts';
 

@@ -2,7 +2,7 @@ import { dirname, resolve } from 'node:path';
 import { formatFinding, type TextFile } from '../../../config/finding.ts';
 import { type KeyPath, readFirstDocument, type StructuredDocument } from '../../../config/text/document.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
-import { FieldFault, Fields } from '../../observe/fields.ts';
+import { FieldFault, Fields } from '../../observe/files/fields.ts';
 import { type ApiAccount, type FileOrText, serverUrl } from './account.ts';
 
 /**

@@ -2,9 +2,9 @@ import { asList, asRecord, asString, valueAt } from '../../../config/text/plain-
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import type { Pod } from '../../model/pod.ts';
 import type { ApiAnswer, ApiClient } from './api-port.ts';
-import { answerFailure } from './faults.ts';
-import { readPodPage } from './pod-answers.ts';
-import { ledgerOf, type PodLedger } from './pod-ledger.ts';
+import { answerFailure } from './failures.ts';
+import { readPodPage } from './pod-responses.ts';
+import { type PodStore, storeOf } from './pod-store.ts';
 
 export const PODS_PATH = '/api/v1/pods';
 /** As kubectl asks. */
@@ -44,7 +44,7 @@ export async function listPods(
   nodeName: string,
   version: string,
   signal: AbortSignal,
-): Promise<PodLedger> {
+): Promise<PodStore> {
   const reader = new ListReader(client, nodeName, signal);
   const kept = version === '' ? [] : [{ resourceVersion: version }];
   for (const query of [...kept, NOW, WHOLE]) {
@@ -73,17 +73,17 @@ class ListReader {
   }
 
   /** undefined: the server cannot give the list of this moment. */
-  async read(query: Readonly<Record<string, string>>): Promise<PodLedger | undefined> {
+  async read(query: Readonly<Record<string, string>>): Promise<PodStore | undefined> {
     const pods: Pod[] = [];
     let next: Readonly<Record<string, string>> = {};
     for (let page = 0; page < MOST_PAGES; page += 1) {
       const asked = { ...podsOn(this.#nodeName), ...query, ...next };
       const answer = await this.#client.request('GET', PODS_PATH, { query: asked }, this.#signal);
-      if (isOfAnotherTime(answer)) return undefined;
+      if (isVersionUnavailable(answer)) return undefined;
       if (answer.status !== 200) throw refusalOf(this.#client, 'list', answer);
       const read = readPodPage(this.#client.name, answer.body);
       pods.push(...read.pods);
-      if (read.next === undefined) return ledgerOf(pods, read.resourceVersion);
+      if (read.next === undefined) return storeOf(pods, read.resourceVersion);
       next = { continue: read.next };
     }
     throw new Failure(
@@ -94,7 +94,7 @@ class ListReader {
 }
 
 /** The server has forgotten the version or the page (410), or has not got so far (504 for that reason). */
-export function isOfAnotherTime({ status, body }: ApiAnswer): boolean {
+export function isVersionUnavailable({ status, body }: ApiAnswer): boolean {
   if (status === 410) return true;
   const details = asRecord(valueAt(asRecord(body), 'details'));
   const causes = asList(valueAt(details, 'causes')) ?? [];

@@ -1,9 +1,9 @@
 import type { Client } from '@grpc/grpc-js';
 import type { MethodDefinition } from '@grpc/proto-loader';
+import { childController } from '../../deadline.ts';
 import { Failure } from '../../exit.ts';
 import type { Clock } from '../../ports.ts';
-import { childController } from '../child-controller.ts';
-import { failedCall, MOST_MIB, tooLate } from './failures.ts';
+import { failedCall, MAX_RESPONSE_MIB, tooLate } from './failures.ts';
 import { CRI_READING, CRI_SERVICE, type CriCall, criDescriptor } from './wire.ts';
 
 /** What a call gave. */
@@ -24,7 +24,7 @@ export interface Call {
   readonly signal: AbortSignal;
 }
 
-export interface ConnectionParts {
+export interface CriConnectionOptions {
   readonly name: string;
   readonly socket: string;
   readonly clock: Clock;
@@ -37,7 +37,7 @@ interface Open {
 }
 
 const OPTIONS = {
-  'grpc.max_receive_message_length': MOST_MIB * 1024 * 1024,
+  'grpc.max_receive_message_length': MAX_RESPONSE_MIB * 1024 * 1024,
   // A socket of this machine: no proxy stands between, and nobody is asked how to talk to it.
   'grpc.enable_http_proxy': 0,
   'grpc.service_config_disable_resolution': 1,
@@ -51,10 +51,10 @@ const OPTIONS = {
  * anew: a runtime that was just started is found at once, whatever the library's own pauses are.
  */
 export class CriConnection {
-  readonly #parts: ConnectionParts;
+  readonly #parts: CriConnectionOptions;
   #open: Promise<Open> | undefined;
 
-  constructor(parts: ConnectionParts) {
+  constructor(parts: CriConnectionOptions) {
     this.#parts = parts;
   }
 

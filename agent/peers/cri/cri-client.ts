@@ -1,16 +1,23 @@
 import type { RuntimeAccess } from '../../../config/nodeqos/settings.ts';
-import { socketPath } from '../../observe/runtime-socket.ts';
+import { socketPath } from '../../observe/node/runtime-socket.ts';
 import type { Clock } from '../../ports.ts';
 import { type Called, CriConnection } from './connection.ts';
-import { containerDetailOf, sandboxDetailOf } from './details.ts';
-import type { ContainerDetail, RuntimeContainer, RuntimeVersion, Sandbox, SandboxDetail } from './facts.ts';
 import { ownError, RuntimeUnreachable } from './failures.ts';
+import type {
+  ContainerDetail,
+  RuntimeContainer,
+  RuntimeVersion,
+  Sandbox,
+  SandboxDetail,
+} from './messages.ts';
 import {
   type ContainerStatusResponse,
+  containerDetailOf,
   containersOf,
   type ListContainersResponse,
   type ListPodSandboxResponse,
   type PodSandboxStatusResponse,
+  sandboxDetailOf,
   sandboxesOf,
   type VersionResponse,
 } from './messages.ts';
@@ -43,7 +50,7 @@ export interface CriClient {
 }
 
 /** What a client works with. */
-export interface CriClientParts {
+export interface CriClientOptions {
   /** A path, or a unix: URL. */
   readonly socket: string;
   readonly access: Pick<RuntimeAccess, 'deadlineMs'>;
@@ -53,7 +60,7 @@ export interface CriClientParts {
 const MS_PER_SECOND = 1000;
 
 /** A client of CRI runtime.v1. Nothing is loaded and nothing connected before the first call. */
-export function criClient({ socket: endpoint, access, clock }: CriClientParts): CriClient {
+export function criClient({ socket: endpoint, access, clock }: CriClientOptions): CriClient {
   const { deadlineMs } = access;
   const socket = socketPath(endpoint) ?? endpoint;
   const name = `the container runtime at ${socket}`;

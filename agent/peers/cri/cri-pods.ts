@@ -2,24 +2,28 @@ import { isDeepStrictEqual } from 'node:util';
 import { compareBytewise } from '../../../cgroup/byte-order.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { Failure } from '../../exit.ts';
-import type { Pod } from '../../model/pod.ts';
-import type { PodsRead } from '../../model/pods-read.ts';
+import type { Pod, PodSnapshot } from '../../model/pod.ts';
 import { readPod } from '../../observe/pods/podspec.ts';
-import type { Clock, RemotePods } from '../../ports.ts';
-import { followByPolling } from '../polled.ts';
+import type { Clock, PodSource } from '../../ports.ts';
+import { watchByPolling } from '../polling.ts';
 import type { CriClient } from './cri-client.ts';
 import { DetailCache } from './detail-cache.ts';
-import type { ContainerDetail, SandboxDetail } from './facts.ts';
-import { combined, type PodThatRuns } from './manifest-pods.ts';
-import { CONFIG_SOURCE, podDocument } from './pod-document.ts';
-import { type KnownPod, qosClassOf, type RuntimePod, runtimePods } from './runtime-pod.ts';
-import { bare, warningsOf } from './unknowns.ts';
+import { combined, type RunningCriPod } from './manifest-pods.ts';
+import type { ContainerDetail, SandboxDetail } from './messages.ts';
+import {
+  CONFIG_SOURCE,
+  type KnownPod,
+  podDocument,
+  qosClassOf,
+  type RuntimePod,
+  runtimePods,
+} from './runtime-pod.ts';
 
 /** What the source of pods works with. */
-export interface CriPodsParts {
+export interface CriPodsOptions {
   readonly client: CriClient;
   /** The manifests of static pods, as they are now: what the runtime cannot tell of a pod is in its manifest. */
-  readonly manifests?: () => PodsRead;
+  readonly manifests?: () => PodSnapshot;
   readonly everyMs: number;
   readonly clock: Clock;
 }
@@ -31,10 +35,10 @@ const ROUNDS = 2;
  * The pods that a container runtime runs, together with the manifests of static pods. Each look asks for the two lists, and for
  * the status of what is new in them. A list that says the same as the last one is the last one.
  */
-export function criPods({ client, manifests, everyMs, clock }: CriPodsParts): RemotePods {
+export function criPods({ client, manifests, everyMs, clock }: CriPodsOptions): PodSource {
   const looks = new RuntimeLooks(client, clock);
-  let last: PodsRead | undefined;
-  const list = async (signal: AbortSignal): Promise<PodsRead> => {
+  let last: PodSnapshot | undefined;
+  const list = async (signal: AbortSignal): Promise<PodSnapshot> => {
     const known = await looks.look(signal);
     const read = podsRead(client.name, known, manifests);
     last = isDeepStrictEqual(read, last) ? last : read;
@@ -45,7 +49,7 @@ export function criPods({ client, manifests, everyMs, clock }: CriPodsParts): Re
     name: `cri:${client.socket}`,
     list,
     follow: async (told, signal) => {
-      await followByPolling({ name: client.name, list, everyMs, deadlineMs, clock }, told, signal);
+      await watchByPolling({ name: client.name, list, everyMs, deadlineMs, clock }, told, signal);
     },
   };
 }
@@ -100,9 +104,13 @@ function stillThere(
   return { containers: containers.filter(({ id }) => limits.has(id)) };
 }
 
-function podsRead(name: string, known: readonly KnownPod[], manifests: CriPodsParts['manifests']): PodsRead {
+function podsRead(
+  name: string,
+  known: readonly KnownPod[],
+  manifests: CriPodsOptions['manifests'],
+): PodSnapshot {
   const warnings: Warning[] = [];
-  const running: PodThatRuns[] = [];
+  const running: RunningCriPod[] = [];
   for (const one of known) {
     const reading = readPod(podDocument(one));
     if (reading.ok) {
@@ -122,7 +130,7 @@ function podsRead(name: string, known: readonly KnownPod[], manifests: CriPodsPa
 }
 
 /** Where the manifests cannot be read, what runs is known all the same. */
-function manifestsRead(manifests: CriPodsParts['manifests']): PodsRead {
+function manifestsRead(manifests: CriPodsOptions['manifests']): PodSnapshot {
   try {
     return manifests?.() ?? { pods: [], warnings: [] };
   } catch (error) {
@@ -137,4 +145,36 @@ function comparePods(a: Pod, b: Pod): number {
     compareBytewise(a.name, b.name) ||
     compareBytewise(a.uid ?? '', b.uid ?? '')
   );
+}
+
+/** The namespace of what a cluster needs to work. */
+const SYSTEM_NAMESPACE = 'kube-system';
+
+/**
+ * A pod of which nobody but the runtime tells. Where a kubelet made it, it has a priority, which only the API server knows: it may
+ * be critical, and so may everything in the namespace of the system. A pod that somebody else made never had a priority.
+ */
+export function bare({ pod, isOfKubelet }: RunningCriPod): Pod {
+  const mayBeCritical = isOfKubelet || pod.namespace === SYSTEM_NAMESPACE;
+  return mayBeCritical && !pod.isStatic ? { ...pod, mayBeCritical: true } : pod;
+}
+
+/** What a runtime cannot tell of these pods, in the same words however many they are. */
+export function warningsOf(name: string, pods: readonly RunningCriPod[]): readonly Warning[] {
+  if (pods.length === 0) return [];
+  const warnings = [
+    warning(
+      'priority-not-known',
+      `${name} knows no priorities and no controllers: pods that it alone tells of rank with priority 0, and those that a kubelet made or that are in ${SYSTEM_NAMESPACE} are not evicted, since they may be critical`,
+    ),
+  ];
+  if (pods.some(({ qosClass, pod }) => qosClass !== 'Guaranteed' && pod.containers.length > 0)) {
+    warnings.push(
+      warning(
+        'requests-not-known',
+        `${name} knows no memory requests: those of pods that it alone tells of count as 0, unless they are Guaranteed; a kubelet, the API server or a file as pods.source knows them`,
+      ),
+    );
+  }
+  return warnings;
 }

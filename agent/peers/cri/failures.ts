@@ -4,7 +4,7 @@ import { EXIT, Failure } from '../../exit.ts';
 import type { CriCall } from './wire.ts';
 
 /** The most of one answer that is read: what the kubelet reads of one. */
-export const MOST_MIB = 16;
+export const MAX_RESPONSE_MIB = 16;
 
 /** The statuses of gRPC that say something here (grpc.io, Status Codes). */
 const STATUS = {
@@ -62,7 +62,7 @@ export function failedCall(
       return away(
         new Failure(
           EXIT.unavailable,
-          `${name} did not answer ${call} in ${MOST_MIB} MiB; remove dead containers from it`,
+          `${name} did not answer ${call} in ${MAX_RESPONSE_MIB} MiB; remove dead containers from it`,
         ),
       );
     default:

@@ -1,9 +1,9 @@
-import type { QosClass } from '../../../cgroup/paths.ts';
-import { podName } from '../../decide/pod-name.ts';
+import type { QosClass } from '../../../cgroup/tree/layout.ts';
+import { podName } from '../../decide/pods/pod.ts';
 import type { Container, ContainerId, Pod } from '../../model/pod.ts';
 
 /** A pod as read from the runtime's answers. */
-export interface PodThatRuns {
+export interface RunningCriPod {
   readonly pod: Pod;
   readonly qosClass: QosClass | undefined;
   /** Whether a kubelet told the runtime to run it. */
@@ -15,7 +15,7 @@ export interface Combined {
   /** Each manifest once: with UID, class and container IDs where it runs, else as it is. */
   readonly ofManifests: readonly Pod[];
   /** Those that run and have no manifest. */
-  readonly others: readonly PodThatRuns[];
+  readonly others: readonly RunningCriPod[];
 }
 
 /**
@@ -23,9 +23,9 @@ export interface Combined {
  * whose name the kubelet puts behind a static pod's, by the beginning of the name, if the containers are those of the
  * manifest. The spec is the manifest's, what there is of it now is the runtime's.
  */
-export function combined(manifests: readonly Pod[], running: readonly PodThatRuns[]): Combined {
+export function combined(manifests: readonly Pod[], running: readonly RunningCriPod[]): Combined {
   const left = new Set(running);
-  const found = new Map<Pod, PodThatRuns>();
+  const found = new Map<Pod, RunningCriPod>();
   // The longest first: of `web` and `web-cache`, `web-cache-node` is the second one's.
   const byLength = manifests.toSorted((a, b) => b.name.length - a.name.length);
   for (const isIts of [hasItsUid, hasItsName, beginsWithItsName]) {
@@ -65,7 +65,7 @@ function beginsWithItsName(manifest: Pod, pod: Pod): boolean {
   );
 }
 
-function joined(manifest: Pod, { pod, qosClass }: PodThatRuns): Pod {
+function joined(manifest: Pod, { pod, qosClass }: RunningCriPod): Pod {
   const ids = new Map(pod.containers.map(({ name, containerId }) => [name, containerId]));
   const { uid, cgroupUid, phase } = pod;
   return {

@@ -1,8 +1,8 @@
 import { X509Certificate } from 'node:crypto';
 import type { KubeletAccess } from '../../../config/nodeqos/settings.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import { HOST_PATHS, type InputTree, readInputFile } from '../../observe/input-file.ts';
-import { SERVICE_ACCOUNT_FOLDER } from '../service-account.ts';
+import { HOST_PATHS, type InputTree, readInputFile } from '../../observe/files/input-file.ts';
+import { SERVICE_ACCOUNT_FOLDER } from '../https.ts';
 import type { KubeletAddress } from './address.ts';
 
 /** The files that count where the configuration names none. */

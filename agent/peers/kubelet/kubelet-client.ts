@@ -1,13 +1,12 @@
 import { hostname } from 'node:os';
 import type { KubeletAccess } from '../../../config/nodeqos/settings.ts';
+import { childController } from '../../deadline.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import type { Clock } from '../../ports.ts';
-import { childController } from '../child-controller.ts';
 import { type KubeletAddress, kubeletAddress } from './address.ts';
-import { KubeletConnections } from './connections.ts';
 import { type Credentials, HOST_FILES, type KubeletFiles, readCredentials } from './credentials.ts';
-import { type Asked, answerFault, connectionFault, type KubeletPath, nameOf } from './faults.ts';
-import { get, type Reply } from './get.ts';
+import { type Asked, answerFault, connectionFault, type KubeletPath, nameOf } from './failures.ts';
+import { get, KubeletConnections, type Reply } from './transport.ts';
 
 /** A kubelet that can be asked. */
 export interface KubeletClient {
@@ -25,7 +24,7 @@ export interface KubeletClient {
   close(): void;
 }
 
-export interface KubeletClientParts {
+export interface KubeletClientOptions {
   /** As it stands after `kubelet:` in a source. */
   readonly url: string;
   readonly access: KubeletAccess;
@@ -43,7 +42,7 @@ export function kubeletClient({
   nodeName,
   files = HOST_FILES,
   clock,
-}: KubeletClientParts): KubeletClient {
+}: KubeletClientOptions): KubeletClient {
   const address = kubeletAddress(url);
   const connections = new KubeletConnections(namesOf(address, access, nodeName));
   const credentials = (): Credentials | undefined =>

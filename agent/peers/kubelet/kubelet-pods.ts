@@ -1,14 +1,17 @@
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
+import { parseJson } from '../../../config/text/document.ts';
+import { asRecord, asString, isList, type PlainValue, valueAt } from '../../../config/text/plain-value.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import type { PodsRead } from '../../model/pods-read.ts';
-import type { Clock, RemotePods } from '../../ports.ts';
-import { followByPolling } from '../polled.ts';
+import type { Pod, PodSnapshot } from '../../model/pod.ts';
+import { SharedAmounts } from '../../observe/files/fields.ts';
+import { type PodReading, readPod } from '../../observe/pods/podspec.ts';
+import type { Clock, PodSource } from '../../ports.ts';
+import { watchByPolling } from '../polling.ts';
 import type { KubeletClient } from './kubelet-client.ts';
-import { readPodsAnswer } from './pods-answer.ts';
 
 /** How a list of pods is asked for again and again. */
-export interface PolledPods {
+export interface PodPollingOptions {
   readonly everyMs: number;
   readonly clock: Clock;
 }
@@ -19,9 +22,9 @@ const AFTER_DEADLINE_MS = 1000;
 const LEARNING_MS = 5 * 60_000;
 
 /** The pods that a kubelet knows, by its /pods. */
-export function kubeletPods(client: KubeletClient, { everyMs, clock }: PolledPods): RemotePods {
+export function kubeletPods(client: KubeletClient, { everyMs, clock }: PodPollingOptions): PodSource {
   const answers = new Answers(client.name, clock);
-  const list = async (signal: AbortSignal): Promise<PodsRead> => {
+  const list = async (signal: AbortSignal): Promise<PodSnapshot> => {
     try {
       return answers.read(await client.get('/pods', signal));
     } catch (error) {
@@ -34,7 +37,7 @@ export function kubeletPods(client: KubeletClient, { everyMs, clock }: PolledPod
     name: `kubelet:${client.address.text}`,
     list,
     follow: async (told, signal) => {
-      await followByPolling({ name: client.name, list, everyMs, deadlineMs, clock }, told, signal);
+      await watchByPolling({ name: client.name, list, everyMs, deadlineMs, clock }, told, signal);
     },
   };
 }
@@ -43,7 +46,7 @@ export function kubeletPods(client: KubeletClient, { everyMs, clock }: PolledPod
 class Answers {
   readonly #name: string;
   readonly #clock: Clock;
-  #last: { readonly digest: string; readonly read: PodsRead } | undefined;
+  #last: { readonly digest: string; readonly read: PodSnapshot } | undefined;
   /** Whether it has not answered since. */
   #wasAway = false;
   /** Since when it answers without the pods that it knew before it was away. */
@@ -63,7 +66,7 @@ class Answers {
    * in another order, or with other times in them, are the same pods. Throws Failure 65, and 69 for a kubelet that was
    * started anew: it answers before it has heard from the API server, and then lists static pods alone.
    */
-  read(body: Buffer): PodsRead {
+  read(body: Buffer): PodSnapshot {
     const digest = createHash('sha256').update(body).digest('base64');
     const last = this.#last;
     const read = last?.digest === digest ? last.read : readPodsAnswer(body, this.#name);
@@ -80,7 +83,7 @@ class Answers {
     return this.#last.read;
   }
 
-  #isLearning(read: PodsRead): boolean {
+  #isLearning(read: PodSnapshot): boolean {
     if (this.#last === undefined || !hasPodsOfApi(this.#last.read) || hasPodsOfApi(read)) return false;
     const nowMs = this.#clock.nowMs();
     this.#learnsSinceMs ??= nowMs;
@@ -88,6 +91,53 @@ class Answers {
   }
 }
 
-function hasPodsOfApi({ pods }: PodsRead): boolean {
+function hasPodsOfApi({ pods }: PodSnapshot): boolean {
   return pods.some(({ isStatic }) => !isStatic);
+}
+
+/**
+ * Reads a kubelet's /pods, sorted by namespace, name and UID: the kubelet lists them in another order each time, as its maps
+ * have them. The static pods are in it as its files have them, without their mirrors, and all that have ended as long as it
+ * knows them. Throws Failure 65 for what is no list of pods; `name` says who answered.
+ */
+export function readPodsAnswer(body: Buffer, name: string): PodSnapshot {
+  const value = parseJson(body.toString('utf8'));
+  if (value === undefined) throw wrong(`${name} answers /pods with text that is not JSON; ${CHECK_WHO}`);
+  const list = asRecord(value);
+  const items = valueAt(list, 'items') ?? [];
+  // A kubelet without pods writes null.
+  if (asString(valueAt(list, 'kind')) !== 'PodList' || !isList(items)) {
+    throw wrong(`${name} answers /pods with JSON that is no list of pods; ${CHECK_WHO}`);
+  }
+  const amounts = new SharedAmounts();
+  const pods = items.map((item) => podOf(item, readPod(item, amounts), name));
+  return { pods: pods.toSorted(byName), warnings: [] };
+}
+
+const CHECK_WHO = 'check that a kubelet listens there, and not something in front of it';
+
+function podOf(item: PlainValue, reading: PodReading, name: string): Pod {
+  if (reading.ok) return reading.value;
+  const metadata = asRecord(valueAt(asRecord(item), 'metadata'));
+  const parts = [valueAt(metadata, 'namespace'), valueAt(metadata, 'name')].map(asString);
+  const pod = parts.every((part) => part !== undefined) ? `the pod ${parts.join('/')}` : 'a pod';
+  const path = reading.path.length === 0 ? '' : `${reading.path.join('.')}: `;
+  throw wrong(`${name} lists ${pod} that cannot be read (${path}${reading.message}); correct that pod`);
+}
+
+function byName(one: Pod, other: Pod): number {
+  return (
+    compared(one.namespace, other.namespace) ||
+    compared(one.name, other.name) ||
+    compared(one.uid ?? '', other.uid ?? '')
+  );
+}
+
+function compared(one: string, other: string): number {
+  if (one === other) return 0;
+  return one < other ? -1 : 1;
+}
+
+function wrong(sentence: string): Failure {
+  return new Failure(EXIT.badData, sentence);
 }

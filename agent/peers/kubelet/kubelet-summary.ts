@@ -2,7 +2,7 @@ import type { TextFile } from '../../../config/finding.ts';
 import { parseJson } from '../../../config/text/document.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import type { Clock } from '../../ports.ts';
-import { poll } from '../polled.ts';
+import { poll } from '../polling.ts';
 import type { KubeletClient } from './kubelet-client.ts';
 
 /**
@@ -30,7 +30,7 @@ export async function kubeletSummaryText(client: KubeletClient, signal: AbortSig
 }
 
 /** A summary as it is known now. */
-export interface SummaryNow {
+export interface CachedSummary {
   /** The same object as long as it is the same one; undefined where none is known that is new enough. */
   readonly summary: TextFile | undefined;
   /** Why there is no newer one. */
@@ -38,9 +38,9 @@ export interface SummaryNow {
 }
 
 /** The statistics of a kubelet, asked for in the background. */
-export interface FollowedSummary {
+export interface SummaryCache {
   /** As of now; waits for nobody. */
-  now(): SummaryNow;
+  now(): CachedSummary;
   /** Resolves when it was told anything, or when `longestMs` are over. */
   heard(longestMs: number): Promise<void>;
   /** Asks until the signal aborts. Throws nothing that a kubelet can cause. */
@@ -51,10 +51,7 @@ export interface FollowedSummary {
  * Follows a kubelet's /stats/summary. While it does not answer, what it told last serves as long as a sample may be old, and
  * then nothing does: usage has no time of its own, and nobody should be measured by what was hours ago.
  */
-export function followedSummary(
-  client: KubeletClient,
-  { clock }: { readonly clock: Clock },
-): FollowedSummary {
+export function summaryCache(client: KubeletClient, { clock }: { readonly clock: Clock }): SummaryCache {
   let last: { readonly summary: TextFile; readonly atMs: number } | undefined;
   let failure: Failure | undefined;
   const heard: (() => void)[] = [];

@@ -1,8 +1,7 @@
 import { constants } from 'node:fs';
 import { type FileHandle, open, rename, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { makeFolders } from '../../../cgroup/disk/make-folders.ts';
-import { linkFlag } from '../../../cgroup/disk/shared-folder.ts';
+import { linkFlag, makeDirectories } from '../../../cgroup/disk/directories.ts';
 import { errorCode } from '../../../cgroup/disk/system-error.ts';
 
 /** A file that lines are added to, and how large it and its predecessors may become. */
@@ -87,7 +86,7 @@ async function openForAppending(file: string): Promise<FileHandle> {
     return await open(file, flags | linkFlag(await stat(dirname(file))), 0o600);
   } catch (error) {
     if (errorCode(error) !== 'ENOENT') throw error;
-    makeFolders(dirname(file), 0o700);
+    makeDirectories(dirname(file), 0o700);
     return open(file, flags | constants.O_NOFOLLOW, 0o600);
   }
 }

@@ -1,4 +1,4 @@
-import type { AgentEvent, TimedEvent, ToldStanding } from '../../model/agent-event.ts';
+import type { AgentEvent, ReportedEvictionMode, TimedEvent } from '../../model/agent-event.ts';
 import type { EvictionEvidence, EvictionOrder, EvictionOutcome } from '../../model/eviction.ts';
 import type { Pod } from '../../model/pod.ts';
 
@@ -60,7 +60,7 @@ function ownFields(event: EventOf<'start' | 'standing' | 'reload' | 'trouble' | 
 
 type EventOf<K extends AgentEvent['kind']> = Extract<AgentEvent, { kind: K }>;
 
-function standingFields({ evictions, because, taints }: ToldStanding): object {
+function standingFields({ evictions, because, taints }: ReportedEvictionMode): object {
   return {
     evictions,
     ...(because === undefined ? {} : { because }),

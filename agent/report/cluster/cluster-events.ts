@@ -1,20 +1,26 @@
 import type { PlainRecord } from '../../../config/text/plain-value.ts';
+import { endedOrLate } from '../../deadline.ts';
 import type { TimedEvent } from '../../model/agent-event.ts';
 import type { TickRecord } from '../../model/tick.ts';
 import type { ApiAnswer, ApiClient } from '../../peers/api/api-client.ts';
-import { forbiddenText, isDone, missingKind, retryAfter, statusCauses } from '../../peers/api/api-status.ts';
-import { asked } from '../../peers/api/asked.ts';
-import { answerFailure } from '../../peers/api/faults.ts';
+import {
+  asked,
+  forbiddenText,
+  isDone,
+  missingKind,
+  retryAfter,
+  statusCauses,
+} from '../../peers/api/api-status.ts';
+import { answerFailure } from '../../peers/api/failures.ts';
 import type { Clock, EventSink } from '../../ports.ts';
 import {
-  type ClusterNews,
   CONTAINER_ANNOTATION,
-  newsOfEviction,
-  newsOfOomKill,
-  newsOfThresholds,
-} from './cluster-news.ts';
+  evictionEvent,
+  type KubernetesEvent,
+  oomKillEvent,
+  thresholdEvents,
+} from './event-content.ts';
 import { eventDocument, eventName, eventNamespace, type KnownEvent, repetition } from './event-document.ts';
-import { endedOrLate } from './patient.ts';
 
 /** What is told again of the same object within this time is the same Event, counted once more (client-go: aggregation). */
 const SAME_EVENT_MS = 600_000;
@@ -59,7 +65,7 @@ export function clusterEvents(parts: ClusterEventsParts): ClosableSink {
 class ClusterEvents implements ClosableSink {
   readonly name = 'events';
   readonly #parts: ClusterEventsParts;
-  readonly #queue: ClusterNews[] = [];
+  readonly #queue: KubernetesEvent[] = [];
   readonly #known = new Map<string, KnownEvent & { readonly wallMs: number }>();
   readonly #ending = new AbortController();
   #working: Promise<void> | undefined;
@@ -72,12 +78,12 @@ class ClusterEvents implements ClosableSink {
   }
 
   event(event: TimedEvent): void {
-    const news = newsOfEviction(event) ?? newsOfOomKill(event, this.#parts.nodeName);
+    const news = evictionEvent(event) ?? oomKillEvent(event, this.#parts.nodeName);
     if (news !== undefined) this.#add(news);
   }
 
   tick(record: TickRecord): void {
-    const { news, reclaimed } = newsOfThresholds(record, this.#parts.nodeName, this.#reclaimed);
+    const { news, reclaimed } = thresholdEvents(record, this.#parts.nodeName, this.#reclaimed);
     this.#reclaimed = reclaimed;
     for (const one of news) this.#add(one);
   }
@@ -88,7 +94,7 @@ class ClusterEvents implements ClosableSink {
     this.#ending.abort();
   }
 
-  #add(news: ClusterNews): void {
+  #add(news: KubernetesEvent): void {
     if (this.#isClosed) return;
     if (this.#queue.length >= LONGEST_QUEUE) this.#queue.shift();
     this.#queue.push(news);
@@ -104,7 +110,7 @@ class ClusterEvents implements ClosableSink {
     }
   }
 
-  async #tell(news: ClusterNews): Promise<void> {
+  async #tell(news: KubernetesEvent): Promise<void> {
     const { clock, trouble } = this.#parts;
     let pauseMs = FIRST_PAUSE_MS;
     for (let tries = 1; ; tries += 1) {
@@ -121,7 +127,7 @@ class ClusterEvents implements ClosableSink {
     }
   }
 
-  async #tellOnce(news: ClusterNews): Promise<Lack | undefined> {
+  async #tellOnce(news: KubernetesEvent): Promise<Lack | undefined> {
     const known = this.#knownOf(news);
     if (known === undefined) return await this.#create(news);
     const count = known.count + 1;
@@ -139,7 +145,7 @@ class ClusterEvents implements ClosableSink {
     return this.#lackOf(answer, 'patch');
   }
 
-  async #create(news: ClusterNews): Promise<Lack | undefined> {
+  async #create(news: KubernetesEvent): Promise<Lack | undefined> {
     const namespace = eventNamespace(news.involved);
     const name = eventName(news, this.#serial);
     this.#serial = (this.#serial + 1) % 1000;
@@ -171,13 +177,13 @@ class ClusterEvents implements ClosableSink {
     return { sentence: answerFailure(answer, asking).message, isWorthATry, ...retryAfter(answer) };
   }
 
-  #knownOf(news: ClusterNews): KnownEvent | undefined {
+  #knownOf(news: KubernetesEvent): KnownEvent | undefined {
     const known = this.#known.get(keyOf(news));
     return known === undefined || news.wallMs - known.wallMs >= SAME_EVENT_MS ? undefined : known;
   }
 
   /** The one that was told of last is at the end. */
-  #remember(news: ClusterNews, event: KnownEvent): void {
+  #remember(news: KubernetesEvent, event: KnownEvent): void {
     const key = keyOf(news);
     this.#known.delete(key);
     this.#known.set(key, { ...event, wallMs: news.wallMs });
@@ -194,7 +200,7 @@ function isNamespaceGone(answer: ApiAnswer): boolean {
   );
 }
 
-function keyOf({ involved, reason, annotations }: ClusterNews): string {
+function keyOf({ involved, reason, annotations }: KubernetesEvent): string {
   const { kind, namespace = '', name, uid = '' } = involved;
   return [kind, namespace, name, uid, reason, annotations[CONTAINER_ANNOTATION] ?? ''].join(' ');
 }

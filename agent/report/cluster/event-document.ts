@@ -1,5 +1,5 @@
 import type { PlainRecord } from '../../../config/text/plain-value.ts';
-import type { ClusterNews, Involved } from './cluster-news.ts';
+import type { Involved, KubernetesEvent } from './event-content.ts';
 
 /** Who tells: `kubectl get events` shows it, and selectors find it. */
 const COMPONENT = 'nodeqos';
@@ -22,14 +22,14 @@ export function eventNamespace({ namespace }: Involved): string {
 }
 
 /** A name that no other Event has: that of the object, and the time. `serial` tells those of one millisecond apart. */
-export function eventName({ involved, wallMs }: ClusterNews, serial: number): string {
+export function eventName({ involved, wallMs }: KubernetesEvent, serial: number): string {
   const prefix = involved.name.slice(0, LONGEST_PREFIX).replace(/[-.]+$/, '');
   const time = BigInt(Math.round(wallMs)) * NS_PER_MS + BigInt(serial);
   return `${prefix}.${time.toString(16)}`;
 }
 
 /** A v1 Event for the first time that this is told. */
-export function eventDocument(news: ClusterNews, name: string, nodeName: string): PlainRecord {
+export function eventDocument(news: KubernetesEvent, name: string, nodeName: string): PlainRecord {
   const { involved, reason, message, annotations, wallMs } = news;
   const time = timestamp(wallMs);
   return {
@@ -54,7 +54,7 @@ export function eventDocument(news: ClusterNews, name: string, nodeName: string)
 }
 
 /** What changes of an Event that has come to pass again. */
-export function repetition({ message, annotations, wallMs }: ClusterNews, count: number): PlainRecord {
+export function repetition({ message, annotations, wallMs }: KubernetesEvent, count: number): PlainRecord {
   return {
     ...(Object.keys(annotations).length === 0 ? {} : { metadata: { annotations } }),
     message,

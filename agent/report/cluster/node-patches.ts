@@ -1,7 +1,7 @@
-import type { NodeCondition } from '../../../config/signal.ts';
+import { conditionOf, type NodeCondition } from '../../../config/signal.ts';
 import { asList, asRecord, asString, type PlainRecord } from '../../../config/text/plain-value.ts';
+import type { TickRecord } from '../../model/tick.ts';
 import { timestamp } from './event-document.ts';
-import type { ConditionStatus, NodeWish } from './node-wish.ts';
 
 /** Nothing that a kubelet or a controller writes is in this domain. */
 const DOMAIN = 'nodeqos.dev';
@@ -20,7 +20,11 @@ const EFFECT = 'NoSchedule';
  * conditions is merged by type, so that those of others stay. A condition that stays as it is keeps its lastTransitionTime,
  * and is written for its heartbeat alone once that is five minutes old; one that is not wished is taken out.
  */
-export function conditionPatch(node: PlainRecord, wish: NodeWish, wallMs: number): PlainRecord | undefined {
+export function conditionPatch(
+  node: PlainRecord,
+  wish: DesiredConditions,
+  wallMs: number,
+): PlainRecord | undefined {
   const now = timestamp(wallMs);
   const found = ownConditions(node);
   const wanted = [...wish].map(([condition, status]) => {
@@ -45,7 +49,7 @@ export function conditionPatch(node: PlainRecord, wish: NodeWish, wallMs: number
  * taints is replaced whole: those of others go back as they came, and the resourceVersion makes the patch fail where
  * somebody has changed the Node meanwhile. Where it is not known how the node stands, its taint stays as it is.
  */
-export function taintPatch(node: PlainRecord, wish: NodeWish): PlainRecord | undefined {
+export function taintPatch(node: PlainRecord, wish: DesiredConditions): PlainRecord | undefined {
   const taints = asList(asRecord(node['spec'])?.['taints']) ?? [];
   const isOf = (key: string) => (taint: PlainRecord | undefined) =>
     asString(taint?.['key']) === key && asString(taint?.['effect']) === EFFECT;
@@ -127,3 +131,47 @@ const WHAT: Readonly<Record<NodeCondition, string>> = {
   MemoryPressure: 'memory',
   PIDPressure: 'process IDs',
 };
+
+/** How a condition stands, in the API's words; Unknown: nobody can tell. */
+export type ConditionStatus = 'True' | 'False' | 'Unknown';
+
+/** What the Node should say of the node; a condition that is absent should not be there. */
+export type DesiredConditions = ReadonlyMap<NodeCondition, ConditionStatus>;
+
+/** Since when none of a condition's signals could be read, monotonic. */
+export type UnseenSince = ReadonlyMap<NodeCondition, number>;
+
+/** An agent that says nothing wants nothing of it on the Node. */
+export const NOTHING: DesiredConditions = new Map();
+
+/** One look that misses its numbers is no reason to tell a whole cluster. */
+const UNKNOWN_AFTER_MS = 30_000;
+const CONDITIONS: readonly NodeCondition[] = ['DiskPressure', 'MemoryPressure', 'PIDPressure'];
+
+/**
+ * What a tick wishes the Node to say: the conditions that eviction decides by, for as long as it watches thresholds for them.
+ * One whose signals can all not be read is Unknown after a while, unless it still holds by its transition period.
+ */
+export function desiredConditions(
+  { atMs, agent, decision }: TickRecord,
+  before: UnseenSince,
+): { readonly wish: DesiredConditions; readonly unseen: UnseenSince } {
+  const wish = new Map<NodeCondition, ConditionStatus>();
+  const unseen = new Map<NodeCondition, number>();
+  if (agent.evictions === 'off') return { wish, unseen };
+  for (const condition of CONDITIONS) {
+    const own = decision.thresholds.filter(({ threshold }) => conditionOf(threshold.signal) === condition);
+    if (own.length === 0) continue;
+    const isSeen = own.some(({ met }) => met !== undefined);
+    if (!isSeen) unseen.set(condition, before.get(condition) ?? atMs);
+    const isUnknown = !isSeen && atMs - (before.get(condition) ?? atMs) >= UNKNOWN_AFTER_MS;
+    const isTrue = decision.conditions.includes(condition);
+    wish.set(condition, isTrue ? 'True' : isUnknown ? 'Unknown' : 'False');
+  }
+  return { wish, unseen };
+}
+
+/** Whether both say the same. */
+export function areSameConditions(one: DesiredConditions, other: DesiredConditions): boolean {
+  return CONDITIONS.every((condition) => one.get(condition) === other.get(condition));
+}

@@ -1,14 +1,22 @@
 import { asRecord, type PlainRecord } from '../../../config/text/plain-value.ts';
+import { endedOrLate } from '../../deadline.ts';
 import type { TickRecord } from '../../model/tick.ts';
 import type { ApiAnswer, ApiClient } from '../../peers/api/api-client.ts';
-import { forbiddenText, isDone, missingKind } from '../../peers/api/api-status.ts';
-import { asked } from '../../peers/api/asked.ts';
-import { answerFailure } from '../../peers/api/faults.ts';
+import { asked, forbiddenText, isDone, missingKind } from '../../peers/api/api-status.ts';
+import { answerFailure } from '../../peers/api/failures.ts';
 import type { Clock } from '../../ports.ts';
 import type { ClosableSink } from './cluster-events.ts';
-import { conditionPatch, HEARTBEAT_MS, marksText, taintPatch } from './node-patches.ts';
-import { isSameWish, NOTHING, type NodeWish, nodeWish, type UnseenSince } from './node-wish.ts';
-import { endedOrLate } from './patient.ts';
+import {
+  areSameConditions,
+  conditionPatch,
+  type DesiredConditions,
+  desiredConditions,
+  HEARTBEAT_MS,
+  marksText,
+  NOTHING,
+  taintPatch,
+  type UnseenSince,
+} from './node-patches.ts';
 
 /** How often a patch is made anew when somebody changed the Node meanwhile. */
 const MOST_CONFLICTS = 5;
@@ -53,9 +61,9 @@ class NodeStatusSink implements ClosableSink {
   readonly #ending = new AbortController();
   #unseen: UnseenSince = new Map();
   /** undefined: nothing has been wished of the Node, and nothing of it is touched. */
-  #wish: NodeWish | undefined;
+  #wish: DesiredConditions | undefined;
   /** What the Node says, as far as this agent knows. */
-  #said: NodeWish | undefined;
+  #said: DesiredConditions | undefined;
   #working: Promise<void> | undefined;
   #nextAtMs = 0;
   #failures = 0;
@@ -75,7 +83,7 @@ class NodeStatusSink implements ClosableSink {
   }
 
   tick(record: TickRecord): void {
-    const { wish, unseen } = nodeWish(record, this.#unseen);
+    const { wish, unseen } = desiredConditions(record, this.#unseen);
     this.#unseen = unseen;
     // In dry-run nothing is wished of a Node of which nothing ever was.
     if (record.agent.mode === 'enforce') this.#wish = wish;
@@ -122,7 +130,7 @@ class NodeStatusSink implements ClosableSink {
 
   #isDue(): boolean {
     if (this.#wish === undefined) return false;
-    const isChanged = this.#said === undefined || !isSameWish(this.#wish, this.#said);
+    const isChanged = this.#said === undefined || !areSameConditions(this.#wish, this.#said);
     const isTime = this.#parts.clock.nowMs() >= this.#nextAtMs;
     return this.#failures > 0 ? isTime : isChanged || (isTime && this.#wish !== NOTHING);
   }
@@ -146,7 +154,7 @@ class NodeStatusSink implements ClosableSink {
   }
 
   /** Makes the Node say what is wished. Gives why it could not be done. */
-  async #keep(wish: NodeWish): Promise<string | undefined> {
+  async #keep(wish: DesiredConditions): Promise<string | undefined> {
     for (let conflicts = 0; conflicts < MOST_CONFLICTS; conflicts += 1) {
       const kept = await this.#keepOnce(wish);
       if (kept.kind !== 'conflict') return kept.kind === 'lack' ? kept.sentence : undefined;
@@ -154,7 +162,7 @@ class NodeStatusSink implements ClosableSink {
     return `the taints of the Node ${this.#parts.nodeName} are changed by somebody else all the time; they are tried again later`;
   }
 
-  async #keepOnce(wish: NodeWish): Promise<Kept> {
+  async #keepOnce(wish: DesiredConditions): Promise<Kept> {
     const answer = await this.#ask('GET', '');
     const read = this.#read(answer, 'get', 'nodes');
     if (read.kind === 'lack') return read;
@@ -169,7 +177,7 @@ class NodeStatusSink implements ClosableSink {
     return now.kind === 'lack' ? now : await this.#keepTaints(now.node, wish);
   }
 
-  async #keepTaints(node: PlainRecord, wish: NodeWish): Promise<Kept> {
+  async #keepTaints(node: PlainRecord, wish: DesiredConditions): Promise<Kept> {
     const patch = this.#parts.taints ? taintPatch(node, wish) : undefined;
     if (patch === undefined) return { kind: 'kept' };
     const answer = await this.#ask('PATCH', '', patch);

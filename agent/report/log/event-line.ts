@@ -1,15 +1,21 @@
 import { amountIn } from '../../../config/numbers/percent.ts';
-import { amountText, valueText } from '../../decide/amount-text.ts';
-import { unended, withClauses } from '../../decide/clauses.ts';
-import { humanDuration } from '../../decide/human.ts';
-import { usable } from '../../decide/own-pages.ts';
-import { podName } from '../../decide/pod-name.ts';
-import { taintText } from '../../decide/taints/taint-text.ts';
-import type { AgentEvent, AgentMode, AgentPart, LimitOwner, TimedEvent } from '../../model/agent-event.ts';
+import { usable } from '../../decide/eviction/signals/own-pages.ts';
+import { amountText, valueText } from '../../decide/eviction/signals/usage.ts';
+import { podName } from '../../decide/pods/pod.ts';
+import { taintText } from '../../decide/taints/taint.ts';
+import type {
+  AgentComponent,
+  AgentEvent,
+  AgentMode,
+  LimitOwner,
+  ReportedEvictionMode,
+  TimedEvent,
+} from '../../model/agent-event.ts';
 import type { EvictionCause, EvictionOrder } from '../../model/eviction.ts';
+import { humanDuration } from '../../text/human.ts';
+import { withClauses, withoutFullStop } from '../../text/sentences.ts';
+import { visible } from '../../text/visible.ts';
 import { oomText } from '../oom-text.ts';
-import { visible } from '../visible.ts';
-import { standingText } from './standing-text.ts';
 
 /** Syslog's levels, as far as an agent's lines need them. */
 type LineLevel = 'crit' | 'error' | 'warning' | 'notice' | 'info' | 'debug';
@@ -90,7 +96,7 @@ function startText({ version, pid, host }: EventOf<'start'>, mode: AgentMode): s
 
 function standingLine(event: EventOf<'standing'>): Line {
   const isReal = event.evictions === 'on' && event.taints?.evictions !== 'dry';
-  return { level: isReal ? 'notice' : 'warning', text: standingText(event) };
+  return { level: isReal ? 'notice' : 'warning', text: evictionModeText(event) };
 }
 
 function reloadLine({ ok, changes, error }: EventOf<'reload'>): Line {
@@ -198,14 +204,20 @@ function evictionLine({
     case 'dry-run':
       return { level: 'notice', text: `would evict ${orderText(order)}` };
     case 'still-there':
-      return { level: 'error', text: `${name} is still there: ${unended(outcome.why)} (evictor ${evictor})` };
+      return {
+        level: 'error',
+        text: `${name} is still there: ${withoutFullStop(outcome.why)} (evictor ${evictor})`,
+      };
     case 'unreachable':
       // The outage has its lines as the trouble `evictor`.
-      return { level: 'debug', text: `cannot evict ${name}: ${unended(outcome.why)} (evictor ${evictor})` };
+      return {
+        level: 'debug',
+        text: `cannot evict ${name}: ${withoutFullStop(outcome.why)} (evictor ${evictor})`,
+      };
     case 'refused':
       return {
         level: order.retry?.lastError === outcome.why ? 'debug' : 'error',
-        text: `${name} was not evicted: ${unended(outcome.why)} (evictor ${evictor})`,
+        text: `${name} was not evicted: ${withoutFullStop(outcome.why)} (evictor ${evictor})`,
       };
   }
 }
@@ -269,7 +281,7 @@ function troubleLine({ part, sentence, over }: EventOf<'trouble'>): Line {
 }
 
 /** Without statistics or pods the agent is blind; without its native part or the service manager it only lacks something. */
-const GRAVITY: ReadonlyMap<AgentPart, LineLevel> = new Map([
+const GRAVITY: ReadonlyMap<AgentComponent, LineLevel> = new Map([
   ['blindness', 'crit'],
   ['pods', 'crit'],
   ['statistics', 'crit'],
@@ -284,10 +296,32 @@ const GRAVITY: ReadonlyMap<AgentPart, LineLevel> = new Map([
 ]);
 
 /** How the end of a trouble is put where "works again" would not be true. */
-const RECOVERY: ReadonlyMap<AgentPart, string> = new Map([
+const RECOVERY: ReadonlyMap<AgentComponent, string> = new Map([
   ['blindness', 'no longer blind'],
   ['evictor', 'no eviction is waiting for its peer any more'],
   ['refusals', 'no eviction is being refused any more'],
   ['stop-file', 'the stop file is gone'],
   ['unlisted', 'every pod on the node is in the list'],
 ]);
+
+/** How evictions stand, and those for taints where there are any, as one sentence. */
+export function evictionModeText({ evictions, because, taints }: ReportedEvictionMode): string {
+  const own = `evictions ${partText(evictions, because)}`;
+  if (taints === undefined) return own;
+  const isSame = taints.evictions === evictions && taints.because === because;
+  return isSame
+    ? `${own}; those for taints too`
+    : `${own}; those for taints ${partText(taints.evictions, taints.because)}`;
+}
+
+function partText(evictions: ReportedEvictionMode['evictions'], because: string | undefined): string {
+  const why = because === undefined ? '' : `: ${because}`;
+  switch (evictions) {
+    case 'on':
+      return 'are real';
+    case 'dry':
+      return `stay dry${why}`;
+    case 'off':
+      return `are off${why}`;
+  }
+}

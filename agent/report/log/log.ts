@@ -1,4 +1,8 @@
+import { fstatSync } from 'node:fs';
 import winston from 'winston';
+import type { TimedEvent } from '../../model/agent-event.ts';
+import type { EventSink } from '../../ports.ts';
+import { eventLine } from './event-line.ts';
 
 export interface LogTarget {
   readonly stream: NodeJS.WritableStream;
@@ -50,3 +54,47 @@ const COLOURS: ReadonlyMap<string, number> = new Map([
   ['warning', 33],
   ['notice', 1],
 ]);
+
+/** Where the agent's lines go: what it decides, and what it cannot do. */
+export interface LogSinkTargets {
+  readonly decisions: LogTarget;
+  readonly troubles: LogTarget;
+}
+
+/** Writes one line for each event, none for a tick: a line a second is read by nobody. */
+export function createLogSink(targets: LogSinkTargets): EventSink & { close(): void } {
+  const decisions = createLog(targets.decisions);
+  const troubles = createLog(targets.troubles);
+  return {
+    name: 'log',
+    event: (timed: TimedEvent) => {
+      const { level, line, isTrouble } = eventLine(timed);
+      (isTrouble ? troubles : decisions).log({ level, message: line, wallMs: timed.wallMs });
+    },
+    close: () => {
+      decisions.end();
+      troubles.end();
+    },
+  };
+}
+
+/** The least important of syslog's levels for `log.level` of nodeqos.yaml. */
+export function syslogLevel(level: 'error' | 'warn' | 'info' | 'debug'): string {
+  return level === 'warn' ? 'warning' : level;
+}
+
+/** Whether a descriptor is the journal's own socket (systemd.exec: JOURNAL_STREAM holds its device and inode). */
+export function isJournalStream(
+  env: Readonly<Record<string, string | undefined>>,
+  descriptor: number,
+): boolean {
+  const stream = env['JOURNAL_STREAM'];
+  if (stream === undefined) return false;
+  try {
+    const { dev, ino } = fstatSync(descriptor, { bigint: true });
+    return stream === `${dev}:${ino}`;
+  } catch {
+    // A descriptor that was closed before the process began is nobody's.
+    return false;
+  }
+}

@@ -1,10 +1,10 @@
 import type { TickRecord } from '../../model/tick.ts';
 import type { EventSink } from '../../ports.ts';
+import { EventMetrics } from './event-metrics.ts';
 import type { MetricKinds } from './metric-kinds.ts';
-import { EventMetrics } from './metrics-of-events.ts';
-import { OomMetrics } from './metrics-of-oom-kills.ts';
-import { type ProcessFigures, ProcessMetrics, processFigures } from './metrics-of-process.ts';
-import { TickMetrics } from './metrics-of-ticks.ts';
+import { OomMetrics } from './oom-metrics.ts';
+import { type ProcessFigures, ProcessMetrics, processFigures } from './process-metrics.ts';
+import { TickMetrics } from './tick-metrics.ts';
 
 /** Metrics of the agent, for Prometheus. */
 export interface Metrics extends EventSink {

@@ -1,10 +1,10 @@
 import { amountIn } from '../../../config/numbers/percent.ts';
 import type { NodeCondition } from '../../../config/signal.ts';
-import { isInBytes } from '../../decide/amount-text.ts';
+import { isInBytes, valueText } from '../../decide/eviction/signals/usage.ts';
 import type { ThresholdStatus } from '../../model/eviction.ts';
-import type { MemoryQosFigures, TickRecord } from '../../model/tick.ts';
-import { wallClockMs } from '../answers/wall-clock.ts';
-import { type GaugeValue, ofSignals, ofThresholds, ofTiers, single, type TickGauge } from './tick-gauge.ts';
+import type { SignalReading } from '../../model/node.ts';
+import type { MemoryQosStats, TickRecord, TierStats } from '../../model/tick.ts';
+import { wallClockMs } from '../http/wall-clock.ts';
 
 const CONDITIONS: readonly NodeCondition[] = ['DiskPressure', 'MemoryPressure', 'PIDPressure'];
 
@@ -178,7 +178,7 @@ function thresholdIn({ threshold }: ThresholdStatus, { readings }: TickRecord): 
   return reading && amountIn(value, reading.capacity);
 }
 
-function valueStates(figures: MemoryQosFigures): readonly GaugeValue[] {
+function valueStates(figures: MemoryQosStats): readonly GaugeValue[] {
   const states: readonly (readonly [string, number])[] = [
     ['in_flight', figures.inFlight],
     ['kept', figures.keep],
@@ -187,4 +187,87 @@ function valueStates(figures: MemoryQosFigures): readonly GaugeValue[] {
     ['to_write', figures.write],
   ];
   return states.map(([state, value]) => ({ labels: { state }, value }));
+}
+
+/** One series: its labels in the order of `labelNames`. */
+export interface GaugeValue {
+  readonly labels: Readonly<Record<string, string>>;
+  readonly value: number;
+}
+
+/** A gauge and how it is read off a tick. No value: not known, so no series. */
+export interface TickGauge {
+  readonly name: string;
+  readonly help: string;
+  readonly labelNames: readonly string[];
+  readonly valuesOf: (record: TickRecord) => readonly GaugeValue[];
+}
+
+/** A gauge without labels; undefined: not known. */
+export function single(
+  name: string,
+  help: string,
+  value: (record: TickRecord) => number | bigint | undefined,
+): TickGauge {
+  return { name, help, labelNames: [], valuesOf: (record) => known({}, value(record)) };
+}
+
+/** A gauge with a series for each observed signal that counts bytes, or for each that does not. */
+export function ofSignals(
+  name: string,
+  help: string,
+  { inBytes, value }: { readonly inBytes: boolean; readonly value: (reading: SignalReading) => bigint },
+): TickGauge {
+  return {
+    name,
+    help,
+    labelNames: ['signal'],
+    valuesOf: ({ readings }) =>
+      [...readings]
+        .filter(([signal]) => isInBytes(signal) === inBytes)
+        .toSorted(([a], [b]) => (a < b ? -1 : 1))
+        .flatMap(([signal, reading]) => known({ signal }, value(reading))),
+  };
+}
+
+/** A gauge with a series for each threshold. */
+export function ofThresholds(
+  name: string,
+  help: string,
+  value: (status: ThresholdStatus, record: TickRecord) => number | bigint | undefined,
+): TickGauge {
+  return {
+    name,
+    help,
+    labelNames: ['signal', 'type', 'value'],
+    valuesOf: (record) =>
+      record.decision.thresholds.flatMap((status) =>
+        known(thresholdLabels(status.threshold), value(status, record)),
+      ),
+  };
+}
+
+/** A gauge with a series for each QoS class. */
+export function ofTiers(
+  name: string,
+  help: string,
+  value: (tier: TierStats) => number | bigint | undefined,
+): TickGauge {
+  return {
+    name,
+    help,
+    labelNames: ['qos_class'],
+    valuesOf: ({ tiers }) => tiers.flatMap((tier) => known({ qos_class: tier.qosClass }, value(tier))),
+  };
+}
+
+function known(
+  labels: Readonly<Record<string, string>>,
+  value: number | bigint | undefined,
+): readonly GaugeValue[] {
+  return value === undefined ? [] : [{ labels, value: Number(value) }];
+}
+
+function thresholdLabels({ signal, type, value }: ThresholdStatus['threshold']): Record<string, string> {
+  return { signal, type, value: valueText(signal, value) };
 }

@@ -2,8 +2,8 @@ import type { PlainRecord } from '../../../config/text/plain-value.ts';
 import type { Readings, SignalReading } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod, PodUsage, UsageByUid } from '../../model/pod.ts';
-import { USAGE_NUMBERS } from '../../model/usage-fields.ts';
-import { jsonText } from '../json-text.ts';
+import { USAGE_NUMBERS } from '../../model/pod.ts';
+import { jsonText } from '../../text/json-text.ts';
 import { groupDocuments, podDocument } from './pod-document.ts';
 
 /** A line of a trace, and what the next one has to be compared with. */

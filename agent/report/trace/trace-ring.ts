@@ -10,8 +10,7 @@ import {
   writeSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
-import { makeFolders } from '../../../cgroup/disk/make-folders.ts';
-import { linkFlag } from '../../../cgroup/disk/shared-folder.ts';
+import { linkFlag, makeDirectories } from '../../../cgroup/disk/directories.ts';
 import type { Observation } from '../../model/observation.ts';
 import { type TraceLine, traceLine } from './trace-line.ts';
 
@@ -96,7 +95,7 @@ export class TraceRing {
       // Somebody removed the file: what is written into it is lost.
       this.close();
     }
-    makeFolders(dirname(this.#file), 0o750);
+    makeDirectories(dirname(this.#file), 0o750);
     const flags =
       constants.O_RDWR | constants.O_APPEND | constants.O_CREAT | linkFlag(statSync(dirname(this.#file)));
     const open: OpenTrace = {

@@ -1,29 +1,23 @@
 import { type Parsed, parsed, refused } from '../../../config/result.ts';
-import { GroupTree } from '../../decide/group-tree.ts';
-import { podName } from '../../decide/pod-name.ts';
-import { unresolvedClassRefusal } from '../../decide/priority.ts';
+import { GroupTree } from '../../decide/pods/group-tree.ts';
+import { podName } from '../../decide/pods/pod.ts';
+import { unresolvedClassRefusal } from '../../decide/pods/priority.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
 import type { ClusterSnapshot } from '../../model/cluster.ts';
-import { nodeWarnings } from '../fit/node-warnings.ts';
-import { affinityWarnings, budgetWarnings } from '../fit/selector-warnings.ts';
-import { Budgets } from '../preempt/budgets.ts';
+import { nodeWarnings } from '../fit/node-fit.ts';
+import { affinityWarnings, budgetWarnings } from '../fit/selectors.ts';
 import { plannedVictims } from '../preempt/candidate.ts';
-import { notModelled } from '../preempt/not-modelled.ts';
-import type { PodReference } from '../preempt/pending-pod.ts';
-import type { PreemptionOutcome } from '../preempt/preemption-plan.ts';
-import type { SchedulerRelease } from '../preempt/scheduler-release.ts';
+import { Budgets } from '../preempt/node-victims.ts';
+import { notModelled, type PodReference } from '../preempt/pending-pod.ts';
+import type { PreemptionOutcome, PreemptionPlan, SchedulerRelease } from '../preempt/preemption-plan.ts';
 import { preemptionUnits } from '../preempt/units.ts';
 import { type Attempt, attemptGroup } from './attempt.ts';
+import { infeasibleCandidates, placedCandidates, type Representative } from './candidates.ts';
 import { type ClusterVictims, victimsInCluster } from './cluster-victims.ts';
-import { checkPlacement } from './given-placement.ts';
-import { placedCandidates, refusedCandidates, type Witness } from './group-candidates.ts';
-import { groupNotEligible } from './group-eligibility.ts';
-import { hierarchyOf, isSettled } from './group-hierarchy.ts';
-import type { GroupPreemptionPlan, MemberPlace } from './group-plan.ts';
-import { type GroupScene, sceneOf } from './group-scene.ts';
-import { groupWarnings, unmodelledOfGroups } from './group-warnings.ts';
-import { type GivenPlacement, type PlacedMember, Places } from './places.ts';
-import { groupCalled, tooDeepText, wantedGroup } from './preemptor-group.ts';
+import { type GroupContext, groupContext, groupNotEligible } from './context.ts';
+import { findPreemptorGroup, groupLabel, hasQuorum, hierarchyOf, tooDeepText } from './hierarchy.ts';
+import { ClusterPlacer, checkPlacement, type GivenPlacement, type PlacedMember } from './placement.ts';
+import { groupWarnings, unmodelledOfGroups } from './warnings.ts';
 
 /** How a group is asked about. */
 export interface GroupQuestion {
@@ -47,13 +41,13 @@ export function planGroupPreemption(
   // 1.36 has no composite groups: whatever names one as its parent stands alone there.
   const compositePodGroups = release === '1.36' ? [] : snapshot.compositePodGroups;
   const tree = new GroupTree({ podGroups: snapshot.podGroups, compositePodGroups });
-  const wanted = wantedGroup(snapshot, question.group, tree, release);
+  const wanted = findPreemptorGroup(snapshot, question.group, tree, release);
   if (!wanted.ok) return wanted;
   const top = tree.withAncestors(wanted.value).at(-1) ?? wanted.value;
   const root = hierarchyOf(top, { ...snapshot, compositePodGroups });
   const tooDeep = tooDeepText(root);
   if (tooDeep !== undefined) return refused(tooDeep);
-  const scene = sceneOf(root, { snapshot, tree, release });
+  const scene = groupContext(root, { snapshot, tree, release });
   const { pending } = scene;
   const [refusal] = pending.flatMap((pod) => unresolvedClassRefusal(pod) ?? []);
   if (refusal !== undefined) return refused(refusal);
@@ -86,18 +80,18 @@ function without(outcome: PreemptionOutcome, reason: string): PlanCore {
   };
 }
 
-function toldToAskFor({ root: { group } }: GroupScene): PlanCore {
-  const reason = `it belongs to the ${groupCalled(group)}, which preempts as a whole; ask with --group ${podName(group)}`;
+function toldToAskFor({ root: { group } }: GroupContext): PlanCore {
+  const reason = `it belongs to the ${groupLabel(group)}, which preempts as a whole; ask with --group ${podName(group)}`;
   return without('not-eligible', reason);
 }
 
-function planForRoot(scene: GroupScene, { placement }: GroupQuestion): Parsed<PlanCore> {
+function planForRoot(scene: GroupContext, { placement }: GroupQuestion): Parsed<PlanCore> {
   const { root, pending, gated, loads, snapshot } = scene;
   const [first] = pending;
   if (first === undefined) {
     return gated > 0
       ? parsed(without('not-eligible', 'the scheduling gates of its pods hold them back'))
-      : refused(`no pod of ${groupCalled(root.group)} is pending; name a group that waits for nodes`);
+      : refused(`no pod of ${groupLabel(root.group)} is pending; name a group that waits for nodes`);
   }
   if (placement === undefined) {
     return parsed(planAmong(scene, { pod: first, loads }, undefined));
@@ -106,10 +100,14 @@ function planForRoot(scene: GroupScene, { placement }: GroupQuestion): Parsed<Pl
   return given.ok ? parsed(planAmong(scene, { pod: first, loads }, given.value)) : given;
 }
 
-function planAmong(scene: GroupScene, witness: Witness, given: GivenPlacement | undefined): PlanCore {
+function planAmong(
+  scene: GroupContext,
+  witness: Representative,
+  given: GivenPlacement | undefined,
+): PlanCore {
   const { root, snapshot, tree, priority } = scene;
   const sites = scene.nodes.flatMap(({ occupied, room }) => (room === undefined ? [] : [{ occupied, room }]));
-  const places = new Places(sites, scene.loads, given);
+  const places = new ClusterPlacer(sites, scene.loads, given);
   const assumed = `placement assumed: ${given === undefined ? 'first fit in name order of nodes' : 'as it was given'}`;
   const attempt = attemptGroup(root, places);
   if (attempt.verdict === 'success' && !wantsMore(scene, attempt)) {
@@ -136,8 +134,8 @@ function planAmong(scene: GroupScene, witness: Witness, given: GivenPlacement | 
 
 /** Asked with all lower pods taken away: either the group misses its minimum even so, or it gets no more members than it has. */
 function noCandidate(
-  scene: GroupScene,
-  places: Places,
+  scene: GroupContext,
+  places: ClusterPlacer,
   given: GivenPlacement | undefined,
   assumed: string,
 ): PlanCore {
@@ -148,26 +146,26 @@ function noCandidate(
     shortOf === 'minimum'
       ? 'too few of its members for its minimum would find a place'
       : 'no more of its members would find a place';
-  const witnessOn = (node: string): Witness | undefined => {
+  const witnessOn = (node: string): Representative | undefined => {
     const pod = scene.pending.find((one) => given === undefined || given.get(podName(one)) === node);
     return pod && { pod, loads: scene.loads };
   };
   return {
     ...without('no-candidate', `${who} even without all pods of lower priority; ${assumed}`),
-    candidates: refusedCandidates(scene.nodes, { shortOf, witnessOn }),
+    candidates: infeasibleCandidates(scene.nodes, { shortOf, witnessOn }),
   };
 }
 
 /** A group that had enough members before preempts for those that are left over; one that has just got enough does not. */
-function wantsMore({ root, pending }: GroupScene, { placed }: Attempt): boolean {
-  if (!isSettled(root)) return false;
+function wantsMore({ root, pending }: GroupContext, { placed }: Attempt): boolean {
+  if (!hasQuorum(root)) return false;
   return root.group.policy?.kind === 'gang' ? placed.length < pending.length : placed.length === 0;
 }
 
 function planFor(
-  { nodes, root }: GroupScene,
+  { nodes, root }: GroupContext,
   found: ClusterVictims,
-  witness: Witness,
+  witness: Representative,
   assumed: string,
 ): PlanCore {
   const { victims, violatingPods, placed } = found;
@@ -180,7 +178,7 @@ function planFor(
   return {
     ...without(
       'planned',
-      `room is made for ${members(placed.length)} of ${groupCalled(root.group)}, and ${goes}; ${assumed}`,
+      `room is made for ${members(placed.length)} of ${groupLabel(root.group)}, and ${goes}; ${assumed}`,
     ),
     victims: planned,
     candidates: placedCandidates(nodes, found, witness),
@@ -188,23 +186,44 @@ function planFor(
   };
 }
 
-function enoughText({ pending }: GroupScene, { placed }: Attempt, assumed: string): string {
+function enoughText({ pending }: GroupContext, { placed }: Attempt, assumed: string): string {
   const who = `${placed.length} of ${members(pending.length)} that ${pending.length === 1 ? 'waits' : 'wait'}`;
   return `${who} ${placed.length === 1 ? 'fits' : 'fit'} without preemption, and that is enough; ${assumed}`;
 }
 
-function gatedText({ gated }: GroupScene): string {
+function gatedText({ gated }: GroupContext): string {
   if (gated === 0) return '';
   return gated === 1 ? '; a scheduling gate holds one back' : `; scheduling gates hold ${gated} of them back`;
 }
 
-function placementOf(placed: readonly PlacedMember[]): { readonly placement: readonly MemberPlace[] } {
+function placementOf(placed: readonly PlacedMember[]): { readonly placement: readonly MemberPlacement[] } {
   const placement = placed.map(
-    ({ pod: { namespace, name }, site }): MemberPlace => ({ namespace, name, node: site.occupied.node.name }),
+    ({ pod: { namespace, name }, site }): MemberPlacement => ({
+      namespace,
+      name,
+      node: site.occupied.node.name,
+    }),
   );
   return { placement };
 }
 
 function members(count: number): string {
   return count === 1 ? '1 member' : `${count} members`;
+}
+
+/** Where a member would go. */
+export interface MemberPlacement {
+  readonly namespace: string;
+  readonly name: string;
+  readonly node: string;
+}
+
+/**
+ * What the scheduler would do for a group. Its domain is the cluster: a candidate is a node of which members take a part, with
+ * the victims and the spared pods there; victims on other nodes, of units that go whole, are with their nodes as well.
+ */
+export interface GroupPreemptionPlan extends PreemptionPlan {
+  readonly nominatedNode: null;
+  /** Where the members that look for a node go, in the order in which they are placed; empty where they do not. */
+  readonly placement: readonly MemberPlacement[];
 }

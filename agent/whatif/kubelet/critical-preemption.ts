@@ -1,9 +1,9 @@
-import { isCritical } from '../../decide/critical.ts';
-import { byNumber, byText, type Comparator, orderedBy } from '../../decide/ordered-by.ts';
-import { qosClassInForce } from '../../decide/qos-class.ts';
-import type { Pod, QosClass } from '../../model/pod.ts';
+import { isCritical, isFinished } from '../../decide/pods/pod.ts';
+import { qosClassInForce } from '../../decide/pods/qos-class.ts';
+import type { Pod, QosClass, Resources } from '../../model/pod.ts';
+import { byNumber, byText, type Comparator, orderedBy } from '../../text/ordered-by.ts';
 import { groupedBy } from '../grouped-by.ts';
-import { freedBy, type Shortage } from './shortage.ts';
+import { freedBy, type Shortage, shortages } from './shortage.ts';
 
 /** An amount of a resource that has to be freed; above 0. */
 export interface Requirement {
@@ -149,4 +149,51 @@ function distance(pod: Pod, needed: readonly Requirement[], freed: Freed): numbe
     const part = missing > 0n ? Number(missing) / Number(amount) : 0;
     return sum + part * part;
   }, 0);
+}
+
+/** What the kubelet's own preemption would do for a pod at its admission. */
+export type KubeletPreemption<P extends Pod = Pod> =
+  | { readonly outcome: 'not-needed' }
+  | { readonly outcome: 'not-eligible'; readonly shortages: readonly Shortage[] }
+  | {
+      readonly outcome: 'no-candidate';
+      readonly shortages: readonly Shortage[];
+      /** What would be missing even if all went who may. */
+      readonly unmet: readonly Requirement[];
+    }
+  | {
+      readonly outcome: 'planned';
+      readonly shortages: readonly Shortage[];
+      /** BestEffort first, then Burstable, then Guaranteed, in each as the kubelet chooses them. */
+      readonly victims: readonly P[];
+    };
+
+/**
+ * Whether the kubelet would end others for this pod, and whom. It looks at resources alone: pods on the node that have not
+ * ended hold theirs, terminating ones too; `pods` may hold the pod itself. Only a critical pod ends others.
+ */
+export function kubeletPreemption<P extends Pod>(
+  pod: Pod,
+  pods: readonly P[],
+  allocatable: Resources,
+): KubeletPreemption<P> {
+  const others = pods.filter((other) => !isFinished(other) && !isSamePod(other, pod));
+  const short = shortages(pod, others, allocatable);
+  if (short.length === 0) return { outcome: 'not-needed' };
+  if (!isCritical(pod)) return { outcome: 'not-eligible', shortages: short };
+  const preemption = preemptForCritical(pod, others, requirementsOf(short));
+  return preemption.kind === 'found'
+    ? { outcome: 'planned', shortages: short, victims: preemption.victims }
+    : { outcome: 'no-candidate', shortages: short, unmet: preemption.unmet };
+}
+
+/**
+ * Whether two documents are of one pod: of the same UID, as the kubelet tells pods apart (allocation manager: canAdmitPod), a
+ * mirror being its static pod. A name alone says so only where one of them has no UID yet: a pod that was deleted and made anew
+ * is another one, and the old one still holds its share.
+ */
+export function isSamePod(a: Pod, b: Pod): boolean {
+  return a.cgroupUid === undefined || b.cgroupUid === undefined
+    ? a.namespace === b.namespace && a.name === b.name
+    : a.cgroupUid === b.cgroupUid;
 }

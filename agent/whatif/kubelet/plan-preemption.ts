@@ -1,17 +1,17 @@
 import { type Parsed, parsed, refused } from '../../../config/result.ts';
-import { byNumber, reversed } from '../../decide/ordered-by.ts';
-import { podName } from '../../decide/pod-name.ts';
-import { priorityOf, unresolvedClassRefusal } from '../../decide/priority.ts';
+import { podName } from '../../decide/pods/pod.ts';
+import { priorityOf, unresolvedClassRefusal } from '../../decide/pods/priority.ts';
 import type { ClusterNode, ClusterSnapshot, SchedulingPod } from '../../model/cluster.ts';
-import { amountText } from '../fit/lack-text.ts';
-import { nodeWarnings } from '../fit/node-warnings.ts';
-import { budgetWarnings } from '../fit/selector-warnings.ts';
-import { Budgets } from '../preempt/budgets.ts';
+import { byNumber, reversed } from '../../text/ordered-by.ts';
+import { nodeWarnings } from '../fit/node-fit.ts';
+import { amountText } from '../fit/node-resources.ts';
+import { budgetWarnings } from '../fit/selectors.ts';
 import { feasible, infeasible } from '../preempt/candidate.ts';
+import { Budgets } from '../preempt/node-victims.ts';
 import type { PodReference } from '../preempt/pending-pod.ts';
 import type { PreemptionCandidate, PreemptionOutcome, PreemptionPlan } from '../preempt/preemption-plan.ts';
 import { earliestStart, type PreemptionUnit } from '../preempt/units.ts';
-import { type KubeletPreemption, kubeletPreemption } from './kubelet-plan.ts';
+import { type KubeletPreemption, kubeletPreemption } from './critical-preemption.ts';
 
 /**
  * What the kubelet of a node would do for a pod that is to be let in there: whom it ends where the pod is critical and lacks

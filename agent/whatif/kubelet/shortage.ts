@@ -1,9 +1,8 @@
 import { quantityToInteger, quantityToMilli, ZERO } from '../../../config/numbers/quantity.ts';
-import { asAllocated } from '../../decide/allocated.ts';
-import { rankingRequest } from '../../decide/resources.ts';
+import { asAllocated } from '../../decide/pods/allocated.ts';
+import { rankingRequest } from '../../decide/pods/resources.ts';
 import type { Pod, Resources } from '../../model/pod.ts';
-import { resourcesOf } from '../fit/load.ts';
-import { allocatedRequest, heldAtKubelet } from '../fit/pod-requests.ts';
+import { allocatedRequest, heldAtKubelet, resourcesOf } from '../fit/load.ts';
 
 /** A resource of which a node has too little for a pod: thousandths of cpu, else whole units. */
 export interface Shortage {

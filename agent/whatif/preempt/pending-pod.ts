@@ -1,7 +1,8 @@
 import { type Parsed, parsed, refused } from '../../../config/result.ts';
-import { podName } from '../../decide/pod-name.ts';
-import { unresolvedClassRefusal } from '../../decide/priority.ts';
-import type { ClusterSnapshot, SchedulingPod } from '../../model/cluster.ts';
+import { isFinished, podName } from '../../decide/pods/pod.ts';
+import { unresolvedClassRefusal } from '../../decide/pods/priority.ts';
+import type { ClusterSnapshot, SchedulingPod, UnmodelledUse } from '../../model/cluster.ts';
+import type { NodeFit } from '../fit/node-fit.ts';
 
 /** A pod's namespace and name. */
 export interface PodReference {
@@ -32,3 +33,62 @@ function notPending({ nodeName, phase, terminating }: SchedulingPod): string | u
   if (phase !== undefined && phase !== 'Pending') return `its phase is ${phase}`;
   return terminating ? 'it is being deleted' : undefined;
 }
+
+/** What is known of the node that is being made free for a pod already; absent where the snapshot does not hold it. */
+export interface NominatedNode {
+  readonly fit: NodeFit;
+  /** Its pods of lower effective priority than the pending one. */
+  readonly lower: readonly SchedulingPod[];
+}
+
+/** Why a pod is not let through to preemption before the scheduler tries any; undefined where it may. */
+export function whyNotAttempted(pod: SchedulingPod): string | undefined {
+  if (pod.podGroupName !== undefined) {
+    return `it belongs to the PodGroup ${pod.namespace}/${pod.podGroupName}, which preempts as a whole; ask with --group ${pod.namespace}/${pod.podGroupName}`;
+  }
+  return pod.unmodelledUses.includes('scheduling gates')
+    ? 'its scheduling gates hold it back, and the scheduler does not look at it'
+    : undefined;
+}
+
+/**
+ * Why a pod that fits nowhere may not preempt (scheduler: PodEligibleToPreemptOthers); undefined where it may. While a
+ * pod that was preempted for it is still ending on its nominated node, it waits, unless that node became impossible for
+ * other reasons. A pod that ends for any other reason does not make it wait.
+ */
+export function notEligible(pod: SchedulingPod, nominated: NominatedNode | undefined): string | undefined {
+  if (pod.preemptionPolicy === 'Never') return 'its preemption policy is Never';
+  if (nominated === undefined || nominated.fit.kind === 'unresolvable') return undefined;
+  const ending = nominated.lower.find((one) => one.terminating && one.isPreemptedByScheduler);
+  return ending === undefined
+    ? undefined
+    : `${pod.nominatedNodeName ?? 'its node'} is being made free for it: pod ${podName(ending)} was preempted and is still ending`;
+}
+
+/**
+ * What the pods that look for a place ask for, and what others forbid them, that a plan does not look at. Each once, in the
+ * order of first use by name; `others` are all pods of the snapshot. Scheduling gates are looked at: who has them is not tried.
+ */
+export function notModelled(
+  incoming: readonly SchedulingPod[],
+  others: readonly SchedulingPod[],
+): readonly string[] {
+  const own = ORDER.filter((use) => incoming.some(({ unmodelledUses }) => unmodelledUses.includes(use)));
+  const isForbidden = others.some(
+    (pod) =>
+      pod.unmodelledUses.includes('inter-pod anti-affinity') &&
+      pod.nodeName !== undefined &&
+      !isFinished(pod) &&
+      !incoming.includes(pod),
+  );
+  return [...own, ...(isForbidden ? ['inter-pod anti-affinity of pods that run'] : [])];
+}
+
+const ORDER: readonly UnmodelledUse[] = [
+  'inter-pod affinity',
+  'inter-pod anti-affinity',
+  'topology spread constraints',
+  'volumes',
+  'resource claims',
+  'another scheduler',
+];

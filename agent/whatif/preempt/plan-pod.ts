@@ -1,30 +1,35 @@
 import { type Parsed, parsed } from '../../../config/result.ts';
-import { firstOf } from '../../decide/first-of.ts';
-import { GroupTree } from '../../decide/group-tree.ts';
-import { priorityOf } from '../../decide/priority.ts';
+import { GroupTree } from '../../decide/pods/group-tree.ts';
+import { priorityOf } from '../../decide/pods/priority.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
 import type { ClusterSnapshot, SchedulingPod } from '../../model/cluster.ts';
+import { truncatedList } from '../../text/sentences.ts';
 import { Loads, resourcesOf } from '../fit/load.ts';
-import { type NodeFit, nodeFit } from '../fit/node-fit.ts';
-import type { Lack, NodeRoom } from '../fit/node-room.ts';
-import { nodeWarnings } from '../fit/node-warnings.ts';
-import { type OccupiedNode, occupiedNodes, roomFor } from '../fit/occupied-nodes.ts';
-import { affinityWarnings, budgetWarnings } from '../fit/selector-warnings.ts';
-import { Budgets } from './budgets.ts';
-import { feasible, infeasible } from './candidate.ts';
-import { chooseCandidate } from './choice.ts';
-import { heldBack, notEligible } from './eligibility.ts';
-import { victimsOnNode } from './node-victims.ts';
-import { notModelled } from './not-modelled.ts';
-import { type PodReference, pendingPod } from './pending-pod.ts';
-import type { PreemptionCandidate, PreemptionOutcome, PreemptionPlan } from './preemption-plan.ts';
-import type { SchedulerRelease } from './scheduler-release.ts';
+import {
+  type NodeFit,
+  nodeFit,
+  nodeWarnings,
+  type OccupiedNode,
+  occupiedNodes,
+  resourcesLeftFor,
+} from '../fit/node-fit.ts';
+import type { InsufficientResource, NodeResources } from '../fit/node-resources.ts';
+import { affinityWarnings, budgetWarnings } from '../fit/selectors.ts';
+import { chooseCandidate, feasible, infeasible } from './candidate.ts';
+import { Budgets, victimsOnNode } from './node-victims.ts';
+import { notEligible, notModelled, type PodReference, pendingPod, whyNotAttempted } from './pending-pod.ts';
+import type {
+  PreemptionCandidate,
+  PreemptionOutcome,
+  PreemptionPlan,
+  SchedulerRelease,
+} from './preemption-plan.ts';
 import { type PreemptionUnit, preemptionUnits, priorityFor } from './units.ts';
 
 /** A node as it was found for the pending pod. */
 interface TriedNode {
   readonly occupied: OccupiedNode;
-  readonly room: NodeRoom | undefined;
+  readonly room: NodeResources | undefined;
   readonly fit: NodeFit;
 }
 
@@ -52,11 +57,11 @@ function planFor(pod: SchedulingPod, snapshot: ClusterSnapshot, release: Schedul
       ...budgetWarnings(snapshot.budgets),
     ],
   };
-  const held = heldBack(pod);
+  const held = whyNotAttempted(pod);
   if (held !== undefined) return without('not-eligible', held, base);
   const loads = new Loads(resourcesOf([pod]));
   const tried = occupiedNodes(snapshot).map((occupied): TriedNode => {
-    const room = roomFor([pod], priorityOf(pod), occupied, loads);
+    const room = resourcesLeftFor([pod], priorityOf(pod), occupied, loads);
     return { occupied, room, fit: nodeFit({ pod, load: loads.of(pod) }, occupied.node, room) };
   });
   const fitting = tried.filter(({ fit }) => fit.kind === 'fits');
@@ -100,7 +105,9 @@ function chosenPlan(
   }
   const { chosen, tiedNodes, because } = choice;
   const tie =
-    tiedNodes.length === 0 ? '' : `; ${firstOf(tiedNodes)} are equal, and the scheduler takes any of them`;
+    tiedNodes.length === 0
+      ? ''
+      : `; ${truncatedList(tiedNodes)} are equal, and the scheduler takes any of them`;
   return {
     outcome: 'planned',
     reason: `${chosen.node} is made free: ${because}${tie}`,
@@ -139,7 +146,7 @@ function candidateOf(
 }
 
 /** What the end of all pods of lower priority leaves to be wished for. Ports are taken or free; of all else there is too little. */
-function stillLacking(lacks: readonly Lack[]): string {
+function stillLacking(lacks: readonly InsufficientResource[]): string {
   const ports = lacks.filter(({ kind }) => kind === 'port').length;
   const port = ports === 1 ? 'the port' : 'ports';
   return ports > 0 && ports === lacks.length

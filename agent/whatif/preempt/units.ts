@@ -1,10 +1,10 @@
-import { isFinished } from '../../decide/critical.ts';
-import { type AnyGroup, effectivePriority, type GroupTree } from '../../decide/group-tree.ts';
-import { instantOf } from '../../decide/instant.ts';
-import { byText, orderedBy } from '../../decide/ordered-by.ts';
-import { priorityOf } from '../../decide/priority.ts';
+import { type AnyGroup, effectivePriority, type GroupTree } from '../../decide/pods/group-tree.ts';
+import { isFinished } from '../../decide/pods/pod.ts';
+import { priorityOf } from '../../decide/pods/priority.ts';
 import type { SchedulingPod } from '../../model/cluster.ts';
-import type { SchedulerRelease } from './scheduler-release.ts';
+import { instantOf } from '../../text/instant.ts';
+import { byNumber, byText, type Comparator, orderedBy, reversed, whereFirst } from '../../text/ordered-by.ts';
+import type { SchedulerRelease } from './preemption-plan.ts';
 
 /** What a unit is to the scheduler: at equal priority a group is worth more than a pod, and a composite one more than that. */
 type UnitRank = 1 | 2 | 3;
@@ -92,3 +92,25 @@ export function earliestStart(pods: readonly SchedulingPod[]): Pick<PreemptionUn
 export function priorityFor(pod: SchedulingPod, tree: GroupTree, release: SchedulerRelease): number {
   return release === '1.36' ? priorityOf(pod) : effectivePriority(pod, tree.groupsOf(pod));
 }
+
+/** The earliest start first; what has not started counts as started last. */
+export function byStart<T>(startOf: (thing: T) => bigint | undefined): Comparator<T> {
+  return orderedBy<T>(
+    whereFirst((thing) => startOf(thing) !== undefined),
+    byNumber((thing) => startOf(thing) ?? 0n),
+  );
+}
+
+/**
+ * The most important unit first (scheduler 1.37: MoreImportantVictim): priority, rank, number of pods, earliest start. In
+ * 1.36, where every unit is a pod of rank 1, that is MoreImportantPod. The scheduler leaves equals in any order; here they
+ * go by namespace and name.
+ */
+export const BY_IMPORTANCE: Comparator<PreemptionUnit> = orderedBy<PreemptionUnit>(
+  reversed(byNumber(({ priority }) => priority)),
+  reversed(byNumber(({ rank }) => rank)),
+  reversed(byNumber(({ pods }) => pods.length)),
+  byStart(({ startedAt }) => startedAt),
+  BY_NAME,
+  byText(({ pods }) => pods[0]?.name ?? ''),
+);

@@ -1,11 +1,11 @@
 import { readdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { describe, expect, it } from 'vitest';
-import { fold } from '../../../agent/cli/console/folded-io.ts';
-import type { Io } from '../../../agent/cli/console/io.ts';
+import { fold } from '../../../agent/cli/console/wrap.ts';
 import { demoCommand } from '../../../agent/cli/demo.ts';
 import { runProgram } from '../../../agent/cli/program.ts';
-import { RecordingIo } from '../../fakes/recording-io.ts';
+import type { Io } from '../../../agent/io.ts';
+import { RecordingIo } from '../../fakes/program/recording-io.ts';
 
 const nothing = {} as never;
 

@@ -2,8 +2,8 @@ import { mkdirSync, rmSync, symlinkSync, truncateSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { runProgram } from '../../../agent/cli/program.ts';
-import { FixtureNode } from '../../fakes/fixture-node.ts';
-import { RecordingIo } from '../../fakes/recording-io.ts';
+import { FixtureNode } from '../../fakes/node/fixture-node.ts';
+import { RecordingIo } from '../../fakes/program/recording-io.ts';
 
 const node = new FixtureNode();
 afterAll(() => {

@@ -3,12 +3,12 @@ import { closeSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { hostProcesses } from '../../../agent/act/evict/host-processes.ts';
+import { hostProcesses } from '../../../agent/act/eviction/processes.ts';
 import { loadNative } from '../../../agent/native/load-native.ts';
 import { type ArmedTrigger, isNative, type Native } from '../../../agent/native/native.ts';
 import { unixSocketAddress } from '../../../agent/native/socket-address.ts';
-import { DatagramReceiver } from '../../fakes/datagram-receiver.ts';
-import { RealCgroups, usableMount } from '../../fakes/real-cgroups.ts';
+import { RealCgroups, usableMount } from '../../fakes/kernel/real-cgroups.ts';
+import { DatagramReceiver } from '../../fakes/systemd/datagram-receiver.ts';
 
 const PRESSURE = '/proc/pressure/cpu';
 /** A window that no privilege is needed for. */

@@ -1,26 +1,26 @@
 import { describe, expect, it } from 'vitest';
 import { EXIT, Failure } from '../../../agent/exit.ts';
-import type { PodsRead } from '../../../agent/model/pods-read.ts';
+import type { PodSnapshot } from '../../../agent/model/pod.ts';
 import { type AutoSource, autoPods } from '../../../agent/peers/auto-pods.ts';
 import type { FeedNews } from '../../../agent/ports.ts';
-import { FakeClock } from '../../fakes/fake-clock.ts';
-import { podOf } from '../../fakes/pods.ts';
+import { FakeClock } from '../../fakes/clocks/fake-clock.ts';
+import { podOf } from '../../fakes/cluster/pods.ts';
 
 const NONE = new AbortController().signal;
 
 /** A source whose answer the test sets: a list, a sentence of a lack, or undefined for what is not there; a slow one never answers. */
 class SaidSource implements AutoSource {
   readonly name: string;
-  answer: PodsRead | string | undefined;
+  answer: PodSnapshot | string | undefined;
   isSlow = false;
   asked = 0;
 
-  constructor(name: string, answer: PodsRead | string | undefined) {
+  constructor(name: string, answer: PodSnapshot | string | undefined) {
     this.name = name;
     this.answer = answer;
   }
 
-  async list(): Promise<PodsRead | undefined> {
+  async list(): Promise<PodSnapshot | undefined> {
     this.asked += 1;
     if (this.isSlow) return await new Promise(() => undefined);
     if (typeof this.answer === 'string') throw new Failure(EXIT.unavailable, this.answer);
@@ -28,7 +28,7 @@ class SaidSource implements AutoSource {
   }
 }
 
-function read(...names: readonly string[]): PodsRead {
+function read(...names: readonly string[]): PodSnapshot {
   return { pods: names.map((name) => podOf({ name })), warnings: [] };
 }
 

@@ -6,7 +6,7 @@ import { loadNative } from '../../../agent/native/load-native.ts';
 import type { Native, NativeResult } from '../../../agent/native/native.ts';
 import type { ServiceManager } from '../../../agent/ports.ts';
 import { serviceManager } from '../../../agent/report/sd-notify.ts';
-import { DatagramReceiver } from '../../fakes/datagram-receiver.ts';
+import { DatagramReceiver } from '../../fakes/systemd/datagram-receiver.ts';
 
 const SOCKET = '/run/systemd/notify';
 const LACK = { lack: 'the library koffi is not installed beside nodeqos' };

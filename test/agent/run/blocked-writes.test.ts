@@ -1,29 +1,29 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { createCgroupEvictor } from '../../../agent/act/evict/evict-cgroup.ts';
-import { PendingFile } from '../../../agent/act/evict/pending-file.ts';
+import { createCgroupEvictor } from '../../../agent/act/eviction/evict-cgroup.ts';
+import { PendingFile } from '../../../agent/act/eviction/pending-file.ts';
 import type { AgentEvent } from '../../../agent/model/agent-event.ts';
 import type { TickRecord } from '../../../agent/model/tick.ts';
-import { observeMachine } from '../../../agent/observe/machine.ts';
-import { nodeEyes } from '../../../agent/observe/node-eyes.ts';
-import { PodList } from '../../../agent/observe/pods/pod-list.ts';
-import { readPods } from '../../../agent/observe/pods/pod-source.ts';
-import { openRoot } from '../../../agent/observe/root.ts';
-import { systemClock } from '../../../agent/observe/system-clock.ts';
+import { observeMachine } from '../../../agent/observe/node/machine.ts';
+import { nodeReader } from '../../../agent/observe/node/node-reader.ts';
+import { openRoot } from '../../../agent/observe/node/root.ts';
+import { systemClock } from '../../../agent/observe/node/system-clock.ts';
+import { PodFileCache } from '../../../agent/observe/pods/pod-cache.ts';
+import { readPods } from '../../../agent/observe/pods/pod-files.ts';
 import { Agent } from '../../../agent/run/agent.ts';
-import { Announcer } from '../../../agent/run/announcer.ts';
-import { EvictionTurn } from '../../../agent/run/eviction-turn.ts';
-import { MemoryQosLoop } from '../../../agent/run/memory-qos-loop.ts';
-import { limitFiles } from '../../../cgroup/disk/cgroup-writer.ts';
+import { EventReporter } from '../../../agent/run/event-reporter.ts';
+import { EvictionStep } from '../../../agent/run/eviction/step.ts';
+import { MemoryQosReconciler } from '../../../agent/run/memory-qos/reconciler.ts';
 import { controlFiles } from '../../../cgroup/disk/control-files.ts';
 import { openJournalFile } from '../../../cgroup/disk/journal-file.ts';
+import { limitFiles } from '../../../cgroup/disk/limit-files.ts';
 import { closeMount, type Mount, openMount } from '../../../cgroup/disk/mount.ts';
 import { SYSTEM_CALLS } from '../../../cgroup/disk/system-calls.ts';
-import { cgroupLayout } from '../../../cgroup/paths.ts';
-import type { DesiredValue } from '../../../cgroup/qos-pod.ts';
-import { hard, policyOf } from '../../fakes/eviction.ts';
-import { BOOT_ID, LivingNode, type LivingPod } from '../../fakes/living-node.ts';
-import { SimRandom } from '../../fakes/sim-random.ts';
+import type { DesiredValue } from '../../../cgroup/memory-qos/model.ts';
+import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { hard, policyOf } from '../../fakes/eviction/eviction.ts';
+import { BOOT_ID, LivingNode, type LivingPod } from '../../fakes/node/living-node.ts';
+import { SimRandom } from '../../fakes/simulation/sim-random.ts';
 
 /** How long the kernel reclaims inside a write of memory.high. */
 const BLOCKS_MS = 3000;
@@ -80,10 +80,10 @@ async function slowAgent(limits: SlowLimits, events: AgentEvent[]): Promise<Agen
     name: 'test',
     event: ({ event }: { readonly event: AgentEvent }) => void events.push(event),
   };
-  const announcer = new Announcer([sink], clock, 'enforce');
+  const announcer = new EventReporter([sink], clock, 'enforce');
   const signal = new AbortController().signal;
   const pending = new PendingFile(node.state, BOOT_ID);
-  const evictions = new EvictionTurn({
+  const evictions = new EvictionStep({
     clock,
     announcer,
     pending,
@@ -94,7 +94,7 @@ async function slowAgent(limits: SlowLimits, events: AgentEvent[]): Promise<Agen
   const opening = openJournalFile(node.state, BOOT_ID, (cgroup) => root.cgroups.inodeOf(cgroup));
   if (opening.kind !== 'open') throw new Error(opening.message);
   const writable = { files: limitFiles(limits.mount()), journal: opening.journal };
-  const memoryQos = new MemoryQosLoop(
+  const memoryQos = new MemoryQosReconciler(
     { tree: root.cgroups, limits: () => writable, announcer },
     {
       mode: 'enforce',
@@ -105,11 +105,11 @@ async function slowAgent(limits: SlowLimits, events: AgentEvent[]): Promise<Agen
     },
   );
   const { pods } = readPods(node.path('pods.json'));
-  const eyes = nodeEyes({
+  const eyes = nodeReader({
     root,
     layout: cgroupLayout('cgroupfs', '/'),
     machine: observeMachine(root),
-    pods: new PodList({ paths: [], read: () => pods }),
+    pods: new PodFileCache({ paths: [], read: () => pods }),
   });
   const evictor = createCgroupEvictor({ control: controlFiles(opened()), processes: undefined, clock });
   return new Agent(

@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { createCgroupEvictor } from '../../../agent/act/evict/evict-cgroup.ts';
-import type { Evictor, NodeEyes } from '../../../agent/ports.ts';
+import { createCgroupEvictor } from '../../../agent/act/eviction/evict-cgroup.ts';
+import type { Evictor, NodeReader } from '../../../agent/ports.ts';
 import { auditRecord } from '../../../agent/report/audit/audit-record.ts';
 import { eventLine } from '../../../agent/report/log/event-line.ts';
-import { Announcer } from '../../../agent/run/announcer.ts';
-import { EvictionTurn } from '../../../agent/run/eviction-turn.ts';
+import { EventReporter } from '../../../agent/run/event-reporter.ts';
+import { EvictionStep } from '../../../agent/run/eviction/step.ts';
 import type { Threshold } from '../../../config/signal.ts';
-import { hard, policyOf, readingsOf, soft } from '../../fakes/eviction.ts';
-import { FakeClock } from '../../fakes/fake-clock.ts';
-import { FakeKernel } from '../../fakes/fake-kernel.ts';
-import { MI, used } from '../../fakes/ranking.ts';
+import { FakeClock } from '../../fakes/clocks/fake-clock.ts';
+import { hard, policyOf, readingsOf, soft } from '../../fakes/eviction/eviction.ts';
+import { MI, used } from '../../fakes/eviction/ranking.ts';
+import { FakeKernel } from '../../fakes/kernel/fake-kernel.ts';
 
 const UID = '6a4f2e3b-1c9d-4a5e-8f7b-2d3e4f5a6b7c';
 const CGROUP = `kubepods/besteffort/pod${UID}`;
@@ -26,11 +26,11 @@ interface Leak {
 }
 
 /** A node with one pod that ignores SIGTERM. */
-function leakingNode({ availableMib, ownMib = 0 }: Leak): { kernel: FakeKernel; eyes: NodeEyes } {
+function leakingNode({ availableMib, ownMib = 0 }: Leak): { kernel: FakeKernel; eyes: NodeReader } {
   const kernel = new FakeKernel();
   const inode = kernel.cgroup(CGROUP, { pid: 20 });
   const isRunning = (): boolean => timeOf(kernel, 'kill') === undefined;
-  const eyes: NodeEyes = {
+  const eyes: NodeReader = {
     signals: (ms) => {
       const available = BigInt(Math.round(isRunning() ? availableMib(ms) : 5000)) * MI;
       const reading = { available, ownProtectedBytes: BigInt(ownMib) * MI };
@@ -58,7 +58,7 @@ async function run(leak: Leak) {
   const records: object[] = [];
   const lines: string[] = [];
   const traced: { ofMs: number; writtenMs: number }[] = [];
-  const announcer = new Announcer(
+  const announcer = new EventReporter(
     [
       {
         name: 'audit',
@@ -72,7 +72,7 @@ async function run(leak: Leak) {
     clock,
     'enforce',
   );
-  const evictions = new EvictionTurn({
+  const evictions = new EvictionStep({
     clock,
     announcer,
     signal,

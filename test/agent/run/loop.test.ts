@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
 import type { TickRecord } from '../../../agent/model/tick.ts';
-import type { AgentSetup } from '../../../agent/run/agent.ts';
+import type { ActiveConfiguration } from '../../../agent/run/agent.ts';
 import { runLoop } from '../../../agent/run/loop.ts';
 import { Wakeup } from '../../../agent/run/wakeup.ts';
-import { FakeClock, settled } from '../../fakes/fake-clock.ts';
-import { RecordingManager } from '../../fakes/recording-manager.ts';
-import { tickRecord } from '../../fakes/tick-records.ts';
+import { FakeClock, settled } from '../../fakes/clocks/fake-clock.ts';
+import { tickRecord } from '../../fakes/program/tick-records.ts';
+import { RecordingManager } from '../../fakes/systemd/recording-manager.ts';
 
 class Scene {
   readonly clock = new FakeClock();
@@ -25,7 +25,7 @@ class Scene {
     this.manager = new RecordingManager(watchdogMs);
     this.done = runLoop({
       agent: {
-        setup: { pace: { intervalMs: 1000, minIntervalMs: 100 } } as AgentSetup,
+        setup: { pace: { intervalMs: 1000, minIntervalMs: 100 } } as ActiveConfiguration,
         tick: async () => {
           const atMs = this.clock.nowMs();
           this.ticksAtMs.push(atMs);

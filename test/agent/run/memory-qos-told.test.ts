@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { AgentEvent } from '../../../agent/model/agent-event.ts';
-import { MemoryQosScene, UNTOUCHED, want } from '../../fakes/memory-qos-scene.ts';
+import { MemoryQosHarness, UNTOUCHED, want } from '../../fakes/memory-qos/harness.ts';
 
-let scene = new MemoryQosScene();
+let scene = new MemoryQosHarness();
 beforeEach(() => {
-  scene = new MemoryQosScene().with('pods', 7n, UNTOUCHED);
+  scene = new MemoryQosHarness().with('pods', 7n, UNTOUCHED);
 });
 
 describe('whose value it is', () => {

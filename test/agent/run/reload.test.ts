@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import type { AgentSetup } from '../../../agent/run/agent.ts';
-import { Announcer } from '../../../agent/run/announcer.ts';
+import type { ActiveConfiguration } from '../../../agent/run/agent.ts';
+import { EventReporter } from '../../../agent/run/event-reporter.ts';
 import { type Loading, Reload } from '../../../agent/run/reload.ts';
-import { FakeClock } from '../../fakes/fake-clock.ts';
-import { RecordingManager } from '../../fakes/recording-manager.ts';
+import { FakeClock } from '../../fakes/clocks/fake-clock.ts';
+import { RecordingManager } from '../../fakes/systemd/recording-manager.ts';
 
 function reloading(...answers: readonly Loading[]) {
   const clock = new FakeClock(1000);
@@ -18,7 +18,7 @@ function reloading(...answers: readonly Loading[]) {
   const manager = new RecordingManager();
   let reads = 0;
   const agent = {
-    use: (setup: AgentSetup) => {
+    use: (setup: ActiveConfiguration) => {
       used.push(setup.mode);
     },
   };
@@ -27,7 +27,7 @@ function reloading(...answers: readonly Loading[]) {
     reads += 1;
     return answer === undefined ? Promise.reject(new Error('read too often')) : Promise.resolve(answer);
   };
-  const announcer = new Announcer([sink], clock, 'dry-run');
+  const announcer = new EventReporter([sink], clock, 'dry-run');
   const reload = new Reload({ agent, announcer, manager, clock, load }, { mode: 'dry-run', a: 1 });
   return { reload, events, used, manager, clock, reads: () => reads };
 }
@@ -37,7 +37,7 @@ function good(
   mode: 'dry-run' | 'enforce' = 'dry-run',
   later: readonly string[] = [],
 ): Loading {
-  return { kind: 'loaded', loaded: { setup: { mode } as AgentSetup, settings, later } };
+  return { kind: 'loaded', loaded: { setup: { mode } as ActiveConfiguration, settings, later } };
 }
 
 it('does nothing unless it was asked to', async () => {

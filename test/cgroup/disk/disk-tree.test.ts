@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
-import { subtree } from '../../../cgroup/file-tree.ts';
+import { subtree } from '../../../cgroup/tree/file-tree.ts';
 
 let folder = '';
 

@@ -27,7 +27,7 @@ import {
   printJournal,
   printRecords,
   recordWrites,
-} from '../../../cgroup/journal.ts';
+} from '../../../cgroup/write/journal.ts';
 
 let top: string;
 let state: string;

@@ -1,12 +1,12 @@
 // A process of its own that takes the lock again and again, notes when it is in and out, and leaves it behind by dying at times.
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
-import { takeLock } from '../../../cgroup/disk/lock-file.ts';
-import { lockPath } from '../../../cgroup/disk/lock-holder.ts';
+import { acquireLock } from '../../../cgroup/disk/lock-file.ts';
+import { lockPath } from '../../../cgroup/disk/lock-owner.ts';
 
 const [, , state = '', log = ''] = process.argv;
 
 for (let round = 0; round < 60; round += 1) {
-  const lock = takeLock(state, 'contend', Date.now());
+  const lock = acquireLock(state, 'contend', Date.now());
   if (lock.kind === 'held') {
     appendFileSync(log, `in ${process.pid} ${round}\n`);
     appendFileSync(log, `out ${process.pid} ${round}\n`);

@@ -5,9 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type Lock, takeLock } from '../../../cgroup/disk/lock-file.ts';
-import { lockHolder, lockPath } from '../../../cgroup/disk/lock-holder.ts';
-import { ownIdentity } from '../../../cgroup/disk/process-identity.ts';
+import { acquireLock, type Lock } from '../../../cgroup/disk/lock-file.ts';
+import { lockPath, ownIdentity, readLockStatus } from '../../../cgroup/disk/lock-owner.ts';
 
 const NOW = Date.UTC(2026, 0, 2, 3, 4, 5);
 const SINCE = '2026-01-02T03:04:05.000Z';
@@ -52,18 +51,18 @@ function holder(): Record<string, unknown> {
 
 describe('the lock', () => {
   it('is ours until somebody removes the folder, or takes what is then free', () => {
-    const lock = held(takeLock(state, 'run', NOW));
+    const lock = held(acquireLock(state, 'run', NOW));
     expect(lock.isOurs()).toBe(true);
     rmSync(state, { recursive: true });
     expect(lock.isOurs()).toBe(false);
-    const other = held(takeLock(state, 'run', NOW));
+    const other = held(acquireLock(state, 'run', NOW));
     expect([lock.isOurs(), other.isOurs()]).toEqual([false, true]);
     lock.release();
     expect(other.isOurs()).toBe(true);
   });
 
   it('is a file that names its holder, and is gone after the release', () => {
-    const lock = held(takeLock(state, 'apply', NOW));
+    const lock = held(acquireLock(state, 'apply', NOW));
     expect(holder()).toEqual({
       ...ownIdentity(),
       command: 'apply',
@@ -74,12 +73,12 @@ describe('the lock', () => {
     expect(readdirSync(state)).toEqual(['lock']);
     lock.release();
     expect(readdirSync(state)).toEqual([]);
-    held(takeLock(state, 'reset', NOW)).release();
+    held(acquireLock(state, 'reset', NOW)).release();
   });
 
   it('keeps a second one out, with a sentence that names the holder', () => {
-    held(takeLock(state, 'apply', NOW));
-    expect(takeLock(state, 'reset', NOW + 1)).toEqual({
+    held(acquireLock(state, 'apply', NOW));
+    expect(acquireLock(state, 'reset', NOW + 1)).toEqual({
       kind: 'busy',
       message: `${lockPath(state)}: nodeqos apply (PID ${process.pid}) has written here since ${SINCE}; only one may write, try again when it has ended`,
     });
@@ -89,25 +88,25 @@ describe('the lock', () => {
 
   it('is taken over from a process that is gone', async () => {
     lockedBy({ pid: await deadPid(), startTime: '1' });
-    held(takeLock(state, 'apply', NOW));
+    held(acquireLock(state, 'apply', NOW));
     expect(holder()['pid']).toBe(process.pid);
     expect(readdirSync(state)).toEqual(['lock']);
   });
 
   it('is taken over where the PID is by now of a process that started at another time', () => {
     lockedBy({ startTime: `${ownIdentity().startTime}1` });
-    held(takeLock(state, 'apply', NOW));
+    held(acquireLock(state, 'apply', NOW));
     expect(holder()['token']).not.toBe('other');
   });
 
   it('is taken over after a boot', () => {
     lockedBy({ bootId: 'earlier' });
-    held(takeLock(state, 'apply', NOW));
+    held(acquireLock(state, 'apply', NOW));
   });
 
   it('is not taken over from a process of a PID namespace that is not seen from here', () => {
     lockedBy({ pidNamespace: 'pid:[1]', pid: 7 });
-    expect(takeLock(state, 'apply', NOW)).toEqual({
+    expect(acquireLock(state, 'apply', NOW)).toEqual({
       kind: 'busy',
       message: `${lockPath(state)}: nodeqos run (PID 7) has written here since ${SINCE}, in a PID namespace that is not seen from here; remove ${lockPath(state)} if it is gone; only one may write, try again when it has ended`,
     });
@@ -120,10 +119,10 @@ describe('the lock', () => {
     const stat = readFileSync(`/proc/${child.pid ?? 0}/stat`, 'utf8');
     const startTime = stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19];
     lockedBy({ pid: child.pid, startTime });
-    expect(takeLock(state, 'apply', NOW)).toMatchObject({ kind: 'busy' });
+    expect(acquireLock(state, 'apply', NOW)).toMatchObject({ kind: 'busy' });
     child.kill('SIGKILL');
     await once(child, 'exit');
-    held(takeLock(state, 'apply', NOW));
+    held(acquireLock(state, 'apply', NOW));
   });
 
   it('is taken over from a process that is dead and only waited for', async () => {
@@ -142,7 +141,7 @@ describe('the lock', () => {
       .slice(stat().lastIndexOf(')') + 2)
       .split(' ')[19];
     lockedBy({ pid, startTime });
-    held(takeLock(state, 'apply', NOW));
+    held(acquireLock(state, 'apply', NOW));
   });
 
   it.each(['', 'junk', '{}', 'null', '{"pid":0}', '{"pid":"1"}', '{"pid":1.5}'])(
@@ -150,7 +149,7 @@ describe('the lock', () => {
     (text) => {
       mkdirSync(state);
       writeFileSync(lockPath(state), text);
-      expect(takeLock(state, 'apply', NOW)).toEqual({
+      expect(acquireLock(state, 'apply', NOW)).toEqual({
         kind: 'busy',
         message: `${lockPath(state)}: this lock cannot be read; remove it if no nodeqos runs`,
       });
@@ -158,7 +157,7 @@ describe('the lock', () => {
   );
 
   it('leaves the lock of another one alone at the release', () => {
-    const lock = held(takeLock(state, 'apply', NOW));
+    const lock = held(acquireLock(state, 'apply', NOW));
     lockedBy({});
     lock.release();
     expect(holder()['token']).toBe('other');
@@ -169,7 +168,7 @@ describe('the lock', () => {
 
   it('says why it could not be taken', () => {
     writeFileSync(state, '');
-    expect(takeLock(state, 'apply', NOW)).toEqual({
+    expect(acquireLock(state, 'apply', NOW)).toEqual({
       kind: 'failed',
       code: 'EEXIST',
       message: `${state}: something else is in its place; move it away`,
@@ -182,7 +181,7 @@ describe('taking over', () => {
     lockedBy({ pid: await deadPid(), startTime: '1' });
     const taker = { ...ownIdentity(), command: 'reset', since: SINCE, token: 'taker' };
     writeFileSync(`${lockPath(state)}.takeover`, JSON.stringify(taker));
-    expect(takeLock(state, 'apply', NOW)).toEqual({
+    expect(acquireLock(state, 'apply', NOW)).toEqual({
       kind: 'busy',
       message: `${lockPath(state)}.takeover: nodeqos reset (PID ${process.pid}) has written here since ${SINCE}; only one may write, try again when it has ended`,
     });
@@ -194,7 +193,7 @@ describe('taking over', () => {
     lockedBy({ pid, startTime: '1' });
     const taker = { ...ownIdentity(), pid, startTime: '1', command: 'reset', since: SINCE, token: 'taker' };
     writeFileSync(`${lockPath(state)}.takeover`, JSON.stringify(taker));
-    held(takeLock(state, 'apply', NOW));
+    held(acquireLock(state, 'apply', NOW));
     expect(holder()['pid']).toBe(process.pid);
     expect(readdirSync(state)).toEqual(['lock']);
   });
@@ -213,7 +212,7 @@ describe('taking over', () => {
       'journal.jsonl': dead,
     };
     for (const [name, text] of Object.entries(files)) writeFileSync(join(state, name), text);
-    const lock = held(takeLock(state, 'apply', NOW));
+    const lock = held(acquireLock(state, 'apply', NOW));
     const left = ['journal.jsonl', 'lock', `lock.${id}2`, `lock.${id}3`, 'lock.old'];
     expect(readdirSync(state).toSorted()).toEqual(left);
     lock.release();
@@ -229,7 +228,7 @@ describe('taking over', () => {
         JSON.stringify({ ...ownIdentity(), pid, startTime: '1', command: 'c', since: SINCE, token: 't' }),
       );
     }
-    expect(takeLock(state, 'apply', NOW)).toMatchObject({ kind: 'busy' });
+    expect(acquireLock(state, 'apply', NOW)).toMatchObject({ kind: 'busy' });
   });
 
   it('lets one of many processes in, never two at a time', async () => {
@@ -264,25 +263,25 @@ describe('taking over', () => {
 
 describe('looking who holds a lock', () => {
   it('names the holder and takes nothing', () => {
-    const lock = held(takeLock(state, 'run', NOW));
-    expect(lockHolder(state)).toEqual({ kind: 'held', pid: process.pid, command: 'run', since: SINCE });
+    const lock = held(acquireLock(state, 'run', NOW));
+    expect(readLockStatus(state)).toEqual({ kind: 'held', pid: process.pid, command: 'run', since: SINCE });
     lock.release();
-    expect(lockHolder(state)).toEqual({ kind: 'free' });
+    expect(readLockStatus(state)).toEqual({ kind: 'free' });
   });
   it('takes one whose holder is gone for free', () => {
     lockedBy({ startTime: '1' });
-    expect(lockHolder(state)).toEqual({ kind: 'free' });
+    expect(readLockStatus(state)).toEqual({ kind: 'free' });
   });
   it('counts a holder that cannot be seen from here', () => {
     lockedBy({ pid: 7, pidNamespace: 'pid:[1]' });
-    expect(lockHolder(state)).toEqual({ kind: 'held', pid: 7, command: 'run', since: SINCE });
+    expect(readLockStatus(state)).toEqual({ kind: 'held', pid: 7, command: 'run', since: SINCE });
   });
   it('knows nothing of one that cannot be read', () => {
     mkdirSync(state);
     writeFileSync(lockPath(state), 'torn');
-    expect(lockHolder(state)).toEqual({ kind: 'unknown' });
+    expect(readLockStatus(state)).toEqual({ kind: 'unknown' });
     rmSync(lockPath(state));
     mkdirSync(lockPath(state));
-    expect(lockHolder(state)).toEqual({ kind: 'unknown' });
+    expect(readLockStatus(state)).toEqual({ kind: 'unknown' });
   });
 });

@@ -1,13 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import { allocatableCopies, sortThresholds } from '../../../config/eviction/threshold-order.ts';
 import {
+  allocatableCopies,
   readThresholds,
+  sortThresholds,
   type ThresholdMaps,
   type ThresholdReading,
 } from '../../../config/eviction/thresholds.ts';
 import type { Amount, Threshold } from '../../../config/signal.ts';
-import { formatPath } from '../../../config/text/place.ts';
 import type { PlainValue } from '../../../config/text/plain-value.ts';
+import { formatPath } from '../../../config/text/position.ts';
 
 const PATHS = { hard: ['hard'], soft: ['soft'], softGracePeriod: ['grace'], minimumReclaim: ['reclaim'] };
 const SIGNALS =

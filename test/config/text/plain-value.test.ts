@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { mergePatch } from '../../../config/merge-patch.ts';
-import { formatPath, isDeeperThan, placeAt } from '../../../config/text/place.ts';
+import { mergePatch } from '../../../config/source.ts';
 import {
   asBoolean,
   asInteger,
@@ -11,6 +10,7 @@ import {
   typeName,
   valueAt,
 } from '../../../config/text/plain-value.ts';
+import { formatPath, isDeeperThan, positionAt } from '../../../config/text/position.ts';
 
 const VALUES: readonly PlainValue[] = [null, true, 1, 1.5, 2n, 'x', [1], { a: 1 }];
 
@@ -70,9 +70,9 @@ describe('plain values', () => {
 
 describe('places and paths', () => {
   it('count from 1', () => {
-    expect(placeAt('ab\ncd', 0)).toEqual({ line: 1, column: 1 });
-    expect(placeAt('ab\ncd', 2)).toEqual({ line: 1, column: 3 });
-    expect(placeAt('ab\ncd', 4)).toEqual({ line: 2, column: 2 });
+    expect(positionAt('ab\ncd', 0)).toEqual({ line: 1, column: 1 });
+    expect(positionAt('ab\ncd', 2)).toEqual({ line: 1, column: 3 });
+    expect(positionAt('ab\ncd', 4)).toEqual({ line: 2, column: 2 });
   });
 
   it('are written as people write them', () => {

@@ -3,7 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { CertificateAuthority, type KeyPair } from '../certificates.ts';
+import { CertificateAuthority, type KeyPair } from '../peers/certificates.ts';
 import {
   type ApiCall,
   type LoggedRequest,

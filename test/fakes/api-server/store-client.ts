@@ -8,7 +8,7 @@ import type {
 } from '../../../agent/peers/api/api-client.ts';
 import type { Clock } from '../../../agent/ports.ts';
 import type { PlainValue } from '../../../config/text/plain-value.ts';
-import type { SimRandom } from '../sim-random.ts';
+import type { SimRandom } from '../simulation/sim-random.ts';
 import { type StatusAnswer, statusObject } from './calls.ts';
 import type { ObjectStore, StoreChange } from './object-store.ts';
 import { type ApiObject, objectKey } from './objects.ts';

@@ -1,22 +1,22 @@
-import { AGENT_CASES } from './agent-cases.ts';
-import { ANSWER_CASES } from './answer-cases.ts';
-import { APPLY_CASES } from './apply-cases.ts';
-import { DOCTOR_CASES } from './doctor-cases.ts';
-import { DISTURBED_EVICTION_CASES, EVICTION_CASES } from './eviction-cases.ts';
-import { FAKE_TREE_CASES } from './fake-tree-cases.ts';
-import { LAYOUT_CASES } from './layout-cases.ts';
-import { LIMIT_FILE_CASES } from './limit-file-cases.ts';
-import { MEMORY_QOS_CASES } from './memory-qos-cases.ts';
-import { NEGATIVE_CASES } from './negative-cases.ts';
-import { OOM_CASES } from './oom-cases.ts';
-import { PRESSURE_CASES } from './pressure-cases.ts';
-import { PROMISE_CASES } from './promise-cases.ts';
-import { PROMISE_EVICTION_CASES } from './promise-eviction-cases.ts';
-import { PROTECTION_CASES } from './protection-cases.ts';
+import { AGENT_CASES } from './cases/agent.ts';
+import { ANSWER_CASES } from './cases/answer.ts';
+import { APPLY_CASES } from './cases/apply.ts';
+import { DOCTOR_CASES } from './cases/doctor.ts';
+import { DISTURBED_EVICTION_CASES, EVICTION_CASES } from './cases/eviction.ts';
+import { FAKE_TREE_CASES } from './cases/fake-tree.ts';
+import { LAYOUT_CASES } from './cases/layout.ts';
+import { LIMIT_FILE_CASES } from './cases/limit-file.ts';
+import { MEMORY_QOS_CASES } from './cases/memory-qos.ts';
+import { NEGATIVE_CASES } from './cases/negative.ts';
+import { OOM_CASES } from './cases/oom.ts';
+import { PRESSURE_CASES } from './cases/pressure.ts';
+import { PROMISE_CASES } from './cases/promise.ts';
+import { PROMISE_EVICTION_CASES } from './cases/promise-eviction.ts';
+import { PROTECTION_CASES } from './cases/protection.ts';
+import { SECOND_LOOK_CASES } from './cases/recheck.ts';
+import { TREE_CASES } from './cases/tree.ts';
+import { WRITE_ORDER_CASES } from './cases/write-order.ts';
 import type { KernelCase } from './result.ts';
-import { SECOND_LOOK_CASES } from './second-look-cases.ts';
-import { TREE_CASES } from './tree-cases.ts';
-import { WRITE_ORDER_CASES } from './write-order-cases.ts';
 
 /** Cases that show what nodeqos does, which is the same on each kernel, but for those that say otherwise. */
 function ofOneKernel(cases: readonly KernelCase[]): readonly KernelCase[] {

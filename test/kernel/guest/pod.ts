@@ -1,5 +1,5 @@
 /** How a pod of a test is wanted; sizes are quantities such as `64Mi`. */
-export interface PodWish {
+export interface TestPodOptions {
   readonly name: string;
   readonly class: 'Guaranteed' | 'Burstable' | 'BestEffort';
   readonly request?: string;
@@ -27,7 +27,7 @@ export interface TestPod {
 export type Driver = 'systemd' | 'cgroupfs';
 
 /** A pod with one container, its cgroups named as the kubelet and containerd name them under a driver. */
-export function testPod(wish: PodWish, driver: Driver, index: number): TestPod {
+export function testPod(wish: TestPodOptions, driver: Driver, index: number): TestPod {
   const uid = `7a7a0000-0000-4000-8000-${String(index).padStart(12, '0')}`;
   const id = index.toString(16).padStart(64, 'c');
   const cgroup = podCgroup(wish.class, uid, driver);
@@ -54,7 +54,7 @@ export function tiers(driver: Driver): readonly string[] {
     : ['kubepods', 'kubepods/burstable', 'kubepods/besteffort'];
 }
 
-function podCgroup(qosClass: PodWish['class'], uid: string, driver: Driver): string {
+function podCgroup(qosClass: TestPodOptions['class'], uid: string, driver: Driver): string {
   const [kubepods = '', burstable = '', besteffort = ''] = tiers(driver);
   const above = { Guaranteed: kubepods, Burstable: burstable, BestEffort: besteffort }[qosClass];
   if (driver === 'cgroupfs') return `${above}/pod${uid}`;
@@ -62,7 +62,7 @@ function podCgroup(qosClass: PodWish['class'], uid: string, driver: Driver): str
   return `${above}/${slice}-pod${uid.replaceAll('-', '_')}.slice`;
 }
 
-function manifestOf(wish: PodWish, uid: string, id: string): object {
+function manifestOf(wish: TestPodOptions, uid: string, id: string): object {
   const { name, request, limit, priority, graceSeconds, metadata, spec } = wish;
   const isGuaranteed = wish.class === 'Guaranteed';
   const requests = { ...(request && { memory: request }), ...(isGuaranteed && { cpu: '100m' }) };

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { counter, MIB, MOUNT, readCgroup, sleep } from './machine.ts';
 import type { TestPod } from './pod.ts';
 import type { AuditRecord, RunningAgent } from './running-agent.ts';
-import type { AgentWish, TestNode } from './test-node.ts';
+import type { TestAgentOptions, TestNode } from './test-node.ts';
 import { hog, type Workload } from './workload.ts';
 
 const SIGNAL = 'memory.available';
@@ -18,7 +18,7 @@ const GRACE_SECONDS = 10;
 /** How long it is watched that nothing more happens. */
 export const WATCH_MS = 3000;
 
-export interface ShortageWish {
+export interface ShortageOptions {
   /** The threshold is a soft one, of little patience, so that pods have a grace of their own. */
   readonly isSoft?: boolean;
   /** Of a soft threshold. */
@@ -28,7 +28,7 @@ export interface ShortageWish {
   /** More of the configuration's eviction part. */
   readonly eviction?: object;
   /** How the agent is started besides that. */
-  readonly agent?: AgentWish;
+  readonly agent?: TestAgentOptions;
 }
 
 /** A node with an agent on it, and its one threshold, which is not far. */
@@ -42,7 +42,7 @@ export class Shortage {
   }
 
   /** Starts the agent under a threshold that lies somewhat below what will be available then. */
-  static async near(node: TestNode, wish: ShortageWish = {}): Promise<Shortage> {
+  static async near(node: TestNode, wish: ShortageOptions = {}): Promise<Shortage> {
     const { isSoft = false, softGracePeriod = '0.1s', settings = {}, options = ['--enforce'] } = wish;
     const mib = Math.floor(availableMib() - AGENT_MIB - ROOM_MIB);
     const amount = { [SIGNAL]: `${mib}Mi` };

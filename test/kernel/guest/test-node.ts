@@ -11,7 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { MOUNT, readCgroup, until, writeCgroup } from './machine.ts';
-import { type Driver, type PodWish, type TestPod, testPod, tiers } from './pod.ts';
+import { type Driver, type TestPod, type TestPodOptions, testPod, tiers } from './pod.ts';
 import { RunningAgent } from './running-agent.ts';
 
 const BUNDLE = '/app/nodeqos.mjs';
@@ -25,7 +25,7 @@ export interface BinaryRun {
 }
 
 /** How an agent is started besides its options. */
-export interface AgentWish {
+export interface TestAgentOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** false: without the native part. */
   readonly isNative?: boolean;
@@ -59,7 +59,7 @@ export class TestNode {
   }
 
   /** Makes a pod's cgroups and puts it on the list. */
-  add(wish: PodWish): TestPod {
+  add(wish: TestPodOptions): TestPod {
     this.#made += 1;
     const pod = testPod(wish, this.driver, this.#made);
     makePod(pod);
@@ -120,7 +120,7 @@ export class TestNode {
   }
 
   /** The same, in an environment of its own or without its native part. */
-  async startAgentAs(wish: AgentWish, ...options: readonly string[]): Promise<RunningAgent> {
+  async startAgentAs(wish: TestAgentOptions, ...options: readonly string[]): Promise<RunningAgent> {
     const socket = `${this.folder}/agent.sock`;
     const pods = ['--pods', this.podSource];
     const args = ['run', ...this.#configuration, ...pods, '--listen', `unix:${socket}`, ...options];

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { builtImage, builtPackage } from '../../package/built.ts';
 import { kustomized } from '../../package/kubectl.ts';
-import { IMAGE_CASES } from '../systemd/image-cases.ts';
+import { IMAGE_CASES } from '../systemd/cases/image.ts';
 import { type Kernel, kernelOf, WANTED_KERNELS } from './kernels.ts';
 import { bundleGuest, CACHE, lackOf } from './prepare.ts';
 import { appImage } from './root-image.ts';

@@ -1,12 +1,12 @@
 import type { KernelCase } from '../guest/result.ts';
-import { CONTAINERD_CASES } from './containerd-cases.ts';
-import { CRI_CASES } from './cri-cases.ts';
-import { IMAGE_CASES } from './image-cases.ts';
-import { MACHINE_CASES } from './machine-cases.ts';
-import { PACKAGE_CASES } from './package-cases.ts';
-import { RESET_CASES } from './reset-cases.ts';
-import { SERVICE_CASES } from './service-cases.ts';
-import { WRITER_CASES } from './writer-cases.ts';
+import { CONTAINERD_CASES } from './cases/containerd.ts';
+import { CRI_CASES } from './cases/cri.ts';
+import { IMAGE_CASES } from './cases/image.ts';
+import { MACHINE_CASES } from './cases/machine.ts';
+import { PACKAGE_CASES } from './cases/package.ts';
+import { RESET_CASES } from './cases/reset.ts';
+import { SERVICE_CASES } from './cases/service.ts';
+import { WRITER_CASES } from './cases/writer.ts';
 
 /** What is tried together in one machine, in this order. */
 interface SystemdMachine {

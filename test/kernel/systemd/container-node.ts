@@ -1,6 +1,6 @@
 import { existsSync, rmSync } from 'node:fs';
 import { MIB, MOUNT } from '../guest/machine.ts';
-import { type PodWish, type TestPod, testPod } from '../guest/pod.ts';
+import { type TestPod, type TestPodOptions, testPod } from '../guest/pod.ts';
 import { run, succeed, systemctl } from './commands.ts';
 import { makeImage } from './container-image.ts';
 import { ContainerProcess, HOG_COMMAND, sharedFolder } from './container-process.ts';
@@ -82,7 +82,7 @@ export interface ContainerPod {
 export class ContainerNode extends UnitNode {
   readonly #containers: Container[] = [];
 
-  async run(wish: PodWish, limitMib?: number): Promise<ContainerPod> {
+  async run(wish: TestPodOptions, limitMib?: number): Promise<ContainerPod> {
     const pod = testPod(wish, 'systemd', this.#containers.length + 1);
     await startSlice(pod.cgroup);
     const container = await Container.started(pod, limitMib);

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { MIB, MOUNT, until } from '../guest/machine.ts';
-import { type PodWish, type TestPod, testPod } from '../guest/pod.ts';
+import { type TestPod, type TestPodOptions, testPod } from '../guest/pod.ts';
 import { APP_IMAGE, hasImage, startContainerd } from './container-node.ts';
 import { ContainerProcess, sharedFolder } from './container-process.ts';
 import { CRI_SOCKET, CriRuntime } from './cri-runtime.ts';
@@ -30,7 +30,7 @@ export class CriNode extends UnitNode {
   }
 
   /** Makes a pod as a kubelet does, with a limit of memory or without; CRI is told no requests. */
-  async make(wish: PodWish, limitMib = 0): Promise<CriPod> {
+  async make(wish: TestPodOptions, limitMib = 0): Promise<CriPod> {
     const named = testPod(wish, 'systemd', this.#pods.length + 1);
     const { uid, cgroup } = named;
     const config = {

@@ -1,6 +1,7 @@
 // Runs as a service of the machine with systemd: every case, one after the other, a line of JSON for each to the host.
+
+import { runCases } from '../guest/cases/run.ts';
 import type { KernelCase } from '../guest/result.ts';
-import { runCases } from '../guest/run-cases.ts';
 import { systemdCases } from './cases.ts';
 import { run } from './commands.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { MIB, MOUNT, readCgroup, sleep, until } from '../guest/machine.ts';
-import { type PodWish, type TestPod, testPod, tiers } from '../guest/pod.ts';
+import { type TestPod, type TestPodOptions, testPod, tiers } from '../guest/pod.ts';
 import type { AuditRecord } from '../guest/running-agent.ts';
 import { makeParent, makePod, removeCgroup } from '../guest/test-node.ts';
 import { run, succeed, systemctl } from './commands.ts';
@@ -88,7 +88,7 @@ export class Service {
   }
 
   /** Makes a pod's cgroups and puts it on the list. */
-  add(wish: PodWish): TestPod {
+  add(wish: TestPodOptions): TestPod {
     this.#made += 1;
     const pod = testPod(wish, 'systemd', this.#made);
     makePod(pod);

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { MOUNT, readCgroup, until } from '../guest/machine.ts';
-import { type PodWish, type TestPod, testPod, tiers } from '../guest/pod.ts';
+import { type TestPod, type TestPodOptions, testPod, tiers } from '../guest/pod.ts';
 import { TestNode } from '../guest/test-node.ts';
 import { succeed, systemctl } from './commands.ts';
 
@@ -33,7 +33,7 @@ export class UnitNode extends TestNode {
   #started = 0;
 
   /** Makes a pod of units, in which something runs, and puts it on the list. */
-  async start(wish: PodWish): Promise<TestPod> {
+  async start(wish: TestPodOptions): Promise<TestPod> {
     this.#started += 1;
     const pod = await startPod(wish, this.#started);
     this.list(pod);
@@ -57,7 +57,7 @@ export class UnitNode extends TestNode {
 }
 
 /** Makes a pod of units, in which something runs. */
-export async function startPod(wish: PodWish, index: number): Promise<TestPod> {
+export async function startPod(wish: TestPodOptions, index: number): Promise<TestPod> {
   const pod = testPod(wish, 'systemd', index);
   await startSlice(pod.cgroup);
   for (const scope of [pod.sandbox, pod.container]) await startScope(scope);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { Io } from '../../../../agent/cli/console/io.ts';
 import { drawTable, printDocument } from '../../../../agent/cli/console/print.ts';
-import { visible } from '../../../../agent/report/visible.ts';
+import type { Io } from '../../../../agent/io.ts';
+import { visible } from '../../../../agent/text/visible.ts';
 
 class Collected implements Io {
   text = '';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { Progress } from '../../../../agent/cli/console/progress.ts';
-import { RecordingIo } from '../../../fakes/recording-io.ts';
+import { RecordingIo } from '../../../fakes/program/recording-io.ts';
 
 class TerminalIo extends RecordingIo {
   readonly isErrTerminal = true;

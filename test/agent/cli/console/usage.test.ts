@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { run } from '../../../fakes/fake-nodes.ts';
+import { run } from '../../../fakes/program/fake-nodes.ts';
 
 describe('a command line that is no good', () => {
   it.each<[string, string[], string]>([

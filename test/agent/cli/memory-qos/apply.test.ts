@@ -3,8 +3,8 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runProgram } from '../../../../agent/cli/program.ts';
-import { takeLock } from '../../../../cgroup/disk/lock-file.ts';
-import type { NodeFolder } from '../../../fakes/node-folder.ts';
+import { acquireLock } from '../../../../cgroup/disk/lock-file.ts';
+import type { NodeFolder } from '../../../fakes/node/node-folder.ts';
 import {
   argumentsFor,
   BURSTABLE_CONTAINER,
@@ -12,8 +12,8 @@ import {
   GUARANTEED_POD,
   nodeWithPods,
   PLANNED,
-} from '../../../fakes/node-with-pods.ts';
-import { RecordingIo } from '../../../fakes/recording-io.ts';
+} from '../../../fakes/node/node-with-pods.ts';
+import { RecordingIo } from '../../../fakes/program/recording-io.ts';
 
 interface Entry {
   readonly cgroup: string;
@@ -194,7 +194,7 @@ describe('apply', () => {
 describe('what keeps apply from writing', () => {
   it('is another writer: status 75 and who it is', async () => {
     const before = node.cgroups();
-    const lock = takeLock(node.state, 'run', 0);
+    const lock = acquireLock(node.state, 'run', 0);
     const { status, stderr, stdout } = await run('apply');
     expect([status, stdout]).toEqual([75, '']);
     expect(stderr).toBe(

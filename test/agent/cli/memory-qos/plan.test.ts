@@ -3,14 +3,18 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { planCommand } from '../../../../agent/cli/memory-qos/plan.ts';
-import { planDiff, planScript } from '../../../../agent/cli/memory-qos/plan-script.ts';
-import { nothingToWrite, planTable } from '../../../../agent/cli/memory-qos/plan-text.ts';
+import {
+  nothingToWrite,
+  planCommand,
+  planDiff,
+  planScript,
+  planTable,
+} from '../../../../agent/cli/memory-qos/plan.ts';
 import { EXIT, Failure } from '../../../../agent/exit.ts';
-import type { PlanEntry } from '../../../../cgroup/plan.ts';
-import { planOn, podOf } from '../../../fakes/planning.ts';
-import { RecordingIo } from '../../../fakes/recording-io.ts';
-import { cgroupTree } from '../../../fakes/tree.ts';
+import type { PlanEntry } from '../../../../cgroup/plan/plan.ts';
+import { cgroupTree } from '../../../fakes/files/tree.ts';
+import { planOn, podOf } from '../../../fakes/memory-qos/planning.ts';
+import { RecordingIo } from '../../../fakes/program/recording-io.ts';
 
 const WEB = {
   apiVersion: 'v1',

@@ -2,8 +2,8 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, w
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runProgram } from '../../../../agent/cli/program.ts';
-import { takeLock } from '../../../../cgroup/disk/lock-file.ts';
-import type { NodeFolder } from '../../../fakes/node-folder.ts';
+import { acquireLock } from '../../../../cgroup/disk/lock-file.ts';
+import type { NodeFolder } from '../../../fakes/node/node-folder.ts';
 import {
   argumentsFor,
   BURSTABLE,
@@ -14,8 +14,8 @@ import {
   nodeWithPods,
   PLANNED,
   SANDBOX,
-} from '../../../fakes/node-with-pods.ts';
-import { RecordingIo } from '../../../fakes/recording-io.ts';
+} from '../../../fakes/node/node-with-pods.ts';
+import { RecordingIo } from '../../../fakes/program/recording-io.ts';
 
 interface Result {
   readonly kind: string;
@@ -212,7 +212,7 @@ describe('reset', () => {
   it('ends with 75 while another one writes', async () => {
     await apply();
     const applied = node.cgroups();
-    takeLock(node.state, 'apply', 0);
+    acquireLock(node.state, 'apply', 0);
     const { status, stderr } = await reset();
     expect(status).toBe(75);
     expect(stderr).toContain(`nodeqos apply (PID ${process.pid})`);

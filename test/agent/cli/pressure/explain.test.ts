@@ -1,10 +1,10 @@
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { runProgram } from '../../../../agent/cli/program.ts';
-import type { PodFacts } from '../../../../agent/decide/explain.ts';
-import type { NodeFolder } from '../../../fakes/node-folder.ts';
-import { nodeUnderPressure } from '../../../fakes/node-under-pressure.ts';
-import { RecordingIo } from '../../../fakes/recording-io.ts';
+import type { PodFacts } from '../../../../agent/decide/explain/explain.ts';
+import type { NodeFolder } from '../../../fakes/node/node-folder.ts';
+import { nodeUnderPressure } from '../../../fakes/node/node-under-pressure.ts';
+import { RecordingIo } from '../../../fakes/program/recording-io.ts';
 
 let node: NodeFolder;
 

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { runProgram } from '../../../../agent/cli/program.ts';
-import type { RankedPod } from '../../../../agent/decide/rank.ts';
-import { NodeFolder } from '../../../fakes/node-folder.ts';
-import { nodeUnderPressure } from '../../../fakes/node-under-pressure.ts';
-import { RecordingIo } from '../../../fakes/recording-io.ts';
+import type { RankedPod } from '../../../../agent/decide/eviction/ranking/rank.ts';
+import { NodeFolder } from '../../../fakes/node/node-folder.ts';
+import { nodeUnderPressure } from '../../../fakes/node/node-under-pressure.ts';
+import { RecordingIo } from '../../../fakes/program/recording-io.ts';
 
 const SUMMARY = {
   node: { nodeName: 'n1', fs: { availableBytes: 1, capacityBytes: 10 } },

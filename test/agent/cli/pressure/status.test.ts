@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { statusTable } from '../../../../agent/cli/pressure/status-table.ts';
+import { statusTable } from '../../../../agent/cli/pressure/status.ts';
 import { runProgram } from '../../../../agent/cli/program.ts';
-import type { NodeStatus } from '../../../../agent/decide/node-status.ts';
-import type { NodeFolder } from '../../../fakes/node-folder.ts';
-import { nodeUnderPressure } from '../../../fakes/node-under-pressure.ts';
-import { RecordingIo } from '../../../fakes/recording-io.ts';
+import type { NodeStatus } from '../../../../agent/decide/node/node-status.ts';
+import type { NodeFolder } from '../../../fakes/node/node-folder.ts';
+import { nodeUnderPressure } from '../../../fakes/node/node-under-pressure.ts';
+import { RecordingIo } from '../../../fakes/program/recording-io.ts';
 
 let node: NodeFolder;
 

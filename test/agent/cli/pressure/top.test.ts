@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Io } from '../../../../agent/cli/console/io.ts';
 import { runProgram } from '../../../../agent/cli/program.ts';
-import type { NodeFolder } from '../../../fakes/node-folder.ts';
-import { nodeUnderPressure } from '../../../fakes/node-under-pressure.ts';
-import { RecordingIo } from '../../../fakes/recording-io.ts';
+import type { Io } from '../../../../agent/io.ts';
+import type { NodeFolder } from '../../../fakes/node/node-folder.ts';
+import { nodeUnderPressure } from '../../../fakes/node/node-under-pressure.ts';
+import { RecordingIo } from '../../../fakes/program/recording-io.ts';
 
 let node: NodeFolder;
 

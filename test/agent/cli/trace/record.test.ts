@@ -3,9 +3,9 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runProgram } from '../../../../agent/cli/program.ts';
 import type { Observation } from '../../../../agent/model/observation.ts';
 import { TraceReader } from '../../../../agent/observe/trace/trace-reader.ts';
-import type { NodeFolder } from '../../../fakes/node-folder.ts';
-import { nodeUnderPressure } from '../../../fakes/node-under-pressure.ts';
-import { RecordingIo } from '../../../fakes/recording-io.ts';
+import type { NodeFolder } from '../../../fakes/node/node-folder.ts';
+import { nodeUnderPressure } from '../../../fakes/node/node-under-pressure.ts';
+import { RecordingIo } from '../../../fakes/program/recording-io.ts';
 
 let node: NodeFolder;
 let out: string;

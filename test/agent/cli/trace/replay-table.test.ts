@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ComparisonTable, ReplayTable } from '../../../../agent/cli/trace/replay-table.ts';
-import type { ReplayedEviction, ReplayedLook } from '../../../../agent/whatif/replay.ts';
+import type { ReplayedEviction, ReplayedTick } from '../../../../agent/whatif/replay/replay.ts';
 
 const SHORT = { signal: 'memory.available', type: 'hard', value: { quantity: 104857600n } } as const;
 const WEB: ReplayedEviction = {
@@ -12,11 +12,11 @@ const WEB: ReplayedEviction = {
   gracePeriodSeconds: 1,
 };
 
-function look(atMs: number, parts: Partial<ReplayedLook> = {}): ReplayedLook {
+function look(atMs: number, parts: Partial<ReplayedTick> = {}): ReplayedTick {
   return { atMs, conditions: [], thresholdsMet: [], evict: null, ...parts };
 }
 
-function tableOf(looks: readonly ReplayedLook[], columns = 100): readonly string[] {
+function tableOf(looks: readonly ReplayedTick[], columns = 100): readonly string[] {
   const table = new ReplayTable();
   for (const one of looks) table.add(one);
   return table.text({ columns, isTerminal: true }).split('\n');
@@ -55,7 +55,7 @@ describe('the table of a replay', () => {
     ]);
   });
 
-  it.each<[string, Partial<ReplayedLook>, string]>([
+  it.each<[string, Partial<ReplayedTick>, string]>([
     [
       'the signal where several are short',
       {
@@ -83,7 +83,7 @@ describe('the table of a replay', () => {
   });
 
   it('has as many rows as a person reads, and says how many are left out', () => {
-    const flapping = (count: number): readonly ReplayedLook[] =>
+    const flapping = (count: number): readonly ReplayedTick[] =>
       Array.from({ length: count }, (_, index) =>
         look(index, index % 2 === 0 ? { conditions: ['PIDPressure'] } : {}),
       );
@@ -104,7 +104,7 @@ describe('the table of a replay', () => {
 });
 
 describe('the table of a comparison', () => {
-  function comparedOf(looks: readonly (readonly [ReplayedLook, ReplayedLook])[]): readonly string[] {
+  function comparedOf(looks: readonly (readonly [ReplayedTick, ReplayedTick])[]): readonly string[] {
     const table = new ComparisonTable({ a: 'now.yaml', b: 'new.yaml' });
     for (const [a, b] of looks) table.add(a, b);
     return table.text({ columns: 100, isTerminal: true }).split('\n');

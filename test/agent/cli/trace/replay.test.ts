@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { runProgram } from '../../../../agent/cli/program.ts';
-import { RecordingIo } from '../../../fakes/recording-io.ts';
+import { RecordingIo } from '../../../fakes/program/recording-io.ts';
 
 let folder: string;
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { CHECK_GROUPS } from '../../../../agent/decide/doctor/check.ts';
-import { doctorReport, lackOf } from '../../../../agent/decide/doctor/report.ts';
-import { doctorFacts } from '../../../fakes/doctor-facts.ts';
+import { doctorReport, firstBlocker } from '../../../../agent/decide/doctor/report.ts';
+import { doctorFacts } from '../../../fakes/program/doctor-facts.ts';
 
 describe('a report', () => {
   it('has every check once, in the order of the groups', () => {
@@ -89,20 +89,20 @@ describe('a report', () => {
     const { checks } = doctorReport(
       doctorFacts({ pressure: { memory: 'missing' }, kernel: { release: '5.4.0' } }),
     );
-    expect(lackOf(checks)).toBe(undefined);
+    expect(firstBlocker(checks)).toBe(undefined);
   });
 
   it('lacks the first of the needed things that are missing', () => {
     const { checks } = doctorReport(
       doctorFacts({ cgroup: { hierarchy: 'v1' }, kernel: { memoryCapacityBytes: undefined } }),
     );
-    expect(lackOf(checks)?.id).toBe('memory-capacity');
+    expect(firstBlocker(checks)?.id).toBe('memory-capacity');
   });
 
   it('does not take what is not known for missing', () => {
     const { checks } = doctorReport(
       doctorFacts({ cgroup: { fault: 'x', rootRead: { code: 'EACCES' } }, kernel: { release: undefined } }),
     );
-    expect(lackOf(checks)).toBe(undefined);
+    expect(firstBlocker(checks)).toBe(undefined);
   });
 });

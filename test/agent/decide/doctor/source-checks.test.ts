@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { doctorReport, lackOf } from '../../../../agent/decide/doctor/report.ts';
-import { doctorFacts, type FactsChange, settings, toldOf } from '../../../fakes/doctor-facts.ts';
+import { doctorReport, firstBlocker } from '../../../../agent/decide/doctor/report.ts';
+import { doctorFacts, type FactsChange, settings, toldOf } from '../../../fakes/program/doctor-facts.ts';
 
 const LACKING = { kind: 'lacking', found: '/p is not there', remedy: 'put it there' } as const;
 const API: FactsChange = { own: { podsSource: 'api' } };
@@ -8,7 +8,7 @@ const NO_API =
   'the evictor api for pods from api has nobody to ask (there are no credentials: no api.kubeconfig and no service account), so evictions stay dry; eviction.evictor: cgroup works on cgroups alone';
 
 function lack(change: FactsChange): string | undefined {
-  return lackOf(doctorReport(doctorFacts(change)).checks)?.id;
+  return firstBlocker(doctorReport(doctorFacts(change)).checks)?.id;
 }
 
 describe('sources and the evictor', () => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { hard, policyOf, Story } from '../../../fakes/eviction.ts';
-import { memoryPod, type UsedPod, used } from '../../../fakes/ranking.ts';
+import { hard, policyOf, Story } from '../../../fakes/eviction/eviction.ts';
+import { memoryPod, type UsedPod, used } from '../../../fakes/eviction/ranking.ts';
 
 const DATABASE = memoryPod('database', 300, { memory: '400Mi' });
 

@@ -5,9 +5,9 @@ import {
   withDaemonTolerations,
   withDefaultSeconds,
 } from '../../../../agent/decide/taints/automatic-tolerations.ts';
-import { podTaintEntry } from '../../../../agent/decide/tolerate.ts';
+import { podTaintEntry } from '../../../../agent/decide/taints/tolerations.ts';
 import type { Toleration } from '../../../../agent/model/pod.ts';
-import { podOf } from '../../../fakes/pods.ts';
+import { podOf } from '../../../fakes/cluster/pods.ts';
 
 const tol = (key: string, effect = '', more: Partial<Toleration> = {}): Toleration => ({
   key: key === '' ? '' : `node.kubernetes.io/${key}`,

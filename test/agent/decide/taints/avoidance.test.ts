@@ -1,9 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { avoidanceScores } from '../../../../agent/decide/taints/avoidance.ts';
-import { podTaintEntry } from '../../../../agent/decide/tolerate.ts';
+import { avoidanceScores, podTaintEntry } from '../../../../agent/decide/taints/tolerations.ts';
 import type { Taint } from '../../../../agent/model/node.ts';
 import type { Toleration } from '../../../../agent/model/pod.ts';
-import { podOf } from '../../../fakes/pods.ts';
+import { podOf } from '../../../fakes/cluster/pods.ts';
 
 const soft = (text: string): Taint => {
   const [key = '', value = ''] = text.split('=');

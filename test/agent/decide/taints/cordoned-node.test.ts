@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { nodeText } from '../../../../agent/capture/node-document.ts';
+import { nodeText } from '../../../../agent/capture/capture-node.ts';
+import { taintText } from '../../../../agent/decide/taints/taint.ts';
 import { taintReport } from '../../../../agent/decide/taints/taint-report.ts';
-import { taintText } from '../../../../agent/decide/taints/taint-text.ts';
-import { readNodeObject, readNodeText } from '../../../../agent/observe/node-object.ts';
+import { readNodeObject, readNodeText } from '../../../../agent/observe/cluster/node-object.ts';
 import { podOfDocument } from '../../../../agent/observe/pods/pod-documents.ts';
 
 const KEY = 'node.kubernetes.io/unschedulable';

@@ -9,7 +9,7 @@ import type {
   ResourceClaim,
 } from '../../../../agent/model/device.ts';
 import type { Pod, Toleration } from '../../../../agent/model/pod.ts';
-import { podOf } from '../../../fakes/pods.ts';
+import { podOf } from '../../../fakes/cluster/pods.ts';
 
 const name = (device: string) => ({ driver: 'gpu', pool: 'p', device });
 const BROKEN: DeviceTaint = {

@@ -3,10 +3,8 @@ import {
   claimEviction,
   type DeviceEviction,
   deviceEviction,
-  earliest,
-} from '../../../../agent/decide/taints/device-evictions.ts';
-import {
   deviceTaintEffect,
+  earliest,
   selects,
   taintsOfDevice,
   toleratesDevice,

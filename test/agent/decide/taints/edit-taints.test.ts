@@ -1,7 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { addedTwice, editTaints, type TaintEdits } from '../../../../agent/decide/taints/edit-taints.ts';
-import { taintText } from '../../../../agent/decide/taints/taint-text.ts';
+import { addedTwice, editTaints, type TaintEdits, taintText } from '../../../../agent/decide/taints/taint.ts';
 import type { Taint } from '../../../../agent/model/node.ts';
 
 const taint = (key: string, effect = 'NoSchedule', value = ''): Taint => ({ key, value, effect });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { expectedTaints, taintDrift } from '../../../../agent/decide/taints/expected-taints.ts';
-import { taintText } from '../../../../agent/decide/taints/taint-text.ts';
+import { taintText } from '../../../../agent/decide/taints/taint.ts';
 import type { Taint } from '../../../../agent/model/node.ts';
 
 /** `Ready=False` as a condition. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { tolerates } from '../../../../agent/decide/tolerate.ts';
+import { tolerates } from '../../../../agent/decide/taints/tolerations.ts';
 import type { Taint } from '../../../../agent/model/node.ts';
 import type { Toleration } from '../../../../agent/model/pod.ts';
 

@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
-  lookAtTaints,
   NO_TAINT_EVICTIONS,
   type TaintEvictionState,
+  updateTaintDeadlines,
 } from '../../../../agent/decide/taints/taint-evictions.ts';
 import type { Taint } from '../../../../agent/model/node.ts';
 import type { Pod, Toleration } from '../../../../agent/model/pod.ts';
-import { podOf } from '../../../fakes/pods.ts';
+import { podOf } from '../../../fakes/cluster/pods.ts';
 
 const TAINT: Taint = { key: 'a', value: '', effect: 'NoExecute' };
 const OTHER: Taint = { key: 'b', value: '', effect: 'NoExecute' };
@@ -33,7 +33,7 @@ type Look = readonly [number, readonly Taint[], readonly Pod[]];
 function story(...looks: readonly Look[]): readonly (readonly [Record<string, number>, readonly string[]])[] {
   let state: TaintEvictionState = NO_TAINT_EVICTIONS;
   return looks.map(([atMs, taints, pods]) => {
-    const look = lookAtTaints(state, { atMs, taints, pods });
+    const look = updateTaintDeadlines(state, { atMs, taints, pods });
     state = look.state;
     return [Object.fromEntries(state.deadlinesMs), look.due.map(({ name }) => name)];
   });
@@ -210,10 +210,10 @@ describe('who has to go for NoExecute taints', () => {
       one('c', 'a', '4', 1),
       one('c', 'a', '5', 1),
     ];
-    const { state } = lookAtTaints(NO_TAINT_EVICTIONS, { atMs: 0, taints: [TAINT], pods });
+    const { state } = updateTaintDeadlines(NO_TAINT_EVICTIONS, { atMs: 0, taints: [TAINT], pods });
     fc.assert(
       fc.property(fc.shuffledSubarray(pods, { minLength: 5 }), (shuffled) => {
-        const { due } = lookAtTaints(state, { atMs: 9000, taints: [TAINT], pods: shuffled });
+        const { due } = updateTaintDeadlines(state, { atMs: 9000, taints: [TAINT], pods: shuffled });
         expect(due.map(({ uid }) => uid)).toEqual(['2', '3', '4', '5', '1']);
       }),
     );

@@ -2,14 +2,14 @@ import { describe, expect, it } from 'vitest';
 import {
   chooseForTaints,
   outdatedTaints,
-  secondTaintLook,
+  recheckTaintEviction,
   type TaintChoiceRules,
-} from '../../../../agent/decide/taints/taint-orders.ts';
+} from '../../../../agent/decide/taints/taint-evictions.ts';
 import type { Taint } from '../../../../agent/model/node.ts';
 import type { Pod } from '../../../../agent/model/pod.ts';
-import { podOf } from '../../../fakes/pods.ts';
-import { rules } from '../../../fakes/ranking.ts';
-import { GONE, pod, tolerates } from '../../../fakes/tainted-node.ts';
+import { podOf } from '../../../fakes/cluster/pods.ts';
+import { rules } from '../../../fakes/eviction/ranking.ts';
+import { GONE, pod, tolerates } from '../../../fakes/eviction/tainted-node.ts';
 
 const VALUED: Taint = { key: 'maintenance', value: 'now', effect: 'NoExecute' };
 
@@ -114,7 +114,7 @@ it('a second look does not mind other pods, nor other taints', () => {
   const { order } = choose([pod('a')]);
   if (order === undefined) throw new Error('nobody goes');
   const pods = [pod('b', [tolerates()]), pod('a'), pod('c', [], { terminating: true })];
-  expect(secondTaintLook(order, { taints: [VALUED], pods })).toEqual({ stands: true });
+  expect(recheckTaintEviction(order, { taints: [VALUED], pods })).toEqual({ stands: true });
 });
 
 it('taints that are too old have a sentence', () => {

@@ -1,14 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import type { Native, NativeResult } from '../../../../agent/native/native.ts';
 import { cgroupFacts } from '../../../../agent/observe/doctor/cgroup-facts.ts';
-import { foreignValues } from '../../../../agent/observe/doctor/foreign-values.ts';
-import { kernelFacts } from '../../../../agent/observe/doctor/kernel-facts.ts';
-import { findOomd, otherAgents } from '../../../../agent/observe/doctor/other-agents.ts';
-import { pressureFacts } from '../../../../agent/observe/doctor/pressure-facts.ts';
-import { unitDropIns } from '../../../../agent/observe/doctor/unit-drop-ins.ts';
-import type { NodeRoot } from '../../../../agent/observe/root.ts';
-import { cgroupLayout } from '../../../../cgroup/paths.ts';
-import { LiteralTree } from '../../../fakes/literal-tree.ts';
+import { foreignValues, unitDropIns } from '../../../../agent/observe/doctor/foreign-values.ts';
+import { kernelFacts, pressureFacts } from '../../../../agent/observe/doctor/kernel-facts.ts';
+import { findOomd, otherAgents } from '../../../../agent/observe/doctor/processes.ts';
+import type { NodeRoot } from '../../../../agent/observe/node/root.ts';
+import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
+import { LiteralTree } from '../../../fakes/files/literal-tree.ts';
 
 type Texts = Readonly<Record<string, string>>;
 

@@ -3,13 +3,17 @@ import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { readLack, stateFolderLook, writeLack } from '../../../../agent/observe/doctor/access.ts';
-import { listenLook } from '../../../../agent/observe/doctor/listening.ts';
-import { readOwnUser } from '../../../../agent/observe/doctor/own-user.ts';
+import {
+  probeStateDirectory,
+  readAccessError,
+  readOwnUser,
+  runtimeSockets,
+  writeAccessError,
+} from '../../../../agent/observe/doctor/access.ts';
+import { probeListenAddress } from '../../../../agent/observe/doctor/listening.ts';
 import { listProcesses, runningNodeqos } from '../../../../agent/observe/doctor/processes.ts';
-import { runtimeSockets } from '../../../../agent/observe/doctor/runtime-sockets.ts';
-import { socketPath } from '../../../../agent/observe/runtime-socket.ts';
-import { LiteralTree } from '../../../fakes/literal-tree.ts';
+import { socketPath } from '../../../../agent/observe/node/runtime-socket.ts';
+import { LiteralTree } from '../../../fakes/files/literal-tree.ts';
 
 const IS_ROOT = process.getuid?.() === 0;
 const FIRST = 'pid:[4026531836]';
@@ -33,38 +37,38 @@ afterAll(() => {
 
 describe('whether a place may be written', () => {
   it('is yes for what this user owns', () => {
-    expect(writeLack(join(folder, 'file'), false)).toBe(undefined);
-    expect(readLack(join(folder, 'file'), false)).toBe(undefined);
+    expect(writeAccessError(join(folder, 'file'), false)).toBe(undefined);
+    expect(readAccessError(join(folder, 'file'), false)).toBe(undefined);
   });
   it('is the code of the system for what is not there, whatever this user may', () => {
-    expect(writeLack(join(folder, 'none'), false)).toBe('ENOENT');
-    expect(readLack(join(folder, 'none'), true)).toBe('ENOENT');
+    expect(writeAccessError(join(folder, 'none'), false)).toBe('ENOENT');
+    expect(readAccessError(join(folder, 'none'), true)).toBe('ENOENT');
   });
   it.skipIf(IS_ROOT)('is a lack of permission only for whom it is one', () => {
     const closed = join(folder, 'closed');
     writeFileSync(closed, '');
     chmodSync(closed, 0o000);
-    expect([writeLack(closed, false), writeLack(closed, true)]).toEqual(['EACCES', undefined]);
-    expect([readLack(closed, false), readLack(closed, true)]).toEqual(['EACCES', undefined]);
+    expect([writeAccessError(closed, false), writeAccessError(closed, true)]).toEqual(['EACCES', undefined]);
+    expect([readAccessError(closed, false), readAccessError(closed, true)]).toEqual(['EACCES', undefined]);
   });
   it('is told of a state folder that is there', () => {
-    expect(stateFolderLook(folder, false)).toEqual({ path: folder, state: 'writable' });
+    expect(probeStateDirectory(folder, false)).toEqual({ path: folder, state: 'writable' });
   });
   it('is told of the nearest folder of one that is not, and nothing is made', () => {
     const path = join(folder, 'a/b/c');
-    expect(stateFolderLook(path, false)).toEqual({ path, state: 'to-be-made' });
-    expect(readLack(join(folder, 'a'), false)).toBe('ENOENT');
+    expect(probeStateDirectory(path, false)).toEqual({ path, state: 'to-be-made' });
+    expect(readAccessError(join(folder, 'a'), false)).toBe('ENOENT');
   });
   it('is no for a file in the place of one', () => {
-    expect(stateFolderLook(join(folder, 'file'), false).state).toBe('no-folder');
+    expect(probeStateDirectory(join(folder, 'file'), false).state).toBe('no-folder');
   });
   it('is no below a file', () => {
     const path = join(folder, 'file/state');
-    expect(stateFolderLook(path, false).state).toBe('to-be-made');
+    expect(probeStateDirectory(path, false).state).toBe('to-be-made');
   });
   it('is the code of the system for what cannot be looked at', () => {
     symlinkSync('loop', join(folder, 'loop'));
-    expect(stateFolderLook(join(folder, 'loop'), true).state).toEqual({ code: 'ELOOP' });
+    expect(probeStateDirectory(join(folder, 'loop'), true).state).toEqual({ code: 'ELOOP' });
   });
 });
 
@@ -215,6 +219,6 @@ describe('whether somebody listens', () => {
     ],
     ['at a socket that nothing tells of', new LiteralTree({}), 'unix:/run/n.sock', undefined],
   ])('%s', (_name, files, listen, look) => {
-    expect(listenLook(files, listen)).toEqual(look);
+    expect(probeListenAddress(files, listen)).toEqual(look);
   });
 });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { podName } from '../../../../agent/decide/pod-name.ts';
+import { podName } from '../../../../agent/decide/pods/pod.ts';
 import { readPodDocuments } from '../../../../agent/observe/pods/pod-documents.ts';
-import { podDocument } from '../../../fakes/pods.ts';
+import { podDocument } from '../../../fakes/cluster/pods.ts';
 
 const REMEDY =
   'expected a Pod, a PodList or a List with pods, as printed by: kubectl get pods --all-namespaces -o yaml';

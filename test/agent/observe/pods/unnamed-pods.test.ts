@@ -1,9 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { tellingUnnamedPods, type UnnamedPods } from '../../../../agent/observe/pods/unnamed-pods.ts';
-import type { NodeEyes, PodLook } from '../../../../agent/ports.ts';
-import { cgroupLayout } from '../../../../cgroup/paths.ts';
-import { LiteralTree } from '../../../fakes/literal-tree.ts';
-import { podOf } from '../../../fakes/pods.ts';
+import {
+  type MissingListContext,
+  withMissingListNotice,
+} from '../../../../agent/observe/pods/list-guards.ts';
+import type { CachedPods, NodeReader } from '../../../../agent/ports.ts';
+import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
+import { podOf } from '../../../fakes/cluster/pods.ts';
+import { LiteralTree } from '../../../fakes/files/literal-tree.ts';
 
 const TREES = {
   'a Guaranteed pod': 'kubepods/poda/memory.min',
@@ -12,7 +15,7 @@ const TREES = {
 };
 const NOBODY = 'kubepods/burstable/memory.min';
 
-const NO_EYES: Omit<NodeEyes, 'pods'> = {
+const NO_EYES: Omit<NodeReader, 'pods'> = {
   signals: () => ({ readings: new Map(), layout: 'single', lacks: [] }),
   usage: () => new Map(),
   placeOf: () => undefined,
@@ -20,10 +23,14 @@ const NO_EYES: Omit<NodeEyes, 'pods'> = {
 };
 
 /** What is said of a look at a node whose tree has this file. */
-function remarkOn(look: PodLook, file: string, source: UnnamedPods['source'] = 'auto'): string | undefined {
-  const eyes: NodeEyes = { ...NO_EYES, pods: () => look };
+function remarkOn(
+  look: CachedPods,
+  file: string,
+  source: MissingListContext['source'] = 'auto',
+): string | undefined {
+  const eyes: NodeReader = { ...NO_EYES, pods: () => look };
   const tree = new LiteralTree({ [file]: '0\n' });
-  const seen = tellingUnnamedPods(eyes, { tree, layout: cgroupLayout('cgroupfs', '/'), source }).pods(0);
+  const seen = withMissingListNotice(eyes, { tree, layout: cgroupLayout('cgroupfs', '/'), source }).pods(0);
   const { remark, ...rest } = seen;
   expect(rest).toEqual(look);
   return remark;
@@ -56,7 +63,7 @@ describe('a node whose pods nobody names', () => {
     const eyes = { ...NO_EYES, pods: () => look };
     const tree = new LiteralTree({ [TREES['a Burstable pod']]: '0\n' });
     const unnamed = { tree, layout: cgroupLayout('cgroupfs', '/'), source: 'named' } as const;
-    expect(tellingUnnamedPods(eyes, unnamed).pods(0).remark).toBe(
+    expect(withMissingListNotice(eyes, unnamed).pods(0).remark).toBe(
       'no pod is on node shelf-1; the list of pods names none, while pods run below kubepods: none of them can be evicted or given limits; check that the list is whole and of this node',
     );
   });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Observation } from '../../../../agent/model/observation.ts';
 import { TraceReader } from '../../../../agent/observe/trace/trace-reader.ts';
-import { podDocument, podOf } from '../../../fakes/pods.ts';
+import { podDocument, podOf } from '../../../fakes/cluster/pods.ts';
 
 interface Read {
   readonly observations: readonly Observation[];

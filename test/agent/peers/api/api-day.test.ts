@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import type { Pod } from '../../../../agent/model/pod.ts';
-import { apiPods } from '../../../../agent/peers/api/api-pods.ts';
-import type { PodNews } from '../../../../agent/ports.ts';
+import { apiPods } from '../../../../agent/peers/api/pod-informer.ts';
+import type { PodUpdate } from '../../../../agent/ports.ts';
 import { ObjectStore } from '../../../fakes/api-server/object-store.ts';
 import { StoreClient } from '../../../fakes/api-server/store-client.ts';
-import { FakeClock } from '../../../fakes/fake-clock.ts';
-import { SimRandom } from '../../../fakes/sim-random.ts';
+import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
+import { SimRandom } from '../../../fakes/simulation/sim-random.ts';
 
 const MINUTE_MS = 60_000;
 const MINUTES_OF_A_DAY = 24 * 60;
@@ -55,7 +55,7 @@ class Listener {
   #here: ReadonlySet<string> = new Set();
   readonly #gone = new Set<string>();
 
-  told(news: PodNews): void {
+  told(news: PodUpdate): void {
     if (news.kind === 'lack') {
       this.lacks += 1;
       this.isLacking = true;

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { systemClock } from '../../../../agent/observe/system-clock.ts';
+import { systemClock } from '../../../../agent/observe/node/system-clock.ts';
 import { inClusterAccount } from '../../../../agent/peers/api/account.ts';
 import { type ApiClient, apiClient } from '../../../../agent/peers/api/api-client.ts';
 import { readKubeconfig } from '../../../../agent/peers/api/kubeconfig.ts';

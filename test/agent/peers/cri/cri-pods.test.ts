@@ -1,15 +1,14 @@
 import { status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { EXIT, Failure } from '../../../../agent/exit.ts';
-import type { Pod } from '../../../../agent/model/pod.ts';
-import type { PodsRead } from '../../../../agent/model/pods-read.ts';
-import { systemClock } from '../../../../agent/observe/system-clock.ts';
+import type { Pod, PodSnapshot } from '../../../../agent/model/pod.ts';
+import { systemClock } from '../../../../agent/observe/node/system-clock.ts';
 import { type CriClient, criClient } from '../../../../agent/peers/cri/cri-client.ts';
 import { criPods } from '../../../../agent/peers/cri/cri-pods.ts';
-import type { Clock, PodNews, RemotePods } from '../../../../agent/ports.ts';
+import type { Clock, PodSource, PodUpdate } from '../../../../agent/ports.ts';
 import { formatQuantity } from '../../../../config/numbers/quantity.ts';
-import { FakeCriServer } from '../../../fakes/cri-server.ts';
-import { podOf } from '../../../fakes/pods.ts';
+import { podOf } from '../../../fakes/cluster/pods.ts';
+import { FakeCriServer } from '../../../fakes/peers/cri-server.ts';
 
 const never = new AbortController().signal;
 const MIB = 1 << 20;
@@ -31,8 +30,8 @@ afterEach(() => {
   server.remove();
 });
 
-function source(...manifests: readonly Pod[]): RemotePods {
-  const read = (): PodsRead => ({ pods: manifests, warnings: [] });
+function source(...manifests: readonly Pod[]): PodSource {
+  const read = (): PodSnapshot => ({ pods: manifests, warnings: [] });
   return criPods({ client, ...(manifests.length > 0 && { manifests: read }), everyMs: 20, clock });
 }
 
@@ -233,7 +232,7 @@ describe('manifests together with a runtime', () => {
 
   it('that cannot be read are told, and what runs is known all the same', async () => {
     server.pod({ name: 'etcd-n1', uid: 'f00d', annotations: OF_FILE }, { name: 'etcd' });
-    const manifests = (): PodsRead => {
+    const manifests = (): PodSnapshot => {
       throw new Failure(EXIT.noInput, 'there is no such folder');
     };
     const read = await criPods({ client, manifests, everyMs: 20, clock }).list(never);
@@ -308,7 +307,7 @@ describe('looking again', () => {
 
 describe('following', () => {
   it('tells what appears and disappears, a lack while the runtime is away, and the list when it is back', async () => {
-    const news: PodNews[] = [];
+    const news: PodUpdate[] = [];
     const end = new AbortController();
     const feed = source();
     expect(feed.name).toBe(`cri:${server.socket}`);

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import type { Pod } from '../../../../agent/model/pod.ts';
 import { criPods } from '../../../../agent/peers/cri/cri-pods.ts';
-import type { PodNews } from '../../../../agent/ports.ts';
-import { FakeRuntime } from '../../../fakes/fake-runtime.ts';
-import { SimRandom } from '../../../fakes/sim-random.ts';
+import type { PodUpdate } from '../../../../agent/ports.ts';
+import { FakeRuntime } from '../../../fakes/peers/fake-runtime.ts';
+import { SimRandom } from '../../../fakes/simulation/sim-random.ts';
 
 const EVERY_MS = 30_000;
 const DAY_MS = 86_400_000;
@@ -17,7 +17,7 @@ const CALLS = ['sandboxes', 'containers', 'sandboxDetail', 'containerDetail'] as
 class Day {
   readonly runtime = new FakeRuntime();
   lacks = 0;
-  #last: PodNews | undefined;
+  #last: PodUpdate | undefined;
   #told: readonly string[] = [];
   readonly #random: SimRandom;
   /** UID to the ID of the sandbox and that of the container in it. */

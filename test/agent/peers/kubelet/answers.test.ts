@@ -1,17 +1,17 @@
 import { createServer, type Server } from 'node:net';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { kubeletAddress } from '../../../../agent/peers/kubelet/address.ts';
-import { connectionFault } from '../../../../agent/peers/kubelet/faults.ts';
+import { connectionFault } from '../../../../agent/peers/kubelet/failures.ts';
 import { kubeletPods } from '../../../../agent/peers/kubelet/kubelet-pods.ts';
-import { FakeClock } from '../../../fakes/fake-clock.ts';
-import { KubeletScene, never, refusalOf, TOKEN } from '../../../fakes/kubelet-scene.ts';
-import { KubeletServer, sendJson } from '../../../fakes/kubelet-server.ts';
+import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
+import { KubeletHarness, never, refusalOf, TOKEN } from '../../../fakes/peers/kubelet-harness.ts';
+import { KubeletServer, sendJson } from '../../../fakes/peers/kubelet-server.ts';
 
-let scene: KubeletScene;
+let scene: KubeletHarness;
 let server: KubeletServer;
 let who: string;
 beforeAll(() => {
-  scene = new KubeletScene();
+  scene = new KubeletHarness();
 });
 beforeEach(async () => {
   server = await KubeletServer.start({ serving: scene.serving });
@@ -26,7 +26,10 @@ afterAll(() => {
   scene.remove();
 });
 
-function ask(access: Parameters<KubeletScene['client']>[1] = {}, path: '/pods' | '/stats/summary' = '/pods') {
+function ask(
+  access: Parameters<KubeletHarness['client']>[1] = {},
+  path: '/pods' | '/stats/summary' = '/pods',
+) {
   return refusalOf(scene.client(server.url, access).get(path, never()));
 }
 

@@ -3,9 +3,9 @@ import { EXIT, Failure } from '../../../../agent/exit.ts';
 import { kubeletAddress } from '../../../../agent/peers/kubelet/address.ts';
 import type { KubeletClient } from '../../../../agent/peers/kubelet/kubelet-client.ts';
 import { kubeletPods } from '../../../../agent/peers/kubelet/kubelet-pods.ts';
-import type { PodNews } from '../../../../agent/ports.ts';
-import { FakeClock } from '../../../fakes/fake-clock.ts';
-import { SimRandom } from '../../../fakes/sim-random.ts';
+import type { PodUpdate } from '../../../../agent/ports.ts';
+import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
+import { SimRandom } from '../../../fakes/simulation/sim-random.ts';
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 const EVERY_MS = 5000;
@@ -124,7 +124,7 @@ class Listener {
   lists = 0;
   lacks = 0;
 
-  hear(news: PodNews): void {
+  hear(news: PodUpdate): void {
     if (news.kind === 'lack') {
       expect(news.failure.message).not.toBe(this.lack);
       this.lack = news.failure.message;

@@ -1,28 +1,28 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { systemClock } from '../../../../agent/observe/node/system-clock.ts';
 import { readPodDocuments } from '../../../../agent/observe/pods/pod-documents.ts';
 import { readSummary } from '../../../../agent/observe/summary/summary.ts';
-import { systemClock } from '../../../../agent/observe/system-clock.ts';
 import { kubeletPods } from '../../../../agent/peers/kubelet/kubelet-pods.ts';
 import { kubeletSummaryText } from '../../../../agent/peers/kubelet/kubelet-summary.ts';
-import type { PodNews } from '../../../../agent/ports.ts';
+import type { PodUpdate } from '../../../../agent/ports.ts';
 import { parseJson } from '../../../../config/text/document.ts';
 import type { PlainRecord } from '../../../../config/text/plain-value.ts';
-import { FakeClock } from '../../../fakes/fake-clock.ts';
-import { KubeletScene, never, refusalOf, TOKEN } from '../../../fakes/kubelet-scene.ts';
-import { KubeletServer } from '../../../fakes/kubelet-server.ts';
-import { container, podDocument } from '../../../fakes/pods.ts';
+import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
+import { container, podDocument } from '../../../fakes/cluster/pods.ts';
+import { KubeletHarness, never, refusalOf, TOKEN } from '../../../fakes/peers/kubelet-harness.ts';
+import { KubeletServer } from '../../../fakes/peers/kubelet-server.ts';
 
 const fixtures = process.env['NODEQOS_FIXTURES'];
 if (fixtures === undefined) {
   console.info('Answers of real kubelets over TLS are skipped: NODEQOS_FIXTURES does not name their folder.');
 }
 
-let scene: KubeletScene;
+let scene: KubeletHarness;
 let server: KubeletServer;
 beforeAll(() => {
-  scene = new KubeletScene();
+  scene = new KubeletHarness();
 });
 beforeEach(async () => {
   server = await KubeletServer.start({ serving: scene.serving });
@@ -186,7 +186,7 @@ describe('a kubelet that is followed', () => {
     await over;
   });
 
-  function textOf(news: PodNews): string {
+  function textOf(news: PodUpdate): string {
     return news.kind === 'lack' ? 'lack' : news.read.pods.map(({ name }) => name).join(' ');
   }
 

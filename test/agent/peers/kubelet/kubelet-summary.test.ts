@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { EXIT, Failure } from '../../../../agent/exit.ts';
 import { kubeletAddress } from '../../../../agent/peers/kubelet/address.ts';
 import type { KubeletClient } from '../../../../agent/peers/kubelet/kubelet-client.ts';
-import { followedSummary, kubeletSummaryText } from '../../../../agent/peers/kubelet/kubelet-summary.ts';
-import { FakeClock } from '../../../fakes/fake-clock.ts';
-import { never, refusalOf } from '../../../fakes/kubelet-scene.ts';
+import { kubeletSummaryText, summaryCache } from '../../../../agent/peers/kubelet/kubelet-summary.ts';
+import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
+import { never, refusalOf } from '../../../fakes/peers/kubelet-harness.ts';
 
 /** A kubelet that answers as it is told to. */
 class TellingKubelet implements KubeletClient {
@@ -35,7 +35,7 @@ function followed() {
   const kubelet = new TellingKubelet();
   const { clock } = kubelet;
   const stop = new AbortController();
-  const summary = followedSummary(kubelet, { clock });
+  const summary = summaryCache(kubelet, { clock });
   const over = summary.follow(stop.signal);
   const end = async (): Promise<void> => {
     stop.abort();
@@ -102,7 +102,7 @@ describe('a summary that is followed', () => {
     await summary.heard(1000);
     await end();
 
-    const silent = followedSummary(kubelet, { clock });
+    const silent = summaryCache(kubelet, { clock });
     const waited = silent.heard(1000);
     await clock.advance(1000);
     await waited;
@@ -113,7 +113,7 @@ describe('a summary that is followed', () => {
     const kubelet = new TellingKubelet();
     kubelet.answer = undefined;
     const stop = new AbortController();
-    const summary = followedSummary(kubelet, { clock: kubelet.clock });
+    const summary = summaryCache(kubelet, { clock: kubelet.clock });
     const over = summary.follow(stop.signal);
     await summary.heard(1000);
     expect(summary.now()).toEqual({ summary: undefined, lack: 'it is away' });

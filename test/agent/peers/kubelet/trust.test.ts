@@ -1,18 +1,18 @@
 import { hostname, networkInterfaces } from 'node:os';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { CertificateAuthority, type KeyPair } from '../../../fakes/certificates.ts';
-import { expiredCertificate } from '../../../fakes/expired-certificate.ts';
-import { KubeletScene, never, refusalOf, TOKEN } from '../../../fakes/kubelet-scene.ts';
-import { KubeletServer, type KubeletServerParts } from '../../../fakes/kubelet-server.ts';
+import { CertificateAuthority, type KeyPair } from '../../../fakes/peers/certificates.ts';
+import { expiredCertificate } from '../../../fakes/peers/expired-certificate.ts';
+import { KubeletHarness, never, refusalOf, TOKEN } from '../../../fakes/peers/kubelet-harness.ts';
+import { KubeletServer, type KubeletServerParts } from '../../../fakes/peers/kubelet-server.ts';
 
 const hasIPv6 = Object.values(networkInterfaces()).some((some) =>
   some?.some(({ address }) => address === '::1'),
 );
 
-let scene: KubeletScene;
+let scene: KubeletHarness;
 const started: KubeletServer[] = [];
 beforeAll(() => {
-  scene = new KubeletScene();
+  scene = new KubeletHarness();
 });
 afterEach(async () => {
   scene.hangUp();
@@ -29,7 +29,7 @@ async function kubelet(parts: KubeletServerParts = { serving: scene.serving }): 
   return server;
 }
 
-async function answered(client: ReturnType<KubeletScene['client']>): Promise<unknown> {
+async function answered(client: ReturnType<KubeletHarness['client']>): Promise<unknown> {
   return JSON.parse((await client.get('/pods', never())).toString()) as unknown;
 }
 

@@ -18,7 +18,7 @@ import { buildSync } from 'esbuild';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { appendLines } from '../../../../agent/report/audit/append-lines.ts';
 import { type AuditTrouble, openAuditFile } from '../../../../agent/report/audit/audit-file.ts';
-import { tickRecord, WALL_MS } from '../../../fakes/tick-records.ts';
+import { tickRecord, WALL_MS } from '../../../fakes/program/tick-records.ts';
 
 const isRoot = process.getuid?.() === 0;
 if (isRoot)

@@ -5,10 +5,10 @@ import { type ClosableSink, clusterEvents } from '../../../../agent/report/clust
 import { ApiServer } from '../../../fakes/api-server/api-server.ts';
 import { AGENT, clientOf, SECRET_TOKEN } from '../../../fakes/api-server/client-of.ts';
 import { EventWrites } from '../../../fakes/api-server/events.ts';
-import { FakeClock } from '../../../fakes/fake-clock.ts';
-import { FastClock } from '../../../fakes/fast-clock.ts';
-import { podOf } from '../../../fakes/pods.ts';
-import { evictionOrder, tickRecord, WALL_MS } from '../../../fakes/tick-records.ts';
+import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
+import { FastClock } from '../../../fakes/clocks/fast-clock.ts';
+import { podOf } from '../../../fakes/cluster/pods.ts';
+import { evictionOrder, tickRecord, WALL_MS } from '../../../fakes/program/tick-records.ts';
 
 const ORDER = evictionOrder();
 const MINUTE_MS = 60_000;

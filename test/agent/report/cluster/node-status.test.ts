@@ -7,9 +7,9 @@ import type { NodeCondition } from '../../../../config/signal.ts';
 import { ApiServer } from '../../../fakes/api-server/api-server.ts';
 import { AGENT, clientOf, SECRET_TOKEN } from '../../../fakes/api-server/client-of.ts';
 import { NodePatches } from '../../../fakes/api-server/node-status.ts';
-import { FakeClock } from '../../../fakes/fake-clock.ts';
-import { FastClock } from '../../../fakes/fast-clock.ts';
-import { MEMORY_HARD, NODEFS_SOFT, tickRecord } from '../../../fakes/tick-records.ts';
+import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
+import { FastClock } from '../../../fakes/clocks/fast-clock.ts';
+import { MEMORY_HARD, NODEFS_SOFT, tickRecord } from '../../../fakes/program/tick-records.ts';
 
 const READY = { type: 'Ready', status: 'True', lastHeartbeatTime: '2026-03-04T05:00:00Z' };
 const OTHERS = [

@@ -1,14 +1,15 @@
 import { describe, expect, it } from 'vitest';
 import type { TickRecord } from '../../../../agent/model/tick.ts';
-import { conditionPatch, taintPatch } from '../../../../agent/report/cluster/node-patches.ts';
 import {
-  isSameWish,
+  areSameConditions,
+  conditionPatch,
+  desiredConditions,
   NOTHING,
-  nodeWish,
+  taintPatch,
   type UnseenSince,
-} from '../../../../agent/report/cluster/node-wish.ts';
+} from '../../../../agent/report/cluster/node-patches.ts';
 import type { NodeCondition } from '../../../../config/signal.ts';
-import { MEMORY_HARD, NODEFS_SOFT, tickRecord } from '../../../fakes/tick-records.ts';
+import { MEMORY_HARD, NODEFS_SOFT, tickRecord } from '../../../fakes/program/tick-records.ts';
 
 function record(
   atMs: number,
@@ -29,7 +30,10 @@ const NOTHING_UNSEEN: UnseenSince = new Map();
 
 describe('what the Node should say', () => {
   it('is how the conditions stand that thresholds are watched for', () => {
-    const { wish } = nodeWish(record(0, { memory: true, disk: false }, ['MemoryPressure']), NOTHING_UNSEEN);
+    const { wish } = desiredConditions(
+      record(0, { memory: true, disk: false }, ['MemoryPressure']),
+      NOTHING_UNSEEN,
+    );
     expect([...wish]).toEqual([
       ['DiskPressure', 'False'],
       ['MemoryPressure', 'True'],
@@ -37,29 +41,29 @@ describe('what the Node should say', () => {
   });
 
   it('is a condition also while only its transition period keeps it', () => {
-    const { wish } = nodeWish(record(0, { memory: false }, ['MemoryPressure']), NOTHING_UNSEEN);
+    const { wish } = desiredConditions(record(0, { memory: false }, ['MemoryPressure']), NOTHING_UNSEEN);
     expect([...wish]).toEqual([['MemoryPressure', 'True']]);
   });
 
   it('is Unknown 30 s after the last number of a condition, and not a moment sooner', () => {
-    const first = nodeWish(record(1000, { memory: undefined, disk: false }), NOTHING_UNSEEN);
+    const first = desiredConditions(record(1000, { memory: undefined, disk: false }), NOTHING_UNSEEN);
     expect([...first.unseen]).toEqual([['MemoryPressure', 1000]]);
-    const before = nodeWish(record(30_999, { memory: undefined, disk: false }), first.unseen);
+    const before = desiredConditions(record(30_999, { memory: undefined, disk: false }), first.unseen);
     expect(before.wish.get('MemoryPressure')).toBe('False');
-    const then = nodeWish(record(31_000, { memory: undefined, disk: false }), before.unseen);
+    const then = desiredConditions(record(31_000, { memory: undefined, disk: false }), before.unseen);
     expect(then.wish.get('MemoryPressure')).toBe('Unknown');
     expect(then.wish.get('DiskPressure')).toBe('False');
-    const again = nodeWish(record(32_000, { memory: false, disk: false }), then.unseen);
+    const again = desiredConditions(record(32_000, { memory: false, disk: false }), then.unseen);
     expect([...again.unseen]).toEqual([]);
     expect(again.wish.get('MemoryPressure')).toBe('False');
   });
 
   it('is nothing where evictions are off', () => {
     const one = record(0, { memory: true }, ['MemoryPressure']);
-    const off = nodeWish({ ...one, agent: { ...one.agent, evictions: 'off' } }, NOTHING_UNSEEN);
+    const off = desiredConditions({ ...one, agent: { ...one.agent, evictions: 'off' } }, NOTHING_UNSEEN);
     expect([...off.wish]).toEqual([]);
-    expect(isSameWish(off.wish, NOTHING)).toBe(true);
-    expect(isSameWish(new Map([['PIDPressure', 'False']]), NOTHING)).toBe(false);
+    expect(areSameConditions(off.wish, NOTHING)).toBe(true);
+    expect(areSameConditions(new Map([['PIDPressure', 'False']]), NOTHING)).toBe(false);
   });
 });
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { AgentEvent, AgentPart } from '../../../../agent/model/agent-event.ts';
+import type { AgentComponent, AgentEvent } from '../../../../agent/model/agent-event.ts';
 import { eventLine } from '../../../../agent/report/log/event-line.ts';
-import { evictionOrder, MEMORY_HARD, NODEFS_SOFT, WALL_MS } from '../../../fakes/tick-records.ts';
+import { evictionOrder, MEMORY_HARD, NODEFS_SOFT, WALL_MS } from '../../../fakes/program/tick-records.ts';
 
 const ORDER = evictionOrder();
 const MI = 1024n * 1024n;
@@ -329,7 +329,7 @@ describe('the line of an event', () => {
     expect(eventLine({ event, wallMs: WALL_MS, mode: 'enforce' })).toEqual({ level, line, isTrouble: true });
   });
 
-  it.each<[AgentPart, string]>([
+  it.each<[AgentComponent, string]>([
     ['audit', 'error'],
     ['cgroups', 'error'],
     ['configuration', 'error'],

@@ -2,9 +2,15 @@ import { spawnSync } from 'node:child_process';
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { AgentEvent } from '../../../../agent/model/agent-event.ts';
 import { createMetrics, type Metrics } from '../../../../agent/report/metrics/metrics.ts';
-import { processFigures } from '../../../../agent/report/metrics/metrics-of-process.ts';
-import { expectGolden } from '../../../e2e/golden-file.ts';
-import { evictionOrder, MEMORY_HARD, NODEFS_SOFT, tickRecord, WALL_MS } from '../../../fakes/tick-records.ts';
+import { processFigures } from '../../../../agent/report/metrics/process-metrics.ts';
+import { expectGolden } from '../../../e2e/support/golden-file.ts';
+import {
+  evictionOrder,
+  MEMORY_HARD,
+  NODEFS_SOFT,
+  tickRecord,
+  WALL_MS,
+} from '../../../fakes/program/tick-records.ts';
 
 const FIGURES = { cpuSeconds: 1.5, residentBytes: 50_000_000, startedAtSeconds: 1000.5, openDescriptors: 21 };
 const ORDER = evictionOrder();

@@ -5,7 +5,7 @@ import type { Pod } from '../../../../agent/model/pod.ts';
 import { readPodDocuments } from '../../../../agent/observe/pods/pod-documents.ts';
 import { podDocument, podListText } from '../../../../agent/report/trace/pod-document.ts';
 import { compareQuantities } from '../../../../config/numbers/quantity.ts';
-import { podOf } from '../../../fakes/pods.ts';
+import { podOf } from '../../../fakes/cluster/pods.ts';
 
 /** The pods again, after they were written down and read. */
 function again(pods: readonly Pod[]): readonly Pod[] {

@@ -4,10 +4,10 @@ import type { Observation } from '../../../../agent/model/observation.ts';
 import type { Pod, PodUsage } from '../../../../agent/model/pod.ts';
 import { TraceReader } from '../../../../agent/observe/trace/trace-reader.ts';
 import { type TraceLine, traceLine } from '../../../../agent/report/trace/trace-line.ts';
-import { Replay } from '../../../../agent/whatif/replay.ts';
+import { Replay } from '../../../../agent/whatif/replay/replay.ts';
 import { SIGNALS, type Signal } from '../../../../config/signal.ts';
-import { amount, hard, policyOf, readingsOf } from '../../../fakes/eviction.ts';
-import { container, podOf } from '../../../fakes/pods.ts';
+import { container, podOf } from '../../../fakes/cluster/pods.ts';
+import { amount, hard, policyOf, readingsOf } from '../../../fakes/eviction/eviction.ts';
 
 const WEB = podOf({ name: 'web', metadata: { uid: 'u1' }, spec: { containers: [{ name: 'main' }] } });
 

@@ -1,10 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { Loads, resourcesOf } from '../../../../agent/whatif/fit/load.ts';
-import { type NodeFit, nodeFit } from '../../../../agent/whatif/fit/node-fit.ts';
-import { nodeWarnings } from '../../../../agent/whatif/fit/node-warnings.ts';
-import { occupiedNodes, roomFor } from '../../../../agent/whatif/fit/occupied-nodes.ts';
+import {
+  type NodeFit,
+  nodeFit,
+  nodeWarnings,
+  occupiedNodes,
+  resourcesLeftFor,
+} from '../../../../agent/whatif/fit/node-fit.ts';
 import type { PlainRecord, PlainValue } from '../../../../config/text/plain-value.ts';
-import { type ClusterPodParts, nodeNamed, podNamed, snapshotOf } from '../../../fakes/cluster.ts';
+import { type ClusterPodParts, nodeNamed, podNamed, snapshotOf } from '../../../fakes/cluster/cluster.ts';
 
 /** How the pod `p`, of priority 100, fits on the first node of these objects. */
 function fitOf(...objects: readonly PlainRecord[]): NodeFit {
@@ -13,7 +17,7 @@ function fitOf(...objects: readonly PlainRecord[]): NodeFit {
   const [occupied] = occupiedNodes(snapshot);
   if (pod === undefined || occupied === undefined) throw new Error('a pod p and a node are wanted');
   const loads = new Loads(resourcesOf([pod]));
-  return nodeFit({ pod, load: loads.of(pod) }, occupied.node, roomFor([pod], 100, occupied, loads));
+  return nodeFit({ pod, load: loads.of(pod) }, occupied.node, resourcesLeftFor([pod], 100, occupied, loads));
 }
 
 const FITS: NodeFit = { kind: 'fits' };

@@ -1,5 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { compositeNamed, namesOf, podGroupNamed, snapshotOf, timeText } from '../../../fakes/cluster.ts';
+import {
+  compositeNamed,
+  namesOf,
+  podGroupNamed,
+  snapshotOf,
+  timeText,
+} from '../../../fakes/cluster/cluster.ts';
 import {
   ALL,
   counted,
@@ -12,7 +18,7 @@ import {
   roomy,
   run,
   wait,
-} from '../../../fakes/group-cluster.ts';
+} from '../../../fakes/cluster/group-cluster.ts';
 
 describe('the boundaries of preemption for a group', () => {
   it('in 1.36 nobody is given back beside whom fewer members find a place', () => {

@@ -7,7 +7,7 @@ import {
   podGroupNamed,
   podNamed,
   snapshotOf,
-} from '../../../fakes/cluster.ts';
+} from '../../../fakes/cluster/cluster.ts';
 import {
   gang,
   gangOfGroups,
@@ -17,7 +17,7 @@ import {
   roomy,
   run,
   wait,
-} from '../../../fakes/group-cluster.ts';
+} from '../../../fakes/cluster/group-cluster.ts';
 
 describe('composite groups', () => {
   const composite = (policy: PlainRecord, more: PlainRecord = {}) =>

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { groupVerdict } from '../../../../agent/whatif/group/group-verdict.ts';
+import { groupVerdict } from '../../../../agent/whatif/group/attempt.ts';
 
 describe('what a cycle comes to for a group', () => {
   it.each([

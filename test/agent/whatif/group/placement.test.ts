@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { parsePlacement } from '../../../../agent/whatif/group/given-placement.ts';
+import { parsePlacement } from '../../../../agent/whatif/group/placement.ts';
 import type { PlainRecord } from '../../../../config/text/plain-value.ts';
-import { namesOf, podNamed, snapshotOf } from '../../../fakes/cluster.ts';
+import { namesOf, podNamed, snapshotOf } from '../../../fakes/cluster/cluster.ts';
 import {
   counted,
   gang,
@@ -14,7 +14,7 @@ import {
   roomy,
   run,
   wait,
-} from '../../../fakes/group-cluster.ts';
+} from '../../../fakes/cluster/group-cluster.ts';
 
 describe('members of a group and their minimum', () => {
   it('nobody goes where all of them fit', () => {

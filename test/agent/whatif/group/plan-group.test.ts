@@ -7,7 +7,7 @@ import {
   podGroupNamed,
   snapshotOf,
   timeText,
-} from '../../../fakes/cluster.ts';
+} from '../../../fakes/cluster/cluster.ts';
 import {
   ALL,
   counted,
@@ -17,7 +17,7 @@ import {
   placesOf,
   roomy,
   SINGLE,
-} from '../../../fakes/group-cluster.ts';
+} from '../../../fakes/cluster/group-cluster.ts';
 
 const victims = (...objects: readonly PlainRecord[]) => namesOf(groupPlanFor(snapshotOf(...objects)).victims);
 const APP = { app: 'a' };

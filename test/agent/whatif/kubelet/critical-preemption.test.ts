@@ -6,7 +6,7 @@ import {
   type Requirement,
 } from '../../../../agent/whatif/kubelet/critical-preemption.ts';
 import type { PlainRecord } from '../../../../config/text/plain-value.ts';
-import { container, podOf } from '../../../fakes/pods.ts';
+import { container, podOf } from '../../../fakes/cluster/pods.ts';
 
 const CRITICAL = podOf({ name: 'critical', spec: { priority: 2_000_000_000 } });
 

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import type { Pod, Resources } from '../../../../agent/model/pod.ts';
-import { kubeletPreemption } from '../../../../agent/whatif/kubelet/kubelet-plan.ts';
+import { kubeletPreemption } from '../../../../agent/whatif/kubelet/critical-preemption.ts';
 import { requestOf, shortages } from '../../../../agent/whatif/kubelet/shortage.ts';
 import { parseQuantity } from '../../../../config/numbers/quantity.ts';
 import type { PlainRecord } from '../../../../config/text/plain-value.ts';
-import { container, podOf } from '../../../fakes/pods.ts';
+import { container, podOf } from '../../../fakes/cluster/pods.ts';
 
 function resources(amounts: Readonly<Record<string, string>>): Resources {
   return new Map(

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { readSnapshotTexts } from '../../../../agent/observe/snapshot/read-snapshot.ts';
+import { readSnapshotTexts } from '../../../../agent/observe/cluster/read-snapshot.ts';
 import { planKubeletPreemption } from '../../../../agent/whatif/kubelet/plan-preemption.ts';
 
 const pod = (name: string, requests: object, spec: object = {}, more: object = {}) => ({

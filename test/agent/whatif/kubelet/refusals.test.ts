@@ -2,11 +2,11 @@ import { describe, expect, it } from 'vitest';
 import type { SchedulingPod } from '../../../../agent/model/cluster.ts';
 import type { NodeObject } from '../../../../agent/model/node.ts';
 import type { Pod } from '../../../../agent/model/pod.ts';
-import { readNodeObject } from '../../../../agent/observe/node-object.ts';
-import { readSnapshotTexts } from '../../../../agent/observe/snapshot/read-snapshot.ts';
+import { readNodeObject } from '../../../../agent/observe/cluster/node-object.ts';
+import { readSnapshotTexts } from '../../../../agent/observe/cluster/read-snapshot.ts';
 import { kubeletAdmission } from '../../../../agent/whatif/kubelet/admission.ts';
 import type { PlainRecord } from '../../../../config/text/plain-value.ts';
-import { container, podDocument, podOf } from '../../../fakes/pods.ts';
+import { container, podDocument, podOf } from '../../../fakes/cluster/pods.ts';
 
 function node(labels: PlainRecord = {}, status: PlainRecord = {}, spec: PlainRecord = {}): NodeObject {
   const reading = readNodeObject({

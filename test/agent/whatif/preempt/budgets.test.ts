@@ -1,10 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { GroupTree } from '../../../../agent/decide/group-tree.ts';
-import { Budgets } from '../../../../agent/whatif/preempt/budgets.ts';
-import { BY_IMPORTANCE } from '../../../../agent/whatif/preempt/importance.ts';
-import { preemptionUnits } from '../../../../agent/whatif/preempt/units.ts';
+import { GroupTree } from '../../../../agent/decide/pods/group-tree.ts';
+import { Budgets } from '../../../../agent/whatif/preempt/node-victims.ts';
+import { BY_IMPORTANCE, preemptionUnits } from '../../../../agent/whatif/preempt/units.ts';
 import type { PlainRecord } from '../../../../config/text/plain-value.ts';
-import { budgetFor, podGroupNamed, podNamed, snapshotOf } from '../../../fakes/cluster.ts';
+import { budgetFor, podGroupNamed, podNamed, snapshotOf } from '../../../fakes/cluster/cluster.ts';
 
 const FOO = { app: 'foo' };
 

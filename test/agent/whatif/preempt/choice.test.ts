@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { chooseCandidate } from '../../../../agent/whatif/preempt/choice.ts';
+import { chooseCandidate } from '../../../../agent/whatif/preempt/candidate.ts';
 import type { PlainRecord } from '../../../../config/text/plain-value.ts';
 import {
   budgetFor,
@@ -10,7 +10,7 @@ import {
   podNamed,
   snapshotOf,
   victimsByNode,
-} from '../../../fakes/cluster.ts';
+} from '../../../fakes/cluster/cluster.ts';
 
 type Level = keyof typeof PRIORITY;
 type Size = keyof typeof CPU;

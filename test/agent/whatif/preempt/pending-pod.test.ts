@@ -9,7 +9,7 @@ import {
   podNamed,
   snapshotOf,
   victimsByNode,
-} from '../../../fakes/cluster.ts';
+} from '../../../fakes/cluster/cluster.ts';
 
 function refusal(...objects: readonly PlainRecord[]): string {
   const plan = planPodPreemption(snapshotOf(...objects), { namespace: 'default', name: 'p' }, '1.37');

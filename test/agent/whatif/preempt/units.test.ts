@@ -1,8 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { effectivePriority, GroupTree } from '../../../../agent/decide/group-tree.ts';
+import { effectivePriority, GroupTree } from '../../../../agent/decide/pods/group-tree.ts';
 import type { SchedulingPod } from '../../../../agent/model/cluster.ts';
-import { BY_IMPORTANCE } from '../../../../agent/whatif/preempt/importance.ts';
-import { type PreemptionUnit, preemptionUnits } from '../../../../agent/whatif/preempt/units.ts';
+import {
+  BY_IMPORTANCE,
+  type PreemptionUnit,
+  preemptionUnits,
+} from '../../../../agent/whatif/preempt/units.ts';
 import type { PlainRecord } from '../../../../config/text/plain-value.ts';
 import {
   compositeNamed,
@@ -11,7 +14,7 @@ import {
   podGroupNamed,
   podNamed,
   snapshotOf,
-} from '../../../fakes/cluster.ts';
+} from '../../../fakes/cluster/cluster.ts';
 
 const POD: SchedulingPod = snapshotOf(podNamed('pod')).pods[0] as SchedulingPod;
 

@@ -1,0 +1,132 @@
+import { asList, asRecord, asString, type PlainValue } from '../../../config/text/plain-value.ts';
+import type { ApiAnswer } from '../../peers/api/api-client.ts';
+import {
+  forbiddenText,
+  isAuthFailure,
+  isDone,
+  missingKind,
+  retryAfter,
+  shortened,
+  statusCauses,
+  statusText,
+} from '../../peers/api/api-status.ts';
+import type { RbacRequest } from '../../peers/api/failures.ts';
+
+/** What the API server says to the wish that a pod should go. */
+export type Verdict =
+  /** The pod is told to end, or is being told by whoever deletes its namespace. */
+  | { readonly kind: 'told' }
+  | { readonly kind: 'gone' }
+  /** The UID is another one, or somebody was faster: a look at the pod tells. */
+  | { readonly kind: 'conflict'; readonly why: string }
+  | { readonly kind: 'budget'; readonly why: string; readonly retryAfterMs?: number }
+  | { readonly kind: 'refused'; readonly why: string }
+  /** About the server, the credentials or the role; it says nothing about the pod. */
+  | { readonly kind: 'unreachable'; readonly why: string; readonly retryAfterMs?: number };
+
+/**
+ * The verdict on POST pods/NAME/eviction or DELETE pods/NAME. A budget refuses with 429 and the cause DisruptionBudget, and
+ * with 500 where more than one covers the pod, which no budget can answer; 429 without the cause is a busy server.
+ */
+export function readVerdict(answer: ApiAnswer, asked: RbacRequest): Verdict {
+  if (isDone(answer)) return { kind: 'told' };
+  const why = statusText(answer);
+  // A webhook chooses its own status, 429 and 500 among them.
+  if (/^admission webhook .* denied the request/.test(why)) {
+    return { kind: 'refused', why: `${asked.client.name} forbids it: ${why}` };
+  }
+  switch (answer.status) {
+    case 401:
+      return { kind: 'unreachable', why: forbiddenText(answer, asked) };
+    case 403:
+      return forbidden(answer, asked);
+    case 404:
+      return isPodMissing(answer) ? { kind: 'gone' } : { kind: 'unreachable', why };
+    case 409:
+      return { kind: 'conflict', why };
+    case 429:
+      return tooMany(answer);
+  }
+  if (answer.status >= 500) return serverFault(answer);
+  // Validation and admission policies answer 400 or 422; any other status is about the way to the server.
+  return answer.status === 400 || answer.status === 422
+    ? { kind: 'refused', why: `the API server does not take it: ${why}` }
+    : { kind: 'unreachable', why };
+}
+
+/** Whether a 404 is about the pod or its namespace, and not about the path, or from something that is no API server. */
+export function isPodMissing(answer: ApiAnswer): boolean {
+  const kind = missingKind(answer);
+  return kind === 'pods' || kind === 'namespaces';
+}
+
+/** A namespace that is being deleted takes nothing new, and ends its pods by itself. */
+function forbidden(answer: ApiAnswer, asked: RbacRequest): Verdict {
+  return statusCauses(answer).some(({ reason }) => reason === 'NamespaceTerminating')
+    ? { kind: 'told' }
+    : { kind: isAuthFailure(answer) ? 'unreachable' : 'refused', why: forbiddenText(answer, asked) };
+}
+
+function tooMany(answer: ApiAnswer): Verdict {
+  const cause = statusCauses(answer).find(({ reason }) => reason === 'DisruptionBudget');
+  const retry = retryAfter(answer);
+  if (cause === undefined) return { kind: 'unreachable', why: statusText(answer), ...retry };
+  const why = cause.message === '' ? statusText(answer) : shortened(cause.message);
+  return { kind: 'budget', why, ...retry };
+}
+
+function serverFault(answer: ApiAnswer): Verdict {
+  const why = statusText(answer);
+  const isOfBudgets = answer.status === 500 && why.includes('more than one PodDisruptionBudget');
+  return isOfBudgets ? { kind: 'budget', why } : { kind: 'unreachable', why, ...retryAfter(answer) };
+}
+
+/** How a pod stands that was told to go. */
+export type EvictedPodStatus =
+  | { readonly kind: 'gone' }
+  | {
+      readonly kind: 'there';
+      /** metadata.deletionTimestamp: when it has to have ended. Absent: nobody told it to. */
+      readonly endsBy?: string;
+      readonly finalizers: readonly string[];
+    }
+  | { readonly kind: 'unknown'; readonly why: string };
+
+/**
+ * Reads the answer to GET pods/NAME for the pod of this UID. One of another UID is another pod, so that the one of then is
+ * gone; and so it is for a node once its phase says that all containers have ended, whoever still holds the object.
+ */
+export function readEvictedPod(answer: ApiAnswer, uid: string, asked: RbacRequest): EvictedPodStatus {
+  if (isPodMissing(answer)) return { kind: 'gone' };
+  if (answer.status === 401 || answer.status === 403) {
+    return { kind: 'unknown', why: forbiddenText(answer, asked) };
+  }
+  const metadata = asRecord(asRecord(answer.body)?.['metadata']);
+  const found = asString(metadata?.['uid']);
+  if (answer.status !== 200 || metadata === undefined || found === undefined) {
+    return { kind: 'unknown', why: statusText(answer) };
+  }
+  if (found !== uid || hasEnded(answer.body)) return { kind: 'gone' };
+  const endsBy = asString(metadata['deletionTimestamp']);
+  const finalizers = (asList(metadata['finalizers']) ?? []).flatMap((one) => asString(one) ?? []);
+  return { kind: 'there', finalizers, ...(endsBy === undefined ? {} : { endsBy }) };
+}
+
+/** What a pod that should be gone waits for, as the rest of a sentence. */
+export function waitsFor(sight: EvictedPodStatus, waitedMs: number): string {
+  const seconds = Math.round(waitedMs / 1000);
+  if (sight.kind === 'unknown') {
+    return `it was told to end, and whether it did is not known: ${sight.why}`;
+  }
+  if (sight.kind === 'gone' || sight.endsBy === undefined) {
+    return `the API server took it, and after ${seconds} s nothing says that the pod has to end`;
+  }
+  return sight.finalizers.length > 0
+    ? `it was told to end, and after ${seconds} s it waits for its finalizers ${sight.finalizers.join(', ')}`
+    : `it was told to end by ${sight.endsBy}, and after ${seconds} s its kubelet has not said that it did`;
+}
+
+function hasEnded(body: PlainValue | undefined): boolean {
+  const phase = asString(asRecord(asRecord(body)?.['status'])?.['phase']);
+  return phase === 'Succeeded' || phase === 'Failed';
+}

@@ -1,0 +1,96 @@
+import type { Clock, EventSink } from '../../ports.ts';
+import { type HealthInput, health, readiness } from '../../report/http/health.ts';
+import { type Answers, type Server, startServer } from '../../report/http/server.ts';
+import type { Heartbeat, ServerThread } from '../../report/http/server-thread.ts';
+import { stateDocument } from '../../report/http/state-document.ts';
+import { createMetrics } from '../../report/metrics/metrics.ts';
+import type { Agent } from '../../run/agent.ts';
+import type { EventReporter } from '../../run/event-reporter.ts';
+import { jsonText } from '../../text/json-text.ts';
+import { VERSION } from '../../version.ts';
+
+/** What answers are made from. */
+export interface AnswerParts {
+  /** As a path of this machine. */
+  readonly stateDir: string;
+  readonly clock: Clock;
+  readonly startedAtMs: number;
+  readonly agent: () => Agent;
+}
+
+/** The agent's address, where it answers who asks. */
+export interface RunAnswers {
+  readonly sinks: readonly EventSink[];
+  open(announcer: EventReporter): Promise<void>;
+  close(): Promise<void>;
+}
+
+/** How the last ticks went. */
+export function healthInput({ clock, startedAtMs, agent }: AnswerParts): HealthInput {
+  const { last, setup } = agent();
+  return { record: last, startedAtMs, nowMs: clock.nowMs(), intervalMs: setup.pace.intervalMs };
+}
+
+/** Prepares the answers at `listen`; metrics are not even counted where nobody can ask for them. */
+export async function prepareAnswers(
+  listen: string,
+  parts: AnswerParts,
+  isOnce: boolean,
+): Promise<RunAnswers> {
+  if (listen === 'none') {
+    return { sinks: [], open: () => Promise.resolve(), close: () => Promise.resolve() };
+  }
+  const metrics = await createMetrics(VERSION);
+  const answers: Answers = {
+    metrics: async () => ({ text: await metrics.text(), contentType: metrics.contentType }),
+    state: () => {
+      const { last } = parts.agent();
+      return Promise.resolve(last && jsonText(stateDocument(last, { stateDir: parts.stateDir }), 0));
+    },
+    health: () => health(healthInput(parts)),
+    ready: () => readiness(healthInput(parts)),
+  };
+  let server: Server | undefined;
+  let thread: ServerThread | undefined;
+  const heartbeats: EventSink = {
+    name: 'health',
+    event: () => undefined,
+    tick: () => thread?.beat(heartbeat(parts)),
+  };
+  return {
+    sinks: [metrics, heartbeats],
+    open: async (announcer) => {
+      const use = async (started: Server, drawback?: string): Promise<void> => {
+        server = started;
+        await announcer.trouble('listen', started.kind === 'failed' ? started.sentence : drawback);
+      };
+      const fallBack = async (error: unknown): Promise<undefined> => {
+        const why = error instanceof Error ? error.message : String(error);
+        const drawback = `the thread that serves ${listen} failed (${why}); until a restart, probes are answered between ticks only`;
+        await use(await startServer(listen, answers), drawback);
+      };
+      // Nobody probes a single tick.
+      if (isOnce) {
+        await use(await startServer(listen, answers));
+        return;
+      }
+      const { startServerThread } = await import('../../report/http/server-thread.ts');
+      const data = { listen, heartbeat: heartbeat(parts) };
+      thread = await startServerThread(data, answers, (error) => void fallBack(error)).catch(fallBack);
+      if (thread !== undefined) await use(thread.server);
+    },
+    close: async () => {
+      if (server?.kind === 'listening') await server.close();
+    },
+  };
+}
+
+/** Copied to another thread at every tick, so without the pods of the record. */
+function heartbeat(parts: AnswerParts): Heartbeat {
+  const { record, startedAtMs, intervalMs } = healthInput(parts);
+  return {
+    record: record && { atMs: record.atMs, tookMs: record.tookMs, agent: record.agent },
+    startedAtMs,
+    intervalMs,
+  };
+}

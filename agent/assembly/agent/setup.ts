@@ -1,0 +1,257 @@
+import { CAPACITY_NOT_KNOWN } from '../../../cgroup/memory-qos/throttling.ts';
+import { readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
+import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
+import { evictionThresholds } from '../../../config/policy.ts';
+import { dryEvictor } from '../../act/eviction/evict-dry.ts';
+import type { Processes } from '../../act/eviction/processes.ts';
+import {
+  type ChosenEvictor,
+  chooseEvictor,
+  type EvictionMode,
+  evictionMode,
+  fallbackEvictors,
+} from '../../decide/eviction/mode.ts';
+import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
+import { likelyWriter } from '../../decide/memory-qos/likely-writer.ts';
+import { desiredValues } from '../../decide/memory-qos/plan.ts';
+import { unlistedPods, unlistedSums } from '../../decide/memory-qos/plan-warnings.ts';
+import { type TaintEvictionMode, taintEvictionMode } from '../../decide/taints/mode.ts';
+import { EXIT, Failure } from '../../exit.ts';
+import { loadSetup, type NodeSetup } from '../../inputs/machine.ts';
+import { createClients } from '../../inputs/pods.ts';
+import type { RemoteClients } from '../../inputs/remote-clients.ts';
+import { statsSource, type WatchedSummary, watchedSummary } from '../../inputs/stats-source.ts';
+import { type WatchedPods, watchedPods } from '../../inputs/watched-pods.ts';
+import { WatchedTaints } from '../../inputs/watched-taints.ts';
+import type { Io } from '../../io.ts';
+import { liveKubelet } from '../../observe/node/kubelet-process.ts';
+import { nodeReader } from '../../observe/node/node-reader.ts';
+import { countingOwnPages } from '../../observe/node/own-memory.ts';
+import type { NodeRoot } from '../../observe/node/root.ts';
+import { tierReader } from '../../observe/node/tiers.ts';
+import { withMissingListNotice } from '../../observe/pods/list-guards.ts';
+import { KUBELET_SAMPLE_AGE_MS } from '../../peers/kubelet/kubelet-summary.ts';
+import type { Clock, NodeReader } from '../../ports.ts';
+import type { ActiveConfiguration } from '../../run/agent.ts';
+import type { EvictionRules } from '../../run/eviction/rules.ts';
+import type { MemoryQosReconciler, MemoryQosRules } from '../../run/memory-qos/reconciler.ts';
+import { writablePaths } from '../limits/write-session.ts';
+import { type EvictorParts, evictorNamed } from './evictors.ts';
+import { refusePlacesAmongCgroups } from './paths.ts';
+import { askedFor, configurationOrRefusal } from './refusals.ts';
+import { type RunArguments, settingsInForce } from './run-settings.ts';
+import type { SampleTimes } from './summary-reader.ts';
+import { kubeletSummaryReader, savedSummaryReader } from './summary-reader.ts';
+import type { NodeWriteAccess } from './write-access.ts';
+
+/** What a setup is built with, and what outlives it. */
+export interface AgentEnvironment {
+  readonly args: RunArguments;
+  readonly root: NodeRoot;
+  readonly io: Io;
+  readonly clock: Clock;
+  /** When the samples of a summary were taken. */
+  readonly times: SampleTimes;
+  /** undefined: a fake tree, whose PIDs mean nobody here. */
+  readonly processes: Processes | undefined;
+  /** Ends the sleep of the loop: something has changed. */
+  wake(): void;
+}
+
+/** Everything that was read for a setup. */
+export interface AgentInputs {
+  readonly node: NodeSetup;
+  /** nodeqos.yaml with what the command line says instead. */
+  readonly settings: NodeQosSettings;
+  readonly pods: WatchedPods;
+  /** Those who can be asked for pods, or to end them. */
+  readonly peers: RemoteClients;
+  /** Where a kubelet tells the statistics. */
+  readonly summary: WatchedSummary | undefined;
+  readonly taints: WatchedTaints;
+  /** How evictions stood when this was read. */
+  readonly standing: AgentEvictionMode;
+}
+
+/** How evictions stand, those for taints too. */
+export interface AgentEvictionMode extends EvictionMode {
+  readonly taints: TaintEvictionMode;
+  /** Who ends pods where evictions are real. */
+  readonly evictor: ChosenEvictor['name'];
+  /** Who stands in while its peer is unreachable. */
+  readonly fallbacks: readonly ChosenEvictor['name'][];
+  /** By what a live kubelet was recognised, as a sentence; undefined where there is none. */
+  readonly kubelet: string | undefined;
+  /** The name of the source that the pods are from, as far as that is known. */
+  readonly podSource: string;
+}
+
+/** A sample older than so many intervals is none. */
+const INTERVALS_OF_A_SAMPLE = 3;
+
+/**
+ * Reads the configurations and looks at the machine. Throws Failure: 78 for a configuration that `check` refuses, or that
+ * must not run beside a kubelet, or that has nodeqos' own files among cgroups; 64, 66, 77 as every command.
+ */
+export function readAgentInputs(parts: AgentEnvironment): AgentInputs {
+  const { args, root, io, clock } = parts;
+  const node = loadSetup(args, root, configurationOrRefusal(args, root, io));
+  const statistics = statsSource(args.stats, { root, nodeqos: node.nodeqos });
+  const settings = settingsInForce(node.nodeqos, args);
+  refusePlacesAmongCgroups(settings, args, writablePaths(root, settings.stateDir), node.files.nodeqos);
+  const peers = createClients(node, io.env, clock);
+  const { pods, summary } = askedFor(args, () => ({
+    pods: watchedPods(node, peers, () => {
+      parts.wake();
+    }),
+    summary: watchedSummary(statistics, peers),
+  }));
+  const standing = currentEvictionMode({ node, settings, peers, pods }, parts);
+  if (standing.refusal !== undefined) throw new Failure(EXIT.badConfiguration, standing.refusal);
+  const taints = new WatchedTaints(settings.taints, { root, nodeName: node.places.nodeName });
+  return { node, settings, pods, peers, summary, taints, standing };
+}
+
+/** Asks nobody any more for this setup. */
+export function closeClients({
+  pods,
+  peers,
+  summary,
+}: Pick<AgentInputs, 'pods' | 'peers' | 'summary'>): void {
+  pods.stop();
+  summary?.stop();
+  peers.close();
+}
+
+/** How evictions stand with these settings, with the source that the pods are from now, beside what runs on the node now. */
+export function currentEvictionMode(
+  { node, settings, peers, pods }: Pick<AgentInputs, 'node' | 'settings' | 'peers' | 'pods'>,
+  { args, root, clock }: AgentEnvironment,
+): AgentEvictionMode {
+  const kubelet = liveKubelet(root);
+  const named = args.pods ?? node.nodeqos.pods.source;
+  const { from } = pods.list.look(clock.nowMs());
+  const podSource = from ?? named;
+  // Of several that may be taken, it is not known yet which one that will be.
+  const isOpen = pods.isRemote && named === 'auto' && from === undefined;
+  const evictor = chooseEvictor(settings.eviction.evictor, isOpen ? undefined : podSource, peers.lacks);
+  const { eviction, mode } = settings;
+  const standing = evictionMode({ eviction, mode, kubelet, evictor });
+  const taints = taintEvictionMode(standing, { kubelet, podSource });
+  const fallbacks = fallbackEvictors(eviction.evictor, evictor.name, {
+    hasRuntime: peers.lacks.cri === undefined,
+    hasKubelet: kubelet !== undefined,
+  });
+  return { ...standing, taints, evictor: evictor.name, fallbacks, kubelet, podSource };
+}
+
+/** What Memory QoS goes by under a setup. */
+export function memoryQosRules(
+  { node, settings }: AgentInputs,
+  { root, args }: AgentEnvironment,
+): MemoryQosRules {
+  const { kubelet, policy, machine, nodeObject, layout } = node;
+  const thresholds = evictionThresholds(kubelet, settings);
+  return {
+    mode: settings.mode,
+    // A single tick does all that there is to do.
+    maxWritesPerTick: args.once ? Number.POSITIVE_INFINITY : settings.memoryQos.maxWritesPerTick,
+    desired: (pods) => {
+      const workingSets = policy.protection === 'safe';
+      const snapshot = readCgroupSnapshot(root.cgroups, { layout, reserved: [], workingSets });
+      const inputs = {
+        pods,
+        kubelet,
+        policy,
+        thresholds,
+        machine,
+        nodeObject,
+        layout,
+        snapshot,
+        warnings: [],
+      };
+      // Without a capacity such a value would be `max`, which is another wish and not an unknown one.
+      const values = desiredValues(inputs).desired.filter(({ reason }) => reason !== CAPACITY_NOT_KNOWN);
+      return { values, ...unlistedSums(unlistedPods(inputs)?.message, policy, layout) };
+    },
+    isStable: policy.protection !== 'safe',
+    likelyWriter: (cgroup) =>
+      likelyWriter(cgroup, {
+        kubeletWrites: !kubelet.memoryQosGateStatedFalse && liveKubelet(root) !== undefined,
+        driver: layout.driver,
+      }),
+  };
+}
+
+/** What the loop goes by under a setup. */
+export function activeConfiguration(
+  run: AgentInputs,
+  parts: AgentEnvironment,
+  hold: NodeWriteAccess,
+  memoryQos: MemoryQosReconciler | undefined,
+): ActiveConfiguration {
+  const { node, settings, standing } = run;
+  const { root } = parts;
+  return {
+    mode: settings.mode,
+    eyes: countingOwnPages(eyesOf(run, parts), root),
+    eviction: evictionRules(run, parts, hold, standing),
+    evictionsBecause: standing.because,
+    pace: settings.loop,
+    overConnection: { pods: run.pods.isRemote, statistics: run.summary !== undefined },
+    memoryQos: settings.memoryQos.enabled ? memoryQos : undefined,
+    tiers: tierReader(root, node.layout),
+  };
+}
+
+/** Statistics come from the tree, from a saved summary or from a kubelet. Throws Failure 64 for any other source. */
+function eyesOf(
+  { node, pods, summary }: AgentInputs,
+  { args, root, clock, times }: AgentEnvironment,
+): NodeReader {
+  const { layout, machine, nodeqos } = node;
+  const parts = { clock, times, nodeName: node.places.nodeName };
+  const named = args.pods !== undefined || nodeqos.pods.source !== 'auto' ? 'named' : 'auto';
+  const eyes = withMissingListNotice(nodeReader({ root, layout, machine, pods: pods.list }), {
+    tree: root.cgroups,
+    layout,
+    source: named,
+  });
+  if (summary !== undefined) return kubeletSummaryReader(eyes, summary, parts);
+  const source = statsSource(args.stats, { root, nodeqos });
+  return source.kind === 'summary' ? savedSummaryReader(eyes, source.path, parts) : eyes;
+}
+
+/** How evictions are decided and done, as they stand now. */
+export function evictionRules(
+  run: AgentInputs,
+  parts: AgentEnvironment,
+  hold: NodeWriteAccess,
+  { evictions, because, evictor, fallbacks, taints: ofTaints }: AgentEvictionMode,
+): EvictionRules {
+  const { node, settings, taints } = run;
+  const forTaints = { ...ofTaints, look: (nowMs: number) => taints.look(nowMs) };
+  return {
+    ...(settings.taints.evict ? { taints: forTaints } : {}),
+    policy: evictionPolicy(node.kubelet, settings, 'nodeqos'),
+    evictor: evictions === 'on' ? evictorNamed(evictor, evictorParts(run, parts, hold)) : dryEvictor,
+    fallbacks: fallbacks.map((name) => evictorNamed(name, evictorParts(run, parts, hold))),
+    evictions,
+    ...(because === undefined ? {} : { because }),
+    isTraced: settings.trace.enabled,
+    maxSampleAgeMs: Math.max(
+      settings.loop.intervalMs * INTERVALS_OF_A_SAMPLE,
+      run.summary === undefined ? 0 : KUBELET_SAMPLE_AGE_MS,
+    ),
+  };
+}
+
+function evictorParts(
+  { peers, settings }: AgentInputs,
+  parts: AgentEnvironment,
+  hold: NodeWriteAccess,
+): EvictorParts {
+  const { root, clock, processes, args } = parts;
+  const { budgetRefused } = settings.eviction;
+  return { root, clock, processes, peers, hold, budgetRefused, isOnce: args.once };
+}

@@ -1,0 +1,129 @@
+import { Writable } from 'node:stream';
+import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
+import type { Io } from '../../io.ts';
+import type { AgentComponent } from '../../model/agent-event.ts';
+import type { ApiClient } from '../../peers/api/api-client.ts';
+import type { EventSink } from '../../ports.ts';
+import { type AuditTrouble, openAuditFile } from '../../report/audit/audit-file.ts';
+import { type ClosableSink, clusterEvents } from '../../report/cluster/cluster-events.ts';
+import { nodeStatus } from '../../report/cluster/node-status.ts';
+import { createLogSink, isJournalStream, type LogTarget, syslogLevel } from '../../report/log/log.ts';
+import type { AgentEnvironment, AgentInputs } from './setup.ts';
+
+/** Who is told what the agent does, and how they are let go. */
+export interface RunSinks {
+  readonly sinks: readonly EventSink[];
+  close(): Promise<void>;
+}
+
+/** The audit log; one line a decision on stdout, and what cannot be done on stderr. */
+export function openSinks(
+  { audit, log }: NodeQosSettings,
+  stateFolder: string,
+  io: Io,
+  onTrouble: (trouble: AuditTrouble) => void,
+): RunSinks {
+  const file = audit.file ?? `${stateFolder}/audit.jsonl`;
+  const auditFile = openAuditFile(
+    { file, maxBytes: audit.maxBytes, keep: audit.keep },
+    onTrouble,
+    `${stateFolder}/unwritten-records`,
+  );
+  const level = syslogLevel(log.level);
+  const lines = createLogSink({ decisions: target(io, 1, level), troubles: target(io, 2, level) });
+  return {
+    sinks: [auditFile, lines],
+    close: async () => {
+      // The audit log first: what it has lost is logged.
+      await auditFile.close();
+      lines.close();
+    },
+  };
+}
+
+function target(io: Io, fd: 1 | 2, level: string): LogTarget {
+  return {
+    stream: new Writable({
+      decodeStrings: false,
+      write: (text, _encoding, done) => {
+        if (fd === 1) io.out(String(text));
+        else io.err(String(text));
+        done();
+      },
+    }),
+    underJournal: isJournalStream(io.env, fd),
+    level,
+    dated: true,
+    coloured: io.isTerminal && io.env['NO_COLOR'] === undefined,
+  };
+}
+
+/** Those who tell the cluster. */
+export interface ClusterSinks {
+  readonly sinks: readonly EventSink[];
+  /** Waits a moment for what is left to tell. */
+  close(): Promise<void>;
+}
+
+/**
+ * Who tells the API server of evictions and of how the node stands, as the settings at the start say. Events go to nobody who is
+ * not spoken to anyway: for pods, for evictions, for the Node, or because a kubeconfig names them.
+ */
+export function clusterSinks(
+  inForce: { readonly run: AgentInputs },
+  { clock, args }: AgentEnvironment,
+  trouble: (part: AgentComponent, sentence: string | undefined) => Promise<void>,
+): ClusterSinks {
+  const { peers, settings } = inForce.run;
+  const { events, conditions, taints } = settings.api;
+  const { nodeName } = peers;
+  const client = laterClient(() => inForce.run.peers.api());
+  const told = (part: AgentComponent) => async (sentence: string | undefined) => {
+    await trouble(part, sentence);
+  };
+  const closable: ClosableSink[] = [];
+  if (events)
+    closable.push(
+      clusterEvents({ client, nodeName, clock, trouble: (sentence) => void told('events')(sentence) }),
+    );
+  // A single tick would mark the Node and unmark it at once.
+  if ((conditions || taints) && !args.once) {
+    closable.push(nodeStatus({ client, nodeName, conditions, taints, clock, trouble: told('node') }));
+  }
+  return {
+    sinks: closable.map((sink) => (sink.name === 'events' ? whereSpokenTo(sink, inForce) : sink)),
+    close: async () => {
+      await Promise.all(closable.map((sink) => sink.close()));
+    },
+  };
+}
+
+function whereSpokenTo(sink: ClosableSink, inForce: { readonly run: AgentInputs }): EventSink {
+  return {
+    name: sink.name,
+    event: (event) => (isSpokenTo(inForce.run) ? sink.event(event) : undefined),
+    tick: (record) => {
+      if (isSpokenTo(inForce.run)) sink.tick?.(record);
+    },
+  };
+}
+
+function isSpokenTo({ settings: { api }, standing }: AgentInputs): boolean {
+  return (
+    api.kubeconfig !== undefined ||
+    api.conditions ||
+    api.taints ||
+    standing.podSource === 'api' ||
+    standing.evictor === 'api'
+  );
+}
+
+/** A client that is made when it is first asked for something: credentials may come later than the agent. */
+function laterClient(make: () => Promise<ApiClient>): ApiClient {
+  return {
+    name: 'the API server',
+    identity: 'the credentials of nodeqos',
+    request: async (...question) => await (await make()).request(...question),
+    watch: async (...question) => await (await make()).watch(...question),
+  };
+}

@@ -1,0 +1,125 @@
+import { statSync } from 'node:fs';
+import { type Warning, warning } from '../../../cgroup/warning.ts';
+import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
+import { evictionThresholds } from '../../../config/policy.ts';
+import type { Signal } from '../../../config/signal.ts';
+import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
+import { alwaysMetWarnings } from '../../decide/eviction/thresholds/thresholds.ts';
+import { planWarnings } from '../../decide/memory-qos/plan-warnings.ts';
+import { podGroupWarnings } from '../../decide/pods/group-priority.ts';
+import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
+import type { NodeSetup } from '../../inputs/machine.ts';
+import { namedPodFile } from '../../inputs/pod-files.ts';
+import { present } from '../../observe/files/present.ts';
+import { hostFactsOf } from '../../observe/node/host.ts';
+import type { NodeRoot } from '../../observe/node/root.ts';
+import type { NodeReader } from '../../ports.ts';
+import { humanDuration } from '../../text/human.ts';
+import { chooseLimitWriter, type LimitWriterChoice } from '../limits/limit-writer.ts';
+import type { AgentEnvironment, AgentEvictionMode, AgentInputs } from './setup.ts';
+
+/** What a person who starts the agent should know, besides what its configurations warn of. */
+export function startWarnings(
+  { node, settings, pods, taints, standing }: AgentInputs,
+  { clock }: AgentEnvironment,
+  eyes: NodeReader,
+): readonly Warning[] {
+  const { kubelet, policy, machine, nodeObject, layout, machineWarnings, driverWarnings } = node;
+  const inputs = {
+    pods: pods.list.look(clock.nowMs()).pods ?? [],
+    kubelet,
+    policy,
+    thresholds: evictionThresholds(kubelet, settings),
+    machine,
+    nodeObject,
+    layout,
+    snapshot: undefined,
+    warnings: [],
+  };
+  const ofPlan = settings.memoryQos.enabled
+    ? [...planWarnings(inputs, undefined), ...capacityWarning(machine.memoryCapacityBytes)]
+    : [];
+  const { readings } = eyes.signals(clock.nowMs());
+  const capacityOf = (signal: Signal): bigint | undefined =>
+    readings.get(signal)?.capacity ??
+    (signal === 'memory.available' ? machine.memoryCapacityBytes : undefined);
+  return [
+    ...machineWarnings,
+    ...pods.warnings(),
+    ...oldPodsWarning(node, settings.pods.maxAgeMs, clock.wallMs()),
+    ...driverWarnings,
+    ...podGroupWarnings(inputs.pods, { groups: settings.eviction.groups, compat: 'nodeqos' }),
+    ...ofPlan,
+    ...dryTaintsWarning(settings, standing),
+    ...startedAgainWarning(standing),
+    ...taints.warnings(),
+    ...(settings.taints.evict ? inputs.pods.flatMap(tolerationWarnings) : []),
+    ...(settings.eviction.enabled ? alwaysMetWarnings(inputs.thresholds, capacityOf) : []),
+  ];
+}
+
+/** A list that nobody writes any more never grows old for the agent, which cannot know how it came about. */
+function oldPodsWarning(node: NodeSetup, maxAgeMs: number, wallMs: number): readonly Warning[] {
+  const file = namedPodFile(node.places, node);
+  const changedMs = file === undefined ? undefined : statSync(file, { throwIfNoEntry: false })?.mtimeMs;
+  if (file === undefined || changedMs === undefined || wallMs - changedMs <= maxAgeMs) return [];
+  const age = humanDuration(wallMs - changedMs);
+  return [warning('pods-file-old', `${file} was last changed ${age} ago; it is taken for what runs now`)];
+}
+
+/** Whoever turned them on and is in dry-run has to hear that nobody goes; in enforce it is told how evictions stand. */
+function dryTaintsWarning(
+  { mode, taints }: NodeQosSettings,
+  standing: AgentEvictionMode,
+): readonly Warning[] {
+  const { evictions, because } = standing.taints;
+  if (!taints.evict || evictions === 'on' || mode === 'enforce') return [];
+  const message = `evictions for taints (taints.evict) stay dry: ${because ?? 'evictions are dry'}`;
+  return [warning('taint-evictions-dry', message)];
+}
+
+/** The configuration allows it, and a kubelet that is not told starts the containers of such a pod again. */
+function startedAgainWarning({ evictions, evictor, kubelet }: AgentEvictionMode): readonly Warning[] {
+  if (evictions !== 'on' || evictor !== 'cri' || kubelet === undefined) return [];
+  const message = `${kubelet}, which starts again what the evictor cri ends; eviction.evictor: api tells whoever owns the pod`;
+  return [warning('evictor-beside-kubelet', message)];
+}
+
+function capacityWarning(capacityBytes: bigint | undefined): readonly Warning[] {
+  const message =
+    'the memory capacity of this machine is not known: values that depend on it are not written; give --memory-capacity Q or --node FILE';
+  return capacityBytes === undefined ? [warning('capacity-not-known', message)] : [];
+}
+
+/** What a reader of the records should know of the host and of what the agent goes by. */
+export async function startFacts(
+  { node, settings }: AgentInputs,
+  { root }: AgentEnvironment,
+): Promise<Readonly<Record<string, unknown>>> {
+  const { machine, layout } = node;
+  const { thresholds } = evictionPolicy(node.kubelet, settings, 'nodeqos');
+  return {
+    root: root.name,
+    ...present('kernelRelease', machine.kernelRelease),
+    ...present('memoryCapacityBytes', machine.memoryCapacityBytes),
+    ...present('bootId', machine.bootId),
+    pageSizeBytes: machine.pageSizeBytes,
+    cgroupDriver: layout.driver,
+    kubepods: layout.kubepods,
+    thresholds: thresholds.map(({ id }) => id),
+    memoryQos: settings.memoryQos.enabled,
+    intervalMs: settings.loop.intervalMs,
+    ...(await writerFacts({ node, settings }, root)),
+    ...present('system', await hostFactsOf(root)),
+  };
+}
+
+/** Which way limits will be written; nothing is asked of systemd where none will be. */
+async function writerFacts(
+  { node, settings }: Pick<AgentInputs, 'node' | 'settings'>,
+  root: NodeRoot,
+): Promise<LimitWriterChoice | Record<string, never>> {
+  const { mode, memoryQos } = settings;
+  if (mode !== 'enforce' || !memoryQos.enabled) return {};
+  return await chooseLimitWriter(root, node.layout.kubepods, memoryQos.writer);
+}

@@ -1,0 +1,60 @@
+import { configurationPaths } from '../../inputs/configuration.ts';
+import { podPaths } from '../../inputs/pod-files.ts';
+import type { Native, NativeUnavailable } from '../../native/native.ts';
+import { cgroupWake } from '../../observe/wake/cgroup-events.ts';
+import { pressureWake } from '../../observe/wake/psi.ts';
+import { filesWake, hangupWake } from '../../observe/wake/reload.ts';
+import type { WakeSource } from '../../ports.ts';
+import type { EventReporter } from '../../run/event-reporter.ts';
+import type { Reload } from '../../run/reload.ts';
+import type { Wakeup } from '../../run/wakeup.ts';
+import type { AgentEnvironment, AgentInputs } from './setup.ts';
+
+export interface WakeParts {
+  readonly native: Native | NativeUnavailable;
+  readonly announcer: EventReporter;
+  readonly wakeup: Wakeup;
+  readonly reload: Reload;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Starts everything that can end a sleep early: memory pressure, cgroups that come and go, changed files, SIGHUP. What wakes
+ * says no more than "look now". Gives whether the pressure trigger is armed.
+ */
+export async function startWakeSources(
+  { args, root }: AgentEnvironment,
+  { node, taints }: AgentInputs,
+  { native, announcer, wakeup, reload, signal }: WakeParts,
+): Promise<boolean> {
+  const wake = (): void => {
+    wakeup.wake();
+  };
+  const wakeSoon = (): void => {
+    wakeup.wakeSoon();
+  };
+  const readAgain = (): void => {
+    reload.want();
+    wakeup.wake();
+  };
+  const failed = (sentence: string): void => {
+    void announcer.trouble('native', sentence);
+  };
+  // The files of the configuration in force at the start: a reload that names others is asked for by SIGHUP.
+  filesWake('configuration', configurationPaths(args, node.nodeqos), failed).start(readAgain, signal);
+  filesWake('pods', podPaths(node.places, node), failed).start(wakeSoon, signal);
+  filesWake('taints', taints.paths, failed).start(wake, signal);
+  hangupWake.start(readAgain, signal);
+  const lacks: string[] = [];
+  const start = (source: WakeSource): boolean => {
+    const lack = source.start(wake, signal);
+    if (lack !== undefined) lacks.push(lack);
+    return lack === undefined;
+  };
+  if (root.cgroupMountPath !== undefined) start(cgroupWake(root.cgroupMountPath, node.layout, wakeSoon));
+  // The pressure of this machine says nothing about a fake node.
+  const isArmed =
+    root.kind === 'host' && !root.isFake && start(pressureWake(native, '/proc/pressure/memory'));
+  await announcer.trouble('native', lacks.length === 0 ? undefined : lacks.join('; '));
+  return isArmed;
+}

@@ -1,0 +1,122 @@
+import { setFlagsFromString } from 'node:v8';
+import type { CgroupHandle, ControlFiles } from '../../../cgroup/tree/control-port.ts';
+import type { Threshold } from '../../../config/signal.ts';
+import { createCgroupEvictor } from '../../act/eviction/evict-cgroup.ts';
+import { printPending } from '../../act/eviction/pending-record.ts';
+import type { Processes } from '../../act/eviction/processes.ts';
+import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
+import { podOfDocument } from '../../observe/pods/pod-documents.ts';
+import type { Clock, EventSink, NodeReader } from '../../ports.ts';
+import { auditRecord } from '../../report/audit/audit-record.ts';
+import { eventLine } from '../../report/log/event-line.ts';
+import type { ActiveConfiguration } from '../../run/agent.ts';
+import { EventReporter } from '../../run/event-reporter.ts';
+import { EvictionStep } from '../../run/eviction/step.ts';
+import { jsonText } from '../../text/json-text.ts';
+
+const UID = '00000000-0000-4000-8000-000000000000';
+const PLACE = { cgroup: `kubepods/besteffort/pod${UID}`, inode: 1n };
+const GIB = 1n << 30n;
+
+const THRESHOLD: Threshold = {
+  id: 'rehearsal',
+  signal: 'memory.available',
+  type: 'hard',
+  value: { quantity: GIB },
+  gracePeriodMs: 0,
+  minReclaim: null,
+  derived: false,
+};
+
+const PRETEND_PROCESSES: Processes = {
+  ownPid: 1,
+  facts: () => ({ parentPid: 1, startTicks: 1n }),
+  hold: (pid) => ({ pid, signal: () => ({ kind: 'sent' }), release: () => undefined }),
+};
+
+/**
+ * Prepares for the first eviction while memory is plentiful. Code that has never run has to be compiled, and its part of
+ * Node.js read from disk, which takes longest on a node that is out of memory. The real node is only read.
+ */
+export async function warmUp({ eyes, eviction }: ActiveConfiguration, clock: Clock): Promise<void> {
+  // V8 discards the bytecode of functions that have not run for a while, and the first eviction may be weeks away.
+  setFlagsFromString('--no-flush-bytecode');
+  eyes.usage(eyes.pods(clock.nowMs()).pods ?? []);
+  await rehearseEviction(eviction.policy, clock);
+}
+
+/**
+ * Evicts a pod that exists only in memory, from decision to kill, and returns the text that would have been written. It is
+ * given nothing of the real node, so it is safe in dry-run.
+ */
+export async function rehearseEviction(configured: EvictionPolicy, clock: Clock): Promise<readonly string[]> {
+  const written: string[] = [];
+  const sink: EventSink = {
+    name: 'rehearsal',
+    event: (event) => {
+      written.push(jsonText(auditRecord(event), 0), eventLine(event).line);
+    },
+  };
+  const evictions = new EvictionStep({
+    clock,
+    announcer: new EventReporter([sink], clock, 'enforce'),
+    pending: {
+      save: (pending) => {
+        written.push(JSON.stringify(pending.map(printPending)));
+        return Promise.resolve(undefined);
+      },
+    },
+    trace: () => undefined,
+    wake: () => undefined,
+    signal: new AbortController().signal,
+  });
+  const policy = { ...configured, thresholds: [THRESHOLD] };
+  const evictor = createCgroupEvictor({ control: pretendCgroups(), processes: PRETEND_PROCESSES, clock });
+  const rules = { policy, evictor, evictions: 'on', maxSampleAgeMs: Infinity, isTraced: false } as const;
+  const eyes = pretendNode();
+  const atMs = clock.nowMs();
+  await evictions.turn({ atMs, signals: eyes.signals(atMs), pods: eyes.pods(atMs) }, eyes, rules);
+  await evictions.idle(policy);
+  return written;
+}
+
+function pretendNode(): NodeReader {
+  const pod = podOfDocument({
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { namespace: 'nodeqos-rehearsal', name: 'leaker', uid: UID },
+    spec: { containers: [{ name: 'app' }] },
+  });
+  const reading = { available: GIB / 3n, capacity: 2n * GIB, source: 'the rehearsal' };
+  return {
+    signals: () => ({ readings: new Map([[THRESHOLD.signal, reading]]), layout: 'single', lacks: [] }),
+    pods: () => ({ pods: [pod], ageMs: 0 }),
+    usage: () => new Map([[UID, { memoryWorkingSetBytes: GIB }]]),
+    isRunning: () => true,
+    placeOf: () => PLACE,
+  };
+}
+
+/** A pod whose container ends as soon as it is asked to, and whose sandbox has to be killed. */
+function pretendCgroups(): ControlFiles {
+  const cgroup = (container?: CgroupHandle): CgroupHandle => {
+    let isPopulated = container !== undefined;
+    const files = () => ({
+      'cgroup.events': `populated ${Number(isPopulated)}\nfrozen 1\n`,
+      'cgroup.freeze': '0\n',
+      'cgroup.procs': '2\n',
+    });
+    return {
+      ...PLACE,
+      read: (file) => ({ kind: 'read', text: files()[file] }),
+      write: (file) => {
+        isPopulated &&= file !== 'cgroup.kill';
+        return Promise.resolve({ kind: 'written' });
+      },
+      children: () => ({ kind: 'read', names: container === undefined ? [] : ['app'] }),
+      child: () => ({ kind: 'held', held: container ?? cgroup() }),
+      release: () => undefined,
+    };
+  };
+  return { isCgroup2: true, hold: () => ({ kind: 'held', held: cgroup(cgroup()) }) };
+}

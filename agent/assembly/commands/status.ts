@@ -1,0 +1,98 @@
+import { type Warning, warning } from '../../../cgroup/warning.ts';
+import { evictionThresholds } from '../../../config/policy.ts';
+import {
+  type NodeMemoryPressure,
+  type NodeStatus,
+  nodeStatus,
+  withAgentState,
+} from '../../decide/node/node-status.ts';
+import { coverageWarnings } from '../../decide/pods/list-coverage.ts';
+import { coverageOf, type LoadedNode, loadNode } from '../../inputs/load-node.ts';
+import type { InputArguments } from '../../inputs/machine.ts';
+import { statsSource } from '../../inputs/stats-source.ts';
+import { loadReadings } from '../../inputs/usage.ts';
+import type { Io } from '../../io.ts';
+import { addressInLock, findRunningAgent } from '../../observe/agent/running-agent.ts';
+import { readMemoryPressure } from '../../observe/node/node-counters.ts';
+import type { NodeRoot } from '../../observe/node/root.ts';
+import { writablePaths } from '../limits/write-session.ts';
+
+export interface LookArguments extends InputArguments {
+  /** Where the agent answers, if not as its lock or nodeqos.yaml says. */
+  readonly listen?: string | undefined;
+}
+
+/** One look at a node. */
+export interface NodeStatusReport {
+  readonly status: NodeStatus;
+  readonly warnings: readonly Warning[];
+  readonly root: NodeRoot | undefined;
+  readonly hugepagesBytes: bigint | undefined;
+}
+
+/** Looks at a node once, and asks the agent that runs on it. Throws Failure. */
+export async function readNodeStatus(args: LookArguments, io: Io): Promise<NodeStatusReport> {
+  const inputs = await loadNode(args, io, {
+    pods: 'if-known',
+    cgroups: 'unless-summary',
+    statistics: 'required',
+  });
+  const { readings, usage, warnings } = loadReadings(statsSource(args.stats, inputs), inputs);
+  const ofList = inputs.podsRead === undefined ? [] : coverageWarnings(coverageOf(inputs, usage));
+  const thresholds = evictionThresholds(inputs.kubelet, inputs.nodeqos);
+  const seen = nodeStatus(readings, thresholds, lookAt(inputs));
+  const known = await withAgent(seen, inputs, args.listen);
+  return {
+    status: known.status,
+    warnings: [...inputs.warnings, ...ofList, ...warnings, ...known.warnings],
+    root: inputs.root,
+    hugepagesBytes: inputs.machine.hugepagesBytes,
+  };
+}
+
+function lookAt(inputs: LoadedNode): NodeMemoryPressure {
+  const { root, machine } = inputs;
+  return {
+    ...(root === undefined ? {} : { psi: readMemoryPressure(root.files) ?? null }),
+    ...(machine.memAvailableBytes === undefined ? {} : { memAvailableBytes: machine.memAvailableBytes }),
+  };
+}
+
+interface KnownStatus {
+  readonly status: NodeStatus;
+  readonly warnings: readonly Warning[];
+}
+
+/** On a captured node, and offline, no agent runs. */
+async function withAgent(
+  status: NodeStatus,
+  { root, nodeqos }: LoadedNode,
+  listen: string | undefined,
+): Promise<KnownStatus> {
+  if (root?.stateFolder === undefined || root.capture !== undefined) return { status, warnings: [] };
+  const { stateFolder } = writablePaths(root, nodeqos.stateDir);
+  const found = await findRunningAgent(stateFolder, listen ?? addressInLock(stateFolder) ?? nodeqos.listen);
+  switch (found.kind) {
+    case 'none':
+      return { status, warnings: [] };
+    case 'answers':
+      return {
+        status: withAgentState(status, found.memory),
+        warnings: found.doubt === undefined ? [] : [warning('agent-without-lock', found.doubt)],
+      };
+    case 'silent':
+      return {
+        status: { ...status, agent: found.view },
+        warnings: [warning('agent-silent', found.why)],
+      };
+    case 'unknown': {
+      return { status: withoutAgent(status), warnings: [warning('agent-unknown', found.why)] };
+    }
+  }
+}
+
+/** Absent: not known whether one runs. */
+function withoutAgent(status: NodeStatus): NodeStatus {
+  const { agent, ...rest } = status;
+  return agent === null ? rest : status;
+}

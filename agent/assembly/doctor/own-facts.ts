@@ -1,0 +1,82 @@
+import { readLockStatus } from '../../../cgroup/disk/lock-owner.ts';
+import { evictionThresholds, memoryQosPolicy } from '../../../config/policy.ts';
+import type { Signal } from '../../../config/signal.ts';
+import type { NodeqosFacts } from '../../decide/doctor/facts.ts';
+import { plausibleReadings } from '../../decide/eviction/signals/plausibility.ts';
+import { signalReadings } from '../../decide/eviction/signals/signals.ts';
+import { memoryHeadroom } from '../../decide/eviction/thresholds/memory-headroom.ts';
+import { isNative, type Native, type NativeUnavailable } from '../../native/native.ts';
+import { probeStateDirectory } from '../../observe/doctor/access.ts';
+import { probeListenAddress } from '../../observe/doctor/listening.ts';
+import { present } from '../../observe/files/present.ts';
+import type { Machine } from '../../observe/node/machine.ts';
+import { readNodeCounters } from '../../observe/node/node-counters.ts';
+import { readHiddenMemory } from '../../observe/node/own-memory.ts';
+import { writablePaths } from '../limits/write-session.ts';
+import type { DoctorContext } from './context.ts';
+import { probePodSource, probeStatsSource, runtimeUnavailable, type SourceInputs } from './source-facts.ts';
+
+/** The oldest Node.js that nodeqos is tried with. */
+const OLDEST_NODE = [20, 19] as const;
+
+interface OwnInputs extends SourceInputs {
+  readonly machine: Machine;
+  readonly native: Native | NativeUnavailable;
+}
+
+/** nodeqos itself on a node. Throws nothing. */
+export function ownFacts(scene: DoctorContext, { machine, native, ...inputs }: OwnInputs): NodeqosFacts {
+  const { root, layout, configuration, user, overrides } = scene;
+  const { nodeqos, kubelet, nodeqosLook } = configuration;
+  const policy = memoryQosPolicy(kubelet, nodeqos);
+  const { counters } = readNodeCounters(root, layout, machine);
+  const { readings } = plausibleReadings(signalReadings(counters));
+  const stateFolder = stateFolderOf(scene);
+  const pods = probePodSource(scene, inputs);
+  const thresholds = evictionThresholds(kubelet, nodeqos);
+  const hidden = readHiddenMemory(root);
+  const isHost = root.kind === 'host';
+  return {
+    configuration: nodeqosLook,
+    settings: nodeqos,
+    podsSource: (pods.kind === 'there' ? pods.takes : undefined) ?? nodeqos.pods.source,
+    podsLook: pods,
+    statsLook: probeStatsSource(scene),
+    ...present('runtimeLack', runtimeUnavailable(scene)),
+    ...present('kubeconfigError', inputs.kubeconfigError),
+    policy: {
+      throttles: policy.memoryThrottlingFactor !== null,
+      protects: policy.memoryReservationPolicy !== 'None',
+    },
+    ...present('memoryRoom', hidden && memoryHeadroom(thresholds, hidden)),
+    signals: {
+      wanted: sorted(thresholds.map(({ signal }) => signal)),
+      observed: sorted([...readings.keys()]),
+    },
+    ...present(
+      'stateFolder',
+      stateFolder === undefined ? undefined : probeStateDirectory(stateFolder, overrides),
+    ),
+    ...present('lock', stateFolder === undefined ? undefined : readLockStatus(stateFolder)),
+    ...present('user', isHost ? user : undefined),
+    ...present('nativeLack', isNative(native) ? undefined : native.lack),
+    node: { version: process.version, isSupported: isSupported(process.versions.node) },
+    ...present('listen', isHost ? probeListenAddress(root.files, nodeqos.listen) : undefined),
+  };
+}
+
+/** Where the state of a root is; undefined for a captured node, whose state stayed there. */
+export function stateFolderOf({ root, configuration }: DoctorContext): string | undefined {
+  return root.stateFolder === undefined || root.capture !== undefined
+    ? undefined
+    : writablePaths(root, configuration.nodeqos.stateDir).stateFolder;
+}
+
+function sorted(signals: readonly Signal[]): readonly Signal[] {
+  return [...new Set(signals)].toSorted();
+}
+
+function isSupported(version: string): boolean {
+  const [major = 0, minor = 0] = version.split('.').map(Number);
+  return major > OLDEST_NODE[0] || (major === OLDEST_NODE[0] && minor >= OLDEST_NODE[1]);
+}

@@ -1,0 +1,156 @@
+import { configurationCheck, type DoctorCheck, ok, problem, type Subject } from './check.ts';
+import type { DoctorFacts, NodeqosFacts } from './facts.ts';
+import { sourceChecks } from './source-checks.ts';
+
+const group = 'nodeqos' as const;
+const CONFIGURATION: Subject = { id: 'configuration', group, title: 'nodeqos.yaml' };
+const MODE: Subject = { id: 'mode', group, title: 'Mode' };
+const STATE: Subject = { id: 'state-folder', group, title: 'State folder' };
+const LOCK: Subject = { id: 'lock', group, title: 'Lock' };
+const USER: Subject = { id: 'user', group, title: 'User' };
+const NATIVE: Subject = { id: 'native', group, title: 'Native part' };
+const NODE: Subject = { id: 'node-js', group, title: 'Node.js' };
+const LISTEN: Subject = { id: 'listen', group, title: 'Where it answers' };
+
+/** What the agent cannot do without where it is not root: other users' processes and cgroups. */
+const NEEDED = ['CAP_DAC_OVERRIDE', 'CAP_KILL'] as const;
+
+const MODES = {
+  'dry-run': 'dry-run: nodeqos run tells what it would do, and does nothing',
+  enforce: 'enforce: nodeqos run writes and evicts',
+} as const;
+
+/** nodeqos itself: its configuration, its state, and who it runs as. */
+export function nodeqosChecks(facts: DoctorFacts): readonly DoctorCheck[] {
+  const { own, root } = facts;
+  return [
+    configurationCheck(CONFIGURATION, own.configuration, {
+      refused: 'no command of nodeqos goes on with it, and its service does not start',
+    }),
+    ok(MODE, MODES[own.settings.mode]),
+    ...sourceChecks(facts),
+    stateCheck(own),
+    lockCheck(own),
+    userCheck(own),
+    nativeCheck(own),
+    nodeCheck(own),
+    listenCheck(own, root.kind === 'host'),
+  ];
+}
+
+function stateCheck({ stateFolder }: NodeqosFacts): DoctorCheck {
+  const consequence = 'without its journal no limit is written, since nothing could put it back';
+  if (stateFolder === undefined) {
+    return problem(STATE, 'not-known', 'it stayed on the node', {
+      consequence,
+      remedy: 'run the doctor on the node',
+    });
+  }
+  const { path, state, risk } = stateFolder;
+  if (state === 'writable' && risk !== undefined) {
+    const found =
+      risk === 'foreign-links' ? 'belongs to another user and holds links' : 'is writable by other users';
+    return problem(STATE, 'warning', `${path} ${found}`, {
+      consequence: 'they can change the journal and the audit log; links in it are not written through',
+      remedy: 'remove the links, and give the folder mode 0700 and the user of the agent',
+    });
+  }
+  if (state === 'writable') return ok(STATE, `${path} may be written`);
+  if (state === 'to-be-made') return ok(STATE, `${path} is not there and can be made`);
+  if (state === 'no-folder') {
+    return problem(STATE, 'missing', `${path} is no folder`, {
+      consequence,
+      remedy: 'move the file away, or set stateDir in nodeqos.yaml',
+    });
+  }
+  return problem(STATE, 'warning', `${path} may not be written (${state.code})`, {
+    consequence,
+    remedy:
+      state.code === 'EROFS'
+        ? 'mount its filesystem writable, or set stateDir in nodeqos.yaml to a place that is'
+        : 'run nodeqos as root or as the user of its service',
+  });
+}
+
+function lockCheck({ lock }: NodeqosFacts): DoctorCheck {
+  switch (lock?.kind) {
+    case undefined:
+      return problem(LOCK, 'not-known', 'it stayed on the node', {
+        consequence: 'whether an agent runs there is not known',
+        remedy: 'run the doctor on the node',
+      });
+    case 'free':
+      return ok(LOCK, 'free: nobody writes');
+    case 'held':
+      return ok(LOCK, `nodeqos ${lock.command} (PID ${lock.pid}) holds it since ${lock.since}`);
+    case 'unknown':
+      return problem(LOCK, 'not-known', 'it cannot be read', {
+        consequence: 'whether an agent runs is not known',
+        remedy: 'run the doctor as root',
+      });
+  }
+}
+
+/** CAP_SYS_RESOURCE is no need: it makes triggers on pressure twice as fast. */
+function userCheck({ user }: NodeqosFacts): DoctorCheck {
+  if (user === undefined) {
+    return problem(USER, 'not-known', 'only the node itself tells', {
+      consequence: "limits and processes are root's and the pods' own",
+      remedy: 'run the doctor on the node, as the user that nodeqos will have',
+    });
+  }
+  const lacking = NEEDED.filter((capability) => !user.capabilities.includes(capability));
+  const who = user.uid === 0 ? 'root' : `user ${user.uid}`;
+  if (lacking.length === 0) return ok(USER, `${who}, with ${[...user.capabilities].toSorted().join(', ')}`);
+  return problem(USER, 'warning', `${who}, without ${lacking.join(' and ')}`, {
+    consequence: 'this user can look and plan, but neither write limits nor end pods',
+    remedy:
+      'run as root, or as nodeqos.service does, which has these capabilities; the doctor then sees more as well',
+  });
+}
+
+function nativeCheck({ nativeLack }: NodeqosFacts): DoctorCheck {
+  return nativeLack === undefined
+    ? ok(NATIVE, 'loads')
+    : problem(NATIVE, 'missing', nativeLack, {
+        consequence: 'no pidfds, no triggers on pressure, no word to the service manager',
+        remedy: 'install the package of nodeqos, or the library koffi beside it; all else works without it',
+      });
+}
+
+function nodeCheck({ node }: NodeqosFacts): DoctorCheck {
+  return node.isSupported
+    ? ok(NODE, node.version)
+    : problem(NODE, 'warning', `${node.version} is older than 20.19`, {
+        consequence: 'nodeqos is not tried with it',
+        remedy: 'use Node.js 20.19 or newer; the package brings its own',
+      });
+}
+
+function listenCheck({ settings, listen, lock }: NodeqosFacts, isHost: boolean): DoctorCheck {
+  const address = settings.listen;
+  if (address === 'none') return ok(LISTEN, 'none, as configured');
+  if (listen === undefined) {
+    return problem(
+      LISTEN,
+      'not-known',
+      `${address}: ${isHost ? 'sockets cannot be seen' : 'only the node itself tells'}`,
+      {
+        consequence: 'without it there are no metrics and no health answers',
+        remedy: 'run the doctor on the node',
+      },
+    );
+  }
+  const isAgent = lock?.kind === 'held' && lock.command === 'run';
+  if (listen.isTaken && !isAgent) {
+    return problem(LISTEN, 'warning', `somebody listens at ${address} already`, {
+      consequence: 'the agent runs, but answers nobody: no metrics, no health',
+      remedy: 'set listen in nodeqos.yaml to another port, or to unix:PATH',
+    });
+  }
+  const reach = listen.isOpen ? ', for whoever reaches it' : '';
+  return ok(
+    LISTEN,
+    listen.isTaken ? `the agent answers at ${address}${reach}` : `${address} is free${reach}`,
+  );
+}

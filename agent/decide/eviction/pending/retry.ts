@@ -1,0 +1,168 @@
+import type { EvictionOrder, EvictionOutcome, Withheld } from '../../../model/eviction.ts';
+import type { Observation } from '../../../model/observation.ts';
+import { podName } from '../../pods/pod.ts';
+import { starvedResource } from '../signals/usage.ts';
+import { type EvictionFailure, type EvictionState, type Outage, podKey } from '../state/state.ts';
+import { listedKeys, type PendingUpdate } from './pending.ts';
+
+/** How long a peer may stay unreachable at a hard memory threshold before the pod is ended on the node itself. */
+export const FALLBACK_AFTER_MS = 15_000;
+/** The pause before a request is repeated doubles from the first to the longest, which is also that after a refusal. */
+const FIRST_PAUSE_MS = 500;
+const LONGEST_PAUSE_MS = 5000;
+/** What a peer gets at least to answer, however long its outage has lasted. */
+const SHORTEST_TIMEOUT_MS = 2000;
+/** A failure that is older than this says nothing about the next request. */
+const STALE_AFTER_MS = 30_000;
+
+/** How an eviction is to be tried. */
+export interface Attempt {
+  /** The order, marked as a retry where it is one. */
+  readonly order: EvictionOrder;
+  /** The index of the fallback evictor to use; undefined: the configured evictor. */
+  readonly fallback: number | undefined;
+  /** Set where a fallback is waiting, so that a peer that hangs does not delay it. */
+  readonly timeoutMs: number | undefined;
+}
+
+/**
+ * Chooses between the configured evictor and its fallbacks. Every pod is requested from the configured one first; after that,
+ * once the outage has lasted long enough, each fallback gets a try, and then the round begins again.
+ */
+export function planAttempt(
+  { outage, failures }: EvictionState,
+  decided: EvictionOrder,
+  { atMs, fallbackCount }: { readonly atMs: number; readonly fallbackCount: number },
+): Attempt {
+  const key = podKey(decided.pod);
+  const last = failures.get(key);
+  const isRetry = last !== undefined && atMs - last.atMs < STALE_AFTER_MS;
+  const order = isRetry
+    ? { ...decided, retry: { attempt: last.attempts + 1, lastError: last.why } }
+    : decided;
+  if (fallbackCount === 0 || !isAtHardMemoryThreshold(order)) {
+    return { order, fallback: undefined, timeoutMs: undefined };
+  }
+  const leftMs = (outage?.sinceMs ?? atMs) + FALLBACK_AFTER_MS - atMs;
+  const isDue = outage?.key === key && leftMs <= 0 && outage.fallbacksTried < fallbackCount;
+  return {
+    order,
+    fallback: isDue ? outage.fallbacksTried : undefined,
+    timeoutMs: Math.max(SHORTEST_TIMEOUT_MS, leftMs),
+  };
+}
+
+function isAtHardMemoryThreshold({ cause }: EvictionOrder): boolean {
+  return (
+    cause.kind === 'threshold' &&
+    cause.threshold.type === 'hard' &&
+    starvedResource(cause.threshold.signal) === 'memory'
+  );
+}
+
+/** How and when an attempt ended. */
+export interface AttemptEnd {
+  readonly outcome: EvictionOutcome;
+  readonly atMs: number;
+  /** Default: when it ended. */
+  readonly startedAtMs?: number;
+  readonly isFallback?: boolean;
+}
+
+/** Whether the pod keeps its place in line: the peer failed, or a fallback was not able to stand in for it. */
+export function isEvictorFailure({ outcome, isFallback }: AttemptEnd): boolean {
+  return outcome.kind === 'unreachable' || (isFallback === true && outcome.kind === 'refused');
+}
+
+/** The outage after an attempt. Only the peer itself ends one, not the success of a fallback. */
+export function outageAfter(
+  before: Outage | undefined,
+  order: EvictionOrder,
+  end: AttemptEnd,
+): Outage | undefined {
+  const { outcome, atMs, startedAtMs = atMs } = end;
+  const key = podKey(order.pod);
+  if (end.isFallback === true) {
+    return before && { ...before, retryAtMs: atMs, fallbacksTried: before.fallbacksTried + 1 };
+  }
+  if (outcome.kind !== 'unreachable') {
+    // The end of an eviction that was accepted before the outage does not show that requests are taken again.
+    return before !== undefined && startedAtMs < before.sinceMs ? before : undefined;
+  }
+  const { sinceMs = startedAtMs, attempts = 0 } = before ?? {};
+  const pauseMs = Math.max(
+    Math.min(FIRST_PAUSE_MS * 2 ** attempts, LONGEST_PAUSE_MS),
+    Math.min(outcome.retryAfterMs ?? 0, FALLBACK_AFTER_MS),
+  );
+  const fallbackAtMs = sinceMs + FALLBACK_AFTER_MS;
+  const isFallbackAhead = startedAtMs < fallbackAtMs || before?.key !== key;
+  const latestMs =
+    isFallbackAhead && isAtHardMemoryThreshold(order) ? fallbackAtMs : Number.POSITIVE_INFINITY;
+  return {
+    key,
+    pod: podName(order.pod),
+    resource: order.cause.kind === 'threshold' ? starvedResource(order.cause.threshold.signal) : undefined,
+    why: outcome.why,
+    sinceMs,
+    attempts: attempts + 1,
+    retryAtMs: Math.max(atMs, Math.min(atMs + pauseMs, latestMs)),
+    fallbacksTried: 0,
+  };
+}
+
+/** The failures by pod after an attempt. */
+export function failuresAfter(
+  before: EvictionState['failures'],
+  { pod, retry }: EvictionOrder,
+  end: AttemptEnd,
+): EvictionState['failures'] {
+  const { outcome, atMs } = end;
+  const failures = new Map(before);
+  if (outcome.kind === 'gone' || outcome.kind === 'dry-run') {
+    failures.delete(podKey(pod));
+    return failures;
+  }
+  const kind = isEvictorFailure(end) ? 'unreachable' : outcome.kind;
+  return failures.set(podKey(pod), {
+    kind,
+    pod: podName(pod),
+    why: outcome.why,
+    atMs,
+    attempts: retry?.attempt ?? 1,
+  });
+}
+
+/** Failures and the outage as of this tick: overdue evictions have failed, and what is gone or stale is forgotten. */
+export function currentFailures(
+  { failures, outage }: EvictionState,
+  { failed, pending }: PendingUpdate,
+  { atMs, pods }: Observation,
+): Pick<EvictionState, 'failures' | 'outage'> {
+  const listed = failures.size === 0 ? undefined : listedKeys(pods);
+  const current = new Map([...failures].filter(([key]) => listed?.has(key)));
+  for (const release of failed) {
+    const why = 'it is still there 30 s after its grace period';
+    current.set(podKey(release), { kind: 'still-there', pod: podName(release), why, atMs, attempts: 1 });
+  }
+  const isStale =
+    outage !== undefined &&
+    atMs - outage.retryAtMs >= STALE_AFTER_MS &&
+    !pending.some((release) => podKey(release) === outage.key);
+  return { failures: current, outage: isStale ? undefined : outage };
+}
+
+/** Why no request may be made now: one is unanswered, or the pause after a failed one is not over. */
+export function waitingForPeer(
+  { outage }: Pick<EvictionState, 'outage'>,
+  { atMs, unanswered }: Pick<Observation, 'atMs' | 'unanswered'>,
+): Omit<Withheld, 'signal'> | undefined {
+  const pod = unanswered ?? (outage !== undefined && atMs < outage.retryAtMs ? outage.pod : undefined);
+  return pod === undefined
+    ? undefined
+    : { why: `the request to evict ${pod} has not been accepted yet`, waitsFor: 'peer' };
+}
+
+/** Whether a refused eviction may be requested again before its backoff is over: a budget can recover at any time. */
+export function isRefusalOld(failure: EvictionFailure | undefined, atMs: number): boolean {
+  return failure?.kind === 'refused' && atMs - failure.atMs >= LONGEST_PAUSE_MS;
+}

@@ -1,0 +1,211 @@
+import type { Signal } from '../../../../config/signal.ts';
+import type { Pod, QosClass, UsageByUid } from '../../../model/pod.ts';
+import { counted, humanBytes, ordinal } from '../../../text/human.ts';
+import {
+  byNumber,
+  byText,
+  type Comparator,
+  orderedBy,
+  reversed,
+  whereFirst,
+} from '../../../text/ordered-by.ts';
+import { isCritical, isFinished } from '../../pods/pod.ts';
+import { priorityOf } from '../../pods/priority.ts';
+import { qosClassInForce } from '../../pods/qos-class.ts';
+import { type StarvedResource, starvedResource } from '../signals/usage.ts';
+import { type Candidate, candidateExclusion, candidateOf, type RankingRules } from './candidate.ts';
+import { UNMEASURED } from './eligibility.ts';
+
+/** One pod's place, as an entry of `order` in EvictionRanking. Bytes or a count; null as the contract has it. */
+export interface RankedPod {
+  /** From 1; pods that are passed over are counted. */
+  readonly rank: number;
+  readonly namespace: string;
+  readonly name: string;
+  readonly uid: string | null;
+  readonly qosClass: QosClass;
+  /** That of its group where groups count and it is in one. */
+  readonly priority: number;
+  /** `namespace/name` of its PodGroup, and the pod's own priority; absent where groups do not count, or it is in none. */
+  readonly group?: string;
+  readonly ownPriority?: number;
+  readonly usage: bigint | null;
+  readonly request: bigint | null;
+  readonly exceedsRequest: boolean | null;
+  readonly overRequest: bigint | null;
+  readonly critical: boolean;
+  readonly evictable: boolean;
+  readonly why: string;
+}
+
+/**
+ * Who would be evicted for a signal, first to last; finished pods are left out. The order is the kubelet's (facts of
+ * rankMemoryPressure, rankPIDPressure, rankDiskPressureFunc), made total by namespace, name and uid.
+ */
+export function rankPods(pods: readonly Pod[], usage: UsageByUid, rules: RankingRules): readonly RankedPod[] {
+  return rankingEntries(rankCandidates(pods, usage, rules), rules);
+}
+
+/** The candidates in their order, first to go first; finished pods are left out, those that are passed over are not. */
+export function rankCandidates(
+  pods: readonly Pod[],
+  usage: UsageByUid,
+  rules: RankingRules,
+): readonly Candidate[] {
+  return pods
+    .filter((pod) => !isFinished(pod))
+    .map((pod) => candidateOf(pod, usage, rules))
+    .toSorted(evictionOrder(rules.signal));
+}
+
+/** The entries of the first of a ranking, from its first place on: their numbers and why they stand there. */
+export function rankingEntries(ranking: readonly Candidate[], rules: RankingRules): readonly RankedPod[] {
+  let evictableCount = 0;
+  return ranking.map((candidate, index) => {
+    const because = candidateExclusion(candidate, rules);
+    if (because === undefined) evictableCount += 1;
+    const why =
+      because === undefined
+        ? reason(candidate, rules, evictableCount)
+        : passedOver(candidate, rules, because);
+    return rankedPod(candidate, index + 1, because === undefined, why);
+  });
+}
+
+/** The order of candidates for a signal: memory and disk by excess, priority and amount, process IDs by priority and count. */
+export function evictionOrder(signal: Signal): Comparator<Candidate> {
+  const amount = orderedBy(unmeasuredFirst, mostFirst);
+  return starvedResource(signal) === 'pids'
+    ? orderedBy(lowPriorityFirst, amount, byIdentity)
+    : orderedBy(unmeasuredFirst, exceedingFirst, lowPriorityFirst, amount, byIdentity);
+}
+
+const unmeasuredFirst = whereFirst<Candidate>((candidate) => candidate.usage === undefined);
+const exceedingFirst = whereFirst<Candidate>((candidate) => candidate.exceeds);
+/** An unknown priority may be the highest one. */
+const lowPriorityFirst = orderedBy<Candidate>(
+  whereFirst((candidate) => candidate.isPriorityUnknown !== true),
+  byNumber((candidate) => candidate.priority),
+);
+const mostFirst = reversed(byNumber<Candidate>((candidate) => candidate.over));
+const byIdentity = orderedBy<Candidate>(
+  byText((candidate) => candidate.pod.namespace),
+  byText((candidate) => candidate.pod.name),
+  byText((candidate) => candidate.pod.uid ?? ''),
+);
+
+function rankedPod(candidate: Candidate, rank: number, evictable: boolean, why: string): RankedPod {
+  const { pod, usage, request } = candidate;
+  const hasExcess = usage !== undefined && request !== undefined;
+  return {
+    rank,
+    namespace: pod.namespace,
+    name: pod.name,
+    uid: pod.uid ?? null,
+    qosClass: qosClassInForce(pod),
+    priority: candidate.priority,
+    ...groupFields(candidate),
+    usage: usage ?? null,
+    request: request ?? null,
+    exceedsRequest: hasExcess ? candidate.exceeds : null,
+    overRequest: hasExcess ? candidate.over : null,
+    critical: isCritical(pod),
+    evictable,
+    why,
+  };
+}
+
+function groupFields({ pod, group }: Candidate): Pick<RankedPod, 'group' | 'ownPriority'> {
+  return group === undefined ? {} : { group: group.name, ownPriority: priorityOf(pod) };
+}
+
+/**
+ * Why a pod that may be evicted stands where it does: its numbers, the rule that they fall under, and its turn among those
+ * that may go. `turn` is from 1.
+ */
+export function reason(candidate: Candidate, rules: RankingRules, turn: number): string {
+  return `${standing(candidate, rules)}; ${ordinal(turn)} to go`;
+}
+
+/**
+ * Why a pod is passed over (`because` as victims.ts has it), with its numbers. Of a pod that nobody measured there are none,
+ * which is said unless it is the very reason.
+ */
+export function passedOver(candidate: Candidate, rules: RankingRules, because: string): string {
+  const isUnmeasured = candidate.usage === undefined;
+  const numbers = isUnmeasured ? 'unmeasured' : consumption(candidate, rules);
+  const known = isUnmeasured && because === UNMEASURED ? [] : [numbers];
+  return [`passed over: ${because}`, ...known, priorityText(candidate)].join('; ');
+}
+
+/** A pod's numbers and rule, in human units: "uses 500Mi, 400Mi over its request of 100Mi; priority 0". */
+function standing(candidate: Candidate, rules: RankingRules): string {
+  return `${consumption(candidate, rules)}; ${priorityText(candidate)}`;
+}
+
+/** Of a pod in a group both priorities are told: who looks at the pod sees its own. */
+function priorityText({ pod, priority, isPriorityUnknown, group }: Candidate): string {
+  if (isPriorityUnknown === true) {
+    return `priority unknown (class ${pod.priorityClassName ?? ''}), which ranks after every known one`;
+  }
+  return group === undefined
+    ? `priority ${priority}`
+    : `priority ${priority} of its group ${group.root} (its own is ${priorityOf(pod)})`;
+}
+
+function consumption(candidate: Candidate, rules: RankingRules): string {
+  const resource = starvedResource(rules.signal);
+  const { usage, request } = candidate;
+  if (usage === undefined) return unmeasured(resource);
+  switch (resource) {
+    case 'pids':
+      return `runs ${processesText(usage, candidate)}`;
+    case 'inodes':
+      return `uses ${counted(usage, 'inode', 'inodes')}${byteFault(candidate)}`;
+    case 'memory':
+      return `uses ${humanBytes(usage)}${cacheText(usage, candidate)}${comparison(usage, request ?? 0n)}`;
+    case 'disk':
+      return `uses ${humanBytes(usage)} of disk${comparison(usage, request ?? 0n)}`;
+  }
+}
+
+function processesText(usage: bigint, { processCount = usage }: Candidate): string {
+  const threads = counted(usage, 'thread', 'threads');
+  if (processCount === null) return threads;
+  const processes = counted(processCount, 'process', 'processes');
+  return processCount === usage ? processes : `${threads} in ${processes}`;
+}
+
+/** Process IDs go by priority before anything else, so a pod that nobody measured is first only among its equals. */
+function unmeasured(resource: StarvedResource): string {
+  switch (resource) {
+    case 'pids':
+      return 'is unmeasured, so it goes first within its priority';
+    case 'memory':
+    case 'disk':
+    case 'inodes':
+      return 'is unmeasured, and such pods go before all others';
+  }
+}
+
+function comparison(usage: bigint, request: bigint): string {
+  if (request === 0n) return usage === 0n ? ' and requests none' : ', all of it over, since it requests none';
+  if (usage > request) return `, ${humanBytes(usage - request)} over its request of ${humanBytes(request)}`;
+  if (usage === request) return ', which is exactly its request and not over it';
+  return `, within its request of ${humanBytes(request)}`;
+}
+
+/** Said of a pod whose usage is page cache for the most part: it looks like a hog and is none. */
+function cacheText(usage: bigint, { pageCache = 0n }: Candidate): string {
+  const cache = pageCache < usage ? pageCache : usage;
+  return cache > 0n && cache * 2n >= usage
+    ? ` (${humanBytes(cache)} of it page cache in use, which the kernel can take back)`
+    : '';
+}
+
+function byteFault(candidate: Candidate): string {
+  const taken = (candidate.usage ?? 0n) - candidate.over;
+  return taken === 0n
+    ? ''
+    : `, of which the kubelet takes its storage request of ${humanBytes(taken)}, giving ${candidate.over}`;
+}

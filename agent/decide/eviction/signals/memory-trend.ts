@@ -1,0 +1,62 @@
+import type { Signal, Threshold } from '../../../../config/signal.ts';
+import type { Readings } from '../../../model/node.ts';
+import { usable } from './own-pages.ts';
+
+/** A smaller fall is noise: the kernel counts pages in batches per CPU, and a process that shuts down allocates a little. */
+export const NOISE_BYTES = 8n << 20n;
+
+/** A leak shows in steps, since the kernel reclaims in bursts: one flat tick does not mean that it has stopped. */
+const WINDOW_MS = 1000;
+
+const MEMORY_SIGNALS: readonly Signal[] = ['memory.available', 'allocatableMemory.available'];
+
+interface Sample {
+  readonly atMs: number;
+  readonly bytes: bigint;
+}
+
+/** Recent samples of the usable amount of each memory signal, oldest first. */
+export type MemoryTrend = ReadonlyMap<Signal, readonly Sample[]>;
+
+/** Adds a tick's readings. Keeps the last second, and always the sample before the newest; forgets an absent signal. */
+export function withSamples(trend: MemoryTrend, readings: Readings, nowMs: number): MemoryTrend {
+  const next = new Map<Signal, readonly Sample[]>();
+  for (const signal of MEMORY_SIGNALS) {
+    const reading = readings.get(signal);
+    if (reading === undefined) continue;
+    const { atMs = nowMs } = reading;
+    const earlier = (trend.get(signal) ?? []).filter((sample) => sample.atMs < atMs);
+    const recent = earlier.filter((sample) => atMs - sample.atMs <= WINDOW_MS || sample === earlier.at(-1));
+    next.set(signal, [...recent, { atMs, bytes: usable(reading) }]);
+  }
+  return next;
+}
+
+/** The newest usable amount of a memory signal; undefined where it is not observed. */
+export function bytesLeft(trend: MemoryTrend, signal: Signal): bigint | undefined {
+  return trend.get(signal)?.at(-1)?.bytes;
+}
+
+/** How long a memory signal takes to reach 0 at its fastest recent rate; Infinity unless it is known to be falling. */
+export function timeLeftMs(trend: MemoryTrend, signal: Signal): number {
+  const samples = trend.get(signal) ?? [];
+  const now = samples.at(-1);
+  if (now === undefined) return Infinity;
+  const times = samples
+    .filter(({ bytes }) => bytes - now.bytes > NOISE_BYTES)
+    .map(({ atMs, bytes }) => (Number(now.bytes) * (now.atMs - atMs)) / Number(bytes - now.bytes));
+  return Math.max(0, Math.min(...times));
+}
+
+/** With more time left than this, a tick can afford to wait for the disk as it usually does. */
+const URGENT_MS = 10_000;
+const DISK_SHARE = 0.1;
+/** Enough for a healthy disk, so that records still come before the signal there. */
+const LEAST_DISK_BUDGET_MS = 50;
+
+/** How long one tick may wait for the disk in all while memory with a hard threshold is running out; else undefined. */
+export function diskBudgetMs(trend: MemoryTrend, thresholds: readonly Threshold[]): number | undefined {
+  const hard = thresholds.filter(({ type }) => type === 'hard');
+  const leftMs = Math.min(...hard.map(({ signal }) => timeLeftMs(trend, signal)));
+  return leftMs < URGENT_MS ? Math.max(LEAST_DISK_BUDGET_MS, leftMs * DISK_SHARE) : undefined;
+}

@@ -1,0 +1,67 @@
+import type { Readings } from '../../../model/node.ts';
+import { type Pod, type UsageByUid } from '../../../model/pod.ts';
+import { humanBytes } from '../../../text/human.ts';
+import { podName } from '../../pods/pod.ts';
+import { amountText } from './usage.ts';
+
+/** Readings that can be right, and a sentence about each of the others; the sentence stays the same as long as it is so. */
+export interface PlausibleReadings {
+  readonly readings: Readings;
+  readonly lacks: readonly string[];
+}
+
+/**
+ * Leaves out signals of which more than twice the capacity would be in use: a working set can be somewhat above the capacity
+ * (available is negative then), but not by that much. Such a number comes from a broken counter or a capacity that is not
+ * this machine's, and pods would be evicted on it until none is left.
+ */
+export function plausibleReadings(readings: Readings): PlausibleReadings {
+  const wrong = [...readings].filter(([, { available, capacity }]) => available < -capacity);
+  if (wrong.length === 0) return { readings, lacks: [] };
+  const left = new Set(wrong.map(([signal]) => signal));
+  return {
+    readings: new Map([...readings].filter(([signal]) => !left.has(signal))),
+    lacks: wrong.map(
+      ([signal, { capacity }]) =>
+        `${signal} is not observed: more than twice its capacity of ${amountText(signal, capacity)} would be in use, which cannot be right`,
+    ),
+  };
+}
+
+/** Usage that can be right, and a sentence about each pod whose usage cannot. */
+export interface PlausiblePodUsage {
+  readonly usage: UsageByUid;
+  readonly lacks: readonly string[];
+}
+
+/** The same rule for pods: one whose working set is more than twice the node's memory counts as unmeasured. */
+export function plausiblePodUsage(
+  usage: UsageByUid,
+  pods: readonly Pod[],
+  capacityBytes: bigint | undefined,
+): PlausiblePodUsage {
+  if (capacityBytes === undefined || capacityBytes <= 0n) return { usage, lacks: [] };
+  const mostBytes = 2n * capacityBytes;
+  const wrong = pods.filter(
+    ({ cgroupUid = '' }) => (usage.get(cgroupUid)?.memoryWorkingSetBytes ?? 0n) > mostBytes,
+  );
+  if (wrong.length === 0) return { usage, lacks: [] };
+  const credible = new Map(usage);
+  for (const { cgroupUid = '' } of wrong) {
+    const rest = { ...usage.get(cgroupUid) };
+    delete rest.memoryWorkingSetBytes;
+    credible.set(cgroupUid, rest);
+  }
+  return {
+    usage: credible,
+    lacks: wrong.map(
+      (pod) =>
+        `pod ${podName(pod)} is unmeasured: its working set would be more than twice the node's memory of ${humanBytes(capacityBytes)}, which cannot be right`,
+    ),
+  };
+}
+
+/** The node's memory as its readings have it. */
+export function memoryCapacityIn(readings: Readings): bigint | undefined {
+  return readings.get('memory.available')?.capacity;
+}

@@ -1,0 +1,136 @@
+import {
+  type Amount,
+  conditionOf,
+  type NodeCondition,
+  type Signal,
+  type Threshold,
+} from '../../../config/signal.ts';
+import type { AgentView, ReportedAgentState, ReportedThreshold } from '../../model/agent-view.ts';
+import type { Pressure, Readings, Taint } from '../../model/node.ts';
+import { byText } from '../../text/ordered-by.ts';
+import { isMet, thresholdsMet } from '../eviction/thresholds/thresholds.ts';
+
+/** One observed signal. Bytes, or a count. */
+export interface SignalEntry {
+  readonly signal: Signal;
+  readonly available: bigint;
+  readonly capacity: bigint;
+  /** What the running agent takes off `available` before it decides; only in its own answers. */
+  readonly ownProtectedBytes?: bigint;
+  readonly source: string;
+}
+
+/** One threshold at this look. */
+export interface ThresholdEntry {
+  readonly signal: Signal;
+  readonly type: 'hard' | 'soft';
+  readonly value: Amount;
+  readonly met: boolean;
+  /** null: not met. Absent while it is met and nobody who watches has told since when. */
+  readonly metSinceMs?: number | null;
+  /** Met, and waiting for the end of its grace. */
+  readonly inGrace: boolean;
+}
+
+/** NodeStatus without its envelope, in the field order of the contract. */
+export interface NodeStatus {
+  readonly signals: readonly SignalEntry[];
+  readonly thresholds: readonly ThresholdEntry[];
+  readonly conditions: readonly NodeCondition[];
+  readonly taints: readonly Taint[];
+  /** null: the kernel has none. Absent: not looked. */
+  readonly psi?: Pressure | null;
+  readonly memAvailableBytes?: bigint;
+  /** null: none runs here. Absent: not known. */
+  readonly agent?: AgentView | null;
+}
+
+/** What was seen of a node besides the signals. */
+export interface NodeMemoryPressure {
+  readonly psi?: Pressure | null;
+  readonly memAvailableBytes?: bigint;
+}
+
+/**
+ * What one look says of a node: signals by name, thresholds as the configuration sorts them, the conditions of those that are
+ * met (soft ones at once, as in the kubelet), and the taints that the control plane puts on for them.
+ */
+export function nodeStatus(
+  readings: Readings,
+  thresholds: readonly Threshold[],
+  look: NodeMemoryPressure,
+): NodeStatus {
+  const conditions = conditionsOf(thresholdsMet(thresholds, readings));
+  return {
+    signals: [...readings]
+      .map(([signal, { available, capacity, source }]) => ({ signal, available, capacity, source }))
+      .toSorted(byText((entry) => entry.signal)),
+    thresholds: thresholds.map((threshold) => thresholdEntry(threshold, readings)),
+    conditions,
+    taints: pressureTaints(conditions),
+    ...look,
+    agent: null,
+  };
+}
+
+function thresholdEntry(threshold: Threshold, readings: Readings): ThresholdEntry {
+  const { signal, type, value } = threshold;
+  const reading = readings.get(signal);
+  return reading !== undefined && isMet(threshold, reading)
+    ? { signal, type, value, met: true, inGrace: type === 'soft' }
+    : { signal, type, value, met: false, metSinceMs: null, inGrace: false };
+}
+
+/**
+ * A status with what the running agent remembers: conditions as it holds them, with their transition period, and since when
+ * thresholds have been met. A threshold that only one of the two sees met is left as this look has it.
+ */
+export function withAgentState(status: NodeStatus, memory: ReportedAgentState): NodeStatus {
+  return {
+    ...status,
+    thresholds: status.thresholds.map((entry) => remembered(entry, memory.thresholds)),
+    conditions: memory.conditions,
+    taints: pressureTaints(memory.conditions),
+    agent: memory.view,
+  };
+}
+
+function remembered(entry: ThresholdEntry, memory: readonly ReportedThreshold[]): ThresholdEntry {
+  const { signal, type, value, met } = entry;
+  const own = memory.find(
+    (other) => other.signal === signal && other.type === type && isSameValue(value, other.value),
+  );
+  return !met || own === undefined || own.metSinceMs === null
+    ? entry
+    : { signal, type, value, met, metSinceMs: own.metSinceMs, inGrace: own.inGrace };
+}
+
+function isSameValue(value: Amount, other: ReportedThreshold['value']): boolean {
+  return 'quantity' in value
+    ? 'quantity' in other && Number(value.quantity) === other.quantity
+    : 'percentage' in other && value.percentage === other.percentage;
+}
+
+/**
+ * The conditions that met thresholds stand for, each once, sorted. A soft threshold counts at once, before its grace is
+ * over (kubelet eviction manager).
+ */
+export function conditionsOf(met: readonly Threshold[]): readonly NodeCondition[] {
+  return [...new Set(met.map((threshold) => conditionOf(threshold.signal)))].toSorted();
+}
+
+/** The taints that the node lifecycle controller puts on a node for these conditions, in their order. */
+export function pressureTaints(conditions: readonly NodeCondition[]): readonly Taint[] {
+  return conditions.map((condition) => ({ key: taintKey(condition), value: '', effect: 'NoSchedule' }));
+}
+
+function taintKey(condition: NodeCondition): string {
+  switch (condition) {
+    case 'MemoryPressure':
+      return 'node.kubernetes.io/memory-pressure';
+    case 'DiskPressure':
+      return 'node.kubernetes.io/disk-pressure';
+    case 'PIDPressure':
+      return 'node.kubernetes.io/pid-pressure';
+  }
+}

@@ -1,0 +1,65 @@
+import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
+import type { OomKill } from '../../model/agent-event.ts';
+import type { Container, Pod, QosClass } from '../../model/pod.ts';
+import { isFinished } from '../pods/pod.ts';
+import { qosClassInForce } from '../pods/qos-class.ts';
+
+/** A rise of `oom_kill` in a cgroup that none of its children accounts for. */
+export interface OomCount extends Pick<OomKill, 'cgroup' | 'processes'> {
+  /** Paths of the cgroups that exist beside the way from kubepods to it, and directly below it. */
+  readonly existing: ReadonlySet<string>;
+}
+
+/**
+ * Whose processes the kernel killed. A runtime removes the cgroup of a killed container within milliseconds, and the count
+ * survives only in the cgroups above; then the victim is named if it is the only one whose cgroup is missing. `pods` holds the
+ * list of the tick before, in which the victim still ran, and then the present one.
+ */
+export function oomVictim(count: OomCount, pods: readonly Pod[], layout: CgroupLayout): OomKill {
+  const { cgroup, processes, existing } = count;
+  const qosClass = tierOf(cgroup, layout);
+  const placed = pods.flatMap((pod) => {
+    const path = layout.podCgroup(qosClassInForce(pod), pod.cgroupUid ?? '');
+    return path === undefined ? [] : [{ pod, path }];
+  });
+  const holder = placed.find(({ path }) => isWithin(cgroup, path));
+  const vanished = placed.filter(
+    ({ pod, path }) =>
+      path.slice(0, path.lastIndexOf('/')) === cgroup && !existing.has(path) && hasStarted(pod),
+  );
+  const podPath = holder?.path ?? theOnly(vanished.map(({ path }) => path));
+  const versions = placed.filter(({ path }) => path === podPath).map(({ pod }) => pod);
+  const pathsOf = ({ containerId: id }: Container): readonly string[] =>
+    id === undefined ? [] : layout.containerLeafNames(id.runtime, id.id).map((leaf) => `${podPath}/${leaf}`);
+  const containers = versions.flatMap((pod) => pod.containers);
+  const certain = containers.find((one) => pathsOf(one).some((path) => isWithin(cgroup, path)));
+  const missing = containers.filter((one) => !pathsOf(one).some((path) => existing.has(path)));
+  const container = certain?.name ?? likeliest(missing);
+  const pod = versions.at(-1);
+  const isInferred = pod !== undefined && (holder === undefined || container !== certain?.name);
+  return { cgroup, processes, qosClass, pod, container, isInferred };
+}
+
+/** One that was known to run; else one that may have started, or started again, before the list says so. */
+function likeliest(missing: readonly Container[]): string | undefined {
+  const running = missing.filter(({ terminated, containerId }) => !terminated && containerId !== undefined);
+  const starting = missing.filter(({ terminated, type }) => !terminated || type !== 'init');
+  return theOnly((running.length > 0 ? running : starting).map(({ name }) => name));
+}
+
+function hasStarted(pod: Pod): boolean {
+  return !isFinished(pod) && pod.containers.some(({ containerId }) => containerId !== undefined);
+}
+
+function tierOf(cgroup: string, { burstable, besteffort }: CgroupLayout): QosClass {
+  if (isWithin(cgroup, burstable)) return 'Burstable';
+  return isWithin(cgroup, besteffort) ? 'BestEffort' : 'Guaranteed';
+}
+
+function isWithin(cgroup: string, ancestor: string): boolean {
+  return cgroup === ancestor || cgroup.startsWith(`${ancestor}/`);
+}
+
+function theOnly(names: readonly string[]): string | undefined {
+  return new Set(names).size === 1 ? names[0] : undefined;
+}

@@ -1,0 +1,100 @@
+import {
+  compareQuantities,
+  isPositive,
+  maxQuantity,
+  type Quantity,
+  subtractQuantities,
+  ZERO,
+} from '../../../config/numbers/quantity.ts';
+import type { Pod, ResourceRequirements, Resources, StatusRequests } from '../../model/pod.ts';
+
+/** The resources that can be resized in place (KEP-1287). */
+const RESIZABLE = ['cpu', 'memory'] as const;
+
+/** The resources of a container, or of a pod as a whole, with what the status reports of them. */
+type Resizable = ResourceRequirements & StatusRequests;
+
+/**
+ * The pod with the resources that the kubelet has allocated in place of those that its spec asks for: a resize that is
+ * proposed, deferred or infeasible has not happened (kubelet: getAllocatedPods). A container whose status reports no
+ * allocation keeps its spec. Where nothing changes the result is the same object, so that caches keyed by it stay valid.
+ */
+export function asAllocated(pod: Pod): Pod {
+  const podLevel = podLevelWithStatus(pod);
+  const parts = podLevel === undefined ? pod.containers : [...pod.containers, podLevel];
+  // The kubelet grants the resize of a pod as a whole: one request that waits holds back every new limit too.
+  const isPending =
+    pod.isResizeInfeasible === true ||
+    pod.isResizeDeferred === true ||
+    parts.some(({ requests, allocatedRequests = requests }) => !areEqual(requests, allocatedRequests));
+  if (!isPending || parts.every(isAsAllocated)) return pod;
+  return {
+    ...pod,
+    containers: pod.containers.map((container) => ({ ...container, ...allocation(container) })),
+    ...(podLevel === undefined ? {} : { podLevel: allocation(podLevel) }),
+  };
+}
+
+function isAsAllocated(part: Resizable): boolean {
+  const { requests, limits } = allocation(part);
+  return areEqual(requests, part.requests) && areEqual(limits, part.limits);
+}
+
+function areEqual(a: Resources, b: Resources): boolean {
+  return RESIZABLE.every((name) => compareQuantities(a.get(name) ?? ZERO, b.get(name) ?? ZERO) === 0);
+}
+
+function allocation(part: Resizable): ResourceRequirements {
+  const { requests, limits, allocatedRequests } = part;
+  if (allocatedRequests === undefined) return { requests, limits };
+  return {
+    requests: resized(requests, (name) => allocatedRequests.get(name)),
+    limits: resized(limits, (name) => allocatedLimit(part, name)),
+  };
+}
+
+/**
+ * No status reports allocated limits, so the one in force stands in. Without that, as for a container that has not started,
+ * a limit that equals its request follows it, which keeps a Guaranteed pod Guaranteed. No limit is below its request.
+ */
+function allocatedLimit(part: Resizable, name: string): Quantity | undefined {
+  const request = part.allocatedRequests?.get(name);
+  const limit = (part.actualLimits ?? part.limits).get(name);
+  if (request === undefined || limit === undefined || !isPositive(limit)) return undefined;
+  const followsRequest =
+    part.actualLimits === undefined && compareQuantities(limit, part.requests.get(name) ?? ZERO) === 0;
+  return followsRequest ? request : maxQuantity(limit, request);
+}
+
+/** A pod's own status includes its overhead and what only its containers state; `spec.resources` includes neither. */
+function podLevelWithStatus({
+  podLevel,
+  overhead,
+  allocatedRequests,
+  actualLimits,
+}: Pod): Resizable | undefined {
+  if (podLevel === undefined || allocatedRequests === undefined) return podLevel;
+  const asStated = (stated: Resources, reported: Resources): Resources =>
+    resized(stated, (name) => {
+      const amount = reported.get(name);
+      return amount === undefined || !stated.has(name)
+        ? stated.get(name)
+        : maxQuantity(subtractQuantities(amount, overhead.get(name) ?? ZERO), ZERO);
+    });
+  return {
+    ...podLevel,
+    allocatedRequests: asStated(podLevel.requests, allocatedRequests),
+    ...(actualLimits === undefined ? {} : { actualLimits: asStated(podLevel.limits, actualLimits) }),
+  };
+}
+
+/** The resources with other amounts of the resizable ones; undefined removes one. */
+function resized(resources: Resources, amountOf: (name: string) => Quantity | undefined): Resources {
+  const result = new Map(resources);
+  for (const name of RESIZABLE) {
+    const amount = amountOf(name);
+    if (amount === undefined) result.delete(name);
+    else result.set(name, amount);
+  }
+  return result;
+}

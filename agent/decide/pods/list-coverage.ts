@@ -1,0 +1,95 @@
+import { type Warning, warning } from '../../../cgroup/warning.ts';
+import type { Observation } from '../../model/observation.ts';
+import type { Pod } from '../../model/pod.ts';
+import { counted } from '../../text/human.ts';
+import { isFinished } from './pod.ts';
+
+/** The pods that a node shows, by cgroup UID. */
+export interface ObservedPods {
+  /** All that have a cgroup or statistics. */
+  readonly here: ReadonlySet<string>;
+  /** Those of them that have processes. */
+  readonly running: ReadonlySet<string>;
+}
+
+/** How a list of pods compares with what runs on the node. */
+export interface ListCoverage {
+  /** Why the list cannot be this node's; undefined where it can. */
+  readonly foreign: string | undefined;
+  /** Cgroup UIDs of running pods that the list lacks. */
+  readonly unlisted: readonly string[];
+}
+
+/** Compares the pods that count on a node with those observed on it. `finished` pods are listed, though they do not count. */
+export function listCoverage(
+  pods: readonly Pod[],
+  observed: ObservedPods,
+  finished: readonly Pod[] = [],
+): ListCoverage {
+  const listed = new Set([...pods, ...finished].map(({ cgroupUid }) => cgroupUid));
+  const unlisted = [...observed.running].filter((uid) => !listed.has(uid));
+  if (unlisted.length === 0) return { foreign: undefined, unlisted };
+  const running = counted(BigInt(unlisted.length), 'pod runs', 'pods run');
+  const empty = `the list names no pod, while ${running} here: it is not this node's; check the URL, --node-name or the file`;
+  return { foreign: pods.length === 0 ? empty : foreignList(pods, observed), unlisted };
+}
+
+/** The warning for a list that is not this node's; none for any other. */
+export function foreignListWarnings({ foreign }: ListCoverage): readonly Warning[] {
+  return foreign === undefined ? [] : [warning('pods-of-another-node', foreign)];
+}
+
+/** What a ranking has to say about its list: the pod that should go first may be one that it lacks. */
+export function coverageWarnings(coverage: ListCoverage): readonly Warning[] {
+  const { length } = coverage.unlisted;
+  return length === 0
+    ? []
+    : [...foreignListWarnings(coverage), warning('pods-not-listed', incompleteList(length))];
+}
+
+/** The sentence for a list that lacks this many running pods. */
+export function incompleteList(unlistedCount: number): string {
+  const pods = counted(BigInt(unlistedCount), 'pod runs here that is', 'pods run here that are');
+  return `${pods} not in the list, and cannot be ranked or evicted; check that the list is whole and of this node (kubectl get pods --all-namespaces)`;
+}
+
+/**
+ * The pods of a list that should have a cgroup on their node: they have a UID, have not ended, and are past Pending. A list
+ * from a file may have no phases; its pods count.
+ */
+export function podsWithCgroups(pods: readonly Pod[]): readonly Pod[] {
+  return pods.filter((pod) => pod.cgroupUid !== undefined && pod.phase !== 'Pending' && !isFinished(pod));
+}
+
+/**
+ * Whether a list of pods is another node's: it names pods that should run, none of them has a cgroup here, and others do run.
+ * `here` has the cgroup UIDs of all pods with a cgroup, `running` those of them with processes. Gives the sentence for it;
+ * undefined for a list that may be of this node: an empty one, one of pending pods, and any list on a node where nothing runs.
+ */
+export function foreignList(
+  pods: readonly Pod[],
+  { here, running }: { readonly here: ReadonlySet<string>; readonly running: ReadonlySet<string> },
+): string | undefined {
+  const named = podsWithCgroups(pods);
+  const isOfHere = pods.some(({ cgroupUid }) => cgroupUid !== undefined && here.has(cgroupUid));
+  if (named.length === 0 || isOfHere || running.size === 0) return undefined;
+  const list = counted(BigInt(named.length), 'pod, which does not run', 'pods, none of which runs');
+  const others = counted(BigInt(running.size), 'other does', 'others do');
+  return `the list names ${list} here, while ${others}: it is another node's; check the URL, --node-name or the file`;
+}
+
+/**
+ * An observation as a trace keeps it: of the pods on a list those that run, as far as statistics tell. A list from a file
+ * still holds a pod that was evicted, and a replay would wait for it to go; the list is the same value as long as the same
+ * pods run, since a trace says only what changed.
+ */
+export function runningPodsOnly(before: Observation | undefined, now: Observation): Observation {
+  const { usage, pods } = now;
+  if (usage === undefined) return now;
+  const running = pods.filter(({ cgroupUid }) => cgroupUid !== undefined && usage.has(cgroupUid));
+  return { ...now, pods: before !== undefined && areSame(before.pods, running) ? before.pods : running };
+}
+
+function areSame(a: readonly Pod[], b: readonly Pod[]): boolean {
+  return a.length === b.length && a.every((pod, index) => pod === b[index]);
+}

@@ -1,0 +1,72 @@
+import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
+import { EXIT, Failure } from '../exit.ts';
+import type { NodeRoot } from '../observe/node/root.ts';
+import { type CachedSummary, type SummaryCache, summaryCache } from '../peers/kubelet/kubelet-summary.ts';
+import type { RemoteClients } from './remote-clients.ts';
+
+/** Where usage comes from; `path` is one of this machine. */
+export type StatsSource =
+  | { readonly kind: 'cgroup' }
+  | { readonly kind: 'summary'; readonly path: string }
+  | { readonly kind: 'kubelet'; readonly url: string };
+
+/** Where a source can be named. */
+export interface StatsPlaces {
+  readonly root: Pick<NodeRoot, 'files' | 'capture'> | undefined;
+  readonly nodeqos: Pick<NodeQosSettings, 'stats'>;
+}
+
+/**
+ * The source that `--stats` names, else the one of nodeqos.yaml, whose path is inside the root. A captured node's own source
+ * stayed where it was captured: there it is the tree, and the summary that came along goes before that. Throws Failure 64 for
+ * a source that nobody knows.
+ */
+export function statsSource(named: string | undefined, { root, nodeqos }: StatsPlaces): StatsSource {
+  if (named !== undefined) return parsedSource(named, '--stats');
+  if (root?.capture !== undefined) return { kind: 'cgroup' };
+  const source = parsedSource(nodeqos.stats.source, 'stats.source');
+  return source.kind === 'summary' && root !== undefined
+    ? { kind: 'summary', path: root.files.nameOf(source.path.replace(/^\/+/, '')) }
+    : source;
+}
+
+function parsedSource(text: string, from: '--stats' | 'stats.source'): StatsSource {
+  if (text === 'cgroup') return { kind: 'cgroup' };
+  const [, kind, rest = ''] = /^(summary|kubelet):(.+)$/s.exec(text) ?? [];
+  if (kind === 'summary') return { kind, path: rest };
+  if (kind === 'kubelet') return { kind, url: rest };
+  throw new Failure(
+    EXIT.usage,
+    `${from} ${text}: give cgroup, summary:PATH (a saved kubelet /stats/summary) or kubelet:URL`,
+  );
+}
+
+/** The statistics of a kubelet, for a node that is looked at again and again. */
+export interface WatchedSummary extends Pick<SummaryCache, 'now'> {
+  /** Begins to ask, and waits as long as one answer may take; until then `before`, of former settings, stands. */
+  first(before?: CachedSummary): Promise<void>;
+  /** Asks no more. */
+  stop(): void;
+}
+
+/** The statistics of the kubelet that is their source; undefined where they are from somewhere else. Throws Failure 64. */
+export function watchedSummary(source: StatsSource, peers: RemoteClients): WatchedSummary | undefined {
+  if (source.kind !== 'kubelet') return undefined;
+  const { clock, nodeqos } = peers.parts;
+  const followed = summaryCache(peers.kubelet(source.url), { clock });
+  const stopped = new AbortController();
+  let inherited: CachedSummary | undefined;
+  return {
+    now: () => inherited ?? followed.now(),
+    first: async (before) => {
+      inherited = before;
+      // What a kubelet can cause is told; what is thrown is a fault of this program, and ends it.
+      void followed.follow(stopped.signal);
+      await followed.heard(nodeqos.kubelet.deadlineMs);
+      inherited = undefined;
+    },
+    stop: () => {
+      stopped.abort();
+    },
+  };
+}

@@ -1,0 +1,168 @@
+import { type Warning, warning } from '../../cgroup/warning.ts';
+import { formatFinding, type TextFile } from '../../config/finding.ts';
+import { readDocuments } from '../../config/text/document.ts';
+import {
+  memoryCapacityIn,
+  plausiblePodUsage,
+  plausibleReadings,
+} from '../decide/eviction/signals/plausibility.ts';
+import { filesystemLayout, signalReadings, withoutHugepages } from '../decide/eviction/signals/signals.ts';
+import { type ExpectedNode, foreignStatistics } from '../decide/node/node-name.ts';
+import type { Compatibility } from '../decide/pods/resources.ts';
+import { EXIT, Failure } from '../exit.ts';
+import type { FilesystemLayout, Readings } from '../model/node.ts';
+import type { UsageByUid } from '../model/pod.ts';
+import { capturedTexts } from '../observe/captured/captured-inputs.ts';
+import { readInputFile } from '../observe/files/input-file.ts';
+import { readCgroupUsage } from '../observe/node/cgroup-usage.ts';
+import { readHugepageReservation } from '../observe/node/machine.ts';
+import { readNodeCounters } from '../observe/node/node-counters.ts';
+import { readSummary, type SummaryStatistics } from '../observe/summary/summary.ts';
+import type { LoadedNode } from './load-node.ts';
+import type { StatsSource } from './stats-source.ts';
+
+/** What the pods use. */
+export interface UsageStatistics {
+  readonly usage: UsageByUid;
+  readonly layout: FilesystemLayout;
+  readonly warnings: readonly Warning[];
+}
+
+/** What statistics are taken from besides files. */
+export interface StatisticsInputs extends LoadedNode {
+  /** What the kubelet answered, where it is the source: it was asked before. */
+  readonly summary?: TextFile;
+}
+
+/**
+ * Reads usage from its source, from the captured summary where there is one, else from the tree. Impossible readings are
+ * warned of and left out, as by the agent; the kubelet has no such guard. Throws Failure.
+ */
+export function loadUsage(
+  source: StatsSource,
+  inputs: StatisticsInputs,
+  compat: Compatibility = 'nodeqos',
+): UsageStatistics {
+  const { readings, capacityBytes, ...read } = readUsage(source, inputs);
+  if (compat === 'kubelet') return read;
+  const { usage, lacks } = plausiblePodUsage(read.usage, inputs.pods, capacityBytes);
+  const ofNode = plausibleReadings(readings).lacks.map((lack) => `${lack}; the agent evicts no pod for it`);
+  return { ...read, usage, warnings: [...read.warnings, ...[...ofNode, ...lacks].map(impossible)] };
+}
+
+function impossible(message: string): Warning {
+  return warning('impossible-reading', message);
+}
+
+/** Usage as it was read, with the node's numbers from the same source. */
+interface UncheckedUsage extends UsageStatistics {
+  readonly readings: Readings;
+  readonly capacityBytes?: bigint | undefined;
+}
+
+function readUsage(source: StatsSource, inputs: StatisticsInputs): UncheckedUsage {
+  const summary = summaryOf(source, inputs);
+  if (summary !== undefined) {
+    const { usage, layout, readings } = summary;
+    return {
+      usage,
+      layout,
+      readings,
+      capacityBytes: memoryCapacityIn(readings),
+      warnings: doubtful(summary),
+    };
+  }
+  const { root, layout, pods, machine } = inputs;
+  if (root === undefined) {
+    const message = 'offline nothing is known of usage, so no pod is measured; give --stats summary:PATH';
+    return {
+      usage: new Map(),
+      layout: 'single',
+      readings: new Map(),
+      warnings: [warning('no-usage', message)],
+    };
+  }
+  const read = readCgroupUsage(root.cgroups, layout, pods);
+  const { counters } = readNodeCounters(root, layout, machine);
+  return {
+    ...read,
+    layout: filesystemLayout(counters.filesystems),
+    readings: signalReadings(counters),
+    capacityBytes: machine.memoryCapacityBytes,
+  };
+}
+
+/** What the cgroup tree cannot tell; for rankings by disk or inodes. */
+export function storageWarning(source: StatsSource, inputs: LoadedNode): readonly Warning[] {
+  if (inputs.root === undefined || source.kind !== 'cgroup' || capturedSummary(inputs) !== undefined)
+    return [];
+  const message =
+    'the cgroup tree does not tell what pods use of disk and inodes, so nobody is measured; give --stats summary:PATH';
+  return [warning('storage-not-measured', message)];
+}
+
+/** Signals of one look. */
+export interface SignalStatistics {
+  readonly readings: Readings;
+  /** The pods' statistics, where they come with the signals: in a summary. */
+  readonly usage?: UsageByUid;
+  readonly warnings: readonly Warning[];
+}
+
+/** Reads the signals, from a summary or from /proc, the tree and the disks; impossible ones are left out. Throws Failure. */
+export function loadReadings(source: StatsSource, inputs: StatisticsInputs): SignalStatistics {
+  const read = readSignals(source, inputs);
+  const { readings, lacks } = plausibleReadings(read.readings);
+  return { ...read, readings, warnings: [...read.warnings, ...lacks.map(impossible)] };
+}
+
+function readSignals(source: StatsSource, inputs: StatisticsInputs): SignalStatistics {
+  const summary = summaryOf(source, inputs);
+  const { root, layout, machine } = inputs;
+  if (summary !== undefined) {
+    const readings = withoutHugepages(summary.readings, readHugepageReservation(root?.files, machine));
+    return { readings, usage: summary.usage, warnings: doubtful(summary) };
+  }
+  if (root === undefined) {
+    const message = 'offline no signal is observed; give --stats summary:PATH';
+    return { readings: new Map(), warnings: [warning('no-signals', message)] };
+  }
+  const { counters, warnings } = readNodeCounters(root, layout, machine);
+  return { readings: signalReadings(counters), warnings };
+}
+
+function summaryOf(source: StatsSource, inputs: StatisticsInputs): SummaryStatistics | undefined {
+  const text = summaryText(source, inputs);
+  return text === undefined ? undefined : readSummaryText(text, inputs);
+}
+
+function summaryText(source: StatsSource, inputs: StatisticsInputs): TextFile | undefined {
+  switch (source.kind) {
+    case 'summary':
+      return readInputFile(source.path);
+    case 'kubelet':
+      if (inputs.summary !== undefined) return inputs.summary;
+      throw new Failure(EXIT.unavailable, 'the kubelet has not told its statistics; ask again');
+    case 'cgroup':
+      return capturedSummary(inputs);
+  }
+}
+
+/** A captured node carries the summary that its capture was given. */
+function capturedSummary(inputs: LoadedNode): TextFile | undefined {
+  return inputs.root === undefined ? undefined : capturedTexts(inputs.root)?.statsSummary;
+}
+
+function doubtful({ doubts }: SummaryStatistics): readonly Warning[] {
+  return doubts.map((message) => warning('summary-doubtful', message));
+}
+
+/** Reads the text of a /stats/summary of this node. Throws Failure 65 that names the file, for one of another node too. */
+export function readSummaryText(input: TextFile, of: ExpectedNode): SummaryStatistics {
+  const reading = readDocuments(input);
+  if ('finding' in reading) throw new Failure(EXIT.badData, formatFinding(reading.finding));
+  const summary = readSummary(reading.documents[0]?.value ?? null, of.pods);
+  const fault = summary.ok ? foreignStatistics(summary.value.nodeName, of) : summary.message;
+  if (summary.ok && fault === undefined) return summary.value;
+  throw new Failure(EXIT.badData, `${input.file}: ${fault}`);
+}

@@ -1,0 +1,208 @@
+import { podWarning, type Warning, warning } from '../../../cgroup/warning.ts';
+import { formatFinding } from '../../../config/finding.ts';
+import { scaledUp } from '../../../config/numbers/quantity.ts';
+import type { StructuredDocument } from '../../../config/text/document.ts';
+import { asRecord, asString, valueAt } from '../../../config/text/plain-value.ts';
+import { resolvedGroup } from '../../decide/pods/group-priority.ts';
+import { podName } from '../../decide/pods/pod.ts';
+import { knownClasses, type Resolved, resolvePriority } from '../../decide/pods/priority.ts';
+import { EXIT, Failure } from '../../exit.ts';
+import type { ClusterNode, ClusterSnapshot, PriorityClass, SchedulingPod } from '../../model/cluster.ts';
+import type { Pod, Resources } from '../../model/pod.ts';
+import { truncatedList } from '../../text/sentences.ts';
+import { FieldFault } from '../files/fields.ts';
+import { type ListFile, readListFile } from '../files/list-file.ts';
+import { findingOf } from '../files/manifest-objects.ts';
+import { SnapshotCollector } from './collector.ts';
+import {
+  InvalidListItem,
+  SNAPSHOT_HINT,
+  type SnapshotObject,
+  snapshotDocuments,
+  snapshotObjects,
+} from './snapshot-documents.ts';
+
+/** A snapshot, and what a person should know about what it was made of. */
+export interface SnapshotRead {
+  readonly snapshot: ClusterSnapshot;
+  readonly warnings: readonly Warning[];
+}
+
+/**
+ * Reads the files of a snapshot: objects, Lists, several documents, JSON or YAML. Kinds that a plan does not look at are
+ * left out with a warning. Throws Failure: 66 and 77 for files that cannot be read, 65 for what cannot be what it should
+ * be: malformed objects, and names or UIDs that are there twice.
+ */
+export function readSnapshot(paths: readonly string[], wanted = SNAPSHOT_HINT): SnapshotRead {
+  return readSnapshotTexts(
+    paths.map((path) => readListFile(path)),
+    wanted,
+  );
+}
+
+/** The same of texts that are read already. */
+export function readSnapshotTexts(inputs: readonly ListFile[], wanted = SNAPSHOT_HINT): SnapshotRead {
+  try {
+    return readAll(inputs, { how: 'by-pieces', wanted });
+  } catch (error) {
+    if (error instanceof InvalidListItem) return readAll(inputs, { how: 'whole', wanted });
+    throw error;
+  }
+}
+
+/** How texts are read, and what a refusal says is wanted. */
+interface Reading {
+  readonly how: 'by-pieces' | 'whole';
+  readonly wanted: string;
+}
+
+function readAll(inputs: readonly ListFile[], reading: Reading): SnapshotRead {
+  const gathered = new SnapshotCollector();
+  const warnings = inputs.flatMap((input) => gatherFile(input, reading, gathered));
+  const classes = knownClasses(gathered.priorityClasses);
+  const pods = gathered.pods.map((pod) => resolvedPod(pod, classes));
+  const podGroups = gathered.podGroups.map((group) => resolvedGroup(group, classes));
+  const compositePodGroups = gathered.compositePodGroups.map((group) => resolvedGroup(group, classes));
+  return {
+    snapshot: {
+      nodes: gathered.nodes,
+      pods: pods.map(({ value }) => value),
+      budgets: gathered.budgets,
+      priorityClasses: gathered.priorityClasses,
+      podGroups: podGroups.map(({ value }) => value),
+      compositePodGroups: compositePodGroups.map(({ value }) => value),
+    },
+    warnings: [
+      ...warnings,
+      ...[pods, podGroups, compositePodGroups].flat().flatMap((resolved) => resolved.warnings),
+      ...unknownNodes(gathered),
+      ...saturatedAmounts(gathered.nodes, gathered.pods),
+    ],
+  };
+}
+
+function gatherFile(
+  input: ListFile,
+  { how, wanted }: Reading,
+  gathered: SnapshotCollector,
+): readonly Warning[] {
+  const leftOut: string[] = [];
+  const documents = snapshotDocuments(input, how);
+  if (documents.every(({ document }) => document.value === null)) {
+    throw new Failure(EXIT.badData, `${input.file}: the file is empty; ${wanted}`);
+  }
+  for (const { document, items } of documents) {
+    placed({ input, document, wanted }, () => {
+      for (const object of snapshotObjects(document.value, items, wanted)) {
+        if (!addNamed(gathered, object)) leftOut.push(object.kind);
+      }
+    });
+  }
+  if (leftOut.length === 0) return [];
+  const kinds = [...new Set(leftOut)].sort().join(', ');
+  const objects = leftOut.length === 1 ? '1 object was' : `${leftOut.length} objects were`;
+  const message = `${input.file}: ${objects} left out, for a plan does not look at such kinds (${kinds})`;
+  return [warning('objects-left-out', message)];
+}
+
+/** Does something with a document; a fault in it becomes a Failure that says where. */
+function placed(
+  { input, document, wanted }: { input: ListFile; document: StructuredDocument; wanted: string },
+  work: () => void,
+): void {
+  try {
+    work();
+  } catch (error) {
+    if (!(error instanceof FieldFault)) throw error;
+    const remedy = error.path.length === 0 ? `; ${wanted}` : '';
+    const fault = new FieldFault(error.path, `${error.message}${remedy}`);
+    throw new Failure(EXIT.badData, formatFinding(findingOf(input.file, document, fault)));
+  }
+}
+
+/** Faults inside an object say whose they are, as far as it has a name. */
+function addNamed(gathered: SnapshotCollector, object: SnapshotObject): boolean {
+  try {
+    return gathered.add(object);
+  } catch (error) {
+    const called = nameForPeople(object);
+    if (!(error instanceof FieldFault) || called === undefined) throw error;
+    throw new FieldFault(error.path, `${object.kind} ${called}: ${error.message}`);
+  }
+}
+
+function nameForPeople({ value }: SnapshotObject): string | undefined {
+  const metadata = asRecord(valueAt(asRecord(value), 'metadata'));
+  const namespace = asString(valueAt(metadata, 'namespace'));
+  const name = asString(valueAt(metadata, 'name'));
+  return namespace === undefined || name === undefined ? name : `${namespace}/${name}`;
+}
+
+/** Pods on nodes that the snapshot does not hold: they count in groups and budgets, and hold nothing of any node. */
+function unknownNodes({ nodes, pods }: SnapshotCollector): readonly Warning[] {
+  const known = new Set(nodes.map(({ name }) => name));
+  const elsewhere = pods.filter(({ nodeName }) => nodeName !== undefined && !known.has(nodeName));
+  if (elsewhere.length === 0) return [];
+  const shown = truncatedList([...new Set(elsewhere.map(({ nodeName }) => nodeName ?? ''))].sort());
+  const count = elsewhere.length === 1 ? '1 pod is' : `${elsewhere.length} pods are`;
+  const message = `${count} on nodes that the snapshot does not hold (${shown}): they count in groups and budgets only`;
+  return [warning('node-not-in-snapshot', message)];
+}
+
+/**
+ * A pod of a snapshot with the priority that it has. One that no node has is new where it has no UID, or where it names no class
+ * and has no number, as no admission leaves one: then the global default counts, and of a pod that seems to be admitted it is
+ * said. A pod that is on a node keeps what it has, for a class that was made later does not change it.
+ */
+export function resolvedPod(pod: SchedulingPod, classes: readonly PriorityClass[]): Resolved<SchedulingPod> {
+  const { nodeName, uid, priority, priorityClassName } = pod;
+  const isUnresolved = priority === undefined && priorityClassName === undefined;
+  const isNew = nodeName === undefined && (uid === undefined || isUnresolved);
+  const resolved = resolvePriority(pod, { called: () => `pod ${podName(pod)}`, isNew }, classes);
+  const given = resolved.value.priorityClassName;
+  if (!isUnresolved || uid === undefined || given === undefined) return resolved;
+  const message = `pod ${podName(pod)}: it states no priority, so that of the global default counts (${resolved.value.priority}, PriorityClass ${given}), as admission gives it`;
+  return {
+    ...resolved,
+    warnings: [...resolved.warnings, podWarning('priority-by-default', podName(pod), message)],
+  };
+}
+
+/** Tells of amounts beyond 64 bits, which are read as the most that these hold, as the API does (Quantity: cap at max size). */
+export function saturatedAmounts(nodes: readonly ClusterNode[], pods: readonly Pod[]): readonly Warning[] {
+  const found = [
+    ...nodes.flatMap(({ name, allocatable = NOTHING }) =>
+      beyondInt64([allocatable]).map((resource) => `${resource} of node ${name}`),
+    ),
+    ...pods.flatMap((pod) =>
+      beyondInt64(amountsOf(pod)).map((resource) => `${resource} of pod ${podName(pod)}`),
+    ),
+  ];
+  if (found.length === 0) return [];
+  const message = `more than 64 bits hold is taken as the most that they do: ${truncatedList(found)}`;
+  return [warning('amount-saturated', message)];
+}
+
+const NOTHING: Resources = new Map();
+
+function amountsOf({ containers, overhead, podLevel }: Pod): readonly Resources[] {
+  const own = podLevel === undefined ? [] : [podLevel.requests, podLevel.limits];
+  return [...containers.flatMap(({ requests, limits }) => [requests, limits]), overhead, ...own];
+}
+
+/** The resources of which 64 bits do not hold an amount, each once; cpu is counted in thousandths, as the scheduler does. */
+function beyondInt64(amounts: readonly Resources[]): readonly string[] {
+  const names = new Set<string>();
+  for (const resources of amounts) {
+    for (const [resource, { unscaled, exponent }] of resources) {
+      const scale = resource === 'cpu' ? exponent + 3 : exponent;
+      const isSurelySmall = unscaled <= SURELY_SMALL && scale <= 3;
+      if (!isSurelySmall && scaledUp(unscaled, scale) > INT64_MAX) names.add(resource);
+    }
+  }
+  return [...names];
+}
+
+const INT64_MAX = (1n << 63n) - 1n;
+/** A thousand times this is still far from the end of int64. */
+const SURELY_SMALL = 1n << 52n;

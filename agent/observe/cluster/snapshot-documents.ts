@@ -1,0 +1,112 @@
+import { formatFinding, type TextFile } from '../../../config/finding.ts';
+import {
+  type KeyPath,
+  parseJson,
+  readDocuments,
+  type StructuredDocument,
+} from '../../../config/text/document.ts';
+import { splitJsonList } from '../../../config/text/json-list.ts';
+import type { PlainValue } from '../../../config/text/plain-value.ts';
+import { withoutPositions } from '../../../config/text/position.ts';
+import { EXIT, Failure } from '../../exit.ts';
+import { FieldFault, Fields } from '../files/fields.ts';
+import type { ListFile } from '../files/list-file.ts';
+
+/** A document, and its items where they are read one by one. */
+export interface SnapshotDocument {
+  readonly document: StructuredDocument;
+  readonly items?: Iterable<PlainValue>;
+}
+
+/** An item of a list that was taken apart is no JSON, so that its file has to be read as a whole. */
+export class InvalidListItem extends Error {}
+
+/** From this on a JSON List is read item by item. */
+const LARGE_TEXT = 1024 * 1024;
+
+/**
+ * The documents of a file. JSON is only parsed, large Lists item by item: places are looked for when there is something to
+ * say about them, since a snapshot of a large cluster takes as long to walk as to parse. Throws Failure 65 for a text that
+ * is neither JSON nor YAML; taking items throws InvalidListItem.
+ */
+export function snapshotDocuments(input: ListFile, how: 'by-pieces' | 'whole'): readonly SnapshotDocument[] {
+  if (input.items !== undefined) {
+    return [{ document: withoutPositions(parseJson(input.text) ?? null), items: input.items }];
+  }
+  const placeOf: StructuredDocument['placeOf'] = (path) => documentsOf(input)[0]?.placeOf(path);
+  const list = how === 'whole' || input.text.length < LARGE_TEXT ? undefined : splitJsonList(input.text);
+  if (list !== undefined) {
+    return [{ document: { value: list.frame, duplicates: [], placeOf }, items: parsedItems(list.items) }];
+  }
+  const value = /^\s*[[{]/.test(input.text) ? parseJson(input.text) : undefined;
+  return value === undefined
+    ? documentsOf(input).map((document) => ({ document }))
+    : [{ document: { value, duplicates: [], placeOf } }];
+}
+
+function* parsedItems(texts: Iterable<string>): Generator<PlainValue> {
+  for (const text of texts) {
+    const value = parseJson(text);
+    if (value === undefined) throw new InvalidListItem();
+    yield value;
+  }
+}
+
+function documentsOf(input: TextFile): readonly StructuredDocument[] {
+  const reading = readDocuments(input);
+  if ('finding' in reading) throw new Failure(EXIT.badData, formatFinding(reading.finding));
+  return reading.documents;
+}
+
+/** One Kubernetes object of a snapshot. */
+export interface SnapshotObject {
+  readonly kind: string;
+  /** Absent where it says none, as items of a list of one kind do not have to. */
+  readonly apiVersion?: string;
+  readonly value: PlainValue;
+  /** Below the document: empty for a document that is the object. */
+  readonly path: KeyPath;
+}
+
+/** How to get a snapshot: the remedy of every refusal here. */
+export const SNAPSHOT_HINT =
+  'a snapshot is what this prints: kubectl get nodes,pods,pdb,priorityclasses -A -o json';
+
+/**
+ * The objects of one document: itself, or the items of a List or of a list of one kind (PodList), which need not say
+ * their kind. A document of nothing holds none. `wanted` is the remedy of refusals; `items`, where given, are the list's own, which are read one by one. Throws
+ * FieldFault, also while objects are taken, where something is no Kubernetes object.
+ */
+export function* snapshotObjects(
+  value: PlainValue,
+  items?: Iterable<PlainValue>,
+  wanted = SNAPSHOT_HINT,
+): Generator<SnapshotObject> {
+  if (value === null) return;
+  const root = new Fields(value);
+  const kind = kindOf(root, undefined, wanted);
+  const [, itemKind] = /^(.*)List$/.exec(kind) ?? [];
+  if (itemKind === undefined || !root.has('items')) {
+    yield objectOf(value, [], kind);
+    return;
+  }
+  let at = 0;
+  for (const item of items ?? root.items('items')) {
+    const path = ['items', at];
+    yield objectOf(item, path, kindOf(new Fields(item, path), itemKind, wanted));
+    at += 1;
+  }
+}
+
+function objectOf(value: PlainValue, path: KeyPath, kind: string): SnapshotObject {
+  const apiVersion = new Fields(value, path).text('apiVersion');
+  return { kind, ...(apiVersion === undefined ? {} : { apiVersion }), value, path };
+}
+
+function kindOf(object: Fields, fallback: string | undefined, wanted: string): string {
+  const kind = object.text('kind') ?? (fallback === '' ? undefined : fallback);
+  if (kind === undefined) {
+    throw new FieldFault([...object.path, 'kind'], `the object has no kind; ${wanted}`);
+  }
+  return kind;
+}

@@ -1,0 +1,113 @@
+import { closeSync, fstatSync, openSync, readSync, type Stats, statSync } from 'node:fs';
+import { errorCode } from '../../../cgroup/disk/system-error.ts';
+import type { TextFile } from '../../../config/finding.ts';
+import { parseJson } from '../../../config/text/document.ts';
+import { JsonListScanner } from '../../../config/text/json-list-scanner.ts';
+import { MAX_JSON_LIST_BYTES, MAX_YAML_BYTES } from '../../../config/text/limits.ts';
+import { asList, type PlainValue } from '../../../config/text/plain-value.ts';
+import { TOO_DEEP } from '../../../config/text/position.ts';
+import { EXIT, Failure } from '../../exit.ts';
+import { failedRead, HOST_PATHS, readInputFile } from './input-file.ts';
+import { aboutToRead } from './slow-input.ts';
+
+/** A file of Kubernetes objects. Where there are `items`, `text` is the List without them. */
+export interface ListFile extends TextFile {
+  /** Parsed from the file as they are taken, which throws Failure 65 for what is no JSON. */
+  readonly items?: Iterable<PlainValue>;
+}
+
+const CHUNK_BYTES = 1024 * 1024;
+/** What a List may have before its items, and after them: apiVersion, kind, metadata. */
+const MAX_FRAME_BYTES = 64 * 1024;
+const ITEMS_KEY = /^\s*\{.*?"items"\s*:\s*\[/s;
+
+/**
+ * Reads a file as `readInputFile` does, but leaves the items of a large JSON List on disk: the pods of a large cluster are
+ * more text than one string can hold.
+ */
+export function readListFile(path: string, instead?: string): ListFile {
+  const stats = largeFileStats(path);
+  return (stats && openList(path, stats)) ?? readInputFile(path, HOST_PATHS, instead);
+}
+
+function largeFileStats(path: string): Stats | undefined {
+  try {
+    const stats = statSync(path);
+    return stats.isFile() && stats.size > MAX_YAML_BYTES && stats.size <= MAX_JSON_LIST_BYTES
+      ? stats
+      : undefined;
+  } catch {
+    // readInputFile reports it.
+    return undefined;
+  }
+}
+
+/** Undefined where the file is no JSON List. */
+function openList(path: string, stats: Stats): ListFile | undefined {
+  aboutToRead(stats.size);
+  const read = (start: number, end: number): Buffer => readRange(path, stats, start, end);
+  const headBytes = ITEMS_KEY.exec(read(0, MAX_FRAME_BYTES).toString('latin1'))?.[0].length ?? 0;
+  const head = read(0, headBytes).toString('utf8');
+  // Parses only if the key is at the top level.
+  if (parseJson(`${head}]}`) === undefined) return undefined;
+  const cuts = findCuts(path, stats, headBytes);
+  const end = cuts.at(-1) ?? 0;
+  if (stats.size - end > MAX_FRAME_BYTES) return undefined;
+  const tail = read(end, stats.size).toString('utf8');
+  // A second list of that name would replace the first.
+  if (tail.includes('"items"')) return undefined;
+  if (parseJson(head + tail) === undefined) throw damaged(path, end);
+  function* items(): Generator<PlainValue> {
+    let start = headBytes;
+    for (const cut of cuts) {
+      if (cut - start > MAX_YAML_BYTES) {
+        throw new Failure(
+          EXIT.badData,
+          `${path}: an item after byte ${start} is larger than 64 MB; no Kubernetes object is, so check what wrote this file`,
+        );
+      }
+      const batch = asList(parseJson(`[${read(start, cut).toString('utf8')}]`)) ?? [];
+      if (batch.length === 0) throw damaged(path, start);
+      yield* batch;
+      start = cut + 1;
+    }
+  }
+  return { file: path, text: head + tail, items: { [Symbol.iterator]: items } };
+}
+
+function findCuts(path: string, stats: Stats, start: number): readonly number[] {
+  const scanner = new JsonListScanner(start);
+  for (let at = start; at < stats.size; at += CHUNK_BYTES) {
+    const chunk = readRange(path, stats, at, at + CHUNK_BYTES);
+    if (chunk.includes(0)) throw damaged(path, at + chunk.indexOf(0));
+    const state = scanner.scan(chunk);
+    if (state === 'closed') return scanner.cuts;
+    if (state === 'too-deep') throw new Failure(EXIT.badData, `${path}: ${TOO_DEEP}`);
+  }
+  throw damaged(path, stats.size);
+}
+
+/** Opens the file each time, so that no descriptor depends on all items being taken. */
+function readRange(path: string, expected: Stats, start: number, end: number): Buffer {
+  let descriptor: number | undefined;
+  try {
+    descriptor = openSync(path, 'r');
+    const buffer = Buffer.allocUnsafe(end - start);
+    const length = readSync(descriptor, buffer, 0, buffer.length, start);
+    const { ino, size, mtimeMs } = fstatSync(descriptor);
+    if (ino === expected.ino && size === expected.size && mtimeMs === expected.mtimeMs)
+      return buffer.subarray(0, length);
+  } catch (error) {
+    throw failedRead(path, errorCode(error));
+  } finally {
+    if (descriptor !== undefined) closeSync(descriptor);
+  }
+  throw new Failure(EXIT.badData, `${path}: it changed while it was read; try again`);
+}
+
+function damaged(path: string, offset: number): Failure {
+  return new Failure(
+    EXIT.badData,
+    `${path}: is not valid JSON after byte ${offset}; it may be cut off or damaged, so make it anew`,
+  );
+}

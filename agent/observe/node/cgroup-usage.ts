@@ -1,0 +1,112 @@
+import type { DirectoryRead, FileTree } from '../../../cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { parseCounter, parseProcs, workingSetBytes, workingSetInText } from '../../../cgroup/tree/parse.ts';
+import { podWarning, type Warning } from '../../../cgroup/warning.ts';
+import { isFinished } from '../../decide/pods/pod.ts';
+import { qosClassInForce } from '../../decide/pods/qos-class.ts';
+import type { Pod, PodUsage, UsageByUid } from '../../model/pod.ts';
+import { present } from '../files/present.ts';
+import { CgroupReader } from './cgroup-reader.ts';
+
+const MISSING: DirectoryRead = { kind: 'missing' };
+/** Stands in for the listing of a cgroup without children, which costs more than reading its files. */
+const LEAF: DirectoryRead = { kind: 'read', directories: [], files: [] };
+
+/** Usage of pods, and what could not be read for it. */
+export interface CgroupUsage {
+  readonly usage: UsageByUid;
+  readonly warnings: readonly Warning[];
+}
+
+/**
+ * What the pods use of memory and processes, from their cgroups below a cgroup2 mount. Local storage is not in the tree. A
+ * pod whose cgroup is not there has no usage at all, and a warning. Throws nothing.
+ */
+export function readCgroupUsage(cgroups: FileTree, layout: CgroupLayout, pods: readonly Pod[]): CgroupUsage {
+  const usage = new Map<string, PodUsage>();
+  const warnings: Warning[] = [];
+  const reader = new CgroupReader(cgroups);
+  for (const pod of pods) {
+    if (isFinished(pod) || pod.cgroupUid === undefined) continue;
+    const cgroup = layout.podCgroup(qosClassInForce(pod), pod.cgroupUid);
+    const listing = cgroup === undefined ? MISSING : cgroups.readDirectory(cgroup);
+    if (cgroup === undefined || listing.kind === 'missing') {
+      warnings.push(absentCgroup(pod, cgroup));
+      continue;
+    }
+    usage.set(pod.cgroupUid, {
+      ...readPodUsage(cgroups, reader, pod, cgroup),
+      ...present('processCount', countProcesses(cgroups, cgroup, listing)),
+      ...present('containerMemoryBytes', containerWorkingSets(cgroups, layout, pod, cgroup)),
+    });
+  }
+  return { usage, warnings: [...warnings, ...reader.warnings] };
+}
+
+function absentCgroup(pod: Pod, cgroup: string | undefined): Warning {
+  const where = cgroup === undefined ? 'a UID that names no cgroup' : `no cgroup ${cgroup}`;
+  const name = `${pod.namespace}/${pod.name}`;
+  return podWarning('no-cgroup', name, `${name} has ${where}: its usage is not known`);
+}
+
+function readPodUsage(cgroups: FileTree, reader: CgroupReader, pod: Pod, cgroup: string): PodUsage {
+  const name = `${pod.namespace}/${pod.name}`;
+  const consequence = 'the working set is not known';
+  const current = reader.counter(cgroup, 'memory.current', name, consequence);
+  const keys = { needed: ['inactive_file'], wanted: ['active_file'] } as const;
+  const stat = reader.memoryStat(cgroup, keys, name, consequence);
+  const tasks = textOf(cgroups, `${cgroup}/pids.current`);
+  return {
+    ...(current === undefined || stat.inactive_file === undefined
+      ? {}
+      : { memoryWorkingSetBytes: workingSetBytes(current, stat.inactive_file) }),
+    ...(stat.active_file === undefined ? {} : { activeFileBytes: stat.active_file }),
+    ...present('taskCount', tasks === undefined ? undefined : parseCounter(tasks)),
+  };
+}
+
+/**
+ * Working sets by container name, for the eviction message; undefined where there is none. Containers come and go, and no
+ * decision depends on them, so one that cannot be read is left out without a warning.
+ */
+function containerWorkingSets(
+  cgroups: FileTree,
+  layout: CgroupLayout,
+  pod: Pod,
+  cgroup: string,
+): ReadonlyMap<string, bigint> | undefined {
+  const workingSets = new Map<string, bigint>();
+  for (const { name, containerId, terminated } of pod.containers) {
+    if (containerId === undefined || terminated) continue;
+    for (const leaf of layout.containerLeafNames(containerId.runtime, containerId.id)) {
+      const bytes = workingSetOf(cgroups, `${cgroup}/${leaf}`);
+      if (bytes !== undefined) workingSets.set(name, bytes);
+    }
+  }
+  return workingSets.size === 0 ? undefined : workingSets;
+}
+
+function workingSetOf(cgroups: FileTree, cgroup: string): bigint | undefined {
+  const current = parseCounter(textOf(cgroups, `${cgroup}/memory.current`) ?? '');
+  return workingSetInText(current, textOf(cgroups, `${cgroup}/memory.stat`));
+}
+
+function textOf(cgroups: FileTree, path: string): string | undefined {
+  const read = cgroups.readFile(path);
+  return read.kind === 'read' ? read.text : undefined;
+}
+
+/** The processes in a cgroup and below it, as the kubelet counts them: without their threads. */
+function countProcesses(cgroups: FileTree, cgroup: string, children: DirectoryRead): bigint | undefined {
+  const procs = cgroups.readFile(`${cgroup}/cgroup.procs`);
+  if (procs.kind !== 'read' || children.kind !== 'read') return undefined;
+  let count = BigInt(parseProcs(procs.text).length);
+  for (const child of children.directories) {
+    const path = `${cgroup}/${child}`;
+    // A child that went away between the listing and the look has no processes any more.
+    count +=
+      countProcesses(cgroups, path, cgroups.isLeaf?.(path) === true ? LEAF : cgroups.readDirectory(path)) ??
+      0n;
+  }
+  return count;
+}

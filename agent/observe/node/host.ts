@@ -1,0 +1,80 @@
+import { arch, cpus, release } from 'node:os';
+import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
+import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { present } from '../files/present.ts';
+
+/** Facts about a host that nothing is decided by; for a person who reads a status or an audit log. */
+export interface HostFacts {
+  readonly operatingSystem?: string;
+  readonly kernel?: string;
+  readonly architecture?: string;
+  /** The hypervisor's name, `none` on bare metal. */
+  readonly virtualisation?: string;
+  readonly cpuCount?: number;
+  readonly memoryTotalBytes?: bigint;
+}
+
+type HostFiles = Pick<FileTree, 'readFile'>;
+
+/** Hypervisors by the vendor and product that their firmware reports. */
+const HYPERVISORS: readonly (readonly [RegExp, string])[] = [
+  [/\bkvm\b|google compute engine/i, 'KVM'],
+  [/qemu/i, 'QEMU'],
+  [/vmware/i, 'VMware'],
+  [/virtualbox/i, 'VirtualBox'],
+  [/\bxen\b/i, 'Xen'],
+  [/microsoft.*virtual machine/i, 'Hyper-V'],
+  [/parallels/i, 'Parallels'],
+  [/bochs/i, 'bochs'],
+];
+
+/** The facts of a root: of this machine, of a captured one, and none of a folder that looks like one. Throws nothing. */
+export async function hostFactsOf(root: {
+  readonly kind: string;
+  readonly capture?: { readonly host?: HostFacts };
+}): Promise<HostFacts | undefined> {
+  return root.kind === 'host' ? await observeHost(diskTree('/')) : root.capture?.host;
+}
+
+/**
+ * Describes this machine without running a program; what cannot be read from `files` is left out. No host name, serial number
+ * or UUID is in the answer: it may be handed around. Throws nothing.
+ */
+export async function observeHost(files: HostFiles): Promise<HostFacts> {
+  // In the bundle a CommonJS library that is imported late has no names of its own, only its default.
+  const { default: information } = await import('systeminformation');
+  // mem() only reads /proc. The library's osInfo(), system() and cpu() run programs through a shell.
+  const memory = await information.mem().catch(() => undefined);
+  return {
+    ...present('operatingSystem', operatingSystem(files)),
+    kernel: release(),
+    architecture: arch(),
+    ...present('virtualisation', virtualisation(files)),
+    ...present('cpuCount', cpus().length || undefined),
+    ...present('memoryTotalBytes', memory && BigInt(memory.total)),
+  };
+}
+
+/** Name and version, from os-release(5). */
+function operatingSystem(files: HostFiles): string | undefined {
+  const text = textOf(files, 'etc/os-release') ?? textOf(files, 'usr/lib/os-release') ?? '';
+  const field = (name: string): string => new RegExp(`^${name}=(["']?)(.*)\\1$`, 'm').exec(text)?.[2] ?? '';
+  return `${field('NAME')} ${field('VERSION_ID')}`.trim() || undefined;
+}
+
+function virtualisation(files: HostFiles): string | undefined {
+  const firmware = ['sys/class/dmi/id/sys_vendor', 'sys/class/dmi/id/product_name', 'sys/hypervisor/type']
+    .map((path) => textOf(files, path) ?? '')
+    .join(' ');
+  const known = HYPERVISORS.find(([pattern]) => pattern.test(firmware));
+  if (known !== undefined) return known[1];
+  // Only x86 has this line; elsewhere bare metal cannot be distinguished from an unknown hypervisor.
+  const flags = /^flags\s*:.*/m.exec(textOf(files, 'proc/cpuinfo') ?? '')?.[0];
+  if (flags === undefined) return undefined;
+  return flags.includes(' hypervisor') ? 'unknown' : 'none';
+}
+
+function textOf(files: HostFiles, path: string): string | undefined {
+  const read = files.readFile(path);
+  return read.kind === 'read' ? read.text.trim() : undefined;
+}

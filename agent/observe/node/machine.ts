@@ -1,0 +1,209 @@
+import { readFileSync } from 'node:fs';
+import { endianness } from 'node:os';
+import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { type Warning, warning } from '../../../cgroup/warning.ts';
+import type { HugepageReservation } from '../../model/node.ts';
+import { present } from '../files/present.ts';
+import { cgroup2MountAt, type Mount, parseMounts } from './cgroup2.ts';
+import { ownNamespaceRoot } from './own-cgroup.ts';
+import type { NodeRoot } from './root.ts';
+
+/** What a plan needs of the machine. A field that is absent could not be found out. */
+export interface Machine {
+  /** MemTotal of /proc/meminfo in bytes: what the kubelet reports as the node's capacity. */
+  readonly memoryCapacityBytes?: bigint;
+  /** MemAvailable of /proc/meminfo in bytes. */
+  readonly memAvailableBytes?: bigint;
+  /** Memory set aside for huge pages of all sizes, in bytes. */
+  readonly hugepagesBytes?: bigint;
+  /** The sum of `hugepages-*` in the capacity of its Node, where one is given and has any. */
+  readonly nodeHugepagesBytes?: bigint;
+  /** Its kubelet has HugepageAwareEviction turned off. */
+  readonly hugepagesCountAsAvailable?: true;
+  readonly pageSizeBytes: number;
+  readonly kernelRelease?: string;
+  /** Whether the cgroup2 mount in use has the option memory_recursiveprot. */
+  readonly memoryRecursiveProt?: boolean;
+  /** The cgroup whose limits nodeqos may not write, since it is the root of its own cgroup namespace. */
+  readonly ownNamespaceRoot?: string;
+  readonly bootId?: string;
+}
+
+/** A machine, and what a person should know about how it was seen. */
+export interface MachineObservation extends Machine {
+  readonly warnings: readonly Warning[];
+}
+
+/** The page size where none is known; right for x86_64 and for most arm64 nodes. */
+export const DEFAULT_PAGE_SIZE_BYTES = 4096;
+
+/**
+ * Looks at a root's machine. A captured page size is taken from the manifest, any other root that is not the host gets
+ * 4096, so that nothing of the real host leaks in. Throws nothing.
+ */
+export function observeMachine(root: NodeRoot): MachineObservation {
+  const meminfo = readMeminfo(root.files);
+  const pageSize = observePageSize(root);
+  const mount = observeMount(root);
+  return {
+    ...present('memoryCapacityBytes', meminfo.get('MemTotal')),
+    ...present('memAvailableBytes', meminfo.get('MemAvailable')),
+    ...present('hugepagesBytes', hugepagesIn(meminfo)),
+    ...present('kernelRelease', readWord(root.files, 'proc/sys/kernel/osrelease')),
+    ...present('memoryRecursiveProt', mount?.options.includes('memory_recursiveprot')),
+    ...present('ownNamespaceRoot', observeOwnNamespaceRoot(root, mount)),
+    ...present('bootId', readBootId(root.files)),
+    ...pageSize,
+  };
+}
+
+/** Numbers of /proc/meminfo by key; those in kB as bytes, plain counts as they are. */
+export function readMeminfo(files: FileTree): ReadonlyMap<string, bigint> {
+  const numbers = new Map<string, bigint>();
+  const read = files.readFile('proc/meminfo');
+  if (read.kind !== 'read') {
+    return numbers;
+  }
+  for (const line of read.text.split('\n')) {
+    const [, key, digits, unit] = /^([^:\s]+):\s+(\d+)(?: (kB))?\s*$/.exec(line) ?? [];
+    if (key !== undefined && digits !== undefined) {
+      numbers.set(key, BigInt(digits) * (unit === 'kB' ? 1024n : 1n));
+    }
+  }
+  return numbers;
+}
+
+/** `Hugetlb` (Linux 4.16) covers all page sizes, the older lines only the default one. */
+function hugepagesIn(meminfo: ReadonlyMap<string, bigint>): bigint | undefined {
+  const pages = meminfo.get('HugePages_Total');
+  const pageBytes = meminfo.get('Hugepagesize');
+  return larger(
+    meminfo.get('Hugetlb'),
+    pages === undefined || pageBytes === undefined ? undefined : pages * pageBytes,
+  );
+}
+
+function larger(a: bigint | undefined, b: bigint | undefined): bigint | undefined {
+  if (a === undefined || b === undefined) return a ?? b;
+  return a > b ? a : b;
+}
+
+/**
+ * Bytes in huge pages of all sizes right now; the pools can be resized at any time. The Node's figure may be stale, so it
+ * counts only where /proc/meminfo is missing (`files` is undefined offline), lacks the total or is another machine's.
+ */
+export function readHugepagesBytes(files: FileTree | undefined, machine: Machine): bigint | undefined {
+  const meminfo = files === undefined ? new Map<string, bigint>() : readMeminfo(files);
+  const isComplete = meminfo.has('Hugetlb') && meminfo.get('MemTotal') === machine.memoryCapacityBytes;
+  return larger(hugepagesIn(meminfo), isComplete ? undefined : machine.nodeHugepagesBytes);
+}
+
+/** What memory.available has to exclude right now; undefined where that is nothing. */
+export function readHugepageReservation(
+  files: FileTree | undefined,
+  machine: Machine,
+): HugepageReservation | undefined {
+  const { memoryCapacityBytes, hugepagesCountAsAvailable } = machine;
+  if (memoryCapacityBytes === undefined || hugepagesCountAsAvailable === true) return undefined;
+  const reservedBytes = readHugepagesBytes(files, machine) ?? 0n;
+  // A capacity below the pools, such as a container's, does not include them; subtracting would meet every threshold for ever.
+  return reservedBytes === 0n || reservedBytes > memoryCapacityBytes
+    ? undefined
+    : { reservedBytes, memoryCapacityBytes };
+}
+
+/** MemAvailable of a root's /proc/meminfo in bytes; undefined where it does not say. */
+export function readMemAvailable(files: FileTree): bigint | undefined {
+  return readMeminfo(files).get('MemAvailable');
+}
+
+/** The boot that a root's cgroups are of; undefined where it is not said, as on most fake trees. */
+export function readBootId(files: FileTree): string | undefined {
+  return readWord(files, 'proc/sys/kernel/random/boot_id');
+}
+
+function readWord(files: FileTree, path: string): string | undefined {
+  const read = files.readFile(path);
+  const word = read.kind === 'read' ? read.text.trim() : '';
+  return word === '' ? undefined : word;
+}
+
+/** A mount of another namespace may carry other options, so a root without the file tells nothing. */
+function observeMount(root: NodeRoot): Mount | undefined {
+  const read = root.files.readFile('proc/mounts');
+  return read.kind === 'read' ? cgroup2MountAt(parseMounts(read.text), cgroupMountPoint(root)) : undefined;
+}
+
+function observeOwnNamespaceRoot(root: NodeRoot, mount: Mount | undefined): string | undefined {
+  const { kind, cgroups, cgroupMountPath } = root;
+  const isClosed = kind === 'host' && mount?.options.includes('nsdelegate') === true;
+  return isClosed && cgroupMountPath !== undefined ? ownNamespaceRoot(cgroups, cgroupMountPath) : undefined;
+}
+
+/** Where the root's own /proc/mounts has the cgroup2 mount in use, or would have it. */
+export function cgroupMountPoint(root: NodeRoot): string {
+  if (root.capture !== undefined) {
+    return root.capture.cgroupMountPoint;
+  }
+  return root.kind === 'host' && root.cgroupMountPath !== undefined ? root.cgroupMountPath : '/sys/fs/cgroup';
+}
+
+function observePageSize(root: NodeRoot): { pageSizeBytes: number; warnings: readonly Warning[] } {
+  if (root.kind !== 'host') {
+    return { pageSizeBytes: root.capture?.pageSizeBytes ?? DEFAULT_PAGE_SIZE_BYTES, warnings: [] };
+  }
+  const pageSizeBytes = hostPageSize();
+  return pageSizeBytes === undefined
+    ? {
+        pageSizeBytes: DEFAULT_PAGE_SIZE_BYTES,
+        warnings: [
+          warning(
+            'page-size-unknown',
+            `/proc/self/auxv does not tell the page size; ${DEFAULT_PAGE_SIZE_BYTES} is assumed (--page-size sets it)`,
+          ),
+        ],
+      }
+    : { pageSizeBytes, warnings: [] };
+}
+
+/** Node has no getpagesize; the kernel hands the page size to every process in its auxiliary vector. */
+function hostPageSize(): number | undefined {
+  try {
+    return parsePageSize(readFileSync('/proc/self/auxv'), {
+      wordBytes: ['arm', 'ia32', 'mips', 'mipsel'].includes(process.arch) ? 4 : 8,
+      isLittleEndian: endianness() === 'LE',
+    });
+  } catch {
+    // No /proc in this container: the caller says what is assumed instead.
+    return undefined;
+  }
+}
+
+/** How a process' auxiliary vector is laid out: pairs of words, the first a type, the second its value. */
+export interface VectorLayout {
+  readonly wordBytes: 4 | 8;
+  readonly isLittleEndian: boolean;
+}
+
+const AT_PAGESZ = 6n;
+
+/**
+ * The page size in bytes from /proc/self/auxv (getauxval(3), AT_PAGESZ); undefined where it is not in there or is no
+ * power of two, which means that the layout is another one.
+ */
+export function parsePageSize(vector: Uint8Array, layout: VectorLayout): number | undefined {
+  const view = new DataView(vector.buffer, vector.byteOffset, vector.byteLength);
+  const word = (offset: number): bigint =>
+    layout.wordBytes === 8
+      ? view.getBigUint64(offset, layout.isLittleEndian)
+      : BigInt(view.getUint32(offset, layout.isLittleEndian));
+  const pairBytes = layout.wordBytes * 2;
+  for (let offset = 0; offset + pairBytes <= vector.byteLength; offset += pairBytes) {
+    if (word(offset) === AT_PAGESZ) {
+      const size = word(offset + layout.wordBytes);
+      const isPlausible = size >= 1024n && size <= 16n * 1024n * 1024n && (size & (size - 1n)) === 0n;
+      return isPlausible ? Number(size) : undefined;
+    }
+  }
+  return undefined;
+}

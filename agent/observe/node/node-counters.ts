@@ -1,0 +1,109 @@
+import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { parseLimit } from '../../../cgroup/tree/memory-files.ts';
+import { parseCounter, parsePressure } from '../../../cgroup/tree/parse.ts';
+import type { Warning } from '../../../cgroup/warning.ts';
+import type { KubepodsMemory, NodeCounters } from '../../decide/eviction/signals/signals.ts';
+import type { NodeFilesystems, Pressure } from '../../model/node.ts';
+import { CgroupReader } from './cgroup-reader.ts';
+import { filesystemsOf } from './disk.ts';
+import { type Machine, readHugepageReservation } from './machine.ts';
+import type { NodeRoot } from './root.ts';
+
+/** The numbers behind the signals of a node, and what could not be read for them. */
+export interface CountersRead {
+  readonly counters: NodeCounters & ProcNumbers & { readonly filesystems: NodeFilesystems };
+  readonly warnings: readonly Warning[];
+}
+
+/** Reads /proc, the cgroup2 root, the pods' cgroup and the disks of a root. Throws nothing. */
+export function readNodeCounters(root: NodeRoot, layout: CgroupLayout, machine: Machine): CountersRead {
+  const reader = new CgroupReader(root.cgroups);
+  const stat = reader.memoryStat(
+    '',
+    { needed: ['anon', 'file', 'inactive_file'] },
+    null,
+    'memory.available is not observed',
+  );
+  const counters = {
+    memTotalBytes: machine.memoryCapacityBytes,
+    hugepages: readHugepageReservation(root.files, machine),
+    root: { anonBytes: stat.anon, fileBytes: stat.file, inactiveFileBytes: stat.inactive_file },
+    kubepods: readKubepods(root, layout.kubepods, reader),
+    ...readProc(root.files),
+    filesystems: filesystemsOf(root),
+  };
+  return { counters, warnings: reader.warnings };
+}
+
+function readKubepods(root: NodeRoot, cgroup: string, reader: CgroupReader): KubepodsMemory | undefined {
+  if (root.cgroups.readDirectory(cgroup).kind === 'missing') {
+    const name = root.cgroups.nameOf(cgroup);
+    reader.warnings.push({
+      code: 'no-pods-cgroup',
+      message: `${name} is not there: allocatableMemory.available is not observed`,
+      cgroup,
+      pod: null,
+    });
+    return undefined;
+  }
+  const consequence = 'allocatableMemory.available is not observed';
+  const max = reader.text(cgroup, 'memory.max', null, consequence);
+  return {
+    max: max === undefined ? undefined : parseLimit(max),
+    currentBytes: reader.counter(cgroup, 'memory.current', null, consequence),
+    inactiveFileBytes: reader.memoryStat(cgroup, { needed: ['inactive_file'] }, null, consequence)
+      .inactive_file,
+  };
+}
+
+/** What /proc tells of processes and pressure; a number that could not be read is absent. */
+export interface ProcNumbers {
+  readonly pidMax?: bigint | undefined;
+  readonly threadsMax?: bigint | undefined;
+  /** Tasks, threads included. */
+  readonly tasks?: bigint | undefined;
+  /** /proc/pressure/memory; absent where the kernel has none or it is off. */
+  readonly memoryPressure?: Pressure | undefined;
+}
+
+/** Reads /proc below a node's root. Throws nothing. */
+export function readProc(files: FileTree): ProcNumbers {
+  const loadavg = textOf(files, 'proc/loadavg');
+  return {
+    pidMax: counterOf(files, 'proc/sys/kernel/pid_max'),
+    threadsMax: counterOf(files, 'proc/sys/kernel/threads-max'),
+    tasks: loadavg === undefined ? undefined : parseTasks(loadavg),
+    memoryPressure: readMemoryPressure(files),
+  };
+}
+
+/**
+ * All tasks of the machine: the number behind the slash in the fourth field of /proc/loadavg (proc_loadavg(5)). It counts
+ * threads, as the kubelet's signal does.
+ */
+export function parseTasks(loadavg: string): bigint | undefined {
+  const [, total] = /^\S+ \S+ \S+ [0-9]+\/([0-9]+)(?:\s|$)/.exec(loadavg) ?? [];
+  return total === undefined ? undefined : BigInt(total);
+}
+
+/**
+ * Pressure of the whole machine. A file that is missing, and one that opens and then answers EOPNOTSUPP (psi=0), both mean
+ * that there is none: absent, never 0.
+ */
+export function readMemoryPressure(files: FileTree): Pressure | undefined {
+  const text = textOf(files, 'proc/pressure/memory');
+  const { some, full } = (text === undefined ? undefined : parsePressure(text)) ?? {};
+  if (some === undefined) return undefined;
+  return full === undefined ? { some } : { some, full };
+}
+
+function counterOf(files: FileTree, path: string): bigint | undefined {
+  const text = textOf(files, path);
+  return text === undefined ? undefined : parseCounter(text);
+}
+
+function textOf(files: FileTree, path: string): string | undefined {
+  const read = files.readFile(path);
+  return read.kind === 'read' ? read.text : undefined;
+}

@@ -1,0 +1,81 @@
+import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { plausiblePodUsage, plausibleReadings } from '../../decide/eviction/signals/plausibility.ts';
+import { filesystemLayout, signalReadings } from '../../decide/eviction/signals/signals.ts';
+import { isFinished } from '../../decide/pods/pod.ts';
+import { qosClassInForce } from '../../decide/pods/qos-class.ts';
+import type { Readings } from '../../model/node.ts';
+import type { Pod, UsageByUid } from '../../model/pod.ts';
+import type { CachedPods, CgroupIdentity, NodeReader, PodCache, SignalObservation } from '../../ports.ts';
+import { unlistedPodCount } from '../pods/pods-in-tree.ts';
+import { readCgroupUsage } from './cgroup-usage.ts';
+import { type Machine, readMemAvailable } from './machine.ts';
+import { readNodeCounters } from './node-counters.ts';
+import type { NodeRoot } from './root.ts';
+
+/** What a node is looked at with. */
+export interface NodeReaderOptions {
+  readonly root: NodeRoot;
+  readonly layout: CgroupLayout;
+  readonly machine: Machine;
+  readonly pods: Pick<PodCache, 'look'>;
+}
+
+/** A node by its files: /proc, the cgroup tree and the disks. */
+export function nodeReader({ root, layout, machine, pods }: NodeReaderOptions): NodeReader {
+  return {
+    signals: (nowMs) => lookAtSignals({ root, layout, machine }, nowMs),
+    pods: (nowMs): CachedPods => pods.look(nowMs),
+    unlistedPods: (list) => unlistedPodCount(list, { tree: root.cgroups, layout }),
+    usage: (list) =>
+      plausiblePodUsage(populatedUsage(root, layout, list), list, machine.memoryCapacityBytes).usage,
+    isRunning: (pod) => placeOf(root, layout, pod) !== undefined && isPopulated(root, layout, pod),
+    placeOf: (pod) => placeOf(root, layout, pod),
+  };
+}
+
+function lookAtSignals(
+  { root, layout, machine }: Omit<NodeReaderOptions, 'pods'>,
+  nowMs: number,
+): SignalObservation {
+  const { counters, warnings } = readNodeCounters(root, layout, machine);
+  const { readings: credible, lacks } = plausibleReadings(signalReadings(counters));
+  const readings: Readings = new Map(
+    [...credible].map(([signal, reading]) => [signal, { ...reading, atMs: nowMs }]),
+  );
+  const memAvailableBytes = readMemAvailable(root.files);
+  return {
+    readings,
+    psi: counters.memoryPressure ?? null,
+    ...(memAvailableBytes === undefined ? {} : { memAvailableBytes }),
+    ...(counters.hugepages === undefined ? {} : { hugepages: counters.hugepages }),
+    layout: filesystemLayout(counters.filesystems),
+    lacks: [...warnings.map(({ message }) => message), ...lacks],
+  };
+}
+
+/**
+ * Usage of the pods that have processes. What is charged to a cgroup without any is page cache that nobody's end would
+ * bring back sooner, and a pod that was just killed must not be taken for the one that uses most.
+ */
+function populatedUsage(root: NodeRoot, layout: CgroupLayout, pods: readonly Pod[]): UsageByUid {
+  const populated = pods.filter((pod) => !isFinished(pod) && isPopulated(root, layout, pod));
+  return readCgroupUsage(root.cgroups, layout, populated).usage;
+}
+
+/** What cannot be read may be populated; a pod without UID has no cgroup. */
+function isPopulated(root: NodeRoot, layout: CgroupLayout, pod: Pod): boolean {
+  const cgroup = cgroupOf(layout, pod);
+  if (cgroup === undefined) return false;
+  const events = root.cgroups.readFile(`${cgroup}/cgroup.events`);
+  return events.kind !== 'read' || !/^populated 0$/m.test(events.text);
+}
+
+function cgroupOf(layout: CgroupLayout, pod: Pod): string | undefined {
+  return pod.cgroupUid === undefined ? undefined : layout.podCgroup(qosClassInForce(pod), pod.cgroupUid);
+}
+
+function placeOf(root: NodeRoot, layout: CgroupLayout, pod: Pod): CgroupIdentity | undefined {
+  const cgroup = cgroupOf(layout, pod);
+  const inode = cgroup === undefined ? undefined : root.cgroups.inodeOf(cgroup);
+  return cgroup === undefined || inode === undefined ? undefined : { cgroup, inode };
+}

@@ -1,0 +1,43 @@
+import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { parseCounter } from '../../../cgroup/tree/parse.ts';
+import { isFinished } from '../../decide/pods/pod.ts';
+import { qosClassInForce } from '../../decide/pods/qos-class.ts';
+import { podMemoryRequestBytes } from '../../decide/pods/resources.ts';
+import type { Pod, QosClass } from '../../model/pod.ts';
+import type { TierStats } from '../../model/tick.ts';
+import { present } from '../files/present.ts';
+import type { NodeRoot } from './root.ts';
+
+/**
+ * Tells what each tier has and is given: pods and requests by their class, which are worked out once for each list of pods,
+ * and usage from the tier's own cgroup, read each time. Guaranteed pods have no tier of their own in the tree, so their
+ * usage is not known.
+ */
+export function tierReader(
+  root: NodeRoot,
+  layout: CgroupLayout,
+): (pods: readonly Pod[]) => readonly TierStats[] {
+  let known: { readonly of: readonly Pod[]; readonly tiers: readonly TierStats[] } | undefined;
+  return (pods) => {
+    if (known?.of !== pods) known = { of: pods, tiers: TIERS.map((qosClass) => requestsOf(qosClass, pods)) };
+    return known.tiers.map((tier) => ({
+      ...tier,
+      ...present('usageBytes', usageOf(tier.qosClass, root, layout)),
+    }));
+  };
+}
+
+const TIERS = ['Guaranteed', 'Burstable', 'BestEffort'] as const satisfies readonly QosClass[];
+
+function requestsOf(qosClass: QosClass, pods: readonly Pod[]): TierStats {
+  const ofClass = pods.filter((pod) => !isFinished(pod) && qosClassInForce(pod) === qosClass);
+  const requestBytes = ofClass.reduce((sum, pod) => sum + podMemoryRequestBytes(pod), 0n);
+  return { qosClass, pods: ofClass.length, requestBytes };
+}
+
+function usageOf(qosClass: QosClass, root: NodeRoot, layout: CgroupLayout): bigint | undefined {
+  if (qosClass === 'Guaranteed') return undefined;
+  const cgroup = qosClass === 'Burstable' ? layout.burstable : layout.besteffort;
+  const read = root.cgroups.readFile(`${cgroup}/memory.current`);
+  return read.kind === 'read' ? parseCounter(read.text) : undefined;
+}

@@ -1,0 +1,120 @@
+import {
+  asInteger,
+  isList,
+  isRecord,
+  type PlainValue,
+  typeName,
+  valueAt,
+} from '../../../config/text/plain-value.ts';
+
+/** What a part of the summary has to be: a whole number, a text, a list of something, or a map with these keys. */
+type Shape =
+  | 'integer'
+  | 'text'
+  | { readonly listOf: Shape }
+  | { readonly keys: Readonly<Record<string, Shape>> };
+
+const MEMORY: Shape = { keys: { time: 'text', availableBytes: 'integer', workingSetBytes: 'integer' } };
+const FILESYSTEM: Shape = {
+  keys: {
+    time: 'text',
+    availableBytes: 'integer',
+    capacityBytes: 'integer',
+    usedBytes: 'integer',
+    inodes: 'integer',
+    inodesFree: 'integer',
+    inodesUsed: 'integer',
+  },
+};
+const USED: Shape = { keys: { name: 'text', usedBytes: 'integer', inodesUsed: 'integer' } };
+
+/** As much of /stats/summary as is read here (kubelet: stats/v1alpha1). A capture keeps nothing else. */
+const SUMMARY: Shape = {
+  keys: {
+    node: {
+      keys: {
+        nodeName: 'text',
+        memory: MEMORY,
+        fs: FILESYSTEM,
+        runtime: { keys: { imageFs: FILESYSTEM, containerFs: FILESYSTEM } },
+        rlimit: { keys: { time: 'text', maxpid: 'integer', curproc: 'integer' } },
+        systemContainers: { listOf: { keys: { name: 'text', memory: MEMORY } } },
+      },
+    },
+    pods: {
+      listOf: {
+        keys: {
+          podRef: { keys: { uid: 'text' } },
+          memory: MEMORY,
+          process_stats: { keys: { process_count: 'integer' } },
+          'ephemeral-storage': USED,
+          volume: { listOf: USED },
+          containers: { listOf: { keys: { name: 'text', memory: MEMORY, rootfs: USED, logs: USED } } },
+        },
+      },
+    },
+  },
+};
+
+/**
+ * The sentence for what a summary has of another type than the kubelet writes, which is taken for nothing. What is not there,
+ * or null, is missing and no junk. undefined: there is none.
+ */
+export function wrongTypeMessage(summary: PlainValue): string | undefined {
+  const [first, ...others] = wrongTypes(summary, SUMMARY, '');
+  if (first === undefined) return undefined;
+  const more = others.length === 0 ? '' : ` (and ${others.length} more)`;
+  return `${first}, so it is taken for nothing${more}; check who writes this summary`;
+}
+
+/** A summary without the fields that are not read. Of junk only the type is left, which is all that is said of it. */
+export function knownFieldsOf(value: PlainValue, shape: Shape = SUMMARY): PlainValue {
+  if (typeof value === 'string') return shape === 'text' ? value : '';
+  if (isList(value)) {
+    return typeof shape === 'object' && 'listOf' in shape
+      ? value.map((item) => knownFieldsOf(item, shape.listOf))
+      : [];
+  }
+  if (!isRecord(value)) return value;
+  const keys = typeof shape === 'object' && 'keys' in shape ? shape.keys : {};
+  return Object.fromEntries(
+    Object.entries(keys).flatMap(([key, inside]) => {
+      const field = valueAt(value, key);
+      return field === undefined ? [] : [[key, knownFieldsOf(field, inside)] as const];
+    }),
+  );
+}
+
+function wrongTypes(value: PlainValue | undefined, shape: Shape, at: string): readonly string[] {
+  if (value === undefined || value === null) return [];
+  if (shape === 'integer') return asInteger(value) === undefined ? [`${at} is ${notWhole(value)}`] : [];
+  if (shape === 'text') return typeof value === 'string' ? [] : [`${at} is ${typeName(value)} and no text`];
+  if ('listOf' in shape) {
+    if (!isList(value)) return [`${at} is ${typeName(value)} and no list`];
+    return value.flatMap((one, index) => wrongTypes(one, shape.listOf, `${at}[${index}]`));
+  }
+  if (!isRecord(value)) return [`${at} is ${typeName(value)} and no map`];
+  return Object.entries(shape.keys).flatMap(([key, inside]) =>
+    wrongTypes(valueAt(value, key), inside, at === '' ? key : `${at}.${key}`),
+  );
+}
+
+function notWhole(value: PlainValue): string {
+  return typeof value === 'number' ? 'a number that is not whole' : `${typeName(value)} and no whole number`;
+}
+
+/**
+ * A number of the summary that can mean less than nothing. The kubelet subtracts without a sign and writes 2^64 - n for -n
+ * (working set above the limit), so numbers from 2^63 on are negative ones.
+ */
+export function signedInteger(value: PlainValue | undefined): bigint | undefined {
+  const integer = asInteger(value);
+  return integer === undefined ? undefined : BigInt.asIntN(64, integer);
+}
+
+/** A counter of the summary; one that came out negative is 0. */
+export function unsignedCount(value: PlainValue | undefined): bigint | undefined {
+  const integer = signedInteger(value);
+  if (integer === undefined) return undefined;
+  return integer < 0n ? 0n : integer;
+}

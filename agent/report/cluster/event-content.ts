@@ -1,0 +1,162 @@
+import { resourceName } from '../../decide/eviction/message.ts';
+import { amountText, valueText } from '../../decide/eviction/signals/usage.ts';
+import type { AgentEvent, TimedEvent } from '../../model/agent-event.ts';
+import type { EvictionOrder, EvictionOutcome } from '../../model/eviction.ts';
+import type { Pod } from '../../model/pod.ts';
+import type { TickRecord } from '../../model/tick.ts';
+import { withoutFullStop } from '../../text/sentences.ts';
+import { visible } from '../../text/visible.ts';
+import { oomText } from '../oom-text.ts';
+
+/** What a Kubernetes Event is about. */
+export interface Involved {
+  readonly kind: 'Pod' | 'Node';
+  readonly name: string;
+  /** Absent for a Node. */
+  readonly namespace?: string;
+  readonly uid?: string;
+}
+
+/** Something to be told as a Kubernetes Event. */
+export interface KubernetesEvent {
+  readonly involved: Involved;
+  /** In CamelCase, from a small vocabulary. */
+  readonly reason: string;
+  readonly message: string;
+  readonly annotations: Readonly<Record<string, string>>;
+  readonly wallMs: number;
+}
+
+/** Names the container that an Event is about. */
+export const CONTAINER_ANNOTATION = 'nodeqos.dev/container';
+
+/** What readers of Events take at most (events.k8s.io: note), in bytes. */
+const LONGEST_MESSAGE = 1024;
+
+/**
+ * The Event of an eviction that has come to its end; undefined for everything else, and where nothing was done, as in dry-run.
+ * A pod that went has the kubelet's reason and message; one that did not has a reason of nodeqos' own.
+ */
+export function evictionEvent({ event, mode, wallMs }: TimedEvent): KubernetesEvent | undefined {
+  if (mode !== 'enforce' || event.kind !== 'eviction' || event.outcome.kind === 'dry-run') return undefined;
+  const { order, outcome } = event;
+  const isRepeat = outcome.kind !== 'gone' && order.retry?.lastError === outcome.why;
+  if (isRepeat || event.isHandedOver === true) return undefined;
+  const [reason, message] = wordsOf(order, outcome);
+  const bounded = boundedMessage(message);
+  return {
+    involved: involvedPod(order.pod),
+    reason,
+    message: bounded,
+    annotations: reasonsOf(event),
+    wallMs,
+  };
+}
+
+/** The Event of a kill by the kernel, about the Node where the pod is not known; undefined for everything else, and in dry-run. */
+export function oomKillEvent(
+  { event, mode, wallMs }: TimedEvent,
+  nodeName: string,
+): KubernetesEvent | undefined {
+  if (mode !== 'enforce' || event.kind !== 'oom-kill') return undefined;
+  const { pod, container } = event;
+  return {
+    involved: pod === undefined ? { kind: 'Node', name: nodeName, uid: nodeName } : involvedPod(pod),
+    reason: 'OOMKilled',
+    message: boundedMessage(oomText(event)),
+    annotations: container === undefined ? {} : { [CONTAINER_ANNOTATION]: container },
+    wallMs,
+  };
+}
+
+/**
+ * The Events of the resources that nodeqos begins to reclaim, in the kubelet's words, and all that it reclaims now: one of
+ * `before` is not told again. Nothing is reclaimed where evictions are not real.
+ */
+export function thresholdEvents(
+  record: TickRecord,
+  nodeName: string,
+  before: ReadonlySet<string>,
+): { readonly news: readonly KubernetesEvent[]; readonly reclaimed: ReadonlySet<string> } {
+  const { agent, decision, wallMs } = record;
+  const isReal = agent.mode === 'enforce' && agent.evictions === 'on';
+  const met = isReal ? decision.thresholdsMet.map(({ signal }) => resourceName(signal)) : [];
+  const reclaimed = new Set(met.sort());
+  const news = [...reclaimed]
+    .filter((resource) => !before.has(resource))
+    .map((resource) => ({
+      // kubectl describe node looks for the name in the place of the UID, where the kubelet puts it too.
+      involved: { kind: 'Node', name: nodeName, uid: nodeName } as const,
+      reason: 'EvictionThresholdMet',
+      message: `Attempting to reclaim ${resource}`,
+      annotations: {},
+      wallMs,
+    }));
+  return { news, reclaimed };
+}
+
+function wordsOf(order: EvictionOrder, outcome: EvictionOutcome): readonly [reason: string, message: string] {
+  switch (outcome.kind) {
+    case 'refused':
+      return [
+        'EvictionRefused',
+        `nodeqos wants to evict this pod, and may not: ${withoutFullStop(outcome.why)}. ${order.message}`,
+      ];
+    case 'unreachable':
+      return [
+        'EvictionFailed',
+        `nodeqos cannot evict this pod, and keeps trying: ${withoutFullStop(outcome.why)}. ${order.message}`,
+      ];
+    case 'still-there':
+      return [
+        'EvictionFailed',
+        `nodeqos evicts this pod, and it is still there: ${withoutFullStop(outcome.why)}. ${order.message}`,
+      ];
+    case 'gone':
+    case 'dry-run':
+      return ['Evicted', order.message];
+  }
+}
+
+function involvedPod({ namespace, name, uid }: Pick<Pod, 'namespace' | 'name' | 'uid'>): Involved {
+  return { kind: 'Pod', namespace, name, ...(uid === undefined ? {} : { uid }) };
+}
+
+type Eviction = Extract<AgentEvent, { kind: 'eviction' }>;
+
+/** What the kubelet's words leave out; `starved_resource` is the kubelet's own. */
+function reasonsOf({ order, evictor }: Eviction): Readonly<Record<string, string>> {
+  const { pod, cause, candidates, evidence } = order;
+  const { memAvailableBytes } = evidence ?? {};
+  const own = candidates.find(({ namespace, name }) => namespace === pod.namespace && name === pod.name);
+  return {
+    'nodeqos.dev/controller': pod.controllerKind ?? 'none',
+    'nodeqos.dev/evictor': evictor,
+    ...(own === undefined ? {} : { 'nodeqos.dev/why': visible(`the pod ${own.why}`) }),
+    ...(memAvailableBytes === undefined
+      ? {}
+      : { 'nodeqos.dev/mem-available': amountText('memory.available', memAvailableBytes) }),
+    ...thresholdOf(order),
+    ...(cause.kind === 'storage-limit' ? { 'nodeqos.dev/limit': cause.limit } : {}),
+  };
+}
+
+function thresholdOf({ cause }: EvictionOrder): Readonly<Record<string, string>> {
+  if (cause.kind !== 'threshold') return {};
+  const { threshold, available } = cause;
+  const { signal, type, value } = threshold;
+  return {
+    'nodeqos.dev/signal': signal,
+    'nodeqos.dev/threshold': `${type} ${valueText(signal, value)}`,
+    'nodeqos.dev/available': amountText(signal, available),
+    starved_resource: resourceName(signal),
+  };
+}
+
+/** Cut between characters, never in one. */
+function boundedMessage(message: string): string {
+  const bytes = new TextEncoder().encode(message);
+  if (bytes.length <= LONGEST_MESSAGE) return message;
+  const kept = new TextDecoder().decode(bytes.subarray(0, LONGEST_MESSAGE - 3));
+  return `${kept.replace(/\uFFFD+$/, '')}…`;
+}

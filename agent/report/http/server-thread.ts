@@ -1,0 +1,155 @@
+// Both ends of the thread that serves HTTP. The thread runs this very module, so it must only ever be imported with import():
+// that makes it a small chunk of its own in the bundle, and the thread loads nothing else of the program.
+import { type MessagePort, parentPort, Worker, workerData } from 'node:worker_threads';
+import { systemClock } from '../../observe/node/system-clock.ts';
+import { type HealthInput, health, readiness } from './health.ts';
+import { type Answers, type Server, startServer } from './server.ts';
+
+/** What the thread knows of the loop. It has a clock of its own, by which it notices a loop that hangs. */
+export type Heartbeat = Omit<HealthInput, 'nowMs'>;
+
+/** What only the main thread can answer. */
+type Documents = Pick<Answers, 'metrics' | 'state'>;
+type DocumentName = keyof Documents;
+
+interface ThreadData {
+  readonly listen: string;
+  readonly heartbeat: Heartbeat;
+}
+
+type ToThread =
+  | { readonly kind: 'heartbeat'; readonly heartbeat: Heartbeat }
+  | { readonly kind: 'document'; readonly name: DocumentName; readonly content: unknown }
+  | { readonly kind: 'no-document'; readonly name: DocumentName }
+  | { readonly kind: 'close' };
+
+type FromThread =
+  | { readonly kind: 'listening'; readonly address: string }
+  | Exclude<Server, { kind: 'listening' }>
+  | { readonly kind: 'request'; readonly name: DocumentName };
+
+/** A server in a thread of its own. */
+export interface ServerThread {
+  readonly server: Server;
+  beat(heartbeat: Heartbeat): void;
+}
+
+/** How long a request for /metrics or /state waits for the main thread. */
+const DOCUMENT_TIMEOUT_MS = 9000;
+
+/**
+ * Serves from a thread, so that /healthz and /readyz wait for no tick, not even one that is blocked in the kernel. Rejects
+ * where no thread can be started; `onCrash` is called where it dies later, once its address is free again.
+ */
+export function startServerThread(
+  data: ThreadData,
+  documents: Documents,
+  onCrash: (error: unknown) => void,
+): Promise<ServerThread> {
+  return new Promise((resolve, reject) => {
+    const worker = new Worker(new URL(import.meta.url), {
+      workerData: { serverThread: data },
+      // By default the young generation alone grows to 48 MiB.
+      resourceLimits: { maxYoungGenerationSizeMb: 1 },
+      // Not piped into the streams of the agent.
+      stdout: true,
+      stderr: true,
+    });
+    const send = (message: ToThread): void => {
+      worker.postMessage(message);
+    };
+    const exited = new Promise((done) => worker.once('exit', done));
+    const close = async (): Promise<void> => {
+      send({ kind: 'close' });
+      await exited;
+    };
+    let fail: (error: unknown) => void = reject;
+    worker.on(
+      'error',
+      (error) =>
+        void exited.then(() => {
+          fail(error);
+        }),
+    );
+    worker.on('message', (message: FromThread) => {
+      if (message.kind === 'request') {
+        void documentMessage(documents, message.name).then(send);
+        return;
+      }
+      fail = onCrash;
+      resolve({
+        server: message.kind === 'listening' ? { ...message, close } : message,
+        beat: (heartbeat) => {
+          send({ kind: 'heartbeat', heartbeat });
+        },
+      });
+    });
+  });
+}
+
+async function documentMessage(documents: Documents, name: DocumentName): Promise<ToThread> {
+  try {
+    return { kind: 'document', name, content: await documents[name]() };
+  } catch {
+    return { kind: 'no-document', name };
+  }
+}
+
+/** A document of the main thread. Clients that ask at the same time share one request, so they cannot flood the loop. */
+class RemoteDocument<Name extends DocumentName> {
+  readonly #port: MessagePort;
+  readonly #name: Name;
+  #pending: Promise<unknown> | undefined;
+
+  constructor(port: MessagePort, name: Name) {
+    this.#port = port;
+    this.#name = name;
+  }
+
+  get(): ReturnType<Documents[Name]> {
+    this.#pending ??= new Promise((resolve, reject) => {
+      const settle = (message: ToThread): void => {
+        if (!('name' in message) || message.name !== this.#name) return;
+        clearTimeout(timer);
+        this.#port.off('message', settle);
+        this.#pending = undefined;
+        if (message.kind === 'document') resolve(message.content);
+        else reject(new Error(`the main thread gave no ${this.#name}`));
+      };
+      const timer = setTimeout(settle, DOCUMENT_TIMEOUT_MS, {
+        kind: 'no-document',
+        name: this.#name,
+      } as const).unref();
+      this.#port.on('message', settle);
+      this.#port.postMessage({ kind: 'request', name: this.#name } satisfies FromThread);
+    });
+    return this.#pending as ReturnType<Documents[Name]>;
+  }
+}
+
+async function serve(port: MessagePort, data: ThreadData): Promise<void> {
+  let { heartbeat } = data;
+  const metrics = new RemoteDocument(port, 'metrics');
+  const state = new RemoteDocument(port, 'state');
+  const server = await startServer(data.listen, {
+    metrics: () => metrics.get(),
+    state: () => state.get(),
+    health: () => health({ ...heartbeat, nowMs: systemClock.nowMs() }),
+    ready: () => readiness({ ...heartbeat, nowMs: systemClock.nowMs() }),
+  });
+  if (server.kind !== 'listening') {
+    port.postMessage(server satisfies FromThread);
+    return;
+  }
+  port.on('message', (message: ToThread) => {
+    if (message.kind === 'heartbeat') ({ heartbeat } = message);
+    if (message.kind === 'close')
+      void server.close().then(() => {
+        port.close();
+      });
+  });
+  port.postMessage({ kind: 'listening', address: server.address } satisfies FromThread);
+}
+
+const given = (workerData as { readonly serverThread?: ThreadData } | null | undefined)?.serverThread;
+if (parentPort !== null && given !== undefined) void serve(parentPort, given);

@@ -1,0 +1,47 @@
+import type { Counter, Gauge, Registry } from 'prom-client';
+import type { OomKill } from '../../model/agent-event.ts';
+import type { MetricKinds } from './metric-kinds.ts';
+
+/** Names of pods have no end, so only the latest victims have a series. */
+const MOST_VICTIMS = 32;
+
+type VictimLabel = 'namespace' | 'pod' | 'container';
+
+/** Kills by the kernel's OOM killer: how many, and whose. */
+export class OomMetrics {
+  readonly #kills: Counter<'qos_class'>;
+  readonly #lastKill: Gauge<VictimLabel>;
+  /** The latest is last. */
+  readonly #victims = new Map<string, Record<VictimLabel, string>>();
+
+  constructor({ Counter, Gauge }: MetricKinds, registers: Registry[]) {
+    this.#kills = new Counter({
+      name: 'nodeqos_oom_kills_total',
+      help: "Processes of pods that the kernel's OOM killer killed, by QoS class.",
+      labelNames: ['qos_class'],
+      registers,
+    });
+    this.#lastKill = new Gauge({
+      name: 'nodeqos_last_oom_kill_timestamp_seconds',
+      help: `When an OOM kill in a container was last seen, in seconds since the epoch; the latest ${MOST_VICTIMS} containers.`,
+      labelNames: ['namespace', 'pod', 'container'],
+      registers,
+    });
+    for (const qosClass of ['Guaranteed', 'Burstable', 'BestEffort'])
+      this.#kills.inc({ qos_class: qosClass }, 0);
+  }
+
+  count({ qosClass, processes, pod, container = '' }: OomKill, wallMs: number): void {
+    this.#kills.inc({ qos_class: qosClass }, processes);
+    if (pod === undefined) return;
+    const labels = { namespace: pod.namespace, pod: pod.name, container };
+    const key = JSON.stringify(labels);
+    this.#lastKill.set(labels, wallMs / 1000);
+    this.#victims.delete(key);
+    this.#victims.set(key, labels);
+    for (const [oldKey, oldLabels] of [...this.#victims].slice(0, -MOST_VICTIMS)) {
+      this.#victims.delete(oldKey);
+      this.#lastKill.remove(oldLabels);
+    }
+  }
+}

@@ -1,0 +1,26 @@
+import type { Observation } from '../../model/observation.ts';
+
+/** Ten seconds of ticks at the default minimum interval; the agent's own memory is limited too. */
+const MOST_DEFERRED = 100;
+
+/** Holds observations back while memory is running out: the trace is written synchronously, and its disk may be stalled. */
+export class DeferredTrace {
+  readonly #write: (observation: Observation) => string | undefined;
+  readonly #deferred: Observation[] = [];
+  #failure: string | undefined;
+
+  constructor(write: (observation: Observation) => string | undefined) {
+    this.#write = write;
+  }
+
+  /** Returns why the latest write failed, if it did. */
+  add(observation: Observation, isUrgent: boolean): string | undefined {
+    this.#deferred.push(observation);
+    if (!isUrgent || this.#deferred.length >= MOST_DEFERRED) this.flush();
+    return this.#failure;
+  }
+
+  flush(): void {
+    for (const observation of this.#deferred.splice(0)) this.#failure = this.#write(observation);
+  }
+}

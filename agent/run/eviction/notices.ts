@@ -1,0 +1,145 @@
+import { conditionOf, type NodeCondition } from '../../../config/signal.ts';
+import { stoppedBy } from '../../decide/eviction/pending/limits.ts';
+import { signalOf } from '../../decide/eviction/serve.ts';
+import { type EvictionState, podKey } from '../../decide/eviction/state/state.ts';
+import { podName } from '../../decide/pods/pod.ts';
+import type {
+  EvictionDecision,
+  EvictionOutcome,
+  PendingEviction,
+  PressureOrder,
+  Withheld,
+} from '../../model/eviction.ts';
+import { withoutFullStop } from '../../text/sentences.ts';
+import type { EventReporter } from '../event-reporter.ts';
+import type { EvictionRules } from './rules.ts';
+
+/** Says what decisions come to, each thing once per change: a line a second with the same words is read by nobody. */
+export class EvictionNotices {
+  readonly #announcer: EventReporter;
+  #conditions: readonly NodeCondition[] = [];
+  #dryRun: string | undefined;
+  /** What was logged in the present shortages, by signal and topic. */
+  readonly #withheld = new Map<string, Withheld>();
+  /** The pod that each signal's last eviction was for. */
+  readonly #victims = new Map<Withheld['signal'], string>();
+  /** The pods that the troubles `eviction` and `refusals` are about, by `podKey`. */
+  #overdue: string | undefined;
+  #refused: string | undefined;
+
+  constructor(announcer: EventReporter) {
+    this.#announcer = announcer;
+  }
+
+  /** Evictions that dry-run kept from happening, and why nobody was evicted. */
+  async decided(
+    decision: EvictionDecision,
+    { evictions, because }: Pick<EvictionRules, 'evictions' | 'because'>,
+  ): Promise<void> {
+    // A tick between two samples decides nothing, so it does not end what would be evicted.
+    const isBetweenSamples =
+      decision.evictions.length === 0 && decision.withheld.some(({ waitsFor }) => waitsFor === 'sample');
+    if (evictions === 'dry' && !isBetweenSamples) await this.#wouldEvict(decision.evictions[0], because);
+    await this.#withheldNow(decision);
+  }
+
+  /** Pods that were told to go by a former run, and have not gone in their time. */
+  async overdue(failed: readonly PendingEviction[], { backOffUntilMs }: EvictionState): Promise<void> {
+    for (const release of failed) {
+      this.#overdue = podKey(release);
+      const sentence = `${podName(release)} was told to go and is still there after its time; it is passed over for a while`;
+      await this.#announcer.trouble('eviction', sentence);
+    }
+    if (this.#overdue !== undefined && !backOffUntilMs.has(this.#overdue)) {
+      this.#overdue = undefined;
+      await this.#announcer.trouble('eviction', undefined);
+    }
+  }
+
+  /** What keeps evictions from happening, each a trouble with a beginning and an end, however often a request is repeated. */
+  async obstacles(
+    { outage, failures, backOffUntilMs, pending }: EvictionState,
+    stopFile: string | undefined,
+  ): Promise<void> {
+    await this.#announcer.trouble('stop-file', stopFile === undefined ? undefined : stoppedBy(stopFile).why);
+    await this.#announcer.trouble(
+      'evictor',
+      outage &&
+        `cannot evict ${outage.pod}: ${withoutFullStop(outage.why)}; the request is repeated while the need lasts, and no other pod is evicted in its place`,
+    );
+    const refused = [...failures].filter(([key, { kind }]) => kind === 'refused' && backOffUntilMs.has(key));
+    const isStillRefused = refused.some(([key]) => key === this.#refused);
+    const isRetried = pending.some((one) => podKey(one) === this.#refused && one.goneAtMs === undefined);
+    if (isStillRefused || isRetried) return;
+    const [key, failure] = refused[0] ?? [];
+    this.#refused = key;
+    await this.#announcer.trouble('refusals', failure && `${failure.pod} was not evicted: ${failure.why}`);
+  }
+
+  /** Conditions that came or went. */
+  async conditions({ conditions, thresholds }: EvictionDecision): Promise<void> {
+    const before = this.#conditions;
+    this.#conditions = conditions;
+    for (const type of conditions.filter((condition) => !before.includes(condition))) {
+      const met = thresholds.filter(
+        ({ threshold, met }) => met === true && conditionOf(threshold.signal) === type,
+      );
+      const signals = [...new Set(met.map(({ threshold }) => threshold.signal))].sort();
+      await this.#announcer.event({ kind: 'condition', type, status: true, signals });
+    }
+    for (const type of before.filter((condition) => !conditions.includes(condition))) {
+      await this.#announcer.event({ kind: 'condition', type, status: false, signals: [] });
+    }
+  }
+
+  async #wouldEvict(order: PressureOrder | undefined, because: string | undefined): Promise<void> {
+    const key = order === undefined ? undefined : `${podKey(order.pod)} ${causeKey(order)}`;
+    const isNew = key !== this.#dryRun;
+    this.#dryRun = key;
+    if (order === undefined || !isNew) return;
+    const outcome = dryOutcome(because);
+    const event = {
+      kind: 'eviction',
+      order,
+      evictor: 'dry',
+      outcome,
+      reactionMs: undefined,
+      tookMs: 0,
+    } as const;
+    await this.#announcer.event(event);
+  }
+
+  /** A reason is logged when it changes. Routine waiting, which comes and goes all the time, is logged once in a shortage. */
+  async #withheldNow({ withheld, thresholdsMet, evictions }: EvictionDecision): Promise<void> {
+    const short = new Set([...thresholdsMet, ...withheld].map(({ signal }) => signal));
+    const movedOn = evictions
+      .filter((order) => this.#victims.get(signalOf(order)) !== podKey(order.pod))
+      .map(signalOf);
+    for (const order of evictions) this.#victims.set(signalOf(order), podKey(order.pod));
+    for (const [topic, { signal, waitsFor, pod }] of this.#withheld) {
+      const isOutdated =
+        pod === undefined
+          ? waitsFor === undefined && movedOn.includes(signal)
+          : withheld.some((one) => one.signal === signal && one.pod !== undefined) &&
+            !withheld.some((one) => one.pod === pod);
+      if (!short.has(signal) || isOutdated) this.#withheld.delete(topic);
+    }
+    for (const one of withheld) {
+      const topic = `${one.signal} ${one.waitsFor ?? one.pod ?? ''}`;
+      const before = this.#withheld.get(topic);
+      this.#withheld.set(topic, one);
+      if (before === undefined || (one.waitsFor === undefined && before.why !== one.why)) {
+        await this.#announcer.event({ kind: 'no-eviction', ...one });
+      }
+    }
+  }
+}
+
+/** What becomes of an eviction that is dry. */
+export function dryOutcome(because: string | undefined): EvictionOutcome {
+  return { kind: 'dry-run', ...(because === undefined ? {} : { because }) };
+}
+
+function causeKey({ cause }: PressureOrder): string {
+  return cause.kind === 'threshold' ? cause.threshold.id : `${cause.limit} ${cause.message}`;
+}

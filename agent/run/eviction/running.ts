@@ -1,0 +1,160 @@
+import { mustCutGrace } from '../../decide/eviction/grace.ts';
+import type { MemoryTrend } from '../../decide/eviction/signals/memory-trend.ts';
+import type { EvictionCause, EvictionOrder, EvictionOutcome } from '../../model/eviction.ts';
+import type { CgroupIdentity, Clock, Evictor } from '../../ports.ts';
+
+/** An eviction that was begun. */
+export interface StartedEviction {
+  readonly order: EvictionOrder;
+  readonly evictor: Evictor;
+  readonly place: CgroupIdentity | undefined;
+  /** What is left of the grace. */
+  readonly gracePeriodSeconds: number;
+  readonly startedAtMs: number;
+  /** Earlier than `startedAtMs` where a former run had begun it. */
+  readonly evictedAtMs: number;
+  readonly isFallback?: boolean;
+  readonly timeoutMs?: number | undefined;
+  /** From when the threshold called for it to the call of the evictor; undefined where no threshold did. */
+  readonly reactionMs: number | undefined;
+}
+
+/** One that has ended. */
+export interface EndedEviction extends StartedEviction {
+  readonly outcome: EvictionOutcome;
+  readonly endedAtMs: number;
+  /** undefined: the pod was not asked to end. */
+  readonly graceGrantedMs: number | undefined;
+}
+
+export interface RunningParts {
+  readonly clock: Clock;
+  /** Something has ended that a decision may be waiting for. */
+  wake(): void;
+  /** Aborted when the agent ends. */
+  readonly signal: AbortSignal;
+}
+
+/** Evictions that go on beside the loop, since a pod may take as long as its grace to end. */
+export class RunningEvictions {
+  readonly #parts: RunningParts;
+  readonly #running = new Map<Promise<void>, StartedEviction>();
+  readonly #unanswered = new Set<StartedEviction>();
+  readonly #graces = new Map<StartedEviction, GraceTimer>();
+  #ended: EndedEviction[] = [];
+
+  constructor(parts: RunningParts) {
+    this.#parts = parts;
+  }
+
+  /** Lets the evictor do its work. */
+  start(begun: StartedEviction, trend: MemoryTrend): void {
+    const { evictor, order, place, gracePeriodSeconds, timeoutMs } = begun;
+    if (evictor.name === 'api' || evictor.name === 'cri') this.#unanswered.add(begun);
+    const onAnswer = (): void => {
+      this.#unanswered.delete(begun);
+    };
+    // Through the API it is the kubelet that ends the pod, and it takes no grace shorter than a second.
+    const grace =
+      evictor.name === 'api'
+        ? undefined
+        : new GraceTimer(order.cause, gracePeriodSeconds * 1000, trend, this.#parts.clock);
+    if (grace !== undefined) this.#graces.set(begun, grace);
+    const graceCut = grace === undefined ? {} : { graceCut: grace.cut };
+    const running = evictor
+      .evict(
+        { pod: order.pod, place, gracePeriodSeconds, timeoutMs, onAnswer, ...graceCut },
+        this.#parts.signal,
+      )
+      .catch((error: unknown) => failed(evictor, error))
+      .then((outcome) => {
+        onAnswer();
+        const grantedMs = grace?.grantedMs ?? gracePeriodSeconds * 1000;
+        const wasAsked = outcome.kind === 'gone' || outcome.kind === 'still-there';
+        this.end(begun, outcome, wasAsked ? grantedMs : undefined);
+        this.#graces.delete(begun);
+        this.#running.delete(running);
+        this.#parts.wake();
+      });
+    this.#running.set(running, begun);
+  }
+
+  /** Cuts short each grace that memory no longer allows. */
+  reviewGraces(trend: MemoryTrend): void {
+    for (const grace of this.#graces.values()) grace.update(trend);
+  }
+
+  /** Those that go on. */
+  get begun(): readonly StartedEviction[] {
+    return [...this.#running.values()];
+  }
+
+  /** One whose peer has not answered yet, or whose failure has not been taken yet. */
+  get unanswered(): StartedEviction | undefined {
+    return [...this.#unanswered][0] ?? this.#ended.find(({ outcome }) => outcome.kind !== 'gone');
+  }
+
+  /** Takes note of an end. */
+  end(begun: StartedEviction, outcome: EvictionOutcome, graceGrantedMs?: number): void {
+    this.#ended.push({ ...begun, outcome, graceGrantedMs, endedAtMs: this.#parts.clock.nowMs() });
+  }
+
+  /** What has ended since it was asked for last. */
+  take(): readonly EndedEviction[] {
+    const ended = this.#ended;
+    this.#ended = [];
+    return ended;
+  }
+
+  /** Resolves when none goes on. */
+  async idle(): Promise<void> {
+    await Promise.all(this.#running.keys());
+  }
+}
+
+function failed(evictor: Evictor, error: unknown): EvictionOutcome {
+  const why = error instanceof Error ? error.message : String(error);
+  return { kind: 'still-there', why: `the ${evictor.name} evictor failed: ${why}` };
+}
+
+/** The grace period of one running eviction, which tells its evictor when it is cut short. */
+export class GraceTimer {
+  readonly #cut = new AbortController();
+  readonly #cause: EvictionCause;
+  readonly #atStart: MemoryTrend;
+  readonly #clock: Clock;
+  readonly #startedAtMs: number;
+  #grantedMs: number;
+
+  constructor(cause: EvictionCause, graceMs: number, trend: MemoryTrend, clock: Clock) {
+    this.#cause = cause;
+    this.#atStart = trend;
+    this.#clock = clock;
+    this.#startedAtMs = clock.nowMs();
+    this.#grantedMs = graceMs;
+    this.#review(trend, 0);
+  }
+
+  /** Aborted when the grace is cut short. */
+  get cut(): AbortSignal {
+    return this.#cut.signal;
+  }
+
+  /** The time that the pod was allowed, whether or not it needed all of it. */
+  get grantedMs(): number {
+    return this.#grantedMs;
+  }
+
+  /** Checks the grace against the memory of a new tick. */
+  update(trend: MemoryTrend): void {
+    this.#review(trend, this.#clock.nowMs() - this.#startedAtMs);
+  }
+
+  #review(trend: MemoryTrend, elapsedMs: number): void {
+    const remainingMs = this.#grantedMs - elapsedMs;
+    if (remainingMs > 0 && mustCutGrace({ cause: this.#cause, remainingMs, atStart: this.#atStart }, trend)) {
+      this.#grantedMs = elapsedMs;
+      this.#cut.abort();
+    }
+  }
+}

@@ -1,0 +1,115 @@
+import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
+import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import type { WriteResult } from '../../../cgroup/write/apply.ts';
+import type { Drift } from '../../../cgroup/write/drift.ts';
+import { targetKey } from '../../../cgroup/write/journal.ts';
+import type { LocatedEntry } from '../../../cgroup/write/reconcile.ts';
+import type { FinishedWrites, RequestedWrite } from '../../act/memory-qos/limit-writes.ts';
+import type { AgentEvent, LimitOwner } from '../../model/agent-event.ts';
+import type { EventReporter } from '../event-reporter.ts';
+
+/** Whose value an entry of a plan is. */
+function ownerOf({
+  namespace,
+  pod,
+  container,
+}: Pick<PlanEntry, 'namespace' | 'pod' | 'container'>): LimitOwner {
+  return { pod: pod === null ? null : `${namespace ?? ''}/${pod}`, container };
+}
+
+/** What dry-run kept from being written. */
+export function wantedWrite(entry: LocatedEntry): AgentEvent {
+  const { cgroup, file, current: from, desired: to, reason } = entry;
+  return { kind: 'write', ...ownerOf(entry), cgroup, file, from, to, reason, outcome: 'wanted' };
+}
+
+/** What became of a write. */
+export function endedWrite({
+  write,
+  outcome,
+  error,
+  writer,
+  because,
+}: WriteResult<RequestedWrite>): AgentEvent {
+  const { pod, container, cgroup, file, from, desired: to, reason } = write;
+  const ended = { kind: 'write', pod, container, cgroup, file, from, to, reason, outcome } as const;
+  return {
+    ...ended,
+    ...(error === null ? {} : { error }),
+    ...(writer === undefined ? {} : { writer }),
+    ...(because === undefined ? {} : { because }),
+  };
+}
+
+/** A value that somebody else changed; every drift is of one of the entries that differ. */
+export function driftEvent(drift: Drift, differing: readonly PlanEntry[]): AgentEvent {
+  const entry = differing.find(({ cgroup, file }) => cgroup === drift.cgroup && file === drift.file);
+  const owner = entry === undefined ? { pod: null, container: null } : ownerOf(entry);
+  return { kind: 'drift', ...owner, ...drift };
+}
+
+/** A write of the cgroup that is there now, and of no other that may be made under its name. */
+export function orderedWrite(entry: LocatedEntry, tree: FileTree): readonly RequestedWrite[] {
+  const { cgroup, file, current, desired, reason } = entry;
+  const inode = tree.inodeOf(cgroup);
+  return inode === undefined
+    ? []
+    : [{ ...ownerOf(entry), cgroup, file, inode, desired, from: current, reason }];
+}
+
+/** Tells, in dry-run, what would be written: each value once, until something else is wanted or found there. */
+export class DryRunWrites {
+  readonly #announcer: EventReporter;
+  #told = new Map<string, string>();
+
+  constructor(announcer: EventReporter) {
+    this.#announcer = announcer;
+  }
+
+  async tell(differing: readonly PlanEntry[]): Promise<void> {
+    const before = this.#told;
+    this.#told = new Map();
+    const events: AgentEvent[] = [];
+    for (const entry of differing) {
+      const { cgroup, file, current, desired } = entry;
+      if (cgroup === null) continue;
+      const key = targetKey({ cgroup, file });
+      const what = `${current ?? 'unknown'} -> ${desired}`;
+      this.#told.set(key, what);
+      if (before.get(key) === what) continue;
+      events.push(wantedWrite({ ...entry, cgroup }));
+    }
+    if (events.length === 0) return;
+    await this.#announcer.events([
+      ...events,
+      { kind: 'plan-applied', written: 0, failed: 0, wanted: events.length },
+    ]);
+  }
+}
+
+/** What has become of the writes of a loop since its start. */
+export class WriteTotals {
+  #hasWritten = false;
+  readonly #failures = new Set<string | undefined>();
+  /** Whether the last look found something to write and nothing to write it with: no lock, mount or journal. */
+  isHeldBack = false;
+
+  get hasWritten(): boolean {
+    return this.#hasWritten;
+  }
+
+  /** The system's codes of what failed, the journal's among them; undefined: a failure without one. */
+  get failures(): ReadonlySet<string | undefined> {
+    return this.#failures;
+  }
+
+  /** Counts what has ended; gives how much of it was written, and how much failed. */
+  note({ results, journal }: FinishedWrites): { readonly written: number; readonly failed: number } {
+    const failed = results.filter(({ outcome }) => outcome === 'failed');
+    const written = results.filter(({ outcome }) => outcome === 'written').length;
+    this.#hasWritten ||= written > 0;
+    for (const { code } of failed) this.#failures.add(code);
+    if (journal !== undefined && journal !== 'kept') this.#failures.add(journal.code);
+    return { written, failed: failed.length };
+  }
+}

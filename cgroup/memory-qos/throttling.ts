@@ -1,0 +1,120 @@
+import { floorToPage, type Limit, toKernelLimit } from '../tree/memory-files.ts';
+import type { QosContainer, QosInputs, QosPod } from './model.ts';
+
+const NO_FACTOR: ExplainedLimit = { limit: 'max', reason: 'max: no memoryThrottlingFactor' };
+const GUARANTEED: ExplainedLimit = { limit: 'max', reason: 'max: a Guaranteed pod is not throttled' };
+const NO_POD_LEVEL: ExplainedLimit = { limit: 'max', reason: 'max: the pod has no pod-level resources' };
+const NO_POD_LIMIT: ExplainedLimit = { limit: 'max', reason: 'max: the pod declares no memory limit' };
+const THROTTLED_BY_POD: ExplainedLimit = {
+  limit: 'max',
+  reason: "max: no limit of its own; the pod's memory.high applies",
+};
+/** The reason of a value that would need the node's capacity, and does not have it. */
+export const CAPACITY_NOT_KNOWN = 'max: no limit, and node allocatable is not known';
+const NO_CAPACITY: ExplainedLimit = { limit: 'max', reason: CAPACITY_NOT_KNOWN };
+
+/**
+ * memory.high of a container: the formula over its own limit, else the kubelet's absolute allocatable. None in a Guaranteed
+ * pod, nor where request and limit are equal and above 0, nor where only the pod has a limit (rules of 1.37).
+ */
+export function containerThrottling(pod: QosPod, container: QosContainer, inputs: QosInputs): ExplainedLimit {
+  const { memoryThrottlingFactor: factor } = inputs.policy;
+  if (factor === null) {
+    return NO_FACTOR;
+  }
+  if (pod.qosClass === 'Guaranteed') {
+    return GUARANTEED;
+  }
+  const { requestBytes, limitBytes } = container;
+  if (limitBytes === requestBytes) {
+    return { limit: 'max', reason: `max: request equals limit (${requestBytes})` };
+  }
+  const rule = { factor, pageSizeBytes: inputs.node.pageSizeBytes };
+  if (limitBytes !== null) {
+    return throttlingLimit(requestBytes, limitBytes, rule, '');
+  }
+  if (pod.podLevelLimitBytes !== null) {
+    return THROTTLED_BY_POD;
+  }
+  const { allocatableBytes } = inputs.node;
+  return allocatableBytes === undefined
+    ? NO_CAPACITY
+    : throttlingLimit(requestBytes, allocatableBytes, rule, ' (no limit: node allocatable)');
+}
+
+/**
+ * memory.high of a pod's own cgroup: only with pod-level resources and a declared memory limit, overhead included on both
+ * sides. Node allocatable never stands in for a limit here.
+ */
+export function podThrottling(pod: QosPod, inputs: QosInputs): ExplainedLimit {
+  const { memoryThrottlingFactor: factor } = inputs.policy;
+  if (factor === null) {
+    return NO_FACTOR;
+  }
+  if (pod.qosClass === 'Guaranteed') {
+    return GUARANTEED;
+  }
+  if (!pod.podLevel) {
+    return NO_POD_LEVEL;
+  }
+  if (pod.limitBytes === null) {
+    return NO_POD_LIMIT;
+  }
+  const rule = { factor, pageSizeBytes: inputs.node.pageSizeBytes };
+  return throttlingLimit(pod.requestBytes, pod.limitBytes, rule, '');
+}
+
+/**
+ * memory.high in bytes for a request and a limit (or what stands in for one): request + factor x (limit - request) in
+ * float64, floored, then floored to a page. Undefined unless it is above the request and not 0 (KEP-2570; kubelet:
+ * kuberuntime memory QoS). The binary arithmetic is the kubelet's own and can be a page below the exact result.
+ */
+export function memoryHighBytes(
+  requestBytes: bigint,
+  limitBytes: bigint,
+  factor: number,
+  pageSizeBytes: number,
+): bigint | undefined {
+  const high = throttlingBytes(requestBytes, limitBytes, factor, pageSizeBytes);
+  return high > requestBytes && high > 0n ? high : undefined;
+}
+
+function throttlingBytes(
+  requestBytes: bigint,
+  limitBytes: bigint,
+  factor: number,
+  pageSizeBytes: number,
+): bigint {
+  const request = Number(requestBytes);
+  const high = Math.floor(request + (Number(limitBytes) - request) * factor);
+  return floorToPage(BigInt(high), pageSizeBytes);
+}
+
+/** A limit and the words that say so. */
+export interface ExplainedLimit {
+  readonly limit: Limit;
+  readonly reason: string;
+}
+
+export interface ThrottlingRule {
+  readonly factor: number;
+  readonly pageSizeBytes: number;
+}
+
+/** The formula of memory.high as a limit, with its numbers as the reason; `basis` names what stands in for a limit. */
+export function throttlingLimit(
+  requestBytes: bigint,
+  limitBytes: bigint,
+  rule: ThrottlingRule,
+  basis: string,
+): ExplainedLimit {
+  const { factor, pageSizeBytes } = rule;
+  const value = throttlingBytes(requestBytes, limitBytes, factor, pageSizeBytes);
+  const formula = `floor_page(${requestBytes} + ${factor} x (${limitBytes} - ${requestBytes})) = ${value}${basis}`;
+  const high = memoryHighBytes(requestBytes, limitBytes, factor, pageSizeBytes);
+  if (high === undefined) {
+    const why = value > 0n ? `not above the request ${requestBytes}` : 'nothing to run in';
+    return { limit: 'max', reason: `${formula}, ${why}: max` };
+  }
+  return { limit: toKernelLimit(high, pageSizeBytes), reason: formula };
+}

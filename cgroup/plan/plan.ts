@@ -1,0 +1,178 @@
+import type { EffectiveProtection } from '../memory-qos/effective.ts';
+import type { DesiredValue } from '../memory-qos/model.ts';
+import { type FileTree, invalidLimit, unreadableFile } from '../tree/file-tree.ts';
+import { formatLimit, kernelDefault, type Limit, type MemoryFile, parseLimit } from '../tree/memory-files.ts';
+import type { CgroupReading, CgroupSnapshot } from '../tree/snapshot.ts';
+import type { Warning } from '../warning.ts';
+import { type Change, inWriteOrder } from './write-order.ts';
+
+type PlanAction = 'write' | 'keep' | 'missing';
+
+/** One line of a plan: what a file has, what it should have, and what follows. */
+export interface PlanEntry extends Omit<DesiredValue, 'desired'> {
+  /** As the kernel has it; null when offline, missing or not readable. */
+  readonly current: string | null;
+  /** As it is to be written. */
+  readonly desired: string;
+  readonly action: PlanAction;
+}
+
+export interface PlanSummary {
+  readonly write: number;
+  readonly keep: number;
+  readonly missing: number;
+}
+
+/** Entries in write order; `effective` is absent offline. */
+export interface Plan {
+  readonly entries: readonly PlanEntry[];
+  readonly summary: PlanSummary;
+  readonly warnings: readonly Warning[];
+  readonly effective?: readonly EffectiveProtection[];
+}
+
+/**
+ * What is to be done for each desired value. Offline (no snapshot) everything is to be written. On a node, a cgroup that is
+ * not there is `missing`; a file that is there and cannot be read is written, since nothing says that it is right. Entries
+ * that are kept or missing stand where they would be written.
+ */
+export function planEntries(
+  desired: readonly DesiredValue[],
+  snapshot: CgroupSnapshot | undefined,
+): readonly PlanEntry[] {
+  return entriesInOrder(desired.map((value) => planned(value, snapshot)));
+}
+
+/** A line of a plan, and the change that it makes. */
+export interface PlannedItem {
+  readonly entry: PlanEntry;
+  readonly change: Change;
+}
+
+/** The lines in write order. */
+export function entriesInOrder(items: readonly PlannedItem[]): readonly PlanEntry[] {
+  return inWriteOrder(items, ({ change }) => change).map(({ entry }) => entry);
+}
+
+function planned(value: DesiredValue, snapshot: CgroupSnapshot | undefined): PlannedItem {
+  const reading = value.cgroup === null ? undefined : snapshot?.byCgroup.get(value.cgroup);
+  const current = reading === undefined ? undefined : limitOf(reading, value.file);
+  return plannedItem(value, current, snapshot === undefined ? 'write' : actionFor(value, reading, current));
+}
+
+/** The line for a desired value whose file reads `current`; undefined is not known. */
+export function plannedItem(
+  value: DesiredValue,
+  current: Limit | undefined,
+  action: PlanAction,
+): PlannedItem {
+  const { level, namespace, pod, uid, container, qosClass, cgroup, file, desired, reason } = value;
+  return {
+    entry: {
+      level,
+      namespace,
+      pod,
+      uid,
+      container,
+      qosClass,
+      cgroup,
+      file,
+      current: current === undefined ? null : formatLimit(current),
+      desired: formatLimit(desired),
+      action,
+      reason,
+    },
+    change: { cgroup, file, from: current ?? kernelDefault(file), to: desired },
+  };
+}
+
+function actionFor(
+  value: DesiredValue,
+  reading: CgroupReading | undefined,
+  current: Limit | undefined,
+): PlanAction {
+  if (reading === undefined || reading.missing.includes(value.file)) {
+    return 'missing';
+  }
+  return current === value.desired ? 'keep' : 'write';
+}
+
+function limitOf(reading: CgroupReading, file: MemoryFile): Limit | undefined {
+  switch (file) {
+    case 'memory.min':
+      return reading.min;
+    case 'memory.low':
+      return reading.low;
+    case 'memory.high':
+      return reading.high;
+  }
+}
+
+/** How many entries there are of each action. */
+export function summarize(entries: readonly PlanEntry[]): PlanSummary {
+  const summary = { write: 0, keep: 0, missing: 0 };
+  for (const { action } of entries) {
+    summary[action] += 1;
+  }
+  return summary;
+}
+
+/** How a tree stands to what is desired. */
+export interface Differences {
+  /** What is to be written, in write order. */
+  readonly differing: readonly PlanEntry[];
+  readonly summary: PlanSummary;
+  /** Each file that could not be read, once. */
+  readonly warnings: readonly Warning[];
+}
+
+/**
+ * Looks at the file of each desired value and at nothing else, which is what a loop can afford: no folder is listed, and
+ * what reads as desired leaves nothing behind but a count. Says the same as a snapshot and planEntries do.
+ */
+export function readDifferences(tree: FileTree, desired: readonly DesiredValue[]): Differences {
+  const items: PlannedItem[] = [];
+  const warnings: Warning[] = [];
+  let keep = 0;
+  let missing = 0;
+  for (const value of desired) {
+    const found = read(tree, value, warnings);
+    if (found === 'missing') {
+      missing += 1;
+    } else if (found === value.desired) {
+      keep += 1;
+    } else {
+      items.push(plannedItem(value, found, 'write'));
+    }
+  }
+  return {
+    differing: entriesInOrder(items),
+    summary: { write: items.length, keep, missing },
+    warnings,
+  };
+}
+
+/** What a file reads; undefined where that is not known, which is a warning. */
+function read(
+  tree: FileTree,
+  { cgroup, file }: DesiredValue,
+  warnings: Warning[],
+): Limit | 'missing' | undefined {
+  if (cgroup === null) {
+    return 'missing';
+  }
+  const answer = tree.readFile(`${cgroup}/${file}`);
+  if (answer.kind === 'read') {
+    const limit = parseLimit(answer.text);
+    if (limit === undefined) {
+      warnings.push(invalidLimit(tree, cgroup, file, answer.text));
+    }
+    return limit;
+  }
+  // ENODEV: the cgroup went away while its file was open.
+  if (answer.kind === 'missing' || answer.code === 'ENODEV') {
+    return 'missing';
+  }
+  warnings.push(unreadableFile(tree, cgroup, file, answer.code));
+  return undefined;
+}

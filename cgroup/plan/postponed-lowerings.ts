@@ -1,0 +1,72 @@
+import type { CgroupLayout } from '../tree/layout.ts';
+import { compareLimits, parseLimit } from '../tree/memory-files.ts';
+import { targetKey } from '../write/journal.ts';
+import type { Differences, PlanEntry } from './plan.ts';
+
+/** Where Memory QoS writes sums over all pods, by `targetKey`: of kubepods and of the Burstable tier. */
+export function tierSumKeys({
+  kubepods,
+  burstable,
+}: Pick<CgroupLayout, 'kubepods' | 'burstable'>): ReadonlySet<string> {
+  return new Set([
+    targetKey({ cgroup: kubepods, file: 'memory.min' }),
+    targetKey({ cgroup: kubepods, file: 'memory.low' }),
+    targetKey({ cgroup: burstable, file: 'memory.low' }),
+  ]);
+}
+
+/** What is left to write, and what is not written although it differs; places by `targetKey`. */
+export interface PostponedLowerings {
+  readonly differences: Differences;
+  readonly held: ReadonlySet<string>;
+}
+
+/**
+ * Leaves out the writes that would lower one of these places, as if they read what is wanted: a raise goes on. Whoever else
+ * lowers one is not hindered. What cannot be read could be lowered by any write, and is held up too.
+ */
+export function postponeLowerings(
+  differences: Differences,
+  notLowered: ReadonlySet<string> = new Set(),
+): PostponedLowerings {
+  const { differing, summary } = differences;
+  const lowerings = differing.filter((entry) => notLowered.has(keyOf(entry)) && mayLower(entry));
+  if (lowerings.length === 0) return { differences, held: new Set() };
+  const held = new Set(lowerings.map(keyOf));
+  return {
+    differences: {
+      ...differences,
+      differing: differing.filter((entry) => !held.has(keyOf(entry))),
+      summary: {
+        ...summary,
+        write: summary.write - lowerings.length,
+        keep: summary.keep + lowerings.length,
+      },
+    },
+    held,
+  };
+}
+
+/** The entries of a plan with every write that may lower a memory.min or memory.low turned into `keep`. */
+export function raisesOnly(entries: readonly PlanEntry[]): readonly PlanEntry[] {
+  return entries.map((entry) =>
+    entry.action === 'write' && entry.file !== 'memory.high' && mayLower(entry)
+      ? { ...entry, action: 'keep', reason: `${entry.reason}; not lowered by an incomplete list of pods` }
+      : entry,
+  );
+}
+
+/** Whether `raisesOnly` has kept an entry from being written. */
+export function isHeld({ action, current, desired }: PlanEntry): boolean {
+  return action === 'keep' && current !== desired;
+}
+
+function mayLower(entry: PlanEntry): boolean {
+  const current = entry.current === null ? undefined : parseLimit(entry.current);
+  const desired = parseLimit(entry.desired);
+  return current === undefined || desired === undefined || compareLimits(current, desired) > 0;
+}
+
+function keyOf({ cgroup, file }: PlanEntry): string {
+  return targetKey({ cgroup: cgroup ?? '', file });
+}

@@ -1,0 +1,148 @@
+import { expect, it } from 'vitest';
+import type { Pod } from '../../../../agent/model/pod.ts';
+import { OomKills } from '../../../../agent/observe/node/oom-kills.ts';
+import { oomText } from '../../../../agent/report/oom-text.ts';
+import type { FileRead } from '../../../../cgroup/tree/file-tree.ts';
+import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
+import { container, podOf } from '../../../fakes/cluster/pods.ts';
+import { LiteralTree } from '../../../fakes/files/literal-tree.ts';
+
+const TIER = 'kubepods/besteffort';
+const INFERRED = '(inferred: the only one without a cgroup)';
+
+/** Containers by name, with their IDs. */
+function pod(name: string, ids: Readonly<Record<string, string>>): Pod {
+  const containerStatuses = Object.entries(ids).map(([name, id]) => ({
+    name,
+    containerID: `containerd://${id}`,
+  }));
+  const containers = Object.keys(ids).map((name) => container(name));
+  return podOf({
+    name,
+    metadata: { namespace: 'a', uid: name },
+    spec: { containers },
+    status: { containerStatuses },
+  });
+}
+
+/** A tree that counts as the kernel does; paths are below the tier. */
+class Node extends LiteralTree {
+  readonly files: Record<string, string>;
+  readonly watcher = new OomKills(this);
+  pods = [pod('web', { app: 'a1', proxy: 'p1' }), pod('job', { main: 'm1' })];
+  onRead: (path: string) => void = () => undefined;
+  inodes = new Map<string, bigint>();
+
+  constructor(files: Record<string, string> = {}) {
+    super(files);
+    this.files = files;
+    for (const leaf of ['podweb/a1', 'podweb/p1', 'podjob/m1']) this.kill(leaf, 0);
+  }
+
+  override readFile(path: string): FileRead {
+    this.onRead(path);
+    return super.readFile(path);
+  }
+
+  override inodeOf(path: string): bigint | undefined {
+    return this.inodes.get(path) ?? super.inodeOf(path);
+  }
+
+  kill(leaf: string, processes = 1): void {
+    for (const parts = `${TIER}/${leaf}`.split('/'); parts.length > 0; parts.pop()) {
+      const file = `${parts.join('/')}/memory.events`;
+      this.files[file] = `oom_kill ${Number(this.files[file]?.split(' ')[1] ?? 0) + processes}\n`;
+    }
+  }
+
+  remove(cgroup: string): void {
+    for (const file of Object.keys(this.files))
+      if (file.startsWith(`${TIER}/${cgroup}/`)) Reflect.deleteProperty(this.files, file);
+  }
+
+  tick(): readonly string[] {
+    return this.watcher
+      .take(this.pods, cgroupLayout('cgroupfs', '/'))
+      .map((kill) => oomText(kill).replace(/.* killed /, ''));
+  }
+}
+
+/** Watched from after an earlier kill. */
+function watched(): Node {
+  const node = new Node();
+  node.kill('podweb/a1');
+  expect(node.tick()).toEqual([]);
+  return node;
+}
+
+it.each([
+  ['a container', 'podweb/a1', [], 'a/web, container app'],
+  ['a cgroup inside a container', 'podweb/p1/init.scope', [], 'a/web, container proxy'],
+  ['a container that is gone', 'podweb/a1', ['podweb/a1'], `a/web, container app ${INFERRED}`],
+  [
+    'one of two containers that are gone',
+    'podweb/a1',
+    ['podweb/a1', 'podweb/p1'],
+    'a/web, in an unknown container',
+  ],
+  [
+    'a restarted container whose ID is not listed yet',
+    'podweb/a2',
+    ['podweb/a1'],
+    `a/web, container app ${INFERRED}`,
+  ],
+  ['a sandbox', 'podjob/pause', [], 'a/job, in an unknown container'],
+  ['a pod that is gone', 'podjob/m1', ['podjob'], `a/job, container main ${INFERRED}`],
+  ['one of two pods that are gone', 'podjob/m1', ['podjob', 'podweb'], `an unknown pod in ${TIER}`],
+  ['a pod that is not listed', 'podx/x1', ['podjob'], `an unknown pod in ${TIER}/podx/x1`],
+])('reports a kill in %s once', (_, leaf, removed, victim) => {
+  const node = watched();
+  node.kill(leaf, 2);
+  for (const cgroup of removed) node.remove(cgroup);
+  expect([node.tick(), node.tick()]).toEqual([[`2 processes of ${victim}`], []]);
+});
+
+it('names a container that runs again by the next tick', () => {
+  const node = watched();
+  node.kill('podweb/a1');
+  node.remove('podweb/a1');
+  node.kill('podweb/a2', 0);
+  node.pods = [pod('web', { app: 'a2', proxy: 'p1' })];
+  expect(node.tick()).toEqual([`1 process of a/web, container app ${INFERRED}`]);
+});
+
+it('counts from 0 in a cgroup that was made anew', () => {
+  const node = watched();
+  node.remove('podweb');
+  node.inodes.set(`${TIER}/podweb`, 2n);
+  node.kill('podweb/a1');
+  expect(node.tick()).toEqual(['1 process of a/web, container app']);
+});
+
+it('reports a kill that happens during the scan once', () => {
+  const node = watched();
+  node.kill('podjob/m1');
+  node.onRead = (path) => {
+    if (path.endsWith('m1/memory.events')) node.kill('podweb/p1');
+  };
+  expect([node.tick(), node.tick()]).toEqual([
+    ['1 process of a/job, container main', '1 process of a/web, container proxy'],
+    [],
+  ]);
+});
+
+it('does not take a count that cannot be read for 0', () => {
+  const node = watched();
+  node.files['kubepods/memory.events'] = '!EMFILE';
+  node.tick();
+  node.files['kubepods/memory.events'] = 'oom_kill 1\n';
+  expect(node.tick()).toEqual([]);
+});
+
+it('reads one file while nothing happens', () => {
+  const node = watched();
+  const read: string[] = [];
+  node.onRead = (path) => void read.push(path);
+  node.tick();
+  expect(read).toEqual(['kubepods/memory.events']);
+});

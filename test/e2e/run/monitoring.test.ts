@@ -1,0 +1,160 @@
+import { readFileSync, renameSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { expect, it } from 'vitest';
+import { FakeCriServer } from '../../fakes/peers/cri-server.ts';
+import { KubeletHarness, TOKEN } from '../../fakes/peers/kubelet-harness.ts';
+import { KubeletServer } from '../../fakes/peers/kubelet-server.ts';
+import { type AgentOnNode, beside, FLOUR, onCalmNode } from '../support/agent-on-node.ts';
+
+const HARD_ONLY = 'eviction: {thresholds: {hard: {memory.available: 200Mi}}}';
+const FLOUR_UID = '5f0c1a10-0000-4000-8000-000000000004';
+const MIB = 2 ** 20;
+
+/** A summary of a node that is short of memory, sampled so long ago; gives the option that names it. */
+function writeSummary(on: AgentOnNode, ageMs: number, availableBytes = 100 * MIB): readonly string[] {
+  const time = new Date(Date.now() - ageMs).toISOString();
+  const node = { memory: { time, availableBytes, workingSetBytes: 1900 * MIB } };
+  const pods = [{ podRef: { uid: FLOUR_UID }, memory: { time, workingSetBytes: 500 * MIB } }];
+  renameSync(on.node.write('summary.new', JSON.stringify({ node, pods })), on.node.path('summary.json'));
+  return ['--stats', `summary:${on.node.path('summary.json')}`];
+}
+
+it(
+  'stale statistics and blindness begin and end with one line each, and new samples repeat nothing',
+  onCalmNode(async (on) => {
+    on.configure(HARD_ONLY);
+    // Samples are good for three intervals; ticks come sooner when pods change, and in a shortage.
+    const agent = await on.started([...writeSummary(on, 3_600_000), '--interval', '20s']);
+    let available = 100 * MIB;
+    const rewrite = async (ageMs: number): Promise<void> => {
+      available += 1;
+      writeSummary(on, ageMs, available);
+      on.node.writeCgroup('kubepods.slice/memory.events', 'oom_kill 0\n');
+      await on.state(agent, ({ signals }) => signals[0]?.available === available, 'the new sample');
+    };
+    await rewrite(1_800_000);
+    const stale = /statistics: the sample of memory.available from \S+Z is older than/;
+    expect((await on.ask('/readyz')).text).toMatch(stale);
+    expect((await on.ask('/state')).text).toMatch(stale);
+    const gauges = async () => (await on.ask('/metrics')).text.match(/^nodeqos_trouble\{.*/gm);
+    expect(await gauges()).toEqual([
+      'nodeqos_trouble{part="statistics"} 1',
+      'nodeqos_trouble{part="blindness"} 1',
+    ]);
+    // Without --listen: the lock names the address.
+    const status = async () => (await beside(['status', '--root', on.node.root])).stdout;
+    await expect
+      .poll(status, { timeout: 30_000 })
+      .toMatch(/trouble with blindness: .*trouble with statistics: the sample/s);
+    expect(on.records('eviction')).toEqual([]);
+
+    for (let sample = 0; sample < 3; sample += 1) {
+      await rewrite(0);
+      await on.state(
+        agent,
+        (state) => JSON.stringify(state).includes('has not changed'),
+        'a tick between samples',
+      );
+    }
+    expect(await gauges()).toEqual([
+      'nodeqos_trouble{part="statistics"} 0',
+      'nodeqos_trouble{part="blindness"} 0',
+    ]);
+    await agent.kill('SIGTERM');
+    expect(agent.stderr.match(/(?<=Z )(?:crit|notice): [^:;]+/g)).toEqual([
+      'crit: statistics',
+      'crit: blindness',
+      'notice: statistics works again',
+      'notice: no longer blind',
+    ]);
+    expect(agent.stdout.match(/would evict|nobody is evicted/g)).toEqual([
+      'would evict',
+      'nobody is evicted',
+    ]);
+  }),
+);
+
+it(
+  'a single tick says that its statistics are stale',
+  onCalmNode(async (on) => {
+    const agent = on.start([...writeSummary(on, 3_600_000), '--once']);
+    await agent.ended;
+    expect(agent.stderr).toContain('crit: statistics: the sample of memory.available from ');
+  }),
+);
+
+it(
+  'a kill by the OOM killer is a line, a record and a metric',
+  onCalmNode(async (on) => {
+    const agent = await on.started([]);
+    for (let cgroup = FLOUR.leaf; cgroup !== '.'; cgroup = dirname(cgroup)) {
+      on.node.writeCgroup(`${cgroup}/memory.events`, 'oom_kill 2\n');
+    }
+    expect(await on.recorded(agent, 'oom-kill')).toMatchObject([
+      {
+        namespace: 'bakery',
+        uid: FLOUR_UID,
+        container: 'report',
+        cgroup: FLOUR.leaf,
+        processes: 2,
+        inferred: false,
+      },
+    ]);
+    await agent.says("warning: the kernel's OOM killer killed 2 processes of bakery/flour-report");
+    expect((await on.ask('/metrics')).text).toContain('nodeqos_oom_kills_total{qos_class="BestEffort"} 2\n');
+  }),
+);
+
+it(
+  'reloads leave no connection to the runtime behind',
+  onCalmNode(async (on) => {
+    const runtime = await FakeCriServer.started();
+    try {
+      runtime.pod(
+        { namespace: 'bakery', name: 'flour', uid: FLOUR_UID, qosClass: 'BestEffort' },
+        { name: 'report' },
+      );
+      on.configure(`pods: {source: "cri:${runtime.socket}"}`);
+      const agent = await on.started([]);
+      const sockets = (): number => readFileSync('/proc/net/unix', 'utf8').split(runtime.socket).length - 1;
+      for (let reloads = 1; reloads <= 4; reloads += 1) {
+        agent.child.kill('SIGHUP');
+        await on.recorded(agent, 'reload', reloads);
+        const calls = runtime.asked.length;
+        await agent.until(() => runtime.asked.length > calls, 'a call under the new settings');
+      }
+      await agent.until(() => sockets() === 2, 'the listening socket and one connection');
+    } finally {
+      runtime.remove();
+    }
+  }),
+);
+
+it(
+  'a reload during an outage neither ends nor repeats its troubles',
+  onCalmNode(async (on) => {
+    const scene = new KubeletHarness();
+    // It knows no token, and so refuses everything.
+    const kubelet = await KubeletServer.start({ serving: scene.serving });
+    try {
+      on.node.write('token', TOKEN);
+      on.node.write('ca.crt', readFileSync(scene.path('ca.crt')));
+      const source = `{source: "kubelet:https://127.0.0.1:${kubelet.port}"}`;
+      on.configure(
+        `pods: ${source}`,
+        `stats: ${source}`,
+        'kubelet: {tokenFile: /token, caFile: /ca.crt, deadline: 30s}',
+      );
+      const agent = await on.started([]);
+      const before = await on.recorded(agent, 'trouble', 3);
+      for (let reloads = 1; reloads <= 3; reloads += 1) {
+        agent.child.kill('SIGHUP');
+        await on.recorded(agent, 'reload', reloads);
+      }
+      expect(on.records('trouble')).toEqual(before);
+    } finally {
+      await kubelet.stop();
+      scene.remove();
+    }
+  }),
+);
