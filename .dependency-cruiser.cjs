@@ -19,7 +19,7 @@ module.exports = {
       comment: 'Deciding code has no files, no clock, no logger: what it needs is an argument.',
       severity: 'error',
       from: {
-        path: '^(config/|cgroup/|agent/(model|decide|whatif)/)',
+        path: '^(config/|cgroup/|agent/(model|text|decide|whatif)/)',
         pathNot: '^(config/watch\\.ts|cgroup/disk/)',
       },
       to: { dependencyTypes: ['core'] },
@@ -28,7 +28,7 @@ module.exports = {
       name: 'pure-core-no-shell-libraries',
       severity: 'error',
       from: {
-        path: '^(config/|cgroup/|agent/(model|decide|whatif)/)',
+        path: '^(config/|cgroup/|agent/(model|text|decide|whatif)/)',
         pathNot: '^(config/watch\\.ts|cgroup/disk/)',
       },
       to: { path: 'node_modules/(winston|chokidar|systeminformation|yargs|tar-stream|cli-table3)/' },
@@ -36,31 +36,44 @@ module.exports = {
     {
       name: 'model-holds-nouns-only',
       severity: 'error',
-      from: { path: '^agent/model/' },
-      to: { path: '^agent/(decide|whatif|run|observe|peers|act|native|report|capture|cli)/' },
+      from: { path: '^agent/(model|text)/' },
+      to: { path: '^agent/(decide|whatif|run|observe|peers|act|native|report|capture|inputs|assembly|cli)/' },
     },
     {
       name: 'deciding-knows-nouns-only',
       severity: 'error',
       from: { path: '^agent/(decide|whatif)/' },
-      to: { path: '^agent/(run|observe|peers|act|native|report|capture|cli)/|^agent/ports' },
+      to: { path: '^agent/(run|observe|peers|act|native|report|capture|inputs|assembly|cli)/|^agent/ports' },
     },
     {
       name: 'the-loop-knows-ports',
-      comment: 'What it looks at and whom it tells are handed to it; limit writes are scheduled by it.',
+      comment: 'Its readers and sinks are passed in; it only schedules limit writes itself.',
       severity: 'error',
       from: { path: '^agent/run/' },
       to: {
-        path: '^agent/(observe|peers|native|report|capture|fake|cli)/|^cgroup/disk/',
+        path: '^agent/(observe|peers|native|report|capture|fake|inputs|assembly|cli)/|^cgroup/disk/',
         dependencyTypesNot: ['type-only'],
       },
     },
     {
       name: 'adapters-do-not-decide-for-each-other',
-      comment: 'Only the command line puts adapters together.',
+      comment: 'Only inputs/ and assembly/ put adapters together.',
       severity: 'error',
       from: { path: '^agent/(observe|peers|act|native|report|capture|fake)/' },
-      to: { path: '^agent/(cli|run)/' },
+      to: { path: '^agent/(run|inputs|assembly|cli)/' },
+    },
+    {
+      name: 'one-way-in',
+      comment: 'Options become a question in cli/; nothing below it knows a command or an option.',
+      severity: 'error',
+      from: { path: '^agent/(inputs|assembly)/' },
+      to: { path: '^agent/cli/|node_modules/yargs/' },
+    },
+    {
+      name: 'inputs-only-read',
+      severity: 'error',
+      from: { path: '^agent/inputs/' },
+      to: { path: '^agent/(assembly|run|act)/' },
     },
     {
       name: 'peers-are-clients',
@@ -70,8 +83,8 @@ module.exports = {
       to: { path: '^agent/(act|report|capture|fake|native|whatif)/' },
     },
     {
-      name: 'looking-asks-nobody',
-      comment: 'Peers read their answers as files are read; what looks at a node never asks one.',
+      name: 'observe-makes-no-requests',
+      comment: 'Peers read their answers as files are read; observe/ never calls a peer.',
       severity: 'error',
       from: { path: '^agent/observe/' },
       to: { path: '^agent/peers/' },
@@ -79,7 +92,7 @@ module.exports = {
     {
       name: 'clients-of-peers-are-loaded-late',
       comment:
-        'A command that asks nobody must not pay for their libraries. The one file that may is itself loaded late.',
+        'A command that makes no request must not pay for their libraries. The one file that may is itself loaded late.',
       severity: 'error',
       from: { path: '^(config|cgroup|agent)/', pathNot: '^agent/peers/api/kube-config\\.ts$' },
       to: { path: 'node_modules/(@kubernetes|@grpc)/', dependencyTypesNot: ['type-only'], dynamic: false },

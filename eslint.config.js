@@ -5,6 +5,7 @@ const pureCore = [
   'config/**/*.ts',
   'cgroup/**/*.ts',
   'agent/model/**/*.ts',
+  'agent/text/**/*.ts',
   'agent/decide/**/*.ts',
   'agent/whatif/**/*.ts',
 ];
