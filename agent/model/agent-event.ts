@@ -6,17 +6,17 @@ import type { Pod, QosClass } from './pod.ts';
 
 export type AgentMode = 'dry-run' | 'enforce';
 
-/** What became of one value; `wanted` is a write that dry-run kept from happening. */
+/** The outcome of one write; `wanted` is a write suppressed by dry-run. */
 export type WriteOutcome = 'written' | 'failed' | 'vanished' | 'wanted';
 
-/** Whose limit it is: a container's, a pod's (no container), or a tier's, the node's or nobody's that is known (neither). */
+/** A container's limit has both fields and a pod's only `pod`. Both are null for a tier, the node or an unknown owner. */
 export interface LimitOwner {
   /** `namespace/name`. */
   readonly pod: string | null;
   readonly container: string | null;
 }
 
-/** A part of the agent that can fail by itself while the others go on. */
+/** A component that can fail while the others keep running. */
 export type AgentComponent =
   | 'audit'
   | 'blindness'
@@ -42,18 +42,18 @@ export type AgentComponent =
   | 'unlisted'
   | 'writer';
 
-/** Whether evictions are real, and why not. */
+/** Whether evictions are enforced, and if not, why. */
 export interface ReportedEvictionMode {
   readonly evictions: 'on' | 'dry' | 'off';
   /** Absent when they are on. */
   readonly because?: string;
-  /** Of those for taints; absent where there are none. */
+  /** The mode of taint evictions; absent if they are disabled. */
   readonly taints?: { readonly evictions: 'on' | 'dry'; readonly because?: string };
 }
 
 /**
- * Something that the agent did, decided, or could not do: one is a line of the log, a record of the audit log (the kinds of
- * the contract) and a step of the metrics. Nothing that merely is, such as a reading, is an event.
+ * Something the agent did, decided or failed to do. Each event becomes a log line, an audit record and a metrics
+ * update. State, such as a reading, is not an event.
  */
 export type AgentEvent =
   | {
@@ -64,12 +64,12 @@ export type AgentEvent =
       readonly host: Readonly<Record<string, unknown>>;
       readonly standing: ReportedEvictionMode;
     }
-  /** How evictions stand, where the mode alone does not say it: at the start, and whenever that changes. */
+  /** The eviction mode, when the agent's mode does not imply it: at startup and on every change. */
   | (ReportedEvictionMode & { readonly kind: 'standing' })
   | {
       readonly kind: 'reload';
       readonly ok: boolean;
-      /** Effective settings that changed, as `key: old -> new`; or the one sentence of the refusal. */
+      /** Effective settings that changed, as `key: old -> new`; `error` is set if the reload was rejected. */
       readonly changes: readonly string[];
       readonly error?: string;
     }
@@ -77,7 +77,7 @@ export type AgentEvent =
       readonly kind: 'condition';
       readonly type: NodeCondition;
       readonly status: boolean;
-      /** The signals whose thresholds stand behind it, sorted; empty when it ends. */
+      /** The signals whose thresholds caused it, sorted; empty when it clears. */
       readonly signals: readonly string[];
     }
   | {
@@ -90,15 +90,15 @@ export type AgentEvent =
       readonly kind: 'write';
       readonly cgroup: string;
       readonly file: MemoryFile;
-      /** As the file read; null where that is not known. */
+      /** The file's previous content; null if unknown. */
       readonly from: string | null;
       readonly to: string;
       readonly reason: string;
       readonly outcome: WriteOutcome;
       readonly error?: string;
-      /** Through whom it was written, where there is more than one way. */
+      /** The writer used, if there is a choice. */
       readonly writer?: LimitWriter;
-      /** Why it was written directly although it is wanted through systemd. */
+      /** Why it was written directly rather than through systemd. */
       readonly because?: string;
     })
   | (LimitOwner & {
@@ -107,7 +107,7 @@ export type AgentEvent =
       readonly file: MemoryFile;
       readonly wrote: string;
       readonly found: string;
-      /** Set when nodeqos stops repairing it for a while: who is likely writing, and until when it is left alone. */
+      /** Set when drift repair backs off: the likely other writer, and the length of the backoff. */
       readonly leftAlone?: { readonly likelyWriter: string; readonly forMs: number };
     })
   /** Written, and flushed, before a process is signalled; the eviction record with the outcome follows. */
@@ -126,14 +126,14 @@ export type AgentEvent =
       /** From the sample that crossed the threshold to the call of the evictor. */
       readonly reactionMs: number | undefined;
       readonly tookMs: number;
-      /** The grace that the pod really got, which memory can make shorter than the order's. */
+      /** The grace period actually granted, which memory pressure can cut short. */
       readonly graceGrantedMs?: number | undefined;
       /** The agent stopped first: the eviction has not failed, it stays pending for the next run. */
       readonly isHandedOver?: boolean;
     }
   | ({ readonly kind: 'no-eviction' } & (Withheld | WithheldForTaint))
   | (OomKill & { readonly kind: 'oom-kill' })
-  /** A part cannot do its work, said once per change of `sentence`; `over` when it can again. */
+  /** A component failed, reported once per change of `sentence`; `over` marks its recovery. */
   | {
       readonly kind: 'trouble';
       readonly part: AgentComponent;

@@ -1,12 +1,12 @@
 import type { NodeCondition, Signal } from '../../config/signal.ts';
 import type { AgentMode } from './agent-event.ts';
 
-/** What `status` tells of the agent that runs on a node. What is absent is not known: it runs and does not answer. */
+/** The running agent as `status` shows it. Optional fields are absent if it does not respond. */
 export interface AgentView {
   readonly pid: number;
   readonly version?: string;
   readonly mode?: AgentMode;
-  /** Whether its evictions are real, and if not, why. */
+  /** Whether evictions are enforced, and if not, why. */
   readonly evictions?: 'on' | 'dry' | 'off';
   readonly evictionsBecause?: string;
   /** RFC 3339. */
@@ -16,11 +16,11 @@ export interface AgentView {
   /** Why the configuration on disk is not the one in force. */
   readonly configurationError?: string;
   readonly psiTrigger?: boolean;
-  /** What does not work at the moment, a sentence each; empty: nothing is known to be wrong. */
+  /** Current errors, one message each; empty if none is known. */
   readonly troubles?: readonly string[];
 }
 
-/** What an agent remembers of one threshold, as it tells others: amounts are as exact as a double. */
+/** A threshold's state as the agent reports it; amounts have double precision. */
 export interface ReportedThreshold {
   readonly signal: Signal;
   readonly type: 'hard' | 'soft';
@@ -30,7 +30,7 @@ export interface ReportedThreshold {
   readonly inGrace: boolean;
 }
 
-/** What the running agent knows of its node that one look cannot tell. */
+/** The running agent's state, which a single sample cannot show. */
 export interface ReportedAgentState {
   readonly view: AgentView;
   /** With their transition period. */

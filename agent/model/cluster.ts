@@ -1,30 +1,30 @@
 import type { ReportedCondition, Taint } from './node.ts';
 import type { Pod, Resources } from './pod.ts';
 
-/** Whether a pending pod may drive others away (spec.preemptionPolicy). */
+/** Whether a pending pod may preempt others (spec.preemptionPolicy). */
 export type PreemptionPolicy = 'PreemptLowerPriority' | 'Never';
 
-/** One requirement on labels or fields. The operator stays as written; one that nobody knows matches nothing. */
+/** One requirement on labels or fields. The operator is kept as written; an unknown one matches nothing. */
 export interface SelectorRequirement {
   readonly key: string;
   readonly operator: string;
   readonly values: readonly string[];
 }
 
-/** A label selector that says something: all of it must hold. */
+/** A non-empty label selector; all requirements must match. */
 export interface LabelSelector {
   readonly matchLabels: ReadonlyMap<string, string>;
   readonly matchExpressions: readonly SelectorRequirement[];
 }
 
-/** One alternative of a required node affinity: all of it must hold. A term that says nothing matches no node. */
+/** One term of a required node affinity; all requirements must match. An empty term matches no node. */
 export interface NodeSelectorTerm {
   readonly matchExpressions: readonly SelectorRequirement[];
-  /** On fields of the Node; only metadata.name is one. */
+  /** Requirements on Node fields; only metadata.name is supported. */
   readonly matchFields: readonly SelectorRequirement[];
 }
 
-/** What a pod says about its scheduling that a plan does not look at. */
+/** Scheduling features that a plan does not model. */
 export type UnmodelledUse =
   | 'inter-pod affinity'
   | 'inter-pod anti-affinity'
@@ -38,10 +38,10 @@ export type UnmodelledUse =
 export interface SchedulingPod extends Pod {
   /** spec.preemptionPolicy; absent reads as PreemptLowerPriority. */
   readonly preemptionPolicy?: PreemptionPolicy;
-  /** status.nominatedNodeName: the node that is being made free for it. */
+  /** status.nominatedNodeName: the node where pods are being preempted for it. */
   readonly nominatedNodeName?: string;
   readonly nodeSelector: ReadonlyMap<string, string>;
-  /** Required node affinity, one of which must hold; absent where none is required. An empty list matches no node. */
+  /** Required node affinity, one of which must hold; absent if none is required. An empty list matches no node. */
   readonly requiredNodeTerms?: readonly NodeSelectorTerm[];
   /** spec.os.name. */
   readonly osName?: string;
@@ -68,11 +68,11 @@ export interface ClusterNode {
 export interface PodDisruptionBudget {
   readonly namespace: string;
   readonly name: string;
-  /** Absent where the budget has none or an empty one: to the scheduler that matches nothing. */
+  /** Absent if the budget has none or an empty one: to the scheduler that matches nothing. */
   readonly selector?: LabelSelector;
   /** status.disruptionsAllowed; 0 where there is no status. */
   readonly disruptionsAllowed: number;
-  /** Names in status.disruptedPods: pods that are on their way out and were counted already. */
+  /** Names in status.disruptedPods: pods whose disruption is already counted. */
   readonly disruptedPods: ReadonlySet<string>;
 }
 
@@ -81,14 +81,14 @@ export interface PriorityClass {
   readonly name: string;
   readonly value: number;
   readonly globalDefault: boolean;
-  /** As written: validation says which ones there are. Absent reads as PreemptLowerPriority. */
+  /** As written, and validated separately. The default is PreemptLowerPriority. */
   readonly preemptionPolicy?: string;
 }
 
-/** Whether pods of a group go one by one, or only all together. 1.36 calls them Pod and PodGroup. */
+/** Whether a group's pods are disrupted individually or only together. 1.36 calls these Pod and PodGroup. */
 export type DisruptionMode = 'single' | 'all';
 
-/** `gang`: so many members (pods, or child groups) at least, or none; `basic`: each for itself. */
+/** `gang`: at least `minCount` members (pods or child groups) are scheduled, or none; `basic`: each independently. */
 export type GroupPolicy = { readonly kind: 'basic' } | { readonly kind: 'gang'; readonly minCount: number };
 
 /** What PodGroup and CompositePodGroup have in common. */
@@ -97,7 +97,7 @@ interface SchedulingGroup {
   readonly name: string;
   /** spec.parentCompositePodGroupName, of the same namespace. */
   readonly parent?: string;
-  /** Absent where the object states none. */
+  /** Absent if the object states none. */
   readonly policy?: GroupPolicy;
   /** Absent reads as single. */
   readonly disruptionMode?: DisruptionMode;
@@ -105,7 +105,7 @@ interface SchedulingGroup {
   /** Absent reads as 0. */
   readonly priority?: number;
   readonly preemptionPolicy?: PreemptionPolicy;
-  /** Whether spec.schedulingConstraints asks for a topology, which a plan does not look at. */
+  /** Whether spec.schedulingConstraints asks for a topology, which a plan does not model. */
   readonly hasTopologyConstraint: boolean;
 }
 
@@ -122,7 +122,7 @@ export interface CompositePodGroup extends SchedulingGroup {
 /** The objects of a cluster at one moment, each name once; priorities of pods and groups are resolved. */
 export interface ClusterSnapshot {
   readonly nodes: readonly ClusterNode[];
-  /** Finished ones included: they count nowhere but in the snapshot. */
+  /** Includes finished pods, which are otherwise ignored. */
   readonly pods: readonly SchedulingPod[];
   readonly budgets: readonly PodDisruptionBudget[];
   readonly priorityClasses: readonly PriorityClass[];

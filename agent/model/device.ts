@@ -1,13 +1,13 @@
 import type { Toleration } from './pod.ts';
 
-/** Which device: names are unique in a driver's pool. */
+/** Identifies a device; names are unique within a driver's pool. */
 export interface DeviceName {
   readonly driver: string;
   readonly pool: string;
   readonly device: string;
 }
 
-/** What a device's taint does: nothing, keep it from being allocated, or end the pods that use it too. */
+/** A device taint does nothing, prevents allocation, or also evicts the pods using the device. */
 export type DeviceTaintEffect = 'None' | 'NoSchedule' | 'NoExecute';
 
 /** A taint of one device, from its ResourceSlice or a rule. */
@@ -15,7 +15,7 @@ export interface DeviceTaint {
   readonly key: string;
   readonly value: string;
   readonly effect: DeviceTaintEffect;
-  /** Since when, in milliseconds of the Unix epoch; absent where the object does not say. */
+  /** timeAdded in Unix milliseconds, if set. */
   readonly timeAddedMs?: number;
 }
 
@@ -23,19 +23,19 @@ export interface DeviceTaint {
 export interface Device extends DeviceName {
   /** Its own taints, in their order. */
   readonly taints: readonly DeviceTaint[];
-  /** The node that has it; absent where several may reach it. */
+  /** Its node; absent if several nodes can access it. */
   readonly nodeName?: string;
 }
 
 /** A DeviceTaintRule: one more taint for all the devices that it selects. */
 export interface DeviceTaintRule {
   readonly name: string;
-  /** All parts that are there must hold. Absent: no device; empty: every device. */
+  /** Every field that is set must match. Absent: no device; empty: every device. */
   readonly selector?: Partial<DeviceName>;
   readonly taint: DeviceTaint;
 }
 
-/** A device that was given to a claim, with what the claim's request tolerates. */
+/** A device allocated to a claim, with the tolerations of the claim's request. */
 export interface AllocatedDevice extends DeviceName {
   readonly tolerations: readonly Toleration[];
 }
@@ -46,16 +46,16 @@ interface ClaimConsumer {
   readonly uid: string;
 }
 
-/** A ResourceClaim with what it was given. */
+/** A ResourceClaim with its allocation. */
 export interface ResourceClaim {
   readonly namespace: string;
   readonly name: string;
-  /** None as long as nothing is allocated. */
+  /** Empty until the claim is allocated. */
   readonly devices: readonly AllocatedDevice[];
   readonly reservedFor: readonly ClaimConsumer[];
 }
 
-/** The devices of a cluster and who has them. */
+/** A cluster's devices, taint rules and claims. */
 export interface DeviceSnapshot {
   readonly devices: readonly Device[];
   readonly rules: readonly DeviceTaintRule[];

@@ -5,7 +5,7 @@ import type { Pod, PodUsage, UsageByUid } from './pod.ts';
 /** The local storage limits that a pod can exceed, by the names of the kubelet's metric label. */
 export type StorageLimit = 'emptydirfs.limit' | 'ephemeralpodfs.limit' | 'ephemeralcontainerfs.limit';
 
-/** What of the node or of the pod's own use makes a pod go. */
+/** Node pressure, or the pod exceeding its own limit. */
 type PressureCause =
   | {
       readonly kind: 'threshold';
@@ -18,17 +18,17 @@ type PressureCause =
   /** `message` names the limit and the usage, in the kubelet's words. */
   | { readonly kind: 'storage-limit'; readonly limit: StorageLimit; readonly message: string };
 
-/** The node has a NoExecute taint that the pod does not tolerate, or no longer; `message` says which of both. */
+/** A NoExecute taint is not tolerated, or its toleration has expired; `message` says which. */
 export interface TaintCause {
   readonly kind: 'taint';
   readonly taint: Taint;
   readonly message: string;
 }
 
-/** Why a pod has to go. */
+/** Why a pod is evicted. */
 export type EvictionCause = PressureCause | TaintCause;
 
-/** One of those who could have gone, as a record of an eviction shows them (cli contract: candidates). */
+/** An entry of `candidates` in an eviction record. */
 export interface EvictionCandidate {
   readonly namespace: string;
   readonly name: string;
@@ -44,40 +44,40 @@ export interface EvictionCandidate {
   readonly why: string;
 }
 
-/** How the node stood when an eviction was decided, beside the number that its threshold goes by. */
+/** The node's state when an eviction was decided, beyond the threshold's signal. */
 export interface EvictionEvidence {
-  /** MemAvailable of /proc/meminfo: what the kernel takes for available, page cache that it can give included. */
+  /** MemAvailable of /proc/meminfo: the kernel's estimate, including reclaimable page cache. */
   readonly memAvailableBytes?: bigint;
-  /** null: the kernel has none. */
+  /** null: the kernel has no PSI. */
   readonly psi?: Pressure | null;
   /** Since when the threshold has been met, wall clock; absent for a limit of the pod's own. */
   readonly metSinceMs?: number;
 }
 
-/** A pod that is to be evicted, and everything that a record of it has to say. */
+/** A pod to evict, with everything its audit record needs. */
 export interface EvictionOrder<Cause extends EvictionCause = EvictionCause> {
   readonly pod: Pod;
   readonly cause: Cause;
-  /** Already bounded as the cause has it: 1 for hard thresholds and storage limits. */
+  /** Already capped for the cause: 1 for hard thresholds and storage limits. */
   readonly gracePeriodSeconds: number;
-  /** The pod's usage when this was decided; undefined where it was not measured. */
+  /** The pod's usage when this was decided; undefined if it was not measured. */
   readonly usage: PodUsage | undefined;
-  /** What all pods used at that time; absent where nobody was ranked. */
+  /** The usage of all pods at that time; absent if there was no ranking. */
   readonly podUsage?: UsageByUid;
-  /** The first ten of the ranking, and the pod itself; empty for storage limits and taints, which rank nobody. */
+  /** The top ten of the ranking, and the pod itself; empty for storage limits and taints, which need no ranking. */
   readonly candidates: readonly EvictionCandidate[];
-  /** The text that goes with the eviction to whoever owns the pod. */
+  /** The eviction message for the pod's owner. */
   readonly message: string;
-  /** Absent where nobody looked: in what was worked out from a trace, and in what a former run had begun. */
+  /** Absent for evictions replayed from a trace or resumed from a previous run. */
   readonly evidence?: EvictionEvidence;
-  /** Set where the last request for this pod failed a moment ago; the first retry is attempt 2. */
+  /** Set if the last request for this pod failed a moment ago; the first retry is attempt 2. */
   readonly retry?: { readonly attempt: number; readonly lastError: string };
 }
 
 /** An eviction that a threshold or a local storage limit leads to. */
 export type PressureOrder = EvictionOrder<PressureCause>;
 
-/** A pod that was told to go and has not gone yet: it counts as coming back with its last usage (decisions: pending release). */
+/** A started eviction whose resources are not freed yet; the pod's last usage counts as being freed. */
 export interface PendingEviction {
   readonly namespace: string;
   readonly name: string;
@@ -87,15 +87,15 @@ export interface PendingEviction {
   readonly gracePeriodSeconds: number;
   /** undefined: it was never measured and counts 0. */
   readonly usage: PodUsage | undefined;
-  /** What an agent that was killed meanwhile needs to see it through: where the pod was, and what it had to go for. */
+  /** What a restarted agent needs to resume it: the cause and the pod's cgroup. */
   readonly unfinished?: UnfinishedEviction;
-  /** The shortage that it went for; absent where it went for a limit of its own. */
+  /** The shortage it was evicted for; absent if it exceeded its own limit. */
   readonly shortage?: Shortage;
-  /** When it was seen to be gone, by its evictor or on the list: what it used is still on its way, and counts until it is seen to be back. */
+  /** When the evictor or the pod list reported it gone. Its usage still counts until the signal recovers. */
   readonly goneAtMs?: number;
 }
 
-/** The number that shows what comes back of a pod: what was available when it was told to go, and the most that came back since. */
+/** Tracks a signal's recovery: `available` at the eviction, and in `back` the largest rise since. */
 export interface Shortage {
   readonly signal: Signal;
   readonly available: bigint;
@@ -106,41 +106,44 @@ export interface Shortage {
   readonly expected?: bigint | undefined;
 }
 
-/** An eviction that was begun, as it is kept on disk. */
+/** A started eviction, as persisted. */
 export interface UnfinishedEviction {
   readonly cause: EvictionCause;
-  /** Its cgroup, and which one of that name; absent where the tree had none, as for a pod that the API knows and nobody here. */
+  /**
+   * The pod's cgroup, with the inode to detect a recreated one; absent if it had none, as for a pod known only to the
+   * API.
+   */
   readonly place?: { readonly cgroup: string; readonly inode: bigint };
 }
 
-/** What became of an eviction that was tried. */
+/** The outcome of an eviction attempt. */
 export type EvictionOutcome =
   | { readonly kind: 'gone' }
   | { readonly kind: 'still-there'; readonly why: string }
   | { readonly kind: 'refused'; readonly why: string }
-  /** Trouble with the peer (credentials, role, load, timeout, connection): it says nothing about the pod. */
+  /** The peer failed (credentials, role, load, timeout, connection), which says nothing about the pod. */
   | {
       readonly kind: 'unreachable';
       readonly why: string;
       readonly retryAfterMs?: number;
-      /** The peer had taken the request before it failed. */
+      /** The peer accepted the request before it failed. */
       readonly wasAccepted?: boolean;
     }
-  /** Nothing was done, as asked for; `because` says by what, where that is known. */
+  /** Nothing was done, by configuration; `because` names the cause, if known. */
   | { readonly kind: 'dry-run'; readonly because?: string };
 
-/** One threshold after a look. */
+/** A threshold's state after a tick. */
 export interface ThresholdStatus {
   readonly threshold: Threshold;
   /** undefined: its signal was not observed. */
   readonly met: boolean | undefined;
-  /** Since when it has been met without a look that said otherwise; undefined when it is not met. */
+  /** Since when it has been met continuously; undefined if it is not met. */
   readonly metSinceMs: number | undefined;
-  /** Met, and waiting for the end of its grace. */
+  /** Met, but still in its grace period. */
   readonly inGrace: boolean;
 }
 
-/** The limits on harm: those of `eviction.limits`, and the stop file. */
+/** The safety limits: those of `eviction.limits`, and the stop file. */
 export const EVICTION_LIMITS = ['perMinute', 'perHour', 'perOwner', 'stopFile'] as const;
 export type EvictionLimit = (typeof EVICTION_LIMITS)[number];
 
@@ -157,11 +160,11 @@ export interface RecentEviction {
   readonly isSuccessor: boolean;
 }
 
-/** Why nobody is evicted although a threshold is past its grace. */
+/** Why no pod is evicted although a threshold is past its grace period. */
 export interface Withheld {
   readonly signal: Signal | StorageLimit;
   readonly why: string;
-  /** Set where a limit on harm refuses. */
+  /** Set if a safety limit blocks the eviction. */
   readonly limit?: EvictionLimit;
   /** `namespace/name`, where the limit holds back this pod only. */
   readonly pod?: string;
@@ -169,7 +172,7 @@ export interface Withheld {
   readonly waitsFor?: 'sample' | 'release' | 'peer';
 }
 
-/** Why a pod stays although a NoExecute taint of the node would have it go. */
+/** Why a pod is not evicted despite a NoExecute taint. */
 export interface WithheldForTaint {
   readonly pod: Pick<Pod, 'namespace' | 'name' | 'uid'>;
   readonly taint: Taint;
@@ -177,15 +180,15 @@ export interface WithheldForTaint {
   readonly limit?: EvictionLimit;
 }
 
-/** What one look leads to. */
+/** One tick's eviction decision. */
 export interface EvictionDecision {
   /** Every threshold of the policy, in the policy's order. */
   readonly thresholds: readonly ThresholdStatus[];
-  /** Those past their grace, or met by their minimum reclaim; by signal, hard before soft, then value. */
+  /** Past their grace period, or still short of their minimum reclaim; by signal, hard before soft, then value. */
   readonly thresholdsMet: readonly Threshold[];
   /** Sorted. */
   readonly conditions: readonly NodeCondition[];
-  /** At most one, but for the kubelet's own local storage evictions in its compat mode. */
+  /** At most one, except for local storage evictions in kubelet compat mode. */
   readonly evictions: readonly PressureOrder[];
   readonly withheld: readonly Withheld[];
 }

@@ -4,15 +4,15 @@ import type { Resources } from './pod.ts';
 
 export type { Taint };
 
-/** One look at one signal. `available` can be negative (working set above capacity). */
+/** One sample of a signal. `available` can be negative (working set above capacity). */
 export interface SignalReading {
   readonly available: bigint;
   readonly capacity: bigint;
   /** The part of `available` that is the agent's own protected page cache, taken off before deciding; absent: none. */
   readonly ownProtectedBytes?: bigint;
-  /** Monotonic or wall-clock milliseconds of the sample, as its source has them; absent where the source has no time. */
+  /** The sample's time, monotonic or wall clock depending on its source; absent if the source has none. */
   readonly atMs?: number;
-  /** Where the number is from, for people: "root memory.stat and /proc/meminfo". */
+  /** Describes where the value comes from: "root memory.stat and /proc/meminfo". */
   readonly source: string;
 }
 
@@ -25,10 +25,10 @@ export interface HugepageReservation {
   readonly memoryCapacityBytes: bigint;
 }
 
-/** How a node's filesystems lie (kubelet: dedicatedImageFs, splitContainerImageFs). */
+/** The layout of a node's filesystems (kubelet: dedicatedImageFs, splitContainerImageFs). */
 export type FilesystemLayout = 'single' | 'dedicated-imagefs' | 'split';
 
-/** One filesystem as statfs has it. Available is what an unprivileged process may take, as in df. */
+/** The statfs result of one filesystem. Available is what an unprivileged process may use, as in df. */
 export interface FilesystemStats {
   readonly capacityBytes: bigint;
   readonly availableBytes: bigint;
@@ -37,8 +37,8 @@ export interface FilesystemStats {
 }
 
 /**
- * The filesystems that eviction looks at, by what they are to the kubelet: `nodefs` holds its folder, `imagefs` the runtime's
- * images, `containerfs` the writable layers. One that is absent was not observed; filesystems that are one have equal figures.
+ * Filesystems by their kubelet role: `nodefs` holds its root directory, `imagefs` the runtime's images, `containerfs`
+ * the writable layers. An absent one was not observed; roles on the same filesystem have equal statistics.
  */
 export type NodeFilesystems = ReadonlyMap<string, FilesystemStats>;
 
@@ -48,7 +48,7 @@ export interface ReportedCondition {
   readonly status: string;
 }
 
-/** What a v1 Node object says, as far as it says it. */
+/** The fields of a v1 Node that nodeqos uses. */
 export interface NodeObject {
   readonly name: string;
   readonly labels: ReadonlyMap<string, string>;
@@ -59,13 +59,13 @@ export interface NodeObject {
   readonly hugepagesCapacityBytes: bigint;
   /** status.capacity; empty where it is not stated. */
   readonly capacity: Resources;
-  /** status.allocatable: what pods may request together; absent where it is not stated. */
+  /** status.allocatable: what pods may request together; absent if it is not stated. */
   readonly allocatable?: Resources;
   /** In the node's order; a node that is unschedulable has the taint for it, whether it is listed or not. */
   readonly taints: readonly Taint[];
   /** spec.unschedulable. */
   readonly isUnschedulable: boolean;
-  /** Whether the taint for that is none of the node's list; absent where it is, and on a node that is schedulable. */
+  /** Set if the node is unschedulable but spec.taints does not list that taint. */
   readonly isCordonUnlisted?: boolean;
   /** Sorted by type. */
   readonly conditions: readonly ReportedCondition[];
@@ -78,7 +78,7 @@ export interface NodeObject {
 /** A Node that taints were read from. */
 export interface TaintedNode {
   readonly name: string;
-  /** Its file, as people call it. */
+  /** Its file, as shown in messages. */
   readonly file: string;
 }
 
@@ -89,7 +89,7 @@ interface PressureAverages {
   readonly totalUs: bigint;
 }
 
-/** Pressure stall information; `full` is absent where the kernel prints none. */
+/** Pressure stall information; `full` is absent if the kernel prints none. */
 export interface Pressure {
   readonly some: PressureAverages;
   readonly full?: PressureAverages;

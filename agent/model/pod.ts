@@ -5,7 +5,7 @@ import type { Quantity } from '../../config/numbers/quantity.ts';
 export type { QosClass };
 export type ContainerType = 'regular' | 'init' | 'sidecar' | 'ephemeral';
 
-/** Resource name to exact amount, as declared. A name that is absent was not declared; a declared 0 is there. */
+/** Exact amounts by resource name, as declared. A declared 0 is present; an undeclared resource is absent. */
 export type Resources = ReadonlyMap<string, Quantity>;
 
 export interface ResourceRequirements {
@@ -13,15 +13,15 @@ export interface ResourceRequirements {
   readonly limits: Resources;
 }
 
-/** Where the runtime says a container runs, from status `runtime://id`. */
+/** A container's `runtime://id` from its status. */
 export interface ContainerId {
   readonly runtime: 'containerd' | 'cri-o' | 'docker' | 'other';
   readonly id: string;
 }
 
 /**
- * What a status says of requests that may be changed while the pod runs (KEP-1287): what the kubelet has set aside
- * (`allocatedResources`), and what the runtime was told of it (`resources.requests`). Absent where the status does not say.
+ * The status fields of in-place resize (KEP-1287): what the kubelet has allocated (`allocatedResources`), and what is
+ * applied in the runtime (`resources.requests`). Absent if the status omits them.
  */
 export interface StatusRequests {
   readonly allocatedRequests?: Resources;
@@ -35,22 +35,22 @@ export interface Container extends ResourceRequirements, StatusRequests {
   readonly type: ContainerType;
   /** Absent while the status names none. */
   readonly containerId?: ContainerId;
-  /** Whether its status says that it has run and ended; an init container is planned for until then. */
+  /** Whether its status is terminated; an init container is part of the plan until then. */
   readonly terminated: boolean;
 }
 
 export interface Toleration {
   readonly key: string;
-  /** As written, '' read as Equal; an operator that nobody knows stays as it is and matches nothing. */
+  /** As written; '' means Equal, and an unknown operator matches nothing. */
   readonly operator: string;
   readonly value: string;
   /** '' matches every effect. */
   readonly effect: string;
-  /** Absent: tolerated for ever. */
+  /** Absent: tolerated forever. */
   readonly tolerationSeconds?: bigint;
 }
 
-/** A port of the node that a pod takes for itself. */
+/** A host port that a pod occupies. */
 export interface HostPort {
   /** TCP, UDP or SCTP. */
   readonly protocol: string;
@@ -69,16 +69,16 @@ export interface PodVolume {
 }
 
 /**
- * A v1 Pod as nodeqos needs it, after the API's defaulting of requests (decide/pod-defaults.ts). Order of `containers`:
- * init containers and sidecars as in the spec, then regular ones, then ephemeral ones. Its own status requests are those of
- * all its containers together, overhead included.
+ * A v1 Pod as nodeqos needs it, after API defaulting (decide/pods/pod-defaults.ts). `containers` lists init containers
+ * and sidecars in spec order, then regular ones, then ephemeral ones. The pod's own status requests are the total of
+ * its containers, including overhead.
  */
 export interface Pod extends StatusRequests {
   readonly namespace: string;
   readonly name: string;
   /** metadata.uid; absent in a manifest that the API has not seen. */
   readonly uid?: string;
-  /** The UID that cgroups, statistics and usage go by: kubernetes.io/config.hash of a mirror pod, else metadata.uid. */
+  /** The UID that keys cgroups, statistics and usage: kubernetes.io/config.hash of a mirror pod, else metadata.uid. */
   readonly cgroupUid?: string;
   readonly nodeName?: string;
   readonly phase?: string;
@@ -89,29 +89,29 @@ export interface Pod extends StatusRequests {
   readonly priorityClassName?: string;
   /** spec.schedulingGroup.podGroupName, a PodGroup of the pod's own namespace. */
   readonly podGroupName?: string;
-  /** Absent where it is in no group, or the input does not hold the group that it names. */
+  /** Absent if it is in no group, or the input does not hold the group that it names. */
   readonly group?: GroupPriority;
-  /** kubernetes.io/config.source is there and is not "api". */
+  /** kubernetes.io/config.source is set and is not "api". */
   readonly isStatic: boolean;
-  /** kubernetes.io/config.mirror is there. */
+  /** kubernetes.io/config.mirror is set. */
   readonly isMirror: boolean;
-  /** It has a priority, which its source does not know: it may be a critical one. */
+  /** Its source does not report its priority, so it may be critical. */
   readonly mayBeCritical?: true;
-  /** Kind of the owner that controls it, such as DaemonSet; absent where nothing does. */
+  /** Kind of the owner that controls it, such as DaemonSet; absent if nothing does. */
   readonly controllerKind?: string;
   readonly controllerName?: string;
   /** spec.hostNetwork. */
   readonly hostNetwork: boolean;
-  /** Ports of regular containers and sidecars; absent where it takes none of the node's. */
+  /** Host ports of regular containers and sidecars; absent if there are none. */
   readonly hostPorts?: readonly HostPort[];
-  /** Condition PodResizePending has the reason Infeasible: the node can never give what the spec asks for by now. */
+  /** Condition PodResizePending has the reason Infeasible: the node can never satisfy the new spec. */
   readonly isResizeInfeasible?: true;
   /** Condition PodResizePending has the reason Deferred: the node has no room for the resize at present. */
   readonly isResizeDeferred?: true;
   /** status.qosClass where it is one of the three. */
   readonly reportedQosClass?: QosClass;
   readonly containers: readonly Container[];
-  /** spec.resources where it is there and not empty. */
+  /** spec.resources, if set and not empty. */
   readonly podLevel?: ResourceRequirements;
   readonly overhead: Resources;
   readonly tolerations: readonly Toleration[];
@@ -120,15 +120,15 @@ export interface Pod extends StatusRequests {
   readonly labels: ReadonlyMap<string, string>;
 }
 
-/** What a pod's groups make of it. */
+/** A pod's group, and the priority it inherits. */
 export interface GroupPriority {
   /** `namespace/name` of its PodGroup. */
   readonly name: string;
-  /** `namespace/name` of the group at the root, whose priority counts: its PodGroup where nothing is above that. */
+  /** `namespace/name` of the root group, whose priority applies; its PodGroup if that has no parent. */
   readonly root: string;
   /** The effective priority of its pods. */
   readonly priority: number;
-  /** Why `root` is none: the groups above go round in a circle, or up more levels than there may be. */
+  /** Set if `root` is not a true root: the hierarchy is cyclic or too deep. */
   readonly broken?: 'circle' | 'too-deep';
 }
 
@@ -138,11 +138,11 @@ export interface ContainerStorage {
   readonly logsBytes?: bigint;
 }
 
-/** What one pod uses. A field that is absent was not measured; it is never 0 for that. */
+/** A pod's resource usage. An unmeasured field is absent, never 0. */
 export interface PodUsage {
   /** memory.current - inactive_file of the pod's cgroup, floored at 0. */
   readonly memoryWorkingSetBytes?: bigint;
-  /** active_file of the pod's cgroup: page cache in its working set that the kernel takes back when it has to. */
+  /** active_file of the pod's cgroup: reclaimable page cache within its working set. */
   readonly activeFileBytes?: bigint;
   readonly processCount?: bigint;
   /** pids.current: processes and their threads, each of which takes a process ID. Only the cgroup tree has it. */
@@ -156,9 +156,9 @@ export interface PodUsage {
   readonly rootfsInodes?: bigint;
   readonly logsInodes?: bigint;
   readonly localVolumesInodes?: bigint;
-  /** By name of the volume, where statistics go down to volumes. */
+  /** By volume name, if the statistics cover volumes. */
   readonly volumeBytes?: ReadonlyMap<string, bigint>;
-  /** By name of the container, in the order of the statistics, where they go down to containers. */
+  /** By container name, in the order of the statistics, if they cover containers. */
   readonly containerStorage?: ReadonlyMap<string, ContainerStorage>;
   /** Working sets by name of the container, in the order of the statistics. */
   readonly containerMemoryBytes?: ReadonlyMap<string, bigint>;
@@ -167,7 +167,7 @@ export interface PodUsage {
 /** Usage by cgroup UID. A pod that is not in it has no statistics at all. */
 export type UsageByUid = ReadonlyMap<string, PodUsage>;
 
-/** The fields of a pod's usage that are one number each. */
+/** The scalar fields of PodUsage. */
 export const USAGE_NUMBERS = [
   'memoryWorkingSetBytes',
   'activeFileBytes',
@@ -183,7 +183,7 @@ export const USAGE_NUMBERS = [
   'localVolumesInodes',
 ] as const satisfies readonly (keyof PodUsage)[];
 
-/** Pods in the order of the input, and what a person should know about the rest of it. */
+/** A pod list in input order, with the warnings from reading it. */
 export interface PodSnapshot {
   readonly pods: readonly Pod[];
   readonly warnings: readonly Warning[];

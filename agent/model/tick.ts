@@ -3,54 +3,54 @@ import type { EvictionDecision, PendingEviction } from './eviction.ts';
 import type { Pressure, Readings, Taint } from './node.ts';
 import type { QosClass } from './pod.ts';
 
-/** What one tier of pods has and is given, in bytes. */
+/** The pod count, memory requests and usage of one QoS tier. */
 export interface TierStats {
   readonly qosClass: QosClass;
   readonly pods: number;
   readonly requestBytes: bigint;
-  /** memory.current of the tier's cgroups; absent where it was not read. */
+  /** memory.current of the tier's cgroups; absent if it was not read. */
   readonly usageBytes?: bigint;
 }
 
-/** Where Memory QoS stands after a tick. */
+/** The state of Memory QoS after a tick. */
 export interface MemoryQosStats {
   readonly write: number;
   readonly keep: number;
   readonly missing: number;
-  /** Values that somebody else keeps changing and that are left alone for a while. */
+  /** Values that another writer keeps changing, whose repair is in backoff. */
   readonly leftAlone: number;
-  /** Writes that have been started and not ended. */
+  /** Writes in progress. */
   readonly inFlight: number;
 }
 
-/** A pod that a NoExecute taint of the node lets stay for a while. */
+/** A pod that tolerates a NoExecute taint for a limited time. */
 export interface WaitingForTaint {
   readonly namespace: string;
   readonly name: string;
   readonly uid?: string;
-  /** When its time is over, monotonic. */
+  /** When its toleration expires, monotonic. */
   readonly evictAtMs: number;
 }
 
-/** Where evictions for NoExecute taints stand after a tick. */
+/** The state of NoExecute evictions after a tick. */
 export interface TaintEvictionStatus {
   readonly evictions: 'on' | 'dry';
-  /** Why they are dry, for people; absent when they are on. */
+  /** Why they are dry-run only; absent when they are on. */
   readonly evictionsBecause?: string;
-  /** The NoExecute taints of the node, as they are known. */
+  /** The node's last known NoExecute taints. */
   readonly taints: readonly Taint[];
-  /** Those whose time runs or is over, the first to go first. */
+  /** The pods that have a deadline, earliest first. */
   readonly waiting: readonly WaitingForTaint[];
 }
 
-/** How the agent itself stands. */
+/** The state of the agent itself. */
 export interface AgentStatus {
   readonly pid: number;
   readonly version: string;
   readonly mode: AgentMode;
-  /** Whether evictions are real: enforce, and not held back beside a live kubelet. */
+  /** `on` requires enforce mode, and that no running kubelet rules it out. */
   readonly evictions: 'on' | 'dry' | 'off';
-  /** Why evictions are dry or off, for people; absent when they are on. */
+  /** Why evictions are dry-run only or off; absent when they are on. */
   readonly evictionsBecause?: string;
   readonly startedAtMs: number;
   readonly configurationValid: boolean;
@@ -60,13 +60,13 @@ export interface AgentStatus {
   readonly psiTrigger: boolean;
   /** Ticks in a row without memory.available, or without a list of pods. */
   readonly blindTicks: number;
-  /** Of those the ones in a row that are not only for want of an answer over a connection, which no restart would bring. */
+  /** The consecutive blind ticks not solely due to an unresponsive peer, which a restart would not fix. */
   readonly ownBlindTicks: number;
-  /** What is wrong at the moment, one sentence a part. */
+  /** Current errors, one message per component. */
   readonly troubles: readonly string[];
 }
 
-/** Everything that one tick saw and led to; all that is shown of the agent is made from it. */
+/** Everything one tick observed and decided; every view of the agent is derived from it. */
 export interface TickRecord {
   /** Monotonic. */
   readonly atMs: number;
@@ -81,7 +81,7 @@ export interface TickRecord {
   readonly podsAgeMs?: number;
   readonly tiers: readonly TierStats[];
   readonly decision: EvictionDecision;
-  /** Pods that were told to go and have not gone yet. */
+  /** Evictions whose resources are not freed yet. */
   readonly pending: readonly PendingEviction[];
   /** absent: taints do not evict. */
   readonly taints?: TaintEvictionStatus;

@@ -1,6 +1,6 @@
 const UNITS = ['Ki', 'Mi', 'Gi', 'Ti', 'Pi', 'Ei'] as const;
 
-/** Bytes for a person: 400Mi, 22.1Mi, -1.5Gi, 512 bytes. One decimal, rounded to the nearest; exact where it is whole. */
+/** Formats bytes: 400Mi, 22.1Mi, -1.5Gi, 512 bytes. Rounded to one decimal, which is omitted if it is 0. */
 export function humanBytes(bytes: bigint): string {
   if (bytes < 0n) return `-${humanBytes(-bytes)}`;
   if (bytes === 1n) return '1 byte';
@@ -17,7 +17,7 @@ function tenths(bytes: bigint, unit: number): bigint {
   return (bytes * 20n + size) / (size * 2n);
 }
 
-/** A duration for a person, from milliseconds: 250 ms, 1.5 s, 45 s, 12 min, 5 h; cut, not rounded, so never more than it was. */
+/** Formats a duration: 250 ms, 1.5 s, 45 s, 12 min, 5 h. Truncated, so it never overstates. */
 export function humanDuration(ms: number): string {
   const seconds = ms / 1000;
   if (seconds < 1) return `${Math.floor(ms)} ms`;
@@ -45,7 +45,7 @@ const ORDINALS = [
   'tenth',
 ] as const;
 
-/** Place from 1 as a word: first to tenth, then 11th, 21st, 102nd. */
+/** A 1-based ordinal: first to tenth, then 11th, 21st, 102nd. */
 export function ordinal(place: number): string {
   const word = ORDINALS[place - 1];
   if (word !== undefined) return word;

@@ -2,9 +2,9 @@ import { stringify as stringifyJson } from 'lossless-json';
 import { visibleJson } from './visible.ts';
 
 /**
- * A document as JSON: bigint as exact integers, keys that are undefined left out; `indent` 0 is one line. The platform's own
- * writer is several times leaner, and knows no bigint: it writes the document where every bigint is exact as a double, which
- * is nearly always, and the library writes the others.
+ * Serialises a document with bigints as exact integers, omitting undefined values; `indent` 0 is one line.
+ * JSON.stringify is several times cheaper but has no bigint support, so it is used when every bigint fits a double,
+ * which is nearly always, and lossless-json otherwise.
  */
 export function jsonText(document: object, indent: 0 | 2): string {
   const inexact: bigint[] = [];

@@ -1,8 +1,8 @@
 import { byNumber, byText, orderedBy } from './ordered-by.ts';
 
 /**
- * Up to `count` names that somebody may have meant by `wanted`, the nearest first: those that differ in few letters for their
- * length, and those that contain it. Ties go by name.
+ * Up to `count` "did you mean" suggestions, nearest first: names that contain `wanted` or are within a small edit
+ * distance for its length. Ties are sorted by name.
  */
 export function nearNames(wanted: string, names: readonly string[], count = 3): readonly string[] {
   const allowed = Math.max(2, Math.floor(wanted.length / 3));
@@ -23,7 +23,7 @@ export function nearNames(wanted: string, names: readonly string[], count = 3): 
     .map(({ name }) => name);
 }
 
-/** Letters to add, drop or change to make one text the other (Levenshtein). */
+/** The Levenshtein distance. */
 export function editDistance(a: string, b: string): number {
   let previous = Array.from({ length: b.length + 1 }, (_, index) => index);
   for (let row = 1; row <= a.length; row += 1) {

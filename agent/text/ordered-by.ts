@@ -1,9 +1,9 @@
 import { compareBytewise } from '../../cgroup/byte-order.ts';
 
-/** Negative: `a` goes first; positive: `b` does; 0: the next comparator decides. */
+/** Negative: `a` sorts first; positive: `b` does; 0: the next comparator decides. */
 export type Comparator<T> = (a: T, b: T) => number;
 
-/** One order out of several: the first comparator that tells two things apart decides. */
+/** Chains comparators: the first nonzero result decides. */
 export function orderedBy<T>(...comparators: readonly Comparator<T>[]): Comparator<T> {
   return (a, b) => {
     for (const compare of comparators) {
@@ -29,12 +29,12 @@ export function byText<T>(key: (thing: T) => string): Comparator<T> {
   return (a, b) => compareBytewise(key(a), key(b));
 }
 
-/** Things for which `holds` is true go first. */
+/** Items for which `holds` is true sort first. */
 export function whereFirst<T>(holds: (thing: T) => boolean): Comparator<T> {
   return (a, b) => Number(holds(b)) - Number(holds(a));
 }
 
-/** The other way round. */
+/** Reverses an order. */
 export function reversed<T>(compare: Comparator<T>): Comparator<T> {
   return (a, b) => compare(b, a);
 }

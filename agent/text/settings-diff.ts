@@ -1,4 +1,4 @@
-/** Settings of any shape as `key.path: value`, in the order of the keys. */
+/** Flattens nested settings to `key.path: value`, in key order. */
 function flattened(value: unknown, path: string, into: Map<string, string>): void {
   if (value instanceof Map) {
     flattened(Object.fromEntries(value as ReadonlyMap<string, unknown>), path, into);
@@ -19,8 +19,8 @@ function printed(value: unknown): string {
 }
 
 /**
- * What changed between two effective settings, one line a setting, sorted: `loop.intervalMs: 1000 -> 500`; a setting that
- * came or went is shown as `none` on the other side. For people: what a reload did.
+ * Describes a reload, one sorted line per changed setting: `loop.intervalMs: 1000 -> 500`. An added or removed setting
+ * shows `none` on the other side.
  */
 export function settingsDiff(before: object, after: object): readonly string[] {
   const [old, fresh] = [before, after].map((settings) => {

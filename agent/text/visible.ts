@@ -1,6 +1,6 @@
 /**
- * The text with control characters, line breaks among them, and those that turn the direction of writing written as
- * escapes: a pod's name can neither move the cursor nor begin a line of its own.
+ * Escapes control characters, line breaks and bidirectional controls, so that a pod's name can neither move the cursor
+ * nor start a new line.
  */
 export function visible(text: string): string {
   return visibleJson(text.replace(/[\u0000-\u001f]/g, escaped));

@@ -11,7 +11,7 @@ const DELEGATION: Subject = { id: 'nsdelegate', group, title: 'nsdelegate' };
 
 const UNIFIED_REMEDY = 'boot with systemd.unified_cgroup_hierarchy=1';
 
-/** What cgroup v2 is on this node. */
+/** Checks the node's cgroup v2 mount, controllers and interface files. */
 export function cgroupChecks({ cgroup, kernel }: DoctorFacts): readonly DoctorCheck[] {
   return [
     mountCheck(cgroup),
@@ -55,7 +55,7 @@ function mountCheck(cgroup: CgroupFacts): DoctorCheck {
     : ok(MOUNT, `${mountPoint} is a cgroup2 mount`);
 }
 
-/** There is cgroup v2, and all that is wrong with it is its controllers. */
+/** cgroup v2 is mounted, and only the memory controller is missing. */
 function isWithoutController({ hierarchy, levels }: CgroupFacts): boolean {
   const root = levels.find(({ role }) => role === 'root');
   return hierarchy === 'unified' && root?.controllers?.includes('memory') === false;
@@ -119,7 +119,7 @@ function handedDownCheck({ levels, kubepods, hierarchy }: CgroupFacts): DoctorCh
       });
 }
 
-/** A cgroup has the controllers that its parent hands down; either file tells, and a tree from somewhere may have one alone. */
+/** A cgroup has the controllers its parent enables. Either file shows them, and a copied tree may contain only one. */
 function lacksMemory({ isThere, role, controllers }: CgroupLevel, parent: CgroupLevel | undefined): boolean {
   const known = controllers ?? parent?.handsDown;
   return isThere && role !== 'root' && known?.includes('memory') === false;
@@ -160,7 +160,7 @@ function delegationCheck(cgroup: CgroupFacts): DoctorCheck {
 }
 
 interface OptionWords {
-  /** What it is good for. */
+  /** The effect of the option when it is on. */
   readonly on: string;
   readonly consequence: string;
   readonly since: string;
@@ -190,7 +190,7 @@ function optionCheck(
 
 interface FileSubject {
   readonly file: CgroupFile;
-  /** The kernel that brought it. */
+  /** The kernel version that introduced it. */
   readonly since: KernelVersion;
   readonly consequence: string;
 }
@@ -218,7 +218,7 @@ const FILES: readonly FileSubject[] = [
   },
 ];
 
-/** A file that a user may only write is in no capture: there the kernel's version tells. */
+/** Captures omit write-only files, so the kernel version is the fallback. */
 function fileCheck(
   { file, since, consequence }: FileSubject,
   { files }: CgroupFacts,

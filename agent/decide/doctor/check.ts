@@ -1,10 +1,10 @@
 import { counted } from '../../text/human.ts';
 import type { ConfigurationFacts } from './facts.ts';
 
-/** `missing`: a thing that is needed, or that would be of use, is not there. `not-known`: it could not be looked at. */
+/** `missing`: something required or useful is absent. `not-known`: it could not be inspected. */
 export type CheckState = 'ok' | 'warning' | 'missing' | 'not-known';
 
-/** The groups, in the order in which they are told. */
+/** The check groups, in report order. */
 export const CHECK_GROUPS = [
   'kernel',
   'cgroup',
@@ -18,35 +18,35 @@ export const CHECK_GROUPS = [
 
 export type CheckGroup = (typeof CHECK_GROUPS)[number];
 
-/** One thing that was looked at. Nothing has to be done about one that is `ok`. */
+/** The result of one check. `ok` needs no action. */
 export interface DoctorCheck {
   readonly id: string;
   readonly group: CheckGroup;
   readonly title: string;
   readonly state: CheckState;
-  /** What was found, as a part of a sentence. */
+  /** The finding, as a sentence fragment. */
   readonly found: string;
-  /** Why that matters; null where nothing follows. */
+  /** Why it matters; null if it has no consequence. */
   readonly consequence: string | null;
-  /** What to do; null where nothing has to be done. */
+  /** The fix; null if none is needed. */
   readonly remedy: string | null;
 }
 
 /** What a check is about. */
 export type Subject = Pick<DoctorCheck, 'id' | 'group' | 'title'>;
 
-/** What follows from what was found, and what to do about it. */
+/** The consequence of a finding, and its fix. */
 export interface Advice {
   readonly consequence: string;
   readonly remedy: string;
 }
 
-/** A check of something that is as it should be. */
+/** A check that passed. */
 export function ok(subject: Subject, found: string): DoctorCheck {
   return { ...subject, state: 'ok', found, consequence: null, remedy: null };
 }
 
-/** A check of something that is not as it should be, or of which that is not known. */
+/** A check that failed or was inconclusive. */
 export function problem(
   subject: Subject,
   state: Exclude<CheckState, 'ok'>,
@@ -56,7 +56,7 @@ export function problem(
   return { ...subject, state, found, consequence, remedy };
 }
 
-/** What only a running machine tells, and where it would be seen: on the node, or by who sees all of its processes. */
+/** Finding and remedy for a check that needs a live node with all of its processes visible. */
 export function notObservable(isHost: boolean): Pick<DoctorCheck, 'found'> & { readonly remedy: string } {
   return isHost
     ? {
@@ -66,16 +66,16 @@ export function notObservable(isHost: boolean): Pick<DoctorCheck, 'found'> & { r
     : { found: 'only the node itself tells', remedy: 'run the doctor on the node' };
 }
 
-/** Something that nodeqos does, and whether it will work on the node. */
+/** A feature of nodeqos, and whether it will work on the node. */
 export interface DoctorFeature {
   readonly id: string;
   readonly title: string;
   readonly works: 'yes' | 'partly' | 'no';
-  /** The reason, as a part of a sentence. */
+  /** The reason, as a sentence fragment. */
   readonly because: string;
 }
 
-/** What something that nodeqos does is called. */
+/** Identifies a feature. */
 export type Feature = Pick<DoctorFeature, 'id' | 'title'>;
 
 export function yes(job: Feature, because: string): DoctorFeature {
@@ -90,15 +90,15 @@ export function no(job: Feature, because: string): DoctorFeature {
   return { ...job, works: 'no', because };
 }
 
-/** What to say of a configuration. */
+/** The messages that differ between configuration files. */
 export interface ConfigurationMessages {
-  /** Where there is none; absent: that is as good as one. */
+  /** Advice for a missing file; omitted if the file is optional. */
   readonly absent?: Advice;
-  /** What follows from one that is refused. */
+  /** The consequence of a rejected file. */
   readonly refused: string;
 }
 
-/** How a configuration was read: a broken one is a finding like any other. */
+/** Reports how a configuration file loaded. An invalid one is a finding like any other. */
 export function configurationCheck(
   subject: Subject,
   look: ConfigurationFacts,

@@ -10,7 +10,7 @@ const BY_RUNTIME: Feature = { id: 'evictor-cri', title: 'Evictor cri' };
 const BY_API: Feature = { id: 'evictor-api', title: 'Evictor api' };
 const BESIDE: Feature = { id: 'beside-kubelet', title: 'Beside a kubelet' };
 
-/** What of evictions will work. `lack`: what the main job lacks, if anything. */
+/** Which eviction features will work. `blocker` is the failed prerequisite, if any. */
 export function evictionFeatures(facts: DoctorFacts, lack: string | undefined): readonly DoctorFeature[] {
   const cri = runtimeWork(facts);
   const api = apiWork(facts);
@@ -25,7 +25,7 @@ export function evictionFeatures(facts: DoctorFacts, lack: string | undefined): 
   ];
 }
 
-/** Whom nobody could ask to end a pod, as far as looking tells. */
+/** The evictors without a usable endpoint, as far as can be determined without connecting. */
 export function unavailableEvictors(facts: DoctorFacts): UnavailableEvictors {
   return { ...lackIn('cri', runtimeWork(facts)), ...lackIn('api', apiWork(facts)) };
 }
@@ -120,7 +120,7 @@ function apiWork({ kubelet, own, root }: DoctorFacts): DoctorFeature {
     : no(BY_API, own.kubeconfigError);
 }
 
-/** How evictions would stand in enforce, whatever the mode is now. */
+/** The eviction mode that enforce would give, regardless of the current mode. */
 function besideWork({ kubelet, own }: DoctorFacts, lacks: UnavailableEvictors): DoctorFeature {
   const { eviction } = own.settings;
   if (kubelet.alive === undefined) {

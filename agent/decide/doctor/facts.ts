@@ -3,7 +3,7 @@ import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
 import type { Signal } from '../../../config/signal.ts';
 import type { MemoryHeadroom } from '../eviction/thresholds/memory-headroom.ts';
 
-/** All that the doctor found out. A field that is absent could not be looked at here; nothing absent counts as "none". */
+/** Everything the doctor observed. An absent field could not be inspected; it never means "none". */
 export interface DoctorFacts {
   readonly root: RootFacts;
   readonly kernel: KernelFacts;
@@ -16,7 +16,7 @@ export interface DoctorFacts {
   readonly own: NodeqosFacts;
 }
 
-/** What was looked at: this machine, a folder that looks like a node, or what a capture took of one. */
+/** What was inspected: this host, a directory laid out like a node, or a capture. */
 interface RootFacts {
   readonly kind: 'host' | 'folder' | 'capture';
   readonly name: string;
@@ -28,36 +28,36 @@ export interface KernelFacts {
   readonly pageSizeBytes?: number;
   /** SwapTotal of /proc/meminfo. */
   readonly swapTotalBytes?: bigint;
-  /** Whether pidfd_open(2) gave a descriptor of the doctor's own process, else the system's code. */
+  /** Whether pidfd_open(2) succeeded on the doctor's own process, else the error code. */
   readonly pidfd?: 'works' | { readonly code: string };
 }
 
-/** Where the memory controller is: on cgroup v2 alone, on the old hierarchy beside a cgroup2 mount, or without one. */
+/** Where the memory controller is: on cgroup v2, or on v1 with (hybrid) or without a cgroup2 mount. */
 export type Hierarchy = 'unified' | 'hybrid' | 'v1' | 'none';
 
 export interface CgroupFacts {
-  /** What the cgroup2 mount is called. */
+  /** The path of the cgroup2 mount, for messages. */
   readonly mountPoint: string;
   readonly hierarchy?: Hierarchy;
-  /** Of the cgroup2 mount in use. */
+  /** Mount options of the cgroup2 mount in use. */
   readonly options?: readonly string[];
   /** Why the root is not usable as cgroup v2 with its memory controller, as a sentence. */
   readonly fault?: string;
-  /** What reading cgroup.controllers of the root gave. */
+  /** The result of reading the root's cgroup.controllers. */
   readonly rootRead: 'read' | 'missing' | { readonly code: string };
-  /** The root cgroup, the folders above the pods' cgroup, that one, and its tiers, in tree order. */
+  /** The root cgroup, the ancestors of kubepods, kubepods and its QoS tiers, in tree order. */
   readonly levels: readonly CgroupLevel[];
   /** The pods' cgroup, relative to the mount. */
   readonly kubepods: string;
-  /** Whether a cgroup has these files; absent where no cgroup tells. */
+  /** Whether cgroups have these files; absent if no cgroup could be inspected. */
   readonly files: Readonly<Partial<Record<CgroupFile, boolean>>>;
-  /** Whether a limit of the pods' cgroup may be written by this user, else the system's code. */
+  /** Whether this user may write limits of kubepods, else the error code. */
   readonly limitWrite?: 'allowed' | { readonly code: string };
-  /** min and low of the folders above the pods' cgroup, outermost first, in bytes; absent where not read. */
+  /** memory.min and memory.low of the ancestors of kubepods, outermost first, in bytes; absent if not read. */
   readonly ancestors: readonly AncestorProtection[];
 }
 
-/** Files that came to cgroup v2 one after the other. */
+/** Interface files that older kernels do not have. */
 export type CgroupFile = 'cgroup.kill' | 'cgroup.freeze' | 'memory.reclaim' | 'memory.peak';
 
 export interface CgroupLevel {
@@ -65,9 +65,9 @@ export interface CgroupLevel {
   readonly cgroup: string;
   readonly role: 'root' | 'above' | 'kubepods' | 'tier';
   readonly isThere: boolean;
-  /** cgroup.controllers: what the parent hands down to it. */
+  /** cgroup.controllers: the controllers its parent enables for it. */
   readonly controllers?: readonly string[];
-  /** cgroup.subtree_control: what it hands down. */
+  /** cgroup.subtree_control: the controllers it enables for its children. */
   readonly handsDown?: readonly string[];
 }
 
@@ -78,32 +78,32 @@ export interface AncestorProtection {
 }
 
 export interface PressureFacts {
-  /** What reading /proc/pressure/memory gave. */
+  /** The result of reading /proc/pressure/memory. */
   readonly memory: 'read' | 'missing' | { readonly code: string };
   readonly file: string;
   /** `psi=` of the kernel's command line. */
   readonly bootOption?: string;
   /** CONFIG_PSI and CONFIG_PSI_DEFAULT_DISABLED of the kernel's configuration. */
   readonly built?: 'no' | 'off-by-default' | 'on';
-  /** The window in seconds of the shortest trigger that could be armed, else the system's code. Absent: not tried. */
+  /** The shortest trigger window that could be armed, else the error code. Absent: not tried. */
   readonly trigger?: { readonly windowSeconds: number } | { readonly code: string };
 }
 
 export interface SystemdFacts {
   readonly driver: {
-    /** The driver that the cgroup tree is laid out by. */
+    /** The driver detected from the layout of the cgroup tree. */
     readonly found?: CgroupDriver;
     /** By KubeletConfiguration, or the kubelet's default. */
     readonly configured: CgroupDriver;
     readonly isStated: boolean;
-    /** The one that is gone by. */
+    /** The driver nodeqos uses. */
     readonly used: CgroupDriver;
   };
   /** Whether systemd answers on the system bus. Absent: not asked. */
   readonly bus?: { readonly version: string } | { readonly lack: string };
 }
 
-/** How the reading of a configuration ended. `message` is a sentence with file and line. */
+/** The result of loading a configuration file. `message` includes file and line. */
 export type ConfigurationFacts =
   | { readonly kind: 'valid'; readonly file: string; readonly warnings: number }
   | { readonly kind: 'absent'; readonly place: string }
@@ -111,7 +111,7 @@ export type ConfigurationFacts =
   | { readonly kind: 'unreadable'; readonly message: string };
 
 export interface KubeletFacts {
-  /** By what a live one was recognised; null: none lives here. */
+  /** How a running kubelet was detected; null: none is running. */
   readonly alive?: string | null;
   readonly configuration: ConfigurationFacts;
   /** status.nodeInfo.kubeletVersion of a Node object, such as v1.36.1. */
@@ -133,15 +133,15 @@ export interface CredentialFacts {
 }
 
 interface RuntimeFacts {
-  /** Absent: not looked, since sockets are of a running machine. */
+  /** Absent: not inspected, since only a live host has sockets. */
   readonly sockets?: readonly SocketFacts[];
 }
 
 export interface SocketFacts {
   readonly path: string;
-  /** Whose socket it is, for people: containerd, CRI-O. */
+  /** The runtime's display name: containerd, CRI-O. */
   readonly runtime: string;
-  /** Who names it: where such runtimes put it, or a configuration. */
+  /** Where the path comes from: the runtime's default, or a configuration file. */
   readonly from: 'usual-place' | 'KubeletConfiguration' | 'nodeqos.yaml';
   readonly state: 'open' | 'denied' | 'missing' | 'no-socket';
 }
@@ -149,13 +149,13 @@ export interface SocketFacts {
 export interface WriterFacts {
   /** Drop-ins of systemd that set memory limits of the pods' units. */
   readonly units?: readonly UnitSetting[];
-  /** Folders of drop-ins that this user may not look into. */
+  /** Drop-in directories this user cannot read. */
   readonly hiddenUnits: readonly string[];
-  /** By what systemd-oomd was recognised; null: it does not run. */
+  /** How systemd-oomd was detected; null: it is not running. */
   readonly oomd?: string | null;
   /** Other agents by the names of their processes or cgroups, sorted. */
   readonly agents?: readonly OtherAgent[];
-  /** PIDs of other nodeqos that run and do not hold the lock, ascending. */
+  /** PIDs of other nodeqos processes that do not hold the lock, ascending. */
   readonly otherNodeqos?: readonly number[];
   readonly values: ForeignValues;
 }
@@ -168,54 +168,54 @@ export interface UnitSetting {
 
 export interface OtherAgent {
   readonly name: string;
-  /** What such an agent does to memory: it ends processes, or writes limits. */
+  /** Whether the agent kills processes or writes memory limits. */
   readonly does: 'kills' | 'limits';
   /** `process 812` or a cgroup. */
   readonly where: string;
 }
 
-/** Values below the pods' cgroup that are not the kernel's defaults and that no journal of nodeqos holds. */
+/** Non-default values below kubepods that are not in nodeqos' journal. */
 export interface ForeignValues {
   /** `cgroup/file`, in tree order. Absent: the tree was not read. */
   readonly found?: readonly string[];
-  /** Values that are the journal's. */
+  /** The number of values recorded in the journal. */
   readonly own: number;
-  /** Why the journal was not read, as a sentence; absent: it was, or there is none. */
+  /** Why the journal could not be read; absent if it was read or does not exist. */
   readonly journalLack?: string;
 }
 
 export interface NodeqosFacts {
   readonly configuration: ConfigurationFacts;
   readonly settings: Pick<NodeQosSettings, 'mode' | 'eviction' | 'memoryQos' | 'listen'>;
-  /** What pods.source names, or what `auto` would take. */
+  /** The value of pods.source, or what `auto` would resolve to. */
   readonly podsSource: string;
   readonly podsLook: SourceFacts;
   readonly statsLook: SourceFacts;
-  /** Why no runtime could be asked on a root that is a folder; absent: that is looked at by its sockets. */
+  /** Why no runtime is usable when the root is a directory; absent: the sockets decide. */
   readonly runtimeLack?: string;
-  /** Why `run` would refuse api.kubeconfig, in its words. */
+  /** The error with which `run` would reject api.kubeconfig. */
   readonly kubeconfigError?: string;
-  /** Whether the policy in force gives any memory.high, and any memory.min or memory.low. */
+  /** Whether the active policy sets any memory.high, and any memory.min or memory.low. */
   readonly policy: { readonly throttles: boolean; readonly protects: boolean };
-  /** Signals with a threshold, and those that could be observed at this look; both sorted. */
+  /** Signals that have a threshold, and signals that could be observed; both sorted. */
   readonly signals: { readonly wanted: readonly Signal[]; readonly observed: readonly Signal[] };
   /** null: there is no hard memory threshold. Absent: the node's memory is not known. */
   readonly memoryRoom?: MemoryHeadroom | null;
-  /** Absent: the state stayed on the node. */
+  /** Absent in a capture, which does not include it. */
   readonly stateFolder?: StateDirectoryFacts;
   readonly lock?:
     | { readonly kind: 'free' | 'unknown' }
     | { readonly kind: 'held'; readonly pid: number; readonly command: string; readonly since: string };
   /** Of the doctor's own process; absent on a node that is not this machine. */
   readonly user?: { readonly uid: number; readonly capabilities: readonly string[] };
-  /** Why there is no native part; absent: there is one. */
+  /** Why the native module is unavailable; absent if it loads. */
   readonly nativeLack?: string;
   readonly node: { readonly version: string; readonly isSupported: boolean };
-  /** Absent: not looked. */
+  /** Absent: not inspected. */
   readonly listen?: ListenFacts;
 }
 
-/** Whether a source of nodeqos.yaml can be had, as far as looking tells; `none`: only --pods helps. */
+/** Whether a source in nodeqos.yaml appears usable, without connecting to it; `none`: only --pods helps. */
 export type SourceFacts =
   | { readonly kind: 'there'; readonly found: string; readonly takes?: string }
   | { readonly kind: 'lacking'; readonly found: string; readonly remedy: string }
@@ -223,15 +223,15 @@ export type SourceFacts =
 
 export interface StateDirectoryFacts {
   readonly path: string;
-  /** `to-be-made`: it is not there, and its nearest folder may be written. */
+  /** `to-be-made`: it does not exist, and its nearest existing ancestor is writable. */
   readonly state: 'writable' | 'to-be-made' | 'no-folder' | { readonly code: string };
   /** How another user could have tampered with it. */
   readonly risk?: 'writable-by-others' | 'foreign-links';
 }
 
 export interface ListenFacts {
-  /** Who is there already, whoever it is. */
+  /** Whether any process is already listening there. */
   readonly isTaken: boolean;
-  /** Whether other machines can ask. */
+  /** Whether it is reachable from other hosts. */
   readonly isOpen: boolean;
 }

@@ -9,17 +9,17 @@ const PAGE_SIZE: Subject = { id: 'page-size', group, title: 'Page size' };
 const SWAP: Subject = { id: 'swap', group, title: 'Swap' };
 const PIDFD: Subject = { id: 'pidfd', group, title: 'pidfd' };
 
-/** memory.high no longer holds a process back for ever (kernel b3ff92916af3; KEP-2570 asks for it). */
+/** From this version memory.high no longer stalls a process indefinitely (kernel b3ff92916af3; required by KEP-2570). */
 export const WITHOUT_LIVELOCK: KernelVersion = [5, 9];
-/** The memory controller of cgroup v2 as nodeqos uses it: memory.events with oom_kill, the freezer (kernel, cgroup-v2). */
+/** The first version with what nodeqos needs of cgroup v2: oom_kill in memory.events, and the freezer. */
 const OLDEST: KernelVersion = [5, 2];
-/** Both are tried with each version of nodeqos (KERNELS.md). */
+/** The kernels every nodeqos version is tested on. */
 const TRIED: readonly KernelVersion[] = [
   [6, 1],
   [6, 12],
 ];
 
-/** What the kernel is and has besides cgroups. */
+/** Checks the kernel's version and its features other than cgroups. */
 export function kernelChecks({ kernel, own, root }: DoctorFacts): readonly DoctorCheck[] {
   return [
     releaseCheck(kernel),
@@ -115,13 +115,13 @@ function pidfdCheck({ pidfd }: KernelFacts, hasNoNative: boolean, isHost: boolea
 /** Major and minor number of a kernel. */
 export type KernelVersion = readonly [major: number, minor: number];
 
-/** The version of a release such as `6.1.0-25-cloud-amd64`; undefined for a text that is none. */
+/** Parses a release such as `6.1.0-25-cloud-amd64`; undefined if it is malformed. */
 export function kernelVersion(release: string | undefined): KernelVersion | undefined {
   const [, major, minor] = /^(\d{1,4})\.(\d{1,4})(?:\D|$)/.exec(release ?? '') ?? [];
   return major === undefined || minor === undefined ? undefined : [Number(major), Number(minor)];
 }
 
-/** Whether a kernel is of a version or newer. */
+/** Whether a kernel has at least the given version. */
 export function isAtLeast([major, minor]: KernelVersion, [wantedMajor, wantedMinor]: KernelVersion): boolean {
   return major > wantedMajor || (major === wantedMajor && minor >= wantedMinor);
 }

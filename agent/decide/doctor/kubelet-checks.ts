@@ -8,7 +8,7 @@ const VERSION: Subject = { id: 'kubelet-version', group, title: 'Kubelet version
 const READ_ONLY_PORT: Subject = { id: 'kubelet-read-only-port', group, title: 'Kubelet read-only port' };
 const ACCESS: Subject = { id: 'kubelet-access', group, title: 'Kubelet credentials' };
 
-/** Whether a kubelet lives here, what it was told, and how it can be asked. */
+/** Checks whether a kubelet is running, its configuration, and access to its API. */
 export function kubeletChecks({ kubelet, root }: DoctorFacts): readonly DoctorCheck[] {
   return [
     aliveCheck(kubelet, root.kind === 'host'),

@@ -10,7 +10,7 @@ const THROTTLING: Feature = { id: 'throttling', title: 'Throttling (memory.high)
 const PROTECTION: Feature = { id: 'protection', title: 'Protection (memory.min, low)' };
 const DRIFT: Feature = { id: 'drift-repair', title: 'Drift repair' };
 
-/** What of Memory QoS will work. `lack`: what the main job lacks, if anything. */
+/** Which Memory QoS features will work. `blocker` is the failed prerequisite, if any. */
 export function memoryQosFeatures(facts: DoctorFacts, lack: string | undefined): readonly DoctorFeature[] {
   const writes = writesWork(facts, lack);
   return [
@@ -48,7 +48,7 @@ function writesWork(facts: DoctorFacts, lack: string | undefined): DoctorFeature
     : writerWork(facts);
 }
 
-/** Through systemd where the cgroups are its units and it answers, else to the files. */
+/** Limits are set through systemd if the cgroups are its units and it responds, else written to cgroupfs. */
 function writerWork({ systemd, cgroup, own, root }: DoctorFacts): DoctorFeature {
   const { writer } = own.settings.memoryQos;
   const { bus } = systemd;

@@ -12,7 +12,7 @@ const NATIVE: Subject = { id: 'native', group, title: 'Native part' };
 const NODE: Subject = { id: 'node-js', group, title: 'Node.js' };
 const LISTEN: Subject = { id: 'listen', group, title: 'Where it answers' };
 
-/** What the agent cannot do without where it is not root: other users' processes and cgroups. */
+/** The capabilities a non-root agent needs for other users' processes and cgroups. */
 const NEEDED = ['CAP_DAC_OVERRIDE', 'CAP_KILL'] as const;
 
 const MODES = {
@@ -20,7 +20,7 @@ const MODES = {
   enforce: 'enforce: nodeqos run writes and evicts',
 } as const;
 
-/** nodeqos itself: its configuration, its state, and who it runs as. */
+/** Checks nodeqos itself: its configuration, state and user. */
 export function nodeqosChecks(facts: DoctorFacts): readonly DoctorCheck[] {
   const { own, root } = facts;
   return [
@@ -91,7 +91,7 @@ function lockCheck({ lock }: NodeqosFacts): DoctorCheck {
   }
 }
 
-/** CAP_SYS_RESOURCE is no need: it makes triggers on pressure twice as fast. */
+/** CAP_SYS_RESOURCE is optional: it only halves the PSI trigger window. */
 function userCheck({ user }: NodeqosFacts): DoctorCheck {
   if (user === undefined) {
     return problem(USER, 'not-known', 'only the node itself tells', {

@@ -9,7 +9,7 @@ const TRIGGER: Subject = { id: 'psi-trigger', group, title: 'Pressure triggers' 
 const ASLEEP =
   'memory that runs out between two looks wakes nobody; they are at least loop.minInterval apart then';
 
-/** What the kernel tells of memory pressure, whether it wakes the agent, and how much room the agent has to act in. */
+/** Checks PSI, PSI triggers, and the headroom between the hard threshold and the OOM killer. */
 export function pressureChecks({ pressure, own, root }: DoctorFacts): readonly DoctorCheck[] {
   return [
     psiCheck(pressure),
@@ -39,7 +39,7 @@ function psiCheck({ memory, file, bootOption, built }: PressureFacts): DoctorChe
   });
 }
 
-/** The file can be there and answer that it is off, or not be there at all; both mean that there is none. */
+/** With PSI disabled, the file is either missing or fails on read. */
 function whyOff(
   memory: Exclude<PressureFacts['memory'], 'read'>,
   bootOption: string | undefined,

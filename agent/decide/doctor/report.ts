@@ -23,7 +23,7 @@ export interface DoctorReport {
   };
 }
 
-/** Checks without which nothing can be planned, written or evicted. */
+/** Prerequisites for planning, writing and evicting. */
 const NEEDED: ReadonlySet<string> = new Set([
   'kernel-release',
   'memory-capacity',
@@ -35,10 +35,10 @@ const NEEDED: ReadonlySet<string> = new Set([
   'pods-source',
 ]);
 
-/** Checks without which Memory QoS works, and evictions do not. */
+/** Prerequisites for evictions only. */
 const NEEDED_TO_EVICT: ReadonlySet<string> = new Set(['stats-source', 'evictor']);
 
-/** All checks, in their fixed order, and what follows from them. */
+/** Runs all checks in a fixed order, and derives which features will work. */
 export function doctorReport(facts: DoctorFacts): DoctorReport {
   const checks = [
     ...kernelChecks(facts),
@@ -65,7 +65,7 @@ export function doctorReport(facts: DoctorFacts): DoctorReport {
   };
 }
 
-/** The first thing that nodeqos cannot do its main job without and that is not there; undefined where it can. */
+/** The first missing prerequisite; undefined if all are met. */
 export function firstBlocker(checks: readonly DoctorCheck[]): DoctorCheck | undefined {
   return missingOf(checks, NEEDED) ?? missingOf(checks, NEEDED_TO_EVICT);
 }

@@ -8,7 +8,7 @@ const ACCESS: Subject = { id: 'runtime-access', group, title: 'Its socket may be
 const NOT_ASKED =
   'pods cannot come from the runtime (pods.source: cri:SOCKET), nor be ended through it (eviction.evictor: cri)';
 
-/** Where the container runtime listens, and whether this user may talk to it. Nobody is talked to. */
+/** Checks where the container runtime listens and whether this user may connect. No request is made. */
 export function runtimeChecks({ runtime }: DoctorFacts): readonly DoctorCheck[] {
   const { sockets } = runtime;
   if (sockets === undefined) {
@@ -21,7 +21,7 @@ export function runtimeChecks({ runtime }: DoctorFacts): readonly DoctorCheck[] 
   return [socketCheck(chosen, sockets), accessCheck(chosen)];
 }
 
-/** The socket that is meant: one that a configuration names, whatever it is, else the first that is there. */
+/** The configured socket, whatever its state, else the first one that exists. */
 export function chosenSocket(sockets: readonly SocketFacts[]): SocketFacts | undefined {
   return (
     sockets.find(({ from }) => from === 'nodeqos.yaml') ??

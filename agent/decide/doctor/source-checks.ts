@@ -11,7 +11,7 @@ const EVICTOR: Subject = { id: 'evictor', group, title: 'Evictor in enforce' };
 const NO_PODS = 'without pods nothing can be planned, written or evicted';
 const NO_USAGE = 'without usage pods cannot be ranked, and none is evicted';
 
-/** Whom pods and usage come from, and who would end pods, as configured. */
+/** Checks the configured pod source, statistics source and evictor. */
 export function sourceChecks(facts: DoctorFacts): readonly DoctorCheck[] {
   return [
     sourceCheck(PODS, facts.own.podsLook, NO_PODS),
@@ -34,7 +34,7 @@ function sourceCheck(subject: Subject, look: SourceFacts, consequence: string): 
   }
 }
 
-/** The evictor of enforce, whatever the mode is now; beside a kubelet that evicts by itself none is needed. */
+/** Checks the evictor that enforce would use, regardless of the current mode. None is needed if the kubelet evicts. */
 function evictorCheck(facts: DoctorFacts): DoctorCheck {
   const { own, kubelet } = facts;
   const { eviction } = own.settings;

@@ -6,7 +6,7 @@ const group = 'systemd' as const;
 const DRIVER: Subject = { id: 'cgroup-driver', group, title: 'Cgroup driver' };
 const BUS: Subject = { id: 'systemd-bus', group, title: 'systemd on its bus' };
 
-/** Who names the cgroups of pods, and whether systemd can be asked to set limits of its units. */
+/** Checks the cgroup driver, and whether systemd is reachable for setting limits on its units. */
 export function systemdChecks(facts: DoctorFacts): readonly DoctorCheck[] {
   return [driverCheck(facts.systemd), busCheck(facts)];
 }

@@ -10,10 +10,10 @@ const AGENTS: Subject = { id: 'other-agents', group, title: 'Other agents' };
 const NODEQOS: Subject = { id: 'other-nodeqos', group, title: 'Another nodeqos' };
 const VALUES: Subject = { id: 'values-of-others', group, title: 'Values of others' };
 
-/** A list of more than this is cut: it is there to be recognised. */
+/** Longer lists are truncated: a few examples are enough. */
 const SHOWN = 3;
 
-/** Who else writes memory limits, or ends processes for want of memory. */
+/** Checks for other programs that write memory limits or kill processes under memory pressure. */
 export function writerChecks(facts: DoctorFacts): readonly DoctorCheck[] {
   const { writers, root } = facts;
   const isHost = root.kind === 'host';
@@ -27,12 +27,12 @@ export function writerChecks(facts: DoctorFacts): readonly DoctorCheck[] {
   ];
 }
 
-/** Whether a kubelet may write the same files: it is alive, or that is not known, and its gate is on, or that is not known. */
+/** Whether a kubelet may write the same files: true unless it is known to be absent or to have its gate off. */
 export function kubeletMayWrite({ kubelet }: Pick<DoctorFacts, 'kubelet'>): boolean {
   return kubelet.alive !== null && kubelet.gate !== false && !isOffByVersion(kubelet);
 }
 
-/** The version from which the gate is on unless it is said to be false (KEP-2570). */
+/** The minor version from which the gate defaults to on (KEP-2570). */
 const ON_FROM_MINOR = 37;
 
 function minorOf(version: string | undefined): number | undefined {
@@ -45,8 +45,8 @@ function isOffByVersion({ gate, version }: KubeletFacts): boolean {
 }
 
 /**
- * Whether a kubelet with the gate on rewrites the sums each minute: from 1.37 on only under TieredReservation. Of unknown
- * version, it can be an older one only where the gate is stated.
+ * Whether a kubelet with the gate on rewrites the sums every minute: from 1.37, only under TieredReservation. A kubelet
+ * of unknown version can be older only if the gate is set explicitly.
  */
 export function kubeletRewrites({ gate, version, reservesMemory }: KubeletFacts): boolean {
   const mayBeOlder = gate === true && (minorOf(version) ?? 0) < ON_FROM_MINOR;

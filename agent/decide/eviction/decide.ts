@@ -10,18 +10,18 @@ import type { EvictionState } from './state/state.ts';
 import { storageOrders, updateStorageHistory } from './storage-orders.ts';
 import { evaluateThresholds, lastSamples } from './thresholds/evaluate.ts';
 
-/** What one look leads to, and what is to be remembered of it. */
+/** One tick's decision, and the state for the next tick. */
 export interface EvictionDecisionResult {
   readonly state: EvictionState;
   readonly decision: EvictionDecision;
-  /** Evictions whose time is over at this look with the pod still listed: they have failed. */
+  /** Evictions that timed out at this tick with the pod still listed. */
   readonly failed: readonly PendingEviction[];
 }
 
 /**
- * Decides on evictions at one look (kubelet eviction: synchronize, less what waits and acts): thresholds and conditions, pods
- * over their local storage limits, and else a pod for the most urgent threshold. What it decides has not begun: the caller
- * says so with `evictionStarted`, or not, as in a dry run.
+ * Decides one tick's evictions (the kubelet's synchronize, without the waiting and acting): evaluates thresholds and
+ * conditions, then picks a pod over its local storage limits, or else one for the most urgent threshold. Nothing is
+ * started here: the caller records that with `evictionStarted`, except in dry-run.
  */
 export function decideEviction(
   state: EvictionState,

@@ -13,7 +13,7 @@ import { starvedResource } from './signals/usage.ts';
 import type { EvictionPolicy } from './state/policy.ts';
 import { type EvictionFailure, type EvictionState, podKey } from './state/state.ts';
 
-/** What the choice of a victim goes by; pending evictions and failures in `state` are those of this tick. */
+/** The inputs for choosing a victim; pending evictions and failures in `state` are current as of this tick. */
 export interface ChoiceContext {
   readonly state: EvictionState;
   readonly observation: Observation;
@@ -23,22 +23,22 @@ export interface ChoiceContext {
 /** A pod that could be evicted, only not at this tick. */
 export interface HeldPod {
   readonly candidate: Candidate;
-  /** `evicted`: it is on its way out, or was evicted a moment ago. */
+  /** `evicted`: it is terminating, or was evicted recently. */
   readonly by: 'evicted' | EvictionFailure['kind'] | LimitReached;
 }
 
-/** The pod to evict, or why none of those that are evictable is taken. */
+/** The pod to evict, or why no evictable pod is chosen. */
 export interface Choice {
   readonly victim: Candidate | undefined;
   readonly held: readonly HeldPod[];
-  /** The first evictable pod must not stand in for this one, or for a pod that the list lacks. */
+  /** The first evictable pod must not be evicted in place of this one, or of a pod missing from the list. */
   readonly blockedBy: HeldPod | 'unlisted' | undefined;
 }
 
 /**
- * Picks the victim from a ranking, keeping the promise of innocence: while a pod that exceeds its request could be evicted, none
- * within its request is, whatever went wrong with the first one. During an outage the pod that was requested keeps its turn.
- * When nobody may stand in for a pod that was refused, it is requested again.
+ * Picks the victim from a ranking under the innocence rule: while a pod that exceeds its request could be evicted, no
+ * pod within its request is, whatever went wrong with the first one. During an outage the requested pod keeps its turn.
+ * A refused eviction is retried when no other pod may take its place.
  */
 export function chooseVictim(
   ranking: readonly Candidate[],
@@ -68,7 +68,7 @@ export function chooseVictim(
   return { victim, held, blockedBy: victim === undefined ? blockedBy : undefined };
 }
 
-/** Pods that are never evicted shield nobody. One that is terminating at nodeqos' own request does, as long as it is there. */
+/** Pods that are never evicted do not shield others. A pod terminating at nodeqos' request does, until it is gone. */
 function couldBeEvicted(candidate: Candidate, rules: RankingRules, state: EvictionState): boolean {
   const key = podKey(candidate.pod);
   const isOurs =
@@ -95,7 +95,7 @@ function heldPod(candidate: Candidate, rules: RankingRules, context: ChoiceConte
 function mayStandIn(next: Candidate, { candidate: ahead, by }: HeldPod): boolean {
   if (by === 'evicted') return !(ahead.exceeds && isWithinRequest(next));
   if (isWithinRequest(next)) return false;
-  // A limit on harm must not turn one eviction into many, and nobody has a request of PIDs: only a worse pod stands in.
+  // A rate limit must not turn one eviction into many, and PIDs have no request: only a worse pod may take its place.
   const needsWorse = typeof by === 'object' || (by === 'refused' && next.request === undefined);
   return !needsWorse || next.over > ahead.over;
 }
@@ -112,7 +112,7 @@ function isDueAgain(
   );
 }
 
-/** Why nobody is evicted, with what would help. */
+/** Why no pod is evicted, with the remedy. */
 export function blockedBecause(blocker: HeldPod | 'unlisted', { failures }: EvictionState): string {
   if (blocker === 'unlisted') {
     return 'pods are running that the list lacks, and the listed ones are within their requests; check pods.source';

@@ -20,8 +20,8 @@ export interface Victim {
 }
 
 /**
- * What the pod's owner is told, in the kubelet's words (eviction: evictionMessage): the resource, the threshold against
- * what was available, and who used more than its request.
+ * The eviction message, worded as by the kubelet (evictionMessage): the resource, the threshold and the available
+ * amount, and the containers that exceeded their requests.
  */
 export function evictionMessage(
   threshold: Threshold,
@@ -43,7 +43,7 @@ export function evictionMessage(
   ].join('');
 }
 
-/** What a signal is short of, by the name that the kubelet's messages and Events have for it. */
+/** The name of a signal's resource in the kubelet's messages and Events. */
 export function resourceName(signal: Signal): string {
   return RESOURCE_NAMES[starvedResource(signal)];
 }
@@ -63,8 +63,8 @@ function printed(amount: bigint, signal: Signal): string {
 }
 
 /**
- * The line of a pod that states a memory request for itself as a whole. The kubelet says "larger" of a pod within its
- * request too. The request is printed as stated, without the overhead that counts in the ranking.
+ * The line for a pod-level memory request. The kubelet says "larger" even for a pod within its request. The request is
+ * printed as specified, without the overhead that counts in the ranking.
  */
 function podConsumption({ pod, usage }: Victim, compat: Compatibility): readonly string[] {
   const used = usage?.memoryWorkingSetBytes;
@@ -94,7 +94,7 @@ function requestOf(container: Container | undefined, resource: string): Quantity
   return container?.requests.get(resource) ?? ZERO;
 }
 
-/** Of local storage only where both parts are known. */
+/** Disk usage is reported only if both rootfs and logs were measured. */
 function containerUsage(
   usage: PodUsage | undefined,
   resource: StarvedResource,

@@ -1,28 +1,28 @@
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
 import type { AgentMode } from '../../model/agent-event.ts';
 
-/** Whether evictions are real, and why not. */
+/** Whether evictions are enforced, and if not, why. */
 export interface EvictionMode {
   readonly evictions: 'on' | 'dry' | 'off';
   /** Absent when they are on. */
   readonly because?: string;
-  /** Set where the configuration asks for what must not be: `run` does not start with it (status 78). */
+  /** Set if the configuration is unsafe: `run` refuses to start (status 78). */
   readonly refusal?: string;
 }
 
-/** What decides on it. */
+/** The inputs of `evictionMode`. */
 export interface EvictionModeInputs {
   readonly eviction: NodeQosSettings['eviction'];
   readonly mode: AgentMode;
-  /** By what a live kubelet was recognised, as a sentence; undefined where there is none. */
+  /** How a running kubelet was detected; undefined if there is none. */
   readonly kubelet: string | undefined;
   readonly evictor: ChosenEvictor;
 }
 
 /**
- * How evictions stand, beside a live kubelet and alone. Two agents on the same thresholds take two victims, and a kubelet
- * starts again what was killed behind its back; so beside one, evictions are real only where the operator said so, gave
- * thresholds of nodeqos' own, and has an evictor that the kubelet is told by.
+ * Decides whether evictions are enforced. Two agents on the same thresholds evict two pods, and a kubelet restarts what
+ * is killed behind its back. So alongside a kubelet, evictions require an explicit opt-in, separate thresholds, and an
+ * evictor whose evictions the kubelet learns of.
  */
 export function evictionMode({ eviction, mode, kubelet, evictor }: EvictionModeInputs): EvictionMode {
   if (!eviction.enabled) {
@@ -63,23 +63,23 @@ function whyDry({ eviction, mode, kubelet, evictor }: EvictionModeInputs): strin
   return evictor.lack ?? (evictor.name === 'dry' ? 'eviction.evictor is dry' : undefined);
 }
 
-/** The evictor that a configuration comes to. */
+/** The evictor that a configuration resolves to. */
 export interface ChosenEvictor {
   readonly name: 'dry' | 'cgroup' | 'cri' | 'api';
-  /** Set where there is nobody whom it could ask: evictions stay dry. */
+  /** Why it cannot be used; evictions are then dry-run only. */
   readonly lack?: string;
 }
 
-/** Why an evictor that asks somebody has nobody to ask; absent where it has. */
+/** Why each remote evictor is unavailable; absent if it is available. */
 export interface UnavailableEvictors {
   readonly api?: string;
   readonly cri?: string;
 }
 
 /**
- * The evictor for a setting and a source of pods such as `file:PATH` or `auto`. `auto` is the one who can keep a pod from
- * coming back: the API for pods that it owns, the runtime for its own; pods from files have nobody but their cgroups. A source
- * that is undefined is not known yet.
+ * Resolves the evictor setting for a pod source such as `file:PATH`; an undefined source is not known yet. `auto` picks
+ * the evictor that can keep the pod from restarting: the API or the runtime for the pods they own, and cgroups for pods
+ * from files.
  */
 export function chooseEvictor(
   setting: NodeQosSettings['eviction']['evictor'],
@@ -100,8 +100,8 @@ export function chooseEvictor(
 }
 
 /**
- * Who may stand in for an evictor whose peer is unreachable, in order. None for one that the operator named, and not cgroups
- * beside a live kubelet, which restarts what is killed behind its back.
+ * The fallbacks for an evictor whose peer is unreachable, in order. An explicitly configured evictor has none, and
+ * cgroup is ruled out alongside a kubelet, which restarts what is killed behind its back.
  */
 export function fallbackEvictors(
   setting: NodeQosSettings['eviction']['evictor'],

@@ -7,13 +7,12 @@ import { evaluateThresholds } from './thresholds/evaluate.ts';
 import { isMet } from './thresholds/thresholds.ts';
 import { coveredBy } from './withheld.ts';
 
-/** Whether an eviction is still right. */
+/** Whether a decided eviction is still warranted. */
 export type RecheckResult = { readonly stands: true } | { readonly stands: false; readonly why: string };
 
 /**
- * Whether the pods' statistics matter at this look, at which nothing is decided yet: a threshold is past its grace, an
- * eviction is pending, or a pod has a local storage limit and there are statistics to hold it against. Reading them costs, so
- * a look at which all is well does without.
+ * Whether this tick's decision needs pod statistics: a threshold is past its grace period, an eviction is pending, or a
+ * pod has a measurable local storage limit. They are expensive to read, so a quiet tick skips them.
  */
 export function needsUsage(
   state: EvictionState,
@@ -29,9 +28,9 @@ export function needsUsage(
 }
 
 /**
- * Judges an eviction by numbers that were read after it was decided, right before it is done. It stands as long as the
- * threshold is met without what is pending; one that was served for its minimum reclaim, as long as that is missing. Numbers
- * that cannot be read again let nobody go. Local storage limits are not read again.
+ * Rechecks an eviction against fresh readings right before it starts. It holds if the threshold is still met after
+ * counting pending evictions or, if it was for minimum reclaim, while that is still outstanding. An unreadable signal
+ * cancels it. Local storage limits are not rechecked.
  */
 export function recheckEviction(
   { cause }: PressureOrder,
@@ -54,7 +53,7 @@ export function recheckEviction(
     : { stands: true };
 }
 
-/** The readings without those whose sample is older than `maxAgeMs`: an old number is none. Without a time it is new. */
+/** Drops readings older than `maxAgeMs`. A reading without a timestamp counts as fresh. */
 export function freshReadings(readings: Readings, nowMs: number, maxAgeMs: number): Readings {
   const isOld = (atMs: number | undefined): boolean => atMs !== undefined && nowMs - atMs > maxAgeMs;
   if (![...readings.values()].some(({ atMs }) => isOld(atMs))) return readings;

@@ -25,10 +25,10 @@ import {
   UNCHANGED_SAMPLE,
 } from './withheld.ts';
 
-/** How many of a ranking a record of an eviction shows. */
+/** How many ranked pods an eviction record lists. */
 const SHOWN_CANDIDATES = 10;
 
-/** Who is evicted at this tick, and why others are not. */
+/** This tick's evictions, and the reasons for those withheld. */
 export interface Served {
   readonly evictions: readonly PressureOrder[];
   readonly withheld: readonly Withheld[];

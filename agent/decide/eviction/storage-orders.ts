@@ -17,7 +17,7 @@ import {
   storageBreach,
 } from './storage.ts';
 
-/** What one look knows of local storage limits. */
+/** Refreshes the cached local storage limits for this tick. */
 export function updateStorageHistory(history: StorageHistory, { pods, usage }: Observation): StorageHistory {
   const limited = history.listed === pods ? history.limited : limitedPods(pods);
   const isMeasured =
@@ -26,8 +26,8 @@ export function updateStorageHistory(history: StorageHistory, { pods, usage }: O
 }
 
 /**
- * The pods that go for exceeding their own limits, which needs no threshold: by namespace, name and UID. The
- * kubelet takes them in the order of its list.
+ * Evictions of pods that exceed their own limits, independent of thresholds. Sorted by namespace, name and UID; the
+ * kubelet uses list order.
  */
 export function storageOrders(
   limited: readonly LimitedPod[],

@@ -13,7 +13,7 @@ import type { FilesystemLayout } from '../../model/node.ts';
 import type { ContainerStorage, Pod, PodUsage } from '../../model/pod.ts';
 import { aggregateResource, type Compatibility } from '../pods/resources.ts';
 
-/** A limit, as stated and as the most bytes that keep it. */
+/** A limit as specified, and the largest byte count within it. */
 interface Limit {
   readonly stated: Quantity;
   readonly mostBytes: bigint;
@@ -23,7 +23,7 @@ interface NamedLimit extends Limit {
   readonly name: string;
 }
 
-/** A pod with the local storage limits that it can exceed; worked out once, since it is asked at every look. */
+/** A pod with its local storage limits, precomputed because they are checked every tick. */
 export interface LimitedPod {
   readonly pod: Pod;
   readonly emptyDirs: readonly NamedLimit[];
@@ -31,7 +31,7 @@ export interface LimitedPod {
   readonly containers: readonly NamedLimit[];
 }
 
-/** A limit that is exceeded, and the sentence that says so. */
+/** An exceeded limit, with the kubelet's message for it. */
 export interface StorageBreach {
   readonly limit: StorageLimit;
   readonly message: string;
@@ -67,7 +67,7 @@ export function storageBreach(
   );
 }
 
-/** Whether statistics hold anything that a local storage limit could be held against. */
+/** Whether the statistics include any local storage usage. */
 export function hasStorageStats(usage: PodUsage): boolean {
   return (
     totalBytes(usage, 'nodeqos') !== undefined ||
@@ -85,8 +85,8 @@ function emptyDirLimits({ volumes }: Pod): readonly NamedLimit[] {
 }
 
 /**
- * What the containers' limits come to by the formula of pods, with the overhead where that is above 0. A container without
- * limit adds 0, so that one with a limit bounds the whole pod.
+ * The aggregate of the containers' limits, plus overhead if it is above 0. A container without a limit adds 0, so a
+ * single limit bounds the whole pod.
  */
 function totalLimit(pod: Pod): Limit | undefined {
   const counted = pod.containers.filter(({ type }) => type !== 'ephemeral');
@@ -95,7 +95,7 @@ function totalLimit(pod: Pod): Limit | undefined {
   return limitOf(isPositive(sum) ? addQuantities(sum, pod.overhead.get(STORAGE) ?? ZERO) : sum);
 }
 
-/** Of regular containers only: sidecars and init containers are not looked at. */
+/** Regular containers only: sidecars and init containers are ignored. */
 function containerLimits({ containers }: Pod): readonly NamedLimit[] {
   return containers.flatMap(({ type, name, limits }) => {
     const limit = limits.get(STORAGE) ?? ZERO;
@@ -132,7 +132,7 @@ function totalBreach(
       };
 }
 
-/** The kubelet knows the total only; its parts, where they are all that is known, come to no more than that. */
+/** The kubelet uses only the total. Without one, the sum of the known parts is a safe lower bound. */
 function totalBytes(usage: PodUsage, compat: Compatibility): bigint | undefined {
   if (usage.ephemeralStorageBytes !== undefined || compat === 'kubelet') return usage.ephemeralStorageBytes;
   const known = [usage.rootfsBytes, usage.logsBytes, usage.localVolumesBytes].filter(

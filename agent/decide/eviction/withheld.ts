@@ -5,15 +5,13 @@ import { isCritical } from '../pods/pod.ts';
 import type { Candidate, RankingRules } from './ranking/candidate.ts';
 import { criticalGroup, exclusionOf } from './ranking/eligibility.ts';
 
-/** The same sample has led to what it leads to. */
+/** This sample has already been acted on. */
 export const UNCHANGED_SAMPLE = 'the sample has not changed since the last look';
 
-/** Nobody can be ranked before the first statistics. */
+/** Pods cannot be ranked before the first statistics arrive. */
 export const NO_STATISTICS = 'there are no statistics of the pods yet';
 
-/**
- * The pods may be others by now. None of the sentences changes from look to look without a cause, so that each is told once.
- */
+/** The pod list is stale. Like all reasons here, the text is stable from tick to tick, so that it is logged once. */
 export function outdatedList(
   maxPodListAgeMs: number,
   { podsAgeMs, podsError }: Pick<Observation, 'podsAgeMs' | 'podsError'>,
@@ -25,7 +23,7 @@ export function outdatedList(
   return podsError === undefined ? what : `${what}: ${podsError}`;
 }
 
-/** Enough is on its way. */
+/** The pending evictions will free enough. */
 export function coveredBy(pending: readonly PendingEviction[]): string {
   const names = pending.map(({ namespace, name }) => `${namespace}/${name}`).join(', ');
   const how = pending.every(({ goneAtMs }) => goneAtMs !== undefined)
@@ -34,7 +32,7 @@ export function coveredBy(pending: readonly PendingEviction[]): string {
   return `${names}: ${how}, and what comes back is enough`;
 }
 
-/** Everybody on the node is passed over; how many for which reason. */
+/** Every pod is excluded: counts them by reason. */
 export function exclusionSummary(
   candidates: readonly Candidate[],
   rules: RankingRules,
@@ -54,7 +52,7 @@ export function exclusionSummary(
   return `no pod may be evicted (${kinds.join(', ')})`;
 }
 
-/** One sentence a signal, that of the threshold that comes first, and one for each pod that a limit holds back. */
+/** Keeps the first reason for each signal, plus one for each pod that a limit holds back. */
 export function oncePerSignal(reasons: readonly Withheld[]): readonly Withheld[] {
   return reasons.filter(
     (one, index) =>

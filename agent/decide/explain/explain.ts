@@ -8,23 +8,23 @@ import type { ContainerEntry, PodEntry } from '../pods/pod-entry.ts';
 import { taintSentences } from '../taints/taint-report.ts';
 import type { PodTaintEntry } from '../taints/tolerations.ts';
 
-/** An entry of the plan with the protection that its cgroup really has; absent where the tree was not read. */
+/** A plan entry with its cgroup's effective protection, if the tree was read. */
 export interface ExplainedCgroup extends PlanEntry {
   readonly effective?: { readonly min: bigint; readonly low: bigint };
 }
 
-/** All that is known of one pod; PodExplanation without its envelope. */
+/** Everything known about one pod; PodExplanation without its envelope. */
 export interface PodFacts {
   readonly pod: PodEntry;
   readonly cgroups: readonly ExplainedCgroup[];
   readonly rankings: Readonly<Partial<Record<Signal, RankedPod>>>;
   /** null: no node is known. */
   readonly taints: PodTaintEntry | null;
-  /** At a graceful shutdown of the node; absent where the kubelet's configuration states none by priority. */
+  /** For a graceful node shutdown; absent unless the kubelet configures it by priority. */
   readonly shutdownGraceSeconds?: number;
 }
 
-/** The plan's entries of a pod, each with what its cgroup is really protected from in reclaim of the whole node. */
+/** A pod's plan entries, each with its effective protection against node-wide reclaim. */
 export function cgroupsOfPod(
   pod: Pick<Pod, 'namespace' | 'name'> & { readonly uid?: string },
   entries: readonly PlanEntry[],
@@ -42,7 +42,7 @@ export function cgroupsOfPod(
     });
 }
 
-/** What is known of a pod in sentences, for somebody who has to act on them. */
+/** Explains a pod to an operator, sentence by sentence. */
 export function explanationSentences(facts: PodFacts): readonly string[] {
   return [
     classSentence(facts.pod),
@@ -100,7 +100,7 @@ function actionText(entry: ExplainedCgroup): string {
   }
 }
 
-/** A limit file's content with its size for a person: 993210368 (947.2Mi), 0, max. */
+/** A limit file's content with a readable size: 993210368 (947.2Mi), 0, max. */
 function limitText(text: string): string {
   return /^[0-9]{4,}$/.test(text) ? `${text} (${humanBytes(BigInt(text))})` : text;
 }
@@ -116,13 +116,13 @@ function protectionSentences(facts: PodFacts): readonly string[] {
   return [...seen.values()];
 }
 
-/** What memory.min keeps is kept in any case, so memory.low says more only where it is higher. */
+/** memory.min is unconditional, so memory.low is mentioned only if it is higher. */
 function keptText({ min, low }: { readonly min: bigint; readonly low: bigint }): string {
   if (low > min) return `${humanBytes(low)} while others can give, and ${humanBytes(min)} in any case`;
   return min === 0n ? 'nothing for certain' : `${humanBytes(min)} in any case`;
 }
 
-/** Signals under which the pod stands equally share a sentence. */
+/** Signals with the same rank and reason share a sentence. */
 function rankingSentences(rankings: PodFacts['rankings']): readonly string[] {
   const signals = new Map<string, string[]>();
   for (const [signal, entry] of Object.entries(rankings)) {

@@ -1,16 +1,16 @@
 import type { CgroupDriver } from '../../../config/kubelet/settings.ts';
 
-/** Who is there that could write a limit besides nodeqos. */
+/** What else on the node could be writing limits. */
 export interface OtherWriters {
-  /** A kubelet is alive and has not been told to leave Memory QoS alone. */
+  /** A kubelet is running and its Memory QoS is not disabled. */
   readonly kubeletWrites: boolean;
   readonly driver: CgroupDriver;
 }
 
 /**
- * Who most likely changes a value of a cgroup again and again, in words: a kubelet with Memory QoS writes the same files;
- * under the systemd driver a unit's files are set again by `daemon-reload` and `set-property`; else it is the runtime, which
- * writes what it has of a container on every update of it, or another agent.
+ * Names the likely cause of repeated drift. A kubelet with Memory QoS writes the same files. Under the systemd driver,
+ * `daemon-reload` and `set-property` reset a unit's files. Otherwise it is another agent, or the runtime, which
+ * rewrites a container's limits on every update.
  */
 export function likelyWriter(cgroup: string, { kubeletWrites, driver }: OtherWriters): string {
   if (kubeletWrites) return 'the kubelet (its MemoryQoS gate is not false)';

@@ -28,8 +28,8 @@ export interface PlanInputs {
   readonly layout: CgroupLayout;
   /** Undefined: offline. */
   readonly snapshot: CgroupSnapshot | undefined;
-  /** Pods run on the node that `pods` lacks: the plan then lowers no protection. */
+  /** `pods` is missing some running pods, so the plan lowers no protection. */
   readonly isListIncomplete?: boolean;
-  /** What reading the inputs had to say; it goes first among the plan's warnings. */
+  /** Warnings from loading the inputs; the plan lists them first. */
   readonly warnings: readonly Warning[];
 }

@@ -7,7 +7,7 @@ import type { PlanInputs } from './plan-inputs.ts';
 
 const FIRST_SAFE_KERNEL = { major: 5, minor: 9 } as const;
 
-/** What a person should know about a plan as a whole, in a fixed order. */
+/** Warnings about the plan as a whole, in a fixed order. */
 export function planWarnings(
   inputs: PlanInputs,
   effective: readonly EffectiveProtection[] | undefined,
@@ -22,7 +22,7 @@ export function planWarnings(
   ];
 }
 
-/** Before 5.9 a process above memory.high could be throttled for ever (kernel b3ff92916af3). */
+/** Before 5.9 a process above memory.high could be throttled forever (kernel b3ff92916af3). */
 function kernelWarning(release: string | undefined): readonly Warning[] {
   const [, major, minor] = /^([0-9]+)\.([0-9]+)/.exec(release ?? '') ?? [];
   if (release === undefined || major === undefined || minor === undefined) {
@@ -65,9 +65,8 @@ function treeWarnings({ snapshot, layout, machine }: PlanInputs): readonly Warni
 }
 
 /**
- * Pods that run here and are not in the list: their requests are missing in the sums of tiers and root, so that a list of
- * another node, or an empty one, would take protection away from what runs. undefined: every pod is listed, as far as the
- * tree was looked at.
+ * Warns of running pods missing from the list. The tier and root sums omit their requests, so an empty list or another
+ * node's would remove their protection. Undefined if every pod in the snapshot is listed.
  */
 export function unlistedPods({
   pods,
@@ -75,7 +74,7 @@ export function unlistedPods({
   layout,
 }: Pick<PlanInputs, 'pods' | 'snapshot' | 'layout'>): Warning | undefined {
   const listed = new Set(pods.map(({ cgroupUid }) => cgroupUid));
-  // A child of kubepods is a pod or a tier of pods; below pods nothing is looked at.
+  // A child of kubepods is a pod or a QoS tier; deeper cgroups are ignored.
   const children = snapshot?.kubepods?.children ?? [];
   const podsAndTiers = children.flatMap((child) => [child, ...child.children]);
   const strangers = podsAndTiers.filter(({ cgroup }) => {
@@ -111,17 +110,17 @@ function leakWarning(
   return [{ code: 'protection-leak', message, cgroup: layout.kubepods, pod: null }];
 }
 
-/** What the agent does about pods that run here and are not in the list. */
+/** How the agent handles an incomplete pod list. */
 export interface UnlistedSums {
-  /** The sentence for a person; undefined where every pod is listed. */
+  /** The message to report; undefined if every pod is listed. */
   readonly unlisted: string | undefined;
   /** Places, by `targetKey`, that are not lowered meanwhile. */
   readonly notLowered?: ReadonlySet<string>;
 }
 
 /**
- * While pods run that are not in the list, sums over pods lack their requests, and lowering one would take away what protects
- * them. Without reservations no value is a sum, and what was reserved before goes.
+ * With an incomplete pod list the sums omit some requests, and lowering one would remove those pods' protection.
+ * Without reservations no value is a sum, and earlier reservations are cleared.
  */
 export function unlistedSums(
   unlisted: string | undefined,

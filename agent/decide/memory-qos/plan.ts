@@ -19,7 +19,7 @@ import type { PlanInputs, PlannedMachine } from './plan-inputs.ts';
 import { planWarnings } from './plan-warnings.ts';
 import { qosPods } from './qos-pods.ts';
 
-/** What the plan was made for; what is not known is absent. */
+/** The node the plan was computed for; unknown fields are absent. */
 interface PlannedNode {
   readonly memoryCapacityBytes?: bigint;
   readonly memoryAllocatableBytes?: bigint;
@@ -38,7 +38,7 @@ export interface MemoryQosPlan extends Plan {
   readonly policy: Pick<MemoryQosPolicy, 'memoryThrottlingFactor' | 'memoryReservationPolicy' | 'protection'>;
 }
 
-/** The whole plan from its inputs: same inputs, same plan, in whatever order the pods come. */
+/** Computes the plan. Deterministic, and independent of the order of the pods. */
 export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
   const { machine, policy, snapshot } = inputs;
   const node = plannedNode(inputs);
@@ -79,7 +79,7 @@ function heldWarnings(count: number): readonly Warning[] {
   return count === 0 ? [] : [warning('protection-not-lowered', message)];
 }
 
-/** Every value that is wanted, and what could not be told of the pods; the part of a plan that needs no look at limits. */
+/** The desired values and per-pod warnings: the part of a plan that needs no comparison with current limits. */
 export function desiredValues(inputs: PlanInputs): {
   readonly desired: readonly DesiredValue[];
   readonly warnings: readonly Warning[];
@@ -128,7 +128,7 @@ function plannedNode(inputs: PlanInputs): PlannedNode {
   };
 }
 
-/** The Node's own statement where there is one. */
+/** Prefers the value in the Node's status. */
 function statusAllocatable(inputs: PlanInputs, capacity: bigint | undefined): bigint | undefined {
   const { nodeObject, machine, kubelet, thresholds } = inputs;
   if (nodeObject?.memoryAllocatableBytes !== undefined) {

@@ -14,7 +14,7 @@ import {
   podMemoryRequestBytes,
 } from '../pods/resources.ts';
 
-/** Pods as Memory QoS sees them, and what could not be told of them. */
+/** Pods as Memory QoS needs them, with warnings for what could not be resolved. */
 export interface QosPods {
   /** By namespace, name and UID, whatever the order of the input. */
   readonly pods: readonly QosPod[];
@@ -22,9 +22,9 @@ export interface QosPods {
 }
 
 /**
- * Gives each pod its class in force, its effective memory and its cgroups. Ordinary init containers count until their
- * status says that they have ended; ephemeral ones never do. A container's cgroup is known by the ID in its status; where
- * a runtime has two ways of naming it, the tree decides, and offline it stays unknown.
+ * Resolves each pod's QoS class, effective memory and cgroups. Init containers count until their status says
+ * terminated; ephemeral ones never do. A container's cgroup is derived from the ID in its status; if the runtime has
+ * two naming schemes the tree decides, and offline it stays unknown.
  */
 export function qosPods(
   pods: readonly Pod[],
@@ -119,7 +119,7 @@ function containerCgroup(pod: Pod, container: Container, cgroup: string, place: 
   return candidates.find((candidate) => place.snapshot?.byCgroup.has(candidate)) ?? null;
 }
 
-/** Containers that the status gives no ID: nothing tells which cgroup is theirs. */
+/** Warns of containers with no ID in the status, whose cgroups cannot be identified. */
 function withoutId(pod: Pod, containers: readonly Container[]): readonly Warning[] {
   const names = containers.filter(({ containerId }) => containerId === undefined).map(({ name }) => name);
   if (names.length === 0) {
@@ -136,7 +136,7 @@ interface Located {
   readonly planned: readonly QosContainer[];
 }
 
-/** Cgroups that should be there and are not: the pod's own, else each container's. */
+/** Warns of missing cgroups: the pod's own, else each container's. */
 function notFound(located: Located, snapshot: CgroupSnapshot): readonly Warning[] {
   const { pod, cgroup, planned } = located;
   if (cgroup === null) {
@@ -162,7 +162,7 @@ function isGone(cgroup: string, snapshot: CgroupSnapshot): boolean {
   return reading === undefined || reading.missing.length > 0;
 }
 
-/** The API refuses negative amounts; one that came past it must not take protection from others. */
+/** The API rejects negative amounts; one that bypassed it must not reduce other pods' protection. */
 function notNegative(bytes: bigint): bigint {
   return bytes < 0n ? 0n : bytes;
 }

@@ -1,33 +1,33 @@
 import type { Pod } from '../../model/pod.ts';
 
-/** What may say the name that a node has in its cluster. */
+/** The sources of a node's name. */
 export interface NodeNaming {
-  /** What a person or a Node object says. */
+  /** Given explicitly or by a Node object. */
   readonly named: string | undefined;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** As the kernel has it (uname -n). */
+  /** uname -n. */
   readonly hostname: string;
 }
 
 /**
- * The name of this node in its cluster: what was said, else NODE_NAME, which a DaemonSet sets from the field spec.nodeName of
- * its pod, else the name of the host as the kubelet takes it: without blanks around it, in small letters.
+ * This node's name in its cluster: the explicit one, else NODE_NAME (which a DaemonSet sets from spec.nodeName), else
+ * the hostname, trimmed and lowercased as by the kubelet.
  */
 export function nodeNameOf({ named, env, hostname }: NodeNaming): string {
   const said = [named, env['NODE_NAME']].find((name) => name !== undefined && name.trim() !== '');
   return said?.trim() ?? hostname.trim().toLowerCase();
 }
 
-/** What is known of whose statistics should be read. */
+/** Identifies the node whose statistics are expected. */
 export interface ExpectedNode {
   readonly pods: readonly Pod[];
-  /** The name of the node where somebody said it. */
+  /** The node's name, if given explicitly. */
   readonly nodeName: string | undefined;
 }
 
 /**
- * The sentence for statistics of another node than this one, whose name is the one that was said, else the only one that the
- * pods name. undefined where they are of this node, or where one of the names is not known.
+ * The error for statistics from another node. This node's name is the explicit one, else the only one the pods name.
+ * Undefined if the names match or either is unknown.
  */
 export function foreignStatistics(
   ofNode: string | undefined,

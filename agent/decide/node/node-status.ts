@@ -20,40 +20,40 @@ export interface SignalEntry {
   readonly source: string;
 }
 
-/** One threshold at this look. */
+/** The current state of one threshold. */
 export interface ThresholdEntry {
   readonly signal: Signal;
   readonly type: 'hard' | 'soft';
   readonly value: Amount;
   readonly met: boolean;
-  /** null: not met. Absent while it is met and nobody who watches has told since when. */
+  /** null: not met. Absent: met, but no running agent has reported since when. */
   readonly metSinceMs?: number | null;
-  /** Met, and waiting for the end of its grace. */
+  /** Met, but still in its grace period. */
   readonly inGrace: boolean;
 }
 
-/** NodeStatus without its envelope, in the field order of the contract. */
+/** NodeStatus without its envelope, in output order. */
 export interface NodeStatus {
   readonly signals: readonly SignalEntry[];
   readonly thresholds: readonly ThresholdEntry[];
   readonly conditions: readonly NodeCondition[];
   readonly taints: readonly Taint[];
-  /** null: the kernel has none. Absent: not looked. */
+  /** null: the kernel has no PSI. Absent: not read. */
   readonly psi?: Pressure | null;
   readonly memAvailableBytes?: bigint;
   /** null: none runs here. Absent: not known. */
   readonly agent?: AgentView | null;
 }
 
-/** What was seen of a node besides the signals. */
+/** Memory indicators other than the eviction signals. */
 export interface NodeMemoryPressure {
   readonly psi?: Pressure | null;
   readonly memAvailableBytes?: bigint;
 }
 
 /**
- * What one look says of a node: signals by name, thresholds as the configuration sorts them, the conditions of those that are
- * met (soft ones at once, as in the kubelet), and the taints that the control plane puts on for them.
+ * A node's status from a single sample: signals by name, thresholds in configuration order, the conditions of those met
+ * (soft ones immediately, as in the kubelet), and the taints the control plane adds for them.
  */
 export function nodeStatus(
   readings: Readings,
@@ -82,8 +82,8 @@ function thresholdEntry(threshold: Threshold, readings: Readings): ThresholdEntr
 }
 
 /**
- * A status with what the running agent remembers: conditions as it holds them, with their transition period, and since when
- * thresholds have been met. A threshold that only one of the two sees met is left as this look has it.
+ * Adds the running agent's state: its conditions, which include the transition period, and since when thresholds have
+ * been met. Where agent and sample disagree on a threshold, the sample wins.
  */
 export function withAgentState(status: NodeStatus, memory: ReportedAgentState): NodeStatus {
   return {
@@ -111,10 +111,7 @@ function isSameValue(value: Amount, other: ReportedThreshold['value']): boolean 
     : 'percentage' in other && value.percentage === other.percentage;
 }
 
-/**
- * The conditions that met thresholds stand for, each once, sorted. A soft threshold counts at once, before its grace is
- * over (kubelet eviction manager).
- */
+/** The distinct conditions of met thresholds, sorted. As in the kubelet, a soft threshold counts during its grace period. */
 export function conditionsOf(met: readonly Threshold[]): readonly NodeCondition[] {
   return [...new Set(met.map((threshold) => conditionOf(threshold.signal)))].toSorted();
 }

@@ -6,14 +6,14 @@ import { qosClassInForce } from '../pods/qos-class.ts';
 
 /** A rise of `oom_kill` in a cgroup that none of its children accounts for. */
 export interface OomCount extends Pick<OomKill, 'cgroup' | 'processes'> {
-  /** Paths of the cgroups that exist beside the way from kubepods to it, and directly below it. */
+  /** Existing cgroups: its children, and the siblings along the path from kubepods. */
   readonly existing: ReadonlySet<string>;
 }
 
 /**
- * Whose processes the kernel killed. A runtime removes the cgroup of a killed container within milliseconds, and the count
- * survives only in the cgroups above; then the victim is named if it is the only one whose cgroup is missing. `pods` holds the
- * list of the tick before, in which the victim still ran, and then the present one.
+ * Attributes an OOM kill to a pod and container. A runtime removes a killed container's cgroup within milliseconds, and
+ * the count survives only in its ancestors; the victim is then named if it alone has no cgroup. `pods` is the previous
+ * tick's list, in which the victim still ran, followed by the current one.
  */
 export function oomVictim(count: OomCount, pods: readonly Pod[], layout: CgroupLayout): OomKill {
   const { cgroup, processes, existing } = count;

@@ -88,7 +88,7 @@ function podLevelWithStatus({
   };
 }
 
-/** The resources with other amounts of the resizable ones; undefined removes one. */
+/** Replaces the amounts of the resizable resources; undefined removes one. */
 function resized(resources: Resources, amountOf: (name: string) => Quantity | undefined): Resources {
   const result = new Map(resources);
   for (const name of RESIZABLE) {

@@ -16,8 +16,8 @@ import { HIGHEST_USER_PRIORITY } from './priority-class.ts';
 import type { Compatibility } from './resources.ts';
 
 /**
- * A group with the priority that it has. One without a number has been through no admission, whatever its UID says: admission
- * always leaves one. Where the global default makes it, and where it is more than the API takes for a group, that is said.
+ * Resolves a group's priority. Admission always sets one, so a group without it is treated as new even if it has a UID.
+ * Warns if the global default applies, or if the priority exceeds the API's maximum for groups.
  */
 export function resolvedGroup<T extends AnyGroup>(group: T, classes: readonly PriorityClass[]): Resolved<T> {
   const called = `${group.kind} ${podName(group)}`;
@@ -55,7 +55,7 @@ export interface GroupRules {
   readonly compat: Compatibility;
 }
 
-/** The pod with what its groups make of it, as far as they are known; a pod in none of them is the same object. */
+/** Attaches the pod's group priority. Returns the same object if it is in no known group. */
 export function withGroupPriority(pod: Pod, tree: GroupTree): Pod {
   const groups = tree.groupsOf(pod);
   const own = groups[0];
@@ -66,7 +66,7 @@ export function withGroupPriority(pod: Pod, tree: GroupTree): Pod {
   return { ...pod, group: broken === undefined ? standing : { ...standing, broken } };
 }
 
-/** The pod's place among groups, where that counts. */
+/** The pod's group, if groups count under these rules. */
 export function effectiveGroup(
   { group }: Pick<Pod, 'group'>,
   { groups, compat }: GroupRules,
@@ -74,12 +74,12 @@ export function effectiveGroup(
   return groups === 'count' && compat === 'nodeqos' ? group : undefined;
 }
 
-/** The priority that a ranking goes by. */
+/** The priority used for ranking. */
 export function rankingPriority(pod: Pod, rules: GroupRules): number {
   return effectiveGroup(pod, rules)?.priority ?? priorityOf(pod);
 }
 
-/** What a person should know of the groups of pods, where groups count. */
+/** Warnings about the pods' groups, if groups count. */
 export function podGroupWarnings(pods: readonly Pod[], rules: GroupRules): readonly Warning[] {
   if (rules.groups === 'ignore' || rules.compat === 'kubelet') return [];
   return [...missingGroups(pods), ...brokenGroups(pods)];
@@ -102,7 +102,7 @@ function brokenGroups(pods: readonly Pod[]): readonly Warning[] {
   );
 }
 
-/** A group with where the walk up from it ends. */
+/** A group and its topmost reachable ancestor. */
 export interface GroupAncestry {
   readonly name: string;
   readonly root: string;
@@ -110,7 +110,7 @@ export interface GroupAncestry {
   readonly broken: BrokenHierarchy | undefined;
 }
 
-/** One warning for each group above which no root is found, each once and by name: which priority counts instead. */
+/** One warning per group without a valid root, sorted by name, stating which priority applies instead. */
 export function brokenHierarchyWarnings(groups: readonly GroupAncestry[]): readonly Warning[] {
   const broken = new Map(groups.filter((one) => one.broken !== undefined).map((one) => [one.name, one]));
   return [...broken.values()]
@@ -125,7 +125,7 @@ export function brokenHierarchyWarnings(groups: readonly GroupAncestry[]): reado
     });
 }
 
-/** The first names of some, each once and in order. */
+/** Deduplicates, sorts and truncates names for a message. */
 export function sortedNameList(names: readonly string[]): string {
   return truncatedList([...new Set(names)].toSorted());
 }

@@ -5,16 +5,16 @@ import { priorityOf } from './priority.ts';
 /** A group of either kind. */
 export type AnyGroup = PodGroup | CompositePodGroup;
 
-/** Deeper hierarchies are not built (KEP-6012), and a walk up must end. */
+/** The maximum depth of a hierarchy (KEP-6012); it also bounds the walk to the root. */
 export const MAX_GROUP_DEPTH = 4;
 
-/** Why a walk up from a group ends before the root: its parents go round, or there are more levels than there may be. */
+/** Why a group has no root: its parents form a cycle, or the hierarchy is too deep. */
 export type BrokenHierarchy = 'circle' | 'too-deep';
 
-/** A circle of more groups than that is called too deep, which it is as well. */
+/** A longer cycle is reported as too deep, which is also true. */
 const LONGEST_CIRCLE = 64;
 
-/** The groups of a snapshot, found by what pods and groups name. */
+/** The groups of a snapshot, indexed by namespace and name. */
 export class GroupTree {
   readonly #podGroups: ReadonlyMap<string, PodGroup>;
   readonly #compositePodGroups: ReadonlyMap<string, CompositePodGroup>;
@@ -24,10 +24,7 @@ export class GroupTree {
     this.#compositePodGroups = byName(compositePodGroups);
   }
 
-  /**
-   * The groups that a pod is in, its own first, the root last, as far as the snapshot holds them: a group or parent that is
-   * missing ends the walk, and so does one that was there before or is beyond the levels that there may be.
-   */
+  /** A pod's groups, from its own to the root. The walk stops at a missing group, a cycle or the maximum depth. */
   groupsOf({ namespace, podGroupName }: Pick<Pod, 'namespace' | 'podGroupName'>): readonly AnyGroup[] {
     if (podGroupName === undefined) return [];
     const leaf = this.#podGroups.get(key(namespace, podGroupName));
@@ -47,7 +44,7 @@ export class GroupTree {
     return groups;
   }
 
-  /** What is wrong with the hierarchy above a group; undefined where the walk up ends at a root. */
+  /** What is wrong with the hierarchy above a group; undefined if the walk up ends at a root. */
   brokenAbove(group: AnyGroup): BrokenHierarchy | undefined {
     const seen = new Set<AnyGroup>();
     let above: AnyGroup | undefined = group;
@@ -59,15 +56,15 @@ export class GroupTree {
     return seen.size > MAX_GROUP_DEPTH ? 'too-deep' : undefined;
   }
 
-  /** The group above, where the snapshot holds it. */
+  /** The parent group, if it is in the snapshot. */
   parentOf({ namespace, parent }: AnyGroup): CompositePodGroup | undefined {
     return parent === undefined ? undefined : this.#compositePodGroups.get(key(namespace, parent));
   }
 }
 
 /**
- * The priority that counts for a pod: that of the root of its groups, a root without one being of 0; its own where it is
- * in no group that is there (scheduler 1.37; KEP-5710 speaks of the smallest group, the code goes by the root).
+ * The priority of the pod's root group (default 0), or its own if it is in no known group. This follows scheduler 1.37,
+ * which uses the root although KEP-5710 speaks of the smallest group.
  */
 export function effectivePriority(pod: Pick<Pod, 'priority'>, groups: readonly AnyGroup[]): number {
   const root = groups.at(-1);

@@ -14,9 +14,9 @@ export interface ObservedPods {
 
 /** How a list of pods compares with what runs on the node. */
 export interface ListCoverage {
-  /** Why the list cannot be this node's; undefined where it can. */
+  /** Why the list cannot be this node's; undefined if it can. */
   readonly foreign: string | undefined;
-  /** Cgroup UIDs of running pods that the list lacks. */
+  /** Cgroup UIDs of running pods missing from the list. */
   readonly unlisted: readonly string[];
 }
 
@@ -39,7 +39,7 @@ export function foreignListWarnings({ foreign }: ListCoverage): readonly Warning
   return foreign === undefined ? [] : [warning('pods-of-another-node', foreign)];
 }
 
-/** What a ranking has to say about its list: the pod that should go first may be one that it lacks. */
+/** Warnings for a ranking: the pod that should be evicted first may be missing from the list. */
 export function coverageWarnings(coverage: ListCoverage): readonly Warning[] {
   const { length } = coverage.unlisted;
   return length === 0
@@ -47,24 +47,23 @@ export function coverageWarnings(coverage: ListCoverage): readonly Warning[] {
     : [...foreignListWarnings(coverage), warning('pods-not-listed', incompleteList(length))];
 }
 
-/** The sentence for a list that lacks this many running pods. */
+/** The message for an incomplete pod list. */
 export function incompleteList(unlistedCount: number): string {
   const pods = counted(BigInt(unlistedCount), 'pod runs here that is', 'pods run here that are');
   return `${pods} not in the list, and cannot be ranked or evicted; check that the list is whole and of this node (kubectl get pods --all-namespaces)`;
 }
 
 /**
- * The pods of a list that should have a cgroup on their node: they have a UID, have not ended, and are past Pending. A list
- * from a file may have no phases; its pods count.
+ * The pods that should have a cgroup: they have a UID and are neither Pending nor finished. Pods without a phase, as
+ * from a file, count.
  */
 export function podsWithCgroups(pods: readonly Pod[]): readonly Pod[] {
   return pods.filter((pod) => pod.cgroupUid !== undefined && pod.phase !== 'Pending' && !isFinished(pod));
 }
 
 /**
- * Whether a list of pods is another node's: it names pods that should run, none of them has a cgroup here, and others do run.
- * `here` has the cgroup UIDs of all pods with a cgroup, `running` those of them with processes. Gives the sentence for it;
- * undefined for a list that may be of this node: an empty one, one of pending pods, and any list on a node where nothing runs.
+ * Returns an error if the list is another node's: it names pods that should be running, none has a cgroup here, and
+ * other pods do run. Undefined if it could be this node's: it is empty, all its pods are pending, or nothing runs here.
  */
 export function foreignList(
   pods: readonly Pod[],
@@ -79,9 +78,9 @@ export function foreignList(
 }
 
 /**
- * An observation as a trace keeps it: of the pods on a list those that run, as far as statistics tell. A list from a file
- * still holds a pod that was evicted, and a replay would wait for it to go; the list is the same value as long as the same
- * pods run, since a trace says only what changed.
+ * Reduces an observation, for a trace, to the pods that have statistics. A list from a file still contains evicted
+ * pods, and a replay would wait for them to exit. The previous array is reused while the same pods run, since a trace
+ * records only changes.
  */
 export function runningPodsOnly(before: Observation | undefined, now: Observation): Observation {
   const { usage, pods } = now;

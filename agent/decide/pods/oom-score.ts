@@ -53,8 +53,8 @@ function smallestRegularBytes(pod: Pod): bigint {
 }
 
 /**
- * What each container gets of the memory that the pod requests beyond its containers, in bytes: an equal part for every
- * regular and init container, cut down to whole bytes.
+ * Each regular and init container's equal share of the pod-level memory request that the containers leave unclaimed,
+ * truncated to whole bytes.
  */
 function shareOfPodLevelBytes(pod: Pod): bigint {
   const request = pod.podLevel?.requests.get('memory') ?? ZERO;

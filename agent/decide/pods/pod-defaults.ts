@@ -4,12 +4,13 @@ import { systemClass } from './priority-class.ts';
 import { aggregateLimit, aggregateResource, isPodLevelResource } from './resources.ts';
 
 /**
- * The pod as the API would keep it: requests and limits that follow from others are filled in, resource by resource and
- * in this order (KEP-2837). 1. A container's missing request is its limit. And where the pod states resources of its
- * own: 2. its missing request is what its containers request together, if any of them does, else its limit; 3. its
- * missing limit is what the containers' limits add up to, if every container and init container has one. A request of 0
- * is not missing; a limit of 0 is none. A pod that names a system class has its priority. Doing it twice
- * changes nothing.
+ * Applies the API's defaulting, per resource and in this order (KEP-2837). Idempotent.
+ *
+ * A container's request defaults to its limit. If the pod has pod-level resources, its request defaults to the
+ * containers' aggregate request if any has one, else to its limit; and its limit defaults to their aggregate limit if
+ * every container and init container has one.
+ *
+ * A request of 0 is set; a limit of 0 is not. A pod that names a system class gets its priority.
  */
 export function withDefaults(pod: Pod): Pod {
   const system = pod.priority === undefined ? systemClass(pod.priorityClassName) : undefined;
@@ -56,7 +57,7 @@ function podLevelWithDefaults(
   return { requests, limits };
 }
 
-/** What the containers request together, or undefined where none requests anything, not even 0. */
+/** What the containers request together, or undefined if none requests anything, not even 0. */
 function defaultRequest(containers: readonly Container[], resource: string): Quantity | undefined {
   return containers.some((container) => container.type !== 'ephemeral' && container.requests.has(resource))
     ? aggregateResource(containers, 'requests', resource)

@@ -11,7 +11,7 @@ import {
   podRequest,
 } from './resources.ts';
 
-/** One container of a QosReport. Bytes; null where there is none. */
+/** One container of a QosReport. Bytes; null if there is none. */
 export interface ContainerEntry {
   readonly name: string;
   readonly type: ContainerType;
@@ -20,7 +20,7 @@ export interface ContainerEntry {
   readonly oomScoreAdj: number | null;
 }
 
-/** One pod of a QosReport, in the field order of the contract. */
+/** One pod of a QosReport, in output order. */
 export interface PodEntry {
   readonly namespace: string;
   readonly name: string;
@@ -36,9 +36,8 @@ export interface PodEntry {
 }
 
 /**
- * What nodeqos says of one pod: its computed class, its effective resources in bytes and thousandths of a core, and each
- * container's own ones. A capacity of the machine in bytes, above 0, gives the oom_score_adj of each; without one it is
- * null. A pod without a priority has 0, which is what it is ranked by.
+ * A pod's computed QoS class, its effective resources in bytes and millicores, and those of each container.
+ * oom_score_adj needs a positive machine capacity and is null without one. Priority defaults to 0, as in the ranking.
  */
 export function podEntry(pod: Pod, capacityBytes: bigint | undefined): PodEntry {
   return {

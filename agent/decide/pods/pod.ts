@@ -1,6 +1,6 @@
 import type { Pod } from '../../model/pod.ts';
 
-/** `namespace/name`: how a pod is called in messages. */
+/** `namespace/name`, as used in messages. */
 export function podName(pod: Pick<Pod, 'namespace' | 'name'>): string {
   return `${pod.namespace}/${pod.name}`;
 }
@@ -8,7 +8,7 @@ export function podName(pod: Pick<Pod, 'namespace' | 'name'>): string {
 /** The lowest priority of a critical pod (kubelet: SystemCriticalPriority). */
 const SYSTEM_CRITICAL_PRIORITY = 2_000_000_000;
 
-/** Whether the kubelet reads the pod from a file or URL, or it is the API's image of one that it does. */
+/** Whether it is a static pod (read by the kubelet from a file or URL) or the API's mirror of one. */
 export function isStaticOrMirror(pod: Pod): boolean {
   return pod.isStatic || pod.isMirror;
 }
@@ -21,12 +21,12 @@ export function isCritical(pod: Pod): boolean {
   return isStaticOrMirror(pod) || (pod.priority !== undefined && isCriticalPriority(pod.priority));
 }
 
-/** Whether a priority is one of the system's own. */
+/** Whether a priority is in the system-critical range. */
 export function isCriticalPriority(priority: number): boolean {
   return priority >= SYSTEM_CRITICAL_PRIORITY;
 }
 
-/** Whether the pod has ended, so that it holds nothing on the node any more. */
+/** Whether the pod is in a terminal phase and holds no node resources. */
 export function isFinished(pod: Pod): boolean {
   return pod.phase === 'Succeeded' || pod.phase === 'Failed';
 }

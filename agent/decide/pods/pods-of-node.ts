@@ -6,18 +6,16 @@ import { isFinished, isStaticOrMirror, podName } from './pod.ts';
 import { hasUnresolvedClass } from './priority.ts';
 import { computeQosClass } from './qos-class.ts';
 
-/** The pods that count on a node, in the order of the input, and what a person should know about them. */
+/** A node's active pods in input order, with warnings. */
 export interface CountedPods {
   readonly pods: readonly Pod[];
   readonly warnings: readonly Warning[];
 }
 
 /**
- * The pods that hold something of one node: those that are scheduled to it or name no node because they come from files,
- * each once (a static pod stands for its mirror), until they have succeeded or failed; a terminating one still counts.
- * Each has the resources that are allocated to it, whatever a pending resize asks for.
- * `nodeName` says which node; without it the pods may name one node only. Refused: pods of several nodes without a
- * choice, and a UID that occurs twice.
+ * The pods that hold resources on one node: those scheduled to it, and those from files that name no node. Terminating
+ * pods count, finished ones do not, and a static pod replaces its mirror. Each has its allocated resources, regardless
+ * of a pending resize. Rejects duplicate UIDs, and pods of several nodes unless `nodeName` selects one.
  */
 export function podsOfNode(pods: readonly Pod[], nodeName: string | undefined): Parsed<CountedPods> {
   const selected = selectNode(pods, nodeName);
@@ -54,7 +52,7 @@ function selectNode(pods: readonly Pod[], nodeName: string | undefined): Parsed<
     : parsed(pods);
 }
 
-/** A warning where the choice of a node leaves out every pod that names one: most likely its name is mistyped. */
+/** Warns if the node name matches none of the scheduled pods, which is probably a typo. */
 export function otherNodeWarning(
   pods: readonly Pod[],
   selected: readonly Pod[],
@@ -68,7 +66,7 @@ export function otherNodeWarning(
   return [warning('no-pods-of-node', message)];
 }
 
-/** Whether the API knows the pod and no scheduler has found a node for it: it holds nothing anywhere. */
+/** Whether the pod exists in the API but is not scheduled, and so holds no resources. */
 export function isUnscheduled(pod: Pod): boolean {
   return pod.nodeName === undefined && pod.phase === 'Pending' && pod.uid !== undefined && !pod.isStatic;
 }
@@ -96,9 +94,9 @@ function listed(names: readonly string[]): string {
 }
 
 /**
- * The pods, each once, in the order of the input. A static pod and its mirror, which have one cgroup, are one pod: the
- * static one. Any other UID that occurs twice is refused, since neither cgroups nor statistics could be told apart; only
- * static pods of different nodes may share one, for it is made from the manifest. Pods without UID are all different.
+ * Deduplicates pods, keeping input order. A static pod and its mirror share a cgroup, and only the static one is kept.
+ * Any other duplicate UID is rejected, since cgroups and statistics would be ambiguous; only static pods on different
+ * nodes may share one, as it is derived from the manifest. Pods without a UID are all distinct.
  */
 export function distinctPods(pods: readonly Pod[]): Parsed<readonly Pod[]> {
   const mirrors = new Set<Pod>();
@@ -128,7 +126,7 @@ export function withoutManifestCopies({ pods, warnings }: PodSnapshot): PodSnaps
   return { pods: pods.filter((pod) => !copies.includes(pod)), warnings: [...warnings, ...ofCopies] };
 }
 
-/** The mirror among two pods of which the other one is its static pod; undefined for any other group. */
+/** The mirror, if the group is exactly a static pod and its mirror. */
 function mirrorOfPair(group: readonly Pod[]): Pod | undefined {
   const isPair = group.length === 2 && group.some((pod) => pod.isStatic && !pod.isMirror);
   return isPair ? group.find((pod) => pod.isMirror) : undefined;
@@ -147,8 +145,8 @@ function sharing(
 }
 
 /**
- * Pods that share a UID, split by node where they may: all are static or mirror ones, of two nodes and more. A manifest
- * that names no node and a mirror that names one still belong together.
+ * Splits pods that share a UID by node, if all are static or mirror pods on several nodes. A manifest without a node
+ * and a mirror with one still belong together.
  */
 function byNode(group: readonly Pod[]): readonly (readonly Pod[])[] {
   const nodes = groupedBy(group, (pod) => pod.nodeName);
@@ -157,7 +155,7 @@ function byNode(group: readonly Pod[]): readonly (readonly Pod[])[] {
     : [group];
 }
 
-/** The pods by a text of theirs; those that have none are in no group. */
+/** Groups pods by key, omitting those without one. */
 function groupedBy(
   pods: readonly Pod[],
   keyOf: (pod: Pod) => string | undefined,
@@ -177,10 +175,7 @@ function doubledUid(uid: string, group: readonly Pod[]): ReturnType<typeof refus
   return refused(`the UID ${uid} occurs ${group.length} times (${names}); each pod must be there once`);
 }
 
-/**
- * What a person should know about what a pod says of itself: a class in its status that its resources do not give, and
- * a priority class whose number is nowhere in the input.
- */
+/** Warns of a status.qosClass that contradicts the pod's resources, and of an unresolved priority class. */
 export function podWarnings(pod: Pod): readonly Warning[] {
   const name = podName(pod);
   const warnings: Warning[] = [];

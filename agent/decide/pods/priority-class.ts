@@ -17,7 +17,7 @@ export function systemClass(name: string | undefined): PriorityClass | undefined
   return SYSTEM_CLASSES.find((one) => one.name === name);
 }
 
-/** What the API says to a class that it does not take: at which field, of which kind, and in a sentence. */
+/** An API validation error for a PriorityClass. */
 export interface PriorityClassRefusal {
   readonly field: 'metadata.name' | 'value' | 'globalDefault' | 'preemptionPolicy';
   readonly reason: 'Invalid' | 'Forbidden' | 'NotSupported';
@@ -25,14 +25,14 @@ export interface PriorityClassRefusal {
 }
 
 /**
- * Why the API would not create a class, or undefined where it would (ValidatePriorityClass). A name that begins with
- * system- is one of the two system classes, exactly as they are. There is no lowest value but that of 32 bits.
+ * Validates a new class as the API does (ValidatePriorityClass); undefined if it is valid. A name starting with system-
+ * must match one of the two system classes exactly. The only lower bound is that of int32.
  */
 export function priorityClassRefusal(candidate: PriorityClass): PriorityClassRefusal | undefined {
   return nameRefusal(candidate) ?? valueRefusal(candidate) ?? policyRefusal(candidate);
 }
 
-/** Why the API would not take `after` in the place of `before`: value and preemption policy stay what they are. */
+/** Validates an update: value and preemption policy are immutable. */
 export function priorityClassUpdateRefusal(
   before: PriorityClass,
   after: PriorityClass,
@@ -54,8 +54,8 @@ export function priorityClassUpdateRefusal(
 }
 
 /**
- * Why admission would not take a class as the global default beside the ones that exist: only one may be it. An update
- * of the default itself is no second one. Two can still come to be, when both are created at once.
+ * Admission allows only one global default; updating that class is not a conflict. Concurrent creation can still
+ * produce two.
  */
 export function globalDefaultRefusal(
   candidate: PriorityClass,
@@ -67,7 +67,7 @@ export function globalDefaultRefusal(
     : refusal('globalDefault', 'Forbidden', `${other.name} is the global default already`);
 }
 
-/** The policy of a class: what is absent reads as PreemptLowerPriority. */
+/** A class's preemption policy; the default is PreemptLowerPriority. */
 export function policyOf({ preemptionPolicy }: PriorityClass): PreemptionPolicy {
   return preemptionPolicy === 'Never' ? 'Never' : 'PreemptLowerPriority';
 }

@@ -7,25 +7,24 @@ import { byNumber, byText, orderedBy } from '../../text/ordered-by.ts';
 import { podName } from './pod.ts';
 import { policyOf, SYSTEM_CLASSES, systemClass } from './priority-class.ts';
 
-/** What a pod or group says of its priority. */
+/** The priority fields of a pod or group spec. */
 export interface StatedPriority {
   readonly priorityClassName?: string;
   readonly priority?: number;
   readonly preemptionPolicy?: PreemptionPolicy;
 }
 
-/** What admission makes of it. */
+/** The priority fields after admission. */
 export interface AdmittedPriority {
-  /** Absent where nothing is named and there is no global default. */
+  /** Absent if nothing is named and there is no global default. */
   readonly priorityClassName?: string;
   readonly priority: number;
   readonly preemptionPolicy: PreemptionPolicy;
 }
 
 /**
- * The priority that a new pod or group gets (admission plugin Priority): that of the class that it names, else that of
- * the global default, else 0. Refused: a class that is not there, and a priority or policy that it states and that is
- * another one. `classes` are all that there are.
+ * The priority of a new pod or group (admission plugin Priority): that of its class, else the global default, else 0.
+ * Rejects an unknown class, and a conflicting priority or policy. `classes` must be complete.
  */
 export function admitPriority(
   stated: StatedPriority,
@@ -57,7 +56,7 @@ function conflictOf(stated: StatedPriority, admitted: AdmittedPriority): string 
     : `it states the preemption policy ${stated.preemptionPolicy}, and ${by} it is ${admitted.preemptionPolicy}`;
 }
 
-/** The class that counts for who names none: of several, which only a race can make, the one of the smallest value. */
+/** The global default class. If a race created several, the lowest value wins. */
 function globalDefault(classes: readonly PriorityClass[]): PriorityClass | undefined {
   return classes
     .filter((one) => one.globalDefault)
@@ -69,13 +68,13 @@ function globalDefault(classes: readonly PriorityClass[]): PriorityClass | undef
     )[0];
 }
 
-/** The classes of an input, and where it holds any the two that every cluster has. */
+/** Adds the two system classes, unless the input has no classes at all. */
 export function knownClasses(classes: readonly PriorityClass[]): readonly PriorityClass[] {
   const missing = SYSTEM_CLASSES.filter(({ name }) => !classes.some((one) => one.name === name));
   return classes.length === 0 ? classes : [...classes, ...missing];
 }
 
-/** The priority that the scheduler reads from a pod: one that has none is of 0. */
+/** A pod's priority as the scheduler reads it; the default is 0. */
 export function priorityOf({ priority }: Pick<Pod, 'priority'>): number {
   return priority ?? 0;
 }
@@ -92,7 +91,7 @@ export function unresolvedClassRefusal(pod: Pod): string | undefined {
     : undefined;
 }
 
-/** A thing of an input with its priority resolved as far as the input says it. */
+/** An object with its priority resolved as far as the input allows. */
 export interface Resolved<T> {
   readonly value: T;
   readonly warnings: readonly Warning[];
@@ -100,16 +99,16 @@ export interface Resolved<T> {
 
 /** What resolving needs to know of a pod or group besides its priority. */
 export interface PriorityHolder {
-  /** For sentences: `pod team/web`. */
+  /** For messages: `pod team/web`. */
   readonly called: () => string;
   /** Whether the API has not seen it yet, so that admission is still to come. */
   readonly isNew: boolean;
 }
 
 /**
- * Fills in the priority of something that an input holds. What is new is admitted; what is admitted keeps what it has,
- * and a class that was named and never resolved is looked up, without the global default. Where the classes do not help,
- * it stays as it is, with a warning. `classes` come from `knownClasses`; none at all means that they are not known.
+ * Fills in the priority of a pod or group. A new object passes through admission. An admitted one keeps its priority,
+ * or has its class looked up without the global default. If that fails it is returned unchanged, with a warning.
+ * `classes` come from `knownClasses`; an empty list means they are unknown.
  */
 export function resolvePriority<T extends StatedPriority>(
   holder: T,
@@ -143,9 +142,8 @@ function notResolved(called: string, className: string): Warning {
 }
 
 /**
- * How long a pod has to end when the node shuts down gracefully, in seconds (KEP-2712): what is stated for the highest
- * priority that is not above its own; a pod below all of them has what the lowest has. Undefined where nothing is stated by
- * priority.
+ * A pod's grace period in a graceful node shutdown (KEP-2712): the entry with the highest priority not above its own,
+ * else the lowest entry. Undefined if there are no entries.
  */
 export function shutdownGraceSeconds(priority: number, stated: readonly ShutdownGrace[]): number | undefined {
   const ascending = stated.toSorted(byNumber((one) => one.priority));

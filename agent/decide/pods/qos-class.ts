@@ -7,13 +7,12 @@ import {
 } from '../../../config/numbers/quantity.ts';
 import type { Pod, QosClass, ResourceRequirements, Resources } from '../../model/pod.ts';
 
-/** The only resources that make a class. */
+/** The only resources that affect the QoS class. */
 const CLASSIFYING = ['cpu', 'memory'] as const;
 
 /**
- * The class that the pod's resources give it (kubelet: ComputePodQOS, with pod-level resources). Amounts of zero are as
- * good as none. Where the pod states resources of its own, its containers are not looked at; else every container, init
- * container and sidecar counts, ephemeral ones do not. The pod must have gone through defaulting.
+ * Computes the QoS class (kubelet: ComputePodQOS, with pod-level resources). Zero counts as unset. Pod-level resources
+ * override the containers; otherwise all but ephemeral containers count. The pod must be defaulted.
  */
 export function computeQosClass(pod: Pod): QosClass {
   const stated =
@@ -30,7 +29,7 @@ export function computeQosClass(pod: Pod): QosClass {
   return guaranteed ? 'Guaranteed' : 'Burstable';
 }
 
-/** The class that the kubelet goes by: what the pod's status says, and only without it what the resources give. */
+/** The class the kubelet uses: status.qosClass if set, else the computed one. */
 export function qosClassInForce(pod: Pod): QosClass {
   return pod.reportedQosClass ?? computeQosClass(pod);
 }

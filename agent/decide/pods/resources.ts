@@ -8,7 +8,7 @@ import {
 } from '../../../config/numbers/quantity.ts';
 import type { Container, Pod } from '../../model/pod.ts';
 
-/** Whose answers are wanted: nodeqos' own, or the kubelet's with its known faults. */
+/** Selects nodeqos' own behaviour, or the kubelet's with its known bugs. */
 export type Compatibility = 'nodeqos' | 'kubelet';
 
 /** Which half of a container's or pod's resources. */
@@ -20,9 +20,9 @@ export function isPodLevelResource(resource: string): boolean {
 }
 
 /**
- * What the containers need of a resource together, exactly (KEP-753): all regular ones and sidecars at once, or the
- * highest point of the start, where each ordinary init container runs beside the sidecars that stand before it. A
- * container that states nothing adds nothing; ephemeral containers never count.
+ * The containers' exact aggregate of a resource (KEP-753): the larger of all regular containers plus sidecars, and the
+ * startup peak, where each init container runs with the sidecars declared before it. Unset values add nothing;
+ * ephemeral containers never count.
  */
 export function aggregateResource(
   containers: readonly Container[],
@@ -52,24 +52,23 @@ export function aggregateResource(
 }
 
 /**
- * What the pod requests of a resource, exactly: the pod's own statement where there is one, else what its containers
- * need together; the overhead of its runtime class always comes on top (kubelet: PodRequests). The pod must have gone
- * through defaulting.
+ * The pod's exact request: the pod-level one if set, else the containers' aggregate, always plus RuntimeClass overhead
+ * (kubelet: PodRequests). The pod must be defaulted.
  */
 export function podRequest(pod: Pod, resource: string): Quantity {
   const overhead = pod.overhead.get(resource) ?? ZERO;
   return addQuantities(statedRequest(pod, resource), overhead);
 }
 
-/** What the pod requests of memory in bytes, rounded up to whole ones. */
+/** The pod's memory request, rounded up to whole bytes. */
 export function podMemoryRequestBytes(pod: Pod): bigint {
   return quantityToInteger(podRequest(pod, 'memory'));
 }
 
 /**
- * The pod's memory limit in bytes, overhead included, or null where it has none: the pod's own statement, else what the
- * containers' limits add up to if every container and init container has one. A limit of 0 is none (kubelet: a pod's
- * memory.max is written only where limits are declared).
+ * The pod's memory limit including overhead, or null: the pod-level limit, else the containers' aggregate if every
+ * container and init container has one. 0 means no limit (the kubelet writes a pod's memory.max only if limits are
+ * declared).
  */
 export function podMemoryLimitBytes(pod: Pod): bigint | null {
   const stated = pod.podLevel?.limits.get('memory') ?? ZERO;
@@ -87,9 +86,8 @@ export function aggregateLimit(containers: readonly Container[], resource: strin
 }
 
 /**
- * The request that usage is measured against when pods are ranked for eviction. Overhead counts only where the request
- * is above zero. In the kubelet's mode a pod with resources of its own has no request for what they do not name, so that
- * its containers' ephemeral-storage request is not seen; nodeqos sees it.
+ * The request used in the eviction ranking. Overhead counts only if the request is above zero. For a pod with pod-level
+ * resources the kubelet ignores the containers, and so misses their ephemeral-storage requests; nodeqos counts them.
  */
 export function rankingRequest(pod: Pod, resource: string, compatibility: Compatibility): Quantity {
   const request =
@@ -104,7 +102,7 @@ export function memoryRequestBytes(container: Container): bigint {
   return quantityToInteger(container.requests.get('memory') ?? ZERO);
 }
 
-/** The container's own memory limit in bytes, rounded up; null where it has none. A limit of 0 is none. */
+/** The container's own memory limit in bytes, rounded up; null if it has none. A limit of 0 is none. */
 export function memoryLimitBytes(container: Container): bigint | null {
   const limit = container.limits.get('memory') ?? ZERO;
   return isPositive(limit) ? quantityToInteger(limit) : null;

@@ -7,9 +7,8 @@ const DEFAULT_SECONDS = 300n;
 const DAEMON_NO_SCHEDULE = ['disk-pressure', 'memory-pressure', 'pid-pressure', 'unschedulable'];
 
 /**
- * The pod with the tolerations that a cluster would have given it: those of the DaemonSet controller where a DaemonSet owns
- * it, then those of admission. A pod that a cluster gave out has them already, and a static one tolerates every NoExecute
- * taint; both stay as they are.
+ * Adds the tolerations a cluster would: the DaemonSet controller's, if one owns the pod, then admission's. Pods from a
+ * cluster already have them and static pods tolerate every NoExecute taint, so neither changes.
  */
 export function withAutomaticTolerations(pod: Pod): Pod {
   const own = pod.controllerKind === 'DaemonSet' ? withDaemonTolerations(pod) : pod.tolerations;
@@ -17,9 +16,9 @@ export function withAutomaticTolerations(pod: Pod): Pod {
 }
 
 /**
- * Tolerations after admission: 300 s for a node that is not ready, and 300 s for one that is unreachable, each unless one is
- * there for that key or for every key, with NoExecute or every effect. Its operator and value are not looked at, so that one
- * which does not tolerate the real taint keeps the default away (admission plugin DefaultTolerationSeconds).
+ * Adds 300 s tolerations for not-ready and unreachable, each unless one exists for that key (or all keys) with
+ * NoExecute (or all effects). Operator and value are ignored, so even a toleration that misses the real taint
+ * suppresses the default (admission plugin DefaultTolerationSeconds).
  */
 export function withDefaultSeconds(tolerations: readonly Toleration[]): readonly Toleration[] {
   const missing = [NOT_READY, UNREACHABLE].filter(
@@ -35,8 +34,8 @@ export function withDefaultSeconds(tolerations: readonly Toleration[]): readonly
 }
 
 /**
- * The tolerations that the pods of a DaemonSet have (DaemonSet controller): a node that is not ready or unreachable for ever,
- * pressure and cordon; a missing network only with the host's own. One that is the same but for its seconds is replaced.
+ * Adds the DaemonSet controller's tolerations: not-ready and unreachable indefinitely, pressure, cordon, and
+ * network-unavailable for hostNetwork pods. One that differs only in its seconds is replaced.
  */
 export function withDaemonTolerations(pod: Pick<Pod, 'tolerations' | 'hostNetwork'>): readonly Toleration[] {
   const daemon = [
@@ -49,7 +48,7 @@ export function withDaemonTolerations(pod: Pick<Pod, 'tolerations' | 'hostNetwor
   return [...kept, ...daemon.filter((one) => !kept.includes(one))];
 }
 
-/** Whether two tolerations are one, whatever their seconds (API: Toleration.MatchToleration). */
+/** Whether two tolerations are equal apart from their seconds (API: Toleration.MatchToleration). */
 function isSame(a: Toleration, b: Toleration): boolean {
   return a.key === b.key && a.operator === b.operator && a.effect === b.effect && a.value === b.value;
 }

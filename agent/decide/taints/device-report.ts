@@ -10,7 +10,7 @@ import {
 } from './device-taints.ts';
 import { type TolerationEntry, tolerationEntry } from './tolerations.ts';
 
-/** A device's taint in a document; `timeAdded` in RFC 3339, null where it is not known. */
+/** A device's taint in a document; `timeAdded` in RFC 3339, null if it is not known. */
 export interface DeviceTaintEntry {
   readonly key: string;
   readonly value: string;
@@ -24,7 +24,7 @@ interface DeviceEntry extends DeviceName {
   readonly allocatable: boolean;
 }
 
-/** A claim that holds devices: whether it can be reserved for another pod, and for which taint not. */
+/** An allocated claim: whether it can be reserved for another pod, or which taint prevents that. */
 interface ClaimEntry {
   readonly namespace: string;
   readonly name: string;
@@ -37,7 +37,7 @@ export interface DevicePodEntry {
   readonly namespace: string;
   readonly name: string;
   readonly noExecute: 'stay' | 'evict';
-  /** RFC 3339; null with stay, and where it is not known since when the taint is there. */
+  /** RFC 3339; null with stay, or if the taint has no timeAdded. */
   readonly evictAt: string | null;
   /** After the taint was added; null with stay. */
   readonly evictAfterSeconds: bigint | null;
@@ -58,13 +58,13 @@ export interface DeviceReport {
 }
 
 /**
- * What device taints mean for a node: its tainted devices and those that several nodes reach, every claim that holds a
- * device, and the given pods that claims are reserved for. Each list is by name.
+ * Reports on a node's tainted devices (shared ones included), every allocated claim, and the given pods that claims are
+ * reserved for. Each list is sorted by name.
  */
 export function deviceReport(snapshot: DeviceSnapshot, nodeName: string, pods: readonly Pod[]): DeviceReport {
   const rules = snapshot.rules.toSorted(byText(({ name }) => name));
   const known = new Map(snapshot.devices.map((device) => [keyOf(device), device]));
-  // A rule taints a device that no slice lists any more, too.
+  // A rule also taints a device that is no longer in any slice.
   const taintsOf = (name: DeviceName): readonly DeviceTaint[] =>
     taintsOfDevice({ ...name, taints: known.get(keyOf(name))?.taints ?? [] }, rules);
   const isHere = (device: Device): boolean => device.nodeName === undefined || device.nodeName === nodeName;
@@ -114,7 +114,7 @@ function claimEntry(claim: ResourceClaim, taintsOf: TaintsOf): ClaimEntry {
   return { namespace, name, reservable: first === undefined, firstUntolerated: first ?? null };
 }
 
-/** Undefined for a pod that no claim is reserved for, and for one that no node has: the controller passes it over. */
+/** Undefined for a pod without a reserved claim or without a node: the controller skips it. */
 function devicePodEntry(
   pod: Pod,
   claims: readonly ResourceClaim[],
@@ -160,7 +160,7 @@ function taintEntry({ key, value, effect, timeAddedMs }: DeviceTaint): DeviceTai
   return { key, value, effect, timeAdded: timeText(timeAddedMs) };
 }
 
-/** Times beyond what a date can be are not shown; the seconds say the same. */
+/** null for times outside the range of Date; the seconds carry the same information. */
 function timeText(ms: number | undefined): string | null {
   const time = new Date(ms ?? Number.NaN);
   return Number.isNaN(time.getTime()) ? null : time.toISOString().replace('.000Z', 'Z');

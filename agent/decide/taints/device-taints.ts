@@ -12,8 +12,8 @@ import { byNumber, type Comparator, orderedBy, whereFirst } from '../../text/ord
 import { tolerates } from './tolerations.ts';
 
 /**
- * The effect of a device's taint. PreferNoSchedule is refused, as the API does; one that nobody knows does nothing, as it
- * does in the scheduler (KEP-5055).
+ * Parses a device taint's effect. PreferNoSchedule is rejected, as by the API; an unknown effect does nothing, as in
+ * the scheduler (KEP-5055).
  */
 export function deviceTaintEffect(text: string): Parsed<DeviceTaintEffect> {
   switch (text) {
@@ -30,10 +30,7 @@ export function deviceTaintEffect(text: string): Parsed<DeviceTaintEffect> {
   }
 }
 
-/**
- * All taints of a device: its own, then those of the rules that select it, in their order. They add up, also those of one
- * key and effect.
- */
+/** A device's own taints, then those of the matching rules, in order. Taints with the same key and effect are all kept. */
 export function taintsOfDevice(
   device: DeviceName & { readonly taints: readonly DeviceTaint[] },
   rules: readonly DeviceTaintRule[],
@@ -41,7 +38,7 @@ export function taintsOfDevice(
   return [...device.taints, ...rules.filter((rule) => selects(rule, device)).map(({ taint }) => taint)];
 }
 
-/** Whether a rule is about a device: one without a selector is about none, one with an empty selector about all. */
+/** Whether a rule selects a device. No selector matches nothing; an empty one matches everything. */
 export function selects({ selector }: DeviceTaintRule, name: DeviceName): boolean {
   if (selector === undefined) return false;
   return (['driver', 'pool', 'device'] as const).every(
@@ -60,7 +57,7 @@ export function toleratesDevice(toleration: Toleration, taint: DeviceTaint): boo
 
 /**
  * The first taint that keeps a device from being allocated, and a claim that holds it from being reserved for another pod;
- * undefined where there is none.
+ * undefined if there is none.
  */
 export function untoleratedOfDevice(
   taints: readonly DeviceTaint[],
@@ -71,24 +68,24 @@ export function untoleratedOfDevice(
   );
 }
 
-/** When the pods of a claim have to go, for one taint of one of its devices. */
+/** When one device taint evicts the pods of a claim. */
 export interface DeviceEviction {
   readonly device: DeviceName;
   readonly taint: DeviceTaint;
-  /** The toleration that gives the time; absent where nothing tolerates the taint. */
+  /** The toleration that sets the delay; absent if the taint is not tolerated. */
   readonly toleration?: Toleration;
-  /** How long after the taint was added; 0 and more. */
+  /** The delay after the taint was added; never negative. */
   readonly afterSeconds: bigint;
-  /** In milliseconds of the Unix epoch; absent where it is not known since when the taint is there. */
+  /** Unix milliseconds; absent if the taint has no timeAdded. */
   readonly atMs?: number;
 }
 
 const MS_PER_SECOND = 1000;
 
 /**
- * When a device's taints end the pods that use it, or undefined where they never do (device-taint-eviction-controller). Time
- * runs from when the taint was added. Only tolerations with the very effect NoExecute count here, and all of them do: one
- * without seconds lets the pods stay, else the shortest time counts, below 0 as 0. Of several taints the earliest decides.
+ * When a device's taints evict the pods using it; undefined if never (device-taint-eviction-controller). Time runs from
+ * timeAdded. All tolerations with the explicit effect NoExecute count, and no others: one without seconds prevents the
+ * eviction, else the shortest applies, negative as 0. The earliest taint wins.
  */
 export function deviceEviction(
   device: AllocatedDevice,
@@ -103,7 +100,7 @@ export function deviceEviction(
   );
 }
 
-/** The earliest eviction for any device of a claim; `taintsOf` gives all taints of a device. */
+/** The earliest eviction for any device of a claim; `taintsOf` returns all taints of a device. */
 export function claimEviction(
   claim: ResourceClaim,
   taintsOf: (name: DeviceName) => readonly DeviceTaint[],
@@ -111,7 +108,7 @@ export function claimEviction(
   return earliest(claim.devices.flatMap((device) => deviceEviction(device, taintsOf(device)) ?? []));
 }
 
-/** The one that comes first; those of a known time before others, then the shorter time, then the first given. */
+/** The earliest eviction: known times first, then the shorter delay, then input order. */
 export function earliest<T extends DeviceEviction>(evictions: readonly T[]): T | undefined {
   return evictions.toSorted(EARLIEST_FIRST)[0];
 }

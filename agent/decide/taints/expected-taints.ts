@@ -1,7 +1,7 @@
 import type { ReportedCondition, Taint } from '../../model/node.ts';
 import { isSameTaint } from './taint.ts';
 
-/** What of a Node the control plane makes taints of. */
+/** The Node fields from which the control plane derives taints. */
 export interface TaintedNode {
   /** spec.unschedulable. */
   readonly isUnschedulable: boolean;
@@ -10,23 +10,23 @@ export interface TaintedNode {
 
 /** Where a node's taints and its conditions differ, by key and effect. */
 export interface TaintDrift {
-  /** Expected, and not there. */
+  /** Expected but absent. */
   readonly missing: readonly Taint[];
-  /** There, and the control plane would take it away. */
+  /** Present, but the control plane would remove it. */
   readonly unexpected: readonly Taint[];
 }
 
 const NOT_READY = 'node.kubernetes.io/not-ready';
 const UNREACHABLE = 'node.kubernetes.io/unreachable';
 const UNSCHEDULABLE = 'node.kubernetes.io/unschedulable';
-/** What a node that is not there cannot say about itself: such a status of these counts for nothing. */
+/** These conditions taint only when True; Unknown, as on an unreachable node, is ignored. */
 const TAINT_WHEN_TRUE: readonly (readonly [string, string])[] = [
   ['MemoryPressure', 'node.kubernetes.io/memory-pressure'],
   ['DiskPressure', 'node.kubernetes.io/disk-pressure'],
   ['PIDPressure', 'node.kubernetes.io/pid-pressure'],
   ['NetworkUnavailable', 'node.kubernetes.io/network-unavailable'],
 ];
-/** The keys that the node lifecycle controller keeps in step with effect NoSchedule; others are nobody's but their owner's. */
+/** The NoSchedule keys that the node lifecycle controller manages; it leaves all others alone. */
 const KEPT_IN_STEP = new Set([
   NOT_READY,
   UNREACHABLE,
@@ -35,9 +35,8 @@ const KEPT_IN_STEP = new Set([
 ]);
 
 /**
- * The taints that the control plane keeps on a node in this state (node lifecycle controller): for Ready of False or Unknown
- * one with NoSchedule and one with NoExecute, NoSchedule for pressure and a missing network, and for a cordoned node. That of
- * Ready come first, then pressure, network, cordon.
+ * The taints the node lifecycle controller keeps on such a node, in this order: NoSchedule and NoExecute if Ready is
+ * False or Unknown, then NoSchedule for pressure, an unavailable network and a cordon.
  */
 export function expectedTaints(node: TaintedNode): readonly Taint[] {
   const ready = readyKey(node);
@@ -51,9 +50,8 @@ export function expectedTaints(node: TaintedNode): readonly Taint[] {
 }
 
 /**
- * Where `taints` differ from what the node's state asks for. Only what the control plane keeps in step is unexpected: its
- * keys with NoSchedule, those of Ready with NoExecute too; all other taints are left alone. A Node without any condition
- * says nothing about them, so that only the cordon can be unexpected there.
+ * Compares `taints` with those the node's state calls for. Only managed taints can be unexpected: the controller's keys
+ * with NoSchedule, and those of Ready with NoExecute too. On a Node without conditions only the cordon can be.
  */
 export function taintDrift(taints: readonly Taint[], node: TaintedNode): TaintDrift {
   const expected = expectedTaints(node);
@@ -67,7 +65,7 @@ export function taintDrift(taints: readonly Taint[], node: TaintedNode): TaintDr
 function isKeptInStep({ key, effect }: Taint, node: TaintedNode): boolean {
   if (node.conditions.length === 0 && key !== UNSCHEDULABLE) return false;
   if (effect === 'NoSchedule') return KEPT_IN_STEP.has(key);
-  // Without the condition nobody knows whether the node is there, and its pods' lives hang on that.
+  // Without a Ready condition the node's health is unknown, and these taints evict pods.
   return effect === 'NoExecute' && isOfReady(key) && statusOf(node, 'Ready') !== undefined;
 }
 

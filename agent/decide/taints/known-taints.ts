@@ -5,26 +5,26 @@ import { withClauses } from '../../text/sentences.ts';
 
 /** Taints as they were read. */
 interface ReadTaints {
-  /** undefined: they have never been known, or are of another node. */
+  /** undefined: never read, or they belong to another node. */
   readonly taints: readonly Taint[] | undefined;
-  /** Milliseconds since they could last be read; 0 while they can. */
+  /** The time since the last successful read; 0 while reads succeed. */
   readonly ageMs: number;
   readonly lack?: string;
   readonly node?: TaintedNode;
 }
 
-/** Taints that may be gone by, and what there is to say of them. */
+/** The taints that decisions may rely on. */
 export interface KnownTaints {
-  /** undefined: none are known, so that nobody may go and nobody's time may end. */
+  /** undefined: unknown, so no pod is evicted and no toleration expires. */
   readonly taints: readonly Taint[] | undefined;
   readonly ageMs: number;
-  /** What is wrong with their source, and what follows from it. Changes only with one of both, so that each is told once. */
+  /** The source's error and its consequence. Changes only when either does, so that it is logged once. */
   readonly lack: string | undefined;
 }
 
 /**
- * What is known of this node's taints. A file that cannot be read comes before the Node that was read of it last: that one
- * says nothing of the file as it is. Taints of a Node that the pods here are not on are not known.
+ * Validates the taints that were read. A read error takes precedence over a complaint about the last Node read, which
+ * may no longer be in the file. Taints of a Node other than the pods' node count as unknown.
  */
 export function knownTaints(
   { taints: read, ageMs, lack, node }: ReadTaints,
@@ -38,7 +38,7 @@ export function knownTaints(
   return { taints, ageMs, lack: withClauses(lack, [follows]) };
 }
 
-/** What an unreadable source comes to. */
+/** The consequence of an unreadable source. */
 function consequence(taints: readonly Taint[] | undefined, ageMs: number, maxAgeMs: number): string {
   if (taints === undefined) return 'nobody is evicted for taints until those of this node are known';
   const limit = `${formatDuration(maxAgeMs)} (pods.maxAge)`;
@@ -48,8 +48,8 @@ function consequence(taints: readonly Taint[] | undefined, ageMs: number, maxAge
 }
 
 /**
- * Why the taints of a Node are none of the node that these pods are on, as a sentence with file and remedy; undefined where
- * they may be. Pods say on which node they are (spec.nodeName); those from manifests do not, and say nothing against a Node.
+ * Returns an error, with file and remedy, if the pods' spec.nodeName names a different Node. Pods from manifests name
+ * none and match any.
  */
 export function taintsOfAnotherNode(
   node: TaintedNode | undefined,

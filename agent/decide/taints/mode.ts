@@ -1,24 +1,24 @@
 import type { EvictionMode } from '../eviction/mode.ts';
 
-/** Whether evictions for taints are real, and why not. */
+/** Whether taint evictions are enforced, and if not, why. */
 export interface TaintEvictionMode {
   readonly evictions: 'on' | 'dry';
   /** Absent when they are on. */
   readonly because?: string;
 }
 
-/** What decides on it beside how evictions stand. */
+/** The inputs besides the general eviction mode. */
 export interface TaintEvictionModeInputs {
-  /** By what a live kubelet was recognised, as a sentence; undefined where there is none. */
+  /** How a running kubelet was detected; undefined if there is none. */
   readonly kubelet: string | undefined;
   /** Such as `file:PATH`, `api` or `auto`. */
   readonly podSource: string;
 }
 
 /**
- * How evictions for NoExecute taints stand. A cluster has a controller that deletes such pods, with a clock of its own: beside
- * one they are dry, whatever `eviction.alongsideKubelet` says, since thresholds can be divided between two agents and taints
- * cannot.
+ * Decides whether NoExecute evictions are enforced. A cluster's controller deletes such pods on its own clock, so there
+ * they are dry-run only regardless of `eviction.alongsideKubelet`: two agents can divide thresholds between them, but
+ * not taints.
  */
 export function taintEvictionMode(
   standing: EvictionMode,

@@ -12,22 +12,22 @@ import { isFinished, podName } from '../pods/pod.ts';
 import { taintText } from './taint.ts';
 import { noExecuteOutcome } from './tolerations.ts';
 
-/** When pods have to go for the node's NoExecute taints: monotonic milliseconds by pod. */
+/** NoExecute eviction deadlines by pod, in monotonic milliseconds. */
 export interface TaintEvictionState {
   readonly deadlinesMs: ReadonlyMap<string, number>;
 }
 
-/** What one look sees: the node's taints, and the pods that are on it. */
+/** The node's taints and pods at one tick. */
 export interface TaintObservation {
   readonly atMs: number;
   readonly taints: readonly Taint[];
   readonly pods: readonly Pod[];
 }
 
-/** The next state, and who has to go now. */
+/** The next state, and the pods due for eviction. */
 export interface TaintDeadlineUpdate {
   readonly state: TaintEvictionState;
-  /** Those whose time is over and that are not on their way already: the longest overdue first, then by namespace and name. */
+  /** Past their deadline and not terminating: longest overdue first, then by namespace and name. */
   readonly due: readonly Pod[];
 }
 
@@ -36,10 +36,10 @@ export const NO_TAINT_EVICTIONS: TaintEvictionState = { deadlinesMs: new Map() }
 const MS_PER_SECOND = 1000;
 
 /**
- * Decides at one look who has to go for NoExecute taints, as the taint-eviction-controller does. The time of a toleration
- * begins when the pod is first seen to need it, not when the taint was added. A deadline, once set, stands whatever finite
- * time the tolerations say later; it is dropped where no NoExecute taint is left or all are tolerated for ever, and is now
- * where one is not tolerated at all. A pod that is gone or has ended is forgotten.
+ * Updates NoExecute deadlines as the taint-eviction-controller does. tolerationSeconds run from when the pod is first
+ * seen to need them, not from when the taint was added. A deadline ignores later changes to finite tolerations. It is
+ * dropped when no NoExecute taint remains or all are tolerated indefinitely, and moves to now when one is not tolerated
+ * at all. Deleted and finished pods are forgotten.
  */
 export function updateTaintDeadlines(
   state: TaintEvictionState,
@@ -57,7 +57,7 @@ export function updateTaintDeadlines(
   return { state: { deadlinesMs }, due: due.toSorted(LONGEST_OVERDUE_FIRST).map(({ pod }) => pod) };
 }
 
-/** Those of the pods whose time runs or is over, the first to go first. */
+/** The pods that have a deadline, earliest first. */
 export function waitingForTaints(
   { deadlinesMs }: TaintEvictionState,
   pods: readonly Pod[],
@@ -83,7 +83,7 @@ const LONGEST_OVERDUE_FIRST = orderedBy<{ readonly pod: Pod; readonly deadlineMs
   byText(({ pod }) => pod.uid ?? ''),
 );
 
-/** `scheduledMs` is the deadline that was set at an earlier look. */
+/** `scheduledMs` is the deadline set at an earlier tick. */
 function deadlineOf(
   pod: Pod,
   taints: readonly Taint[],
@@ -93,7 +93,7 @@ function deadlineOf(
   if (isFinished(pod)) return undefined;
   const { noExecute, evictAfterSeconds, decidedBy } = noExecuteOutcome(pod, taints);
   if (noExecute === 'stay') return undefined;
-  // Whether it was overdue already decides who goes first.
+  // Keep an earlier deadline, which determines the eviction order.
   if (decidedBy?.toleration === null) return Math.min(atMs, scheduledMs ?? atMs);
   return scheduledMs ?? atMs + Number(evictAfterSeconds ?? 0n) * MS_PER_SECOND;
 }
@@ -103,28 +103,28 @@ function identityOf(pod: Pod): string {
   return pod.uid ?? podName(pod);
 }
 
-/** What decides who of those that are due goes. */
+/** The rules for choosing among the pods that are due. */
 export interface TaintChoiceRules {
   readonly taints: readonly Taint[];
   readonly victims: EligibilityRules;
-  /** Why nobody may go at this look, whoever it is; undefined where somebody may. */
+  /** Why no pod at all may be evicted at this tick; undefined if evictions are allowed. */
   readonly because: string | undefined;
-  /** Whether a pod comes into question at all: one that does not run here, or was told of already, does not. */
+  /** False for a pod that does not run here or has already been reported. */
   isWanted(order: EvictionOrder<TaintCause>): boolean;
 }
 
-/** Who goes for a taint at one look, and who stays in spite of one. */
+/** One tick's taint eviction, and those withheld. */
 export interface TaintChoice {
   /** One pod at most. */
   readonly order: EvictionOrder<TaintCause> | undefined;
   readonly withheld: readonly WithheldForTaint[];
-  /** Whether there are others that may go at the next look. */
+  /** Whether more pods can be evicted at the next tick. */
   readonly isMoreDue: boolean;
 }
 
 /**
- * The first of those that are due that may be evicted. The rules are those of every eviction, but for statistics, which no
- * taint asks for. Those who are on their way, or were a moment ago, are passed over without a word.
+ * Picks the first due pod that may be evicted. The usual eligibility rules apply, except that no statistics are needed.
+ * Pods with a pending or recent eviction are skipped silently.
  */
 export function chooseForTaints(due: readonly Pod[], rules: TaintChoiceRules): TaintChoice {
   const withheld: WithheldForTaint[] = [];
@@ -140,7 +140,7 @@ export function chooseForTaints(due: readonly Pod[], rules: TaintChoiceRules): T
   return { order: orders[0], withheld, isMoreDue: orders.length > 1 };
 }
 
-/** The eviction of a pod for the taint that decides; undefined where none has it go. */
+/** The eviction order for the deciding taint; undefined if no taint evicts the pod. */
 function taintOrder(pod: Pod, taints: readonly Taint[]): EvictionOrder<TaintCause> | undefined {
   const { noExecute, decidedBy } = noExecuteOutcome(pod, taints);
   if (noExecute === 'stay' || decidedBy === null) return undefined;
@@ -160,16 +160,15 @@ function taintOrder(pod: Pod, taints: readonly Taint[]): EvictionOrder<TaintCaus
   };
 }
 
-/** What is seen right before an eviction for a taint. */
+/** Taints and pods as reread right before a taint eviction. */
 export interface FreshTaints {
   readonly taints: readonly Taint[] | undefined;
   readonly pods: readonly Pod[] | undefined;
 }
 
 /**
- * Judges an eviction for a taint by what was read after it was decided, right before it is done: it stands as long as the
- * pod is there and not on its way, and a NoExecute taint still has it go. That its toleration is longer by now changes
- * nothing, as when its time began.
+ * Rechecks a taint eviction right before it starts. It holds if the pod still exists, is not terminating, and a
+ * NoExecute taint still evicts it. As with the deadline, a toleration extended since then changes nothing.
  */
 export function recheckTaintEviction({ pod }: EvictionOrder<TaintCause>, fresh: FreshTaints): RecheckResult {
   const { taints, pods } = fresh;
@@ -182,7 +181,7 @@ export function recheckTaintEviction({ pod }: EvictionOrder<TaintCause>, fresh: 
     : { stands: true };
 }
 
-/** The taints may be others by now. */
+/** The reason for withholding evictions while the taints are stale. */
 export function outdatedTaints(maxAgeMs: number): string {
   return `the taints of the node could not be read for longer than ${formatDuration(maxAgeMs)}`;
 }

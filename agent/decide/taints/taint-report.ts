@@ -5,7 +5,7 @@ import { expectedTaints, type TaintDrift, taintDrift } from './expected-taints.t
 import { editTaints, isCordonTaint, type TaintEdits, taintText, withCordon } from './taint.ts';
 import { type PodTaintEntry, podTaintEntry, type TolerationEntry } from './tolerations.ts';
 
-/** What a node's taints are, should be, and mean for its pods. */
+/** A node's actual and expected taints, and their effect on its pods. */
 export interface TaintReport {
   readonly node: string;
   /** After the edits, in the node's order. */
@@ -16,8 +16,8 @@ export interface TaintReport {
 }
 
 /**
- * What a node's taints mean for pods, in their order, after edits of those that it lists. No edit ends a cordon. Refused: edits
- * that do not go with its taints.
+ * Applies edits to a node's listed taints and reports the effect on each pod, in order. No edit lifts a cordon. Rejects
+ * edits that conflict with the node's taints.
  */
 export function taintReport(node: NodeObject, pods: readonly Pod[], edits: TaintEdits): Parsed<TaintReport> {
   const isListed = (taint: Taint): boolean => node.isCordonUnlisted !== true || !isCordonTaint(taint);

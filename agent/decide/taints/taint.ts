@@ -7,7 +7,7 @@ export function taintText({ key, value, effect }: Taint): string {
   return `${key}${value === '' ? '' : `=${value}`}:${effect}`;
 }
 
-/** Whether two taints are one: a node has a key at most once with an effect, whatever the value. */
+/** Taints are identified by key and effect, regardless of value. */
 export function isSameTaint(a: Pick<Taint, 'key' | 'effect'>, b: Pick<Taint, 'key' | 'effect'>): boolean {
   return a.key === b.key && a.effect === b.effect;
 }
@@ -20,28 +20,28 @@ export function isCordonTaint(taint: Taint): boolean {
 }
 
 /**
- * What keeps pods away from a node: its taints, and the cordon as if it were one. The scheduler reads spec.unschedulable itself,
- * whatever the taints say, and looks for a toleration of that taint (scheduler: NodeUnschedulable).
+ * A node's taints, plus the cordon as a taint. The scheduler reads spec.unschedulable directly, whatever the taints
+ * are, and checks for a toleration of that taint (scheduler: NodeUnschedulable).
  */
 export function withCordon(taints: readonly Taint[], isUnschedulable: boolean): readonly Taint[] {
   return isUnschedulable && !taints.some(isCordonTaint) ? [...taints, CORDON_TAINT] : taints;
 }
 
-/** What is to happen to a node's taints. */
+/** Taints to add to and remove from a node. */
 export interface TaintEdits {
   readonly add: readonly Taint[];
   readonly remove: readonly TaintRemoval[];
 }
 
-/** The first taint that is to be added twice with one effect, which kubectl refuses before it looks at a node. */
+/** The first duplicate key and effect among the additions, which kubectl rejects before it fetches the node. */
 export function addedTwice(add: readonly Taint[]): Taint | undefined {
   return add.find((taint, at) => add.slice(0, at).some((earlier) => isSameTaint(earlier, taint)));
 }
 
 /**
- * A node's taints after the edits, as `kubectl taint` without --overwrite leaves them: new ones first, in their order, then
- * the old ones that stay, in theirs. Removals come first, so that a value can be changed by removing and adding. Refused:
- * removing what is not there, and adding what is there with the same effect.
+ * Applies edits like `kubectl taint` without --overwrite: new taints first, then the remaining ones, each in order.
+ * Removals run first, so a value can be changed by removing and adding. Rejects removing a missing taint and adding an
+ * existing key and effect.
  */
 export function editTaints(taints: readonly Taint[], edits: TaintEdits): Parsed<readonly Taint[]> {
   let left = taints;

@@ -6,8 +6,8 @@ import { podName } from '../pods/pod.ts';
 const OPERATORS = ['', 'Equal', 'Exists', 'Gt', 'Lt'];
 
 /**
- * What is surely a mistake in a pod's tolerations, or depends on a gate that is off by default; one for each of them at most,
- * in their order. The API refuses all of these but the last (validation of tolerations); a file that it never saw may have them.
+ * Warns of invalid tolerations and of those that need an alpha gate: at most once each, in order. The API rejects the
+ * invalid ones, but a file may never have passed through it.
  */
 export function tolerationWarnings(pod: Pod): readonly Warning[] {
   return pod.tolerations.flatMap((toleration) => {

@@ -1,7 +1,7 @@
 import type { Taint } from '../../model/node.ts';
 import type { Pod, Toleration } from '../../model/pod.ts';
 
-/** A toleration as a document shows it; what is empty is left out. */
+/** A toleration for output; empty fields are omitted. */
 export interface TolerationEntry {
   readonly key?: string;
   readonly operator: string;
@@ -10,7 +10,7 @@ export interface TolerationEntry {
   readonly tolerationSeconds?: bigint;
 }
 
-/** The taint that decides, and the toleration that meets it; null where none does. */
+/** The deciding taint and its matching toleration, if any. */
 interface TaintDecision {
   readonly taint: Taint;
   readonly toleration: TolerationEntry | null;
@@ -85,7 +85,7 @@ function compareNumbers(
   return a !== undefined && b !== undefined && holds(a, b);
 }
 
-/** An int64 in canonical decimal form: no leading zero, no plus sign, no blank; everything else is no number. */
+/** Parses a canonical decimal int64: no leading zero, plus sign or whitespace. */
 function strictInteger(text: string): bigint | undefined {
   if (!/^(0|-?[1-9][0-9]*)$/.test(text)) return undefined;
   const integer = BigInt(text);
@@ -107,9 +107,9 @@ function preferNoScheduleCount(pod: Pod, taints: readonly Taint[]): number {
 export type NoExecuteOutcome = Pick<PodTaintEntry, 'noExecute' | 'evictAfterSeconds' | 'decidedBy'>;
 
 /**
- * For each NoExecute taint the first toleration that matches counts, even if a later one is shorter. One taint without any
- * decides at once; else the shortest time of those that have one, 0 and less being now; else the pod stays
- * (taint-eviction-controller).
+ * As in the taint-eviction-controller, each NoExecute taint uses its first matching toleration, even if a later one is
+ * shorter. An untolerated taint evicts immediately; else the shortest tolerationSeconds applies (0 or less:
+ * immediately); else the pod stays.
  */
 export function noExecuteOutcome(pod: Pod, taints: readonly Taint[]): NoExecuteOutcome {
   const used = taints
@@ -150,7 +150,7 @@ function decision(used: UsedToleration): TaintDecision {
   };
 }
 
-/** A toleration for a document, without what is empty. */
+/** Converts a toleration for output, omitting empty fields. */
 export function tolerationEntry(toleration: Toleration): TolerationEntry {
   return {
     ...(toleration.key === '' ? {} : { key: toleration.key }),
@@ -166,8 +166,8 @@ export function tolerationEntry(toleration: Toleration): TolerationEntry {
 const BEST_SCORE = 100n;
 
 /**
- * How much the scheduler likes each of some nodes for their PreferNoSchedule taints, 0 to 100, from how many of them a pod
- * does not tolerate: 100 where there are none, 0 where there are most (scheduler: TaintToleration, normalised and reversed).
+ * Scores nodes by their count of untolerated PreferNoSchedule taints: 100 for none, 0 for the most (scheduler:
+ * TaintToleration, normalised and reversed).
  */
 export function avoidanceScores(untolerated: readonly bigint[]): readonly bigint[] {
   const most = untolerated.reduce((max, count) => (count > max ? count : max), 0n);

@@ -11,7 +11,7 @@ import { uncounted } from './limits.ts';
 import { isOverdue, listedKeys } from './pending.ts';
 import { type AttemptEnd, failuresAfter, isEvictorFailure, outageAfter } from './retry.ts';
 
-/** The eviction has begun: until the pod is gone, what it uses counts as coming back. Neither for dry-run nor for compat. */
+/** Records a started eviction: until the pod is gone, its usage counts as being freed. Not for dry-run or kubelet compat. */
 export function evictionStarted(state: EvictionState, order: EvictionOrder, atMs: number): EvictionState {
   const failures = new Map(state.failures);
   failures.delete(podKey(order.pod));
@@ -44,7 +44,7 @@ function pendingRelease(
   };
 }
 
-/** Notes why the pod has to go and where it was, for an agent that comes after this one. */
+/** Records the eviction's cause and the pod's cgroup, so that a restarted agent can resume it. */
 export function withResumeInfo(
   state: EvictionState,
   { pod, cause }: EvictionOrder,
@@ -58,11 +58,12 @@ export function withResumeInfo(
 }
 
 /**
- * The eviction has ended, one way or the other, and the pod is passed over for the back-off, after success too, since a list
- * that was made before may still hold it. What a pod that is gone has used is not back at once: the kernel's sums lag, and
- * page cache and tmpfs stay for a while, so it goes on counting until it is seen to have come back (pending.ts). That begins
- * with whoever is first to say that it is gone, the list or the evictor; what the other says later, or that it cannot tell,
- * neither ends nor prolongs it. A dry run changes nothing, and a peer that failed costs the pod neither its place nor a back-off.
+ * Records the end of an eviction attempt. The pod enters backoff even on success, since an older pod list may still
+ * contain it. A dry run changes nothing, and an evictor failure costs the pod neither its rank nor a backoff.
+ *
+ * Usage is not freed at once: the kernel's totals lag, and page cache and tmpfs linger. So the eviction stays pending
+ * until the signal recovers (pending.ts). That period starts when the pod list or the evictor first reports the pod
+ * gone; a later or inconclusive report from the other neither ends nor extends it.
  */
 export function evictionEnded(
   state: EvictionState,
@@ -87,7 +88,7 @@ export function evictionEnded(
   };
 }
 
-/** None for a pod that had to go for a limit of its own: no shortage waits for what it used. */
+/** Empty for a pod evicted for its own limit: no shortage is waiting for its usage. */
 function settlingRelease(
   state: EvictionState,
   order: EvictionOrder,
@@ -97,25 +98,25 @@ function settlingRelease(
   const key = podKey(order.pod);
   const known = state.pending.find((release) => podKey(release) === key);
   if (known?.goneAtMs !== undefined) return [known];
-  // Its time was over and it is gone at last; one that nobody passes over has left the list and settled before.
+  // In backoff: it timed out and is finally gone. Otherwise it already left the list and settled.
   const late = state.backOffUntilMs.has(key) ? pendingRelease(order, atMs) : undefined;
   const release = known ?? late;
   if (outcome.kind !== 'gone' || release?.shortage === undefined) return [];
   return [{ ...release, goneAtMs: atMs }];
 }
 
-/** An eviction whose evictor has not come to its end. */
+/** An eviction whose evictor has not returned yet. */
 interface RunningEviction {
   readonly order: EvictionOrder;
   readonly place: UnfinishedEviction['place'] | undefined;
-  /** When it was begun, by this run of the agent or a former one. */
+  /** When it was started, by this or a previous run of the agent. */
   readonly evictedAtMs: number;
 }
 
 /**
- * Holds what is pending against the evictions that go on. One whose pod had left the list and is on it again, as where a
- * source answers with less for a while, is pending as before. One whose time is over, such as after a pause of the whole
- * machine, is passed over for the back-off: nobody is told to go a second time before it is known what became of the first.
+ * Reconciles the pending list with the evictions still running. A pod that left the pod list and reappears (its source
+ * was briefly incomplete) is pending again. One that has timed out, as after a machine suspend, is kept in backoff: no
+ * pod is evicted a second time before the first outcome is known.
  */
 export function syncRunningEvictions(
   state: EvictionState,
@@ -147,9 +148,9 @@ function goesOn(
 }
 
 /**
- * Takes over the evictions that a former run of the agent had begun, so that it does not take a second pod for the same
- * shortage. One that claims to be later than now counts from now. One whose pod left the list while no agent looked is not
- * taken over: nobody knows when it went, and an agent that is killed again and again would wait for it for good.
+ * Adopts a previous run's pending evictions, so that one shortage does not cost a second pod. Timestamps in the future
+ * are clamped to now. A pod that left the list while no agent ran is dropped: its exit time is unknown, and a
+ * crash-looping agent would wait for it forever.
  */
 export function adoptPending(
   state: EvictionState,

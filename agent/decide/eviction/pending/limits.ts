@@ -84,7 +84,10 @@ export function uncounted(recent: readonly RecentEviction[], pod: Pod): readonly
   return index < 0 ? recent : recent.toSpliced(index, 1);
 }
 
-/** Whether it came after one of these evictions. After a restart the replicas of then are unknown; a loop stays a loop. */
+/**
+ * Whether the pod arrived after one of these evictions. A restart loses the replica lists, so a detected loop is
+ * assumed to continue.
+ */
 function isSuccessor(pod: Pod, earlier: readonly RecentEviction[]): boolean {
   return earlier.some((one) =>
     one.replicas === undefined ? one.isSuccessor : !one.replicas.has(podKey(pod)),

@@ -11,24 +11,24 @@ import { measuredUsage, starvedResource } from '../signals/usage.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { type EvictionState, podKey } from '../state/state.ts';
 
-/** How long a pod may take to go after its grace, before its eviction counts as failed. */
+/** How long a pod may outlive its grace period before its eviction counts as failed. */
 const CLEAN_UP_MS = 30_000;
-/** How long what a pod used may take to come back after its processes are gone. */
+/** How long a pod's usage may take to be freed after its processes have exited. */
 const SETTLING_MS = 10_000;
 
-/** What is still to come back, and who is passed over, at one look. */
+/** Pending evictions and backoffs as of one tick. */
 export interface PendingUpdate {
   readonly pending: readonly PendingEviction[];
   readonly backOffUntilMs: ReadonlyMap<string, number>;
-  /** Those whose time is over at this look. */
+  /** Evictions that timed out at this tick. */
   readonly failed: readonly PendingEviction[];
 }
 
 /**
- * Holds what is pending against the list of pods. One that is not listed any more, or has finished, is gone as of this look,
- * whether or not its evictor has seen it too, and what it used counts until it has come back; one whose grace and clean-up
- * are over has failed and is passed over for the back-off. A pod that was gone and is listed again is a new pod, so nobody is
- * passed over for long who is not listed. The kubelet has none of this.
+ * Updates pending evictions from the pod list. A pod that is unlisted or finished is gone as of this tick, whether or
+ * not its evictor has noticed, and its usage counts until it is freed. A pod that outlives its grace and cleanup
+ * periods has failed and enters backoff. Backoffs of unlisted pods are dropped, since a pod that reappears is a new
+ * one. The kubelet tracks none of this.
  */
 export function updatePending(
   state: EvictionState,
@@ -59,8 +59,8 @@ export function updatePending(
 }
 
 /**
- * The state without those who are not listed any more: in a trace a pod that is not listed is gone for good, with all that it
- * used, since the number beside it was measured then (decisions: replay).
+ * Drops the pending evictions of unlisted pods, for replay: in a trace such a pod is gone with all its usage, since the
+ * signal was recorded at the same time as the list.
  */
 export function withoutUnlisted(
   state: EvictionState,
@@ -72,12 +72,12 @@ export function withoutUnlisted(
   return pending.length === state.pending.length ? state : { ...state, pending };
 }
 
-/** Gone now, but no later than its time was over: nobody may have looked in between, as while no agent ran. */
+/** Marks the pod gone now, or at its deadline if that is earlier: no agent may have been running in between. */
 function gone(release: PendingEviction, atMs: number): PendingEviction {
   return { ...release, goneAtMs: release.goneAtMs ?? Math.min(atMs, overdueAtMs(release)) };
 }
 
-/** Whether a pod is on the node as far as can be told: of an outdated list nobody is gone for not being on it. */
+/** Whether a pod is presumed to be on the node. Absence from a stale list proves nothing. */
 function listedPods(
   { pods, podsAgeMs = 0 }: Observation,
   { maxPodListAgeMs }: EvictionPolicy,
@@ -87,12 +87,12 @@ function listedPods(
   return (key) => listed.has(key);
 }
 
-/** Those on a list who have not finished. */
+/** The keys of the pods that have not finished. */
 export function listedKeys(pods: readonly Pod[]): ReadonlySet<string> {
   return new Set(pods.filter((pod) => !isFinished(pod)).map(podKey));
 }
 
-/** The most that came back counts: what others take meanwhile is a shortage of its own. */
+/** Tracks the peak recovery of the signal: what other pods allocate meanwhile is a new shortage. */
 function withWhatCameBack(release: PendingEviction, { readings }: Observation): PendingEviction {
   const { shortage } = release;
   const reading = shortage === undefined ? undefined : readings.get(shortage.signal);
@@ -101,14 +101,14 @@ function withWhatCameBack(release: PendingEviction, { readings }: Observation): 
   return back <= shortage.back ? release : { ...release, shortage: { ...shortage, back } };
 }
 
-/** Whether what a pod used is back after it was gone, as far as the number it went for tells, or is not waited for any more. */
+/** Whether the signal has recovered by the usage of a pod that is gone, or the wait for that has timed out. */
 function hasSettled({ usage, shortage, goneAtMs }: PendingEviction, { atMs, layout }: Observation): boolean {
   if (shortage === undefined || goneAtMs === undefined || atMs - goneAtMs >= SETTLING_MS) return true;
   const used = measuredUsage(usage, { signal: shortage.signal, layout, compat: 'nodeqos' }) ?? 0n;
   return shortage.back >= used;
 }
 
-/** Whether its grace and the time for cleaning up are over, so that it does not count any more. */
+/** Whether the grace and cleanup periods have passed, so that the eviction no longer counts. */
 export function isOverdue(release: PendingEviction, atMs: number): boolean {
   if (release.goneAtMs !== undefined) return false;
   return atMs >= overdueAtMs(release);
@@ -118,7 +118,7 @@ function overdueAtMs({ evictedAtMs, gracePeriodSeconds }: PendingEviction): numb
   return evictedAtMs + gracePeriodSeconds * 1000 + CLEAN_UP_MS;
 }
 
-/** A shortage, and what is on its way to end it. */
+/** A low signal, and the pending evictions that may relieve it. */
 export interface Shortage {
   readonly reading: SignalReading;
   readonly pending: readonly PendingEviction[];
@@ -126,8 +126,8 @@ export interface Shortage {
 }
 
 /**
- * Whether what is pending ends the shortage: with it, available is no longer below the threshold alone, minimum reclaim
- * aside. Without anything pending nothing is covered. A pod that was never measured counts 0.
+ * Whether the pending evictions will lift the signal to the threshold, ignoring minimum reclaim. False if none is
+ * pending. An unmeasured pod counts as 0.
  */
 export function isCovered(threshold: Threshold, { reading, pending, layout }: Shortage): boolean {
   if (pending.length === 0) return false;
@@ -142,9 +142,9 @@ export function isCovered(threshold: Threshold, { reading, pending, layout }: Sh
 }
 
 /**
- * Tells memory that is still to come back from memory that came back and was taken by other pods: the signal stays low either
- * way, but their own counters do not lag. Only pods that were measured at the eviction count, and one that is no longer
- * measured counts as freed, so that a gap in the statistics errs on the side of waiting.
+ * Distinguishes memory not yet freed from memory freed and then taken by other pods: the signal stays low either way,
+ * but per-pod counters do not lag. Only pods measured at the eviction count, and one that is no longer measured counts
+ * as freed, so that a gap in the statistics errs on the side of waiting.
  */
 function withExpected(release: PendingEviction, usage: UsageByUid | undefined): PendingEviction {
   const { shortage, cgroupUid } = release;
@@ -162,13 +162,13 @@ function workingSetOf(uid: string, usage: UsageByUid | undefined): bigint {
   return usage?.get(uid)?.memoryWorkingSetBytes ?? 0n;
 }
 
-/** What a pod used, less what has come back of it where it is gone. */
+/** A pod's usage, minus what has been freed once it is gone. */
 function stillToCome({ goneAtMs, shortage }: PendingEviction, used: bigint, signal: Signal): bigint {
   if (goneAtMs === undefined || shortage?.signal !== signal) return used;
   return shortage.back < used ? used - shortage.back : 0n;
 }
 
-/** The release with the newest numbers of each kind that there are of its pod. */
+/** Merges the pod's latest statistics into the eviction, field by field. */
 function measured(release: PendingEviction, usage: UsageByUid | undefined): PendingEviction {
   if (release.goneAtMs !== undefined) return release;
   const latest = release.cgroupUid === undefined ? undefined : usage?.get(release.cgroupUid);
@@ -178,14 +178,14 @@ function measured(release: PendingEviction, usage: UsageByUid | undefined): Pend
 }
 
 /**
- * Usage in which pods on their way out count at least with what they used before: what is charged to their cgroups falls at
- * once when they end, and the sum at the root, which decides, some seconds later.
+ * Raises the usage of pods being evicted to at least its earlier value: their cgroup charge drops as soon as they exit,
+ * but the root total behind the signal follows seconds later.
  */
 export function usageWithPending(usage: UsageByUid, pending: readonly PendingEviction[]): UsageByUid {
   if (pending.length === 0) return usage;
   const raised = new Map(usage);
   for (const { cgroupUid, usage: before, goneAtMs } of pending) {
-    // Who is there after that one has gone is another, and counts with what it uses itself.
+    // A pod that appears after this one is gone is a new pod, and counts with its own usage.
     if (goneAtMs !== undefined) continue;
     const now = cgroupUid === undefined ? undefined : usage.get(cgroupUid);
     if (cgroupUid !== undefined && now !== undefined) raised.set(cgroupUid, larger(before, now));
@@ -202,7 +202,7 @@ function larger(before: PodUsage | undefined, now: PodUsage): PodUsage {
   return raised;
 }
 
-/** Who may not go at this look, and why (victims.ts), with those that were told to go a moment ago. */
+/** The policy's eligibility rules, extended to exclude pods with a pending eviction or in backoff. */
 export function eligibilityRules(
   policy: EvictionPolicy,
   { pending, backOffUntilMs }: Omit<PendingUpdate, 'failed'>,

@@ -5,12 +5,12 @@ import { starvedResource } from '../signals/usage.ts';
 import { type EvictionFailure, type EvictionState, type Outage, podKey } from '../state/state.ts';
 import { listedKeys, type PendingUpdate } from './pending.ts';
 
-/** How long a peer may stay unreachable at a hard memory threshold before the pod is ended on the node itself. */
+/** How long a peer may stay unreachable at a hard memory threshold before a local evictor takes over. */
 export const FALLBACK_AFTER_MS = 15_000;
-/** The pause before a request is repeated doubles from the first to the longest, which is also that after a refusal. */
+/** The retry backoff doubles from the initial value to the maximum, which also applies after a refusal. */
 const FIRST_PAUSE_MS = 500;
 const LONGEST_PAUSE_MS = 5000;
-/** What a peer gets at least to answer, however long its outage has lasted. */
+/** The minimum request timeout, however long the outage has lasted. */
 const SHORTEST_TIMEOUT_MS = 2000;
 /** A failure that is older than this says nothing about the next request. */
 const STALE_AFTER_MS = 30_000;
@@ -21,7 +21,7 @@ export interface Attempt {
   readonly order: EvictionOrder;
   /** The index of the fallback evictor to use; undefined: the configured evictor. */
   readonly fallback: number | undefined;
-  /** Set where a fallback is waiting, so that a peer that hangs does not delay it. */
+  /** Set if a fallback is waiting, so that a peer that hangs does not delay it. */
   readonly timeoutMs: number | undefined;
 }
 
@@ -151,7 +151,7 @@ export function currentFailures(
   return { failures: current, outage: isStale ? undefined : outage };
 }
 
-/** Why no request may be made now: one is unanswered, or the pause after a failed one is not over. */
+/** Why no request may be made now: one is in flight, or the retry backoff has not expired. */
 export function waitingForPeer(
   { outage }: Pick<EvictionState, 'outage'>,
   { atMs, unanswered }: Pick<Observation, 'atMs' | 'unanswered'>,

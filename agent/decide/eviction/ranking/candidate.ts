@@ -7,36 +7,36 @@ import type { Compatibility } from '../../pods/resources.ts';
 import { measuredUsage, requestFor, starvedResource, storageRequest } from '../signals/usage.ts';
 import { type EligibilityRules, exclusionOf } from './eligibility.ts';
 
-/** What a ranking goes by. */
+/** The parameters of a ranking. */
 export interface RankingRules extends EligibilityRules {
   readonly signal: Signal;
   readonly layout: FilesystemLayout;
   readonly compat: Compatibility;
 }
 
-/** A pod with the numbers that decide its place. */
+/** A pod with the values that determine its rank. */
 export interface Candidate {
   readonly pod: Pod;
-  /** That of its group where groups count and it is in one. */
+  /** Its group's priority, if groups count and it has one. */
   readonly priority: number;
   /** Its class could not be resolved, so `priority` is a guess; absent in the kubelet's mode, which takes 0. */
   readonly isPriorityUnknown?: true;
-  /** Absent where groups do not count, or it is in none. */
+  /** Absent if groups do not count, or it is in none. */
   readonly group?: GroupPriority;
   /** undefined: not measured. */
   readonly usage: bigint | undefined;
-  /** How much of a usage of memory is page cache that the kernel can take back; undefined: not measured, or not of memory. */
+  /** The reclaimable page cache within a memory usage; undefined if not measured or not a memory signal. */
   readonly pageCache?: bigint;
   /** How many processes the process IDs of `usage` belong to, where those include threads; null: not known. */
   readonly processCount?: bigint | null;
-  /** undefined: nobody can request it. */
+  /** undefined: the resource cannot be requested. */
   readonly request: bigint | undefined;
   readonly exceeds: boolean;
-  /** What the last comparator goes by; 0 where nothing was measured. */
+  /** Usage above the request, the last comparator's key; 0 if unmeasured. */
   readonly over: bigint;
 }
 
-/** The numbers of one pod under a signal; usage goes by the cgroup's UID. */
+/** A pod's ranking values for a signal; usage is looked up by cgroup UID. */
 export function candidateOf(pod: Pod, usageByUid: UsageByUid, rules: RankingRules): Candidate {
   const podUsage = pod.cgroupUid === undefined ? undefined : usageByUid.get(pod.cgroupUid);
   const usage = measuredUsage(podUsage, rules);
@@ -55,12 +55,12 @@ export function candidateOf(pod: Pod, usageByUid: UsageByUid, rules: RankingRule
   };
 }
 
-/** Whether it is known to use no more than it requests; never so for PIDs, which nobody can request. */
+/** Whether it is known to use no more than its request; never true for PIDs, which have no request. */
 export function isWithinRequest({ usage, request, exceeds }: Candidate): boolean {
   return usage !== undefined && request !== undefined && !exceeds;
 }
 
-/** Why a candidate may not be evicted, as the rest of "passed over: "; undefined where it may. */
+/** Why a candidate may not be evicted; undefined if it may. */
 export function candidateExclusion(candidate: Candidate, rules: RankingRules): string | undefined {
   const isSpared =
     rules.withinRequests === 'never' && rules.compat !== 'kubelet' && isWithinRequest(candidate);
@@ -86,7 +86,7 @@ function processesOf(
   return countsTasks ? { processCount: podUsage.processCount ?? null } : {};
 }
 
-/** Active page cache: in the kubelet's number, and given back all the same when somebody else needs it. */
+/** Active page cache is part of the kubelet's working set, although the kernel can reclaim it. */
 function pageCacheOf(usage: PodUsage | undefined, { signal }: RankingRules): { readonly pageCache?: bigint } {
   const activeFileBytes = usage?.activeFileBytes;
   return activeFileBytes === undefined || starvedResource(signal) !== 'memory'
@@ -94,7 +94,7 @@ function pageCacheOf(usage: PodUsage | undefined, { signal }: RankingRules): { r
     : { pageCache: activeFileBytes };
 }
 
-/** The kubelet takes a request of bytes from a number of inodes. */
+/** A kubelet bug: it subtracts a request in bytes from an inode count. */
 function subtracted(pod: Pod, rules: RankingRules): bigint | undefined {
   const isFault = rules.compat === 'kubelet' && starvedResource(rules.signal) === 'inodes';
   return isFault ? storageRequest(pod, rules.compat) : undefined;

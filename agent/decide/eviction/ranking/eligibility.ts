@@ -27,7 +27,7 @@ export const UNMEASURED = 'it is unmeasured (eviction.unmeasured: evict would ta
 const MAY_BE_CRITICAL = 'it may be critical, since the container runtime does not know its priority';
 
 /**
- * Why a pod may not be evicted, as the rest of a sentence that starts with "passed over: "; undefined where it may. Critical
+ * Why a pod may not be evicted, as the rest of a sentence that starts with "passed over: "; undefined if it may. Critical
  * pods as in the kubelet; the others are nodeqos' own rules and not the kubelet's. Where groups count, the priority of its
  * group protects a pod as well as its own does.
  */

@@ -16,17 +16,17 @@ import { type StarvedResource, starvedResource } from '../signals/usage.ts';
 import { type Candidate, candidateExclusion, candidateOf, type RankingRules } from './candidate.ts';
 import { UNMEASURED } from './eligibility.ts';
 
-/** One pod's place, as an entry of `order` in EvictionRanking. Bytes or a count; null as the contract has it. */
+/** An entry of `order` in EvictionRanking. Amounts are bytes or counts; null if unmeasured or not applicable. */
 export interface RankedPod {
-  /** From 1; pods that are passed over are counted. */
+  /** 1-based, including skipped pods. */
   readonly rank: number;
   readonly namespace: string;
   readonly name: string;
   readonly uid: string | null;
   readonly qosClass: QosClass;
-  /** That of its group where groups count and it is in one. */
+  /** Its group's priority, if groups count and it has one. */
   readonly priority: number;
-  /** `namespace/name` of its PodGroup, and the pod's own priority; absent where groups do not count, or it is in none. */
+  /** `namespace/name` of its PodGroup, and the pod's own priority; absent if groups do not count, or it is in none. */
   readonly group?: string;
   readonly ownPriority?: number;
   readonly usage: bigint | null;
@@ -39,14 +39,14 @@ export interface RankedPod {
 }
 
 /**
- * Who would be evicted for a signal, first to last; finished pods are left out. The order is the kubelet's (facts of
- * rankMemoryPressure, rankPIDPressure, rankDiskPressureFunc), made total by namespace, name and uid.
+ * Ranks pods for eviction under a signal, omitting finished ones. The order is the kubelet's (rankMemoryPressure,
+ * rankPIDPressure, rankDiskPressureFunc), made total by namespace, name and UID.
  */
 export function rankPods(pods: readonly Pod[], usage: UsageByUid, rules: RankingRules): readonly RankedPod[] {
   return rankingEntries(rankCandidates(pods, usage, rules), rules);
 }
 
-/** The candidates in their order, first to go first; finished pods are left out, those that are passed over are not. */
+/** Candidates in eviction order, including skipped pods but not finished ones. */
 export function rankCandidates(
   pods: readonly Pod[],
   usage: UsageByUid,
@@ -58,7 +58,7 @@ export function rankCandidates(
     .toSorted(evictionOrder(rules.signal));
 }
 
-/** The entries of the first of a ranking, from its first place on: their numbers and why they stand there. */
+/** Report entries, with reasons, for a ranking or a prefix of one. */
 export function rankingEntries(ranking: readonly Candidate[], rules: RankingRules): readonly RankedPod[] {
   let evictableCount = 0;
   return ranking.map((candidate, index) => {
@@ -119,18 +119,12 @@ function groupFields({ pod, group }: Candidate): Pick<RankedPod, 'group' | 'ownP
   return group === undefined ? {} : { group: group.name, ownPriority: priorityOf(pod) };
 }
 
-/**
- * Why a pod that may be evicted stands where it does: its numbers, the rule that they fall under, and its turn among those
- * that may go. `turn` is from 1.
- */
+/** Explains an evictable pod's rank. `turn` is its 1-based position among the evictable pods. */
 export function reason(candidate: Candidate, rules: RankingRules, turn: number): string {
   return `${standing(candidate, rules)}; ${ordinal(turn)} to go`;
 }
 
-/**
- * Why a pod is passed over (`because` as victims.ts has it), with its numbers. Of a pod that nobody measured there are none,
- * which is said unless it is the very reason.
- */
+/** Explains why a pod is skipped, with its usage. "unmeasured" is not repeated when it is the reason itself. */
 export function passedOver(candidate: Candidate, rules: RankingRules, because: string): string {
   const isUnmeasured = candidate.usage === undefined;
   const numbers = isUnmeasured ? 'unmeasured' : consumption(candidate, rules);
@@ -143,7 +137,7 @@ function standing(candidate: Candidate, rules: RankingRules): string {
   return `${consumption(candidate, rules)}; ${priorityText(candidate)}`;
 }
 
-/** Of a pod in a group both priorities are told: who looks at the pod sees its own. */
+/** Shows both priorities for a pod in a group, since its spec shows only its own. */
 function priorityText({ pod, priority, isPriorityUnknown, group }: Candidate): string {
   if (isPriorityUnknown === true) {
     return `priority unknown (class ${pod.priorityClassName ?? ''}), which ranks after every known one`;
@@ -176,7 +170,7 @@ function processesText(usage: bigint, { processCount = usage }: Candidate): stri
   return processCount === usage ? processes : `${threads} in ${processes}`;
 }
 
-/** Process IDs go by priority before anything else, so a pod that nobody measured is first only among its equals. */
+/** PIDs rank by priority first, so an unmeasured pod leads only within its priority. */
 function unmeasured(resource: StarvedResource): string {
   switch (resource) {
     case 'pids':
@@ -195,7 +189,7 @@ function comparison(usage: bigint, request: bigint): string {
   return `, within its request of ${humanBytes(request)}`;
 }
 
-/** Said of a pod whose usage is page cache for the most part: it looks like a hog and is none. */
+/** Flags usage that is mostly page cache: such a pod only looks like a memory hog. */
 function cacheText(usage: bigint, { pageCache = 0n }: Candidate): string {
   const cache = pageCache < usage ? pageCache : usage;
   return cache > 0n && cache * 2n >= usage

@@ -32,7 +32,7 @@ export function withSamples(trend: MemoryTrend, readings: Readings, nowMs: numbe
   return next;
 }
 
-/** The newest usable amount of a memory signal; undefined where it is not observed. */
+/** The newest usable amount of a memory signal; undefined if it is not observed. */
 export function bytesLeft(trend: MemoryTrend, signal: Signal): bigint | undefined {
   return trend.get(signal)?.at(-1)?.bytes;
 }

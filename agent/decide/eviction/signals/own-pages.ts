@@ -9,7 +9,7 @@ export interface OwnMemory {
   readonly activeFileBytes: bigint;
 }
 
-/** What thresholds are compared with: the reported number, less the agent's own pages that nobody can reclaim. */
+/** What thresholds are compared with: the reported value minus the agent's own unreclaimable pages. */
 export function usable(reading: Pick<SignalReading, 'available' | 'ownProtectedBytes'>): bigint {
   return reading.available - (reading.ownProtectedBytes ?? 0n);
 }
@@ -20,9 +20,9 @@ export function protectedCacheBytes({ minBytes, currentBytes, inactiveFileBytes 
 }
 
 /**
- * How much to take off memory.available, which counts the agent's protected page cache as free. It also counts everybody's
- * active page cache as used, although the kernel can reclaim that. As far as MemAvailable shows that the one makes up for the
- * other, nothing is taken off: a node that is merely full of hot cache must not lose a pod because the agent runs on it.
+ * How much to subtract from memory.available, which counts the agent's protected page cache as free. It also counts all
+ * active page cache as used, although the kernel can reclaim that. As far as MemAvailable shows that the two cancel
+ * out, nothing is subtracted: a node that is merely full of hot cache must not lose a pod because the agent runs on it.
  */
 export function ownProtectedBytes(
   available: bigint,

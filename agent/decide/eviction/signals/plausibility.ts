@@ -4,16 +4,15 @@ import { humanBytes } from '../../../text/human.ts';
 import { podName } from '../../pods/pod.ts';
 import { amountText } from './usage.ts';
 
-/** Readings that can be right, and a sentence about each of the others; the sentence stays the same as long as it is so. */
+/** The plausible readings, and a message for each rejected one that stays the same from tick to tick. */
 export interface PlausibleReadings {
   readonly readings: Readings;
   readonly lacks: readonly string[];
 }
 
 /**
- * Leaves out signals of which more than twice the capacity would be in use: a working set can be somewhat above the capacity
- * (available is negative then), but not by that much. Such a number comes from a broken counter or a capacity that is not
- * this machine's, and pods would be evicted on it until none is left.
+ * Rejects signals that imply usage above twice the capacity. A working set can slightly exceed the capacity (available
+ * is then negative), but this much means a broken counter or another machine's capacity, and would evict every pod.
  */
 export function plausibleReadings(readings: Readings): PlausibleReadings {
   const wrong = [...readings].filter(([, { available, capacity }]) => available < -capacity);
@@ -28,7 +27,7 @@ export function plausibleReadings(readings: Readings): PlausibleReadings {
   };
 }
 
-/** Usage that can be right, and a sentence about each pod whose usage cannot. */
+/** The plausible usage, and a message for each pod whose usage was rejected. */
 export interface PlausiblePodUsage {
   readonly usage: UsageByUid;
   readonly lacks: readonly string[];
@@ -61,7 +60,7 @@ export function plausiblePodUsage(
   };
 }
 
-/** The node's memory as its readings have it. */
+/** The node's memory capacity according to its readings. */
 export function memoryCapacityIn(readings: Readings): bigint | undefined {
   return readings.get('memory.available')?.capacity;
 }

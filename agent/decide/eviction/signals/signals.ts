@@ -9,7 +9,7 @@ import type {
   SignalReading,
 } from '../../../model/node.ts';
 
-/** memory.stat of the cgroup2 root, as far as the node's usage needs it. */
+/** The fields of the root cgroup's memory.stat that make up the node's usage. */
 interface RootMemory {
   readonly anonBytes?: bigint | undefined;
   readonly fileBytes?: bigint | undefined;
@@ -23,7 +23,7 @@ export interface KubepodsMemory {
   readonly inactiveFileBytes?: bigint | undefined;
 }
 
-/** Raw numbers of one look at a node; what is absent could not be read or is not there. */
+/** One sample of a node's raw counters; an absent field was missing or unreadable. */
 export interface NodeCounters {
   /** MemTotal of /proc/meminfo. */
   readonly memTotalBytes?: bigint | undefined;
@@ -32,12 +32,12 @@ export interface NodeCounters {
   readonly kubepods?: KubepodsMemory | undefined;
   readonly pidMax?: bigint | undefined;
   readonly threadsMax?: bigint | undefined;
-  /** Tasks, threads included: the number behind the slash of /proc/loadavg. */
+  /** Tasks, threads included: the number after the slash in /proc/loadavg. */
   readonly tasks?: bigint | undefined;
   readonly filesystems?: NodeFilesystems | undefined;
 }
 
-/** The kubelet takes a memory limit above this for none (summary: 2^62, strictly above). */
+/** The kubelet's summary treats a memory limit strictly above 2^62 as unlimited. */
 const UNLIMITED_ABOVE = 1n << 62n;
 
 /**
@@ -68,12 +68,12 @@ export function rootUsageBytes(anonBytes: bigint, fileBytes: bigint): bigint {
   return anonBytes + fileBytes;
 }
 
-/** Figures of which some may not be known, as a saved summary has them. */
+/** Filesystem statistics with optional fields, as in a saved summary. */
 export type PartialFilesystemStats = { readonly [K in keyof FilesystemStats]?: bigint | undefined };
 
 /**
- * How the filesystems lie: writable layers apart from the images are split; images that have neither the node's capacity nor
- * its free bytes are on a filesystem of their own. What is not known is taken for the same one.
+ * Infers the layout: split if containerfs differs from imagefs, dedicated if imagefs differs from nodefs in capacity or
+ * free bytes. Unknown filesystems are assumed to be the same.
  */
 export function filesystemLayout(filesystems: ReadonlyMap<string, PartialFilesystemStats>): FilesystemLayout {
   const nodefs = filesystems.get('nodefs');
@@ -142,7 +142,7 @@ function bytesOf(name: string, figures: FilesystemStats): SignalReading {
 }
 
 function inodesOf(name: string, figures: FilesystemStats): SignalReading | undefined {
-  // A filesystem without a fixed number of inodes (btrfs) says 0 of 0, which is no observation.
+  // A filesystem without a fixed inode count (btrfs) reports 0 of 0, which is not a reading.
   if (figures.inodes === 0n) return undefined;
   return { available: figures.inodesFree, capacity: figures.inodes, source: `statfs of ${name}` };
 }
@@ -164,8 +164,8 @@ export function withoutHugepages(readings: Readings, reservation: HugepageReserv
 }
 
 /**
- * A summary does not name its kubelet's version, but its numbers show it: available and working set add up to the node's
- * capacity only where nothing was subtracted. The tolerance of 1% is for a capacity that somebody rounded.
+ * A summary does not name its kubelet's version, but available and working set add up to the node's capacity only if
+ * nothing was subtracted. The 1% tolerance allows for a rounded capacity.
  */
 function includesHugepages(
   { capacity }: SignalReading,

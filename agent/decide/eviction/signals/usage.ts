@@ -27,7 +27,7 @@ export function starvedResource(signal: Signal): StarvedResource {
   }
 }
 
-/** Where a signal looks, and whose faults are wanted. */
+/** Selects which usage is measured, and whether to reproduce the kubelet's bugs. */
 export interface MeasureRules {
   readonly signal: Signal;
   readonly layout: FilesystemLayout;
@@ -35,8 +35,8 @@ export interface MeasureRules {
 }
 
 /**
- * What a pod uses of the resource behind a signal, in bytes or as a count; undefined where it was not measured. The kubelet
- * takes a missing part of statistics that are there for 0, and only a pod without any statistics for unmeasured.
+ * A pod's usage of a signal's resource, in bytes or as a count; undefined if unmeasured. The kubelet reads a missing
+ * field as 0, and treats only a pod without any statistics as unmeasured.
  */
 export function measuredUsage(usage: PodUsage | undefined, rules: MeasureRules): bigint | undefined {
   if (usage === undefined) return undefined;
@@ -67,8 +67,8 @@ function measuredPart(usage: PodUsage, rules: MeasureRules): bigint | undefined 
 }
 
 /**
- * The request that usage is held against; undefined for process IDs, which nobody can request. Inodes: 0, likewise. Of
- * memory and disk the pod's request in bytes (kubelet eviction: podRequest).
+ * The request that usage is compared with: bytes for memory and disk (kubelet eviction: podRequest). PIDs and inodes
+ * cannot be requested, and yield undefined and 0.
  */
 export function requestFor(pod: Pod, signal: Signal, compat: Compatibility): bigint | undefined {
   switch (starvedResource(signal)) {
@@ -95,9 +95,9 @@ interface StorageParts {
 }
 
 /**
- * The parts of a pod's local storage that lie on the filesystem of the signal (kubelet: fsStatsType by layout). Parts that
- * nobody measured add nothing as long as one was; where there are no parts, the total stands in, but only on a node with one
- * filesystem, since it does not say where it lies.
+ * Sums the parts of a pod's local storage on the signal's filesystem (kubelet: fsStatsType by layout). Unmeasured parts
+ * add nothing if at least one was measured. With no parts the total is used, but only on a single-filesystem node,
+ * since it does not say which filesystem it is on.
  */
 function localStorage(
   rules: MeasureRules,
@@ -123,12 +123,12 @@ function sumOfKnown(parts: readonly (bigint | undefined)[]): bigint | undefined 
   return known.length === 0 ? undefined : known.reduce((sum, part) => sum + part, 0n);
 }
 
-/** What a signal measures, for a person: bytes in binary units, inodes and process IDs as they are. */
+/** Formats an amount of a signal: bytes in binary units, inodes and PIDs as plain numbers. */
 export function amountText(signal: Signal, amount: bigint): string {
   return isInBytes(signal) ? humanBytes(amount) : String(amount);
 }
 
-/** A threshold's value for a person; the kubelet's share is a 32-bit number: 10% is 0.10000000149, and 10% was written. */
+/** Formats a threshold's value. The kubelet keeps percentages as float32, so 0.10000000149 is rounded back to 10%. */
 export function valueText(signal: Signal, value: Amount): string {
   return 'quantity' in value
     ? amountText(signal, value.quantity)

@@ -9,12 +9,12 @@ import type { Threshold } from '../../../../config/signal.ts';
 import type { Compatibility } from '../../pods/resources.ts';
 import type { EligibilityRules } from '../ranking/eligibility.ts';
 
-/** What evictions are decided by; nothing in it changes between two reloads. */
+/** The settings that govern evictions; constant between reloads. */
 export interface EvictionPolicy {
   readonly thresholds: readonly Threshold[];
   /** How long a node condition outlives its cause. */
   readonly pressureTransitionPeriodMs: number;
-  /** The longest grace of a soft eviction; negative: the pod's own. */
+  /** The maximum grace period of a soft eviction; negative: the pod's own. */
   readonly maxPodGracePeriodSeconds: number;
   readonly unmeasured: EligibilityRules['unmeasured'];
   readonly withinRequests: NodeQosSettings['eviction']['withinRequests'];
@@ -22,15 +22,15 @@ export interface EvictionPolicy {
   readonly protected: EligibilityRules['protected'];
   /** Whether a pod in a group counts with the priority of its group. */
   readonly groups: EligibilityRules['groups'];
-  /** How long a pod is passed over after an eviction of it has ended. */
+  /** How long a pod is skipped after an attempt to evict it has ended. */
   readonly backOffMs: number;
-  /** A list of pods that is older than this names nobody who may be evicted. */
+  /** No pod is evicted from a pod list older than this. */
   readonly maxPodListAgeMs: number;
-  /** Whose rules: nodeqos' own, or the kubelet's with its known faults. */
+  /** nodeqos' own rules, or the kubelet's with its known bugs. */
   readonly compat: Compatibility;
 }
 
-/** The eviction policy of two configurations; nodeqos' own settings win over the kubelet's under either set of rules. */
+/** Merges both configurations into a policy; nodeqos' settings override the kubelet's in either compat mode. */
 export function evictionPolicy(
   kubelet: KubeletSettings,
   nodeqos: NodeQosSettings,

@@ -5,12 +5,12 @@ import type { Pod, PodUsage, UsageByUid } from '../../../model/pod.ts';
 import type { StarvedResource } from '../signals/usage.ts';
 import type { LimitedPod } from '../storage.ts';
 
-/** What is known of local storage limits, which cost too much to work out at every look. */
+/** Cached local storage limits, which are too expensive to compute every tick. */
 export interface StorageHistory {
-  /** The list of pods that this is about. */
+  /** The pod list they were computed from. */
   readonly listed: readonly Pod[];
   readonly limited: readonly LimitedPod[];
-  /** Whether the last statistics could tell if a limit is kept; taken for true until some have come. */
+  /** Whether the last statistics included storage usage; true until the first arrive. */
   readonly isMeasured: boolean;
 }
 
@@ -27,7 +27,7 @@ export interface EvictionFailure {
 
 /** The API server or the runtime does not take eviction requests. */
 export interface Outage {
-  /** The pod that was requested last, as `podKey` and as `namespace/name`, and for the shortage of what. */
+  /** The last pod requested, as `podKey` and as `namespace/name`, and the starved resource. */
   readonly key: string;
   readonly pod: string;
   readonly resource: StarvedResource | undefined;
@@ -40,31 +40,31 @@ export interface Outage {
   readonly fallbacksTried: number;
 }
 
-/** What one look leaves for the next: all memory that deciding on evictions has. Times are monotonic milliseconds. */
+/** All state that eviction decisions carry from tick to tick. Times are monotonic milliseconds. */
 export interface EvictionState {
-  /** Since when each threshold has been met, by its id; one that is not met is not in it. */
+  /** When each currently met threshold was first met, by ID. */
   readonly firstSeenMs: ReadonlyMap<string, number>;
-  /** Ids of the thresholds that were past their grace at the last look: their minimum reclaim counts from then on. */
+  /** IDs of the thresholds past their grace period at the last tick; minimum reclaim applies to them. */
   readonly pastGrace: ReadonlySet<string>;
-  /** When a met threshold last stood behind each condition. */
+  /** When a threshold of each condition was last met. */
   readonly conditionSeenMs: ReadonlyMap<NodeCondition, number>;
   /** The time of the last sample of each signal that has one. */
   readonly lastSampleMs: ReadonlyMap<Signal, number>;
-  /** Pods that were told to go and have not gone, oldest first, each with its last known usage. */
+  /** Evictions whose resources are not freed yet, oldest first, each with the pod's last known usage. */
   readonly pending: readonly PendingEviction[];
-  /** Until when a pod is passed over, by `podKey`. */
+  /** When each pod's backoff expires, by `podKey`. */
   readonly backOffUntilMs: ReadonlyMap<string, number>;
   /** By `podKey`, as long as the pod is listed. */
   readonly failures: ReadonlyMap<string, EvictionFailure>;
   readonly outage: Outage | undefined;
   /** What counts towards the limits, oldest first. */
   readonly recent: readonly RecentEviction[];
-  /** How the filesystems lay at the last look. */
+  /** The filesystem layout at the last tick. */
   readonly layout: FilesystemLayout;
   readonly storage: StorageHistory;
 }
 
-/** Before the first look. */
+/** The state before the first tick. */
 export const INITIAL_EVICTION_STATE: EvictionState = {
   firstSeenMs: new Map(),
   pastGrace: new Set(),
@@ -79,12 +79,12 @@ export const INITIAL_EVICTION_STATE: EvictionState = {
   storage: { listed: [], limited: [], isMeasured: true },
 };
 
-/** What a pod is remembered by: its UID, so that one of the same name that comes after it is another pod; without one its name. */
+/** Identifies a pod by UID, so that a replacement with the same name is a different pod; by name if it has no UID. */
 export function podKey(pod: Pick<Pod, 'namespace' | 'name' | 'uid'>): string {
   return pod.uid ?? `${pod.namespace}/${pod.name}`;
 }
 
-/** The statistics of a pod; undefined where there are none. */
+/** The statistics of a pod; undefined if there are none. */
 export function usageOf(pod: Pod, usage: UsageByUid): PodUsage | undefined {
   return pod.cgroupUid === undefined ? undefined : usage.get(pod.cgroupUid);
 }

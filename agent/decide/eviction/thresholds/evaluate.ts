@@ -5,11 +5,11 @@ import type { EvictionPolicy } from '../state/policy.ts';
 import type { EvictionState } from '../state/state.ts';
 import { isMet } from './thresholds.ts';
 
-/** One look at all thresholds, and what is to be remembered of it. */
+/** One tick's evaluation of all thresholds, and the state to carry forward. */
 export interface ThresholdEvaluation {
   /** In the policy's order. */
   readonly statuses: readonly ThresholdStatus[];
-  /** Past their grace, or met by their minimum reclaim; in the policy's order. */
+  /** Past their grace period, or still short of their minimum reclaim; in policy order. */
   readonly past: readonly Threshold[];
   readonly conditions: readonly NodeCondition[];
   readonly firstSeenMs: ReadonlyMap<string, number>;
@@ -17,16 +17,16 @@ export interface ThresholdEvaluation {
   readonly conditionSeenMs: ReadonlyMap<NodeCondition, number>;
 }
 
-/** The part of an observation that thresholds are held against. */
+/** The part of an observation that thresholds are evaluated against. */
 export interface TimedReadings {
   readonly readings: Readings;
   readonly atMs: number;
 }
 
 /**
- * Holds every threshold against the readings (kubelet eviction: steps 6 to 12 of synchronize). One that was past its grace
- * stays met until its minimum reclaim came back as well. A signal that is absent neither acts nor forgets: since when its
- * thresholds are met is kept. The kubelet forgets it.
+ * Evaluates every threshold (as the kubelet's synchronize does). One that was past its grace period stays met until its
+ * minimum reclaim is reached too. An absent signal triggers nothing, but its thresholds keep the time they were first
+ * met; the kubelet resets it.
  */
 export function evaluateThresholds(
   state: EvictionState,
@@ -55,14 +55,14 @@ export function evaluateThresholds(
 }
 
 /**
- * Whether a sample may lead to an eviction: it has no time, nothing came before it, or it is later than what came before
- * (kubelet: thresholdsUpdatedStats). An unchanged one never takes a second pod.
+ * Whether a sample may trigger an eviction: it is untimed, the first, or newer than the last (kubelet:
+ * thresholdsUpdatedStats). One sample never evicts two pods.
  */
 export function isNewSample(reading: SignalReading, lastSampleMs: number | undefined): boolean {
   return reading.atMs === undefined || lastSampleMs === undefined || reading.atMs > lastSampleMs;
 }
 
-/** The times of the samples to compare the next ones with. What was not observed is kept; the kubelet forgets it. */
+/** The sample times for the next tick to compare with. Unobserved signals keep theirs; the kubelet drops them. */
 export function lastSamples(
   state: EvictionState,
   readings: Readings,
@@ -103,8 +103,8 @@ function isPastGrace(
 }
 
 /**
- * A condition holds as long as a threshold behind it is met, in its grace too, and for the transition period after that, up
- * to but not including its end. The kubelet knows the period only, so that with 0 it never reports one.
+ * A condition is true while one of its thresholds is met, even in its grace period, and for the transition period
+ * afterwards (end exclusive). The kubelet checks only the period, so with 0 it never reports a condition.
  */
 function lookAtConditions(
   seenMs: ReadonlyMap<NodeCondition, number>,
@@ -122,10 +122,7 @@ function lookAtConditions(
   return { conditionSeenMs, conditions };
 }
 
-/**
- * Milliseconds from when the threshold of an eviction was first seen past its grace to `nowMs`; undefined for storage limits,
- * which have no such moment.
- */
+/** The time from the end of the threshold's grace period to `nowMs`; undefined if the eviction has no threshold. */
 export function reactionMs(
   { cause }: EvictionOrder,
   thresholds: readonly ThresholdStatus[],

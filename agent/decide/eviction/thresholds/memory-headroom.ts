@@ -5,9 +5,9 @@ import { humanBytes, humanDuration } from '../../../text/human.ts';
 /** What memory.available counts as free on a node although no pod can have it. */
 export interface HiddenMemory {
   readonly capacityBytes: bigint;
-  /** Unreclaimable kernel memory and the kernel's reserve; absent where the node does not say. */
+  /** Unreclaimable kernel memory and the kernel's reserve; absent if the node does not say. */
   readonly kernelBytes?: bigint;
-  /** The agent's protected page cache; absent where no protected agent runs. */
+  /** The agent's protected page cache; absent if no protected agent runs. */
   readonly ownProtectedBytes?: bigint;
 }
 
@@ -19,13 +19,16 @@ export interface MemoryHeadroom extends Omit<HiddenMemory, 'capacityBytes'> {
 }
 
 const MIB = 1n << 20n;
-/** The leak that room is measured by: 100 MB/s. */
+/** The reference leak rate: 100 MB/s. */
 const LEAK_BYTES_PER_MS = 100_000;
 /** A third of a second of that leak: a tick to notice it, the records, and the kill. */
 const LEAST_ROOM_BYTES = 32n * MIB;
 const ADVISED_ROOM_BYTES = 200n * MIB;
 
-/** The room below the hard threshold of memory.available; null without one. The agent's own pages cost none (own-pages.ts). */
+/**
+ * The headroom below the hard memory.available threshold; null without one. The agent's own pages cost none
+ * (own-pages.ts).
+ */
 export function memoryHeadroom(
   thresholds: readonly Threshold[],
   { capacityBytes, ...hidden }: HiddenMemory,
@@ -37,7 +40,7 @@ export function memoryHeadroom(
   return { thresholdBytes, ...hidden, roomBytes: left > 0n ? left : 0n };
 }
 
-/** The room and what it is made of, for people. */
+/** Describes the headroom and its components. */
 export function headroomText({
   thresholdBytes,
   kernelBytes,
@@ -57,7 +60,7 @@ export function headroomText({
   ].join('; ');
 }
 
-/** What to do about too little room; undefined where there is enough. */
+/** The remedy for too little headroom; undefined if there is enough. */
 export function headroomRemedy({ roomBytes, kernelBytes = 0n }: MemoryHeadroom): string | undefined {
   if (roomBytes >= LEAST_ROOM_BYTES) return undefined;
   const hundreds = Math.ceil(Number((kernelBytes + ADVISED_ROOM_BYTES) / MIB) / 100);

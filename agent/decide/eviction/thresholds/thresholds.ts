@@ -7,8 +7,8 @@ import { usable } from '../signals/own-pages.ts';
 import { amountText } from '../signals/usage.ts';
 
 /**
- * Whether what is usable is strictly below the threshold; with `withMinReclaim`, strictly below threshold + minimum reclaim,
- * which is how a threshold that was acted on stays met until enough came back (kubelet: thresholdsMet, enforceMinReclaim).
+ * Whether the usable amount is strictly below the threshold. `withMinReclaim` adds the minimum reclaim, which keeps a
+ * triggered threshold met until enough is freed (kubelet: thresholdsMet, enforceMinReclaim).
  */
 export function isMet(
   threshold: Threshold,
@@ -21,7 +21,7 @@ export function isMet(
   return usable(reading) < quantity + reclaim;
 }
 
-/** The thresholds met at this one look, in serving order. One whose signal has no reading is not met. */
+/** The thresholds met by these readings, in serving order. One whose signal has no reading is not met. */
 export function thresholdsMet(
   thresholds: readonly Threshold[],
   readings: Readings,
@@ -44,8 +44,8 @@ export function thresholdDistance(
 }
 
 /**
- * Which of several met thresholds is served first: hard before soft, then memory, pid, disk, then by signal name, then the
- * smaller value (amounts before shares), then by id, so that the order is total. The kubelet leaves most of it to chance.
+ * The total order in which met thresholds are served: hard before soft; memory, PIDs, disk; signal name; smaller value
+ * (quantities before percentages); ID. The kubelet leaves most of this unspecified.
  */
 export const servingOrder: Comparator<Threshold> = orderedBy(
   whereFirst((threshold) => threshold.type === 'hard'),
@@ -55,7 +55,7 @@ export const servingOrder: Comparator<Threshold> = orderedBy(
   byText((threshold) => threshold.id),
 );
 
-/** Amounts before shares, then by size. */
+/** Quantities before percentages, then ascending. */
 export function compareAmounts(a: Amount, b: Amount): number {
   if ('quantity' in a) {
     return 'quantity' in b ? byNumber((quantity: bigint) => quantity)(a.quantity, b.quantity) : -1;
@@ -75,8 +75,8 @@ function resourceRank(threshold: Threshold): number {
 }
 
 /**
- * Warns of thresholds with a quantity at or above the capacity of their signal, in bytes or counts; `capacityOf` gives
- * undefined where it is not known. Such a threshold is met whatever happens, so pod after pod would go.
+ * Warns of thresholds at or above their signal's capacity: they are always met, and would evict pod after pod.
+ * `capacityOf` returns undefined for an unknown capacity.
  */
 export function alwaysMetWarnings(
   thresholds: readonly Threshold[],

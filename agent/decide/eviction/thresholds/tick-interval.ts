@@ -4,7 +4,7 @@ import type { ThresholdStatus } from '../../../model/eviction.ts';
 import type { Readings, SignalReading } from '../../../model/node.ts';
 import { usable } from '../signals/own-pages.ts';
 
-/** Between which bounds a look follows the one before, in milliseconds. */
+/** The bounds of the time between ticks. */
 export interface TickIntervals {
   readonly intervalMs: number;
   readonly minIntervalMs: number;
@@ -16,21 +16,21 @@ interface Sample {
   readonly memAvailableBytes?: bigint | undefined;
 }
 
-/** Two looks at the signals; the earlier one is absent at the first. */
+/** The current sample and, after the first tick, the previous one. */
 export interface LastTwoSamples {
   readonly before?: Sample;
   readonly now: Sample;
 }
 
-/** How many looks there shall be at least before a signal that goes on falling as fast reaches its threshold. */
+/** The minimum number of ticks before a steadily falling signal reaches its threshold. */
 const LOOKS_BEFORE_CROSSING = 4;
-/** A signal with less than this share of its capacity above its threshold can be gone within one interval. */
+/** Headroom below this fraction of the capacity can be used up within one interval. */
 const NARROW_SHARE = 0.02;
 
 /**
- * How long to wait until the next look, in milliseconds: the interval while there is headroom, shorter the sooner a signal
- * would reach its threshold at the speed at which it fell since the last look, and the shortest while a hard threshold is
- * met. A soft one that waits for its grace is looked at when the grace is over at the latest.
+ * The delay until the next tick: the full interval while there is headroom, shorter the sooner a signal would cross its
+ * threshold at its current rate, and the minimum while a hard threshold is met. A met soft threshold is evaluated no
+ * later than the end of its grace period.
  */
 export function nextTickInMs(
   looks: LastTwoSamples,
@@ -54,12 +54,12 @@ function waitFor(status: ThresholdStatus, looks: LastTwoSamples, rules: TickInte
   return Math.min(narrow, timeToCrossMs(threshold, headroom, looks) / LOOKS_BEFORE_CROSSING);
 }
 
-/** How far available is above the threshold; enough precision for a speed. */
+/** The distance to the threshold, as a double: precise enough for a rate. */
 function headroomOf(threshold: Threshold, reading: SignalReading): number {
   return Number(usable(reading) - amountIn(threshold.value, reading.capacity));
 }
 
-/** When the threshold would be reached at the speed since the last look; Infinity while the signal does not fall. */
+/** The time to the threshold at the rate since the last tick; Infinity unless the signal is falling. */
 function timeToCrossMs(threshold: Threshold, headroom: number, { before, now }: LastTwoSamples): number {
   const earlier = before?.readings.get(threshold.signal);
   const current = now.readings.get(threshold.signal);
