@@ -1,5 +1,4 @@
 import type { Warning } from '../cgroup/warning.ts';
-import type { StopSignals } from './cli/console/stop-signals.ts';
 
 /** What a command may do to the outside besides its files: data to `out`, everything for people to `err` or `warn`. */
 export interface Io {
@@ -21,17 +20,32 @@ export interface Io {
   /** Aborted at SIGINT and SIGTERM once `signals.catch` was called; until then they end the process. */
   readonly signal: AbortSignal;
   /** Absent where the command does not own the process. */
-  readonly signals?: StopSignals;
+  readonly signals?: SignalControl;
   /** Aborted when stdout can no longer be written: what only talks, such as watching, has nobody to talk to. */
   readonly readerGone?: AbortSignal;
   /** From now on nothing waits for a reader: what is not taken in time is dropped. For what must go on, whoever reads. */
   neverWait?(): void;
 }
 
+/** Controls how SIGINT and SIGTERM end the process. */
+export interface SignalControl {
+  /** From now on the first signal aborts `Io.signal`; a second one ends the process. */
+  catch(): void;
+  /** While `mustFinish` holds, cleaning up matters more than ending promptly: no deadline, and signals stay caught. */
+  waiveDeadlineWhile(mustFinish: () => boolean): void;
+  /** Resolves `ms` after a caught signal, or after this call if that is later; never while the deadline is waived. */
+  overdue(ms: number): Promise<void>;
+  /**
+   * Runs `read`, which must be safe to repeat. If its inputs turn out to be slow, it is started again after `beforeSlow`, with
+   * signals left to their default action until the event loop turns again or `catch` is called.
+   */
+  interruptible<T>(read: () => T | Promise<T>, beforeSlow?: () => void): Promise<T>;
+}
+
 /** What a table or a paragraph is laid out for. */
 export type Screen = Pick<Io, 'columns' | 'isTerminal'>;
 
-/** Reads inputs in a command that catches signals, without delaying them; see `StopSignals.interruptible`. */
+/** Reads inputs in a command that catches signals, without delaying them; see `SignalControl.interruptible`. */
 export async function interruptibly<T>(
   io: Io,
   read: () => T | Promise<T>,
@@ -41,6 +55,6 @@ export async function interruptibly<T>(
 }
 
 /** Says each warning on stderr. */
-export function reportWarnings(io: Io, warnings: readonly Warning[]): void {
+export function reportWarnings(io: Pick<Io, 'warn'>, warnings: readonly Warning[]): void {
   for (const { message } of warnings) io.warn(message);
 }

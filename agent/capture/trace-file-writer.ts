@@ -13,6 +13,7 @@ import {
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { EXIT, Failure } from '../exit.ts';
+import { outputFailure } from './write-failure.ts';
 
 /** A trace that is being written, whole lines only. */
 export class TraceFileWriter {
@@ -90,20 +91,7 @@ function holdsSomething(path: string): boolean {
 }
 
 function failureOf(path: string, error: unknown): unknown {
-  const code = error instanceof Error && 'code' in error ? String(error.code) : undefined;
-  switch (code) {
-    case undefined:
-      return error;
-    case 'ENOENT':
-    case 'ENOTDIR':
-      return new Failure(EXIT.noInput, `${path}: the folder to write it in is not there; make it first`);
-    case 'EACCES':
-    case 'EPERM':
-    case 'EROFS':
-      return new Failure(EXIT.notPermitted, `${path} may not be written by this user (${code})`);
-    case 'EISDIR':
-      return new Failure(EXIT.usage, `${path} is a folder; name a file such as node.trace`);
-    default:
-      return new Failure(EXIT.ioError, `${path} cannot be written (${code})`);
-  }
+  return error instanceof Error && 'code' in error
+    ? outputFailure(path, String(error.code), 'node.trace')
+    : error;
 }

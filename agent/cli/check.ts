@@ -1,30 +1,21 @@
-import { detectDriver } from '../../cgroup/tree/layout.ts';
-import type { Finding } from '../../config/finding.ts';
-import { readKubeletConfiguration } from '../../config/kubelet/read.ts';
-import { readNodeQosConfiguration } from '../../config/nodeqos/read.ts';
-import type { NodeQosSettings, TaintSettings } from '../../config/nodeqos/settings.ts';
+import { formatFinding } from '../../config/finding.ts';
+import { formatDuration } from '../../config/numbers/duration.ts';
 import { watchFiles } from '../../config/watch.ts';
-import { EXIT, type ExitStatus, Failure } from '../exit.ts';
 import {
-  type ConfigurationArguments,
-  configurationPaths,
-  kubeletConfigurationTexts,
-  nodeqosConfigurationTexts,
-  warnWithoutKubelet,
-} from '../inputs/configuration.ts';
-import { WatchedTaints } from '../inputs/watched-taints.ts';
+  type ConfigReport,
+  checkConfiguration,
+  type EffectiveConfiguration,
+} from '../assembly/commands/check.ts';
+import { headroomRemedy, headroomText } from '../decide/eviction/thresholds/memory-headroom.ts';
+import { EXIT, type ExitStatus, Failure } from '../exit.ts';
 import { type Io, interruptibly } from '../io.ts';
-import type { ConfigurationTexts } from '../observe/files/configuration-files.ts';
-import { readHiddenMemory } from '../observe/node/own-memory.ts';
-import { type NodeRoot, openRoot } from '../observe/node/root.ts';
-import { type ConfigReport, configReport, configReportText } from './check-report.ts';
+import { visible } from '../text/visible.ts';
 import { defineCommand } from './console/command.ts';
-import { type OutputFormat, printDocument } from './console/print.ts';
+import { drawTable, type OutputFormat, printDocument, thresholdAmountText } from './console/print.ts';
 import { CONFIGURATION_OPTIONS, OUTPUT_OPTIONS, ROOT_OPTIONS } from './options.ts';
+import { type NodeArguments, onNodeQuestion } from './question.ts';
 
-interface CheckArguments extends ConfigurationArguments {
-  readonly root: string;
-  readonly cgroupRoot?: string | undefined;
+interface CheckArguments extends NodeArguments {
   readonly output: OutputFormat;
   readonly watch: boolean;
 }
@@ -56,7 +47,7 @@ async function check(args: CheckArguments, io: Io): Promise<ExitStatus> {
   let running = Promise.resolve();
   io.signals?.catch();
   await watchFiles(
-    configurationPaths(args, first.nodeqos),
+    first.paths,
     () => {
       running = running.then(async () => {
         status = await checkAgain(args, io);
@@ -71,11 +62,10 @@ async function check(args: CheckArguments, io: Io): Promise<ExitStatus> {
 async function checkOnce(
   args: CheckArguments,
   io: Io,
-): Promise<{ readonly status: ExitStatus; readonly nodeqos: NodeQosSettings }> {
-  const root = await openRoot({ root: args.root, cgroupRoot: args.cgroupRoot });
-  const { report, nodeqos } = readBoth(args, root, io);
+): Promise<{ readonly status: ExitStatus; readonly paths: readonly string[] }> {
+  const { report, paths } = await checkConfiguration(onNodeQuestion(args), io);
   printDocument(io, args.output, report, () => configReportText(report));
-  return { status: report.valid ? EXIT.ok : EXIT.no, nodeqos };
+  return { status: report.valid ? EXIT.ok : EXIT.no, paths };
 }
 
 /** A file that went away while it is watched does not end the watching: it may come back. */
@@ -91,51 +81,63 @@ async function checkAgain(args: CheckArguments, io: Io): Promise<ExitStatus> {
   }
 }
 
-function readBoth(
-  args: CheckArguments,
-  root: NodeRoot,
-  io: Io,
-): { readonly report: ConfigReport; readonly nodeqos: NodeQosSettings } {
-  const own = nodeqosConfigurationTexts(args, root);
-  const nodeqosReading = readNodeQosConfiguration(own.main, own.dropIns);
-  const nodeqos = nodeqosReading.settings ?? defaultSettings();
-  const texts = kubeletConfigurationTexts(args, root, nodeqos);
-  warnWithoutKubelet(texts, io);
-  const kubelet = readKubeletConfiguration(texts.main, texts.dropIns);
-  // The memory of a workstation on which a file is checked says nothing about the node that it is for.
-  const isNode =
-    root.kind !== 'host' || detectDriver(root.cgroups, kubelet.settings?.cgroupRoot ?? '/') !== undefined;
-  const report = configReport(
-    kubelet,
-    {
-      ...nodeqosReading,
-      warnings: [...nodeqosReading.warnings, ...taintWarnings(nodeqos.taints, root, own)],
-    },
-    isNode ? readHiddenMemory(root) : undefined,
+/** The form for people: what was found, then what is in force. */
+export function configReportText(report: ConfigReport): string {
+  const findings = [
+    ...report.errors.map((finding) => `error: ${visible(formatFinding(finding))}\n`),
+    ...report.warnings.map((finding) => `warning: ${visible(formatFinding(finding))}\n`),
+  ];
+  const verdict = report.valid ? 'The configuration is valid.\n' : 'The configuration is not valid.\n';
+  const meaning = report.effective === undefined ? '' : `\n${effectiveText(report.effective)}`;
+  return `${findings.join('')}${findings.length === 0 ? '' : '\n'}${verdict}${meaning}${headroomLines(report)}`;
+}
+
+function headroomLines({ memoryRoom: headroom }: ConfigReport): string {
+  if (headroom === undefined || headroom === null) return '';
+  const remedy = headroomRemedy(headroom);
+  return `\nOn this node ${headroomText(headroom).replaceAll('; ', ';\n')}.\n${remedy === undefined ? '' : `That is too little: ${remedy}.\n`}`;
+}
+
+function effectiveText(configuration: EffectiveConfiguration): string {
+  const rows = configuration.evictionThresholds.map((threshold) => [
+    threshold.signal,
+    threshold.type,
+    thresholdAmountText(threshold.value, threshold.signal),
+    threshold.type === 'soft' ? formatDuration(threshold.gracePeriodMs) : '-',
+    threshold.minReclaim === null ? '-' : thresholdAmountText(threshold.minReclaim, threshold.signal),
+    threshold.derived ? 'copy of memory.available' : '',
+  ]);
+  const thresholds =
+    rows.length === 0
+      ? 'No eviction thresholds: nothing is evicted under pressure.\n'
+      : drawTable(['SIGNAL', 'TYPE', 'BELOW', 'GRACE', 'MIN RECLAIM', ''], rows, { right: [2] });
+  return `${thresholds}\n${drawTable(['SETTING', 'VALUE'], settingRows(configuration))}`;
+}
+
+function settingRows(configuration: EffectiveConfiguration): readonly (readonly string[])[] {
+  const { memoryThrottlingFactor, staticPodPath } = configuration;
+  return [
+    ['pressure transition period', formatDuration(configuration.evictionPressureTransitionPeriodMs)],
+    ['longest grace of a soft eviction', `${configuration.evictionMaxPodGracePeriodSeconds}s`],
+    [
+      'memory throttling factor',
+      memoryThrottlingFactor === null ? 'none, so no memory.high' : String(memoryThrottlingFactor),
+    ],
+    ['memory reservation policy', configuration.memoryReservationPolicy],
+    ['MemoryQoS gate', configuration.memoryQosGate ? 'on' : 'off'],
+    ['cgroup driver', configuration.cgroupDriver],
+    ['cgroup root', configuration.cgroupRoot],
+    ['kube-reserved', recordText(configuration.kubeReserved)],
+    ['system-reserved', recordText(configuration.systemReserved)],
+    ['enforced allocatable', configuration.enforceNodeAllocatable.join(', ') || 'none'],
+    ['static pods', staticPodPath ?? 'none'],
+  ];
+}
+
+function recordText(record: Readonly<Record<string, string>>): string {
+  return (
+    Object.entries(record)
+      .map(([name, amount]) => `${name} ${amount}`)
+      .join(', ') || 'none'
   );
-  return { report, nodeqos };
-}
-
-/** A configuration may be good before the Node's file is there; without it `run` does not start, so that it has to be told. */
-function taintWarnings(settings: TaintSettings, root: NodeRoot, own: ConfigurationTexts): readonly Finding[] {
-  const file = own.main?.file ?? own.dropIns.at(-1)?.file;
-  if (file === undefined) return [];
-  const taints = new WatchedTaints(settings, { root, nodeName: undefined });
-  try {
-    taints.first(0);
-  } catch (error) {
-    if (!(error instanceof Failure)) throw error;
-    const message = `run will not start with it: ${error.message}`;
-    return [{ file, path: 'taints.node', message }];
-  }
-  return taints.warnings().map(({ message }) => ({ file, path: 'taints.extra', message }));
-}
-
-/** Where nodeqos.yaml is refused, the kubelet's files are looked for in their usual places. */
-function defaultSettings(): NodeQosSettings {
-  const { settings } = readNodeQosConfiguration(undefined, []);
-  if (settings === undefined) {
-    throw new Error('the configuration without any file has errors');
-  }
-  return settings;
 }

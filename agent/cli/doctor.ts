@@ -13,7 +13,8 @@ import { visible } from '../text/visible.ts';
 import { defineCommand } from './console/command.ts';
 import { printDocument } from './console/print.ts';
 import { wrapText } from './console/wrap.ts';
-import { CONFIGURATION_OPTIONS, OUTPUT_OPTIONS, ROOT_OPTIONS, SEEN_MACHINE_OPTIONS } from './options.ts';
+import { CONFIGURATION_OPTIONS, MACHINE_OPTIONS, OUTPUT_OPTIONS, ROOT_OPTIONS } from './options.ts';
+import { onNodeQuestion } from './question.ts';
 
 export const doctorCommand = defineCommand({
   signature: 'doctor',
@@ -22,23 +23,23 @@ export const doctorCommand = defineCommand({
   options: {
     ...ROOT_OPTIONS,
     ...CONFIGURATION_OPTIONS,
-    ...SEEN_MACHINE_OPTIONS,
+    ...MACHINE_OPTIONS,
     'node-name': { type: 'string', requiresArg: true, describe: 'The name of this node in its cluster' },
     ...OUTPUT_OPTIONS,
   },
   run: async (args, io) => {
-    const report = doctorReport(await gatherFacts(args, io.env));
+    const report = doctorReport(await gatherFacts(onNodeQuestion(args), io.env));
     printDocument(io, args.output, { apiVersion: API_VERSION, kind: 'DoctorReport', ...report }, () =>
       doctorTable(report, {
         columns: io.columns,
         inColour: io.isTerminal && (io.env['NO_COLOR'] ?? '') === '',
       }),
     );
-    const lack = firstBlocker(report.checks);
-    if (lack === undefined) return EXIT.ok;
+    const blocker = firstBlocker(report.checks);
+    if (blocker === undefined) return EXIT.ok;
     throw new Failure(
       EXIT.unavailable,
-      `nodeqos cannot do its work here: ${lack.title}: ${lack.found}; ${lack.remedy ?? 'nothing helps'}`,
+      `nodeqos cannot do its work here: ${blocker.title}: ${blocker.found}; ${blocker.remedy ?? 'nothing helps'}`,
     );
   },
 });

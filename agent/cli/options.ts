@@ -34,6 +34,21 @@ export const CONFIGURATION_OPTIONS = {
   },
 } as const satisfies Record<string, Options>;
 
+/** For commands without --root, which read the configurations only to reach a remote pod source. */
+export const CLIENT_CONFIGURATION_OPTIONS = {
+  ...CONFIGURATION_OPTIONS,
+  'kubelet-config': {
+    ...CONFIGURATION_OPTIONS['kubelet-config'],
+    describe:
+      'KubeletConfiguration file, for a remote pod source [default: /var/lib/kubelet/config.yaml if present]',
+  },
+  config: {
+    ...CONFIGURATION_OPTIONS.config,
+    describe:
+      'nodeqos configuration file, for a remote pod source [default: /etc/nodeqos/nodeqos.yaml if present]',
+  },
+} as const satisfies Record<string, Options>;
+
 /** Which pods, and of which node. */
 export const POD_OPTIONS = {
   pods: {
@@ -50,7 +65,7 @@ export const POD_OPTIONS = {
 } as const satisfies Record<string, Options>;
 
 /** What the machine is, where it was seen wrongly. */
-export const SEEN_MACHINE_OPTIONS = {
+export const MACHINE_OPTIONS = {
   node: { type: 'string', requiresArg: true, describe: 'A v1 Node: capacity, taints, conditions' },
   'memory-capacity': {
     type: 'string',
@@ -70,30 +85,28 @@ export const SEEN_MACHINE_OPTIONS = {
   },
 } as const satisfies Record<string, Options>;
 
-/** What the machine is, where it is not looked at or was seen wrongly. */
-export const MACHINE_OPTIONS = {
-  ...SEEN_MACHINE_OPTIONS,
-  offline: {
-    type: 'boolean',
-    default: false,
-    describe: 'Compute from the inputs alone; needs --memory-capacity or --node',
-  },
-} as const satisfies Record<string, Options>;
-
 /** What a command takes that looks at a node and cannot do without it. */
-export const SEEN_NODE_OPTIONS = {
-  ...ROOT_OPTIONS,
-  ...CONFIGURATION_OPTIONS,
-  ...POD_OPTIONS,
-  ...SEEN_MACHINE_OPTIONS,
-} as const satisfies Record<string, Options>;
-
-/** What every command about a node's pods takes. */
-export const NODE_OPTIONS = {
+export const ON_NODE_OPTIONS = {
   ...ROOT_OPTIONS,
   ...CONFIGURATION_OPTIONS,
   ...POD_OPTIONS,
   ...MACHINE_OPTIONS,
+} as const satisfies Record<string, Options>;
+
+/** For commands that can also answer from files alone. */
+export const NODE_OPTIONS = {
+  ...ON_NODE_OPTIONS,
+  offline: {
+    type: 'boolean',
+    default: false,
+    describe:
+      'Compute from the given files alone; values that depend on the memory capacity need --memory-capacity or --node',
+  },
+} as const satisfies Record<string, Options>;
+
+/** `apply` and `run` need a node. They parse --offline in order to point to the command that takes it. */
+export const HIDDEN_OFFLINE_OPTION = {
+  offline: { ...NODE_OPTIONS.offline, hidden: true },
 } as const satisfies Record<string, Options>;
 
 /** What if: win over both configurations. */

@@ -1,11 +1,10 @@
-import { assemble } from '../assembly/agent/assembly.ts';
-import { begin, end, once, resetsOnStop, statusOfRun, untilAborted } from '../assembly/agent/lifecycle.ts';
-import type { RunArguments } from '../assembly/agent/run-settings.ts';
-import { EXIT, type ExitStatus, Failure } from '../exit.ts';
-import type { Io } from '../io.ts';
-import { openRoot, requireCgroup2 } from '../observe/node/root.ts';
+import { parseListen } from '../../config/nodeqos/listen-address.ts';
+import { runAgent } from '../assembly/agent/run-agent.ts';
+import { EXIT, Failure } from '../exit.ts';
+import { type RunQuestion } from '../inputs/question.ts';
 import { defineCommand } from './console/command.ts';
-import { NODE_OPTIONS, WHAT_IF_OPTIONS } from './options.ts';
+import { HIDDEN_OFFLINE_OPTION, ON_NODE_OPTIONS, WHAT_IF_OPTIONS } from './options.ts';
+import { ifGiven, intervalOf, type NodeArguments, onNodeQuestion, parseAll } from './question.ts';
 
 export const runCommand = defineCommand({
   signature: 'run',
@@ -13,7 +12,8 @@ export const runCommand = defineCommand({
     'The agent: watch the node, write Memory QoS, evict under pressure; in dry-run unless told otherwise',
   positionals: {},
   options: {
-    ...NODE_OPTIONS,
+    ...ON_NODE_OPTIONS,
+    ...HIDDEN_OFFLINE_OPTION,
     ...WHAT_IF_OPTIONS,
     stats: {
       type: 'string',
@@ -44,32 +44,47 @@ export const runCommand = defineCommand({
       describe: 'ADDR:PORT, unix:PATH or none: where /metrics, /healthz, /readyz and /state are answered',
     },
   },
-  run: async (args, io) => await run(args, io),
+  run: async (args, io) => await runAgent(runQuestion(args), io),
 });
 
-/** Runs until it is told to end; with --once for one tick. Throws Failure: 64, 66, 69, 75, 77, 78. */
-async function run(args: RunArguments, io: Io): Promise<ExitStatus> {
-  if (args.offline) {
+interface RunArguments extends NodeArguments {
+  readonly dryRun: boolean;
+  readonly enforce: boolean;
+  readonly once: boolean;
+  readonly auditLog?: string | undefined;
+  readonly interval?: string | undefined;
+  readonly listen?: string | undefined;
+}
+
+const MIN_INTERVAL_MS = 10;
+
+/** Throws one Failure 64 that names every invalid option. */
+function runQuestion(args: RunArguments): RunQuestion {
+  if (args.offline === true) {
     throw new Failure(
       EXIT.usage,
       'run looks at a node, so it takes no --offline; replay decides on what was recorded',
     );
   }
-  io.neverWait?.();
-  const root = await openRoot({ root: args.root, cgroupRoot: args.cgroupRoot });
-  requireCgroup2(root);
-  const all = await assemble(args, root, io);
-  const stop = (): void => {
-    all.stopping.abort();
-  };
-  io.signal.addEventListener('abort', stop, { once: true });
-  io.signals?.waiveDeadlineWhile(() => resetsOnStop(all));
-  io.signals?.catch();
-  try {
-    await begin(all);
-    await (args.once ? once(all) : untilAborted(all));
-  } finally {
-    await end(all);
+  const { node, ...overrides } = parseAll({
+    node: () => onNodeQuestion(args),
+    intervalMs: () => ifGiven(args.interval, (text) => intervalOf(text, MIN_INTERVAL_MS)),
+    mode: () => modeOf(args),
+    listen: () => ifGiven(args.listen, listenOf),
+  });
+  return { ...node, ...overrides, once: args.once, auditLog: args.auditLog };
+}
+
+function modeOf({ dryRun, enforce }: RunArguments): RunQuestion['mode'] {
+  if (dryRun && enforce) {
+    throw new Failure(EXIT.usage, '--dry-run and --enforce exclude each other; give one of them, or neither');
   }
-  return statusOfRun(all);
+  if (dryRun) return 'dry-run';
+  return enforce ? 'enforce' : undefined;
+}
+
+function listenOf(text: string): string {
+  const address = parseListen(text);
+  if (!address.ok) throw new Failure(EXIT.usage, `--listen ${address.message}`);
+  return text;
 }

@@ -1,12 +1,9 @@
-import { type Finding, formatFinding, type TextFile } from '../../config/finding.ts';
+import { type Finding, formatFinding } from '../../config/finding.ts';
 import { readKubeletConfiguration } from '../../config/kubelet/read.ts';
-import type { KubeletSettings, MemoryReservationPolicy } from '../../config/kubelet/settings.ts';
+import { type KubeletSettings } from '../../config/kubelet/settings.ts';
 import { readNodeQosConfiguration } from '../../config/nodeqos/read.ts';
 import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
-import type { WhatIf } from '../../config/policy.ts';
 import { EXIT, Failure } from '../exit.ts';
-import type { Io } from '../io.ts';
-import { capturedTexts } from '../observe/captured/captured-inputs.ts';
 import {
   type ConfigurationFileOptions,
   type ConfigurationTexts,
@@ -14,140 +11,103 @@ import {
   readNodeQosFiles,
 } from '../observe/files/configuration-files.ts';
 import { present } from '../observe/files/present.ts';
-import type { NodeRoot } from '../observe/node/root.ts';
-
-export interface ConfigurationArguments {
-  readonly kubeletConfig?: string | undefined;
-  readonly kubeletConfigDir?: string | undefined;
-  readonly config?: string | undefined;
-}
+import { type ConfigurationFiles, type LoadContext, type OnNodeQuestion } from './question.ts';
+import { type InputRoot } from './root.ts';
 
 export interface Configuration {
   readonly kubelet: KubeletSettings;
   readonly nodeqos: NodeQosSettings;
-  /** The main files that were read, by what people call them; a default that is not there is absent. */
+  /** Display names of the main files; absent if the default file does not exist. */
   readonly files: { readonly kubelet?: string; readonly nodeqos?: string };
+  /** The texts that the settings were parsed from. */
+  readonly texts: { readonly kubelet: ConfigurationTexts; readonly nodeqos: ConfigurationTexts };
 }
 
 /**
- * Reads both configurations and warns of what is surely a mistake in them. nodeqos' own comes first, since it says where
- * the kubelet's is. Throws Failure 65 for one that `check` refuses, 66 and 77 for files that are not there or not readable.
+ * Reads both configurations and logs their warnings. nodeqos.yaml comes first, since it says where the kubelet's is.
+ * Throws Failure 65 for one that `check` rejects, 66 and 77 for missing or unreadable files.
  */
 export function loadConfiguration(
-  args: ConfigurationArguments,
-  root: NodeRoot | undefined,
-  io: Io,
+  files: ConfigurationFiles,
+  root: InputRoot | undefined,
+  context: LoadContext,
 ): Configuration {
-  const nodeqosTexts = nodeqosConfigurationTexts(args, root);
+  const nodeqosTexts = nodeqosConfigurationTexts(files, root);
   const nodeqosReading = readNodeQosConfiguration(nodeqosTexts.main, nodeqosTexts.dropIns);
-  const nodeqos = settled(nodeqosReading.settings, nodeqosReading.errors);
-  const kubeletTexts = kubeletConfigurationTexts(args, root, nodeqos);
+  const nodeqos = validSettings(nodeqosReading.settings, nodeqosReading.errors);
+
+  const kubeletTexts = kubeletConfigurationTexts(files, root, nodeqos);
   const kubeletReading = readKubeletConfiguration(kubeletTexts.main, kubeletTexts.dropIns);
-  const kubelet = settled(kubeletReading.settings, kubeletReading.errors);
+  const kubelet = validSettings(kubeletReading.settings, kubeletReading.errors);
 
   for (const finding of [...nodeqosReading.warnings, ...kubeletReading.warnings])
-    io.warn(formatFinding(finding));
-  warnWithoutKubelet(kubeletTexts, io);
-  const files = {
-    ...present('kubelet', kubeletTexts.main?.file),
-    ...present('nodeqos', nodeqosTexts.main?.file),
-  };
-  return { kubelet, nodeqos, files };
-}
-
-/** Says that the kubelet's defaults are used, where nothing of its configuration was found. */
-export function warnWithoutKubelet({ main, dropIns }: ConfigurationTexts, io: Io): void {
-  if (main === undefined && dropIns.length === 0) {
-    io.warn(
-      "no KubeletConfiguration was found, so the kubelet's defaults are used; give --kubelet-config FILE",
-    );
-  }
-}
-
-/**
- * The files and folders of both configurations as paths of this machine, whether they are there or not: what is watched to
- * see that one of them changed.
- */
-export function configurationPaths(
-  args: ConfigurationArguments & { readonly root: string },
-  nodeqos: NodeQosSettings,
-): readonly string[] {
-  const inRoot = (path: string): string => `${args.root.replace(/\/+$/, '')}${path}`;
-  const { file, dropInDir } = nodeqos.kubeletConfiguration;
-  const own = args.config ?? inRoot('/etc/nodeqos/nodeqos.yaml');
-  const folder = args.kubeletConfigDir ?? (dropInDir === undefined ? undefined : inRoot(dropInDir));
-  return [own, `${own}.d`, args.kubeletConfig ?? inRoot(file), ...(folder === undefined ? [] : [folder])];
-}
-
-/** The texts of nodeqos.yaml: what the command line names, else what was captured, else the root's own. */
-export function nodeqosConfigurationTexts(
-  args: ConfigurationArguments,
-  root: NodeRoot | undefined,
-): ConfigurationTexts {
-  const captured = args.config === undefined && root !== undefined ? capturedTexts(root) : undefined;
-  if (captured !== undefined) {
-    return texts(captured.nodeqosMain, captured.nodeqosDropIns);
-  }
-  return readNodeQosFiles(fileOptions(args, root));
-}
-
-/** The texts of the KubeletConfiguration, found like those of nodeqos.yaml, which may say where they are. */
-export function kubeletConfigurationTexts(
-  args: ConfigurationArguments,
-  root: NodeRoot | undefined,
-  nodeqos: NodeQosSettings,
-): ConfigurationTexts {
-  const isGiven = args.kubeletConfig !== undefined || args.kubeletConfigDir !== undefined;
-  const captured = !isGiven && root !== undefined ? capturedTexts(root) : undefined;
-  if (captured !== undefined) {
-    return texts(captured.kubeletMain, captured.kubeletDropIns);
-  }
-  return readKubeletFiles(fileOptions(args, root), nodeqos.kubeletConfiguration);
-}
-
-function texts(main: TextFile | undefined, dropIns: readonly TextFile[]): ConfigurationTexts {
-  return main === undefined ? { dropIns } : { main, dropIns };
-}
-
-function fileOptions(args: ConfigurationArguments, root: NodeRoot | undefined): ConfigurationFileOptions {
+    context.warn(formatFinding(finding));
+  warnWithoutKubelet(kubeletTexts, context);
   return {
-    ...(root === undefined ? {} : { root: root.files }),
-    ...(args.kubeletConfig === undefined ? {} : { kubeletConfig: args.kubeletConfig }),
-    ...(args.kubeletConfigDir === undefined ? {} : { kubeletConfigDir: args.kubeletConfigDir }),
-    ...(args.config === undefined ? {} : { config: args.config }),
+    kubelet,
+    nodeqos,
+    files: { ...present('kubelet', kubeletTexts.main?.file), ...present('nodeqos', nodeqosTexts.main?.file) },
+    texts: { kubelet: kubeletTexts, nodeqos: nodeqosTexts },
   };
 }
 
-function settled<T>(settings: T | undefined, errors: readonly Finding[]): T {
+function validSettings<T>(settings: T | undefined, errors: readonly Finding[]): T {
   const [first, ...others] = errors;
   if (settings !== undefined && first === undefined) return settings;
   const more = others.length === 0 ? '' : ` (and ${others.length} more; nodeqos check lists them)`;
   throw new Failure(
     EXIT.badData,
-    `${first === undefined ? 'the configuration is refused' : formatFinding(first)}${more}`,
+    `${first === undefined ? 'the configuration is invalid' : formatFinding(first)}${more}`,
   );
 }
 
-export interface WhatIfArguments {
-  readonly throttlingFactor?: string | undefined;
-  readonly reservationPolicy?: MemoryReservationPolicy | undefined;
-  readonly protection?: 'kubelet' | 'safe' | undefined;
+/** Says that the kubelet's defaults are used, where nothing of its configuration was found. */
+export function warnWithoutKubelet({ main, dropIns }: ConfigurationTexts, context: LoadContext): void {
+  if (main === undefined && dropIns.length === 0) {
+    context.warn(
+      "no KubeletConfiguration was found, so the kubelet's defaults are used; give --kubelet-config FILE",
+    );
+  }
 }
 
-/** What the what-if options say. Throws Failure 64 for a factor that is not a number above 0 and at most 1. */
-export function whatIfOf(args: WhatIfArguments): WhatIf {
+/** The paths on this machine to watch for a change of either configuration, whether they exist or not. */
+export function configurationPaths(
+  { location, files }: OnNodeQuestion,
+  nodeqos: NodeQosSettings,
+): readonly string[] {
+  const inRoot = (path: string): string => `${location.root.replace(/\/+$/, '')}${path}`;
+  const { file, dropInDir } = nodeqos.kubeletConfiguration;
+  const own = files.nodeqos ?? inRoot('/etc/nodeqos/nodeqos.yaml');
+  const dropIns = files.kubeletDropIns ?? (dropInDir === undefined ? undefined : inRoot(dropInDir));
+  return [own, `${own}.d`, files.kubelet ?? inRoot(file), ...(dropIns === undefined ? [] : [dropIns])];
+}
+
+/** The texts of nodeqos.yaml: the named file, else the captured one, else the root's own. */
+export function nodeqosConfigurationTexts(
+  files: ConfigurationFiles,
+  root: InputRoot | undefined,
+): ConfigurationTexts {
+  const captured = files.nodeqos === undefined ? root?.captured : undefined;
+  if (captured === undefined) return readNodeQosFiles(fileOptions(files, root));
+  return { ...present('main', captured.nodeqosMain), dropIns: captured.nodeqosDropIns };
+}
+
+/** The texts of the KubeletConfiguration, with the same precedence; nodeqos.yaml says where the root's own are. */
+export function kubeletConfigurationTexts(
+  files: ConfigurationFiles,
+  root: InputRoot | undefined,
+  nodeqos: NodeQosSettings,
+): ConfigurationTexts {
+  const captured = (files.kubelet ?? files.kubeletDropIns) === undefined ? root?.captured : undefined;
+  if (captured === undefined) return readKubeletFiles(fileOptions(files, root), nodeqos.kubeletConfiguration);
+  return { ...present('main', captured.kubeletMain), dropIns: captured.kubeletDropIns };
+}
+
+function fileOptions(files: ConfigurationFiles, root: InputRoot | undefined): ConfigurationFileOptions {
   return {
-    ...(args.throttlingFactor === undefined ? {} : { throttlingFactor: factorOf(args.throttlingFactor) }),
-    ...(args.reservationPolicy === undefined ? {} : { reservationPolicy: args.reservationPolicy }),
-    ...(args.protection === undefined ? {} : { protection: args.protection }),
+    ...present('root', root?.files),
+    ...present('kubeletConfig', files.kubelet),
+    ...present('kubeletConfigDir', files.kubeletDropIns),
+    ...present('config', files.nodeqos),
   };
-}
-
-function factorOf(text: string): number {
-  const factor = /^[0-9.]+(e-?[0-9]+)?$/i.test(text) ? Number(text) : Number.NaN;
-  if (factor > 0 && factor <= 1) return factor;
-  throw new Failure(
-    EXIT.usage,
-    `--throttling-factor ${text}: give a number above 0 and at most 1, such as 0.9`,
-  );
 }

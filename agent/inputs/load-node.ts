@@ -1,115 +1,147 @@
 import type { CgroupLayout } from '../../cgroup/tree/layout.ts';
+import { cgroupLayout } from '../../cgroup/tree/layout.ts';
 import type { Warning } from '../../cgroup/warning.ts';
 import type { TextFile } from '../../config/finding.ts';
-import type { KubeletSettings } from '../../config/kubelet/settings.ts';
-import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
 import type { MemoryQosPolicy } from '../../config/policy.ts';
+import { memoryQosPolicy } from '../../config/policy.ts';
 import { type ListCoverage, listCoverage } from '../decide/pods/list-coverage.ts';
 import { isFinished } from '../decide/pods/pod.ts';
 import { EXIT, Failure } from '../exit.ts';
-import type { Io } from '../io.ts';
 import type { NodeObject } from '../model/node.ts';
 import type { Pod, PodSnapshot, UsageByUid } from '../model/pod.ts';
-import { present } from '../observe/files/present.ts';
+import { readInputFile } from '../observe/files/input-file.ts';
 import type { Machine } from '../observe/node/machine.ts';
-import { type NodeRoot, openRoot, requireCgroup2 } from '../observe/node/root.ts';
+import { requireCgroup2 } from '../observe/node/root.ts';
 import { podsInTree } from '../observe/pods/pods-in-tree.ts';
+import { kubeletSummaryText } from '../peers/kubelet/kubelet-summary.ts';
 import { type Configuration, loadConfiguration } from './configuration.ts';
-import { type InputArguments, loadSetup, type NodeSetup } from './machine.ts';
-import { podsNotKnown } from './pod-files.ts';
-import { kubeletSummary, loadPods } from './pods.ts';
-import { statsSource } from './stats-source.ts';
-
-/** Everything that the commands about a node start from. */
-export interface LoadedNode {
-  /** Absent with --offline. */
-  readonly root: NodeRoot | undefined;
-  readonly kubelet: KubeletSettings;
-  readonly nodeqos: NodeQosSettings;
-  readonly policy: MemoryQosPolicy;
-  /** All pods of the input, before those of this node were chosen; absent where it is not known which pods run. */
-  readonly podsRead: PodSnapshot | undefined;
-  /** The pods of this node that count. */
-  readonly pods: readonly Pod[];
-  /** The name of the node, as far as somebody said it. */
-  readonly nodeName: string | undefined;
-  readonly nodeObject: NodeObject | undefined;
-  /** The machine, with what the command line says instead of what was seen. */
-  readonly machine: Machine;
-  readonly layout: CgroupLayout;
-  /** What the kubelet answered, where it tells the statistics and they are needed. */
-  readonly summary?: TextFile;
-  readonly warnings: readonly Warning[];
-}
+import { driverOf, machineOf, nodeObjectOf } from './machine.ts';
+import { type PodSetup, podOrigin, podsNotKnown } from './pod-files.ts';
+import { countedPods, listPodsOnce, withClients } from './pods.ts';
+import { type LoadContext, type NodeQuestion, type OnNodeQuestion } from './question.ts';
+import { type InputRoot, loadRoot } from './root.ts';
+import { type StatsSource, statsSource } from './stats-source.ts';
 
 /** What a command needs besides the configuration. */
 export interface NodeNeeds {
   /** `status` shows a node without knowing its pods. */
   readonly pods: 'required' | 'if-known';
-  /** Ranking by a saved summary needs no cgroup tree. */
+  /** Ranking from a summary needs no cgroup tree. */
   readonly cgroups: 'required' | 'unless-summary';
-  /** Of the commands that look at usage. `if-told`: those of a kubelet that only the configuration names may be missing. */
-  readonly statistics?: 'required' | 'if-told';
+  /** Absent: no summary is read. `optional`: a source that only the configuration names may be unavailable. */
+  readonly statistics?: 'required' | 'optional';
 }
 
-/** Opens the root, reads the configurations, the machine and the pods, and decides the layout. Throws Failure. */
-export async function loadNode(args: InputArguments, io: Io, needs: NodeNeeds): Promise<LoadedNode> {
-  const root = args.offline ? undefined : await openRoot({ root: args.root, cgroupRoot: args.cgroupRoot });
+/** A node's configuration and machine, and where its pods and statistics come from. */
+export interface NodeSetup extends PodSetup {
+  readonly policy: MemoryQosPolicy;
+  readonly nodeObject: NodeObject | undefined;
+  /** With the question's overrides applied. */
+  readonly machine: Machine;
+  readonly layout: CgroupLayout;
+  readonly stats: StatsSource;
+  readonly machineWarnings: readonly Warning[];
+  readonly driverWarnings: readonly Warning[];
+}
+
+/** The answer to a NodeQuestion: everything that a one-shot command starts from. */
+export interface LoadedNode extends NodeSetup {
+  /** All pods of the source, before filtering by node; undefined if there is no source. */
+  readonly podSnapshot: PodSnapshot | undefined;
+  /** The active pods of this node. */
+  readonly pods: readonly Pod[];
+  /** A /stats/summary from a file, a kubelet or the capture; undefined if usage comes from the cgroup tree. */
+  readonly summary: TextFile | undefined;
+  readonly warnings: readonly Warning[];
+}
+
+/** The answer to an OnNodeQuestion always has a root. */
+export type WithRoot<T> = T & { readonly root: InputRoot };
+
+/**
+ * Reads each input once, in the order in which one says where the next is. The limits in the cgroup tree are not read here:
+ * `apply` must read them under its lock. Throws Failure.
+ */
+export function loadNode(
+  question: OnNodeQuestion,
+  needs: NodeNeeds,
+  context: LoadContext,
+): Promise<WithRoot<LoadedNode>>;
+export function loadNode(question: NodeQuestion, needs: NodeNeeds, context: LoadContext): Promise<LoadedNode>;
+export async function loadNode(
+  question: NodeQuestion,
+  needs: NodeNeeds,
+  context: LoadContext,
+): Promise<LoadedNode> {
+  const root = question.location && (await loadRoot(question.location));
   if (root !== undefined && needs.cgroups === 'required') requireCgroup2(root);
-  const configuration = loadConfiguration(args, root, io);
-  if (needs.cgroups === 'unless-summary') requireStatistics(args, root, configuration);
-  const setup = loadSetup(args, root, configuration);
-  const { kubelet, nodeqos, policy, nodeObject, machine, layout } = setup;
-  const found = await loadPods(setup, io);
-  if (found === undefined && needs.pods === 'required') throw podsNotKnown();
-  const summary = await neededSummary(args, needs, setup, io);
+  const setup = loadSetup(question, root, loadConfiguration(question.files, root, context));
+  if (root !== undefined && needs.cgroups === 'unless-summary' && setup.stats.kind === 'cgroup')
+    requireCgroup2(root);
+
+  const podSnapshot = await listPodsOnce(setup, context);
+  if (podSnapshot === undefined && needs.pods === 'required') throw podsNotKnown();
+  const { pods = [], warnings = [] } = podSnapshot === undefined ? {} : countedPods(setup, podSnapshot);
+
+  const isOptional = needs.statistics === 'optional' && question.stats === undefined;
+  const summary = needs.statistics && (await loadSummary(setup, isOptional, context));
   return {
-    root,
-    kubelet,
-    nodeqos,
-    policy,
-    podsRead: found?.read,
-    pods: found?.pods ?? [],
-    nodeName: setup.places.nodeName,
-    nodeObject,
-    machine,
-    layout,
-    ...present('summary', summary),
-    warnings: [...setup.machineWarnings, ...(found?.warnings ?? []), ...setup.driverWarnings],
+    ...setup,
+    podSnapshot,
+    pods,
+    summary,
+    warnings: [...setup.machineWarnings, ...warnings, ...setup.driverWarnings],
   };
 }
 
-async function neededSummary(
-  args: InputArguments,
-  needs: NodeNeeds,
+/** The part of `loadNode` that `run` and `record` share, which watch pods instead of listing them. Throws Failure. */
+export function loadSetup(
+  question: NodeQuestion,
+  root: InputRoot | undefined,
+  configuration: Configuration,
+): NodeSetup {
+  const { kubelet, nodeqos } = configuration;
+  const nodeObject = nodeObjectOf(question.machine, root?.captured);
+  const machine = machineOf(question.machine, root, nodeObject, root?.captured);
+  const { driver, warnings: driverWarnings } = driverOf(question.machine, root, kubelet);
+  return {
+    ...configuration,
+    ...podOrigin(question.pods, root, nodeObject),
+    policy: memoryQosPolicy(kubelet, nodeqos, question.policy),
+    nodeObject,
+    machine:
+      kubelet.hugepageGateStatedFalse === true ? { ...machine, hugepagesCountAsAvailable: true } : machine,
+    layout: cgroupLayout(driver, kubelet.cgroupRoot),
+    stats: statsSource(question.stats, { root, nodeqos }),
+    machineWarnings: machine.warnings,
+    driverWarnings,
+  };
+}
+
+async function loadSummary(
   setup: NodeSetup,
-  io: Io,
+  isOptional: boolean,
+  context: LoadContext,
 ): Promise<TextFile | undefined> {
-  if (needs.statistics === undefined) return undefined;
+  const { stats, root } = setup;
+  if (stats.kind === 'cgroup') return root?.captured?.statsSummary;
   try {
-    return await kubeletSummary(args.stats, setup, io);
+    if (stats.kind === 'summary') return readInputFile(stats.path);
+    return await withClients(setup, context, (clients) =>
+      kubeletSummaryText(clients.kubelet(stats.url), context.signal),
+    );
   } catch (error) {
-    const isWanted = needs.statistics === 'required' || args.stats !== undefined;
-    if (isWanted || !(error instanceof Failure)) throw error;
-    io.warn(`${error.message}; its statistics are left out`);
+    if (!isOptional || !(error instanceof Failure)) throw error;
+    context.warn(`${error.message}; its statistics are left out`);
     return undefined;
   }
 }
 
-function requireStatistics(
-  args: InputArguments,
-  root: NodeRoot | undefined,
-  { nodeqos }: Configuration,
-): void {
-  const source = statsSource(args.stats, { root, nodeqos });
-  if (root !== undefined && source.kind === 'cgroup') requireCgroup2(root);
-}
-
 /** The capacity, or Failure 64: for commands whose answer depends on it. */
-export function requireCapacity(inputs: LoadedNode): bigint {
-  const capacity = inputs.machine.memoryCapacityBytes;
+export function requireCapacity(node: LoadedNode): bigint {
+  const capacity = node.machine.memoryCapacityBytes;
   if (capacity !== undefined) return capacity;
-  if (inputs.root === undefined) {
+  if (node.root === undefined) {
     throw new Failure(
       EXIT.usage,
       '--offline needs the memory capacity: give --memory-capacity Q or --node FILE',
@@ -117,7 +149,7 @@ export function requireCapacity(inputs: LoadedNode): bigint {
   }
   throw new Failure(
     EXIT.unavailable,
-    `${inputs.root.files.nameOf('proc/meminfo')} has no MemTotal that can be read; give --memory-capacity Q or --node FILE`,
+    `${node.root.files.nameOf('proc/meminfo')} has no MemTotal that can be read; give --memory-capacity Q or --node FILE`,
   );
 }
 
@@ -126,12 +158,12 @@ export function requireCapacity(inputs: LoadedNode): bigint {
  * stand in for it.
  */
 export function coverageOf(
-  { root, layout, pods, podsRead }: Pick<LoadedNode, 'root' | 'layout' | 'pods' | 'podsRead'>,
+  { root, layout, pods, podSnapshot }: LoadedNode,
   usage: UsageByUid = new Map(),
 ): ListCoverage {
   const inTree = root === undefined ? undefined : podsInTree({ tree: root.cgroups, layout });
   const measured = new Set(usage.keys());
   const observed =
     inTree !== undefined && inTree.here.size > 0 ? inTree : { here: measured, running: measured };
-  return listCoverage(pods, observed, podsRead?.pods.filter(isFinished));
+  return listCoverage(pods, observed, podSnapshot?.pods.filter(isFinished));
 }

@@ -10,8 +10,7 @@ import { criPods } from '../peers/cri/cri-pods.ts';
 import { hasKubeletCredentials } from '../peers/kubelet/credentials.ts';
 import { kubeletPods } from '../peers/kubelet/kubelet-pods.ts';
 import type { Clock, PodFeed, PodSource } from '../ports.ts';
-import type { Configuration } from './configuration.ts';
-import { manifestPaths, type PodOrigin, podsInManifests } from './pod-files.ts';
+import { manifestPaths, type PodSetup, podsInManifests } from './pod-files.ts';
 import type { RemoteClients } from './remote-clients.ts';
 
 /** The kubelet of this machine is asked without leaving it. */
@@ -20,30 +19,25 @@ const KUBELET_PORT = 10_250;
 /** How long one look at a runtime may take in all: it is several calls. */
 const CALLS_OF_A_LOOK = 3;
 
-/** Where pods are wanted from, and what the configurations say of it. */
-export interface PodSetup extends Configuration {
-  readonly places: PodOrigin;
-}
-
 /**
  * Whom the pods of a setup are asked from over a connection; undefined where they are read from files: a source that is
  * one, a captured node, a fake one, and `auto` under any root but this machine's. Throws Failure 64 for a source that is none.
  */
-export function podFeed(setup: PodSetup, peers: RemoteClients): PodFeed | undefined {
-  const { named, root, captured } = setup.places;
-  if (named === undefined && captured !== undefined) return undefined;
-  const name = parseSourceName(named ?? setup.nodeqos.pods.source);
-  if (isRemote(name)) return feedOf(remotePods(name, setup, peers));
+export function podFeed(setup: PodSetup, clients: RemoteClients): PodFeed | undefined {
+  const { namedSource, root } = setup;
+  if (namedSource === undefined && root?.captured !== undefined) return undefined;
+  const name = parseSourceName(namedSource ?? setup.nodeqos.pods.source);
+  if (isRemote(name)) return feedOf(remotePods(name, setup, clients));
   const isHere = root?.kind === 'host' && !root.isFake;
-  return name.kind === 'auto' && named === undefined && isHere ? autoFeed(setup, peers) : undefined;
+  return name.kind === 'auto' && namedSource === undefined && isHere ? autoFeed(setup, clients) : undefined;
 }
 
-function remotePods(name: PodSourceName, setup: PodSetup, peers: RemoteClients): PodSource {
-  const { clock } = peers.parts;
+function remotePods(name: PodSourceName, setup: PodSetup, clients: RemoteClients): PodSource {
+  const { clock } = clients.parts;
   const everyMs = setup.nodeqos.loop.intervalMs;
   switch (name.kind) {
     case 'kubelet':
-      return kubeletPods(peers.kubelet(name.url), { everyMs, clock });
+      return kubeletPods(clients.kubelet(name.url), { everyMs, clock });
     case 'cri': {
       const socket = socketPath(name.socket);
       if (socket === undefined) {
@@ -52,21 +46,21 @@ function remotePods(name: PodSourceName, setup: PodSetup, peers: RemoteClients):
           `cri:${name.socket} names no socket; give its path, such as cri:/run/containerd/containerd.sock`,
         );
       }
-      return runtimePods(socket, setup, peers);
+      return runtimePods(socket, setup, clients);
     }
     case 'api':
-      return apiPods({ client: () => peers.api(), nodeName: peers.nodeName, clock });
+      return apiPods({ client: () => clients.api(), nodeName: clients.nodeName, clock });
     default:
       throw new Error(`${name.kind} is no source that is asked over a connection`);
   }
 }
 
 /** The runtime with the manifests of static pods, which know what it does not: requests and priorities. */
-function runtimePods(socket: string, setup: PodSetup, peers: RemoteClients): PodSource {
-  const { clock } = peers.parts;
+function runtimePods(socket: string, setup: PodSetup, clients: RemoteClients): PodSource {
+  const { clock } = clients.parts;
   const manifests = manifestReader(setup, clock);
   return criPods({
-    client: peers.runtime(socket),
+    client: clients.runtime(socket),
     manifests: () => manifests() ?? NO_PODS,
     everyMs: setup.nodeqos.loop.intervalMs,
     clock,
@@ -77,10 +71,9 @@ const NO_PODS: PodSnapshot = { pods: [], warnings: [] };
 
 /** The manifests of static pods, read anew when they change; undefined where there is no folder of them. */
 function manifestReader(setup: PodSetup, clock: Clock): () => PodSnapshot | undefined {
-  const { places } = setup;
   const last = new LastGood({
-    paths: manifestPaths(places, setup),
-    read: () => podsInManifests(places, setup),
+    paths: manifestPaths(setup),
+    read: () => podsInManifests(setup),
   });
   return () => {
     const { value } = last.look(clock.nowMs());
@@ -89,11 +82,11 @@ function manifestReader(setup: PodSetup, clock: Clock): () => PodSnapshot | unde
   };
 }
 
-function autoFeed(setup: PodSetup, peers: RemoteClients): PodFeed {
-  const { clock } = peers.parts;
+function autoFeed(setup: PodSetup, clients: RemoteClients): PodFeed {
+  const { clock } = clients.parts;
   const { loop, pods, kubelet, runtime } = setup.nodeqos;
   return autoPods({
-    sources: [kubeletHere(setup, peers), runtimeHere(setup, peers), manifestsHere(setup, clock)],
+    sources: [kubeletHere(setup, clients), runtimeHere(setup, clients), manifestsHere(setup, clock)],
     everyMs: loop.intervalMs,
     deadlineMs: Math.max(kubelet.deadlineMs, runtime.deadlineMs * CALLS_OF_A_LOOK),
     patienceMs: pods.maxAgeMs,
@@ -102,17 +95,17 @@ function autoFeed(setup: PodSetup, peers: RemoteClients): PodFeed {
 }
 
 /** The kubelet of this machine, where one runs and there is a way to ask it. */
-function kubeletHere(setup: PodSetup, peers: RemoteClients): AutoSource {
+function kubeletHere(setup: PodSetup, clients: RemoteClients): AutoSource {
   const { kubelet, nodeqos } = setup;
   const isOpen = kubelet.readOnlyPort !== undefined;
   const port = kubelet.readOnlyPort ?? kubelet.port ?? KUBELET_PORT;
   const url = `${isOpen ? 'http' : 'https'}://${OWN_HOST}:${port}`;
   const name = `kubelet:${url}`;
-  const remote = remotePods({ kind: 'kubelet', url }, setup, peers);
+  const remote = remotePods({ kind: 'kubelet', url }, setup, clients);
   return {
     name,
     list: async (signal) => {
-      const { root } = setup.places;
+      const { root } = setup;
       if (root === undefined || liveKubelet(root) === undefined) return undefined;
       return isOpen || hasKubeletCredentials(nodeqos.kubelet) ? await remote.list(signal) : undefined;
     },
@@ -120,16 +113,16 @@ function kubeletHere(setup: PodSetup, peers: RemoteClients): AutoSource {
 }
 
 /** The container runtime of this machine, where its socket is: it may come later, and elsewhere. */
-function runtimeHere(setup: PodSetup, peers: RemoteClients): AutoSource {
+function runtimeHere(setup: PodSetup, clients: RemoteClients): AutoSource {
   let remote: PodSource | undefined;
   return {
     get name() {
       return remote?.name ?? 'cri:';
     },
     list: async (signal) => {
-      const socket = peers.runtimeSocket;
+      const socket = clients.runtimeSocket;
       if (socket === undefined || !isSocket(socket)) return undefined;
-      if (remote?.name !== `cri:${socket}`) remote = runtimePods(socket, setup, peers);
+      if (remote?.name !== `cri:${socket}`) remote = runtimePods(socket, setup, clients);
       return await remote.list(signal);
     },
   };

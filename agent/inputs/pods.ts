@@ -1,126 +1,94 @@
 import { hostname } from 'node:os';
+import { type CgroupLayout } from '../../cgroup/tree/layout.ts';
 import type { Warning } from '../../cgroup/warning.ts';
-import type { TextFile } from '../../config/finding.ts';
 import { podsOfNode } from '../decide/pods/pods-of-node.ts';
 import { EXIT, Failure } from '../exit.ts';
 import { identitiesInTree } from '../fake/identities.ts';
-import type { Io } from '../io.ts';
 import type { NodeObject } from '../model/node.ts';
 import type { Pod, PodSnapshot } from '../model/pod.ts';
-import { openRoot } from '../observe/node/root.ts';
 import { systemClock } from '../observe/node/system-clock.ts';
 import { readPods } from '../observe/pods/pod-files.ts';
 import { isRemote, parseSourceName } from '../observe/pods/source-name.ts';
-import { kubeletSummaryText } from '../peers/kubelet/kubelet-summary.ts';
 import type { Clock } from '../ports.ts';
-import { type ConfigurationArguments, loadConfiguration } from './configuration.ts';
-import type { NodeSetup } from './machine.ts';
-import { podSourceName, podsInFiles } from './pod-files.ts';
-import { type PodSetup, podFeed } from './pod-source.ts';
+import { loadConfiguration } from './configuration.ts';
+import { type PodOrigin, type PodSetup, podSourceName, podsInFiles } from './pod-files.ts';
+import { podFeed } from './pod-source.ts';
+import { type ConfigurationFiles, type LoadContext } from './question.ts';
 import { RemoteClients } from './remote-clients.ts';
-import { statsSource } from './stats-source.ts';
+import { loadRoot } from './root.ts';
 
-/** Pods as they were read. */
+/** The active pods of one node. */
 export interface LoadedPods {
-  /** All pods of the input, before those of this node were chosen. */
-  readonly read: PodSnapshot;
-  /** The pods of this node that count. */
   readonly pods: readonly Pod[];
   readonly warnings: readonly Warning[];
 }
 
-/** Those who may be asked for the pods of a setup. Whoever has them closes them. */
+/** The caller closes them. */
 export function createClients(
-  { kubelet, nodeqos, places }: PodSetup,
-  env: Io['env'],
+  { kubelet, nodeqos, root, nodeName, namedSource }: PodSetup,
+  env: LoadContext['env'],
   clock: Clock,
 ): RemoteClients {
-  const { root, nodeName } = places;
-  const source = parseSourceName(places.named ?? nodeqos.pods.source);
+  const source = parseSourceName(namedSource ?? nodeqos.pods.source);
   return new RemoteClients({ kubelet, nodeqos, root, source, nodeName, hostname: hostname(), env, clock });
 }
 
-/**
- * The pods of this node that count, from files or from whoever is asked over a connection; undefined where nothing says which
- * pods run here. Throws Failure 65 where they contradict each other, 66 and 77 for files that are not there or not readable,
- * 69 and 77 for somebody who does not answer or may not be asked.
- */
-export async function loadPods(
-  setup: PodSetup & Pick<NodeSetup, 'layout'>,
-  io: Io,
-): Promise<LoadedPods | undefined> {
-  const read = await podsRead(setup, io);
-  return read === undefined ? undefined : countedPods(setup, read);
+/** Runs `request` with clients that are closed afterwards. */
+export async function withClients<T>(
+  setup: PodSetup,
+  { env }: LoadContext,
+  request: (clients: RemoteClients) => Promise<T>,
+): Promise<T> {
+  const clients = createClients(setup, env, systemClock);
+  try {
+    return await request(clients);
+  } finally {
+    clients.close();
+  }
 }
 
-/** All pods of the source, as of `loadPods`. */
-export async function podsRead(setup: PodSetup, { env, signal }: Io): Promise<PodSnapshot | undefined> {
-  const peers = createClients(setup, env, systemClock);
-  try {
-    const feed = podFeed(setup, peers);
-    return feed === undefined ? podsInFiles(setup.places, setup) : (await feed.list(signal))?.read;
-  } finally {
-    peers.close();
-  }
+/**
+ * All pods of the source, local or remote; undefined if there is none. Throws Failure 65 for malformed pods, 66 and 77 for
+ * missing or unreadable files, 69 and 77 for a peer that is unreachable or denies access.
+ */
+export async function listPodsOnce(setup: PodSetup, context: LoadContext): Promise<PodSnapshot | undefined> {
+  return await withClients(setup, context, async (clients) => {
+    const feed = podFeed(setup, clients);
+    return feed === undefined ? podsInFiles(setup) : (await feed.list(context.signal))?.read;
+  });
 }
 
 /** The pods of a reading that count on this node. Throws Failure 65 where they contradict each other. */
 export function countedPods(
-  { places, layout }: Pick<NodeSetup, 'places' | 'layout'>,
+  setup: PodOrigin & { readonly layout: CgroupLayout },
   read: PodSnapshot,
 ): LoadedPods {
-  const counted = podsOfNode(read.pods, places.nodeName);
-  if (!counted.ok) throw new Failure(EXIT.badData, `${podSourceName(places)}${counted.message}`);
-  const { root } = places;
+  const counted = podsOfNode(read.pods, setup.nodeName);
+  if (!counted.ok) throw new Failure(EXIT.badData, `${podSourceName(setup)}${counted.message}`);
+  const { root, layout } = setup;
   const pods =
     root?.isFake === true ? identitiesInTree(counted.value.pods, layout, root.cgroups) : counted.value.pods;
-  return { read, pods, warnings: [...read.warnings, ...counted.value.warnings] };
-}
-
-/** What the kubelet answers that tells the statistics; undefined where they are from somewhere else. Throws Failure. */
-export async function kubeletSummary(
-  named: string | undefined,
-  setup: PodSetup,
-  { env, signal }: Io,
-): Promise<TextFile | undefined> {
-  const { root } = setup.places;
-  const source = statsSource(named, { root, nodeqos: setup.nodeqos });
-  if (source.kind !== 'kubelet') return undefined;
-  const peers = createClients(setup, env, systemClock);
-  try {
-    return await kubeletSummaryText(peers.kubelet(source.url), signal);
-  } finally {
-    peers.close();
-  }
-}
-
-/** From where the pods of a node are wanted. */
-export interface NodePodsArguments extends ConfigurationArguments {
-  readonly pods: string;
+  return { pods, warnings: [...read.warnings, ...counted.value.warnings] };
 }
 
 /**
- * The pods of a source that count on a node. Of what there is to say about them only that is said which matters to a
- * question about a node. Throws Failure 64, 65, 66, 69 and 77.
+ * The active pods of a Node object, for what-if commands, without warnings that only concern cgroups. The configurations are
+ * read only for a remote source, and default to this machine's. Throws Failure 64, 65, 66, 69 and 77.
  */
-export async function podsOnNode(args: NodePodsArguments, node: NodeObject, io: Io): Promise<PodSnapshot> {
-  const { pods: source } = args;
-  const read = isRemote(parseSourceName(source))
-    ? await podsAsked(args, node, io)
-    : readPods(source, undefined, node.name);
-  const counted = podsOfNode(read.pods, node.name);
+export async function podsOnNode(
+  source: string,
+  files: ConfigurationFiles,
+  { name: nodeName }: NodeObject,
+  context: LoadContext,
+): Promise<LoadedPods> {
+  const listRemote = async (): Promise<LoadedPods> => {
+    const root = await loadRoot({ root: '/' });
+    const setup = { ...loadConfiguration(files, root, context), root, namedSource: source, nodeName };
+    return (await listPodsOnce(setup, context)) ?? { pods: [], warnings: [] };
+  };
+  const read = isRemote(parseSourceName(source)) ? await listRemote() : readPods(source, undefined, nodeName);
+  const counted = podsOfNode(read.pods, nodeName);
   if (!counted.ok) throw new Failure(EXIT.badData, `${source}: ${counted.message}`);
   const warnings = counted.value.warnings.filter(({ code }) => code !== 'pod-without-uid');
-  return {
-    pods: counted.value.pods,
-    warnings: [...read.warnings, ...warnings],
-  };
-}
-
-/** Whoever is asked over a connection is asked as the configurations of this machine say. */
-async function podsAsked(args: NodePodsArguments, node: NodeObject, io: Io): Promise<PodSnapshot> {
-  const root = await openRoot({ root: '/', cgroupRoot: undefined });
-  const configuration = loadConfiguration(args, root, io);
-  const places = { named: args.pods, root, captured: undefined, nodeName: node.name };
-  return (await podsRead({ ...configuration, places }, io)) ?? { pods: [], warnings: [] };
+  return { pods: counted.value.pods, warnings: [...read.warnings, ...warnings] };
 }

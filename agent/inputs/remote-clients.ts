@@ -9,6 +9,7 @@ import { type ApiClient, apiClient } from '../peers/api/api-client.ts';
 import { type CriClient, criClient } from '../peers/cri/cri-client.ts';
 import { type KubeletClient, kubeletClient } from '../peers/kubelet/kubelet-client.ts';
 import type { Clock } from '../ports.ts';
+import { hostPath } from './root.ts';
 
 /** What peers are asked with. */
 export interface RemoteClientOptions {
@@ -108,7 +109,7 @@ export class RemoteClients {
     for (const key of keys) {
       const path = access[key];
       if (typeof path === 'string') {
-        placed[key] = root.files.nameOf(path.replace(/^\/+/, '')) as Access[Key];
+        placed[key] = hostPath(root, path) as Access[Key];
       }
     }
     return placed;

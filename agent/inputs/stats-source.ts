@@ -3,6 +3,7 @@ import { EXIT, Failure } from '../exit.ts';
 import type { NodeRoot } from '../observe/node/root.ts';
 import { type CachedSummary, type SummaryCache, summaryCache } from '../peers/kubelet/kubelet-summary.ts';
 import type { RemoteClients } from './remote-clients.ts';
+import { hostPath } from './root.ts';
 
 /** Where usage comes from; `path` is one of this machine. */
 export type StatsSource =
@@ -11,26 +12,23 @@ export type StatsSource =
   | { readonly kind: 'kubelet'; readonly url: string };
 
 /** Where a source can be named. */
-export interface StatsPlaces {
+export interface StatsOrigin {
   readonly root: Pick<NodeRoot, 'files' | 'capture'> | undefined;
   readonly nodeqos: Pick<NodeQosSettings, 'stats'>;
 }
 
 /**
- * The source that `--stats` names, else the one of nodeqos.yaml, whose path is inside the root. A captured node's own source
- * stayed where it was captured: there it is the tree, and the summary that came along goes before that. Throws Failure 64 for
- * a source that nobody knows.
+ * The named source, else `stats.source`, whose path is inside the root. A capture cannot reach its configured source and uses
+ * its tree, or the summary that was captured with it.
  */
-export function statsSource(named: string | undefined, { root, nodeqos }: StatsPlaces): StatsSource {
-  if (named !== undefined) return parsedSource(named, '--stats');
+export function statsSource(named: StatsSource | undefined, { root, nodeqos }: StatsOrigin): StatsSource {
+  if (named !== undefined) return named;
   if (root?.capture !== undefined) return { kind: 'cgroup' };
-  const source = parsedSource(nodeqos.stats.source, 'stats.source');
-  return source.kind === 'summary' && root !== undefined
-    ? { kind: 'summary', path: root.files.nameOf(source.path.replace(/^\/+/, '')) }
-    : source;
+  const source = parseStatsSource(nodeqos.stats.source, 'stats.source');
+  return source.kind === 'summary' ? { kind: 'summary', path: hostPath(root, source.path) } : source;
 }
 
-function parsedSource(text: string, from: '--stats' | 'stats.source'): StatsSource {
+export function parseStatsSource(text: string, from: '--stats' | 'stats.source'): StatsSource {
   if (text === 'cgroup') return { kind: 'cgroup' };
   const [, kind, rest = ''] = /^(summary|kubelet):(.+)$/s.exec(text) ?? [];
   if (kind === 'summary') return { kind, path: rest };
@@ -50,10 +48,10 @@ export interface WatchedSummary extends Pick<SummaryCache, 'now'> {
 }
 
 /** The statistics of the kubelet that is their source; undefined where they are from somewhere else. Throws Failure 64. */
-export function watchedSummary(source: StatsSource, peers: RemoteClients): WatchedSummary | undefined {
+export function watchedSummary(source: StatsSource, clients: RemoteClients): WatchedSummary | undefined {
   if (source.kind !== 'kubelet') return undefined;
-  const { clock, nodeqos } = peers.parts;
-  const followed = summaryCache(peers.kubelet(source.url), { clock });
+  const { clock, nodeqos } = clients.parts;
+  const followed = summaryCache(clients.kubelet(source.url), { clock });
   const stopped = new AbortController();
   let inherited: CachedSummary | undefined;
   return {

@@ -12,14 +12,11 @@ import type { Compatibility } from '../decide/pods/resources.ts';
 import { EXIT, Failure } from '../exit.ts';
 import type { FilesystemLayout, Readings } from '../model/node.ts';
 import type { UsageByUid } from '../model/pod.ts';
-import { capturedTexts } from '../observe/captured/captured-inputs.ts';
-import { readInputFile } from '../observe/files/input-file.ts';
 import { readCgroupUsage } from '../observe/node/cgroup-usage.ts';
 import { readHugepageReservation } from '../observe/node/machine.ts';
 import { readNodeCounters } from '../observe/node/node-counters.ts';
 import { readSummary, type SummaryStatistics } from '../observe/summary/summary.ts';
 import type { LoadedNode } from './load-node.ts';
-import type { StatsSource } from './stats-source.ts';
 
 /** What the pods use. */
 export interface UsageStatistics {
@@ -28,24 +25,14 @@ export interface UsageStatistics {
   readonly warnings: readonly Warning[];
 }
 
-/** What statistics are taken from besides files. */
-export interface StatisticsInputs extends LoadedNode {
-  /** What the kubelet answered, where it is the source: it was asked before. */
-  readonly summary?: TextFile;
-}
-
 /**
  * Reads usage from its source, from the captured summary where there is one, else from the tree. Impossible readings are
  * warned of and left out, as by the agent; the kubelet has no such guard. Throws Failure.
  */
-export function loadUsage(
-  source: StatsSource,
-  inputs: StatisticsInputs,
-  compat: Compatibility = 'nodeqos',
-): UsageStatistics {
-  const { readings, capacityBytes, ...read } = readUsage(source, inputs);
+export function loadUsage(node: LoadedNode, compat: Compatibility = 'nodeqos'): UsageStatistics {
+  const { readings, capacityBytes, ...read } = readUsage(node);
   if (compat === 'kubelet') return read;
-  const { usage, lacks } = plausiblePodUsage(read.usage, inputs.pods, capacityBytes);
+  const { usage, lacks } = plausiblePodUsage(read.usage, node.pods, capacityBytes);
   const ofNode = plausibleReadings(readings).lacks.map((lack) => `${lack}; the agent evicts no pod for it`);
   return { ...read, usage, warnings: [...read.warnings, ...[...ofNode, ...lacks].map(impossible)] };
 }
@@ -60,8 +47,8 @@ interface UncheckedUsage extends UsageStatistics {
   readonly capacityBytes?: bigint | undefined;
 }
 
-function readUsage(source: StatsSource, inputs: StatisticsInputs): UncheckedUsage {
-  const summary = summaryOf(source, inputs);
+function readUsage(node: LoadedNode): UncheckedUsage {
+  const summary = node.summary && readSummaryText(node.summary, node);
   if (summary !== undefined) {
     const { usage, layout, readings } = summary;
     return {
@@ -72,7 +59,7 @@ function readUsage(source: StatsSource, inputs: StatisticsInputs): UncheckedUsag
       warnings: doubtful(summary),
     };
   }
-  const { root, layout, pods, machine } = inputs;
+  const { root, layout, pods, machine } = node;
   if (root === undefined) {
     const message = 'offline nothing is known of usage, so no pod is measured; give --stats summary:PATH';
     return {
@@ -93,9 +80,8 @@ function readUsage(source: StatsSource, inputs: StatisticsInputs): UncheckedUsag
 }
 
 /** What the cgroup tree cannot tell; for rankings by disk or inodes. */
-export function storageWarning(source: StatsSource, inputs: LoadedNode): readonly Warning[] {
-  if (inputs.root === undefined || source.kind !== 'cgroup' || capturedSummary(inputs) !== undefined)
-    return [];
+export function storageWarning(node: LoadedNode): readonly Warning[] {
+  if (node.root === undefined || node.summary !== undefined) return [];
   const message =
     'the cgroup tree does not tell what pods use of disk and inodes, so nobody is measured; give --stats summary:PATH';
   return [warning('storage-not-measured', message)];
@@ -110,15 +96,15 @@ export interface SignalStatistics {
 }
 
 /** Reads the signals, from a summary or from /proc, the tree and the disks; impossible ones are left out. Throws Failure. */
-export function loadReadings(source: StatsSource, inputs: StatisticsInputs): SignalStatistics {
-  const read = readSignals(source, inputs);
+export function loadReadings(node: LoadedNode): SignalStatistics {
+  const read = readSignals(node);
   const { readings, lacks } = plausibleReadings(read.readings);
   return { ...read, readings, warnings: [...read.warnings, ...lacks.map(impossible)] };
 }
 
-function readSignals(source: StatsSource, inputs: StatisticsInputs): SignalStatistics {
-  const summary = summaryOf(source, inputs);
-  const { root, layout, machine } = inputs;
+function readSignals(node: LoadedNode): SignalStatistics {
+  const summary = node.summary && readSummaryText(node.summary, node);
+  const { root, layout, machine } = node;
   if (summary !== undefined) {
     const readings = withoutHugepages(summary.readings, readHugepageReservation(root?.files, machine));
     return { readings, usage: summary.usage, warnings: doubtful(summary) };
@@ -129,28 +115,6 @@ function readSignals(source: StatsSource, inputs: StatisticsInputs): SignalStati
   }
   const { counters, warnings } = readNodeCounters(root, layout, machine);
   return { readings: signalReadings(counters), warnings };
-}
-
-function summaryOf(source: StatsSource, inputs: StatisticsInputs): SummaryStatistics | undefined {
-  const text = summaryText(source, inputs);
-  return text === undefined ? undefined : readSummaryText(text, inputs);
-}
-
-function summaryText(source: StatsSource, inputs: StatisticsInputs): TextFile | undefined {
-  switch (source.kind) {
-    case 'summary':
-      return readInputFile(source.path);
-    case 'kubelet':
-      if (inputs.summary !== undefined) return inputs.summary;
-      throw new Failure(EXIT.unavailable, 'the kubelet has not told its statistics; ask again');
-    case 'cgroup':
-      return capturedSummary(inputs);
-  }
-}
-
-/** A captured node carries the summary that its capture was given. */
-function capturedSummary(inputs: LoadedNode): TextFile | undefined {
-  return inputs.root === undefined ? undefined : capturedTexts(inputs.root)?.statsSummary;
 }
 
 function doubtful({ doubts }: SummaryStatistics): readonly Warning[] {

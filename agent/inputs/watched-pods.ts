@@ -4,7 +4,7 @@ import type { Pod, PodSnapshot } from '../model/pod.ts';
 import { NodeCheckedPodCache } from '../observe/pods/list-guards.ts';
 import { PodFileCache, WatchedPodCache } from '../observe/pods/pod-cache.ts';
 import type { PodCache, PodFeed } from '../ports.ts';
-import type { NodeSetup } from './machine.ts';
+import { type NodeSetup } from './load-node.ts';
 import { podPaths, podsInFiles } from './pod-files.ts';
 import { podFeed } from './pod-source.ts';
 import { countedPods, type LoadedPods } from './pods.ts';
@@ -38,10 +38,10 @@ export function watchedPods(setup: NodeSetup, peers: RemoteClients, wake: () => 
   const remark = (): string | undefined => remarkOf(warnings());
   if (feed !== undefined) return { ...followed(feed, { setup, peers, count, remark, wake }), warnings };
   const read = (): readonly Pod[] | undefined => {
-    const pods = podsInFiles(setup.places, setup);
+    const pods = podsInFiles(setup);
     return pods === undefined ? undefined : count(pods);
   };
-  const inFiles = new PodFileCache({ paths: podPaths(setup.places, setup), read });
+  const inFiles = new PodFileCache({ paths: podPaths(setup), read });
   const first = (): Promise<Failure | undefined> => {
     inFiles.look(peers.parts.clock.nowMs());
     return Promise.resolve(inFiles.failure);
@@ -50,7 +50,7 @@ export function watchedPods(setup: NodeSetup, peers: RemoteClients, wake: () => 
 }
 
 /** Without a root there is nothing to tell the pods of another node by. */
-function ownPods(list: PodCache, { places: { root }, layout }: NodeSetup): PodCache {
+function ownPods(list: PodCache, { root, layout }: NodeSetup): PodCache {
   return root === undefined ? list : new NodeCheckedPodCache(list, { tree: root.cgroups, layout });
 }
 

@@ -8,6 +8,7 @@ import { readInputFile } from '../observe/files/input-file.ts';
 import { LastGood } from '../observe/files/last-good.ts';
 import type { NodeRoot } from '../observe/node/root.ts';
 import type { TaintReading } from '../ports.ts';
+import { hostPath, rootRelative } from './root.ts';
 
 /** Where this node's taints are to be found. */
 interface ThisNode {
@@ -38,7 +39,7 @@ export class WatchedTaints {
   constructor({ evict, node: file, extra }: TaintSettings, node: ThisNode) {
     const named = evict ? file : undefined;
     this.#nodeName = node.nodeName;
-    this.paths = named === undefined ? [] : [node.root.files.nameOf(relative(named))];
+    this.paths = named === undefined ? [] : [hostPath(node.root, named)];
     const read = (): KnownTaints => {
       if (named === undefined) return { taints: extra, replaced: [] };
       const listed = nodeTaints(named, node.root);
@@ -109,11 +110,7 @@ function nodeTaints(
   file: string,
   root: NodeRoot,
 ): { readonly taints: readonly Taint[]; readonly node: TaintedNode } {
-  const text = readInputFile(relative(file), root.files, 'taints.node names the file of a v1 Node');
+  const text = readInputFile(rootRelative(file), root.files, 'taints.node names the file of a v1 Node');
   const { name, taints } = readNodeText(text);
   return { taints, node: { name, file: text.file } };
-}
-
-function relative(path: string): string {
-  return path.replace(/^\/+/, '');
 }

@@ -64,7 +64,9 @@ export function commandTree(): readonly CommandDescription[] {
       describe: describe ?? '',
       kind: kindOf(name),
     })),
-    options: Object.entries(options).map(([name, option]) => optionFacts(name, option)),
+    options: Object.entries(options)
+      .filter(([, { hidden }]) => hidden !== true)
+      .map(([name, option]) => optionFacts(name, option)),
   }));
 }
 

@@ -2,8 +2,8 @@ import { spawnSync } from 'node:child_process';
 import { closeSync, openSync, readdirSync, readSync, rmSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { planOfNode } from '../../agent/assembly/limits/plan.ts';
+import { nodeQuestion } from '../../agent/cli/question.ts';
 import { type LoadedNode, loadNode } from '../../agent/inputs/load-node.ts';
-import type { InputArguments } from '../../agent/inputs/machine.ts';
 import type { Io } from '../../agent/io.ts';
 import { diskTree } from '../../cgroup/disk/disk-tree.ts';
 import type { FileTree } from '../../cgroup/tree/file-tree.ts';
@@ -22,8 +22,8 @@ const SILENT: Io = {
 };
 
 async function inputsOf(node: BenchNode): Promise<LoadedNode> {
-  const args: InputArguments = { root: node.root, pods: node.pods, cgroupDriver: 'auto', offline: false };
-  return loadNode(args, SILENT, { pods: 'required', cgroups: 'required' });
+  const question = nodeQuestion({ root: node.root, pods: node.pods });
+  return loadNode(question, { pods: 'required', cgroups: 'required' }, SILENT);
 }
 
 /** What a full read asks of the system: the files that it opens, the folders that it lists, and the ones it looks at. */

@@ -3,7 +3,9 @@ import { PendingFile } from '../../act/eviction/pending-file.ts';
 import { hostProcesses } from '../../act/eviction/processes.ts';
 import { runningPodsOnly } from '../../decide/pods/list-coverage.ts';
 import { EXIT, Failure } from '../../exit.ts';
+import { type RunQuestion } from '../../inputs/question.ts';
 import type { RemoteClients } from '../../inputs/remote-clients.ts';
+import type { InputRoot } from '../../inputs/root.ts';
 import { statsSource } from '../../inputs/stats-source.ts';
 import { type Io, interruptibly } from '../../io.ts';
 import type { Observation } from '../../model/observation.ts';
@@ -12,7 +14,6 @@ import type { Native, NativeUnavailable } from '../../native/native.ts';
 import { findStopFile } from '../../observe/agent/stop-file.ts';
 import { readBootId } from '../../observe/node/machine.ts';
 import { OomKills } from '../../observe/node/oom-kills.ts';
-import type { NodeRoot } from '../../observe/node/root.ts';
 import { systemClock } from '../../observe/node/system-clock.ts';
 import type { ServiceManager } from '../../ports.ts';
 import { serviceManager } from '../../report/sd-notify.ts';
@@ -28,7 +29,6 @@ import { type WritablePaths, writablePaths } from '../limits/write-session.ts';
 import { EvictionModeReporter } from './eviction-mode.ts';
 import { type AnswerParts, prepareAnswers, type RunAnswers } from './http.ts';
 import { comparable, reloadConfiguration } from './reload.ts';
-import type { RunArguments } from './run-settings.ts';
 import {
   type AgentEnvironment,
   type AgentInputs,
@@ -79,7 +79,7 @@ export interface Assembly extends Outlets {
  * Puts the agent together from its adapters, and takes the lock. Nothing is looked at yet but the configurations, the machine
  * and the pods. Throws Failure where the agent cannot start at all.
  */
-export async function assemble(args: RunArguments, root: NodeRoot, io: Io): Promise<Assembly> {
+export async function assemble(question: RunQuestion, root: InputRoot, io: Io): Promise<Assembly> {
   const native = await loadNative();
   const clock = systemClock;
   const processes = root.kind === 'host' && !root.isFake ? hostProcesses(native) : undefined;
@@ -88,7 +88,7 @@ export async function assemble(args: RunArguments, root: NodeRoot, io: Io): Prom
     wakeup.wake();
   };
   const parts: AgentEnvironment = {
-    args,
+    question,
     root,
     io,
     clock,
@@ -189,7 +189,7 @@ async function assembleFrom(
 
 /** Keeps observations as the settings at the start say; gives a sentence where one could not be kept. */
 function tracing(
-  { args, root }: AgentEnvironment,
+  { question, root }: AgentEnvironment,
   inForce: Assembly['inForce'],
   { stateFolder }: WritablePaths,
 ): (observation: Observation) => string | undefined {
@@ -200,7 +200,7 @@ function tracing(
   let traced: Observation | undefined;
   return (observation) => {
     const { nodeqos } = inForce.run.node;
-    const isFromTree = statsSource(args.stats, { root, nodeqos }).kind === 'cgroup';
+    const isFromTree = statsSource(question.stats, { root, nodeqos }).kind === 'cgroup';
     // A summary says of a pod that it has no statistics yet; the tree, that it does not run.
     traced = isFromTree ? runningPodsOnly(traced, observation) : observation;
     return ring.write(traced);
@@ -216,9 +216,10 @@ async function firstSetup(parts: AgentEnvironment): Promise<AgentInputs> {
   const read = readAgentInputs(parts);
   try {
     const [failure] = await Promise.all([read.pods.first(), read.summary?.first()]);
-    if (failure !== undefined && (parts.args.once || !read.pods.isRemote)) throw failure;
+    if (failure !== undefined && (parts.question.once || !read.pods.isRemote)) throw failure;
     const { pods, lack } = read.pods.list.look(parts.clock.nowMs());
-    if (parts.args.once && pods === undefined && lack !== undefined) throw new Failure(EXIT.badData, lack);
+    if (parts.question.once && pods === undefined && lack !== undefined)
+      throw new Failure(EXIT.badData, lack);
     read.taints.first(parts.clock.nowMs());
     const standing = currentEvictionMode(read, parts);
     if (standing.refusal !== undefined) throw new Failure(EXIT.badConfiguration, standing.refusal);
@@ -240,7 +241,7 @@ async function openOutlets(
   const sinks = openSinks(settings, stateFolder, io, ({ sentence, over }) => {
     void announcer.trouble('audit', over ? undefined : sentence);
   });
-  const answers = await prepareAnswers(settings.listen, answerParts, parts.args.once);
+  const answers = await prepareAnswers(settings.listen, answerParts, parts.question.once);
   const cluster = clusterSinks(inForce, parts, async (part, sentence) => {
     await announcer.trouble(part, sentence);
   });

@@ -1,6 +1,5 @@
 import { restoreJournal } from '../../act/memory-qos/restore.ts';
 import { EXIT, type ExitStatus } from '../../exit.ts';
-import { statsSource } from '../../inputs/stats-source.ts';
 import { interruptibly, reportWarnings } from '../../io.ts';
 import type { Evictor } from '../../ports.ts';
 import { health } from '../../report/http/health.ts';
@@ -79,13 +78,12 @@ export async function untilAborted(all: Assembly): Promise<void> {
 
 /** Reads ahead of a tick what it would read itself, so that a large file or a pipe does not delay a signal. */
 async function readChangedFiles({ parts, inForce, agent }: Assembly): Promise<void> {
-  const { args, root, io, clock } = parts;
+  const { io, clock } = parts;
   const { node, pods, taints, settings } = inForce.run;
   await interruptibly(io, () => {
     if (!pods.isRemote) pods.list.look(clock.nowMs());
     if (settings.taints.evict) taints.look(clock.nowMs());
-    if (statsSource(args.stats, { root, nodeqos: node.nodeqos }).kind === 'summary')
-      agent.setup.eyes.signals(clock.nowMs());
+    if (node.stats.kind === 'summary') agent.setup.eyes.signals(clock.nowMs());
   });
 }
 
@@ -130,7 +128,7 @@ export async function end(all: Assembly): Promise<void> {
  */
 export function statusOfRun({ memoryQos, hold, parts }: Assembly): ExitStatus {
   const { hasWritten, isHeldBack, failures } = memoryQos.tally;
-  if (!parts.args.once) return EXIT.ok;
+  if (!parts.question.once) return EXIT.ok;
   if (failures.size > 0) return statusOfFailures([...failures], hasWritten);
   return isHeldBack ? hold.statusOfLack : EXIT.ok;
 }

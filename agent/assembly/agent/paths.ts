@@ -2,8 +2,8 @@ import { isInCgroupFilesystem } from '../../../cgroup/disk/directories.ts';
 import { parseListen } from '../../../config/nodeqos/listen-address.ts';
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
 import { EXIT, Failure } from '../../exit.ts';
+import { type RunQuestion } from '../../inputs/question.ts';
 import type { WritablePaths } from '../limits/write-session.ts';
-import type { RunArguments } from './run-settings.ts';
 
 /** A file or folder that `run` makes, and who named it. */
 interface MadePlace {
@@ -19,11 +19,11 @@ interface MadePlace {
  */
 export function refusePlacesAmongCgroups(
   settings: NodeQosSettings,
-  args: RunArguments,
+  question: RunQuestion,
   { cgroupMountPath, stateFolder }: WritablePaths,
   file: string | undefined,
 ): void {
-  for (const { path, option, key } of placesOf(settings, args, stateFolder)) {
+  for (const { path, option, key } of placesOf(settings, question, stateFolder)) {
     if (!isInCgroupFilesystem(path, cgroupMountPath)) continue;
     const why = `lies among cgroups (the mount is ${cgroupMountPath}), where a new folder is a new cgroup; name a place outside of the mount`;
     if (option !== undefined) throw new Failure(EXIT.usage, `${option} ${path} ${why}`);
@@ -36,7 +36,7 @@ export function refusePlacesAmongCgroups(
 
 function placesOf(
   { audit, listen }: NodeQosSettings,
-  args: RunArguments,
+  question: RunQuestion,
   stateFolder: string,
 ): readonly MadePlace[] {
   const address = parseListen(listen);
@@ -50,8 +50,8 @@ function placesOf(
     ),
     ...(audit.file === undefined
       ? []
-      : [{ path: audit.file, key: 'audit.file', ...named('--audit-log', args.auditLog) }]),
-    ...(socket === undefined ? [] : [{ path: socket, key: 'listen', ...named('--listen', args.listen) }]),
+      : [{ path: audit.file, key: 'audit.file', ...named('--audit-log', question.auditLog) }]),
+    ...(socket === undefined ? [] : [{ path: socket, key: 'listen', ...named('--listen', question.listen) }]),
   ];
 }
 

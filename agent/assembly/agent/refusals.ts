@@ -1,15 +1,15 @@
 import { EXIT, Failure } from '../../exit.ts';
 import { type Configuration, loadConfiguration } from '../../inputs/configuration.ts';
+import { type RunQuestion } from '../../inputs/question.ts';
+import type { InputRoot } from '../../inputs/root.ts';
 import type { Io } from '../../io.ts';
-import type { NodeRoot } from '../../observe/node/root.ts';
-import type { RunArguments } from './run-settings.ts';
 
 /** A source that is none is a mistake of the command line only where that names it. */
-export function askedFor<T>({ pods, stats }: RunArguments, make: () => T): T {
+export function askedFor<T>({ pods, stats }: RunQuestion, make: () => T): T {
   try {
     return make();
   } catch (error) {
-    const isConfigured = pods === undefined && stats === undefined;
+    const isConfigured = pods.source === undefined && stats === undefined;
     if (error instanceof Failure && error.status === EXIT.usage && isConfigured) {
       throw new Failure(EXIT.badConfiguration, error.message);
     }
@@ -18,9 +18,9 @@ export function askedFor<T>({ pods, stats }: RunArguments, make: () => T): T {
 }
 
 /** The status of a refused configuration at the start of a service says so (sysexits: EX_CONFIG). */
-export function configurationOrRefusal(args: RunArguments, root: NodeRoot, io: Io): Configuration {
+export function configurationOrRefusal(question: RunQuestion, root: InputRoot, io: Io): Configuration {
   try {
-    return loadConfiguration(args, root, io);
+    return loadConfiguration(question.files, root, io);
   } catch (error) {
     if (error instanceof Failure && error.status === EXIT.badData) {
       throw new Failure(EXIT.badConfiguration, error.message);

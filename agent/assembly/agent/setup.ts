@@ -17,17 +17,18 @@ import { desiredValues } from '../../decide/memory-qos/plan.ts';
 import { unlistedPods, unlistedSums } from '../../decide/memory-qos/plan-warnings.ts';
 import { type TaintEvictionMode, taintEvictionMode } from '../../decide/taints/mode.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import { loadSetup, type NodeSetup } from '../../inputs/machine.ts';
+import { loadSetup, type NodeSetup } from '../../inputs/load-node.ts';
 import { createClients } from '../../inputs/pods.ts';
+import { type RunQuestion } from '../../inputs/question.ts';
 import type { RemoteClients } from '../../inputs/remote-clients.ts';
-import { statsSource, type WatchedSummary, watchedSummary } from '../../inputs/stats-source.ts';
+import type { InputRoot } from '../../inputs/root.ts';
+import { type WatchedSummary, watchedSummary } from '../../inputs/stats-source.ts';
 import { type WatchedPods, watchedPods } from '../../inputs/watched-pods.ts';
 import { WatchedTaints } from '../../inputs/watched-taints.ts';
 import type { Io } from '../../io.ts';
 import { liveKubelet } from '../../observe/node/kubelet-process.ts';
 import { nodeReader } from '../../observe/node/node-reader.ts';
 import { countingOwnPages } from '../../observe/node/own-memory.ts';
-import type { NodeRoot } from '../../observe/node/root.ts';
 import { tierReader } from '../../observe/node/tiers.ts';
 import { withMissingListNotice } from '../../observe/pods/list-guards.ts';
 import { KUBELET_SAMPLE_AGE_MS } from '../../peers/kubelet/kubelet-summary.ts';
@@ -39,15 +40,15 @@ import { writablePaths } from '../limits/write-session.ts';
 import { type EvictorParts, evictorNamed } from './evictors.ts';
 import { refusePlacesAmongCgroups } from './paths.ts';
 import { askedFor, configurationOrRefusal } from './refusals.ts';
-import { type RunArguments, settingsInForce } from './run-settings.ts';
+import { settingsInForce } from './run-settings.ts';
 import type { SampleTimes } from './summary-reader.ts';
 import { kubeletSummaryReader, savedSummaryReader } from './summary-reader.ts';
 import type { NodeWriteAccess } from './write-access.ts';
 
 /** What a setup is built with, and what outlives it. */
 export interface AgentEnvironment {
-  readonly args: RunArguments;
-  readonly root: NodeRoot;
+  readonly question: RunQuestion;
+  readonly root: InputRoot;
   readonly io: Io;
   readonly clock: Clock;
   /** When the samples of a summary were taken. */
@@ -94,13 +95,13 @@ const INTERVALS_OF_A_SAMPLE = 3;
  * must not run beside a kubelet, or that has nodeqos' own files among cgroups; 64, 66, 77 as every command.
  */
 export function readAgentInputs(parts: AgentEnvironment): AgentInputs {
-  const { args, root, io, clock } = parts;
-  const node = loadSetup(args, root, configurationOrRefusal(args, root, io));
-  const statistics = statsSource(args.stats, { root, nodeqos: node.nodeqos });
-  const settings = settingsInForce(node.nodeqos, args);
-  refusePlacesAmongCgroups(settings, args, writablePaths(root, settings.stateDir), node.files.nodeqos);
+  const { question, root, io, clock } = parts;
+  const node = loadSetup(question, root, configurationOrRefusal(question, root, io));
+  const statistics = node.stats;
+  const settings = settingsInForce(node.nodeqos, question);
+  refusePlacesAmongCgroups(settings, question, writablePaths(root, settings.stateDir), node.files.nodeqos);
   const peers = createClients(node, io.env, clock);
-  const { pods, summary } = askedFor(args, () => ({
+  const { pods, summary } = askedFor(question, () => ({
     pods: watchedPods(node, peers, () => {
       parts.wake();
     }),
@@ -108,7 +109,7 @@ export function readAgentInputs(parts: AgentEnvironment): AgentInputs {
   }));
   const standing = currentEvictionMode({ node, settings, peers, pods }, parts);
   if (standing.refusal !== undefined) throw new Failure(EXIT.badConfiguration, standing.refusal);
-  const taints = new WatchedTaints(settings.taints, { root, nodeName: node.places.nodeName });
+  const taints = new WatchedTaints(settings.taints, { root, nodeName: node.nodeName });
   return { node, settings, pods, peers, summary, taints, standing };
 }
 
@@ -126,10 +127,10 @@ export function closeClients({
 /** How evictions stand with these settings, with the source that the pods are from now, beside what runs on the node now. */
 export function currentEvictionMode(
   { node, settings, peers, pods }: Pick<AgentInputs, 'node' | 'settings' | 'peers' | 'pods'>,
-  { args, root, clock }: AgentEnvironment,
+  { question, root, clock }: AgentEnvironment,
 ): AgentEvictionMode {
   const kubelet = liveKubelet(root);
-  const named = args.pods ?? node.nodeqos.pods.source;
+  const named = question.pods.source ?? node.nodeqos.pods.source;
   const { from } = pods.list.look(clock.nowMs());
   const podSource = from ?? named;
   // Of several that may be taken, it is not known yet which one that will be.
@@ -148,14 +149,14 @@ export function currentEvictionMode(
 /** What Memory QoS goes by under a setup. */
 export function memoryQosRules(
   { node, settings }: AgentInputs,
-  { root, args }: AgentEnvironment,
+  { root, question }: AgentEnvironment,
 ): MemoryQosRules {
   const { kubelet, policy, machine, nodeObject, layout } = node;
   const thresholds = evictionThresholds(kubelet, settings);
   return {
     mode: settings.mode,
     // A single tick does all that there is to do.
-    maxWritesPerTick: args.once ? Number.POSITIVE_INFINITY : settings.memoryQos.maxWritesPerTick,
+    maxWritesPerTick: question.once ? Number.POSITIVE_INFINITY : settings.memoryQos.maxWritesPerTick,
     desired: (pods) => {
       const workingSets = policy.protection === 'safe';
       const snapshot = readCgroupSnapshot(root.cgroups, { layout, reserved: [], workingSets });
@@ -207,18 +208,18 @@ export function activeConfiguration(
 /** Statistics come from the tree, from a saved summary or from a kubelet. Throws Failure 64 for any other source. */
 function eyesOf(
   { node, pods, summary }: AgentInputs,
-  { args, root, clock, times }: AgentEnvironment,
+  { question, root, clock, times }: AgentEnvironment,
 ): NodeReader {
   const { layout, machine, nodeqos } = node;
-  const parts = { clock, times, nodeName: node.places.nodeName };
-  const named = args.pods !== undefined || nodeqos.pods.source !== 'auto' ? 'named' : 'auto';
+  const parts = { clock, times, nodeName: node.nodeName };
+  const named = question.pods.source !== undefined || nodeqos.pods.source !== 'auto' ? 'named' : 'auto';
   const eyes = withMissingListNotice(nodeReader({ root, layout, machine, pods: pods.list }), {
     tree: root.cgroups,
     layout,
     source: named,
   });
   if (summary !== undefined) return kubeletSummaryReader(eyes, summary, parts);
-  const source = statsSource(args.stats, { root, nodeqos });
+  const source = node.stats;
   return source.kind === 'summary' ? savedSummaryReader(eyes, source.path, parts) : eyes;
 }
 
@@ -251,7 +252,7 @@ function evictorParts(
   parts: AgentEnvironment,
   hold: NodeWriteAccess,
 ): EvictorParts {
-  const { root, clock, processes, args } = parts;
+  const { root, clock, processes, question } = parts;
   const { budgetRefused } = settings.eviction;
-  return { root, clock, processes, peers, hold, budgetRefused, isOnce: args.once };
+  return { root, clock, processes, peers, hold, budgetRefused, isOnce: question.once };
 }

@@ -71,7 +71,7 @@ export interface ClusterSinks {
  */
 export function clusterSinks(
   inForce: { readonly run: AgentInputs },
-  { clock, args }: AgentEnvironment,
+  { clock, question }: AgentEnvironment,
   trouble: (part: AgentComponent, sentence: string | undefined) => Promise<void>,
 ): ClusterSinks {
   const { peers, settings } = inForce.run;
@@ -87,7 +87,7 @@ export function clusterSinks(
       clusterEvents({ client, nodeName, clock, trouble: (sentence) => void told('events')(sentence) }),
     );
   // A single tick would mark the Node and unmark it at once.
-  if ((conditions || taints) && !args.once) {
+  if ((conditions || taints) && !question.once) {
     closable.push(nodeStatus({ client, nodeName, conditions, taints, clock, trouble: told('node') }));
   }
   return {

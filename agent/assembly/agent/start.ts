@@ -8,7 +8,7 @@ import { alwaysMetWarnings } from '../../decide/eviction/thresholds/thresholds.t
 import { planWarnings } from '../../decide/memory-qos/plan-warnings.ts';
 import { podGroupWarnings } from '../../decide/pods/group-priority.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
-import type { NodeSetup } from '../../inputs/machine.ts';
+import { type NodeSetup } from '../../inputs/load-node.ts';
 import { namedPodFile } from '../../inputs/pod-files.ts';
 import { present } from '../../observe/files/present.ts';
 import { hostFactsOf } from '../../observe/node/host.ts';
@@ -60,7 +60,7 @@ export function startWarnings(
 
 /** A list that nobody writes any more never grows old for the agent, which cannot know how it came about. */
 function oldPodsWarning(node: NodeSetup, maxAgeMs: number, wallMs: number): readonly Warning[] {
-  const file = namedPodFile(node.places, node);
+  const file = namedPodFile(node);
   const changedMs = file === undefined ? undefined : statSync(file, { throwIfNoEntry: false })?.mtimeMs;
   if (file === undefined || changedMs === undefined || wallMs - changedMs <= maxAgeMs) return [];
   const age = humanDuration(wallMs - changedMs);

@@ -23,7 +23,7 @@ export interface WakeParts {
  * says no more than "look now". Gives whether the pressure trigger is armed.
  */
 export async function startWakeSources(
-  { args, root }: AgentEnvironment,
+  { question, root }: AgentEnvironment,
   { node, taints }: AgentInputs,
   { native, announcer, wakeup, reload, signal }: WakeParts,
 ): Promise<boolean> {
@@ -41,8 +41,8 @@ export async function startWakeSources(
     void announcer.trouble('native', sentence);
   };
   // The files of the configuration in force at the start: a reload that names others is asked for by SIGHUP.
-  filesWake('configuration', configurationPaths(args, node.nodeqos), failed).start(readAgain, signal);
-  filesWake('pods', podPaths(node.places, node), failed).start(wakeSoon, signal);
+  filesWake('configuration', configurationPaths(question, node.nodeqos), failed).start(readAgain, signal);
+  filesWake('pods', podPaths(node), failed).start(wakeSoon, signal);
   filesWake('taints', taints.paths, failed).start(wake, signal);
   hangupWake.start(readAgain, signal);
   const lacks: string[] = [];

@@ -8,16 +8,15 @@ import {
 } from '../../decide/node/node-status.ts';
 import { coverageWarnings } from '../../decide/pods/list-coverage.ts';
 import { coverageOf, type LoadedNode, loadNode } from '../../inputs/load-node.ts';
-import type { InputArguments } from '../../inputs/machine.ts';
-import { statsSource } from '../../inputs/stats-source.ts';
+import { type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
 import { loadReadings } from '../../inputs/usage.ts';
-import type { Io } from '../../io.ts';
 import { addressInLock, findRunningAgent } from '../../observe/agent/running-agent.ts';
+import { type HostFacts, hostFactsOf } from '../../observe/node/host.ts';
 import { readMemoryPressure } from '../../observe/node/node-counters.ts';
 import type { NodeRoot } from '../../observe/node/root.ts';
 import { writablePaths } from '../limits/write-session.ts';
 
-export interface LookArguments extends InputArguments {
+export interface StatusQuestion extends NodeQuestion {
   /** Where the agent answers, if not as its lock or nodeqos.yaml says. */
   readonly listen?: string | undefined;
 }
@@ -31,27 +30,39 @@ export interface NodeStatusReport {
 }
 
 /** Looks at a node once, and asks the agent that runs on it. Throws Failure. */
-export async function readNodeStatus(args: LookArguments, io: Io): Promise<NodeStatusReport> {
-  const inputs = await loadNode(args, io, {
-    pods: 'if-known',
-    cgroups: 'unless-summary',
-    statistics: 'required',
-  });
-  const { readings, usage, warnings } = loadReadings(statsSource(args.stats, inputs), inputs);
-  const ofList = inputs.podsRead === undefined ? [] : coverageWarnings(coverageOf(inputs, usage));
-  const thresholds = evictionThresholds(inputs.kubelet, inputs.nodeqos);
-  const seen = nodeStatus(readings, thresholds, lookAt(inputs));
-  const known = await withAgent(seen, inputs, args.listen);
+export async function readNodeStatus(
+  question: StatusQuestion,
+  context: LoadContext,
+): Promise<NodeStatusReport> {
+  const node = await loadNode(
+    question,
+    { pods: 'if-known', cgroups: 'unless-summary', statistics: 'required' },
+    context,
+  );
+  const { readings, usage, warnings } = loadReadings(node);
+  const ofList = node.podSnapshot === undefined ? [] : coverageWarnings(coverageOf(node, usage));
+  const thresholds = evictionThresholds(node.kubelet, node.nodeqos);
+  const observed = nodeStatus(readings, thresholds, lookAt(node));
+  const known = await withAgent(observed, node, question.listen);
   return {
     status: known.status,
-    warnings: [...inputs.warnings, ...ofList, ...warnings, ...known.warnings],
-    root: inputs.root,
-    hugepagesBytes: inputs.machine.hugepagesBytes,
+    warnings: [...node.warnings, ...ofList, ...warnings, ...known.warnings],
+    root: node.root,
+    hugepagesBytes: node.machine.hugepagesBytes,
   };
 }
 
-function lookAt(inputs: LoadedNode): NodeMemoryPressure {
-  const { root, machine } = inputs;
+/** `nodeqos status` adds facts about the host, which `top` does not read on every refresh. */
+export async function readStatusWithHost(
+  question: StatusQuestion,
+  context: LoadContext,
+): Promise<NodeStatusReport & { readonly host: HostFacts | undefined }> {
+  const report = await readNodeStatus(question, context);
+  return { ...report, host: report.root && (await hostFactsOf(report.root)) };
+}
+
+function lookAt(node: LoadedNode): NodeMemoryPressure {
+  const { root, machine } = node;
   return {
     ...(root === undefined ? {} : { psi: readMemoryPressure(root.files) ?? null }),
     ...(machine.memAvailableBytes === undefined ? {} : { memAvailableBytes: machine.memAvailableBytes }),

@@ -6,19 +6,17 @@ import { readNodeQosConfiguration } from '../../../config/nodeqos/read.ts';
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
 import type { ConfigurationFacts } from '../../decide/doctor/facts.ts';
 import { Failure } from '../../exit.ts';
-import {
-  type ConfigurationArguments,
-  kubeletConfigurationTexts,
-  nodeqosConfigurationTexts,
-} from '../../inputs/configuration.ts';
+import { kubeletConfigurationTexts, nodeqosConfigurationTexts } from '../../inputs/configuration.ts';
+import { type ConfigurationFiles } from '../../inputs/question.ts';
+import type { InputRoot } from '../../inputs/root.ts';
+import { hostPath } from '../../inputs/root.ts';
 import type { OwnUser } from '../../observe/doctor/access.ts';
 import type { ProcessList } from '../../observe/doctor/processes.ts';
 import type { ConfigurationTexts } from '../../observe/files/configuration-files.ts';
-import type { NodeRoot } from '../../observe/node/root.ts';
 
 /** What the parts of the doctor share of a node. */
 export interface DoctorContext {
-  readonly root: NodeRoot;
+  readonly root: InputRoot;
   readonly configuration: LenientConfiguration;
   readonly layout: CgroupLayout;
   /** Of this machine; undefined on a root that is not it. */
@@ -37,15 +35,15 @@ export interface LenientConfiguration {
 }
 
 /** Reads both configurations like `check`, but goes on with the defaults where one is broken or cannot be read. */
-export function readConfigurations(args: ConfigurationArguments, root: NodeRoot): LenientConfiguration {
-  const own = lenient(() => nodeqosConfigurationTexts(args, root), readNodeQosConfiguration, {
+export function readConfigurations(files: ConfigurationFiles, root: InputRoot): LenientConfiguration {
+  const own = lenient(() => nodeqosConfigurationTexts(files, root), readNodeQosConfiguration, {
     place: root.files.nameOf('etc/nodeqos/nodeqos.yaml'),
   });
   const { file } = own.settings.kubeletConfiguration;
   const kubelet = lenient(
-    () => kubeletConfigurationTexts(args, root, own.settings),
+    () => kubeletConfigurationTexts(files, root, own.settings),
     readKubeletConfiguration,
-    { place: root.files.nameOf(file.replace(/^\/+/, '')) },
+    { place: hostPath(root, file) },
   );
   return {
     nodeqos: own.settings,

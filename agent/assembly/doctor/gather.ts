@@ -1,35 +1,28 @@
 import { hostname } from 'node:os';
 import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
-import { cgroupLayout, chooseDriver, detectDriver } from '../../../cgroup/tree/layout.ts';
+import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { SystemBus } from '../../act/systemd/system-bus.ts';
 import { systemdVersion } from '../../act/systemd/unit-manager.ts';
 import type { DoctorFacts, SystemdFacts } from '../../decide/doctor/facts.ts';
 import { nodeNameOf } from '../../decide/node/node-name.ts';
-import type { ConfigurationArguments } from '../../inputs/configuration.ts';
-import { type MachineArguments, machineOf, nodeObjectOf } from '../../inputs/machine.ts';
+import { driverOf, machineOf, nodeObjectOf } from '../../inputs/machine.ts';
+import { type OnNodeQuestion } from '../../inputs/question.ts';
+import { loadRoot } from '../../inputs/root.ts';
 import type { Io } from '../../io.ts';
 import { loadNative } from '../../native/load-native.ts';
-import { capturedTexts } from '../../observe/captured/captured-inputs.ts';
 import { readOwnUser } from '../../observe/doctor/access.ts';
 import { cgroupFacts } from '../../observe/doctor/cgroup-facts.ts';
 import { kernelFacts, pressureFacts } from '../../observe/doctor/kernel-facts.ts';
 import { listProcesses } from '../../observe/doctor/processes.ts';
 import { present } from '../../observe/files/present.ts';
 import { liveKubelet } from '../../observe/node/kubelet-process.ts';
-import { type NodeRoot, openRoot } from '../../observe/node/root.ts';
+import { type NodeRoot } from '../../observe/node/root.ts';
 import { hasSystemd, SYSTEM_BUS } from '../limits/limit-writer.ts';
 import type { DoctorContext } from './context.ts';
 import { type LenientConfiguration, readConfigurations } from './context.ts';
 import { ownFacts } from './own-facts.ts';
 import { credentialsOf, kubeconfigError, socketsOf } from './source-facts.ts';
 import { writerFacts } from './writer-facts.ts';
-
-export interface DoctorArguments extends ConfigurationArguments, MachineArguments {
-  readonly root: string;
-  readonly cgroupRoot?: string | undefined;
-  readonly nodeName?: string | undefined;
-  readonly cgroupDriver: 'systemd' | 'cgroupfs' | 'auto';
-}
 
 /** systemd answers a question about itself at once, or is busy with itself. */
 const BUS_TIMES = { answerMs: 3000, tryAgainMs: 10_000 };
@@ -38,20 +31,14 @@ const BUS_TIMES = { answerMs: 3000, tryAgainMs: 10_000 };
  * Looks at a node, all of it, whatever is wrong with it. Writes nothing and spawns nothing; a trigger is set on
  * /proc/pressure/memory of this machine and taken away again. Throws Failure for a root or an option that cannot be used.
  */
-export async function gatherFacts(args: DoctorArguments, env: Io['env']): Promise<DoctorFacts> {
-  const root = await openRoot({ root: args.root, cgroupRoot: args.cgroupRoot });
-  const captured = capturedTexts(root);
-  const configuration = readConfigurations(args, root);
+export async function gatherFacts(question: OnNodeQuestion, env: Io['env']): Promise<DoctorFacts> {
+  const root = await loadRoot(question.location);
+  const { captured } = root;
+  const configuration = readConfigurations(question.files, root);
   const { kubelet } = configuration;
-  const node = nodeObjectOf(args, captured);
-  const machine = machineOf(args, root, node, captured);
-  const found = detectDriver(root.cgroups, kubelet.cgroupRoot);
-  const { driver } = chooseDriver({
-    asked: args.cgroupDriver === 'auto' ? captured?.cgroupDriver : args.cgroupDriver,
-    found,
-    configured: kubelet.cgroupDriver,
-    configuredIsStated: kubelet.cgroupDriverStated,
-  });
+  const node = nodeObjectOf(question.machine, captured);
+  const machine = machineOf(question.machine, root, node, captured);
+  const { driver, found } = driverOf(question.machine, root, kubelet);
   const layout = cgroupLayout(driver, kubelet.cgroupRoot);
   const native = await loadNative();
   const user = readOwnUser(diskTree('/'));
@@ -68,12 +55,16 @@ export async function gatherFacts(args: DoctorArguments, env: Io['env']): Promis
     native,
     captured,
     env,
-    nodeName: nodeNameOf({ named: args.nodeName ?? node?.name, env, hostname: hostname() }),
+    nodeName: nodeNameOf({ named: question.pods.nodeName ?? node?.name, env, hostname: hostname() }),
     kubeconfigError: await kubeconfigError(scene),
   });
   return {
     root: { kind: kindOf(root), name: root.name },
-    kernel: kernelFacts(root, { machine, native, isPageSizeGiven: args.pageSize !== undefined }),
+    kernel: kernelFacts(root, {
+      machine,
+      native,
+      isPageSizeGiven: question.machine.pageSizeBytes !== undefined,
+    }),
     cgroup: cgroupFacts(root, layout, scene.overrides),
     pressure: pressureFacts(root, machine.kernelRelease, native),
     systemd: {

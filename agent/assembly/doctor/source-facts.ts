@@ -1,6 +1,7 @@
 import type { CredentialFacts, SocketFacts, SourceFacts } from '../../decide/doctor/facts.ts';
 import { Failure } from '../../exit.ts';
 import { PODS_FILE } from '../../fake/fake-node.ts';
+import { hostPath, rootRelative } from '../../inputs/root.ts';
 import { statsSource } from '../../inputs/stats-source.ts';
 import type { CapturedTexts } from '../../observe/captured/captured-inputs.ts';
 import {
@@ -100,8 +101,8 @@ function pathLook(scene: DoctorContext, named: NamedPath): SourceFacts {
   const { kind, path, setting } = named;
   if (path === '') return lacking(`${setting} names no path`, `name one in ${setting} of nodeqos.yaml`);
   const { files } = scene.root;
-  const file = files.nameOf(relative(path));
-  const isFolder = files.readDirectory(relative(path).replace(/(?<=.)\/+$/, '')).kind === 'read';
+  const file = files.nameOf(rootRelative(path));
+  const isFolder = files.readDirectory(rootRelative(path).replace(/(?<=.)\/+$/, '')).kind === 'read';
   const denied = accessLook(scene, named, isFolder);
   if (denied !== undefined) return denied;
   if (kind === 'dir' && !isFolder) {
@@ -119,8 +120,8 @@ function accessLook(
   { path, setting }: NamedPath,
   isFolder: boolean,
 ): SourceFacts | undefined {
-  const file = root.files.nameOf(relative(path));
-  const isRead = (): boolean => isFolder || root.files.readFile(relative(path)).kind === 'read';
+  const file = root.files.nameOf(rootRelative(path));
+  const isRead = (): boolean => isFolder || root.files.readFile(rootRelative(path)).kind === 'read';
   const inArchive = root.kind === 'archive' && !isRead() ? 'ENOENT' : undefined;
   const code = root.kind === 'archive' ? inArchive : readAccessError(file, overrides);
   if (code === undefined) return undefined;
@@ -173,7 +174,7 @@ function apiLook(scene: DoctorContext, { env, nodeName, kubeconfigError }: Sourc
   const { api } = scene.configuration.nodeqos;
   const remedy = 'name a kubeconfig that can be read in api.kubeconfig of nodeqos.yaml';
   if (api.kubeconfig !== undefined) {
-    const file = scene.root.files.nameOf(relative(api.kubeconfig));
+    const file = scene.root.files.nameOf(rootRelative(api.kubeconfig));
     const code = readAccessError(file, scene.overrides);
     if (code !== undefined) return lacking(`api: ${file} cannot be read (${code})`, remedy);
     return kubeconfigError === undefined
@@ -197,8 +198,8 @@ function autoLook(scene: DoctorContext): SourceFacts {
     return there(`auto: ${root.files.nameOf(PODS_FILE)}`);
   }
   const folder = configuration.kubelet.staticPodPath;
-  return folder !== null && root.files.readDirectory(relative(folder)).kind === 'read'
-    ? there(`auto: static pods of ${root.files.nameOf(relative(folder))}`)
+  return folder !== null && root.files.readDirectory(rootRelative(folder)).kind === 'read'
+    ? there(`auto: static pods of ${root.files.nameOf(rootRelative(folder))}`)
     : { kind: 'none', found: 'auto: nothing is there that tells which pods run here' };
 }
 
@@ -211,10 +212,6 @@ function peerHere({ root, configuration }: DoctorContext): string | undefined {
   }
   const socket = runtimeSocket(nodeqos.runtime, kubelet, root);
   return socket !== undefined && isSocket(socket) ? `cri:${socket}` : undefined;
-}
-
-function relative(path: string): string {
-  return path.replace(/^\/+/, '');
 }
 
 /** The sockets that may be the runtime's; undefined on a root that is not this machine. */
@@ -250,7 +247,7 @@ export function credentialsOf({ root, configuration, overrides }: DoctorContext)
   const lookAt = (of: CredentialFacts['of'], path: string): CredentialFacts => ({
     of,
     path,
-    state: stateOf(root.files.nameOf(path.replace(/^\/+/, '')), overrides),
+    state: stateOf(hostPath(root, path), overrides),
   });
   const files = [kubelet.tokenFile, kubelet.caFile, kubelet.clientCertificateFile, kubelet.clientKeyFile];
   return [
@@ -271,7 +268,7 @@ export async function kubeconfigError({ root, configuration }: DoctorContext): P
   if (kubeconfig === undefined || root.capture !== undefined || root.kind === 'archive') return undefined;
   try {
     await readApiCredentials({
-      access: { kubeconfig: root.files.nameOf(kubeconfig.replace(/^\/+/, '')) },
+      access: { kubeconfig: hostPath(root, kubeconfig) },
       env: {},
     });
     return undefined;

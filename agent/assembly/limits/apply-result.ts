@@ -4,13 +4,10 @@ import type { LimitWriter } from '../../../cgroup/tree/limit-port.ts';
 import type { Warning } from '../../../cgroup/warning.ts';
 import type { Outcome, WriteResult } from '../../../cgroup/write/apply.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
-import { drawTable, nameShortener, type OutputFormat, printDocument } from '../../cli/console/print.ts';
 import { EXIT, type ExitStatus } from '../../exit.ts';
-import type { Io } from '../../io.ts';
-import { visible } from '../../text/visible.ts';
 
 /** A plan's entry and what became of it; both are absent in a dry run. `error` is null where it was written. */
-interface ApplyEntry extends PlanEntry {
+export interface ApplyEntry extends PlanEntry {
   readonly outcome?: Outcome;
   readonly error?: string | null;
   /** Through whom it was written, where there is more than one way. */
@@ -27,6 +24,12 @@ export interface ApplyResult {
   readonly entries: readonly ApplyEntry[];
   readonly summary: Readonly<Record<string, number>>;
   readonly warnings: readonly Warning[];
+}
+
+/** What `apply` or `reset` did, and its exit status. */
+export interface ApplyReport {
+  readonly result: ApplyResult;
+  readonly status: ExitStatus;
 }
 
 /** Makes the document; `others` are counts of what needed no write. */
@@ -65,58 +68,6 @@ export function dryRunResult(
     summary,
     warnings,
   };
-}
-
-/** Prints the document; for people the writes as a table, what failed once each with its reason, and a line that sums up. */
-export function printApplyResult(io: Io, format: OutputFormat, result: ApplyResult): void {
-  for (const { message } of result.warnings) {
-    io.warn(message);
-  }
-  const failed = result.entries.filter(({ outcome }) => outcome === 'failed').length;
-  if (failed > 0) {
-    io.warn(`${failed} of ${result.entries.length} writes failed; their errors are in the output`);
-  }
-  const direct = directWrites(result);
-  if (direct !== undefined) io.warn(direct);
-  printDocument(io, format, result, () => resultTable(result, io.isTerminal));
-}
-
-/** How many values did not go through systemd although they should have, and why; undefined where none did so. */
-function directWrites({ entries }: ApplyResult): string | undefined {
-  const reasons = entries.flatMap(({ because }) => (because === undefined ? [] : [because]));
-  const [first, ...others] = new Set(reasons);
-  if (first === undefined) return undefined;
-  const more =
-    others.length === 0 ? '' : `; and for ${others.length} more reasons, which are in the output as JSON`;
-  return `${reasons.length} of ${entries.length} values were written directly and not through systemd: ${first}${more}`;
-}
-
-/** The longest name that a terminal shows whole, so that a table fits 100 columns; JSON has the paths. */
-const NAME_COLUMNS = 44;
-
-function resultTable(result: ApplyResult, isTerminal: boolean): string {
-  const shorten = nameShortener(result.entries.map(nameOf), isTerminal ? NAME_COLUMNS : Infinity);
-  const rows = result.entries.map((entry) => [
-    entry.outcome ?? 'would write',
-    shorten(nameOf(entry)),
-    entry.file,
-    entry.current === null ? `-> ${entry.desired}` : `${entry.current} -> ${entry.desired}`,
-  ]);
-  const table = rows.length === 0 ? '' : drawTable(['OUTCOME', 'WHAT', 'FILE', 'CHANGE'], rows);
-  const errors = new Set(result.entries.flatMap(({ error }) => (typeof error === 'string' ? [error] : [])));
-  const sums = Object.entries(result.summary).map(([name, count]) => `${count} ${SUM_WORDS[name] ?? name}`);
-  return `${[table, ...[...errors].map((error) => `${visible(error)}\n`)].join('')}${sums.join(', ')}\n`;
-}
-
-/** Counts of the summary that are no word by themselves after a number. */
-const SUM_WORDS: Readonly<Record<string, string>> = { write: 'to write', keep: 'kept' };
-
-/** The pod and container where they are known, else the cgroup's own name. */
-function nameOf({ namespace, pod, container, cgroup }: ApplyEntry): string {
-  if (pod !== null) {
-    return [`${namespace ?? ''}/${pod}`, ...(container === null ? [] : [container])].join(' ');
-  }
-  return cgroup?.slice(cgroup.lastIndexOf('/') + 1) ?? '';
 }
 
 /** The exit status for what became of writes; what is missing or has vanished is no failure. */

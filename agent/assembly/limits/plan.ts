@@ -1,10 +1,12 @@
+import { resolve } from 'node:path';
 import { reservedCgroups } from '../../../cgroup/memory-qos/allocatable.ts';
 import { CAPACITY_NOT_KNOWN } from '../../../cgroup/memory-qos/throttling.ts';
 import { type CgroupSnapshot, readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
 import { evictionThresholds } from '../../../config/policy.ts';
 import { type MemoryQosPlan, memoryQosPlan } from '../../decide/memory-qos/plan.ts';
 import { foreignListWarnings } from '../../decide/pods/list-coverage.ts';
-import { coverageOf, type LoadedNode, requireCapacity } from '../../inputs/load-node.ts';
+import { coverageOf, type LoadedNode, loadNode, requireCapacity } from '../../inputs/load-node.ts';
+import { type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
 
 /** A plan, and what it was made from; the snapshot is undefined offline. */
 export interface PlanOfNode {
@@ -12,12 +14,24 @@ export interface PlanOfNode {
   readonly snapshot: CgroupSnapshot | undefined;
 }
 
+const DEFAULT_MOUNT = '/sys/fs/cgroup';
+
+/** `nodeqos plan`. `mount` is the cgroup2 mount on the node itself, so a capture keeps its original path. Throws Failure. */
+export async function loadPlan(
+  question: NodeQuestion,
+  context: LoadContext,
+): Promise<{ readonly plan: MemoryQosPlan; readonly mount: string }> {
+  const node = await loadNode(question, { pods: 'required', cgroups: 'required' }, context);
+  const mount = node.root?.capture?.cgroupRoot ?? resolve(node.root?.cgroupMountPath ?? DEFAULT_MOUNT);
+  return { plan: planOfNode(node).plan, mount };
+}
+
 /**
  * Reads the node's cgroups, where there is a node, and plans. Nothing is written. Throws Failure
  * 64 or 69 where a value depends on a memory capacity that is not known.
  */
-export function planOfNode(inputs: LoadedNode): PlanOfNode {
-  const { root, kubelet, nodeqos, policy, layout, machine } = inputs;
+export function planOfNode(node: LoadedNode): PlanOfNode {
+  const { root, kubelet, nodeqos, policy, layout, machine } = node;
   const snapshot =
     root === undefined
       ? undefined
@@ -26,22 +40,22 @@ export function planOfNode(inputs: LoadedNode): PlanOfNode {
           reserved: reservedCgroups(kubelet, layout).map(({ cgroup }) => cgroup),
           workingSets: policy.protection === 'safe',
         });
-  const coverage = coverageOf(inputs);
+  const coverage = coverageOf(node);
   const plan = memoryQosPlan({
-    pods: inputs.pods,
+    pods: node.pods,
     kubelet,
     policy,
     thresholds: evictionThresholds(kubelet, nodeqos),
     machine,
-    nodeObject: inputs.nodeObject,
+    nodeObject: node.nodeObject,
     layout,
     snapshot,
     isListIncomplete: coverage.unlisted.length > 0,
-    warnings: [...inputs.warnings, ...foreignListWarnings(coverage)],
+    warnings: [...node.warnings, ...foreignListWarnings(coverage)],
   });
   // A memory.high for want of a capacity would be `max`, which is another plan and not an unknown one.
   if (plan.entries.some(({ reason }) => reason === CAPACITY_NOT_KNOWN)) {
-    requireCapacity(inputs);
+    requireCapacity(node);
   }
   return { plan, snapshot };
 }

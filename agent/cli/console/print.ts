@@ -1,4 +1,6 @@
 import Table from 'cli-table3';
+import { formatQuantity, quantityOf } from '../../../config/numbers/quantity.ts';
+import { type Amount, type Signal } from '../../../config/signal.ts';
 import type { Io, Screen } from '../../io.ts';
 import { jsonText } from '../../text/json-text.ts';
 import { visible } from '../../text/visible.ts';
@@ -120,3 +122,12 @@ const EMPTY_FRAME = {
   'right-mid': '',
   middle: '',
 };
+
+/** Bytes in binary units where that is exact, counts as they are, a share without the noise of its 32 bits: 10.5%. */
+export function thresholdAmountText(amount: Amount, signal: Signal): string {
+  if ('percentage' in amount) {
+    return `${Number((amount.percentage * 100).toPrecision(6))}%`;
+  }
+  const isBytes = signal !== 'pid.available' && !signal.endsWith('inodesFree');
+  return isBytes ? formatQuantity(quantityOf(amount.quantity, 'BinarySI')) : `${amount.quantity}`;
+}

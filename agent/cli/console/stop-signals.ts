@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import { type SignalControl } from '../../io.ts';
 import { SlowInput, withQuickInputsOnly } from '../../observe/files/slow-input.ts';
 
 const NAMES = ['SIGINT', 'SIGTERM'] as const;
@@ -12,7 +13,7 @@ const STEP_MS = 25;
  * SIGINT and SIGTERM. A handler runs only when the event loop turns, while the default action ends the process whatever it is
  * doing. So signals are caught only while there is something to clean up, never during a long read, and with a deadline.
  */
-export class StopSignals {
+export class StopSignals implements SignalControl {
   readonly #owner: NodeJS.Process;
   readonly #stop = new AbortController();
   #isCatching = false;
@@ -27,19 +28,16 @@ export class StopSignals {
     return this.#stop.signal;
   }
 
-  /** From now on the first signal aborts `signal`; a second one ends the process. */
   catch(): void {
     if (this.#isCatching || this.signal.aborted) return;
     this.#isCatching = true;
     for (const name of NAMES) this.#owner.on(name, this.#caught);
   }
 
-  /** While `mustFinish` holds, cleaning up matters more than ending promptly: no deadline, and signals stay caught. */
   waiveDeadlineWhile(mustFinish: () => boolean): void {
     this.#mustFinish = mustFinish;
   }
 
-  /** Resolves `ms` after a caught signal, or after this call if that is later; never while the deadline is waived. */
   async overdue(ms: number): Promise<void> {
     if (!this.signal.aborted) await once(this.signal, 'abort');
     for (let waitedMs = 0; waitedMs < ms || this.#mustFinish(); waitedMs += STEP_MS) {
@@ -47,10 +45,6 @@ export class StopSignals {
     }
   }
 
-  /**
-   * Runs `read`, which must be safe to repeat. If its inputs turn out to be slow, it is started again after `beforeSlow`, with
-   * signals left to their default action until the event loop turns again or `catch` is called.
-   */
   async interruptible<T>(read: () => T | Promise<T>, beforeSlow?: () => void): Promise<T> {
     if (this.#mustFinish()) return await read();
     try {

@@ -1,22 +1,14 @@
-import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
-import { applyWrites, type LimitWrite } from '../../../cgroup/write/apply.ts';
-import { applyResult, printApplyResult, statusOfResults } from '../../assembly/limits/apply-result.ts';
-import { planOfNode } from '../../assembly/limits/plan.ts';
-import {
-  statusOf,
-  type WriteSession,
-  withWriteSession,
-  writablePaths,
-} from '../../assembly/limits/write-session.ts';
-import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
-import { coverageOf, loadNode } from '../../inputs/load-node.ts';
-import type { InputArguments } from '../../inputs/machine.ts';
+import { applyPlan } from '../../assembly/limits/apply.ts';
+import { type ApplyEntry, type ApplyResult } from '../../assembly/limits/apply-result.ts';
+import { EXIT, Failure } from '../../exit.ts';
 import type { Io } from '../../io.ts';
 import { reportWarnings } from '../../io.ts';
-import type { NodeRoot } from '../../observe/node/root.ts';
+import { visible } from '../../text/visible.ts';
 import { defineCommand } from '../console/command.ts';
 import type { OutputFormat } from '../console/print.ts';
-import { NODE_OPTIONS, OUTPUT_OPTIONS, WHAT_IF_OPTIONS } from '../options.ts';
+import { drawTable, nameShortener, printDocument } from '../console/print.ts';
+import { HIDDEN_OFFLINE_OPTION, ON_NODE_OPTIONS, OUTPUT_OPTIONS, WHAT_IF_OPTIONS } from '../options.ts';
+import { onNodeQuestion } from '../question.ts';
 import { planCommand } from './plan.ts';
 
 export const applyCommand = defineCommand({
@@ -24,75 +16,69 @@ export const applyCommand = defineCommand({
   summary: 'Write the plan once, whatever the mode says; old values go into the journal first',
   positionals: {},
   options: {
-    ...NODE_OPTIONS,
+    ...ON_NODE_OPTIONS,
+    ...HIDDEN_OFFLINE_OPTION,
     ...WHAT_IF_OPTIONS,
     ...OUTPUT_OPTIONS,
     'dry-run': { type: 'boolean', default: false, describe: 'Print the plan, write nothing' },
   },
   run: async (args, io) => {
-    if (args.dryRun) {
-      return await planCommand.run({ ...args, check: false }, io);
+    if (args.dryRun) return await planCommand.run({ ...args, check: false }, io);
+    if (args.offline) {
+      throw new Failure(EXIT.usage, 'apply writes to a node, so it takes no --offline; use plan --offline');
     }
-    return await applyPlan(args, io);
+    const { result, status } = await applyPlan(onNodeQuestion(args), io);
+    printApplyResult(io, args.output, result);
+    return status;
   },
 });
 
-interface ApplyArguments extends InputArguments {
-  readonly output: OutputFormat;
+/** Prints the document; for people the writes as a table, what failed once each with its reason, and a line that sums up. */
+export function printApplyResult(io: Io, format: OutputFormat, result: ApplyResult): void {
+  reportWarnings(io, result.warnings);
+  const failed = result.entries.filter(({ outcome }) => outcome === 'failed').length;
+  if (failed > 0) {
+    io.warn(`${failed} of ${result.entries.length} writes failed; their errors are in the output`);
+  }
+  const direct = directWrites(result);
+  if (direct !== undefined) io.warn(direct);
+  printDocument(io, format, result, () => resultTable(result, io.isTerminal));
 }
 
-/**
- * Writes the plan of a node once. The lock is held from before the tree is read until the last write, so that no other
- * nodeqos writes in between. Throws Failure; 65 for a list of pods that is not this node's.
- */
-async function applyPlan(args: ApplyArguments, io: Io): Promise<ExitStatus> {
-  const inputs = await loadNode(args, io, { pods: 'required', cgroups: 'required' });
-  const { root } = inputs;
-  if (root === undefined) {
-    throw new Failure(EXIT.usage, 'apply writes to a node, so it takes no --offline; use plan --offline');
-  }
-  const places = writablePaths(root, inputs.nodeqos.stateDir);
-  const { foreign } = coverageOf(inputs);
-  if (foreign !== undefined) {
-    reportWarnings(io, inputs.warnings);
-    throw new Failure(EXIT.badData, `nothing was written: ${foreign}`);
-  }
-  const { plan, results } = await withWriteSession(
-    root,
-    places,
-    { command: 'apply', io, limitWriter: inputs.nodeqos.memoryQos.writer },
-    async (session) => {
-      const { plan } = planOfNode(inputs);
-      return { plan, results: await writePlan(plan.entries, root, session) };
-    },
-  );
-  const { keep, missing } = plan.summary;
-  printApplyResult(io, args.output, applyResult(results, { keep, missing }, plan.warnings));
-  return statusOfResults(results);
+/** How many values did not go through systemd although they should have, and why; undefined where none did so. */
+function directWrites({ entries }: ApplyResult): string | undefined {
+  const reasons = entries.flatMap(({ because }) => (because === undefined ? [] : [because]));
+  const [first, ...others] = new Set(reasons);
+  if (first === undefined) return undefined;
+  const more =
+    others.length === 0 ? '' : `; and for ${others.length} more reasons, which are in the output as JSON`;
+  return `${reasons.length} of ${entries.length} values were written directly and not through systemd: ${first}${more}`;
 }
 
-interface PlannedWrite extends LimitWrite {
-  readonly entry: PlanEntry;
+/** The longest name that a terminal shows whole, so that a table fits 100 columns; JSON has the paths. */
+const NAME_COLUMNS = 44;
+
+function resultTable(result: ApplyResult, isTerminal: boolean): string {
+  const shorten = nameShortener(result.entries.map(nameOf), isTerminal ? NAME_COLUMNS : Infinity);
+  const rows = result.entries.map((entry) => [
+    entry.outcome ?? 'would write',
+    shorten(nameOf(entry)),
+    entry.file,
+    entry.current === null ? `-> ${entry.desired}` : `${entry.current} -> ${entry.desired}`,
+  ]);
+  const table = rows.length === 0 ? '' : drawTable(['OUTCOME', 'WHAT', 'FILE', 'CHANGE'], rows);
+  const errors = new Set(result.entries.flatMap(({ error }) => (typeof error === 'string' ? [error] : [])));
+  const sums = Object.entries(result.summary).map(([name, count]) => `${count} ${SUM_WORDS[name] ?? name}`);
+  return `${[table, ...[...errors].map((error) => `${visible(error)}\n`)].join('')}${sums.join(', ')}\n`;
 }
 
-async function writePlan(entries: readonly PlanEntry[], root: NodeRoot, session: WriteSession) {
-  const writes = entries.flatMap((entry) => plannedWrite(entry, root));
-  const applied = await applyWrites(writes, session);
-  if (applied.kind === 'not-journalled') {
-    throw new Failure(
-      statusOf(applied.code),
-      `nothing was written, since the old values cannot be kept: ${applied.message}`,
-    );
-  }
-  return applied.results.map((result) => ({ ...result, write: result.write.entry }));
-}
+/** Counts of the summary that are no word by themselves after a number. */
+const SUM_WORDS: Readonly<Record<string, string>> = { write: 'to write', keep: 'kept' };
 
-/** The inode is looked at right after planning: a cgroup that is made anew from now on is not the planned one. */
-function plannedWrite(entry: PlanEntry, root: NodeRoot): readonly PlannedWrite[] {
-  const { cgroup, file, desired, action } = entry;
-  if (action !== 'write' || cgroup === null) {
-    return [];
+/** The pod and container where they are known, else the cgroup's own name. */
+function nameOf({ namespace, pod, container, cgroup }: ApplyEntry): string {
+  if (pod !== null) {
+    return [`${namespace ?? ''}/${pod}`, ...(container === null ? [] : [container])].join(' ');
   }
-  const inode = root.cgroups.inodeOf(cgroup);
-  return [{ entry, cgroup, file, desired, ...(inode === undefined ? {} : { inode }) }];
+  return cgroup?.slice(cgroup.lastIndexOf('/') + 1) ?? '';
 }

@@ -1,20 +1,15 @@
-import { resolve } from 'node:path';
 import { compareBytewise } from '../../../cgroup/byte-order.ts';
 import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
-import { planOfNode } from '../../assembly/limits/plan.ts';
+import { loadPlan } from '../../assembly/limits/plan.ts';
 import type { MemoryQosPlan } from '../../decide/memory-qos/plan.ts';
 import { EXIT, type ExitStatus } from '../../exit.ts';
-import { type LoadedNode, loadNode } from '../../inputs/load-node.ts';
 import { type Io, reportWarnings } from '../../io.ts';
-import type { NodeRoot } from '../../observe/node/root.ts';
 import { counted } from '../../text/human.ts';
 import { visible } from '../../text/visible.ts';
 import { defineCommand } from '../console/command.ts';
 import { type OutputFormat, printDocument } from '../console/print.ts';
 import { NODE_OPTIONS, WHAT_IF_OPTIONS } from '../options.ts';
-
-/** Where a cgroup2 mount is unless something else is known. */
-const USUAL_MOUNT = '/sys/fs/cgroup';
+import { type NodeArguments, nodeQuestion } from '../question.ts';
 
 /** `nodeqos plan`: every intended cgroup write with its formula. Nothing is written. */
 export const planCommand = defineCommand({
@@ -33,46 +28,36 @@ export const planCommand = defineCommand({
     },
     check: { type: 'boolean', default: false, describe: 'Exit 1 if anything would be written' },
   },
-  run: async (args, io) => {
-    const inputs = await loadNode(args, io, { pods: 'required', cgroups: 'required' });
-    const { plan } = planOfNode(inputs);
-    reportWarnings(io, plan.warnings);
-    if (args.check && args.output === 'table' && plan.summary.write === 0) {
-      io.out(nothingToWrite(plan));
-    } else {
-      printPlan(io, args.output, plan, inputs);
-    }
-    return statusOf(plan, args.check);
-  },
+  run: runPlan,
 });
 
-function printPlan(
-  io: Io,
-  format: OutputFormat | 'diff' | 'sh',
-  plan: MemoryQosPlan,
-  inputs: LoadedNode,
-): void {
+interface PlanArguments extends NodeArguments {
+  readonly output: OutputFormat | 'diff' | 'sh';
+  readonly check: boolean;
+}
+
+async function runPlan(args: PlanArguments, io: Io): Promise<ExitStatus> {
+  const { plan, mount } = await loadPlan(nodeQuestion(args), io);
+  reportWarnings(io, plan.warnings);
+  const hasWrites = plan.summary.write > 0;
+  if (args.check && args.output === 'table' && !hasWrites) io.out(nothingToWrite(plan));
+  else printPlan(io, args.output, plan, mount);
+  return args.check && hasWrites ? EXIT.no : EXIT.ok;
+}
+
+function printPlan(io: Io, format: OutputFormat | 'diff' | 'sh', plan: MemoryQosPlan, mount: string): void {
   switch (format) {
     case 'diff':
       io.out(planDiff(plan.entries));
       return;
     case 'sh':
-      io.out(planScript(plan.entries, mountOf(inputs.root)));
+      io.out(planScript(plan.entries, mount));
       return;
     case 'json':
     case 'yaml':
     case 'table':
       printDocument(io, format, plan, () => planTable(plan));
   }
-}
-
-/** Where the script is to write: on the node itself, so a captured one keeps its own path. */
-function mountOf(root: NodeRoot | undefined): string {
-  return root?.capture?.cgroupRoot ?? resolve(root?.cgroupMountPath ?? USUAL_MOUNT);
-}
-
-function statusOf(plan: MemoryQosPlan, check: boolean): ExitStatus {
-  return check && plan.summary.write > 0 ? EXIT.no : EXIT.ok;
 }
 
 /** The longest name that a column is widened for; a longer one shifts its own row. */

@@ -1,14 +1,9 @@
-import type { Warning } from '../../../cgroup/warning.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
 import { SIGNALS, type Signal } from '../../../config/signal.ts';
-import { type RankedPod, rankPods } from '../../decide/eviction/ranking/rank.ts';
+import { rankNodePods } from '../../assembly/commands/rank.ts';
+import { type RankedPod } from '../../decide/eviction/ranking/rank.ts';
 import { starvedResource } from '../../decide/eviction/signals/usage.ts';
-import { podGroupWarnings } from '../../decide/pods/group-priority.ts';
-import { coverageWarnings } from '../../decide/pods/list-coverage.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import { coverageOf, type LoadedNode, loadNode } from '../../inputs/load-node.ts';
-import { type StatsSource, statsSource } from '../../inputs/stats-source.ts';
-import { loadUsage, storageWarning } from '../../inputs/usage.ts';
 import { reportWarnings, type Screen } from '../../io.ts';
 import { humanBytes } from '../../text/human.ts';
 import { visible } from '../../text/visible.ts';
@@ -16,6 +11,7 @@ import { defineCommand } from '../console/command.ts';
 import { drawTable, printDocument } from '../console/print.ts';
 import { wrapText } from '../console/wrap.ts';
 import { NODE_OPTIONS, OUTPUT_OPTIONS, STATS_OPTIONS } from '../options.ts';
+import { nodeQuestion } from '../question.ts';
 
 export const rankCommand = defineCommand({
   signature: 'rank',
@@ -50,43 +46,14 @@ export const rankCommand = defineCommand({
         '--groups count does not go with --compat kubelet, which knows no groups',
       );
     }
-    const inputs = await loadNode(args, io, {
-      pods: 'required',
-      cgroups: 'unless-summary',
-      statistics: 'required',
-    });
-    const source = statsSource(args.stats, inputs);
-    const { signal } = args;
-    const usage = loadUsage(source, inputs, args.compat);
-    const { unmeasured, withinRequests, groups, protected: protectedPods } = inputs.nodeqos.eviction;
-    const rules = {
-      signal,
-      layout: usage.layout,
-      compat: args.compat,
-      unmeasured,
-      withinRequests,
-      groups: args.groups ?? groups,
-      protected: protectedPods,
-    };
-    const warnings = [
-      ...inputs.warnings,
-      ...coverageWarnings(coverageOf(inputs, usage.usage)),
-      ...usage.warnings,
-      ...diskWarnings(signal, source, inputs),
-      ...podGroupWarnings(inputs.pods, rules),
-    ];
+    const { signal, compat, groups } = args;
+    const { order, warnings } = await rankNodePods({ ...nodeQuestion(args), signal, compat, groups }, io);
     reportWarnings(io, warnings);
-    const order = rankPods(inputs.pods, usage.usage, rules);
     const document = { apiVersion: API_VERSION, kind: 'EvictionRanking', signal, order, warnings };
     printDocument(io, args.output, document, () => rankingTable(signal, order, io));
     return EXIT.ok;
   },
 });
-
-function diskWarnings(signal: Signal, source: StatsSource, inputs: LoadedNode): readonly Warning[] {
-  const resource = starvedResource(signal);
-  return resource === 'disk' || resource === 'inodes' ? storageWarning(source, inputs) : [];
-}
 
 const HEAD = ['#', 'POD', 'CLASS', 'PRIORITY', 'USAGE', 'REQUEST', 'OVER', 'GOES'];
 const RIGHT = [0, 3, 4, 5, 6];

@@ -1,18 +1,19 @@
 import { API_VERSION } from '../../../config/api-version.ts';
-import { readNodeStatus } from '../../assembly/commands/status.ts';
+import { readStatusWithHost } from '../../assembly/commands/status.ts';
 import { amountText, valueText } from '../../decide/eviction/signals/usage.ts';
 import { thresholdDistance } from '../../decide/eviction/thresholds/thresholds.ts';
 import type { NodeStatus, SignalEntry, ThresholdEntry } from '../../decide/node/node-status.ts';
 import { EXIT } from '../../exit.ts';
 import { reportWarnings } from '../../io.ts';
 import type { AgentView } from '../../model/agent-view.ts';
-import { type HostFacts, hostFactsOf } from '../../observe/node/host.ts';
+import { type HostFacts } from '../../observe/node/host.ts';
 import { humanBytes, humanDuration } from '../../text/human.ts';
 import { visible } from '../../text/visible.ts';
 import { defineCommand } from '../console/command.ts';
 import { drawTable, printDocument } from '../console/print.ts';
 import { wrapText } from '../console/wrap.ts';
 import { ASK_OPTIONS, NODE_OPTIONS, OUTPUT_OPTIONS, STATS_OPTIONS } from '../options.ts';
+import { nodeQuestion } from '../question.ts';
 
 export const statusCommand = defineCommand({
   signature: 'status',
@@ -25,9 +26,9 @@ export const statusCommand = defineCommand({
     ...OUTPUT_OPTIONS,
   },
   run: async (args, io) => {
-    const { status, warnings, root, hugepagesBytes } = await readNodeStatus(args, io);
+    const question = { ...nodeQuestion(args), listen: args.listen };
+    const { status, warnings, host, hugepagesBytes } = await readStatusWithHost(question, io);
     reportWarnings(io, warnings);
-    const host = root && (await hostFactsOf(root));
     const document = {
       apiVersion: API_VERSION,
       kind: 'NodeStatus',

@@ -1,15 +1,22 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { API_VERSION } from '../../../config/api-version.ts';
-import { parseDuration } from '../../../config/numbers/duration.ts';
-import { type LookArguments, type NodeStatusReport, readNodeStatus } from '../../assembly/commands/status.ts';
+import {
+  type NodeStatusReport,
+  readNodeStatus,
+  type StatusQuestion,
+} from '../../assembly/commands/status.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
+import { type LoadContext } from '../../inputs/question.ts';
 import { type Io, interruptibly } from '../../io.ts';
 import { jsonText } from '../../text/json-text.ts';
 import { visible } from '../../text/visible.ts';
 import { defineCommand } from '../console/command.ts';
 import { wrapText } from '../console/wrap.ts';
 import { ASK_OPTIONS, NODE_OPTIONS, STATS_OPTIONS } from '../options.ts';
+import { ifGiven, intervalOf, nodeQuestion, parseAll } from '../question.ts';
 import { statusTable } from './status.ts';
+
+const MIN_INTERVAL_MS = 100;
 
 export const topCommand = defineCommand({
   signature: 'top',
@@ -34,101 +41,85 @@ export const topCommand = defineCommand({
     },
   },
   run: async (args, io) => {
+    const parsed = parseAll({
+      intervalMs: () => intervalOf(args.interval, MIN_INTERVAL_MS),
+      count: () => ifGiven(args.count, countOf) ?? Infinity,
+      question: () => ({ ...nodeQuestion(args), listen: args.listen }),
+    });
     const format = args.output ?? (io.isTerminal ? 'table' : 'jsonl');
-    const intervalMs = intervalOf(args.interval);
-    const count = args.count === undefined ? Infinity : countOf(args.count);
-    const show = format === 'table' ? terminalScreen(io, args.interval) : jsonLines(io);
-    return watch({ args, io, show, intervalMs, count });
+    const display = format === 'table' ? terminalScreen(io, args.interval) : jsonLines(io);
+    return await watch({ ...parsed, io, display });
   },
 });
 
-interface Watching {
-  readonly args: LookArguments;
+interface TopSession {
+  readonly question: StatusQuestion;
   readonly io: Io;
-  readonly show: Show;
+  readonly display: Display;
   readonly intervalMs: number;
   readonly count: number;
 }
 
 /** Looks until it is told to end, or nobody reads. Throws Failure where already the first look fails. */
-async function watch({ args, io, show, intervalMs, count }: Watching): Promise<ExitStatus> {
+async function watch({ question, io, display, intervalMs, count }: TopSession): Promise<ExitStatus> {
   io.signals?.catch();
   const { signal, readerGone } = io;
-  const ends = AbortSignal.any(readerGone === undefined ? [signal] : [signal, readerGone]);
+  const stopped = AbortSignal.any(readerGone === undefined ? [signal] : [signal, readerGone]);
   try {
-    for (let look = 0; look < count && !ends.aborted; look += 1) {
-      if (look > 0 && !(await pause(intervalMs, ends))) break;
-      await lookOnce(args, io, show, look === 0);
+    for (let refreshes = 0; refreshes < count && !stopped.aborted; refreshes += 1) {
+      if (refreshes > 0 && !(await pause(intervalMs, stopped))) break;
+      await refresh(question, io, display, refreshes === 0);
     }
     return EXIT.ok;
   } finally {
-    show.close();
+    display.close();
   }
 }
 
-async function lookOnce(args: LookArguments, io: Io, show: Show, isFirst: boolean): Promise<void> {
-  const said: string[] = [];
-  const { isTerminal, columns, env, signal } = io;
-  const listening: Io = {
-    isTerminal,
-    columns,
-    env,
-    signal,
-    out: () => undefined,
-    err: () => undefined,
-    warn: (message) => said.push(message),
-  };
+async function refresh(question: StatusQuestion, io: Io, display: Display, isFirst: boolean): Promise<void> {
+  const messages: string[] = [];
+  const context: LoadContext = { env: io.env, signal: io.signal, warn: (message) => messages.push(message) };
   try {
-    const glance = await interruptibly(
+    const report = await interruptibly(
       io,
-      () => readNodeStatus(args, listening),
+      () => readNodeStatus(question, context),
       () => {
-        show.close();
+        display.close();
       },
     );
     io.signals?.catch();
-    show.glance(glance, [...said, ...glance.warnings.map(({ message }) => message)]);
+    display.show(report, [...messages, ...report.warnings.map(({ message }) => message)]);
   } catch (error) {
     if (isFirst || !(error instanceof Failure)) throw error;
-    show.trouble(error.message);
+    display.showError(error.message);
   }
 }
 
 /** Whether the time passed without being told to end. */
-async function pause(ms: number, ends: AbortSignal): Promise<boolean> {
+async function pause(ms: number, stopped: AbortSignal): Promise<boolean> {
   try {
-    await sleep(ms, undefined, { signal: ends });
+    await sleep(ms, undefined, { signal: stopped });
     return true;
   } catch (error) {
-    if (ends.aborted) return false;
+    if (stopped.aborted) return false;
     throw error;
   }
 }
 
 /** One NodeStatus a line. */
-function jsonLines(io: Io): Show {
+function jsonLines(io: Io): Display {
   return {
-    glance: ({ status, warnings }, said) => {
-      for (const message of said) io.warn(message);
+    show: ({ status, warnings }, messages) => {
+      for (const message of messages) io.warn(message);
       const document = { apiVersion: API_VERSION, kind: 'NodeStatus', ...status, warnings };
       io.out(`${jsonText(document, 0)}\n`);
     },
-    trouble: (sentence) => {
-      io.warn(sentence);
+    showError: (message) => {
+      io.warn(message);
     },
     close: () => undefined,
   };
 }
-
-function intervalOf(text: string): number {
-  const duration = parseDuration(text);
-  if (!duration.ok) throw new Failure(EXIT.usage, `--interval ${text}: ${duration.message}`);
-  if (duration.value >= SHORTEST_MS && duration.value <= LONGEST_MS) return duration.value;
-  throw new Failure(EXIT.usage, `--interval ${text}: give a duration from 100ms to 1h, such as 1s`);
-}
-
-const SHORTEST_MS = 100;
-const LONGEST_MS = 3_600_000;
 
 function countOf(text: string): number {
   if (/^[1-9][0-9]{0,8}$/.test(text)) return Number(text);
@@ -136,11 +127,11 @@ function countOf(text: string): number {
 }
 
 /** What is done with each look. */
-export interface Show {
+export interface Display {
   /** `said` are the warnings of this look. */
-  glance(glance: NodeStatusReport, said: readonly string[]): void;
+  show(report: NodeStatusReport, messages: readonly string[]): void;
   /** A look that failed after one that did not: the node may be back in a moment. */
-  trouble(sentence: string): void;
+  showError(message: string): void;
   /** Leaves everything as it was. What is shown afterwards needs no cleaning up, so the process may be killed then. */
   close(): void;
 }
@@ -157,7 +148,7 @@ const CLEAR_BELOW = '\u001b[J';
  * Shows each look in the place of the one before, on a screen of its own that is gone at the end; where stdout is no terminal,
  * or one that cannot move its cursor, one below the other. Lines that do not fit below are left out.
  */
-export function terminalScreen(io: Io, interval: string): Show {
+export function terminalScreen(io: Io, interval: string): Display {
   const isLive = io.isTerminal && io.env['TERM'] !== 'dumb';
   let isOpen = false;
   let opening = ENTER;
@@ -176,16 +167,16 @@ export function terminalScreen(io: Io, interval: string): Show {
     io.out(`${HOME}${rows.map((row) => `${row}${CLEAR_LINE}\n`).join('')}${CLEAR_BELOW}`);
   };
   return {
-    glance: ({ status, hugepagesBytes }, said) => {
+    show: ({ status, hugepagesBytes }, messages) => {
       const nowMs = Date.now();
       const { columns } = io;
       const table = statusTable({ columns, status, host: undefined, hugepagesBytes, nowMs });
-      const notes = [...new Set(said)].map((message) => note(message, columns));
+      const notes = [...new Set(messages)].map((message) => note(message, columns));
       shown = [table, ...notes].join('');
       draw(`${head(nowMs, interval)}\n${shown}`);
     },
-    trouble: (sentence) => {
-      draw(`${head(Date.now(), interval)}\n${note(sentence, io.columns)}\n${shown}`);
+    showError: (message) => {
+      draw(`${head(Date.now(), interval)}\n${note(message, io.columns)}\n${shown}`);
     },
     close: () => {
       if (opening !== ENTER) return;

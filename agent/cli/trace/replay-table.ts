@@ -9,8 +9,7 @@ import {
   withComparedTick,
 } from '../../whatif/replay/compare.ts';
 import { evictionsOf, type ReplayedEviction, type ReplayedTick } from '../../whatif/replay/replay.ts';
-import { amountText } from '../check-report.ts';
-import { drawTable } from '../console/print.ts';
+import { drawTable, thresholdAmountText } from '../console/print.ts';
 
 /** More rows than a person reads; -o jsonl has them all. */
 const MOST_ROWS = 500;
@@ -121,7 +120,7 @@ class Rows {
 function cellsOf(look: ReplayedTick): readonly string[] {
   const pressure = look.conditions.map((condition) => condition.replace('Pressure', ''));
   const thresholds = look.thresholdsMet.map(({ signal, type, value }, index, all) => {
-    const amount = `${type} ${amountText(value, signal)}`;
+    const amount = `${type} ${thresholdAmountText(value, signal)}`;
     return all[index - 1]?.signal === signal ? amount : `${signal} ${amount}`;
   });
   const evicted = evictionsOf(look).map((eviction) => evictedText(eviction, look));

@@ -1,30 +1,24 @@
-import {
-  memoryCapacityIn,
-  plausiblePodUsage,
-  plausibleReadings,
-} from '../../decide/eviction/signals/plausibility.ts';
-import { type EvictionPolicy, evictionPolicy } from '../../decide/eviction/state/policy.ts';
-import { incompleteList } from '../../decide/pods/list-coverage.ts';
+import { type ReplayOutput, replayTrace } from '../../assembly/commands/replay.ts';
 import type { Compatibility } from '../../decide/pods/resources.ts';
-import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
-import { loadConfiguration } from '../../inputs/configuration.ts';
+import { EXIT, type ExitStatus } from '../../exit.ts';
 import type { Io } from '../../io.ts';
-import type { Observation } from '../../model/observation.ts';
-import { type TraceLines, traceLines } from '../../observe/trace/trace-file.ts';
-import { TraceReader } from '../../observe/trace/trace-reader.ts';
+import { jsonText } from '../../text/json-text.ts';
+import {
+  type ComparisonSummary,
+  isSameTick,
+  NOTHING_COMPARED,
+  withComparedTick,
+} from '../../whatif/replay/compare.ts';
 import { defineCommand } from '../console/command.ts';
 import { Progress } from '../console/progress.ts';
 import { CONFIGURATION_OPTIONS, POD_OPTIONS } from '../options.ts';
-import { type ReplayOutput, replayOutput } from './replay-output.ts';
+import { configurationFiles, type NodeArguments } from '../question.ts';
+import { ComparisonTable, ReplayTable } from './replay-table.ts';
 
-interface ReplayArguments {
+interface ReplayArguments extends NodeArguments {
   readonly trace: string;
-  readonly kubeletConfig?: string | undefined;
-  readonly kubeletConfigDir?: string | undefined;
-  readonly config?: string | undefined;
   readonly compare?: string | undefined;
   readonly compat: Compatibility;
-  readonly nodeName?: string | undefined;
   readonly output: 'table' | 'jsonl';
 }
 
@@ -65,110 +59,72 @@ export const replayCommand = defineCommand({
       describe: 'Output format: what changes, or a line for every observation',
     },
   },
-  run: replayTrace,
+  run: runReplay,
 });
 
-/** Prints what each observation leads to; a trace that breaks off in the middle of its last line is replayed up to there. */
-async function replayTrace(args: ReplayArguments, io: Io): Promise<ExitStatus> {
-  const printed = replayOutput(args.output, io, policiesOf(args, io));
-  const output = args.compat === 'kubelet' ? printed : guarded(printed, io);
-  const reader = new TraceReader(args.trace, {
-    nodeName: args.nodeName,
-    warn: (message) => {
-      io.warn(message);
-    },
-  });
-  // On one terminal the lines themselves show how far it is.
-  const isShown = args.output === 'table' || !io.isTerminal;
+async function runReplay(args: ReplayArguments, io: Io): Promise<ExitStatus> {
+  const { trace, compare, compat, nodeName } = args;
+  const printer = args.output === 'jsonl' ? linePrinter(io) : tablePrinter(args, io);
+  // JSON lines on a terminal show the progress themselves.
+  const showsProgress = args.output === 'table' || !io.isTerminal;
   const progress = new Progress(io, 'Replaying', () => performance.now());
-  let observations = 0;
+  const flush = (done: number | undefined): void => {
+    printer.flush?.();
+    if (showsProgress && done !== undefined) progress.show(done);
+  };
   try {
-    for await (const part of traceLines(args.trace)) {
-      observations += replayPart(part, reader, output, io);
-      if (io.readerGone?.aborted === true) return EXIT.ok;
-      if (isShown && part.bytesInAll !== undefined) progress.show(part.bytesRead / part.bytesInAll);
-    }
+    const question = { trace, files: configurationFiles(args), compare, compat, nodeName };
+    await replayTrace(question, { add: printer.add, flush }, io);
   } finally {
     progress.clear();
   }
-  if (observations === 0) {
-    throw new Failure(EXIT.badData, `${args.trace}: holds no observation; nodeqos record writes a trace`);
-  }
-  output.end();
+  if (io.readerGone?.aborted !== true) printer.end();
   return EXIT.ok;
 }
 
-/** Leaves out impossible readings, as the agent does; the kubelet has no such guard. */
-function guarded(output: ReplayOutput, io: Io): ReplayOutput {
+interface Printer {
+  readonly add: ReplayOutput['add'];
+  flush?(): void;
+  end(): void;
+}
+
+/** A line per observation; when comparing, a line per difference and a summary. Buffered: a write costs more than a decision. */
+function linePrinter(io: Io): Printer {
+  const buffer: string[] = [];
+  let summary: ComparisonSummary | undefined;
+  const line = (document: object): string => `${jsonText(document, 0)}\n`;
   return {
-    ...output,
-    look: (observation) => {
-      const { readings, usage, pods } = observation;
-      const ofNode = plausibleReadings(readings);
-      const ofPods = usage && plausiblePodUsage(usage, pods, memoryCapacityIn(readings));
-      for (const lack of [...ofNode.lacks, ...(ofPods?.lacks ?? [])]) io.warn(lack);
-      output.look({ ...observation, readings: ofNode.readings, usage: ofPods?.usage });
+    add: (a, b) => {
+      if (b === undefined) {
+        buffer.push(line(a));
+        return;
+      }
+      summary = withComparedTick(summary ?? NOTHING_COMPARED, a, b);
+      if (!isSameTick(a, b)) buffer.push(line({ a, b }));
+    },
+    flush: () => {
+      if (buffer.length > 0) io.out(buffer.splice(0).join(''));
+    },
+    end: () => {
+      if (summary !== undefined) io.out(line({ summary }));
     },
   };
 }
 
-/** Gives the number of observations. Throws Failure 65 for a line that is none. */
-function replayPart(part: TraceLines, reader: TraceReader, output: ReplayOutput, io: Io): number {
-  const { lines, firstNumber, isTorn } = part;
-  let observations = 0;
-  for (const [index, line] of lines.entries()) {
-    const observation = observationOf(line, firstNumber + index, reader, isTorn ? io : undefined);
-    if (observation !== undefined) {
-      const { unlistedPods = 0 } = observation;
-      if (unlistedPods > 0) io.warn(`when it was recorded: ${incompleteList(unlistedPods)}`);
-      output.look(observation);
-      observations += 1;
-    }
-  }
-  output.flush();
-  return observations;
-}
-
-/** undefined: an empty line, or one that was not written to its end, which `torn` is told of. */
-function observationOf(
-  line: string,
-  number: number,
-  reader: TraceReader,
-  torn: Io | undefined,
-): Observation | undefined {
-  if (line.trim() === '') return undefined;
-  const reading = reader.read(line, number);
-  if (reading.ok) return reading.value;
-  if (!reading.isNoJson || torn === undefined) throw new Failure(EXIT.badData, reading.message);
-  torn.warn(`${reading.place}: the last line was not written to its end and is left out`);
-  return undefined;
-}
-
-function policiesOf(
-  args: ReplayArguments,
+function tablePrinter(
+  { kubeletConfig = "the kubelet's defaults", compare }: ReplayArguments,
   io: Io,
-): readonly { readonly name: string; readonly policy: EvictionPolicy }[] {
-  const policy = (
-    kubeletConfig: string | undefined,
-    kubeletConfigDir: string | undefined,
-  ): EvictionPolicy => {
-    const { kubelet, nodeqos } = loadConfiguration(
-      { kubeletConfig, kubeletConfigDir, config: args.config },
-      undefined,
-      io,
-    );
-    if (args.compare !== undefined && nodeqos.eviction.thresholds !== undefined) {
-      io.warn(
-        `${args.config ?? 'nodeqos.yaml'}: its eviction.thresholds win over those of both KubeletConfigurations`,
-      );
-    }
-    return evictionPolicy(kubelet, nodeqos, args.compat);
+): Printer {
+  const single = new ReplayTable();
+  const comparison =
+    compare === undefined ? undefined : new ComparisonTable({ a: kubeletConfig, b: compare });
+  return {
+    add: (a, b) => {
+      if (b === undefined) single.add(a);
+      else comparison?.add(a, b);
+    },
+    end: () => {
+      io.out((comparison ?? single).text(io));
+    },
   };
-  const first = {
-    name: args.kubeletConfig ?? "the kubelet's defaults",
-    policy: policy(args.kubeletConfig, args.kubeletConfigDir),
-  };
-  return args.compare === undefined
-    ? [first]
-    : [first, { name: args.compare, policy: policy(args.compare, undefined) }];
 }

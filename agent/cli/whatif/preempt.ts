@@ -1,34 +1,24 @@
-import type { Warning } from '../../../cgroup/warning.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
-import type { Parsed } from '../../../config/result.ts';
+import { type PreemptionQuestion, simulatePreemption } from '../../assembly/commands/preempt.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import { type Io, reportWarnings, type Screen } from '../../io.ts';
-import type { ClusterSnapshot } from '../../model/cluster.ts';
-import { readSnapshot } from '../../observe/cluster/read-snapshot.ts';
 import { visible } from '../../text/visible.ts';
 import { parsePlacement } from '../../whatif/group/placement.ts';
-import {
-  type GroupPreemptionPlan,
-  type GroupQuestion,
-  planGroupPreemption,
-} from '../../whatif/group/plan-group.ts';
-import { hierarchyWarnings } from '../../whatif/group/warnings.ts';
-import { planKubeletPreemption } from '../../whatif/kubelet/plan-preemption.ts';
+import { type GroupPreemptionPlan } from '../../whatif/group/plan-group.ts';
 import type { PodReference } from '../../whatif/preempt/pending-pod.ts';
-import { planPodPreemption } from '../../whatif/preempt/plan-pod.ts';
-import type {
-  PlannedVictim,
-  PreemptionCandidate,
-  PreemptionOutcome,
-  PreemptionPlan,
-  SchedulerRelease,
+import {
+  type PlannedVictim,
+  type PreemptionCandidate,
+  type PreemptionOutcome,
+  type PreemptionPlan,
 } from '../../whatif/preempt/preemption-plan.ts';
 import { defineCommand } from '../console/command.ts';
 import { drawTable, type OutputFormat, printDocument } from '../console/print.ts';
 import { singleValue } from '../console/usage.ts';
 import { wrapText } from '../console/wrap.ts';
 import { OUTPUT_OPTIONS } from '../options.ts';
+import { optionValue } from '../question.ts';
 
 interface PreemptArguments {
   readonly snapshot: readonly string[];
@@ -90,54 +80,26 @@ export const preemptCommand = defineCommand({
 /** Prints a PreemptionPlan; status 1 where there is none. Throws Failure 64, 65, 66 and 77. */
 function runPreempt(args: PreemptArguments, io: Io): ExitStatus {
   const question = preemptionQuestion(args);
-  const read = readSnapshot(args.snapshot);
-  const plan = planFor(question, read.snapshot);
-  if (!plan.ok) throw new Failure(EXIT.badData, `${args.snapshot.join(', ')}: ${plan.message}`);
-  const warnings = [...read.warnings, ...plan.value.warnings, ...ofGroups(question, read.snapshot)];
-  reportWarnings(io, warnings);
-  const document = { apiVersion: API_VERSION, kind: 'PreemptionPlan', ...plan.value, warnings };
-  printDocument(io, args.output, document, () => preemptionText(question, plan.value, io));
-  return plan.value.outcome === 'planned' || plan.value.outcome === 'not-needed' ? EXIT.ok : EXIT.no;
-}
-
-/** Groups count where the scheduler of 1.37 preempts; a kubelet knows none. */
-function ofGroups(question: PreemptionQuestion, snapshot: ClusterSnapshot): readonly Warning[] {
-  return question.kind !== 'kubelet' && question.release === '1.37' ? hierarchyWarnings(snapshot) : [];
-}
-
-function planFor(question: PreemptionQuestion, snapshot: ClusterSnapshot): Parsed<PreemptionPlan> {
-  switch (question.kind) {
-    case 'pod':
-      return planPodPreemption(snapshot, question.pod, question.release);
-    case 'group':
-      return planGroupPreemption(snapshot, question);
-    case 'kubelet':
-      return planKubeletPreemption(snapshot, question.pod, question.node);
-  }
-}
-
-/** What is asked about preemption: who goes for a pod, for a group, or at the kubelet of one node. */
-export type PreemptionQuestion =
-  | { readonly kind: 'pod'; readonly pod: PodReference; readonly release: SchedulerRelease }
-  | ({ readonly kind: 'group' } & GroupQuestion)
-  | { readonly kind: 'kubelet'; readonly pod: PodReference; readonly node: string };
-
-interface QuestionArguments {
-  readonly pod?: string | undefined;
-  readonly group?: string | undefined;
-  readonly kubelet?: string | undefined;
-  readonly compat?: string | undefined;
-  readonly placement?: string | undefined;
+  const plan = simulatePreemption(question, args.snapshot);
+  reportWarnings(io, plan.warnings);
+  const document = { apiVersion: API_VERSION, kind: 'PreemptionPlan', ...plan };
+  printDocument(io, args.output, document, () => preemptionText(question, plan, io));
+  return plan.outcome === 'planned' || plan.outcome === 'not-needed' ? EXIT.ok : EXIT.no;
 }
 
 /** Reads what is asked from the command line. Throws Failure 64 where options do not go together or are no names. */
-export function preemptionQuestion(args: QuestionArguments): PreemptionQuestion {
-  refuseMixtures(args);
+export function preemptionQuestion(args: PreemptArguments): PreemptionQuestion {
+  rejectConflicts(args);
   const release = args.compat === '1.36' ? '1.36' : '1.37';
   if (args.group !== undefined) {
     const group = referenceOf('group', args.group);
     if (args.placement === undefined) return { kind: 'group', group, release };
-    return { kind: 'group', group, release, placement: given('placement', parsePlacement(args.placement)) };
+    return {
+      kind: 'group',
+      group,
+      release,
+      placement: optionValue('placement', parsePlacement(args.placement)),
+    };
   }
   const pod = referenceOf('pod', args.pod ?? '');
   return args.kubelet === undefined
@@ -145,7 +107,7 @@ export function preemptionQuestion(args: QuestionArguments): PreemptionQuestion 
     : { kind: 'kubelet', pod, node: args.kubelet };
 }
 
-function refuseMixtures({ pod, group, kubelet, compat, placement }: QuestionArguments): void {
+function rejectConflicts({ pod, group, kubelet, compat, placement }: PreemptArguments): void {
   if ((pod === undefined) === (group === undefined)) {
     throw new Failure(EXIT.usage, 'give either --pod or --group: who is looking for a place');
   }
@@ -166,11 +128,6 @@ function referenceOf(option: string, text: string): PodReference {
   throw new Failure(EXIT.usage, `--${option}: ${JSON.stringify(text)} is not NAMESPACE/NAME`);
 }
 
-function given<T>(option: string, reading: Parsed<T>): T {
-  if (reading.ok) return reading.value;
-  throw new Failure(EXIT.usage, `--${option}: ${reading.message}`);
-}
-
 /**
  * A plan for people: what comes of it and why, who goes, who was spared, where the members of a group go, and each node with
  * what it would cost or why it does not help.
@@ -184,7 +141,7 @@ export function preemptionText(
   const spared = sparedOf(question, plan);
   const refused = plan.candidates.filter(({ feasible }) => !feasible);
   return [
-    line(`${whoAsks(question)} ${VERDICTS[plan.outcome]}: ${plan.reason}.`),
+    line(`${preemptorText(question)} ${VERDICTS[plan.outcome]}: ${plan.reason}.`),
     ...(plan.notModelled.length === 0
       ? []
       : [line(`Not looked at, though it may matter: ${plan.notModelled.join(', ')}`)]),
@@ -234,7 +191,7 @@ function section(
     : `\n${title}\n${drawTable(head, rows, { right, fit: { column: 0, screen } })}`;
 }
 
-function whoAsks(question: PreemptionQuestion): string {
+function preemptorText(question: PreemptionQuestion): string {
   switch (question.kind) {
     case 'pod':
       return `Pod ${podName(question.pod)}`;

@@ -1,29 +1,21 @@
-import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
-import type { Parsed } from '../../../config/result.ts';
 import { parseTaintAddition, parseTaintRemoval } from '../../../config/taints/taint-spec.ts';
-import { withAutomaticTolerations } from '../../decide/taints/automatic-tolerations.ts';
-import { deviceReport } from '../../decide/taints/device-report.ts';
-import { addedTwice, isCordonTaint, type TaintEdits, taintText } from '../../decide/taints/taint.ts';
-import { type TaintReport, taintReport, tolerationText } from '../../decide/taints/taint-report.ts';
-import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
+import { simulateTaints } from '../../assembly/commands/taints.ts';
+import { addedTwice, type TaintEdits, taintText } from '../../decide/taints/taint.ts';
+import { type TaintReport, tolerationText } from '../../decide/taints/taint-report.ts';
 import type { PodTaintEntry } from '../../decide/taints/tolerations.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
-import type { ConfigurationArguments } from '../../inputs/configuration.ts';
-import { podsOnNode } from '../../inputs/pods.ts';
 import { type Io, reportWarnings, type Screen } from '../../io.ts';
-import type { NodeObject, Taint } from '../../model/node.ts';
-import type { PodSnapshot } from '../../model/pod.ts';
-import { readNodeFile } from '../../observe/cluster/node-object.ts';
-import { readDevices } from '../../observe/devices/read-devices.ts';
+import { type Taint } from '../../model/node.ts';
 import { visible } from '../../text/visible.ts';
 import { defineCommand } from '../console/command.ts';
 import { drawTable, type OutputFormat, printDocument } from '../console/print.ts';
 import { wrapText } from '../console/wrap.ts';
-import { CONFIGURATION_OPTIONS, OUTPUT_OPTIONS } from '../options.ts';
+import { CLIENT_CONFIGURATION_OPTIONS, OUTPUT_OPTIONS } from '../options.ts';
+import { configurationFiles, type NodeArguments, optionValue } from '../question.ts';
 import { devicesTable } from './devices-table.ts';
 
-interface TaintsArguments extends ConfigurationArguments {
+interface TaintsArguments extends NodeArguments {
   readonly node: string;
   readonly pods?: string | undefined;
   readonly add?: readonly string[] | undefined;
@@ -73,7 +65,7 @@ export const taintsCommand = defineCommand({
       requiresArg: true,
       describe: 'Files with ResourceSlices, ResourceClaims and DeviceTaintRules: what taints of devices mean',
     },
-    ...CONFIGURATION_OPTIONS,
+    ...CLIENT_CONFIGURATION_OPTIONS,
     ...OUTPUT_OPTIONS,
   },
   run: runTaints,
@@ -81,46 +73,28 @@ export const taintsCommand = defineCommand({
 
 /** Prints a TaintReport. Throws Failure: 64 for a taint that is none, 65 for files and edits that do not fit, 66 and 77. */
 async function runTaints(args: TaintsArguments, io: Io): Promise<ExitStatus> {
-  const edits = editsOf(args);
-  const node = readNodeFile(args.node);
-  const { pods: source } = args;
-  const read = source === undefined ? NO_PODS : await podsOnNode({ ...args, pods: source }, node, io);
-  const pods = args.withDefaults ? read.pods.map(withAutomaticTolerations) : read.pods;
-  const report = taintReport(node, pods, edits);
-  if (!report.ok) throw new Failure(EXIT.badData, `${args.node}: ${report.message}`);
-  const found = args.snapshot === undefined ? undefined : readDevices(args.snapshot);
-  const devices = found && deviceReport(found.snapshot, node.name, pods);
-  const warnings = [
-    ...read.warnings,
-    ...cordonStays(node, edits),
-    ...pods.flatMap(tolerationWarnings),
-    ...(found?.warnings ?? []),
-  ];
+  const question = {
+    nodeFile: args.node,
+    podSource: args.pods,
+    files: configurationFiles(args),
+    edits: editsOf(args),
+    withDefaults: args.withDefaults,
+    deviceFiles: args.snapshot,
+  };
+  const { report, devices, warnings } = await simulateTaints(question, io);
   reportWarnings(io, warnings);
-  const document = { apiVersion: API_VERSION, kind: 'TaintReport', ...report.value, ...devices, warnings };
+  const document = { apiVersion: API_VERSION, kind: 'TaintReport', ...report, ...devices, warnings };
   printDocument(
     io,
     args.output,
     document,
-    () => taintsTable(report.value, io) + (devices === undefined ? '' : devicesTable(devices, io)),
+    () => taintsTable(report, io) + (devices === undefined ? '' : devicesTable(devices, io)),
   );
   return EXIT.ok;
 }
 
-const NO_PODS: PodSnapshot = { pods: [], warnings: [] };
-
-/** Who takes the taint away expects pods to come. */
-function cordonStays({ name, isUnschedulable }: NodeObject, { remove }: TaintEdits): readonly Warning[] {
-  const isRemoved = remove.some(({ key, effect = 'NoSchedule' }) =>
-    isCordonTaint({ key, value: '', effect }),
-  );
-  if (!isUnschedulable || !isRemoved) return [];
-  const message = `node ${name}: spec.unschedulable is true, which keeps pods away without the taint too; kubectl uncordon ends that`;
-  return [warning('cordon-stays', message)];
-}
-
 function editsOf(args: TaintsArguments): TaintEdits {
-  const add = (args.add ?? []).map((text) => given('add', parseTaintAddition(text)));
+  const add = (args.add ?? []).map((text) => optionValue('add', parseTaintAddition(text)));
   const twice = addedTwice(add);
   if (twice !== undefined) {
     throw new Failure(
@@ -128,12 +102,7 @@ function editsOf(args: TaintsArguments): TaintEdits {
       `--add: ${taintText({ ...twice, value: '' })} is given twice; a node has a key once with an effect`,
     );
   }
-  return { add, remove: (args.remove ?? []).map((text) => given('remove', parseTaintRemoval(text))) };
-}
-
-function given<T>(option: string, reading: Parsed<T>): T {
-  if (reading.ok) return reading.value;
-  throw new Failure(EXIT.usage, `--${option}: ${reading.message}`);
+  return { add, remove: (args.remove ?? []).map((text) => optionValue('remove', parseTaintRemoval(text))) };
 }
 
 const HEAD = ['POD', 'SCHEDULABLE', 'AVOIDED', 'STAYS', 'DECIDED BY'];

@@ -16,10 +16,16 @@ const captured = { kubeletDropIns: [], nodeqosDropIns: [], podWarnings: [], memo
 
 describe('the memory capacity', () => {
   it.each([
-    ['is what the command line says', { memoryCapacity: '1', node: 'n.yaml' }, nodeOf(2n), captured, 1n],
+    [
+      'is what the command line says',
+      { memoryCapacityBytes: 1n, nodeFile: 'n.yaml' },
+      nodeOf(2n),
+      captured,
+      1n,
+    ],
     [
       'else that of a Node given now, before what a capture was given',
-      { node: 'n.yaml' },
+      { nodeFile: 'n.yaml' },
       nodeOf(2n),
       captured,
       2n,
@@ -27,10 +33,10 @@ describe('the memory capacity', () => {
     ['else what the capture was given, before its Node', {}, nodeOf(2n), captured, 3n],
     ['else that of the captured Node', {}, nodeOf(2n), undefined, 2n],
     ['is not known where nothing says it', {}, undefined, undefined, undefined],
-    ['is not known where a Node says 0', { node: 'n.yaml' }, nodeOf(0n), undefined, undefined],
+    ['is not known where a Node says 0', { nodeFile: 'n.yaml' }, nodeOf(0n), undefined, undefined],
   ])('%s', (...row) => {
-    const [, args, node, capture, bytes] = row;
-    expect(machineOf(args, undefined, node, capture)).toEqual({
+    const [, overrides, node, capture, bytes] = row;
+    expect(machineOf(overrides, undefined, node, capture)).toEqual({
       pageSizeBytes: 4096,
       warnings: [],
       ...(bytes === undefined ? {} : { memoryCapacityBytes: bytes }),

@@ -1,7 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { runProgram } from '../../../agent/cli/program.ts';
+import { nodeQuestion } from '../../../agent/cli/question.ts';
 import { Failure } from '../../../agent/exit.ts';
-import { type StatsPlaces, statsSource } from '../../../agent/inputs/stats-source.ts';
+import { type StatsOrigin, statsSource } from '../../../agent/inputs/stats-source.ts';
 import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
 import type { NodeFolder } from '../../fakes/node/node-folder.ts';
 import { nodeUnderPressure } from '../../fakes/node/node-under-pressure.ts';
@@ -73,7 +74,7 @@ describe('stats.source of nodeqos.yaml', () => {
     const { status, io } = await run('capture', node.path('without.tar.gz'), ...config);
     expect(status).toBe(0);
     expect(io.warnings).toContain(
-      `${node.path('nowhere.json')}: there is no such file; check the path; it is left out of the capture`,
+      `${node.path('nowhere.json')}: there is no such file; check the path; its statistics are left out`,
     );
     const named = await run('capture', node.path('without.tar.gz'), ...config, '--stats', 'summary:/nowhere');
     expect([named.status, named.io.stderr]).toEqual([
@@ -84,25 +85,26 @@ describe('stats.source of nodeqos.yaml', () => {
 });
 
 describe('the source of statistics', () => {
-  const places = (source: string): StatsPlaces => ({ root: undefined, nodeqos: { stats: { source } } });
+  const named = (stats: string) => nodeQuestion({ stats }).stats;
+  const origin = (source: string): StatsOrigin => ({ root: undefined, nodeqos: { stats: { source } } });
 
   it('is the one of nodeqos.yaml unless the command line names another', () => {
-    expect(statsSource(undefined, places('cgroup'))).toEqual({ kind: 'cgroup' });
-    expect(statsSource(undefined, places('summary:/a'))).toEqual({ kind: 'summary', path: '/a' });
-    expect(statsSource('cgroup', places('summary:/a'))).toEqual({ kind: 'cgroup' });
-    expect(statsSource('summary:b', places('kubelet:x'))).toEqual({ kind: 'summary', path: 'b' });
+    expect(statsSource(undefined, origin('cgroup'))).toEqual({ kind: 'cgroup' });
+    expect(statsSource(undefined, origin('summary:/a'))).toEqual({ kind: 'summary', path: '/a' });
+    expect(statsSource(named('cgroup'), origin('summary:/a'))).toEqual({ kind: 'cgroup' });
+    expect(statsSource(named('summary:b'), origin('kubelet:x'))).toEqual({ kind: 'summary', path: 'b' });
   });
 
   it('can be a kubelet, whose URL is of no root', () => {
     const root = { files: diskTree(node.root) };
     const kubelet = { kind: 'kubelet', url: 'https://node-1:10250' };
-    expect(statsSource('kubelet:https://node-1:10250', places('cgroup'))).toEqual(kubelet);
-    const { nodeqos } = places('kubelet:https://node-1:10250');
+    expect(statsSource(named('kubelet:https://node-1:10250'), origin('cgroup'))).toEqual(kubelet);
+    const { nodeqos } = origin('kubelet:https://node-1:10250');
     expect(statsSource(undefined, { root, nodeqos })).toEqual(kubelet);
   });
 
   it.each(['', 'summary:', 'kubelet:', 'tree'])('64: %s', (source) => {
     const message = `--stats ${source}: give cgroup, summary:PATH (a saved kubelet /stats/summary) or kubelet:URL`;
-    expect(() => statsSource(source, places('cgroup'))).toThrow(new Failure(64, message));
+    expect(() => named(source)).toThrow(new Failure(64, message));
   });
 });

@@ -1,0 +1,93 @@
+import { type Warning } from '../../../cgroup/warning.ts';
+import { isFinished, podName } from '../../decide/pods/pod.ts';
+import { unresolvedClassRefusal } from '../../decide/pods/priority.ts';
+import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
+import { EXIT, Failure } from '../../exit.ts';
+import { podsOnNode } from '../../inputs/pods.ts';
+import { type ConfigurationFiles, type LoadContext } from '../../inputs/question.ts';
+import { type SchedulingPod } from '../../model/cluster.ts';
+import { readNodeFile } from '../../observe/cluster/node-object.ts';
+import { readSnapshot } from '../../observe/cluster/read-snapshot.ts';
+import { nodeWarnings } from '../../whatif/fit/node-fit.ts';
+import { affinityWarnings } from '../../whatif/fit/selectors.ts';
+import { type AdmissionAnswer, allocatableOf, kubeletAdmission } from '../../whatif/kubelet/admission.ts';
+
+interface AdmitQuestion {
+  readonly podFile: string;
+  readonly isStatic: boolean;
+  readonly nodeFile: string;
+  /** The source of the pods that are on the node already. */
+  readonly podSource: string;
+  readonly files: ConfigurationFiles;
+}
+
+/** An answer with whose and which node's it is. */
+export interface AdmissionReport extends AdmissionAnswer {
+  readonly namespace: string;
+  readonly name: string;
+  readonly node: string;
+  readonly notModelled: readonly string[];
+  readonly warnings: readonly Warning[];
+}
+
+/** `nodeqos admit`: whether the node's kubelet would admit the pod. Throws Failure 64, 65, 66, 69 and 77. */
+export async function simulateAdmission(
+  question: AdmitQuestion,
+  context: LoadContext,
+): Promise<AdmissionReport> {
+  const node = readNodeFile(question.nodeFile);
+  const incoming = incomingPod(question);
+  const read = await podsOnNode(question.podSource, question.files, node, context);
+  const { pod } = incoming;
+  const answer = kubeletAdmission(pod, node, read.pods);
+  const allocatable = allocatableOf(node);
+  const warnings = [
+    ...incoming.warnings,
+    ...read.warnings.filter((one) => one.code !== 'pods-without-node' || one.pod !== podName(pod)),
+    ...tolerationWarnings(pod),
+    ...affinityWarnings(pod),
+    ...nodeWarnings([{ name: node.name, ...(allocatable === undefined ? {} : { allocatable }) }]),
+  ];
+  return {
+    namespace: pod.namespace,
+    name: pod.name,
+    node: node.name,
+    ...answer,
+    notModelled: notModelled(pod),
+    warnings,
+  };
+}
+
+const POD_HINT = 'a pod is what this prints: kubectl get pod NAME -o json';
+
+function incomingPod(question: AdmitQuestion): {
+  readonly pod: SchedulingPod;
+  readonly warnings: readonly Warning[];
+} {
+  const { snapshot, warnings } = readSnapshot([question.podFile], POD_HINT);
+  const [pod] = snapshot.pods;
+  if (pod === undefined || snapshot.pods.length > 1) {
+    throw new Failure(
+      EXIT.badData,
+      `${question.podFile}: the file holds ${snapshot.pods.length} pods, and one is wanted; give the one that is meant`,
+    );
+  }
+  if (isFinished(pod)) {
+    throw new Failure(
+      EXIT.badData,
+      `${question.podFile}: pod ${podName(pod)} has ended; give one that is still to be let in`,
+    );
+  }
+  const refusal = question.isStatic ? undefined : unresolvedClassRefusal(pod);
+  if (refusal !== undefined) throw new Failure(EXIT.badData, `${question.podFile}: ${refusal}`);
+  const isAboutTheNode = ({ code }: Warning): boolean => code === 'node-not-in-snapshot';
+  return {
+    pod: question.isStatic ? { ...pod, isStatic: true } : pod,
+    warnings: warnings.filter((one) => !isAboutTheNode(one)),
+  };
+}
+
+/** What the kubelet would look at besides, as far as the pod uses it. */
+function notModelled(pod: SchedulingPod): readonly string[] {
+  return pod.unmodelledUses.filter((use) => use === 'resource claims' || use === 'volumes');
+}

@@ -1,0 +1,142 @@
+import { stringify } from 'yaml';
+import { reservedCgroups } from '../../../cgroup/memory-qos/allocatable.ts';
+import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { formatFinding, type TextFile } from '../../../config/finding.ts';
+import { readDocuments } from '../../../config/text/document.ts';
+import { archiveBytes, writeAtomically } from '../../capture/archive-file.ts';
+import { type CaptureSource, captureNode } from '../../capture/capture-node.ts';
+import { withoutSecretLabels, withoutUrlSecrets } from '../../capture/secret-fields.ts';
+import { outputFailure } from '../../capture/write-failure.ts';
+import { EXIT, Failure } from '../../exit.ts';
+import { type LoadedNode, loadNode, type WithRoot } from '../../inputs/load-node.ts';
+import { type OnNodeQuestion } from '../../inputs/question.ts';
+import { type Io } from '../../io.ts';
+import { ARCHIVE_LIMITS } from '../../observe/captured/archive-tree.ts';
+import { type CapturedTexts } from '../../observe/captured/captured-inputs.ts';
+import { present } from '../../observe/files/present.ts';
+import { filesystemsOf } from '../../observe/node/disk.ts';
+import { hostFactsOf } from '../../observe/node/host.ts';
+import { knownFieldsOf } from '../../observe/summary/summary-shape.ts';
+
+interface CaptureQuestion extends OnNodeQuestion {
+  readonly archive: string;
+  /** Replace an existing file. */
+  readonly force: boolean;
+}
+
+/** `nodeqos capture`: writes the archive, and warns about what is missing from it. Throws Failure. */
+export async function writeCapture(question: CaptureQuestion, io: Io): Promise<void> {
+  const node = await loadNode(
+    question,
+    { pods: 'if-known', cgroups: 'required', statistics: 'optional' },
+    io,
+  );
+  const captured = captureNode(await sourceOf(question, node, io));
+  if (!captured.ok) {
+    throw new Failure(EXIT.badData, captured.message);
+  }
+  const { packed, unpackedBytes, contentBytes } = await archiveBytes(captured.value);
+  // Dying now would leave the temporary file behind.
+  io.signals?.catch();
+  if (!writeArchive(question, packed)) {
+    throw new Failure(EXIT.usage, `${question.archive} is already there; --force replaces it`);
+  }
+  if (unpackedBytes > ARCHIVE_LIMITS.unpackedBytes || contentBytes > ARCHIVE_LIMITS.contentBytes) {
+    io.warn(
+      `${question.archive} is too large to be read as it is; unpack it and give the folder with --root`,
+    );
+  }
+  const { failures } = captured.value;
+  if (failures.length > 0) {
+    const first = failures[0]?.path ?? '';
+    io.warn(`${failures.length} files could not be read and are captured as such, the first is ${first}`);
+  }
+  if (node.pods.length === 0) {
+    io.warn('no pods are in this capture; give --pods FILE (kubectl get pods -o yaml) to have them in');
+  }
+}
+
+async function sourceOf(
+  question: CaptureQuestion,
+  node: WithRoot<LoadedNode>,
+  io: Io,
+): Promise<CaptureSource> {
+  const { root, kubelet } = node;
+  const layouts = [cgroupLayout('systemd', kubelet.cgroupRoot), cgroupLayout('cgroupfs', kubelet.cgroupRoot)];
+  const earlier = root.captured;
+  return {
+    root,
+    layouts,
+    reserved: layouts.flatMap((layout) => reservedCgroups(kubelet, layout)).map(({ cgroup }) => cgroup),
+    pageSizeBytes: node.machine.pageSizeBytes,
+    filesystems: filesystemsOf(root),
+    host: await hostFactsOf(root),
+    ...node.texts,
+    ...podsAndNode(question, node, earlier),
+    ...present('statsSummary', summaryOf(question, node, io)),
+    ...overridesOf(question, earlier),
+  };
+}
+
+/** Pods and Node under the names that they were given by, now or when a root that is a capture itself was captured. */
+function podsAndNode(
+  question: CaptureQuestion,
+  node: LoadedNode,
+  earlier: CapturedTexts | undefined,
+): Pick<CaptureSource, 'pods' | 'node'> {
+  const { nodeObject, podSnapshot } = node;
+  const podsName = question.pods.source ?? earlier?.pods?.file ?? node.nodeqos.pods.source;
+  const nodeName = question.machine.nodeFile ?? earlier?.node?.file ?? 'node';
+  return {
+    ...present(
+      'pods',
+      podSnapshot && {
+        name: withoutUrlSecrets(podsName),
+        ...podSnapshot,
+        pods: podSnapshot.pods.map((pod) => withoutSecretLabels(pod, node.nodeqos.eviction.protected.labels)),
+      },
+    ),
+    ...present('node', nodeObject && { name: nodeName, node: nodeObject }),
+  };
+}
+
+/** A summary that only the configuration names may be malformed: most of a capture does not need it. */
+function summaryOf(question: CaptureQuestion, { summary, stats }: LoadedNode, io: Io): TextFile | undefined {
+  try {
+    return reduced(summary);
+  } catch (error) {
+    const isConfigured = question.stats === undefined && stats.kind !== 'cgroup';
+    if (!isConfigured || !(error instanceof Failure)) throw error;
+    io.warn(`${error.message}; its statistics are left out`);
+    return undefined;
+  }
+}
+
+/** A summary written anew from the fields that are read. Throws Failure 65 for one that cannot be parsed. */
+function reduced(summary: TextFile | undefined): TextFile | undefined {
+  if (summary === undefined) return undefined;
+  const reading = readDocuments(summary);
+  if ('finding' in reading) throw new Failure(EXIT.badData, formatFinding(reading.finding));
+  const known = knownFieldsOf(reading.documents[0]?.value ?? null);
+  return { file: summary.file, text: `${stringify(known, undefined, 2) ?? ''}\n` };
+}
+
+function overridesOf(
+  { pods, machine }: CaptureQuestion,
+  earlier: CapturedTexts | undefined,
+): Pick<CaptureSource, 'nodeName' | 'memoryCapacityBytes' | 'cgroupDriver'> {
+  return {
+    ...present('nodeName', pods.nodeName ?? earlier?.nodeName),
+    ...present('memoryCapacityBytes', machine.memoryCapacityBytes ?? earlier?.memoryCapacityBytes),
+    ...present('cgroupDriver', machine.cgroupDriver ?? earlier?.cgroupDriver),
+  };
+}
+
+function writeArchive({ archive, force }: CaptureQuestion, bytes: Uint8Array): boolean {
+  try {
+    return writeAtomically(archive, bytes, force);
+  } catch (error) {
+    const code = error instanceof Error && 'code' in error ? String(error.code) : 'EIO';
+    throw outputFailure(archive, code, 'node.tar.gz');
+  }
+}

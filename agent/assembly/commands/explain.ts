@@ -1,0 +1,115 @@
+import { type Warning } from '../../../cgroup/warning.ts';
+import { type Signal } from '../../../config/signal.ts';
+import { type RankedPod, rankPods } from '../../decide/eviction/ranking/rank.ts';
+import { cgroupsOfPod, explanationSentences, type PodFacts } from '../../decide/explain/explain.ts';
+import { podName } from '../../decide/pods/pod.ts';
+import { podEntry } from '../../decide/pods/pod-entry.ts';
+import { priorityOf, shutdownGraceSeconds } from '../../decide/pods/priority.ts';
+import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
+import { podTaintEntry } from '../../decide/taints/tolerations.ts';
+import { EXIT, Failure } from '../../exit.ts';
+import { type LoadedNode, loadNode } from '../../inputs/load-node.ts';
+import { type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
+import { loadUsage, storageWarning, type UsageStatistics } from '../../inputs/usage.ts';
+import { type Pod } from '../../model/pod.ts';
+import { nearNames } from '../../text/near-names.ts';
+import { visible } from '../../text/visible.ts';
+import { planOfNode } from '../limits/plan.ts';
+
+/** The rankings that a pod is shown in; writable layers are ranked like images or the node's own disk. */
+const EXPLAINED_SIGNALS = [
+  'memory.available',
+  'allocatableMemory.available',
+  'pid.available',
+  'nodefs.available',
+  'nodefs.inodesFree',
+  'imagefs.available',
+  'imagefs.inodesFree',
+] as const satisfies readonly Signal[];
+
+interface PodExplanation extends PodFacts {
+  readonly sentences: readonly string[];
+  readonly warnings: readonly Warning[];
+}
+
+/** `nodeqos explain`: one pod's resources, limits, rankings and taints. Throws Failure; 65 for an unknown pod. */
+export async function explainPod(
+  question: NodeQuestion,
+  name: string,
+  context: LoadContext,
+): Promise<PodExplanation> {
+  const node = await loadNode(
+    question,
+    { pods: 'required', cgroups: 'required', statistics: 'required' },
+    context,
+  );
+  const pod = podNamed(name, node.pods);
+  const usage = loadUsage(node);
+  const { plan } = planOfNode(node);
+  const warnings = [
+    ...plan.warnings,
+    ...withoutDuplicates(usage.warnings, plan.warnings),
+    ...storageWarning(node),
+    ...tolerationWarnings(pod),
+  ].filter((one) => one.pod === null || one.pod === podName(pod));
+  const graceSeconds = shutdownGraceSeconds(priorityOf(pod), node.kubelet.shutdownGraceByPriority ?? []);
+  const facts: PodFacts = {
+    pod: podEntry(pod, node.machine.memoryCapacityBytes),
+    cgroups: cgroupsOfPod(pod, plan.entries, plan.effective),
+    rankings: rankingsOf(pod, node, usage),
+    taints: node.nodeObject === undefined ? null : podTaintEntry(pod, node.nodeObject.taints),
+    ...(graceSeconds === undefined ? {} : { shutdownGraceSeconds: graceSeconds }),
+  };
+  return { ...facts, sentences: explanationSentences(facts), warnings };
+}
+
+/** Warnings about files and cgroups that others do not name already: plan and usage come from the same tree. */
+function withoutDuplicates(warnings: readonly Warning[], others: readonly Warning[]): readonly Warning[] {
+  const files = new Set(
+    others.filter(({ code }) => code === 'unreadable-file').map(({ message }) => message.split(' ', 1)[0]),
+  );
+  const withoutCgroup = new Set(others.filter(({ code }) => code === 'pod-not-found').map(({ pod }) => pod));
+  return warnings.filter(
+    ({ code, message, pod }) =>
+      !files.has(message.split(' ', 1)[0]) && !(code === 'no-cgroup' && withoutCgroup.has(pod)),
+  );
+}
+
+/** The pod that is meant; a name alone is one of the namespace default. Throws Failure 65 with names that are near. */
+function podNamed(text: string, pods: readonly Pod[]): Pod {
+  const wanted = text.includes('/') ? text : `default/${text}`;
+  const pod = pods.find((one) => podName(one) === wanted);
+  if (pod !== undefined) return pod;
+  const near = nearNames(wanted, pods.map(podName));
+  const hint =
+    near.length === 0
+      ? `there are ${pods.length} pods here, none with a name like it`
+      : `perhaps ${near.join(' or ')} is meant`;
+  throw new Failure(
+    EXIT.badData,
+    `no pod ${visible(wanted)} counts on this node (finished pods do not); ${visible(hint)}`,
+  );
+}
+
+function rankingsOf(pod: Pod, node: LoadedNode, usage: UsageStatistics): PodFacts['rankings'] {
+  const { unmeasured, withinRequests, groups, protected: protectedPods } = node.nodeqos.eviction;
+  const rankings: Partial<Record<Signal, RankedPod>> = {};
+  for (const signal of EXPLAINED_SIGNALS) {
+    const order = rankPods(node.pods, usage.usage, {
+      signal,
+      layout: usage.layout,
+      compat: 'nodeqos',
+      unmeasured,
+      withinRequests,
+      groups,
+      protected: protectedPods,
+    });
+    const own = order.find((entry) => isSamePod(entry, pod));
+    if (own !== undefined) rankings[signal] = own;
+  }
+  return rankings;
+}
+
+function isSamePod(entry: RankedPod, pod: Pod): boolean {
+  return entry.namespace === pod.namespace && entry.name === pod.name && entry.uid === (pod.uid ?? null);
+}

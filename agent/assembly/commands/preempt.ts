@@ -1,0 +1,47 @@
+import { type Warning } from '../../../cgroup/warning.ts';
+import { type Parsed } from '../../../config/result.ts';
+import { EXIT, Failure } from '../../exit.ts';
+import { type ClusterSnapshot } from '../../model/cluster.ts';
+import { readSnapshot } from '../../observe/cluster/read-snapshot.ts';
+import { type GroupQuestion, planGroupPreemption } from '../../whatif/group/plan-group.ts';
+import { hierarchyWarnings } from '../../whatif/group/warnings.ts';
+import { planKubeletPreemption } from '../../whatif/kubelet/plan-preemption.ts';
+import { type PodReference } from '../../whatif/preempt/pending-pod.ts';
+import { planPodPreemption } from '../../whatif/preempt/plan-pod.ts';
+import { type PreemptionPlan, type SchedulerRelease } from '../../whatif/preempt/preemption-plan.ts';
+
+/** What is asked about preemption: who goes for a pod, for a group, or at the kubelet of one node. */
+export type PreemptionQuestion =
+  | { readonly kind: 'pod'; readonly pod: PodReference; readonly release: SchedulerRelease }
+  | ({ readonly kind: 'group' } & GroupQuestion)
+  | { readonly kind: 'kubelet'; readonly pod: PodReference; readonly node: string };
+
+/** `nodeqos preempt`: plans on a cluster snapshot, whose warnings are added to the plan's. Throws Failure 65, 66 and 77. */
+export function simulatePreemption(
+  question: PreemptionQuestion,
+  snapshotFiles: readonly string[],
+): PreemptionPlan {
+  const { snapshot, warnings } = readSnapshot(snapshotFiles);
+  const plan = planFor(question, snapshot);
+  if (!plan.ok) throw new Failure(EXIT.badData, `${snapshotFiles.join(', ')}: ${plan.message}`);
+  return {
+    ...plan.value,
+    warnings: [...warnings, ...plan.value.warnings, ...groupWarnings(question, snapshot)],
+  };
+}
+
+function planFor(question: PreemptionQuestion, snapshot: ClusterSnapshot): Parsed<PreemptionPlan> {
+  switch (question.kind) {
+    case 'pod':
+      return planPodPreemption(snapshot, question.pod, question.release);
+    case 'group':
+      return planGroupPreemption(snapshot, question);
+    case 'kubelet':
+      return planKubeletPreemption(snapshot, question.pod, question.node);
+  }
+}
+
+/** Groups count where the scheduler of 1.37 preempts; a kubelet knows none. */
+function groupWarnings(question: PreemptionQuestion, snapshot: ClusterSnapshot): readonly Warning[] {
+  return question.kind !== 'kubelet' && question.release === '1.37' ? hierarchyWarnings(snapshot) : [];
+}

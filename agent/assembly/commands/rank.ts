@@ -1,0 +1,52 @@
+import { type Warning } from '../../../cgroup/warning.ts';
+import { type Signal } from '../../../config/signal.ts';
+import { type RankedPod, rankPods } from '../../decide/eviction/ranking/rank.ts';
+import { starvedResource } from '../../decide/eviction/signals/usage.ts';
+import { podGroupWarnings } from '../../decide/pods/group-priority.ts';
+import { coverageWarnings } from '../../decide/pods/list-coverage.ts';
+import { type Compatibility } from '../../decide/pods/resources.ts';
+import { coverageOf, loadNode } from '../../inputs/load-node.ts';
+import { type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
+import { loadUsage, storageWarning } from '../../inputs/usage.ts';
+
+interface RankQuestion extends NodeQuestion {
+  readonly signal: Signal;
+  readonly compat: Compatibility;
+  /** Overrides `eviction.groups`. */
+  readonly groups: 'ignore' | 'count' | undefined;
+}
+
+/** `nodeqos rank`: the node's pods in eviction order for one signal. Throws Failure. */
+export async function rankNodePods(
+  question: RankQuestion,
+  context: LoadContext,
+): Promise<{ readonly order: readonly RankedPod[]; readonly warnings: readonly Warning[] }> {
+  const { signal, compat } = question;
+  const node = await loadNode(
+    question,
+    { pods: 'required', cgroups: 'unless-summary', statistics: 'required' },
+    context,
+  );
+  const { usage, layout, warnings } = loadUsage(node, compat);
+  const { unmeasured, withinRequests, groups, protected: protectedPods } = node.nodeqos.eviction;
+  const rules = {
+    signal,
+    layout,
+    compat,
+    unmeasured,
+    withinRequests,
+    groups: question.groups ?? groups,
+    protected: protectedPods,
+  };
+  const resource = starvedResource(signal);
+  return {
+    order: rankPods(node.pods, usage, rules),
+    warnings: [
+      ...node.warnings,
+      ...coverageWarnings(coverageOf(node, usage)),
+      ...warnings,
+      ...(resource === 'disk' || resource === 'inodes' ? storageWarning(node) : []),
+      ...podGroupWarnings(node.pods, rules),
+    ],
+  };
+}

@@ -1,0 +1,113 @@
+import {
+  memoryCapacityIn,
+  plausiblePodUsage,
+  plausibleReadings,
+} from '../../decide/eviction/signals/plausibility.ts';
+import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
+import { incompleteList } from '../../decide/pods/list-coverage.ts';
+import { type Compatibility } from '../../decide/pods/resources.ts';
+import { EXIT, Failure } from '../../exit.ts';
+import { loadConfiguration } from '../../inputs/configuration.ts';
+import { type ConfigurationFiles } from '../../inputs/question.ts';
+import { type Io } from '../../io.ts';
+import { type Observation } from '../../model/observation.ts';
+import { type TraceLines, traceLines } from '../../observe/trace/trace-file.ts';
+import { TraceReader } from '../../observe/trace/trace-reader.ts';
+import { isDiskThresholdMet } from '../../whatif/replay/compare.ts';
+import { Replay, type ReplayedTick } from '../../whatif/replay/replay.ts';
+
+interface ReplayQuestion {
+  readonly trace: string;
+  readonly files: ConfigurationFiles;
+  /** A second KubeletConfiguration file. */
+  readonly compare: string | undefined;
+  readonly compat: Compatibility;
+  readonly nodeName: string | undefined;
+}
+
+/** Receives the results while the trace is read, since a trace may not fit in memory. */
+export interface ReplayOutput {
+  /** The result of one observation; `compared` is the result under the second configuration, if there is one. */
+  add(tick: ReplayedTick, compared: ReplayedTick | undefined): void;
+  /** Called after each chunk of the trace, with the share that has been read if its size is known. */
+  flush(done: number | undefined): void;
+}
+
+const NO_GARBAGE_COLLECTION =
+  'nodeqos collects no garbage: a kubelet under the same disk threshold first removes dead containers and unused images, and may then evict nobody';
+
+/** `nodeqos replay`. Stops early when stdout is closed. A truncated last line is skipped. Throws Failure. */
+export async function replayTrace(question: ReplayQuestion, output: ReplayOutput, io: Io): Promise<void> {
+  const { trace, files, compare, compat, nodeName } = question;
+  const first = replayer(files, question, io);
+  const second =
+    compare === undefined ? undefined : replayer({ nodeqos: files.nodeqos, kubelet: compare }, question, io);
+  const reader = new TraceReader(trace, {
+    nodeName,
+    warn: (message) => {
+      io.warn(message);
+    },
+  });
+  let observations = 0;
+  for await (const chunk of traceLines(trace)) {
+    for (const recorded of observationsIn(chunk, reader, io)) {
+      const observation = compat === 'kubelet' ? recorded : withoutImpossibleReadings(recorded, io);
+      output.add(first(observation), second?.(observation));
+      observations += 1;
+    }
+    output.flush(chunk.bytesInAll === undefined ? undefined : chunk.bytesRead / chunk.bytesInAll);
+    if (io.readerGone?.aborted === true) return;
+  }
+  if (observations === 0)
+    throw new Failure(EXIT.badData, `${trace}: holds no observation; nodeqos record writes a trace`);
+}
+
+/** Decides on one observation after another under the configuration in `files`. */
+function replayer(
+  files: ConfigurationFiles,
+  { compare, compat }: ReplayQuestion,
+  io: Io,
+): (observation: Observation) => ReplayedTick {
+  const { kubelet, nodeqos } = loadConfiguration(files, undefined, io);
+  if (compare !== undefined && nodeqos.eviction.thresholds !== undefined) {
+    io.warn(
+      `${files.nodeqos ?? 'nodeqos.yaml'}: its eviction.thresholds win over those of both KubeletConfigurations`,
+    );
+  }
+  const replay = new Replay(evictionPolicy(kubelet, nodeqos, compat));
+  return (observation) => {
+    const tick = replay.look(observation);
+    if (isDiskThresholdMet(tick)) io.warn(NO_GARBAGE_COLLECTION);
+    return tick;
+  };
+}
+
+/** Throws Failure 65 for a line that is not an observation. */
+function* observationsIn(
+  { lines, firstNumber, isTorn }: TraceLines,
+  reader: TraceReader,
+  io: Io,
+): Generator<Observation> {
+  for (const [index, line] of lines.entries()) {
+    if (line.trim() === '') continue;
+    const reading = reader.read(line, firstNumber + index);
+    if (reading.ok) {
+      const { unlistedPods = 0 } = reading.value;
+      if (unlistedPods > 0) io.warn(`when it was recorded: ${incompleteList(unlistedPods)}`);
+      yield reading.value;
+    } else if (reading.isNoJson && isTorn) {
+      io.warn(`${reading.place}: the last line was not written to its end and is left out`);
+    } else {
+      throw new Failure(EXIT.badData, reading.message);
+    }
+  }
+}
+
+/** The agent drops impossible readings; the kubelet has no such guard. */
+function withoutImpossibleReadings(observation: Observation, io: Io): Observation {
+  const { readings, usage, pods } = observation;
+  const ofNode = plausibleReadings(readings);
+  const ofPods = usage && plausiblePodUsage(usage, pods, memoryCapacityIn(readings));
+  for (const message of [...ofNode.lacks, ...(ofPods?.lacks ?? [])]) io.warn(message);
+  return { ...observation, readings: ofNode.readings, usage: ofPods?.usage };
+}

@@ -1,0 +1,61 @@
+import { type Warning, warning } from '../../../cgroup/warning.ts';
+import { withAutomaticTolerations } from '../../decide/taints/automatic-tolerations.ts';
+import { type DeviceReport, deviceReport } from '../../decide/taints/device-report.ts';
+import { isCordonTaint, type TaintEdits } from '../../decide/taints/taint.ts';
+import { type TaintReport, taintReport } from '../../decide/taints/taint-report.ts';
+import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
+import { EXIT, Failure } from '../../exit.ts';
+import { type LoadedPods, podsOnNode } from '../../inputs/pods.ts';
+import { type ConfigurationFiles, type LoadContext } from '../../inputs/question.ts';
+import { type NodeObject } from '../../model/node.ts';
+import { readNodeFile } from '../../observe/cluster/node-object.ts';
+import { readDevices } from '../../observe/devices/read-devices.ts';
+
+interface TaintsQuestion {
+  readonly nodeFile: string;
+  readonly podSource: string | undefined;
+  readonly files: ConfigurationFiles;
+  readonly edits: TaintEdits;
+  /** Add the tolerations that a cluster adds to pods. */
+  readonly withDefaults: boolean;
+  /** Files with ResourceSlices, ResourceClaims and DeviceTaintRules. */
+  readonly deviceFiles: readonly string[] | undefined;
+}
+
+interface TaintsAnswer {
+  readonly report: TaintReport;
+  readonly devices: DeviceReport | undefined;
+  readonly warnings: readonly Warning[];
+}
+
+/** `nodeqos taints`. Throws Failure: 65 for malformed files and edits that do not fit the node, 66 and 77. */
+export async function simulateTaints(question: TaintsQuestion, context: LoadContext): Promise<TaintsAnswer> {
+  const { nodeFile, podSource, files, edits, deviceFiles } = question;
+  const node = readNodeFile(nodeFile);
+  const read: LoadedPods =
+    podSource === undefined ? { pods: [], warnings: [] } : await podsOnNode(podSource, files, node, context);
+  const pods = question.withDefaults ? read.pods.map(withAutomaticTolerations) : read.pods;
+  const report = taintReport(node, pods, edits);
+  if (!report.ok) throw new Failure(EXIT.badData, `${nodeFile}: ${report.message}`);
+  const found = deviceFiles && readDevices(deviceFiles);
+  return {
+    report: report.value,
+    devices: found && deviceReport(found.snapshot, node.name, pods),
+    warnings: [
+      ...read.warnings,
+      ...cordonStays(node, edits),
+      ...pods.flatMap(tolerationWarnings),
+      ...(found?.warnings ?? []),
+    ],
+  };
+}
+
+/** Who takes the taint away expects pods to come. */
+function cordonStays({ name, isUnschedulable }: NodeObject, { remove }: TaintEdits): readonly Warning[] {
+  const isRemoved = remove.some(({ key, effect = 'NoSchedule' }) =>
+    isCordonTaint({ key, value: '', effect }),
+  );
+  if (!isUnschedulable || !isRemoved) return [];
+  const message = `node ${name}: spec.unschedulable is true, which keeps pods away without the taint too; kubectl uncordon ends that`;
+  return [warning('cordon-stays', message)];
+}

@@ -1,0 +1,62 @@
+import { type PlanEntry } from '../../../cgroup/plan/plan.ts';
+import { applyWrites, type LimitWrite } from '../../../cgroup/write/apply.ts';
+import { EXIT, Failure } from '../../exit.ts';
+import { coverageOf, loadNode } from '../../inputs/load-node.ts';
+import { type OnNodeQuestion } from '../../inputs/question.ts';
+import { type Io, reportWarnings } from '../../io.ts';
+import { type NodeRoot } from '../../observe/node/root.ts';
+import { type ApplyReport, applyResult, statusOfResults } from './apply-result.ts';
+import { planOfNode } from './plan.ts';
+import { statusOf, type WriteSession, withWriteSession, writablePaths } from './write-session.ts';
+
+/**
+ * Writes the plan of a node once. The lock is held from before the tree is read until the last write, so that no other
+ * nodeqos writes in between. Throws Failure; 65 for a list of pods that is not this node's.
+ */
+export async function applyPlan(question: OnNodeQuestion, io: Io): Promise<ApplyReport> {
+  const node = await loadNode(question, { pods: 'required', cgroups: 'required' }, io);
+  const { root } = node;
+  const paths = writablePaths(root, node.nodeqos.stateDir);
+  const { foreign } = coverageOf(node);
+  if (foreign !== undefined) {
+    reportWarnings(io, node.warnings);
+    throw new Failure(EXIT.badData, `nothing was written: ${foreign}`);
+  }
+  const { plan, results } = await withWriteSession(
+    root,
+    paths,
+    { command: 'apply', io, limitWriter: node.nodeqos.memoryQos.writer },
+    async (session) => {
+      const { plan } = planOfNode(node);
+      return { plan, results: await writePlan(plan.entries, root, session) };
+    },
+  );
+  const { keep, missing } = plan.summary;
+  return { result: applyResult(results, { keep, missing }, plan.warnings), status: statusOfResults(results) };
+}
+
+interface PlannedWrite extends LimitWrite {
+  readonly entry: PlanEntry;
+}
+
+async function writePlan(entries: readonly PlanEntry[], root: NodeRoot, session: WriteSession) {
+  const writes = entries.flatMap((entry) => plannedWrite(entry, root));
+  const applied = await applyWrites(writes, session);
+  if (applied.kind === 'not-journalled') {
+    throw new Failure(
+      statusOf(applied.code),
+      `nothing was written, since the old values cannot be kept: ${applied.message}`,
+    );
+  }
+  return applied.results.map((result) => ({ ...result, write: result.write.entry }));
+}
+
+/** The inode is looked at right after planning: a cgroup that is made anew from now on is not the planned one. */
+function plannedWrite(entry: PlanEntry, root: NodeRoot): readonly PlannedWrite[] {
+  const { cgroup, file, desired, action } = entry;
+  if (action !== 'write' || cgroup === null) {
+    return [];
+  }
+  const inode = root.cgroups.inodeOf(cgroup);
+  return [{ entry, cgroup, file, desired, ...(inode === undefined ? {} : { inode }) }];
+}

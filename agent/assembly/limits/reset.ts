@@ -1,0 +1,195 @@
+import { limitFiles } from '../../../cgroup/disk/limit-files.ts';
+import { closeMount } from '../../../cgroup/disk/mount.ts';
+import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { type LimitFiles, type LimitTarget } from '../../../cgroup/tree/limit-port.ts';
+import { MEMORY_FILES } from '../../../cgroup/tree/memory-files.ts';
+import { type Warning, warning } from '../../../cgroup/warning.ts';
+import { applyWrites, type WriteResult } from '../../../cgroup/write/apply.ts';
+import { targetKey } from '../../../cgroup/write/journal.ts';
+import {
+  cgroupsAtAndBelow,
+  neutralWrites,
+  type ResetWrite,
+  resetEntry,
+  restorations,
+} from '../../../cgroup/write/reset.ts';
+import { readLimits, restoreJournal } from '../../act/memory-qos/restore.ts';
+import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
+import { loadConfiguration } from '../../inputs/configuration.ts';
+import { driverOf } from '../../inputs/machine.ts';
+import { type OnNodeQuestion } from '../../inputs/question.ts';
+import { loadRoot } from '../../inputs/root.ts';
+import { type Io } from '../../io.ts';
+import { type NodeRoot, requireCgroup2 } from '../../observe/node/root.ts';
+import { type ApplyReport, applyResult, dryRunResult, statusOfResults } from './apply-result.ts';
+import {
+  mountOf,
+  openJournal,
+  statusOf,
+  type WritablePaths,
+  type WriteSession,
+  withWriteSession,
+  writablePaths,
+} from './write-session.ts';
+
+interface ResetQuestion extends OnNodeQuestion {
+  /** Write the kernel's defaults instead of the journalled values. */
+  readonly neutral: boolean;
+  readonly dryRun: boolean;
+}
+
+/** `nodeqos reset`. Reads no pods, so that it works while their source is down. Throws Failure. */
+export async function resetLimits(question: ResetQuestion, io: Io): Promise<ApplyReport> {
+  const root = await loadRoot(question.location);
+  const { kubelet, nodeqos } = loadConfiguration(question.files, root, io);
+  const paths = writablePaths(root, nodeqos.stateDir);
+  requireCgroup2(root);
+  const neutralTop = question.neutral
+    ? cgroupLayout(driverOf(question.machine, root, kubelet).driver, kubelet.cgroupRoot).kubepods
+    : undefined;
+  if (question.dryRun) {
+    const { writes, others, warnings } = await planReset(root, neutralTop, paths);
+    return { result: dryRunResult(writes.map(resetEntry), others, warnings), status: EXIT.ok };
+  }
+  const writer = {
+    command: 'reset',
+    io,
+    limitWriter: nodeqos.memoryQos.writer,
+    ...(question.neutral ? {} : { withoutLock: warnWithoutLock(io) }),
+  };
+  const done = await withWriteSession(root, paths, writer, (session) =>
+    neutralTop === undefined ? restore(session, io) : makeNeutral(root, neutralTop, session, io),
+  );
+  const results = done.results.map((result) => ({ ...result, write: resetEntry(result.write) }));
+  return { result: applyResult(results, done.others, done.warnings), status: done.status };
+}
+
+/**
+ * Writing cgroups needs no disk, and a full one is when limits may have to go (`apt remove`): what the journal holds is put
+ * back without a lock. An agent that has no lock either writes no limit, so nothing is written twice.
+ */
+function warnWithoutLock(io: Io): (why: string) => void {
+  return (why) => {
+    io.warn(
+      `no lock can be taken (${why}); no other nodeqos is known to write, so this one goes on without it`,
+    );
+  };
+}
+
+interface ResetOutcome {
+  readonly results: readonly WriteResult<ResetWrite>[];
+  readonly others: Readonly<Record<string, number>>;
+  readonly warnings: readonly Warning[];
+  readonly status: ExitStatus;
+}
+
+interface ResetPlan {
+  readonly writes: readonly ResetWrite[];
+  readonly others: Readonly<Record<string, number>>;
+  readonly warnings: readonly Warning[];
+}
+
+async function planReset(
+  root: NodeRoot,
+  neutralTop: string | undefined,
+  paths: WritablePaths,
+): Promise<ResetPlan> {
+  const mount = mountOf(root, paths);
+  try {
+    const files = limitFiles(mount);
+    if (neutralTop !== undefined) {
+      const { writes, warnings } = await planNeutral(root, neutralTop, files);
+      return { writes, others: {}, warnings };
+    }
+    const { journal, stale } = openJournal(root, paths);
+    const found = restorations(journal, await readLimits([...journal.records.values()], files));
+    const writes = found.writes.map((one) => (one.kind === 'ready' ? one.write : one.result.write));
+    return {
+      writes,
+      others: { unchanged: found.unchanged, stale },
+      warnings: found.changedByOthers.map(changedByOther),
+    };
+  } finally {
+    closeMount(mount);
+  }
+}
+
+/** Puts back what the journal holds; what failed stays in it for the next reset. */
+async function restore(session: WriteSession, io: Io): Promise<ResetOutcome> {
+  const { results, unchanged, changedByOthers, notForgotten } = await restoreJournal(session);
+  if (notForgotten !== undefined) {
+    io.warn(
+      `the journal could not be shortened (${notForgotten.message}); what was put back stays in it, and the next reset finds that unchanged`,
+    );
+  }
+  return {
+    results,
+    others: { unchanged, stale: session.journal.stale },
+    warnings: changedByOthers.map(changedByOther),
+    status: notForgotten === undefined ? statusOfResults(results) : statusOf(notForgotten.code),
+  };
+}
+
+/** Sets every kubepods cgroup to the kernel's defaults. The journal then has nothing more to say about them. */
+async function makeNeutral(
+  root: NodeRoot,
+  top: string,
+  session: WriteSession,
+  io: Io,
+): Promise<ResetOutcome> {
+  const { files, journal } = session;
+  const { writes, warnings, cgroups } = await planNeutral(root, top, files);
+  const applied = await applyWrites(writes, session);
+  if (applied.kind === 'not-journalled') {
+    throw new Failure(
+      statusOf(applied.code),
+      `nothing was written, since the old values cannot be kept: ${applied.message}`,
+    );
+  }
+  const failed = new Set(
+    applied.results.filter(({ outcome }) => outcome === 'failed').map(({ write }) => targetKey(write)),
+  );
+  const keys = cgroups.flatMap((cgroup) => MEMORY_FILES.map((file) => targetKey({ cgroup, file })));
+  const neutral = new Set(keys.filter((key) => !failed.has(key)));
+  const failure = await journal.forget(neutral);
+  if (failure !== undefined) {
+    io.warn(`the cgroups are neutral, but the journal still holds their old values: ${failure.message}`);
+  }
+  return {
+    results: applied.results,
+    others: {},
+    warnings,
+    status: failure === undefined ? statusOfResults(applied.results) : statusOf(failure.code),
+  };
+}
+
+async function planNeutral(
+  root: NodeRoot,
+  top: string,
+  files: LimitFiles,
+): Promise<ResetPlan & { readonly cgroups: readonly string[] }> {
+  const { cgroups, unlisted } = cgroupsAtAndBelow(root.cgroups, top);
+  const targets = cgroups.flatMap((cgroup) => MEMORY_FILES.map((file) => ({ cgroup, file })));
+  const warnings = [
+    warning(
+      'kubelet-writes-too',
+      'a kubelet of 1.37 with Memory QoS writes some of these files itself and may set them again',
+    ),
+    ...(cgroups.length === 0
+      ? [warning('no-kubepods', `there is no cgroup ${root.cgroups.nameOf(top)}`)]
+      : []),
+    ...unlisted.map((cgroup) => ({
+      ...warning(
+        'unreadable-folder',
+        `${root.cgroups.nameOf(cgroup)} cannot be listed: what is below it stays as it is`,
+      ),
+      cgroup,
+    })),
+  ];
+  return { cgroups, writes: neutralWrites(cgroups, await readLimits(targets, files)), others: {}, warnings };
+}
+
+function changedByOther(record: LimitTarget): Warning {
+  const message = `${record.cgroup}/${record.file} was changed by somebody else since nodeqos wrote it; the value from before nodeqos is put back all the same`;
+  return { ...warning('changed-by-others', message), cgroup: record.cgroup };
+}

@@ -1,0 +1,125 @@
+import { type CgroupDriver, type MemoryReservationPolicy } from '../../config/kubelet/settings.ts';
+import { parseDuration } from '../../config/numbers/duration.ts';
+import { parseQuantity, quantityToInteger } from '../../config/numbers/quantity.ts';
+import { type Parsed } from '../../config/result.ts';
+import { EXIT, Failure } from '../exit.ts';
+import { type ConfigurationFiles, type NodeQuestion, type OnNodeQuestion } from '../inputs/question.ts';
+import { parseStatsSource } from '../inputs/stats-source.ts';
+import { present } from '../observe/files/present.ts';
+
+/** The parsed values of the shared options. Each command has a subset of them. */
+export interface NodeArguments {
+  readonly root?: string;
+  readonly cgroupRoot?: string | undefined;
+  readonly offline?: boolean;
+  readonly config?: string | undefined;
+  readonly kubeletConfig?: string | undefined;
+  readonly kubeletConfigDir?: string | undefined;
+  readonly node?: string | undefined;
+  readonly memoryCapacity?: string | undefined;
+  readonly pageSize?: string | undefined;
+  readonly cgroupDriver?: CgroupDriver | 'auto';
+  readonly throttlingFactor?: string | undefined;
+  readonly reservationPolicy?: MemoryReservationPolicy | undefined;
+  readonly protection?: 'kubelet' | 'safe' | undefined;
+  readonly pods?: string | undefined;
+  readonly nodeName?: string | undefined;
+  readonly stats?: string | undefined;
+}
+
+/** Turns options into a question, without reading any file. Throws one Failure 64 that names every invalid option. */
+export function nodeQuestion(args: NodeArguments): NodeQuestion {
+  const question = onNodeQuestion(args);
+  return args.offline === true ? { ...question, location: undefined } : question;
+}
+
+/** `nodeQuestion` for a command that cannot run offline. */
+export function onNodeQuestion(args: NodeArguments): OnNodeQuestion {
+  const { memoryCapacityBytes, pageSizeBytes, throttlingFactor, stats } = parseAll({
+    memoryCapacityBytes: () => ifGiven(args.memoryCapacity, capacityOf),
+    pageSizeBytes: () => ifGiven(args.pageSize, pageSizeOf),
+    throttlingFactor: () => ifGiven(args.throttlingFactor, factorOf),
+    stats: () => ifGiven(args.stats, (text) => parseStatsSource(text, '--stats')),
+  });
+  const cgroupDriver = args.cgroupDriver === 'auto' ? undefined : args.cgroupDriver;
+  return {
+    location: { root: args.root ?? '/', cgroupRoot: args.cgroupRoot },
+    files: configurationFiles(args),
+    machine: { nodeFile: args.node, memoryCapacityBytes, pageSizeBytes, cgroupDriver },
+    policy: {
+      ...present('throttlingFactor', throttlingFactor),
+      ...present('reservationPolicy', args.reservationPolicy),
+      ...present('protection', args.protection),
+    },
+    pods: { source: args.pods, nodeName: args.nodeName },
+    stats,
+  };
+}
+
+export function configurationFiles(args: NodeArguments): ConfigurationFiles {
+  return { nodeqos: args.config, kubelet: args.kubeletConfig, kubeletDropIns: args.kubeletConfigDir };
+}
+
+/** Runs every parser, even after one has failed, and throws their messages as one Failure 64. */
+export function parseAll<T extends object>(parsers: { readonly [Key in keyof T]: () => T[Key] }): T {
+  const values: Partial<T> = {};
+  const errors: string[] = [];
+  for (const key of Object.keys(parsers) as (keyof T)[]) {
+    try {
+      values[key] = parsers[key]();
+    } catch (error) {
+      if (!(error instanceof Failure)) throw error;
+      errors.push(error.message);
+    }
+  }
+  if (errors.length > 0) throw new Failure(EXIT.usage, errors.join('; '));
+  return values as T;
+}
+
+export function ifGiven<T>(text: string | undefined, parse: (text: string) => T): T | undefined {
+  return text === undefined ? undefined : parse(text);
+}
+
+/** The value of a parsed option. Throws Failure 64. */
+export function optionValue<T>(option: string, result: Parsed<T>): T {
+  if (result.ok) return result.value;
+  throw new Failure(EXIT.usage, `--${option}: ${result.message}`);
+}
+
+const HOUR_MS = 3_600_000;
+
+/** `--interval` in milliseconds, from `minMs` to one hour. Throws Failure 64. */
+export function intervalOf(text: string, minMs: number): number {
+  const ms = optionValue(`interval ${text}`, parseDuration(text));
+  if (ms >= minMs && ms <= HOUR_MS) return ms;
+  throw new Failure(EXIT.usage, `--interval ${text}: give a duration from ${minMs}ms to 1h, such as 1s`);
+}
+
+/** `--memory-capacity` in bytes. Throws Failure 64. */
+export function capacityOf(text: string): bigint {
+  const quantity = parseQuantity(text);
+  if (!quantity.ok) throw new Failure(EXIT.usage, `--memory-capacity ${text}: ${quantity.message}`);
+  const bytes = quantityToInteger(quantity.value);
+  if (bytes <= 0n)
+    throw new Failure(EXIT.usage, `--memory-capacity ${text}: a capacity is above 0, such as 16Gi`);
+  return bytes;
+}
+
+function pageSizeOf(text: string): number {
+  const bytes = /^[0-9]{1,9}$/.test(text) ? Number(text) : 0;
+  const isPowerOfTwo = bytes > 0 && (bytes & (bytes - 1)) === 0;
+  if (isPowerOfTwo && bytes >= 1024) return bytes;
+  throw new Failure(
+    EXIT.usage,
+    `--page-size ${text}: give a power of two in bytes, such as 4096, 16384 or 65536`,
+  );
+}
+
+function factorOf(text: string): number {
+  const factor = /^[0-9.]+(e-?[0-9]+)?$/i.test(text) ? Number(text) : Number.NaN;
+  if (factor > 0 && factor <= 1) return factor;
+  throw new Failure(
+    EXIT.usage,
+    `--throttling-factor ${text}: give a number above 0 and at most 1, such as 0.9`,
+  );
+}

@@ -1,0 +1,56 @@
+import { type CgroupDriver } from '../../config/kubelet/settings.ts';
+import { type NodeQosSettings } from '../../config/nodeqos/settings.ts';
+import { type WhatIf } from '../../config/policy.ts';
+import { type Io } from '../io.ts';
+import { type RootOptions } from '../observe/node/root.ts';
+import { type StatsSource } from './stats-source.ts';
+
+/** What a command asks about a node, parsed and validated. cli/question.ts builds it; no code below cli/ sees an option. */
+export interface NodeQuestion {
+  /** undefined when offline: the answer is computed from files alone. */
+  readonly location: RootOptions | undefined;
+  readonly files: ConfigurationFiles;
+  readonly machine: MachineOverrides;
+  readonly policy: WhatIf;
+  readonly pods: PodSelection;
+  /** Overrides `stats.source`. */
+  readonly stats: StatsSource | undefined;
+}
+
+/** The question of a command that cannot run offline. */
+export interface OnNodeQuestion extends NodeQuestion {
+  readonly location: RootOptions;
+}
+
+/** The question of `run`. A defined value overrides its setting in nodeqos.yaml, after a reload too. */
+export interface RunQuestion extends OnNodeQuestion {
+  readonly once: boolean;
+  readonly mode: NodeQosSettings['mode'] | undefined;
+  readonly intervalMs: number | undefined;
+  readonly auditLog: string | undefined;
+  readonly listen: string | undefined;
+}
+
+/** Paths on this machine that replace the node's own configuration files. */
+export interface ConfigurationFiles {
+  readonly nodeqos?: string | undefined;
+  readonly kubelet?: string | undefined;
+  readonly kubeletDropIns?: string | undefined;
+}
+
+/** Each overrides what is detected, and what a capture was made with. */
+export interface MachineOverrides {
+  readonly nodeFile?: string | undefined;
+  readonly memoryCapacityBytes?: bigint | undefined;
+  readonly pageSizeBytes?: number | undefined;
+  readonly cgroupDriver?: CgroupDriver | undefined;
+}
+
+export interface PodSelection {
+  /** Overrides `pods.source` and has its syntax. Kept verbatim, since messages and captures quote it. */
+  readonly source: string | undefined;
+  readonly nodeName: string | undefined;
+}
+
+/** What loading needs from the process. `warn` is called while loading, so a warning is shown even if a later step fails. */
+export type LoadContext = Pick<Io, 'warn' | 'env' | 'signal'>;

@@ -1,0 +1,24 @@
+import { type CapturedTexts, capturedTexts } from '../observe/captured/captured-inputs.ts';
+import { type NodeRoot, openRoot, type RootOptions } from '../observe/node/root.ts';
+
+/** A root with the inputs that were captured along with it. */
+export interface InputRoot extends NodeRoot {
+  /** undefined unless the root is a capture. */
+  readonly captured: CapturedTexts | undefined;
+}
+
+/** Opens this machine, a directory or an archive. Throws Failure 65, 66 and 77. */
+export async function loadRoot(location: RootOptions): Promise<InputRoot> {
+  const root = await openRoot(location);
+  return { ...root, captured: capturedTexts(root) };
+}
+
+/** A configured path without its leading slashes, as a FileTree takes it. */
+export function rootRelative(path: string): string {
+  return path.replace(/^\/+/, '');
+}
+
+/** Paths in a node's configuration are inside its root; this returns the path on this machine. */
+export function hostPath(root: Pick<NodeRoot, 'files'> | undefined, path: string): string {
+  return root?.files.nameOf(rootRelative(path)) ?? path;
+}
