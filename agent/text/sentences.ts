@@ -12,10 +12,10 @@ export function withoutFullStop(sentence: string): string {
 }
 
 /** More names than this would drown the message. */
-const MOST_NAMES = 5;
+const MAX_NAMES = 5;
 
 /** Joins the first five names and counts the rest. */
 export function truncatedList(names: readonly string[]): string {
-  const left = names.length - MOST_NAMES;
-  return left > 0 ? `${names.slice(0, MOST_NAMES).join(', ')} and ${left} more` : names.join(', ');
+  const left = names.length - MAX_NAMES;
+  return left > 0 ? `${names.slice(0, MAX_NAMES).join(', ')} and ${left} more` : names.join(', ');
 }

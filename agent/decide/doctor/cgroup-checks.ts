@@ -5,7 +5,7 @@ import { isAtLeast, type KernelVersion, kernelVersion } from './kernel-checks.ts
 const group = 'cgroup' as const;
 const MOUNT: Subject = { id: 'cgroup-mount', group, title: 'cgroup v2' };
 const CONTROLLER: Subject = { id: 'memory-controller', group, title: 'Memory controller' };
-const HANDED_DOWN: Subject = { id: 'memory-handed-down', group, title: 'Handed down to pods' };
+const SUBTREE_CONTROL: Subject = { id: 'memory-handed-down', group, title: 'Handed down to pods' };
 const RECURSIVE: Subject = { id: 'memory-recursiveprot', group, title: 'memory_recursiveprot' };
 const DELEGATION: Subject = { id: 'nsdelegate', group, title: 'nsdelegate' };
 
@@ -16,7 +16,7 @@ export function cgroupChecks({ cgroup, kernel }: DoctorFacts): readonly DoctorCh
   return [
     mountCheck(cgroup),
     controllerCheck(cgroup),
-    handedDownCheck(cgroup),
+    subtreeControlCheck(cgroup),
     recursiveCheck(cgroup),
     delegationCheck(cgroup),
     ...FILES.map((file) => fileCheck(file, cgroup, kernelVersion(kernel.release))),
@@ -87,50 +87,53 @@ function controllerCheck({ hierarchy, levels }: CgroupFacts): DoctorCheck {
       });
 }
 
-function handedDownCheck({ levels, kubepods, hierarchy }: CgroupFacts): DoctorCheck {
+function subtreeControlCheck({ levels, kubepods, hierarchy }: CgroupFacts): DoctorCheck {
   if (isOnV1(hierarchy)) {
-    return problem(HANDED_DOWN, 'missing', 'on the old hierarchy', {
+    return problem(SUBTREE_CONTROL, 'missing', 'on the old hierarchy', {
       consequence: 'the cgroups of pods have no memory file of cgroup v2',
       remedy: UNIFIED_REMEDY,
     });
   }
-  const cut = levels.find((level) => lacksMemory(level, parentOf(level, levels)));
+  const cut = levels.find((level) => isMemoryDisabled(level, parentOf(level, levels)));
   if (cut !== undefined) {
-    const above = folderOf(cut.cgroup);
-    return problem(HANDED_DOWN, 'missing', `${cut.cgroup} has no memory controller`, {
+    const above = parentPath(cut.cgroup);
+    return problem(SUBTREE_CONTROL, 'missing', `${cut.cgroup} has no memory controller`, {
       consequence: 'the cgroups of pods below it have no memory file: nothing can be written there',
       remedy: `write +memory to cgroup.subtree_control of ${above === '' ? 'the root cgroup' : above}, which the kubelet and systemd do by themselves`,
     });
   }
   const pods = levels.find(({ role }) => role === 'kubepods');
   if (pods?.isThere !== true) {
-    return problem(HANDED_DOWN, 'warning', `there is no cgroup ${kubepods}`, {
+    return problem(SUBTREE_CONTROL, 'warning', `there is no cgroup ${kubepods}`, {
       consequence:
         'no pod runs under the cgroup driver and cgroupRoot that are gone by, so there is nothing to write yet',
       remedy: 'start the kubelet, or give --cgroup-driver and the KubeletConfiguration that it runs with',
     });
   }
-  const there = levels.filter(({ role, isThere }) => isThere && (role === 'kubepods' || role === 'tier'));
-  return there.every(isKnownToHaveMemory)
-    ? ok(HANDED_DOWN, there.map(({ cgroup }) => baseName(cgroup)).join(', '))
-    : problem(HANDED_DOWN, 'not-known', `cgroup.controllers below ${kubepods} cannot be read`, {
+  const existing = levels.filter(({ role, isThere }) => isThere && (role === 'kubepods' || role === 'tier'));
+  return existing.every(isKnownToHaveMemory)
+    ? ok(SUBTREE_CONTROL, existing.map(({ cgroup }) => baseName(cgroup)).join(', '))
+    : problem(SUBTREE_CONTROL, 'not-known', `cgroup.controllers below ${kubepods} cannot be read`, {
         consequence: 'where memory is not handed down, cgroups of pods have no memory file',
         remedy: 'run the doctor as a user who may read the cgroup tree',
       });
 }
 
 /** A cgroup has the controllers its parent enables. Either file shows them, and a copied tree may contain only one. */
-function lacksMemory({ isThere, role, controllers }: CgroupLevel, parent: CgroupLevel | undefined): boolean {
+function isMemoryDisabled(
+  { isThere, role, controllers }: CgroupLevel,
+  parent: CgroupLevel | undefined,
+): boolean {
   const known = controllers ?? parent?.handsDown;
   return isThere && role !== 'root' && known?.includes('memory') === false;
 }
 
 function parentOf({ cgroup }: CgroupLevel, levels: readonly CgroupLevel[]): CgroupLevel | undefined {
-  const above = folderOf(cgroup);
+  const above = parentPath(cgroup);
   return levels.find((level) => level.cgroup === above);
 }
 
-function folderOf(cgroup: string): string {
+function parentPath(cgroup: string): string {
   return cgroup.includes('/') ? cgroup.slice(0, cgroup.lastIndexOf('/')) : '';
 }
 
@@ -159,7 +162,7 @@ function delegationCheck(cgroup: CgroupFacts): DoctorCheck {
   });
 }
 
-interface OptionWords {
+interface OptionMessages {
   /** The effect of the option when it is on. */
   readonly on: string;
   readonly consequence: string;
@@ -170,7 +173,7 @@ function optionCheck(
   subject: Subject,
   option: string,
   { options, hierarchy }: CgroupFacts,
-  { on, consequence, since }: OptionWords,
+  { on, consequence, since }: OptionMessages,
 ): DoctorCheck {
   if (options === undefined) {
     return isOnV1(hierarchy)

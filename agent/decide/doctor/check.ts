@@ -78,16 +78,16 @@ export interface DoctorFeature {
 /** Identifies a feature. */
 export type Feature = Pick<DoctorFeature, 'id' | 'title'>;
 
-export function yes(job: Feature, because: string): DoctorFeature {
-  return { ...job, works: 'yes', because };
+export function yes(feature: Feature, because: string): DoctorFeature {
+  return { ...feature, works: 'yes', because };
 }
 
-export function partly(job: Feature, because: string): DoctorFeature {
-  return { ...job, works: 'partly', because };
+export function partly(feature: Feature, because: string): DoctorFeature {
+  return { ...feature, works: 'partly', because };
 }
 
-export function no(job: Feature, because: string): DoctorFeature {
-  return { ...job, works: 'no', because };
+export function no(feature: Feature, because: string): DoctorFeature {
+  return { ...feature, works: 'no', because };
 }
 
 /** The messages that differ between configuration files. */
@@ -101,31 +101,31 @@ export interface ConfigurationMessages {
 /** Reports how a configuration file loaded. An invalid one is a finding like any other. */
 export function configurationCheck(
   subject: Subject,
-  look: ConfigurationFacts,
-  words: ConfigurationMessages,
+  facts: ConfigurationFacts,
+  messages: ConfigurationMessages,
 ): DoctorCheck {
-  switch (look.kind) {
+  switch (facts.kind) {
     case 'valid':
-      return look.warnings === 0
-        ? ok(subject, `${look.file} is good`)
-        : problem(subject, 'warning', `${look.file} is taken, with ${warnings(look.warnings)}`, {
+      return facts.warnings === 0
+        ? ok(subject, `${facts.file} is good`)
+        : problem(subject, 'warning', `${facts.file} is taken, with ${warnings(facts.warnings)}`, {
             consequence: 'something in it is surely not meant as it is read',
             remedy: 'nodeqos check says what, with line and column',
           });
     case 'absent':
-      return words.absent === undefined
-        ? ok(subject, `${look.place} is not there: the defaults count`)
-        : problem(subject, 'warning', `${look.place} is not there`, words.absent);
+      return messages.absent === undefined
+        ? ok(subject, `${facts.place} is not there: the defaults count`)
+        : problem(subject, 'warning', `${facts.place} is not there`, messages.absent);
     case 'refused': {
-      const more = look.more === 0 ? '' : ` (and ${look.more} more)`;
-      return problem(subject, 'missing', `${look.message}${more}`, {
-        consequence: words.refused,
+      const more = facts.more === 0 ? '' : ` (and ${facts.more} more)`;
+      return problem(subject, 'missing', `${facts.message}${more}`, {
+        consequence: messages.refused,
         remedy: 'mend the file; nodeqos check lists all that is wrong with it',
       });
     }
     case 'unreadable':
-      return problem(subject, 'missing', look.message, {
-        consequence: words.refused,
+      return problem(subject, 'missing', facts.message, {
+        consequence: messages.refused,
         remedy: 'mend the path or its permissions',
       });
   }

@@ -11,42 +11,42 @@ const BY_API: Feature = { id: 'evictor-api', title: 'Evictor api' };
 const BESIDE: Feature = { id: 'beside-kubelet', title: 'Beside a kubelet' };
 
 /** Which eviction features will work. `blocker` is the failed prerequisite, if any. */
-export function evictionFeatures(facts: DoctorFacts, lack: string | undefined): readonly DoctorFeature[] {
-  const cri = runtimeWork(facts);
-  const api = apiWork(facts);
-  const lacks = unavailableEvictors(facts);
+export function evictionFeatures(facts: DoctorFacts, blocker: string | undefined): readonly DoctorFeature[] {
+  const cri = runtimeFeature(facts);
+  const api = apiFeature(facts);
+  const unavailable = unavailableEvictors(facts);
   return [
-    signalsWork(facts, lack),
-    wakeUpWork(facts),
-    cgroupWork(facts, lack),
+    signalsFeature(facts, blocker),
+    wakeUpFeature(facts),
+    cgroupFeature(facts, blocker),
     cri,
     api,
-    lack === undefined ? besideWork(facts, lacks) : no(BESIDE, lack),
+    blocker === undefined ? besideFeature(facts, unavailable) : no(BESIDE, blocker),
   ];
 }
 
 /** The evictors without a usable endpoint, as far as can be determined without connecting. */
 export function unavailableEvictors(facts: DoctorFacts): UnavailableEvictors {
-  return { ...lackIn('cri', runtimeWork(facts)), ...lackIn('api', apiWork(facts)) };
+  return { ...unavailableIf('cri', runtimeFeature(facts)), ...unavailableIf('api', apiFeature(facts)) };
 }
 
-function lackIn(evictor: 'cri' | 'api', { works, because }: DoctorFeature): UnavailableEvictors {
+function unavailableIf(evictor: 'cri' | 'api', { works, because }: DoctorFeature): UnavailableEvictors {
   return works === 'no' ? { [evictor]: because } : {};
 }
 
-function signalsWork({ own }: DoctorFacts, lack: string | undefined): DoctorFeature {
-  if (lack !== undefined) return no(SIGNALS, lack);
+function signalsFeature({ own }: DoctorFacts, blocker: string | undefined): DoctorFeature {
+  if (blocker !== undefined) return no(SIGNALS, blocker);
   const { wanted, observed } = own.signals;
-  const notObservable = wanted.filter((signal) => !observed.includes(signal));
+  const unobserved = wanted.filter((signal) => !observed.includes(signal));
   if (observed.length === 0) return no(SIGNALS, 'none can be observed');
   const seen = `observed: ${observed.join(', ')}`;
-  if (notObservable.length === 0) return yes(SIGNALS, seen);
-  return notObservable.includes('memory.available')
+  if (unobserved.length === 0) return yes(SIGNALS, seen);
+  return unobserved.includes('memory.available')
     ? no(SIGNALS, `memory.available has a threshold and cannot be observed; ${seen}`)
-    : partly(SIGNALS, `${seen}; with a threshold and not observed: ${notObservable.join(', ')}`);
+    : partly(SIGNALS, `${seen}; with a threshold and not observed: ${unobserved.join(', ')}`);
 }
 
-function wakeUpWork({ pressure, own, root }: DoctorFacts): DoctorFeature {
+function wakeUpFeature({ pressure, own, root }: DoctorFacts): DoctorFeature {
   const { trigger, memory } = pressure;
   if (trigger !== undefined && 'windowSeconds' in trigger) {
     return yes(
@@ -61,8 +61,11 @@ function wakeUpWork({ pressure, own, root }: DoctorFacts): DoctorFeature {
     : partly(WAKE_UP, 'whether a trigger can be set only the node itself tells');
 }
 
-function cgroupWork({ cgroup, own, kernel, root }: DoctorFacts, lack: string | undefined): DoctorFeature {
-  if (lack !== undefined) return no(BY_CGROUP, lack);
+function cgroupFeature(
+  { cgroup, own, kernel, root }: DoctorFacts,
+  blocker: string | undefined,
+): DoctorFeature {
+  if (blocker !== undefined) return no(BY_CGROUP, blocker);
   if (typeof cgroup.limitWrite === 'object') {
     return no(
       BY_CGROUP,
@@ -76,18 +79,18 @@ function cgroupWork({ cgroup, own, kernel, root }: DoctorFacts, lack: string | u
     );
   }
   if (root.kind === 'capture') return partly(BY_CGROUP, 'who may end pods only the node itself tells');
-  const lesser = [
+  const limitations = [
     ...(cgroup.files['cgroup.kill'] === false ? ['without cgroup.kill each process is signalled'] : []),
     ...(root.kind === 'host' && kernel.pidfd !== 'works'
       ? ['without pidfd processes are signalled by PID']
       : []),
   ];
-  return lesser.length === 0
+  return limitations.length === 0
     ? yes(BY_CGROUP, 'processes are signalled, and after the grace cgroup.kill ends the rest')
-    : partly(BY_CGROUP, lesser.join('; '));
+    : partly(BY_CGROUP, limitations.join('; '));
 }
 
-function runtimeWork({ runtime, own }: DoctorFacts): DoctorFeature {
+function runtimeFeature({ runtime, own }: DoctorFacts): DoctorFeature {
   if (own.runtimeLack !== undefined) return no(BY_RUNTIME, own.runtimeLack);
   if (runtime.sockets === undefined)
     return partly(BY_RUNTIME, 'which runtime is there only the node itself tells');
@@ -105,7 +108,7 @@ function runtimeWork({ runtime, own }: DoctorFacts): DoctorFeature {
   }
 }
 
-function apiWork({ kubelet, own, root }: DoctorFacts): DoctorFeature {
+function apiFeature({ kubelet, own, root }: DoctorFacts): DoctorFeature {
   const [first] = kubelet.credentials.filter((credential) => credential.of === 'api');
   if (root.kind === 'capture') return partly(BY_API, 'credentials are in no capture');
   if (first === undefined || first.state === 'missing') {
@@ -121,7 +124,7 @@ function apiWork({ kubelet, own, root }: DoctorFacts): DoctorFeature {
 }
 
 /** The eviction mode that enforce would give, regardless of the current mode. */
-function besideWork({ kubelet, own }: DoctorFacts, lacks: UnavailableEvictors): DoctorFeature {
+function besideFeature({ kubelet, own }: DoctorFacts, unavailable: UnavailableEvictors): DoctorFeature {
   const { eviction } = own.settings;
   if (kubelet.alive === undefined) {
     return partly(
@@ -129,22 +132,22 @@ function besideWork({ kubelet, own }: DoctorFacts, lacks: UnavailableEvictors): 
       'whether a kubelet lives here is not known; beside one evictions stay dry by default',
     );
   }
-  const standing = evictionMode({
+  const mode = evictionMode({
     eviction,
     mode: 'enforce',
     kubelet: kubelet.alive ?? undefined,
-    evictor: chooseEvictor(eviction.evictor, own.podsSource, lacks),
+    evictor: chooseEvictor(eviction.evictor, own.podsSource, unavailable),
   });
-  if (standing.refusal !== undefined) return no(BESIDE, standing.refusal);
-  switch (standing.evictions) {
+  if (mode.refusal !== undefined) return no(BESIDE, mode.refusal);
+  switch (mode.evictions) {
     case 'on':
       return yes(
         BESIDE,
         kubelet.alive === null ? 'there is none: nodeqos evicts' : `${kubelet.alive}, and both evict`,
       );
     case 'dry':
-      return partly(BESIDE, `Memory QoS goes on and evictions stay dry: ${standing.because ?? ''}`);
+      return partly(BESIDE, `Memory QoS goes on and evictions stay dry: ${mode.because ?? ''}`);
     case 'off':
-      return partly(BESIDE, `Memory QoS alone: ${standing.because ?? ''}`);
+      return partly(BESIDE, `Memory QoS alone: ${mode.because ?? ''}`);
   }
 }

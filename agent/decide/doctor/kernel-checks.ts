@@ -2,6 +2,9 @@ import { humanBytes } from '../../text/human.ts';
 import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
 import type { DoctorFacts, KernelFacts } from './facts.ts';
 
+/** Major and minor number of a kernel. */
+export type KernelVersion = readonly [major: number, minor: number];
+
 const group = 'kernel' as const;
 const RELEASE: Subject = { id: 'kernel-release', group, title: 'Kernel' };
 const MEMORY: Subject = { id: 'memory-capacity', group, title: 'Memory' };
@@ -14,7 +17,7 @@ export const WITHOUT_LIVELOCK: KernelVersion = [5, 9];
 /** The first version with what nodeqos needs of cgroup v2: oom_kill in memory.events, and the freezer. */
 const OLDEST: KernelVersion = [5, 2];
 /** The kernels every nodeqos version is tested on. */
-const TRIED: readonly KernelVersion[] = [
+const TESTED: readonly KernelVersion[] = [
   [6, 1],
   [6, 12],
 ];
@@ -52,8 +55,8 @@ function releaseCheck({ release }: KernelFacts): DoctorCheck {
       remedy: 'use kernel 5.9 or newer, or leave memoryThrottlingFactor unset',
     });
   }
-  const isTried = TRIED.some(([major, minor]) => major === version[0] && minor === version[1]);
-  const known = isTried
+  const isTested = TESTED.some(([major, minor]) => major === version[0] && minor === version[1]);
+  const known = isTested
     ? 'memory.high, min and low were tried on this version'
     : 'memory.high, min and low were tried on 6.1 and 6.12';
   return ok(RELEASE, `${release}; ${known}`);
@@ -111,9 +114,6 @@ function pidfdCheck({ pidfd }: KernelFacts, hasNoNative: boolean, isHost: boolea
         remedy: 'run the doctor on the node',
       });
 }
-
-/** Major and minor number of a kernel. */
-export type KernelVersion = readonly [major: number, minor: number];
 
 /** Parses a release such as `6.1.0-25-cloud-amd64`; undefined if it is malformed. */
 export function kernelVersion(release: string | undefined): KernelVersion | undefined {

@@ -11,20 +11,22 @@ const PROTECTION: Feature = { id: 'protection', title: 'Protection (memory.min, 
 const DRIFT: Feature = { id: 'drift-repair', title: 'Drift repair' };
 
 /** Which Memory QoS features will work. `blocker` is the failed prerequisite, if any. */
-export function memoryQosFeatures(facts: DoctorFacts, lack: string | undefined): readonly DoctorFeature[] {
-  const writes = writesWork(facts, lack);
+export function memoryQosFeatures(facts: DoctorFacts, blocker: string | undefined): readonly DoctorFeature[] {
+  const writes = writesFeature(facts, blocker);
   return [
-    lack === undefined ? yes(PLAN, 'cgroup tree, capacity and configuration are there') : no(PLAN, lack),
+    blocker === undefined
+      ? yes(PLAN, 'cgroup tree, capacity and configuration are there')
+      : no(PLAN, blocker),
     writes,
-    throttlingWork(facts, writes),
-    protectionWork(facts, writes),
-    driftWork(facts, writes),
+    throttlingFeature(facts, writes),
+    protectionFeature(facts, writes),
+    driftFeature(facts, writes),
   ];
 }
 
-function writesWork(facts: DoctorFacts, lack: string | undefined): DoctorFeature {
+function writesFeature(facts: DoctorFacts, blocker: string | undefined): DoctorFeature {
   const { own, cgroup, root } = facts;
-  if (lack !== undefined) return no(WRITES, lack);
+  if (blocker !== undefined) return no(WRITES, blocker);
   if (!own.settings.memoryQos.enabled) return no(WRITES, 'memoryQos.enabled is false');
   if (root.kind === 'capture')
     return partly(WRITES, 'a capture is not written to; what the node allows stayed there');
@@ -45,11 +47,11 @@ function writesWork(facts: DoctorFacts, lack: string | undefined): DoctorFeature
   }
   return limitWrite === undefined
     ? partly(WRITES, `there is no cgroup ${cgroup.kubepods} to write to yet`)
-    : writerWork(facts);
+    : writerFeature(facts);
 }
 
 /** Limits are set through systemd if the cgroups are its units and it responds, else written to cgroupfs. */
-function writerWork({ systemd, cgroup, own, root }: DoctorFacts): DoctorFeature {
+function writerFeature({ systemd, cgroup, own, root }: DoctorFacts): DoctorFeature {
   const { writer } = own.settings.memoryQos;
   const { bus } = systemd;
   if (writer === 'cgroupfs' && unitNameOf(cgroup.kubepods) !== undefined && root.kind === 'host') {
@@ -69,7 +71,7 @@ function writerWork({ systemd, cgroup, own, root }: DoctorFacts): DoctorFeature 
     : partly(WRITES, `to files, which systemd takes back at each daemon-reload: ${why}`);
 }
 
-function throttlingWork({ own, kernel }: DoctorFacts, writes: DoctorFeature): DoctorFeature {
+function throttlingFeature({ own, kernel }: DoctorFacts, writes: DoctorFeature): DoctorFeature {
   if (!own.policy.throttles)
     return no(THROTTLING, 'memoryThrottlingFactor is not set, so no memory.high is planned');
   if (writes.works === 'no') return no(THROTTLING, writes.because);
@@ -82,7 +84,7 @@ function throttlingWork({ own, kernel }: DoctorFacts, writes: DoctorFeature): Do
     : yes(THROTTLING, 'memory.high takes memory back before memory.max is reached');
 }
 
-function protectionWork(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature {
+function protectionFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature {
   const { own, cgroup } = facts;
   if (!own.policy.protects) return no(PROTECTION, 'memoryReservationPolicy is None, so none is planned');
   if (writes.works === 'no') return no(PROTECTION, writes.because);
@@ -107,7 +109,7 @@ function isUnprotected({ min, low }: AncestorProtection): boolean {
   return min === 0n && low === 0n;
 }
 
-function driftWork(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature {
+function driftFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature {
   if (writes.works === 'no') return no(DRIFT, writes.because);
   const others = [
     ...(kubeletMayWrite(facts) && kubeletRewrites(facts.kubelet) && facts.kubelet.alive !== undefined

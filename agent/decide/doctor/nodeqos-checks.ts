@@ -99,10 +99,10 @@ function userCheck({ user }: NodeqosFacts): DoctorCheck {
       remedy: 'run the doctor on the node, as the user that nodeqos will have',
     });
   }
-  const lacking = NEEDED.filter((capability) => !user.capabilities.includes(capability));
+  const missing = NEEDED.filter((capability) => !user.capabilities.includes(capability));
   const who = user.uid === 0 ? 'root' : `user ${user.uid}`;
-  if (lacking.length === 0) return ok(USER, `${who}, with ${[...user.capabilities].toSorted().join(', ')}`);
-  return problem(USER, 'warning', `${who}, without ${lacking.join(' and ')}`, {
+  if (missing.length === 0) return ok(USER, `${who}, with ${[...user.capabilities].toSorted().join(', ')}`);
+  return problem(USER, 'warning', `${who}, without ${missing.join(' and ')}`, {
     consequence: 'this user can look and plan, but neither write limits nor end pods',
     remedy:
       'run as root, or as nodeqos.service does, which has these capabilities; the doctor then sees more as well',

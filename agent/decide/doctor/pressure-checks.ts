@@ -4,9 +4,10 @@ import type { DoctorFacts, PressureFacts } from './facts.ts';
 
 const group = 'pressure' as const;
 const PSI: Subject = { id: 'psi', group, title: 'Pressure (PSI)' };
+const HEADROOM: Subject = { id: 'memory-room', group, title: 'Room to evict in' };
 const TRIGGER: Subject = { id: 'psi-trigger', group, title: 'Pressure triggers' };
 
-const ASLEEP =
+const NO_WAKEUP =
   'memory that runs out between two looks wakes nobody; they are at least loop.minInterval apart then';
 
 /** Checks PSI, PSI triggers, and the headroom between the hard threshold and the OOM killer. */
@@ -65,23 +66,23 @@ function triggerCheck(
   }
   if (memory === 'missing' || (typeof memory !== 'string' && memory.code === 'EOPNOTSUPP')) {
     return problem(TRIGGER, 'missing', 'there is no PSI to set one on', {
-      consequence: ASLEEP,
+      consequence: NO_WAKEUP,
       remedy: 'boot with psi=1',
     });
   }
   if (trigger !== undefined) {
     return problem(TRIGGER, 'missing', `the kernel refused one on /proc/pressure/memory (${trigger.code})`, {
-      consequence: ASLEEP,
+      consequence: NO_WAKEUP,
       remedy: remedyFor(trigger.code),
     });
   }
   return isHost && nativeLack !== undefined
     ? problem(TRIGGER, 'missing', 'not to be had without the native part', {
-        consequence: ASLEEP,
+        consequence: NO_WAKEUP,
         remedy: 'install the package of nodeqos, or the library koffi beside it',
       })
     : problem(TRIGGER, 'not-known', 'only the node itself tells', {
-        consequence: ASLEEP,
+        consequence: NO_WAKEUP,
         remedy: 'run the doctor on the node',
       });
 }
@@ -99,25 +100,23 @@ function remedyFor(code: string): string {
   }
 }
 
-const ROOM: Subject = { id: 'memory-room', group: 'pressure', title: 'Room to evict in' };
-
 /** Whether the hard memory threshold is met early enough to evict before the kernel kills. */
-export function headroomCheck(room: MemoryHeadroom | null | undefined): DoctorCheck {
+export function headroomCheck(headroom: MemoryHeadroom | null | undefined): DoctorCheck {
   const consequence = "the kernel's OOM killer may act before nodeqos does";
-  if (room === undefined) {
-    return problem(ROOM, 'not-known', 'proc/meminfo has no MemTotal', {
+  if (headroom === undefined) {
+    return problem(HEADROOM, 'not-known', 'proc/meminfo has no MemTotal', {
       consequence,
       remedy: 'run the doctor on the node',
     });
   }
-  if (room === null) {
-    return problem(ROOM, 'warning', 'memory.available has no hard threshold', {
+  if (headroom === null) {
+    return problem(HEADROOM, 'warning', 'memory.available has no hard threshold', {
       consequence,
       remedy: 'set one in evictionHard, or in eviction.thresholds.hard of nodeqos.yaml',
     });
   }
-  const remedy = headroomRemedy(room);
+  const remedy = headroomRemedy(headroom);
   return remedy === undefined
-    ? ok(ROOM, headroomText(room))
-    : problem(ROOM, 'warning', headroomText(room), { consequence, remedy });
+    ? ok(HEADROOM, headroomText(headroom))
+    : problem(HEADROOM, 'warning', headroomText(headroom), { consequence, remedy });
 }

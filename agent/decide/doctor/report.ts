@@ -50,8 +50,8 @@ export function doctorReport(facts: DoctorFacts): DoctorReport {
     ...writerChecks(facts),
     ...nodeqosChecks(facts),
   ];
-  const because = told(missingOf(checks, NEEDED));
-  const noEvictions = because ?? told(missingOf(checks, new Set(['stats-source'])));
+  const because = blockerText(missingOf(checks, NEEDED));
+  const noEvictions = because ?? blockerText(missingOf(checks, new Set(['stats-source'])));
   const count = (state: CheckState): number => checks.filter((check) => check.state === state).length;
   return {
     checks,
@@ -74,6 +74,6 @@ function missingOf(checks: readonly DoctorCheck[], needed: ReadonlySet<string>):
   return checks.find(({ id, state }) => needed.has(id) && state === 'missing');
 }
 
-function told(lack: DoctorCheck | undefined): string | undefined {
-  return lack === undefined ? undefined : `${lack.title}: ${lack.found}`;
+function blockerText(blocker: DoctorCheck | undefined): string | undefined {
+  return blocker === undefined ? undefined : `${blocker.title}: ${blocker.found}`;
 }

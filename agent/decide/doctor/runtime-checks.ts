@@ -5,14 +5,14 @@ const group = 'runtime' as const;
 const SOCKET: Subject = { id: 'runtime-socket', group, title: 'Container runtime' };
 const ACCESS: Subject = { id: 'runtime-access', group, title: 'Its socket may be opened' };
 
-const NOT_ASKED =
+const NO_RUNTIME =
   'pods cannot come from the runtime (pods.source: cri:SOCKET), nor be ended through it (eviction.evictor: cri)';
 
 /** Checks where the container runtime listens and whether this user may connect. No request is made. */
 export function runtimeChecks({ runtime }: DoctorFacts): readonly DoctorCheck[] {
   const { sockets } = runtime;
   if (sockets === undefined) {
-    const advice = { consequence: NOT_ASKED, remedy: 'run the doctor on the node' };
+    const advice = { consequence: NO_RUNTIME, remedy: 'run the doctor on the node' };
     return [SOCKET, ACCESS].map((subject) =>
       problem(subject, 'not-known', 'only the node itself tells', advice),
     );
@@ -37,7 +37,7 @@ function socketCheck(chosen: SocketFacts | undefined, sockets: readonly SocketFa
       'missing',
       'no socket at the places of containerd, CRI-O, cri-dockerd, k3s and microk8s',
       {
-        consequence: NOT_ASKED,
+        consequence: NO_RUNTIME,
         remedy:
           'start the runtime, or set runtime.endpoint in nodeqos.yaml; without a runtime nothing is lost',
       },
@@ -51,7 +51,7 @@ function socketCheck(chosen: SocketFacts | undefined, sockets: readonly SocketFa
       'missing',
       `${path}${named} is ${state === 'missing' ? 'not there' : 'no socket'}`,
       {
-        consequence: NOT_ASKED,
+        consequence: NO_RUNTIME,
         remedy: 'start the runtime, or set runtime.endpoint in nodeqos.yaml to where it listens',
       },
     );
@@ -67,14 +67,14 @@ function accessCheck(chosen: SocketFacts | undefined): DoctorCheck {
       return ok(ACCESS, 'yes; what answers there was not asked');
     case 'denied':
       return problem(ACCESS, 'warning', `this user may not open ${chosen.path}`, {
-        consequence: NOT_ASKED,
+        consequence: NO_RUNTIME,
         remedy: 'run as root, or as a user of the group that owns the socket, or with CAP_DAC_OVERRIDE',
       });
     case 'missing':
     case 'no-socket':
     case undefined:
       return problem(ACCESS, 'missing', 'there is none', {
-        consequence: NOT_ASKED,
+        consequence: NO_RUNTIME,
         remedy: 'start the runtime, or set runtime.endpoint in nodeqos.yaml',
       });
   }

@@ -20,14 +20,14 @@ export function sourceChecks(facts: DoctorFacts): readonly DoctorCheck[] {
   ];
 }
 
-function sourceCheck(subject: Subject, look: SourceFacts, consequence: string): DoctorCheck {
-  switch (look.kind) {
+function sourceCheck(subject: Subject, facts: SourceFacts, consequence: string): DoctorCheck {
+  switch (facts.kind) {
     case 'there':
-      return ok(subject, look.found);
+      return ok(subject, facts.found);
     case 'lacking':
-      return problem(subject, 'missing', look.found, { consequence, remedy: look.remedy });
+      return problem(subject, 'missing', facts.found, { consequence, remedy: facts.remedy });
     case 'none':
-      return problem(subject, 'warning', look.found, {
+      return problem(subject, 'warning', facts.found, {
         consequence,
         remedy: 'give --pods to each command, or set pods.source in nodeqos.yaml',
       });

@@ -7,7 +7,7 @@ import { serve } from './serve.ts';
 import { withOwnProtected } from './signals/own-pages.ts';
 import type { EvictionPolicy } from './state/policy.ts';
 import type { EvictionState } from './state/state.ts';
-import { storageOrders, updateStorageHistory } from './storage-orders.ts';
+import { storageOrders, updateStorageHistory } from './storage-limits.ts';
 import { evaluateThresholds, lastSamples } from './thresholds/evaluate.ts';
 
 /** One tick's decision, and the state for the next tick. */

@@ -3,12 +3,8 @@ import { withoutFullStop } from '../../text/sentences.ts';
 import { podName } from '../pods/pod.ts';
 import { type LimitReached, ownerLimit } from './pending/limits.ts';
 import { isRefusalOld } from './pending/retry.ts';
-import {
-  type Candidate,
-  candidateExclusion,
-  isWithinRequest,
-  type RankingRules,
-} from './ranking/candidate.ts';
+import type { Candidate, RankingRules } from './ranking/candidate.ts';
+import { candidateExclusion, isWithinRequest } from './ranking/eligibility.ts';
 import { starvedResource } from './signals/usage.ts';
 import type { EvictionPolicy } from './state/policy.ts';
 import { type EvictionFailure, type EvictionState, podKey } from './state/state.ts';

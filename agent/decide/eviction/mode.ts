@@ -28,15 +28,15 @@ export function evictionMode({ eviction, mode, kubelet, evictor }: EvictionModeI
   if (!eviction.enabled) {
     return { evictions: 'off', because: 'eviction.enabled is false' };
   }
-  const refusal = kubelet === undefined ? undefined : refusalBeside(kubelet, eviction, evictor);
+  const refusal = kubelet === undefined ? undefined : kubeletConflict(kubelet, eviction, evictor);
   if (refusal !== undefined) {
     return { evictions: 'dry', because: refusal, refusal };
   }
-  const because = whyDry({ eviction, mode, kubelet, evictor });
+  const because = dryRunReason({ eviction, mode, kubelet, evictor });
   return because === undefined ? { evictions: 'on' } : { evictions: 'dry', because };
 }
 
-function refusalBeside(
+function kubeletConflict(
   kubelet: string,
   { alongsideKubelet, thresholds }: NodeQosSettings['eviction'],
   evictor: ChosenEvictor,
@@ -53,7 +53,7 @@ function refusalBeside(
     : undefined;
 }
 
-function whyDry({ eviction, mode, kubelet, evictor }: EvictionModeInputs): string | undefined {
+function dryRunReason({ eviction, mode, kubelet, evictor }: EvictionModeInputs): string | undefined {
   if (mode === 'dry-run') {
     return 'the mode is dry-run';
   }
@@ -84,13 +84,13 @@ export interface UnavailableEvictors {
 export function chooseEvictor(
   setting: NodeQosSettings['eviction']['evictor'],
   podSource: string | undefined,
-  lacks: UnavailableEvictors = {},
+  unavailable: UnavailableEvictors = {},
 ): ChosenEvictor {
   const name = setting === 'auto' && podSource !== undefined ? evictorOf(podSource) : setting;
   if (name === 'auto') {
     return { name: 'dry', lack: 'it is not known yet from where the pods come, and so not who ends them' };
   }
-  const lack = name === 'api' || name === 'cri' ? lacks[name] : undefined;
+  const lack = name === 'api' || name === 'cri' ? unavailable[name] : undefined;
   if (lack === undefined) return { name };
   const from = setting === 'auto' && podSource !== undefined ? ` for pods from ${podSource}` : '';
   return {

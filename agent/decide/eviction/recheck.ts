@@ -41,15 +41,15 @@ export function recheckEviction(
   if (cause.kind === 'storage-limit') return { stands: true };
   const { threshold } = cause;
   const reading = fresh.readings.get(threshold.signal);
-  if (reading === undefined) return falls(`${threshold.signal} could not be read again`);
+  if (reading === undefined) return cancelled(`${threshold.signal} could not be read again`);
   const isForReclaim = !isMet(threshold, cause);
   if (!isMet(threshold, reading, isForReclaim)) {
-    return falls(`${threshold.signal} was read again and the threshold is not met any more`);
+    return cancelled(`${threshold.signal} was read again and the threshold is not met any more`);
   }
   const stillPending =
     policy.compat === 'kubelet' ? [] : pending.filter((one) => !isOverdue(one, fresh.atMs));
   return isCovered(threshold, { reading, pending: stillPending, layout })
-    ? falls(coveredBy(stillPending))
+    ? cancelled(coveredBy(stillPending))
     : { stands: true };
 }
 
@@ -60,6 +60,6 @@ export function freshReadings(readings: Readings, nowMs: number, maxAgeMs: numbe
   return new Map([...readings].filter(([, { atMs }]) => !isOld(atMs)));
 }
 
-function falls(why: string): RecheckResult {
+function cancelled(why: string): RecheckResult {
   return { stands: false, why };
 }

@@ -10,7 +10,8 @@ import { evictionMessage } from './message.ts';
 import { nodeLimit, ownerLimit } from './pending/limits.ts';
 import { eligibilityRules, isCovered } from './pending/pending.ts';
 import { waitingForPeer } from './pending/retry.ts';
-import { type Candidate, candidateExclusion, type RankingRules } from './ranking/candidate.ts';
+import type { Candidate, RankingRules } from './ranking/candidate.ts';
+import { candidateExclusion } from './ranking/eligibility.ts';
 import { type RankedPod, rankCandidates, rankingEntries } from './ranking/rank.ts';
 import type { EvictionPolicy } from './state/policy.ts';
 import { usageOf } from './state/state.ts';
@@ -82,7 +83,7 @@ function serveStorageLimit(order: PressureOrder, { state, observation, policy }:
     (ofOwner && { ...ofOwner, pod: podName(order.pod) });
   return reason === undefined
     ? { evictions: [order], withheld: [] }
-    : nobody({ signal: signalOf(order), ...reason });
+    : noEviction({ signal: signalOf(order), ...reason });
 }
 
 function serveThreshold(threshold: Threshold, context: ChoiceContext): Served {
@@ -91,11 +92,11 @@ function serveThreshold(threshold: Threshold, context: ChoiceContext): Served {
   const { readings, layout, usage } = observation;
   const reading = readings.get(signal);
   if (reading === undefined || !isNewSample(reading, state.lastSampleMs.get(signal))) {
-    return nobody({ signal, why: UNCHANGED_SAMPLE, waitsFor: 'sample' });
+    return noEviction({ signal, why: UNCHANGED_SAMPLE, waitsFor: 'sample' });
   }
-  const reason = whyNobody(threshold, reading, context);
-  if (reason !== undefined) return nobody({ signal, ...reason });
-  if (usage === undefined) return nobody({ signal, why: NO_STATISTICS });
+  const reason = nodeWideBlocker(threshold, reading, context);
+  if (reason !== undefined) return noEviction({ signal, ...reason });
+  if (usage === undefined) return noEviction({ signal, why: NO_STATISTICS });
 
   const rules = { ...eligibilityRules(policy, state), signal, layout };
   const ranking = rankCandidates(observation.pods, usage, rules);
@@ -110,22 +111,22 @@ function serveThreshold(threshold: Threshold, context: ChoiceContext): Served {
   );
   if (victim !== undefined) {
     const cause = { threshold, reading, pod: victim.pod, usage: usageOf(victim.pod, usage) };
-    const heldBack = passedOverFor(victim, { ahead, limited, rules });
+    const heldBack = skipReasons(victim, { ahead, limited, rules });
     return {
       evictions: [{ ...thresholdOrder(cause, ranking, { ...rules, heldBack }, policy), podUsage: usage }],
       withheld: limited,
     };
   }
-  if (typeof blockedBy === 'object' && typeof blockedBy.by === 'object') return nobody(...limited);
+  if (typeof blockedBy === 'object' && typeof blockedBy.by === 'object') return noEviction(...limited);
   const why =
     blockedBy === undefined
       ? exclusionSummary(ranking, rules, observation)
       : blockedBecause(blockedBy, state);
-  return nobody({ signal, why }, ...limited);
+  return noEviction({ signal, why }, ...limited);
 }
 
 /** What keeps every pod from being evicted for a threshold, whatever the ranking. */
-function whyNobody(
+function nodeWideBlocker(
   threshold: Threshold,
   reading: SignalReading,
   { state, observation, policy }: ChoiceContext,
@@ -141,7 +142,7 @@ function whyNobody(
   return nodeLimit(state.recent, observation, policy);
 }
 
-function nobody(...withheld: readonly Withheld[]): Served {
+function noEviction(...withheld: readonly Withheld[]): Served {
   return { evictions: [], withheld };
 }
 
@@ -151,7 +152,7 @@ function firstEvictable(ranking: readonly Candidate[], rules: RankingRules): Cho
 }
 
 /** For the record of an eviction: why each pod that ranks before the victim was not taken. */
-function passedOverFor(
+function skipReasons(
   victim: Candidate,
   {
     ahead,
@@ -191,22 +192,26 @@ function thresholdOrder(
     cause: { kind: 'threshold', threshold, available, capacity, ...own },
     gracePeriodSeconds: graceSeconds(threshold, pod, policy.maxPodGracePeriodSeconds),
     usage,
-    candidates: shownPlaces(ranking, pod, rules).map(evictionCandidate),
+    candidates: recordedRanking(ranking, pod, rules).map(evictionCandidate),
     message: evictionMessage(threshold, reading, { pod, usage }, rules.compat),
   };
 }
 
 /** The top of the ranking, and the victim wherever it stands. */
-function shownPlaces(ranking: readonly Candidate[], victim: Pod, rules: RankingRules): readonly RankedPod[] {
+function recordedRanking(
+  ranking: readonly Candidate[],
+  victim: Pod,
+  rules: RankingRules,
+): readonly RankedPod[] {
   const at = ranking.findIndex(({ pod }) => pod === victim);
   return rankingEntries(ranking.slice(0, Math.max(SHOWN_CANDIDATES, at + 1)), rules).filter(
     (_, index) => index < SHOWN_CANDIDATES || index === at,
   );
 }
 
-function evictionCandidate(place: RankedPod): EvictionCandidate {
-  const { namespace, name, uid, priority, usage, request, overRequest, evictable, why } = place;
-  const { group, ownPriority } = place;
+function evictionCandidate(entry: RankedPod): EvictionCandidate {
+  const { namespace, name, uid, priority, usage, request, overRequest, evictable, why } = entry;
+  const { group, ownPriority } = entry;
   const ofGroup = group === undefined || ownPriority === undefined ? {} : { group, ownPriority };
   return { namespace, name, uid, priority, ...ofGroup, usage, request, overRequest, evictable, why };
 }

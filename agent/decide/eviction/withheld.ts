@@ -1,9 +1,8 @@
 import { formatDuration } from '../../../config/numbers/duration.ts';
 import type { PendingEviction, Withheld } from '../../model/eviction.ts';
 import type { Observation } from '../../model/observation.ts';
-import { isCritical } from '../pods/pod.ts';
 import type { Candidate, RankingRules } from './ranking/candidate.ts';
-import { criticalGroup, exclusionOf } from './ranking/eligibility.ts';
+import { candidateExclusion } from './ranking/eligibility.ts';
 
 /** This sample has already been acted on. */
 export const UNCHANGED_SAMPLE = 'the sample has not changed since the last look';
@@ -44,8 +43,7 @@ export function exclusionSummary(
       : 'the list names none of the pods that run here';
   }
   const counts = new Map<string, number>();
-  for (const candidate of candidates) {
-    const kind = kindOf(candidate, rules);
+  for (const { kind } of candidates.flatMap((candidate) => candidateExclusion(candidate, rules) ?? [])) {
     counts.set(kind, (counts.get(kind) ?? 0) + 1);
   }
   const kinds = [...counts].map(([kind, count]) => `${count} ${kind}`).toSorted();
@@ -58,16 +56,4 @@ export function oncePerSignal(reasons: readonly Withheld[]): readonly Withheld[]
     (one, index) =>
       reasons.findIndex(({ signal, pod }) => signal === one.signal && pod === one.pod) === index,
   );
-}
-
-/** In the order of victims.ts. */
-function kindOf({ pod, usage }: Candidate, rules: RankingRules): string {
-  if (isCritical(pod) || criticalGroup(pod, rules) !== undefined) return 'critical';
-  if (pod.mayBeCritical === true) return 'of unknown priority';
-  if (rules.heldBack?.(pod) !== undefined) return 'evicted a moment ago';
-  if (pod.terminating) return 'terminating';
-  if (usage === undefined) return 'unmeasured';
-  return exclusionOf(pod, true, rules) === undefined
-    ? 'spared by eviction.withinRequests: never'
-    : 'protected';
 }

@@ -77,14 +77,14 @@ export function unlistedPods({
   // A child of kubepods is a pod or a QoS tier; deeper cgroups are ignored.
   const children = snapshot?.kubepods?.children ?? [];
   const podsAndTiers = children.flatMap((child) => [child, ...child.children]);
-  const strangers = podsAndTiers.filter(({ cgroup }) => {
+  const unlisted = podsAndTiers.filter(({ cgroup }) => {
     const pod = parsePodCgroup(cgroup);
     return pod !== undefined && !listed.has(pod.cgroupUid);
   });
-  if (strangers.length === 0) {
+  if (unlisted.length === 0) {
     return undefined;
   }
-  const message = `pod cgroups below ${layout.kubepods} that are of no pod in the list: ${strangers.length}; their requests are missing in the sums, so check that the list is whole and of this node`;
+  const message = `pod cgroups below ${layout.kubepods} that are of no pod in the list: ${unlisted.length}; their requests are missing in the sums, so check that the list is whole and of this node`;
   return { code: 'pods-not-listed', message, cgroup: layout.kubepods, pod: null };
 }
 
@@ -114,7 +114,7 @@ function leakWarning(
 export interface UnlistedSums {
   /** The message to report; undefined if every pod is listed. */
   readonly unlisted: string | undefined;
-  /** Places, by `targetKey`, that are not lowered meanwhile. */
+  /** The files, by `targetKey`, that must not be lowered meanwhile. */
   readonly notLowered?: ReadonlySet<string>;
 }
 

@@ -45,8 +45,8 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
   const { desired, warnings } = desiredValues(inputs);
   const wanted = planEntries(desired, snapshot);
   const entries = inputs.isListIncomplete === true ? raisesOnly(wanted) : wanted;
-  const held = new Set(entries.filter(isHeld).map(placeOf));
-  const written = held.size === 0 ? desired : desired.filter((value) => !held.has(placeOf(value)));
+  const held = new Set(entries.filter(isHeld).map(fileKey));
+  const written = held.size === 0 ? desired : desired.filter((value) => !held.has(fileKey(value)));
   const effective = snapshot === undefined ? undefined : effectiveAfter(written, snapshot, machine);
   const read = [...inputs.warnings, ...(snapshot?.warnings ?? [])];
   return {
@@ -65,7 +65,7 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
   };
 }
 
-function placeOf({ cgroup, file }: Pick<DesiredValue, 'cgroup' | 'file'>): string {
+function fileKey({ cgroup, file }: Pick<DesiredValue, 'cgroup' | 'file'>): string {
   return `${cgroup ?? ''}/${file}`;
 }
 

@@ -32,11 +32,11 @@ export function qosPods(
   snapshot: CgroupSnapshot | undefined,
 ): QosPods {
   const warnings: Warning[] = [];
-  const place: Place = { layout, snapshot, warnings };
-  return { pods: [...pods].sort(comparePods).map((pod) => qosPod(pod, place)), warnings };
+  const context: Context = { layout, snapshot, warnings };
+  return { pods: [...pods].sort(comparePods).map((pod) => qosPod(pod, context)), warnings };
 }
 
-interface Place {
+interface Context {
   readonly layout: CgroupLayout;
   readonly snapshot: CgroupSnapshot | undefined;
   readonly warnings: Warning[];
@@ -50,15 +50,18 @@ function comparePods(a: Pod, b: Pod): number {
   );
 }
 
-function qosPod(pod: Pod, place: Place): QosPod {
+function qosPod(pod: Pod, context: Context): QosPod {
   const qosClass = qosClassInForce(pod);
-  const cgroup = podCgroup(pod, qosClass, place);
-  const reading = cgroup === null ? undefined : place.snapshot?.byCgroup.get(cgroup);
+  const cgroup = podCgroup(pod, qosClass, context);
+  const reading = cgroup === null ? undefined : context.snapshot?.byCgroup.get(cgroup);
   const podLevelLimit = pod.podLevel?.limits.get('memory') ?? ZERO;
   const containers = pod.containers.filter(isPlannedFor);
-  const planned = containers.map((container) => qosContainer(pod, container, cgroup, place));
-  if (place.snapshot !== undefined) {
-    place.warnings.push(...withoutId(pod, containers), ...notFound({ pod, cgroup, planned }, place.snapshot));
+  const planned = containers.map((container) => qosContainer(pod, container, cgroup, context));
+  if (context.snapshot !== undefined) {
+    context.warnings.push(
+      ...withoutId(pod, containers),
+      ...notFound({ pod, cgroup, planned }, context.snapshot),
+    );
   }
   return {
     namespace: pod.namespace,
@@ -79,44 +82,44 @@ function isPlannedFor({ type, terminated }: Container): boolean {
   return type !== 'ephemeral' && !(type === 'init' && terminated);
 }
 
-function podCgroup(pod: Pod, qosClass: QosClass, place: Place): string | null {
+function podCgroup(pod: Pod, qosClass: QosClass, context: Context): string | null {
   if (pod.cgroupUid === undefined) {
     return null;
   }
-  const cgroup = place.layout.podCgroup(qosClass, pod.cgroupUid);
+  const cgroup = context.layout.podCgroup(qosClass, pod.cgroupUid);
   if (cgroup === undefined) {
     const name = podName(pod);
     const message = `pod ${name}: its UID cannot be part of a cgroup's name, so its cgroup is not known`;
-    place.warnings.push(podWarning('pod-uid-not-usable', name, message));
+    context.warnings.push(podWarning('pod-uid-not-usable', name, message));
   }
   return cgroup ?? null;
 }
 
-function qosContainer(pod: Pod, container: Container, cgroup: string | null, place: Place): QosContainer {
+function qosContainer(pod: Pod, container: Container, cgroup: string | null, context: Context): QosContainer {
   return {
     name: container.name,
     requestBytes: notNegative(memoryRequestBytes(container)),
     limitBytes: memoryLimitBytes(container),
-    cgroup: cgroup === null ? null : containerCgroup(pod, container, cgroup, place),
+    cgroup: cgroup === null ? null : containerCgroup(pod, container, cgroup, context),
   };
 }
 
-function containerCgroup(pod: Pod, container: Container, cgroup: string, place: Place): string | null {
+function containerCgroup(pod: Pod, container: Container, cgroup: string, context: Context): string | null {
   const { containerId } = container;
   if (containerId === undefined) {
     return null;
   }
-  const names = place.layout.containerLeafNames(containerId.runtime, containerId.id);
+  const names = context.layout.containerLeafNames(containerId.runtime, containerId.id);
   const candidates = names.map((name) => `${cgroup}/${name}`);
   if (candidates.length === 0) {
     const name = podName(pod);
     const message = `pod ${name}: how the runtime of container ${container.name} names its cgroup is not known`;
-    place.warnings.push(podWarning('runtime-not-known', name, message));
+    context.warnings.push(podWarning('runtime-not-known', name, message));
   }
   if (candidates.length === 1) {
     return candidates[0] ?? null;
   }
-  return candidates.find((candidate) => place.snapshot?.byCgroup.has(candidate)) ?? null;
+  return candidates.find((candidate) => context.snapshot?.byCgroup.has(candidate)) ?? null;
 }
 
 /** Warns of containers with no ID in the status, whose cgroups cannot be identified. */

@@ -14,8 +14,8 @@ export interface NodeNaming {
  * the hostname, trimmed and lowercased as by the kubelet.
  */
 export function nodeNameOf({ named, env, hostname }: NodeNaming): string {
-  const said = [named, env['NODE_NAME']].find((name) => name !== undefined && name.trim() !== '');
-  return said?.trim() ?? hostname.trim().toLowerCase();
+  const explicit = [named, env['NODE_NAME']].find((name) => name !== undefined && name.trim() !== '');
+  return explicit?.trim() ?? hostname.trim().toLowerCase();
 }
 
 /** Identifies the node whose statistics are expected. */

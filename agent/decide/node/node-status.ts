@@ -58,7 +58,7 @@ export interface NodeMemoryPressure {
 export function nodeStatus(
   readings: Readings,
   thresholds: readonly Threshold[],
-  look: NodeMemoryPressure,
+  pressure: NodeMemoryPressure,
 ): NodeStatus {
   const conditions = conditionsOf(thresholdsMet(thresholds, readings));
   return {
@@ -68,7 +68,7 @@ export function nodeStatus(
     thresholds: thresholds.map((threshold) => thresholdEntry(threshold, readings)),
     conditions,
     taints: pressureTaints(conditions),
-    ...look,
+    ...pressure,
     agent: null,
   };
 }
@@ -88,14 +88,14 @@ function thresholdEntry(threshold: Threshold, readings: Readings): ThresholdEntr
 export function withAgentState(status: NodeStatus, memory: ReportedAgentState): NodeStatus {
   return {
     ...status,
-    thresholds: status.thresholds.map((entry) => remembered(entry, memory.thresholds)),
+    thresholds: status.thresholds.map((entry) => withReportedState(entry, memory.thresholds)),
     conditions: memory.conditions,
     taints: pressureTaints(memory.conditions),
     agent: memory.view,
   };
 }
 
-function remembered(entry: ThresholdEntry, memory: readonly ReportedThreshold[]): ThresholdEntry {
+function withReportedState(entry: ThresholdEntry, memory: readonly ReportedThreshold[]): ThresholdEntry {
   const { signal, type, value, met } = entry;
   const own = memory.find(
     (other) => other.signal === signal && other.type === type && isSameValue(value, other.value),

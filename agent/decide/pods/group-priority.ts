@@ -62,8 +62,8 @@ export function withGroupPriority(pod: Pod, tree: GroupTree): Pod {
   const root = groups.at(-1);
   if (own === undefined || root === undefined) return pod;
   const broken = tree.brokenAbove(own);
-  const standing = { name: podName(own), root: podName(root), priority: effectivePriority(pod, groups) };
-  return { ...pod, group: broken === undefined ? standing : { ...standing, broken } };
+  const group = { name: podName(own), root: podName(root), priority: effectivePriority(pod, groups) };
+  return { ...pod, group: broken === undefined ? group : { ...group, broken } };
 }
 
 /** The pod's group, if groups count under these rules. */

@@ -12,7 +12,7 @@ export const MAX_GROUP_DEPTH = 4;
 export type BrokenHierarchy = 'circle' | 'too-deep';
 
 /** A longer cycle is reported as too deep, which is also true. */
-const LONGEST_CIRCLE = 64;
+const MAX_CYCLE_LENGTH = 64;
 
 /** The groups of a snapshot, indexed by namespace and name. */
 export class GroupTree {
@@ -48,7 +48,7 @@ export class GroupTree {
   brokenAbove(group: AnyGroup): BrokenHierarchy | undefined {
     const seen = new Set<AnyGroup>();
     let above: AnyGroup | undefined = group;
-    while (above !== undefined && !seen.has(above) && seen.size < LONGEST_CIRCLE) {
+    while (above !== undefined && !seen.has(above) && seen.size < MAX_CYCLE_LENGTH) {
       seen.add(above);
       above = this.parentOf(above);
     }

@@ -65,10 +65,7 @@ export function podsWithCgroups(pods: readonly Pod[]): readonly Pod[] {
  * Returns an error if the list is another node's: it names pods that should be running, none has a cgroup here, and
  * other pods do run. Undefined if it could be this node's: it is empty, all its pods are pending, or nothing runs here.
  */
-export function foreignList(
-  pods: readonly Pod[],
-  { here, running }: { readonly here: ReadonlySet<string>; readonly running: ReadonlySet<string> },
-): string | undefined {
+export function foreignList(pods: readonly Pod[], { here, running }: ObservedPods): string | undefined {
   const named = podsWithCgroups(pods);
   const isOfHere = pods.some(({ cgroupUid }) => cgroupUid !== undefined && here.has(cgroupUid));
   if (named.length === 0 || isOfHere || running.size === 0) return undefined;

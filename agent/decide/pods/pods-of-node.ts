@@ -1,6 +1,7 @@
 import { podWarning, type Warning, warning } from '../../../cgroup/warning.ts';
 import { type Parsed, parsed, refused } from '../../../config/result.ts';
 import type { Pod, PodSnapshot } from '../../model/pod.ts';
+import { truncatedList } from '../../text/sentences.ts';
 import { asAllocated } from './allocated.ts';
 import { isFinished, isStaticOrMirror, podName } from './pod.ts';
 import { hasUnresolvedClass } from './priority.ts';
@@ -48,7 +49,9 @@ function selectNode(pods: readonly Pod[], nodeName: string | undefined): Parsed<
   }
   const nodes = nodeNames(pods);
   return nodes.length > 1
-    ? refused(`the pods are on ${nodes.length} nodes (${listed(nodes)}); say which one with --node-name`)
+    ? refused(
+        `the pods are on ${nodes.length} nodes (${truncatedList(nodes)}); say which one with --node-name`,
+      )
     : parsed(pods);
 }
 
@@ -62,7 +65,7 @@ export function otherNodeWarning(
   if (nodeName === undefined || nodes.length === 0 || selected.some((pod) => pod.nodeName !== undefined)) {
     return [];
   }
-  const message = `no pod is on node ${nodeName}; the pods are on ${listed(nodes)}`;
+  const message = `no pod is on node ${nodeName}; the pods are on ${truncatedList(nodes)}`;
   return [warning('no-pods-of-node', message)];
 }
 
@@ -88,11 +91,6 @@ function nodeNames(pods: readonly Pod[]): readonly string[] {
   return [...new Set(pods.flatMap((pod) => pod.nodeName ?? []))].sort();
 }
 
-/** Up to five names; a list of a whole cluster would hide the sentence. */
-function listed(names: readonly string[]): string {
-  return names.length > 5 ? `${names.slice(0, 5).join(', ')} and ${names.length - 5} more` : names.join(', ');
-}
-
 /**
  * Deduplicates pods, keeping input order. A static pod and its mirror share a cgroup, and only the static one is kept.
  * Any other duplicate UID is rejected, since cgroups and statistics would be ambiguous; only static pods on different
@@ -103,13 +101,13 @@ export function distinctPods(pods: readonly Pod[]): Parsed<readonly Pod[]> {
   for (const [cgroupUid, group] of sharing(pods, (pod) => pod.cgroupUid)) {
     const mirror = mirrorOfPair(group);
     if (mirror === undefined) {
-      return doubledUid(cgroupUid, group);
+      return duplicateUid(cgroupUid, group);
     }
     mirrors.add(mirror);
   }
   const distinct = pods.filter((pod) => !mirrors.has(pod));
   for (const [uid, group] of sharing(distinct, (pod) => pod.uid)) {
-    return doubledUid(uid, group);
+    return duplicateUid(uid, group);
   }
   return parsed(distinct);
 }
@@ -170,7 +168,7 @@ function groupedBy(
   return groups;
 }
 
-function doubledUid(uid: string, group: readonly Pod[]): ReturnType<typeof refused> {
+function duplicateUid(uid: string, group: readonly Pod[]): ReturnType<typeof refused> {
   const names = group.map(podName).sort().join(', ');
   return refused(`the UID ${uid} occurs ${group.length} times (${names}); each pod must be there once`);
 }

@@ -27,7 +27,7 @@ const TAINT_WHEN_TRUE: readonly (readonly [string, string])[] = [
   ['NetworkUnavailable', 'node.kubernetes.io/network-unavailable'],
 ];
 /** The NoSchedule keys that the node lifecycle controller manages; it leaves all others alone. */
-const KEPT_IN_STEP = new Set([
+const MANAGED_KEYS = new Set([
   NOT_READY,
   UNREACHABLE,
   UNSCHEDULABLE,
@@ -58,13 +58,13 @@ export function taintDrift(taints: readonly Taint[], node: TaintedNode): TaintDr
   const isIn = (list: readonly Taint[], one: Taint): boolean => list.some((other) => isSameTaint(other, one));
   return {
     missing: expected.filter((one) => !isIn(taints, one)),
-    unexpected: taints.filter((one) => isKeptInStep(one, node) && !isIn(expected, one)),
+    unexpected: taints.filter((one) => isManaged(one, node) && !isIn(expected, one)),
   };
 }
 
-function isKeptInStep({ key, effect }: Taint, node: TaintedNode): boolean {
+function isManaged({ key, effect }: Taint, node: TaintedNode): boolean {
   if (node.conditions.length === 0 && key !== UNSCHEDULABLE) return false;
-  if (effect === 'NoSchedule') return KEPT_IN_STEP.has(key);
+  if (effect === 'NoSchedule') return MANAGED_KEYS.has(key);
   // Without a Ready condition the node's health is unknown, and these taints evict pods.
   return effect === 'NoExecute' && isOfReady(key) && statusOf(node, 'Ready') !== undefined;
 }

@@ -21,7 +21,7 @@ export interface TaintEvictionModeInputs {
  * not taints.
  */
 export function taintEvictionMode(
-  standing: EvictionMode,
+  mode: EvictionMode,
   { kubelet, podSource }: TaintEvictionModeInputs,
 ): TaintEvictionMode {
   if (kubelet !== undefined) {
@@ -33,8 +33,6 @@ export function taintEvictionMode(
       because: `pods come from ${podSource}, and a cluster has a controller that evicts for taints`,
     };
   }
-  if (standing.evictions === 'on') return { evictions: 'on' };
-  return standing.because === undefined
-    ? { evictions: 'dry' }
-    : { evictions: 'dry', because: standing.because };
+  if (mode.evictions === 'on') return { evictions: 'on' };
+  return mode.because === undefined ? { evictions: 'dry' } : { evictions: 'dry', because: mode.because };
 }

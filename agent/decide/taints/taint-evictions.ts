@@ -133,7 +133,7 @@ export function chooseForTaints(due: readonly Pod[], rules: TaintChoiceRules): T
     const order = taintOrder(pod, rules.taints);
     if (order === undefined || !rules.isWanted(order) || rules.victims.heldBack?.(pod) !== undefined)
       continue;
-    const why = exclusionOf(pod, true, rules.victims) ?? rules.because;
+    const why = exclusionOf(pod, true, rules.victims)?.why ?? rules.because;
     if (why === undefined) orders.push(order);
     else withheld.push({ pod, taint: order.cause.taint, why });
   }
@@ -172,12 +172,12 @@ export interface FreshTaints {
  */
 export function recheckTaintEviction({ pod }: EvictionOrder<TaintCause>, fresh: FreshTaints): RecheckResult {
   const { taints, pods } = fresh;
-  if (taints === undefined || pods === undefined) return falls('taints and pods could not be read again');
+  if (taints === undefined || pods === undefined) return cancelled('taints and pods could not be read again');
   const now = pods.find((one) => podKey(one) === podKey(pod));
-  if (now === undefined || isFinished(now)) return falls('it was looked for again and is gone');
-  if (now.terminating) return falls('it was looked at again and is on its way');
+  if (now === undefined || isFinished(now)) return cancelled('it was looked for again and is gone');
+  if (now.terminating) return cancelled('it was looked at again and is on its way');
   return noExecuteOutcome(now, taints).noExecute === 'stay'
-    ? falls('the taints were read again and let it stay')
+    ? cancelled('the taints were read again and let it stay')
     : { stands: true };
 }
 
@@ -186,6 +186,6 @@ export function outdatedTaints(maxAgeMs: number): string {
   return `the taints of the node could not be read for longer than ${formatDuration(maxAgeMs)}`;
 }
 
-function falls(why: string): RecheckResult {
+function cancelled(why: string): RecheckResult {
   return { stands: false, why };
 }

@@ -46,7 +46,7 @@ export function addedTwice(add: readonly Taint[]): Taint | undefined {
 export function editTaints(taints: readonly Taint[], edits: TaintEdits): Parsed<readonly Taint[]> {
   let left = taints;
   for (const removal of edits.remove) {
-    const kept = left.filter((taint) => !isMeant(removal, taint));
+    const kept = left.filter((taint) => !matchesRemoval(removal, taint));
     if (kept.length === left.length)
       return refused(`taint ${JSON.stringify(removalText(removal))} not found`);
     left = kept;
@@ -59,7 +59,7 @@ export function editTaints(taints: readonly Taint[], edits: TaintEdits): Parsed<
       );
 }
 
-function isMeant(removal: TaintRemoval, taint: Taint): boolean {
+function matchesRemoval(removal: TaintRemoval, taint: Taint): boolean {
   return removal.key === taint.key && (removal.effect === undefined || removal.effect === taint.effect);
 }
 

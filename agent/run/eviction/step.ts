@@ -260,7 +260,7 @@ export class EvictionStep {
       // Whoever owns it may have deleted it meanwhile: that ends nothing that was begun.
       const why = isOnlyWaiting(found, evictor)
         ? undefined
-        : (stopped ?? exclusionOf({ ...pod, terminating: false }, true, policy));
+        : (stopped ?? exclusionOf({ ...pod, terminating: false }, true, policy)?.why);
       const next = whatFollows(found, evictor);
       if (why !== undefined) this.#running.end(begun, { kind: 'refused', why });
       else if (next === 'go-on') this.#running.start(begun, this.#trend);

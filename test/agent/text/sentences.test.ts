@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { withClauses, withoutFullStop } from '../../../agent/text/sentences.ts';
+import { truncatedList, withClauses, withoutFullStop } from '../../../agent/text/sentences.ts';
 
 describe('clauses behind a sentence', () => {
   it.each([
@@ -15,4 +15,14 @@ describe('clauses behind a sentence', () => {
   it('and what is in the middle of one has dots of its own', () => {
     expect(withoutFullStop('a.b exceeds 1.5.')).toBe('a.b exceeds 1.5');
   });
+});
+
+it.each<[readonly string[], string]>([
+  [[], ''],
+  [['a'], 'a'],
+  [['a', 'b', 'c', 'd', 'e'], 'a, b, c, d, e'],
+  [['a', 'b', 'c', 'd', 'e', 'f'], 'a, b, c, d, e and 1 more'],
+  [['g', 'f', 'e', 'd', 'c', 'b', 'a'], 'g, f, e, d, c and 2 more'],
+])('%j in a sentence', (names, text) => {
+  expect(truncatedList(names)).toBe(text);
 });

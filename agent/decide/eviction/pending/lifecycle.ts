@@ -15,10 +15,10 @@ import { type AttemptEnd, failuresAfter, isEvictorFailure, outageAfter } from '.
 export function evictionStarted(state: EvictionState, order: EvictionOrder, atMs: number): EvictionState {
   const failures = new Map(state.failures);
   failures.delete(podKey(order.pod));
-  return { ...state, failures, pending: [...others(state, order.pod), pendingRelease(order, atMs)] };
+  return { ...state, failures, pending: [...others(state, order.pod), pendingEviction(order, atMs)] };
 }
 
-function pendingRelease(
+function pendingEviction(
   { pod, cause, gracePeriodSeconds, usage, podUsage }: EvictionOrder,
   atMs: number,
 ): PendingEviction {
@@ -51,8 +51,8 @@ export function withResumeInfo(
   place: { readonly cgroup: string; readonly inode: bigint } | undefined,
 ): EvictionState {
   const unfinished = { cause, ...(place === undefined ? {} : { place }) };
-  const pending = state.pending.map((release) =>
-    podKey(release) === podKey(pod) ? { ...release, unfinished } : release,
+  const pending = state.pending.map((eviction) =>
+    podKey(eviction) === podKey(pod) ? { ...eviction, unfinished } : eviction,
   );
   return { ...state, pending };
 }
@@ -75,7 +75,7 @@ export function evictionEnded(
   if (outcome.kind === 'dry-run') return state;
   const backOffUntilMs = new Map(state.backOffUntilMs).set(podKey(order.pod), atMs + policy.backOffMs);
   if (isEvictorFailure(end)) backOffUntilMs.delete(podKey(order.pod));
-  const settling = settlingRelease(state, order, outcome, atMs);
+  const settling = settlingEviction(state, order, outcome, atMs);
   const isUnharmed =
     outcome.kind === 'refused' || (outcome.kind === 'unreachable' && outcome.wasAccepted !== true);
   return {
@@ -89,20 +89,20 @@ export function evictionEnded(
 }
 
 /** Empty for a pod evicted for its own limit: no shortage is waiting for its usage. */
-function settlingRelease(
+function settlingEviction(
   state: EvictionState,
   order: EvictionOrder,
   outcome: EvictionOutcome,
   atMs: number,
 ): readonly PendingEviction[] {
   const key = podKey(order.pod);
-  const known = state.pending.find((release) => podKey(release) === key);
+  const known = state.pending.find((eviction) => podKey(eviction) === key);
   if (known?.goneAtMs !== undefined) return [known];
   // In backoff: it timed out and is finally gone. Otherwise it already left the list and settled.
-  const late = state.backOffUntilMs.has(key) ? pendingRelease(order, atMs) : undefined;
-  const release = known ?? late;
-  if (outcome.kind !== 'gone' || release?.shortage === undefined) return [];
-  return [{ ...release, goneAtMs: atMs }];
+  const late = state.backOffUntilMs.has(key) ? pendingEviction(order, atMs) : undefined;
+  const eviction = known ?? late;
+  if (outcome.kind !== 'gone' || eviction?.shortage === undefined) return [];
+  return [{ ...eviction, goneAtMs: atMs }];
 }
 
 /** An eviction whose evictor has not returned yet. */
@@ -125,10 +125,10 @@ export function syncRunningEvictions(
   policy: EvictionPolicy,
 ): EvictionState {
   const listed = podsAgeMs > policy.maxPodListAgeMs ? new Set<string>() : listedKeys(pods);
-  return running.reduce((before, one) => goesOn(before, one, { atMs, listed }, policy), state);
+  return running.reduce((before, one) => syncRunning(before, one, { atMs, listed }, policy), state);
 }
 
-function goesOn(
+function syncRunning(
   state: EvictionState,
   running: RunningEviction,
   { atMs, listed }: { readonly atMs: number; readonly listed: ReadonlySet<string> },
@@ -136,11 +136,11 @@ function goesOn(
 ): EvictionState {
   const key = podKey(running.order.pod);
   const isBack = listed.has(key);
-  const known = state.pending.find((release) => podKey(release) === key);
+  const known = state.pending.find((eviction) => podKey(eviction) === key);
   if (known !== undefined && (known.goneAtMs === undefined || !isBack)) return state;
   const { place, evictedAtMs } = running;
   const order = { ...running.order, usage: known?.usage ?? running.order.usage };
-  const again = pendingRelease(order, known?.evictedAtMs ?? evictedAtMs);
+  const again = pendingEviction(order, known?.evictedAtMs ?? evictedAtMs);
   if (isBack && !isOverdue(again, atMs)) {
     return withResumeInfo(evictionStarted(state, order, again.evictedAtMs), order, place);
   }
@@ -161,21 +161,21 @@ export function adoptPending(
   const known = new Set(state.pending.map(podKey));
   const listed = podsAgeMs > policy.maxPodListAgeMs ? undefined : listedKeys(pods);
   const adopted = pending
-    .filter((release) => !known.has(podKey(release)))
-    .filter((release) => release.goneAtMs !== undefined || (listed?.has(podKey(release)) ?? true))
-    .map((release) => notLater(release, atMs));
+    .filter((eviction) => !known.has(podKey(eviction)))
+    .filter((eviction) => eviction.goneAtMs !== undefined || (listed?.has(podKey(eviction)) ?? true))
+    .map((eviction) => clampedToNow(eviction, atMs));
   return { ...state, pending: [...adopted, ...state.pending] };
 }
 
-function notLater(release: PendingEviction, atMs: number): PendingEviction {
-  const { goneAtMs, evictedAtMs } = release;
+function clampedToNow(eviction: PendingEviction, atMs: number): PendingEviction {
+  const { goneAtMs, evictedAtMs } = eviction;
   return {
-    ...release,
+    ...eviction,
     evictedAtMs: Math.min(evictedAtMs, atMs),
     ...(goneAtMs === undefined ? {} : { goneAtMs: Math.min(goneAtMs, atMs) }),
   };
 }
 
 function others(state: EvictionState, pod: EvictionOrder['pod']): readonly PendingEviction[] {
-  return state.pending.filter((release) => podKey(release) !== podKey(pod));
+  return state.pending.filter((eviction) => podKey(eviction) !== podKey(pod));
 }

@@ -41,18 +41,18 @@ export function updatePending(
   }
   const { atMs, usage } = observation;
   const isListed = listedPods(observation, policy);
-  const there = state.pending
-    .map((release) =>
-      withWhatCameBack(isListed(podKey(release)) ? release : gone(release, atMs), observation),
+  const unsettled = state.pending
+    .map((eviction) =>
+      withRecovery(isListed(podKey(eviction)) ? eviction : gone(eviction, atMs), observation),
     )
-    .filter((release) => release.goneAtMs === undefined || !hasSettled(release, observation));
-  const failed = there.filter((release) => isOverdue(release, atMs));
+    .filter((eviction) => eviction.goneAtMs === undefined || !hasSettled(eviction, observation));
+  const failed = unsettled.filter((eviction) => isOverdue(eviction, atMs));
   const held = [...state.backOffUntilMs].filter(([key, untilMs]) => atMs < untilMs && isListed(key));
-  const failedUntil = failed.map((release) => [podKey(release), atMs + policy.backOffMs] as const);
+  const failedUntil = failed.map((eviction) => [podKey(eviction), atMs + policy.backOffMs] as const);
   return {
-    pending: there
-      .filter((release) => !isOverdue(release, atMs))
-      .map((release) => withExpected(measured(release, usage), usage)),
+    pending: unsettled
+      .filter((eviction) => !isOverdue(eviction, atMs))
+      .map((eviction) => withExpected(withLatestUsage(eviction, usage), usage)),
     backOffUntilMs: new Map([...held, ...failedUntil]),
     failed,
   };
@@ -68,13 +68,13 @@ export function withoutUnlisted(
   policy: EvictionPolicy,
 ): EvictionState {
   const isListed = listedPods(observation, policy);
-  const pending = state.pending.filter((release) => isListed(podKey(release)));
+  const pending = state.pending.filter((eviction) => isListed(podKey(eviction)));
   return pending.length === state.pending.length ? state : { ...state, pending };
 }
 
 /** Marks the pod gone now, or at its deadline if that is earlier: no agent may have been running in between. */
-function gone(release: PendingEviction, atMs: number): PendingEviction {
-  return { ...release, goneAtMs: release.goneAtMs ?? Math.min(atMs, overdueAtMs(release)) };
+function gone(eviction: PendingEviction, atMs: number): PendingEviction {
+  return { ...eviction, goneAtMs: eviction.goneAtMs ?? Math.min(atMs, overdueAtMs(eviction)) };
 }
 
 /** Whether a pod is presumed to be on the node. Absence from a stale list proves nothing. */
@@ -93,12 +93,12 @@ export function listedKeys(pods: readonly Pod[]): ReadonlySet<string> {
 }
 
 /** Tracks the peak recovery of the signal: what other pods allocate meanwhile is a new shortage. */
-function withWhatCameBack(release: PendingEviction, { readings }: Observation): PendingEviction {
-  const { shortage } = release;
+function withRecovery(eviction: PendingEviction, { readings }: Observation): PendingEviction {
+  const { shortage } = eviction;
   const reading = shortage === undefined ? undefined : readings.get(shortage.signal);
-  if (shortage === undefined || reading === undefined) return release;
+  if (shortage === undefined || reading === undefined) return eviction;
   const back = reading.available - shortage.available;
-  return back <= shortage.back ? release : { ...release, shortage: { ...shortage, back } };
+  return back <= shortage.back ? eviction : { ...eviction, shortage: { ...shortage, back } };
 }
 
 /** Whether the signal has recovered by the usage of a pod that is gone, or the wait for that has timed out. */
@@ -109,9 +109,9 @@ function hasSettled({ usage, shortage, goneAtMs }: PendingEviction, { atMs, layo
 }
 
 /** Whether the grace and cleanup periods have passed, so that the eviction no longer counts. */
-export function isOverdue(release: PendingEviction, atMs: number): boolean {
-  if (release.goneAtMs !== undefined) return false;
-  return atMs >= overdueAtMs(release);
+export function isOverdue(eviction: PendingEviction, atMs: number): boolean {
+  if (eviction.goneAtMs !== undefined) return false;
+  return atMs >= overdueAtMs(eviction);
 }
 
 function overdueAtMs({ evictedAtMs, gracePeriodSeconds }: PendingEviction): number {
@@ -132,13 +132,13 @@ export interface Shortage {
 export function isCovered(threshold: Threshold, { reading, pending, layout }: Shortage): boolean {
   if (pending.length === 0) return false;
   const rules = { signal: threshold.signal, layout, compat: 'nodeqos' } as const;
-  const comingBack = pending.reduce((sum, release) => {
-    const owed = stillToCome(release, measuredUsage(release.usage, rules) ?? 0n, rules.signal);
-    const expected = release.shortage?.signal === rules.signal ? release.shortage.expected : undefined;
+  const pendingAmount = pending.reduce((sum, eviction) => {
+    const owed = unfreedUsage(eviction, measuredUsage(eviction.usage, rules) ?? 0n, rules.signal);
+    const expected = eviction.shortage?.signal === rules.signal ? eviction.shortage.expected : undefined;
     const lagging = expected === undefined ? owed : expected - reading.available;
     return lagging <= 0n ? sum : sum + (lagging < owed ? lagging : owed);
   }, 0n);
-  return usable(reading) + comingBack >= amountIn(threshold.value, reading.capacity);
+  return usable(reading) + pendingAmount >= amountIn(threshold.value, reading.capacity);
 }
 
 /**
@@ -146,16 +146,16 @@ export function isCovered(threshold: Threshold, { reading, pending, layout }: Sh
  * but per-pod counters do not lag. Only pods measured at the eviction count, and one that is no longer measured counts
  * as freed, so that a gap in the statistics errs on the side of waiting.
  */
-function withExpected(release: PendingEviction, usage: UsageByUid | undefined): PendingEviction {
-  const { shortage, cgroupUid } = release;
-  if (shortage?.podUsage === undefined || starvedResource(shortage.signal) !== 'memory') return release;
+function withExpected(eviction: PendingEviction, usage: UsageByUid | undefined): PendingEviction {
+  const { shortage, cgroupUid } = eviction;
+  if (shortage?.podUsage === undefined || starvedResource(shortage.signal) !== 'memory') return eviction;
   const isEmpty =
-    release.goneAtMs !== undefined || (cgroupUid !== undefined && usage?.has(cgroupUid) === false);
+    eviction.goneAtMs !== undefined || (cgroupUid !== undefined && usage?.has(cgroupUid) === false);
   let expected = shortage.available;
   for (const [uid, { memoryWorkingSetBytes: before }] of shortage.podUsage) {
     if (before !== undefined) expected += before - (uid === cgroupUid ? 0n : workingSetOf(uid, usage));
   }
-  return { ...release, shortage: { ...shortage, expected: isEmpty ? expected : undefined } };
+  return { ...eviction, shortage: { ...shortage, expected: isEmpty ? expected : undefined } };
 }
 
 function workingSetOf(uid: string, usage: UsageByUid | undefined): bigint {
@@ -163,18 +163,18 @@ function workingSetOf(uid: string, usage: UsageByUid | undefined): bigint {
 }
 
 /** A pod's usage, minus what has been freed once it is gone. */
-function stillToCome({ goneAtMs, shortage }: PendingEviction, used: bigint, signal: Signal): bigint {
+function unfreedUsage({ goneAtMs, shortage }: PendingEviction, used: bigint, signal: Signal): bigint {
   if (goneAtMs === undefined || shortage?.signal !== signal) return used;
   return shortage.back < used ? used - shortage.back : 0n;
 }
 
 /** Merges the pod's latest statistics into the eviction, field by field. */
-function measured(release: PendingEviction, usage: UsageByUid | undefined): PendingEviction {
-  if (release.goneAtMs !== undefined) return release;
-  const latest = release.cgroupUid === undefined ? undefined : usage?.get(release.cgroupUid);
-  return latest === undefined || latest === release.usage
-    ? release
-    : { ...release, usage: { ...release.usage, ...latest } };
+function withLatestUsage(eviction: PendingEviction, usage: UsageByUid | undefined): PendingEviction {
+  if (eviction.goneAtMs !== undefined) return eviction;
+  const latest = eviction.cgroupUid === undefined ? undefined : usage?.get(eviction.cgroupUid);
+  return latest === undefined || latest === eviction.usage
+    ? eviction
+    : { ...eviction, usage: { ...eviction.usage, ...latest } };
 }
 
 /**
@@ -207,10 +207,10 @@ export function eligibilityRules(
   policy: EvictionPolicy,
   { pending, backOffUntilMs }: Omit<PendingUpdate, 'failed'>,
 ): EligibilityRules {
-  const releasing = new Set(pending.filter(({ goneAtMs }) => goneAtMs === undefined).map(podKey));
+  const terminating = new Set(pending.filter(({ goneAtMs }) => goneAtMs === undefined).map(podKey));
   const settling = new Set(pending.filter(({ goneAtMs }) => goneAtMs !== undefined).map(podKey));
   const heldBack = (pod: Pod): string | undefined => {
-    if (releasing.has(podKey(pod))) return 'it was evicted and has not gone yet';
+    if (terminating.has(podKey(pod))) return 'it was evicted and has not gone yet';
     return backOffUntilMs.has(podKey(pod)) || settling.has(podKey(pod))
       ? 'an eviction of it has just ended (eviction.backOff)'
       : undefined;

@@ -8,10 +8,10 @@ import { listedKeys, type PendingUpdate } from './pending.ts';
 /** How long a peer may stay unreachable at a hard memory threshold before a local evictor takes over. */
 export const FALLBACK_AFTER_MS = 15_000;
 /** The retry backoff doubles from the initial value to the maximum, which also applies after a refusal. */
-const FIRST_PAUSE_MS = 500;
-const LONGEST_PAUSE_MS = 5000;
+const INITIAL_BACKOFF_MS = 500;
+const MAX_BACKOFF_MS = 5000;
 /** The minimum request timeout, however long the outage has lasted. */
-const SHORTEST_TIMEOUT_MS = 2000;
+const MIN_TIMEOUT_MS = 2000;
 /** A failure that is older than this says nothing about the next request. */
 const STALE_AFTER_MS = 30_000;
 
@@ -48,7 +48,7 @@ export function planAttempt(
   return {
     order,
     fallback: isDue ? outage.fallbacksTried : undefined,
-    timeoutMs: Math.max(SHORTEST_TIMEOUT_MS, leftMs),
+    timeoutMs: Math.max(MIN_TIMEOUT_MS, leftMs),
   };
 }
 
@@ -90,8 +90,8 @@ export function outageAfter(
     return before !== undefined && startedAtMs < before.sinceMs ? before : undefined;
   }
   const { sinceMs = startedAtMs, attempts = 0 } = before ?? {};
-  const pauseMs = Math.max(
-    Math.min(FIRST_PAUSE_MS * 2 ** attempts, LONGEST_PAUSE_MS),
+  const backoffMs = Math.max(
+    Math.min(INITIAL_BACKOFF_MS * 2 ** attempts, MAX_BACKOFF_MS),
     Math.min(outcome.retryAfterMs ?? 0, FALLBACK_AFTER_MS),
   );
   const fallbackAtMs = sinceMs + FALLBACK_AFTER_MS;
@@ -105,7 +105,7 @@ export function outageAfter(
     why: outcome.why,
     sinceMs,
     attempts: attempts + 1,
-    retryAtMs: Math.max(atMs, Math.min(atMs + pauseMs, latestMs)),
+    retryAtMs: Math.max(atMs, Math.min(atMs + backoffMs, latestMs)),
     fallbacksTried: 0,
   };
 }
@@ -140,14 +140,14 @@ export function currentFailures(
 ): Pick<EvictionState, 'failures' | 'outage'> {
   const listed = failures.size === 0 ? undefined : listedKeys(pods);
   const current = new Map([...failures].filter(([key]) => listed?.has(key)));
-  for (const release of failed) {
+  for (const eviction of failed) {
     const why = 'it is still there 30 s after its grace period';
-    current.set(podKey(release), { kind: 'still-there', pod: podName(release), why, atMs, attempts: 1 });
+    current.set(podKey(eviction), { kind: 'still-there', pod: podName(eviction), why, atMs, attempts: 1 });
   }
   const isStale =
     outage !== undefined &&
     atMs - outage.retryAtMs >= STALE_AFTER_MS &&
-    !pending.some((release) => podKey(release) === outage.key);
+    !pending.some((eviction) => podKey(eviction) === outage.key);
   return { failures: current, outage: isStale ? undefined : outage };
 }
 
@@ -164,5 +164,5 @@ export function waitingForPeer(
 
 /** Whether a refused eviction may be requested again before its backoff is over: a budget can recover at any time. */
 export function isRefusalOld(failure: EvictionFailure | undefined, atMs: number): boolean {
-  return failure?.kind === 'refused' && atMs - failure.atMs >= LONGEST_PAUSE_MS;
+  return failure?.kind === 'refused' && atMs - failure.atMs >= MAX_BACKOFF_MS;
 }

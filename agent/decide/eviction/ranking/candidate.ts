@@ -5,7 +5,7 @@ import { effectiveGroup, rankingPriority } from '../../pods/group-priority.ts';
 import { hasUnresolvedClass } from '../../pods/priority.ts';
 import type { Compatibility } from '../../pods/resources.ts';
 import { measuredUsage, requestFor, starvedResource, storageRequest } from '../signals/usage.ts';
-import { type EligibilityRules, exclusionOf } from './eligibility.ts';
+import type { EligibilityRules, PodConsumption } from './eligibility.ts';
 
 /** The parameters of a ranking. */
 export interface RankingRules extends EligibilityRules {
@@ -15,23 +15,17 @@ export interface RankingRules extends EligibilityRules {
 }
 
 /** A pod with the values that determine its rank. */
-export interface Candidate {
-  readonly pod: Pod;
+export interface Candidate extends PodConsumption {
   /** Its group's priority, if groups count and it has one. */
   readonly priority: number;
   /** Its class could not be resolved, so `priority` is a guess; absent in the kubelet's mode, which takes 0. */
   readonly isPriorityUnknown?: true;
   /** Absent if groups do not count, or it is in none. */
   readonly group?: GroupPriority;
-  /** undefined: not measured. */
-  readonly usage: bigint | undefined;
   /** The reclaimable page cache within a memory usage; undefined if not measured or not a memory signal. */
   readonly pageCache?: bigint;
   /** How many processes the process IDs of `usage` belong to, where those include threads; null: not known. */
   readonly processCount?: bigint | null;
-  /** undefined: the resource cannot be requested. */
-  readonly request: bigint | undefined;
-  readonly exceeds: boolean;
   /** Usage above the request, the last comparator's key; 0 if unmeasured. */
   readonly over: bigint;
 }
@@ -53,21 +47,6 @@ export function candidateOf(pod: Pod, usageByUid: UsageByUid, rules: RankingRule
     exceeds: usage !== undefined && request !== undefined && usage > request,
     over: usage === undefined ? 0n : usage - (subtracted(pod, rules) ?? request ?? 0n),
   };
-}
-
-/** Whether it is known to use no more than its request; never true for PIDs, which have no request. */
-export function isWithinRequest({ usage, request, exceeds }: Candidate): boolean {
-  return usage !== undefined && request !== undefined && !exceeds;
-}
-
-/** Why a candidate may not be evicted; undefined if it may. */
-export function candidateExclusion(candidate: Candidate, rules: RankingRules): string | undefined {
-  const isSpared =
-    rules.withinRequests === 'never' && rules.compat !== 'kubelet' && isWithinRequest(candidate);
-  return (
-    exclusionOf(candidate.pod, candidate.usage !== undefined, rules) ??
-    (isSpared ? 'eviction.withinRequests is never' : undefined)
-  );
 }
 
 /** A priority that the pod has from its group is known, whatever class the pod names. */
@@ -96,6 +75,6 @@ function pageCacheOf(usage: PodUsage | undefined, { signal }: RankingRules): { r
 
 /** A kubelet bug: it subtracts a request in bytes from an inode count. */
 function subtracted(pod: Pod, rules: RankingRules): bigint | undefined {
-  const isFault = rules.compat === 'kubelet' && starvedResource(rules.signal) === 'inodes';
-  return isFault ? storageRequest(pod, rules.compat) : undefined;
+  const isKubeletBug = rules.compat === 'kubelet' && starvedResource(rules.signal) === 'inodes';
+  return isKubeletBug ? storageRequest(pod, rules.compat) : undefined;
 }

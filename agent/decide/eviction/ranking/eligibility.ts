@@ -1,4 +1,4 @@
-import type { GroupPriority, Pod } from '../../../model/pod.ts';
+import type { Pod } from '../../../model/pod.ts';
 import { effectiveGroup, type GroupRules, rankingPriority } from '../../pods/group-priority.ts';
 import { isCritical, isCriticalPriority } from '../../pods/pod.ts';
 import { priorityOf } from '../../pods/priority.ts';
@@ -16,48 +16,87 @@ export interface EligibilityRules extends GroupRules {
   /** Default: `last`. */
   readonly withinRequests?: 'last' | 'never';
   readonly protected: ProtectedPods;
-  /** Why a pod is passed over for now, as the rest of a sentence; a pod that is not held back gives undefined. */
+  /** Why a pod is skipped for now, such as a pending eviction or a backoff; undefined if it is not. */
   readonly heldBack?: (pod: Pod) => string | undefined;
 }
 
-/** Why a pod without statistics may not be evicted. */
-export const UNMEASURED = 'it is unmeasured (eviction.unmeasured: evict would take it)';
+/** Why a pod may not be evicted. */
+export interface Exclusion {
+  /** What it is counted as in "no pod may be evicted (2 critical, 1 protected)". */
+  readonly kind:
+    | 'critical'
+    | 'of unknown priority'
+    | 'evicted a moment ago'
+    | 'terminating'
+    | 'protected'
+    | 'unmeasured'
+    | 'spared by eviction.withinRequests: never';
+  /** The rest of a sentence that starts with "skipped: ". */
+  readonly why: string;
+}
 
-/** Why a pod may not be evicted whose source has not told its priority. */
-const MAY_BE_CRITICAL = 'it may be critical, since the container runtime does not know its priority';
+/** A pod with its usage and request of the starved resource. */
+export interface PodConsumption {
+  readonly pod: Pod;
+  /** undefined: not measured. */
+  readonly usage: bigint | undefined;
+  /** undefined: the resource cannot be requested. */
+  readonly request: bigint | undefined;
+  readonly exceeds: boolean;
+}
+
+const UNMEASURED = 'it is unmeasured (eviction.unmeasured: evict would take it)';
+const PRIORITY_UNKNOWN = 'it may be critical, since the container runtime does not know its priority';
 
 /**
- * Why a pod may not be evicted, as the rest of a sentence that starts with "passed over: "; undefined if it may. Critical
- * pods as in the kubelet; the others are nodeqos' own rules and not the kubelet's. Where groups count, the priority of its
- * group protects a pod as well as its own does.
+ * Why a pod may not be evicted, for any cause; undefined if it may. The first rule that applies is the reason, in the
+ * ranking and in the summary alike. If groups count, a group's priority protects a pod just as its own does.
  */
-export function exclusionOf(pod: Pod, isMeasured: boolean, rules: EligibilityRules): string | undefined {
-  if (isCritical(pod)) return criticalBecause(pod);
+export function exclusionOf(pod: Pod, isMeasured: boolean, rules: EligibilityRules): Exclusion | undefined {
+  if (isCritical(pod)) return { kind: 'critical', why: criticalReason(pod) };
+  // The remaining rules are nodeqos' own.
   if (rules.compat === 'kubelet') return undefined;
-  if (pod.mayBeCritical === true) return MAY_BE_CRITICAL;
-  const group = criticalGroup(pod, rules);
-  if (group !== undefined) return `its group ${group.root} is critical, its priority being ${group.priority}`;
-  const held = rules.heldBack?.(pod);
-  if (held !== undefined) return held;
-  if (pod.terminating) return 'it is terminating already';
-  const protection = protectedBecause(pod, rules);
-  if (protection !== undefined) return protection;
-  return isMeasured || rules.unmeasured === 'evict' ? undefined : UNMEASURED;
-}
-
-/** The group that makes a pod critical, which by itself is not. */
-export function criticalGroup(pod: Pod, rules: GroupRules): GroupPriority | undefined {
+  if (pod.mayBeCritical === true) return { kind: 'of unknown priority', why: PRIORITY_UNKNOWN };
   const group = effectiveGroup(pod, rules);
-  return group !== undefined && isCriticalPriority(group.priority) ? group : undefined;
+  if (group !== undefined && isCriticalPriority(group.priority)) {
+    return {
+      kind: 'critical',
+      why: `its group ${group.root} is critical, its priority being ${group.priority}`,
+    };
+  }
+  const held = rules.heldBack?.(pod);
+  if (held !== undefined) return { kind: 'evicted a moment ago', why: held };
+  if (pod.terminating) return { kind: 'terminating', why: 'it is terminating already' };
+  const protection = protectionReason(pod, rules);
+  if (protection !== undefined) return { kind: 'protected', why: protection };
+  if (!isMeasured && rules.unmeasured === 'skip') return { kind: 'unmeasured', why: UNMEASURED };
+  return undefined;
 }
 
-function criticalBecause(pod: Pod): string {
+/** `exclusionOf` for a ranked pod, which `eviction.withinRequests` can spare as well. */
+export function candidateExclusion(
+  candidate: PodConsumption,
+  rules: EligibilityRules,
+): Exclusion | undefined {
+  const exclusion = exclusionOf(candidate.pod, candidate.usage !== undefined, rules);
+  if (exclusion !== undefined || rules.compat === 'kubelet') return exclusion;
+  return rules.withinRequests === 'never' && isWithinRequest(candidate)
+    ? { kind: 'spared by eviction.withinRequests: never', why: 'eviction.withinRequests is never' }
+    : undefined;
+}
+
+/** Whether it is known to use no more than its request; never true for PIDs, which have no request. */
+export function isWithinRequest({ usage, request, exceeds }: PodConsumption): boolean {
+  return usage !== undefined && request !== undefined && !exceeds;
+}
+
+function criticalReason(pod: Pod): string {
   if (pod.isMirror) return 'it is the mirror of a static pod, which the kubelet would start again';
   if (pod.isStatic) return 'it is a static pod, which the kubelet would start again';
   return `it is critical, its priority ${pod.priority ?? 0} being at least 2000000000`;
 }
 
-function protectedBecause(pod: Pod, all: EligibilityRules): string | undefined {
+function protectionReason(pod: Pod, all: EligibilityRules): string | undefined {
   const rules = all.protected;
   if (rules.namespaces.includes(pod.namespace)) {
     return `the configuration protects the namespace ${pod.namespace}`;

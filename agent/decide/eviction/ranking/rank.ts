@@ -13,8 +13,8 @@ import { isCritical, isFinished } from '../../pods/pod.ts';
 import { priorityOf } from '../../pods/priority.ts';
 import { qosClassInForce } from '../../pods/qos-class.ts';
 import { type StarvedResource, starvedResource } from '../signals/usage.ts';
-import { type Candidate, candidateExclusion, candidateOf, type RankingRules } from './candidate.ts';
-import { UNMEASURED } from './eligibility.ts';
+import { type Candidate, candidateOf, type RankingRules } from './candidate.ts';
+import { candidateExclusion, type Exclusion } from './eligibility.ts';
 
 /** An entry of `order` in EvictionRanking. Amounts are bytes or counts; null if unmeasured or not applicable. */
 export interface RankedPod {
@@ -62,13 +62,13 @@ export function rankCandidates(
 export function rankingEntries(ranking: readonly Candidate[], rules: RankingRules): readonly RankedPod[] {
   let evictableCount = 0;
   return ranking.map((candidate, index) => {
-    const because = candidateExclusion(candidate, rules);
-    if (because === undefined) evictableCount += 1;
+    const exclusion = candidateExclusion(candidate, rules);
+    if (exclusion === undefined) evictableCount += 1;
     const why =
-      because === undefined
-        ? reason(candidate, rules, evictableCount)
-        : passedOver(candidate, rules, because);
-    return rankedPod(candidate, index + 1, because === undefined, why);
+      exclusion === undefined
+        ? rankReason(candidate, rules, evictableCount)
+        : skipReason(candidate, rules, exclusion);
+    return rankedPod(candidate, index + 1, exclusion === undefined, why);
   });
 }
 
@@ -120,21 +120,16 @@ function groupFields({ pod, group }: Candidate): Pick<RankedPod, 'group' | 'ownP
 }
 
 /** Explains an evictable pod's rank. `turn` is its 1-based position among the evictable pods. */
-export function reason(candidate: Candidate, rules: RankingRules, turn: number): string {
-  return `${standing(candidate, rules)}; ${ordinal(turn)} to go`;
+function rankReason(candidate: Candidate, rules: RankingRules, turn: number): string {
+  return `${consumption(candidate, rules)}; ${priorityText(candidate)}; ${ordinal(turn)} to go`;
 }
 
 /** Explains why a pod is skipped, with its usage. "unmeasured" is not repeated when it is the reason itself. */
-export function passedOver(candidate: Candidate, rules: RankingRules, because: string): string {
+function skipReason(candidate: Candidate, rules: RankingRules, exclusion: Exclusion): string {
   const isUnmeasured = candidate.usage === undefined;
   const numbers = isUnmeasured ? 'unmeasured' : consumption(candidate, rules);
-  const known = isUnmeasured && because === UNMEASURED ? [] : [numbers];
-  return [`passed over: ${because}`, ...known, priorityText(candidate)].join('; ');
-}
-
-/** A pod's numbers and rule, in human units: "uses 500Mi, 400Mi over its request of 100Mi; priority 0". */
-function standing(candidate: Candidate, rules: RankingRules): string {
-  return `${consumption(candidate, rules)}; ${priorityText(candidate)}`;
+  const known = exclusion.kind === 'unmeasured' ? [] : [numbers];
+  return [`passed over: ${exclusion.why}`, ...known, priorityText(candidate)].join('; ');
 }
 
 /** Shows both priorities for a pod in a group, since its spec shows only its own. */
@@ -155,7 +150,7 @@ function consumption(candidate: Candidate, rules: RankingRules): string {
     case 'pids':
       return `runs ${processesText(usage, candidate)}`;
     case 'inodes':
-      return `uses ${counted(usage, 'inode', 'inodes')}${byteFault(candidate)}`;
+      return `uses ${counted(usage, 'inode', 'inodes')}${inodeBugText(candidate)}`;
     case 'memory':
       return `uses ${humanBytes(usage)}${cacheText(usage, candidate)}${comparison(usage, request ?? 0n)}`;
     case 'disk':
@@ -197,7 +192,7 @@ function cacheText(usage: bigint, { pageCache = 0n }: Candidate): string {
     : '';
 }
 
-function byteFault(candidate: Candidate): string {
+function inodeBugText(candidate: Candidate): string {
   const taken = (candidate.usage ?? 0n) - candidate.over;
   return taken === 0n
     ? ''

@@ -52,11 +52,11 @@ export function timeLeftMs(trend: MemoryTrend, signal: Signal): number {
 const URGENT_MS = 10_000;
 const DISK_SHARE = 0.1;
 /** Enough for a healthy disk, so that records still come before the signal there. */
-const LEAST_DISK_BUDGET_MS = 50;
+const MIN_DISK_BUDGET_MS = 50;
 
 /** How long one tick may wait for the disk in all while memory with a hard threshold is running out; else undefined. */
 export function diskBudgetMs(trend: MemoryTrend, thresholds: readonly Threshold[]): number | undefined {
   const hard = thresholds.filter(({ type }) => type === 'hard');
   const leftMs = Math.min(...hard.map(({ signal }) => timeLeftMs(trend, signal)));
-  return leftMs < URGENT_MS ? Math.max(LEAST_DISK_BUDGET_MS, leftMs * DISK_SHARE) : undefined;
+  return leftMs < URGENT_MS ? Math.max(MIN_DISK_BUDGET_MS, leftMs * DISK_SHARE) : undefined;
 }

@@ -40,19 +40,19 @@ export function plausiblePodUsage(
   capacityBytes: bigint | undefined,
 ): PlausiblePodUsage {
   if (capacityBytes === undefined || capacityBytes <= 0n) return { usage, lacks: [] };
-  const mostBytes = 2n * capacityBytes;
+  const maxBytes = 2n * capacityBytes;
   const wrong = pods.filter(
-    ({ cgroupUid = '' }) => (usage.get(cgroupUid)?.memoryWorkingSetBytes ?? 0n) > mostBytes,
+    ({ cgroupUid = '' }) => (usage.get(cgroupUid)?.memoryWorkingSetBytes ?? 0n) > maxBytes,
   );
   if (wrong.length === 0) return { usage, lacks: [] };
-  const credible = new Map(usage);
+  const plausible = new Map(usage);
   for (const { cgroupUid = '' } of wrong) {
     const rest = { ...usage.get(cgroupUid) };
     delete rest.memoryWorkingSetBytes;
-    credible.set(cgroupUid, rest);
+    plausible.set(cgroupUid, rest);
   }
   return {
-    usage: credible,
+    usage: plausible,
     lacks: wrong.map(
       (pod) =>
         `pod ${podName(pod)} is unmeasured: its working set would be more than twice the node's memory of ${humanBytes(capacityBytes)}, which cannot be right`,

@@ -1,9 +1,27 @@
+import type { Quantity } from '../../../../config/numbers/quantity.ts';
 import type { NodeCondition, Signal } from '../../../../config/signal.ts';
 import type { PendingEviction, RecentEviction } from '../../../model/eviction.ts';
 import type { FilesystemLayout } from '../../../model/node.ts';
 import type { Pod, PodUsage, UsageByUid } from '../../../model/pod.ts';
 import type { StarvedResource } from '../signals/usage.ts';
-import type { LimitedPod } from '../storage.ts';
+
+/** A limit as specified, and the largest byte count within it. */
+export interface ByteLimit {
+  readonly stated: Quantity;
+  readonly maxBytes: bigint;
+}
+
+export interface NamedByteLimit extends ByteLimit {
+  readonly name: string;
+}
+
+/** A pod with its local storage limits, precomputed because they are checked every tick. */
+export interface LimitedPod {
+  readonly pod: Pod;
+  readonly emptyDirs: readonly NamedByteLimit[];
+  readonly total: ByteLimit | undefined;
+  readonly containers: readonly NamedByteLimit[];
+}
 
 /** Cached local storage limits, which are too expensive to compute every tick. */
 export interface StorageHistory {

@@ -30,7 +30,7 @@ export interface TimedReadings {
  */
 export function evaluateThresholds(
   state: EvictionState,
-  look: TimedReadings,
+  sample: TimedReadings,
   policy: EvictionPolicy,
 ): ThresholdEvaluation {
   const firstSeenMs = new Map<string, number>();
@@ -38,7 +38,7 @@ export function evaluateThresholds(
   const met = new Set<NodeCondition>();
   const past: Threshold[] = [];
   const statuses = policy.thresholds.map((threshold): ThresholdStatus => {
-    const status = statusOf(threshold, state, look, policy);
+    const status = statusOf(threshold, state, sample, policy);
     if (status.metSinceMs !== undefined) firstSeenMs.set(threshold.id, status.metSinceMs);
     if (status.met === true) met.add(conditionOf(threshold.signal));
     if (status.met === true && !status.inGrace) past.push(threshold);
@@ -50,7 +50,7 @@ export function evaluateThresholds(
     past,
     firstSeenMs,
     pastGrace,
-    ...lookAtConditions(state.conditionSeenMs, met, look.atMs, policy),
+    ...evaluateConditions(state.conditionSeenMs, met, sample.atMs, policy),
   };
 }
 
@@ -79,10 +79,10 @@ export function lastSamples(
 function statusOf(
   threshold: Threshold,
   state: EvictionState,
-  look: TimedReadings,
+  sample: TimedReadings,
   policy: EvictionPolicy,
 ): ThresholdStatus {
-  const reading = look.readings.get(threshold.signal);
+  const reading = sample.readings.get(threshold.signal);
   const firstSeenMs = state.firstSeenMs.get(threshold.id);
   if (reading === undefined) {
     const metSinceMs = policy.compat === 'kubelet' ? undefined : firstSeenMs;
@@ -91,8 +91,8 @@ function statusOf(
   if (!isMet(threshold, reading, state.pastGrace.has(threshold.id))) {
     return { threshold, met: false, metSinceMs: undefined, inGrace: false };
   }
-  const metSinceMs = firstSeenMs ?? look.atMs;
-  return { threshold, met: true, metSinceMs, inGrace: look.atMs - metSinceMs < threshold.gracePeriodMs };
+  const metSinceMs = firstSeenMs ?? sample.atMs;
+  return { threshold, met: true, metSinceMs, inGrace: sample.atMs - metSinceMs < threshold.gracePeriodMs };
 }
 
 function isPastGrace(
@@ -106,7 +106,7 @@ function isPastGrace(
  * A condition is true while one of its thresholds is met, even in its grace period, and for the transition period
  * afterwards (end exclusive). The kubelet checks only the period, so with 0 it never reports a condition.
  */
-function lookAtConditions(
+function evaluateConditions(
   seenMs: ReadonlyMap<NodeCondition, number>,
   met: ReadonlySet<NodeCondition>,
   atMs: number,

@@ -22,8 +22,8 @@ const MIB = 1n << 20n;
 /** The reference leak rate: 100 MB/s. */
 const LEAK_BYTES_PER_MS = 100_000;
 /** A third of a second of that leak: a tick to notice it, the records, and the kill. */
-const LEAST_ROOM_BYTES = 32n * MIB;
-const ADVISED_ROOM_BYTES = 200n * MIB;
+const MIN_HEADROOM_BYTES = 32n * MIB;
+const ADVISED_HEADROOM_BYTES = 200n * MIB;
 
 /**
  * The headroom below the hard memory.available threshold; null without one. The agent's own pages cost none
@@ -62,7 +62,7 @@ export function headroomText({
 
 /** The remedy for too little headroom; undefined if there is enough. */
 export function headroomRemedy({ roomBytes, kernelBytes = 0n }: MemoryHeadroom): string | undefined {
-  if (roomBytes >= LEAST_ROOM_BYTES) return undefined;
-  const hundreds = Math.ceil(Number((kernelBytes + ADVISED_ROOM_BYTES) / MIB) / 100);
+  if (roomBytes >= MIN_HEADROOM_BYTES) return undefined;
+  const hundreds = Math.ceil(Number((kernelBytes + ADVISED_HEADROOM_BYTES) / MIB) / 100);
   return `raise memory.available to ${hundreds * 100}Mi in evictionHard, or in eviction.thresholds.hard of nodeqos.yaml`;
 }

@@ -23,7 +23,7 @@ export interface LastTwoSamples {
 }
 
 /** The minimum number of ticks before a steadily falling signal reaches its threshold. */
-const LOOKS_BEFORE_CROSSING = 4;
+const TICKS_BEFORE_CROSSING = 4;
 /** Headroom below this fraction of the capacity can be used up within one interval. */
 const NARROW_SHARE = 0.02;
 
@@ -33,25 +33,26 @@ const NARROW_SHARE = 0.02;
  * later than the end of its grace period.
  */
 export function nextTickInMs(
-  looks: LastTwoSamples,
+  samples: LastTwoSamples,
   thresholds: readonly ThresholdStatus[],
   rules: TickIntervals,
 ): number {
-  const waits = thresholds.map((status) => waitFor(status, looks, rules));
+  const waits = thresholds.map((status) => waitFor(status, samples, rules));
   return Math.min(rules.intervalMs, Math.max(rules.minIntervalMs, Math.min(rules.intervalMs, ...waits)));
 }
 
-function waitFor(status: ThresholdStatus, looks: LastTwoSamples, rules: TickIntervals): number {
+function waitFor(status: ThresholdStatus, samples: LastTwoSamples, rules: TickIntervals): number {
   const { threshold, met, metSinceMs } = status;
-  const reading = looks.now.readings.get(threshold.signal);
+  const reading = samples.now.readings.get(threshold.signal);
   if (reading === undefined) return rules.intervalMs;
   if (met === true) {
-    const graceLeftMs = metSinceMs === undefined ? 0 : metSinceMs + threshold.gracePeriodMs - looks.now.atMs;
+    const graceLeftMs =
+      metSinceMs === undefined ? 0 : metSinceMs + threshold.gracePeriodMs - samples.now.atMs;
     return graceLeftMs;
   }
   const headroom = headroomOf(threshold, reading);
   const narrow = headroom < NARROW_SHARE * Number(reading.capacity) ? rules.intervalMs / 4 : rules.intervalMs;
-  return Math.min(narrow, timeToCrossMs(threshold, headroom, looks) / LOOKS_BEFORE_CROSSING);
+  return Math.min(narrow, timeToCrossMs(threshold, headroom, samples) / TICKS_BEFORE_CROSSING);
 }
 
 /** The distance to the threshold, as a double: precise enough for a rate. */

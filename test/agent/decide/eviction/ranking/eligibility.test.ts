@@ -115,7 +115,7 @@ describe('who may be evicted', () => {
     [KUBELET, undefined],
   ])('a pod whose priority its source does not know, under %o', (more, reason) => {
     const { pod } = memoryPod('web', 5, { terminating: true });
-    expect(exclusionOf({ ...pod, mayBeCritical: true }, true, rules('memory.available', more))).toBe(reason);
+    expect(exclusionOf({ ...pod, mayBeCritical: true }, true, rules('memory.available', more))?.why).toBe(reason);
   });
   it('passes over an unmeasured pod unless told otherwise; the kubelet takes it', () => {
     const evictable = (rules: Partial<RankingRules>): unknown =>
@@ -189,6 +189,6 @@ describe('who may be evicted of a group', () => {
       undefined,
     ],
   ])('%s', (_who, parts, more, reason) => {
-    expect(exclusionOf(memoryPod('web', 5, parts).pod, true, rules('memory.available', more))).toBe(reason);
+    expect(exclusionOf(memoryPod('web', 5, parts).pod, true, rules('memory.available', more))?.why).toBe(reason);
   });
 });

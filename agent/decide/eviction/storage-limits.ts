@@ -8,27 +8,91 @@ import {
   quantityToInteger,
   ZERO,
 } from '../../../config/numbers/quantity.ts';
-import type { StorageLimit } from '../../model/eviction.ts';
+import type { PressureOrder, StorageLimit } from '../../model/eviction.ts';
 import type { FilesystemLayout } from '../../model/node.ts';
-import type { ContainerStorage, Pod, PodUsage } from '../../model/pod.ts';
+import type { Observation } from '../../model/observation.ts';
+import type { ContainerStorage, Pod, PodUsage, UsageByUid } from '../../model/pod.ts';
+import { byText, orderedBy } from '../../text/ordered-by.ts';
+import { isFinished } from '../pods/pod.ts';
 import { aggregateResource, type Compatibility } from '../pods/resources.ts';
+import { IMMEDIATE_GRACE_SECONDS } from './grace.ts';
+import { eligibilityRules, type PendingUpdate } from './pending/pending.ts';
+import { exclusionOf } from './ranking/eligibility.ts';
+import type { EvictionPolicy } from './state/policy.ts';
+import {
+  type ByteLimit,
+  type LimitedPod,
+  type NamedByteLimit,
+  type StorageHistory,
+  usageOf,
+} from './state/state.ts';
 
-/** A limit as specified, and the largest byte count within it. */
-interface Limit {
-  readonly stated: Quantity;
-  readonly mostBytes: bigint;
+/** Refreshes the cached local storage limits for this tick. */
+export function updateStorageHistory(history: StorageHistory, { pods, usage }: Observation): StorageHistory {
+  const limited = history.listed === pods ? history.limited : limitedPods(pods);
+  const isMeasured =
+    usage === undefined ? history.isMeasured : limited.some(({ pod }) => isStorageMeasured(pod, usage));
+  return { listed: pods, limited, isMeasured };
 }
 
-interface NamedLimit extends Limit {
-  readonly name: string;
+/**
+ * Evictions of pods that exceed their own limits, independent of thresholds. Sorted by namespace, name and UID; the
+ * kubelet uses list order.
+ */
+export function storageOrders(
+  limited: readonly LimitedPod[],
+  observation: Observation,
+  pending: PendingUpdate,
+  policy: EvictionPolicy,
+): readonly PressureOrder[] {
+  const { usage, podsAgeMs = 0 } = observation;
+  if (usage === undefined || podsAgeMs > policy.maxPodListAgeMs) return [];
+  const broken = limited.flatMap((one) =>
+    breachOf(one, usage, { layout: observation.layout, compat: policy.compat }),
+  );
+  if (broken.length === 0) return [];
+  const rules = eligibilityRules(policy, pending);
+  const orders = broken
+    .filter(({ pod }) => !isFinished(pod) && exclusionOf(pod, true, rules) === undefined)
+    .map(storageOrder);
+  return policy.compat === 'kubelet' ? orders : orders.toSorted(byIdentity);
 }
 
-/** A pod with its local storage limits, precomputed because they are checked every tick. */
-export interface LimitedPod {
+interface BrokenLimit extends StorageBreach {
   readonly pod: Pod;
-  readonly emptyDirs: readonly NamedLimit[];
-  readonly total: Limit | undefined;
-  readonly containers: readonly NamedLimit[];
+  readonly usage: PodUsage;
+}
+
+const byIdentity = orderedBy<PressureOrder>(
+  byText(({ pod }) => pod.namespace),
+  byText(({ pod }) => pod.name),
+  byText(({ pod }) => pod.uid ?? ''),
+);
+
+function isStorageMeasured(pod: Pod, usage: UsageByUid): boolean {
+  const own = usageOf(pod, usage);
+  return own !== undefined && hasStorageStats(own);
+}
+
+function breachOf(
+  limited: LimitedPod,
+  usageByUid: UsageByUid,
+  rules: Parameters<typeof storageBreach>[2],
+): readonly BrokenLimit[] {
+  const usage = usageOf(limited.pod, usageByUid);
+  const breach = usage === undefined ? undefined : storageBreach(limited, usage, rules);
+  return usage === undefined || breach === undefined ? [] : [{ ...breach, pod: limited.pod, usage }];
+}
+
+function storageOrder({ pod, usage, limit, message }: BrokenLimit): PressureOrder {
+  return {
+    pod,
+    cause: { kind: 'storage-limit', limit, message },
+    gracePeriodSeconds: IMMEDIATE_GRACE_SECONDS,
+    usage,
+    candidates: [],
+    message,
+  };
 }
 
 /** An exceeded limit, with the kubelet's message for it. */
@@ -76,7 +140,7 @@ export function hasStorageStats(usage: PodUsage): boolean {
   );
 }
 
-function emptyDirLimits({ volumes }: Pod): readonly NamedLimit[] {
+function emptyDirLimits({ volumes }: Pod): readonly NamedByteLimit[] {
   return volumes.flatMap(({ kind, name, sizeLimit }) =>
     kind === 'emptyDir' && sizeLimit !== undefined && isPositive(sizeLimit)
       ? [{ name, ...limitOf(sizeLimit) }]
@@ -88,7 +152,7 @@ function emptyDirLimits({ volumes }: Pod): readonly NamedLimit[] {
  * The aggregate of the containers' limits, plus overhead if it is above 0. A container without a limit adds 0, so a
  * single limit bounds the whole pod.
  */
-function totalLimit(pod: Pod): Limit | undefined {
+function totalLimit(pod: Pod): ByteLimit | undefined {
   const counted = pod.containers.filter(({ type }) => type !== 'ephemeral');
   if (!counted.some(({ limits }) => limits.has(STORAGE))) return undefined;
   const sum = aggregateResource(counted, 'limits', STORAGE);
@@ -96,21 +160,21 @@ function totalLimit(pod: Pod): Limit | undefined {
 }
 
 /** Regular containers only: sidecars and init containers are ignored. */
-function containerLimits({ containers }: Pod): readonly NamedLimit[] {
+function containerLimits({ containers }: Pod): readonly NamedByteLimit[] {
   return containers.flatMap(({ type, name, limits }) => {
     const limit = limits.get(STORAGE) ?? ZERO;
     return type === 'regular' && isPositive(limit) ? [{ name, ...limitOf(limit) }] : [];
   });
 }
 
-function limitOf(stated: Quantity): Limit {
+function limitOf(stated: Quantity): ByteLimit {
   const roundedUp = quantityToInteger(stated);
   const isWhole = compareQuantities(quantityOf(roundedUp), stated) <= 0;
-  return { stated, mostBytes: isWhole ? roundedUp : roundedUp - 1n };
+  return { stated, maxBytes: isWhole ? roundedUp : roundedUp - 1n };
 }
 
 function emptyDirBreach({ emptyDirs }: LimitedPod, { volumeBytes }: PodUsage): StorageBreach | undefined {
-  const broken = emptyDirs.find(({ name, mostBytes }) => (volumeBytes?.get(name) ?? 0n) > mostBytes);
+  const broken = emptyDirs.find(({ name, maxBytes }) => (volumeBytes?.get(name) ?? 0n) > maxBytes);
   return broken === undefined
     ? undefined
     : {
@@ -124,7 +188,7 @@ function totalBreach(
   usage: PodUsage,
   compat: Compatibility,
 ): StorageBreach | undefined {
-  return total === undefined || (totalBytes(usage, compat) ?? 0n) <= total.mostBytes
+  return total === undefined || (totalBytes(usage, compat) ?? 0n) <= total.maxBytes
     ? undefined
     : {
         limit: 'ephemeralpodfs.limit',
@@ -147,7 +211,7 @@ function containerBreach(
   layout: FilesystemLayout,
 ): StorageBreach | undefined {
   const broken = containers.find(
-    ({ name, mostBytes }) => containerBytes(containerStorage?.get(name), layout) > mostBytes,
+    ({ name, maxBytes }) => containerBytes(containerStorage?.get(name), layout) > maxBytes,
   );
   return broken === undefined
     ? undefined
