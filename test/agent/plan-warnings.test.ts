@@ -47,7 +47,7 @@ describe('planWarnings', () => {
       {
         code: 'pods-not-listed',
         message:
-          'pod cgroups below kubepods.slice that are of no pod in the list: 2; their requests are missing in the sums, so check that the list is whole and of this node',
+          'pod cgroups below kubepods.slice that match no pod in the list: 2; their requests are missing in the sums, so check that the list is complete and for this node',
         cgroup: 'kubepods.slice',
         pod: null,
       },
@@ -108,7 +108,7 @@ describe('planWarnings', () => {
       {
         code: 'kubepods-not-found',
         message:
-          'there is no cgroup kubepods.slice: either no kubelet has run here, or cgroupRoot or the cgroup driver are others',
+          'there is no cgroup kubepods.slice: either no kubelet has run here, or cgroupRoot or the cgroup driver differs',
         cgroup: 'kubepods.slice',
         pod: null,
       },

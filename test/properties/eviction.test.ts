@@ -205,7 +205,7 @@ describe('evictions over a day', () => {
       }),
     );
   });
-  it('never take a critical, static, mirror, protected, terminating, pending or unlisted pod, nor two in one look', () => {
+  it('never take a critical, static, mirror, protected, terminating, pending or unlisted pod, nor two in one tick', () => {
     fc.assert(
       fc.property(policies, pods, looks, (policy, list, days) => {
         for (const { decision, state, observation } of play(days, list, policy)) {
@@ -223,7 +223,7 @@ describe('evictions over a day', () => {
       }),
     );
   });
-  it('take nobody for a shortage that a release covers, and nobody without one', () => {
+  it('take no pod for a shortage that a release covers, and no pod without one', () => {
     fc.assert(
       fc.property(policies, pods, looks, (policy, list, days) => {
         for (const { decision, state, observation } of play(days, list, policy)) {
@@ -243,7 +243,7 @@ describe('evictions over a day', () => {
       }),
     );
   });
-  it('under the rules of the kubelet take no critical pod, and remember nobody', () => {
+  it('under the rules of the kubelet take no critical pod, and remember no pod', () => {
     fc.assert(
       fc.property(policies, pods, looks, (policy, list, days) => {
         for (const { decision, state, failed } of play(days, list, { ...policy, compat: 'kubelet' })) {
@@ -253,7 +253,7 @@ describe('evictions over a day', () => {
       }),
     );
   });
-  it('give every threshold of the policy a status that agrees with what is told', () => {
+  it('give every threshold of the policy a status that agrees with what is reported', () => {
     fc.assert(
       fc.property(policies, pods, looks, (policy, list, days) => {
         for (const { decision, observation } of play(days, list, policy)) {

@@ -88,7 +88,7 @@ describe('ranking', () => {
       }),
     );
   });
-  it('is a total order: of two pods exactly one goes first, and three never go in a circle', () => {
+  it('is a total order: antisymmetric and transitive', () => {
     fc.assert(
       fc.property(nodes, allRules, ({ pods, usage }, ranking) => {
         const order = evictionOrder(ranking.signal);
@@ -107,7 +107,7 @@ describe('ranking', () => {
       { numRuns: 40 },
     );
   });
-  it('never lets a critical pod go, and numbers everybody from 1', () => {
+  it('never evicts a critical pod, and numbers all pods from 1', () => {
     fc.assert(
       fc.property(nodes, allRules, ({ pods, usage }, ranking) => {
         const order = rankPods(pods, usage, ranking);

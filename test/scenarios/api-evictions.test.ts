@@ -31,8 +31,8 @@ function nodeWith(answer: (request: string) => ScriptedAnswer): { node: ShortNod
   return { node: new ShortNode(evictor), asked };
 }
 
-describe('a budget that refuses the first to go', () => {
-  it('makes the next one go in the next look, and the first is requested again when no other is left', async () => {
+describe('a budget that refuses the first candidate', () => {
+  it('evicts the next pod at the next tick, and retries the first when no other is left', async () => {
     const { node } = nodeWith((request) => {
       if (request === 'POST web/eviction') return BUDGET;
       return request.startsWith('POST') ? answered({}, 201) : podNotFound('x');
@@ -66,7 +66,7 @@ describe('a budget that refuses the first to go', () => {
       {
         name: 'web',
         evictable: false,
-        why: 'passed over: an eviction of it has just ended (eviction.backOff); uses 300Mi, all of it over, since it requests none; priority 0',
+        why: 'skipped: it is in backoff after an eviction (eviction.backOff); uses 300Mi, all of it over, since it requests none; priority 0',
       },
       { name: 'db', evictable: true },
       { name: 'job', evictable: true },
@@ -83,7 +83,7 @@ describe('an eviction that a former run had begun through the API server', () =>
     },
   };
 
-  it('is waited for and not told again, although the tree knows no cgroup of it', async () => {
+  it('is awaited and not requested again, although it has no cgroup in the tree', async () => {
     let isThere = true;
     const { node, asked } = nodeWith(() =>
       isThere
@@ -101,7 +101,7 @@ describe('an eviction that a former run had begun through the API server', () =>
     expect(new Set(asked)).toEqual(new Set(['GET web']));
   });
 
-  it('that had not reached the server is told with all of its grace', async () => {
+  it('that had not reached the server is requested with its full grace period', async () => {
     const graces: unknown[] = [];
     const node = new ShortNode(() => ({
       name: 'api',
@@ -116,7 +116,7 @@ describe('an eviction that a former run had begun through the API server', () =>
     expect(graces).toEqual([20]);
   });
 
-  it('is waited for also where its pod is protected by now, since nobody can take that back', async () => {
+  it('is awaited even if its pod is protected by now, since it cannot be undone', async () => {
     const { node, asked } = nodeWith(() => podNotFound('web'));
     node.pods = [pod('web', { terminating: true, priority: 2_000_000_000 })];
     node.turn.adopt([left]);
@@ -152,7 +152,7 @@ describe('an eviction that a former run had begun through the API server', () =>
     expect(other.told).toEqual(['gone web']);
   });
 
-  it('is left to whoever began it by an evictor that knows pods by their cgroups only', async () => {
+  it('is not resumed by an evictor that knows pods only by their cgroups', async () => {
     const called: string[] = [];
     const node = new ShortNode(() => ({
       name: 'cgroup',

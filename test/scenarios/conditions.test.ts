@@ -5,7 +5,7 @@ import { memoryPod } from '../fakes/eviction/ranking.ts';
 const BOTH = ['nodeqos', 'kubelet'] as const;
 
 describe.each(BOTH)('conditions and graces, rules of %s', (compat) => {
-  it('V24, V25: a soft threshold waits for its grace from its first look; a hard one does not wait', () => {
+  it('V24, V25: a soft threshold waits for its grace from its first tick; a hard one does not wait', () => {
     const thresholds = [hard('memory.available', '100Mi'), soft('memory.available', '200Mi', 60)];
     const story = new Story(policyOf(thresholds, { compat }));
     const pods = [memoryPod('a', 500)];
@@ -21,7 +21,7 @@ describe.each(BOTH)('conditions and graces, rules of %s', (compat) => {
       evict: ['a memory.available soft 0'],
     });
   });
-  it('one good look starts the grace anew', () => {
+  it('one good tick starts the grace anew', () => {
     const story = new Story(policyOf([soft('memory.available', '200Mi', 60)], { compat }));
     story.look(0, { 'memory.available': '150Mi' });
     story.look(30, { 'memory.available': '200Mi' });
@@ -58,7 +58,7 @@ describe.each(BOTH)('conditions and graces, rules of %s', (compat) => {
       'PIDPressure',
     ]);
   });
-  it('thresholdsMet goes by signal, hard before soft, then value, whatever the order of the policy', () => {
+  it('thresholdsMet sorts by signal, hard before soft, then value, whatever the order of the policy', () => {
     const thresholds = [
       soft('memory.available', '300Mi', 0.001),
       hard('pid.available', '100'),
@@ -92,7 +92,7 @@ describe('V85: a transition period of 0', () => {
     });
     expect(story.look(1, { 'memory.available': '100Mi' }, { pods }).conditions).toEqual([]);
   });
-  it('kubelet: no condition is ever reported, and pods go all the same', () => {
+  it('kubelet: no condition is ever reported, and pods are evicted all the same', () => {
     const story = new Story(policyOf(thresholds, { pressureTransitionPeriodMs: 0, compat: 'kubelet' }));
     expect(story.look(0, { 'memory.available': '50Mi' }, { pods })).toEqual({
       conditions: [],
@@ -103,7 +103,7 @@ describe('V85: a transition period of 0', () => {
 });
 
 describe('a signal that is absent', () => {
-  it('nodeqos: its grace goes on from where it began', () => {
+  it('nodeqos: its grace period continues from where it began', () => {
     const story = new Story(policyOf([soft('memory.available', '200Mi', 60)]));
     story.look(0, { 'memory.available': '150Mi' });
     expect(story.look(70, {}).met).toEqual([]);

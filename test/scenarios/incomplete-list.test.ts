@@ -40,7 +40,7 @@ describe("a list that is not this node's", () => {
       /memory.available: there is no usable list of pods: .* it is another node's/,
     ],
     [[], /memory.available: the list names none of the pods that run here/],
-  ])('is the reason that the agent gives for evicting nobody: %#', async (pods, why) => {
+  ])('is the reason that the agent gives for evicting no pod: %#', async (pods, why) => {
     const node = await BuiltNode.of({
       pods: [WEB, DB],
       kubelet: { evictionHard: { 'memory.available': '15Gi' } },

@@ -107,7 +107,7 @@ describe('trouble with the API server', () => {
     },
   );
 
-  it('evicts nobody when the shortage ends before the outage', async () => {
+  it('evicts no pod when the shortage ends before the outage', async () => {
     const shop = new Shop().add('hog', 14_000);
     shop.api.trouble = 'down';
     await shop.run(10);
@@ -256,7 +256,7 @@ describe('limits on harm', () => {
   });
 });
 
-it('names the victim in its record when more than ten pods are passed over before it', async () => {
+it('names the victim in its record when more than ten pods are skipped before it', async () => {
   const shop = new Shop().add('hog', 14_000);
   for (let index = 0; index < 12; index += 1) shop.add(`gone-${index}`, 1);
   shop.node.used = new Map([['hog', 14_000n * MI]]);
@@ -264,7 +264,7 @@ it('names the victim in its record when more than ten pods are passed over befor
   expect(shop.log.find((line) => line.startsWith('evicting'))).toContain('the pod uses 13.7Gi');
 });
 
-it('does not report an eviction that goes on after a restart as failed while it is pending', async () => {
+it('does not report a resumed eviction as failed while it is pending', async () => {
   const shop = new Shop().add('hog', 14_000);
   shop.node.pods = shop.node.pods.map((pod) => ({ ...pod, terminating: pod.name === 'hog' }));
   const cause = {

@@ -39,7 +39,7 @@ const containerPod = pod(
 const ALL = [emptyDirPod, podLimitPod, containerPod];
 
 describe('V55: local storage limits, with no threshold met', () => {
-  it('kubelet: all that exceed theirs in one look, in the order of the list, again and again', () => {
+  it('kubelet: all that exceed theirs in one tick, in the order of the list, again and again', () => {
     const story = new Story(policyOf([], { compat: 'kubelet' }));
     for (const atSeconds of [0, 1]) {
       expect(story.look(atSeconds, {}, { pods: ALL })).toEqual({
@@ -53,7 +53,7 @@ describe('V55: local storage limits, with no threshold met', () => {
       });
     }
   });
-  it('nodeqos: one a look by name, none twice', () => {
+  it('nodeqos: one per tick by name, none twice', () => {
     const story = new Story(NO_THRESHOLDS);
     expect(story.look(0, {}, { pods: ALL }).evict).toEqual(['a-total ephemeralpodfs.limit 1']);
     expect(story.look(1, {}, { pods: ALL }).evict).toEqual(['b-container ephemeralcontainerfs.limit 1']);
@@ -102,7 +102,7 @@ describe('V55: local storage limits, with no threshold met', () => {
     });
     expect(story.withheld).toEqual({});
   });
-  it('nodeqos: passes over critical, protected, terminating, finished pods and those it waits for', () => {
+  it('nodeqos: skips critical, protected, terminating, finished pods and those it waits for', () => {
     const spec = { containers: [limited('c', '1')] };
     const usage = { ephemeralStorageBytes: 2n };
     const over = (name: string, more: RankedParts): UsedPod => pod(name, spec, usage, more);
@@ -124,7 +124,7 @@ describe('V55: local storage limits, with no threshold met', () => {
       'e-goes ephemeralpodfs.limit 1',
     ]);
   });
-  it('nobody without statistics, nor by an outdated list', () => {
+  it('no pod without statistics, nor by an outdated list', () => {
     const story = new Story(NO_THRESHOLDS);
     expect(story.look(0, {}, { pods: ALL, hasUsage: false }).evict).toEqual([]);
     expect(story.look(1, {}, { pods: [used('a', { spec: { containers: [] } })] }).evict).toEqual([]);
@@ -239,7 +239,7 @@ describe('the limit of a container', () => {
   ] as const)('%s', (_, one, layout, expected) => {
     expect(message(one, layout)).toBe(expected);
   });
-  it('is not looked at for sidecars and init containers, and 0 is none', () => {
+  it('is ignored for sidecars and init containers, and 0 is none', () => {
     const spec = {
       initContainers: [sidecar('s', {}, { 'ephemeral-storage': '1' }), limited('i', '1')],
       containers: [limited('c', '0')],

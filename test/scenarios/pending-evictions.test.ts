@@ -19,7 +19,7 @@ describe('pending release', () => {
       evict: [],
     });
     expect(story.withheld).toEqual({
-      'memory.available': 'default/a: evicted and not gone yet, and what comes back is enough',
+      'memory.available': 'default/a: evicted and still terminating, and enough will be freed',
     });
   });
   it('takes the next one where it does not, and counts both from then on', () => {
@@ -29,7 +29,7 @@ describe('pending release', () => {
     expect(story.look(1, { 'memory.available': '499Mi' }, { pods }).evict).toEqual(EVICTS('b'));
     expect(story.look(2, { 'memory.available': '100Mi' }, { pods }).evict).toEqual([]);
     expect(story.withheld).toEqual({
-      'memory.available': 'default/a, default/b: evicted and not gone yet, and what comes back is enough',
+      'memory.available': 'default/a, default/b: evicted and still terminating, and enough will be freed',
     });
     expect(story.look(3, { 'memory.available': '99Mi' }, { pods }).evict).toEqual(EVICTS('c'));
     expect(story.look(4, { 'memory.available': '-900Mi' }, { pods }).evict).toEqual([]);
@@ -74,7 +74,7 @@ describe('pending release', () => {
     expect(story.look(1, { 'memory.available': '1498Mi' }, { pods: [B] }).evict).toEqual([]);
     expect(story.look(2, { 'memory.available': '1499Mi' }, { pods: [B] }).evict).toEqual(EVICTS('b'));
   });
-  it('settles as of the look that lists the pod as finished', () => {
+  it('settles as of the tick that lists the pod as finished', () => {
     const story = new Story(policyOf(THRESHOLDS));
     story.look(0, { 'memory.available': '600Mi' }, { pods: [A, B] });
     const finished = memoryPod('a', 500, { status: { phase: 'Failed' } });
@@ -83,7 +83,7 @@ describe('pending release', () => {
     expect(story.look(10.999, { 'memory.available': '600Mi' }, { pods }).evict).toEqual([]);
     expect(story.look(11, { 'memory.available': '600Mi' }, { pods }).evict).toEqual(EVICTS('b'));
   });
-  it('a pod of the same name and another UID is another pod, and may go beside what is still to come back', () => {
+  it('a pod of the same name and another UID is another pod, and may be evicted beside what is still to come back', () => {
     const story = new Story(policyOf(THRESHOLDS));
     story.look(0, { 'memory.available': '600Mi' }, { pods: [A] });
     const pods = [memoryPod('a', 500, { uid: 'another' })];
@@ -119,7 +119,7 @@ describe('pending release', () => {
     ]);
     expect(Object.keys(story.withheld)).toEqual(['memory.available']);
   });
-  it('an outdated list of pods tells of nobody that it is gone', () => {
+  it('absence from a stale pod list does not mean that a pod is gone', () => {
     const story = new Story(policyOf(THRESHOLDS));
     const low = { 'memory.available': '600Mi' } as const;
     story.look(0, low, { pods: [A, B] });
@@ -131,7 +131,7 @@ describe('pending release', () => {
     expect(story.look(15.999, low, { pods: [A] }).evict).toEqual([]);
     expect(story.look(16, low, { pods: [A] }).evict).toEqual(EVICTS('a'));
   });
-  it('kubelet: there is none, the same pod goes again', () => {
+  it('kubelet: there is none, the same pod is evicted again', () => {
     const story = new Story(policyOf(THRESHOLDS, { compat: 'kubelet' }));
     for (const atSeconds of [0, 1, 2]) {
       const told = story.look(atSeconds, { 'memory.available': '600Mi' }, { pods: [A, B] });
@@ -141,7 +141,7 @@ describe('pending release', () => {
 });
 
 describe('an eviction that fails', () => {
-  it('by its time: at the end of grace and 30 s the next pod is taken and the first one passed over', () => {
+  it('by its time: at the end of grace and 30 s the next pod is taken and the first one skipped', () => {
     const story = new Story(policyOf(THRESHOLDS));
     const pods = [A, B, C];
     const low = { 'memory.available': '600Mi' } as const;
@@ -183,9 +183,9 @@ describe('an eviction that fails', () => {
       expect(story.orders[0]?.candidates.map(({ name, why }) => [name, why])).toEqual([
         [
           'a',
-          'passed over: an eviction of it has just ended (eviction.backOff); uses 500Mi, all of it over, since it requests none; priority 0',
+          'skipped: it is in backoff after an eviction (eviction.backOff); uses 500Mi, all of it over, since it requests none; priority 0',
         ],
-        ['b', 'uses 400Mi, all of it over, since it requests none; priority 0; first to go'],
+        ['b', 'uses 400Mi, all of it over, since it requests none; priority 0; first to be evicted'],
       ]);
       // Less than what comes back of the other.
       const lower = { 'memory.available': '599Mi' } as const;
@@ -213,15 +213,15 @@ describe('a pod whose processes are gone', () => {
     return story;
   };
 
-  it('goes on counting while what it used is not back, as the sum at the root lags: nobody else has to go', () => {
+  it('keeps counting until its usage is freed, as the root total lags: no other pod is evicted', () => {
     const story = gone();
     expect(story.look(2, low, { pods: [A, B] }).evict).toEqual([]);
     expect(story.withheld).toEqual({
-      'memory.available': 'default/a: evicted, and what comes back is enough',
+      'memory.available': 'default/a: evicted, and enough will be freed',
     });
     expect(story.look(10.999, low, { pods: [A, B] }).evict).toEqual([]);
   });
-  it('counts for ten seconds at most: then the next one goes', () => {
+  it('counts for ten seconds at most: then the next one is evicted', () => {
     const story = gone();
     expect(story.look(11, low, { pods: [A, B] }).evict).toEqual(EVICTS('a'));
   });

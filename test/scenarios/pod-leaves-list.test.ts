@@ -92,7 +92,7 @@ describe('a list that has less for a while', () => {
   it.each([
     ['a moment', [1]],
     ['longer than what it used is waited for', [1, 5, 12]],
-  ])('%s: whoever is being ended counts for all of its time once it is listed again', async (_, blanks) => {
+  ])('%s: a running eviction counts for its full time once its pod is listed again', async (_, blanks) => {
     const { node, end } = waitingNode();
     await node.look(0);
     node.pods = [];
@@ -114,14 +114,14 @@ describe('an eviction of a former run whose pod is on no list', () => {
     shortage: { signal: 'memory.available', available: 50n * MI, back: 0n },
   };
 
-  it('counts no more: nobody knows when the pod went', async () => {
+  it('counts no more: the exit time of the pod is unknown', async () => {
     const { node } = waitingNode();
     node.pods = [DB];
     node.turn.adopt([left]);
     await node.look(5);
     expect(node.told).toEqual(['evicting db']);
   });
-  it('counts ten seconds from when the former run saw it go', async () => {
+  it('counts ten seconds from when the previous run saw it exit', async () => {
     const { node } = waitingNode();
     node.pods = [DB];
     node.turn.adopt([{ ...left, goneAtMs: 2000 }]);
@@ -132,7 +132,7 @@ describe('an eviction of a former run whose pod is on no list', () => {
   });
 });
 
-it('whenever list and evictor tell of it, nobody else goes until it is back or ten seconds have passed', () => {
+it('whenever list and evictor report it, no other pod is evicted until it is back or ten seconds have passed', () => {
   const step = fc.record({
     afterMs: fc.integer({ min: 1, max: 4000 }),
     isListed: fc.boolean(),

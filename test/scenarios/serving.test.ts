@@ -31,7 +31,7 @@ describe('an unchanged sample', () => {
       expect(told.met).toEqual(['memory.available hard 100Mi']);
       expect(told.conditions).toEqual(['MemoryPressure']);
       expect(story.withheld).toEqual(
-        isServed ? {} : { 'memory.available': 'the sample has not changed since the last look' },
+        isServed ? {} : { 'memory.available': 'no new sample since the last tick' },
       );
     });
   });
@@ -45,7 +45,7 @@ describe('an unchanged sample', () => {
         'a pid.available hard 1',
       ]);
       expect(story.withheld).toEqual({
-        'memory.available': 'the sample has not changed since the last look',
+        'memory.available': 'no new sample since the last tick',
       });
     }
   });
@@ -125,7 +125,7 @@ describe('which threshold is served', () => {
       capacity: 16n * 1024n * MI,
     });
   });
-  it('nodeqos tries the next threshold in the same look where nobody may go for the first; the kubelet does not', () => {
+  it('nodeqos tries the next threshold in the same tick where no pod may be evicted for the first; the kubelet does not', () => {
     const thresholds = [MEMORY, hard('pid.available', '100')];
     const onlyPids = [used('a', { usage: { processCount: 10n } })];
     const story = new Story(policyOf(thresholds));
@@ -144,7 +144,7 @@ describe('which threshold is served', () => {
   });
 });
 
-describe('who may not go', () => {
+describe('excluded pods', () => {
   it('says how many of which kind there are', () => {
     const story = new Story(policyOf([MEMORY], { protected: { namespaces: ['vital'], labels: new Map() } }));
     const unknown = memoryPod('unknown', 9);
@@ -166,7 +166,17 @@ describe('who may not go', () => {
     expect(story.look(1, LOW_MEMORY, { pods: [] }).evict).toEqual([]);
     expect(story.withheld).toEqual({ 'memory.available': 'there is no pod on this node' });
   });
-  it('pods without statistics: passed over unless the policy says otherwise; evictable for the kubelet', () => {
+  it.each(['skip', 'evict'] as const)(
+    'a protected pod without statistics counts as protected, not as unmeasured: %s',
+    (unmeasured) => {
+      const story = new Story(
+        policyOf([MEMORY], { unmeasured, protected: { namespaces: ['vital'], labels: new Map() } }),
+      );
+      expect(story.look(0, LOW_MEMORY, { pods: [used('unseen', { namespace: 'vital' })] }).evict).toEqual([]);
+      expect(story.withheld).toEqual({ 'memory.available': 'no pod may be evicted (1 protected)' });
+    },
+  );
+  it('pods without statistics: skipped unless the policy says otherwise; evictable for the kubelet', () => {
     const pods = [used('unseen', { priority: 1_000_000 }), memoryPod('seen', 5)];
     const evicted = (parts: Parameters<typeof policyOf>[1]): readonly string[] =>
       new Story(policyOf([MEMORY], parts)).look(0, LOW_MEMORY, { pods }).evict;
@@ -181,7 +191,7 @@ describe('who may not go', () => {
     const kubelet = new Story(policyOf([MEMORY], { compat: 'kubelet' }));
     expect(kubelet.look(0, LOW_MEMORY, { pods }).evict).toEqual(['seen memory.available hard 1']);
   });
-  it('a terminating pod and a protected one go under the rules of the kubelet', () => {
+  it('the kubelet evicts terminating and protected pods', () => {
     const policy = { compat: 'kubelet', protected: { namespaces: ['vital'], labels: new Map() } } as const;
     const pods = [memoryPod('a', 9, { namespace: 'vital', terminating: true }), memoryPod('b', 5)];
     expect(new Story(policyOf([MEMORY], policy)).look(0, LOW_MEMORY, { pods }).evict).toEqual([
@@ -198,11 +208,11 @@ describe('who may not go', () => {
         met: ['memory.available hard 100Mi'],
         evict: [],
       });
-      expect(story.withheld).toEqual({ 'memory.available': 'there are no statistics of the pods yet' });
+      expect(story.withheld).toEqual({ 'memory.available': 'there are no pod statistics yet' });
       expect(story.look(1, LOW_MEMORY, { pods }).evict).toEqual(['a memory.available hard 1']);
     },
   );
-  it('nobody by a list of pods that is older than the policy allows', () => {
+  it('no pod by a list of pods that is older than the policy allows', () => {
     const story = new Story(policyOf([MEMORY], { maxPodListAgeMs: 90_000 }));
     const pods = [memoryPod('a', 500)];
     expect(story.look(0, LOW_MEMORY, { pods, podsAgeMs: 90_001 }).evict).toEqual([]);
@@ -216,7 +226,7 @@ describe('who may not go', () => {
 describe('the filesystems', () => {
   const disk = [hard('nodefs.available', '1Gi')];
 
-  it('V52, V86: nothing is collected first, so a pod goes at once, in every layout', () => {
+  it('V52, V86: nothing is garbage-collected first, so a pod is evicted at once, in every layout', () => {
     for (const compat of BOTH) {
       for (const layout of ['single', 'dedicated-imagefs', 'split'] as const) {
         const pods = [used('a', { usage: { logsBytes: 5n } })];
@@ -227,7 +237,7 @@ describe('the filesystems', () => {
       }
     }
   });
-  it('V40: for inodes the one with most inodes goes; for the kubelet one with a smaller request of bytes', () => {
+  it('V40: the pod with most inodes is evicted; the kubelet picks one with a smaller request of bytes', () => {
     const pods = [
       used('hog', { storage: '1Gi', usage: { inodes: 5_000_000n } }),
       used('tiny', { usage: { inodes: 10n } }),
@@ -238,7 +248,7 @@ describe('the filesystems', () => {
     expect(evicted('nodeqos')).toEqual(['hog nodefs.inodesFree hard 1']);
     expect(evicted('kubelet')).toEqual(['tiny nodefs.inodesFree hard 1']);
   });
-  it('V87: split image filesystems are measured; for the kubelet the smallest request goes first', () => {
+  it('V87: split image filesystems are measured; for the kubelet the smallest request ranks first', () => {
     const pods = [
       used('large', { storage: '1Gi', usage: { rootfsBytes: 3000n * MI } }),
       used('none', { usage: { rootfsBytes: 1n } }),

@@ -14,7 +14,7 @@ describe('a dry run', () => {
     return node;
   };
 
-  it('tells of each pod once that would go, one a look, and touches nobody', async () => {
+  it('reports each pod once that would be evicted, one per tick, and touches no pod', async () => {
     const node = dry();
     const record = await node.look(0);
     expect(record.taints?.evictions).toBe('dry');
@@ -26,7 +26,7 @@ describe('a dry run', () => {
     await node.look(1000);
     await node.look(2000);
     expect(node.told).toEqual([
-      'stays s: it is a static pod, which the kubelet would start again',
+      'stays s: it is a static pod, which the kubelet would restart',
       'dry-run a',
       'dry-run b',
       'dry-run c',
@@ -35,7 +35,7 @@ describe('a dry run', () => {
     expect([node.targets, node.saved]).toEqual([[], []]);
   });
 
-  it('tells of it again for another taint, and when it was not due in between', async () => {
+  it('reports it again for another taint, and when it was not due in between', async () => {
     const node = dry();
     node.pods = [pod('a')];
     await node.look(0);
@@ -48,7 +48,7 @@ describe('a dry run', () => {
     expect(node.told).toEqual(['dry-run a', 'dry-run a', 'dry-run a']);
   });
 
-  it('stays dry for taints while evictions for shortages are real, and tells of both', async () => {
+  it('is dry-run only for taints while evictions for shortages are real, and reports both', async () => {
     const node = dry();
     node.pods = [pod('a'), pod('b')];
     node.rules = { policy: policyOf([hard('memory.available', '100Mi')]) };
@@ -64,7 +64,7 @@ describe('a dry run', () => {
 });
 
 describe('an agent that does not see all', () => {
-  it('forgets no time while there is no list, and evicts nobody by one that is too old', async () => {
+  it('forgets no time while there is no list, and evicts no pod by one that is too old', async () => {
     const node = new TaintedNode();
     node.pods = [pod('web', [tolerates(1)])];
     node.taints = [GONE];
@@ -80,7 +80,7 @@ describe('an agent that does not see all', () => {
     expect(node.evicted).toEqual(['web']);
   });
 
-  it('goes by the last taints that it knew for a while, says why, and then evicts nobody', async () => {
+  it('uses the last taints that it knew for a while, says why, and then evicts no pod', async () => {
     const node = new TaintedNode();
     node.pods = [pod('web'), pod('zoo', [tolerates(1)])];
     node.taints = [GONE];
@@ -93,14 +93,14 @@ describe('an agent that does not see all', () => {
     await node.look(2000);
     expect(node.evicted).toEqual(['web']);
     expect(node.told).toEqual([
-      'trouble node.yaml is broken; the taints that were read last stay in force for 1m0s (pods.maxAge)',
+      'trouble node.yaml is broken; the last known taints stay in force for 1m0s (pods.maxAge)',
       'gone web',
-      'trouble node.yaml is broken; the taints that were read last are older than 1m0s (pods.maxAge), so nobody is evicted for taints',
+      'trouble node.yaml is broken; the last known taints are older than 1m0s (pods.maxAge), so no pod is evicted for taints',
       'stays zoo: the taints of the node could not be read for longer than 1m0s',
     ]);
   });
 
-  it('evicts nobody while the taints have never been known', async () => {
+  it('evicts no pod while the taints have never been known', async () => {
     const node = new TaintedNode();
     node.pods = [pod('web')];
     node.taints = undefined;
@@ -108,7 +108,7 @@ describe('an agent that does not see all', () => {
     await node.look(0);
     expect([node.evicted, node.told]).toEqual([
       [],
-      ['trouble node.yaml is broken; nobody is evicted for taints until those of this node are known'],
+      ['trouble node.yaml is broken; no pod is evicted for taints until those of this node are known'],
     ]);
   });
 });

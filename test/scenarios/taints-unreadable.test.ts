@@ -2,11 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { GONE, pod, TaintedNode, tolerates } from '../fakes/eviction/tainted-node.ts';
 
 const OTHER =
-  'node.json: it is the Node other, and the pods here are on n1, so nobody is evicted for its taints; taints.node names the file of this node';
-const UNKNOWN = 'nobody is evicted for taints until those of this node are known';
-const IN_FORCE = 'the taints that were read last stay in force for 1m0s (pods.maxAge)';
-const TOO_OLD =
-  'the taints that were read last are older than 1m0s (pods.maxAge), so nobody is evicted for taints';
+  'node.json: it is the Node other, and the pods here are on n1, so no pod is evicted for its taints; taints.node names the file of this node';
+const UNKNOWN = 'no pod is evicted for taints until those of this node are known';
+const IN_FORCE = 'the last known taints stay in force for 1m0s (pods.maxAge)';
+const TOO_OLD = 'the last known taints are older than 1m0s (pods.maxAge), so no pod is evicted for taints';
 
 function tainted(name: string, ...pods: TaintedNode['pods'] & object): TaintedNode {
   const node = new TaintedNode();
@@ -17,7 +16,7 @@ function tainted(name: string, ...pods: TaintedNode['pods'] & object): TaintedNo
 }
 
 describe("a Node's file that cannot be read", () => {
-  it('is told after it was that of another Node, with every new fault, and what is over is the last one', async () => {
+  it('is reported after it was that of another Node, with every new fault, and what is over is the last one', async () => {
     const node = tainted('other', pod('web', [], { nodeName: 'n1' }));
     await node.look(0);
     node.lack = 'node.json: broken';
@@ -38,7 +37,7 @@ describe("a Node's file that cannot be read", () => {
     ]);
   });
 
-  it('leaves the taints that were read last in force for pods.maxAge, and then evicts nobody; each is said once', async () => {
+  it('leaves the last known taints in force for pods.maxAge, and then evicts no pod; each is said once', async () => {
     const node = tainted('n1', pod('web', [tolerates(50)], { nodeName: 'n1' }));
     await node.look(0);
     node.lack = 'node.json: broken';
@@ -64,7 +63,7 @@ describe("a Node's file that cannot be read", () => {
     expect(node.evicted).toEqual(['web', 'late']);
   });
 
-  it('has nobody looked for sooner, where somebody is due and the Node is another', async () => {
+  it('does not tick sooner when a pod is due but the Node is another', async () => {
     const node = tainted('n1', pod('web', [tolerates(2)], { nodeName: 'n1' }));
     expect((await node.look(0)).nextInMs).toBe(1000);
     node.taintsOf = { name: 'other', file: 'node.json' };

@@ -39,7 +39,7 @@ describe('an agent on a node with a NoExecute taint', () => {
     ]);
   });
 
-  it('keeps an eviction on disk while it goes on, with the taint, and nothing when it has ended', async () => {
+  it('keeps an eviction on disk while it runs, with the taint, and nothing when it has ended', async () => {
     const node = new TaintedNode();
     const pending: unknown[] = [];
     node.pods = [pod('web')];
@@ -60,7 +60,7 @@ describe('an agent on a node with a NoExecute taint', () => {
     expect(node.told).toEqual(['still-there web']);
   });
 
-  it('vN3: lets a pod stay for its time, from the look that first sees it, and looks again when that is over', async () => {
+  it('vN3: lets a pod stay for its time, from the tick that first sees it, and ticks again when that expires', async () => {
     const node = new TaintedNode(5000);
     node.pods = [pod('web', [tolerates(3)])];
     node.taints = [GONE];
@@ -79,7 +79,7 @@ describe('an agent on a node with a NoExecute taint', () => {
     expect(node.told).toEqual(['gone web']);
   });
 
-  it('vN8: evicts nobody where the taint goes before the time is over, and grants all of it when it comes back', async () => {
+  it('vN8: evicts no pod if the taint is removed in time, and grants the full time when it returns', async () => {
     const node = new TaintedNode();
     node.pods = [pod('web', [tolerates(1)])];
     node.taints = [GONE];
@@ -107,8 +107,7 @@ describe('an agent on a node with a NoExecute taint', () => {
     expect(node.evicted).toEqual(['web']);
     expect(node.events[0]).toMatchObject({
       order: {
-        message:
-          'The node has the taint gone:NoExecute, and the time for which the pod tolerates it is over.',
+        message: 'The node has the taint gone:NoExecute, and the toleration of the pod has expired.',
       },
     });
   });
@@ -173,12 +172,12 @@ describe('an agent on a node with a NoExecute taint', () => {
     expect(node.evicted).toEqual([]);
     await node.look(4000);
     expect(node.evicted).toEqual(['web']);
-    const told = 'unreadable; the taints that were read last stay in force for 1m0s (pods.maxAge)';
+    const told = 'unreadable; the last known taints stay in force for 1m0s (pods.maxAge)';
     expect(node.told).toEqual([`trouble ${told}`, `over ${told}`]);
   });
 });
 
-describe('who goes for a taint, one a look', () => {
+describe('taint evictions, one per tick', () => {
   it('is the longest overdue, then by name; the next one after the shortest wait', async () => {
     const node = new TaintedNode();
     node.pods = [pod('c'), pod('b'), pod('a', [tolerates(1)])];
@@ -190,7 +189,7 @@ describe('who goes for a taint, one a look', () => {
     expect(node.evicted).toEqual(['b', 'c', 'a']);
   });
 
-  it('is nobody at a look that evicts for a shortage, and somebody at the next', async () => {
+  it('waits for the next tick when this one evicts for a shortage', async () => {
     const node = new TaintedNode();
     node.rules = { policy: policyOf([hard('memory.available', '100Mi')]) };
     node.pods = [pod('a'), pod('b')];
@@ -203,7 +202,7 @@ describe('who goes for a taint, one a look', () => {
     expect(node.evicted).toEqual(['b', 'a']);
   });
 
-  it('is never a critical, static, mirror or protected pod, which is told once, and nobody that is on its way', async () => {
+  it('is never a critical, static, mirror or protected pod, which is reported once, nor a terminating one', async () => {
     const node = new TaintedNode();
     const guarded = { namespaces: ['vital'], labels: new Map() };
     node.rules = { policy: policyOf([], { protected: guarded }) };
@@ -221,8 +220,8 @@ describe('who goes for a taint, one a look', () => {
     expect(node.evicted).toEqual([]);
     expect(node.told).toEqual([
       'stays critical: it is critical, its priority 2000000000 being at least 2000000000',
-      'stays file: it is a static pod, which the kubelet would start again',
-      'stays image: it is the mirror of a static pod, which the kubelet would start again',
+      'stays file: it is a static pod, which the kubelet would restart',
+      'stays image: it is the mirror of a static pod, which the kubelet would restart',
       'stays kept: the configuration protects the namespace vital',
     ]);
     node.pods = [...node.pods, pod('web')];
@@ -238,7 +237,7 @@ describe('who goes for a taint, one a look', () => {
     expect(node.evicted).toEqual(['unseen']);
   });
 
-  it('is nobody of whom nothing runs, as after an eviction that the list does not know of', async () => {
+  it('is never a pod without processes, as after an eviction that the list does not show yet', async () => {
     const node = new TaintedNode();
     node.pods = [pod('web')];
     node.taints = [GONE];
@@ -268,49 +267,49 @@ describe('who goes for a taint, one a look', () => {
   });
 });
 
-describe('what is looked at again right before an eviction for a taint', () => {
+describe('the recheck right before a taint eviction', () => {
   it.each<[string, (node: TaintedNode) => void, string]>([
     [
       'taints that let it stay',
       (node) => {
         node.taints = [];
       },
-      'the taints were read again and let it stay',
+      'no taint evicts it on recheck',
     ],
     [
       'a pod that has come to tolerate them',
       (node) => {
         node.pods = [pod('web', [tolerates()])];
       },
-      'the taints were read again and let it stay',
+      'no taint evicts it on recheck',
     ],
     [
       'a pod that is gone',
       (node) => {
         node.pods = [];
       },
-      'it was looked for again and is gone',
+      'it was gone on recheck',
     ],
     [
       'a pod that was made anew',
       (node) => {
         node.pods = [pod('web', [], { uid: 'new' })];
       },
-      'it was looked for again and is gone',
+      'it was gone on recheck',
     ],
     [
       'a pod that has ended',
       (node) => {
         node.pods = [pod('web', [], { phase: 'Succeeded' })];
       },
-      'it was looked for again and is gone',
+      'it was gone on recheck',
     ],
     [
       'a pod that goes by itself',
       (node) => {
         node.pods = [pod('web', [], { terminating: true })];
       },
-      'it was looked at again and is on its way',
+      'it was already terminating on recheck',
     ],
     [
       'a list that is not known any more',
@@ -364,9 +363,9 @@ describe('what is looked at again right before an eviction for a taint', () => {
 
 describe('taints of a Node that the pods here are not on', () => {
   const lack =
-    'node.yaml: it is the Node n2, and the pods here are on n1, so nobody is evicted for its taints; taints.node names the file of this node';
+    'node.yaml: it is the Node n2, and the pods here are on n1, so no pod is evicted for its taints; taints.node names the file of this node';
 
-  it('evict nobody, which is a trouble until the file is that of this node', async () => {
+  it('evict no pod, which is a trouble until the file is that of this node', async () => {
     const node = new TaintedNode();
     node.pods = [pod('web', [], { nodeName: 'n1' }), pod('from-a-manifest')];
     node.taints = [GONE];

@@ -41,7 +41,7 @@ describe('V42: process IDs run short', () => {
       evict: ['low-many pid.available hard 1'],
     });
   });
-  it('nodeqos: the next pod once the first has failed to go, and for hard before soft', () => {
+  it('nodeqos: the next pod once the first eviction has failed, and for hard before soft', () => {
     const story = new Story(policyOf(THRESHOLDS, { maxPodGracePeriodSeconds: 5 }));
     const look = looksOf(story);
     expect(look(0, 300).evict).toEqual([]);

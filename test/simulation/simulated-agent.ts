@@ -346,7 +346,7 @@ function countedAs(event: TimedEvent['event']): string {
   if (event.kind === 'drift' && event.leftAlone !== undefined) return 'drift left alone';
   if (event.kind === 'evicting' && event.insteadOf !== undefined) return 'fallback';
   if (event.kind === 'no-eviction' && event.limit !== undefined) return `limit ${event.limit}`;
-  if (event.kind === 'no-eviction' && event.why.includes('the list lacks'))
+  if (event.kind === 'no-eviction' && event.why.includes('the pod list is incomplete'))
     return 'spared for an incomplete list';
   if (event.kind === 'no-eviction' && event.why.includes('in its place')) return 'spared after a failure';
   if (event.kind === 'write') return `write ${event.outcome}`;

@@ -5,7 +5,7 @@ import { isAtLeast, type KernelVersion, kernelVersion } from './kernel-checks.ts
 const group = 'cgroup' as const;
 const MOUNT: Subject = { id: 'cgroup-mount', group, title: 'cgroup v2' };
 const CONTROLLER: Subject = { id: 'memory-controller', group, title: 'Memory controller' };
-const SUBTREE_CONTROL: Subject = { id: 'memory-handed-down', group, title: 'Handed down to pods' };
+const SUBTREE_CONTROL: Subject = { id: 'memory-handed-down', group, title: 'Enabled for pods' };
 const RECURSIVE: Subject = { id: 'memory-recursiveprot', group, title: 'memory_recursiveprot' };
 const DELEGATION: Subject = { id: 'nsdelegate', group, title: 'nsdelegate' };
 
@@ -24,8 +24,8 @@ export function cgroupChecks({ cgroup, kernel }: DoctorFacts): readonly DoctorCh
 }
 
 const ON_V1: Readonly<Record<'hybrid' | 'v1', string>> = {
-  hybrid: 'a hybrid host: the memory controller is on the old hierarchy, beside a cgroup2 mount without it',
-  v1: 'a cgroup v1 host: the memory controller is on the old hierarchy, and no cgroup2 is mounted',
+  hybrid: 'a hybrid host: the memory controller is on the v1 hierarchy, beside a cgroup2 mount without it',
+  v1: 'a cgroup v1 host: the memory controller is on the v1 hierarchy, and no cgroup2 is mounted',
 };
 
 function mountCheck(cgroup: CgroupFacts): DoctorCheck {
@@ -48,7 +48,7 @@ function mountCheck(cgroup: CgroupFacts): DoctorCheck {
   }
   return options?.includes('ro') === true
     ? problem(MOUNT, 'warning', `${mountPoint} is mounted read-only`, {
-        consequence: 'no limit can be written and no pod can be ended through it from here',
+        consequence: 'no limit can be written and no pod can be evicted through it from here',
         remedy:
           'in a container, mount /sys/fs/cgroup of the host writable; on a host, mount -o remount,rw /sys/fs/cgroup',
       })
@@ -68,14 +68,14 @@ function isOnV1(hierarchy: Hierarchy | undefined): hierarchy is 'hybrid' | 'v1' 
 function controllerCheck({ hierarchy, levels }: CgroupFacts): DoctorCheck {
   const consequence = 'without it no cgroup has a memory file';
   if (isOnV1(hierarchy)) {
-    return problem(CONTROLLER, 'missing', 'on the old hierarchy', { consequence, remedy: UNIFIED_REMEDY });
+    return problem(CONTROLLER, 'missing', 'on the v1 hierarchy', { consequence, remedy: UNIFIED_REMEDY });
   }
   const root = levels.find(({ role }) => role === 'root');
   if (root?.controllers === undefined) {
     const state = hierarchy === 'unified' ? 'not-known' : 'missing';
     return problem(CONTROLLER, state, 'there is no cgroup.controllers that can be read', {
       consequence,
-      remedy: 'have a cgroup2 mount that this user may read',
+      remedy: 'provide a cgroup2 mount that this user may read',
     });
   }
   const all = root.controllers.join(' ');
@@ -89,7 +89,7 @@ function controllerCheck({ hierarchy, levels }: CgroupFacts): DoctorCheck {
 
 function subtreeControlCheck({ levels, kubepods, hierarchy }: CgroupFacts): DoctorCheck {
   if (isOnV1(hierarchy)) {
-    return problem(SUBTREE_CONTROL, 'missing', 'on the old hierarchy', {
+    return problem(SUBTREE_CONTROL, 'missing', 'on the v1 hierarchy', {
       consequence: 'the cgroups of pods have no memory file of cgroup v2',
       remedy: UNIFIED_REMEDY,
     });
@@ -106,7 +106,7 @@ function subtreeControlCheck({ levels, kubepods, hierarchy }: CgroupFacts): Doct
   if (pods?.isThere !== true) {
     return problem(SUBTREE_CONTROL, 'warning', `there is no cgroup ${kubepods}`, {
       consequence:
-        'no pod runs under the cgroup driver and cgroupRoot that are gone by, so there is nothing to write yet',
+        'no pod runs under the cgroup driver and cgroupRoot in use, so there is nothing to write yet',
       remedy: 'start the kubelet, or give --cgroup-driver and the KubeletConfiguration that it runs with',
     });
   }
@@ -114,7 +114,7 @@ function subtreeControlCheck({ levels, kubepods, hierarchy }: CgroupFacts): Doct
   return existing.every(isKnownToHaveMemory)
     ? ok(SUBTREE_CONTROL, existing.map(({ cgroup }) => baseName(cgroup)).join(', '))
     : problem(SUBTREE_CONTROL, 'not-known', `cgroup.controllers below ${kubepods} cannot be read`, {
-        consequence: 'where memory is not handed down, cgroups of pods have no memory file',
+        consequence: 'where memory is not enabled, cgroups of pods have no memory file',
         remedy: 'run the doctor as a user who may read the cgroup tree',
       });
 }
@@ -147,7 +147,7 @@ function baseName(cgroup: string): string {
 
 function recursiveCheck(cgroup: CgroupFacts): DoctorCheck {
   return optionCheck(RECURSIVE, 'memory_recursiveprot', cgroup, {
-    on: 'protection that a cgroup does not claim goes to those inside it',
+    on: 'unclaimed protection is shared among child cgroups',
     consequence:
       'without it memory.min and memory.low protect the cgroup that has them and nothing inside it that has none of its own',
     since: 'kernel 5.7 or newer; systemd does it at boot',
@@ -202,7 +202,7 @@ const FILES: readonly FileSubject[] = [
   {
     file: 'cgroup.kill',
     since: [5, 14],
-    consequence: 'a pod is ended by signalling each of its processes, and a fork can get away from that',
+    consequence: 'a pod is killed by signalling each of its processes, which a fork can escape',
   },
   {
     file: 'cgroup.freeze',
@@ -212,12 +212,12 @@ const FILES: readonly FileSubject[] = [
   {
     file: 'memory.reclaim',
     since: [5, 19],
-    consequence: 'nobody can take page cache back from a pod without lowering its limits',
+    consequence: 'page cache cannot be reclaimed from a pod without lowering its limits',
   },
   {
     file: 'memory.peak',
     since: [5, 19],
-    consequence: 'the most that a pod ever used is not known',
+    consequence: 'the peak usage of a pod is not known',
   },
 ];
 
@@ -237,7 +237,7 @@ function fileCheck(
     });
   }
   if (version === undefined) {
-    return problem(subject, 'not-known', 'no cgroup tells', {
+    return problem(subject, 'not-known', 'no cgroup to inspect', {
       consequence,
       remedy: `look at ${file} of any cgroup on the node; kernel ${sinceText} or newer has it`,
     });

@@ -60,10 +60,10 @@ export function problem(
 export function notObservable(isHost: boolean): Pick<DoctorCheck, 'found'> & { readonly remedy: string } {
   return isHost
     ? {
-        found: 'the processes of the node are not seen from here',
+        found: 'the processes of the node are not visible from here',
         remedy: 'run the doctor as root, in a container with the PIDs of the host (hostPID)',
       }
-    : { found: 'only the node itself tells', remedy: 'run the doctor on the node' };
+    : { found: 'can only be checked on the node', remedy: 'run the doctor on the node' };
 }
 
 /** A feature of nodeqos, and whether it will work on the node. */
@@ -107,26 +107,26 @@ export function configurationCheck(
   switch (facts.kind) {
     case 'valid':
       return facts.warnings === 0
-        ? ok(subject, `${facts.file} is good`)
-        : problem(subject, 'warning', `${facts.file} is taken, with ${warnings(facts.warnings)}`, {
-            consequence: 'something in it is surely not meant as it is read',
+        ? ok(subject, `${facts.file} is valid`)
+        : problem(subject, 'warning', `${facts.file} is accepted, with ${warnings(facts.warnings)}`, {
+            consequence: 'a setting probably does not do what was intended',
             remedy: 'nodeqos check says what, with line and column',
           });
     case 'absent':
       return messages.absent === undefined
-        ? ok(subject, `${facts.place} is not there: the defaults count`)
+        ? ok(subject, `${facts.place} does not exist: the defaults apply`)
         : problem(subject, 'warning', `${facts.place} is not there`, messages.absent);
     case 'refused': {
       const more = facts.more === 0 ? '' : ` (and ${facts.more} more)`;
       return problem(subject, 'missing', `${facts.message}${more}`, {
         consequence: messages.refused,
-        remedy: 'mend the file; nodeqos check lists all that is wrong with it',
+        remedy: 'fix the file; nodeqos check lists all errors',
       });
     }
     case 'unreadable':
       return problem(subject, 'missing', facts.message, {
         consequence: messages.refused,
-        remedy: 'mend the path or its permissions',
+        remedy: 'fix the path or its permissions',
       });
   }
 }

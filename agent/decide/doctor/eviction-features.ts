@@ -55,10 +55,10 @@ function wakeUpFeature({ pressure, own, root }: DoctorFacts): DoctorFeature {
     );
   }
   if (trigger !== undefined) return no(WAKE_UP, `the kernel refused a trigger (${trigger.code})`);
-  if (memory !== 'read') return no(WAKE_UP, 'there is no PSI that can be read');
+  if (memory !== 'read') return no(WAKE_UP, 'PSI cannot be read');
   return root.kind === 'host' && own.nativeLack !== undefined
-    ? no(WAKE_UP, 'there is no native part')
-    : partly(WAKE_UP, 'whether a trigger can be set only the node itself tells');
+    ? no(WAKE_UP, 'there is no native module')
+    : partly(WAKE_UP, 'triggers can only be checked on the node');
 }
 
 function cgroupFeature(
@@ -78,7 +78,8 @@ function cgroupFeature(
       'this user may not signal the processes of pods (CAP_KILL); another one may, such as root',
     );
   }
-  if (root.kind === 'capture') return partly(BY_CGROUP, 'who may end pods only the node itself tells');
+  if (root.kind === 'capture')
+    return partly(BY_CGROUP, 'permission to kill pods can only be checked on the node');
   const limitations = [
     ...(cgroup.files['cgroup.kill'] === false ? ['without cgroup.kill each process is signalled'] : []),
     ...(root.kind === 'host' && kernel.pidfd !== 'works'
@@ -86,14 +87,13 @@ function cgroupFeature(
       : []),
   ];
   return limitations.length === 0
-    ? yes(BY_CGROUP, 'processes are signalled, and after the grace cgroup.kill ends the rest')
+    ? yes(BY_CGROUP, 'processes are signalled, and after the grace period cgroup.kill kills the rest')
     : partly(BY_CGROUP, limitations.join('; '));
 }
 
 function runtimeFeature({ runtime, own }: DoctorFacts): DoctorFeature {
   if (own.runtimeLack !== undefined) return no(BY_RUNTIME, own.runtimeLack);
-  if (runtime.sockets === undefined)
-    return partly(BY_RUNTIME, 'which runtime is there only the node itself tells');
+  if (runtime.sockets === undefined) return partly(BY_RUNTIME, 'the runtime can only be checked on the node');
   const chosen = chosenSocket(runtime.sockets);
   switch (chosen?.state) {
     case 'open':
@@ -102,15 +102,15 @@ function runtimeFeature({ runtime, own }: DoctorFacts): DoctorFeature {
       return no(BY_RUNTIME, `this user may not open ${chosen.path}`);
     case 'missing':
     case 'no-socket':
-      return no(BY_RUNTIME, `${chosen.path} is no socket of a runtime`);
+      return no(BY_RUNTIME, `${chosen.path} is not a runtime socket`);
     case undefined:
-      return no(BY_RUNTIME, 'no socket of a runtime is there');
+      return no(BY_RUNTIME, 'no runtime socket was found');
   }
 }
 
 function apiFeature({ kubelet, own, root }: DoctorFacts): DoctorFeature {
   const [first] = kubelet.credentials.filter((credential) => credential.of === 'api');
-  if (root.kind === 'capture') return partly(BY_API, 'credentials are in no capture');
+  if (root.kind === 'capture') return partly(BY_API, 'a capture has no credentials');
   if (first === undefined || first.state === 'missing') {
     return no(
       BY_API,
@@ -119,7 +119,7 @@ function apiFeature({ kubelet, own, root }: DoctorFacts): DoctorFeature {
   }
   if (first.state !== 'readable') return no(BY_API, `${first.path} cannot be read (${first.state.code})`);
   return own.kubeconfigError === undefined
-    ? partly(BY_API, `${first.path} is there; whether the API server takes it was not asked`)
+    ? partly(BY_API, `${first.path} exists; it was not tested against the API server`)
     : no(BY_API, own.kubeconfigError);
 }
 
@@ -129,7 +129,7 @@ function besideFeature({ kubelet, own }: DoctorFacts, unavailable: UnavailableEv
   if (kubelet.alive === undefined) {
     return partly(
       BESIDE,
-      'whether a kubelet lives here is not known; beside one evictions stay dry by default',
+      'whether a kubelet is running is not known; beside one, evictions are dry-run only by default',
     );
   }
   const mode = evictionMode({
@@ -146,7 +146,7 @@ function besideFeature({ kubelet, own }: DoctorFacts, unavailable: UnavailableEv
         kubelet.alive === null ? 'there is none: nodeqos evicts' : `${kubelet.alive}, and both evict`,
       );
     case 'dry':
-      return partly(BESIDE, `Memory QoS goes on and evictions stay dry: ${mode.because ?? ''}`);
+      return partly(BESIDE, `Memory QoS runs and evictions are dry-run only: ${mode.because ?? ''}`);
     case 'off':
       return partly(BESIDE, `Memory QoS alone: ${mode.because ?? ''}`);
   }

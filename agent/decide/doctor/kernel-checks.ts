@@ -37,7 +37,7 @@ function releaseCheck({ release }: KernelFacts): DoctorCheck {
   const version = kernelVersion(release);
   if (release === undefined || version === undefined) {
     const found =
-      release === undefined ? 'its release cannot be read' : `the release ${release} is no version`;
+      release === undefined ? 'its release cannot be read' : `the release ${release} is not a version`;
     return problem(RELEASE, 'not-known', found, {
       consequence: 'what memory.high, memory.min and memory.low do depends on it',
       remedy: 'make /proc/sys/kernel/osrelease readable',
@@ -45,20 +45,20 @@ function releaseCheck({ release }: KernelFacts): DoctorCheck {
   }
   if (!isAtLeast(version, OLDEST)) {
     return problem(RELEASE, 'missing', `${release} is too old`, {
-      consequence: 'cgroup v2 has no freezer and its memory controller is not what nodeqos goes by',
+      consequence: 'cgroup v2 has no freezer and its memory controller is too old for nodeqos',
       remedy: 'use kernel 5.9 or newer; 6.1 or newer is better',
     });
   }
   if (!isAtLeast(version, WITHOUT_LIVELOCK)) {
     return problem(RELEASE, 'warning', `${release} is older than 5.9`, {
-      consequence: 'a process over memory.high can be held back for ever and never be ended',
+      consequence: 'a process over memory.high can be throttled forever without being killed',
       remedy: 'use kernel 5.9 or newer, or leave memoryThrottlingFactor unset',
     });
   }
   const isTested = TESTED.some(([major, minor]) => major === version[0] && minor === version[1]);
   const known = isTested
-    ? 'memory.high, min and low were tried on this version'
-    : 'memory.high, min and low were tried on 6.1 and 6.12';
+    ? 'memory.high, min and low were tested on this version'
+    : 'memory.high, min and low were tested on 6.1 and 6.12';
   return ok(RELEASE, `${release}; ${known}`);
 }
 
@@ -66,7 +66,7 @@ function memoryCheck({ memoryCapacityBytes }: KernelFacts): DoctorCheck {
   return memoryCapacityBytes === undefined
     ? problem(MEMORY, 'missing', 'the capacity is not known: proc/meminfo has no MemTotal that can be read', {
         consequence:
-          'memory.high of containers without a limit, and every threshold in percent, are made of it',
+          'memory.high of containers without a limit, and every threshold in percent, are derived from it',
         remedy: 'give --memory-capacity Q or --node FILE, or make /proc/meminfo readable',
       })
     : ok(MEMORY, humanBytes(memoryCapacityBytes));
@@ -86,18 +86,18 @@ function swapCheck({ swapTotalBytes }: KernelFacts): DoctorCheck {
   if (swapTotalBytes === undefined) {
     return problem(SWAP, 'not-known', 'proc/meminfo has no SwapTotal', {
       consequence:
-        'without swap, memory.high can take nothing but page cache from a process, and holds it back instead',
+        'without swap, memory.high can reclaim only page cache from a process, and throttles it instead',
       remedy: 'look at SwapTotal in /proc/meminfo on the node',
     });
   }
   return swapTotalBytes === 0n
-    ? ok(SWAP, 'none: memory.high takes page cache, and holds back a process that has none')
+    ? ok(SWAP, 'none: memory.high reclaims page cache, and throttles a process that has none')
     : ok(SWAP, `${humanBytes(swapTotalBytes)}: memory.high moves anonymous memory there`);
 }
 
 function pidfdCheck({ pidfd }: KernelFacts, hasNoNative: boolean, isHost: boolean): DoctorCheck {
   if (pidfd === 'works') return ok(PIDFD, 'pidfd_open works');
-  const consequence = 'processes of a pod are signalled by PID, after a look at their frozen cgroup';
+  const consequence = 'processes of a pod are signalled by PID, as listed in their frozen cgroup';
   if (pidfd !== undefined) {
     return problem(PIDFD, 'missing', `pidfd_open is refused (${pidfd.code})`, {
       consequence,
@@ -105,11 +105,11 @@ function pidfdCheck({ pidfd }: KernelFacts, hasNoNative: boolean, isHost: boolea
     });
   }
   return hasNoNative && isHost
-    ? problem(PIDFD, 'missing', 'not to be had without the native part', {
+    ? problem(PIDFD, 'missing', 'unavailable without the native module', {
         consequence,
         remedy: 'install the package of nodeqos, or the library koffi beside it',
       })
-    : problem(PIDFD, 'not-known', 'only the node itself tells', {
+    : problem(PIDFD, 'not-known', 'can only be checked on the node', {
         consequence,
         remedy: 'run the doctor on the node',
       });

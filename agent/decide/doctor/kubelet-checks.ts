@@ -17,7 +17,7 @@ export function kubeletChecks({ kubelet, root }: DoctorFacts): readonly DoctorCh
         consequence: "the kubelet's defaults are used: no memory.high, no protection, its default thresholds",
         remedy: 'give --kubelet-config FILE, or kubeletConfiguration.file in nodeqos.yaml',
       },
-      refused: 'a kubelet would not start with it, and no command of nodeqos goes on with it',
+      refused: 'a kubelet would not start with it, and nodeqos commands reject it',
     }),
     versionCheck(kubelet),
     readOnlyPortCheck(kubelet),
@@ -29,19 +29,20 @@ function aliveCheck({ alive }: KubeletFacts, isHost: boolean): DoctorCheck {
   if (alive === undefined) {
     const { found, remedy } = notObservable(isHost);
     return problem(ALIVE, 'not-known', found, {
-      consequence: 'beside a live kubelet evictions stay dry unless eviction.alongsideKubelet says otherwise',
+      consequence:
+        'beside a running kubelet, evictions are dry-run only unless eviction.alongsideKubelet says otherwise',
       remedy,
     });
   }
-  return ok(ALIVE, alive ?? 'none lives here');
+  return ok(ALIVE, alive ?? 'not running');
 }
 
 function versionCheck({ version, alive }: KubeletFacts): DoctorCheck {
-  if (version === undefined && alive === null) return ok(VERSION, 'no kubelet lives here');
+  if (version === undefined && alive === null) return ok(VERSION, 'no kubelet is running');
   return version === undefined
-    ? problem(VERSION, 'not-known', 'no Node object tells', {
+    ? problem(VERSION, 'not-known', 'no Node object reports it', {
         consequence:
-          'from 1.37 on a kubelet writes memory.min, memory.low and memory.high itself unless it is told not to',
+          'from 1.37 on a kubelet writes memory.min, memory.low and memory.high itself unless its gate is off',
         remedy: 'give --node FILE (kubectl get node NAME -o yaml)',
       })
     : ok(VERSION, version);
@@ -49,10 +50,10 @@ function versionCheck({ version, alive }: KubeletFacts): DoctorCheck {
 
 function readOnlyPortCheck({ readOnlyPort }: KubeletFacts): DoctorCheck {
   return readOnlyPort === undefined
-    ? ok(READ_ONLY_PORT, 'off: the kubelet is asked at port 10250, with credentials')
+    ? ok(READ_ONLY_PORT, 'off: the kubelet is queried on port 10250, with credentials')
     : problem(READ_ONLY_PORT, 'warning', `port ${readOnlyPort} answers without credentials`, {
         consequence:
-          'nodeqos can have the pods there without credentials, and so can whoever reaches the port',
+          'nodeqos can list pods there without credentials, and so can anyone who reaches the port',
         remedy: 'set readOnlyPort: 0 and give nodeqos credentials (kubelet.tokenFile in nodeqos.yaml)',
       });
 }
@@ -63,8 +64,8 @@ function accessCheck({ credentials }: KubeletFacts): DoctorCheck {
   if (bad !== undefined) {
     const why = typeof bad.state === 'string' ? 'is not there' : `cannot be read (${bad.state.code})`;
     return problem(ACCESS, 'missing', `${bad.path} ${why}`, {
-      consequence: 'a kubelet with authentication gives its pods to nobody without them',
-      remedy: 'mend the path in the section kubelet of nodeqos.yaml, or let nodeqos read the file',
+      consequence: 'a kubelet with authentication does not list its pods without them',
+      remedy: 'fix the path in the kubelet section of nodeqos.yaml, or let nodeqos read the file',
     });
   }
   return ok(ACCESS, own.length === 0 ? 'none configured' : own.map(({ path }) => path).join(', '));

@@ -15,7 +15,7 @@ export function memoryQosFeatures(facts: DoctorFacts, blocker: string | undefine
   const writes = writesFeature(facts, blocker);
   return [
     blocker === undefined
-      ? yes(PLAN, 'cgroup tree, capacity and configuration are there')
+      ? yes(PLAN, 'cgroup tree, capacity and configuration are available')
       : no(PLAN, blocker),
     writes,
     throttlingFeature(facts, writes),
@@ -29,7 +29,7 @@ function writesFeature(facts: DoctorFacts, blocker: string | undefined): DoctorF
   if (blocker !== undefined) return no(WRITES, blocker);
   if (!own.settings.memoryQos.enabled) return no(WRITES, 'memoryQos.enabled is false');
   if (root.kind === 'capture')
-    return partly(WRITES, 'a capture is not written to; what the node allows stayed there');
+    return partly(WRITES, 'a capture is read-only and does not record permissions');
   if (cgroup.options?.includes('ro') === true) return no(WRITES, `${cgroup.mountPoint} is mounted read-only`);
   const { limitWrite } = cgroup;
   if (typeof limitWrite === 'object') {
@@ -43,7 +43,7 @@ function writesFeature(facts: DoctorFacts, blocker: string | undefined): DoctorF
     );
   }
   if (stateFolder?.state === 'no-folder') {
-    return no(WRITES, `${stateFolder.path} is no folder, and nothing is written without its journal`);
+    return no(WRITES, `${stateFolder.path} is not a directory, and nothing is written without its journal`);
   }
   return limitWrite === undefined
     ? partly(WRITES, `there is no cgroup ${cgroup.kubepods} to write to yet`)
@@ -55,10 +55,7 @@ function writerFeature({ systemd, cgroup, own, root }: DoctorFacts): DoctorFeatu
   const { writer } = own.settings.memoryQos;
   const { bus } = systemd;
   if (writer === 'cgroupfs' && unitNameOf(cgroup.kubepods) !== undefined && root.kind === 'host') {
-    return partly(
-      WRITES,
-      'to files (memoryQos.writer: cgroupfs); systemd takes them back at each daemon-reload',
-    );
+    return partly(WRITES, 'to files (memoryQos.writer: cgroupfs); systemd resets them at each daemon-reload');
   }
   if (writer === 'cgroupfs' || unitNameOf(cgroup.kubepods) === undefined || root.kind !== 'host') {
     return yes(WRITES, 'to files');
@@ -68,7 +65,7 @@ function writerFeature({ systemd, cgroup, own, root }: DoctorFacts): DoctorFeatu
   const why = bus?.lack ?? 'systemd was not asked';
   return writer === 'systemd'
     ? no(WRITES, `${why}, and memoryQos.writer is systemd`)
-    : partly(WRITES, `to files, which systemd takes back at each daemon-reload: ${why}`);
+    : partly(WRITES, `to files, which systemd resets at each daemon-reload: ${why}`);
 }
 
 function throttlingFeature({ own, kernel }: DoctorFacts, writes: DoctorFeature): DoctorFeature {
@@ -77,11 +74,11 @@ function throttlingFeature({ own, kernel }: DoctorFacts, writes: DoctorFeature):
   if (writes.works === 'no') return no(THROTTLING, writes.because);
   const version = kernelVersion(kernel.release);
   if (version !== undefined && !isAtLeast(version, WITHOUT_LIVELOCK)) {
-    return partly(THROTTLING, 'before kernel 5.9 a process over memory.high can be held back for ever');
+    return partly(THROTTLING, 'before kernel 5.9 a process over memory.high can be throttled forever');
   }
   return kernel.swapTotalBytes === 0n
-    ? yes(THROTTLING, 'without swap it takes page cache, and holds back a process that has none')
-    : yes(THROTTLING, 'memory.high takes memory back before memory.max is reached');
+    ? yes(THROTTLING, 'without swap it reclaims page cache, and throttles a process that has none')
+    : yes(THROTTLING, 'memory.high reclaims memory before memory.max is reached');
 }
 
 function protectionFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature {
@@ -92,7 +89,7 @@ function protectionFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFea
   if (open !== undefined) {
     return no(
       PROTECTION,
-      `${open.cgroup} above the pods has memory.min and memory.low 0, which takes it from all below`,
+      `${open.cgroup} above the pods has memory.min and memory.low 0, which disables protection below it`,
     );
   }
   if (cgroup.options === undefined)
@@ -119,9 +116,9 @@ function driftFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature 
     ...(facts.writers.agents ?? []).filter(({ does }) => does === 'limits').map(({ name }) => name),
   ];
   return others.length === 0
-    ? yes(DRIFT, 'nodeqos run reads each value again, and writes what somebody changed')
+    ? yes(DRIFT, 'nodeqos run reads each value again, and repairs any that changed')
     : partly(
         DRIFT,
-        `${others.join(' and ')} may write the same values; one that is fought over is left alone for a while`,
+        `${others.join(' and ')} may write the same values; repair of a contested value backs off`,
       );
 }

@@ -5,18 +5,18 @@ import { sourceChecks } from './source-checks.ts';
 const group = 'nodeqos' as const;
 const CONFIGURATION: Subject = { id: 'configuration', group, title: 'nodeqos.yaml' };
 const MODE: Subject = { id: 'mode', group, title: 'Mode' };
-const STATE: Subject = { id: 'state-folder', group, title: 'State folder' };
+const STATE: Subject = { id: 'state-folder', group, title: 'State directory' };
 const LOCK: Subject = { id: 'lock', group, title: 'Lock' };
 const USER: Subject = { id: 'user', group, title: 'User' };
-const NATIVE: Subject = { id: 'native', group, title: 'Native part' };
+const NATIVE: Subject = { id: 'native', group, title: 'Native module' };
 const NODE: Subject = { id: 'node-js', group, title: 'Node.js' };
-const LISTEN: Subject = { id: 'listen', group, title: 'Where it answers' };
+const LISTEN: Subject = { id: 'listen', group, title: 'Listen address' };
 
 /** The capabilities a non-root agent needs for other users' processes and cgroups. */
 const NEEDED = ['CAP_DAC_OVERRIDE', 'CAP_KILL'] as const;
 
 const MODES = {
-  'dry-run': 'dry-run: nodeqos run tells what it would do, and does nothing',
+  'dry-run': 'dry-run: nodeqos run logs what it would do, and does nothing',
   enforce: 'enforce: nodeqos run writes and evicts',
 } as const;
 
@@ -25,7 +25,7 @@ export function nodeqosChecks(facts: DoctorFacts): readonly DoctorCheck[] {
   const { own, root } = facts;
   return [
     configurationCheck(CONFIGURATION, own.configuration, {
-      refused: 'no command of nodeqos goes on with it, and its service does not start',
+      refused: 'nodeqos commands reject it, and its service does not start',
     }),
     ok(MODE, MODES[own.settings.mode]),
     ...sourceChecks(facts),
@@ -41,7 +41,7 @@ export function nodeqosChecks(facts: DoctorFacts): readonly DoctorCheck[] {
 function stateCheck({ stateFolder }: NodeqosFacts): DoctorCheck {
   const consequence = 'without its journal no limit is written, since nothing could put it back';
   if (stateFolder === undefined) {
-    return problem(STATE, 'not-known', 'it stayed on the node', {
+    return problem(STATE, 'not-known', 'not part of a capture', {
       consequence,
       remedy: 'run the doctor on the node',
     });
@@ -52,13 +52,13 @@ function stateCheck({ stateFolder }: NodeqosFacts): DoctorCheck {
       risk === 'foreign-links' ? 'belongs to another user and holds links' : 'is writable by other users';
     return problem(STATE, 'warning', `${path} ${found}`, {
       consequence: 'they can change the journal and the audit log; links in it are not written through',
-      remedy: 'remove the links, and give the folder mode 0700 and the user of the agent',
+      remedy: 'remove the links, and give the directory mode 0700 and the user of the agent',
     });
   }
   if (state === 'writable') return ok(STATE, `${path} may be written`);
-  if (state === 'to-be-made') return ok(STATE, `${path} is not there and can be made`);
+  if (state === 'to-be-made') return ok(STATE, `${path} does not exist and can be created`);
   if (state === 'no-folder') {
-    return problem(STATE, 'missing', `${path} is no folder`, {
+    return problem(STATE, 'missing', `${path} is not a directory`, {
       consequence,
       remedy: 'move the file away, or set stateDir in nodeqos.yaml',
     });
@@ -75,12 +75,12 @@ function stateCheck({ stateFolder }: NodeqosFacts): DoctorCheck {
 function lockCheck({ lock }: NodeqosFacts): DoctorCheck {
   switch (lock?.kind) {
     case undefined:
-      return problem(LOCK, 'not-known', 'it stayed on the node', {
+      return problem(LOCK, 'not-known', 'not part of a capture', {
         consequence: 'whether an agent runs there is not known',
         remedy: 'run the doctor on the node',
       });
     case 'free':
-      return ok(LOCK, 'free: nobody writes');
+      return ok(LOCK, 'free: no writer is running');
     case 'held':
       return ok(LOCK, `nodeqos ${lock.command} (PID ${lock.pid}) holds it since ${lock.since}`);
     case 'unknown':
@@ -94,7 +94,7 @@ function lockCheck({ lock }: NodeqosFacts): DoctorCheck {
 /** CAP_SYS_RESOURCE is optional: it only halves the PSI trigger window. */
 function userCheck({ user }: NodeqosFacts): DoctorCheck {
   if (user === undefined) {
-    return problem(USER, 'not-known', 'only the node itself tells', {
+    return problem(USER, 'not-known', 'can only be checked on the node', {
       consequence: "limits and processes are root's and the pods' own",
       remedy: 'run the doctor on the node, as the user that nodeqos will have',
     });
@@ -103,7 +103,7 @@ function userCheck({ user }: NodeqosFacts): DoctorCheck {
   const who = user.uid === 0 ? 'root' : `user ${user.uid}`;
   if (missing.length === 0) return ok(USER, `${who}, with ${[...user.capabilities].toSorted().join(', ')}`);
   return problem(USER, 'warning', `${who}, without ${missing.join(' and ')}`, {
-    consequence: 'this user can look and plan, but neither write limits nor end pods',
+    consequence: 'this user can read and plan, but neither write limits nor evict pods',
     remedy:
       'run as root, or as nodeqos.service does, which has these capabilities; the doctor then sees more as well',
   });
@@ -113,7 +113,7 @@ function nativeCheck({ nativeLack }: NodeqosFacts): DoctorCheck {
   return nativeLack === undefined
     ? ok(NATIVE, 'loads')
     : problem(NATIVE, 'missing', nativeLack, {
-        consequence: 'no pidfds, no triggers on pressure, no word to the service manager',
+        consequence: 'no pidfds, no PSI triggers, no sd_notify',
         remedy: 'install the package of nodeqos, or the library koffi beside it; all else works without it',
       });
 }
@@ -122,7 +122,7 @@ function nodeCheck({ node }: NodeqosFacts): DoctorCheck {
   return node.isSupported
     ? ok(NODE, node.version)
     : problem(NODE, 'warning', `${node.version} is older than 20.19`, {
-        consequence: 'nodeqos is not tried with it',
+        consequence: 'nodeqos is not tested with it',
         remedy: 'use Node.js 20.19 or newer; the package brings its own',
       });
 }
@@ -134,21 +134,21 @@ function listenCheck({ settings, listen, lock }: NodeqosFacts, isHost: boolean):
     return problem(
       LISTEN,
       'not-known',
-      `${address}: ${isHost ? 'sockets cannot be seen' : 'only the node itself tells'}`,
+      `${address}: ${isHost ? 'sockets cannot be seen' : 'can only be checked on the node'}`,
       {
-        consequence: 'without it there are no metrics and no health answers',
+        consequence: 'without it there are no metrics and no health checks',
         remedy: 'run the doctor on the node',
       },
     );
   }
   const isAgent = lock?.kind === 'held' && lock.command === 'run';
   if (listen.isTaken && !isAgent) {
-    return problem(LISTEN, 'warning', `somebody listens at ${address} already`, {
-      consequence: 'the agent runs, but answers nobody: no metrics, no health',
+    return problem(LISTEN, 'warning', `another process listens at ${address} already`, {
+      consequence: 'the agent runs, but serves no metrics or health checks',
       remedy: 'set listen in nodeqos.yaml to another port, or to unix:PATH',
     });
   }
-  const reach = listen.isOpen ? ', for whoever reaches it' : '';
+  const reach = listen.isOpen ? ', open to other hosts' : '';
   return ok(
     LISTEN,
     listen.isTaken ? `the agent answers at ${address}${reach}` : `${address} is free${reach}`,

@@ -4,11 +4,11 @@ import type { DoctorFacts, PressureFacts } from './facts.ts';
 
 const group = 'pressure' as const;
 const PSI: Subject = { id: 'psi', group, title: 'Pressure (PSI)' };
-const HEADROOM: Subject = { id: 'memory-room', group, title: 'Room to evict in' };
+const HEADROOM: Subject = { id: 'memory-room', group, title: 'Eviction headroom' };
 const TRIGGER: Subject = { id: 'psi-trigger', group, title: 'Pressure triggers' };
 
 const NO_WAKEUP =
-  'memory that runs out between two looks wakes nobody; they are at least loop.minInterval apart then';
+  'a shortage between ticks does not wake the agent; ticks are at least loop.minInterval apart';
 
 /** Checks PSI, PSI triggers, and the headroom between the hard threshold and the OOM killer. */
 export function pressureChecks({ pressure, own, root }: DoctorFacts): readonly DoctorCheck[] {
@@ -20,7 +20,7 @@ export function pressureChecks({ pressure, own, root }: DoctorFacts): readonly D
 }
 
 function psiCheck({ memory, file, bootOption, built }: PressureFacts): DoctorCheck {
-  const consequence = 'pressure is not shown beside decisions, and wakes nobody';
+  const consequence = 'pressure is not shown beside decisions, and does not wake the agent';
   if (memory === 'read') return ok(PSI, `${file} is read`);
   if (typeof memory !== 'string' && memory.code !== 'EOPNOTSUPP') {
     return problem(PSI, 'not-known', `${file} cannot be read (${memory.code})`, {
@@ -49,7 +49,7 @@ function whyOff(
   if (bootOption !== undefined && /^(?:0|n|f|of)/i.test(bootOption)) {
     return `switched off at boot (psi=${bootOption})`;
   }
-  if (built === 'off-by-default') return 'off, as CONFIG_PSI_DEFAULT_DISABLED has it';
+  if (built === 'off-by-default') return 'off, due to CONFIG_PSI_DEFAULT_DISABLED';
   return memory === 'missing' ? 'there is no proc/pressure/memory' : 'off';
 }
 
@@ -77,11 +77,11 @@ function triggerCheck(
     });
   }
   return isHost && nativeLack !== undefined
-    ? problem(TRIGGER, 'missing', 'not to be had without the native part', {
+    ? problem(TRIGGER, 'missing', 'unavailable without the native module', {
         consequence: NO_WAKEUP,
         remedy: 'install the package of nodeqos, or the library koffi beside it',
       })
-    : problem(TRIGGER, 'not-known', 'only the node itself tells', {
+    : problem(TRIGGER, 'not-known', 'can only be checked on the node', {
         consequence: NO_WAKEUP,
         remedy: 'run the doctor on the node',
       });
@@ -96,7 +96,7 @@ function remedyFor(code: string): string {
     case 'EPERM':
       return 'run nodeqos with CAP_SYS_RESOURCE; in a container, mount /proc of the host writable';
     default:
-      return 'look into the log of the kernel; nodeqos goes on without it';
+      return 'check the kernel log; nodeqos works without it';
   }
 }
 

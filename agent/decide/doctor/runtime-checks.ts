@@ -3,10 +3,10 @@ import type { DoctorFacts, SocketFacts } from './facts.ts';
 
 const group = 'runtime' as const;
 const SOCKET: Subject = { id: 'runtime-socket', group, title: 'Container runtime' };
-const ACCESS: Subject = { id: 'runtime-access', group, title: 'Its socket may be opened' };
+const ACCESS: Subject = { id: 'runtime-access', group, title: 'Runtime socket access' };
 
 const NO_RUNTIME =
-  'pods cannot come from the runtime (pods.source: cri:SOCKET), nor be ended through it (eviction.evictor: cri)';
+  'pods cannot come from the runtime (pods.source: cri:SOCKET), nor be evicted through it (eviction.evictor: cri)';
 
 /** Checks where the container runtime listens and whether this user may connect. No request is made. */
 export function runtimeChecks({ runtime }: DoctorFacts): readonly DoctorCheck[] {
@@ -14,7 +14,7 @@ export function runtimeChecks({ runtime }: DoctorFacts): readonly DoctorCheck[] 
   if (sockets === undefined) {
     const advice = { consequence: NO_RUNTIME, remedy: 'run the doctor on the node' };
     return [SOCKET, ACCESS].map((subject) =>
-      problem(subject, 'not-known', 'only the node itself tells', advice),
+      problem(subject, 'not-known', 'can only be checked on the node', advice),
     );
   }
   const chosen = chosenSocket(sockets);
@@ -35,7 +35,7 @@ function socketCheck(chosen: SocketFacts | undefined, sockets: readonly SocketFa
     return problem(
       SOCKET,
       'missing',
-      'no socket at the places of containerd, CRI-O, cri-dockerd, k3s and microk8s',
+      'no socket at the default paths of containerd, CRI-O, cri-dockerd, k3s and microk8s',
       {
         consequence: NO_RUNTIME,
         remedy:
@@ -64,7 +64,7 @@ function socketCheck(chosen: SocketFacts | undefined, sockets: readonly SocketFa
 function accessCheck(chosen: SocketFacts | undefined): DoctorCheck {
   switch (chosen?.state) {
     case 'open':
-      return ok(ACCESS, 'yes; what answers there was not asked');
+      return ok(ACCESS, 'yes; no request was made');
     case 'denied':
       return problem(ACCESS, 'warning', `this user may not open ${chosen.path}`, {
         consequence: NO_RUNTIME,

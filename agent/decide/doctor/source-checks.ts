@@ -49,7 +49,7 @@ function evictorCheck(facts: DoctorFacts): DoctorCheck {
     return ok(EVICTOR, because === undefined ? evictor.name : `none: ${because}`);
   }
   return problem(EVICTOR, 'missing', evictor.lack, {
-    consequence: 'no pod is ended, whatever the memory',
+    consequence: 'no pod is evicted, however low memory is',
     remedy:
       evictor.name === 'api'
         ? 'name a kubeconfig that can be read in api.kubeconfig, or set eviction.evictor: cgroup'

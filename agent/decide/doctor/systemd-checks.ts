@@ -4,7 +4,7 @@ import type { DoctorFacts, SystemdFacts } from './facts.ts';
 
 const group = 'systemd' as const;
 const DRIVER: Subject = { id: 'cgroup-driver', group, title: 'Cgroup driver' };
-const BUS: Subject = { id: 'systemd-bus', group, title: 'systemd on its bus' };
+const BUS: Subject = { id: 'systemd-bus', group, title: 'systemd D-Bus' };
 
 /** Checks the cgroup driver, and whether systemd is reachable for setting limits on its units. */
 export function systemdChecks(facts: DoctorFacts): readonly DoctorCheck[] {
@@ -19,7 +19,7 @@ function driverCheck({ driver }: SystemdFacts): DoctorCheck {
       'warning',
       `the tree is laid out by ${found}, KubeletConfiguration says ${configured}`,
       {
-        consequence: `nodeqos goes by ${used}; pods of the other one are not seen`,
+        consequence: `nodeqos uses ${used}; pods of the other one are not seen`,
         remedy: 'set cgroupDriver of the kubelet and of the runtime to the same, or give --cgroup-driver',
       },
     );
@@ -28,7 +28,7 @@ function driverCheck({ driver }: SystemdFacts): DoctorCheck {
     return problem(
       DRIVER,
       'not-known',
-      `${used} by ${isStated ? 'KubeletConfiguration' : 'default'}; the tree has no pods to tell`,
+      `${used} by ${isStated ? 'KubeletConfiguration' : 'default'}; the tree has no pods to confirm it`,
       {
         consequence: 'under another driver the cgroups of pods have other names, and none would be found',
         remedy: 'start the kubelet, or give --cgroup-driver',
@@ -43,19 +43,19 @@ function busCheck({ systemd, own, cgroup, root }: DoctorFacts): DoctorCheck {
   const { writer } = own.settings.memoryQos;
   if (bus !== undefined && 'version' in bus) return ok(BUS, `systemd ${bus.version} answers`);
   if (bus === undefined && root.kind !== 'host') {
-    return problem(BUS, 'not-known', 'only the node itself tells', {
+    return problem(BUS, 'not-known', 'can only be checked on the node', {
       consequence: 'whether limits can be set through systemd is not known',
       remedy: 'run the doctor on the node',
     });
   }
   if (unitNameOf(cgroup.kubepods) === undefined) {
-    return ok(BUS, `not needed: ${cgroup.kubepods} is no unit of systemd`);
+    return ok(BUS, `not needed: ${cgroup.kubepods} is not a systemd unit`);
   }
   return problem(BUS, writer === 'systemd' ? 'missing' : 'warning', bus?.lack ?? 'it was not asked', {
     consequence:
       writer === 'systemd'
         ? 'memoryQos.writer is systemd, so no limit of a unit can be written'
-        : 'limits are written to files, and systemd takes them back at each daemon-reload',
+        : 'limits are written to files, and systemd resets them at each daemon-reload',
     remedy: 'let nodeqos reach /run/dbus/system_bus_socket, or set memoryQos.writer: cgroupfs',
   });
 }

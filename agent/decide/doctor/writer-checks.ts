@@ -8,7 +8,7 @@ const UNITS: Subject = { id: 'unit-drop-ins', group, title: "Drop-ins of pods' u
 const OOMD: Subject = { id: 'systemd-oomd', group, title: 'systemd-oomd' };
 const AGENTS: Subject = { id: 'other-agents', group, title: 'Other agents' };
 const NODEQOS: Subject = { id: 'other-nodeqos', group, title: 'Another nodeqos' };
-const VALUES: Subject = { id: 'values-of-others', group, title: 'Values of others' };
+const VALUES: Subject = { id: 'values-of-others', group, title: 'Limits set by others' };
 
 /** Longer lists are truncated: a few examples are enough. */
 const SHOWN = 3;
@@ -56,7 +56,7 @@ export function kubeletRewrites({ gate, version, reservesMemory }: KubeletFacts)
 function kubeletCheck({ kubelet }: DoctorFacts): DoctorCheck {
   const { alive, gate, version } = kubelet;
   if (gate === false) return ok(KUBELET, 'its gate is false: it leaves memory.min, low and high alone');
-  if (alive === null) return ok(KUBELET, 'no kubelet lives here');
+  if (alive === null) return ok(KUBELET, 'no kubelet is running');
   if (isOffByVersion(kubelet)) return ok(KUBELET, `its gate is off, as ${version ?? ''} has it by default`);
   if (!kubeletRewrites(kubelet)) {
     return ok(
@@ -67,7 +67,7 @@ function kubeletCheck({ kubelet }: DoctorFacts): DoctorCheck {
   const found =
     gate === true
       ? 'its gate is on, by KubeletConfiguration'
-      : 'its gate is not said to be false, and from 1.37 on it is on';
+      : 'its gate is not set to false, and from 1.37 on it is on';
   return problem(KUBELET, alive === undefined ? 'not-known' : 'warning', found, {
     consequence: 'it may write the same files each minute, and values are then changed back and forth',
     remedy:
@@ -79,7 +79,7 @@ function unitsCheck({ units, hiddenUnits }: WriterFacts): DoctorCheck {
   const remedy = 'remove them (systemctl revert UNIT), or leave those limits to systemd';
   const consequence = 'systemd writes them at each daemon-reload, over what nodeqos wrote to the file';
   if (units === undefined) {
-    return problem(UNITS, 'not-known', 'only the node itself tells', {
+    return problem(UNITS, 'not-known', 'can only be checked on the node', {
       consequence,
       remedy: 'run the doctor on the node',
     });
@@ -90,14 +90,14 @@ function unitsCheck({ units, hiddenUnits }: WriterFacts): DoctorCheck {
   }
   return hiddenUnits.length === 0
     ? ok(UNITS, 'none sets a memory limit')
-    : problem(UNITS, 'not-known', `${hiddenUnits.join(', ')} may not be looked into`, {
+    : problem(UNITS, 'not-known', `${hiddenUnits.join(', ')} cannot be read`, {
         consequence,
         remedy: 'run the doctor as root',
       });
 }
 
 function oomdCheck({ oomd }: WriterFacts, isHost: boolean): DoctorCheck {
-  const consequence = 'it ends whole cgroups by swap and pressure, beside the evictions of nodeqos';
+  const consequence = 'it kills whole cgroups by swap and pressure, beside the evictions of nodeqos';
   if (oomd === undefined) {
     const { found, remedy } = notObservable(isHost);
     return problem(OOMD, 'not-known', found, { consequence, remedy });
@@ -115,7 +115,7 @@ function agentsCheck({ agents }: WriterFacts, isHost: boolean): DoctorCheck {
   if (agents === undefined) {
     const { found, remedy } = notObservable(isHost);
     return problem(AGENTS, 'not-known', found, {
-      consequence: 'two agents take two victims, or write the same limits',
+      consequence: 'two agents evict two pods, or write the same limits',
       remedy,
     });
   }
@@ -129,7 +129,9 @@ function agentsCheck({ agents }: WriterFacts, isHost: boolean): DoctorCheck {
 function whatAgentsDo(agents: readonly OtherAgent[]): string {
   const kills = agents.some(({ does }) => does === 'kills');
   const limits = agents.some(({ does }) => does === 'limits');
-  const first = kills ? ['it ends processes for want of memory, so two victims go where one was enough'] : [];
+  const first = kills
+    ? ['it kills processes under memory pressure, so one shortage can cost two victims']
+    : [];
   const second = limits ? ['it writes limits of pods, so values are changed back and forth'] : [];
   return [...first, ...second].join('; ');
 }
@@ -137,16 +139,16 @@ function whatAgentsDo(agents: readonly OtherAgent[]): string {
 function otherNodeqosCheck({ otherNodeqos }: WriterFacts, isHost: boolean): DoctorCheck {
   if (otherNodeqos === undefined) {
     const { found, remedy } = notObservable(isHost);
-    return problem(NODEQOS, 'not-known', found, { consequence: 'two agents take two victims', remedy });
+    return problem(NODEQOS, 'not-known', found, { consequence: 'two agents evict two pods', remedy });
   }
   return otherNodeqos.length === 0
     ? ok(NODEQOS, 'none besides the one that holds the lock')
     : problem(
         NODEQOS,
         'warning',
-        `runs without the lock of this state folder (PID ${otherNodeqos.join(', ')})`,
+        `runs without the lock of this state directory (PID ${otherNodeqos.join(', ')})`,
         {
-          consequence: 'with a state folder of its own it writes and evicts on its own account',
+          consequence: 'with its own state directory it writes and evicts independently',
           remedy: 'stop it, or give both the same stateDir',
         },
       );
@@ -155,11 +157,11 @@ function otherNodeqosCheck({ otherNodeqos }: WriterFacts, isHost: boolean): Doct
 function valuesCheck(facts: DoctorFacts): DoctorCheck {
   const { found, own, journalLack } = facts.writers.values;
   const consequence =
-    'somebody else set them: nodeqos takes them over with apply and run, and reset puts them back';
+    'another writer set them: nodeqos takes them over with apply and run, and reset puts them back';
   if (found === undefined) {
     return problem(VALUES, 'not-known', 'the cgroups of pods were not read', {
       consequence,
-      remedy: 'have cgroup v2 first',
+      remedy: 'enable cgroup v2 first',
     });
   }
   if (found.length === 0)
@@ -167,7 +169,7 @@ function valuesCheck(facts: DoctorFacts): DoctorCheck {
   const list = shortList(found);
   if (journalLack !== undefined) {
     return problem(VALUES, 'not-known', `${list}; ${journalLack}`, {
-      consequence: 'whether nodeqos or somebody else set them is not known',
+      consequence: 'whether nodeqos or another writer set them is not known',
       remedy: 'run the doctor as root on the node',
     });
   }
@@ -178,7 +180,7 @@ function valuesCheck(facts: DoctorFacts): DoctorCheck {
   });
   return problem(VALUES, 'warning', list, {
     consequence,
-    remedy: `see who writes: most likely ${writer}`,
+    remedy: `find the writer: most likely ${writer}`,
   });
 }
 

@@ -111,7 +111,7 @@ function isDueAgain(
 /** Why no pod is evicted, with the remedy. */
 export function blockedBecause(blocker: HeldPod | 'unlisted', { failures }: EvictionState): string {
   if (blocker === 'unlisted') {
-    return 'pods are running that the list lacks, and the listed ones are within their requests; check pods.source';
+    return 'the pod list is incomplete, and the listed ones are within their requests; check pods.source';
   }
   const { pod } = blocker.candidate;
   const failure = failures.get(podKey(pod));

@@ -46,10 +46,10 @@ function kubeletConflict(
   }
   const asked = `${kubelet}, and eviction.alongsideKubelet is act`;
   if (thresholds === undefined) {
-    return `${asked}: that needs eviction.thresholds, since two agents on the same thresholds take two victims`;
+    return `${asked}: that needs eviction.thresholds, since two agents on the same thresholds evict two pods`;
   }
   return evictor.name === 'cgroup'
-    ? `${asked}: that needs an evictor other than cgroup, since the kubelet starts again what is killed behind its back`
+    ? `${asked}: that needs an evictor other than cgroup, since the kubelet restarts what is killed behind its back`
     : undefined;
 }
 
@@ -88,14 +88,14 @@ export function chooseEvictor(
 ): ChosenEvictor {
   const name = setting === 'auto' && podSource !== undefined ? evictorOf(podSource) : setting;
   if (name === 'auto') {
-    return { name: 'dry', lack: 'it is not known yet from where the pods come, and so not who ends them' };
+    return { name: 'dry', lack: 'the pod source is not known yet, so no evictor is chosen' };
   }
   const lack = name === 'api' || name === 'cri' ? unavailable[name] : undefined;
   if (lack === undefined) return { name };
   const from = setting === 'auto' && podSource !== undefined ? ` for pods from ${podSource}` : '';
   return {
     name,
-    lack: `the evictor ${name}${from} has nobody to ask (${lack}), so evictions stay dry; eviction.evictor: cgroup works on cgroups alone`,
+    lack: `the evictor ${name}${from} is unavailable (${lack}), so evictions are dry-run only; eviction.evictor: cgroup works on cgroups alone`,
   };
 }
 

@@ -5,10 +5,10 @@ import type { Candidate, RankingRules } from './ranking/candidate.ts';
 import { candidateExclusion } from './ranking/eligibility.ts';
 
 /** This sample has already been acted on. */
-export const UNCHANGED_SAMPLE = 'the sample has not changed since the last look';
+export const UNCHANGED_SAMPLE = 'no new sample since the last tick';
 
 /** Pods cannot be ranked before the first statistics arrive. */
-export const NO_STATISTICS = 'there are no statistics of the pods yet';
+export const NO_STATISTICS = 'there are no pod statistics yet';
 
 /** The pod list is stale. Like all reasons here, the text is stable from tick to tick, so that it is logged once. */
 export function outdatedList(
@@ -27,8 +27,8 @@ export function coveredBy(pending: readonly PendingEviction[]): string {
   const names = pending.map(({ namespace, name }) => `${namespace}/${name}`).join(', ');
   const how = pending.every(({ goneAtMs }) => goneAtMs !== undefined)
     ? 'evicted'
-    : 'evicted and not gone yet';
-  return `${names}: ${how}, and what comes back is enough`;
+    : 'evicted and still terminating';
+  return `${names}: ${how}, and enough will be freed`;
 }
 
 /** Every pod is excluded: counts them by reason. */

@@ -60,15 +60,15 @@ function classSentence(pod: PodEntry): string {
   const sentence = `${pod.namespace}/${pod.name} is ${pod.qosClass}: ${classReason(pod.qosClass)}`;
   return pod.reportedQosClass === null || pod.reportedQosClass === pod.qosClass
     ? `${sentence}.`
-    : `${sentence}; its status says ${pod.reportedQosClass}, and plan and ranking go by that.`;
+    : `${sentence}; its status says ${pod.reportedQosClass}, and plan and ranking use that.`;
 }
 
 function classReason(qosClass: QosClass): string {
   switch (qosClass) {
     case 'Guaranteed':
-      return 'its limits of cpu and memory are all there and equal the requests';
+      return 'its cpu and memory limits are all set and equal the requests';
     case 'Burstable':
-      return 'it requests or limits something, but not every limit is there and equal to its request';
+      return 'it requests or limits something, but not every limit is set and equal to its request';
     case 'BestEffort':
       return 'it neither requests nor limits cpu or memory';
   }
@@ -94,7 +94,7 @@ function actionText(entry: ExplainedCgroup): string {
     case 'keep':
       return ', and is';
     case 'missing':
-      return ', but its cgroup is not there';
+      return ', but its cgroup is missing';
     case 'write':
       return entry.current === null ? '' : `, and is ${limitText(entry.current)}`;
   }
@@ -118,7 +118,8 @@ function protectionSentences(facts: PodFacts): readonly string[] {
 
 /** memory.min is unconditional, so memory.low is mentioned only if it is higher. */
 function keptText({ min, low }: { readonly min: bigint; readonly low: bigint }): string {
-  if (low > min) return `${humanBytes(low)} while others can give, and ${humanBytes(min)} in any case`;
+  if (low > min)
+    return `${humanBytes(low)} while others can be reclaimed, and ${humanBytes(min)} in any case`;
   return min === 0n ? 'nothing for certain' : `${humanBytes(min)} in any case`;
 }
 
@@ -135,7 +136,9 @@ function rankingSentences(rankings: PodFacts['rankings']): readonly string[] {
 function shutdownSentence({ shutdownGraceSeconds: seconds, pod }: PodFacts): readonly string[] {
   if (seconds === undefined) return [];
   const time = seconds === 0 ? 'no time at all' : `${seconds} s`;
-  return [`When the node shuts down gracefully it has ${time} to end, by its priority ${pod.priority}.`];
+  return [
+    `When the node shuts down gracefully it has ${time} to terminate, by its priority ${pod.priority}.`,
+  ];
 }
 
 function oomSentence(container: ContainerEntry): readonly string[] {

@@ -53,7 +53,7 @@ function treeWarnings({ snapshot, layout, machine }: PlanInputs): readonly Warni
     return [];
   }
   if (snapshot.kubepods === undefined) {
-    const message = `there is no cgroup ${layout.kubepods}: either no kubelet has run here, or cgroupRoot or the cgroup driver are others`;
+    const message = `there is no cgroup ${layout.kubepods}: either no kubelet has run here, or cgroupRoot or the cgroup driver differs`;
     return [{ code: 'kubepods-not-found', message, cgroup: layout.kubepods, pod: null }];
   }
   if (machine.memoryRecursiveProt === undefined) {
@@ -84,7 +84,7 @@ export function unlistedPods({
   if (unlisted.length === 0) {
     return undefined;
   }
-  const message = `pod cgroups below ${layout.kubepods} that are of no pod in the list: ${unlisted.length}; their requests are missing in the sums, so check that the list is whole and of this node`;
+  const message = `pod cgroups below ${layout.kubepods} that match no pod in the list: ${unlisted.length}; their requests are missing in the sums, so check that the list is complete and for this node`;
   return { code: 'pods-not-listed', message, cgroup: layout.kubepods, pod: null };
 }
 

@@ -75,7 +75,7 @@ function heldWarnings(count: number): readonly Warning[] {
     'value of memory.min or memory.low is',
     'values of memory.min and memory.low are',
   );
-  const message = `${values} not lowered, since the list of pods is incomplete; give the whole list, or remove protection with nodeqos reset`;
+  const message = `${values} not lowered, since the list of pods is incomplete; supply the complete list, or remove protection with nodeqos reset`;
   return count === 0 ? [] : [warning('protection-not-lowered', message)];
 }
 

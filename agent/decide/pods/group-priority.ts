@@ -44,7 +44,7 @@ function byDefault(
 
 function tooHigh({ priority }: AnyGroup, called: string): readonly Warning[] {
   if (priority === undefined || priority <= HIGHEST_USER_PRIORITY) return [];
-  const message = `${called}: its priority is ${priority}, and the API takes no more than ${HIGHEST_USER_PRIORITY} for a group; it counts as it is stated`;
+  const message = `${called}: its priority is ${priority}, and the API allows at most ${HIGHEST_USER_PRIORITY} for a group; it counts as it is stated`;
   return [warning('group-priority-too-high', message)];
 }
 
@@ -91,7 +91,7 @@ function missingGroups(pods: readonly Pod[]): readonly Warning[] {
   if (missing.length === 0) return [];
   const names = missing.map(({ namespace, podGroupName }) => `${namespace}/${podGroupName}`);
   const who = missing.length === 1 ? '1 pod is' : `${missing.length} pods are`;
-  const message = `${who} in groups that are not among the objects beside the pods (${sortedNameList(names)}), so that their own priority counts; add the PodGroup objects`;
+  const message = `${who} in groups that are missing from the input (${sortedNameList(names)}), so that their own priority counts; add the PodGroup objects`;
   return [warning('group-not-known', message)];
 }
 
@@ -116,11 +116,8 @@ export function brokenHierarchyWarnings(groups: readonly GroupAncestry[]): reado
   return [...broken.values()]
     .toSorted(byText(({ name }) => name))
     .map(({ name, root, priority, broken: how }) => {
-      const what =
-        how === 'circle'
-          ? 'go round in a circle'
-          : `go up more than the ${MAX_GROUP_DEPTH} levels that there may be`;
-      const message = `the groups above PodGroup ${name} ${what}, so the walk up ends at ${root}, whose priority ${priority} counts; correct parentCompositePodGroupName`;
+      const what = how === 'circle' ? 'form a cycle' : `exceed the ${MAX_GROUP_DEPTH} levels allowed`;
+      const message = `the groups above PodGroup ${name} ${what}, so the hierarchy ends at ${root}, whose priority ${priority} counts; correct parentCompositePodGroupName`;
       return warning('group-hierarchy-broken', message);
     });
 }

@@ -179,11 +179,11 @@ export function podWarnings(pod: Pod): readonly Warning[] {
   const warnings: Warning[] = [];
   const computed = computeQosClass(pod);
   if (pod.reportedQosClass !== undefined && pod.reportedQosClass !== computed) {
-    const message = `pod ${name}: its status says ${pod.reportedQosClass}, its resources make it ${computed}; plan and rank go by the status`;
+    const message = `pod ${name}: its status says ${pod.reportedQosClass}, its resources make it ${computed}; plan and rank use the status`;
     warnings.push(podWarning('qos-class-differs', name, message));
   }
   if (hasUnresolvedClass(pod)) {
-    const message = `pod ${name}: no priority is given for its priority class ${pod.priorityClassName ?? ''}, so 0 is taken, and it is evicted after pods of known priority; add the PriorityClass objects to the pods to have it resolved`;
+    const message = `pod ${name}: no priority is given for its priority class ${pod.priorityClassName ?? ''}, so 0 is assumed, and it is evicted after pods of known priority; add the PriorityClass objects to the pods to have it resolved`;
     warnings.push(podWarning('priority-not-resolved', name, message));
   }
   return warnings;

@@ -132,12 +132,12 @@ export function resolvePriority<T extends StatedPriority>(
 }
 
 function notAdmitted(called: string, why: string): Warning {
-  const message = `${called}: the API would not admit it, for ${why}; the plan goes by what it states`;
+  const message = `${called}: the API would not admit it, because ${why}; the plan uses its spec`;
   return warning('priority-not-admitted', message);
 }
 
 function notResolved(called: string, className: string): Warning {
-  const message = `${called}: no priority is given for its priority class ${className}, so 0 is taken; add the PriorityClass objects to have it resolved`;
+  const message = `${called}: no priority is given for its priority class ${className}, so 0 is assumed; add the PriorityClass objects to have it resolved`;
   return warning('priority-not-resolved', message);
 }
 

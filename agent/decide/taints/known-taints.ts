@@ -40,11 +40,11 @@ export function knownTaints(
 
 /** The consequence of an unreadable source. */
 function consequence(taints: readonly Taint[] | undefined, ageMs: number, maxAgeMs: number): string {
-  if (taints === undefined) return 'nobody is evicted for taints until those of this node are known';
+  if (taints === undefined) return 'no pod is evicted for taints until those of this node are known';
   const limit = `${formatDuration(maxAgeMs)} (pods.maxAge)`;
   return ageMs > maxAgeMs
-    ? `the taints that were read last are older than ${limit}, so nobody is evicted for taints`
-    : `the taints that were read last stay in force for ${limit}`;
+    ? `the last known taints are older than ${limit}, so no pod is evicted for taints`
+    : `the last known taints stay in force for ${limit}`;
 }
 
 /**
@@ -59,5 +59,5 @@ export function taintsOfAnotherNode(
   const other = pods.find(({ nodeName }) => nodeName !== undefined && nodeName !== node.name)?.nodeName;
   return other === undefined
     ? undefined
-    : `${node.file}: it is the Node ${node.name}, and the pods here are on ${other}, so nobody is evicted for its taints; taints.node names the file of this node`;
+    : `${node.file}: it is the Node ${node.name}, and the pods here are on ${other}, so no pod is evicted for its taints; taints.node names the file of this node`;
 }

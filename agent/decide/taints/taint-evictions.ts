@@ -149,7 +149,7 @@ function taintOrder(pod: Pod, taints: readonly Taint[]): EvictionOrder<TaintCaus
   const message =
     toleration === null
       ? `${whose}, which the pod does not tolerate.`
-      : `${whose}, and the time for which the pod tolerates it is over.`;
+      : `${whose}, and the toleration of the pod has expired.`;
   return {
     pod,
     cause: { kind: 'taint', taint, message },
@@ -174,10 +174,10 @@ export function recheckTaintEviction({ pod }: EvictionOrder<TaintCause>, fresh: 
   const { taints, pods } = fresh;
   if (taints === undefined || pods === undefined) return cancelled('taints and pods could not be read again');
   const now = pods.find((one) => podKey(one) === podKey(pod));
-  if (now === undefined || isFinished(now)) return cancelled('it was looked for again and is gone');
-  if (now.terminating) return cancelled('it was looked at again and is on its way');
+  if (now === undefined || isFinished(now)) return cancelled('it was gone on recheck');
+  if (now.terminating) return cancelled('it was already terminating on recheck');
   return noExecuteOutcome(now, taints).noExecute === 'stay'
-    ? cancelled('the taints were read again and let it stay')
+    ? cancelled('no taint evicts it on recheck')
     : { stands: true };
 }
 

@@ -52,11 +52,11 @@ function misplacedSeconds({ effect, tolerationSeconds }: Toleration): Fault | un
   return effect === ''
     ? [
         'toleration-seconds-without-effect',
-        'has tolerationSeconds and no effect, which the API refuses; it is taken as one of every effect, and the seconds count for NoExecute: write that effect',
+        'has tolerationSeconds and no effect, which the API refuses; it is treated as matching every effect, and the seconds count for NoExecute: write that effect',
       ]
     : [
         'toleration-seconds-ignored',
-        `has tolerationSeconds with the effect ${effect}, which the API refuses, so it matches nothing; seconds go with NoExecute`,
+        `has tolerationSeconds with the effect ${effect}, which the API refuses, so it matches nothing; seconds require NoExecute`,
       ];
 }
 
@@ -66,13 +66,13 @@ function misplacedValue({ key, operator, value }: Toleration): Fault | undefined
       ? undefined
       : [
           'toleration-value-ignored',
-          `has the operator Exists and the value ${JSON.stringify(value)}, which the API refuses; the value counts for nothing: remove it, or write Equal`,
+          `has the operator Exists and the value ${JSON.stringify(value)}, which the API refuses; the value is ignored: remove it, or write Equal`,
         ];
   }
   return key === ''
     ? [
         'toleration-without-key',
-        'has no key and another operator than Exists, which the API refuses; it is taken as one of every key: write Exists or a key',
+        'has no key and another operator than Exists, which the API refuses; it is treated as matching every key: write Exists or a key',
       ]
     : undefined;
 }

@@ -62,8 +62,8 @@ describe('doctor', () => {
     expect([all.status, all.stderr, all.kind]).toEqual([0, '', 'DoctorReport']);
     expect(told(all, 'memory-handed-down')).toBe('ok: kubepods, burstable');
     expect(told(all, 'values-of-others')).toBe('warning: kubepods/memory.high 4096');
-    expect(told(all, 'state-folder')).toBe('ok: NODE/var/lib/nodeqos is not there and can be made');
-    expect(told(all, 'runtime-socket')).toBe('not-known: only the node itself tells');
+    expect(told(all, 'state-folder')).toBe('ok: NODE/var/lib/nodeqos does not exist and can be created');
+    expect(told(all, 'runtime-socket')).toBe('not-known: can only be checked on the node');
     const { ok, warning, missing, notKnown } = all.summary;
     expect(Number(ok) + Number(warning) + Number(missing) + Number(notKnown)).toBe(all.checks.length);
     expect(node.cgroups()).toEqual(before);
@@ -79,7 +79,7 @@ describe('doctor', () => {
     expect(told(all, 'memory-qos-plan')).toMatch(/^no: nodeqos\.yaml: NODE/);
     expect([all.status, all.checks.length, all.works.length]).toEqual([69, 42, 11]);
     expect(all.stderr).toMatch(
-      /^nodeqos: nodeqos cannot do its work here: nodeqos\.yaml: NODE.*; mend the file; .*\n$/,
+      /^nodeqos: nodeqos cannot do its work here: nodeqos\.yaml: NODE.*; fix the file; .*\n$/,
     );
   });
 
@@ -121,11 +121,11 @@ describe('doctor', () => {
     });
     const all = await report();
     expect(told(all, 'cgroup-mount')).toBe(
-      'missing: a hybrid host: the memory controller is on the old hierarchy, beside a cgroup2 mount without it',
+      'missing: a hybrid host: the memory controller is on the v1 hierarchy, beside a cgroup2 mount without it',
     );
     expect([all.status, all.checks.length, all.works.length]).toEqual([69, 42, 11]);
     expect(all.stderr).toBe(
-      'nodeqos: nodeqos cannot do its work here: cgroup v2: a hybrid host: the memory controller is on the old hierarchy, beside a cgroup2 mount without it; boot with systemd.unified_cgroup_hierarchy=1\n',
+      'nodeqos: nodeqos cannot do its work here: cgroup v2: a hybrid host: the memory controller is on the v1 hierarchy, beside a cgroup2 mount without it; boot with systemd.unified_cgroup_hierarchy=1\n',
     );
   });
 
@@ -163,7 +163,7 @@ describe('doctor', () => {
     expect(await runProgram(['apply', '--root', node.root, '--pods', pods], io)).toBe(0);
     node.writeCgroups({ 'kubepods/memory.high': 'max\n' });
     expect(told(await report(), 'values-of-others')).toBe('ok: every limit is the default');
-    expect(told(await report(), 'lock')).toBe('ok: free: nobody writes');
+    expect(told(await report(), 'lock')).toBe('ok: free: no writer is running');
   });
 
   it('answers for a captured node what was captured, and no more', async () => {
@@ -181,9 +181,9 @@ describe('doctor', () => {
     ).toEqual([
       'ok: 4096 bytes',
       'ok: kubepods, burstable',
-      'not-known: it stayed on the node',
+      'not-known: not part of a capture',
       'not-known: kubepods/memory.high 4096; the journal stayed on the node',
-      'partly: a capture is not written to; what the node allows stayed there',
+      'partly: a capture is read-only and does not record permissions',
     ]);
   });
 
@@ -205,7 +205,7 @@ describe('doctor', () => {
     server.close();
     const all = JSON.parse(io.stdout) as Report;
     expect([0, 69]).toContain(status);
-    expect(told(all, 'listen')).toBe(`warning: somebody listens at 127.0.0.1:${port} already`);
+    expect(told(all, 'listen')).toBe(`warning: another process listens at 127.0.0.1:${port} already`);
     expect(told(all, 'user')).toMatch(/^(?:ok|warning): (?:root|user \d+)/);
     expect(told(all, 'pidfd')).not.toBe('');
   });
@@ -230,7 +230,7 @@ describe('a report for people', () => {
     const table = doctorTable(sound, { columns: 100, inColour: false });
     expect(table.split('\n').slice(0, 2)).toEqual([
       'KERNEL AND MACHINE',
-      '  ok        Kernel                        6.1.0-25-amd64; memory.high, min and low were tried on',
+      '  ok        Kernel                        6.1.0-25-amd64; memory.high, min and low were tested on',
     ]);
     expect(table).not.toMatch(/ (?:why|do): /);
     expect(table.endsWith('\n42 checks: 42 ok, 0 with a warning, 0 missing, 0 not known\n')).toBe(true);

@@ -114,7 +114,7 @@ describe('the wrong pod was expected to go', () => {
     expect([first?.name, first?.usage, first?.exceedsRequest, first?.overRequest, first?.evictable]).toEqual([
       ...['starting', null, null, null, false],
     ]);
-    expect(first?.why).toMatch(/^passed over: /);
+    expect(first?.why).toMatch(/^skipped: /);
     expect([second?.name, second?.evictable]).toEqual(['measured', true]);
     const compared = await rank(pods, { measured: memory(4096) }, '--compat', 'kubelet');
     expect(compared.map(({ name, evictable }) => [name, evictable])).toEqual([

@@ -92,7 +92,7 @@ describe('orders', () => {
     { name: 'c', size: 1 },
   ];
   const names = (sorted: readonly { name: string }[]) => sorted.map(({ name }) => name).join('');
-  it('let the first comparator that tells things apart decide', () => {
+  it('let the first nonzero comparator decide', () => {
     const order = orderedBy<{ name: string; size: number }>(
       byNumber((thing) => thing.size),
       byText((thing) => thing.name),

@@ -52,7 +52,7 @@ it(
       await rewrite(0);
       await on.state(
         agent,
-        (state) => JSON.stringify(state).includes('has not changed'),
+        (state) => JSON.stringify(state).includes('no new sample'),
         'a tick between samples',
       );
     }

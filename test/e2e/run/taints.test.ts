@@ -68,7 +68,7 @@ describe.concurrent('run on a node with a NoExecute taint', () => {
     'tells every new fault of the file of the Node, and what follows from it',
     onCalmNode(async (on) => {
       const file = on.node.path(NODE_FILE);
-      const unknown = 'nobody is evicted for taints until those of this node are known';
+      const unknown = 'no pod is evicted for taints until those of this node are known';
       writeNode(on, TAINT, 'other');
       on.configure(PROTECTED, `taints: {evict: true, node: /${NODE_FILE}}`);
       const agent = await on.started(['--enforce']);
@@ -82,9 +82,7 @@ describe.concurrent('run on a node with a NoExecute taint', () => {
       const gone = `${file}: there is no such file; check the path; ${unknown}`;
       expect(agent.stderr).toContain(`taints works again; it was: ${gone}`);
       rmSync(file);
-      await agent.says(
-        /check the path; the taints that were read last stay in force for 5m0s \(pods\.maxAge\)/,
-      );
+      await agent.says(/check the path; the last known taints stay in force for 5m0s \(pods\.maxAge\)/);
       expect(on.kernel.killedPods).toEqual([]);
     }),
   );

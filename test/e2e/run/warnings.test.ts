@@ -59,7 +59,7 @@ describe('the start of run warns', () => {
 
   it('of a threshold that is always met, by what the machine has', () => {
     const always =
-      'the hard threshold of memory.available is 64Gi, and its capacity is 2Gi: it is always met, and every pod that may be evicted would go; write a smaller one';
+      'the hard threshold of memory.available is 64Gi, and its capacity is 2Gi: it is always met, and every evictable pod would be evicted; lower it';
     on.configure('eviction: {thresholds: {hard: {memory.available: 64Gi}}}');
     expect(warnings()).toContain(always);
     on.node.writeCgroup('memory.stat', 'junk\n');
@@ -96,7 +96,7 @@ describe('run', () => {
         part: 'unlisted',
         over: false,
         sentence:
-          'pod cgroups below kubepods.slice that are of no pod in the list: 1; their requests are missing in the sums, so check that the list is whole and of this node; meanwhile no memory.min or memory.low of kubepods.slice and its tiers is lowered',
+          'pod cgroups below kubepods.slice that match no pod in the list: 1; their requests are missing in the sums, so check that the list is complete and for this node; meanwhile no memory.min or memory.low of kubepods.slice and its tiers is lowered',
       });
       await agent.says('warning: unlisted: pod cgroups below kubepods.slice');
       calm.node.write('list.json', JSON.stringify({ ...list, items }));

@@ -210,9 +210,9 @@ export function eligibilityRules(
   const terminating = new Set(pending.filter(({ goneAtMs }) => goneAtMs === undefined).map(podKey));
   const settling = new Set(pending.filter(({ goneAtMs }) => goneAtMs !== undefined).map(podKey));
   const heldBack = (pod: Pod): string | undefined => {
-    if (terminating.has(podKey(pod))) return 'it was evicted and has not gone yet';
+    if (terminating.has(podKey(pod))) return 'it was evicted and is still terminating';
     return backOffUntilMs.has(podKey(pod)) || settling.has(podKey(pod))
-      ? 'an eviction of it has just ended (eviction.backOff)'
+      ? 'it is in backoff after an eviction (eviction.backOff)'
       : undefined;
   };
   const { compat, unmeasured, withinRequests, protected: guarded, groups } = policy;

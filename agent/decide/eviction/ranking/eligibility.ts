@@ -45,7 +45,7 @@ export interface PodConsumption {
   readonly exceeds: boolean;
 }
 
-const UNMEASURED = 'it is unmeasured (eviction.unmeasured: evict would take it)';
+const UNMEASURED = 'it is unmeasured (eviction.unmeasured: evict would allow it)';
 const PRIORITY_UNKNOWN = 'it may be critical, since the container runtime does not know its priority';
 
 /**
@@ -66,7 +66,7 @@ export function exclusionOf(pod: Pod, isMeasured: boolean, rules: EligibilityRul
   }
   const held = rules.heldBack?.(pod);
   if (held !== undefined) return { kind: 'evicted a moment ago', why: held };
-  if (pod.terminating) return { kind: 'terminating', why: 'it is terminating already' };
+  if (pod.terminating) return { kind: 'terminating', why: 'it is already terminating' };
   const protection = protectionReason(pod, rules);
   if (protection !== undefined) return { kind: 'protected', why: protection };
   if (!isMeasured && rules.unmeasured === 'skip') return { kind: 'unmeasured', why: UNMEASURED };
@@ -91,8 +91,8 @@ export function isWithinRequest({ usage, request, exceeds }: PodConsumption): bo
 }
 
 function criticalReason(pod: Pod): string {
-  if (pod.isMirror) return 'it is the mirror of a static pod, which the kubelet would start again';
-  if (pod.isStatic) return 'it is a static pod, which the kubelet would start again';
+  if (pod.isMirror) return 'it is the mirror of a static pod, which the kubelet would restart';
+  if (pod.isStatic) return 'it is a static pod, which the kubelet would restart';
   return `it is critical, its priority ${pod.priority ?? 0} being at least 2000000000`;
 }
 

@@ -121,7 +121,7 @@ function groupFields({ pod, group }: Candidate): Pick<RankedPod, 'group' | 'ownP
 
 /** Explains an evictable pod's rank. `turn` is its 1-based position among the evictable pods. */
 function rankReason(candidate: Candidate, rules: RankingRules, turn: number): string {
-  return `${consumption(candidate, rules)}; ${priorityText(candidate)}; ${ordinal(turn)} to go`;
+  return `${consumption(candidate, rules)}; ${priorityText(candidate)}; ${ordinal(turn)} to be evicted`;
 }
 
 /** Explains why a pod is skipped, with its usage. "unmeasured" is not repeated when it is the reason itself. */
@@ -129,7 +129,7 @@ function skipReason(candidate: Candidate, rules: RankingRules, exclusion: Exclus
   const isUnmeasured = candidate.usage === undefined;
   const numbers = isUnmeasured ? 'unmeasured' : consumption(candidate, rules);
   const known = exclusion.kind === 'unmeasured' ? [] : [numbers];
-  return [`passed over: ${exclusion.why}`, ...known, priorityText(candidate)].join('; ');
+  return [`skipped: ${exclusion.why}`, ...known, priorityText(candidate)].join('; ');
 }
 
 /** Shows both priorities for a pod in a group, since its spec shows only its own. */
@@ -169,11 +169,11 @@ function processesText(usage: bigint, { processCount = usage }: Candidate): stri
 function unmeasured(resource: StarvedResource): string {
   switch (resource) {
     case 'pids':
-      return 'is unmeasured, so it goes first within its priority';
+      return 'is unmeasured, so it ranks first within its priority';
     case 'memory':
     case 'disk':
     case 'inodes':
-      return 'is unmeasured, and such pods go before all others';
+      return 'is unmeasured, and such pods rank before all others';
   }
 }
 
@@ -188,7 +188,7 @@ function comparison(usage: bigint, request: bigint): string {
 function cacheText(usage: bigint, { pageCache = 0n }: Candidate): string {
   const cache = pageCache < usage ? pageCache : usage;
   return cache > 0n && cache * 2n >= usage
-    ? ` (${humanBytes(cache)} of it page cache in use, which the kernel can take back)`
+    ? ` (${humanBytes(cache)} of it active page cache, which the kernel can reclaim)`
     : '';
 }
 
@@ -196,5 +196,5 @@ function inodeBugText(candidate: Candidate): string {
   const taken = (candidate.usage ?? 0n) - candidate.over;
   return taken === 0n
     ? ''
-    : `, of which the kubelet takes its storage request of ${humanBytes(taken)}, giving ${candidate.over}`;
+    : `, from which the kubelet subtracts its storage request of ${humanBytes(taken)}, giving ${candidate.over}`;
 }

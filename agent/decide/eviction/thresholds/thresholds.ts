@@ -86,7 +86,7 @@ export function alwaysMetWarnings(
     const capacity = capacityOf(signal);
     if (!('quantity' in value) || capacity === undefined || value.quantity < capacity) return [];
     const [stated, has] = [value.quantity, capacity].map((amount) => amountText(signal, amount));
-    const message = `the ${type} threshold of ${signal} is ${stated}, and its capacity is ${has}: it is always met, and every pod that may be evicted would go; write a smaller one`;
+    const message = `the ${type} threshold of ${signal} is ${stated}, and its capacity is ${has}: it is always met, and every evictable pod would be evicted; lower it`;
     return [warning('threshold-always-met', message)];
   });
 }

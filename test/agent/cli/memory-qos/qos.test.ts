@@ -134,7 +134,7 @@ describe('the report of qos', () => {
 
   it('warns of what the input says against itself', async () => {
     expect((await qos({ pods: SHOP })).warnings).toEqual([
-      'pod shop/sweep-28123: its status says Burstable, its resources make it BestEffort; plan and rank go by the status',
+      'pod shop/sweep-28123: its status says Burstable, its resources make it BestEffort; plan and rank use the status',
     ]);
   });
 

@@ -62,7 +62,7 @@ describe('explain', () => {
     ]);
     expect(rankings['memory.available']).toMatchObject({ rank: 3, name: 'api', evictable: true });
     expect(sentences).toContain(
-      'When memory.available or allocatableMemory.available is low it is number 3: uses 500Mi, 400Mi over its request of 100Mi; priority 0; second to go.',
+      'When memory.available or allocatableMemory.available is low it is number 3: uses 500Mi, 400Mi over its request of 100Mi; priority 0; second to be evicted.',
     );
   });
   it('leaves out warnings about other pods', async () => {
@@ -116,7 +116,7 @@ describe('explain', () => {
     const { io } = await explain('shop/api', '--root', node.root, ...TIERED);
     const lines = io.stdout.split('\n');
     expect(lines.slice(0, 2)).toEqual([
-      'shop/api is Burstable: it requests or limits something, but not every limit is there and equal to',
+      'shop/api is Burstable: it requests or limits something, but not every limit is set and equal to',
       '  its request.',
     ]);
     expect(lines.filter((line) => line.length > 100)).toEqual([]);

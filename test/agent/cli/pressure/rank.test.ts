@@ -76,24 +76,24 @@ describe('rank', () => {
         overRequest: null,
         critical: false,
         evictable: false,
-        why: 'passed over: it is unmeasured (eviction.unmeasured: evict would take it); priority 0',
+        why: 'skipped: it is unmeasured (eviction.unmeasured: evict would allow it); priority 0',
       },
       expect.objectContaining({
         rank: 2,
         name: 'cache',
-        why: 'uses 60Mi, all of it over, since it requests none; priority -5; first to go',
+        why: 'uses 60Mi, all of it over, since it requests none; priority -5; first to be evicted',
       }),
       expect.objectContaining({
         rank: 3,
         name: 'api',
-        why: 'uses 500Mi, 400Mi over its request of 100Mi; priority 0; second to go',
+        why: 'uses 500Mi, 400Mi over its request of 100Mi; priority 0; second to be evicted',
       }),
       expect.objectContaining({
         rank: 4,
         name: 'vital',
         critical: true,
         evictable: false,
-        why: 'passed over: it is critical, its priority 2000000000 being at least 2000000000; uses 350Mi, 300Mi over its request of 50Mi; priority 2000000000',
+        why: 'skipped: it is critical, its priority 2000000000 being at least 2000000000; uses 350Mi, 300Mi over its request of 50Mi; priority 2000000000',
       }),
     ]);
     expect(warnings.map(({ code }) => code)).toContain('no-cgroup');
@@ -146,7 +146,7 @@ describe('rank', () => {
     expect(ranking().order[0]).toMatchObject({
       name: 'new',
       evictable: false,
-      why: 'passed over: the configuration protects the namespace shop; unmeasured; priority 0',
+      why: 'skipped: the configuration protects the namespace shop; unmeasured; priority 0',
     });
   });
   it('draws a table for people, with the first to go in words', async () => {
@@ -160,9 +160,9 @@ describe('rank', () => {
         '4  shop/vital  Burstable   2000000000  350Mi     50Mi  300Mi  no',
         '',
         'When memory.available falls below its threshold, this pod goes first:',
-        '  shop/cache: uses 60Mi, all of it over, since it requests none; priority -5; first to go',
+        '  shop/cache: uses 60Mi, all of it over, since it requests none; priority -5; first to be evicted',
         'Ahead of it:',
-        '  shop/new: passed over: it is unmeasured (eviction.unmeasured: evict would take it); priority 0',
+        '  shop/new: skipped: it is unmeasured (eviction.unmeasured: evict would allow it); priority 0',
         '',
       ].join('\n'),
     );

@@ -12,13 +12,13 @@ describe('cgroup v2', () => {
       'a hybrid host',
       'cgroup-mount',
       { cgroup: { hierarchy: 'hybrid', fault: 'on the old one' } },
-      'missing: a hybrid host: the memory controller is on the old hierarchy, beside a cgroup2 mount without it | memory.high, memory.min and memory.low are files of cgroup v2: nothing can be planned or written | boot with systemd.unified_cgroup_hierarchy=1',
+      'missing: a hybrid host: the memory controller is on the v1 hierarchy, beside a cgroup2 mount without it | memory.high, memory.min and memory.low are files of cgroup v2: nothing can be planned or written | boot with systemd.unified_cgroup_hierarchy=1',
     ],
     [
       'a cgroup v1 host',
       'cgroup-mount',
       { cgroup: { hierarchy: 'v1', fault: 'on the old one' } },
-      'missing: a cgroup v1 host: the memory controller is on the old hierarchy, and no cgroup2 is mounted | memory.high, memory.min and memory.low are files of cgroup v2: nothing can be planned or written | boot with systemd.unified_cgroup_hierarchy=1',
+      'missing: a cgroup v1 host: the memory controller is on the v1 hierarchy, and no cgroup2 is mounted | memory.high, memory.min and memory.low are files of cgroup v2: nothing can be planned or written | boot with systemd.unified_cgroup_hierarchy=1',
     ],
     [
       'a folder that is no mount',
@@ -51,7 +51,7 @@ describe('cgroup v2', () => {
       'missing: /x is not a cgroup2 mount | memory.high, memory.min and memory.low are files of cgroup v2: nothing can be planned or written | mount cgroup2 at /sys/fs/cgroup (boot with systemd.unified_cgroup_hierarchy=1), or name the mount with --cgroup-root',
     ],
     [
-      'a mount that may not be looked into',
+      'a mount that cannot be read',
       'cgroup-mount',
       {
         cgroup: {
@@ -66,7 +66,7 @@ describe('cgroup v2', () => {
       'a read-only mount',
       'cgroup-mount',
       { cgroup: { options: ['ro', 'nsdelegate'] } },
-      'warning: /sys/fs/cgroup is mounted read-only | no limit can be written and no pod can be ended through it from here | in a container, mount /sys/fs/cgroup of the host writable; on a host, mount -o remount,rw /sys/fs/cgroup',
+      'warning: /sys/fs/cgroup is mounted read-only | no limit can be written and no pod can be evicted through it from here | in a container, mount /sys/fs/cgroup of the host writable; on a host, mount -o remount,rw /sys/fs/cgroup',
     ],
     [
       'a mount of unknown options',
@@ -79,13 +79,13 @@ describe('cgroup v2', () => {
       'the controller of a hybrid host',
       'memory-controller',
       { cgroup: { hierarchy: 'hybrid' } },
-      'missing: on the old hierarchy | without it no cgroup has a memory file | boot with systemd.unified_cgroup_hierarchy=1',
+      'missing: on the v1 hierarchy | without it no cgroup has a memory file | boot with systemd.unified_cgroup_hierarchy=1',
     ],
     [
       'the controller of a v1 host',
       'memory-controller',
       { cgroup: { hierarchy: 'v1' } },
-      'missing: on the old hierarchy | without it no cgroup has a memory file | boot with systemd.unified_cgroup_hierarchy=1',
+      'missing: on the v1 hierarchy | without it no cgroup has a memory file | boot with systemd.unified_cgroup_hierarchy=1',
     ],
     [
       'no controller among others',
@@ -103,28 +103,28 @@ describe('cgroup v2', () => {
       'controllers that may not be read',
       'memory-controller',
       { cgroup: { levels: [ROOT] } },
-      'not-known: there is no cgroup.controllers that can be read | without it no cgroup has a memory file | have a cgroup2 mount that this user may read',
+      'not-known: there is no cgroup.controllers that can be read | without it no cgroup has a memory file | provide a cgroup2 mount that this user may read',
     ],
     [
       'controllers of what is no mount',
       'memory-controller',
       { cgroup: { hierarchy: 'none', levels: [ROOT] } },
-      'missing: there is no cgroup.controllers that can be read | without it no cgroup has a memory file | have a cgroup2 mount that this user may read',
+      'missing: there is no cgroup.controllers that can be read | without it no cgroup has a memory file | provide a cgroup2 mount that this user may read',
     ],
     [
       'controllers of what nobody says is a mount',
       'memory-controller',
       { cgroup: { hierarchy: undefined, levels: [ROOT] } },
-      'missing: there is no cgroup.controllers that can be read | without it no cgroup has a memory file | have a cgroup2 mount that this user may read',
+      'missing: there is no cgroup.controllers that can be read | without it no cgroup has a memory file | provide a cgroup2 mount that this user may read',
     ],
     [
-      'handed down',
+      'enabled',
       'memory-handed-down',
       {},
       'ok: kubepods.slice, kubepods-burstable.slice, kubepods-besteffort.slice',
     ],
     [
-      'handed down to kubepods and to a tier',
+      'enabled to kubepods and to a tier',
       'memory-handed-down',
       {
         cgroup: {
@@ -139,25 +139,25 @@ describe('cgroup v2', () => {
       'ok: kubepods, burstable',
     ],
     [
-      'not handed down to kubepods',
+      'not enabled for kubepods',
       'memory-handed-down',
       { cgroup: { levels: [ROOT, { ...PODS, controllers: ['cpu'] }] } },
       'missing: kubepods has no memory controller | the cgroups of pods below it have no memory file: nothing can be written there | write +memory to cgroup.subtree_control of the root cgroup, which the kubelet and systemd do by themselves',
     ],
     [
-      'not handed down by the root, as the root says',
+      'not enabled by the root, as the root says',
       'memory-handed-down',
       { cgroup: { levels: [{ ...ROOT, handsDown: ['cpu'] }, PODS] } },
       'missing: kubepods has no memory controller | the cgroups of pods below it have no memory file: nothing can be written there | write +memory to cgroup.subtree_control of the root cgroup, which the kubelet and systemd do by themselves',
     ],
     [
-      'not handed down to a tier',
+      'not enabled for a tier',
       'memory-handed-down',
       { cgroup: { levels: [ROOT, { ...PODS, controllers: ['memory'], handsDown: [] }, TIER] } },
       'missing: kubepods/burstable has no memory controller | the cgroups of pods below it have no memory file: nothing can be written there | write +memory to cgroup.subtree_control of kubepods, which the kubelet and systemd do by themselves',
     ],
     [
-      'not handed down to a nested kubepods',
+      'not enabled for a nested kubepods',
       'memory-handed-down',
       {
         cgroup: {
@@ -197,25 +197,25 @@ describe('cgroup v2', () => {
       'no kubepods',
       'memory-handed-down',
       { cgroup: { kubepods: 'kubepods', levels: [ROOT, { ...PODS, isThere: false }] } },
-      'warning: there is no cgroup kubepods | no pod runs under the cgroup driver and cgroupRoot that are gone by, so there is nothing to write yet | start the kubelet, or give --cgroup-driver and the KubeletConfiguration that it runs with',
+      'warning: there is no cgroup kubepods | no pod runs under the cgroup driver and cgroupRoot in use, so there is nothing to write yet | start the kubelet, or give --cgroup-driver and the KubeletConfiguration that it runs with',
     ],
     [
-      'handed down as far as known',
+      'enabled as far as known',
       'memory-handed-down',
       { cgroup: { kubepods: 'kubepods', levels: [ROOT, { ...PODS, controllers: ['memory'] }, TIER] } },
-      'not-known: cgroup.controllers below kubepods cannot be read | where memory is not handed down, cgroups of pods have no memory file | run the doctor as a user who may read the cgroup tree',
+      'not-known: cgroup.controllers below kubepods cannot be read | where memory is not enabled, cgroups of pods have no memory file | run the doctor as a user who may read the cgroup tree',
     ],
     [
-      'handed down on a hybrid host',
+      'enabled on a hybrid host',
       'memory-handed-down',
       { cgroup: { hierarchy: 'hybrid' } },
-      'missing: on the old hierarchy | the cgroups of pods have no memory file of cgroup v2 | boot with systemd.unified_cgroup_hierarchy=1',
+      'missing: on the v1 hierarchy | the cgroups of pods have no memory file of cgroup v2 | boot with systemd.unified_cgroup_hierarchy=1',
     ],
     [
       'recursive protection',
       'memory-recursiveprot',
       {},
-      'ok: on: protection that a cgroup does not claim goes to those inside it',
+      'ok: on: unclaimed protection is shared among child cgroups',
     ],
     [
       'no recursive protection',
@@ -253,7 +253,7 @@ describe('cgroup v2', () => {
       'no cgroup.kill',
       'cgroup-kill',
       { cgroup: { files: { 'cgroup.kill': false } } },
-      'missing: not there | a pod is ended by signalling each of its processes, and a fork can get away from that | use kernel 5.14 or newer',
+      'missing: not there | a pod is killed by signalling each of its processes, which a fork can escape | use kernel 5.14 or newer',
     ],
     [
       'cgroup.kill by the version',
@@ -265,13 +265,13 @@ describe('cgroup v2', () => {
       'no cgroup.kill by the version',
       'cgroup-kill',
       { kernel: { release: '5.13.9' }, cgroup: { files: {} } },
-      'missing: this kernel does not have it (from 5.14) | a pod is ended by signalling each of its processes, and a fork can get away from that | use kernel 5.14 or newer',
+      'missing: this kernel does not have it (from 5.14) | a pod is killed by signalling each of its processes, which a fork can escape | use kernel 5.14 or newer',
     ],
     [
       'cgroup.kill that nothing tells of',
       'cgroup-kill',
       { kernel: { release: undefined }, cgroup: { files: {} } },
-      'not-known: no cgroup tells | a pod is ended by signalling each of its processes, and a fork can get away from that | look at cgroup.kill of any cgroup on the node; kernel 5.14 or newer has it',
+      'not-known: no cgroup to inspect | a pod is killed by signalling each of its processes, which a fork can escape | look at cgroup.kill of any cgroup on the node; kernel 5.14 or newer has it',
     ],
     [
       'no cgroup.freeze',
@@ -289,19 +289,19 @@ describe('cgroup v2', () => {
       'no memory.reclaim',
       'memory-reclaim',
       { cgroup: { files: { 'memory.reclaim': false } } },
-      'missing: not there | nobody can take page cache back from a pod without lowering its limits | use kernel 5.19 or newer',
+      'missing: not there | page cache cannot be reclaimed from a pod without lowering its limits | use kernel 5.19 or newer',
     ],
     [
       'no memory.reclaim by the version',
       'memory-reclaim',
       { kernel: { release: '5.18.0' }, cgroup: { files: {} } },
-      'missing: this kernel does not have it (from 5.19) | nobody can take page cache back from a pod without lowering its limits | use kernel 5.19 or newer',
+      'missing: this kernel does not have it (from 5.19) | page cache cannot be reclaimed from a pod without lowering its limits | use kernel 5.19 or newer',
     ],
     [
       'no memory.peak',
       'memory-peak',
       { cgroup: { files: { 'memory.peak': false } } },
-      'missing: not there | the most that a pod ever used is not known | use kernel 5.19 or newer',
+      'missing: not there | the peak usage of a pod is not known | use kernel 5.19 or newer',
     ],
     [
       'memory.peak by the version',

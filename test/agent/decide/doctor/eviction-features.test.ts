@@ -12,7 +12,7 @@ describe('what of evictions will work', () => {
       'no signals on a v1 host',
       'eviction-signals',
       V1,
-      'no: cgroup v2: a cgroup v1 host: the memory controller is on the old hierarchy, and no cgroup2 is mounted',
+      'no: cgroup v2: a cgroup v1 host: the memory controller is on the v1 hierarchy, and no cgroup2 is mounted',
     ],
     [
       'no signals at all',
@@ -51,23 +51,18 @@ describe('what of evictions will work', () => {
       { pressure: { trigger: { code: 'EINVAL' } } },
       'no: the kernel refused a trigger (EINVAL)',
     ],
+    ['no PSI', 'wake-up', { pressure: { memory: 'missing', trigger: undefined } }, 'no: PSI cannot be read'],
     [
-      'no PSI',
-      'wake-up',
-      { pressure: { memory: 'missing', trigger: undefined } },
-      'no: there is no PSI that can be read',
-    ],
-    [
-      'no native part',
+      'no native module',
       'wake-up',
       { pressure: { trigger: undefined }, own: { nativeLack: 'koffi is not there' } },
-      'no: there is no native part',
+      'no: there is no native module',
     ],
     [
       'a trigger that nobody tried',
       'wake-up',
       { pressure: { trigger: undefined } },
-      'partly: whether a trigger can be set only the node itself tells',
+      'partly: triggers can only be checked on the node',
     ],
     [
       'a trigger of a node elsewhere',
@@ -77,19 +72,19 @@ describe('what of evictions will work', () => {
         pressure: { trigger: undefined },
         own: { nativeLack: 'koffi is not there' },
       },
-      'partly: whether a trigger can be set only the node itself tells',
+      'partly: triggers can only be checked on the node',
     ],
     [
       'by cgroups',
       'evictor-cgroup',
       {},
-      'yes: processes are signalled, and after the grace cgroup.kill ends the rest',
+      'yes: processes are signalled, and after the grace period cgroup.kill kills the rest',
     ],
     [
       'by cgroups of a v1 host',
       'evictor-cgroup',
       V1,
-      'no: cgroup v2: a cgroup v1 host: the memory controller is on the old hierarchy, and no cgroup2 is mounted',
+      'no: cgroup v2: a cgroup v1 host: the memory controller is on the v1 hierarchy, and no cgroup2 is mounted',
     ],
     [
       'by cgroups that may not be written',
@@ -107,7 +102,7 @@ describe('what of evictions will work', () => {
       'by cgroups of a capture',
       'evictor-cgroup',
       { root: { kind: 'capture' }, own: { user: undefined } },
-      'partly: who may end pods only the node itself tells',
+      'partly: permission to kill pods can only be checked on the node',
     ],
     [
       'by cgroups without cgroup.kill',
@@ -131,7 +126,7 @@ describe('what of evictions will work', () => {
       'by cgroups of a folder',
       'evictor-cgroup',
       { root: { kind: 'folder' }, kernel: { pidfd: undefined }, own: { user: undefined } },
-      'yes: processes are signalled, and after the grace cgroup.kill ends the rest',
+      'yes: processes are signalled, and after the grace period cgroup.kill kills the rest',
     ],
     ['by the runtime', 'evictor-cri', {}, 'yes: containerd is asked at /run/containerd/containerd.sock'],
     [
@@ -144,20 +139,20 @@ describe('what of evictions will work', () => {
       'by a runtime that is not there',
       'evictor-cri',
       { runtime: { sockets: [{ path: '/s', runtime: 'x', from: 'nodeqos.yaml', state: 'missing' }] } },
-      'no: /s is no socket of a runtime',
+      'no: /s is not a runtime socket',
     ],
     [
       'by what is no runtime',
       'evictor-cri',
       { runtime: { sockets: [{ path: '/s', runtime: 'x', from: 'nodeqos.yaml', state: 'no-socket' }] } },
-      'no: /s is no socket of a runtime',
+      'no: /s is not a runtime socket',
     ],
-    ['by no runtime', 'evictor-cri', { runtime: { sockets: [] } }, 'no: no socket of a runtime is there'],
+    ['by no runtime', 'evictor-cri', { runtime: { sockets: [] } }, 'no: no runtime socket was found'],
     [
       'by a runtime elsewhere',
       'evictor-cri',
       { runtime: { sockets: undefined } },
-      'partly: which runtime is there only the node itself tells',
+      'partly: the runtime can only be checked on the node',
     ],
     [
       'by no API',
@@ -176,7 +171,7 @@ describe('what of evictions will work', () => {
           ],
         },
       },
-      'partly: /k is there; whether the API server takes it was not asked',
+      'partly: /k exists; it was not tested against the API server',
     ],
     [
       'by an API without its file',
@@ -194,14 +189,14 @@ describe('what of evictions will work', () => {
       'by the API of a capture',
       'evictor-api',
       { root: { kind: 'capture' } },
-      'partly: credentials are in no capture',
+      'partly: a capture has no credentials',
     ],
     ['alone', 'beside-kubelet', {}, 'yes: there is none: nodeqos evicts'],
     [
       'beside a kubelet',
       'beside-kubelet',
       { kubelet: { alive: ALIVE } },
-      'partly: Memory QoS goes on and evictions stay dry: process 812 is a kubelet, which evicts by itself (eviction.alongsideKubelet: observe)',
+      'partly: Memory QoS runs and evictions are dry-run only: process 812 is a kubelet, which evicts by itself (eviction.alongsideKubelet: observe)',
     ],
     [
       'beside a kubelet, and acting',
@@ -210,10 +205,10 @@ describe('what of evictions will work', () => {
       'yes: process 812 is a kubelet, and both evict',
     ],
     [
-      'beside a kubelet, acting, with nobody to ask',
+      'beside a kubelet, acting, with no evictor available',
       'beside-kubelet',
       { kubelet: { alive: ALIVE }, own: { settings: settings(ACT) }, runtime: { sockets: [] } },
-      'partly: Memory QoS goes on and evictions stay dry: the evictor cri has nobody to ask (no socket of a runtime is there), so evictions stay dry; eviction.evictor: cgroup works on cgroups alone',
+      'partly: Memory QoS runs and evictions are dry-run only: the evictor cri is unavailable (no runtime socket was found), so evictions are dry-run only; eviction.evictor: cgroup works on cgroups alone',
     ],
     [
       'beside a kubelet, acting behind its back',
@@ -222,13 +217,13 @@ describe('what of evictions will work', () => {
         kubelet: { alive: ALIVE },
         own: { settings: settings(ACT.replace(', evictor: cri', '')), podsSource: 'dir:/manifests' },
       },
-      'no: process 812 is a kubelet, and eviction.alongsideKubelet is act: that needs an evictor other than cgroup, since the kubelet starts again what is killed behind its back',
+      'no: process 812 is a kubelet, and eviction.alongsideKubelet is act: that needs an evictor other than cgroup, since the kubelet restarts what is killed behind its back',
     ],
     [
       'alone with pods of an API without credentials',
       'beside-kubelet',
       { own: { podsSource: 'api' } },
-      'partly: Memory QoS goes on and evictions stay dry: the evictor api for pods from api has nobody to ask (there are no credentials: no api.kubeconfig and no service account), so evictions stay dry; eviction.evictor: cgroup works on cgroups alone',
+      'partly: Memory QoS runs and evictions are dry-run only: the evictor api for pods from api is unavailable (there are no credentials: no api.kubeconfig and no service account), so evictions are dry-run only; eviction.evictor: cgroup works on cgroups alone',
     ],
     [
       'without evictions',
@@ -240,13 +235,13 @@ describe('what of evictions will work', () => {
       'nobody evicts on a v1 host, beside a kubelet or not',
       'beside-kubelet',
       V1,
-      'no: cgroup v2: a cgroup v1 host: the memory controller is on the old hierarchy, and no cgroup2 is mounted',
+      'no: cgroup v2: a cgroup v1 host: the memory controller is on the v1 hierarchy, and no cgroup2 is mounted',
     ],
     [
       'beside what is not known',
       'beside-kubelet',
       { kubelet: { alive: undefined } },
-      'partly: whether a kubelet lives here is not known; beside one evictions stay dry by default',
+      'partly: whether a kubelet is running is not known; beside one, evictions are dry-run only by default',
     ],
   ])('%s', (_sentence, id, change, told) => {
     expect(toldOf(id, change)).toBe(told);

@@ -5,12 +5,12 @@ const V1 = { cgroup: { hierarchy: 'v1' } } as const;
 
 describe('what of Memory QoS will work', () => {
   it.each<[string, string, FactsChange, string]>([
-    ['a plan', 'memory-qos-plan', {}, 'yes: cgroup tree, capacity and configuration are there'],
+    ['a plan', 'memory-qos-plan', {}, 'yes: cgroup tree, capacity and configuration are available'],
     [
       'no plan on a v1 host',
       'memory-qos-plan',
       V1,
-      'no: cgroup v2: a cgroup v1 host: the memory controller is on the old hierarchy, and no cgroup2 is mounted',
+      'no: cgroup v2: a cgroup v1 host: the memory controller is on the v1 hierarchy, and no cgroup2 is mounted',
     ],
     [
       'no plan without a capacity',
@@ -28,7 +28,7 @@ describe('what of Memory QoS will work', () => {
       'a plan on a kernel with the livelock',
       'memory-qos-plan',
       { kernel: { release: '5.4.0' } },
-      'yes: cgroup tree, capacity and configuration are there',
+      'yes: cgroup tree, capacity and configuration are available',
     ],
     [
       'no plan without the controller',
@@ -37,7 +37,7 @@ describe('what of Memory QoS will work', () => {
       'no: Memory controller: not among those of the root: it has none',
     ],
     [
-      'no plan where memory is not handed down',
+      'no plan where memory is not enabled',
       'memory-qos-plan',
       {
         cgroup: {
@@ -47,7 +47,7 @@ describe('what of Memory QoS will work', () => {
           ],
         },
       },
-      'no: Handed down to pods: kubepods has no memory controller',
+      'no: Enabled for pods: kubepods has no memory controller',
     ],
     [
       'no plan under a refused KubeletConfiguration',
@@ -62,10 +62,10 @@ describe('what of Memory QoS will work', () => {
       'no: nodeqos.yaml: n:1:1: no',
     ],
     [
-      'a plan without a state folder',
+      'a plan without a state directory',
       'memory-qos-plan',
       { own: { stateFolder: { path: '/s', state: 'no-folder' } } },
-      'yes: cgroup tree, capacity and configuration are there',
+      'yes: cgroup tree, capacity and configuration are available',
     ],
     [
       'writes through systemd',
@@ -77,13 +77,13 @@ describe('what of Memory QoS will work', () => {
       'writes without systemd',
       'memory-qos-writes',
       { systemd: { bus: { lack: 'systemd does not answer' } } },
-      'partly: to files, which systemd takes back at each daemon-reload: systemd does not answer',
+      'partly: to files, which systemd resets at each daemon-reload: systemd does not answer',
     ],
     [
       'writes without having asked systemd',
       'memory-qos-writes',
       { systemd: { bus: undefined } },
-      'partly: to files, which systemd takes back at each daemon-reload: systemd was not asked',
+      'partly: to files, which systemd resets at each daemon-reload: systemd was not asked',
     ],
     [
       'no writes through a systemd that does not answer',
@@ -98,7 +98,7 @@ describe('what of Memory QoS will work', () => {
       'writes to files of units',
       'memory-qos-writes',
       { own: { settings: settings('memoryQos: {writer: cgroupfs}') } },
-      'partly: to files (memoryQos.writer: cgroupfs); systemd takes them back at each daemon-reload',
+      'partly: to files (memoryQos.writer: cgroupfs); systemd resets them at each daemon-reload',
     ],
     [
       'writes to files of no units',
@@ -118,13 +118,13 @@ describe('what of Memory QoS will work', () => {
       'writes in a capture',
       'memory-qos-writes',
       { root: { kind: 'capture' } },
-      'partly: a capture is not written to; what the node allows stayed there',
+      'partly: a capture is read-only and does not record permissions',
     ],
     [
       'no writes on a v1 host',
       'memory-qos-writes',
       V1,
-      'no: cgroup v2: a cgroup v1 host: the memory controller is on the old hierarchy, and no cgroup2 is mounted',
+      'no: cgroup v2: a cgroup v1 host: the memory controller is on the v1 hierarchy, and no cgroup2 is mounted',
     ],
     [
       'no writes on a read-only mount',
@@ -145,19 +145,19 @@ describe('what of Memory QoS will work', () => {
       'no: this user may not write limits (EACCES); another one may, such as root',
     ],
     [
-      'no writes without a state folder',
+      'no writes without a state directory',
       'memory-qos-writes',
       { own: { stateFolder: { path: '/s', state: { code: 'EROFS' } } } },
       'no: /s may not be written (EROFS), and nothing is written without its journal',
     ],
     [
-      'no writes with a file for a state folder',
+      'no writes with a file for a state directory',
       'memory-qos-writes',
       { own: { stateFolder: { path: '/s', state: 'no-folder' } } },
-      'no: /s is no folder, and nothing is written without its journal',
+      'no: /s is not a directory, and nothing is written without its journal',
     ],
     [
-      'writes with a state folder to be made',
+      'writes with a state directory to be made',
       'memory-qos-writes',
       { own: { stateFolder: { path: '/s', state: 'to-be-made' } } },
       'yes: through systemd 252.39, as properties of its units',
@@ -172,13 +172,13 @@ describe('what of Memory QoS will work', () => {
       'throttling',
       'throttling',
       {},
-      'yes: without swap it takes page cache, and holds back a process that has none',
+      'yes: without swap it reclaims page cache, and throttles a process that has none',
     ],
     [
       'throttling with swap',
       'throttling',
       { kernel: { swapTotalBytes: 4096n } },
-      'yes: memory.high takes memory back before memory.max is reached',
+      'yes: memory.high reclaims memory before memory.max is reached',
     ],
     [
       'throttling that is not asked for',
@@ -190,19 +190,19 @@ describe('what of Memory QoS will work', () => {
       'throttling on an older kernel',
       'throttling',
       { kernel: { release: '5.8.1' } },
-      'partly: before kernel 5.9 a process over memory.high can be held back for ever',
+      'partly: before kernel 5.9 a process over memory.high can be throttled forever',
     ],
     [
       'throttling on a kernel that is not known',
       'throttling',
       { kernel: { release: undefined } },
-      'yes: without swap it takes page cache, and holds back a process that has none',
+      'yes: without swap it reclaims page cache, and throttles a process that has none',
     ],
     [
       'no throttling without writes',
       'throttling',
       V1,
-      'no: cgroup v2: a cgroup v1 host: the memory controller is on the old hierarchy, and no cgroup2 is mounted',
+      'no: cgroup v2: a cgroup v1 host: the memory controller is on the v1 hierarchy, and no cgroup2 is mounted',
     ],
     [
       'protection',
@@ -220,7 +220,7 @@ describe('what of Memory QoS will work', () => {
       'no protection without writes',
       'protection',
       V1,
-      'no: cgroup v2: a cgroup v1 host: the memory controller is on the old hierarchy, and no cgroup2 is mounted',
+      'no: cgroup v2: a cgroup v1 host: the memory controller is on the v1 hierarchy, and no cgroup2 is mounted',
     ],
     [
       'no protection below a folder without',
@@ -233,7 +233,7 @@ describe('what of Memory QoS will work', () => {
           ],
         },
       },
-      'no: a/b above the pods has memory.min and memory.low 0, which takes it from all below',
+      'no: a/b above the pods has memory.min and memory.low 0, which disables protection below it',
     ],
     [
       'protection below folders that have some',
@@ -265,25 +265,25 @@ describe('what of Memory QoS will work', () => {
       'drift repair',
       'drift-repair',
       {},
-      'yes: nodeqos run reads each value again, and writes what somebody changed',
+      'yes: nodeqos run reads each value again, and repairs any that changed',
     ],
     [
       'no drift repair without writes',
       'drift-repair',
       V1,
-      'no: cgroup v2: a cgroup v1 host: the memory controller is on the old hierarchy, and no cgroup2 is mounted',
+      'no: cgroup v2: a cgroup v1 host: the memory controller is on the v1 hierarchy, and no cgroup2 is mounted',
     ],
     [
       'drift repair beside a kubelet that may write',
       'drift-repair',
       { kubelet: { alive: 'process 1 is a kubelet', gate: true } },
-      'partly: the kubelet may write the same values; one that is fought over is left alone for a while',
+      'partly: the kubelet may write the same values; repair of a contested value backs off',
     ],
     [
       'drift repair beside nobody who is seen',
       'drift-repair',
       { kubelet: { alive: undefined, gate: true } },
-      'yes: nodeqos run reads each value again, and writes what somebody changed',
+      'yes: nodeqos run reads each value again, and repairs any that changed',
     ],
     [
       'drift repair beside others',
@@ -297,13 +297,13 @@ describe('what of Memory QoS will work', () => {
           ],
         },
       },
-      'partly: systemd and koordlet may write the same values; one that is fought over is left alone for a while',
+      'partly: systemd and koordlet may write the same values; repair of a contested value backs off',
     ],
     [
       'drift repair of a node elsewhere',
       'drift-repair',
       { writers: { units: undefined, agents: undefined } },
-      'yes: nodeqos run reads each value again, and writes what somebody changed',
+      'yes: nodeqos run reads each value again, and repairs any that changed',
     ],
   ])('%s', (_sentence, id, change, told) => {
     expect(toldOf(id, change)).toBe(told);

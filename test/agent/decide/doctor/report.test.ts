@@ -57,7 +57,7 @@ describe('a report', () => {
   it('has a title for every check and job', () => {
     const { checks, works } = doctorReport(doctorFacts());
     expect(checks.map(({ title }) => title).join('; ')).toBe(
-      "Kernel; Memory; Page size; Swap; pidfd; cgroup v2; Memory controller; Handed down to pods; memory_recursiveprot; nsdelegate; cgroup.kill; cgroup.freeze; memory.reclaim; memory.peak; Pressure (PSI); Pressure triggers; Room to evict in; Cgroup driver; systemd on its bus; Kubelet; KubeletConfiguration; Kubelet version; Kubelet read-only port; Kubelet credentials; Container runtime; Its socket may be opened; Kubelet (MemoryQoS); Drop-ins of pods' units; systemd-oomd; Other agents; Another nodeqos; Values of others; nodeqos.yaml; Mode; Source of pods; Source of usage; Evictor in enforce; State folder; Lock; User; Native part; Node.js; Where it answers",
+      "Kernel; Memory; Page size; Swap; pidfd; cgroup v2; Memory controller; Enabled for pods; memory_recursiveprot; nsdelegate; cgroup.kill; cgroup.freeze; memory.reclaim; memory.peak; Pressure (PSI); Pressure triggers; Eviction headroom; Cgroup driver; systemd D-Bus; Kubelet; KubeletConfiguration; Kubelet version; Kubelet read-only port; Kubelet credentials; Container runtime; Runtime socket access; Kubelet (MemoryQoS); Drop-ins of pods' units; systemd-oomd; Other agents; Another nodeqos; Limits set by others; nodeqos.yaml; Mode; Source of pods; Source of usage; Evictor in enforce; State directory; Lock; User; Native module; Node.js; Listen address",
     );
     expect(works.map(({ id, title }) => `${id}: ${title}`)).toEqual([
       'memory-qos-plan: Memory QoS: plan',
@@ -85,14 +85,14 @@ describe('a report', () => {
     expect(summary).toEqual({ ok: 37, warning: 1, missing: 2, notKnown: 3 });
   });
 
-  it('lacks nothing where only something useful is missing', () => {
+  it('has no blocker where only something optional is missing', () => {
     const { checks } = doctorReport(
       doctorFacts({ pressure: { memory: 'missing' }, kernel: { release: '5.4.0' } }),
     );
     expect(firstBlocker(checks)).toBe(undefined);
   });
 
-  it('lacks the first of the needed things that are missing', () => {
+  it('names the first missing prerequisite as the blocker', () => {
     const { checks } = doctorReport(
       doctorFacts({ cgroup: { hierarchy: 'v1' }, kernel: { memoryCapacityBytes: undefined } }),
     );

@@ -5,7 +5,7 @@ import { doctorFacts, type FactsChange, settings, toldOf } from '../../../fakes/
 const LACKING = { kind: 'lacking', found: '/p is not there', remedy: 'put it there' } as const;
 const API: FactsChange = { own: { podsSource: 'api' } };
 const NO_API =
-  'the evictor api for pods from api has nobody to ask (there are no credentials: no api.kubeconfig and no service account), so evictions stay dry; eviction.evictor: cgroup works on cgroups alone';
+  'the evictor api for pods from api is unavailable (there are no credentials: no api.kubeconfig and no service account), so evictions are dry-run only; eviction.evictor: cgroup works on cgroups alone';
 
 function lack(change: FactsChange): string | undefined {
   return firstBlocker(doctorReport(doctorFacts(change)).checks)?.id;
@@ -44,7 +44,7 @@ describe('sources and the evictor', () => {
       'an API that nobody can ask',
       'evictor',
       API,
-      `missing: ${NO_API} | no pod is ended, whatever the memory | name a kubeconfig that can be read in api.kubeconfig, or set eviction.evictor: cgroup`,
+      `missing: ${NO_API} | no pod is evicted, however low memory is | name a kubeconfig that can be read in api.kubeconfig, or set eviction.evictor: cgroup`,
     ],
     [
       'the same beside a kubelet that evicts',
@@ -58,10 +58,10 @@ describe('sources and the evictor', () => {
       {
         own: {
           settings: settings('eviction: {evictor: cri}'),
-          runtimeLack: 'no socket of a runtime is there',
+          runtimeLack: 'no runtime socket was found',
         },
       },
-      'missing: the evictor cri has nobody to ask (no socket of a runtime is there), so evictions stay dry; eviction.evictor: cgroup works on cgroups alone | no pod is ended, whatever the memory | name the socket of the runtime in runtime.endpoint, or set eviction.evictor: cgroup',
+      'missing: the evictor cri is unavailable (no runtime socket was found), so evictions are dry-run only; eviction.evictor: cgroup works on cgroups alone | no pod is evicted, however low memory is | name the socket of the runtime in runtime.endpoint, or set eviction.evictor: cgroup',
     ],
   ])('%s', (_, id, change, expected) => {
     expect(toldOf(id, change)).toBe(expected);

@@ -14,26 +14,26 @@ describe('the driver and systemd', () => {
       'two drivers',
       'cgroup-driver',
       { systemd: { driver: { found: 'cgroupfs', configured: 'systemd', isStated: true, used: 'cgroupfs' } } },
-      'warning: the tree is laid out by cgroupfs, KubeletConfiguration says systemd | nodeqos goes by cgroupfs; pods of the other one are not seen | set cgroupDriver of the kubelet and of the runtime to the same, or give --cgroup-driver',
+      'warning: the tree is laid out by cgroupfs, KubeletConfiguration says systemd | nodeqos uses cgroupfs; pods of the other one are not seen | set cgroupDriver of the kubelet and of the runtime to the same, or give --cgroup-driver',
     ],
     [
       'no pods, and a configuration',
       'cgroup-driver',
       { systemd: { driver: { configured: 'systemd', isStated: true, used: 'systemd' } } },
-      'not-known: systemd by KubeletConfiguration; the tree has no pods to tell | under another driver the cgroups of pods have other names, and none would be found | start the kubelet, or give --cgroup-driver',
+      'not-known: systemd by KubeletConfiguration; the tree has no pods to confirm it | under another driver the cgroups of pods have other names, and none would be found | start the kubelet, or give --cgroup-driver',
     ],
     [
       'no pods, and nothing stated',
       'cgroup-driver',
       { systemd: { driver: { configured: 'cgroupfs', isStated: false, used: 'cgroupfs' } } },
-      'not-known: cgroupfs by default; the tree has no pods to tell | under another driver the cgroups of pods have other names, and none would be found | start the kubelet, or give --cgroup-driver',
+      'not-known: cgroupfs by default; the tree has no pods to confirm it | under another driver the cgroups of pods have other names, and none would be found | start the kubelet, or give --cgroup-driver',
     ],
     ['systemd answers', 'systemd-bus', {}, 'ok: systemd 252.39 answers'],
     [
       'systemd does not answer',
       'systemd-bus',
       { systemd: { bus: { lack: 'systemd does not answer' } } },
-      'warning: systemd does not answer | limits are written to files, and systemd takes them back at each daemon-reload | let nodeqos reach /run/dbus/system_bus_socket, or set memoryQos.writer: cgroupfs',
+      'warning: systemd does not answer | limits are written to files, and systemd resets them at each daemon-reload | let nodeqos reach /run/dbus/system_bus_socket, or set memoryQos.writer: cgroupfs',
     ],
     [
       'systemd does not answer, and is the writer',
@@ -48,13 +48,13 @@ describe('the driver and systemd', () => {
       'systemd was not asked',
       'systemd-bus',
       { systemd: { bus: undefined } },
-      'warning: it was not asked | limits are written to files, and systemd takes them back at each daemon-reload | let nodeqos reach /run/dbus/system_bus_socket, or set memoryQos.writer: cgroupfs',
+      'warning: it was not asked | limits are written to files, and systemd resets them at each daemon-reload | let nodeqos reach /run/dbus/system_bus_socket, or set memoryQos.writer: cgroupfs',
     ],
     [
       'systemd has none of the pods',
       'systemd-bus',
       { systemd: { bus: { lack: 'systemd does not answer' } }, cgroup: { kubepods: 'kubepods' } },
-      'ok: not needed: kubepods is no unit of systemd',
+      'ok: not needed: kubepods is not a systemd unit',
     ],
     [
       'systemd has none of the pods, and is the writer',
@@ -64,13 +64,13 @@ describe('the driver and systemd', () => {
         cgroup: { kubepods: 'kubepods' },
         own: { settings: settings('memoryQos: {writer: systemd}') },
       },
-      'ok: not needed: kubepods is no unit of systemd',
+      'ok: not needed: kubepods is not a systemd unit',
     ],
     [
       'systemd of a node elsewhere',
       'systemd-bus',
       { root: { kind: 'capture' }, systemd: { bus: undefined }, cgroup: { kubepods: 'kubepods' } },
-      'not-known: only the node itself tells | whether limits can be set through systemd is not known | run the doctor on the node',
+      'not-known: can only be checked on the node | whether limits can be set through systemd is not known | run the doctor on the node',
     ],
   ])('%s', (_sentence, id, change, told) => {
     expect(toldOf(id, change)).toBe(told);

@@ -3,7 +3,7 @@ import { type FactsChange, toldOf } from '../../../fakes/program/doctor-facts.ts
 
 const ALIVE = 'process 812 is a kubelet';
 
-describe('who else writes', () => {
+describe('other writers', () => {
   it.each([
     ['ok', { version: 'v1.37.0', reservesMemory: false }],
     ['ok', { version: 'v1.37.0', gate: true, reservesMemory: false }],
@@ -18,7 +18,7 @@ describe('who else writes', () => {
   });
 
   it.each<[string, string, FactsChange, string]>([
-    ['no kubelet', 'kubelet-memory-qos', {}, 'ok: no kubelet lives here'],
+    ['no kubelet', 'kubelet-memory-qos', {}, 'ok: no kubelet is running'],
     [
       'a kubelet that may not',
       'kubelet-memory-qos',
@@ -41,19 +41,19 @@ describe('who else writes', () => {
       'a kubelet of 1.37',
       'kubelet-memory-qos',
       { kubelet: { alive: ALIVE, version: 'v1.37.0' } },
-      'warning: its gate is not said to be false, and from 1.37 on it is on | it may write the same files each minute, and values are then changed back and forth | set featureGates: {MemoryQoS: false} for the kubelet, or leave Memory QoS to it (memoryQos.enabled: false)',
+      'warning: its gate is not set to false, and from 1.37 on it is on | it may write the same files each minute, and values are then changed back and forth | set featureGates: {MemoryQoS: false} for the kubelet, or leave Memory QoS to it (memoryQos.enabled: false)',
     ],
     [
       'a kubelet of no version',
       'kubelet-memory-qos',
       { kubelet: { alive: ALIVE, version: undefined } },
-      'warning: its gate is not said to be false, and from 1.37 on it is on | it may write the same files each minute, and values are then changed back and forth | set featureGates: {MemoryQoS: false} for the kubelet, or leave Memory QoS to it (memoryQos.enabled: false)',
+      'warning: its gate is not set to false, and from 1.37 on it is on | it may write the same files each minute, and values are then changed back and forth | set featureGates: {MemoryQoS: false} for the kubelet, or leave Memory QoS to it (memoryQos.enabled: false)',
     ],
     [
       'a kubelet of a version that is none',
       'kubelet-memory-qos',
       { kubelet: { alive: ALIVE, version: 'devel' } },
-      'warning: its gate is not said to be false, and from 1.37 on it is on | it may write the same files each minute, and values are then changed back and forth | set featureGates: {MemoryQoS: false} for the kubelet, or leave Memory QoS to it (memoryQos.enabled: false)',
+      'warning: its gate is not set to false, and from 1.37 on it is on | it may write the same files each minute, and values are then changed back and forth | set featureGates: {MemoryQoS: false} for the kubelet, or leave Memory QoS to it (memoryQos.enabled: false)',
     ],
     [
       'a version without a v',
@@ -65,7 +65,7 @@ describe('who else writes', () => {
       'a kubelet that cannot be seen',
       'kubelet-memory-qos',
       { kubelet: { alive: undefined, version: undefined } },
-      'not-known: its gate is not said to be false, and from 1.37 on it is on | it may write the same files each minute, and values are then changed back and forth | set featureGates: {MemoryQoS: false} for the kubelet, or leave Memory QoS to it (memoryQos.enabled: false)',
+      'not-known: its gate is not set to false, and from 1.37 on it is on | it may write the same files each minute, and values are then changed back and forth | set featureGates: {MemoryQoS: false} for the kubelet, or leave Memory QoS to it (memoryQos.enabled: false)',
     ],
     ['no drop-ins', 'unit-drop-ins', {}, 'ok: none sets a memory limit'],
     [
@@ -92,39 +92,39 @@ describe('who else writes', () => {
       'drop-ins that are hidden',
       'unit-drop-ins',
       { writers: { hiddenUnits: ['/etc/x', '/run/y'] } },
-      'not-known: /etc/x, /run/y may not be looked into | systemd writes them at each daemon-reload, over what nodeqos wrote to the file | run the doctor as root',
+      'not-known: /etc/x, /run/y cannot be read | systemd writes them at each daemon-reload, over what nodeqos wrote to the file | run the doctor as root',
     ],
     [
       'drop-ins of a node elsewhere',
       'unit-drop-ins',
       { writers: { units: undefined } },
-      'not-known: only the node itself tells | systemd writes them at each daemon-reload, over what nodeqos wrote to the file | run the doctor on the node',
+      'not-known: can only be checked on the node | systemd writes them at each daemon-reload, over what nodeqos wrote to the file | run the doctor on the node',
     ],
     ['no systemd-oomd', 'systemd-oomd', {}, 'ok: does not run'],
     [
       'systemd-oomd',
       'systemd-oomd',
       { writers: { oomd: 'process 7' } },
-      'warning: runs (process 7) | it ends whole cgroups by swap and pressure, beside the evictions of nodeqos | keep ManagedOOMSwap and ManagedOOMMemoryPressure off for kubepods.slice, or stop systemd-oomd',
+      'warning: runs (process 7) | it kills whole cgroups by swap and pressure, beside the evictions of nodeqos | keep ManagedOOMSwap and ManagedOOMMemoryPressure off for kubepods.slice, or stop systemd-oomd',
     ],
     [
       'systemd-oomd of a node elsewhere',
       'systemd-oomd',
       { writers: { oomd: undefined } },
-      'not-known: the processes of the node are not seen from here | it ends whole cgroups by swap and pressure, beside the evictions of nodeqos | run the doctor as root, in a container with the PIDs of the host (hostPID)',
+      'not-known: the processes of the node are not visible from here | it kills whole cgroups by swap and pressure, beside the evictions of nodeqos | run the doctor as root, in a container with the PIDs of the host (hostPID)',
     ],
     [
       'systemd-oomd that would not be seen',
       'systemd-oomd',
       { root: { kind: 'folder' }, writers: { oomd: undefined } },
-      'not-known: only the node itself tells | it ends whole cgroups by swap and pressure, beside the evictions of nodeqos | run the doctor on the node',
+      'not-known: can only be checked on the node | it kills whole cgroups by swap and pressure, beside the evictions of nodeqos | run the doctor on the node',
     ],
     ['no agents', 'other-agents', {}, 'ok: none that is known by name'],
     [
       'an agent that kills',
       'other-agents',
       { writers: { agents: [{ name: 'earlyoom', does: 'kills', where: 'process 7' }] } },
-      'warning: earlyoom (process 7) | it ends processes for want of memory, so two victims go where one was enough | let one of them do it: stop the other, or keep nodeqos in dry-run for its part',
+      'warning: earlyoom (process 7) | it kills processes under memory pressure, so one shortage can cost two victims | let one of them do it: stop the other, or keep nodeqos in dry-run for its part',
     ],
     [
       'an agent that limits',
@@ -143,38 +143,38 @@ describe('who else writes', () => {
           ],
         },
       },
-      'warning: earlyoom (process 7), koordlet (process 8) | it ends processes for want of memory, so two victims go where one was enough; it writes limits of pods, so values are changed back and forth | let one of them do it: stop the other, or keep nodeqos in dry-run for its part',
+      'warning: earlyoom (process 7), koordlet (process 8) | it kills processes under memory pressure, so one shortage can cost two victims; it writes limits of pods, so values are changed back and forth | let one of them do it: stop the other, or keep nodeqos in dry-run for its part',
     ],
     [
       'agents of a node elsewhere',
       'other-agents',
       { writers: { agents: undefined } },
-      'not-known: the processes of the node are not seen from here | two agents take two victims, or write the same limits | run the doctor as root, in a container with the PIDs of the host (hostPID)',
+      'not-known: the processes of the node are not visible from here | two agents evict two pods, or write the same limits | run the doctor as root, in a container with the PIDs of the host (hostPID)',
     ],
     [
       'agents that would not be seen',
       'other-agents',
       { root: { kind: 'folder' }, writers: { agents: undefined } },
-      'not-known: only the node itself tells | two agents take two victims, or write the same limits | run the doctor on the node',
+      'not-known: can only be checked on the node | two agents evict two pods, or write the same limits | run the doctor on the node',
     ],
     ['no other nodeqos', 'other-nodeqos', {}, 'ok: none besides the one that holds the lock'],
     [
       'other nodeqos',
       'other-nodeqos',
       { writers: { otherNodeqos: [3, 4] } },
-      'warning: runs without the lock of this state folder (PID 3, 4) | with a state folder of its own it writes and evicts on its own account | stop it, or give both the same stateDir',
+      'warning: runs without the lock of this state directory (PID 3, 4) | with its own state directory it writes and evicts independently | stop it, or give both the same stateDir',
     ],
     [
       'nodeqos of a node elsewhere',
       'other-nodeqos',
       { writers: { otherNodeqos: undefined } },
-      'not-known: the processes of the node are not seen from here | two agents take two victims | run the doctor as root, in a container with the PIDs of the host (hostPID)',
+      'not-known: the processes of the node are not visible from here | two agents evict two pods | run the doctor as root, in a container with the PIDs of the host (hostPID)',
     ],
     [
       'nodeqos that would not be seen',
       'other-nodeqos',
       { root: { kind: 'folder' }, writers: { otherNodeqos: undefined } },
-      'not-known: only the node itself tells | two agents take two victims | run the doctor on the node',
+      'not-known: can only be checked on the node | two agents evict two pods | run the doctor on the node',
     ],
     ['no values', 'values-of-others', {}, 'ok: every limit is the default'],
     [
@@ -187,7 +187,7 @@ describe('who else writes', () => {
       'values of others',
       'values-of-others',
       { writers: { values: { found: ['a/memory.high 4096'], own: 2 } } },
-      'warning: a/memory.high 4096 | somebody else set them: nodeqos takes them over with apply and run, and reset puts them back | see who writes: most likely systemd (daemon-reload and set-property write what the unit says)',
+      'warning: a/memory.high 4096 | another writer set them: nodeqos takes them over with apply and run, and reset puts them back | find the writer: most likely systemd (daemon-reload and set-property write what the unit says)',
     ],
     [
       'three values',
@@ -197,19 +197,19 @@ describe('who else writes', () => {
         systemd: { driver: { found: 'cgroupfs', configured: 'cgroupfs', isStated: true, used: 'cgroupfs' } },
         writers: { values: { found: ['a', 'b', 'c'], own: 0 } },
       },
-      'warning: a, b, c | somebody else set them: nodeqos takes them over with apply and run, and reset puts them back | see who writes: most likely the container runtime or another agent',
+      'warning: a, b, c | another writer set them: nodeqos takes them over with apply and run, and reset puts them back | find the writer: most likely the container runtime or another agent',
     ],
     [
       'four values beside a kubelet that may write',
       'values-of-others',
       { kubelet: { alive: ALIVE, gate: true }, writers: { values: { found: ['a', 'b', 'c', 'd'], own: 0 } } },
-      'warning: a, b, c, and 1 more | somebody else set them: nodeqos takes them over with apply and run, and reset puts them back | see who writes: most likely the kubelet (its MemoryQoS gate is not false)',
+      'warning: a, b, c, and 1 more | another writer set them: nodeqos takes them over with apply and run, and reset puts them back | find the writer: most likely the kubelet (its MemoryQoS gate is not false)',
     ],
     [
       'values and no journal',
       'values-of-others',
       { writers: { values: { found: ['a'], own: 0, journalLack: 'the journal stayed on the node' } } },
-      'not-known: a; the journal stayed on the node | whether nodeqos or somebody else set them is not known | run the doctor as root on the node',
+      'not-known: a; the journal stayed on the node | whether nodeqos or another writer set them is not known | run the doctor as root on the node',
     ],
     [
       'no values and no journal',
@@ -221,7 +221,7 @@ describe('who else writes', () => {
       'values that were not read',
       'values-of-others',
       { writers: { values: { own: 0 } } },
-      'not-known: the cgroups of pods were not read | somebody else set them: nodeqos takes them over with apply and run, and reset puts them back | have cgroup v2 first',
+      'not-known: the cgroups of pods were not read | another writer set them: nodeqos takes them over with apply and run, and reset puts them back | enable cgroup v2 first',
     ],
   ])('%s', (_sentence, id, change, told) => {
     expect(toldOf(id, change)).toBe(told);

@@ -40,10 +40,10 @@ function standing(parts: {
 
 const NO_THRESHOLDS =
   `${KUBELET}, and eviction.alongsideKubelet is act: that needs eviction.thresholds, since two agents on the same ` +
-  'thresholds take two victims';
+  'thresholds evict two pods';
 const BY_CGROUP =
-  `${KUBELET}, and eviction.alongsideKubelet is act: that needs an evictor other than cgroup, since the kubelet starts ` +
-  'again what is killed behind its back';
+  `${KUBELET}, and eviction.alongsideKubelet is act: that needs an evictor other than cgroup, since the kubelet restarts ` +
+  'what is killed behind its back';
 
 describe('evictions', () => {
   it.each<[string, Parameters<typeof standing>[0], EvictionMode]>([
@@ -135,7 +135,7 @@ describe('evictions', () => {
 });
 
 describe('the evictor', () => {
-  const NOT_KNOWN = 'it is not known yet from where the pods come, and so not who ends them';
+  const NOT_KNOWN = 'the pod source is not known yet, so no evictor is chosen';
   it.each<[Parameters<typeof chooseEvictor>, ChosenEvictor]>([
     [['auto', 'auto', {}], { name: 'cgroup' }],
     [['auto', 'file:/etc/pods.yaml', {}], { name: 'cgroup' }],
@@ -165,13 +165,13 @@ describe('the evictor', () => {
     expect(chooseEvictor(setting, source, lacks)).toEqual(expected);
   });
 
-  it('is not looked for among those who may be missing where nobody says that they are', () => {
+  it('does not assume unlisted pods unless some are reported', () => {
     expect(chooseEvictor('auto', 'api')).toEqual({ name: 'api' });
   });
 
   function missing(name: string, from: string, why: string): string {
     return (
-      `the evictor ${name}${from} has nobody to ask (${why}), so evictions stay dry; ` +
+      `the evictor ${name}${from} is unavailable (${why}), so evictions are dry-run only; ` +
       'eviction.evictor: cgroup works on cgroups alone'
     );
   }

@@ -28,7 +28,7 @@ describe('after an eviction for memory', () => {
     expect(nextVictims([first, memoryPod('second', 691), DATABASE], false)).toEqual(['second']);
   });
 
-  it('nobody else is evicted while the first pod still holds its memory', () => {
+  it('no other pod is evicted while the first pod still holds its memory', () => {
     expect(nextVictims([memoryPod('first', 500), memoryPod('second', 691), DATABASE], false)).toEqual([]);
   });
 
@@ -38,7 +38,7 @@ describe('after an eviction for memory', () => {
     ['one pod freed what another took', [memoryPod('second', 700), memoryPod('database', 100)]],
     ['a pod is measured for the first time', [memoryPod('second', 200), DATABASE, memoryPod('late', 900)]],
     ['a pod that may have freed enough is not measured', [memoryPod('second', 700), used('database')]],
-  ])('nobody else is evicted where %s', (_, others) => {
+  ])('no other pod is evicted where %s', (_, others) => {
     expect(nextVictims([first, ...others])).toEqual([]);
   });
 });

@@ -26,7 +26,7 @@ function again(
   return recheckEviction(order, { readings, atMs: atSeconds * 1000 }, state, story.policy);
 }
 
-describe('the second look', () => {
+describe('the recheck', () => {
   const decided = (minReclaim?: string): Story => {
     const story = new Story(policyOf([hard('memory.available', '1000Mi', minReclaim)]));
     story.look(0, { 'memory.available': '999Mi' }, { pods: [A, B] });
@@ -34,21 +34,21 @@ describe('the second look', () => {
     return story;
   };
 
-  it('stands as long as the threshold is met', () => {
+  it('holds as long as the threshold is met', () => {
     expect(again(decided(), '999Mi')).toEqual(STANDS);
     expect(again(decided(), '1000Mi')).toEqual(NOT_MET);
   });
-  it('does not stand where the signal cannot be read again', () => {
+  it('does not hold where the signal cannot be read again', () => {
     expect(again(decided(), undefined)).toEqual({
       stands: false,
       why: 'memory.available could not be read again',
     });
   });
-  it('minimum reclaim keeps nothing standing that was served for the threshold itself', () => {
+  it('minimum reclaim does not uphold an eviction for the threshold itself', () => {
     expect(again(decided('500Mi'), '999Mi')).toEqual(STANDS);
     expect(again(decided('500Mi'), '1000Mi')).toEqual(NOT_MET);
   });
-  it('what was served for the minimum reclaim stands as long as that is missing', () => {
+  it('what was served for the minimum reclaim holds as long as that is missing', () => {
     const story = decided('500Mi');
     expect(story.look(1, { 'memory.available': '1200Mi' }, { pods: [B] }).evict).toEqual([
       'b memory.available hard 1',
@@ -67,7 +67,7 @@ describe('the second look', () => {
     expect(again(story, '499Mi', 1, before)).toEqual(STANDS);
     expect(again(story, '500Mi', 30.999, before)).toEqual({
       stands: false,
-      why: 'default/a: evicted and not gone yet, and what comes back is enough',
+      why: 'default/a: evicted and still terminating, and enough will be freed',
     });
     expect(again(story, '500Mi', 31, before)).toEqual(STANDS);
     const [order] = story.orders;
@@ -76,7 +76,7 @@ describe('the second look', () => {
     const kubelet = policyOf([], { compat: 'kubelet' });
     expect(recheckEviction(order, { readings, atMs: 0 }, before, kubelet)).toEqual(STANDS);
   });
-  it('goes by the layout of the last look', () => {
+  it('uses the layout of the last tick', () => {
     const story = new Story(policyOf([hard('imagefs.available', '2Gi')]));
     const pods = [
       used('a', { usage: { rootfsBytes: GI, logsBytes: GI } }),
@@ -92,7 +92,7 @@ describe('the second look', () => {
     expect(recheckEviction(order, fresh, before, story.policy)).toEqual(STANDS);
     expect(recheckEviction(order, fresh, { ...before, layout: 'single' }, story.policy).stands).toBe(false);
   });
-  it('a local storage limit is not looked at again', () => {
+  it('a local storage limit is not rechecked', () => {
     const spec = { containers: [container('c', {}, { 'ephemeral-storage': '1' })] };
     const story = new Story(policyOf([]));
     story.look(0, {}, { pods: [used('a', { spec, usage: { ephemeralStorageBytes: 2n } })] });
@@ -125,7 +125,7 @@ describe('whether statistics of pods are needed', () => {
     story.look(0, { 'memory.available': '99Mi' }, { pods: [A] });
     expect(needs(story, '16Gi', 1)).toBe(true);
   });
-  it('where a pod has a local storage limit, unless the statistics do not tell of storage', () => {
+  it('where a pod has a local storage limit, unless the statistics do not report storage', () => {
     const spec = { containers: [container('c', {}, { 'ephemeral-storage': '1Gi' })] };
     const told = (usage: Parameters<typeof used>[1]): boolean => {
       const story = new Story(policy);

@@ -72,7 +72,7 @@ describe('a pod in sentences', () => {
 
   it('starts with class, resources and oom_score_adj', () => {
     expect(said({})).toEqual([
-      'shop/web is Burstable: it requests or limits something, but not every limit is there and equal to its request.',
+      'shop/web is Burstable: it requests or limits something, but not every limit is set and equal to its request.',
       'It requests 256Mi of memory and 250m of cpu, and may use 1Gi at most.',
       'Container app has oom_score_adj 985: the higher, up to 1000, the sooner the kernel kills it when memory runs out.',
     ]);
@@ -80,7 +80,7 @@ describe('a pod in sentences', () => {
   it.each<[Partial<PodEntry>, string]>([
     [
       { qosClass: 'Guaranteed' },
-      'shop/web is Guaranteed: its limits of cpu and memory are all there and equal the requests.',
+      'shop/web is Guaranteed: its cpu and memory limits are all set and equal the requests.',
     ],
     [
       { qosClass: 'BestEffort', reportedQosClass: 'BestEffort' },
@@ -88,7 +88,7 @@ describe('a pod in sentences', () => {
     ],
     [
       { qosClass: 'BestEffort', reportedQosClass: 'Burstable' },
-      'shop/web is BestEffort: it neither requests nor limits cpu or memory; its status says Burstable, and plan and ranking go by that.',
+      'shop/web is BestEffort: it neither requests nor limits cpu or memory; its status says Burstable, and plan and ranking use that.',
     ],
   ])('%j', (more, sentence) => {
     expect(said({ pod: { ...POD, ...more } })[0]).toBe(sentence);
@@ -105,13 +105,13 @@ describe('a pod in sentences', () => {
     [{ action: 'keep', desired: '0', container: null }, 'memory.high of the pod should be 0, and is'],
     [
       { action: 'missing', desired: '999' },
-      'memory.high of container app should be 999, but its cgroup is not there',
+      'memory.high of container app should be 999, but its cgroup is missing',
     ],
     [
       { file: 'memory.min', desired: '4096', current: '8192' },
       'memory.min of container app should be 4096 (4Ki), and is 8192 (8Ki)',
     ],
-  ])('tells a value with its formula: %j', (more, sentence) => {
+  ])('reports a value with its formula: %j', (more, sentence) => {
     expect(said({ pod: withoutContainers, cgroups: [{ ...ENTRY, ...more }] }).slice(2)).toEqual([
       `${sentence}: request + 0.9 x the rest.`,
     ]);
@@ -124,7 +124,7 @@ describe('a pod in sentences', () => {
       'memory.high of container app should be max, and is: no factor.',
     ]);
   });
-  it('tells the protection of each cgroup once', () => {
+  it('reports the protection of each cgroup once', () => {
     const effective = { min: 5n << 20n, low: 0n };
     const cgroups = [
       { ...ENTRY, cgroup: 'k/p', container: null, effective },
@@ -137,27 +137,27 @@ describe('a pod in sentences', () => {
     ];
     expect(said({ pod: withoutContainers, cgroups }).slice(9)).toEqual([
       'When the whole node reclaims, the pod keeps 5Mi in any case.',
-      'When the whole node reclaims, container app keeps 1Ki while others can give, and 0 bytes in any case.',
+      'When the whole node reclaims, container app keeps 1Ki while others can be reclaimed, and 0 bytes in any case.',
       'When the whole node reclaims, container none keeps nothing for certain.',
       'When the whole node reclaims, container even keeps 1Ki in any case.',
     ]);
   });
-  it('tells its place in each ranking, and its taints', () => {
+  it('reports its place in each ranking, and its taints', () => {
     const [entry] = rankOf([memoryPod('web', 5)], 'memory.available');
     if (entry === undefined) throw new Error('nothing was ranked');
     const taints = podTaintEntry(podOf(), []);
     expect(
       said({ pod: withoutContainers, rankings: { 'memory.available': entry }, taints }).slice(2),
     ).toEqual([
-      'When memory.available is low it is number 1: uses 5Mi, all of it over, since it requests none; priority 0; first to go.',
+      'When memory.available is low it is number 1: uses 5Mi, all of it over, since it requests none; priority 0; first to be evicted.',
       'It tolerates every taint of the node that keeps pods away.',
     ]);
   });
 
   it.each([
-    [120, 'When the node shuts down gracefully it has 120 s to end, by its priority 0.'],
-    [0, 'When the node shuts down gracefully it has no time at all to end, by its priority 0.'],
-  ])('tells how long it has at a shutdown of the node: %d s', (shutdownGraceSeconds, sentence) => {
+    [120, 'When the node shuts down gracefully it has 120 s to terminate, by its priority 0.'],
+    [0, 'When the node shuts down gracefully it has no time at all to terminate, by its priority 0.'],
+  ])('reports how long it has at a shutdown of the node: %d s', (shutdownGraceSeconds, sentence) => {
     expect(said({ pod: { ...withoutContainers, priority: 0 }, shutdownGraceSeconds }).at(-1)).toBe(sentence);
   });
 });

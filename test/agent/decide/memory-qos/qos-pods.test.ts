@@ -82,7 +82,7 @@ describe('qosPods', () => {
     expect(given).toMatchObject({ qosClass: 'Guaranteed', cgroup: 'kubepods/podu-1' });
   });
 
-  it('a mirror pod goes by the UID of its static pod, and is shown by its own', () => {
+  it('a mirror pod uses the UID of its static pod, and is shown by its own', () => {
     const annotations = { 'kubernetes.io/config.mirror': 'x', 'kubernetes.io/config.hash': 'hash' };
     const [given] = planned([pod({ metadata: { annotations } })]).pods;
     expect(given).toMatchObject({ uid: 'u-1', cgroup: 'kubepods/besteffort/podhash' });
@@ -170,7 +170,7 @@ describe('the cgroup of a container', () => {
     expect(containerCgroup(`cri-o://${ID}`, 'cgroupfs', cgroups)).toBe(cgroup);
   });
 
-  it('a runtime that nobody knows is a warning', () => {
+  it('an unknown runtime is a warning', () => {
     expect(planned([pod({ status: status(`frakti://${ID}`) })]).warnings).toEqual([
       {
         code: 'runtime-not-known',

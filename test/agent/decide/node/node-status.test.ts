@@ -62,7 +62,7 @@ describe('the status of a node', () => {
       agent: null,
     });
   });
-  it('says of a machine without pressure information that there is none, and nothing where nobody looked', () => {
+  it('reports null for a machine without PSI, and nothing where it was not read', () => {
     expect(nodeStatus(new Map(), [], { psi: null })).toEqual({
       signals: [],
       thresholds: [],

@@ -57,7 +57,7 @@ it('a priority that the API takes for no group counts, which is said', () => {
     [
       [
         'group-priority-too-high',
-        'PodGroup shop/job: its priority is 1000000001, and the API takes no more than 1000000000 for a group; it counts as it is stated',
+        'PodGroup shop/job: its priority is 1000000001, and the API allows at most 1000000000 for a group; it counts as it is stated',
       ],
     ],
   ]);
@@ -70,7 +70,7 @@ it('a class that is not there is said', () => {
     [
       [
         'priority-not-admitted',
-        'PodGroup shop/job: the API would not admit it, for there is no PriorityClass low; the plan goes by what it states',
+        'PodGroup shop/job: the API would not admit it, because there is no PriorityClass low; the plan uses its spec',
       ],
     ],
   ]);
@@ -136,7 +136,7 @@ describe('what its groups make of a pod', () => {
   });
 });
 
-describe('the priority that a ranking goes by', () => {
+describe('the priority that a ranking uses', () => {
   const pod = withGroupPriority(member('workers', 1), TREE);
   it.each([
     ['count', 'nodeqos', 100],
@@ -157,15 +157,15 @@ describe('groups that are missing', () => {
   const COUNT = { groups: 'count', compat: 'nodeqos' } as const;
   const told = (pods: readonly Pod[], rules: Parameters<typeof podGroupWarnings>[1] = COUNT) =>
     podGroupWarnings(pods, rules).map(({ code, message }) => [code, message]);
-  it('are told of, each once', () => {
+  it('are reported, each once', () => {
     expect(told([member('x')])).toEqual([
       [
         'group-not-known',
-        '1 pod is in groups that are not among the objects beside the pods (ml/x), so that their own priority counts; add the PodGroup objects',
+        '1 pod is in groups that are missing from the input (ml/x), so that their own priority counts; add the PodGroup objects',
       ],
     ]);
     expect(told([member('b'), member('a'), member('b')])[0]?.[1]).toContain(
-      '3 pods are in groups that are not among the objects beside the pods (ml/a, ml/b), so',
+      '3 pods are in groups that are missing from the input (ml/a, ml/b), so',
     );
   });
   it('are named up to five', () => {
@@ -173,7 +173,7 @@ describe('groups that are missing', () => {
     expect(told(pods)[0]?.[1]).toContain('(ml/a, ml/b, ml/c, ml/d, ml/e and 2 more)');
     expect(told(pods.slice(2))[0]?.[1]).toContain('(ml/a, ml/b, ml/c, ml/d, ml/e)');
   });
-  it('are not told of where none is missing, or groups do not count', () => {
+  it('are not reported where none is missing, or groups do not count', () => {
     expect(told([withGroupPriority(member('workers'), TREE), member(undefined)])).toEqual([]);
     expect(told([member('x')], { ...COUNT, groups: 'ignore' })).toEqual([]);
     expect(told([member('x')], { ...COUNT, compat: 'kubelet' })).toEqual([]);
@@ -189,7 +189,7 @@ describe('a ranking of pods in groups', () => {
   ];
   const order = (groups: 'ignore' | 'count', compat: 'nodeqos' | 'kubelet' = 'nodeqos') =>
     rankOf(pods, 'memory.available', { groups, compat });
-  it('goes by the priority of the group where groups count, and names group and own priority', () => {
+  it('uses the priority of the group where groups count, and names group and own priority', () => {
     expect(
       order('count').map(({ name, priority, group, ownPriority }) => [name, priority, group, ownPriority]),
     ).toEqual([
@@ -198,9 +198,9 @@ describe('a ranking of pods in groups', () => {
       ['low', 100, 'ml/workers', 1],
     ]);
     expect(order('count').map(({ why }) => why)).toEqual([
-      'uses 30Mi, all of it over, since it requests none; priority 10 of its group ml/workers (its own is 200); first to go',
-      'uses 40Mi, all of it over, since it requests none; priority 50; second to go',
-      'uses 50Mi, all of it over, since it requests none; priority 100 of its group ml/job (its own is 1); third to go',
+      'uses 30Mi, all of it over, since it requests none; priority 10 of its group ml/workers (its own is 200); first to be evicted',
+      'uses 40Mi, all of it over, since it requests none; priority 50; second to be evicted',
+      'uses 50Mi, all of it over, since it requests none; priority 100 of its group ml/job (its own is 1); third to be evicted',
     ]);
   });
   it.each([
@@ -256,17 +256,17 @@ describe('hierarchies without a root', () => {
     expect(told(chain(5)).map(({ code, message }) => [code, message])).toEqual([
       [
         'group-hierarchy-broken',
-        'the groups above PodGroup ml/workers go up more than the 4 levels that there may be, so the walk up ends at ml/c2, whose priority 30 counts; correct parentCompositePodGroupName',
+        'the groups above PodGroup ml/workers exceed the 4 levels allowed, so the hierarchy ends at ml/c2, whose priority 30 counts; correct parentCompositePodGroupName',
       ],
     ]);
   });
 
   it.each([
     ['that is short', chain(3, 'c0'), 'ml/c1', 20],
-    ['beyond the levels that there may be', chain(9, 'c5'), 'ml/c2', 30],
-  ])('are those that go round in a circle %s', (_what, tree, root, priority) => {
+    ['beyond the levels allowed', chain(9, 'c5'), 'ml/c2', 30],
+  ])('are those that form a cycle %s', (_what, tree, root, priority) => {
     expect(told(tree)[0]?.message).toBe(
-      `the groups above PodGroup ml/workers go round in a circle, so the walk up ends at ${root}, whose priority ${priority} counts; correct parentCompositePodGroupName`,
+      `the groups above PodGroup ml/workers form a cycle, so the hierarchy ends at ${root}, whose priority ${priority} counts; correct parentCompositePodGroupName`,
     );
   });
 
@@ -274,7 +274,7 @@ describe('hierarchies without a root', () => {
     expect(withGroupPriority(member('workers'), chain(200, 'c100')).group?.broken).toBe('too-deep');
   });
 
-  it('are told of only where groups count', () => {
+  it('are reported only where groups count', () => {
     const pods = [withGroupPriority(member('workers'), chain(5))];
     expect(podGroupWarnings(pods, { groups: 'ignore', compat: 'nodeqos' })).toEqual([]);
     expect(podGroupWarnings(pods, { groups: 'count', compat: 'kubelet' })).toEqual([]);

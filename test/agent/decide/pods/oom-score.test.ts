@@ -88,7 +88,7 @@ describe('oom_score_adj', () => {
     expect(scores(pod('2Gi'))).toEqual([875, 875, 938, 813]);
   });
 
-  it('goes by its own request for a sidecar of a pod without regular containers', () => {
+  it('uses its own request for a sidecar of a pod without regular containers', () => {
     expect(scores({ spec: { initContainers: [sidecar('proxy', { memory: '1Gi' })] } })).toEqual([938]);
   });
 
@@ -146,7 +146,7 @@ describe('oom_score_adj', () => {
     expect(scores({ metadata, spec: { containers } })).toEqual([938]);
   });
 
-  it('goes by the class that the status says', () => {
+  it('uses the class that the status says', () => {
     const parts = { ...burstable(GI), status: { qosClass: 'BestEffort' } };
     expect(scores(parts)).toEqual([1000]);
   });

@@ -5,7 +5,7 @@ import { container, podOf, sidecar } from '../../../fakes/cluster/pods.ts';
 const GI = 1024n ** 3n;
 
 describe('the entry of a pod', () => {
-  it('has every field of the contract, in its order', () => {
+  it('has every documented field, in order', () => {
     const pod = podOf({
       name: 'db-0',
       metadata: { namespace: 'shop', uid: 'u-1' },

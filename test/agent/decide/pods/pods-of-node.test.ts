@@ -67,7 +67,7 @@ describe('critical, static and finished pods', () => {
     ['a pod from the API', named('a', { annotations: { [SOURCE]: 'api' } }), false],
     ['a pod from a URL', named('a', { annotations: { [SOURCE]: 'http' } }), true],
     ['a pod whose source is empty', named('a', { annotations: { [SOURCE]: '' } }), true],
-  ])('report 14: %s', (_, pod, expected) => {
+  ])('%s', (_, pod, expected) => {
     expect(isCritical(pod)).toBe(expected);
   });
 
@@ -193,7 +193,7 @@ describe('each pod once', () => {
     return result.ok ? result.value.map((pod) => `${pod.name} ${pod.uid ?? '-'}`) : result.message;
   }
 
-  it('report 15: a static pod and its mirror are one, the static one, whichever comes first', () => {
+  it('a static pod and its mirror are one, the static one, whichever comes first', () => {
     const expected = [`etcd ${HASH}`];
     expect(distinct([staticPod('etcd'), mirrorPod('etcd')])).toEqual(expected);
     expect(distinct([mirrorPod('etcd'), staticPod('etcd')])).toEqual(expected);
@@ -282,7 +282,7 @@ describe('what a pod is warned of', () => {
       {
         code: 'qos-class-differs',
         message:
-          'pod default/web: its status says Guaranteed, its resources make it BestEffort; plan and rank go by the status',
+          'pod default/web: its status says Guaranteed, its resources make it BestEffort; plan and rank use the status',
         cgroup: null,
         pod: 'default/web',
       },
@@ -295,7 +295,7 @@ describe('what a pod is warned of', () => {
       {
         code: 'priority-not-resolved',
         message:
-          'pod kube-system/web: no priority is given for its priority class high, so 0 is taken, and it is evicted after pods of known priority; add the PriorityClass objects to the pods to have it resolved',
+          'pod kube-system/web: no priority is given for its priority class high, so 0 is assumed, and it is evicted after pods of known priority; add the PriorityClass objects to the pods to have it resolved',
         cgroup: null,
         pod: 'kube-system/web',
       },

@@ -116,7 +116,7 @@ describe('priorities of an input', () => {
         {
           code: 'priority-not-admitted',
           message:
-            'pod team/web: the API would not admit it, for it states the priority 7, and without a PriorityClass it is 0; the plan goes by what it states',
+            'pod team/web: the API would not admit it, because it states the priority 7, and without a PriorityClass it is 0; the plan uses its spec',
           cgroup: null,
           pod: null,
         },
@@ -154,7 +154,7 @@ describe('priorities of an input', () => {
         {
           code: 'priority-not-resolved',
           message:
-            'pod team/web: no priority is given for its priority class gone, so 0 is taken; add the PriorityClass objects to have it resolved',
+            'pod team/web: no priority is given for its priority class gone, so 0 is assumed; add the PriorityClass objects to have it resolved',
           cgroup: null,
           pod: null,
         },

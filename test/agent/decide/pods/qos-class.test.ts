@@ -81,7 +81,7 @@ describe('the class of a pod', () => {
       'Burstable',
     ],
     [
-      'report 11: cpu 0 is no cpu',
+      'cpu 0 is no cpu',
       { spec: { containers: [container('a', { cpu: 0, memory: '50Mi' }, { cpu: 0, memory: '50Mi' })] } },
       'Burstable',
     ],

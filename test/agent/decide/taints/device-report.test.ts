@@ -87,7 +87,7 @@ describe('what taints of devices mean', () => {
     expect(devices.map(({ taints }) => taints.map(({ key }) => key))).toEqual([['y', 'z']]);
     expect(claims.map(({ firstUntolerated }) => firstUntolerated?.taint.key)).toEqual(['y']);
   });
-  it('tells which claims can be reserved for another pod', () => {
+  it('reports which claims can be reserved for another pod', () => {
     const devices = [device('a', []), device('b', [BROKEN], 'n2'), device('c', [BROKEN])];
     const claims = [
       claim('z', [has('a'), has('b'), has('c')]),
@@ -101,7 +101,7 @@ describe('what taints of devices mean', () => {
       { namespace: 'shop', name: 'z', reservable: false, firstUntolerated: { ...name('b'), taint: ENTRY } },
     ]);
   });
-  it('tells when pods have to go: by the earliest of their claims', () => {
+  it('reports when pods have to be evicted: by the earliest of their claims', () => {
     const later = { ...BROKEN, timeAddedMs: Date.parse('2026-03-01T10:00:30.5Z') };
     const devices = [device('a', []), device('b', [BROKEN]), device('c', [later])];
     const claims = [

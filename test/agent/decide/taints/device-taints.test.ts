@@ -144,7 +144,7 @@ describe('a device that is tainted', () => {
     expect(untoleratedOfDevice(taints, [])).toBe(taints[1]);
     expect(untoleratedOfDevice(taints, [tol('', undefined, { key: 'a' })])).toBe(taints[2]);
   });
-  it('tells what decides', () => {
+  it('reports what decides', () => {
     const toleration = tol('NoExecute', 30);
     expect(evictionOf([taint('NoExecute')], toleration)).toEqual({
       device: GPU,

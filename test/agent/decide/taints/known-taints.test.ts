@@ -4,7 +4,7 @@ import { knownTaints } from '../../../../agent/decide/taints/known-taints.ts';
 const TAINTS = [{ key: 'a', value: '', effect: 'NoExecute' }] as const;
 const NODE = { name: 'n1', file: 'node.json' };
 const OTHER =
-  'node.json: it is the Node n1, and the pods here are on n2, so nobody is evicted for its taints; taints.node names the file of this node';
+  'node.json: it is the Node n1, and the pods here are on n2, so no pod is evicted for its taints; taints.node names the file of this node';
 const HERE = [{ nodeName: 'n1' }];
 const ELSEWHERE = [{ nodeName: 'n2' }];
 const READ = { taints: TAINTS, ageMs: 0, node: NODE };
@@ -19,7 +19,7 @@ describe('what is known of the taints of this node', () => {
       HERE,
       {
         taints: TAINTS,
-        lack: 'node.json: broken; the taints that were read last stay in force for 1m0s (pods.maxAge)',
+        lack: 'node.json: broken; the last known taints stay in force for 1m0s (pods.maxAge)',
       },
     ],
     [
@@ -28,7 +28,7 @@ describe('what is known of the taints of this node', () => {
       HERE,
       {
         taints: TAINTS,
-        lack: 'node.json: broken; the taints that were read last are older than 1m0s (pods.maxAge), so nobody is evicted for taints',
+        lack: 'node.json: broken; the last known taints are older than 1m0s (pods.maxAge), so no pod is evicted for taints',
       },
     ],
     [
@@ -37,7 +37,7 @@ describe('what is known of the taints of this node', () => {
       ELSEWHERE,
       {
         taints: undefined,
-        lack: 'node.json: broken; nobody is evicted for taints until those of this node are known',
+        lack: 'node.json: broken; no pod is evicted for taints until those of this node are known',
       },
     ],
     [
@@ -46,7 +46,7 @@ describe('what is known of the taints of this node', () => {
       HERE,
       {
         taints: undefined,
-        lack: 'node.json: broken; nobody is evicted for taints until those of this node are known',
+        lack: 'node.json: broken; no pod is evicted for taints until those of this node are known',
       },
     ],
   ])('%s', (_sentence, read, pods, known) => {

@@ -39,7 +39,7 @@ function story(...looks: readonly Look[]): readonly (readonly [Record<string, nu
   });
 }
 
-describe('who has to go for NoExecute taints', () => {
+describe('NoExecute deadlines', () => {
   it.each<[string, readonly Look[], ReturnType<typeof story>]>([
     ['vN1: nobody without such a taint', [[0, [], [pod([])]]], [[{}, []]]],
     [
@@ -196,11 +196,11 @@ describe('who has to go for NoExecute taints', () => {
   ])('%s', (_what, looks, expected) => {
     expect(story(...looks)).toEqual(expected);
   });
-  it('a pod without UID goes by its name', () => {
+  it('a pod without UID uses its name', () => {
     const nameless = { ...podOf({ name: 'web' }), tolerations: [tolerating(2)] };
     expect(story([0, [TAINT], [nameless]])).toEqual([[{ 'default/web': 2000 }, []]]);
   });
-  it('the longest overdue goes first, then by namespace, name and UID, whatever the order of the list', () => {
+  it('the longest overdue ranks first, then by namespace, name and UID, whatever the order of the list', () => {
     const one = (namespace: string, name: string, uid: string, seconds: number) =>
       pod([tolerating(seconds)], { namespace, name, uid });
     const pods = [

@@ -5,7 +5,7 @@ const READ = { name: 'n1', file: '/etc/nodeqos/node.yaml' };
 const on = (nodeName?: string): { readonly nodeName?: string } =>
   nodeName === undefined ? {} : { nodeName };
 const foreign = (name: string): string =>
-  `/etc/nodeqos/node.yaml: it is the Node n1, and the pods here are on ${name}, so nobody is evicted for its taints; taints.node names the file of this node`;
+  `/etc/nodeqos/node.yaml: it is the Node n1, and the pods here are on ${name}, so no pod is evicted for its taints; taints.node names the file of this node`;
 
 describe('the taints of a Node are none of this node', () => {
   it.each([

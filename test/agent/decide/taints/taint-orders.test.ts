@@ -30,7 +30,7 @@ const named = ({ order, withheld, isMoreDue }: ReturnType<typeof choose>): unkno
   isMoreDue,
 });
 
-describe('the pod that goes for a taint', () => {
+describe('the pod that is evicted for a taint', () => {
   it.each<[string, ReturnType<typeof choose>, unknown]>([
     ['is nobody where nobody is due', choose([]), { order: undefined, withheld: [], isMoreDue: false }],
     ['is the first', choose([pod('b'), pod('a')]), { order: 'b', withheld: [], isMoreDue: true }],
@@ -40,7 +40,7 @@ describe('the pod that goes for a taint', () => {
       choose([pod('s', [], { isStatic: true }), pod('b')]),
       {
         order: 'b',
-        withheld: ['s: it is a static pod, which the kubelet would start again'],
+        withheld: ['s: it is a static pod, which the kubelet would restart'],
         isMoreDue: false,
       },
     ],
@@ -63,7 +63,7 @@ describe('the pod that goes for a taint', () => {
       choose([pod('s', [], { isMirror: true }), pod('b')], { because: 'too old' }),
       {
         order: undefined,
-        withheld: ['s: it is the mirror of a static pod, which the kubelet would start again', 'b: too old'],
+        withheld: ['s: it is the mirror of a static pod, which the kubelet would restart', 'b: too old'],
         isMoreDue: false,
       },
     ],
@@ -76,7 +76,7 @@ describe('the pod that goes for a taint', () => {
     expect(named(choice)).toEqual(expected);
   });
 
-  it('goes for the taint that decides, with a sentence that names it', () => {
+  it('is evicted for the deciding taint, with a message that names it', () => {
     const message = 'The node has the taint maintenance=now:NoExecute, which the pod does not tolerate.';
     expect(choose([pod('a', [tolerates(5)])], { taints: [GONE, VALUED] }).order).toEqual({
       pod: pod('a', [tolerates(5)]),
@@ -87,14 +87,14 @@ describe('the pod that goes for a taint', () => {
       message,
     });
     expect(choose([pod('a', [tolerates(0)])]).order?.message).toBe(
-      'The node has the taint gone:NoExecute, and the time for which the pod tolerates it is over.',
+      'The node has the taint gone:NoExecute, and the toleration of the pod has expired.',
     );
   });
 
-  it('names the taint beside why somebody stays', () => {
+  it('names the taint along with why a pod stays', () => {
     const stays = pod('s', [], { isStatic: true });
     expect(choose([stays], { taints: [VALUED] }).withheld).toEqual([
-      { pod: stays, taint: VALUED, why: 'it is a static pod, which the kubelet would start again' },
+      { pod: stays, taint: VALUED, why: 'it is a static pod, which the kubelet would restart' },
     ]);
   });
 
@@ -110,7 +110,7 @@ describe('the pod that goes for a taint', () => {
   });
 });
 
-it('a second look does not mind other pods, nor other taints', () => {
+it('a recheck does not mind other pods, nor other taints', () => {
   const { order } = choose([pod('a')]);
   if (order === undefined) throw new Error('nobody goes');
   const pods = [pod('b', [tolerates()]), pod('a'), pod('c', [], { terminating: true })];

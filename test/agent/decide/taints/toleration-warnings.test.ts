@@ -35,13 +35,13 @@ describe('what is wrong with tolerations', () => {
       'seconds with NoSchedule',
       tol({ effect: 'NoSchedule', tolerationSeconds: 0n, operator: 'Gt', key: '' }),
       'toleration-seconds-ignored',
-      'pod default/web: its toleration of every key has tolerationSeconds with the effect NoSchedule, which the API refuses, so it matches nothing; seconds go with NoExecute',
+      'pod default/web: its toleration of every key has tolerationSeconds with the effect NoSchedule, which the API refuses, so it matches nothing; seconds require NoExecute',
     ],
     [
       'seconds without an effect',
       tol({ tolerationSeconds: 0n }),
       'toleration-seconds-without-effect',
-      'pod default/web: its toleration of a has tolerationSeconds and no effect, which the API refuses; it is taken as one of every effect, and the seconds count for NoExecute: write that effect',
+      'pod default/web: its toleration of a has tolerationSeconds and no effect, which the API refuses; it is treated as matching every effect, and the seconds count for NoExecute: write that effect',
     ],
     [
       'T11: an effect with a letter more',
@@ -53,13 +53,13 @@ describe('what is wrong with tolerations', () => {
       'T8: a value with Exists',
       tol({ value: 'v' }),
       'toleration-value-ignored',
-      'pod default/web: its toleration of a has the operator Exists and the value "v", which the API refuses; the value counts for nothing: remove it, or write Equal',
+      'pod default/web: its toleration of a has the operator Exists and the value "v", which the API refuses; the value is ignored: remove it, or write Equal',
     ],
     ...['', 'Equal', 'Gt'].map((operator): [string, Toleration, string, string] => [
       `no key with the operator ${JSON.stringify(operator)}`,
       tol({ key: '', operator }),
       'toleration-without-key',
-      'pod default/web: its toleration of every key has no key and another operator than Exists, which the API refuses; it is taken as one of every key: write Exists or a key',
+      'pod default/web: its toleration of every key has no key and another operator than Exists, which the API refuses; it is treated as matching every key: write Exists or a key',
     ]),
     ...['Gt', 'Lt'].map((operator): [string, Toleration, string, string] => [
       `vL8: ${operator} depends on a gate, which is off in a cluster as it comes; it would match nothing there`,
@@ -70,7 +70,7 @@ describe('what is wrong with tolerations', () => {
   ])('%s', (_what, toleration, code, message) => {
     expect(said(toleration)).toEqual([[code, 'default/web', message]]);
   });
-  it('each is told, in their order', () => {
+  it('each is reported, in their order', () => {
     expect(said(tol({ operator: 'Gt' }), tol({}), tol({ operator: 'x' })).map(([code]) => code)).toEqual([
       'alpha-toleration-operator',
       'unknown-toleration-operator',

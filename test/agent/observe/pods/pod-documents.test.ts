@@ -164,7 +164,7 @@ describe('groups beside pods', () => {
     expect(standings(member, classed, high)).toEqual([[{ name: 'ml/w', root: 'ml/w', priority: 1000 }]]);
     expect(standings(member, classed)).toEqual([
       [{ name: 'ml/w', root: 'ml/w', priority: 0 }],
-      'PodGroup ml/w: no priority is given for its priority class high, so 0 is taken; add the PriorityClass objects to have it resolved',
+      'PodGroup ml/w: no priority is given for its priority class high, so 0 is assumed; add the PriorityClass objects to have it resolved',
     ]);
   });
 

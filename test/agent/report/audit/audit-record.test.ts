@@ -18,7 +18,7 @@ const RANK = [
     request: 0,
     overRequest: null,
     evictable: false,
-    why: 'passed over: unmeasured; priority 0',
+    why: 'skipped: unmeasured; priority 0',
   },
   {
     ...WHO,
@@ -27,7 +27,7 @@ const RANK = [
     request: 0,
     overRequest: 70 * MI,
     evictable: true,
-    why: 'uses 70Mi, all of it over, since it requests none; priority -5; first to go',
+    why: 'uses 70Mi, all of it over, since it requests none; priority -5; first to be evicted',
   },
 ];
 const VICTIM = { ...WHO, controller: 'ReplicaSet' };

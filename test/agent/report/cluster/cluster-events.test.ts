@@ -82,7 +82,7 @@ describe('an eviction', () => {
               'nodeqos.dev/controller': 'ReplicaSet',
               'nodeqos.dev/evictor': 'api',
               'nodeqos.dev/why':
-                'the pod uses 70Mi, all of it over, since it requests none; priority -5; first to go',
+                'the pod uses 70Mi, all of it over, since it requests none; priority -5; first to be evicted',
               'nodeqos.dev/mem-available': '300Mi',
               'nodeqos.dev/signal': 'memory.available',
               'nodeqos.dev/threshold': 'hard 100Mi',

@@ -43,7 +43,7 @@ const DRIFT = {
   found: '0',
 } as const;
 const WHY =
-  'memory.available is 48Mi, below its hard threshold of 100Mi; the pod uses 70Mi, all of it over, since it requests none; priority -5; first to go';
+  'memory.available is 48Mi, below its hard threshold of 100Mi; the pod uses 70Mi, all of it over, since it requests none; priority -5; first to be evicted';
 
 const DRY = { evictions: 'dry', because: 'a kubelet runs here' } as const;
 

@@ -36,7 +36,7 @@ describe('groups of pods that may be victims', () => {
     expect(told(...chain(5), member('m', 'job', 'n'))).toEqual([
       [
         'group-hierarchy-broken',
-        'the groups above PodGroup default/job go up more than the 4 levels that there may be, so the walk up ends at default/c2, whose priority 3 counts; correct parentCompositePodGroupName',
+        'the groups above PodGroup default/job exceed the 4 levels allowed, so the hierarchy ends at default/c2, whose priority 3 counts; correct parentCompositePodGroupName',
       ],
     ]);
   });
@@ -46,7 +46,7 @@ describe('groups of pods that may be victims', () => {
     expect(told(podGroupNamed('job', below('a')), ...round, member('m', 'job', 'n'))).toEqual([
       [
         'group-hierarchy-broken',
-        'the groups above PodGroup default/job go round in a circle, so the walk up ends at default/b, whose priority 0 counts; correct parentCompositePodGroupName',
+        'the groups above PodGroup default/job form a cycle, so the hierarchy ends at default/b, whose priority 0 counts; correct parentCompositePodGroupName',
       ],
     ]);
   });

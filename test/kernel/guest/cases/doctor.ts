@@ -40,12 +40,12 @@ async function offered(node: TestNode, notes: Notes): Promise<void> {
   notes(found(report, 'kernel-release'));
   const lacking = checks.filter(({ state }) => state === 'missing').map(({ id }) => id);
   assert.deepEqual(lacking, ['runtime-socket', 'runtime-access']);
-  assert.match(found(report, 'kernel-release'), /^ok: .*tried on this version$/);
+  assert.match(found(report, 'kernel-release'), /^ok: .*tested on this version$/);
   assert.equal(found(report, 'pidfd'), 'ok: pidfd_open works');
   assert.equal(found(report, 'psi-trigger'), 'ok: 150 ms of stall within 1 s wake the agent');
   assert.equal(found(report, 'cgroup-kill'), 'ok: there');
   assert.match(found(report, 'memory-recursiveprot'), /^ok: on/);
-  assert.equal(found(report, 'kubelet'), 'ok: none lives here');
+  assert.equal(found(report, 'kubelet'), 'ok: not running');
   const how = Object.fromEntries(works.map((work) => [work.id, work.works]));
   assert.deepEqual(
     ['memory-qos-plan', 'protection', 'wake-up', 'evictor-cgroup', 'evictor-cri', 'beside-kubelet'].map(

@@ -110,7 +110,7 @@ async function everythingIsRecorded(node: TestNode): Promise<void> {
   );
   assert.match(
     rank[0]?.why ?? '',
-    /^uses .*, all of it over, since it requests none; priority 0; first to go$/,
+    /^uses .*, all of it over, since it requests none; priority 0; first to be evicted$/,
   );
   await batchProcess.ended();
   // The visitor has what it took: memory is short still, and whoever is left is protected.

@@ -70,7 +70,7 @@ describe('an eviction that has ended', () => {
     7,
   );
 
-  it('gone: counts on until what it used is back, and the pod is passed over for the back-off', () => {
+  it('gone: counts on until what it used is back, and the pod is skipped for the backoff', () => {
     const state = evictionEnded(begun, order, { outcome: { kind: 'gone' }, atMs: 1000 }, POLICY);
     expect(state).toEqual({
       ...INITIAL_EVICTION_STATE,
@@ -158,7 +158,7 @@ it('a pod is remembered by its UID, without one by its name', () => {
   expect(podKey({ namespace: 'n', name: 'a' })).toBe('n/a');
 });
 
-describe('evictions that go on', () => {
+describe('running evictions', () => {
   const order = orderFor(memoryPod('a', 500));
   const place = { cgroup: 'kubepods/poduid-a', inode: 7n };
   const running = [{ order, place, evictedAtMs: 7 }];
@@ -173,7 +173,7 @@ describe('evictions that go on', () => {
     expect(syncRunningEvictions(state, running, unlisted, POLICY)).toBe(state);
     expect(syncRunningEvictions(INITIAL_EVICTION_STATE, [], listed, POLICY)).toBe(INITIAL_EVICTION_STATE);
   });
-  it('are passed over for the back-off once their time is over, as others are already', () => {
+  it('are skipped for the backoff once their time is over, as others are already', () => {
     const state = { ...INITIAL_EVICTION_STATE, backOffUntilMs: new Map([['uid-b', 5]]) };
     const late = { atMs: 31_007, pods: [order.pod] };
     expect(syncRunningEvictions(state, running, late, POLICY)).toEqual({

@@ -23,23 +23,18 @@ const ROWS: readonly Row[] = [
     'it is critical, its priority 2000000000 being at least 2000000000',
   ],
   ['a pod just below', { priority: 1_999_999_999 }, NODEQOS, undefined],
-  [
-    'report 14: a static pod',
-    { annotations: STATIC },
-    NODEQOS,
-    'it is a static pod, which the kubelet would start again',
-  ],
+  ['a static pod', { annotations: STATIC }, NODEQOS, 'it is a static pod, which the kubelet would restart'],
   [
     'a mirror pod',
     { annotations: MIRROR },
     NODEQOS,
-    'it is the mirror of a static pod, which the kubelet would start again',
+    'it is the mirror of a static pod, which the kubelet would restart',
   ],
   [
     'a static pod, for the kubelet too',
     { annotations: STATIC },
     KUBELET,
-    'it is a static pod, which the kubelet would start again',
+    'it is a static pod, which the kubelet would restart',
   ],
   [
     'a pod from the API that says so',
@@ -48,12 +43,12 @@ const ROWS: readonly Row[] = [
     undefined,
   ],
   [
-    'report 14: a pod with the name of a critical class and a priority of 0',
+    'a pod with the name of a critical class and a priority of 0',
     { spec: { priorityClassName: 'system-node-critical', priority: 0 } },
     NODEQOS,
     undefined,
   ],
-  ['a terminating pod', { terminating: true }, NODEQOS, 'it is terminating already'],
+  ['a terminating pod', { terminating: true }, NODEQOS, 'it is already terminating'],
   ['a terminating pod, for the kubelet', { terminating: true }, KUBELET, undefined],
   [
     'a pod in a protected namespace',
@@ -100,14 +95,14 @@ const ROWS: readonly Row[] = [
   ],
 ];
 
-describe('who may be evicted', () => {
+describe('eligible pods', () => {
   it.each(ROWS)('%s', (_what, parts, rules, reason) => {
     const [entry] = rankOf([memoryPod('web', 5, parts)], 'memory.available', rules);
     const numbers = `uses 5Mi, all of it over, since it requests none; priority ${parts.priority ?? 0}`;
     expect([entry?.evictable, entry?.why]).toEqual(
       reason === undefined
-        ? [true, `${numbers}; first to go`]
-        : [false, `passed over: ${reason}; ${numbers}`],
+        ? [true, `${numbers}; first to be evicted`]
+        : [false, `skipped: ${reason}; ${numbers}`],
     );
   });
   it.each([
@@ -115,9 +110,11 @@ describe('who may be evicted', () => {
     [KUBELET, undefined],
   ])('a pod whose priority its source does not know, under %o', (more, reason) => {
     const { pod } = memoryPod('web', 5, { terminating: true });
-    expect(exclusionOf({ ...pod, mayBeCritical: true }, true, rules('memory.available', more))?.why).toBe(reason);
+    expect(exclusionOf({ ...pod, mayBeCritical: true }, true, rules('memory.available', more))?.why).toBe(
+      reason,
+    );
   });
-  it('passes over an unmeasured pod unless told otherwise; the kubelet takes it', () => {
+  it('skips an unmeasured pod by default; the kubelet evicts it', () => {
     const evictable = (rules: Partial<RankingRules>): unknown =>
       rankOf([used('new')], 'memory.available', rules)[0]?.evictable;
     expect(evictable({ unmeasured: 'skip' })).toBe(false);
@@ -138,7 +135,7 @@ describe('who may be evicted', () => {
   });
 });
 
-describe('who may be evicted of a group', () => {
+describe('eligible pods of a group', () => {
   it.each<Row>([
     [
       'a pod of a critical group, where groups count',
@@ -189,6 +186,8 @@ describe('who may be evicted of a group', () => {
       undefined,
     ],
   ])('%s', (_who, parts, more, reason) => {
-    expect(exclusionOf(memoryPod('web', 5, parts).pod, true, rules('memory.available', more))?.why).toBe(reason);
+    expect(exclusionOf(memoryPod('web', 5, parts).pod, true, rules('memory.available', more))?.why).toBe(
+      reason,
+    );
   });
 });

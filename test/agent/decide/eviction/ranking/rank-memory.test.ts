@@ -5,14 +5,14 @@ const LOW = -1;
 const HIGH = 1000;
 
 describe('memory ranking', () => {
-  it('V29: a pod over its request goes before one of lower priority within it', () => {
+  it('V29: a pod over its request ranks before one of lower priority within it', () => {
     const pods = [
       memoryPod('below', 199, { memory: '200Mi', priority: -1 }),
       memoryPod('exceeds', 101, { memory: '100Mi', priority: 1 }),
     ];
     expect(namesOf(rankOf(pods, 'memory.available'))).toEqual(['exceeds', 'below']);
   });
-  it('V30: equal priorities go by usage less request', () => {
+  it('V30: equal priorities rank by usage less request', () => {
     const pods = [
       memoryPod('p1', 500),
       memoryPod('p2', 300),
@@ -69,11 +69,11 @@ describe('memory ranking', () => {
       ['equal', false],
     ]);
   });
-  it('V34, report 13: a pod without statistics goes first, even with a high priority', () => {
+  it('V34, report 13: a pod without statistics ranks first, even with a high priority', () => {
     const pods = [memoryPod('besteffort', 4096), used('missing', { priority: 1_000_000 })];
     expect(namesOf(rankOf(pods, 'memory.available'))).toEqual(['missing', 'besteffort']);
   });
-  it('V35: several without statistics go by priority', () => {
+  it('V35: several without statistics rank by priority', () => {
     const pods = [
       used('missing-5', { priority: 5 }),
       memoryPod('besteffort', 100),
@@ -81,7 +81,7 @@ describe('memory ranking', () => {
     ];
     expect(namesOf(rankOf(pods, 'memory.available'))).toEqual(['missing-1', 'missing-5', 'besteffort']);
   });
-  it('V36: where nobody exceeds, the least below its request goes first', () => {
+  it('V36: where no pod exceeds, the least below its request ranks first', () => {
     const pods = [
       memoryPod('guaranteed', 900, { memory: '1Gi' }),
       memoryPod('burstable', 99, { memory: '100Mi' }),
@@ -120,7 +120,7 @@ describe('memory ranking', () => {
     ];
     expect(namesOf(rankOf(pods, 'memory.available'))).toEqual(['running']);
   });
-  it('report 15: finds the usage of a mirror pod by its config.hash and shows its own UID', () => {
+  it('finds the usage of a mirror pod by its config.hash and shows its own UID', () => {
     const annotations = { 'kubernetes.io/config.hash': 'hash', 'kubernetes.io/config.mirror': 'hash' };
     const pods = [memoryPod('mirror', 7, { annotations, uid: 'api-uid' })];
     const [entry] = rankOf(pods, 'memory.available');
@@ -133,7 +133,7 @@ describe('memory ranking', () => {
 });
 
 describe('the entry of a ranked pod', () => {
-  it('has every field of the contract', () => {
+  it('has every documented field', () => {
     expect(rankOf([memoryPod('web', 500, { memory: '100Mi', priority: 7 })], 'memory.available')).toEqual([
       {
         rank: 1,
@@ -148,11 +148,11 @@ describe('the entry of a ranked pod', () => {
         overRequest: 400n * MI,
         critical: false,
         evictable: true,
-        why: 'uses 500Mi, 400Mi over its request of 100Mi; priority 7; first to go',
+        why: 'uses 500Mi, 400Mi over its request of 100Mi; priority 7; first to be evicted',
       },
     ]);
   });
-  it('goes by the class that the status reports', () => {
+  it('uses the class that the status reports', () => {
     const pods = [memoryPod('web', 1, { status: { qosClass: 'Guaranteed' } })];
     expect(rankOf(pods, 'memory.available')[0]?.qosClass).toBe('Guaranteed');
   });
@@ -160,7 +160,7 @@ describe('the entry of a ranked pod', () => {
     const [entry] = rankOf([used('new', { memory: '100Mi' })], 'memory.available');
     expect(entry).toMatchObject({ usage: null, request: 100n * MI, exceedsRequest: null, overRequest: null });
   });
-  it('counts passed-over pods in the rank, and not in the turn', () => {
+  it('counts skipped pods in the rank, and not in the turn', () => {
     const order = rankOf(
       [memoryPod('critical', 900, { priority: 2_000_000_000 }), memoryPod('a', 3, { memory: '1Gi' })],
       'memory.available',
@@ -170,16 +170,16 @@ describe('the entry of a ranked pod', () => {
         1,
         true,
         false,
-        'passed over: it is critical, its priority 2000000000 being at least 2000000000; uses 900Mi, all of it over, since it requests none; priority 2000000000',
+        'skipped: it is critical, its priority 2000000000 being at least 2000000000; uses 900Mi, all of it over, since it requests none; priority 2000000000',
       ],
-      [2, false, true, 'uses 3Mi, within its request of 1Gi; priority 0; first to go'],
+      [2, false, true, 'uses 3Mi, within its request of 1Gi; priority 0; first to be evicted'],
     ]);
   });
 });
 
 describe('the reason in words', () => {
   const why = (...args: Parameters<typeof rankOf>) => rankOf(...args).map((entry) => entry.why);
-  it('tells usage against the request', () => {
+  it('reports usage against the request', () => {
     const pods = [
       memoryPod('none', 9),
       memoryPod('idle', 0),
@@ -187,13 +187,13 @@ describe('the reason in words', () => {
       memoryPod('within', 50, { memory: '100Mi' }),
     ];
     expect(why(pods, 'memory.available')).toEqual([
-      'uses 9Mi, all of it over, since it requests none; priority 0; first to go',
-      'uses 100Mi, which is exactly its request and not over it; priority 0; second to go',
-      'uses 0 bytes and requests none; priority 0; third to go',
-      'uses 50Mi, within its request of 100Mi; priority 0; fourth to go',
+      'uses 9Mi, all of it over, since it requests none; priority 0; first to be evicted',
+      'uses 100Mi, which is exactly its request and not over it; priority 0; second to be evicted',
+      'uses 0 bytes and requests none; priority 0; third to be evicted',
+      'uses 50Mi, within its request of 100Mi; priority 0; fourth to be evicted',
     ]);
   });
-  it('tells of page cache in use where it is half of the usage or more, and only of memory', () => {
+  it('reports page cache in use where it is half of the usage or more, and only of memory', () => {
     const reader = (name: string, mib: bigint, activeFileBytes: bigint, parts = {}) =>
       used(name, { ...parts, usage: { memoryWorkingSetBytes: mib * MI, processCount: 3n, activeFileBytes } });
     const pods = [
@@ -204,28 +204,28 @@ describe('the reason in words', () => {
       reader('nothing', 0n, 0n),
     ];
     expect(why(pods, 'allocatableMemory.available')).toEqual([
-      'uses 9Mi (6Mi of it page cache in use, which the kernel can take back), all of it over, since it requests none; priority 0; first to go',
-      'uses 8Mi (4Mi of it page cache in use, which the kernel can take back), all of it over, since it requests none; priority 0; second to go',
-      'uses 7Mi, all of it over, since it requests none; priority 0; third to go',
-      'uses 6Mi (6Mi of it page cache in use, which the kernel can take back), 4Mi over its request of 2Mi; priority 0; fourth to go',
-      'uses 0 bytes and requests none; priority 0; fifth to go',
+      'uses 9Mi (6Mi of it active page cache, which the kernel can reclaim), all of it over, since it requests none; priority 0; first to be evicted',
+      'uses 8Mi (4Mi of it active page cache, which the kernel can reclaim), all of it over, since it requests none; priority 0; second to be evicted',
+      'uses 7Mi, all of it over, since it requests none; priority 0; third to be evicted',
+      'uses 6Mi (6Mi of it active page cache, which the kernel can reclaim), 4Mi over its request of 2Mi; priority 0; fourth to be evicted',
+      'uses 0 bytes and requests none; priority 0; fifth to be evicted',
     ]);
     expect(why([reader('most', 9n, 6n * MI)], 'pid.available')).toEqual([
-      'runs 3 processes; priority 0; first to go',
+      'runs 3 processes; priority 0; first to be evicted',
     ]);
   });
-  it('tells that a pod was not measured, and why it is passed over', () => {
+  it('reports that a pod was not measured, and why it is skipped', () => {
     expect(why([used('new')], 'memory.available')).toEqual([
-      'passed over: it is unmeasured (eviction.unmeasured: evict would take it); priority 0',
+      'skipped: it is unmeasured (eviction.unmeasured: evict would allow it); priority 0',
     ]);
     expect(why([used('new', { priority: 2_000_000_000 })], 'memory.available')).toEqual([
-      'passed over: it is critical, its priority 2000000000 being at least 2000000000; unmeasured; priority 2000000000',
+      'skipped: it is critical, its priority 2000000000 being at least 2000000000; unmeasured; priority 2000000000',
     ]);
     expect(why([used('new')], 'memory.available', { unmeasured: 'evict' })).toEqual([
-      'is unmeasured, and such pods go before all others; priority 0; first to go',
+      'is unmeasured, and such pods rank before all others; priority 0; first to be evicted',
     ]);
     expect(why([used('new')], 'pid.available', { unmeasured: 'evict' })).toEqual([
-      'is unmeasured, so it goes first within its priority; priority 0; first to go',
+      'is unmeasured, so it ranks first within its priority; priority 0; first to be evicted',
     ]);
   });
 });

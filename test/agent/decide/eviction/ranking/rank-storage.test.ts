@@ -23,7 +23,7 @@ const inodes = (name: string, count: bigint, parts: RankedParts = {}): UsedPod =
   used(name, { ...parts, usage: { rootfsInodes: count } });
 
 describe('disk ranking', () => {
-  it('V37: goes by layer, logs and volumes less the request', () => {
+  it('V37: uses layer, logs and volumes less the request', () => {
     const pods = [
       used('p1', { usage: storage(100, 100, 100) }),
       used('p2', { usage: storage(50, 25, 25) }),
@@ -55,12 +55,12 @@ describe('disk ranking', () => {
     expect(seen(KUBELET)).toEqual([[0n, true]]);
     expect(seen({})).toEqual([[10n * GI, false]]);
   });
-  it('tells disk in words', () => {
+  it('reports disk in words', () => {
     expect(
       rankOf([used('web', { storage: '100Mi', usage: storage(200, 0, 0) })], 'nodefs.available')[0]?.why,
-    ).toBe('uses 200Mi of disk, 100Mi over its request of 100Mi; priority 0; first to go');
+    ).toBe('uses 200Mi of disk, 100Mi over its request of 100Mi; priority 0; first to be evicted');
     expect(rankOf([used('new')], 'nodefs.available', { unmeasured: 'evict' })[0]?.why).toBe(
-      'is unmeasured, and such pods go before all others; priority 0; first to go',
+      'is unmeasured, and such pods rank before all others; priority 0; first to be evicted',
     );
   });
 });
@@ -122,7 +122,7 @@ describe('what is measured', () => {
     const nothing = rankOf([used('web')], 'nodefs.available', KUBELET)[0];
     expect(nothing?.usage).toBeNull();
   });
-  it('V87: the kubelet measures nobody under split imagefs, so the smaller request goes first', () => {
+  it('V87: the kubelet measures no pod under split imagefs, so the smaller request ranks first', () => {
     const pods = [
       used('a', { usage: { rootfsBytes: 1n } }),
       used('b', { storage: '5Gi', usage: { rootfsBytes: 9n * GI } }),
@@ -140,11 +140,11 @@ describe('what is measured', () => {
 });
 
 describe('inode ranking', () => {
-  it('V38: the most inodes go first', () => {
+  it('V38: the most inodes rank first', () => {
     const pods = [inodes('low', 200_000n), inodes('medium', 300_000n), inodes('high', 400_000n)];
     expect(namesOf(rankOf(pods, 'nodefs.inodesFree'))).toEqual(['high', 'medium', 'low']);
   });
-  it('V39: the lower priority goes first', () => {
+  it('V39: the lower priority ranks first', () => {
     const pods = [
       inodes('high-150', 150_000n, { priority: 1000 }),
       inodes('high-350', 350_000n, { priority: 1000 }),
@@ -164,17 +164,17 @@ describe('inode ranking', () => {
     const pods = [inodes('hog', 5_000_000n, { storage: '1Gi' }), inodes('small', 10n)];
     const own = rankOf(pods, 'nodefs.inodesFree');
     expect(own.map(({ name, request, overRequest, why }) => [name, request, overRequest, why])).toEqual([
-      ['hog', 0n, 5_000_000n, 'uses 5000000 inodes; priority 0; first to go'],
-      ['small', 0n, 10n, 'uses 10 inodes; priority 0; second to go'],
+      ['hog', 0n, 5_000_000n, 'uses 5000000 inodes; priority 0; first to be evicted'],
+      ['small', 0n, 10n, 'uses 10 inodes; priority 0; second to be evicted'],
     ]);
     const kubelets = rankOf(pods, 'nodefs.inodesFree', KUBELET);
     expect(kubelets.map(({ name, request, overRequest, why }) => [name, request, overRequest, why])).toEqual([
-      ['small', 0n, 10n, 'uses 10 inodes; priority 0; first to go'],
+      ['small', 0n, 10n, 'uses 10 inodes; priority 0; first to be evicted'],
       [
         'hog',
         0n,
         5_000_000n - GI,
-        'uses 5000000 inodes, of which the kubelet takes its storage request of 1Gi, giving -1068741824; priority 0; second to go',
+        'uses 5000000 inodes, from which the kubelet subtracts its storage request of 1Gi, giving -1068741824; priority 0; second to be evicted',
       ],
     ]);
   });
@@ -203,7 +203,7 @@ describe('process ranking', () => {
       request: null,
       exceedsRequest: null,
       overRequest: null,
-      why: 'runs 600 processes; priority -1; first to go',
+      why: 'runs 600 processes; priority -1; first to be evicted',
     });
   });
   it('puts a pod without statistics first, but only within its priority', () => {

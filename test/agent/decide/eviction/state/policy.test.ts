@@ -84,7 +84,7 @@ evictionMinimumReclaim: {nodefs.available: 1Gi}
       'nodefs.available soft 200Mi',
     ]);
   });
-  it('V84: a soft threshold with a grace of 0s is hard: it has a copy, and a pod goes within a second', () => {
+  it('V84: a soft threshold with a grace of 0s is hard: it has a copy, and a pod is evicted within a second', () => {
     const stated = `evictionHard: {}
 evictionSoft: {memory.available: 200Mi}
 evictionSoftGracePeriod: {memory.available: 0s}

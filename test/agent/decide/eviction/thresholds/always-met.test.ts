@@ -26,7 +26,7 @@ describe('thresholds that are always met', () => {
   });
 
   it('are those with a quantity of just the capacity and more, each by its type', () => {
-    const ending = 'it is always met, and every pod that may be evicted would go; write a smaller one';
+    const ending = 'it is always met, and every evictable pod would be evicted; lower it';
     expect(
       warned(
         threshold('memory.available', 'hard', { quantity: 2n * GI }),

@@ -30,7 +30,7 @@ function readings(entries: readonly (readonly [Signal, bigint, bigint])[]): Read
 const memory = (available: bigint, capacity = 8n * GI): Readings =>
   readings([['memory.available', available, capacity]]);
 
-describe('thresholds met at one look', () => {
+describe('thresholds met at one tick', () => {
   const oneGi = threshold('memory.available', amount(GI), { minReclaim: amount(500n * MI) });
   const fifth = threshold('memory.available', share(20), { minReclaim: share(5) });
   it.each<[string, Threshold, Readings, boolean, boolean]>([
@@ -93,7 +93,7 @@ describe('thresholds met at one look', () => {
     expect(thresholdsMet([one], memory(quantity, capacity))).toEqual([]);
     expect(thresholdsMet([one], memory(quantity - 1n, capacity))).toEqual([one]);
   });
-  it('tells the distance to a threshold', () => {
+  it('reports the distance to a threshold', () => {
     expect(thresholdDistance(amount(100n), { available: 130n, capacity: 1000n })).toBe(30n);
     expect(thresholdDistance(share(50), { available: 400n, capacity: 1000n })).toBe(-100n);
   });
@@ -106,7 +106,7 @@ describe('serving order', () => {
   const soft = (signal: Signal): Threshold =>
     threshold(signal, amount(1n), { type: 'soft', gracePeriodMs: 1 });
 
-  it('V27: memory goes before process IDs and disk, and process IDs before disk', () => {
+  it('V27: memory ranks before process IDs and disk, and process IDs before disk', () => {
     expect(sorted([hard('nodefs.available'), hard('pid.available'), hard('memory.available')])).toEqual([
       'memory.available hard',
       'pid.available hard',
@@ -122,7 +122,7 @@ describe('serving order', () => {
       'memory.available soft',
     ]);
   });
-  it('goes by signal name within a resource', () => {
+  it('sorts by signal name within a resource', () => {
     expect(
       sorted([hard('nodefs.inodesFree'), hard('imagefs.available'), hard('containerfs.available')]),
     ).toEqual(['containerfs.available hard', 'imagefs.available hard', 'nodefs.inodesFree hard']);
@@ -131,7 +131,7 @@ describe('serving order', () => {
       'memory.available hard',
     ]);
   });
-  it('goes by value within a signal, amounts before shares, then by id', () => {
+  it('sorts by value within a signal, amounts before shares, then by id', () => {
     const values = [share(20), amount(7n), share(10), amount(5n)];
     expect(values.toSorted(compareAmounts)).toEqual([amount(5n), amount(7n), share(10), share(20)]);
     const two = [

@@ -26,7 +26,7 @@ function status(threshold: Threshold, met: boolean | undefined, metSinceMs?: num
 }
 
 describe('nextTickInMs', () => {
-  it('goes by the fall of MemAvailable while page cache hides a leak from memory.available', () => {
+  it('uses the fall of MemAvailable while page cache hides a leak from memory.available', () => {
     const before = { readings: available(900n), memAvailableBytes: 3000n, atMs: 0 };
     const now = { readings: available(900n), memAvailableBytes: 2000n, atMs: 1000 };
     expect(nextTickInMs({ before, now }, [status(HARD, false)], RULES)).toBe(200);
@@ -133,7 +133,7 @@ describe('nextTickInMs', () => {
     expect(nextTickInMs(looks, statuses, RULES)).toBe(waitMs);
   });
 
-  it('takes two looks at one moment for no fall at all', () => {
+  it('takes two ticks at one moment for no fall at all', () => {
     const looks = {
       before: { readings: available(5000n), atMs: 10_000 },
       now: { readings: available(400n), atMs: 10_000 },
