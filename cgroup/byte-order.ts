@@ -2,8 +2,8 @@ const FIRST_SURROGATE = 0xd800;
 const AFTER_SURROGATES = 0xe000;
 
 /**
- * Orders texts by their UTF-8 bytes, which is the order of their code points. JavaScript's own `<` goes by UTF-16 units and
- * puts characters beyond U+FFFF before U+E000.
+ * Orders strings by their UTF-8 bytes, which is the order of their code points. JavaScript's own `<` compares UTF-16
+ * units and puts characters beyond U+FFFF before U+E000.
  */
 export function compareBytewise(a: string, b: string): number {
   if (a === b) {
@@ -31,8 +31,8 @@ function codePointOrder(unit: number): number {
 const SURROGATE_OR_ABOVE = /[\ud800-\uffff]/;
 
 /**
- * Sorts names bytewise in place. Listings mostly come sorted, which is soon seen; else plain sorting is the same and far
- * faster unless a character lies in or above the surrogates.
+ * Sorts names bytewise in place. Listings are usually sorted already, which is cheap to check; otherwise the native sort
+ * is equivalent and far faster unless a character is in or above the surrogate range.
  */
 export function sortBytewise(names: string[]): string[] {
   if (names.every((name, index) => index === 0 || compareBytewise(names[index - 1] ?? '', name) <= 0)) {

@@ -1,4 +1,4 @@
-/** Something that a person should know and that does not end the run. `code` is stable and kebab-case; `pod` is namespace/name. */
+/** A non-fatal problem. `code` is stable and kebab-case; `pod` is namespace/name. */
 export interface Warning {
   readonly code: string;
   readonly message: string;

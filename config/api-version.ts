@@ -1,2 +1,2 @@
-/** The version of everything of nodeqos' own that is written or read as a document. */
+/** The apiVersion of all nodeqos documents. */
 export const API_VERSION = 'nodeqos.dev/v1alpha1';

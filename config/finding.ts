@@ -1,9 +1,8 @@
 import type { KeyPath } from './text/position.ts';
 
 /**
- * One thing that is wrong, or surely a mistake, in a file that an operator wrote. `line` and `column` start at 1 and are
- * absent where there is none (a file that is empty); `path` is the key's path, such as `evictionHard.memory.available`,
- * and the empty text for the document itself.
+ * An error or warning in a file. `line` and `column` start at 1 and are absent without a position (an empty file). `path`
+ * is the key path, such as `evictionHard.memory.available`, or empty for the document itself.
  */
 export interface Finding {
   readonly file: string;
@@ -13,29 +12,31 @@ export interface Finding {
   readonly message: string;
 }
 
-/** A file's name as an operator knows it, and its text. */
+/** A file's display name and content. */
 export interface TextFile {
   readonly file: string;
   readonly text: string;
 }
 
-/** `file:line:column: path: message`, leaving out what is not known: the way every finding is shown to a person. */
+/** Formats a finding as `file:line:column: path: message`, omitting unknown parts. */
 export function formatFinding(finding: Finding): string {
-  const place = [finding.file, finding.line, finding.column].filter((part) => part !== undefined).join(':');
+  const position = [finding.file, finding.line, finding.column]
+    .filter((part) => part !== undefined)
+    .join(':');
   return finding.path === ''
-    ? `${place}: ${finding.message}`
-    : `${place}: ${finding.path}: ${finding.message}`;
+    ? `${position}: ${finding.message}`
+    : `${position}: ${finding.path}: ${finding.message}`;
 }
 
-/** Something that is wrong at a path of a configuration, before it is known which file and line that is. */
+/** A problem at a configuration path, before it is resolved to a file and line. */
 export interface Fault {
   readonly path: KeyPath;
   readonly message: string;
-  /** Where the cause stands if nobody wrote the path itself, because it is a default. */
+  /** The path to point at if `path` has a default value and so appears in no file. */
   readonly cause?: KeyPath;
 }
 
-/** What a step of reading found: what the file is refused for, and what is surely a mistake. */
+/** Validation results: errors reject the file, warnings flag evident mistakes. */
 export interface Faults {
   readonly errors: readonly Fault[];
   readonly warnings: readonly Fault[];

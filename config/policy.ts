@@ -2,14 +2,14 @@ import type { KubeletSettings, MemoryReservationPolicy } from './kubelet/setting
 import type { NodeQosSettings } from './nodeqos/settings.ts';
 import type { Threshold } from './signal.ts';
 
-/** What the command line says: wins over both configurations. */
+/** Command-line overrides, which take precedence over both configurations. */
 export interface WhatIf {
   readonly throttlingFactor?: number;
   readonly reservationPolicy?: MemoryReservationPolicy;
   readonly protection?: 'kubelet' | 'safe';
 }
 
-/** What Memory QoS is to do. */
+/** The effective Memory QoS settings. */
 export interface MemoryQosPolicy {
   /** null: no memory.high. */
   readonly memoryThrottlingFactor: number | null;
@@ -47,12 +47,12 @@ export function evictionThresholds(kubelet: KubeletSettings, nodeqos: NodeQosSet
   return own.filter(({ derived }) => !derived || kubelet.enforceNodeAllocatable.includes('pods'));
 }
 
-/** How long a node condition lasts after its cause, in milliseconds: nodeqos.yaml wins, and may say 0. */
+/** How long a node condition lasts after its cause, in milliseconds: nodeqos.yaml wins, and may set 0. */
 export function pressureTransitionPeriodMs(kubelet: KubeletSettings, nodeqos: NodeQosSettings): number {
   return nodeqos.eviction.pressureTransitionPeriodMs ?? kubelet.evictionPressureTransitionPeriodMs;
 }
 
-/** The longest grace of a soft eviction, in seconds; negative: the pod's own. */
+/** The maximum grace period of a soft eviction, in seconds; negative: the pod's own. */
 export function maxPodGracePeriodSeconds(kubelet: KubeletSettings, nodeqos: NodeQosSettings): number {
   return nodeqos.eviction.maxPodGracePeriodSeconds ?? kubelet.evictionMaxPodGracePeriodSeconds;
 }

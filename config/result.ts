@@ -1,14 +1,14 @@
-/** What a parser gives: a value, or one sentence that says what is wrong with the text. Parsers never throw for bad text. */
+/** A parser's result: a value or an error message. Parsers never throw on invalid input. */
 export type Parsed<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly message: string };
 
-/** A parse that worked. */
+/** A successful result. */
 export function parsed<T>(value: T): Parsed<T> {
   return { ok: true, value };
 }
 
-/** A parse that failed, with one sentence without a final full stop that names the text and what is wrong with it. */
+/** A failed result. The message names the input and the problem, without a final full stop. */
 export function refused(message: string): { readonly ok: false; readonly message: string } {
   return { ok: false, message };
 }

@@ -3,13 +3,13 @@ import { readFirstDocument } from './text/document.ts';
 import { isRecord, type PlainRecord, type PlainValue, typeName } from './text/plain-value.ts';
 import { formatPath, type KeyPath, type Position, type StructuredDocument } from './text/position.ts';
 
-/** What a configuration file must call itself. */
+/** The apiVersion and kind that a configuration file must declare. */
 export interface Identity {
   readonly apiVersion: string;
   readonly kind: string;
 }
 
-/** A configuration file that was read as far as its first document. */
+/** The parsed first document of a configuration file. */
 export interface Source {
   readonly file: string;
   readonly document: StructuredDocument;
@@ -21,8 +21,8 @@ export type SourceReading =
   | { readonly errors: readonly Finding[] };
 
 /**
- * Reads one configuration file: its first document, as the kubelet does, which must be a map and call itself what is
- * wanted. `identity: 'optional'` allows a file that says neither.
+ * Reads the first document of a configuration file, as the kubelet does. It must be a map with the expected apiVersion
+ * and kind; `identity: 'optional'` allows omitting them.
  */
 export function readSource(
   input: TextFile,
@@ -70,30 +70,32 @@ function identityFaults(
 }
 
 /**
- * A fault as a finding: in the last of the files that has its path, else where its cause stands, else at the nearest key
- * above the path that some file has, else in the first file, without a line.
+ * Locates a fault: in the last file that has its path, otherwise at its cause, otherwise at the nearest parent key in any
+ * file, otherwise in the first file without a line.
  */
 export function findingIn(sources: readonly Source[], { path, message, cause }: Fault): Finding {
   const above = path.map((_part, index) => path.slice(0, path.length - index));
-  const places = [path, ...(cause === undefined ? [] : [cause]), ...above];
-  const found = places.map((place) => placeIn(sources, place)).find((place) => place !== undefined);
+  const paths = [path, ...(cause === undefined ? [] : [cause]), ...above];
+  const found = paths
+    .map((position) => positionIn(sources, position))
+    .find((position) => position !== undefined);
   return { ...(found ?? { file: sources[0]?.file ?? '' }), path: formatPath(path), message };
 }
 
-function placeIn(
+function positionIn(
   sources: readonly Source[],
   path: KeyPath,
 ): (Position & { readonly file: string }) | undefined {
   for (const { file, document } of sources.toReversed()) {
-    const place = document.placeOf(path);
-    if (place !== undefined) {
-      return { file, ...place };
+    const position = document.placeOf(path);
+    if (position !== undefined) {
+      return { file, ...position };
     }
   }
   return undefined;
 }
 
-/** Findings in the order of the files, then by place, then by path and message. */
+/** Findings in the order of the files, then by position, then by path and message. */
 export function sortFindings(findings: readonly Finding[], files: readonly string[]): readonly Finding[] {
   return findings.toSorted(
     (a, b) =>

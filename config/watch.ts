@@ -2,17 +2,16 @@ import { type BigIntStats, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type FSWatcher, watch } from 'chokidar';
 
-/** Several writes of one change, such as a file that is replaced together with a drop-in, are told as one. */
-const SETTLING_MS = 150;
-/** How often the paths are looked at beside the system's own notices. */
-const LOOK_EVERY_MS = 1000;
-/** Folders inside folders are watched down to here. */
+/** Debounces the writes of one change, such as a file replaced together with a drop-in. */
+const DEBOUNCE_MS = 150;
+/** How often the paths are polled in addition to inotify. */
+const POLL_INTERVAL_MS = 1000;
+/** The maximum depth of watched subdirectories. */
 const DEPTH = 5;
 
 /**
- * Calls `onChange` after files or folders at the paths were made, changed or removed, once for what comes close together,
- * until the signal aborts; then it resolves. Paths that are not there yet, or not any more, are waited for. Rejects if
- * watching fails.
+ * Calls `onChange`, debounced, when files or directories at the paths are created, changed or removed. The paths need not
+ * exist. Resolves when the signal aborts; rejects if watching fails.
  */
 export async function watchFiles(
   paths: readonly string[],
@@ -23,30 +22,33 @@ export async function watchFiles(
     return;
   }
   let known = paths.map(pathSignature).join('\n');
-  let settling: NodeJS.Timeout | undefined;
+  let debounce: NodeJS.Timeout | undefined;
   const changed = (): void => {
-    clearTimeout(settling);
-    settling = setTimeout(() => {
+    clearTimeout(debounce);
+    debounce = setTimeout(() => {
       known = paths.map(pathSignature).join('\n');
       onChange();
-    }, SETTLING_MS);
+    }, DEBOUNCE_MS);
   };
   const watcher = watch([...paths], { ignoreInitial: true, depth: DEPTH });
   watcher.on('all', changed);
-  // The system's notices are of what is there, not of names: of a file that was removed and comes back they say nothing.
-  const looking = setInterval(() => {
+  // inotify watches inodes, not names, so it misses a file that is removed and recreated.
+  const poll = setInterval(() => {
     if (paths.map(pathSignature).join('\n') !== known) changed();
-  }, LOOK_EVERY_MS);
+  }, POLL_INTERVAL_MS);
   try {
     await untilAborted(watcher, signal);
   } finally {
-    clearInterval(looking);
-    clearTimeout(settling);
+    clearInterval(poll);
+    clearTimeout(debounce);
     await watcher.close();
   }
 }
 
-/** What changes whenever a file, or anything right inside a folder, is made, changed, replaced or removed. Throws nothing. */
+/**
+ * A signature that changes when a file, or a direct child of a directory, is created, changed, replaced or removed. Never
+ * throws.
+ */
 export function pathSignature(path: string): string {
   return orCode(path, () => {
     const stat = statSync(path, { bigint: true });
@@ -64,10 +66,10 @@ function statSignature(path: string, { ino, size, mtimeNs, ctimeNs }: BigIntStat
   return `${path} ${ino} ${size} ${mtimeNs} ${ctimeNs}`;
 }
 
-/** What a look gives, or the system's code in its place. */
-function orCode(path: string, look: () => string): string {
+/** The result of `read`, or its error code. */
+function orCode(path: string, read: () => string): string {
   try {
-    return look();
+    return read();
   } catch (error) {
     return `${path} ${error instanceof Error && 'code' in error ? String(error.code) : 'unknown'}`;
   }

@@ -6,28 +6,28 @@ import { errorCode, systemErrorMessage } from '../cgroup/disk/system-error.ts';
 import { ARCHITECTURES, type Architecture } from './deb/architecture.ts';
 import { versionError } from './deb/version.ts';
 
-/** A command that builds something to hand out, one file for each architecture. */
+/** A command that builds one release artifact per architecture. */
 export interface BuildCommand<Compression extends string> {
-  /** As `npm run` has it. */
+  /** The npm script name. */
   readonly name: string;
   readonly help: string;
   /** The first is the default. */
   readonly compressions: readonly [Compression, ...Compression[]];
-  /** Builds one, and gives its path. */
+  /** Builds one artifact and returns its path. */
   build(architecture: Architecture, request: BuildRequest<Compression>): Promise<string> | string;
 }
 
 export interface BuildRequest<Compression extends string> {
   readonly architectures: readonly Architecture[];
   readonly compression: Compression;
-  /** Instead of that of the sources. */
+  /** Overrides the version in package.json. */
   readonly version: string | undefined;
   readonly out: string;
 }
 
 /**
- * Builds what the command line asks for, prints a line for each file, and gives the exit status: 64 for a wrong one, 74 for a
- * folder that cannot be made.
+ * Builds the requested artifacts and prints a line for each. Returns the exit status: 64 for a usage error, 74 if the
+ * output directory cannot be created.
  */
 export async function runBuild<Compression extends string>(
   command: BuildCommand<Compression>,
@@ -42,9 +42,9 @@ export async function runBuild<Compression extends string>(
     process.stdout.write(command.help);
     return 0;
   }
-  const noFolder = outFolderFailure(request.out);
-  if (noFolder !== undefined) {
-    process.stderr.write(`${noFolder}; give --out another folder\n`);
+  const failure = createOutDirectory(request.out);
+  if (failure !== undefined) {
+    process.stderr.write(`${failure}; give --out another directory\n`);
     return 74;
   }
   for (const architecture of request.architectures) {
@@ -57,8 +57,8 @@ export async function runBuild<Compression extends string>(
   return 0;
 }
 
-/** Makes the folder of what is built before that is done, which takes long. Gives a sentence where it cannot be made. */
-function outFolderFailure(out: string): string | undefined {
+/** Creates the output directory before the slow build starts. Returns an error message on failure. */
+function createOutDirectory(out: string): string | undefined {
   try {
     makeDirectories(resolve(out));
     return undefined;
@@ -67,7 +67,7 @@ function outFolderFailure(out: string): string | undefined {
   }
 }
 
-/** What is asked for; undefined for the help, and a sentence for what is wrong. */
+/** The parsed request, undefined for --help, or an error message. */
 function requestOf<Compression extends string>(
   { compressions }: BuildCommand<Compression>,
   argv: readonly string[],

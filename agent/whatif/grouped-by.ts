@@ -1,4 +1,4 @@
-/** Things by their key, in their order under each; those without a key are left out. */
+/** Groups items by key, keeping their order. Items without a key are dropped. */
 export function groupedBy<T>(
   things: readonly T[],
   keyOf: (thing: T) => string | undefined,

@@ -16,13 +16,13 @@ import { accessFailure, failed, type Mount, openCgroup, openFileIn } from './mou
 
 /** cgroup.procs of a pod with very many processes is longer than this, and is read in several rounds. */
 const BUFFER_BYTES = 64 * 1024;
-/** A file of a fake tree could be anything; the PIDs of 2^22 processes, each with its line break, fit in this. */
-const LONGEST_FILE_BYTES = 32 * 1024 * 1024;
+/** Bounds reads in a fake tree. Enough for 2^22 PIDs, one per line. */
+const MAX_FILE_BYTES = 32 * 1024 * 1024;
 
 /**
- * The control files of an open mount. A cgroup is opened once, component by component (see openCgroup), compared with the
- * inode that it must have, and held by its handle: everything after that goes through the handle, so that a cgroup that is
- * made under the same name meanwhile is never touched.
+ * The control files of an open mount. A cgroup is opened once, component by component (see openCgroup), and checked
+ * against the expected inode. All later access uses the descriptor, so a cgroup recreated under the same name is never
+ * touched.
  */
 export function controlFiles(mount: Mount): ControlFiles {
   return {
@@ -40,15 +40,15 @@ function hold(mount: Mount, cgroup: string, inode: bigint): CgroupOpenResult {
     const opened = openCgroup(mount, cgroup);
     if (opened.inode !== inode) {
       mount.calls.close(opened.fd);
-      return { kind: 'vanished', remade: true, error: `${name} was removed and made anew meanwhile` };
+      return { kind: 'vanished', remade: true, error: `${name} was removed and recreated` };
     }
     return { kind: 'held', held: new OpenCgroup(mount, cgroup, opened) };
   } catch (error) {
-    return notHeld(name, error);
+    return openFailure(name, error);
   }
 }
 
-/** A cgroup by its handle. */
+/** A cgroup accessed through its directory descriptor. */
 class OpenCgroup implements CgroupHandle {
   readonly cgroup: string;
   readonly inode: bigint;
@@ -74,7 +74,7 @@ class OpenCgroup implements CgroupHandle {
         this.#mount.calls.close(fd);
       }
     } catch (error) {
-      return this.#notDone(file, error);
+      return this.#accessFailure(file, error);
     }
   }
 
@@ -90,7 +90,7 @@ class OpenCgroup implements CgroupHandle {
         const bytes = Buffer.from(`${value}\n`, 'latin1');
         calls.writeNow(fd, bytes);
         if (!isCgroup2) {
-          // A plain file keeps what is longer than the new text; the kernel's files have no length to cut.
+          // A regular file would keep the tail of its old content; kernfs files need no truncation.
           calls.truncate(fd, bytes.length);
         }
         return { kind: 'written' };
@@ -98,7 +98,7 @@ class OpenCgroup implements CgroupHandle {
         calls.close(fd);
       }
     } catch (error) {
-      return this.#notDone(file, error);
+      return this.#accessFailure(file, error);
     }
   }
 
@@ -118,7 +118,7 @@ class OpenCgroup implements CgroupHandle {
     try {
       return { kind: 'held', held: new OpenCgroup(this.#mount, cgroup, this.#openChild(name)) };
     } catch (error) {
-      return notHeld(this.#nameOf(name), error);
+      return openFailure(this.#nameOf(name), error);
     }
   }
 
@@ -134,19 +134,19 @@ class OpenCgroup implements CgroupHandle {
     return `${this.#mount.path}/${this.cgroup}${file === '' ? '' : `/${file}`}`;
   }
 
-  #notDone(file: string, error: unknown): { readonly kind: 'missing' } | LimitVanished | LimitFailure {
+  #accessFailure(file: string, error: unknown): { readonly kind: 'missing' } | LimitVanished | LimitFailure {
     const result = accessFailure(this.#nameOf(file), error);
     return result.kind === 'vanished' && !this.#isGone() ? { kind: 'missing' } : result;
   }
 
-  /** A file that is not there is either a file that this kernel does not have, or the cgroup itself is gone. */
+  /** Distinguishes a removed cgroup from a file that this kernel does not have. */
   #isGone(): boolean {
     const { calls, isCgroup2 } = this.#mount;
     if (!isCgroup2) {
       return calls.stat(this.#fd).links === 0n;
     }
     try {
-      // Every cgroup has this one; a folder of the kernel keeps its link count when it is removed.
+      // Every cgroup has this file. The link count is no use: kernfs keeps it for a removed directory.
       calls.close(openFileIn(this.#mount, this.#fd, 'cgroup.events', constants.O_RDONLY));
       return false;
     } catch {
@@ -155,7 +155,7 @@ class OpenCgroup implements CgroupHandle {
   }
 }
 
-/** The content read to its end, since the kernel hands out a page of PIDs at a time; undefined when it is too long. */
+/** Reads to EOF, since the kernel returns one page of PIDs at a time; undefined if it is too long. */
 function readWhole(mount: Mount, fd: number): string | undefined {
   const buffer = Buffer.allocUnsafe(BUFFER_BYTES);
   const pieces: string[] = [];
@@ -163,14 +163,14 @@ function readWhole(mount: Mount, fd: number): string | undefined {
   for (;;) {
     const length = mount.calls.readOn(fd, buffer);
     total += length;
-    if (length === 0 || total > LONGEST_FILE_BYTES) {
+    if (length === 0 || total > MAX_FILE_BYTES) {
       return length === 0 ? pieces.join('') : undefined;
     }
     pieces.push(buffer.toString('latin1', 0, length));
   }
 }
 
-function notHeld(name: string, error: unknown): CgroupOpenResult {
+function openFailure(name: string, error: unknown): CgroupOpenResult {
   const result = accessFailure(name, error);
   return result.kind === 'vanished' ? { ...result, remade: false } : result;
 }

@@ -6,19 +6,19 @@ import { readToEnd } from './bounded-read.ts';
 /** Kernel files of interest are far smaller than this; larger ones are read in several rounds. */
 const BUFFER_BYTES = 64 * 1024;
 /**
- * A kernel file hands out at least this much at once if it has more, and so does a file on a disk: a shorter read was the
- * whole file, and a second call to see its end is saved.
+ * Kernel and disk files return at least this much per read if they have it. A shorter read is the whole file, which saves
+ * a second call to detect EOF.
  */
 const WHOLE_IF_SHORTER_BYTES = 1024;
-/** Without O_NONBLOCK, a named pipe in a folder from somewhere else would hold the reader for ever. */
+/** Without O_NONBLOCK, a FIFO in an untrusted directory would block forever. */
 const READ_FLAGS = constants.O_RDONLY | constants.O_NONBLOCK;
-/** A cgroup tree has no links of its own: one in a folder that somebody prepared would lead into other people's files. */
+/** A cgroup tree has no symbolic links; one in a crafted tree could expose other users' files. */
 const CGROUP_READ_FLAGS = READ_FLAGS | constants.O_NOFOLLOW;
-/** A folder without subfolders has two links: its own name and its `.` (kernfs, tmpfs, ext4, xfs). */
+/** A directory without subdirectories has two links: its own name and its `.` (kernfs, tmpfs, ext4, xfs). */
 const LINKS_OF_A_LEAF = 2;
 
 const MISSING = { kind: 'missing' } as const;
-/** What most limit files hold: the kernel's defaults. They are told by their bytes, which spares making a text. */
+/** Most limit files hold the kernel's defaults. Matching their bytes avoids allocating a string. */
 const ZERO = { kind: 'read', text: '0\n' } as const;
 const MAX = { kind: 'read', text: 'max\n' } as const;
 const DIGIT_ZERO = 48;
@@ -28,16 +28,16 @@ const MAX_LINE = 0x6d61780a;
 const OUTSIDE = { kind: 'failed', code: 'EINVAL' } as const;
 
 /**
- * A folder of this machine as a FileTree. One open, read and close for each file and no stat; every failure of the system
- * is a value. A symlink is never listed as a directory, so that a walk stays inside the folder and ends; in a cgroup tree a
- * link in the place of a file is `failed` with ELOOP.
+ * A local directory as a FileTree: one open, read and close per file, no stat, and system errors as values. A symbolic
+ * link is never listed as a directory, so a walk stays inside the tree and terminates. In a cgroup tree a symlinked file
+ * fails with ELOOP.
  */
-export function diskTree(folder: string, kind: 'any' | 'cgroups' = 'any'): FileTree {
+export function diskTree(directory: string, kind: 'any' | 'cgroups' = 'any'): FileTree {
   const flags = kind === 'cgroups' ? CGROUP_READ_FLAGS : READ_FLAGS;
-  const base = folder === '/' ? '' : folder.replace(/\/+$/, '');
+  const base = directory === '/' ? '' : directory.replace(/\/+$/, '');
   const buffer = Buffer.allocUnsafe(BUFFER_BYTES);
   const nameOf = (path: string): string => (path === '' ? base || '/' : `${base}/${path}`);
-  // The whole name is made once and looked at once: thousands of long paths a second are noticed.
+  // Build and scan each path only once: this runs for thousands of long paths a second.
   const leaves = (name: string): boolean => hasParentStep(name, base.length);
   return {
     readFile: (path) => {
@@ -60,7 +60,7 @@ export function diskTree(folder: string, kind: 'any' | 'cgroups' = 'any'): FileT
   };
 }
 
-/** Whether a path could lead out of the folder by its names alone: it has a `..` after the folder's own name. */
+/** Whether the path has a `..` component after the base directory, and so could escape it. */
 function hasParentStep(name: string, from: number): boolean {
   return name.includes('..', from) && name.slice(from).split('/').includes('..');
 }
@@ -117,7 +117,7 @@ function inode(name: string): bigint | undefined {
   }
 }
 
-/** Link counts tell a folder without subfolders at the price of one stat; where they do not, it is simply listed. */
+/** Detects a leaf directory with one stat. On filesystems without such link counts the caller lists it instead. */
 function hasLeafLinks(name: string): boolean {
   try {
     return statSync(name, { throwIfNoEntry: false })?.nlink === LINKS_OF_A_LEAF;
@@ -126,7 +126,7 @@ function hasLeafLinks(name: string): boolean {
   }
 }
 
-/** ENOTDIR is a path through a file: what was asked for is not there. ENODEV is a cgroup that went away under an open file. */
+/** ENOTDIR is a path through a file, so the target is missing. ENODEV is a cgroup removed while the file was open. */
 function failure(
   error: unknown,
 ): { readonly kind: 'missing' } | { readonly kind: 'failed'; readonly code: string } {

@@ -25,24 +25,24 @@ import { errorCode, systemErrorMessage } from './system-error.ts';
 export type JournalFileRead =
   | { readonly kind: 'read'; readonly reading: JournalReading }
   | { readonly kind: 'missing' }
-  /** There is a journal and it cannot be trusted: nothing may be written, and it may not be replaced. */
+  /** The journal exists but is corrupt: nothing may be written, and it must not be replaced. */
   | { readonly kind: 'damaged'; readonly message: string }
   | ({ readonly kind: 'failed' } & StateFailure);
 
 /**
- * Lines are cheap to add at the end. With more that repeat a file than there are records, or more new records than there
- * were, and these, the file is written anew.
+ * Appending is cheap. The file is compacted only when repeated lines outnumber the records, or new records outnumber the
+ * old ones, by this margin.
  */
 const SPARE_LINES = 1000;
 
-/** The journal's file in a state folder. */
-export function journalPath(stateFolder: string): string {
-  return `${stateFolder}/journal.jsonl`;
+/** The journal's file in a state directory. */
+export function journalPath(stateDirectory: string): string {
+  return `${stateDirectory}/journal.jsonl`;
 }
 
-/** Reads the journal of a state folder; changes nothing. */
-export function readJournalFile(stateFolder: string): JournalFileRead {
-  const file = journalPath(stateFolder);
+/** Reads the journal of a state directory; changes nothing. */
+export function readJournalFile(stateDirectory: string): JournalFileRead {
+  const file = journalPath(stateDirectory);
   try {
     const reading = parseJournal({ file, text: readTextFile(file) });
     return reading.ok
@@ -52,16 +52,16 @@ export function readJournalFile(stateFolder: string): JournalFileRead {
     const code = errorCode(error);
     if (code === 'ENOENT') return { kind: 'missing' };
     return code === 'EISDIR'
-      ? { kind: 'damaged', message: unusableJournal(file, 'it is a folder') }
+      ? { kind: 'damaged', message: unusableJournal(file, 'it is a directory') }
       : { kind: 'failed', code, message: systemErrorMessage(file, code) };
   }
 }
 
-/** An open journal; only the holder of the lock has one. Changes are made one after the other, in the order asked for. */
+/** An open journal; only the lock owner has one. Changes are serialised in call order. */
 export interface JournalFile extends JournalPort {
   /** What can be restored: records of this boot and of cgroups that are still the same. */
   readonly journal: Journal;
-  /** How many records were of another boot, or of cgroups that are gone or made anew. */
+  /** The number of records from another boot, or of removed or recreated cgroups. */
   readonly stale: number;
   /** Removes records, durably, and the stale ones with them. */
   forget(keys: ReadonlySet<string>): Promise<StateFailure | undefined>;
@@ -71,45 +71,45 @@ export type JournalOpening =
   | { readonly kind: 'open'; readonly journal: JournalFile }
   | Exclude<JournalFileRead, { readonly kind: 'read' | 'missing' }>;
 
-/** Reads the journal of a state folder and opens it; changes nothing yet. Parameters as for journalFile. */
+/** Reads the journal of a state directory and opens it; changes nothing yet. Parameters as for journalFile. */
 export function openJournalFile(
-  stateFolder: string,
+  stateDirectory: string,
   bootId: string | null,
   inodeOf: (cgroup: string) => bigint | undefined,
 ): JournalOpening {
-  const read = readJournalFile(stateFolder);
+  const read = readJournalFile(stateDirectory);
   if (read.kind === 'damaged' || read.kind === 'failed') {
     return read;
   }
   const reading = read.kind === 'read' ? read.reading : undefined;
-  return { kind: 'open', journal: journalFile(stateFolder, reading, bootId, inodeOf) };
+  return { kind: 'open', journal: journalFile(stateDirectory, reading, bootId, inodeOf) };
 }
 
 /**
- * Makes a journal out of what was read. Stale records (see pruneJournal) leave the file with the next change of it, and
- * when it has grown much: pods come and go for months. Old values are added at the end of the file, which is durable before
- * `record` resolves; everything else replaces the file in one step.
+ * Opens a journal from its parsed file. Stale records (see pruneJournal) are dropped at the next change, and when the
+ * file has grown a lot: pods churn for months. Old values are appended and are durable before `record` resolves; every
+ * other change replaces the file atomically.
  */
 export function journalFile(
-  stateFolder: string,
+  stateDirectory: string,
   read: JournalReading | undefined,
   bootId: string | null,
   inodeOf: (cgroup: string) => bigint | undefined,
 ): JournalFile {
-  const path = journalPath(stateFolder);
+  const path = journalPath(stateDirectory);
   let journal = read === undefined ? emptyJournal(bootId) : pruneJournal(read.journal, bootId, inodeOf);
   const stale = (read?.journal.records.size ?? 0) - journal.records.size;
-  /** How the file stands to `journal`; only a current one can be added to. */
+  /** Whether the file matches `journal`; only a current file can be appended to. */
   let onDisk: 'none' | 'current' | 'outdated' = 'none';
   if (read !== undefined) {
     onDisk = read.torn || stale > 0 || read.journal.bootId !== bootId ? 'outdated' : 'current';
   }
   let repeats = read?.repeats ?? 0;
-  /** How many records the file had when it was written whole, or read. */
+  /** The record count when the file was last read or rewritten. */
   let whole = journal.records.size;
   let lastChange: Promise<unknown> = Promise.resolve();
 
-  async function inTurn<T>(change: () => Promise<T>): Promise<T> {
+  async function serialized<T>(change: () => Promise<T>): Promise<T> {
     const done = lastChange.then(change);
     lastChange = done.catch(() => undefined);
     return await done;
@@ -123,8 +123,8 @@ export function journalFile(
 
   async function replace(next: Journal): Promise<StateFailure | undefined> {
     const failure =
-      makeStateDirectory(stateFolder) ??
-      (await failureOf(path, () => replaceDurably(stateFolder, path, printJournal(next))));
+      makeStateDirectory(stateDirectory) ??
+      (await failureOf(path, () => replaceDurably(stateDirectory, path, printJournal(next))));
     if (failure === undefined) {
       repeats = 0;
       whole = next.records.size;
@@ -156,7 +156,7 @@ export function journalFile(
       return journal;
     },
     stale,
-    record: (records) => inTurn(() => record(records)),
-    forget: (keys) => inTurn(() => forget(keys)),
+    record: (records) => serialized(() => record(records)),
+    forget: (keys) => serialized(() => forget(keys)),
   };
 }

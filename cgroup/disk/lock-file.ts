@@ -16,29 +16,29 @@ import { makeStateDirectory, type StateFailure, stateFailure } from './state-fil
 import { errorCode, isFullOrReadOnly } from './system-error.ts';
 
 export type Lock =
-  /** `isOurs`: whether it still is, since somebody can remove the folder that it lies in. */
+  /** `isOurs` rechecks ownership, since the state directory can be removed at any time. */
   | { readonly kind: 'held'; isOurs(): boolean; release(): void }
-  /** Somebody else writes; the sentence names who, with which command and since when. */
+  /** Another process owns the lock; the message names its PID, its command and since when. */
   | { readonly kind: 'busy'; readonly message: string }
   | ({ readonly kind: 'failed' } & StateFailure);
 
-/** Takers that died while taking over from the dead; more in a row than this is not an accident. */
-const DEEPEST_TAKEOVER = 4;
+/** Bounds nested takeovers, where a process died while taking over a stale lock. More than this is not an accident. */
+const MAX_TAKEOVER_DEPTH = 4;
 const ATTEMPTS = 8;
 
 /**
- * Takes the lock of a state folder for `command`, so that there is one writer. The lock is a file with the holder's PID and
- * start time, made whole under another name and then linked into place, which only one process can do; it is never seen
- * half-written. A lock whose holder is gone is taken over. Where the filesystem takes no new file, a living holder's lock that
- * is there all the same makes it busy; `failed` with such a code then says that no holder is known.
+ * Acquires the state directory's single-writer lock for `command`. The lock file holds the owner's PID and start time. It
+ * is written under another name and hard-linked into place, so only one process succeeds and it is never seen
+ * half-written. A stale lock is taken over. On a full or read-only filesystem a live owner still yields `busy`; `failed`
+ * with such a code means that no owner is known.
  */
-export function acquireLock(stateFolder: string, command: string, nowMs: number, listen?: string): Lock {
-  const failure = makeStateDirectory(stateFolder);
+export function acquireLock(stateDirectory: string, command: string, nowMs: number, listen?: string): Lock {
+  const failure = makeStateDirectory(stateDirectory);
   if (failure !== undefined) {
     return { kind: 'failed', ...failure };
   }
-  const path = lockPath(stateFolder);
-  const lock = takeOnDisk(path, command, nowMs, listen);
+  const path = lockPath(stateDirectory);
+  const lock = acquireOnDisk(path, command, nowMs, listen);
   if (lock.kind !== 'failed' || !isFullOrReadOnly(lock.code)) return lock;
   let other: Lock | undefined;
   const unread = stateFailure(path, () => {
@@ -47,20 +47,20 @@ export function acquireLock(stateFolder: string, command: string, nowMs: number,
   return unread === undefined ? (other ?? lock) : { kind: 'failed', ...unread };
 }
 
-function takeOnDisk(path: string, command: string, nowMs: number, listen?: string): Lock {
-  const holder: LockOwner = {
+function acquireOnDisk(path: string, command: string, nowMs: number, listen?: string): Lock {
+  const owner: LockOwner = {
     ...ownIdentity(),
     command,
     since: new Date(nowMs).toISOString(),
     token: randomUUID(),
     ...(listen === undefined ? {} : { listen }),
   };
-  const own = `${path}.${holder.token}`;
+  const own = `${path}.${owner.token}`;
   let lock: Lock | undefined;
   const failed = stateFailure(path, () => {
     try {
-      writeDurably(own, `${JSON.stringify(holder)}\n`);
-      lock = takeWith({ path, own, token: holder.token }, 0);
+      writeDurably(own, `${JSON.stringify(owner)}\n`);
+      lock = acquireAs({ path, own, token: owner.token }, 0);
       if (lock.kind === 'held') removeLeftovers(path);
     } finally {
       rmSync(own, { force: true });
@@ -69,72 +69,72 @@ function takeOnDisk(path: string, command: string, nowMs: number, listen?: strin
   return lock ?? { kind: 'failed', code: failed?.code ?? 'EIO', message: failed?.message ?? path };
 }
 
-/** The lock of somebody who may live, looked at and not taken; undefined where there is none. */
+/** Checks, without acquiring, for a lock whose owner may be alive; undefined if there is none. */
 function heldByOther(path: string): Lock | undefined {
-  const seen = readLockOwner(path);
-  if (seen === 'missing') return undefined;
-  if (seen === 'damaged') return { kind: 'busy', message: damagedSentence(path) };
-  const state = isRunning(seen);
-  return state === 'gone' ? undefined : { kind: 'busy', message: busySentence(path, seen, state) };
+  const current = readLockOwner(path);
+  if (current === 'missing') return undefined;
+  if (current === 'damaged') return { kind: 'busy', message: damagedMessage(path) };
+  const state = isRunning(current);
+  return state === 'gone' ? undefined : { kind: 'busy', message: busyMessage(path, current, state) };
 }
 
-interface Taking {
+interface Contender {
   readonly path: string;
-  /** A file of this taker that holds its name, to be linked. */
+  /** This process's owner file, to be linked into place. */
   readonly own: string;
   readonly token: string;
 }
 
-function takeWith(taking: Taking, depth: number): Lock {
+function acquireAs(contender: Contender, depth: number): Lock {
   for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
-    if (linkOnce(taking)) {
+    if (linkOnce(contender)) {
       return {
         kind: 'held',
-        isOurs: () => isTakers(taking),
+        isOurs: () => isOwner(contender),
         release: () => {
-          release(taking);
+          release(contender);
         },
       };
     }
-    const seen = readLockOwner(taking.path);
-    if (seen === 'damaged') {
-      return { kind: 'busy', message: damagedSentence(taking.path) };
+    const current = readLockOwner(contender.path);
+    if (current === 'damaged') {
+      return { kind: 'busy', message: damagedMessage(contender.path) };
     }
-    if (seen !== 'missing') {
-      const state = isRunning(seen);
-      if (state !== 'gone' || depth === DEEPEST_TAKEOVER) {
-        return { kind: 'busy', message: busySentence(taking.path, seen, state) };
+    if (current !== 'missing') {
+      const state = isRunning(current);
+      if (state !== 'gone' || depth === MAX_TAKEOVER_DEPTH) {
+        return { kind: 'busy', message: busyMessage(contender.path, current, state) };
       }
-      const lock = takeOver(taking, seen, depth);
+      const lock = takeOver(contender, current, depth);
       if (lock !== undefined) {
         return lock;
       }
     }
   }
-  return { kind: 'busy', message: `${taking.path}: the lock changes hands all the time; try again` };
+  return { kind: 'busy', message: `${contender.path}: the lock keeps changing owner; try again` };
 }
 
 /**
- * Takes a lock over from a dead holder. Two takers may see the same dead one, and the slower must not take the lock from
- * the faster: so a taker first takes a lock on taking over (in the same way), and under it looks again whether the lock is
- * still the dead one's. Then nobody else changes it: the dead do not, and others cannot link over it.
+ * Takes over a stale lock. Two contenders may see the same dead owner, and the slower must not steal the lock from the
+ * faster. Each therefore acquires a takeover lock first (the same way) and rechecks the owner under it. The lock cannot
+ * change after that: its owner is dead, and link(2) does not overwrite.
  */
-function takeOver(taking: Taking, dead: LockOwner, depth: number): Lock | undefined {
-  const guard = takeWith({ ...taking, path: `${taking.path}.takeover` }, depth + 1);
+function takeOver(contender: Contender, dead: LockOwner, depth: number): Lock | undefined {
+  const guard = acquireAs({ ...contender, path: `${contender.path}.takeover` }, depth + 1);
   if (guard.kind !== 'held') {
     return guard;
   }
   try {
-    const seen = readLockOwner(taking.path);
-    if (typeof seen !== 'string' && seen.token === dead.token) {
-      const copy = `${taking.own}.over`;
-      linkSync(taking.own, copy);
-      renameSync(copy, taking.path);
+    const current = readLockOwner(contender.path);
+    if (typeof current !== 'string' && current.token === dead.token) {
+      const copy = `${contender.own}.over`;
+      linkSync(contender.own, copy);
+      renameSync(copy, contender.path);
       return {
         kind: 'held',
-        isOurs: () => isTakers(taking),
+        isOurs: () => isOwner(contender),
         release: () => {
-          release(taking);
+          release(contender);
         },
       };
     }
@@ -144,24 +144,24 @@ function takeOver(taking: Taking, dead: LockOwner, depth: number): Lock | undefi
   }
 }
 
-/** The names of takers' own files: with `.over`, one that was about to take over. */
+/** The temporary owner files of contenders; `.over` marks a takeover in progress. */
 const OWN_FILE = /^lock\.[0-9a-f-]{36}(?:\.over)?$/;
 
-/** Removes what takers left that were killed while they took the lock. What may be a living one's stays. */
+/** Removes the files of contenders killed while acquiring the lock, but none of a process that may be alive. */
 function removeLeftovers(path: string): void {
   stateFailure(path, () => {
-    const folder = dirname(path);
-    for (const name of readdirSync(folder).filter((one) => OWN_FILE.test(one))) {
-      const seen = readLockOwner(`${folder}/${name}`);
-      if (typeof seen !== 'string' && isRunning(seen) === 'gone')
-        rmSync(`${folder}/${name}`, { force: true });
+    const directory = dirname(path);
+    for (const name of readdirSync(directory).filter((one) => OWN_FILE.test(one))) {
+      const current = readLockOwner(`${directory}/${name}`);
+      if (typeof current !== 'string' && isRunning(current) === 'gone')
+        rmSync(`${directory}/${name}`, { force: true });
     }
   });
 }
 
-function linkOnce(taking: Taking): boolean {
+function linkOnce(contender: Contender): boolean {
   try {
-    linkSync(taking.own, taking.path);
+    linkSync(contender.own, contender.path);
     return true;
   } catch (error) {
     if (errorCode(error) === 'EEXIST') {
@@ -171,29 +171,29 @@ function linkOnce(taking: Taking): boolean {
   }
 }
 
-/** Lets go. A lock that cannot be removed (a filesystem that became read-only) is taken over once this process has ended. */
-function release(taking: Taking): void {
-  stateFailure(taking.path, () => {
-    if (isTakers(taking)) {
-      rmSync(taking.path, { force: true });
+/** A lock that cannot be removed (the filesystem became read-only) is taken over after this process exits. */
+function release(contender: Contender): void {
+  stateFailure(contender.path, () => {
+    if (isOwner(contender)) {
+      rmSync(contender.path, { force: true });
     }
   });
 }
 
-function isTakers({ path, token }: Taking): boolean {
-  const seen = readLockOwner(path);
-  return typeof seen !== 'string' && seen.token === token;
+function isOwner({ path, token }: Contender): boolean {
+  const current = readLockOwner(path);
+  return typeof current !== 'string' && current.token === token;
 }
 
-function damagedSentence(path: string): string {
+function damagedMessage(path: string): string {
   return `${path}: this lock cannot be read; remove it if no nodeqos runs`;
 }
 
-function busySentence(path: string, holder: LockOwner, state: 'running' | 'gone' | 'unknown'): string {
-  const who = `nodeqos ${holder.command} (PID ${holder.pid}) has written here since ${holder.since}`;
+function busyMessage(path: string, owner: LockOwner, state: 'running' | 'gone' | 'unknown'): string {
+  const who = `nodeqos ${owner.command} (PID ${owner.pid}) has held the lock since ${owner.since}`;
   const doubt =
     state === 'unknown'
-      ? `, in a PID namespace that is not seen from here; remove ${path} if it is gone`
+      ? `, in a PID namespace that is not visible from here; remove ${path} if it is gone`
       : '';
   return `${path}: ${who}${doubt}; only one may write, try again when it has ended`;
 }

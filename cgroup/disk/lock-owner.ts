@@ -2,42 +2,52 @@ import { readFileSync, readlinkSync } from 'node:fs';
 import { readTextFile } from './bounded-read.ts';
 import { errorCode } from './system-error.ts';
 
-/** Who holds the lock. `token` is new for every taking of it. */
+/** Identifies a process despite PID reuse. */
+export interface ProcessIdentity {
+  readonly pid: number;
+  /** Field 22 of /proc/PID/stat: clock ticks from boot to its start. */
+  readonly startTime: string;
+  readonly bootId: string;
+  /** The PID namespace, since a PID means nothing in another one. */
+  readonly pidNamespace: string;
+}
+
+/** The content of a lock file. `token` is unique to each acquisition. */
 export interface LockOwner extends ProcessIdentity {
   readonly command: string;
-  /** RFC 3339, for people. */
+  /** RFC 3339, for messages. */
   readonly since: string;
   readonly token: string;
-  /** The address at which an agent answers. */
+  /** The agent's listen address. */
   readonly listen?: string;
 }
 
-/** The lock's file in a state folder. */
-export function lockPath(stateFolder: string): string {
-  return `${stateFolder}/lock`;
+/** The lock's file in a state directory. */
+export function lockPath(stateDirectory: string): string {
+  return `${stateDirectory}/lock`;
 }
 
-/** Who holds the lock of a state folder; `unknown` where that cannot be read. */
+/** The status of a state directory's lock; `unknown` if it is unreadable. */
 export type LockStatus =
   | { readonly kind: 'free' | 'unknown' }
   | ({ readonly kind: 'held' } & Pick<LockOwner, 'pid' | 'command' | 'since' | 'listen'>);
 
-/** Looks who holds the lock of a state folder at this moment, and takes nothing. A holder that has ended holds nothing. */
-export function readLockStatus(stateFolder: string): LockStatus {
-  let seen: LockOwner | 'missing' | 'damaged';
+/** Reads the lock status without acquiring it. A stale lock counts as free. */
+export function readLockStatus(stateDirectory: string): LockStatus {
+  let current: LockOwner | 'missing' | 'damaged';
   try {
-    seen = readLockOwner(lockPath(stateFolder));
+    current = readLockOwner(lockPath(stateDirectory));
   } catch {
     return { kind: 'unknown' };
   }
-  if (seen === 'missing') return { kind: 'free' };
-  if (seen === 'damaged') return { kind: 'unknown' };
-  if (isRunning(seen) === 'gone') return { kind: 'free' };
-  const { pid, command, since, listen } = seen;
+  if (current === 'missing') return { kind: 'free' };
+  if (current === 'damaged') return { kind: 'unknown' };
+  if (isRunning(current) === 'gone') return { kind: 'free' };
+  const { pid, command, since, listen } = current;
   return { kind: 'held', pid, command, since, ...(typeof listen === 'string' ? { listen } : {}) };
 }
 
-/** Who a lock's file names. Throws what the system has against reading it. */
+/** Reads a lock file. Throws system errors other than ENOENT. */
 export function readLockOwner(path: string): LockOwner | 'missing' | 'damaged' {
   let text: string;
   try {
@@ -50,13 +60,13 @@ export function readLockOwner(path: string): LockOwner | 'missing' | 'damaged' {
   }
   try {
     const value: unknown = JSON.parse(text);
-    return isHolder(value) ? value : 'damaged';
+    return isLockOwner(value) ? value : 'damaged';
   } catch {
     return 'damaged';
   }
 }
 
-function isHolder(value: unknown): value is LockOwner {
+function isLockOwner(value: unknown): value is LockOwner {
   if (typeof value !== 'object' || value === null) {
     return false;
   }
@@ -69,16 +79,6 @@ function isHolder(value: unknown): value is LockOwner {
       (key) => typeof texts[key] === 'string',
     )
   );
-}
-
-/** What tells a process from any other that had or will have its PID. */
-export interface ProcessIdentity {
-  readonly pid: number;
-  /** Field 22 of /proc/PID/stat: clock ticks from boot to its start. */
-  readonly startTime: string;
-  readonly bootId: string;
-  /** The PID namespace, since a PID means nothing in another one. */
-  readonly pidNamespace: string;
 }
 
 /** The identity of this process, on the host that it runs on (never on a captured one). */
@@ -106,7 +106,7 @@ export function isRunning(identity: ProcessIdentity): 'running' | 'gone' | 'unkn
   return startTime === identity.startTime ? 'running' : 'gone';
 }
 
-/** The start time; undefined when no such process is seen, or when it is dead and only waited for. */
+/** The start time; undefined if the process is not visible or is a zombie. */
 function startTimeOf(pid: number): string | undefined {
   const stat = readText(`/proc/${pid}/stat`);
   // The second field is the command in parentheses, and may itself hold spaces and parentheses.
@@ -115,7 +115,7 @@ function startTimeOf(pid: number): string | undefined {
   return state === 'Z' || state === 'X' ? undefined : fields?.[19];
 }
 
-/** With hidepid, /proc shows nothing of other users' processes, but a signal to them is refused for lack of permission only. */
+/** With hidepid, /proc hides other users' processes, but signalling them still fails with EPERM rather than ESRCH. */
 function mayBeHidden(pid: number): boolean {
   if (readText(`/proc/${pid}/stat`) !== undefined) {
     return false;

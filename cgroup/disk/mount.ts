@@ -8,22 +8,22 @@ import { errorCode, systemErrorMessage } from './system-error.ts';
 const CGROUP2_MAGIC = 0x63677270;
 /** open(2) O_PATH: a handle that names a file without opening its content; Node has no constant for it. */
 const O_PATH = 0o10000000;
-const NAMES_A_FOLDER = O_PATH | constants.O_DIRECTORY | constants.O_NOFOLLOW;
-const NAMES_A_FILE = O_PATH | constants.O_NOFOLLOW;
+const DIRECTORY_PATH_FLAGS = O_PATH | constants.O_DIRECTORY | constants.O_NOFOLLOW;
+const FILE_PATH_FLAGS = O_PATH | constants.O_NOFOLLOW;
 
-/** A cgroup mount, held open: everything is opened below this very folder, whatever its path leads to later. */
+/** An open cgroup mount. Everything is opened relative to this descriptor, even if the path changes later. */
 export interface Mount {
   readonly path: string;
   readonly fd: number;
   readonly device: bigint;
-  /** False on a fake tree, whose files are plain ones: they keep what they are given and have to be cut. */
+  /** False on a fake tree, whose regular files store writes verbatim and need truncating. */
   readonly isCgroup2: boolean;
   readonly calls: SystemCalls;
 }
 
 /**
- * Opens a cgroup mount at `path`, which may lead through symbolic links: it is the operator's word. `isFake` waives the
- * check that it is a cgroup2 filesystem. Gives a sentence where it cannot be used; see closeMount.
+ * Opens the cgroup mount at `path`, which comes from the operator and may therefore contain symbolic links. `isFake`
+ * skips the cgroup2 check. Release it with closeMount.
  */
 export function openMount(path: string, isFake: boolean, calls: SystemCalls = SYSTEM_CALLS): Parsed<Mount> {
   try {
@@ -39,17 +39,17 @@ export function openMount(path: string, isFake: boolean, calls: SystemCalls = SY
   }
 }
 
-/** Lets go of a mount. */
+/** Closes the mount's descriptor. */
 export function closeMount(mount: Mount): void {
   mount.calls.close(mount.fd);
 }
 
-/** Why a place below a mount was not opened, as a sentence. */
-export class UnsafePathError extends Error {}
+/** A path below the mount failed a safety check. */
+class UnsafePathError extends Error {}
 
 /**
- * Opens the folder of a cgroup component by component, each below the one before by its handle and never through a symbolic
- * link, so that no rename or link made meanwhile leads out of the mount. Throws UnsafePathError or the system's error.
+ * Opens a cgroup directory component by component, each relative to its parent's descriptor and without following
+ * symbolic links, so that no concurrent rename or link can escape the mount. Throws UnsafePathError or a system error.
  */
 export function openCgroup(mount: Mount, cgroup: string): { readonly fd: number; readonly inode: bigint } {
   const { calls } = mount;
@@ -57,7 +57,7 @@ export function openCgroup(mount: Mount, cgroup: string): { readonly fd: number;
   let inode = 0n;
   try {
     for (const part of cgroup.split('/')) {
-      const next = calls.open(`/proc/self/fd/${fd}/${part}`, NAMES_A_FOLDER);
+      const next = calls.open(`/proc/self/fd/${fd}/${part}`, DIRECTORY_PATH_FLAGS);
       closeBelow(mount, fd);
       fd = next;
       const stat = calls.stat(fd);
@@ -80,12 +80,12 @@ function closeBelow(mount: Mount, fd: number): void {
 }
 
 /**
- * Opens `file` in an opened folder: it is named first, looked at (a plain file with one name, on the mount's device), and
- * only then opened, the same one, with `flags`; nothing is ever created.
+ * Opens `file` in an open directory: first with O_PATH, to check that it is a regular file with one link on the mount's
+ * device, then the same inode with `flags`. Never creates a file.
  */
-export function openFileIn(mount: Mount, folder: number, file: string, flags: number): number {
+export function openFileIn(mount: Mount, directory: number, file: string, flags: number): number {
   const { calls } = mount;
-  const named = calls.open(`/proc/self/fd/${folder}/${file}`, NAMES_A_FILE);
+  const named = calls.open(`/proc/self/fd/${directory}/${file}`, FILE_PATH_FLAGS);
   try {
     const stat = calls.stat(named);
     if (!stat.isFile || stat.links > 1n || stat.device !== mount.device) {
@@ -97,19 +97,19 @@ export function openFileIn(mount: Mount, folder: number, file: string, flags: nu
   }
 }
 
-/** What the system, or a place that was not opened, had against something with a file of a cgroup. */
+/** Converts an error from accessing a cgroup file into a result. */
 export function accessFailure(name: string, error: unknown): LimitVanished | LimitFailure {
   if (error instanceof UnsafePathError) {
     return failed('EXDEV', `${name}: ${error.message}`);
   }
   const code = errorCode(error);
-  // ENODEV is what an open file of a removed cgroup says.
+  // An open file of a removed cgroup returns ENODEV.
   return code === 'ENOENT' || code === 'ENODEV'
     ? { kind: 'vanished', error: `${name} is gone` }
     : failed(code, systemErrorMessage(name, code));
 }
 
-/** A failure with a code and a sentence. */
+/** A failure with a code and a message. */
 export function failed(code: string, error: string): LimitFailure {
   return { kind: 'failed', code, error };
 }

@@ -4,32 +4,29 @@ import { dirname } from 'node:path';
 import { makeDirectories } from './directories.ts';
 import { errorCode, systemErrorMessage } from './system-error.ts';
 
-/** Something that nodeqos' own files would not do: the system's code and a sentence. */
+/** A failed operation on a state file: an errno name and a message. */
 export interface StateFailure {
   readonly code: string;
   readonly message: string;
 }
 
-/**
- * Makes the folder of nodeqos' state, durably, where it is not there yet; only its owner may look into it, since what it
- * holds is what will be written to cgroups.
- */
-export function makeStateDirectory(folder: string): StateFailure | undefined {
-  // Even a mkdir that has nothing to make waits for a filesystem that takes no writes, and the whole agent with it.
-  if (existsSync(`${folder}/.`)) return undefined;
-  return stateFailure(folder, () => {
-    const first = makeDirectories(folder, 0o700);
+/** Durably creates the state directory if it is missing, with mode 0700, since its content is later written to cgroups. */
+export function makeStateDirectory(directory: string): StateFailure | undefined {
+  // On a stalled filesystem even a no-op mkdir blocks, and the whole agent with it.
+  if (existsSync(`${directory}/.`)) return undefined;
+  return stateFailure(directory, () => {
+    const first = makeDirectories(directory, 0o700);
     if (first !== undefined) {
-      for (let made = folder; made.length >= first.length; made = dirname(made)) {
-        syncFolder(dirname(made));
+      for (let made = directory; made.length >= first.length; made = dirname(made)) {
+        syncDirectory(dirname(made));
       }
     }
   });
 }
 
-/** Makes the names in a folder durable: a file that was renamed into it survives a power cut only after this. */
-function syncFolder(folder: string): void {
-  const fd = openSync(folder, 'r');
+/** Makes the names in a directory durable: a file that was renamed into it survives a power cut only after this. */
+function syncDirectory(directory: string): void {
+  const fd = openSync(directory, 'r');
   try {
     fsyncSync(fd);
   } finally {
@@ -37,7 +34,7 @@ function syncFolder(folder: string): void {
   }
 }
 
-/** Does something with `path` and gives what the system had against it, if anything. */
+/** Runs an operation on `path` and returns its system error, if any. */
 export function stateFailure(path: string, act: () => void): StateFailure | undefined {
   try {
     act();
@@ -48,18 +45,17 @@ export function stateFailure(path: string, act: () => void): StateFailure | unde
   }
 }
 
-const FRESH = constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC | constants.O_NOFOLLOW;
-const AT_THE_END = constants.O_WRONLY | constants.O_APPEND | constants.O_NOFOLLOW;
+const CREATE_FLAGS = constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC | constants.O_NOFOLLOW;
+const APPEND_FLAGS = constants.O_WRONLY | constants.O_APPEND | constants.O_NOFOLLOW;
 
 /**
- * Replaces a file in `folder` in one step, for its owner alone: a new file, made durable, renamed over the old one, and the
- * folder made durable. Waits for the disk without holding up the process. Rejects with the system's error; the old file
- * then is as it was.
+ * Atomically replaces a file in `directory`, with mode 0600: write a new file, fsync, rename, fsync the directory. Does
+ * not block the event loop. Rejects with the system error, leaving the old file intact.
  */
-export async function replaceDurably(folder: string, path: string, text: string): Promise<void> {
+export async function replaceDurably(directory: string, path: string, text: string): Promise<void> {
   const fresh = `${path}.new`;
   try {
-    const file = await open(fresh, FRESH, 0o600);
+    const file = await open(fresh, CREATE_FLAGS, 0o600);
     try {
       await file.writeFile(text);
       await file.sync();
@@ -68,11 +64,11 @@ export async function replaceDurably(folder: string, path: string, text: string)
     }
     await rename(fresh, path);
   } catch (error) {
-    // What is in the way of the new file may be in the way of its removal too; the first reason is the one to tell.
+    // The cleanup may fail for the same reason; report the original error.
     await rm(fresh, { force: true }).catch(() => undefined);
     throw error;
   }
-  const names = await open(folder, 'r');
+  const names = await open(directory, 'r');
   try {
     await names.sync();
   } finally {
@@ -81,11 +77,11 @@ export async function replaceDurably(folder: string, path: string, text: string)
 }
 
 /**
- * Adds text at the end of a file and makes it durable. What a full disk let through of it is cut off again, so that the file
- * stays whole. Rejects with the system's error.
+ * Appends and fsyncs. A partial write on a full disk is truncated away, so the file stays valid. Rejects with the system
+ * error.
  */
 export async function appendDurably(path: string, text: string): Promise<void> {
-  const file = await open(path, AT_THE_END);
+  const file = await open(path, APPEND_FLAGS);
   try {
     const { size } = await file.stat();
     try {
@@ -100,7 +96,7 @@ export async function appendDurably(path: string, text: string): Promise<void> {
   }
 }
 
-/** Does something with `path` and gives what the system had against it, if anything. */
+/** Runs an operation on `path` and returns its system error, if any. */
 export async function failureOf(path: string, act: () => Promise<void>): Promise<StateFailure | undefined> {
   try {
     await act();

@@ -18,29 +18,29 @@ interface FileStat {
 }
 
 /**
- * The system's calls as those who write to cgroups need them; each throws the system's error. They are quick, and so they are
- * waited for, but for the write: lowering memory.high reclaims inside it and can take long.
+ * The system calls used to write to cgroups; each throws the system error. They are fast and synchronous, except `write`:
+ * lowering memory.high reclaims inside it and can take long.
  */
 export interface SystemCalls {
   open(path: string, flags: number): number;
   stat(fd: number): FileStat;
-  /** Reads from the start of the file, as a fresh look; gives the number of bytes. */
+  /** Reads from offset 0 and returns the number of bytes. */
   read(fd: number, buffer: Uint8Array): number;
-  /** Reads on from where the last such read ended; 0 at the end of the file. */
+  /** Reads from the current offset; returns 0 at EOF. */
   readOn(fd: number, buffer: Uint8Array): number;
-  /** Writes all at the start of the file in one call. */
+  /** Writes all bytes at offset 0 in one call. */
   write(fd: number, bytes: Uint8Array): Promise<void>;
   /** The same on the main thread, for a kill: every worker thread may be stuck on a slow disk or in reclaim. */
   writeNow(fd: number, bytes: Uint8Array): void;
   truncate(fd: number, bytes: number): void;
-  /** The names of the folders inside an open folder; a symbolic link is none. */
+  /** The subdirectories of an open directory, excluding symbolic links. */
   folders(fd: number): readonly string[];
   close(fd: number): void;
 }
 
 const writeInThread = promisify(write);
 
-/** The calls of the machine that nodeqos runs on. */
+/** The real implementation. */
 export const SYSTEM_CALLS: SystemCalls = {
   open: (path, flags) => openSync(path, flags),
   stat: (fd) => {

@@ -1,4 +1,4 @@
-/** The system's code of an error that node:fs threw; an error without one is a bug and goes on. */
+/** The errno name of a node:fs error. An error without one is a bug and is rethrown. */
 export function errorCode(error: unknown): string {
   if (error instanceof Error && 'code' in error && typeof error.code === 'string') {
     return error.code;
@@ -6,37 +6,37 @@ export function errorCode(error: unknown): string {
   throw error;
 }
 
-/** Codes that mean that this user may not, as opposed to that it did not work. */
+/** Whether the code is a permission error. */
 export function isPermission(code: string | undefined): boolean {
   return code === 'EACCES' || code === 'EPERM';
 }
 
 const NOT_PERMITTED = 'permission denied; run nodeqos as root, or as the owner of the file';
-const NO_ROOM = 'no space left; free some and run again';
-const NOT_FOLLOWED = 'a part of the path is a symbolic link or not a folder; nodeqos does not follow it';
+const NO_SPACE = 'no space left; free some and run again';
+const NOT_FOLLOWED = 'a part of the path is a symbolic link or not a directory; nodeqos does not follow it';
 
 const REASONS: Readonly<Record<string, string>> = {
   EACCES: NOT_PERMITTED,
   EPERM: NOT_PERMITTED,
   EROFS: 'the filesystem is read-only',
-  ENOSPC: NO_ROOM,
-  EDQUOT: NO_ROOM,
-  ENOENT: 'there is no such file or folder',
+  ENOSPC: NO_SPACE,
+  EDQUOT: NO_SPACE,
+  ENOENT: 'no such file or directory',
   ENOTDIR: NOT_FOLLOWED,
   ELOOP: NOT_FOLLOWED,
-  EISDIR: 'it is a folder; move it away',
+  EISDIR: 'it is a directory; move it away',
   EEXIST: 'something else is in its place; move it away',
   EFBIG: 'the file is too large (EFBIG); move it away',
   EBUSY: 'the kernel says that it is busy (EBUSY)',
   EINVAL: 'the kernel refused the value (EINVAL)',
 };
 
-/** Codes of a filesystem that takes nothing new, while what is there can be read. */
+/** Whether the code means that the filesystem is readable but accepts no writes. */
 export function isFullOrReadOnly(code: string): boolean {
   return code === 'ENOSPC' || code === 'EDQUOT' || code === 'EROFS';
 }
 
-/** What a person should know of a failed call on `path`, by the system's code. */
+/** A message for a failed call on `path`, with a remedy if there is one. */
 export function systemErrorMessage(path: string, code: string): string {
   return `${path}: ${REASONS[code] ?? code}`;
 }

@@ -9,7 +9,7 @@ import type { Threshold } from '../../config/signal.ts';
 import type { CgroupLayout } from '../tree/layout.ts';
 import type { ReservedCgroup } from './model.ts';
 
-/** What is set aside of a node's memory before pods get any. */
+/** Node resources reserved for daemons. */
 export interface Reservations {
   readonly kubeReserved: ReadonlyMap<string, Quantity>;
   readonly systemReserved: ReadonlyMap<string, Quantity>;
@@ -51,7 +51,7 @@ export function statusAllocatableBytes(
   return bytes < 0n ? 0n : bytes;
 }
 
-/** What the kubelet's configuration says of its reservations. */
+/** The reservation fields of KubeletConfiguration. */
 export interface ReservationSettings {
   readonly enforceNodeAllocatable: readonly string[];
   readonly kubeReserved: ReadonlyMap<string, Quantity>;
@@ -75,10 +75,10 @@ export function reservedCgroups(
   ] as const;
   return candidates.flatMap(({ name, cgroup, reserved }) => {
     const memory = reserved.get('memory');
-    const folder = cgroup === undefined ? undefined : layout.reservedCgroup(cgroup);
-    if (!settings.enforceNodeAllocatable.includes(name) || memory === undefined || folder === undefined) {
+    const directory = cgroup === undefined ? undefined : layout.reservedCgroup(cgroup);
+    if (!settings.enforceNodeAllocatable.includes(name) || memory === undefined || directory === undefined) {
       return [];
     }
-    return [{ name, cgroup: folder, bytes: quantityToInteger(memory) }];
+    return [{ name, cgroup: directory, bytes: quantityToInteger(memory) }];
   });
 }

@@ -5,9 +5,8 @@ import type { ExplainedLimit } from './throttling.ts';
 import { containerThrottling, podThrottling } from './throttling.ts';
 
 /**
- * Every value that Memory QoS wants, nothing left out: 0 and `max` are said, since a value that no longer applies would
- * stay otherwise. Node, tier, then pod by pod as they come; the order of writing is for write-order.ts. Rules of Kubernetes
- * 1.37 (KEP-2570), whole pages.
+ * All desired Memory QoS values by the rules of Kubernetes 1.37 (KEP-2570), in whole pages. 0 and `max` are explicit, or
+ * stale values would remain. Ordered node, tier, then pods as given; plan/write-order.ts decides the write order.
  */
 export function desiredMemoryQos(pods: readonly QosPod[], inputs: QosInputs): readonly DesiredValue[] {
   const values: DesiredValue[] = [];

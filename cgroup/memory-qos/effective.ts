@@ -11,11 +11,11 @@ export interface EffectiveProtection {
 /** One cgroup as the reclaim rule sees it, for one of the two knobs. */
 export interface Claim {
   readonly usage: bigint;
-  /** What memory.min or memory.low says. */
+  /** The value of memory.min or memory.low. */
   readonly value: bigint;
 }
 
-/** The cgroup that hands protection down: its usage and its own effective protection. */
+/** The parent's usage and effective protection. */
 export interface Protector {
   readonly usage: bigint;
   readonly effective: bigint;
@@ -24,8 +24,8 @@ export interface Protector {
 /**
  * The effective protection of children of one cgroup in bytes, in the order given (kernel: effective_protection in
  * mm/memcontrol.c). A child claims min(usage, value). Claims beyond what the parent has are cut in proportion; with
- * `recursive` (mount option memory_recursiveprot) what nobody claimed flows to all children by their unclaimed usage.
- * Divisions round down.
+ * `recursive` (mount option memory_recursiveprot) unclaimed protection is distributed to all children by their unclaimed
+ * usage. Divisions round down.
  */
 export function effectiveOfChildren(
   parent: Protector,
@@ -52,10 +52,10 @@ export function effectiveOfChildren(
 }
 
 export interface EffectiveRequest {
-  /** The mount option; undefined is not known and counts as off. */
+  /** The mount option; unknown counts as off. */
   readonly recursive: boolean | undefined;
   readonly pageSizeBytes: number;
-  /** What a file will have after the plan; undefined where the plan does not touch it. */
+  /** What a file will have after the plan; undefined if the plan does not touch it. */
   readonly planned: (cgroup: string, file: 'memory.min' | 'memory.low') => Limit | undefined;
 }
 
@@ -69,10 +69,10 @@ interface Node {
 }
 
 /**
- * The effective protection of kubepods and everything below it in node-wide reclaim, parents before children and
- * siblings bytewise. A child of the mount's root has its own value, whole; deeper ones share what their parent has, by
- * what they use: one whose usage is not known claims nothing and is left out with all that is below it, since what it has
- * is not known either. A limit that is not known is the kernel's default.
+ * The effective protection of kubepods and its descendants in node-wide reclaim, parents first and siblings bytewise. A
+ * child of the root gets its full value; deeper cgroups share their parent's by usage. A cgroup with unknown usage claims
+ * nothing and is omitted with its subtree, since its protection is unknown too. An unknown limit counts as the kernel's
+ * default.
  */
 export function effectiveProtection(
   snapshot: CgroupSnapshot,
@@ -122,7 +122,7 @@ function descend(
   }
 }
 
-/** Both knobs, computed apart from each other. */
+/** min and low are computed independently. */
 function shares(
   parent: Node,
   effective: EffectiveProtection,

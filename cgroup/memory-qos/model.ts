@@ -2,21 +2,21 @@ import type { MemoryQosPolicy } from '../../config/policy.ts';
 import type { CgroupLayout, QosClass } from '../tree/layout.ts';
 import type { Limit, MemoryFile } from '../tree/memory-files.ts';
 
-/** The least that Memory QoS needs of a container. */
+/** The container fields that Memory QoS needs. */
 export interface QosContainer {
   readonly name: string;
   readonly requestBytes: bigint;
   /** Its own limit; null for none, and a limit of 0 is none. */
   readonly limitBytes: bigint | null;
-  /** Relative to the mount; null while it is not known. */
+  /** Relative to the mount; null while it is unknown. */
   readonly cgroup: string | null;
 }
 
-/** The least that Memory QoS needs of a pod. */
+/** The pod fields that Memory QoS needs. */
 export interface QosPod {
   readonly namespace: string;
   readonly name: string;
-  /** metadata.uid, for people. */
+  /** metadata.uid, for display. */
   readonly uid: string | null;
   readonly qosClass: QosClass;
   /** Aggregate or pod-level request, overhead included. */
@@ -25,7 +25,7 @@ export interface QosPod {
   readonly limitBytes: bigint | null;
   /** Whether the pod has pod-level resources. */
   readonly podLevel: boolean;
-  /** The pod-level limit alone: what stands in for a container's. */
+  /** The pod-level limit without overhead, which a container without a limit inherits. */
   readonly podLevelLimitBytes: bigint | null;
   readonly cgroup: string | null;
   readonly containers: readonly QosContainer[];
@@ -40,11 +40,11 @@ export interface ReservedCgroup {
 }
 
 interface QosNode {
-  /** The kubelet's absolute allocatable; undefined where the capacity is not known. */
+  /** The kubelet's absolute allocatable; undefined if the capacity is unknown. */
   readonly allocatableBytes: bigint | undefined;
   readonly pageSizeBytes: number;
   readonly reserved: readonly ReservedCgroup[];
-  /** kubepods' memory.min as it is; with `protection: safe` it is left alone while it is nearly right. */
+  /** The current memory.min of kubepods; `protection: safe` keeps it while it is within tolerance. */
   readonly currentRootMin?: Limit;
 }
 

@@ -13,15 +13,15 @@ const MIN_OF_BURSTABLE: ExplainedLimit = {
   limit: 0n,
   reason: '0: a Burstable pod is protected by memory.low',
 };
-/** Root protection under `safe` follows the working sets, which never rest; within a twentieth it is left alone. */
+/** Under `safe`, root protection follows working sets, which fluctuate constantly; changes within 5% are ignored. */
 const ROOT_TOLERANCE_DIVISOR = 20n;
 
-/** Whose request and limit: the pod's own, or one container's. */
+/** The request and limit of a pod or container. */
 export interface Claimant {
-  /** As it is called in the reason. */
+  /** The label used in the reason. */
   readonly what: 'request' | 'pod request';
   readonly requestBytes: bigint;
-  /** What `safe` takes the headroom of; null where there is no limit at all. */
+  /** The base of the `safe` headroom; null without a limit. */
   readonly limitBytes: bigint | null;
 }
 
@@ -102,7 +102,7 @@ export function tierProtection(pods: readonly QosPod[], inputs: QosInputs): Tier
   return { rootMin: { limit, reason }, burstableLow };
 }
 
-/** A working set that is not known counts as the whole request: protection is not taken from what cannot be measured. */
+/** An unknown working set counts as the full request, so an unmeasured pod loses no protection. */
 function safeRootMin(guaranteed: readonly QosPod[], inputs: QosInputs): ExplainedLimit {
   const bytes = sum(
     guaranteed.map(({ workingSetBytes, requestBytes }) =>

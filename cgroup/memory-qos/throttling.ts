@@ -1,6 +1,17 @@
 import { floorToPage, type Limit, toKernelLimit } from '../tree/memory-files.ts';
 import type { QosContainer, QosInputs, QosPod } from './model.ts';
 
+/** A limit and its explanation. */
+export interface ExplainedLimit {
+  readonly limit: Limit;
+  readonly reason: string;
+}
+
+interface ThrottlingRule {
+  readonly factor: number;
+  readonly pageSizeBytes: number;
+}
+
 const NO_FACTOR: ExplainedLimit = { limit: 'max', reason: 'max: no memoryThrottlingFactor' };
 const GUARANTEED: ExplainedLimit = { limit: 'max', reason: 'max: a Guaranteed pod is not throttled' };
 const NO_POD_LEVEL: ExplainedLimit = { limit: 'max', reason: 'max: the pod has no pod-level resources' };
@@ -9,7 +20,7 @@ const THROTTLED_BY_POD: ExplainedLimit = {
   limit: 'max',
   reason: "max: no limit of its own; the pod's memory.high applies",
 };
-/** The reason of a value that would need the node's capacity, and does not have it. */
+/** The reason given when a value depends on an unknown node capacity. */
 export const CAPACITY_NOT_KNOWN = 'max: no limit, and node allocatable is not known';
 const NO_CAPACITY: ExplainedLimit = { limit: 'max', reason: CAPACITY_NOT_KNOWN };
 
@@ -90,19 +101,8 @@ function throttlingBytes(
   return floorToPage(BigInt(high), pageSizeBytes);
 }
 
-/** A limit and the words that say so. */
-export interface ExplainedLimit {
-  readonly limit: Limit;
-  readonly reason: string;
-}
-
-export interface ThrottlingRule {
-  readonly factor: number;
-  readonly pageSizeBytes: number;
-}
-
 /** The formula of memory.high as a limit, with its numbers as the reason; `basis` names what stands in for a limit. */
-export function throttlingLimit(
+function throttlingLimit(
   requestBytes: bigint,
   limitBytes: bigint,
   rule: ThrottlingRule,

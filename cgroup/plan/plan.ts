@@ -8,9 +8,9 @@ import { type Change, inWriteOrder } from './write-order.ts';
 
 type PlanAction = 'write' | 'keep' | 'missing';
 
-/** One line of a plan: what a file has, what it should have, and what follows. */
+/** A file's current value, desired value and the resulting action. */
 export interface PlanEntry extends Omit<DesiredValue, 'desired'> {
-  /** As the kernel has it; null when offline, missing or not readable. */
+  /** In the kernel's format; null when offline, missing or unreadable. */
   readonly current: string | null;
   /** As it is to be written. */
   readonly desired: string;
@@ -32,9 +32,9 @@ export interface Plan {
 }
 
 /**
- * What is to be done for each desired value. Offline (no snapshot) everything is to be written. On a node, a cgroup that is
- * not there is `missing`; a file that is there and cannot be read is written, since nothing says that it is right. Entries
- * that are kept or missing stand where they would be written.
+ * The action for each desired value. Offline (no snapshot) everything is a write. On a node an absent cgroup is
+ * `missing`, and an unreadable file is written, since it may be wrong. Kept and missing entries are sorted as if they
+ * were writes.
  */
 export function planEntries(
   desired: readonly DesiredValue[],
@@ -43,14 +43,14 @@ export function planEntries(
   return entriesInOrder(desired.map((value) => planned(value, snapshot)));
 }
 
-/** A line of a plan, and the change that it makes. */
-export interface PlannedItem {
+/** A plan entry, and the change that it makes. */
+interface PlannedItem {
   readonly entry: PlanEntry;
   readonly change: Change;
 }
 
-/** The lines in write order. */
-export function entriesInOrder(items: readonly PlannedItem[]): readonly PlanEntry[] {
+/** The entries in write order. */
+function entriesInOrder(items: readonly PlannedItem[]): readonly PlanEntry[] {
   return inWriteOrder(items, ({ change }) => change).map(({ entry }) => entry);
 }
 
@@ -60,12 +60,8 @@ function planned(value: DesiredValue, snapshot: CgroupSnapshot | undefined): Pla
   return plannedItem(value, current, snapshot === undefined ? 'write' : actionFor(value, reading, current));
 }
 
-/** The line for a desired value whose file reads `current`; undefined is not known. */
-export function plannedItem(
-  value: DesiredValue,
-  current: Limit | undefined,
-  action: PlanAction,
-): PlannedItem {
+/** The entry for a desired value; `current` is undefined if unknown. */
+function plannedItem(value: DesiredValue, current: Limit | undefined, action: PlanAction): PlannedItem {
   const { level, namespace, pod, uid, container, qosClass, cgroup, file, desired, reason } = value;
   return {
     entry: {
@@ -117,7 +113,7 @@ export function summarize(entries: readonly PlanEntry[]): PlanSummary {
   return summary;
 }
 
-/** How a tree stands to what is desired. */
+/** The difference between a tree and the desired state. */
 export interface Differences {
   /** What is to be written, in write order. */
   readonly differing: readonly PlanEntry[];
@@ -127,8 +123,8 @@ export interface Differences {
 }
 
 /**
- * Looks at the file of each desired value and at nothing else, which is what a loop can afford: no folder is listed, and
- * what reads as desired leaves nothing behind but a count. Says the same as a snapshot and planEntries do.
+ * Reads only the files of the desired values, which is cheap enough for every tick: no directory is listed, and matching
+ * values are only counted. Equivalent to a snapshot followed by planEntries.
  */
 export function readDifferences(tree: FileTree, desired: readonly DesiredValue[]): Differences {
   const items: PlannedItem[] = [];
@@ -152,7 +148,7 @@ export function readDifferences(tree: FileTree, desired: readonly DesiredValue[]
   };
 }
 
-/** What a file reads; undefined where that is not known, which is a warning. */
+/** The file's value; undefined, with a warning, if it is unreadable. */
 function read(
   tree: FileTree,
   { cgroup, file }: DesiredValue,
@@ -169,7 +165,7 @@ function read(
     }
     return limit;
   }
-  // ENODEV: the cgroup went away while its file was open.
+  // ENODEV: the cgroup was removed while its file was open.
   if (answer.kind === 'missing' || answer.code === 'ENODEV') {
     return 'missing';
   }

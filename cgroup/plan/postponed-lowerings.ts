@@ -3,7 +3,7 @@ import { compareLimits, parseLimit } from '../tree/memory-files.ts';
 import { targetKey } from '../write/journal.ts';
 import type { Differences, PlanEntry } from './plan.ts';
 
-/** Where Memory QoS writes sums over all pods, by `targetKey`: of kubepods and of the Burstable tier. */
+/** The `targetKey`s of the files that hold sums over all pods: in kubepods and the Burstable tier. */
 export function tierSumKeys({
   kubepods,
   burstable,
@@ -15,15 +15,15 @@ export function tierSumKeys({
   ]);
 }
 
-/** What is left to write, and what is not written although it differs; places by `targetKey`. */
+/** The remaining writes, and the postponed targets by `targetKey`. */
 export interface PostponedLowerings {
   readonly differences: Differences;
   readonly held: ReadonlySet<string>;
 }
 
 /**
- * Leaves out the writes that would lower one of these places, as if they read what is wanted: a raise goes on. Whoever else
- * lowers one is not hindered. What cannot be read could be lowered by any write, and is held up too.
+ * Drops writes that would lower one of these targets and counts them as kept. Raises proceed, and other writers are not
+ * affected. Any write might lower an unreadable value, so that is postponed too.
  */
 export function postponeLowerings(
   differences: Differences,
@@ -51,7 +51,7 @@ export function postponeLowerings(
 export function raisesOnly(entries: readonly PlanEntry[]): readonly PlanEntry[] {
   return entries.map((entry) =>
     entry.action === 'write' && entry.file !== 'memory.high' && mayLower(entry)
-      ? { ...entry, action: 'keep', reason: `${entry.reason}; not lowered by an incomplete list of pods` }
+      ? { ...entry, action: 'keep', reason: `${entry.reason}; not lowered by an incomplete pod list` }
       : entry,
   );
 }

@@ -3,17 +3,17 @@ import { compareLimits, type Limit, MEMORY_FILES, type MemoryFile } from '../tre
 
 /** One change of one file. */
 export interface Change {
-  /** Null where it is not known; such changes come last within their phase. */
+  /** Null if it is unknown; such changes come last within their phase. */
   readonly cgroup: string | null;
   readonly file: MemoryFile;
-  /** What it is now, or the kernel's default where that is not known. */
+  /** What it is now, or the kernel's default where that is unknown. */
   readonly from: Limit;
   readonly to: Limit;
 }
 
 const PHASES = { protect: 0, throttle: 1, release: 2 } as const;
-/** No cgroup lies this deep: the kernel's default bound and the longest path are both below it. */
-const DEEPEST = 4096;
+/** Exceeds any real cgroup depth, given the kernel's default bound and the maximum path length. */
+const MAX_DEPTH = 4096;
 
 /**
  * The order in which changes are safe to write: first raises of min and low, parents before children; then memory.high;
@@ -29,7 +29,7 @@ export function inWriteOrder<T>(items: readonly T[], changeOf: (item: T) => Chan
   return keyed.sort((a, b) => a.key - b.key).map(({ item }) => item);
 }
 
-/** Paths by their place in bytewise order, so that each pair of texts is compared once and not for every file. */
+/** Ranks paths bytewise, so that strings are compared once per cgroup rather than once per file. */
 function pathRanks(changes: readonly Change[]): ReadonlyMap<string | null, number> {
   const paths = new Set<string>();
   for (const { cgroup } of changes) {
@@ -52,7 +52,7 @@ function sortKey(change: Change | undefined, ranks: ReadonlyMap<string | null, n
   }
   const phase = phaseOf(change);
   const rank = ranks.get(change.cgroup) ?? 0;
-  const place = (phase * DEEPEST + depthKey(phase, change.cgroup)) * ranks.size + rank;
+  const place = (phase * MAX_DEPTH + depthKey(phase, change.cgroup)) * ranks.size + rank;
   return place * MEMORY_FILES.length + MEMORY_FILES.indexOf(change.file);
 }
 
@@ -65,7 +65,7 @@ function phaseOf(change: Change): number {
 
 function depthKey(phase: number, cgroup: string | null): number {
   if (cgroup === null) {
-    return DEEPEST - 1;
+    return MAX_DEPTH - 1;
   }
   if (phase === PHASES.throttle) {
     return 0;
@@ -74,5 +74,5 @@ function depthKey(phase: number, cgroup: string | null): number {
   for (let index = cgroup.indexOf('/'); index >= 0; index = cgroup.indexOf('/', index + 1)) {
     depth += 1;
   }
-  return phase === PHASES.release ? DEEPEST - 2 - depth : depth;
+  return phase === PHASES.release ? MAX_DEPTH - 2 - depth : depth;
 }

@@ -6,7 +6,7 @@ export type ReadableControlFile = 'cgroup.events' | 'cgroup.freeze' | 'cgroup.pr
 /** Control files that may be written: `cgroup.kill` takes 1 only. */
 export type WritableControlFile = 'cgroup.freeze' | 'cgroup.kill';
 
-/** `missing`: the cgroup is there and has no such file, as cgroup.kill before Linux 5.14. */
+/** `missing`: the cgroup exists but has no such file, like cgroup.kill before Linux 5.14. */
 export type ControlRead =
   | { readonly kind: 'read'; readonly text: string }
   | { readonly kind: 'missing' }
@@ -19,15 +19,15 @@ export type ControlWriteResult =
   | LimitVanished
   | LimitFailure;
 
-/** The names of the cgroups inside one, sorted bytewise. */
+/** The names of the child cgroups, sorted bytewise. */
 export type ControlChildren =
   | { readonly kind: 'read'; readonly names: readonly string[] }
   | LimitVanished
   | LimitFailure;
 
 /**
- * One cgroup, held: whatever happens to its name, this is the one that was opened. One that is removed is vanished for ever,
- * also when another of the same name is made. Nothing throws for what a machine can do.
+ * An open cgroup, independent of its path. Once removed it stays `vanished`, even if the name is reused. System errors
+ * are returned, not thrown.
  */
 export interface CgroupHandle {
   /** Relative to the mount. */
@@ -36,13 +36,13 @@ export interface CgroupHandle {
   read(file: ReadableControlFile): ControlRead;
   write(file: WritableControlFile, value: '0' | '1'): Promise<ControlWriteResult>;
   children(): ControlChildren;
-  /** Opens a cgroup inside this one by its name. */
+  /** Opens a child cgroup by name. */
   child(name: string): CgroupOpenResult;
-  /** Lets go. The cgroups opened inside it are held by themselves. */
+  /** Closes the handle. Child handles stay open. */
   release(): void;
 }
 
-/** `vanished` has `remade` where there is another cgroup of that name by now. */
+/** `remade` is true if the cgroup was recreated under the same name. */
 export type CgroupOpenResult =
   | { readonly kind: 'held'; readonly held: CgroupHandle }
   | (LimitVanished & { readonly remade: boolean })
@@ -52,6 +52,6 @@ export type CgroupOpenResult =
 export interface ControlFiles {
   /** False on a fake tree, in which nothing runs. */
   readonly isCgroup2: boolean;
-  /** Opens the cgroup with that inode and no other. */
+  /** Opens the cgroup only if it has this inode. */
   hold(cgroup: string, inode: bigint): CgroupOpenResult;
 }

@@ -1,10 +1,10 @@
 import type { Warning } from '../warning.ts';
 
-/** What a read of one file gave. Missing and failed are two things, and neither is an empty text. */
+/** The result of reading a file. Missing, failed and empty are distinct. */
 export type FileRead =
   | { readonly kind: 'read'; readonly text: string }
   | { readonly kind: 'missing' }
-  /** `code` is the system's: EACCES, EIO, ENODEV for a cgroup that went away under an open file, EOPNOTSUPP for PSI that is off. */
+  /** `code` is the errno name: EACCES, EIO, ENODEV for a cgroup removed while open, EOPNOTSUPP if PSI is disabled. */
   | { readonly kind: 'failed'; readonly code: string };
 
 export type DirectoryRead =
@@ -13,23 +13,23 @@ export type DirectoryRead =
   | { readonly kind: 'failed'; readonly code: string };
 
 /**
- * A folder to read from: a node's root, a cgroup2 mount, or a captured node in an archive. Paths are relative, without a
- * leading slash; '' is the folder itself. Nothing throws for what a machine can do to a reader. Names come sorted bytewise.
+ * A directory to read from: a node's root, a cgroup2 mount, or a captured node in an archive. Paths are relative, without
+ * a leading slash; '' is the directory itself. System errors are returned, not thrown. Names are sorted bytewise.
  */
 export interface FileTree {
   readFile(path: string): FileRead;
   readDirectory(path: string): DirectoryRead;
-  /** The inode number, which tells a cgroup from another one of the same name made later; undefined when it is gone. */
+  /** The inode number, which distinguishes a recreated cgroup from its predecessor; undefined if it is gone. */
   inodeOf(path: string): bigint | undefined;
-  /** Where a tree knows cheaply that a directory has no directories in it: true. False says nothing. */
+  /** True if a cheap check shows that the directory has no subdirectories; false is inconclusive. */
   isLeaf?(path: string): boolean;
-  /** What a person would call `path` here, for messages. */
+  /** The display name of `path`, for messages. */
   nameOf(path: string): string;
 }
 
-/** The part of a tree below a folder, as a tree of its own. */
-export function subtree(tree: FileTree, folder: string): FileTree {
-  const below = (path: string): string => (path === '' ? folder : `${folder}/${path}`);
+/** The part of a tree below a directory, as a tree of its own. */
+export function subtree(tree: FileTree, directory: string): FileTree {
+  const below = (path: string): string => (path === '' ? directory : `${directory}/${path}`);
   return {
     readFile: (path) => tree.readFile(below(path)),
     readDirectory: (path) => tree.readDirectory(below(path)),
@@ -39,7 +39,7 @@ export function subtree(tree: FileTree, folder: string): FileTree {
   };
 }
 
-/** A file, or with an empty `file` the folder, that could not be read; `code` is the system's. */
+/** A warning for an unreadable file, or directory if `file` is empty; `code` is the errno name. */
 export function unreadableFile(tree: FileTree, cgroup: string, file: string, code: string): Warning {
   const path = file === '' ? cgroup : `${cgroup}/${file}`;
   const reason = REASONS[code];
@@ -55,13 +55,13 @@ const REASONS: Readonly<Record<string, string>> = {
   EACCES: 'permission denied',
   EPERM: 'not permitted',
   EIO: 'input/output error',
-  EISDIR: 'it is a folder',
+  EISDIR: 'it is a directory',
   ELOOP: 'a symbolic link is in its place',
 };
 
-/** A limit file whose text is no limit. */
+/** A warning for a limit file with invalid content. */
 export function invalidLimit(tree: FileTree, cgroup: string, file: string, text: string): Warning {
-  const what = text.trim() === '' ? 'is empty' : 'holds no number of bytes';
-  const message = `${tree.nameOf(`${cgroup}/${file}`)} ${what}; its value counts as not known`;
+  const what = text.trim() === '' ? 'is empty' : 'is not a number of bytes';
+  const message = `${tree.nameOf(`${cgroup}/${file}`)} ${what}; its value counts as unknown`;
   return { code: 'unreadable-file', message, cgroup, pod: null };
 }

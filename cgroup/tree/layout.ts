@@ -13,7 +13,7 @@ export interface CgroupLayout {
   readonly kubepods: string;
   readonly burstable: string;
   readonly besteffort: string;
-  /** The folders above `kubepods`, outermost first; empty unless cgroupRoot is nested. */
+  /** The directories above `kubepods`, outermost first; empty unless cgroupRoot is nested. */
   readonly ancestors: readonly string[];
   /** The cgroup of a pod by its cgroup UID; undefined for a UID that cannot be a part of a name. */
   podCgroup(qosClass: QosClass, cgroupUid: string): string | undefined;
@@ -39,16 +39,16 @@ export function cgroupLayout(driver: CgroupDriver, cgroupRoot: string): CgroupLa
     Burstable: [...kubepods, 'burstable'],
     BestEffort: [...kubepods, 'besteffort'],
   };
-  const folders = {
+  const directories = {
     Guaranteed: toPath(tiers.Guaranteed),
     Burstable: toPath(tiers.Burstable),
     BestEffort: toPath(tiers.BestEffort),
   };
   return {
     driver,
-    kubepods: folders.Guaranteed,
-    burstable: folders.Burstable,
-    besteffort: folders.BestEffort,
+    kubepods: directories.Guaranteed,
+    burstable: directories.Burstable,
+    besteffort: directories.BestEffort,
     ancestors: base.map((_, index) => toPath(base.slice(0, index + 1))),
     podCgroup: (qosClass, cgroupUid) =>
       isNamePart(cgroupUid) ? toPath([...tiers[qosClass], `pod${cgroupUid}`]) : undefined,
@@ -58,8 +58,8 @@ export function cgroupLayout(driver: CgroupDriver, cgroupRoot: string): CgroupLa
 }
 
 /**
- * The folder of a slice: one folder for each prefix of its components, dashes inside a component written as underscores
- * (systemd.slice: `a-b.slice` lies inside `a.slice`).
+ * The directory of a slice: one directory for each prefix of its components, dashes inside a component written as
+ * underscores (systemd.slice: `a-b.slice` lies inside `a.slice`).
  */
 function systemdPath(components: readonly string[]): string {
   const names = components.map((component) => component.replaceAll('-', '_'));
@@ -70,12 +70,12 @@ function withoutSlice(name: string): string {
   return name.endsWith(SLICE) ? name.slice(0, -SLICE.length) : name;
 }
 
-/** A UID or container ID comes from a file that anybody may have written: it must not lead out of its folder. */
+/** UIDs and container IDs are untrusted input and must not escape their directory. */
 function isNamePart(text: string): boolean {
   return text !== '' && !text.includes('/') && !text.includes('\0') && text !== '.' && text !== '..';
 }
 
-/** Container folders of the three runtimes (containerd, CRI-O, cri-dockerd under both drivers). */
+/** Container directories of the three runtimes (containerd, CRI-O, cri-dockerd under both drivers). */
 function leafNames(driver: CgroupDriver, runtime: ContainerRuntime, id: string): readonly string[] {
   const prefix = LEAF_PREFIXES[runtime];
   if (prefix === undefined) {
@@ -84,7 +84,7 @@ function leafNames(driver: CgroupDriver, runtime: ContainerRuntime, id: string):
   if (driver === 'systemd') {
     return [`${prefix}-${id}.scope`];
   }
-  // CRI-O's name under cgroupfs has been both; whichever is in the tree is the one.
+  // CRI-O has used both names under cgroupfs; the one that exists wins.
   return runtime === 'cri-o' ? [`crio-${id}`, id] : [id];
 }
 
@@ -95,7 +95,7 @@ const LEAF_PREFIXES: Readonly<Record<ContainerRuntime, string | undefined>> = {
   other: undefined,
 };
 
-/** Base name under systemd, expanded to the slice's folder; the whole path under cgroupfs (kubelet: CgroupName). */
+/** Base name under systemd, expanded to the slice's directory; the whole path under cgroupfs (kubelet: CgroupName). */
 function reservedCgroup(driver: CgroupDriver, name: string): string | undefined {
   const parts = name.split('/').filter((part) => part !== '');
   const last = parts.at(-1);
@@ -111,8 +111,8 @@ export interface PodCgroupName {
 }
 
 /**
- * The pod that a cgroup is of, by its name alone, under either driver and any cgroupRoot; undefined for a cgroup that is
- * not a pod's own (a tier, a container, a slice of somebody else).
+ * Identifies a pod from its cgroup path, under either driver and any cgroupRoot; undefined for any other cgroup (a tier,
+ * a container, an unrelated slice).
  */
 export function parsePodCgroup(cgroup: string): PodCgroupName | undefined {
   const last = cgroup.slice(cgroup.lastIndexOf('/') + 1);
@@ -135,7 +135,7 @@ function podOf(above: readonly string[], name: string): PodCgroupName | undefine
   return { qosClass: tier === 'besteffort' ? 'BestEffort' : 'Guaranteed', cgroupUid };
 }
 
-/** The driver whose kubepods folder is in the tree; undefined when neither or both are there. */
+/** The driver whose kubepods directory exists; undefined if neither or both do. */
 export function detectDriver(tree: FileTree, cgroupRoot: string): CgroupDriver | undefined {
   const systemd = hasKubepods(tree, 'systemd', cgroupRoot);
   const cgroupfs = hasKubepods(tree, 'cgroupfs', cgroupRoot);
@@ -155,8 +155,8 @@ export interface DriverChoice {
 }
 
 /**
- * The driver to plan for: what was asked for, then what the tree shows, then what KubeletConfiguration says. The last is
- * `cgroupfs` where it says nothing (kubelet default). A tree that contradicts what was asked or stated is a warning.
+ * Chooses the driver: the requested one, then the detected one, then KubeletConfiguration (default `cgroupfs`). Warns if
+ * they disagree.
  */
 export function chooseDriver(sources: {
   readonly asked: CgroupDriver | undefined;

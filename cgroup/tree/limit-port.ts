@@ -1,8 +1,8 @@
 import { MEMORY_FILES, type MemoryFile } from './memory-files.ts';
 
 /**
- * One limit file of one cgroup. `cgroup` is relative to the mount, without a leading slash. With `inode` the cgroup has to
- * be the very one with that inode: another one of the same name, made later, counts as vanished and is not touched.
+ * One limit file of one cgroup. `cgroup` is relative to the mount, without a leading slash. If `inode` is given, a cgroup
+ * recreated under the same name counts as vanished and is not touched.
  */
 export interface LimitTarget {
   readonly cgroup: string;
@@ -10,30 +10,30 @@ export interface LimitTarget {
   readonly inode?: bigint;
 }
 
-/** Through whom a value is set: the file itself, or systemd, where the cgroup is one of its units. */
+/** How a value is set: directly in the file, or through systemd if the cgroup belongs to a unit. */
 export type LimitWriter = 'cgroupfs' | 'systemd';
 
-/** The way that a value goes; `because` is why it goes directly although it is wanted through systemd. */
+/** The writer used; `because` explains a direct write when systemd was requested. */
 export interface WriteRoute {
   readonly writer: LimitWriter;
   readonly because?: string;
 }
 
-/** A place whose cgroup is known by its inode; only such places are written to. */
+/** A target pinned to a cgroup inode. Only such targets are written. */
 export interface PinnedLimitTarget extends LimitTarget {
   readonly inode: bigint;
-  /** Through whom it has to be written, whatever the setting says; absent where the setting decides. */
+  /** Overrides the configured writer. */
   readonly writer?: LimitWriter;
 }
 
-/** `code` is the system's (EACCES, EROFS, EINVAL ...) or one of ours; `error` is a sentence for a person. */
+/** `code` is an errno name (EACCES, EROFS, EINVAL ...) or one of ours; `error` is the message. */
 export interface LimitFailure {
   readonly kind: 'failed';
   readonly code: string;
   readonly error: string;
 }
 
-/** The cgroup or its file is gone, or is another one by now. */
+/** The cgroup or its file was removed, or the cgroup was recreated. */
 export interface LimitVanished {
   readonly kind: 'vanished';
   readonly error: string;
@@ -45,35 +45,32 @@ export type LimitRead =
   | LimitVanished
   | LimitFailure;
 
-/** The way is absent where there is but one. */
+/** The route is absent if only one is available. */
 export type LimitWriteResult =
   | ({ readonly kind: 'written' } & Partial<WriteRoute>)
   | LimitVanished
   | LimitFailure;
 
-/** The limit files of one cgroup mount. Nothing throws for what a machine can do to a reader or writer. */
+/** The limit files of one cgroup mount. System errors are returned, not thrown. */
 export interface LimitFiles {
-  read(place: LimitTarget): Promise<LimitRead>;
-  /** Makes the file read `text`, byte for byte where the file keeps bytes; looks again and compares. */
-  write(place: PinnedLimitTarget, text: string): Promise<LimitWriteResult>;
+  read(target: LimitTarget): Promise<LimitRead>;
+  /** Writes `text` (verbatim on a fake tree), then reads it back and compares. */
+  write(target: PinnedLimitTarget, text: string): Promise<LimitWriteResult>;
   /**
-   * Through whom `write` will try first, for the journal, which is written before. Where this is absent there is but one
-   * way. `systemd` may still end as a direct write.
+   * The route that `write` will try first, needed in advance for the journal. Absent if there is only one. `systemd` may
+   * still fall back to a direct write.
    */
-  wayOf?(place: PinnedLimitTarget): Promise<WriteRoute>;
+  wayOf?(target: PinnedLimitTarget): Promise<WriteRoute>;
 }
 
-/** Whether a path names a cgroup below the mount: components with a name, none of them `.` or `..`. */
+/** Whether a path stays below the mount: no component is empty, `.` or `..`. */
 export function isCgroupPath(cgroup: string): boolean {
   return cgroup
     .split('/')
     .every((part) => part !== '' && part !== '.' && part !== '..' && !part.includes('\0'));
 }
 
-/**
- * Whether a name is one of the three files that may be written, asked at run time whatever the types said: memory.max is
- * not among them and never will be.
- */
+/** Runtime check, independent of the types, that a name is one of the three writable files. memory.max must never be one. */
 export function isMemoryFile(name: unknown): name is MemoryFile {
   return MEMORY_FILES.some((file) => file === name);
 }

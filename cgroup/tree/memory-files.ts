@@ -1,7 +1,7 @@
 /** The memory files that Memory QoS owns. memory.max is never among them: nodeqos does not write it. */
 export type MemoryFile = 'memory.min' | 'memory.low' | 'memory.high';
 
-/** In the order in which a person reads them, and in which they are written within one cgroup. */
+/** In display order, which is also the write order within a cgroup. */
 export const MEMORY_FILES: readonly MemoryFile[] = ['memory.min', 'memory.low', 'memory.high'];
 
 /** The content of a limit file: bytes, or no limit. There is no -1 and no 0 that means unset. */
@@ -11,14 +11,14 @@ const LONG_MAX = 9223372036854775807n;
 const LINE_FEED = 10;
 const DIGIT_ZERO = 48;
 
-/** What a new cgroup has (kernel, cgroup-v2: no protection, no limit). */
+/** The value in a new cgroup (kernel, cgroup-v2: no protection, no limit). */
 export function kernelDefault(file: MemoryFile): Limit {
   return file === 'memory.high' ? 'max' : 0n;
 }
 
 /**
- * Reads a limit file as the kernel prints it: decimal digits or `max`, and at most one line feed. Anything else, an empty
- * text too, is undefined: not known, never 0.
+ * Parses a limit as the kernel prints it: decimal digits or `max`, and at most one newline. Anything else, including an
+ * empty string, is undefined: unknown, never 0.
  */
 export function parseLimit(text: string): Limit | undefined {
   const end = text.charCodeAt(text.length - 1) === LINE_FEED ? text.length - 1 : text.length;
@@ -63,7 +63,7 @@ export function greatestLimitBytes(pageSizeBytes: number): bigint {
 
 /**
  * What the kernel reads back after `bytes` were written: whole pages, and `max` from PAGE_COUNTER_MAX on. Desired values
- * go through this, or a plan would find the same difference for ever.
+ * go through this, or a plan would find the same difference forever.
  */
 export function toKernelLimit(bytes: bigint, pageSizeBytes: number): Limit {
   const floored = floorToPage(bytes, pageSizeBytes);
@@ -79,4 +79,10 @@ export function compareLimits(a: Limit, b: Limit): -1 | 0 | 1 {
     return 1;
   }
   return b === 'max' || a < b ? -1 : 1;
+}
+
+/** A limit in canonical form; null if the text is not a limit. */
+export function limitText(text: string): string | null {
+  const limit = parseLimit(text);
+  return limit === undefined ? null : formatLimit(limit);
 }

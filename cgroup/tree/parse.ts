@@ -1,8 +1,8 @@
 import { parseLimit } from './memory-files.ts';
 
 /**
- * Readers for the cgroup files that are not one limit. Lines that are not understood are left out, in any order and of any
- * kernel: keys come and go between versions. A key that is not in the result was not there; it is never 0 for that.
+ * Parsers for cgroup interface files other than limits. Keys vary between kernel versions, so any order is accepted and
+ * unrecognised lines are skipped. A missing key is absent from the result, never 0.
  */
 
 const DIGITS = /^[0-9]+$/;
@@ -54,7 +54,7 @@ export interface MemoryEvents {
   readonly oomGroupKill?: bigint;
 }
 
-/** Reads memory.events or memory.events.local; counters of newer kernels that nobody here uses are passed over. */
+/** Parses memory.events or memory.events.local, skipping unused counters of newer kernels. */
 export function parseMemoryEvents(text: string): MemoryEvents {
   const values = parseFlatKeyed(text);
   return withoutUndefined({
@@ -108,7 +108,7 @@ export function parseProcs(text: string): readonly number[] {
   return [...pids].sort((a, b) => a - b);
 }
 
-/** The memory swap files of one cgroup; a file that is missing is a kernel or a machine without swap. */
+/** The swap files of one cgroup; they are missing on a kernel or machine without swap. */
 export interface SwapFiles {
   readonly currentBytes?: bigint;
   readonly high?: bigint | 'max';
@@ -116,7 +116,7 @@ export interface SwapFiles {
   readonly peakBytes?: bigint;
 }
 
-/** Reads memory.swap.{current,high,max,peak} from their texts, each undefined where the file is not there. */
+/** Reads memory.swap.{current,high,max,peak} from their strings, each undefined if the file is missing. */
 export function parseSwapFiles(texts: {
   readonly current: string | undefined;
   readonly high: string | undefined;
@@ -139,7 +139,7 @@ export function workingSetBytes(usageBytes: bigint, inactiveFileBytes: bigint): 
   return inactiveFileBytes >= usageBytes ? 0n : usageBytes - inactiveFileBytes;
 }
 
-/** The working set of a cgroup by the texts of its files; undefined where either number is not known. */
+/** The working set from memory.current and the content of memory.stat; undefined if either is unknown. */
 export function workingSetInText(
   current: bigint | undefined,
   memoryStat: string | undefined,
@@ -153,7 +153,7 @@ export function workingSetInText(
 
 type Defined<T> = { [K in keyof T]?: Exclude<T[K], undefined> };
 
-/** The object without its keys of value undefined: absent is how not known is said. */
+/** Drops undefined properties: unknown values are absent. */
 function withoutUndefined<T extends object>(values: T): Defined<T> {
   return Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined)) as Defined<T>;
 }
@@ -175,7 +175,7 @@ export interface PressureFile {
 const LINE =
   /^(some|full) avg10=([0-9]+\.[0-9]+) avg60=([0-9]+\.[0-9]+) avg300=([0-9]+\.[0-9]+) total=([0-9]+)$/;
 
-/** Reads a pressure file (kernel, PSI). Undefined when it holds neither line: no pressure information is not no pressure. */
+/** Parses a PSI file. Undefined if it has neither line: missing data does not mean zero pressure. */
 export function parsePressure(text: string): PressureFile | undefined {
   const lines = text.split('\n').map((line) => LINE.exec(line.trimEnd()));
   const some = averages(lines, 'some');

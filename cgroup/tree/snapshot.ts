@@ -5,29 +5,29 @@ import { type CgroupLayout, parsePodCgroup } from './layout.ts';
 import { type Limit, MEMORY_FILES, type MemoryFile, parseLimit } from './memory-files.ts';
 import { workingSetInText } from './parse.ts';
 
-/** What one cgroup had when it was read. A value that is undefined is not known; `missing` says where the file was absent. */
+/** The values of one cgroup. Undefined means unknown; `missing` lists the absent files. */
 export interface CgroupReading {
   readonly cgroup: string;
   readonly min: Limit | undefined;
   readonly low: Limit | undefined;
   readonly high: Limit | undefined;
   readonly currentBytes: bigint | undefined;
-  /** Files that were not there (the cgroup went away, or has no memory controller), as opposed to unreadable ones. */
+  /** Absent files (cgroup removed, or no memory controller), as opposed to unreadable ones. */
   readonly missing: readonly MemoryFile[];
-  /** Only of pods, and only where it was asked for and is known. */
+  /** Only for pods, if requested and known. */
   readonly workingSetBytes?: bigint;
   /** Sorted bytewise. */
   readonly children: readonly CgroupReading[];
 }
 
 export interface CgroupSnapshot {
-  /** The kubepods cgroup and all below it; undefined where there is none. */
+  /** The kubepods cgroup and all below it; undefined if there is none. */
   readonly kubepods: CgroupReading | undefined;
-  /** By path: kubepods, everything below it, and the reserved cgroups that were asked for and are there. */
+  /** By path: kubepods, its descendants, and the requested reserved cgroups that exist. */
   readonly byCgroup: ReadonlyMap<string, CgroupReading>;
   /**
-   * The folders above kubepods, outermost first, each with its children besides the one that leads to kubepods: a nested
-   * kubepods shares their protection with those.
+   * The ancestors of kubepods, outermost first, each with its other children: a nested kubepods shares their protection
+   * with these siblings.
    */
   readonly ancestors: readonly CgroupReading[];
   /** Each unreadable file once. */
@@ -51,12 +51,12 @@ interface Walk {
 
 const NO_FILES: readonly MemoryFile[] = [];
 const NO_CHILDREN: readonly CgroupReading[] = [];
-/** Below kubepods and its tiers: pods, and from there on cgroups that mostly have none inside. */
+/** The depth of pods below kubepods and a tier; deeper cgroups are usually leaves. */
 const DEPTH_OF_PODS = 2;
 
 /**
- * Reads kubepods, the cgroups above it and the reserved ones in one pass: every file once, no file opened twice. Whatever
- * a machine does to a reader is a value or a warning; nothing throws.
+ * Reads kubepods, its ancestors and the reserved cgroups in one pass, opening each file once. System errors become values
+ * or warnings; nothing throws.
  */
 export function readCgroupSnapshot(tree: FileTree, request: SnapshotRequest): CgroupSnapshot {
   const { layout, reserved, workingSets } = request;
@@ -123,7 +123,7 @@ function readText(walk: Walk, cgroup: string, file: string): string | undefined 
   if (read.kind === 'read') {
     return read.text;
   }
-  // ENODEV: the cgroup went away while its file was open.
+  // ENODEV: the cgroup was removed while its file was open.
   if (read.kind === 'missing' || read.code === 'ENODEV') {
     return undefined;
   }
@@ -166,7 +166,7 @@ function readChildren(
   return children;
 }
 
-/** The directories in a cgroup. One that is likely a container is first asked whether it has any, which is cheaper. */
+/** Lists child cgroups. A likely container gets the cheaper leaf check first. */
 function listBelow(walk: Walk, cgroup: string, name: string, depth: number): readonly string[] {
   const isContainer = depth >= DEPTH_OF_PODS && !name.startsWith('pod') && !name.endsWith('.slice');
   if (isContainer && walk.tree.isLeaf?.(cgroup) === true) {

@@ -8,7 +8,7 @@ import type {
 } from '../tree/limit-port.ts';
 import type { JournalRecord } from './journal.ts';
 
-/** One write of a plan. `desired` is the value as the kernel prints it, without a line break: whole pages, or `max`. */
+/** One write of a plan. `desired` is the value as the kernel prints it, without a newline: whole pages, or `max`. */
 export interface LimitWrite extends LimitTarget {
   readonly desired: string;
 }
@@ -16,8 +16,8 @@ export interface LimitWrite extends LimitTarget {
 export type Outcome = 'written' | 'failed' | 'vanished';
 
 /**
- * What became of one write; `error` is a sentence, null when it was written; `code` is the system's where it failed. The way is
- * that of what was written, where there is more than one.
+ * The result of one write. `error` is null on success; `code` is the errno name on failure. The route is set on success
+ * if more than one is available.
  */
 export interface WriteResult<W> extends Partial<WriteRoute> {
   readonly write: W;
@@ -28,11 +28,11 @@ export interface WriteResult<W> extends Partial<WriteRoute> {
 
 /** Where old values are kept. */
 export interface JournalPort {
-  /** Returns once the records are durable, or gives why they are not; then nothing may be written. */
+  /** Resolves once the records are durable, or with a failure, after which nothing may be written. */
   record(records: readonly JournalRecord[]): Promise<JournalFailure | undefined>;
 }
 
-/** The system's code, and a sentence. */
+/** An errno name and a message. */
 export interface JournalFailure {
   readonly code: string;
   readonly message: string;
@@ -41,7 +41,7 @@ export interface JournalFailure {
 export interface ApplyPorts {
   readonly files: LimitFiles;
   readonly journal: JournalPort;
-  /** Asked before each write: true ends the run tidily, with the rest reported as not written. */
+  /** Checked before each write: true stops the run cleanly and reports the remaining writes as failed. */
   interrupted(): boolean;
 }
 
@@ -49,27 +49,27 @@ export type Applied<W> =
   | { readonly kind: 'applied'; readonly results: readonly WriteResult<W>[] }
   | ({ readonly kind: 'not-journalled' } & JournalFailure);
 
-/** A write that is ready to be done, its old value journalled; or one that is over before it began. */
+/** A write whose old value is journalled, or one that already has its result. */
 export type Prepared<W> =
   | {
       readonly kind: 'ready';
       readonly write: W;
-      readonly place: PinnedLimitTarget;
+      readonly target: PinnedLimitTarget;
       readonly text: string;
-      /** Why it goes directly although it is wanted through systemd. */
+      /** Why it is written directly although systemd was requested. */
       readonly because?: string;
     }
   | { readonly kind: 'over'; readonly result: WriteResult<W> };
 
-/** Writes whose old values are in the journal, or why there is none of them. */
+/** The journalled writes, or why journalling failed. */
 export type Preparation<W> =
   | { readonly kind: 'prepared'; readonly writes: readonly Prepared<W>[] }
   | ({ readonly kind: 'not-journalled' } & JournalFailure);
 
 /**
- * Writes a plan in the order given: first the old value of every file, durably, into the journal; then file by file. Nothing
- * is written that was not journalled, so a kill at any instant leaves what `reset` can undo. A file that cannot be read is
- * not written, and neither is one of a cgroup that is not the one with the planned inode.
+ * Applies a plan in the given order, after durably journalling the old value of every file. Nothing is written without a
+ * record, so `reset` can undo the work after a kill at any instant. Unreadable files and cgroups whose inode differs from
+ * the planned one are not written.
  */
 export async function applyWrites<W extends LimitWrite>(
   writes: readonly W[],
@@ -82,8 +82,8 @@ export async function applyWrites<W extends LimitWrite>(
 }
 
 /**
- * Reads the file of each write and puts what it reads into the journal, with the writer, which has to be the same when the
- * value is put back. What the journal says is written directly is not written otherwise.
+ * Journals each file's current value along with the writer, which a restore must use too. A write journalled as direct is
+ * pinned to that route.
  */
 export async function prepareWrites<W extends LimitWrite>(
   writes: readonly W[],
@@ -92,22 +92,22 @@ export async function prepareWrites<W extends LimitWrite>(
   const prepared: Prepared<W>[] = [];
   const records: JournalRecord[] = [];
   for (const write of writes) {
-    const look = await ports.files.read(write);
-    if (look.kind === 'read') {
+    const read = await ports.files.read(write);
+    if (read.kind === 'read') {
       const { cgroup, file, desired } = write;
-      const place = { cgroup, file, inode: look.inode };
-      const { writer, ...why } = (await ports.files.wayOf?.(place)) ?? {};
-      records.push({ ...place, before: look.text, written: desired, ...through(writer, 'systemd') });
+      const target = { cgroup, file, inode: read.inode };
+      const { writer, ...why } = (await ports.files.wayOf?.(target)) ?? {};
+      records.push({ ...target, before: read.text, written: desired, ...writerIf(writer, 'systemd') });
       const text = `${desired}\n`;
       prepared.push({
         kind: 'ready',
         write,
-        place: { ...place, ...through(writer, 'cgroupfs') },
+        target: { ...target, ...writerIf(writer, 'cgroupfs') },
         text,
         ...why,
       });
     } else {
-      prepared.push({ kind: 'over', result: resultOf(write, look) });
+      prepared.push({ kind: 'over', result: resultOf(write, read) });
     }
   }
   const failure = records.length === 0 ? undefined : await ports.journal.record(records);
@@ -116,13 +116,13 @@ export async function prepareWrites<W extends LimitWrite>(
     : { kind: 'not-journalled', ...failure };
 }
 
-function through(writer: LimitWriter | undefined, told: LimitWriter): { readonly writer?: LimitWriter } {
-  return writer === told ? { writer } : {};
+function writerIf(writer: LimitWriter | undefined, expected: LimitWriter): { readonly writer?: LimitWriter } {
+  return writer === expected ? { writer } : {};
 }
 
 /**
- * Does prepared writes one after the other: their order keeps parents covering their children at every moment, and lowering
- * memory.high reclaims inside the write. A write that fails does not keep the next ones from being tried.
+ * Runs prepared writes sequentially: their order keeps parents covering their children at all times, and lowering
+ * memory.high reclaims inside the write. A failure does not stop later writes.
  */
 export async function writeInOrder<W>(
   prepared: readonly Prepared<W>[],
@@ -131,7 +131,7 @@ export async function writeInOrder<W>(
   const results: WriteResult<W>[] = [];
   for (const one of prepared) {
     if (one.kind === 'ready' && ports.interrupted()) {
-      const error = 'not written: nodeqos was told to stop';
+      const error = 'not written: nodeqos is stopping';
       results.push({ write: one.write, outcome: 'failed', error, code: 'EINTR' });
     } else {
       results.push(await writePrepared(one, ports.files));
@@ -140,26 +140,26 @@ export async function writeInOrder<W>(
   return results;
 }
 
-/** Does one prepared write. */
+/** Runs one prepared write. */
 export async function writePrepared<W>(prepared: Prepared<W>, files: LimitFiles): Promise<WriteResult<W>> {
   if (prepared.kind === 'over') {
     return prepared.result;
   }
-  const { write, place, text, because } = prepared;
-  const result = resultOf(write, await files.write(place, text));
+  const { write, target, text, because } = prepared;
+  const result = resultOf(write, await files.write(target, text));
   return result.outcome === 'written' && because !== undefined ? { because, ...result } : result;
 }
 
-/** A write together with what its file said. */
-function resultOf<W>(write: W, said: LimitWriteResult): WriteResult<W> {
-  switch (said.kind) {
+/** Pairs a write with its result. */
+function resultOf<W>(write: W, result: LimitWriteResult): WriteResult<W> {
+  switch (result.kind) {
     case 'written': {
-      const { kind: outcome, ...how } = said;
+      const { kind: outcome, ...how } = result;
       return { write, outcome, error: null, ...how };
     }
     case 'vanished':
-      return { write, outcome: 'vanished', error: said.error };
+      return { write, outcome: 'vanished', error: result.error };
     case 'failed':
-      return { write, outcome: 'failed', error: said.error, code: said.code };
+      return { write, outcome: 'failed', error: result.error, code: result.code };
   }
 }

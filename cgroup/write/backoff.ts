@@ -1,50 +1,54 @@
 import type { JournalFailure, LimitWrite, WriteResult } from './apply.ts';
 import { targetKey } from './journal.ts';
 
-/** The wait after a first failure, doubled after each next one up to the longest. */
-const FIRST_WAIT_MS = 5000;
-const LONGEST_WAIT_MS = 5 * 60_000;
-/** So many refusals in a row, and none that worked, are the tree's and not a file's. */
-const REFUSALS_OF_A_TREE = 3;
-/** Codes with which a system refuses to have a file written at all, as opposed to a value that it does not like. */
+/** The initial backoff, doubled after each failure up to the maximum. */
+const INITIAL_BACKOFF_MS = 5000;
+const MAX_BACKOFF_MS = 5 * 60_000;
+/** This many refusals without a success in between mean that the whole tree is unwritable. */
+const REFUSALS_TO_BLOCK = 3;
+/** Errors that deny any write to a file, as opposed to rejecting one value. */
 const REFUSALS: ReadonlySet<string | undefined> = new Set(['EACCES', 'EPERM', 'EROFS']);
 
-interface Wait {
+interface Delay {
   readonly untilMs: number;
   readonly forMs: number;
 }
 
-/** One place that could not be written. */
-interface FailedPlace extends Wait {
+/** A file whose last write failed. */
+interface FailedTarget extends Delay {
   readonly desired: string;
   readonly code: string | undefined;
 }
 
-/** Why nothing is written at the moment. */
-interface Obstacle extends Wait {
+/** A failure that blocks all writes. */
+interface Blocker extends Delay {
   readonly part: 'cgroups' | 'journal';
   readonly sentence: string;
 }
 
-/** What is remembered of failures, so that what cannot be done is neither tried nor told at every tick. */
+/** Recent write failures, so that they are neither retried nor logged at every tick. */
 export interface WriteBackoff {
-  readonly places: ReadonlyMap<string, FailedPlace>;
-  readonly obstacle: Obstacle | undefined;
-  readonly refusalsInARow: number;
+  readonly targets: ReadonlyMap<string, FailedTarget>;
+  readonly obstacle: Blocker | undefined;
+  readonly consecutiveRefusals: number;
 }
 
-export const NO_WRITE_BACKOFF: WriteBackoff = { places: new Map(), obstacle: undefined, refusalsInARow: 0 };
+export const NO_WRITE_BACKOFF: WriteBackoff = {
+  targets: new Map(),
+  obstacle: undefined,
+  consecutiveRefusals: 0,
+};
 
-/** What has become of writes since the last time. */
+/** The write results since the last update. */
 export interface BatchOutcome<W> {
   readonly results: readonly WriteResult<W>[];
-  /** Whether old values were kept: undefined where there were none to keep. A failure means that nothing was written. */
+  /** Undefined if there was nothing to journal. A failure means that nothing was written. */
   readonly journal: 'kept' | JournalFailure | undefined;
 }
 
 export interface BackoffUpdate<W> {
   readonly backOff: WriteBackoff;
-  /** The results that are news: all but failures that have been told, or that the obstacle stands for. */
+  /** The results to report: all except repeated failures and those covered by the blocker. */
   readonly news: readonly WriteResult<W>[];
 }
 
@@ -54,43 +58,43 @@ export function isRefusal({ outcome, code }: WriteResult<unknown>): boolean {
 }
 
 /**
- * Takes note of what became of writes. A place that failed waits, twice as long each time; after three refusals in a row the
- * whole tree does, and so it does while the journal cannot be kept. What works takes the obstacle away.
+ * Updates the backoff with write results. A failed target backs off exponentially. The whole tree does so after three
+ * consecutive refusals, and while the journal is unwritable. A success clears the blocker.
  */
 export function updateBackoff<W extends LimitWrite>(
   before: WriteBackoff,
   outcome: BatchOutcome<W>,
   nowMs: number,
 ): BackoffUpdate<W> {
-  const notes: Notes<W> = {
-    places: new Map([...before.places].filter(([, { untilMs }]) => nowMs - untilMs < LONGEST_WAIT_MS)),
+  const draft: Draft<W> = {
+    targets: new Map([...before.targets].filter(([, { untilMs }]) => nowMs - untilMs < MAX_BACKOFF_MS)),
     obstacle: afterJournal(before.obstacle, outcome.journal, nowMs),
-    refusalsInARow: before.refusalsInARow,
+    consecutiveRefusals: before.consecutiveRefusals,
     news: [],
   };
   for (const result of outcome.results) {
     if (result.outcome === 'failed') {
-      noteFailure(notes, result, nowMs);
+      recordFailure(draft, result, nowMs);
     } else {
-      noteSuccess(notes, result);
+      recordSuccess(draft, result);
     }
   }
-  const { places, obstacle, refusalsInARow, news } = notes;
-  return { backOff: { places, obstacle, refusalsInARow }, news };
+  const { targets, obstacle, consecutiveRefusals, news } = draft;
+  return { backOff: { targets, obstacle, consecutiveRefusals }, news };
 }
 
-interface Notes<W> {
-  readonly places: Map<string, FailedPlace>;
+interface Draft<W> {
+  readonly targets: Map<string, FailedTarget>;
   readonly news: WriteResult<W>[];
-  obstacle: Obstacle | undefined;
-  refusalsInARow: number;
+  obstacle: Blocker | undefined;
+  consecutiveRefusals: number;
 }
 
 function afterJournal(
-  obstacle: Obstacle | undefined,
+  obstacle: Blocker | undefined,
   journal: 'kept' | JournalFailure | undefined,
   nowMs: number,
-): Obstacle | undefined {
+): Blocker | undefined {
   if (journal === undefined) {
     return obstacle;
   }
@@ -98,56 +102,56 @@ function afterJournal(
   if (journal === 'kept') {
     return earlier === undefined ? obstacle : undefined;
   }
-  const sentence = `nothing is written, since the old values cannot be kept: ${journal.message}`;
-  return { part: 'journal', sentence, ...nextWait(earlier, nowMs) };
+  const sentence = `nothing is written, since the old values cannot be journalled: ${journal.message}`;
+  return { part: 'journal', sentence, ...nextDelay(earlier, nowMs) };
 }
 
-/** A cgroup that is gone has nothing to wait for, but says nothing about whether the tree can be written. */
-function noteSuccess<W extends LimitWrite>(notes: Notes<W>, result: WriteResult<W>): void {
-  notes.places.delete(targetKey(result.write));
-  notes.news.push(result);
+/** A vanished cgroup needs no backoff, but does not prove that the tree is writable. */
+function recordSuccess<W extends LimitWrite>(draft: Draft<W>, result: WriteResult<W>): void {
+  draft.targets.delete(targetKey(result.write));
+  draft.news.push(result);
   if (result.outcome === 'written') {
-    notes.obstacle = undefined;
-    notes.refusalsInARow = 0;
+    draft.obstacle = undefined;
+    draft.consecutiveRefusals = 0;
   }
 }
 
-function noteFailure<W extends LimitWrite>(notes: Notes<W>, result: WriteResult<W>, nowMs: number): void {
+function recordFailure<W extends LimitWrite>(draft: Draft<W>, result: WriteResult<W>, nowMs: number): void {
   const { write, code, error } = result;
   const key = targetKey(write);
-  const earlier = notes.places.get(key);
+  const earlier = draft.targets.get(key);
   const isKnown = earlier?.desired === write.desired && earlier.code === code;
   const isRefused = isRefusal(result);
-  if (!isKnown && !(isRefused && notes.obstacle !== undefined)) {
-    notes.news.push(result);
+  if (!isKnown && !(isRefused && draft.obstacle !== undefined)) {
+    draft.news.push(result);
   }
-  notes.places.set(key, { desired: write.desired, code, ...nextWait(earlier, nowMs) });
+  draft.targets.set(key, { desired: write.desired, code, ...nextDelay(earlier, nowMs) });
   if (isRefused) {
-    noteRefusal(notes, error ?? '', nowMs);
+    recordRefusal(draft, error ?? '', nowMs);
   }
 }
 
-function noteRefusal(
-  notes: Pick<Notes<unknown>, 'refusalsInARow' | 'obstacle'>,
+function recordRefusal(
+  draft: Pick<Draft<unknown>, 'consecutiveRefusals' | 'obstacle'>,
   sentence: string,
   nowMs: number,
 ): void {
-  notes.refusalsInARow += 1;
-  const { obstacle } = notes;
+  draft.consecutiveRefusals += 1;
+  const { obstacle } = draft;
   const isWaiting = obstacle !== undefined && obstacle.untilMs > nowMs;
-  if (notes.refusalsInARow >= REFUSALS_OF_A_TREE && !isWaiting) {
-    // The sentence names one file of many; it stays the same as long as the obstacle does.
+  if (draft.consecutiveRefusals >= REFUSALS_TO_BLOCK && !isWaiting) {
+    // The message names one file of many; keep it stable while the blocker lasts.
     const same = obstacle?.sentence ?? sentence;
-    notes.obstacle = { part: 'cgroups', sentence: same, ...nextWait(obstacle, nowMs) };
+    draft.obstacle = { part: 'cgroups', sentence: same, ...nextDelay(obstacle, nowMs) };
   }
 }
 
-function nextWait(earlier: Wait | undefined, nowMs: number): Wait {
-  const forMs = earlier === undefined ? FIRST_WAIT_MS : Math.min(2 * earlier.forMs, LONGEST_WAIT_MS);
+function nextDelay(earlier: Delay | undefined, nowMs: number): Delay {
+  const forMs = earlier === undefined ? INITIAL_BACKOFF_MS : Math.min(2 * earlier.forMs, MAX_BACKOFF_MS);
   return { untilMs: nowMs + forMs, forMs };
 }
 
-/** How many writes may be tried now: none while an obstacle lasts, one to see whether it still does, else `budget`. */
+/** How many writes may start now: none while blocked, one as a probe once the backoff expires, otherwise `budget`. */
 export function allowance({ obstacle }: WriteBackoff, budget: number, nowMs: number): number {
   if (obstacle === undefined) {
     return budget;
@@ -155,10 +159,10 @@ export function allowance({ obstacle }: WriteBackoff, budget: number, nowMs: num
   return obstacle.untilMs > nowMs ? 0 : Math.min(budget, 1);
 }
 
-/** The places that wait, by `targetKey`. */
-export function targetsInBackoff({ places }: WriteBackoff, nowMs: number): ReadonlySet<string> {
+/** The targets still in backoff, by `targetKey`. */
+export function targetsInBackoff({ targets }: WriteBackoff, nowMs: number): ReadonlySet<string> {
   const waiting = new Set<string>();
-  for (const [key, { untilMs }] of places) {
+  for (const [key, { untilMs }] of targets) {
     if (untilMs > nowMs) {
       waiting.add(key);
     }

@@ -1,218 +1,216 @@
 import type { PlanEntry } from '../plan/plan.ts';
 import type { LimitTarget } from '../tree/limit-port.ts';
-import { formatLimit, type MemoryFile, parseLimit } from '../tree/memory-files.ts';
+import { limitText, type MemoryFile } from '../tree/memory-files.ts';
 import type { WriteResult } from './apply.ts';
 import { type Journal, type JournalRecord, targetKey } from './journal.ts';
 
-/** So many repairs within this time, and one more wanted, are a fight. */
-const REPAIRS_OF_A_FIGHT = 3;
-const FIGHT_MS = 5 * 60_000;
-/** How long a value is left alone after a fight; twice as long after each next one. */
-const FIRST_TRUCE_MS = 10 * 60_000;
-const LONGEST_TRUCE_MS = 60 * 60_000;
+/** Drift after this many repairs within the window is a conflict with another writer. */
+const MAX_REPAIRS = 3;
+const REPAIR_WINDOW_MS = 5 * 60_000;
+/** How long repairs pause after a conflict; doubled for each further one. */
+const INITIAL_PAUSE_MS = 10 * 60_000;
+const MAX_PAUSE_MS = 60 * 60_000;
 
-/** What is remembered between looks of who changes governed values; by `targetKey`. */
+/** Drift history carried between ticks, by `targetKey`. */
 export interface DriftState {
-  /** Writes that may not have happened although the journal has them: of a process that died, and failed ones. */
+  /** Journalled writes that may not have happened: failed ones, and those of a previous process. */
   readonly unsure: ReadonlySet<string>;
-  readonly disputes: ReadonlyMap<string, Dispute>;
+  readonly disputes: ReadonlyMap<string, DriftHistory>;
 }
 
-/** One value that somebody else has changed. */
-interface Dispute {
+/** The history of one value that another writer changed. */
+interface DriftHistory {
   readonly inode: bigint;
-  /** What was found and reported, until it is repaired; undefined when it reads as it should. */
+  /** The value found and reported; undefined once it is repaired. */
   readonly found: string | undefined;
-  /** When repairs were called for, in milliseconds, oldest first. */
+  /** When repairs were requested, oldest first. */
   readonly repairsAtMs: readonly number[];
-  /** Left alone until then, and for how long; undefined: never yet. */
-  readonly truce: { readonly untilMs: number; readonly forMs: number } | undefined;
+  /** The latest pause of repairs, if there was one. */
+  readonly pause: { readonly untilMs: number; readonly forMs: number } | undefined;
 }
 
-/** Somebody else changed a value that nodeqos wrote. */
+/** Another writer changed a value that nodeqos wrote. */
 export interface Drift {
   readonly cgroup: string;
   readonly file: MemoryFile;
   readonly wrote: string;
   readonly found: string;
-  /** Set when it is not repaired for a while, since it has been changed again and again. */
+  /** Set if repairs are paused because the value keeps being changed. */
   readonly leftAlone?: { readonly likelyWriter: string; readonly forMs: number };
 }
 
-/** What there is to see at one look. */
+/** The inputs of drift detection at one tick. */
 export interface DriftObservation {
-  /** The entries of the plan whose file reads other than desired. */
+  /** Plan entries whose current value differs from the desired one. */
   readonly differing: readonly PlanEntry[];
   readonly records: ReadonlyMap<string, JournalRecord>;
-  /** Places that are being written, as it was before the files were read. */
+  /** Targets with a write in flight, sampled before the files were read. */
   readonly inFlight: ReadonlySet<string>;
-  /** What the plan wants at a place, by `targetKey`; undefined where it wants nothing. */
+  /** The desired value by `targetKey`; undefined if the plan has none. */
   desiredAt(key: string): string | undefined;
   inodeOf(cgroup: string): bigint | undefined;
-  /** Who else may write there, in words. */
+  /** Describes the likely other writer, for messages. */
   likelyWriter(cgroup: string): string;
 }
 
 export interface DriftResult {
   readonly state: DriftState;
-  /** Each once, until it has been repaired or is something else. */
+  /** Each drift is reported once, until it is repaired or changes. */
   readonly drifts: readonly Drift[];
-  /** Places that are not to be written at this time. */
+  /** Targets whose repairs are paused. */
   readonly leftAlone: ReadonlySet<string>;
 }
 
-/** What is known at the start of a process: of no record of the journal, whether its write happened. */
+/** At startup no journalled write is known to have happened. */
 export function driftAtStart(journal: Journal): DriftState {
   return { unsure: new Set(journal.records.keys()), disputes: new Map() };
 }
 
 /**
- * Finds what somebody else has changed: files that read other than nodeqos wrote into the same cgroup, where it wants the same
- * still and is not writing. A write that may not have happened proves nothing while the file reads what it read before. A
- * value that was repaired three times in five minutes and is changed again is left alone for ten minutes, then twenty and so
- * on up to an hour, since whoever else writes it would go on for ever.
+ * Detects drift: a file in the same cgroup differs from what nodeqos wrote and still wants, with no write in flight. An
+ * unconfirmed write is not drift while the file has its previous value. A value changed again after three repairs in five
+ * minutes is left alone for ten minutes, doubling up to an hour, since the other writer would never stop.
  */
-export function observeDrift(state: DriftState, look: DriftObservation, nowMs: number): DriftResult {
-  const differing = new Map(look.differing.map((entry) => [placeKeyOf(entry), entry]));
-  const disputes = openDisputes(state.disputes, differing, look, nowMs);
+export function observeDrift(state: DriftState, observation: DriftObservation, nowMs: number): DriftResult {
+  const differing = new Map(observation.differing.map((entry) => [keyOf(entry), entry]));
+  const disputes = activeHistories(state.disputes, differing, observation, nowMs);
   const drifts: Drift[] = [];
   const leftAlone = new Set<string>();
   for (const [key, entry] of differing) {
-    const dispute = disputes.get(key);
-    if (dispute?.truce !== undefined && dispute.truce.untilMs > nowMs) {
+    const history = disputes.get(key);
+    if (history?.pause !== undefined && history.pause.untilMs > nowMs) {
       leftAlone.add(key);
       continue;
     }
-    const record = look.records.get(key);
+    const record = observation.records.get(key);
     const found =
-      record === undefined ? undefined : changedByOther(entry, record, state.unsure.has(key), look);
-    if (record === undefined || found === undefined || dispute?.found === found) {
+      record === undefined ? undefined : changedByOther(entry, record, state.unsure.has(key), observation);
+    if (record === undefined || found === undefined || history?.found === found) {
       continue;
     }
-    const { next, truceMs } = disputed(dispute, { inode: record.inode, found }, nowMs);
+    const { next, pauseMs } = recordDrift(history, { inode: record.inode, found }, nowMs);
     disputes.set(key, next);
     const { cgroup, file, written: wrote } = record;
-    if (truceMs === undefined) {
+    if (pauseMs === undefined) {
       drifts.push({ cgroup, file, wrote, found });
     } else {
       leftAlone.add(key);
-      const likelyWriter = look.likelyWriter(cgroup);
-      drifts.push({ cgroup, file, wrote, found, leftAlone: { likelyWriter, forMs: truceMs } });
+      const likelyWriter = observation.likelyWriter(cgroup);
+      drifts.push({ cgroup, file, wrote, found, leftAlone: { likelyWriter, forMs: pauseMs } });
     }
   }
-  return { state: { unsure: stillUnsure(state.unsure, differing, look), disputes }, drifts, leftAlone };
+  return {
+    state: { unsure: stillUnconfirmed(state.unsure, differing, observation), disputes },
+    drifts,
+    leftAlone,
+  };
 }
 
-/** What somebody else made of a file; undefined where nobody did, or where that cannot be told. */
+/** The value that another writer left; undefined if there is no evidence of one. */
 function changedByOther(
   entry: PlanEntry,
   record: JournalRecord,
-  isUnsure: boolean,
-  look: DriftObservation,
+  isUnconfirmed: boolean,
+  observation: DriftObservation,
 ): string | undefined {
   const { current, desired } = entry;
-  const isOurs = record.written === desired && look.inodeOf(record.cgroup) === record.inode;
-  if (current === null || !isOurs || look.inFlight.has(targetKey(record))) {
+  const isOurs = record.written === desired && observation.inodeOf(record.cgroup) === record.inode;
+  if (current === null || !isOurs || observation.inFlight.has(targetKey(record))) {
     return undefined;
   }
-  return isUnsure && current === limitText(record.previous ?? record.before) ? undefined : current;
+  return isUnconfirmed && current === limitText(record.previous ?? record.before) ? undefined : current;
 }
 
-/** The disputes that go on, those about files that read as they should marked as settled; old ones are forgotten. */
-function openDisputes(
-  disputes: ReadonlyMap<string, Dispute>,
+/** Carries histories forward: marks files with the desired value as repaired and drops expired entries. */
+function activeHistories(
+  disputes: ReadonlyMap<string, DriftHistory>,
   differing: ReadonlyMap<string, PlanEntry>,
-  look: DriftObservation,
+  observation: DriftObservation,
   nowMs: number,
-): Map<string, Dispute> {
-  const open = new Map<string, Dispute>();
-  for (const [key, dispute] of disputes) {
-    const repairsAtMs = dispute.repairsAtMs.filter((atMs) => nowMs - atMs < FIGHT_MS);
-    const truce = isForgotten(dispute, nowMs) ? undefined : dispute.truce;
+): Map<string, DriftHistory> {
+  const open = new Map<string, DriftHistory>();
+  for (const [key, history] of disputes) {
+    const repairsAtMs = history.repairsAtMs.filter((atMs) => nowMs - atMs < REPAIR_WINDOW_MS);
+    const pause = isPauseExpired(history, nowMs) ? undefined : history.pause;
     const entry = differing.get(key);
-    const isSame = entry === undefined || look.inodeOf(entry.cgroup ?? '') === dispute.inode;
-    const found = entry === undefined && !look.inFlight.has(key) ? undefined : dispute.found;
-    if (isSame && (found !== undefined || truce !== undefined || repairsAtMs.length > 0)) {
-      open.set(key, { inode: dispute.inode, found, repairsAtMs, truce });
+    const isSame = entry === undefined || observation.inodeOf(entry.cgroup ?? '') === history.inode;
+    const found = entry === undefined && !observation.inFlight.has(key) ? undefined : history.found;
+    if (isSame && (found !== undefined || pause !== undefined || repairsAtMs.length > 0)) {
+      open.set(key, { inode: history.inode, found, repairsAtMs, pause });
     }
   }
   return open;
 }
 
-/** A truce that ended so long ago that the next fight is a first one. */
-function isForgotten({ truce }: Dispute, nowMs: number): boolean {
-  return truce !== undefined && nowMs - truce.untilMs >= LONGEST_TRUCE_MS;
+/** Whether the last pause ended long enough ago to reset the backoff. */
+function isPauseExpired({ pause }: DriftHistory, nowMs: number): boolean {
+  return pause !== undefined && nowMs - pause.untilMs >= MAX_PAUSE_MS;
 }
 
-interface Disputed {
-  readonly next: Dispute;
+interface RecordedDrift {
+  readonly next: DriftHistory;
   /** Set when the value is left alone from now on. */
-  readonly truceMs: number | undefined;
+  readonly pauseMs: number | undefined;
 }
 
-function disputed(
-  before: Dispute | undefined,
-  now: Pick<Dispute, 'inode' | 'found'>,
+function recordDrift(
+  before: DriftHistory | undefined,
+  now: Pick<DriftHistory, 'inode' | 'found'>,
   nowMs: number,
-): Disputed {
+): RecordedDrift {
   const repairsAtMs = before?.repairsAtMs ?? [];
-  const last = before?.truce;
-  if (repairsAtMs.length < REPAIRS_OF_A_FIGHT) {
-    return { next: { ...now, repairsAtMs: [...repairsAtMs, nowMs], truce: last }, truceMs: undefined };
+  const last = before?.pause;
+  if (repairsAtMs.length < MAX_REPAIRS) {
+    return { next: { ...now, repairsAtMs: [...repairsAtMs, nowMs], pause: last }, pauseMs: undefined };
   }
-  const forMs = last === undefined ? FIRST_TRUCE_MS : Math.min(2 * last.forMs, LONGEST_TRUCE_MS);
-  return { next: { ...now, repairsAtMs: [], truce: { untilMs: nowMs + forMs, forMs } }, truceMs: forMs };
+  const forMs = last === undefined ? INITIAL_PAUSE_MS : Math.min(2 * last.forMs, MAX_PAUSE_MS);
+  return { next: { ...now, repairsAtMs: [], pause: { untilMs: nowMs + forMs, forMs } }, pauseMs: forMs };
 }
 
-/** What reads as it was written has been written. Places that the journal does not have any more are dropped. */
-function stillUnsure(
+/** A write is confirmed once the file has its value. Targets no longer in the journal are dropped. */
+function stillUnconfirmed(
   unsure: ReadonlySet<string>,
   differing: ReadonlyMap<string, PlanEntry>,
-  look: DriftObservation,
+  observation: DriftObservation,
 ): ReadonlySet<string> {
   const left = [...unsure].filter((key) => {
-    const record = look.records.get(key);
+    const record = observation.records.get(key);
     const entry = differing.get(key);
-    const reads = entry === undefined ? look.desiredAt(key) : entry.current;
-    return record !== undefined && (reads !== record.written || look.inFlight.has(key));
+    const reads = entry === undefined ? observation.desiredAt(key) : entry.current;
+    return record !== undefined && (reads !== record.written || observation.inFlight.has(key));
   });
   return left.length === unsure.size ? unsure : new Set(left);
 }
 
 /**
- * Takes note of what became of writes: what is written is settled; a write that failed, or that was journalled and then not
- * begun, leaves the file as it was and the journal ahead of it.
+ * Updates the drift state with write results. A success is confirmed; a write that failed or never started leaves the
+ * journal ahead of the file.
  */
 export function updateDrift(
   state: DriftState,
   results: readonly WriteResult<LimitTarget>[],
-  notBegun: readonly LimitTarget[],
+  notStarted: readonly LimitTarget[],
 ): DriftState {
-  if (results.length === 0 && notBegun.length === 0) {
+  if (results.length === 0 && notStarted.length === 0) {
     return state;
   }
-  const unsure = new Set([...state.unsure, ...notBegun.map(targetKey)]);
+  const unsure = new Set([...state.unsure, ...notStarted.map(targetKey)]);
   const disputes = new Map(state.disputes);
   for (const { write, outcome } of results) {
     const key = targetKey(write);
-    const dispute = disputes.get(key);
+    const history = disputes.get(key);
     if (outcome === 'failed') {
       unsure.add(key);
     } else {
       unsure.delete(key);
     }
-    if (outcome === 'written' && dispute !== undefined) {
-      disputes.set(key, { ...dispute, found: undefined });
+    if (outcome === 'written' && history !== undefined) {
+      disputes.set(key, { ...history, found: undefined });
     }
   }
   return { unsure, disputes };
 }
 
-function placeKeyOf({ cgroup, file }: PlanEntry): string {
+function keyOf({ cgroup, file }: PlanEntry): string {
   return targetKey({ cgroup: cgroup ?? '', file });
-}
-
-function limitText(text: string): string | undefined {
-  const limit = parseLimit(text);
-  return limit === undefined ? undefined : formatLimit(limit);
 }

@@ -2,47 +2,49 @@ import type { TextFile } from '../../config/finding.ts';
 import { type Parsed, parsed, refused } from '../../config/result.ts';
 import { isCgroupPath, isMemoryFile, type PinnedLimitTarget } from '../tree/limit-port.ts';
 
-/** The schema of the journal's file. A file of a newer one is not touched; there is no older one yet. */
+/** The journal's format version. A newer file is never touched; there is no older version. */
 const JOURNAL_VERSION = 1;
 
 /**
- * One limit file that nodeqos wrote, or was about to write when it died. `before` is the file byte for byte as it was
- * before the first write and is never replaced while the cgroup is the same; `written` is the text of the last write.
- * `writer` is `systemd` where one of the writes may have gone through it: systemd then keeps a value of its own, which has to
- * be put back too; absent, they went to the file.
+ * A limit file that nodeqos wrote, or was about to write when it died. `before` is the exact content before the first
+ * write, kept for the life of the cgroup; `written` is the last value written. `writer` is `systemd` if any write may
+ * have gone through it, in which case the unit property must be restored too; absent means direct writes.
  */
 export interface JournalRecord extends PinnedLimitTarget {
   readonly before: string;
   readonly written: string;
-  /** The file right before the last write where that is not `before`: what it still reads if that write never happened. */
+  /** The content just before the last write, if not `before`: the file still has it if that write never happened. */
   readonly previous?: string;
 }
 
-/** What nodeqos wrote since this boot, by `targetKey`, in the order of the first writes. `bootId` is null where it is not known. */
+/**
+ * What nodeqos wrote since this boot, by `targetKey`, in the order of the first writes. `bootId` is null if it is
+ * unknown.
+ */
 export interface Journal {
   readonly bootId: string | null;
   readonly records: ReadonlyMap<string, JournalRecord>;
 }
 
-/** A journal as its file has it. */
+/** A parsed journal file. */
 export interface JournalReading {
   readonly journal: Journal;
-  /** A crash cut the last line, which then was never acted upon. */
+  /** A crash truncated the last line, whose write therefore never started. */
   readonly torn: boolean;
-  /** How many lines say no more than that a file was written once again. */
+  /** The number of lines for files that already had a record. */
   readonly repeats: number;
 }
 
 const HEADER_KIND = 'NodeQosJournal';
 
-/** A journal without records, for the boot that is running. */
+/** An empty journal for the current boot. */
 export function emptyJournal(bootId: string | null): Journal {
   return { bootId, records: new Map() };
 }
 
-/** The key of a limit file among the records: cgroup names hold no line break that matters here, file names hold no slash. */
-export function targetKey(place: { readonly cgroup: string; readonly file: string }): string {
-  return `${place.cgroup}/${place.file}`;
+/** The map key of a limit file; unambiguous because file names contain no slash. */
+export function targetKey(target: { readonly cgroup: string; readonly file: string }): string {
+  return `${target.cgroup}/${target.file}`;
 }
 
 /**
@@ -62,14 +64,14 @@ export function recordWrites(journal: Journal, writes: readonly JournalRecord[])
 function writtenAgain(earlier: JournalRecord, write: JournalRecord): JournalRecord {
   const { before } = earlier;
   const { cgroup, file, inode, written, previous = write.before, writer = earlier.writer } = write;
-  const further = {
+  const optional = {
     ...(previous === before ? {} : { previous }),
     ...(writer === undefined ? {} : { writer }),
   };
-  return { cgroup, file, inode, before, written, ...further };
+  return { cgroup, file, inode, before, written, ...optional };
 }
 
-/** The journal without the records of these places. */
+/** The journal without the records of these targets. */
 export function removeRecords(journal: Journal, keys: ReadonlySet<string>): Journal {
   return {
     bootId: journal.bootId,
@@ -78,8 +80,8 @@ export function removeRecords(journal: Journal, keys: ReadonlySet<string>): Jour
 }
 
 /**
- * The journal without what cannot be restored any more: everything when the node has booted since, and the records of
- * cgroups that are gone or were made anew under their name. `inodeOf` gives a cgroup's inode, undefined when it is gone.
+ * Drops records that can no longer be restored: all after a reboot, otherwise those of removed or recreated cgroups.
+ * `inodeOf` returns undefined for a removed cgroup.
  */
 export function pruneJournal(
   journal: Journal,
@@ -95,13 +97,13 @@ export function pruneJournal(
   };
 }
 
-/** The whole file: a line that says what it is, and one line a record. */
+/** Serialises a header line and one line per record. */
 export function printJournal(journal: Journal): string {
   const header = { kind: HEADER_KIND, version: JOURNAL_VERSION, bootId: journal.bootId };
   return `${JSON.stringify(header)}\n${printRecords([...journal.records.values()])}`;
 }
 
-/** Records as lines, to be added at the end of a journal's file. The inode is text: it can exceed what JSON readers keep exact. */
+/** Serialises records for appending. The inode is a string, since it can exceed the precision of JSON numbers. */
 export function printRecords(records: readonly JournalRecord[]): string {
   return records
     .map(({ cgroup, file, inode, before, written, previous, writer }) =>
@@ -112,15 +114,16 @@ export function printRecords(records: readonly JournalRecord[]): string {
 }
 
 /**
- * Reads a journal's file. Lines are only ever added at its end, so half a line there is what a crash leaves: it is left out,
- * for nothing is written to a cgroup before its line is whole and on disk. Anything else that is wrong is refused with the
- * line and a remedy, since a new journal in its place would lose the old values for good.
+ * Parses a journal file. It is append-only, so a partial last line comes from a crash and is dropped: no cgroup is
+ * written before its line is complete and durable. Any other damage is rejected with line number and remedy, since
+ * starting a new journal would lose the old values.
  */
 export function parseJournal(input: TextFile): Parsed<JournalReading> {
   const lines = input.text.split('\n');
   const tail = lines.pop() ?? '';
   const [first, ...rest] = lines;
-  const bootId = first === undefined ? refused(`its first line is not whole; ${REMEDY}`) : parseHeader(first);
+  const bootId =
+    first === undefined ? refused(`its first line is incomplete; ${REMEDY}`) : parseHeader(first);
   if (!bootId.ok) {
     return refusedAt(input.file, 1, bootId.message);
   }
@@ -140,7 +143,7 @@ export function parseJournal(input: TextFile): Parsed<JournalReading> {
   return parsed({ journal, torn: tail !== '', repeats: records.length - journal.records.size });
 }
 
-/** For a journal that cannot even be read as a file, which is as lost as a damaged one: what is wrong, and the remedy. */
+/** The error and remedy for a journal that is not a readable file, which is treated like a damaged one. */
 export function unusableJournal(file: string, why: string): string {
   return `${file}: the journal of old values cannot be used: ${why}; ${REMEDY}`;
 }
@@ -154,12 +157,12 @@ function refusedAt(
 }
 
 const REMEDY =
-  'move it away to go on without it; `nodeqos reset --neutral` then gives the kubepods cgroups the kernel defaults';
+  'move it away to continue without it; `nodeqos reset --neutral` then gives the kubepods cgroups the kernel defaults';
 
 function parseHeader(line: string): Parsed<string | null> {
   const header = parseObject(line);
   if (header?.['kind'] !== HEADER_KIND) {
-    return refused(`this is no journal of nodeqos; ${REMEDY}`);
+    return refused(`this is not a nodeqos journal; ${REMEDY}`);
   }
   const version = header['version'];
   if (typeof version === 'number' && version > JOURNAL_VERSION) {
@@ -177,7 +180,7 @@ function parseHeader(line: string): Parsed<string | null> {
 function parseRecord(line: string): Parsed<JournalRecord> {
   const record = parseObject(line);
   const { cgroup, file, inode, before, written } = record ?? {};
-  const further = furtherFields(record);
+  const optional = optionalFields(record);
   if (
     typeof cgroup !== 'string' ||
     !isCgroupPath(cgroup) ||
@@ -186,22 +189,22 @@ function parseRecord(line: string): Parsed<JournalRecord> {
     !/^[0-9]{1,20}$/.test(inode) ||
     typeof before !== 'string' ||
     typeof written !== 'string' ||
-    further === undefined
+    optional === undefined
   ) {
     return refused(`this line is damaged; ${REMEDY}`);
   }
-  return parsed({ cgroup, file, inode: BigInt(inode), before, written, ...further });
+  return parsed({ cgroup, file, inode: BigInt(inode), before, written, ...optional });
 }
 
-/** What a record need not have; undefined where it is damaged. */
-function furtherFields(
+/** The optional fields of a record; undefined if they are invalid. */
+function optionalFields(
   record: Readonly<Record<string, unknown>> | undefined,
 ): Pick<JournalRecord, 'previous' | 'writer'> | undefined {
   const { previous, writer } = record ?? {};
-  const isGood =
+  const isValid =
     (previous === undefined || typeof previous === 'string') &&
     (writer === undefined || writer === 'systemd');
-  return isGood
+  return isValid
     ? { ...(previous === undefined ? {} : { previous }), ...(writer === undefined ? {} : { writer }) }
     : undefined;
 }

@@ -1,11 +1,11 @@
 import type { PlanEntry } from '../plan/plan.ts';
 import { targetKey } from './journal.ts';
 
-/** What keeps entries of a plan from being written now; places by `targetKey`. */
+/** What prevents plan entries from being written now; targets by `targetKey`. */
 export interface ReconcileLimits {
-  /** Not written, whatever they read: somebody else keeps changing them. */
+  /** Repairs are paused: another writer keeps changing these. */
   readonly leftAlone: ReadonlySet<string>;
-  /** Not written again yet: the last try failed. */
+  /** In backoff after a failed write. */
   readonly putOff: ReadonlySet<string>;
   /** Being written, or about to be. */
   readonly inFlight: ReadonlySet<string>;
@@ -17,9 +17,9 @@ export interface ReconcileLimits {
 export type LocatedEntry = PlanEntry & { readonly cgroup: string };
 
 /**
- * What to write now of the entries that differ, which come in write order: the first ones, as many as there may be. Since the
- * rest is found again at the next look, and raises of min and low come before lowerings, no lowering starts before every
- * raise has been written. While a min or low is being written, none that comes after it starts.
+ * Selects this tick's writes from the differing entries, in write order, up to the budget. The rest are found again at
+ * the next tick; raises of min and low sort first, so no lowering starts before every raise is written. While a min or
+ * low write is in flight, no later one starts.
  */
 export function writesOfTick(
   differing: readonly PlanEntry[],

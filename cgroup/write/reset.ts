@@ -5,56 +5,56 @@ import { type Change, inWriteOrder } from '../plan/write-order.ts';
 import type { FileTree } from '../tree/file-tree.ts';
 import { parsePodCgroup } from '../tree/layout.ts';
 import type { LimitRead } from '../tree/limit-port.ts';
-import { formatLimit, kernelDefault, MEMORY_FILES, parseLimit } from '../tree/memory-files.ts';
+import { formatLimit, kernelDefault, limitText, MEMORY_FILES, parseLimit } from '../tree/memory-files.ts';
 import type { LimitWrite, Prepared } from './apply.ts';
 import { type Journal, type JournalRecord, targetKey } from './journal.ts';
 
-/** A value to be put in place by `reset`. */
+/** A value that `reset` writes. */
 export interface ResetWrite extends LimitWrite {
-  /** As the file reads now, without line break; null where that is no limit, or could not be read. */
+  /** The current value without newline; null if it is invalid or unreadable. */
   readonly current: string | null;
   readonly reason: string;
 }
 
-/** What follows from the journal and a look at each of its files. */
+/** The result of comparing the journal with the current files. */
 export interface Restorations {
-  /** In write order; those whose file could not be looked at among them, as failed. */
+  /** In write order; unreadable files are included as failed. */
   readonly writes: readonly Prepared<ResetWrite>[];
-  /** Files that read what they read before nodeqos wrote, and files that are gone: their records are done with. */
+  /** Records that can be dropped: the file already has its original value or is gone. */
   readonly done: readonly JournalRecord[];
-  /** How many of `done` need no write since they read as before. */
+  /** How many of `done` already have their original value. */
   readonly unchanged: number;
-  /** What somebody else changed since nodeqos wrote it, and is put back all the same. */
+  /** Files that another writer changed since; they are restored anyway. */
   readonly changedByOthers: readonly JournalRecord[];
 }
 
 /**
- * Decides what `reset` does with each record: the value before nodeqos' first write is put back wherever the cgroup is still
- * the same one and the file reads anything else. That includes what somebody else wrote there since: the node is to be as
- * it was before nodeqos came; but it is said. `looks` has what each file reads, by `targetKey`. A value that systemd may keep is
- * put back through it even where the file reads as before: systemd would write its own at its next reload. All others go to
- * the file, whatever the setting says now.
+ * Decides what `reset` does with each record: restore the original value if the cgroup is the same and the file differs.
+ * Later changes by other writers are overwritten and reported, so that the node returns to its state before nodeqos.
+ * `reads` is keyed by `targetKey`. A value that systemd may have stored is restored through systemd even if the file
+ * matches, or the next daemon-reload would bring it back. All others are written directly, regardless of the current
+ * setting.
  */
-export function restorations(journal: Journal, looks: ReadonlyMap<string, LimitRead>): Restorations {
+export function restorations(journal: Journal, reads: ReadonlyMap<string, LimitRead>): Restorations {
   const writes: Prepared<ResetWrite>[] = [];
   const done: JournalRecord[] = [];
   const changedByOthers: JournalRecord[] = [];
   let unchanged = 0;
   for (const [key, record] of journal.records) {
-    const look = looks.get(key);
-    if (look?.kind === 'failed') {
+    const read = reads.get(key);
+    if (read?.kind === 'failed') {
       const write = restoration(record, null);
-      writes.push({ kind: 'over', result: { write, outcome: 'failed', error: look.error, code: look.code } });
-    } else if (look?.kind !== 'read' || look.inode !== record.inode) {
+      writes.push({ kind: 'over', result: { write, outcome: 'failed', error: read.error, code: read.code } });
+    } else if (read?.kind !== 'read' || read.inode !== record.inode) {
       done.push(record);
-    } else if (look.text === record.before && record.writer === undefined) {
+    } else if (read.text === record.before && record.writer === undefined) {
       done.push(record);
       unchanged += 1;
     } else {
-      const write = restoration(record, limitText(look.text));
-      const place = { ...record, writer: record.writer ?? 'cgroupfs' };
-      writes.push({ kind: 'ready', write, place, text: record.before });
-      if (limitText(look.text) !== record.written && look.text !== record.before) {
+      const write = restoration(record, limitText(read.text));
+      const target = { ...record, writer: record.writer ?? 'cgroupfs' };
+      writes.push({ kind: 'ready', write, target, text: record.before });
+      if (limitText(read.text) !== record.written && read.text !== record.before) {
         changedByOthers.push(record);
       }
     }
@@ -72,45 +72,38 @@ function changeOfPrepared(prepared: Prepared<ResetWrite>): Change {
   return changeOf(prepared.kind === 'ready' ? prepared.write : prepared.result.write);
 }
 
-/** What is not known, or is no limit, counts as the kernel's default. */
+/** An unknown or invalid value counts as the kernel's default. */
 function changeOf({ cgroup, file, current, desired }: ResetWrite): Change {
-  const usual = kernelDefault(file);
-  return { cgroup, file, from: parseLimit(current ?? '') ?? usual, to: parseLimit(desired) ?? usual };
-}
-
-/** A limit as a plan shows it; null for a text that is none. */
-function limitText(text: string): string | null {
-  const limit = parseLimit(text);
-  return limit === undefined ? null : formatLimit(limit);
+  const fallback = kernelDefault(file);
+  return { cgroup, file, from: parseLimit(current ?? '') ?? fallback, to: parseLimit(desired) ?? fallback };
 }
 
 /**
- * What `reset --neutral` writes, in write order: min and low 0 and high `max`, the kernel's defaults for a new cgroup,
- * wherever a file is there and reads anything else, or could not be read. `looks` has what each file of `cgroups` reads, by
- * `targetKey`.
+ * The writes of `reset --neutral`, in write order: the kernel's defaults (min and low 0, high `max`) for every existing
+ * file that differs or is unreadable. `reads` is keyed by `targetKey`.
  */
 export function neutralWrites(
   cgroups: readonly string[],
-  looks: ReadonlyMap<string, LimitRead>,
+  reads: ReadonlyMap<string, LimitRead>,
 ): readonly ResetWrite[] {
   const writes = cgroups.flatMap((cgroup) =>
     MEMORY_FILES.flatMap((file): ResetWrite[] => {
-      const look = looks.get(targetKey({ cgroup, file }));
+      const read = reads.get(targetKey({ cgroup, file }));
       const desired = formatLimit(kernelDefault(file));
       const reason = "the kernel's value for a new cgroup";
-      if (look?.kind === 'failed') {
+      if (read?.kind === 'failed') {
         return [{ cgroup, file, current: null, desired, reason }];
       }
-      if (look?.kind !== 'read' || limitText(look.text) === desired) {
+      if (read?.kind !== 'read' || limitText(read.text) === desired) {
         return [];
       }
-      return [{ cgroup, file, inode: look.inode, current: limitText(look.text), desired, reason }];
+      return [{ cgroup, file, inode: read.inode, current: limitText(read.text), desired, reason }];
     }),
   );
   return inWriteOrder(writes, changeOf);
 }
 
-/** The cgroups at and below `top`, in bytewise order, and the folders among them that could not be listed. */
+/** The cgroups at and below `top`, in bytewise order, and the directories among them that could not be listed. */
 export function cgroupsAtAndBelow(
   tree: FileTree,
   top: string,
@@ -119,25 +112,22 @@ export function cgroupsAtAndBelow(
   const unlisted: string[] = [];
   const waiting = [top];
   for (let cgroup = waiting.pop(); cgroup !== undefined; cgroup = waiting.pop()) {
-    const folder = cgroup;
-    const listing = tree.readDirectory(folder);
+    const directory = cgroup;
+    const listing = tree.readDirectory(directory);
     if (listing.kind === 'read') {
-      cgroups.push(folder);
-      waiting.push(...listing.directories.map((name) => `${folder}/${name}`));
+      cgroups.push(directory);
+      waiting.push(...listing.directories.map((name) => `${directory}/${name}`));
     } else if (listing.kind === 'failed' && listing.code !== 'ENODEV') {
-      cgroups.push(folder);
-      unlisted.push(folder);
+      cgroups.push(directory);
+      unlisted.push(directory);
     }
   }
   return { cgroups: cgroups.sort(compareBytewise), unlisted: unlisted.sort(compareBytewise) };
 }
 
-/**
- * A write of `reset` in the shape of a plan's entry. Level and class come from the cgroup's name; which pod it is of is not
- * known here and null.
- */
+/** A `reset` write as a plan entry. Level and class come from the cgroup path; the pod is unknown here, so null. */
 export function resetEntry(write: ResetWrite): PlanEntry {
-  const { level, qosClass } = placeOf(write.cgroup);
+  const { level, qosClass } = levelOf(write.cgroup);
   return {
     level,
     namespace: null,
@@ -154,12 +144,12 @@ export function resetEntry(write: ResetWrite): PlanEntry {
   };
 }
 
-interface Place {
+interface CgroupLevel {
   readonly level: QosLevel;
   readonly qosClass: PlanEntry['qosClass'];
 }
 
-function placeOf(cgroup: string): Place {
+function levelOf(cgroup: string): CgroupLevel {
   const parts = cgroup.split('/');
   for (let length = parts.length; length > 0; length -= 1) {
     const pod = parsePodCgroup(parts.slice(0, length).join('/'));

@@ -6,13 +6,40 @@ import {
   toKernelLimit,
 } from '../tree/memory-files.ts';
 
+/** Reads and sets the memory properties of units. Bus errors are returned, not thrown. */
+export interface UnitManager {
+  /** Undefined if systemd answers on the bus, otherwise the failure. */
+  lack(): Promise<UnitFailure | undefined>;
+  look(unit: string): Promise<({ readonly kind: 'unit' } & UnitState) | UnitFailure>;
+  /** Sets properties until the next boot (SetUnitProperties with runtime); other properties stay. */
+  set(unit: string, properties: readonly UnitProperty[]): Promise<{ readonly kind: 'set' } | UnitFailure>;
+  /** Closes the bus connection. */
+  close(): void;
+}
+
+/** A unit as systemd reports it. */
+export interface UnitState {
+  /** The unit's cgroup, relative to the mount, without a leading slash. */
+  readonly cgroup: string;
+  readonly kept: Kept;
+}
+
+/** An error from systemd or the bus. */
+export interface UnitFailure {
+  readonly kind: 'failed';
+  /** `away`: unreachable. `denied`: not authorised. `rejected`: systemd rejected the call. `no-unit`: no such unit. */
+  readonly why: 'away' | 'denied' | 'refused' | 'no-unit';
+  /** The message for the user. */
+  readonly error: string;
+}
+
 /** A property of a unit with its value: bytes, and 2^64 - 1 for no limit (D-Bus type t). */
 export interface UnitProperty {
   readonly name: string;
   readonly value: bigint;
 }
 
-/** What systemd takes and gives for no limit (CGROUP_LIMIT_MAX). */
+/** systemd's value for no limit (CGROUP_LIMIT_MAX). */
 const INFINITY = 18_446_744_073_709_551_615n;
 
 const PROPERTIES: Readonly<Record<MemoryFile, string>> = {
@@ -22,8 +49,8 @@ const PROPERTIES: Readonly<Record<MemoryFile, string>> = {
 };
 
 /**
- * The files that systemd writes together with the three, from what it keeps, whenever one memory property of a unit is set.
- * nodeqos owns none of them.
+ * Other files that systemd rewrites from its stored properties whenever any memory property is set. nodeqos owns none of
+ * them.
  */
 export const FOREIGN_FILES = [
   'memory.max',
@@ -39,7 +66,7 @@ const FOREIGN_PROPERTIES: Readonly<Record<Exclude<ForeignFile, 'memory.oom.group
   'memory.zswap.max': 'MemoryZSwapMax',
 };
 
-/** The properties that have to be looked at. */
+/** The properties to read before a write. */
 export const PROPERTIES_OF_INTEREST: readonly string[] = [
   ...Object.values(PROPERTIES),
   ...Object.values(FOREIGN_PROPERTIES),
@@ -51,22 +78,22 @@ function propertyValue(limit: Limit): bigint {
   return limit === 'max' ? INFINITY : limit;
 }
 
-/** What the files of a cgroup read now, as texts; undefined for a file that is not there or cannot be read. */
+/** The current contents of a cgroup's files; missing and unreadable files are absent. */
 export type UnitFiles = Readonly<Partial<Record<MemoryFile | ForeignFile, string>>>;
 
-/** What `file` of a unit's cgroup shall read, on a machine with pages of this size. */
+/** The desired value of one file of a unit's cgroup. */
 export interface DesiredUnitLimit {
   readonly file: MemoryFile;
   readonly limit: Limit;
   readonly pageSizeBytes: number;
 }
 
-/** What systemd keeps for a unit, by the names of properties; one that this systemd does not have is absent. */
+/** A unit's stored properties by name; those that this systemd version does not support are absent. */
 export type Kept = ReadonlyMap<string, bigint | string>;
 
 /**
- * What one call has to set so that `file` reads `limit` and no other file changes; or why no call can do that: systemd keeps
- * another value for a file that nodeqos does not own than that file reads, and would write it.
+ * The properties to set so that only `file` changes, or why that is impossible: systemd would overwrite a file that
+ * nodeqos does not own with a different stored value.
  */
 export type UnitChange =
   | { readonly kind: 'set'; readonly properties: readonly UnitProperty[] }
@@ -78,13 +105,13 @@ export type UnitChange =
     };
 
 /**
- * Works out that call. systemd writes all memory files of a unit from what it keeps when one of them is set (systemd:
- * cgroup_context_apply), and whoever wrote to the files directly has left it behind. Of min, low and high, those which it
- * would change are set along with the wish, to what they read; the others are nobody's to set.
+ * Computes that call. Setting one memory property makes systemd rewrite all memory files from its stored values (systemd:
+ * cgroup_context_apply), which are stale after direct writes. Any of min, low and high that would change is set to its
+ * current value in the same call; the other files must not be set.
  */
-export function unitChange(wish: DesiredUnitLimit, files: UnitFiles, kept: Kept): UnitChange {
+export function unitChange(desired: DesiredUnitLimit, files: UnitFiles, kept: Kept): UnitChange {
   const asRead = (value: bigint): bigint =>
-    value === INFINITY ? INFINITY : propertyValue(toKernelLimit(value, wish.pageSizeBytes));
+    value === INFINITY ? INFINITY : propertyValue(toKernelLimit(value, desired.pageSizeBytes));
   for (const file of FOREIGN_FILES) {
     const text = files[file];
     const value = keptOf(file, kept);
@@ -95,8 +122,8 @@ export function unitChange(wish: DesiredUnitLimit, files: UnitFiles, kept: Kept)
   }
   const properties = MEMORY_FILES.flatMap((file): UnitProperty[] => {
     const name = PROPERTIES[file];
-    if (file === wish.file) {
-      return [{ name, value: propertyValue(wish.limit) }];
+    if (file === desired.file) {
+      return [{ name, value: propertyValue(desired.limit) }];
     }
     const value = valueOf(files[file] ?? '');
     const stored = kept.get(name);
@@ -106,9 +133,9 @@ export function unitChange(wish: DesiredUnitLimit, files: UnitFiles, kept: Kept)
   return { kind: 'set', properties };
 }
 
-/** Whether systemd keeps what is wished already, so that only the file is behind. */
-export function isKept(wish: DesiredUnitLimit, kept: Kept): boolean {
-  return kept.get(PROPERTIES[wish.file]) === propertyValue(wish.limit);
+/** Whether systemd already stores the desired value, so that only the file is out of date. */
+export function isKept(desired: DesiredUnitLimit, kept: Kept): boolean {
+  return kept.get(PROPERTIES[desired.file]) === propertyValue(desired.limit);
 }
 
 /** systemd has no property for memory.oom.group: it writes 1 for units with OOMPolicy=kill and 0 for all others. */
@@ -131,43 +158,16 @@ function printed(value: bigint): string {
 
 /** The kinds of units that have a cgroup of their own (systemd.resource-control). */
 const UNIT_OF_CGROUP = /^[A-Za-z0-9:_.\\@-]+\.(?:slice|scope|service|socket|mount|swap)$/;
-/** The longest name that systemd takes for a unit. */
+/** systemd's maximum unit name length. */
 const LONGEST_NAME = 255;
 
 /**
- * The name that the unit of a cgroup has, where the cgroup can be one of systemd's: the last part of its path, with a name of
- * a unit that has a cgroup. Names that would be files of cgroupfs have an underscore in front there, which no unit has
- * (systemd: cg_escape). undefined for any other cgroup; whether the unit is there, and has this cgroup, systemd has to say.
+ * The unit name for a cgroup: its last path component, if that names a unit type with a cgroup, otherwise undefined.
+ * Strips the underscore that systemd prefixes to names that clash with cgroupfs files (systemd: cg_escape). Only systemd
+ * can confirm that the unit exists and owns this cgroup.
  */
 export function unitNameOf(cgroup: string): string | undefined {
   const last = cgroup.slice(cgroup.lastIndexOf('/') + 1);
   const name = last.startsWith('_') ? last.slice(1) : last;
   return name.length <= LONGEST_NAME && UNIT_OF_CGROUP.test(name) ? name : undefined;
-}
-
-/** A unit as systemd has it. */
-export interface UnitState {
-  /** The unit's cgroup as systemd has it, relative to the mount, without a leading slash. */
-  readonly cgroup: string;
-  readonly kept: Kept;
-}
-
-/** systemd, or the way to it, did not do what was asked. */
-export interface UnitFailure {
-  readonly kind: 'failed';
-  /** `away`: nobody answers. `denied`: this user may not. `refused`: systemd says no. `no-unit`: it has no such unit. */
-  readonly why: 'away' | 'denied' | 'refused' | 'no-unit';
-  /** A sentence for a person. */
-  readonly error: string;
-}
-
-/** systemd as far as limits of its units go. Nothing throws for what a bus can do to its peers. */
-export interface UnitManager {
-  /** Whether systemd answers on the bus: undefined if so. */
-  lack(): Promise<UnitFailure | undefined>;
-  look(unit: string): Promise<({ readonly kind: 'unit' } & UnitState) | UnitFailure>;
-  /** Sets properties until the next boot (SetUnitProperties with runtime); other properties stay. */
-  set(unit: string, properties: readonly UnitProperty[]): Promise<{ readonly kind: 'set' } | UnitFailure>;
-  /** Lets go of the bus. */
-  close(): void;
 }

@@ -7,7 +7,7 @@ import { type Amount, isSignal, SIGNALS, type Signal, type Threshold } from '../
 import { asRecord, type PlainRecord, type PlainValue } from '../text/plain-value.ts';
 import type { KeyPath } from '../text/position.ts';
 
-/** The four maps that state thresholds; a map that is absent or of a wrong type states nothing. */
+/** The four threshold maps; one that is absent or of the wrong type counts as empty. */
 export interface ThresholdMaps {
   readonly hard: PlainValue | undefined;
   readonly soft: PlainValue | undefined;
@@ -15,11 +15,11 @@ export interface ThresholdMaps {
   readonly minimumReclaim: PlainValue | undefined;
 }
 
-/** Where the maps stand, for messages: evictionHard or eviction.thresholds.hard. */
+/** The paths of the maps, for messages: evictionHard or eviction.thresholds.hard. */
 export type ThresholdPaths = Readonly<Record<keyof ThresholdMaps, KeyPath>>;
 
 export interface ThresholdReading {
-  /** Without the allocatableMemory.available copies, in no promised order. */
+  /** Without the allocatableMemory.available copies, in no particular order. */
   readonly thresholds: readonly Threshold[];
   readonly errors: readonly Fault[];
   readonly warnings: readonly Fault[];
@@ -28,9 +28,9 @@ export interface ThresholdReading {
 interface Context {
   readonly maps: ThresholdMaps;
   readonly paths: ThresholdPaths;
-  readonly graces: ReadonlyMap<Signal, number>;
-  /** Signals whose grace period is there and wrong: told once, not a second time as missing. */
-  readonly badGraces: ReadonlySet<string>;
+  readonly gracePeriods: ReadonlyMap<Signal, number>;
+  /** Signals with an invalid grace period, so that it is not also reported as missing. */
+  readonly invalidGracePeriods: ReadonlySet<string>;
   readonly reclaims: ReadonlyMap<Signal, Amount>;
   readonly errors: Fault[];
   readonly warnings: Fault[];
@@ -44,14 +44,14 @@ interface Context {
 export function readThresholds(maps: ThresholdMaps, paths: ThresholdPaths): ThresholdReading {
   const errors: Fault[] = [];
   const warnings: Fault[] = [];
-  const graces = readMap(maps.softGracePeriod, paths.softGracePeriod, readGrace, errors);
+  const gracePeriods = readMap(maps.softGracePeriod, paths.softGracePeriod, readGrace, errors);
   const context: Context = {
     maps,
     paths,
-    graces,
-    badGraces: new Set(
+    gracePeriods,
+    invalidGracePeriods: new Set(
       Object.keys(asRecord(maps.softGracePeriod) ?? {}).filter(
-        (key) => !(graces as ReadonlyMap<string, number>).has(key),
+        (key) => !(gracePeriods as ReadonlyMap<string, number>).has(key),
       ),
     ),
     reclaims: readMap(maps.minimumReclaim, paths.minimumReclaim, readReclaim, errors),
@@ -60,7 +60,7 @@ export function readThresholds(maps: ThresholdMaps, paths: ThresholdPaths): Thre
   };
   const hard = readKind('hard', context);
   const soft = readKind('soft', context);
-  warnAboutIdleEntries(context);
+  warnAboutUnusedEntries(context);
   return { thresholds: [...hard, ...soft], errors, warnings };
 }
 
@@ -82,7 +82,7 @@ function readMap<T>(
   return result;
 }
 
-/** The texts of a map; null counts as the empty text, as Go decodes it. Values of other types are told of elsewhere. */
+/** The string entries of a map; null decodes to the empty string, as in Go. Other types are reported elsewhere. */
 function entriesOf(map: PlainValue | undefined): readonly (readonly [string, string])[] {
   return Object.entries(asRecord(map) ?? {}).flatMap(([key, value]): (readonly [string, string])[] =>
     typeof value === 'string' ? [[key, value]] : value === null ? [[key, '']] : [],
@@ -129,9 +129,9 @@ interface Statement {
 
 function makeThreshold(statement: Statement, context: Context): Threshold | undefined {
   const { signal, amount, path } = statement;
-  const grace = statement.kind === 'hard' ? 0 : context.graces.get(signal);
+  const grace = statement.kind === 'hard' ? 0 : context.gracePeriods.get(signal);
   if (grace === undefined) {
-    if (!context.badGraces.has(signal)) {
+    if (!context.invalidGracePeriods.has(signal)) {
       const message = `a soft threshold needs a grace period; add ${signal} to ${context.paths.softGracePeriod.join('.')}`;
       context.errors.push({ path, message });
     }
@@ -153,11 +153,11 @@ function makeThreshold(statement: Statement, context: Context): Threshold | unde
   return { id, signal, type, value: amount, gracePeriodMs: grace, minReclaim, derived: false };
 }
 
-function warnAboutIdleEntries(context: Context): void {
+function warnAboutUnusedEntries(context: Context): void {
   const { maps, paths } = context;
   const hard: PlainRecord = asRecord(maps.hard) ?? {};
   const soft: PlainRecord = asRecord(maps.soft) ?? {};
-  for (const signal of context.graces.keys()) {
+  for (const signal of context.gracePeriods.keys()) {
     if (!Object.hasOwn(soft, signal)) {
       const message = `has no effect: there is no soft threshold for ${signal}; add one or remove this`;
       context.warnings.push({ path: [...paths.softGracePeriod, signal], message });
@@ -175,15 +175,15 @@ function warnAboutIdleEntries(context: Context): void {
   }
 }
 
-/** A threshold's amount, and what is odd about it. `amount` is null where the statement turns the threshold off. */
+/** A parsed threshold value with an optional warning. `amount` is null if the threshold is disabled. */
 export interface StatedAmount {
   readonly amount: Amount | null;
   readonly warning?: string;
 }
 
 /**
- * Reads what a threshold is compared with (eviction: parseThresholdStatement). Exactly "0%" and "100%" turn it off; other
- * spellings of the two numbers do not, and are never or always met. An amount must be above 0.
+ * Parses a threshold value (eviction: parseThresholdStatement). Exactly "0%" and "100%" turn it off; other spellings of
+ * the two numbers do not, and are never or always met. An amount must be above 0.
  */
 export function readAmount(text: string): Parsed<StatedAmount> {
   if (text === '0%' || text === '100%') {
@@ -264,7 +264,7 @@ export function allocatableCopies(thresholds: readonly Threshold[]): readonly Th
     }));
 }
 
-/** By signal, hard before soft, amounts before percentages, then by size; a total order over what can be told apart. */
+/** By signal, hard before soft, amounts before percentages, then by size; a total order. */
 export function sortThresholds(thresholds: readonly Threshold[]): readonly Threshold[] {
   return thresholds.toSorted(
     (a, b) =>

@@ -16,7 +16,7 @@ const WHERE_ABSENT: Readonly<Record<string, PlainValue>> = {
   imageGCHighThresholdPercent: 85,
   imageGCLowThresholdPercent: 80,
 };
-/** Fields that are no pointers: their zero value is the same as not given. */
+/** Non-pointer fields, whose zero value means unset. */
 const WHERE_ZERO: Readonly<Record<string, PlainValue>> = {
   evictionPressureTransitionPeriod: '5m0s',
   imageMinimumGCAge: '2m0s',
@@ -27,8 +27,8 @@ const WHERE_ZERO: Readonly<Record<string, PlainValue>> = {
 };
 
 /**
- * What the kubelet has before its drop-ins: the main file with the defaults in that matter to nodeqos or to a rule. Without
- * a main file but with drop-ins evictionHard stays empty (kubelet: it is filled in where the main file is loaded).
+ * The configuration before drop-ins: the main file plus the defaults that nodeqos or a rule needs. With drop-ins but no
+ * main file evictionHard stays empty (the kubelet defaults it while loading the main file).
  */
 export function withDefaults(main: PlainRecord | undefined, hasDropIns: boolean): PlainRecord {
   const record: Record<string, PlainValue> = { ...main };
@@ -47,7 +47,7 @@ export function withDefaults(main: PlainRecord | undefined, hasDropIns: boolean)
   return record;
 }
 
-/** Whether a value is the zero value of its type, and so the same as not given: 0, the empty text, a duration of 0. */
+/** Whether a value is the zero value of its type, and so unset: 0, the empty string, a duration of 0. */
 export function isZero(value: PlainValue | undefined): boolean {
   if (typeof value === 'string') {
     const duration = parseDuration(value);

@@ -18,7 +18,7 @@ const PATHS: ThresholdPaths = {
   minimumReclaim: ['evictionMinimumReclaim'],
 };
 
-/** The thresholds of a configuration that has its defaults and drop-ins in, with the allocatable copies, sorted. */
+/** The sorted thresholds of a defaulted and merged configuration, including the allocatable copies. */
 export function readEviction(configuration: PlainRecord): ThresholdReading {
   const reading = readThresholds(
     {
@@ -33,7 +33,11 @@ export function readEviction(configuration: PlainRecord): ThresholdReading {
   return {
     thresholds: sortThresholds([...reading.thresholds, ...copies]),
     errors: reading.errors,
-    warnings: [...reading.warnings, ...lostDefaults(configuration), ...idleSoft(reading.thresholds)],
+    warnings: [
+      ...reading.warnings,
+      ...lostDefaults(configuration),
+      ...shadowedSoftThresholds(reading.thresholds),
+    ],
   };
 }
 
@@ -43,7 +47,7 @@ function lostDefaults(configuration: PlainRecord): readonly Fault[] {
   const hard = configuration['evictionHard'] ?? null;
   if (hard === null) {
     const message =
-      'there is no hard threshold, since the defaults go in with a main file only and null in a drop-in deletes them; state the thresholds that are wanted';
+      'there is no hard threshold, since the defaults apply only with a main file and null in a drop-in deletes them; state the thresholds that are wanted';
     return [{ path, message, cause: ['kind'] }];
   }
   const lost = Object.entries(DEFAULT_EVICTION_HARD).filter(
@@ -58,7 +62,7 @@ function lostDefaults(configuration: PlainRecord): readonly Fault[] {
 }
 
 /** Soft thresholds that can never act, since a hard one of the same signal is met no later. */
-function idleSoft(thresholds: readonly Threshold[]): readonly Fault[] {
+function shadowedSoftThresholds(thresholds: readonly Threshold[]): readonly Fault[] {
   return thresholds
     .filter(({ type }) => type === 'soft')
     .filter((soft) =>

@@ -1,4 +1,4 @@
-/** What Go makes of a field; `optional` fields are pointers there and take null, others take null as their zero value. */
+/** The Go type of a field. Pointers accept null; other types decode null to their zero value. */
 export type FieldType =
   | { readonly kind: 'string' | 'boolean' | 'float' | 'time' | 'quantity' }
   | { readonly kind: 'integer'; readonly min: bigint; readonly max: bigint }
@@ -13,16 +13,16 @@ export const STRING: FieldType = { kind: 'string' };
 export const BOOLEAN: FieldType = { kind: 'boolean' };
 export const FLOAT: FieldType = { kind: 'float' };
 export const TIME: FieldType = { kind: 'time' };
-/** resource.Quantity: a text or a number. */
+/** resource.Quantity: a string or a number. */
 export const QUANTITY: FieldType = { kind: 'quantity' };
 export const INT32: FieldType = { kind: 'integer', min: -2147483648n, max: 2147483647n };
 export const INT64: FieldType = { kind: 'integer', min: -9223372036854775808n, max: 9223372036854775807n };
 export const UINT32: FieldType = { kind: 'integer', min: 0n, max: 4294967295n };
-/** metav1.Duration: a text only, and null is the empty text, which is no duration. */
+/** metav1.Duration: strings only. Null decodes to the empty string, which is invalid. */
 export const DURATION: FieldType = { kind: 'duration', nullable: false, numbers: false };
-/** A pointer to one. */
+/** *metav1.Duration. */
 export const OPTIONAL_DURATION: FieldType = { kind: 'duration', nullable: true, numbers: false };
-/** logs.TimeOrMetaDuration: a text, or a number of nanoseconds. */
+/** logs.TimeOrMetaDuration: a string, or a number of nanoseconds. */
 export const DURATION_OR_NANOSECONDS: FieldType = { kind: 'duration', nullable: true, numbers: true };
 export const STRINGS: FieldType = listOf(STRING);
 export const STRING_MAP: FieldType = mapOf(STRING);
@@ -32,7 +32,7 @@ export function listOf(item: FieldType): FieldType {
   return { kind: 'list', item };
 }
 
-/** A map from any text to such items. */
+/** A map with arbitrary string keys. */
 export function mapOf(item: FieldType): FieldType {
   return { kind: 'map', item };
 }

@@ -25,7 +25,7 @@ const RANGES: readonly (readonly [string, number, number])[] = [
   ['registryPullQPS', 0, Number.POSITIVE_INFINITY],
 ];
 
-/** The rules on single numbers and on numbers that go together, of ValidateKubeletConfiguration. */
+/** The range and cross-field rules for numbers (ValidateKubeletConfiguration). */
 export function numberFaults(configuration: PlainRecord): readonly Fault[] {
   return [
     ...rangeFaults(configuration),

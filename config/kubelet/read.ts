@@ -15,14 +15,14 @@ const IDENTITY = { apiVersion: 'kubelet.config.k8s.io/v1beta1', kind: 'KubeletCo
 export interface KubeletReading {
   readonly errors: readonly Finding[];
   readonly warnings: readonly Finding[];
-  /** There exactly when there are no errors. */
+  /** Present if and only if there are no errors. */
   readonly settings?: KubeletSettings;
 }
 
 /**
- * Reads a KubeletConfiguration and its drop-ins as a kubelet of 1.37 does: defaults go in with the main file, drop-ins are
- * merge patches after that in the order given. What the kubelet would refuse is an error; what it accepts and is surely a
- * mistake is a warning. No file at all means the kubelet's defaults.
+ * Reads a KubeletConfiguration and its drop-ins like a 1.37 kubelet: the main file is defaulted, then drop-ins are
+ * applied in order as merge patches. What the kubelet would reject is an error; an evident mistake that it accepts is a
+ * warning. Without any file the kubelet's defaults apply.
  */
 export function readKubeletConfiguration(
   main: TextFile | undefined,
@@ -55,7 +55,7 @@ interface Sink {
   readonly warnings: Finding[];
 }
 
-/** Reads one file and checks it by itself; undefined where it holds nothing that could be looked into. */
+/** Parses and validates one file on its own; undefined if it has no usable document. */
 function openSource(input: TextFile, role: 'main' | 'drop-in', sink: Sink): Source | undefined {
   const reading = readSource(input, IDENTITY, 'needed');
   if ('errors' in reading) {
@@ -70,11 +70,14 @@ function openSource(input: TextFile, role: 'main' | 'drop-in', sink: Sink): Sour
   sink.errors.push(...shape.errors.map((fault) => findingIn([source], fault)));
   sink.warnings.push(...shape.unknown.map((fault) => findingIn([source], fault)));
   for (const { path, line, column } of source.document.duplicates) {
-    const place = { file: source.file, line, column, path: formatPath(path) };
+    const position = { file: source.file, line, column, path: formatPath(path) };
     if (role === 'main') {
-      sink.warnings.push({ ...place, message: 'is there twice, and the last one counts; remove one' });
+      sink.warnings.push({ ...position, message: 'appears twice, and the last one wins; remove one' });
     } else {
-      sink.errors.push({ ...place, message: 'is there twice, which a drop-in must not have; remove one' });
+      sink.errors.push({
+        ...position,
+        message: 'appears twice, which is not allowed in a drop-in; remove one',
+      });
     }
   }
   const roleWarnings = role === 'main' ? mainWarnings(source.record) : dropInWarnings(source.record);
@@ -159,12 +162,12 @@ function optional<K extends string>(key: K, value: string): Partial<Record<K, st
   return value === '' ? {} : ({ [key]: value } as Partial<Record<K, string>>);
 }
 
-/** 0 is as good as not stated. */
+/** 0 means unset. */
 function optionalPort<K extends string>(key: K, value = 0): Partial<Record<K, number>> {
   return value === 0 ? {} : ({ [key]: value } as Partial<Record<K, number>>);
 }
 
-/** Periods beyond 2^53 seconds lose precision, which nobody will live to see. */
+/** Periods beyond 2^53 seconds lose precision, which is harmless. */
 function shutdownGrace(configuration: PlainRecord): Pick<KubeletSettings, 'shutdownGraceByPriority'> {
   const stated = asList(configuration['shutdownGracePeriodByPodPriority']) ?? [];
   const ranges = stated.map(asRecord).map((range) => ({

@@ -4,7 +4,7 @@ import { asList, asRecord, type PlainRecord, type PlainValue, valueAt } from '..
 import { KNOWN_GATES } from './gates.ts';
 import { numberFaults } from './number-rules.ts';
 
-/** Fields with a closed list of values; the empty text stands for the default. */
+/** Enum fields; the empty string means the default. */
 const CHOICES: Readonly<Record<string, readonly string[]>> = {
   cgroupDriver: ['cgroupfs', 'systemd'],
   configMapAndSecretChangeDetectionStrategy: ['Get', 'Cache', 'Watch'],
@@ -14,10 +14,10 @@ const CHOICES: Readonly<Record<string, readonly string[]>> = {
   topologyManagerScope: ['container', 'pod'],
 };
 
-/** The former default factor, which the kubelet goes on taking with the MemoryQoS gate off. */
+/** The former default factor, which the kubelet still accepts with the MemoryQoS gate off. */
 const FORMER_FACTOR = 0.9;
 
-/** The rules over a whole configuration, thresholds and reserved amounts apart. */
+/** Validates a merged configuration, except for thresholds and reserved amounts. */
 export function checkRules(configuration: PlainRecord): Faults {
   return {
     errors: [
@@ -31,7 +31,7 @@ export function checkRules(configuration: PlainRecord): Faults {
   };
 }
 
-/** What a feature gate is stated to be; null counts as false, as Go decodes it. */
+/** A feature gate's explicit value; null counts as false, as Go decodes it. */
 export function statedGate(configuration: PlainRecord, name: string): boolean | undefined {
   const value = valueAt(asRecord(configuration['featureGates']), name);
   return value === null ? false : typeof value === 'boolean' ? value : undefined;
@@ -44,7 +44,7 @@ function choiceFaults(configuration: PlainRecord): readonly Fault[] {
       ? [
           {
             path: [field],
-            message: `${JSON.stringify(value)} is not known here; write ${choices.join(' or ')}`,
+            message: `${JSON.stringify(value)} is not supported; write ${choices.join(' or ')}`,
           },
         ]
       : [];
@@ -65,13 +65,13 @@ function gateFaults(configuration: PlainRecord): readonly Fault[] {
   const faults: Fault[] = [];
   if (configuration['memoryReservationPolicy'] === 'TieredReservation') {
     const message =
-      'TieredReservation needs the feature gate MemoryQoS, which is stated false; turn it on or write None';
+      'TieredReservation needs the feature gate MemoryQoS, which is set to false; turn it on or write None';
     faults.push({ path: ['memoryReservationPolicy'], message });
   }
   const factor = configuration['memoryThrottlingFactor'] ?? FORMER_FACTOR;
   if (factor !== FORMER_FACTOR) {
     const message =
-      'a factor other than 0.9 needs the feature gate MemoryQoS, which is stated false; turn it on or remove the factor';
+      'a factor other than 0.9 needs the feature gate MemoryQoS, which is set to false; turn it on or remove the factor';
     faults.push({ path: ['memoryThrottlingFactor'], message });
   }
   return faults;
@@ -108,13 +108,13 @@ const KEYS = [
   'none',
 ];
 
-/** What enforceNodeAllocatable names, texts only. */
+/** The string entries of enforceNodeAllocatable. */
 export function enforcedKeys(configuration: PlainRecord): readonly string[] {
   return (asList(configuration['enforceNodeAllocatable']) ?? []).filter((key) => typeof key === 'string');
 }
 
 /** The rules of enforceNodeAllocatable and of the cgroups that it needs (ValidateKubeletConfiguration). */
-export function allocatableFaults(configuration: PlainRecord): readonly Fault[] {
+function allocatableFaults(configuration: PlainRecord): readonly Fault[] {
   const list = asList(configuration['enforceNodeAllocatable']) ?? [];
   const keys = enforcedKeys(configuration);
   const faults = list.flatMap((key, index): Fault[] => {
@@ -133,10 +133,10 @@ function keyFault(
   configuration: PlainRecord,
 ): string | undefined {
   if (!KEYS.includes(key)) {
-    return `${JSON.stringify(key)} is not known here; write ${KEYS.join(', ')}`;
+    return `${JSON.stringify(key)} is not supported; write ${KEYS.join(', ')}`;
   }
   if (keys.indexOf(key) !== index) {
-    return `${key} is there twice; remove one`;
+    return `${key} appears twice; remove one`;
   }
   if (key === 'none') {
     return keys.length > 1 ? 'none must stand alone; remove it or the others' : undefined;
@@ -144,10 +144,10 @@ function keyFault(
   if (configuration['cgroupsPerQOS'] === false) {
     return 'needs cgroupsPerQOS: true; set that, or write ["none"] here';
   }
-  return twinFault(key, keys) ?? cgroupFault(key, configuration);
+  return compressibleFault(key, keys) ?? cgroupFault(key, configuration);
 }
 
-function twinFault(key: string, keys: readonly string[]): string | undefined {
+function compressibleFault(key: string, keys: readonly string[]): string | undefined {
   return keys.includes(`${key}-compressible`)
     ? `${key} and ${key}-compressible exclude each other; remove one`
     : undefined;

@@ -7,13 +7,13 @@ import type { Fields, FieldType } from './field-type.ts';
 
 export interface Shape {
   readonly errors: readonly Fault[];
-  /** Keys that nobody knows; the kubelet drops them. */
+  /** Unknown keys, which the kubelet drops. */
   readonly unknown: readonly Fault[];
 }
 
 /**
- * Checks a value against the types that the kubelet decodes it into, as Go's decoder does: names are case sensitive, a
- * number is no text, null is the zero value but for durations. Everything that is wrong is told, not only the first thing.
+ * Checks a value against the kubelet's Go types, as its decoder does: names are case sensitive, a number is not a string,
+ * and null is the zero value except for durations. Reports all errors, not only the first.
  */
 export function checkShape(value: PlainValue, fields: Fields): Shape {
   const errors: Fault[] = [];
@@ -152,7 +152,7 @@ function durationFault(
   return duration.ok ? undefined : duration.message;
 }
 
-/** What Go's decoder says, in words: what was wanted, what came, and what to write instead. */
+/** A type error: the expected type, the actual value, and the remedy. */
 function expected(wanted: string, value: PlainValue): string {
   return `expected ${wanted}, got ${typeName(value)}${shown(value)}; ${remedy(wanted, value)}`;
 }
@@ -179,7 +179,7 @@ function remedy(wanted: string, value: PlainValue): string {
     : `write ${wanted} or remove the key`;
 }
 
-/** Whether a text would be what was wanted without its quotes. */
+/** Whether a string would have the expected type without its quotes. */
 function isUnquoted(text: string, wanted: string): boolean {
   switch (wanted) {
     case 'a boolean':

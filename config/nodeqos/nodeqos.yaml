@@ -1,61 +1,61 @@
 # Configuration of nodeqos: every key with its default. Keys without one are commented out.
 # /etc/nodeqos/nodeqos.yaml; drop-ins are /etc/nodeqos/nodeqos.yaml.d/*.yaml, merged in name order.
-# `nodeqos check` tells what is wrong with it and what it means.
+# `nodeqos check` validates it and shows the effective settings.
 apiVersion: nodeqos.dev/v1alpha1
 kind: NodeQosConfiguration
 
-# dry-run says what it would do; enforce does it. The command line wins.
+# dry-run reports what it would do; enforce does it. The command line wins.
 mode: dry-run
 
-# What the kubelet was told with --config and --config-dir.
+# The kubelet's --config and --config-dir.
 kubeletConfiguration:
   file: /var/lib/kubelet/config.yaml
   # dropInDir: /etc/kubernetes/kubelet.conf.d
 
 pods:
-  # auto: the kubelet of this machine if it runs and can be asked, else its container runtime with the manifests of static pods,
-  # else those manifests alone (staticPodPath of KubeletConfiguration), few of a node's pods.
-  # api: the API server; kubelet:https://HOST:10250; cri:/run/containerd/containerd.sock; file:PATH, a list that somebody
-  # writes anew whenever it changes (kubectl get pods -o json); dir:PATH, manifests.
+  # auto: the local kubelet if it is reachable, else the container runtime plus the static pod manifests,
+  # else those manifests alone (staticPodPath of KubeletConfiguration), which are an incomplete pod list.
+  # api: the API server; kubelet:https://HOST:10250; cri:/run/containerd/containerd.sock; file:PATH, a list that you
+  # rewrite whenever it changes (kubectl get pods -o json); dir:PATH, manifests.
   source: auto
-  # Pods of a list older than this are not evicted.
+  # No pod is evicted while the pod list is older than this.
   maxAge: 5m
 
 stats:
-  # cgroup; kubelet:https://HOST:10250, its /stats/summary; or summary:PATH, a saved one that is written anew.
+  # cgroup; kubelet:https://HOST:10250, its /stats/summary; or summary:PATH, a saved one that you keep up to date.
   source: cgroup
 
-# How a kubelet is asked: with a token, or with a client certificate.
+# The kubelet client, which authenticates with a token or a client certificate.
 kubelet:
-  # Without it, the service account of the pod that nodeqos runs in, if it runs in one.
+  # Defaults to the service account of the pod that nodeqos runs in, if it runs in one.
   # tokenFile: /etc/nodeqos/kubelet.token
   # caFile: /etc/nodeqos/kubelet-ca.crt
   # clientCertificateFile: /etc/nodeqos/kubelet-client.crt
   # clientKeyFile: /etc/nodeqos/kubelet-client.key
-  # The name in the kubelet's certificate, where it is another than the host of the URL.
+  # The name in the kubelet's certificate, if it differs from the host of the URL.
   # serverName: node-1
   deadline: 5s
 
-# How the API server is asked, and what it is told.
+# The API server client, and what is published there.
 api:
-  # Without it, the service account of the pod that nodeqos runs in.
+  # Defaults to the service account of the pod that nodeqos runs in.
   # kubeconfig: /etc/nodeqos/kubeconfig
   # An Event for each eviction and OOM kill.
   events: true
-  # Conditions and taints of the Node, under names of nodeqos' own (nodeqos.dev/...), in enforce.
+  # Set nodeqos.dev/... conditions and taints on the Node, in enforce mode.
   conditions: false
   taints: false
   deadline: 10s
 
-# How the container runtime is asked.
+# The container runtime (CRI) client.
 runtime:
-  # Without it, the socket of the source, of KubeletConfiguration, or where runtimes put theirs.
+  # Defaults to the socket of the source, of KubeletConfiguration, or a well-known one.
   # endpoint: /run/containerd/containerd.sock
   deadline: 10s
 
 memoryQos:
   enabled: true
-  # Given, these two win over KubeletConfiguration.
+  # If set, these two override KubeletConfiguration.
   # throttlingFactor: 0.9
   # reservationPolicy: TieredReservation
   # kubelet: the kubelet's own layout; safe: min and low stay below limits and what is used.
@@ -71,7 +71,7 @@ memoryQos:
 
 eviction:
   enabled: true
-  # Given, this replaces all thresholds of KubeletConfiguration.
+  # If set, this replaces all thresholds of KubeletConfiguration.
   # thresholds:
   #   hard: {memory.available: 100Mi}
   #   soft: {memory.available: 500Mi}
@@ -79,47 +79,47 @@ eviction:
   #   minimumReclaim: {memory.available: 100Mi}
   # pressureTransitionPeriod: 5m
   # maxPodGracePeriodSeconds: 60
-  # With a live kubelet on the node: observe keeps evictions dry, act evicts.
+  # With a live kubelet on the node: observe keeps evictions dry-run only, act evicts.
   alongsideKubelet: observe
-  # api, cri, cgroup, or dry, which only tells. auto: api for pods from the API server or a kubelet, cri for pods from the
-  # runtime, cgroup for pods from files. With auto, at a hard memory threshold, a pod is ended through the runtime or its
+  # api, cri, cgroup, or dry, which only reports. auto: api for pods from the API server or a kubelet, cri for pods from the
+  # runtime, cgroup for pods from files. With auto, at a hard memory threshold, a pod is killed through the runtime or its
   # cgroup once the API server or the runtime has been unreachable for 15 s.
   evictor: auto
   # Where a PodDisruptionBudget refuses (api): pass-over takes the next pod that exceeds its request, retry asks again until
-  # the grace is over, delete deletes the pod, as the kubelet's own evictions do not ask budgets either.
+  # the grace period ends, delete deletes the pod, as the kubelet's own evictions ignore budgets too.
   budgetRefused: pass-over
   # Pods without statistics: skip or evict.
   unmeasured: skip
   # Pods within their requests: last, as in the kubelet, or never.
   withinRequests: last
-  # Limits on harm. To stop all evictions at once, create the file stop-evictions in stateDir.
+  # Rate limits. To stop all evictions at once, create the file stop-evictions in stateDir.
   limits:
     perMinute: 60
     perHour: 300
-    # Replacements that one owner sends back to this node: at most so many are evicted within the window.
+    # Replacements that one owner sends back to this node: at most this many are evicted within the window.
     perOwner: 5
     ownerWindow: 10m
-  # count: a pod in a PodGroup has the priority of its group, or of the group above all of them. The groups are objects beside
+  # count: a pod in a PodGroup has the priority of its group, or of its root group. The groups are objects beside
   # the pods: kubectl get pods,podgroups,compositepodgroups -A -o yaml. ignore: every pod has its own.
   groups: ignore
   protected:
     namespaces: []
     labels: {}
     # priorityAtLeast: 1000000
-  # After a failed or refused eviction of a pod.
+  # How long a pod is skipped after its eviction failed or was refused.
   backOff: 60s
 
 taints:
   # For a node without a cluster: evict pods that do not tolerate its NoExecute taints, after their tolerationSeconds.
-  # Beside a live kubelet that stays dry, since a cluster has a controller for it.
+  # Alongside a live kubelet this is dry-run only, since a cluster has a controller for it.
   evict: false
-  # The v1 Node, whose taints count; read anew when it changes. While it cannot be read, those read last count for pods.maxAge.
+  # The v1 Node, whose taints apply; reloaded on change. While it is unreadable, the last known taints apply for pods.maxAge.
   # node: /etc/nodeqos/node.yaml
-  # Taints that it has besides, such as maintenance=now:NoExecute.
+  # Additional taints, such as maintenance=now:NoExecute.
   extra: []
 
 loop:
-  # Longest time between two looks, at most 1h; shorter while memory runs out.
+  # Longest time between ticks, at most 1h; shorter while memory runs out.
   interval: 1s
   minInterval: 100ms
 
@@ -134,7 +134,7 @@ audit:
   maxBytes: 64Mi
   keep: 4
 
-# A ring of observations for replay.
+# A ring buffer of observations for replay.
 trace:
   enabled: false
   maxBytes: 256Mi

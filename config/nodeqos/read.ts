@@ -24,16 +24,16 @@ import type { NodeQosSettings } from './settings.ts';
 export interface NodeQosReading {
   readonly errors: readonly Finding[];
   readonly warnings: readonly Finding[];
-  /** There exactly when there are no errors. */
+  /** Present if and only if there are no errors. */
   readonly settings?: NodeQosSettings;
 }
 
 const IDENTITY = { apiVersion: API_VERSION, kind: KIND };
 
 /**
- * Reads nodeqos' own configuration: the main file and its drop-ins in the order given, merged as merge patches (maps by key,
- * lists whole, null deletes). Every key has a default, so no file at all is fine; unknown and doubled keys are errors. A
- * drop-in may leave out apiVersion and kind.
+ * Reads nodeqos' own configuration: the main file and its drop-ins in the order given, merged as merge patches (maps by
+ * key, lists whole, null deletes). Every key has a default, so no file at all is fine; unknown and duplicate keys are
+ * errors. A drop-in may leave out apiVersion and kind.
  */
 export function readNodeQosConfiguration(
   main: TextFile | undefined,
@@ -70,7 +70,7 @@ function openSource(
   const { source } = reading;
   sink.warnings.push(...reading.warnings);
   for (const { path, line, column } of source.document.duplicates) {
-    const message = 'is there twice; remove one';
+    const message = 'appears twice; remove one';
     sink.errors.push({ file: source.file, line, column, path: formatPath(path), message });
   }
   return source;
@@ -125,15 +125,15 @@ function crossFaults({ eviction, loop, kubelet }: NodeQosDocument): readonly Fau
   }
   if (eviction.alongsideKubelet === 'act' && eviction.evictor === 'cgroup') {
     const message =
-      'act needs another evictor than cgroup, behind whose back a kubelet restarts pods; write api or cri, or observe';
+      'act needs an evictor other than cgroup, since a kubelet restarts pods killed that way; write api or cri, or observe';
     faults.push({ path, message });
   }
   if ((kubelet.clientCertificateFile === undefined) !== (kubelet.clientKeyFile === undefined)) {
     const has = kubelet.clientKeyFile === undefined ? 'clientCertificateFile' : 'clientKeyFile';
-    const lacks = kubelet.clientKeyFile === undefined ? 'clientKeyFile' : 'clientCertificateFile';
+    const missing = kubelet.clientKeyFile === undefined ? 'clientKeyFile' : 'clientCertificateFile';
     faults.push({
       path: ['kubelet', has],
-      message: `is of no use without kubelet.${lacks}; give both or none`,
+      message: `is of no use without kubelet.${missing}; give both or none`,
     });
   }
   if (loop.minInterval > loop.interval) {
@@ -152,12 +152,12 @@ function taintFaults({ eviction, taints }: NodeQosDocument): readonly Fault[] {
     faults.push({ path, message });
   }
   if (evict && !eviction.enabled) {
-    const message = 'true needs eviction.enabled, without which nobody is evicted; turn that on or this off';
+    const message = 'true needs eviction.enabled, without which no pod is evicted; turn that on or this off';
     faults.push({ path, message });
   }
   extra.forEach(({ key }, index) => {
     if (extra.findIndex((other) => other.key === key) === index) return;
-    const message = `the taint ${key}:NoExecute is there twice; remove one`;
+    const message = `the taint ${key}:NoExecute appears twice; remove one`;
     faults.push({ path: ['taints', 'extra', index], message });
   });
   return faults;
@@ -175,9 +175,9 @@ function settingsOf(document: NodeQosDocument, reading: ThresholdReading | undef
     kubeletConfiguration: defined(kubeletConfiguration),
     pods: { source: document.pods.source, maxAgeMs: document.pods.maxAge },
     stats: document.stats,
-    kubelet: timed(document.kubelet),
-    api: timed(document.api),
-    runtime: timed(document.runtime),
+    kubelet: withDeadlineMs(document.kubelet),
+    api: withDeadlineMs(document.api),
+    runtime: withDeadlineMs(document.runtime),
     memoryQos: defined(memoryQos),
     eviction: {
       enabled: eviction.enabled,
@@ -215,20 +215,20 @@ function settingsOf(document: NodeQosDocument, reading: ThresholdReading | undef
   };
 }
 
-/** How a peer is asked, with its deadline under the name that has the unit. */
-function timed<T extends { deadline: number }>({ deadline, ...rest }: T) {
+/** Renames `deadline` to `deadlineMs` in a client's settings. */
+function withDeadlineMs<T extends { deadline: number }>({ deadline, ...rest }: T) {
   return { ...defined(rest), deadlineMs: deadline };
 }
 
-/** The object without the keys that are undefined: absent and undefined are not the same to its readers. */
+/** Drops undefined properties, since consumers distinguish absent from undefined. */
 function defined<T extends object>(object: T): { [K in keyof T]: Exclude<T[K], undefined> } {
   return Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)) as {
     [K in keyof T]: Exclude<T[K], undefined>;
   };
 }
 
-/** What the schema found, in the project's words: what is wrong with the value at each path, and what to write. */
-export function faultsOf(issues: readonly z.core.$ZodIssue[], configuration: PlainRecord): readonly Fault[] {
+/** Converts zod issues into messages that name the value and a remedy. */
+function faultsOf(issues: readonly z.core.$ZodIssue[], configuration: PlainRecord): readonly Fault[] {
   return issues.flatMap((issue): readonly Fault[] => {
     const path = issue.path.filter((part) => typeof part !== 'symbol');
     if (issue.code === 'unrecognized_keys') {
@@ -237,7 +237,7 @@ export function faultsOf(issues: readonly z.core.$ZodIssue[], configuration: Pla
         message: 'unknown key; correct its name or remove it',
       }));
     }
-    return [{ path, message: sentence(issue, valueIn(configuration, path)) }];
+    return [{ path, message: issueMessage(issue, valueIn(configuration, path)) }];
   });
 }
 
@@ -248,7 +248,7 @@ function valueIn(configuration: PlainRecord, path: KeyPath): PlainValue | undefi
   );
 }
 
-function sentence(issue: z.core.$ZodIssue, value: PlainValue | undefined): string {
+function issueMessage(issue: z.core.$ZodIssue, value: PlainValue | undefined): string {
   const got = value === undefined ? 'nothing' : `${typeName(value)}${shown(value)}`;
   switch (issue.code) {
     case 'invalid_type':

@@ -5,15 +5,15 @@ import { duration, noExecuteTaint, shareBelowOne, size, textOf } from './value-s
 export const KIND = 'NodeQosConfiguration';
 
 const TEXT = z.string().min(1, { error: 'is empty; write something or remove the key' });
-/** Signal to text; which signals and texts are right is the threshold rules' to say. */
+/** Keys and values are validated later, by the threshold rules. */
 const SIGNAL_MAP = z.record(z.string(), z.string());
 
-/** Whoever waits longer than this for an answer does not look after a node. */
-const LONGEST_DEADLINE = { ms: 60_000, text: '1m' };
+/** An agent that waits longer than this for a response cannot protect the node. */
+const MAX_TIMEOUT = { ms: 60_000, text: '1m' };
 
 const kubeletConfiguration = z.strictObject({
-  file: TEXT.default('/var/lib/kubelet/config.yaml').describe('What the kubelet was told with --config'),
-  dropInDir: TEXT.optional().describe('What the kubelet was told with --config-dir'),
+  file: TEXT.default('/var/lib/kubelet/config.yaml').describe("The kubelet's --config file"),
+  dropInDir: TEXT.optional().describe("The kubelet's --config-dir directory"),
 });
 
 const pods = z.strictObject({
@@ -23,9 +23,11 @@ const pods = z.strictObject({
   )
     .default('auto')
     .describe(
-      'Where pods come from: auto (the kubelet of this machine if it can be asked, else its runtime, else the manifests of static pods), api, kubelet:URL, cri:SOCKET, file:PATH (kubectl get pods -o json) or dir:PATH (manifests)',
+      'Where pods come from: auto (the local kubelet if it is reachable, else the container runtime, else the static pod manifests), api, kubelet:URL, cri:SOCKET, file:PATH (kubectl get pods -o json) or dir:PATH (manifests)',
     ),
-  maxAge: duration('above-zero').prefault('5m').describe('Pods of a list older than this are not evicted'),
+  maxAge: duration('above-zero')
+    .prefault('5m')
+    .describe('No pod is evicted while the pod list is older than this'),
 });
 
 const stats = z.strictObject({
@@ -36,49 +38,47 @@ const stats = z.strictObject({
 
 const kubelet = z.strictObject({
   tokenFile: TEXT.optional().describe(
-    'A bearer token for the kubelet, read anew when it changes; default: the service account of the pod that nodeqos runs in',
+    'A bearer token for the kubelet, reloaded when it changes; default: the service account of the pod that nodeqos runs in',
   ),
   caFile: TEXT.optional().describe(
-    "Certificates that the kubelet's own is checked against; default: the service account's, else the kubelet's own file",
+    "The CA bundle that verifies the kubelet's certificate; default: the service account's, else the kubelet's own file",
   ),
   clientCertificateFile: TEXT.optional().describe(
     'A client certificate for the kubelet, in place of a token',
   ),
-  clientKeyFile: TEXT.optional().describe('Its key'),
+  clientKeyFile: TEXT.optional().describe('The private key of the client certificate'),
   serverName: TEXT.optional().describe(
-    "The name that the kubelet's certificate has to bear; default: the host of the URL, and the node's name for the kubelet of this machine",
+    "The name expected in the kubelet's certificate; default: the host of the URL, and the node name for the local kubelet",
   ),
-  deadline: duration('above-zero', LONGEST_DEADLINE).prefault('5s').describe('How long one answer may take'),
+  deadline: duration('above-zero', MAX_TIMEOUT).prefault('5s').describe('Timeout of one request'),
 });
 
 const api = z.strictObject({
   kubeconfig: TEXT.optional().describe(
-    'A kubeconfig file with the API server and who nodeqos is there; default: the service account of the pod that nodeqos runs in',
+    'A kubeconfig file with the API server and credentials; default: the service account of the pod that nodeqos runs in',
   ),
   events: z
     .boolean()
     .default(true)
-    .describe(
-      'Whether an Event tells of each eviction and OOM kill, where the API server is spoken to anyway',
-    ),
+    .describe('Whether to post an Event for each eviction and OOM kill, if the API server is in use anyway'),
   conditions: z
     .boolean()
     .default(false)
-    .describe('Whether the Node has conditions nodeqos.dev/MemoryPressure and so on, in enforce'),
+    .describe('Whether to set the Node conditions nodeqos.dev/MemoryPressure and so on, in enforce'),
   taints: z
     .boolean()
     .default(false)
-    .describe('Whether the Node has taints nodeqos.dev/memory-pressure:NoSchedule and so on, in enforce'),
-  deadline: duration('above-zero', LONGEST_DEADLINE).prefault('10s').describe('How long one answer may take'),
+    .describe('Whether to set the Node taints nodeqos.dev/memory-pressure:NoSchedule and so on, in enforce'),
+  deadline: duration('above-zero', MAX_TIMEOUT).prefault('10s').describe('Timeout of one request'),
 });
 
 const runtime = z.strictObject({
   endpoint: TEXT.optional().describe(
-    "The runtime's socket; default: what the source cri:SOCKET names, else containerRuntimeEndpoint of KubeletConfiguration, else where runtimes put it",
+    "The runtime's socket; default: what the source cri:SOCKET names, else containerRuntimeEndpoint of KubeletConfiguration, else the well-known socket paths",
   ),
-  deadline: duration('above-zero', LONGEST_DEADLINE)
+  deadline: duration('above-zero', MAX_TIMEOUT)
     .prefault('10s')
-    .describe('How long one answer may take, the grace of a container aside'),
+    .describe('Timeout of one request, not counting the grace period of a container'),
 });
 
 const memoryQos = z.strictObject({
@@ -91,11 +91,11 @@ const memoryQos = z.strictObject({
     .gt(0)
     .lte(1)
     .optional()
-    .describe('Wins over memoryThrottlingFactor of KubeletConfiguration; above 0, at most 1'),
+    .describe('Overrides memoryThrottlingFactor of KubeletConfiguration; above 0, at most 1'),
   reservationPolicy: z
     .enum(['None', 'TieredReservation'])
     .optional()
-    .describe('Wins over memoryReservationPolicy of KubeletConfiguration'),
+    .describe('Overrides memoryReservationPolicy of KubeletConfiguration'),
   protection: z.enum(['kubelet', 'safe']).default('kubelet').describe('Layout of memory.min and memory.low'),
   headroom: shareBelowOne()
     .prefault('10%')
@@ -103,18 +103,20 @@ const memoryQos = z.strictObject({
   writer: z
     .enum(['cgroupfs', 'systemd', 'auto'])
     .default('auto')
-    .describe('Who writes: nodeqos into the files, systemd as properties of its units, or whichever fits'),
-  maxWritesPerTick: z.int().gte(1).default(64).describe('How many files are written at most after one look'),
+    .describe(
+      'How limits are set: directly in the cgroup files, as systemd unit properties, or chosen per cgroup',
+    ),
+  maxWritesPerTick: z.int().gte(1).default(64).describe('Maximum number of files written per tick'),
   onStop: z
     .enum(['keep', 'reset'])
     .default('keep')
-    .describe('What becomes of the values when the agent stops'),
+    .describe('Whether limits are kept or restored when the agent stops'),
 });
 
 const thresholds = z
   .strictObject({
-    hard: SIGNAL_MAP.optional().describe('Signal to amount or percentage: pods go at once'),
-    soft: SIGNAL_MAP.optional().describe('Signal to amount or percentage: pods go after the grace period'),
+    hard: SIGNAL_MAP.optional().describe('Signal to amount or percentage: evict immediately'),
+    soft: SIGNAL_MAP.optional().describe('Signal to amount or percentage: evict after the grace period'),
     softGracePeriod: SIGNAL_MAP.optional().describe('Signal to how long a soft threshold has to be met'),
     minimumReclaim: SIGNAL_MAP.optional().describe(
       'Signal to how much more than the threshold has to be free again',
@@ -129,13 +131,13 @@ const protectedPods = z.strictObject({
 });
 
 const limits = z.strictObject({
-  perMinute: z.int().gte(1).default(60).describe('Most evictions in any minute'),
-  perHour: z.int().gte(1).default(300).describe('Most evictions in any hour'),
+  perMinute: z.int().gte(1).default(60).describe('Maximum evictions in any minute'),
+  perHour: z.int().gte(1).default(300).describe('Maximum evictions in any hour'),
   perOwner: z
     .int()
     .gte(1)
     .default(5)
-    .describe('Most replacements of one owner that are evicted from this node within ownerWindow'),
+    .describe('Maximum replacements of one owner that are evicted from this node within ownerWindow'),
   ownerWindow: duration('above-zero').prefault('10m').describe('The period of perOwner'),
 });
 
@@ -144,39 +146,44 @@ const eviction = z.strictObject({
   thresholds: thresholds.optional(),
   pressureTransitionPeriod: duration('zero-allowed')
     .optional()
-    .describe("Wins over the kubelet's evictionPressureTransitionPeriod; 0s is none"),
+    .describe("Overrides the kubelet's evictionPressureTransitionPeriod; 0s is none"),
   maxPodGracePeriodSeconds: z
     .int32()
     .optional()
-    .describe("Wins over the kubelet's evictionMaxPodGracePeriod; negative is the pod's own"),
+    .describe("Overrides the kubelet's evictionMaxPodGracePeriod; negative is the pod's own"),
   alongsideKubelet: z
     .enum(['observe', 'act'])
     .default('observe')
-    .describe('With a live kubelet on the node: keep evictions dry, or evict'),
+    .describe('With a live kubelet on the node: observe keeps evictions dry-run only, act evicts'),
   evictor: z
     .enum(['auto', 'dry', 'cgroup', 'cri', 'api'])
     .default('auto')
     .describe(
-      'What ends a pod: the API server, the runtime, its cgroup, or dry, which only tells; auto: api for pods from the API server or a kubelet, cri for pods from the runtime, cgroup for pods from files',
+      'How a pod is evicted: through the API server, the runtime, its cgroup, or dry, which only reports; auto: api for pods from the API server or a kubelet, cri for pods from the runtime, cgroup for pods from files',
     ),
-  unmeasured: z.enum(['skip', 'evict']).default('skip').describe('Pods without statistics'),
+  unmeasured: z
+    .enum(['skip', 'evict'])
+    .default('skip')
+    .describe('Whether pods without stats are skipped or can be evicted'),
   withinRequests: z
     .enum(['last', 'never'])
     .default('last')
     .describe('Pods within their requests: evicted last, as by the kubelet, or never'),
-  limits: limits.prefault({}).describe('Limits on harm'),
+  limits: limits.prefault({}).describe('Rate limits on evictions'),
   budgetRefused: z
     .enum(['pass-over', 'retry', 'delete'])
     .default('pass-over')
     .describe(
-      'What the evictor api does where a PodDisruptionBudget refuses: take the next pod that exceeds its request, ask again until the grace is over, or delete the pod',
+      'What the api evictor does when a PodDisruptionBudget refuses: take the next pod that exceeds its request, retry until the grace period ends, or delete the pod',
     ),
   groups: z
     .enum(['ignore', 'count'])
     .default('ignore')
     .describe('Whether the priority of a pod in a group is that of its group, as in the scheduler of 1.37'),
   protected: protectedPods.prefault({}).describe('Pods that are never evicted'),
-  backOff: duration('zero-allowed').prefault('60s').describe('After a failed or refused eviction of a pod'),
+  backOff: duration('zero-allowed')
+    .prefault('60s')
+    .describe('How long a pod is skipped after its eviction failed or was refused'),
 });
 
 const taints = z.strictObject({
@@ -184,47 +191,47 @@ const taints = z.strictObject({
     .boolean()
     .default(false)
     .describe(
-      'Whether pods that do not tolerate a NoExecute taint of the node are evicted; without a kubelet on it only',
+      'Whether pods that do not tolerate a NoExecute taint of the node are evicted; only on a node without a kubelet',
     ),
   node: TEXT.optional().describe(
-    'A file with the v1 Node, whose taints count; read anew when it changes; while it cannot be read, those read last count for pods.maxAge',
+    'A file with the v1 Node, whose taints apply; reloaded when it changes; while it is unreadable, the last known taints apply for pods.maxAge',
   ),
   extra: z
     .array(noExecuteTaint())
     .prefault([])
-    .describe('Taints that the node has besides, as key=value:NoExecute or key:NoExecute'),
+    .describe('Additional taints of the node, as key=value:NoExecute or key:NoExecute'),
 });
 
-/** As for --interval: a node that is looked at less often than this is not looked after. */
-const LONGEST_INTERVAL = { ms: 3_600_000, text: '1h' };
+/** As for --interval: an agent that ticks less often cannot protect the node. */
+const MAX_INTERVAL = { ms: 3_600_000, text: '1h' };
 
 const loop = z.strictObject({
-  interval: duration('above-zero', LONGEST_INTERVAL)
+  interval: duration('above-zero', MAX_INTERVAL)
     .prefault('1s')
-    .describe('Longest time between two looks, at most 1h; shorter while memory runs out'),
-  minInterval: duration('above-zero').prefault('100ms').describe('Shortest time between two looks'),
+    .describe('Longest time between ticks, at most 1h; shorter while memory runs out'),
+  minInterval: duration('above-zero').prefault('100ms').describe('Shortest time between ticks'),
 });
 
 const audit = z.strictObject({
-  file: TEXT.optional().describe('Default: audit.jsonl in stateDir'),
-  maxBytes: size().prefault('64Mi').describe('How large the file gets before the next one is begun'),
-  keep: z.int().gte(0).default(4).describe('How many full files are kept beside it'),
+  file: TEXT.optional().describe('The audit log; default: audit.jsonl in stateDir'),
+  maxBytes: size().prefault('64Mi').describe('Size at which the audit log is rotated'),
+  keep: z.int().gte(0).default(4).describe('Number of rotated files to keep'),
 });
 
 const trace = z.strictObject({
   enabled: z.boolean().default(false).describe('Whether trace.jsonl is kept in stateDir, for nodeqos replay'),
-  maxBytes: size().prefault('256Mi').describe('How much of it is kept'),
+  maxBytes: size().prefault('256Mi').describe('Maximum size of the trace'),
 });
 
 /** The whole configuration: every key has a default, and a key that is not here is an error. */
 export const NODEQOS_SCHEMA = z
   .strictObject({
     apiVersion: z.literal(API_VERSION).describe('The version of this format'),
-    kind: z.literal(KIND).describe('What this file is'),
+    kind: z.literal(KIND).describe('The type of this document'),
     mode: z
       .enum(['dry-run', 'enforce'])
       .default('dry-run')
-      .describe('Tell what would be done, or do it; the command line wins'),
+      .describe('Report what would be done, or do it; the command line wins'),
     kubeletConfiguration: kubeletConfiguration.prefault({}),
     pods: pods.prefault({}),
     stats: stats.prefault({}),
@@ -241,12 +248,15 @@ export const NODEQOS_SCHEMA = z
     )
       .default('127.0.0.1:9477')
       .describe('Where metrics and status are served'),
-    stateDir: TEXT.default('/var/lib/nodeqos').describe('Journal, trace and audit log'),
+    stateDir: TEXT.default('/var/lib/nodeqos').describe('Directory for the journal, trace and audit log'),
     audit: audit.prefault({}),
     trace: trace.prefault({}),
     log: z
       .strictObject({
-        level: z.enum(['error', 'warn', 'info', 'debug']).default('info').describe('The least that is told'),
+        level: z
+          .enum(['error', 'warn', 'info', 'debug'])
+          .default('info')
+          .describe('Minimum level that is logged'),
       })
       .prefault({}),
   })
@@ -254,7 +264,7 @@ export const NODEQOS_SCHEMA = z
 
 export type NodeQosDocument = z.output<typeof NODEQOS_SCHEMA>;
 
-/** The JSON schema of what a person writes, for editors and other tools. */
+/** The JSON schema of nodeqos.yaml, for editors and other tools. */
 export function nodeQosJsonSchema(): object {
   return z.toJSONSchema(NODEQOS_SCHEMA, { io: 'input', target: 'draft-7' });
 }

@@ -2,7 +2,7 @@ import type { MemoryReservationPolicy } from '../kubelet/settings.ts';
 import type { Threshold } from '../signal.ts';
 import type { Taint } from '../taints/taint.ts';
 
-/** nodeqos' own configuration, every key of it, with the defaults in. Durations in milliseconds, sizes in bytes. */
+/** nodeqos' own configuration with defaults applied. Durations in milliseconds, sizes in bytes. */
 export interface NodeQosSettings {
   readonly mode: 'dry-run' | 'enforce';
   readonly kubeletConfiguration: { readonly file: string; readonly dropInDir?: string };
@@ -24,7 +24,7 @@ export interface NodeQosSettings {
   };
   readonly eviction: {
     readonly enabled: boolean;
-    /** Replaces all of the kubelet's where it is there. */
+    /** If set, replaces all of the kubelet's thresholds. */
     readonly thresholds?: readonly Threshold[];
     readonly pressureTransitionPeriodMs?: number;
     readonly maxPodGracePeriodSeconds?: number;
@@ -51,24 +51,24 @@ export interface NodeQosSettings {
   readonly loop: { readonly intervalMs: number; readonly minIntervalMs: number };
   readonly listen: string;
   readonly stateDir: string;
-  /** `file` absent: audit.jsonl in the state folder. */
+  /** `file` absent: audit.jsonl in the state directory. */
   readonly audit: { readonly file?: string; readonly maxBytes: bigint; readonly keep: number };
   readonly trace: { readonly enabled: boolean; readonly maxBytes: bigint };
   readonly log: { readonly level: 'error' | 'warn' | 'info' | 'debug' };
 }
 
-/** How a kubelet is asked; files as paths of this machine. */
+/** Kubelet client settings; files are local paths. */
 export interface KubeletAccess {
   readonly tokenFile?: string;
   readonly caFile?: string;
   readonly clientCertificateFile?: string;
   readonly clientKeyFile?: string;
   readonly serverName?: string;
-  /** How long one answer may take. */
+  /** The timeout of one request. */
   readonly deadlineMs: number;
 }
 
-/** How the API server is asked, and what it is told. */
+/** API server client settings, and what is published there. */
 export interface ApiAccess {
   /** Absent: the service account of the pod that nodeqos runs in. */
   readonly kubeconfig?: string;
@@ -78,9 +78,9 @@ export interface ApiAccess {
   readonly deadlineMs: number;
 }
 
-/** How the container runtime is asked. */
+/** CRI client settings. */
 export interface RuntimeAccess {
-  /** A path or a unix: URL; absent: found. */
+  /** A path or a unix: URL; detected if absent. */
   readonly endpoint?: string;
   readonly deadlineMs: number;
 }

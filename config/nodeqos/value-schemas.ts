@@ -5,7 +5,7 @@ import { parseQuantity, quantityToInteger } from '../numbers/quantity.ts';
 import type { Taint } from '../taints/taint.ts';
 import { parseTaintAddition } from '../taints/taint-spec.ts';
 
-/** A duration in Go's grammar, as milliseconds; `longest` itself is allowed, and `text` is what people call it. */
+/** A Go duration, in milliseconds. `longest` is inclusive; its `text` is for messages. */
 export function duration(
   lowest: 'zero-allowed' | 'above-zero',
   longest?: { readonly ms: number; readonly text: string },
@@ -36,7 +36,9 @@ export function size(): z.ZodType<bigint, string | number> {
       return refuse(context, parsed.message);
     }
     const bytes = quantityToInteger(parsed.value);
-    return bytes > 0n ? bytes : refuse(context, `${value} is no size; write one above 0, such as 64Mi`);
+    return bytes > 0n
+      ? bytes
+      : refuse(context, `${value} is not a valid size; write one above 0, such as 64Mi`);
   });
 }
 
@@ -60,13 +62,13 @@ export function noExecuteTaint(): z.ZodType<Taint, string> {
     if (!taint.ok) return refuse(context, taint.message);
     return taint.value.effect === 'NoExecute'
       ? taint.value
-      : refuse(context, `${text} evicts nobody; only NoExecute does, so write that or remove it`);
+      : refuse(context, `${text} does not evict; only NoExecute does, so write that or remove it`);
   });
 }
 
-/** A text of a form that a regular expression tells; `forms` says it to a person. */
+/** A string that matches `form`; `forms` describes it in the error message. */
 export function textOf(form: RegExp, forms: string): z.ZodString {
-  return z.string().regex(form, { error: `is not one of the forms that are known here; write ${forms}` });
+  return z.string().regex(form, { error: `has an unsupported format; write ${forms}` });
 }
 
 function refuse(context: z.core.$RefinementCtx, message: string): never {

@@ -10,20 +10,20 @@ const NANOSECONDS: ReadonlyMap<string, bigint> = new Map([
   ['m', 60_000_000_000n],
   ['h', 3_600_000_000_000n],
 ]);
-const LONGEST_TEXT = 200;
+const MAX_TEXT_LENGTH = 200;
 const INT64_MAX = 9223372036854775807n;
 
 /**
  * Reads a duration in Go's grammar (time.ParseDuration): signed numbers with units, such as 1m30s or 1.5h; a bare 0 is
- * fine, any other number needs its unit, and there are no days. Gives milliseconds; microseconds become fractions.
+ * fine, any other number needs its unit, and there are no days. Returns milliseconds; microseconds become fractions.
  */
 export function parseDuration(text: string): Parsed<number> {
-  const shown = JSON.stringify(text.slice(0, LONGEST_TEXT));
+  const shown = JSON.stringify(text.slice(0, MAX_TEXT_LENGTH));
   const signless = /^[+-]?([^]*)$/.exec(text)?.[1] ?? '';
   if (signless === '0') {
     return parsed(0);
   }
-  if (text.length > LONGEST_TEXT || !/^(?:\.?[0-9])/.test(signless)) {
+  if (text.length > MAX_TEXT_LENGTH || !/^(?:\.?[0-9])/.test(signless)) {
     return refused(`${shown} is not a duration; write a number with its unit, such as 30s or 1m30s`);
   }
   const nanoseconds = sumOfParts(signless);
@@ -37,7 +37,7 @@ export function parseDuration(text: string): Parsed<number> {
   return parsed(toMilliseconds(negative ? -nanoseconds : nanoseconds));
 }
 
-/** A number, then everything up to the next number. Every text that starts with a number falls into such parts. */
+/** A number and everything up to the next one. Any string that starts with a number splits into such parts. */
 const PART = /(?=[0-9.])([0-9]*)(?:\.([0-9]*))?([^0-9.]*)/g;
 
 /** The nanoseconds of all parts, or what is wrong with one of them. */
@@ -49,7 +49,7 @@ function sumOfParts(text: string): bigint | string {
       return unitFault(unit);
     }
     if (whole + fraction === '') {
-      return 'a point stands without digits';
+      return 'a decimal point has no digits';
     }
     nanoseconds += BigInt(whole) * size + (BigInt(fraction) * size) / 10n ** BigInt(fraction.length);
   }

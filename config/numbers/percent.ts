@@ -3,7 +3,7 @@ import type { Amount } from '../signal.ts';
 
 /**
  * Reads a text such as 10% or .5% as the number before the sign: 10, 0.5. Exponents, hexadecimal digits, underscores, a
- * plus, blanks, a second sign and NaN are refused, although the kubelet's float parser lets some of them pass.
+ * plus, blanks, a second sign and NaN are rejected, although the kubelet's float parser lets some of them pass.
  */
 export function percentNumber(text: string): Parsed<number> {
   if (!/^-?(?:[0-9]+\.?[0-9]*|\.[0-9]+)%$/.test(text)) {

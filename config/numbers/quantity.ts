@@ -14,8 +14,8 @@ export const ZERO: Quantity = { unscaled: 0n, exponent: 0, format: 'DecimalSI' }
 const INT64_MAX = 9223372036854775807n;
 const INT64_MIN = -9223372036854775808n;
 const INT32_MAX = 2147483647;
-/** Longer texts are nobody's amount, and turning their digits into a number takes time that grows with their square. */
-const LONGEST_TEXT = 1000;
+/** No real quantity is longer, and converting digits takes quadratic time. */
+const MAX_TEXT_LENGTH = 1000;
 /** Beyond this many digits between two summands the smaller one only says on which side of the larger one the sum is. */
 const FARTHEST_DIGITS = 10_000;
 
@@ -43,10 +43,10 @@ const UNITS = 'n, u, m, k, M, G, T, P, E, Ki, Mi, Gi, Ti, Pi, Ei';
 
 /**
  * Reads a quantity as `resource.ParseQuantity` of apimachinery does, and keeps it exact. Stricter than upstream in two
- * ways: a text without a digit is refused, and so is an exponent outside int32 (upstream lets it wrap).
+ * ways: a text without a digit is rejected, and so is an exponent outside int32 (upstream lets it wrap).
  */
 export function parseQuantity(text: string): Parsed<Quantity> {
-  if (text.length > LONGEST_TEXT) {
+  if (text.length > MAX_TEXT_LENGTH) {
     return refused(`a text of ${text.length} characters is not a quantity`);
   }
   const match = /^([+-]?)([0-9]*)(?:\.([0-9]*))?([^0-9.][^]*)?$/.exec(text);
@@ -129,7 +129,7 @@ function formatBinary(quantity: Quantity): string {
 function exactInteger(quantity: Quantity): bigint | undefined {
   const { unscaled, exponent } = quantity;
   if (exponent >= 0) {
-    return decimalDigits(unscaled) + exponent > LONGEST_TEXT * 2
+    return decimalDigits(unscaled) + exponent > MAX_TEXT_LENGTH * 2
       ? undefined
       : unscaled * powerOfTen(exponent);
   }
@@ -150,8 +150,8 @@ function formatDecimal(quantity: Quantity, format: 'DecimalSI' | 'DecimalExponen
   const exponent = atLeastNano.exponent + zeros;
   const step = Math.floor(exponent / 3) * 3;
   const shown = format === 'DecimalSI' ? Math.min(step, 18) : step;
-  if (exponent - shown > LONGEST_TEXT) {
-    // 1e3000 in DecimalSI would be a text of zeros without end; the exponent form says the same.
+  if (exponent - shown > MAX_TEXT_LENGTH) {
+    // In DecimalSI, 1e3000 would print thousands of zeros; the exponent form is equivalent.
     return `${bare * powerOfTen(exponent - step)}e${step}`;
   }
   const mantissa = bare * powerOfTen(exponent - shown);
@@ -174,7 +174,7 @@ export function quantityToInteger(quantity: Quantity): bigint {
   return saturate(scaledUp(quantity.unscaled, quantity.exponent));
 }
 
-/** The same of a thousand times the value: cpu in millicores (`Quantity.MilliValue`). */
+/** Like quantityToInteger, in thousandths: cpu in millicores (`Quantity.MilliValue`). */
 export function quantityToMilli(quantity: Quantity): bigint {
   return saturate(scaledUp(quantity.unscaled, quantity.exponent + 3));
 }
@@ -248,17 +248,20 @@ export function isPositive(quantity: Quantity): boolean {
 }
 
 /** How many decimal digits a number has, its sign not counted; 1 for 0. */
-export function decimalDigits(value: bigint): number {
+function decimalDigits(value: bigint): number {
   return (value < 0n ? -value : value).toString().length;
 }
 
 /** 10 to a power that is not negative; callers keep it small. */
-export function powerOfTen(exponent: number): bigint {
+function powerOfTen(exponent: number): bigint {
   return 10n ** BigInt(exponent);
 }
 
-/** Divides a number that is not 0 by a factor as long as it divides evenly, at most so many times: what is left, and how often. */
-export function removeFactors(
+/**
+ * Divides a non-zero number by `factor` while it divides evenly, up to `atMost` times. Returns the quotient and the
+ * count.
+ */
+function removeFactors(
   value: bigint,
   factor: bigint,
   atMost = Number.POSITIVE_INFINITY,
@@ -273,8 +276,8 @@ export function removeFactors(
 }
 
 /**
- * unscaled x 10^exponent as a whole number, rounded away from zero. A positive exponent counts for 20 at most, so that no
- * power is computed that is of no use: what is far beyond 64 bits comes out as some number beyond them.
+ * unscaled x 10^exponent as an integer, rounded away from zero. Positive exponents are capped at 20 to avoid huge powers:
+ * a value beyond 64 bits still comes out beyond 64 bits.
  */
 export function scaledUp(unscaled: bigint, exponent: number): bigint {
   if (exponent >= 0) {

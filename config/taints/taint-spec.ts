@@ -1,25 +1,25 @@
 import { type Parsed, parsed, refused } from '../result.ts';
 import { labelValueFault, qualifiedNameFault, TAINT_EFFECTS, type Taint } from './taint.ts';
 
-/** Which taints are to be taken away: those of the key, or the one of key and effect. */
+/** Selects the taints to remove, by key or by key and effect. */
 export interface TaintRemoval {
   readonly key: string;
   /** Absent: every effect of the key. */
   readonly effect?: string;
 }
 
-/** A taint as `kubectl taint` takes it, before it is known whether it is added or taken away. */
+/** A `kubectl taint` argument, for either adding or removing. */
 interface TaintSpec {
   readonly key: string;
   readonly value: string;
   readonly effect?: string;
 }
 
-/** Reads `key[=value]:Effect`, the way `kubectl taint` adds one. Refused: anything else, a removal too. */
+/** Parses `key[=value]:Effect`, as `kubectl taint` adds one. Rejects anything else, including a removal. */
 export function parseTaintAddition(text: string): Parsed<Taint> {
   if (text.endsWith('-')) {
     return refused(
-      `${shown(text)} takes a taint away, as its last dash says; give it as a removal, without the dash if you like`,
+      `${shown(text)} ends in a dash, which removes a taint; give it as a removal, with or without the dash`,
     );
   }
   const spec = parseSpec(text, text);
@@ -33,8 +33,8 @@ export function parseTaintAddition(text: string): Parsed<Taint> {
 }
 
 /**
- * Reads `key`, `key:Effect` or `key=value:Effect`, each with or without a dash at the end, the way `kubectl taint` takes
- * taints away. A value has to be one, and says nothing: key and effect tell which taint is meant.
+ * Parses a `kubectl taint` removal: `key`, `key:Effect` or `key=value:Effect`, with an optional trailing dash. A value
+ * must be valid but is ignored: key and effect select the taint.
  */
 export function parseTaintRemoval(text: string): Parsed<TaintRemoval> {
   const spec = parseSpec(text.endsWith('-') ? text.slice(0, -1) : text, text);
@@ -44,30 +44,32 @@ export function parseTaintRemoval(text: string): Parsed<TaintRemoval> {
 }
 
 /**
- * Split at `:` into at most two parts; without one the whole text is a key, so that `k=v` is a bad key. `text` is what was
- * written, for a sentence.
+ * Splits at `:` into at most two parts. Without a colon everything is the key, so `k=v` is invalid. `text` is the
+ * original input, for messages.
  */
 function parseSpec(spec: string, text: string): Parsed<TaintSpec> {
   const [left = '', effect, ...more] = spec.split(':');
-  if (more.length > 0) return refused(`${shown(text)} is no taint: it has more than one colon`);
-  if (effect === undefined) return withGoodNames(text, { key: left, value: '' });
+  if (more.length > 0) return refused(`${shown(text)} is not a valid taint: it has more than one colon`);
+  if (effect === undefined) return validateNames(text, { key: left, value: '' });
   if (!TAINT_EFFECTS.includes(effect)) {
     return refused(
-      `${shown(text)} is no taint: ${shown(effect)} is no effect; give ${TAINT_EFFECTS.join(', ')}, written like that`,
+      `${shown(text)} is not a valid taint: ${shown(effect)} is not an effect; give ${TAINT_EFFECTS.join(', ')} (case sensitive)`,
     );
   }
   const [key = '', value = '', ...rest] = left.split('=');
-  if (rest.length > 0) return refused(`${shown(text)} is no taint: it has more than one equals sign`);
-  return withGoodNames(text, { key, value, effect });
+  if (rest.length > 0)
+    return refused(`${shown(text)} is not a valid taint: it has more than one equals sign`);
+  return validateNames(text, { key, value, effect });
 }
 
-function withGoodNames(text: string, spec: TaintSpec): Parsed<TaintSpec> {
+function validateNames(text: string, spec: TaintSpec): Parsed<TaintSpec> {
   const key = qualifiedNameFault(spec.key);
-  if (key !== undefined) return refused(`${shown(text)} is no taint: ${shown(spec.key)} is no key: ${key}`);
+  if (key !== undefined)
+    return refused(`${shown(text)} is not a valid taint: ${shown(spec.key)} is not a valid key: ${key}`);
   const value = labelValueFault(spec.value);
   return value === undefined
     ? parsed(spec)
-    : refused(`${shown(text)} is no taint: ${shown(spec.value)} is no value: ${value}`);
+    : refused(`${shown(text)} is not a valid taint: ${shown(spec.value)} is not a valid value: ${value}`);
 }
 
 function shown(text: string): string {

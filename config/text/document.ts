@@ -19,19 +19,19 @@ import { splitDocuments } from './yaml-split.ts';
 
 export type { KeyPath, StructuredDocument } from './position.ts';
 
-/** The documents of a file, or the one thing that is wrong with its text. */
+/** The documents of a file, or its first parse error. */
 export type DocumentsReading =
   | { readonly documents: readonly StructuredDocument[] }
   | { readonly finding: Finding };
 
-/** Above this a JSON text is not read a second time for places: its findings go without. */
-const LARGEST_TEXT_WITH_PLACES = 16 * 1024 * 1024;
+/** Larger JSON is not scanned again for positions, so its findings have none. */
+const MAX_LENGTH_WITH_POSITIONS = 16 * 1024 * 1024;
 /** A shorter JSON text is parsed quickly however it is nested. */
 const DEPTH_CHECK_FROM = 1024 * 1024;
 const LARGE_YAML =
   'is YAML of more than 64 MB, which takes too long and too much memory; give the same as JSON (kubectl get -o json)';
 const BROKEN_LARGE_JSON =
-  'is no JSON, though it begins like it, and is too large to be YAML (64 MB); it may be cut off or damaged, so make it anew';
+  'is not valid JSON, though it starts like it, and is too large to be YAML (64 MB); it may be truncated or damaged, so recreate it';
 
 /**
  * Reads the documents of a file: as JSON where it is JSON, else as YAML the way the
@@ -62,21 +62,21 @@ export type FirstDocumentReading =
   | { readonly document: StructuredDocument | undefined; readonly followedAt?: Position }
   | { readonly finding: Finding };
 
-/** Blanks, comments and at most a marker: what makes no document. */
+/** Whether the text has only whitespace, comments and at most a document marker. */
 function hasNoContent(text: string): boolean {
   return !/^[ \t]*[^ \t#\r\n]/m.test(text.startsWith('---') ? text.slice(3) : text);
 }
 
 /**
- * Reads what the kubelet reads of a configuration or a manifest: the first document. What comes after it may be anything,
- * YAML or not, and is not looked at.
+ * Reads only the first document of a configuration or manifest, as the kubelet does. The rest is not parsed and need not
+ * be YAML.
  */
 export function readFirstDocument(input: TextFile): FirstDocumentReading {
-  // What is too large is refused as a whole, before it is taken apart; JSON of any size has no pieces.
+  // Oversized YAML is rejected before splitting; JSON of any size is a single document.
   const pieces =
     input.text.length > MAX_YAML_BYTES ? [{ text: input.text, linesBefore: 0 }] : splitDocuments(input.text);
   const [first, second] = pieces;
-  // What stands before the first marker is a document only if there is something in it.
+  // Text before the first marker is a document only if it has content.
   const isPrefix = first !== undefined && !first.text.startsWith('---') && hasNoContent(first.text);
   const own = pieces.slice(0, isPrefix && second !== undefined ? 2 : 1);
   const reading = readDocuments({ file: input.file, text: own.map(({ text }) => text).join('') });
@@ -90,12 +90,12 @@ export function readFirstDocument(input: TextFile): FirstDocumentReading {
     : { document, followedAt: { line: next.linesBefore + 1, column: 1 } };
 }
 
-/** An integer that a double may not hold and that stands outside a string, or looks as if it did. */
+/** An integer that may exceed double precision. Can also match inside a string. */
 const LONG_INTEGER = /[:[,\s-](?:9[0-9]{15}|[0-9]{17})/;
 
 /**
- * Reads a text that has to be JSON, integers exactly; undefined where it is not JSON, or where its nesting would make parsing
- * expensive. A short text may still be nested deeper than DEEPEST_LEVEL.
+ * Reads a text that has to be JSON, integers exactly; undefined if it is not JSON, or where its nesting would make
+ * parsing expensive. A short text may still be nested deeper than DEEPEST_LEVEL.
  */
 export function parseJson(text: string): PlainValue | undefined {
   const hasLongInteger = LONG_INTEGER.test(text);
@@ -106,25 +106,28 @@ export function parseJson(text: string): PlainValue | undefined {
   } catch {
     return undefined;
   }
-  return hasLongInteger ? scanJson(text, 'without-places').value : value;
+  return hasLongInteger ? scanJson(text, 'without-positions').value : value;
 }
 
 function jsonDocument(text: string, value: PlainValue): StructuredDocument {
   let scan: JsonScan | undefined;
-  const look = (): JsonScan | undefined => {
-    scan ??= text.length > LARGEST_TEXT_WITH_PLACES ? undefined : scanJson(text, 'with-places');
+  const scanOnce = (): JsonScan | undefined => {
+    scan ??= text.length > MAX_LENGTH_WITH_POSITIONS ? undefined : scanJson(text, 'with-positions');
     return scan;
   };
   return {
     value,
-    placeOf: (path) => placeIn(look()?.root, path, text),
+    placeOf: (path) => positionIn(scanOnce()?.root, path, text),
     get duplicates(): readonly DuplicateKey[] {
-      return (look()?.duplicates ?? []).map(({ path, offset }) => ({ path, ...positionAt(text, offset) }));
+      return (scanOnce()?.duplicates ?? []).map(({ path, offset }) => ({
+        path,
+        ...positionAt(text, offset),
+      }));
     },
   };
 }
 
-function placeIn(root: PositionNode | undefined, path: KeyPath, text: string): Position | undefined {
+function positionIn(root: PositionNode | undefined, path: KeyPath, text: string): Position | undefined {
   let node = root;
   for (const part of path) {
     node = node?.children.get(part);

@@ -1,18 +1,18 @@
 import { asList, asRecord, type PlainRecord, valueAt } from './plain-value.ts';
 import { DEEPEST_LEVEL } from './position.ts';
 
-/** A JSON map with a list of items, taken apart: what is beside the items, and the text of each. */
+/** A JSON List split into its envelope and the source text of each item. */
 export interface JsonListPieces {
-  /** The map, its list of items empty. */
+  /** The envelope, with `items` empty. */
   readonly frame: PlainRecord;
-  /** Each is the text of a list or map, as far as brackets tell: parsing says whether it is JSON. */
+  /** Delimited by bracket matching only; parsing validates them. */
   readonly items: Iterable<string>;
 }
 
 /**
- * Takes the text of a List apart without parsing it as a whole: a large one, parsed at once, makes millions of values that
- * all live until the last one is read. Undefined where the text is no map with one list `items` of maps; whoever asked
- * parses it whole then, and learns what is wrong with it. Where it gives pieces, the text is JSON if every item is.
+ * Splits a List without parsing it whole, which for a large one would keep millions of values alive at once. Returns
+ * undefined unless the text is a map with one `items` list of maps; the caller then parses it whole to get the error. If
+ * pieces are returned, the text is valid JSON provided that every item is.
  */
 export function splitJsonList(text: string): JsonListPieces | undefined {
   const head = /^\s*\{/.exec(text)?.[0];
@@ -49,7 +49,7 @@ const CLOSE_LIST = 0x5d;
 const OPEN_MAP = 0x7b;
 const CLOSE_MAP = 0x7d;
 
-/** Where the list `items` of the outermost map opens; `start` is right behind the map's bracket. */
+/** Where the list `items` of the outermost map opens; `start` is just after the map's bracket. */
 function openingOfItems(text: string, start: number): number | undefined {
   for (let at = start; at < text.length; at += 1) {
     switch (text.charCodeAt(at)) {
@@ -73,11 +73,11 @@ function openingOfItems(text: string, start: number): number | undefined {
 
 interface ItemBounds {
   readonly items: readonly (readonly [number, number])[];
-  /** Right behind the list. */
+  /** Just after the list. */
   readonly end: number;
 }
 
-/** The maps of a list, of which `start` is right behind the bracket: each behind the last one's comma, until the list ends. */
+/** The bounds of the comma-separated maps in a list; `start` is just after its opening bracket. */
 function itemBounds(text: string, start: number): ItemBounds | undefined {
   const items: (readonly [number, number])[] = [];
   let isItemDue = true;
@@ -102,7 +102,7 @@ function isBlank(code: number): boolean {
   return code === 0x20 || code === 0x0a || code === 0x0d || code === 0x09;
 }
 
-/** Right behind the list or map that opens at `start`; the end of the text where it does not close. */
+/** Just after the list or map that opens at `start`; the end of the text where it does not close. */
 function endOfValue(text: string, start: number): number {
   let depth = 0;
   for (let at = start; at < text.length; at += 1) {
@@ -131,7 +131,7 @@ export function isJsonTooDeep(text: string): boolean {
   return depth > DEEPEST_LEVEL;
 }
 
-/** Right behind the string that opens at `start`; the end of the text where it does not close. */
+/** Just after the string that opens at `start`; the end of the text where it does not close. */
 function endOfString(text: string, start: number): number {
   for (let at = start + 1; at < text.length; at += 1) {
     const code = text.charCodeAt(at);

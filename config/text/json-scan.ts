@@ -3,13 +3,13 @@ import type { KeyPath, PositionNode } from './position.ts';
 
 export interface JsonScan {
   readonly value: PlainValue;
-  /** Only where places were asked for. */
+  /** Only if positions were requested. */
   readonly root: PositionNode | undefined;
   /** Keys that a map holds more than once, each with the offset of the later one. */
   readonly duplicates: readonly { readonly path: KeyPath; readonly offset: number }[];
 }
 
-/** A list or map that is being read: where its values go, and the key that a value is awaited for. */
+/** A list or map being parsed, and the key that awaits its value. */
 interface Frame {
   readonly target: PlainValue[] | Record<string, PlainValue>;
   readonly node: PositionNode | undefined;
@@ -18,16 +18,15 @@ interface Frame {
   key: string | undefined;
 }
 
-/** Punctuation but commas and colons, which the order of the rest makes needless; then strings, numbers and words. */
+/** Brackets, strings, numbers and literals. Commas and colons are implied by the token order. */
 const TOKEN = /[{}[\]]|"(?:[^"\\]|\\.)*"|-?[0-9][0-9.eE+-]*|true|false|null/g;
 
 /**
- * Reads a text that JSON.parse has accepted, once more, for what JSON.parse does not tell: exact integers, places and
- * doubled keys. It keeps its own stack, so that depth costs memory and not the call stack. Places cost memory too and are
- * only noted on demand.
+ * Rescans text that JSON.parse has accepted for what that loses: exact integers, positions and duplicate keys. Uses an
+ * explicit stack, so depth cannot overflow the call stack. Positions cost memory and are recorded only on request.
  */
-export function scanJson(text: string, places: 'with-places' | 'without-places'): JsonScan {
-  const node = places === 'with-places' ? placeNode(0) : undefined;
+export function scanJson(text: string, positions: 'with-positions' | 'without-positions'): JsonScan {
+  const node = positions === 'with-positions' ? positionNode(0) : undefined;
   const top: Frame = { target: [], node, path: undefined, key: undefined };
   const frames: Frame[] = [top];
   const duplicates: { path: KeyPath; offset: number }[] = [];
@@ -36,8 +35,8 @@ export function scanJson(text: string, places: 'with-places' | 'without-places')
     if ('}]'.includes(token)) {
       frames.pop();
     } else if (!Array.isArray(frame.target) && frame.key === undefined) {
-      const doubled = addKey(frame, JSON.parse(token) as string, index);
-      duplicates.push(...(doubled === undefined ? [] : [{ path: doubled, offset: index }]));
+      const duplicate = addKey(frame, JSON.parse(token) as string, index);
+      duplicates.push(...(duplicate === undefined ? [] : [{ path: duplicate, offset: index }]));
     } else {
       const opened = addValue(frame, token, index);
       if (opened !== undefined) {
@@ -49,19 +48,19 @@ export function scanJson(text: string, places: 'with-places' | 'without-places')
   return { value: value ?? null, root: node?.children.get(0), duplicates };
 }
 
-/** Notes the key that a value comes for; gives its path where the map has it already. */
+/** Records the next key; returns its path if it is a duplicate. */
 function addKey(frame: Frame, key: string, offset: number): KeyPath | undefined {
   frame.key = key;
-  frame.node?.children.set(key, placeNode(offset));
+  frame.node?.children.set(key, positionNode(offset));
   return Object.hasOwn(frame.target, key) ? [...(frame.path ?? []), key] : undefined;
 }
 
-/** Puts a value into its list or map; a list or map that opens comes back as the frame to go on with. */
+/** Adds a value to its list or map; returns a new frame if the value opens a list or map. */
 function addValue(frame: Frame, token: string, offset: number): Frame | undefined {
   const value = token === '[' ? [] : token === '{' ? emptyRecord() : undefined;
   const key = Array.isArray(frame.target) ? frame.target.length : (frame.key ?? '');
   if (Array.isArray(frame.target)) {
-    frame.node?.children.set(key, placeNode(offset));
+    frame.node?.children.set(key, positionNode(offset));
     frame.target.push(value ?? scalar(token));
   } else {
     frame.target[key] = value ?? scalar(token);
@@ -82,7 +81,7 @@ function emptyRecord(): Record<string, PlainValue> {
   return Object.create(null) as Record<string, PlainValue>;
 }
 
-function placeNode(offset: number): PositionNode {
+function positionNode(offset: number): PositionNode {
   return { offset, children: new Map() };
 }
 

@@ -30,7 +30,7 @@ export function isList(value: PlainValue | undefined): value is readonly PlainVa
   return Array.isArray(value);
 }
 
-/** The value as a text, or undefined if it is something else. */
+/** The value as a string, or undefined if it is something else. */
 export function asString(value: PlainValue | undefined): string | undefined {
   return typeof value === 'string' ? value : undefined;
 }
@@ -49,14 +49,14 @@ export function asInteger(value: PlainValue | undefined): bigint | undefined {
 }
 
 /**
- * A key's own value: what a map inherits, such as `constructor`, is not in the document. Use this for keys that come from a
- * file; undefined where the key is not there.
+ * A key's own value: what a map inherits, such as `constructor`, is not in the document. Use this for keys that come from
+ * a file; undefined if the key is missing.
  */
 export function valueAt(record: PlainRecord | undefined, key: string): PlainValue | undefined {
   return record !== undefined && Object.hasOwn(record, key) ? record[key] : undefined;
 }
 
-/** What a person calls the value's type, with its article: "a string", "a number", "nothing" for null. */
+/** The value's type for messages, with its article: "a string", "a number", "nothing" for null. */
 export function typeName(value: PlainValue): string {
   if (value === null) {
     return 'nothing';

@@ -2,7 +2,7 @@ import type { PlainValue } from './plain-value.ts';
 
 export type KeyPath = readonly (string | number)[];
 
-/** Where something stands in a text; both start at 1. */
+/** A position in a text; line and column start at 1. */
 export interface Position {
   readonly line: number;
   readonly column: number;
@@ -14,7 +14,7 @@ export interface PositionNode {
   readonly children: Map<string | number, PositionNode>;
 }
 
-/** A key that a map holds more than once; the place is that of the later one. */
+/** A key that a map holds more than once; the position is that of the later one. */
 export interface DuplicateKey extends Position {
   readonly path: KeyPath;
 }
@@ -22,17 +22,17 @@ export interface DuplicateKey extends Position {
 /** One document of a file. */
 export interface StructuredDocument {
   readonly value: PlainValue;
-  /** Where the key (or list item) at a path stands; undefined where it is not there or the text is too large to look. */
+  /** The position of the key or list item at a path; undefined if it is missing or the text is too large. */
   placeOf(path: KeyPath): Position | undefined;
   readonly duplicates: readonly DuplicateKey[];
 }
 
-/** A document of a text that is too large to keep places for. */
+/** A document of a text that is too large to keep positions for. */
 export function withoutPositions(value: PlainValue): StructuredDocument {
   return { value, placeOf: () => undefined, duplicates: [] };
 }
 
-/** The place of an offset, counted in UTF-16 units as editors do. */
+/** The position of an offset, counted in UTF-16 units as editors do. */
 export function positionAt(text: string, offset: number): Position {
   const before = text.slice(0, offset);
   const lineStart = before.lastIndexOf('\n') + 1;
@@ -48,7 +48,7 @@ export function formatPath(path: KeyPath): string {
   );
 }
 
-/** Whether a value is nested deeper than so many levels; it does not look below them. */
+/** Whether a value is nested deeper than `levels`; does not descend any further. */
 export function isDeeperThan(value: PlainValue, levels: number): boolean {
   if (typeof value !== 'object' || value === null) {
     return false;

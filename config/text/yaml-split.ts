@@ -4,7 +4,7 @@ export interface Piece {
   readonly linesBefore: number;
 }
 
-/** A document that is a map with a list of items, taken apart: what is beside the list, and groups of its items. */
+/** A List document split into its envelope and batches of items. */
 export interface ListPieces {
   readonly frame: Piece;
   readonly groups: readonly Piece[];
@@ -13,7 +13,7 @@ export interface ListPieces {
 /** Items are put together up to this size: the syntax tree of one group takes a hundred times its text. */
 const GROUP_CHARACTERS = 512 * 1024;
 
-/** Takes a text apart at its document markers, which no scalar can hold at the start of a line. */
+/** Splits a text at its document markers, which no scalar can hold at the start of a line. */
 export function splitDocuments(text: string): readonly Piece[] {
   const starts = [
     0,
@@ -23,7 +23,7 @@ export function splitDocuments(text: string): readonly Piece[] {
 }
 
 /**
- * Takes a document apart at the items of its top-level list `items`, as kubectl prints Lists; undefined where there is none.
+ * Splits a document at the items of its top-level list `items`, as kubectl prints Lists; undefined if there is none.
  * Whatever an item holds is indented further than its dash, so a dash at the list's own column starts an item.
  */
 export function splitItems({ text, linesBefore }: Piece): ListPieces | undefined {

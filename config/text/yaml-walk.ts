@@ -3,10 +3,10 @@ import { type Parsed, parsed, refused } from '../result.ts';
 import { isList, isRecord, type PlainValue } from './plain-value.ts';
 import { DEEPEST_LEVEL, type KeyPath, TOO_DEEP } from './position.ts';
 
-/** More values than any honest document makes out of its aliases; documents that multiply themselves make billions. */
-const MOST_ALIASED_VALUES = 100_000;
+/** More alias expansion than any legitimate document needs; a billion-laughs document far exceeds it. */
+const MAX_ALIASED_VALUES = 100_000;
 
-/** What stops the reading of a document, and where. */
+/** A fatal error in a document, with its offset. */
 export class YamlFault {
   readonly message: string;
   readonly offset: number;
@@ -24,7 +24,7 @@ interface Anchored {
   size: number;
 }
 
-/** One walk over a document's nodes, which makes values of them. */
+/** Converts the nodes of one document into plain values. */
 export class YamlWalk {
   readonly duplicates: { readonly path: KeyPath; readonly offset: number }[] = [];
   readonly #anchors = new Map<string, Anchored>();
@@ -101,7 +101,10 @@ export class YamlWalk {
     const target = isAlias(keyNode) ? this.#anchors.get(keyNode.source)?.node : keyNode;
     const key = isScalar(target) ? keyText(target) : undefined;
     if (key === undefined) {
-      return new YamlFault('a key must be a text, a number or a boolean', isScalar(keyNode) ? keyNode : map);
+      return new YamlFault(
+        'a key must be a string, a number or a boolean',
+        isScalar(keyNode) ? keyNode : map,
+      );
     }
     const value = this.valueOf(node, [...path, key]);
     if (value instanceof YamlFault) {
@@ -123,7 +126,7 @@ export class YamlWalk {
     record[key] = value;
   }
 
-  /** go-yaml v2 merges where the key stands: it wins over what came before it, and of a list the first map wins. */
+  /** go-yaml v2 merges at the key's position: it overrides earlier keys, and in a list the first map wins. */
   #merge(
     record: Record<string, PlainValue>,
     node: unknown,
@@ -165,8 +168,8 @@ export class YamlWalk {
     this.#targets.set(alias, anchored.node);
     this.#size += anchored.size;
     this.#aliased += anchored.size;
-    return this.#aliased > MOST_ALIASED_VALUES
-      ? new YamlFault('its aliases multiply it without measure; write out what they stand for', alias)
+    return this.#aliased > MAX_ALIASED_VALUES
+      ? new YamlFault('its aliases expand excessively; write out what they stand for', alias)
       : anchored.value;
   }
 }
@@ -176,7 +179,7 @@ function isMergeKey(key: unknown): key is Scalar {
 }
 
 function scalarValue(node: Scalar): PlainValue | YamlFault {
-  // The failsafe schema gives texts, and null for what is not written.
+  // The failsafe schema yields strings, and null for what is not written.
   const text = typeof node.value === 'string' ? node.value : '';
   if (node.tag !== undefined) {
     const tagged = taggedScalar(node.tag, text);
@@ -189,7 +192,7 @@ function scalarValue(node: Scalar): PlainValue | YamlFault {
   return plain.ok ? plain.value : new YamlFault(plain.message, node);
 }
 
-/** A key as JSON has it: texts as they are, numbers and booleans printed; undefined for null, which no key can be. */
+/** A key as JSON has it: strings as they are, numbers and booleans printed; undefined for null, which no key can be. */
 export function keyText(key: Scalar): string | undefined {
   const value = scalarValue(key);
   switch (typeof value) {
@@ -222,10 +225,11 @@ const INT64_MIN = -9223372036854775808n;
 const CORE_TAG = 'tag:yaml.org,2002:';
 
 /**
- * What a plain scalar without a tag is, in YAML 1.1 as go-yaml v2 reads it: yes and off are booleans, 010 is 8, 1_000 is
- * 1000, 1:30 is a text, and so is a date, since JSON has none. Not-a-number and infinity are refused: JSON has none either.
+ * Resolves an untagged plain scalar in YAML 1.1 as go-yaml v2 reads it: yes and off are booleans, 010 is 8, 1_000 is
+ * 1000, 1:30 is a string, and so is a date, since JSON has none. Not-a-number and infinity are rejected: JSON has none
+ * either.
  */
-export function plainScalar(text: string): Parsed<YamlScalar> {
+function plainScalar(text: string): Parsed<YamlScalar> {
   const word = WORDS.get(text);
   if (word !== undefined) {
     return parsed(word);
@@ -259,8 +263,8 @@ function integerIn(text: string): bigint | undefined {
   return value >= INT64_MIN && value <= UINT64_MAX ? value : undefined;
 }
 
-/** What a scalar with a tag is. A tag of somebody's own leaves the text as it is, as go-yaml does. */
-export function taggedScalar(tag: string, text: string): Parsed<YamlScalar> {
+/** Resolves a tagged scalar. A custom tag leaves the string unchanged, as in go-yaml. */
+function taggedScalar(tag: string, text: string): Parsed<YamlScalar> {
   const kind = tag.startsWith(CORE_TAG) ? tag.slice(CORE_TAG.length) : '';
   if (!['int', 'float', 'bool', 'null'].includes(kind)) {
     return kind === 'binary'

@@ -25,17 +25,19 @@ import { keyText, YamlFault, YamlWalk } from './yaml-walk.ts';
 
 type Reading = { readonly documents: readonly StructuredDocument[] } | { readonly finding: Finding };
 
-/** Above this a text is read in pieces, since its syntax tree takes a hundred times its size; places are not kept then. */
+/**
+ * Above this a text is read in pieces, since its syntax tree takes a hundred times its size; positions are not kept then.
+ */
 const LARGEST_WHOLE = 2 * 1024 * 1024;
 const LARGEST_PIECE = 8 * 1024 * 1024;
 /** How much of a larger piece is parsed to see whether nesting is the better reason to give. */
 const DEPTH_SAMPLE = 1024 * 1024;
-/** The walk over the nodes enforces the exact depth, and knows the place. */
+/** The walk over the nodes enforces the exact depth, and knows the position. */
 const DEEPEST_PARSER_STACK = 2 * DEEPEST_LEVEL;
 
 /**
- * Reads the documents of a YAML text as the kubelet does (sigs.k8s.io/yaml over go-yaml v2): YAML 1.1 scalars, merge keys in
- * the order they stand in, the last one of doubled keys. Aliases that would multiply the document are refused.
+ * Reads the documents of a YAML text as the kubelet does (sigs.k8s.io/yaml over go-yaml v2): YAML 1.1 scalars, merge keys
+ * in document order, and the last of duplicate keys wins. Aliases that would multiply the document are rejected.
  */
 export function readYamlDocuments(input: TextFile): Reading {
   if (input.text.length <= LARGEST_WHOLE || input.text.startsWith('%')) {
@@ -75,7 +77,7 @@ function readPiece(file: string, { text, linesBefore }: Piece): Reading {
     const message =
       syntaxTree(text.slice(0, DEPTH_SAMPLE)) === undefined
         ? TOO_DEEP
-        : 'holds a YAML document of more than 8 MB that is no list of items, which takes too much memory; give it as JSON';
+        : 'holds a YAML document of more than 8 MB that is not a list of items, which takes too much memory; give it as JSON';
     return { finding: { file, line: linesBefore + 1, column: 1, path: '', message } };
   }
   const reading = readWhole({ file, text });
@@ -138,7 +140,7 @@ function syntaxFinding(input: TextFile, error: YAMLError): Finding {
   if (error.message.startsWith('Maximum call stack size exceeded')) {
     return { file: input.file, path: '', message: TOO_DEEP };
   }
-  const message = `is not YAML: ${withoutSource(error)}; mend this line or the one before it`;
+  const message = `is not YAML: ${withoutSource(error)}; fix this line or the one before it`;
   return { file: input.file, ...positionAt(input.text, error.pos[0]), path: '', message };
 }
 

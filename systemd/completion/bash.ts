@@ -1,6 +1,6 @@
 import { COMMON_OPTIONS, type CommandDescription, type OptionDescription } from './command-tree.ts';
 
-/** The completion for bash, which bash-completion loads; it calls nothing of bash-completion's. */
+/** The bash completion script. bash-completion loads it, but it uses none of its helpers. */
 export function bashCompletion(tree: readonly CommandDescription[]): string {
   const names = tree.map(({ name }) => name);
   return `# bash completion for nodeqos(8), made from its own commands and options
@@ -11,14 +11,14 @@ ${tree.map((command) => `    ${command.name}) echo '${dashed([...command.options
   esac
 }
 
-# What may follow the option $2 of the command $1: words, or what kind of thing.
+# The values of option $2 of command $1: its choices, or @kind.
 _nodeqos_values() {
   case "$1 $2" in
 ${tree.flatMap(valueCases).join('\n')}
   esac
 }
 
-# What stands for the argument of the command $1.
+# The kind of positional argument of command $1.
 _nodeqos_arguments() {
   case $1 in
 ${tree.flatMap(argumentCases).join('\n')}
@@ -61,7 +61,7 @@ _nodeqos() {
       compopt -o filenames 2>/dev/null
       mapfile -t COMPREPLY < <(compgen -f -- "$cur")
       ;;
-    @folder)
+    @directory)
       compopt -o filenames 2>/dev/null
       mapfile -t COMPREPLY < <(compgen -d -- "$cur")
       ;;

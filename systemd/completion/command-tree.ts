@@ -1,10 +1,10 @@
 import type { Options } from 'yargs';
 import { commands } from '../../agent/cli/program.ts';
 
-/** What follows an option or stands for an argument: what a shell can complete. */
-export type ValueKind = 'file' | 'folder' | 'text';
+/** How a shell completes an option value or positional argument. */
+export type ValueKind = 'file' | 'directory' | 'text';
 
-/** One option as a person writes it. */
+/** One command-line option. */
 export interface OptionDescription {
   /** Without dashes. */
   readonly name: string;
@@ -16,7 +16,7 @@ export interface OptionDescription {
   readonly isRequired: boolean;
 }
 
-/** What stands after the command without dashes. */
+/** A positional argument. */
 export interface ArgumentDescription {
   readonly name: string;
   readonly describe: string;
@@ -30,7 +30,7 @@ export interface CommandDescription {
   readonly options: readonly OptionDescription[];
 }
 
-/** The values that are places on disk; a test holds that each option with a value is either here or known to be none. */
+/** Options and arguments that take a path. A test checks that every option with a value is classified. */
 const FILES: readonly string[] = [
   'kubelet-config',
   'config',
@@ -44,8 +44,8 @@ const FILES: readonly string[] = [
   'archive',
   'snapshot',
 ];
-const FOLDERS: readonly string[] = ['kubelet-config-dir', 'cgroup-root', 'dir'];
-/** A folder or an archive, and a file or a pod's name by the command: files are offered. */
+const DIRECTORIES: readonly string[] = ['kubelet-config-dir', 'cgroup-root', 'dir'];
+/** A directory or archive, and a file or pod name depending on the command: both complete as files. */
 const EITHER: readonly string[] = ['root', 'pod'];
 
 /** What every command takes. */
@@ -66,11 +66,11 @@ export function commandTree(): readonly CommandDescription[] {
     })),
     options: Object.entries(options)
       .filter(([, { hidden }]) => hidden !== true)
-      .map(([name, option]) => optionFacts(name, option)),
+      .map(([name, option]) => describeOption(name, option)),
   }));
 }
 
-function optionFacts(name: string, option: Options): OptionDescription {
+function describeOption(name: string, option: Options): OptionDescription {
   const { alias, describe = '', type, choices = [], demandOption } = option;
   const byDefault: unknown = option.default;
   const letter = typeof alias === 'string' && alias.length === 1 ? alias : undefined;
@@ -85,6 +85,6 @@ function optionFacts(name: string, option: Options): OptionDescription {
 }
 
 function kindOf(name: string): ValueKind {
-  if (FOLDERS.includes(name)) return 'folder';
+  if (DIRECTORIES.includes(name)) return 'directory';
   return FILES.includes(name) || EITHER.includes(name) ? 'file' : 'text';
 }

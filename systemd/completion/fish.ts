@@ -29,7 +29,7 @@ function optionWords({ name, letter, describe, value }: OptionDescription): stri
 function valueWords(value: OptionDescription['value']): string {
   if (value === undefined) return '';
   if (value.choices.length > 0) return ` -x -a ${quoted(value.choices.join(' '))}`;
-  if (value.kind === 'folder') return " -x -a '(__fish_complete_directories)'";
+  if (value.kind === 'directory') return " -x -a '(__fish_complete_directories)'";
   return value.kind === 'file' ? ' -r -F' : ' -x';
 }
 

@@ -5,7 +5,7 @@ import {
   type ValueKind,
 } from './command-tree.ts';
 
-const ACTIONS: Readonly<Record<ValueKind, string>> = { file: '_files', folder: '_files -/', text: '' };
+const ACTIONS: Readonly<Record<ValueKind, string>> = { file: '_files', directory: '_files -/', text: '' };
 
 /** The completion for zsh, by _arguments (zshcompsys(1)). */
 export function zshCompletion(tree: readonly CommandDescription[]): string {
@@ -19,7 +19,7 @@ nodeqos_commands=(
 ${tree.map(({ name, summary }) => `  ${quoted(`${name}:${summary}`)}`).join('\n')}
 )
 
-_arguments -C ${COMMON_OPTIONS.flatMap(aloneSpecs).join(' ')} '1:command:->command' '*::argument:->argument'
+_arguments -C ${COMMON_OPTIONS.flatMap(exclusiveSpecs).join(' ')} '1:command:->command' '*::argument:->argument'
 
 case $state in
   command) _describe -t commands 'nodeqos command' nodeqos_commands ;;
@@ -35,7 +35,7 @@ esac
 function commandCase(command: CommandDescription): string {
   const specs = [
     ...command.options.flatMap(optionSpecs),
-    ...COMMON_OPTIONS.flatMap(aloneSpecs),
+    ...COMMON_OPTIONS.flatMap(exclusiveSpecs),
     ...command.arguments.map(({ name, kind }) => quoted(`:${name}:${ACTIONS[kind]}`)),
   ];
   return `      ${command.name})
@@ -44,8 +44,8 @@ ${specs.map((spec) => `          ${spec}`).join(' \\\n')}
         ;;`;
 }
 
-/** An option that ends the line: nothing else makes sense beside it. */
-function aloneSpecs({ name, letter, describe }: OptionDescription): readonly string[] {
+/** An option that excludes all others. */
+function exclusiveSpecs({ name, letter, describe }: OptionDescription): readonly string[] {
   return [`--${name}`, ...(letter === undefined ? [] : [`-${letter}`])].map((spelling) =>
     quoted(`(- *)${spelling}[${inBrackets(describe)}]`),
   );

@@ -19,7 +19,7 @@ import type { Architecture } from './architecture.ts';
 import type { PackagedFile } from './packaged-file.ts';
 import type { ChangelogEntry } from './version.ts';
 
-/** How data and control are compressed: xz for what is handed out, the others for what is tried out. */
+/** Package compression: xz for releases, the others for testing. */
 export const COMPRESSIONS = ['xz', 'gzip', 'none'] as const;
 export type Compression = (typeof COMPRESSIONS)[number];
 const LEVEL = { xz: '6', gzip: '1', none: '0' } as const satisfies Record<Compression, string>;
@@ -33,15 +33,15 @@ export interface ArchiveRequest {
 }
 
 /**
- * Writes the package. Owner, modes, times and order are those of the request alone: the same files give the same bytes
- * whoever builds them, where, when, and with whatever umask.
+ * Writes the package reproducibly: owner, modes, times and order depend only on the request, not on the user, directory,
+ * time or umask.
  */
 export function writeArchive(request: ArchiveRequest): void {
   const stage = mkdtempSync(join(tmpdir(), 'nodeqos-package-'));
   try {
     for (const file of request.files) place(stage, file);
     writeControl(stage, request);
-    settle(stage, request.entry.epochSeconds);
+    normalizeMetadata(stage, request.entry.epochSeconds);
     makeDirectories(dirname(request.out));
     const unfinished = `${request.out}.${process.pid}`;
     const compression = [`-Z${request.compression}`, `-z${LEVEL[request.compression]}`, '--threads-max=1'];
@@ -100,33 +100,33 @@ function writeControl(stage: string, { architecture, entry, files }: ArchiveRequ
   }
 }
 
-/** Folders are open to everybody whatever the umask was, and everything has the time of the newest entry. */
-function settle(folder: string, epochSeconds: number): void {
-  for (const entry of readdirSync(folder, { withFileTypes: true })) {
-    const path = join(folder, entry.name);
-    if (entry.isDirectory()) settle(path, epochSeconds);
+/** Makes directories world-readable regardless of the umask, and sets all times to that of the newest changelog entry. */
+function normalizeMetadata(directory: string, epochSeconds: number): void {
+  for (const entry of readdirSync(directory, { withFileTypes: true })) {
+    const path = join(directory, entry.name);
+    if (entry.isDirectory()) normalizeMetadata(path, epochSeconds);
     else lutimesSync(path, epochSeconds, epochSeconds);
   }
-  chmodSync(folder, 0o755);
-  lutimesSync(folder, epochSeconds, epochSeconds);
+  chmodSync(directory, 0o755);
+  lutimesSync(directory, epochSeconds, epochSeconds);
 }
 
 /**
- * The libraries that Node.js and the native part are linked with, as dpkg-shlibdeps finds them, so that the machine that
- * builds need not have those of another architecture; passwd for a system without systemd-sysusers. A test compares.
+ * The libraries that Node.js and the native addon link against, hard-coded so that cross-building needs no foreign
+ * libraries; a test compares them with dpkg-shlibdeps. passwd is for systems without systemd-sysusers.
  */
 export const DEPENDS = ['libc6 (>= 2.34)', 'libgcc-s1 (>= 3.4)', 'libstdc++6 (>= 10.2)', 'passwd'] as const;
 
-export interface ControlFields {
+interface ControlFields {
   readonly version: string;
   readonly architecture: Architecture;
   readonly maintainer: string;
-  /** Of all files together, in KiB. */
+  /** The total size of all files. */
   readonly installedKib: number;
 }
 
 /** The control file (deb-control(5)). */
-export function controlText(facts: ControlFields): string {
+function controlText(facts: ControlFields): string {
   return [
     'Package: nodeqos',
     `Version: ${facts.version}`,
@@ -151,13 +151,13 @@ export function controlText(facts: ControlFields): string {
 }
 
 /** The scripts that dpkg runs, by their names. */
-export function maintainerScripts(): ReadonlyMap<string, string> {
+function maintainerScripts(): ReadonlyMap<string, string> {
   return new Map(
     ['postinst', 'prerm', 'postrm'].map((name) => [name, readFileSync(`systemd/deb/${name}`, 'utf8')]),
   );
 }
 
-/** A line of the list of sums by which dpkg --verify tells a changed file. */
-export function md5Line(path: string, content: Uint8Array): string {
+/** A line of md5sums, which dpkg --verify uses to detect changed files. */
+function md5Line(path: string, content: Uint8Array): string {
   return `${createHash('md5').update(content).digest('hex')}  ${path}\n`;
 }

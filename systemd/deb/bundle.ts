@@ -3,20 +3,20 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-/** The program as build.js makes it. */
+/** The output of build.js. */
 export interface BuiltBundle {
-  /** The text of every file by its name: the entry, and the chunks in a folder beside it. */
+  /** The text of every file by its name: the entry, and the chunks in a directory beside it. */
   readonly files: ReadonlyMap<string, string>;
-  /** esbuild's account of what went in. */
+  /** esbuild's metafile. */
   readonly meta: string;
 }
 
-/** Builds the program of the sources with this version in it, in a folder of its own. */
+/** Bundles the sources with this version, in a temporary directory. */
 export function builtBundle(version: string): BuiltBundle {
-  const folder = mkdtempSync(join(tmpdir(), 'nodeqos-bundle-'));
+  const directory = mkdtempSync(join(tmpdir(), 'nodeqos-bundle-'));
   try {
-    const out = join(folder, 'program');
-    const meta = join(folder, 'meta.json');
+    const out = join(directory, 'program');
+    const meta = join(directory, 'meta.json');
     const options = ['--out', join(out, 'nodeqos.mjs'), '--meta', meta, '--version', version];
     execFileSync(process.execPath, ['build.js', ...options], { stdio: ['ignore', 'ignore', 'inherit'] });
     const names = readdirSync(out, { recursive: true, encoding: 'utf8' }).filter((name) =>
@@ -25,15 +25,15 @@ export function builtBundle(version: string): BuiltBundle {
     const files = new Map(names.toSorted().map((name) => [name, readFileSync(join(out, name), 'utf8')]));
     return { files, meta: readFileSync(meta, 'utf8') };
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }
 
-/** A library that is part of the package, and under what terms. */
+/** A library shipped in the package, and its licence. */
 export interface BundledLibrary {
   readonly name: string;
   readonly version: string;
-  /** As SPDX has it. */
+  /** An SPDX identifier. */
   readonly license: string;
   /** The text of its licence file, where it has one, else undefined. */
   readonly text: string | undefined;
@@ -47,27 +47,27 @@ interface Manifest {
   readonly author?: string | { readonly name: string; readonly email?: string };
 }
 
-/** The libraries that went into a bundle, by name; `meta` is esbuild's account of it. */
+/** The libraries that went into a bundle, by name; `meta` is esbuild's metafile. */
 export function bundledLibraries(meta: string): readonly BundledLibrary[] {
   const { inputs } = JSON.parse(meta) as { readonly inputs: Readonly<Record<string, unknown>> };
-  const folders = Object.keys(inputs).flatMap((path) => {
-    const [folder] = /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? [];
-    return folder === undefined ? [] : [folder];
+  const directories = Object.keys(inputs).flatMap((path) => {
+    const [directory] = /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? [];
+    return directory === undefined ? [] : [directory];
   });
-  // Several folders can hold the same version.
-  const found = new Map([...new Set(folders)].map(libraryAt).map((one) => [labelOf(one), one]));
+  // Several directories can hold the same version.
+  const found = new Map([...new Set(directories)].map(libraryAt).map((one) => [labelOf(one), one]));
   return [...found.values()].toSorted((a, b) => order(labelOf(a), labelOf(b)));
 }
 
-/** The library in a folder of node_modules. Throws where it does not say under what licence it is. */
-export function libraryAt(folder: string): BundledLibrary {
-  const manifest = JSON.parse(readFileSync(`${folder}/package.json`, 'utf8')) as Manifest;
+/** Describes the library in a node_modules directory. Throws if it declares no licence. */
+export function libraryAt(directory: string): BundledLibrary {
+  const manifest = JSON.parse(readFileSync(`${directory}/package.json`, 'utf8')) as Manifest;
   const { name, version, license, author } = manifest;
-  if (license === undefined) throw new Error(`${folder}/package.json names no licence`);
-  const file = readdirSync(folder)
+  if (license === undefined) throw new Error(`${directory}/package.json names no licence`);
+  const file = readdirSync(directory)
     .toSorted(order)
     .find((entry) => /^((?:un)?licen[cs]e|copying)(\.|-|$)/i.test(entry));
-  const text = file === undefined ? undefined : readFileSync(`${folder}/${file}`, 'utf8');
+  const text = file === undefined ? undefined : readFileSync(`${directory}/${file}`, 'utf8');
   return { name, version, license, text, author: typeof author === 'object' ? author.name : author };
 }
 

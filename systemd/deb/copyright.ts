@@ -2,12 +2,11 @@ import { readFileSync } from 'node:fs';
 import type { BundledLibrary } from './bundle.ts';
 
 const APACHE = '/usr/share/common-licenses/Apache-2.0';
-/** The licence of Node.js with those of all that is in it: 150 KB, so it is a file of its own. */
+/** The licences of Node.js and its dependencies: 150 KB, so a separate file. */
 export const NODE_NOTICES = 'usr/share/doc/nodeqos/nodejs-notices.gz';
 
 /**
- * The copyright file (Debian policy 12.5): under what terms nodeqos is, and every library that is part of the package.
- * Throws for a library whose terms are not known.
+ * The copyright file (Debian policy 12.5) for nodeqos and every bundled library. Throws if a library's terms are unknown.
  */
 export function copyrightText(nodeVersion: string, libraries: readonly BundledLibrary[]): string {
   return [
@@ -52,7 +51,7 @@ function terms({ name, license, text, author }: Omit<BundledLibrary, 'version'>)
   return [text.replaceAll('\r', '').trim()];
 }
 
-/** The terms that a library means which names the licence and brings no text. */
+/** The standard text, for libraries that declare MIT but ship no licence file. */
 function mitText(): string {
   return readFileSync('systemd/deb/mit-terms', 'utf8').trim();
 }

@@ -13,22 +13,23 @@ import type { NodeRuntime } from './runtime.ts';
 
 const DOCUMENTATION = 'usr/share/doc/nodeqos';
 
-/** Where what lies in a folder of the sources is installed. */
-const PLACES: readonly { readonly from: string; readonly ending: string; readonly to: string }[] = [
-  { from: 'systemd', ending: '.service', to: 'usr/lib/systemd/system' },
-  { from: 'systemd', ending: '.slice', to: 'usr/lib/systemd/system' },
-  { from: 'systemd', ending: '.sysusers', to: 'usr/lib/sysusers.d' },
-  { from: 'systemd/polkit', ending: '.rules', to: 'usr/share/polkit-1/rules.d' },
-  { from: 'systemd/drop-ins', ending: '.conf', to: `${DOCUMENTATION}/examples` },
-];
+/** Install locations by source directory and extension. */
+const INSTALL_LOCATIONS: readonly { readonly from: string; readonly ending: string; readonly to: string }[] =
+  [
+    { from: 'systemd', ending: '.service', to: 'usr/lib/systemd/system' },
+    { from: 'systemd', ending: '.slice', to: 'usr/lib/systemd/system' },
+    { from: 'systemd', ending: '.sysusers', to: 'usr/lib/sysusers.d' },
+    { from: 'systemd/polkit', ending: '.rules', to: 'usr/share/polkit-1/rules.d' },
+    { from: 'systemd/drop-ins', ending: '.conf', to: `${DOCUMENTATION}/examples` },
+  ];
 
-/** Everything that is installed as it lies in the sources. */
+/** The files installed verbatim from the sources. */
 export function sourceFiles(): readonly PackagedFile[] {
   return [
     programFile('usr/bin/nodeqos', readFileSync('systemd/deb/launcher.sh')),
     dataFile('etc/nodeqos/nodeqos.yaml', readFileSync('config/nodeqos/nodeqos.yaml')),
     dataFile('usr/share/nodeqos/nodeqos.schema.json', readFileSync('config/nodeqos/nodeqos.schema.json')),
-    ...PLACES.flatMap(({ from, ending, to }) =>
+    ...INSTALL_LOCATIONS.flatMap(({ from, ending, to }) =>
       namesIn(from)
         .filter((name) => name.endsWith(ending))
         .map((name) => dataFile(`${to}/${installedName(name)}`, readFileSync(`${from}/${name}`))),
@@ -36,7 +37,7 @@ export function sourceFiles(): readonly PackagedFile[] {
   ];
 }
 
-/** The program as build.js leaves it, without its first line: it is run by the launcher, not by itself. */
+/** The bundle without its shebang, since the launcher runs it. */
 export function programFiles(bundle: ReadonlyMap<string, string>): readonly PackagedFile[] {
   return [...bundle].map(([name, text]) => dataFile(`usr/lib/nodeqos/${name}`, text.replace(/^#!.*\n/, '')));
 }
@@ -58,7 +59,7 @@ export function manFiles(edition: Edition): readonly PackagedFile[] {
   );
 }
 
-/** What Debian wants beside every package. */
+/** The documentation that Debian requires in every package. */
 export function documentationFiles(
   changelog: string,
   node: NodeRuntime,
@@ -81,10 +82,10 @@ function installedName(name: string): string {
   return name.endsWith('.sysusers') ? `${name.slice(0, -'.sysusers'.length)}.conf` : name;
 }
 
-/** In order of the bytes of the names; a folder that is not there holds nothing. */
-function namesIn(folder: string): readonly string[] {
+/** Sorted file names; empty if the directory is missing. */
+function namesIn(directory: string): readonly string[] {
   try {
-    return readdirSync(folder).toSorted();
+    return readdirSync(directory).toSorted();
   } catch {
     return [];
   }

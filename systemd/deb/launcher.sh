@@ -1,3 +1,3 @@
 #!/bin/sh
-# Nodes have no Node.js: the one that came with this package runs the program.
+# Nodes have no Node.js, so run the bundled one.
 exec /usr/lib/nodeqos/node /usr/lib/nodeqos/nodeqos.mjs "$@"

@@ -12,10 +12,10 @@ const HELP = `npm run package -- [options]
 
 Builds dist/nodeqos_VERSION_ARCH.deb.
 
-  --arch amd64|arm64|all     what it is for [default: amd64]
+  --arch amd64|arm64|all     target architecture [default: amd64]
   --compression xz|gzip|none gzip and none are quick to build and to unpack [default: xz]
   --version V                a Debian version without epoch and revision, instead of the one in package.json
-  --out FOLDER               where the package goes [default: dist]
+  --out DIR                  output directory [default: dist]
 `;
 
 /** `npm run package`: see runBuild. */

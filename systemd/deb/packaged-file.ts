@@ -11,12 +11,12 @@ interface CopiedFile {
   readonly copyOf: string;
 }
 
-/** A plain file that everybody may read. */
+/** A world-readable file. */
 export function dataFile(path: string, content: PackagedFile['content']): PackagedFile {
   return { path, mode: 0o644, content };
 }
 
-/** A file that everybody may run. */
+/** A world-executable file. */
 export function programFile(path: string, content: PackagedFile['content']): PackagedFile {
   return { path, mode: 0o755, content };
 }

@@ -8,20 +8,20 @@ import { dataFile, type PackagedFile, programFile } from './packaged-file.ts';
 import pinned from './runtime.json' with { type: 'json' };
 
 const LIBRARY = 'usr/lib/nodeqos';
-/** GNU strip for a machine's binaries: Debian names it after the machine. */
+/** Debian's GNU strip for each target architecture. */
 const STRIP = { amd64: 'x86_64-linux-gnu-strip', arm64: 'aarch64-linux-gnu-strip' } as const;
 
-/** The Node.js that runs the program, and what is said about its licence. */
+/** The bundled Node.js and its licence text. */
 export interface NodeRuntime {
   readonly version: string;
   readonly binary: string;
   readonly license: string;
 }
 
-/** Fetches the pinned Node.js of an architecture and takes its symbols out, which nobody on a node needs: 18 MB less. */
+/** Fetches the pinned Node.js for an architecture and strips its symbols, which saves 18 MB. */
 export function nodeRuntime(architecture: Architecture): NodeRuntime {
-  const folder = unpackedArchive({ ...pinned.packages[architecture], version: pinned.version });
-  const binary = join(folder, 'bin/node');
+  const directory = unpackedArchive({ ...pinned.packages[architecture], version: pinned.version });
+  const binary = join(directory, 'bin/node');
   const stripped = `${binary}.stripped`;
   if (!existsSync(stripped)) {
     const unfinished = `${stripped}.${process.pid}`;
@@ -37,11 +37,11 @@ export function nodeRuntime(architecture: Architecture): NodeRuntime {
   return {
     version: pinned.version,
     binary: stripped,
-    license: readFileSync(join(folder, 'LICENSE'), 'utf8'),
+    license: readFileSync(join(directory, 'LICENSE'), 'utf8'),
   };
 }
 
-/** The files of Node.js and of the native part, `koffi`: its loader, and the object of this architecture alone. */
+/** The files of Node.js and of the native addon, `koffi`: its loader, and the object of this architecture alone. */
 export function runtimeFiles(architecture: Architecture, node: NodeRuntime): readonly PackagedFile[] {
   const name = `@koromix/koffi-linux-${NODE_ARCHITECTURE[architecture]}`;
   const native = unpackedArchive(lockedArchive(name));
@@ -68,7 +68,7 @@ function lockedArchive(name: string): { name: string; version: string; integrity
   return { name, version: locked.version, integrity: locked.integrity };
 }
 
-/** One version of a package as the package manager has it, and what its archive must be. */
+/** An npm package pinned by version and integrity. */
 export interface PinnedArchive {
   readonly name: string;
   readonly version: string;
@@ -79,8 +79,8 @@ export interface PinnedArchive {
 const CACHE = 'node_modules/.cache/nodeqos-package';
 
 /**
- * The folder with a pinned package, unpacked; fetched once and kept in node_modules/.cache. Throws where the archive is not
- * the one that was pinned, also when it comes out of the cache.
+ * Returns the directory of an unpacked pinned package, fetched once and cached in node_modules/.cache. Throws on an
+ * integrity mismatch, even for a cached archive.
  */
 export function unpackedArchive(pinned: PinnedArchive): string {
   const label = `${pinned.name.replace('@', '').replace('/', '-')}-${pinned.version}`;
@@ -106,11 +106,14 @@ export function unpackedArchive(pinned: PinnedArchive): string {
       `${archive} is ${found}, and ${pinned.integrity} was pinned; remove it to fetch it again`,
     );
   }
-  const folder = resolve(CACHE, label);
-  // The digest in the name: what was unpacked from another archive is not taken for this one.
-  const unpacked = join(folder, found.slice('sha512-'.length, 'sha512-'.length + 12).replaceAll(/\W/g, '_'));
+  const directory = resolve(CACHE, label);
+  // The name includes the digest, so that the contents of another archive are never reused.
+  const unpacked = join(
+    directory,
+    found.slice('sha512-'.length, 'sha512-'.length + 12).replaceAll(/\W/g, '_'),
+  );
   if (!existsSync(unpacked)) {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
     const unfinished = `${unpacked}.unfinished`;
     makeDirectories(unfinished);
     execFileSync('tar', ['-xzf', archive, '--no-same-owner', '--strip-components=1', '-C', unfinished]);

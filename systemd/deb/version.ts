@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 /** An upstream version as deb-version(7) has it, without epoch and revision: the package has neither. */
 const VERSION = /^[0-9][0-9A-Za-z.+~]*$/;
 
-/** What is wrong with a version for a package, as a sentence; undefined where nothing is. */
+/** Validates a package version; undefined if it is valid. */
 export function versionError(version: string): string | undefined {
   return VERSION.test(version)
     ? undefined
@@ -23,7 +23,7 @@ export interface ChangelogEntry {
   readonly maintainer: string;
 }
 
-/** Reads the newest entry. Throws where the first or the last line of it is not as deb-changelog(5) says. */
+/** Parses the newest entry. Throws if its header or trailer line violates deb-changelog(5). */
 export function newestEntry(changelog: string): ChangelogEntry {
   const [, version] = /^nodeqos \(([^)]+)\) \S+; urgency=\S+$/m.exec(changelog) ?? [];
   const [, maintainer, date] = /^ -- (.+ <[^>]+>) {2}(.+)$/m.exec(changelog) ?? [];

@@ -18,11 +18,11 @@ import { debianSource, securitySource } from './mirror.ts';
 
 const SUITE = 'bookworm';
 
-/** What Node.js and the native part are linked with, the files that say which Debian it is, and the authorities of the web. */
+/** The Debian release files, the CA certificates, and the libraries that Node.js and the native addon link against. */
 const PACKAGES = ['base-files', 'ca-certificates', 'libc6', 'libgcc-s1', 'libstdc++6'] as const;
 const AUTHORITIES = 'usr/share/ca-certificates/mozilla/';
 
-/** What a program that finds its libraries has no use for. Terms of licences stay. */
+/** Files not needed at run time. Licences are kept. */
 const LEFT_OUT = [
   /^usr\/share\/(?!common-licenses\/|doc\/[^/]+\/copyright$)/,
   /^usr\/lib\/[^/]+\/(?:gconv|audit)\//,
@@ -31,7 +31,7 @@ const LEFT_OUT = [
   /^etc\/(?!debian_version$|os-release$|ld\.so\.conf)/,
 ];
 
-/** The least of Debian that runs a program of C++, and what it is made of. */
+/** A minimal Debian base that can run a C++ program. */
 export interface DebianFiles {
   readonly entries: readonly LayerEntry[];
   /** Name and version of each package of Debian, by name. */
@@ -39,50 +39,53 @@ export interface DebianFiles {
 }
 
 /**
- * Fetches packages of Debian for an architecture, whichever this machine is of, and takes of them what an image needs. No
- * script of theirs runs, so that neither root nor an emulator is needed. Throws where apt-get cannot fetch them.
+ * Fetches Debian packages for any architecture and extracts what the image needs. No maintainer script runs, so neither
+ * root nor an emulator is required. Throws if apt-get fails.
  */
 export function debianFiles(architecture: Architecture): DebianFiles {
-  const folder = mkdtempSync(join(tmpdir(), 'nodeqos-debian-'));
+  const directory = mkdtempSync(join(tmpdir(), 'nodeqos-debian-'));
   try {
-    fetchPackages(folder, architecture);
-    const archives = readdirSync(join(folder, 'debs')).toSorted();
-    const packages = archives.map((name) => unpack(join(folder, 'debs', name), join(folder, 'root')));
-    const kept = entriesBelow(join(folder, 'root'));
+    fetchPackages(directory, architecture);
+    const archives = readdirSync(join(directory, 'debs')).toSorted();
+    const packages = archives.map((name) => unpack(join(directory, 'debs', name), join(directory, 'root')));
+    const kept = entriesBelow(join(directory, 'root'));
     return {
       entries: [
-        ...mergedFolders(kept),
+        ...mergedUsrLinks(kept),
         ...kept,
-        fileEntry('etc/ssl/certs/ca-certificates.crt', authorities(join(folder, 'root', AUTHORITIES))),
-        // As images without a package manager have it: by this, who looks for known faults tells what is in them.
+        fileEntry('etc/ssl/certs/ca-certificates.crt', authorities(join(directory, 'root', AUTHORITIES))),
+        // The distroless convention, which lets vulnerability scanners identify the packages.
         ...packages.map(({ name, control }) => fileEntry(`var/lib/dpkg/status.d/${name}`, control)),
       ],
       packages: new Map(packages.map(({ name, version }) => [name, version])),
     };
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }
 
-/** With lists, cache and state of apt of its own: what this machine has installed and fetched is left as it is. */
-function fetchPackages(folder: string, architecture: Architecture): void {
+/** Uses private apt lists, cache and state, leaving the host's untouched. */
+function fetchPackages(directory: string, architecture: Architecture): void {
   for (const name of ['lists/partial', 'cache/archives/partial', 'debs'])
-    mkdirSync(join(folder, name), { recursive: true });
-  writeFileSync(join(folder, 'status'), '');
-  writeFileSync(join(folder, 'sources.list'), [debianSource(SUITE), ...securitySource(SUITE), ''].join('\n'));
+    mkdirSync(join(directory, name), { recursive: true });
+  writeFileSync(join(directory, 'status'), '');
+  writeFileSync(
+    join(directory, 'sources.list'),
+    [debianSource(SUITE), ...securitySource(SUITE), ''].join('\n'),
+  );
   const settings = [
-    `Dir::Etc::SourceList=${folder}/sources.list`,
+    `Dir::Etc::SourceList=${directory}/sources.list`,
     'Dir::Etc::SourceParts=-',
-    `Dir::State::Lists=${folder}/lists`,
-    `Dir::State::Status=${folder}/status`,
-    `Dir::Cache=${folder}/cache`,
+    `Dir::State::Lists=${directory}/lists`,
+    `Dir::State::Status=${directory}/status`,
+    `Dir::Cache=${directory}/cache`,
     `APT::Architecture=${architecture}`,
     `APT::Architectures=${architecture}`,
     'Acquire::Languages=none',
     'APT::Sandbox::User=root',
   ].flatMap((setting) => ['-o', setting]);
   const aptGet = (...args: readonly string[]): void => {
-    const where = { cwd: join(folder, 'debs'), stdio: ['ignore', 'ignore', 'inherit'] } as const;
+    const where = { cwd: join(directory, 'debs'), stdio: ['ignore', 'ignore', 'inherit'] } as const;
     execFileSync('apt-get', [...settings, '-qq', ...args], { ...where, stdio: [...where.stdio] });
   };
   aptGet('--error-on=any', 'update');
@@ -103,10 +106,10 @@ function unpack(archive: string, root: string): Unpacked {
   return { name, version, control };
 }
 
-/** Debian has one set of folders, under /usr; its packages still name the old ones. */
+/** Debian has a merged /usr, but its packages still use the old paths. */
 const MERGED = ['bin', 'lib', 'lib64', 'sbin'] as const;
 
-function mergedFolders(entries: readonly LayerEntry[]): readonly LayerEntry[] {
+function mergedUsrLinks(entries: readonly LayerEntry[]): readonly LayerEntry[] {
   const names = MERGED.filter((name) => entries.some(({ path }) => path.startsWith(`usr/${name}/`)));
   return names.map((name) => linkEntry(name, `usr/${name}`));
 }
@@ -125,11 +128,11 @@ function entriesBelow(root: string): readonly LayerEntry[] {
   });
 }
 
-/** All authorities that Debian trusts, in one file, as its package makes it when it is installed. */
-function authorities(folder: string): string {
-  const names = readdirSync(folder).filter((name) => statSync(join(folder, name)).isFile());
+/** The CA bundle, as the ca-certificates package generates it on installation. */
+function authorities(directory: string): string {
+  const names = readdirSync(directory).filter((name) => statSync(join(directory, name)).isFile());
   return names
     .toSorted()
-    .map((name) => `${readFileSync(join(folder, name), 'utf8').trimEnd()}\n`)
+    .map((name) => `${readFileSync(join(directory, name), 'utf8').trimEnd()}\n`)
     .join('');
 }

@@ -8,12 +8,12 @@ import { LAYER_COMPRESSIONS, type LayerCompression, ociArchive } from './oci.ts'
 
 const HELP = `npm run image -- [options]
 
-Builds dist/nodeqos-VERSION-ARCH.oci.tar, the image localhost/nodeqos:VERSION. It takes apt-get with a mirror of Debian.
+Builds dist/nodeqos-VERSION-ARCH.oci.tar, the image localhost/nodeqos:VERSION. Requires apt-get with a Debian mirror.
 
-  --arch amd64|arm64|all  what it is for [default: amd64]
+  --arch amd64|arm64|all  target architecture [default: amd64]
   --compression gzip|none none is quick to build and to import [default: gzip]
   --version V             a Debian version without epoch and revision, instead of the one in package.json
-  --out FOLDER            where the image goes [default: dist]
+  --out DIR               output directory [default: dist]
 `;
 
 /** `npm run image`: see runBuild. */

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 
 const KEYRING = '/usr/share/keyrings/debian-archive-keyring.gpg';
 
-/** A line of sources.list for a suite of Debian, from the mirror that this machine uses. Throws where it knows none. */
+/** A line of sources.list for a suite of Debian, from the mirror that this machine uses. Throws if it knows none. */
 export function debianSource(suite: string): string {
   const found = /^(\S+) Debian$/m.exec(targets()) ?? /^(\S+\/debian\/?) /m.exec(targets());
   if (found?.[1] === undefined)
@@ -10,7 +10,7 @@ export function debianSource(suite: string): string {
   return sourceLine(found[1], suite);
 }
 
-/** The same for the fixes of a suite's security team; nothing where this machine has no mirror of them. */
+/** The line for a suite's security updates; empty if this machine has no such mirror. */
 export function securitySource(suite: string): readonly string[] {
   const [, mirror] = /^(\S+) Debian-Security$/m.exec(targets()) ?? [];
   return mirror === undefined ? [] : [sourceLine(mirror, `${suite}-security`)];

@@ -12,19 +12,19 @@ import type { Image } from './oci.ts';
 
 const PROGRAM = 'usr/lib/nodeqos';
 
-/** What makes root a name, and names of hosts numbers (nsswitch.conf(5)). */
+/** Minimal user, group and host name resolution (nsswitch.conf(5)). */
 const SYSTEM_FILES: Readonly<Record<string, string>> = {
   'etc/passwd': 'root:x:0:0:root:/:/usr/sbin/nologin\nnobody:x:65534:65534:nobody:/:/usr/sbin/nologin\n',
   'etc/group': 'root:x:0:\nnogroup:x:65534:\n',
   'etc/nsswitch.conf': 'passwd: files\ngroup: files\nhosts: files dns\n',
 };
 
-/** Where a container has its system, and where manifests put what they take from the host. */
-const FOLDERS = ['dev', 'etc/nodeqos/nodeqos.yaml.d', 'host', 'proc', 'run', 'sys', 'var/lib/nodeqos'];
+/** Mount points for the runtime and for the manifests' host volumes. */
+const DIRECTORIES = ['dev', 'etc/nodeqos/nodeqos.yaml.d', 'host', 'proc', 'run', 'sys', 'var/lib/nodeqos'];
 
 /**
- * The image of the sources: Debian's libraries below, Node.js with the native part above them, the program on top, so that
- * another version of the program is a small layer. There is no shell in it and no package manager.
+ * The image in three layers: Debian's libraries, Node.js with the native addon, and the program, so that a new version
+ * changes only a small layer. It has no shell or package manager.
  */
 export function nodeqosImage(architecture: Architecture, version: string): Image {
   const { epochSeconds } = newestEntry(readFileSync('systemd/deb/changelog', 'utf8'));
@@ -34,7 +34,7 @@ export function nodeqosImage(architecture: Architecture, version: string): Image
   const libraries = [...bundledLibraries(meta), libraryAt('node_modules/koffi')];
   const base = [...debian.packages].map(([name, of]) => `${name} ${of}`).join(', ');
   return {
-    // A tag takes fewer signs than a version.
+    // A tag allows fewer characters than a version.
     name: `localhost/nodeqos:${version.replaceAll(/[^\w.-]/g, '-')}`,
     architecture,
     epochSeconds,
@@ -56,7 +56,7 @@ export function nodeqosImage(architecture: Architecture, version: string): Image
         entries: [
           ...debian.entries,
           ...Object.entries(SYSTEM_FILES).map(([path, text]) => fileEntry(path, text)),
-          ...FOLDERS.map((path) => directoryEntry(path)),
+          ...DIRECTORIES.map((path) => directoryEntry(path)),
           directoryEntry('tmp', 0o1777),
         ],
       },
@@ -81,7 +81,7 @@ export function nodeqosImage(architecture: Architecture, version: string): Image
   };
 }
 
-/** Without a shell nothing launches the program: its first line names the Node.js that runs it. */
+/** The launcher needs a shell, so the shebang points at the bundled Node.js instead. */
 function programEntries(bundle: ReadonlyMap<string, string>): readonly LayerEntry[] {
   const files = [...bundle].map(([name, text]) => {
     const isEntry = text.startsWith('#!');

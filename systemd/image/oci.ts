@@ -2,13 +2,13 @@ import { createHash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
 import { fileEntry, type LayerEntry, tarOf } from './layer.ts';
 
-/** How layers are compressed: gzip for what is handed out, none for what is tried out. */
+/** Layer compression: gzip for releases, none for testing. */
 export const LAYER_COMPRESSIONS = ['gzip', 'none'] as const;
 export type LayerCompression = (typeof LAYER_COMPRESSIONS)[number];
 
-/** An image as the OCI Image Format Specification v1.1 has it, as far as it is used here. */
+/** The subset of the OCI Image Format Specification v1.1 used here. */
 export interface Image {
-  /** The name that it has where it is imported, such as `localhost/nodeqos:0.1.0`. */
+  /** The reference after import, such as `localhost/nodeqos:0.1.0`. */
   readonly name: string;
   readonly architecture: string;
   readonly epochSeconds: number;
@@ -16,7 +16,7 @@ export interface Image {
   readonly command: readonly string[];
   readonly environment: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
-  /** What is done in the history of the image, and its files; the lowest layer first. */
+  /** The history entry and files of each layer, lowest first. */
   readonly layers: readonly { readonly what: string; readonly entries: readonly LayerEntry[] }[];
 }
 
@@ -83,7 +83,7 @@ function indexOf({ name, architecture }: Image, manifest: Blob): object {
         ...manifest.descriptor,
         platform: { architecture, os: 'linux' },
         annotations: {
-          // containerd goes by the first, which no specification has; the other is the tag alone.
+          // containerd uses the first, non-standard annotation; the second is only the tag.
           'io.containerd.image.name': name,
           'org.opencontainers.image.ref.name': name.slice(name.lastIndexOf(':') + 1),
         },

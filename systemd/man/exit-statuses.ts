@@ -3,16 +3,16 @@ import { taggedParagraph } from './roff.ts';
 
 /** What each exit status means; the compiler names one that is missing. */
 const MEANINGS: Readonly<Record<keyof typeof EXIT, string>> = {
-  ok: 'What was asked for is done.',
+  ok: 'Success.',
   no: 'The answer is no: a configuration that is not valid (check), something to write (plan \\-\\-check).',
-  usage: 'The command line is wrong.',
-  badData: 'An input is wrong: a configuration, a manifest, a trace, a journal.',
-  noInput: 'An input is not there.',
-  unavailable: 'Something that is needed is not there, such as cgroup v2.',
-  bug: 'A fault of nodeqos itself. NODEQOS_DEBUG=1 shows where.',
-  ioError: 'Something could not be written, or was not written to its end.',
-  tryAgain: 'Somebody else holds the lock: another nodeqos writes on this node.',
-  notPermitted: 'Not permitted; most often it has to be root.',
+  usage: 'Invalid command line.',
+  badData: 'Invalid input: a configuration, a manifest, a trace, a journal.',
+  noInput: 'An input is missing.',
+  unavailable: 'A requirement is unavailable, such as cgroup v2.',
+  bug: 'Internal error. NODEQOS_DEBUG=1 shows the stack trace.',
+  ioError: 'A write failed or was not completed.',
+  tryAgain: 'The lock is held: another nodeqos is writing on this node.',
+  notPermitted: 'Permission denied; usually root is required.',
   badConfiguration: 'The agent does not start with this configuration.',
 };
 

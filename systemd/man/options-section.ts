@@ -5,7 +5,7 @@ import type {
 } from '../completion/command-tree.ts';
 import { roffText, taggedParagraph } from './roff.ts';
 
-/** What stands for a value where there is nothing to choose from. */
+/** Placeholders for option values. */
 const VALUE_NAMES: Readonly<Record<string, string>> = {
   root: 'DIR',
   'cgroup-root': 'DIR',
@@ -41,12 +41,12 @@ export function synopsis(command: CommandDescription): string {
   ].join('\n');
 }
 
-/** A paragraph an option: its spellings, its value, what it does, what it can be, and its default. */
+/** One paragraph per option: spellings, value, description, choices and default. */
 export function optionParagraphs(options: readonly OptionDescription[]): string {
   return options.map((option) => taggedParagraph(optionTag(option), optionBody(option))).join('');
 }
 
-/** A paragraph an argument. */
+/** One paragraph per argument. */
 export function argumentParagraphs(list: readonly ArgumentDescription[]): string {
   return list
     .map(({ name, describe }) => taggedParagraph(`.I ${roffText(name.toUpperCase())}`, sentence(describe)))

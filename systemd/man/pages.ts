@@ -5,7 +5,7 @@ import { argumentParagraphs, optionParagraphs, synopsis } from './options-sectio
 import { type Edition, roffText, taggedParagraph, titleLine } from './roff.ts';
 import { settingKeys, settingParagraphs } from './setting-keys.ts';
 
-const FOLDER = 'systemd/man';
+const DIRECTORY = 'systemd/man';
 
 /** A page as man(1) finds it: `nodeqos.8` in man8. */
 export interface ManPage {
@@ -15,8 +15,8 @@ export interface ManPage {
 }
 
 /**
- * All pages. What is prose lies beside this file, written by hand; commands, options, exit statuses and settings are the
- * program's own.
+ * All man pages. The prose is in the templates next to this file; commands, options, exit statuses and settings are
+ * generated from the program.
  */
 export function manPages(edition: Edition): readonly ManPage[] {
   const tree = commandTree();
@@ -54,7 +54,7 @@ function commandPage(command: CommandDescription, edition: Edition): ManPage {
       titleLine(name, 8, edition),
       `.SH NAME\n${roffText(name)} \\- ${roffText(lowerFirst(command.summary))}\n`,
       `.SH SYNOPSIS\n${synopsis(command)}`,
-      readFileSync(`${FOLDER}/commands/${command.name}.in`, 'utf8'),
+      readFileSync(`${DIRECTORY}/commands/${command.name}.in`, 'utf8'),
       command.arguments.length === 0 ? '' : `.SH ARGUMENTS\n${argumentParagraphs(command.arguments)}`,
       `.SH OPTIONS\n${optionParagraphs([...given, ...COMMON_OPTIONS])}`,
       '.SH EXIT STATUS\nSee\n.BR nodeqos (8).\n',
@@ -74,9 +74,9 @@ function seeAlso(pages: readonly string[]): string {
   return `${pages.map((page) => `.BR ${roffText(page)}`).join(',\n')}\n`;
 }
 
-/** Puts what is generated into the places of a template, each a line such as `@COMMANDS@`. Throws for one left over. */
+/** Fills a template's placeholder lines, such as `@COMMANDS@`. Throws for an unknown one. */
 function filled(template: string, parts: Readonly<Record<string, string>>): string {
-  return readFileSync(`${FOLDER}/${template}`, 'utf8').replaceAll(
+  return readFileSync(`${DIRECTORY}/${template}`, 'utf8').replaceAll(
     /^@([A-Z ]+)@\n/gm,
     (_line, name: string) => {
       const part = parts[name];
@@ -86,7 +86,7 @@ function filled(template: string, parts: Readonly<Record<string, string>>): stri
   );
 }
 
-/** A summary in the place of a page's name begins small, unless it begins with an acronym. */
+/** The NAME summary starts in lower case, unless it starts with an acronym. */
 function lowerFirst(text: string): string {
   return /^[A-Z][a-z]/.test(text) ? `${text.slice(0, 1).toLowerCase()}${text.slice(1)}` : text;
 }

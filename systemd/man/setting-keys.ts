@@ -22,11 +22,11 @@ export interface SettingKey {
   readonly description: string | undefined;
   /** What can be written there, such as `integer, 1 or more`. */
   readonly values: string;
-  /** As it would be written; undefined where leaving it out means something of its own. */
+  /** In YAML syntax; undefined if omitting the key has its own meaning. */
   readonly default: string | undefined;
 }
 
-/** A bound that only says what fits into the number is not told. */
+/** Bounds that only reflect the integer type are not shown. */
 const NO_BOUND = [Number.MAX_SAFE_INTEGER, Number.MIN_SAFE_INTEGER, 2 ** 31 - 1, -(2 ** 31)];
 
 /** Every key of nodeqos.yaml that takes a value, in the order of the schema. */
@@ -34,7 +34,7 @@ export function settingKeys(): readonly SettingKey[] {
   return keysBelow(nodeQosJsonSchema(), []);
 }
 
-/** A paragraph a key. */
+/** One paragraph per key. */
 export function settingParagraphs(keys: readonly SettingKey[]): string {
   return keys
     .map((key) =>

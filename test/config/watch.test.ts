@@ -13,7 +13,7 @@ afterEach(() => {
 });
 
 describe('watchFiles', () => {
-  it('tells changes, new files and removals until it is stopped', async () => {
+  it('reports changes, new files and removals until it is stopped', async () => {
     const file = join(folder, 'main.yaml');
     writeFileSync(file, 'a');
     mkdirSync(`${file}.d`);
@@ -57,7 +57,7 @@ describe('watchFiles', () => {
     expect(changes).toBe(before);
   });
 
-  it('tells of what comes back after it was removed, again and again, and of what was not there', async () => {
+  it('reports what comes back after it was removed, again and again, and of what was not there', async () => {
     const files = [join(folder, 'main.yaml'), join(folder, 'other.yaml'), join(folder, 'deep/er/late.yaml')];
     const [main = '', other = '', late = ''] = files;
     for (const file of [main, other]) writeFileSync(file, 'a');

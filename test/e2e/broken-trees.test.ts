@@ -117,7 +117,7 @@ const TREES: Readonly<Record<string, Tree>> = {
       rmSync(join(node.mount, ORDERS_POD, 'memory.min'));
       mkdirSync(join(node.mount, ORDERS_POD, 'memory.min'));
     },
-    faults: { plan: [`${ORDERS_POD}/memory.min cannot be read: it is a folder`] },
+    faults: { plan: [`${ORDERS_POD}/memory.min cannot be read: it is a directory`] },
   },
   'an old kernel': {
     breaks: () => undefined,

@@ -209,7 +209,7 @@ describe.skipIf(!canMount)(
       });
 
       it.each([
-        ['one that lives', '', /nodeqos run \(PID \d+\) has written here since/],
+        ['one that lives', '', /nodeqos run \(PID \d+\) has held the lock since/],
         ['one that cannot be read', ': > "$STATE/lock";', /lock: this lock cannot be read; remove it/],
       ])('gives way to a lock that is there, %s: 75', (_, damage, sentence) => {
         const lock = acquireLock(node.state, 'run', Date.now());

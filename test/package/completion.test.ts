@@ -84,7 +84,7 @@ describe('the command line as data', () => {
       arguments: [{ name: 'trace', kind: 'file' }],
       options: [
         { name: 'kubelet-config', value: { kind: 'file' } },
-        { name: 'kubelet-config-dir', value: { kind: 'folder' } },
+        { name: 'kubelet-config-dir', value: { kind: 'directory' } },
         { name: 'config', value: { kind: 'file' } },
         { name: 'compare', value: { kind: 'file' } },
         { name: 'compat', value: { choices: ['nodeqos', 'kubelet'] }, default: 'nodeqos' },

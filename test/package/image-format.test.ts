@@ -49,11 +49,11 @@ describe('a layer', () => {
   });
 
   it.each([
-    ['', ' is no path of an image'],
-    ['/etc/note', '/etc/note is no path of an image'],
-    ['etc//note', 'etc//note is no path of an image'],
-    ['../note', '../note is no path of an image'],
-    ['etc/./note', 'etc/./note is no path of an image'],
+    ['', ' is not a valid image path'],
+    ['/etc/note', '/etc/note is not a valid image path'],
+    ['etc//note', 'etc//note is not a valid image path'],
+    ['../note', '../note is not a valid image path'],
+    ['etc/./note', 'etc/./note is not a valid image path'],
   ])('refuses the path %j', async (path, sentence) => {
     await expect(tarOf([fileEntry(path, '')], EPOCH)).rejects.toThrow(sentence);
   });

@@ -41,13 +41,13 @@ describe('the builder of packages', () => {
       'a folder where the system takes none',
       ['--out', '/proc/nope'],
       74,
-      '--out /proc/nope: there is no such file or folder; give --out another folder\n',
+      '--out /proc/nope: no such file or directory; give --out another directory\n',
     ],
     [
       'a file for a folder',
       ['--out', 'package.json'],
       74,
-      '--out package.json: something else is in its place; move it away; give --out another folder\n',
+      '--out package.json: something else is in its place; move it away; give --out another directory\n',
     ],
   ])('refuses %s in a sentence, before it builds', (_, args, code, sentence) => {
     const { status, stdout, stderr } = spawnSync(

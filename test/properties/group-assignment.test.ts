@@ -107,18 +107,20 @@ function story(
   if (group === undefined) throw new Error('no group');
   const root = hierarchyOf(group, snapshot);
   const scene = groupContext(root, { snapshot, tree, release: '1.36' });
-  const sites = scene.nodes.flatMap(({ occupied, room }) => (room === undefined ? [] : [{ occupied, room }]));
+  const sites = scene.nodes.flatMap(({ occupied, resources }) =>
+    resources === undefined ? [] : [{ occupied, resources }],
+  );
   const places = new ClusterPlacer(sites, scene.loads, undefined);
   const units = preemptionUnits(snapshot.pods, tree, '1.36');
-  for (const unit of units) places.takeAway(unit);
+  for (const unit of units) places.removeUnit(unit);
   const { placed } = attemptGroup(root, places);
   places.free(placed);
   const seating = seat(root, places, placed);
-  const where = (all: readonly PlacedMember[]) => all.map(({ pod, site }) => `${pod.name}=${site.index}`);
+  const where = (all: readonly PlacedMember[]) => all.map(({ pod, host }) => `${pod.name}=${host.index}`);
   const told: unknown[] = [where(placed)];
   for (const unit of units) {
-    const stays = seating.findsRoomBeside(places.giveBack(unit));
-    if (!stays) places.takeAway(unit);
+    const stays = seating.fitsAfterReprieve(places.reprieve(unit));
+    if (!stays) places.removeUnit(unit);
     told.push([unit.name, stays, where(seating.placed())]);
   }
   const texts = told.map((one) => JSON.stringify(Array.isArray(one) ? one.at(-1) : one));

@@ -204,7 +204,7 @@ export class LimitPromises implements LimitWitness {
     }
     const writes = new Map<string, string>();
     for (const prepared of restorations(journal, looks).writes) {
-      if (prepared.kind === 'ready') writes.set(ownKey(prepared.place), prepared.text);
+      if (prepared.kind === 'ready') writes.set(ownKey(prepared.target), prepared.text);
     }
     for (const [cgroup, { inode, files }] of node.limitGroups) {
       for (const file of MEMORY_FILES) {

@@ -12,16 +12,19 @@ import { aggregateResource, podRequest } from '../../decide/pods/resources.ts';
 import type { SchedulingPod } from '../../model/cluster.ts';
 import type { Container, HostPort, Pod, Resources } from '../../model/pod.ts';
 
-/** The resources that a question is about, in the order that amounts go by. All others cannot decide it. */
+/** The resources that the incoming pods request; no others affect the result. Amounts are indexed in this order. */
 export type ResourceNames = readonly string[];
 
-/** What one pod takes of a node: whole units of each resource, thousandths of cpu, its host ports, and one place. */
+/**
+ * What a pod occupies on a node besides one pod slot: resources (millicores for cpu, otherwise whole units) and host
+ * ports.
+ */
 export interface Load {
   readonly amounts: readonly bigint[];
   readonly hostPorts: readonly HostPort[];
 }
 
-/** The resources of which the pods ask more than nothing, by name. */
+/** The resources with a positive request in any of the pods, sorted by name. */
 export function resourcesOf(pods: readonly Pod[]): ResourceNames {
   const names = new Set<string>();
   for (const pod of pods) {
@@ -32,7 +35,7 @@ export function resourcesOf(pods: readonly Pod[]): ResourceNames {
   return [...names].sort();
 }
 
-/** What pods take of the resources that a question is about; each pod is added up once. */
+/** Computes the load of each pod once and caches it. */
 export class Loads {
   readonly names: ResourceNames;
   readonly #known = new Map<SchedulingPod, Load>();
@@ -60,12 +63,13 @@ function loadOf(pod: SchedulingPod, names: ResourceNames): Load {
   };
 }
 
-/** What a node lets pods request of each resource; what it does not name it does not have. */
+/** A node's allocatable amounts; a resource that it does not list counts as 0. */
 export function amountsOf(resources: Resources, names: ResourceNames): readonly bigint[] {
   return names.map((name) => toAmount(name, resources.get(name) ?? ZERO));
 }
 
-function toAmount(name: string, quantity: Parameters<typeof quantityToInteger>[0]): bigint {
+/** Millicores for cpu, otherwise whole units, rounded up. */
+export function toAmount(name: string, quantity: Quantity): bigint {
   return name === 'cpu' ? quantityToMilli(quantity) : quantityToInteger(quantity);
 }
 
@@ -75,13 +79,12 @@ function namedBy(pod: Pod): readonly string[] {
   return [...stated.flatMap(({ requests }) => [...requests.keys()]), ...pod.overhead.keys()];
 }
 
-/** Which of the requests of a pod that may be resized while it runs (KEP-1287): what was set aside, or what it was told. */
+/** The two status views of in-place resize (KEP-1287): requests allocated by the kubelet, or actuated in the runtime. */
 type StatusView = 'allocatedRequests' | 'actualRequests';
 
 /**
- * What a pod holds of its node to the scheduler: the most of what its spec asks for, what was set aside for it and what it was
- * told; a spec that the node can never meet does not count (upstream: PodRequests with UseStatusResources). A pod that no node
- * has holds nothing yet, so that its spec alone counts.
+ * A pod's request as the scheduler counts it: the maximum of spec, allocated and actuated requests, ignoring the spec of
+ * an infeasible resize (upstream: PodRequests with UseStatusResources). For an unscheduled pod only the spec counts.
  */
 export function heldRequest(pod: Pod, resource: string): Quantity {
   if (pod.nodeName === undefined || isAsSpecified(pod)) return podRequest(pod, resource);
@@ -92,8 +95,8 @@ export function heldRequest(pod: Pod, resource: string): Quantity {
 }
 
 /**
- * What a pod holds to the kubelet of its node: what it set aside, or what the pod was told where that is still more. It puts
- * what it set aside in the place of the spec before it counts (kubelet: UpdatePodFromAllocation).
+ * A pod's request as its kubelet counts it: the maximum of allocated and actuated requests. The kubelet replaces the spec
+ * with the allocation first (kubelet: UpdatePodFromAllocation).
  */
 export function heldAtKubelet(pod: Pod, resource: string): Quantity {
   if (isAsSpecified(pod)) return podRequest(pod, resource);
@@ -103,20 +106,20 @@ export function heldAtKubelet(pod: Pod, resource: string): Quantity {
   );
 }
 
-/** What the kubelet set aside for a pod, else what its spec asks for: what a pod has to be let in with. */
+/** The request that a pod is admitted with: the kubelet's allocation, otherwise the spec. */
 export function allocatedRequest(pod: Pod, resource: string): Quantity {
   return isAsSpecified(pod)
     ? podRequest(pod, resource)
     : requestIn('allocatedRequests', pod, resource, asSpecified);
 }
 
-/** What counts for a container of which the status says nothing. */
+/** The requests to use for a container whose status reports none. */
 type Fallback = (pod: Pod, specified: Resources) => Resources;
 
 const asSpecified: Fallback = (_, specified) => specified;
 const notInfeasible: Fallback = (pod, specified) => (pod.isResizeInfeasible === true ? NOTHING : specified);
 
-/** With the overhead, which a pod's own status requests hold already. What a pod states for itself goes by that status alone. */
+/** Includes overhead, which pod-level status requests already contain. Only that status overrides pod-level requests. */
 function requestIn(view: StatusView, pod: Pod, resource: string, fallback: Fallback): Quantity {
   const overhead = pod.overhead.get(resource) ?? ZERO;
   const own = pod[view]?.get(resource);
@@ -139,14 +142,14 @@ function aggregateOf(view: StatusView, pod: Pod, resource: string, fallback: Fal
   return aggregateResource(containers, 'requests', resource);
 }
 
-/** A container that was told nothing yet holds what was set aside for it. */
+/** Falls back to the allocation until the requests are actuated. */
 function inView(view: StatusView, container: Container): Resources | undefined {
   return container[view] ?? container.allocatedRequests;
 }
 
 const NOTHING: Resources = new Map();
 
-/** Whether its status says nothing else than its spec, as of nearly all pods: then nothing has to be compared. */
+/** Fast path for nearly all pods: the status agrees with the spec. */
 function isAsSpecified(pod: Pod): boolean {
   if (pod.isResizeInfeasible === true) return false;
   if (pod.allocatedRequests !== undefined || pod.actualRequests !== undefined) return false;

@@ -13,51 +13,52 @@ import { insufficiencyText, NodeResources } from './node-resources.ts';
 import { hasLabels, matchesNodeTerms } from './selectors.ts';
 
 /**
- * Whether a pod could go to a node now. `unschedulable`: not now, and the end of other pods might help; `unresolvable`:
- * it would not help (scheduler: UnschedulableAndUnresolvable).
+ * The filter result for a pod on a node. `unschedulable`: preemption might help; `unresolvable`: it would not (scheduler:
+ * UnschedulableAndUnresolvable).
  */
 export type NodeFit =
   | { readonly kind: 'fits' }
   | { readonly kind: 'unschedulable'; readonly reasons: readonly string[] }
   | { readonly kind: 'unresolvable'; readonly reasons: readonly string[] };
 
-/** A pod that looks for a place, with what it takes. */
+/** A pod to be scheduled, with its load. */
 export interface Placement {
   readonly pod: SchedulingPod;
   readonly load: Load;
 }
 
 /**
- * Judges a node for a pod as the filters of the scheduler that are modelled here do: taints (cordon included),
- * node selector and required affinity, resources, number of pods, host ports. `room` is what the node has left, undefined
- * where the node does not say what it has.
+ * Runs the scheduler filters that are modelled here: taints (including cordon), node selector and required affinity,
+ * resources, pod count, host ports. `resources` is undefined if the node's allocatable is unknown.
  */
 export function nodeFit(
   { pod, load }: Placement,
   node: ClusterNode,
-  room: NodeResources | undefined,
+  resources: NodeResources | undefined,
 ): NodeFit {
-  const unresolvable = [...nodeReasons(pod, node), ...capacityReasons(load, room)];
+  const unresolvable = [...nodeReasons(pod, node), ...capacityReasons(load, resources)];
   if (unresolvable.length > 0) return { kind: 'unresolvable', reasons: unresolvable };
-  const lacks = room?.lacks(load) ?? [];
-  return lacks.length === 0
+  const shortages = resources?.shortages(load) ?? [];
+  return shortages.length === 0
     ? { kind: 'fits' }
-    : { kind: 'unschedulable', reasons: lacks.map(insufficiencyText) };
+    : { kind: 'unschedulable', reasons: shortages.map(insufficiencyText) };
 }
 
-function capacityReasons(load: Load, room: NodeResources | undefined): readonly string[] {
-  if (room === undefined) return ['its status does not say what pods may request of it'];
-  return room.lacksForGood(load).map((lack) => `${insufficiencyText(lack)} even if it were empty`);
+function capacityReasons(load: Load, resources: NodeResources | undefined): readonly string[] {
+  if (resources === undefined) return ['its status reports no allocatable resources'];
+  return resources
+    .shortagesWhenEmpty(load)
+    .map((shortage) => `${insufficiencyText(shortage)} even if it were empty`);
 }
 
-/** What about the node itself keeps the pod away, whatever runs there. */
+/** The filter failures that do not depend on the other pods on the node. */
 function nodeReasons(pod: SchedulingPod, node: ClusterNode): readonly string[] {
   const reasons: string[] = [];
   const taint = untolerated(pod, node.taints);
   if (taint !== undefined) reasons.push(`its taint ${taintText(taint)} is not tolerated`);
-  if (!hasLabels(node.labels, pod.nodeSelector)) reasons.push('its labels do not meet the node selector');
+  if (!hasLabels(node.labels, pod.nodeSelector)) reasons.push('its labels do not match the node selector');
   if (pod.requiredNodeTerms !== undefined && !matchesNodeTerms(pod.requiredNodeTerms, node)) {
-    reasons.push('it does not meet the required node affinity');
+    reasons.push('it does not match the required node affinity');
   }
   return reasons;
 }
@@ -71,16 +72,16 @@ function untolerated(pod: SchedulingPod, taints: readonly Taint[]): Taint | unde
   );
 }
 
-/** A node and who is there. */
+/** A node and its pods. */
 export interface OccupiedNode {
   readonly node: ClusterNode;
-  /** Pods that hold something: scheduled, and not finished. Terminating ones do. */
+  /** Scheduled pods that have not finished. Terminating pods still hold their resources. */
   readonly pods: readonly SchedulingPod[];
-  /** Pods without a node that this one is being made free for. */
+  /** Unscheduled pods nominated to this node. */
   readonly nominated: readonly SchedulingPod[];
 }
 
-/** The nodes of a snapshot with their pods, nodes by name; pods on other nodes are in none. */
+/** The nodes of a snapshot, sorted by name, with their pods. Pods on unknown nodes are dropped. */
 export function occupiedNodes({ nodes, pods }: ClusterSnapshot): readonly OccupiedNode[] {
   const active = pods.filter((pod) => !isFinished(pod));
   const placed = groupedBy(active, ({ nodeName }) => nodeName);
@@ -95,9 +96,9 @@ export function occupiedNodes({ nodes, pods }: ClusterSnapshot): readonly Occupi
 }
 
 /**
- * What a node has left for a pod of this priority: its pods take their share, and so do others that it is nominated for
- * and that are as important or more so (scheduler: Filter with nominated pods; without affinity a node that fits with them
- * fits without them too). `incoming` itself takes nothing. Undefined where the node does not say what it has.
+ * What a node has left for a pod of this priority, after its own pods and nominated pods of equal or higher priority
+ * (scheduler: Filter with nominated pods; without affinity, a pod that fits with them also fits without them). `incoming`
+ * is not counted. Undefined if the node's allocatable is unknown.
  */
 export function resourcesLeftFor(
   incoming: readonly SchedulingPod[],
@@ -106,36 +107,32 @@ export function resourcesLeftFor(
   loads: Loads,
 ): NodeResources | undefined {
   if (occupied.node.allocatable === undefined) return undefined;
-  const room = new NodeResources(occupied.node.allocatable, loads.names);
-  for (const pod of occupied.pods) room.add(loads.of(pod));
+  const resources = new NodeResources(occupied.node.allocatable, loads.names);
+  for (const pod of occupied.pods) resources.add(loads.of(pod));
   for (const pod of occupied.nominated) {
-    if (priorityOf(pod) >= priority && !incoming.includes(pod)) room.add(loads.of(pod));
+    if (priorityOf(pod) >= priority && !incoming.includes(pod)) resources.add(loads.of(pod));
   }
-  return room;
+  return resources;
 }
 
-/** A node, and what pods may request of it; absent where it does not say that. */
-type SaidNode = Pick<ClusterNode, 'name' | 'allocatable'>;
+/** `allocatable` is absent if the node does not report it. */
+type NodeAllocatable = Pick<ClusterNode, 'name' | 'allocatable'>;
 
-/** What nodes do not say of themselves, and what is made of that. */
-export function nodeWarnings(nodes: readonly SaidNode[]): readonly Warning[] {
-  const silent = nodes.filter(({ allocatable }) => allocatable === undefined);
+/** Warns about missing node status and names the assumption made instead. */
+export function nodeWarnings(nodes: readonly NodeAllocatable[]): readonly Warning[] {
+  const unspecified = nodes.filter(({ allocatable }) => allocatable === undefined);
   const uncounted = nodes.filter(({ allocatable }) => allocatable?.has('pods') === false);
   return [
     ...about(
-      silent,
+      unspecified,
       'allocatable-unknown',
-      'neither status.allocatable nor status.capacity is given, so that nothing is known to fit',
+      'neither status.allocatable nor status.capacity is set, so no pod is assumed to fit',
     ),
-    ...about(
-      uncounted,
-      'pods-not-limited',
-      'it is not given how many pods there may be, so that any number of them is taken to fit',
-    ),
+    ...about(uncounted, 'pods-not-limited', 'no pod limit is set, so any number of pods is assumed to fit'),
   ];
 }
 
-function about(nodes: readonly SaidNode[], code: string, what: string): readonly Warning[] {
+function about(nodes: readonly NodeAllocatable[], code: string, what: string): readonly Warning[] {
   if (nodes.length === 0) return [];
   const names = nodes.map(({ name }) => name).sort();
   return [warning(code, `${names.length === 1 ? 'node' : 'nodes'} ${truncatedList(names)}: ${what}`)];

@@ -2,26 +2,26 @@ import { formatQuantity, quantityOf } from '../../../config/numbers/quantity.ts'
 import type { HostPort, Resources } from '../../model/pod.ts';
 import { amountsOf, type Load, type ResourceNames } from './load.ts';
 
-/** Something that a node has too little of for a load, with amounts as `Load` has them. */
+/** A resource, pod slot or host port that a node cannot provide. Amounts are in the units of `Load`. */
 export type InsufficientResource =
   | { readonly kind: 'resource'; readonly resource: string; readonly wanted: bigint; readonly free: bigint }
   | { readonly kind: 'pods'; readonly allowed: bigint }
   | { readonly kind: 'port'; readonly port: HostPort };
 
 /**
- * What a node has left of the resources that a question is about (scheduler: NodeResourcesFit, NodePorts). Loads are added
- * and taken away one by one, so that a reprieve costs no more than the pod that it is about.
+ * The free resources of a node (scheduler: NodeResourcesFit, NodePorts). Loads are added and removed incrementally, so
+ * reprieving a pod does not recompute the node.
  */
 export class NodeResources {
   readonly #names: ResourceNames;
   readonly #allocatable: readonly bigint[];
   readonly #free: bigint[];
-  /** Absent where the node does not say how many pods it takes: then their number decides nothing. */
+  /** Undefined if the node reports no pod limit; the pod count is then not checked. */
   readonly #podsAllowed: bigint | undefined;
   #pods = 0;
   readonly #hostPorts: HostPort[] = [];
 
-  /** The room of an empty node with this status.allocatable. */
+  /** Starts as an empty node with this status.allocatable. */
   constructor(allocatable: Resources, names: ResourceNames) {
     this.#names = names;
     this.#allocatable = amountsOf(allocatable, names);
@@ -35,7 +35,7 @@ export class NodeResources {
     this.#hostPorts.push(...load.hostPorts);
   }
 
-  /** Takes away a load that was added. */
+  /** Removes a load that was added before. */
   remove(load: Load): void {
     this.#change(load, 1n);
     this.#pods -= 1;
@@ -44,13 +44,13 @@ export class NodeResources {
 
   fits(load: Load): boolean {
     return (
-      this.#hasPlace() &&
+      this.#hasPodSlot() &&
       load.amounts.every((wanted, at) => wanted <= 0n || wanted <= (this.#free[at] ?? 0n)) &&
       !load.hostPorts.some((port) => this.#isTaken(port))
     );
   }
 
-  /** How often a load fits at once, at most so many times; nothing is taken. */
+  /** How many copies of a load fit, up to `most`. Reserves nothing. */
   holds(load: Load, most: number): number {
     let times = 0;
     for (; times < most && this.fits(load); times += 1) this.add(load);
@@ -58,24 +58,24 @@ export class NodeResources {
     return times;
   }
 
-  /** Everything that is missing for a load, in a fixed order; nothing where it fits. */
-  lacks(load: Load): readonly InsufficientResource[] {
-    const places: readonly InsufficientResource[] = this.#hasPlace()
+  /** Everything that is insufficient for a load, in a fixed order; empty if it fits. */
+  shortages(load: Load): readonly InsufficientResource[] {
+    const slots: readonly InsufficientResource[] = this.#hasPodSlot()
       ? []
       : [{ kind: 'pods', allowed: this.#podsAllowed ?? 0n }];
-    const resources = this.#short(load, this.#free);
+    const resources = this.#insufficient(load, this.#free);
     const ports = load.hostPorts
       .filter((port) => this.#isTaken(port))
       .map((port): InsufficientResource => ({ kind: 'port', port }));
-    return [...places, ...resources, ...ports];
+    return [...slots, ...resources, ...ports];
   }
 
-  /** What the node could not give even if it were empty. */
-  lacksForGood(load: Load): readonly InsufficientResource[] {
-    return this.#short(load, this.#allocatable);
+  /** The resources that would be insufficient even on the empty node. */
+  shortagesWhenEmpty(load: Load): readonly InsufficientResource[] {
+    return this.#insufficient(load, this.#allocatable);
   }
 
-  #short(load: Load, free: readonly bigint[]): readonly InsufficientResource[] {
+  #insufficient(load: Load, free: readonly bigint[]): readonly InsufficientResource[] {
     return this.#names.flatMap((resource, at): readonly InsufficientResource[] => {
       const wanted = load.amounts[at] ?? 0n;
       const left = free[at] ?? 0n;
@@ -83,7 +83,7 @@ export class NodeResources {
     });
   }
 
-  #hasPlace(): boolean {
+  #hasPodSlot(): boolean {
     return this.#podsAllowed === undefined || BigInt(this.#pods) < this.#podsAllowed;
   }
 
@@ -100,7 +100,7 @@ export class NodeResources {
 
 const EVERY_ADDRESS = '0.0.0.0';
 
-/** Whether a port of a node is one of those that are taken: on the same address, or on every one (scheduler: NodePorts). */
+/** Whether a host port conflicts with one in use, on the same or the wildcard address (scheduler: NodePorts). */
 export function isPortTaken(port: HostPort, taken: readonly HostPort[]): boolean {
   return taken.some(
     (other) =>
@@ -110,19 +110,19 @@ export function isPortTaken(port: HostPort, taken: readonly HostPort[]): boolean
   );
 }
 
-/** What a node lacks, for people: `cpu: 300m wanted, 100m free`. */
-export function insufficiencyText(lack: InsufficientResource): string {
-  switch (lack.kind) {
+/** For example `cpu: 300m wanted, 100m free`. */
+export function insufficiencyText(shortage: InsufficientResource): string {
+  switch (shortage.kind) {
     case 'resource':
-      return `${lack.resource}: ${amountText(lack.resource, lack.wanted)} wanted, ${amountText(lack.resource, lack.free)} free`;
+      return `${shortage.resource}: ${amountText(shortage.resource, shortage.wanted)} wanted, ${amountText(shortage.resource, shortage.free)} free`;
     case 'pods':
-      return `no place for another pod: it takes ${lack.allowed}`;
+      return `too many pods: the limit is ${shortage.allowed}`;
     case 'port':
-      return `host port ${lack.port.port}/${lack.port.protocol} is taken`;
+      return `host port ${shortage.port.port}/${shortage.port.protocol} is taken`;
   }
 }
 
-/** An amount as plans count it, as a quantity: thousandths of cpu, else whole units. */
+/** Formats an amount (millicores for cpu, otherwise whole units) as a quantity. */
 export function amountText(resource: string, amount: bigint): string {
   if (resource === 'cpu') return formatQuantity({ unscaled: amount, exponent: -3, format: 'DecimalSI' });
   return formatQuantity(quantityOf(amount, isInBytes(resource) ? 'BinarySI' : 'DecimalSI'));

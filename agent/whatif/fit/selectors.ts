@@ -12,8 +12,8 @@ import type {
 type Labels = ReadonlyMap<string, string>;
 
 /**
- * Whether labels meet a label selector (apimachinery: LabelSelectorAsSelector). One that the API would not take, with an
- * operator that it does not know there or without the values that an operator needs, meets nothing.
+ * Whether labels match a selector (apimachinery: LabelSelectorAsSelector). An invalid selector (unknown operator, missing
+ * values) matches nothing.
  */
 export function matchesLabelSelector(selector: LabelSelector, labels: Labels): boolean {
   return (
@@ -25,7 +25,7 @@ export function matchesLabelSelector(selector: LabelSelector, labels: Labels): b
   );
 }
 
-/** Whether labels hold all the wanted ones: a pod's nodeSelector. */
+/** Whether all wanted labels are present, as for a pod's nodeSelector. */
 export function hasLabels(labels: Labels, wanted: Labels): boolean {
   for (const [key, value] of wanted) {
     if (labels.get(key) !== value) return false;
@@ -34,8 +34,8 @@ export function hasLabels(labels: Labels, wanted: Labels): boolean {
 }
 
 /**
- * Whether a node meets one of the terms of a required node affinity. A term that says nothing is met by none, and so is one with
- * a requirement that the API would not take (component-helpers: NodeSelector).
+ * Whether a node matches any term of a required node affinity. Empty and invalid terms match no node (component-helpers:
+ * NodeSelector).
  */
 export function matchesNodeTerms(terms: readonly NodeSelectorTerm[], node: ClusterNode): boolean {
   return terms.some(
@@ -52,7 +52,7 @@ export function matchesNodeTerms(terms: readonly NodeSelectorTerm[], node: Clust
   );
 }
 
-/** `value` is undefined where the label is absent, which meets NotIn and DoesNotExist. */
+/** `value` is undefined if the label is absent, which matches NotIn and DoesNotExist. */
 function matches({ operator, values }: SelectorRequirement, value: string | undefined): boolean {
   switch (operator) {
     case 'In':
@@ -82,13 +82,13 @@ function compares(
   return label !== undefined && bound !== undefined && holds(label, bound);
 }
 
-/** What the API has against a label selector (ValidateLabelSelector), as the end of a sentence; undefined where it takes it. */
-export function labelSelectorFault({ matchExpressions }: LabelSelector): string | undefined {
+/** Why the API would reject a label selector (ValidateLabelSelector), as the end of a sentence; undefined if it is valid. */
+function labelSelectorFault({ matchExpressions }: LabelSelector): string | undefined {
   return firstFault(matchExpressions, labelRequirementFault);
 }
 
-/** What the API has against the terms of a required node affinity (ValidateNodeSelector); undefined where it takes them. */
-export function nodeTermsFault(terms: readonly NodeSelectorTerm[]): string | undefined {
+/** Why the API would reject the terms of a required node affinity (ValidateNodeSelector); undefined if they are valid. */
+function nodeTermsFault(terms: readonly NodeSelectorTerm[]): string | undefined {
   if (terms.length === 0) return 'has no terms';
   return firstFault(
     terms,
@@ -97,13 +97,13 @@ export function nodeTermsFault(terms: readonly NodeSelectorTerm[]): string | und
   );
 }
 
-/** What is wrong with a requirement on labels, where no numbers can be compared. */
-export function labelRequirementFault(requirement: SelectorRequirement): string | undefined {
+/** Validates a label selector requirement, which allows no numeric operators. */
+function labelRequirementFault(requirement: SelectorRequirement): string | undefined {
   return setFault(requirement, 'In, NotIn, Exists and DoesNotExist');
 }
 
-/** What is wrong with a requirement on the labels of a node. */
-export function nodeRequirementFault(requirement: SelectorRequirement): string | undefined {
+/** Validates a requirement on node labels. */
+function nodeRequirementFault(requirement: SelectorRequirement): string | undefined {
   const { operator, values } = requirement;
   if (operator !== 'Gt' && operator !== 'Lt') {
     return setFault(requirement, 'In, NotIn, Exists, DoesNotExist, Gt and Lt');
@@ -113,16 +113,17 @@ export function nodeRequirementFault(requirement: SelectorRequirement): string |
     : `has the operator ${operator} without one whole number`;
 }
 
-/** What is wrong with a requirement on the fields of a node: only metadata.name can be asked for, and only with one value. */
-export function fieldRequirementFault({ key, operator, values }: SelectorRequirement): string | undefined {
-  if (key !== 'metadata.name') return `asks for the field ${JSON.stringify(key)}; only metadata.name is one`;
+/** Validates a requirement on node fields: only metadata.name is supported, with exactly one value. */
+function fieldRequirementFault({ key, operator, values }: SelectorRequirement): string | undefined {
+  if (key !== 'metadata.name')
+    return `asks for the field ${JSON.stringify(key)}; only metadata.name is supported`;
   return (operator === 'In' || operator === 'NotIn') && values.length === 1
     ? undefined
     : 'asks for metadata.name by more than In or NotIn with one value';
 }
 
 /** An int64 as Go reads it in base 10. */
-export function integerOf(text: string | undefined): bigint | undefined {
+function integerOf(text: string | undefined): bigint | undefined {
   if (text === undefined || !/^[+-]?[0-9]{1,40}$/.test(text)) return undefined;
   const integer = text.startsWith('-') ? -BigInt(text.slice(1)) : BigInt(text.replace('+', ''));
   return BigInt.asIntN(64, integer) === integer ? integer : undefined;
@@ -149,22 +150,22 @@ function firstFault<T>(items: readonly T[], faultOf: (item: T) => string | undef
   return undefined;
 }
 
-/** What the API would refuse of a pod's required node affinity; a file that it never saw may have it. */
+/** Warns about an invalid required node affinity, which can occur in a manifest that never went through the API. */
 export function affinityWarnings(pod: SchedulingPod): readonly Warning[] {
   const { requiredNodeTerms: terms } = pod;
   const fault = terms && nodeTermsFault(terms);
   if (fault === undefined) return [];
-  const called = podName(pod);
-  const message = `pod ${called}: its required node affinity ${fault}; the API refuses that, and no node meets ${terms?.length === 0 ? 'it' : 'such a term'} here`;
-  return [podWarning('node-affinity-refused', called, message)];
+  const label = podName(pod);
+  const message = `pod ${label}: its required node affinity ${fault}; the API rejects that, and no node matches ${terms?.length === 0 ? 'it' : 'such a term'} here`;
+  return [podWarning('node-affinity-refused', label, message)];
 }
 
-/** Which budgets have a selector that the API would refuse: they protect nobody. */
+/** Warns about budgets with an invalid selector: they protect no pod. */
 export function budgetWarnings(budgets: readonly PodDisruptionBudget[]): readonly Warning[] {
   return budgets.flatMap(({ namespace, name, selector }) => {
     const fault = selector && labelSelectorFault(selector);
     if (fault === undefined) return [];
-    const message = `PodDisruptionBudget ${namespace}/${name}: its selector ${fault}; the API refuses that, and it matches no pod here`;
+    const message = `PodDisruptionBudget ${namespace}/${name}: its selector ${fault}; the API rejects that, and it matches no pod here`;
     return [warning('budget-selector-refused', message)];
   });
 }

@@ -1,35 +1,41 @@
 import { type GroupBranch, minimumOf } from './hierarchy.ts';
 import type { ClusterPlacer, PlacedMember } from './placement.ts';
 
-/** What came of one cycle for a group. */
+/**
+ * The status of a scheduling cycle for a group. Only after `unschedulable` does the scheduler try to preempt for its
+ * root.
+ */
+export type GroupVerdict = 'success' | 'wait' | 'unschedulable' | 'unresolvable';
+
+/** The result of one scheduling cycle for a group. */
 export interface Attempt {
   readonly verdict: GroupVerdict;
-  /** In the order in which they were placed, their room taken; none where the group failed. */
+  /** In placement order, with their resources reserved; empty if the group failed. */
   readonly placed: readonly PlacedMember[];
 }
 
 /**
- * Places what is pending of a group, each pod for itself: all that fit get a place, also beyond the minimum. Members that run
- * count towards it. A group that does not get enough gives back what it took, so that a sibling may have it.
+ * Places the pending pods of a group one by one: all that fit, even beyond the minimum. Running members count towards the
+ * minimum. A group that misses it releases its reservations, so that a sibling can use them.
  */
-export function attemptGroup(branch: GroupBranch, places: ClusterPlacer): Attempt {
-  return branch.group.kind === 'PodGroup' ? attemptPods(branch, places) : attemptChildren(branch, places);
+export function attemptGroup(branch: GroupBranch, placer: ClusterPlacer): Attempt {
+  return branch.group.kind === 'PodGroup' ? attemptPods(branch, placer) : attemptChildren(branch, placer);
 }
 
-/** Of pods all that found no place count as such that preemption might help (scheduler: at the leaves both statuses do). */
-function attemptPods(branch: GroupBranch, places: ClusterPlacer): Attempt {
-  const placed = branch.pending.flatMap((pod) => places.take(pod) ?? []);
+/** Every unplaced pod counts as one that preemption might help (scheduler: at the leaves both statuses do). */
+function attemptPods(branch: GroupBranch, placer: ClusterPlacer): Attempt {
+  const placed = branch.pending.flatMap((pod) => placer.take(pod) ?? []);
   const verdict = groupVerdict({
     minimum: minimumOf(branch.group),
     scheduled: branch.running.length + placed.length,
     remaining: 0,
     unschedulable: branch.pending.length - placed.length,
   });
-  return kept(verdict, placed, places);
+  return kept(verdict, placed, placer);
 }
 
-function attemptChildren(branch: GroupBranch, places: ClusterPlacer): Attempt {
-  const attempts = branch.children.map((child) => attemptGroup(child, places));
+function attemptChildren(branch: GroupBranch, placer: ClusterPlacer): Attempt {
+  const attempts = branch.children.map((child) => attemptGroup(child, placer));
   const count = (wanted: GroupVerdict): number => attempts.filter(({ verdict }) => verdict === wanted).length;
   const verdict = groupVerdict({
     minimum: minimumOf(branch.group),
@@ -40,26 +46,23 @@ function attemptChildren(branch: GroupBranch, places: ClusterPlacer): Attempt {
   return kept(
     verdict,
     attempts.flatMap(({ placed }) => placed),
-    places,
+    placer,
   );
 }
 
-function kept(verdict: GroupVerdict, placed: readonly PlacedMember[], places: ClusterPlacer): Attempt {
+function kept(verdict: GroupVerdict, placed: readonly PlacedMember[], placer: ClusterPlacer): Attempt {
   if (verdict === 'success') return { verdict, placed };
-  places.free(placed);
+  placer.free(placed);
   return { verdict, placed: [] };
 }
 
-/** What a cycle comes to for a group. Only after `unschedulable` does the scheduler try to preempt for its root. */
-export type GroupVerdict = 'success' | 'wait' | 'unschedulable' | 'unresolvable';
-
-/** How many members (pods, or child groups) a group wants, and how they stand; those that nothing could help are in none. */
+/** A group's minimum and its members (pods or child groups) by status. Unresolvable members are not counted. */
 export interface MemberCounts {
   readonly minimum: number;
   readonly scheduled: number;
   /** Not tried yet. */
   readonly remaining: number;
-  /** Tried without success, and the end of others might help. */
+  /** Did not fit, but preemption might help. */
   readonly unschedulable: number;
 }
 

@@ -11,19 +11,19 @@ import type { ClusterVictims } from './cluster-victims.ts';
 import type { GroupNode } from './context.ts';
 import type { PlacedMember } from './placement.ts';
 
-/** A member that stands for the others where a node is judged for which there is no placement. */
+/** The member used to explain why a node gets no placement. */
 export interface Representative {
   readonly pod: SchedulingPod;
   readonly loads: Loads;
 }
 
-/** What each node gives to a placement: who goes there, who leaves, and who can stay beside them. */
+/** Each node's part in a placement: its members, victims and reprieved pods. */
 export function placedCandidates(
   nodes: readonly GroupNode[],
   found: ClusterVictims,
-  witness: Representative,
+  representative: Representative,
 ): readonly PreemptionCandidate[] {
-  const members = groupedBy(found.placed, ({ site }) => site.occupied.node.name);
+  const members = groupedBy(found.placed, ({ host }) => host.occupied.node.name);
   const victims = unitsByNode(found.victims);
   const spared = unitsByNode(found.spared);
   return nodes.map((node) => {
@@ -36,60 +36,65 @@ export function placedCandidates(
     };
     const candidate = feasible(name, there);
     if (here.length > 0) return { ...candidate, reason: `${takes(here)}; ${candidate.reason}` };
-    const reason = leftAlone(node, witness, there.victims.length > 0);
+    const reason = unusedNodeReason(node, representative, there.victims.length > 0);
     return { ...candidate, feasible: false, reason };
   });
 }
 
-/** Why a group finds too little, and by whom each node is judged: nobody where a given placement puts no member there. */
+/** Why a group does not fit, and the representative for each node: none if an explicit placement assigns it no member. */
 export interface GroupFailure {
   readonly shortOf: 'minimum' | 'more-members';
-  readonly witnessOn: (node: string) => Representative | undefined;
+  readonly representativeOn: (node: string) => Representative | undefined;
 }
 
-/** Why no node helps, judged after all that may go is gone. */
+/** Why each node is infeasible, evaluated with all potential victims removed. */
 export function infeasibleCandidates(
   nodes: readonly GroupNode[],
-  { shortOf, witnessOn }: GroupFailure,
+  { shortOf, representativeOn }: GroupFailure,
 ): readonly PreemptionCandidate[] {
   const but = shortOf === 'minimum' ? 'too few members find' : 'no more members find';
   return nodes.map((node) => {
     const { name } = node.occupied.node;
-    const witness = witnessOn(name);
-    if (witness === undefined) return infeasible(name, 'the placement puts no member there');
-    const fit = fitOf(node, witness);
+    const representative = representativeOn(name);
+    if (representative === undefined) return infeasible(name, 'the placement puts no member there');
+    const fit = fitOf(node, representative);
     switch (fit.kind) {
       case 'fits':
-        return infeasible(name, `it would have room for ${witness.pod.name}, but ${but} room in the cluster`);
+        return infeasible(
+          name,
+          `it would have room for ${representative.pod.name}, but ${but} room in the cluster`,
+        );
       case 'unschedulable':
         return infeasible(
           name,
-          `${fit.reasons.join('; ')} for ${witness.pod.name}, even without all pods of lower priority`,
+          `${fit.reasons.join('; ')} for ${representative.pod.name}, even without all pods of lower priority`,
         );
       case 'unresolvable':
-        return infeasible(name, `${fit.reasons.join('; ')}: the end of other pods would not help`);
+        return infeasible(name, `${fit.reasons.join('; ')}: preemption would not help`);
     }
   });
 }
 
-function fitOf({ occupied, room }: GroupNode, { pod, loads }: Representative): NodeFit {
-  return nodeFit({ pod, load: loads.of(pod) }, occupied.node, room);
+function fitOf({ occupied, resources }: GroupNode, { pod, loads }: Representative): NodeFit {
+  return nodeFit({ pod, load: loads.of(pod) }, occupied.node, resources);
 }
 
-function leftAlone(node: GroupNode, witness: Representative, hasVictims: boolean): string {
-  const fit = fitOf(node, witness);
+function unusedNodeReason(node: GroupNode, representative: Representative, hasVictims: boolean): string {
+  const fit = fitOf(node, representative);
   const why =
     fit.kind === 'unresolvable'
-      ? `no member goes there: ${fit.reasons.join('; ')}`
-      : 'no member goes there, and its pods may stay';
-  return hasVictims ? 'no member goes there; pods go that belong to groups which go whole' : why;
+      ? `no member is placed there: ${fit.reasons.join('; ')}`
+      : 'no member is placed there, and its pods may stay';
+  return hasVictims
+    ? 'no member is placed there; its victims belong to groups that are preempted as a whole'
+    : why;
 }
 
 function takes(members: readonly PlacedMember[]): string {
   return `it takes ${truncatedList(members.map(({ pod }) => pod.name))}`;
 }
 
-/** The units with what of them is on each node, in their order. */
+/** Splits units by node, keeping their order. */
 function unitsByNode(units: readonly PreemptionUnit[]): ReadonlyMap<string, readonly PreemptionUnit[]> {
   const parts = units.flatMap((unit) =>
     [...groupedBy(unit.pods, ({ nodeName }) => nodeName)].map(([node, pods]) => ({

@@ -5,116 +5,116 @@ import { type GroupBranch, pendingOf } from './hierarchy.ts';
 import { IncrementalFirstFit } from './incremental-first-fit.ts';
 import { type CandidateNode, type ClusterPlacer, type PlacedMember, stillFit } from './placement.ts';
 
-/** A cluster as the search for the victims of a group needs it. */
+/** The inputs of the cluster-wide victim search for a group. */
 export interface ClusterSearch {
   readonly root: GroupBranch;
-  /** What the nodes have left; it is changed while victims are looked for. */
-  readonly places: ClusterPlacer;
+  /** Mutated by the search. */
+  readonly placer: ClusterPlacer;
   /** All units of lower effective priority. */
   readonly lower: readonly PreemptionUnit[];
-  /** How many members find a place as things are: more of them must, for others to go. */
+  /** How many members fit without preemption. Preemption must improve on this. */
   readonly placedWithout: number;
-  /** Whether members may be placed anew while units are given back, as 1.36 does; from 1.37 on the placement is fixed. */
+  /** Whether members may be placed again during reprieve, as in 1.36; from 1.37 the placement is fixed. */
   readonly mayMove: boolean;
 }
 
-/** Who would have to leave the cluster, and where the members go then. */
+/** The victims across the cluster, and the resulting placement. */
 export interface ClusterVictims extends NodeVictims {
   readonly placed: readonly PlacedMember[];
 }
 
 /**
- * The victims of a group (scheduler: pod group preemption, the cluster being one domain): all lower units are taken away and
- * the group is placed; then units are given back one by one, most important first and those ahead whose end would break a
- * budget, and each one stays with which all that were placed still fit where they are. Undefined where no more members find a
- * place even without all of them; the rooms are then left without these units.
+ * Selects the victims for a group (scheduler: pod group preemption, with the cluster as one domain). Removes all
+ * lower-priority units and places the group, then reprieves each unit with which the placed members still fit: budget
+ * violators first, most important first. Returns undefined if removing all units places no additional member; they then
+ * stay removed.
  */
 export function victimsInCluster(search: ClusterSearch, budgets: Budgets): ClusterVictims | undefined {
-  const { root, places, lower } = search;
-  for (const unit of lower) places.takeAway(unit);
-  const { placed: first } = attemptGroup(root, places);
-  places.free(first);
+  const { root, placer, lower } = search;
+  for (const unit of lower) placer.removeUnit(unit);
+  const { placed: first } = attemptGroup(root, placer);
+  placer.free(first);
   if (first.length <= search.placedWithout) return undefined;
-  const seating = search.mayMove ? incrementalAssignment(root, places, first) : fixedAssignment(first);
+  const assignment = search.mayMove ? incrementalAssignment(root, placer, first) : fixedAssignment(first);
   const split = budgets.split(lower.toSorted(BY_IMPORTANCE));
   const victims: PreemptionUnit[] = [];
   const spared: PreemptionUnit[] = [];
   for (const unit of [...split.violating, ...split.others]) {
-    if (seating.findsRoomBeside(places.giveBack(unit))) {
+    if (assignment.fitsAfterReprieve(placer.reprieve(unit))) {
       spared.push(unit);
     } else {
-      places.takeAway(unit);
+      placer.removeUnit(unit);
       victims.push(unit);
     }
   }
   const { violatingPods } = split;
-  return { victims: victims.toSorted(BY_IMPORTANCE), spared, violatingPods, placed: seating.placed() };
+  return { victims: victims.toSorted(BY_IMPORTANCE), spared, violatingPods, placed: assignment.placed() };
 }
 
-/** Where the members of a group are while units are given back one by one. */
+/** The assignment of members to nodes while units are reprieved one by one. */
 export interface MemberAssignment {
-  /** Whether the members that were placed have a place beside what was given back on these sites. */
-  readonly findsRoomBeside: (touched: ReadonlySet<CandidateNode>) => boolean;
-  /** Where they are now, in the order in which they are placed. */
+  /** Whether the placed members still fit after a reprieve on these nodes. */
+  readonly fitsAfterReprieve: (touched: ReadonlySet<CandidateNode>) => boolean;
+  /** The current assignment, in placement order. */
   readonly placed: () => readonly PlacedMember[];
 }
 
-/** The members stay where they were placed at first. */
-export function fixedAssignment(placed: readonly PlacedMember[]): MemberAssignment {
-  const bySite = new Map<CandidateNode, PlacedMember[]>();
+/** Members keep their initial nodes. */
+function fixedAssignment(placed: readonly PlacedMember[]): MemberAssignment {
+  const byNode = new Map<CandidateNode, PlacedMember[]>();
   for (const member of placed) {
-    const others = bySite.get(member.site);
-    if (others === undefined) bySite.set(member.site, [member]);
+    const others = byNode.get(member.host);
+    if (others === undefined) byNode.set(member.host, [member]);
     else others.push(member);
   }
   return {
-    findsRoomBeside: (touched) => [...touched].every((site) => stillFit(bySite.get(site) ?? [])),
+    fitsAfterReprieve: (touched) => [...touched].every((host) => stillFit(byNode.get(host) ?? [])),
     placed: () => placed,
   };
 }
 
 /**
- * The members are placed anew beside each unit, at least as many as before. Where some of a composite group find no place, all
- * are tried for each unit, since a child group that gets too few gives back what it took.
+ * Members may move for each reprieved unit, as long as at least as many are placed. A partly placed composite group is
+ * recomputed for each unit, since a child group that misses its minimum releases its reservations.
  */
 export function incrementalAssignment(
   root: GroupBranch,
-  places: ClusterPlacer,
+  placer: ClusterPlacer,
   placed: readonly PlacedMember[],
 ): MemberAssignment {
   const pending = pendingOf(root);
   if (root.group.kind === 'CompositePodGroup' && placed.length < pending.length) {
-    return recomputedAssignment(root, places, placed);
+    return recomputedAssignment(root, placer, placed);
   }
-  const flow = new IncrementalFirstFit(pending, placed, places);
+  const firstFit = new IncrementalFirstFit(pending, placed, placer);
   return {
-    findsRoomBeside: (touched) => flow.findsRoomBeside(touched),
-    placed: () => (flow.hasMoved ? placedAnew(root, places) : placed),
+    fitsAfterReprieve: (touched) => firstFit.fitsAfterReprieve(touched),
+    placed: () => (firstFit.hasMoved ? placeAgain(root, placer) : placed),
   };
 }
 
-/** The same for any group, without remembering anything: the rule itself. */
+/** The reference implementation for any group: places all members again when they no longer fit. */
 export function recomputedAssignment(
   root: GroupBranch,
-  places: ClusterPlacer,
+  placer: ClusterPlacer,
   placedAtFirst: readonly PlacedMember[],
 ): MemberAssignment {
   let placed = placedAtFirst;
   return {
-    findsRoomBeside: (touched) => {
-      // First fit finds the placement that it found before wherever that still holds, for no node has more room than then.
-      if (stillFit(placed.filter(({ site }) => touched.has(site)))) return true;
-      const anew = placedAnew(root, places);
-      if (anew.length < placed.length) return false;
-      placed = anew;
+    fitsAfterReprieve: (touched) => {
+      // No node has gained resources, so first fit would repeat the previous placement if that still fits.
+      if (stillFit(placed.filter(({ host }) => touched.has(host)))) return true;
+      const recomputed = placeAgain(root, placer);
+      if (recomputed.length < placed.length) return false;
+      placed = recomputed;
       return true;
     },
     placed: () => placed,
   };
 }
 
-function placedAnew(root: GroupBranch, places: ClusterPlacer): readonly PlacedMember[] {
-  const { placed } = attemptGroup(root, places);
-  places.free(placed);
+function placeAgain(root: GroupBranch, placer: ClusterPlacer): readonly PlacedMember[] {
+  const { placed } = attemptGroup(root, placer);
+  placer.free(placed);
   return placed;
 }

@@ -7,20 +7,20 @@ import type { NodeResources } from '../fit/node-resources.ts';
 import type { SchedulerRelease } from '../preempt/preemption-plan.ts';
 import { branchesOf, type GroupBranch, pendingOf } from './hierarchy.ts';
 
-/** A node with what of it is left for the group; undefined where the node does not say what it has. */
+/** A node and its free resources, which are undefined if its allocatable is unknown. */
 export interface GroupNode {
   readonly occupied: OccupiedNode;
-  readonly room: NodeResources | undefined;
+  readonly resources: NodeResources | undefined;
 }
 
-/** A root group with pods that look for a node, and the cluster as they find it. */
+/** A root group with pending pods, and the cluster state before preemption. */
 export interface GroupContext {
   readonly root: GroupBranch;
   readonly priority: number;
   readonly pending: readonly SchedulingPod[];
-  /** How many pods their scheduling gates hold back. */
+  /** The number of pods with scheduling gates. */
   readonly gated: number;
-  /** By name of the node. */
+  /** Sorted by node name. */
   readonly nodes: readonly GroupNode[];
   readonly loads: Loads;
   readonly snapshot: ClusterSnapshot;
@@ -28,27 +28,27 @@ export interface GroupContext {
   readonly release: SchedulerRelease;
 }
 
-type Surroundings = Pick<GroupContext, 'snapshot' | 'tree' | 'release'>;
+type Cluster = Pick<GroupContext, 'snapshot' | 'tree' | 'release'>;
 
-/** The cluster as a root group finds it. A group without a priority is of 0. */
-export function groupContext(root: GroupBranch, surroundings: Surroundings): GroupContext {
+/** Builds the context for a root group. A missing priority counts as 0. */
+export function groupContext(root: GroupBranch, cluster: Cluster): GroupContext {
   const pending = pendingOf(root);
   const priority = root.group.priority ?? 0;
   const loads = new Loads(resourcesOf(pending));
-  const nodes = occupiedNodes(surroundings.snapshot).map(
-    (occupied): GroupNode => ({ occupied, room: resourcesLeftFor(pending, priority, occupied, loads) }),
+  const nodes = occupiedNodes(cluster.snapshot).map(
+    (occupied): GroupNode => ({ occupied, resources: resourcesLeftFor(pending, priority, occupied, loads) }),
   );
   const gated = branchesOf(root).flatMap((branch) => branch.gated).length;
-  return { root, priority, pending, gated, nodes, loads, ...surroundings };
+  return { root, priority, pending, gated, nodes, loads, ...cluster };
 }
 
 /**
- * Why a group that finds too little room may not preempt; undefined where it may. From 1.37 on its own policy counts (gate
- * PodGroupPreemptionPolicy), in 1.36 that of any pod that waits. While a pod that was preempted is still ending on the
- * nominated node of a member, the group waits; that pod counts by the priority of its own group.
+ * Why a group may not preempt; undefined if it may. From 1.37 the group's policy applies (gate PodGroupPreemptionPolicy),
+ * in 1.36 that of any pending member. The group waits while a preempted pod is still terminating on a member's nominated
+ * node; that pod has the priority of its own group.
  */
-export function groupNotEligible(scene: GroupContext): string | undefined {
-  return policyNever(scene) ?? stillEnding(scene);
+export function groupNotEligible(context: GroupContext): string | undefined {
+  return policyNever(context) ?? stillTerminating(context);
 }
 
 function policyNever({ root, pending, release }: GroupContext): string | undefined {
@@ -59,19 +59,19 @@ function policyNever({ root, pending, release }: GroupContext): string | undefin
   return never && `the preemption policy of its pod ${podName(never)} is Never`;
 }
 
-function stillEnding({ pending, nodes, tree, priority }: GroupContext): string | undefined {
+function stillTerminating({ pending, nodes, tree, priority }: GroupContext): string | undefined {
   for (const { occupied } of nodes) {
     const { name } = occupied.node;
     const member = pending.find(({ nominatedNodeName }) => nominatedNodeName === name);
     if (member === undefined) continue;
-    const ending = occupied.pods.find(
+    const victim = occupied.pods.find(
       (pod) =>
         pod.terminating &&
         pod.isPreemptedByScheduler &&
         effectivePriority(pod, tree.groupsOf(pod)) < priority,
     );
-    if (ending !== undefined) {
-      return `${name} is being made free for its pod ${member.name}: pod ${podName(ending)} was preempted and is still ending`;
+    if (victim !== undefined) {
+      return `${name} is already nominated for its pod ${member.name}: pod ${podName(victim)} was preempted and is still terminating`;
     }
   }
   return undefined;

@@ -13,24 +13,24 @@ import { NO_NODES, type PodReference } from '../preempt/pending-pod.ts';
 import type { SchedulerRelease } from '../preempt/preemption-plan.ts';
 import { BY_NAME } from '../preempt/units.ts';
 
-/** A group with what is in it. Composite ones have children, the others have pods. */
+/** A node of the hierarchy: composite groups have children, the others have pods. */
 export interface GroupBranch {
   readonly group: AnyGroup;
   /** By name. */
   readonly children: readonly GroupBranch[];
-  /** Pods on a node that have not finished. One that is being deleted counts for as long as it is there. */
+  /** Scheduled pods that have not finished, including terminating ones. */
   readonly running: readonly SchedulingPod[];
-  /** Pods that look for a node, in the order in which they are tried: by name. */
+  /** Unscheduled pods in placement order, which is by name. */
   readonly pending: readonly SchedulingPod[];
-  /** Pods without a node that their scheduling gates hold back: the scheduler does not try them. */
+  /** Unscheduled pods with scheduling gates, which the scheduler does not try. */
   readonly gated: readonly SchedulingPod[];
-  /** Groups below one of the last level that there may be: what is in them is not looked at. */
+  /** Child groups beyond the maximum depth; their contents are ignored. */
   readonly tooDeep: readonly AnyGroup[];
 }
 
 type Groups = Pick<ClusterSnapshot, 'pods' | 'podGroups' | 'compositePodGroups'>;
 
-/** A root group with all that is below it, as deep as hierarchies go. */
+/** Builds the hierarchy below a root group, down to the maximum depth. */
 export function hierarchyOf(root: AnyGroup, groups: Groups): GroupBranch {
   return branchOf(root, groups, membersByGroup(groups.pods), 1);
 }
@@ -78,55 +78,52 @@ function isGated({ unmodelledUses }: SchedulingPod): boolean {
   return unmodelledUses.includes('scheduling gates');
 }
 
-/** All branches, each before those below it. */
+/** All branches in pre-order. */
 export function branchesOf(branch: GroupBranch): readonly GroupBranch[] {
   return [branch, ...branch.children.flatMap(branchesOf)];
 }
 
-/** The pods of a hierarchy that are to be placed, in the order in which they are tried. */
+/** The pending pods of a hierarchy, in placement order. */
 export function pendingOf(branch: GroupBranch): readonly SchedulingPod[] {
   return branchesOf(branch).flatMap(({ pending }) => pending);
 }
 
-/** How many members a group wants. One of policy `basic` takes what it can get, and without any member it has failed. */
+/** The minimum member count. A `basic` group fails only if no member is placed. */
 export function minimumOf({ policy }: AnyGroup): number {
   return policy?.kind === 'gang' ? policy.minCount : 1;
 }
 
-/** Whether the members that are on nodes already are enough. */
+/** Whether the members already scheduled meet the minimum. */
 export function hasQuorum(branch: GroupBranch): boolean {
   const settled = branch.children.filter(hasQuorum).length + branch.running.length;
   return settled >= minimumOf(branch.group);
 }
 
-/** `PodGroup shop/job`: how a group is called in messages. */
+/** A group's name in messages: `PodGroup shop/job`. */
 export function groupLabel(group: AnyGroup): string {
   return `${group.kind} ${podName(group)}`;
 }
 
-/**
- * The group of a snapshot that is asked about. Refused, in a sentence, where it is not there or could be one of two, where its
- * parents lead to no root, and where no node is.
- */
+/** Finds the requested group. Rejects a missing or ambiguous group, a broken parent chain, and a snapshot without nodes. */
 export function findPreemptorGroup(
   snapshot: ClusterSnapshot,
   wanted: PodReference,
   tree: GroupTree,
   release: SchedulerRelease,
 ): Parsed<AnyGroup> {
-  const called = podName(wanted);
+  const label = podName(wanted);
   const found = [...snapshot.podGroups, ...snapshot.compositePodGroups].filter(
-    (group) => podName(group) === called,
+    (group) => podName(group) === label,
   );
   const [group] = found;
-  if (group === undefined) return refused(notThere(snapshot, called));
+  if (group === undefined) return refused(notFoundText(snapshot, label));
   if (found.length > 1) {
     return refused(
-      `both a PodGroup and a CompositePodGroup are called ${called}; leave the one that is not meant out of the snapshot`,
+      `both a PodGroup and a CompositePodGroup are called ${label}; leave the one that is not meant out of the snapshot`,
     );
   }
   if (release === '1.36' && group.kind === 'CompositePodGroup') {
-    return refused(`${called} is a CompositePodGroup, and 1.36 has none; ask with --compat 1.37`);
+    return refused(`${label} is a CompositePodGroup, and 1.36 has none; ask with --compat 1.37`);
   }
   const broken = tree.brokenAbove(group);
   if (broken !== undefined) return refused(brokenText(group, broken));
@@ -136,28 +133,28 @@ export function findPreemptorGroup(
 function brokenText(group: AnyGroup, how: BrokenHierarchy): string {
   const what =
     how === 'circle'
-      ? `the parents of ${groupLabel(group)} go round in a circle`
-      : `the parents of ${groupLabel(group)} go up more than the ${MAX_GROUP_DEPTH} levels that there may be`;
+      ? `the parents of ${groupLabel(group)} form a cycle`
+      : `the parents of ${groupLabel(group)} exceed the limit of ${MAX_GROUP_DEPTH} levels`;
   return `${what}; correct parentCompositePodGroupName`;
 }
 
 /**
- * Why a root group cannot be looked at for what is below it, as a sentence: groups on more levels than there may be. Of them
- * no walk up ends at this root, so that nobody knows what the scheduler would make of them.
+ * The error for a hierarchy that exceeds the maximum depth. Walking up from such groups never reaches this root, so the
+ * scheduler's behaviour is undefined.
  */
 export function tooDeepText(root: GroupBranch): string | undefined {
   const [first] = branchesOf(root).flatMap(({ tooDeep }) => tooDeep);
   return (
     first &&
-    `the groups below ${groupLabel(root.group)} go down more than the ${MAX_GROUP_DEPTH} levels that there may be, ${groupLabel(first)} being too deep; correct parentCompositePodGroupName`
+    `the groups below ${groupLabel(root.group)} exceed the limit of ${MAX_GROUP_DEPTH} levels, ${groupLabel(first)} being too deep; correct parentCompositePodGroupName`
   );
 }
 
-function notThere(snapshot: ClusterSnapshot, called: string): string {
+function notFoundText(snapshot: ClusterSnapshot, label: string): string {
   const members = snapshot.pods.filter(
-    ({ namespace, podGroupName }) => podGroupName !== undefined && `${namespace}/${podGroupName}` === called,
+    ({ namespace, podGroupName }) => podGroupName !== undefined && `${namespace}/${podGroupName}` === label,
   ).length;
   return members === 0
-    ? `the snapshot holds no PodGroup or CompositePodGroup ${called}; name one that it holds`
-    : `the snapshot holds no PodGroup ${called}, though pods name it; add what this prints: kubectl get podgroups -A -o yaml`;
+    ? `the snapshot holds no PodGroup or CompositePodGroup ${label}; name one that it holds`
+    : `the snapshot holds no PodGroup ${label}, though pods name it; add the output of: kubectl get podgroups -A -o yaml`;
 }

@@ -2,94 +2,94 @@ import type { SchedulingPod } from '../../model/cluster.ts';
 import type { Load } from '../fit/load.ts';
 import type { CandidateNode, ClusterPlacer, PlacedMember } from './placement.ts';
 
-/** Members that stand next to each other in the order in which they are placed, and are the same to every node. */
+/** Equivalent members that are consecutive in placement order. */
 interface Run {
   readonly pod: SchedulingPod;
   readonly load: Load;
   readonly size: number;
-  /** How many of them each site has, by its index. */
+  /** Members per node, by node index. */
   readonly counts: Map<number, number>;
   placed: number;
-  /** The last site that has some, 0 where none has: every site before it has all that it can hold. */
+  /** The last node with members of this run, or 0. Every node before it is full. */
   tail: number;
-  /** Sites that have no room for one of them even without members. They never will: what is given back stays. */
-  readonly spent: Set<number>;
+  /** Nodes where such a pod does not fit even without members. This is final, since reprieved units stay. */
+  readonly exhausted: Set<number>;
 }
 
-/** What becomes of a run: the counts that change, how many are placed, and its new tail. */
-interface Flowed {
+/** An update to a run: the changed counts, the number placed, and the new tail. */
+interface RunUpdate {
   readonly changed: ReadonlyMap<number, number>;
   readonly placed: number;
   readonly tail: number;
 }
 
 /**
- * The first-fit placement of members, kept up to date while units are given back: it is what placing all of them anew comes to,
- * without doing so for each of many thousands of units. Of members that are alike every site but the last has as many as it can
- * hold, so that only sites with less or more room than before, and the end of each run, have to be looked at. Members take no
- * room of their sites but while they are counted.
+ * Maintains the first-fit placement of members during reprieve. The result equals placing all members again, without
+ * doing so for each of thousands of units. Equivalent members fill every node but their last, so only nodes whose free
+ * resources changed and the tail of each run need checking. Members reserve node resources only while they are being
+ * counted.
  */
 export class IncrementalFirstFit {
-  readonly #places: ClusterPlacer;
+  readonly #placer: ClusterPlacer;
   readonly #runs: readonly Run[];
   #hasMoved = false;
 
-  /** `pending` are all members in the order in which they are placed, `placed` those of them that first fit placed. */
-  constructor(pending: readonly SchedulingPod[], placed: readonly PlacedMember[], places: ClusterPlacer) {
-    this.#places = places;
-    this.#runs = runsOf(pending, placed, places);
+  /** `pending` is all members in placement order; `placed` is the initial first-fit result. */
+  constructor(pending: readonly SchedulingPod[], placed: readonly PlacedMember[], placer: ClusterPlacer) {
+    this.#placer = placer;
+    this.#runs = runsOf(pending, placed, placer);
   }
 
-  /** Whether members are elsewhere than where they were placed at first. */
+  /** Whether the placement differs from the initial one. */
   get hasMoved(): boolean {
     return this.#hasMoved;
   }
 
-  /** Whether as many members find a place beside what was given back on these sites; if so, they are moved. */
-  findsRoomBeside(touched: ReadonlySet<CandidateNode>): boolean {
+  /** Whether as many members still fit after a reprieve on these nodes; if so, the new placement is committed. */
+  fitsAfterReprieve(touched: ReadonlySet<CandidateNode>): boolean {
     const dirty = new Set([...touched].map(({ index }) => index));
     if ([...dirty].every((at) => this.#stillFitsOn(at))) return true;
-    const flowed: Flowed[] = [];
+    const updates: RunUpdate[] = [];
     let gained = 0;
     for (const run of this.#runs) {
-      const next = this.#flow(run, { dirty, before: flowed, touched });
-      flowed.push(next);
+      const next = this.#update(run, { dirty, before: updates, touched });
+      updates.push(next);
       gained += next.placed - run.placed;
       for (const at of next.changed.keys()) dirty.add(at);
     }
     if (gained < 0) return false;
-    this.#take(flowed);
+    this.#commit(updates);
     return true;
   }
 
-  #take(flowed: readonly Flowed[]): void {
+  #commit(updates: readonly RunUpdate[]): void {
     this.#hasMoved = true;
     for (const [at, run] of this.#runs.entries()) {
-      const next = flowed[at];
+      const next = updates[at];
       if (next === undefined) continue;
       run.placed = next.placed;
       run.tail = next.tail;
-      for (const [site, count] of next.changed) {
-        if (count === 0) run.counts.delete(site);
-        else run.counts.set(site, count);
+      for (const [host, count] of next.changed) {
+        if (count === 0) run.counts.delete(host);
+        else run.counts.set(host, count);
       }
     }
   }
 
   #stillFitsOn(at: number): boolean {
-    const room = this.#places.siteAt(at)?.room;
+    const resources = this.#placer.nodeAt(at)?.resources;
     const held = this.#runs.flatMap(({ load, counts }) => repeated(load, counts.get(at) ?? 0));
     let added = 0;
     for (; added < held.length; added += 1) {
       const load = held[added];
-      if (load === undefined || room?.fits(load) === false) break;
-      room?.add(load);
+      if (load === undefined || resources?.fits(load) === false) break;
+      resources?.add(load);
     }
-    for (const load of held.slice(0, added)) room?.remove(load);
+    for (const load of held.slice(0, added)) resources?.remove(load);
     return added === held.length;
   }
 
-  #flow(run: Run, change: Change): Flowed {
+  #update(run: Run, change: Change): RunUpdate {
     const changed = new Map<number, number>();
     const { tail } = run;
     let sure = run.placed - (change.dirty.has(tail) ? 0 : (run.counts.get(tail) ?? 0));
@@ -102,16 +102,16 @@ export class IncrementalFirstFit {
       sure += holds;
     }
     return sure >= run.size
-      ? drawnBack(run, changed, sure - run.size)
+      ? removeExcess(run, changed, sure - run.size)
       : this.#spread(run, changed, run.size - sure, change);
   }
 
-  /** Puts those that are left on the sites from the tail on. */
-  #spread(run: Run, changed: Map<number, number>, left: number, change: Change): Flowed {
+  /** Places the remaining members on the nodes from the tail onwards. */
+  #spread(run: Run, changed: Map<number, number>, left: number, change: Change): RunUpdate {
     let tail = run.tail;
     let rest = left;
-    for (let at = run.tail; at < this.#places.size && rest > 0; at += 1) {
-      if (run.spent.has(at)) continue;
+    for (let at = run.tail; at < this.#placer.size && rest > 0; at += 1) {
+      if (run.exhausted.has(at)) continue;
       const holds = this.#capacity(run, at, rest, change);
       if (holds !== (run.counts.get(at) ?? 0)) changed.set(at, holds);
       if (holds === 0) continue;
@@ -121,23 +121,23 @@ export class IncrementalFirstFit {
     return { changed, placed: run.size - rest, tail };
   }
 
-  /** How many of a run a site holds beside the runs before it, at most so many. */
-  #capacity({ pod, load, spent }: Run, at: number, most: number, { before, touched }: Change): number {
-    const site = this.#places.siteAt(at);
-    if (site === undefined || spent.has(at)) return 0;
-    if (!this.#places.admits(pod, site) || !site.room.fits(load)) {
-      // What a unit takes that is only just given back may be free again.
-      if (!touched.has(site)) spent.add(at);
+  /** How many members of a run fit on a node after the earlier runs, up to `most`. */
+  #capacity({ pod, load, exhausted }: Run, at: number, most: number, { before, touched }: Change): number {
+    const host = this.#placer.nodeAt(at);
+    if (host === undefined || exhausted.has(at)) return 0;
+    if (!this.#placer.admits(pod, host) || !host.resources.fits(load)) {
+      // The unit being reprieved may be removed again, so its nodes are not final.
+      if (!touched.has(host)) exhausted.add(at);
       return 0;
     }
     const others = this.#loadsBefore(at, before);
-    for (const other of others) site.room.add(other);
-    const holds = site.room.holds(load, most);
-    for (const other of others) site.room.remove(other);
+    for (const other of others) host.resources.add(other);
+    const holds = host.resources.holds(load, most);
+    for (const other of others) host.resources.remove(other);
     return holds;
   }
 
-  #loadsBefore(at: number, before: readonly Flowed[]): readonly Load[] {
+  #loadsBefore(at: number, before: readonly RunUpdate[]): readonly Load[] {
     return this.#runs
       .slice(0, before.length)
       .flatMap(({ load, counts }, index) =>
@@ -150,16 +150,16 @@ function repeated(load: Load, times: number): readonly Load[] {
   return Array.from({ length: times }, () => load);
 }
 
-/** What is different from the placement that a run has. */
+/** What changed since a run was placed. */
 interface Change {
-  /** Sites of which the room, or what runs before take of it, is another one. */
+  /** Nodes whose free resources, or whose share of earlier runs, changed. */
   readonly dirty: ReadonlySet<number>;
-  readonly before: readonly Flowed[];
+  readonly before: readonly RunUpdate[];
   readonly touched: ReadonlySet<CandidateNode>;
 }
 
-/** Takes those back that are too many on the sites before the tail, from its end on; the tail itself has none left. */
-function drawnBack(run: Run, changed: Map<number, number>, tooMany: number): Flowed {
+/** Empties the tail and removes the excess members from the nodes before it, last node first. */
+function removeExcess(run: Run, changed: Map<number, number>, tooMany: number): RunUpdate {
   changed.set(run.tail, 0);
   let excess = tooMany;
   let at = run.tail - 1;
@@ -177,27 +177,27 @@ function drawnBack(run: Run, changed: Map<number, number>, tooMany: number): Flo
 function runsOf(
   pending: readonly SchedulingPod[],
   placed: readonly PlacedMember[],
-  places: ClusterPlacer,
+  placer: ClusterPlacer,
 ): readonly Run[] {
-  const siteOf = new Map(placed.map(({ pod, site }) => [pod, site.index]));
-  const runs: (Run & { size: number; like: string })[] = [];
+  const nodeIndexOf = new Map(placed.map(({ pod, host }) => [pod, host.index]));
+  const runs: (Run & { size: number; key: string })[] = [];
   for (const pod of pending) {
-    const like = places.likenessOf(pod);
+    const key = placer.equivalenceKey(pod);
     let run = runs.at(-1);
-    if (run?.like !== like) {
+    if (run?.key !== key) {
       run = {
-        like,
+        key,
         pod,
-        load: places.loadOf(pod),
+        load: placer.loadOf(pod),
         size: 0,
         counts: new Map(),
         placed: 0,
         tail: 0,
-        spent: new Set(),
+        exhausted: new Set(),
       };
       runs.push(run);
     }
-    const at = siteOf.get(pod);
+    const at = nodeIndexOf.get(pod);
     run.size += 1;
     if (at === undefined) continue;
     run.placed += 1;

@@ -6,156 +6,153 @@ import { nodeFit, type OccupiedNode } from '../fit/node-fit.ts';
 import type { NodeResources } from '../fit/node-resources.ts';
 import type { PreemptionUnit } from '../preempt/units.ts';
 
-/** A node that says what it has, with what of it is left. */
+/** A node with known allocatable, and its free resources. */
 export interface CandidateNode {
-  /** Its place among the sites, which are in name order of nodes. */
+  /** Its index among the candidate nodes, which are sorted by name. */
   readonly index: number;
   readonly occupied: OccupiedNode;
-  readonly room: NodeResources;
+  readonly resources: NodeResources;
 }
 
-/** A member with the node that it gets. */
+/** A member and its assigned node. */
 export interface PlacedMember {
   readonly pod: SchedulingPod;
   readonly load: Load;
-  readonly site: CandidateNode;
+  readonly host: CandidateNode;
 }
 
-/** Nodes by pods' namespace/name: where each member goes, if a person says so. */
+/** A placement given by the user: node names by the pod's namespace/name. */
 export type GivenPlacement = ReadonlyMap<string, string>;
 
-/** What pods of one unit hold on a site. */
+/** The load that one pod of a unit puts on a node. */
 interface Share {
-  readonly site: CandidateNode;
+  readonly host: CandidateNode;
   readonly load: Load;
 }
 
-/**
- * The nodes of a cluster while members of a group are placed and other pods are taken away and given back. Every change is
- * made to the rooms of the sites.
- */
+/** Places group members on a cluster's nodes, and removes and reprieves other pods. Mutates the nodes' free resources. */
 export class ClusterPlacer {
-  /** By name of the node. */
-  readonly #sites: readonly CandidateNode[];
+  /** Sorted by node name. */
+  readonly #nodes: readonly CandidateNode[];
   readonly #loads: Loads;
   readonly #given: GivenPlacement | undefined;
   readonly #byNode: ReadonlyMap<string, CandidateNode>;
-  readonly #likeness: EquivalenceClasses;
-  /** How many sites are of no use for members that are alike, since room was last made: a thousand of them look once. */
-  readonly #passed = new Map<string, number>();
-  /** What `admits` said of sites, by likeness. */
+  readonly #equivalence: EquivalenceClasses;
+  /** Leading nodes to skip per equivalence class, until resources are freed: a thousand equivalent pods need one scan. */
+  readonly #skipped = new Map<string, number>();
+  /** Cached results of `admits`, by equivalence class and node index. */
   readonly #admitted = new Map<string, boolean[]>();
 
   constructor(
-    sites: readonly Omit<CandidateNode, 'index'>[],
+    candidates: readonly Omit<CandidateNode, 'index'>[],
     loads: Loads,
     given: GivenPlacement | undefined,
   ) {
-    this.#sites = sites.map((site, index) => ({ ...site, index }));
+    this.#nodes = candidates.map((host, index) => ({ ...host, index }));
     this.#loads = loads;
     this.#given = given;
-    this.#byNode = new Map(this.#sites.map((site) => [site.occupied.node.name, site]));
-    this.#likeness = new EquivalenceClasses(loads);
+    this.#byNode = new Map(this.#nodes.map((host) => [host.occupied.node.name, host]));
+    this.#equivalence = new EquivalenceClasses(loads);
   }
 
   get size(): number {
-    return this.#sites.length;
+    return this.#nodes.length;
   }
 
-  siteAt(index: number): CandidateNode | undefined {
-    return this.#sites[index];
+  nodeAt(index: number): CandidateNode | undefined {
+    return this.#nodes[index];
   }
 
   loadOf(pod: SchedulingPod): Load {
     return this.#loads.of(pod);
   }
 
-  /** A text that pods have in common exactly where they are the same to every node. */
-  likenessOf(pod: SchedulingPod): string {
-    return this.#likeness.of(pod);
+  /** A key shared by exactly the equivalent pods. */
+  equivalenceKey(pod: SchedulingPod): string {
+    return this.#equivalence.of(pod);
   }
 
-  /** Whether a node could have a pod if it were empty: what about the node itself keeps it away never changes. */
-  admits(pod: SchedulingPod, site: CandidateNode): boolean {
-    const like = this.#likeness.of(pod);
-    const known = this.#admitted.get(like) ?? [];
-    this.#admitted.set(like, known);
+  /** Whether the pod would fit on the empty node, which never changes. */
+  admits(pod: SchedulingPod, host: CandidateNode): boolean {
+    const key = this.#equivalence.of(pod);
+    const known = this.#admitted.get(key) ?? [];
+    this.#admitted.set(key, known);
     const load = this.#loads.of(pod);
-    return (known[site.index] ??=
-      nodeFit({ pod, load }, site.occupied.node, site.room).kind !== 'unresolvable');
+    return (known[host.index] ??=
+      nodeFit({ pod, load }, host.occupied.node, host.resources).kind !== 'unresolvable');
   }
 
-  /** Takes room for a member on the first node that it fits on, or on the given one; undefined where there is none. */
+  /** Reserves resources for a member on the first node that fits, or on the given one; undefined if it does not fit. */
   take(pod: SchedulingPod): PlacedMember | undefined {
     const load = this.#loads.of(pod);
-    const site = this.#given === undefined ? this.#firstFor(pod, load) : this.#givenFor(pod, load);
-    if (site === undefined) return undefined;
-    site.room.add(load);
-    return { pod, load, site };
+    const host = this.#given === undefined ? this.#firstFor(pod, load) : this.#givenFor(pod, load);
+    if (host === undefined) return undefined;
+    host.resources.add(load);
+    return { pod, load, host };
   }
 
-  /** Gives the room of members back. */
+  /** Releases the members' reservations. */
   free(members: readonly PlacedMember[]): void {
-    this.#passed.clear();
-    for (const { site, load } of members) site.room.remove(load);
+    this.#skipped.clear();
+    for (const { host, load } of members) host.resources.remove(load);
   }
 
-  /** Makes the room free that a unit holds. */
-  takeAway(unit: PreemptionUnit): void {
-    this.#passed.clear();
-    for (const { site, load } of this.#sharesOf(unit)) site.room.remove(load);
+  /** Frees the resources of a unit. */
+  removeUnit(unit: PreemptionUnit): void {
+    this.#skipped.clear();
+    for (const { host, load } of this.#sharesOf(unit)) host.resources.remove(load);
   }
 
-  /** Gives a unit back, and tells on which sites it holds something. */
-  giveBack(unit: PreemptionUnit): ReadonlySet<CandidateNode> {
+  /** Adds a unit back and returns the nodes that it occupies. */
+  reprieve(unit: PreemptionUnit): ReadonlySet<CandidateNode> {
     const shares = this.#sharesOf(unit);
-    for (const { site, load } of shares) site.room.add(load);
-    return new Set(shares.map(({ site }) => site));
+    for (const { host, load } of shares) host.resources.add(load);
+    return new Set(shares.map(({ host }) => host));
   }
 
   #sharesOf(unit: PreemptionUnit): readonly Share[] {
     return unit.pods.flatMap((pod) => {
-      const site = this.#byNode.get(pod.nodeName ?? '');
-      return site === undefined ? [] : [{ site, load: this.#loads.of(pod) }];
+      const host = this.#byNode.get(pod.nodeName ?? '');
+      return host === undefined ? [] : [{ host, load: this.#loads.of(pod) }];
     });
   }
 
   #firstFor(pod: SchedulingPod, load: Load): CandidateNode | undefined {
-    const like = this.#likeness.of(pod);
-    for (let at = this.#passed.get(like) ?? 0; at < this.#sites.length; at += 1) {
-      const site = this.#sites[at];
-      if (site === undefined || !this.#fitsOn(site, pod, load)) continue;
-      this.#passed.set(like, at);
-      return site;
+    const key = this.#equivalence.of(pod);
+    for (let at = this.#skipped.get(key) ?? 0; at < this.#nodes.length; at += 1) {
+      const host = this.#nodes[at];
+      if (host === undefined || !this.#fitsOn(host, pod, load)) continue;
+      this.#skipped.set(key, at);
+      return host;
     }
-    this.#passed.set(like, this.#sites.length);
+    this.#skipped.set(key, this.#nodes.length);
     return undefined;
   }
 
   #givenFor(pod: SchedulingPod, load: Load): CandidateNode | undefined {
-    const site = this.#byNode.get(this.#given?.get(podName(pod)) ?? '');
-    return site !== undefined && this.#fitsOn(site, pod, load) ? site : undefined;
+    const host = this.#byNode.get(this.#given?.get(podName(pod)) ?? '');
+    return host !== undefined && this.#fitsOn(host, pod, load) ? host : undefined;
   }
 
-  #fitsOn(site: CandidateNode, pod: SchedulingPod, load: Load): boolean {
-    return site.room.fits(load) && this.admits(pod, site);
+  #fitsOn(host: CandidateNode, pod: SchedulingPod, load: Load): boolean {
+    return host.resources.fits(load) && this.admits(pod, host);
   }
 }
 
-/** Whether all these members still fit on their nodes, one after the other; nothing is taken. */
+/** Whether all these members still fit on their nodes together. Reserves nothing. */
 export function stillFit(members: readonly PlacedMember[]): boolean {
   const added: PlacedMember[] = [];
   for (const member of members) {
-    if (!member.site.room.fits(member.load)) break;
-    member.site.room.add(member.load);
+    if (!member.host.resources.fits(member.load)) break;
+    member.host.resources.add(member.load);
     added.push(member);
   }
-  for (const { site, load } of added) site.room.remove(load);
+  for (const { host, load } of added) host.resources.remove(load);
   return added.length === members.length;
 }
 
-/** Which pods are the same to every node: those that take the same and are kept away by the same. Each is looked at once. */
-export class EquivalenceClasses {
+/** Pods are equivalent if they have the same load and the same node constraints. Cached per pod. */
+class EquivalenceClasses {
   readonly #loads: Loads;
   readonly #known = new Map<SchedulingPod, string>();
 
@@ -163,36 +160,36 @@ export class EquivalenceClasses {
     this.#loads = loads;
   }
 
-  /** A text that pods have in common exactly where they are alike. */
+  /** A key shared by exactly the equivalent pods. */
   of(pod: SchedulingPod): string {
     const known = this.#known.get(pod);
     if (known !== undefined) return known;
     const { amounts, hostPorts } = this.#loads.of(pod);
     const { tolerations, nodeSelector, requiredNodeTerms } = pod;
     const all = [amounts, hostPorts, tolerations, [...nodeSelector], requiredNodeTerms ?? null];
-    const like = JSON.stringify(all, (_, value: unknown) =>
+    const key = JSON.stringify(all, (_, value: unknown) =>
       typeof value === 'bigint' ? value.toString() : value,
     );
-    this.#known.set(pod, like);
-    return like;
+    this.#known.set(pod, key);
+    return key;
   }
 }
 
-/** Reads `POD=NODE,POD=NODE…`, pods by their names, with the group's namespace and a slash before or not. Each is there once. */
+/** Parses `POD=NODE,POD=NODE…`. POD is NAME or NAMESPACE/NAME and may appear only once. */
 export function parsePlacement(text: string): Parsed<ReadonlyMap<string, string>> {
-  const places = new Map<string, string>();
+  const nodeByPod = new Map<string, string>();
   for (const part of text.split(',')) {
     const [pod = '', node = '', ...more] = part.split('=');
     if (pod === '' || node === '' || more.length > 0) {
-      return refused(`${JSON.stringify(part)} is no place; write POD=NODE,POD=NODE`);
+      return refused(`${JSON.stringify(part)} is not a placement; write POD=NODE,POD=NODE`);
     }
-    if (places.has(pod)) return refused(`pod ${pod} is there twice; give each pod one node`);
-    places.set(pod, node);
+    if (nodeByPod.has(pod)) return refused(`pod ${pod} is listed twice; give each pod one node`);
+    nodeByPod.set(pod, node);
   }
-  return parsed(places);
+  return parsed(nodeByPod);
 }
 
-/** The placement by namespace and name. Refused: pods that are not waiting members, nodes that are not in the snapshot. */
+/** Keys the placement by namespace/name. Rejects pods that are not pending members, and nodes missing from the snapshot. */
 export function checkPlacement(
   placement: ReadonlyMap<string, string>,
   namespace: string,
@@ -203,15 +200,15 @@ export function checkPlacement(
   const nodeNames = new Set(nodes.map(({ name }) => name));
   const given = new Map<string, string>();
   for (const [name, node] of placement) {
-    const called = name.includes('/') ? name : podName({ namespace, name });
-    if (!members.has(called)) {
-      return refused(`the placement names pod ${called}, which is no member that looks for a node`);
+    const label = name.includes('/') ? name : podName({ namespace, name });
+    if (!members.has(label)) {
+      return refused(`the placement names pod ${label}, which is not a pending member`);
     }
     if (!nodeNames.has(node)) {
-      return refused(`the placement puts ${called} on node ${node}, which the snapshot does not hold`);
+      return refused(`the placement puts ${label} on node ${node}, which is not in the snapshot`);
     }
-    if (given.has(called)) return refused(`the placement names pod ${called} twice; give each pod one node`);
-    given.set(called, node);
+    if (given.has(label)) return refused(`the placement names pod ${label} twice; give each pod one node`);
+    given.set(label, node);
   }
   return parsed(given);
 }

@@ -19,26 +19,44 @@ import { findPreemptorGroup, groupLabel, hasQuorum, hierarchyOf, tooDeepText } f
 import { ClusterPlacer, checkPlacement, type GivenPlacement, type PlacedMember } from './placement.ts';
 import { groupWarnings, unmodelledOfGroups } from './warnings.ts';
 
-/** How a group is asked about. */
+/** The node that a member would be scheduled to. */
+interface MemberPlacement {
+  readonly namespace: string;
+  readonly name: string;
+  readonly node: string;
+}
+
+/**
+ * What the scheduler would do for a group. The domain is the cluster: a feasible candidate is a node that gets members,
+ * listed with its victims and reprieved pods. Victims elsewhere, from units preempted as a whole, are listed under their
+ * own nodes.
+ */
+export interface GroupPreemptionPlan extends PreemptionPlan {
+  readonly nominatedNode: null;
+  /** In placement order; empty if the group is not placed. */
+  readonly placement: readonly MemberPlacement[];
+}
+
+/** The group to plan for, and how. */
 export interface GroupQuestion {
   readonly group: PodReference;
   readonly release: SchedulerRelease;
-  /** Nodes by names of members; absent: first fit. Members that it does not name find no place. */
+  /** Node names by member name; absent means first fit. Members not listed are not placed. */
   readonly placement?: ReadonlyMap<string, string>;
 }
 
 /**
- * What workload-aware preemption would do for a group with pods that look for a node: nothing where enough of them fit or the
- * group may not preempt, else the victims in the whole cluster. Only the root of a hierarchy preempts. The scheduler's own
- * placement cannot be known, so that it is first fit in name order of nodes, or given. Refused: a group that is not there or
- * has no pod that waits, a placement of others than those, and a snapshot without nodes.
+ * Plans workload-aware preemption for a group with pending pods: no victims if enough members fit or the group may not
+ * preempt, otherwise the victims across the cluster. Only the root of a hierarchy preempts. The scheduler's placement
+ * cannot be predicted, so it is first fit by node name unless given. Rejects an unknown group, one without pending pods,
+ * a placement of other pods, and a snapshot without nodes.
  */
 export function planGroupPreemption(
   snapshot: ClusterSnapshot,
   question: GroupQuestion,
 ): Parsed<GroupPreemptionPlan> {
   const { release } = question;
-  // 1.36 has no composite groups: whatever names one as its parent stands alone there.
+  // 1.36 has no composite groups, so parent references are ignored.
   const compositePodGroups = release === '1.36' ? [] : snapshot.compositePodGroups;
   const tree = new GroupTree({ podGroups: snapshot.podGroups, compositePodGroups });
   const wanted = findPreemptorGroup(snapshot, question.group, tree, release);
@@ -47,11 +65,11 @@ export function planGroupPreemption(
   const root = hierarchyOf(top, { ...snapshot, compositePodGroups });
   const tooDeep = tooDeepText(root);
   if (tooDeep !== undefined) return refused(tooDeep);
-  const scene = groupContext(root, { snapshot, tree, release });
-  const { pending } = scene;
-  const [refusal] = pending.flatMap((pod) => unresolvedClassRefusal(pod) ?? []);
-  if (refusal !== undefined) return refused(refusal);
-  const core = top === wanted.value ? planForRoot(scene, question) : parsed(toldToAskFor(scene));
+  const context = groupContext(root, { snapshot, tree, release });
+  const { pending } = context;
+  const [rejection] = pending.flatMap((pod) => unresolvedClassRefusal(pod) ?? []);
+  if (rejection !== undefined) return refused(rejection);
+  const core = top === wanted.value ? planForRoot(context, question) : parsed(referToRoot(context));
   if (!core.ok) return core;
   return parsed({
     ...core.value,
@@ -68,7 +86,7 @@ export function planGroupPreemption(
 
 type PlanCore = Omit<GroupPreemptionPlan, 'notModelled' | 'warnings'>;
 
-function without(outcome: PreemptionOutcome, reason: string): PlanCore {
+function emptyPlan(outcome: PreemptionOutcome, reason: string): PlanCore {
   return {
     outcome,
     reason,
@@ -80,83 +98,88 @@ function without(outcome: PreemptionOutcome, reason: string): PlanCore {
   };
 }
 
-function toldToAskFor({ root: { group } }: GroupContext): PlanCore {
+function referToRoot({ root: { group } }: GroupContext): PlanCore {
   const reason = `it belongs to the ${groupLabel(group)}, which preempts as a whole; ask with --group ${podName(group)}`;
-  return without('not-eligible', reason);
+  return emptyPlan('not-eligible', reason);
 }
 
-function planForRoot(scene: GroupContext, { placement }: GroupQuestion): Parsed<PlanCore> {
-  const { root, pending, gated, loads, snapshot } = scene;
+function planForRoot(context: GroupContext, { placement }: GroupQuestion): Parsed<PlanCore> {
+  const { root, pending, gated, loads, snapshot } = context;
   const [first] = pending;
   if (first === undefined) {
     return gated > 0
-      ? parsed(without('not-eligible', 'the scheduling gates of its pods hold them back'))
+      ? parsed(emptyPlan('not-eligible', 'the scheduling gates of its pods hold them back'))
       : refused(`no pod of ${groupLabel(root.group)} is pending; name a group that waits for nodes`);
   }
   if (placement === undefined) {
-    return parsed(planAmong(scene, { pod: first, loads }, undefined));
+    return parsed(planAmong(context, { pod: first, loads }, undefined));
   }
   const given = checkPlacement(placement, root.group.namespace, pending, snapshot);
-  return given.ok ? parsed(planAmong(scene, { pod: first, loads }, given.value)) : given;
+  return given.ok ? parsed(planAmong(context, { pod: first, loads }, given.value)) : given;
 }
 
 function planAmong(
-  scene: GroupContext,
-  witness: Representative,
+  context: GroupContext,
+  representative: Representative,
   given: GivenPlacement | undefined,
 ): PlanCore {
-  const { root, snapshot, tree, priority } = scene;
-  const sites = scene.nodes.flatMap(({ occupied, room }) => (room === undefined ? [] : [{ occupied, room }]));
-  const places = new ClusterPlacer(sites, scene.loads, given);
+  const { root, snapshot, tree, priority } = context;
+  const candidates = context.nodes.flatMap(({ occupied, resources }) =>
+    resources === undefined ? [] : [{ occupied, resources }],
+  );
+  const placer = new ClusterPlacer(candidates, context.loads, given);
   const assumed = `placement assumed: ${given === undefined ? 'first fit in name order of nodes' : 'as it was given'}`;
-  const attempt = attemptGroup(root, places);
-  if (attempt.verdict === 'success' && !wantsMore(scene, attempt)) {
-    return { ...without('not-needed', enoughText(scene, attempt, assumed)), ...placementOf(attempt.placed) };
+  const attempt = attemptGroup(root, placer);
+  if (attempt.verdict === 'success' && !wantsMore(context, attempt)) {
+    return {
+      ...emptyPlan('not-needed', enoughText(context, attempt, assumed)),
+      ...placementOf(attempt.placed),
+    };
   }
-  places.free(attempt.placed);
+  placer.free(attempt.placed);
   const why =
     attempt.verdict === 'unresolvable'
-      ? `it has too few members for its minimum, whatever room is made${gatedText(scene)}`
-      : groupNotEligible(scene);
-  if (why !== undefined) return without('not-eligible', why);
-  // 1.36 too goes by groups where a group preempts; it is single pods that it preempts without regard to them.
+      ? `it has too few members for its minimum, whatever room is made${gatedText(context)}`
+      : groupNotEligible(context);
+  if (why !== undefined) return emptyPlan('not-eligible', why);
+  // 1.36 also honours groups when the preemptor is a group; it ignores them only for single-pod preemption.
   const units = preemptionUnits(snapshot.pods, tree, '1.37');
   const lower = units.filter((unit) => unit.priority < priority);
   if (lower.length === 0) {
-    return without('no-candidate', `no pod of the cluster is of lower priority; ${assumed}`);
+    return emptyPlan('no-candidate', `no pod of the cluster is of lower priority; ${assumed}`);
   }
-  const mayMove = given === undefined && scene.release === '1.36';
-  const search = { root, places, lower, placedWithout: attempt.placed.length, mayMove };
+  const mayMove = given === undefined && context.release === '1.36';
+  const search = { root, placer, lower, placedWithout: attempt.placed.length, mayMove };
   const found = victimsInCluster(search, new Budgets(snapshot.budgets));
-  if (found !== undefined) return planFor(scene, found, witness, assumed);
-  return noCandidate(scene, places, given, assumed);
+  if (found !== undefined) return planFor(context, found, representative, assumed);
+  return noCandidate(context, placer, given, assumed);
 }
 
-/** Asked with all lower pods taken away: either the group misses its minimum even so, or it gets no more members than it has. */
+/** Called with all lower-priority pods removed: the group either still misses its minimum or gains no member. */
 function noCandidate(
-  scene: GroupContext,
-  places: ClusterPlacer,
+  context: GroupContext,
+  placer: ClusterPlacer,
   given: GivenPlacement | undefined,
   assumed: string,
 ): PlanCore {
-  const { verdict, placed } = attemptGroup(scene.root, places);
-  places.free(placed);
+  const { verdict, placed } = attemptGroup(context.root, placer);
+  placer.free(placed);
   const shortOf = verdict === 'success' ? 'more-members' : 'minimum';
   const who =
     shortOf === 'minimum'
-      ? 'too few of its members for its minimum would find a place'
-      : 'no more of its members would find a place';
-  const witnessOn = (node: string): Representative | undefined => {
-    const pod = scene.pending.find((one) => given === undefined || given.get(podName(one)) === node);
-    return pod && { pod, loads: scene.loads };
+      ? 'too few of its members for its minimum would fit'
+      : 'no more of its members would fit';
+  const representativeOn = (node: string): Representative | undefined => {
+    const pod = context.pending.find((one) => given === undefined || given.get(podName(one)) === node);
+    return pod && { pod, loads: context.loads };
   };
   return {
-    ...without('no-candidate', `${who} even without all pods of lower priority; ${assumed}`),
-    candidates: infeasibleCandidates(scene.nodes, { shortOf, witnessOn }),
+    ...emptyPlan('no-candidate', `${who} even without all pods of lower priority; ${assumed}`),
+    candidates: infeasibleCandidates(context.nodes, { shortOf, representativeOn }),
   };
 }
 
-/** A group that had enough members before preempts for those that are left over; one that has just got enough does not. */
+/** A group that already met its minimum preempts for its remaining members; one that has just reached it does not. */
 function wantsMore({ root, pending }: GroupContext, { placed }: Attempt): boolean {
   if (!hasQuorum(root)) return false;
   return root.group.policy?.kind === 'gang' ? placed.length < pending.length : placed.length === 0;
@@ -165,23 +188,23 @@ function wantsMore({ root, pending }: GroupContext, { placed }: Attempt): boolea
 function planFor(
   { nodes, root }: GroupContext,
   found: ClusterVictims,
-  witness: Representative,
+  representative: Representative,
   assumed: string,
 ): PlanCore {
   const { victims, violatingPods, placed } = found;
   if (victims.length === 0) {
     const reason = `${members(placed.length)} would fit without preemption, though not by first fit as things are; ${assumed}`;
-    return { ...without('not-needed', reason), ...placementOf(placed) };
+    return { ...emptyPlan('not-needed', reason), ...placementOf(placed) };
   }
   const planned = victims.flatMap((unit) => plannedVictims(unit, violatingPods));
-  const goes = planned.length === 1 ? '1 pod goes' : `${planned.length} pods go`;
+  const victimsText = planned.length === 1 ? '1 pod is preempted' : `${planned.length} pods are preempted`;
   return {
-    ...without(
+    ...emptyPlan(
       'planned',
-      `room is made for ${members(placed.length)} of ${groupLabel(root.group)}, and ${goes}; ${assumed}`,
+      `room is made for ${members(placed.length)} of ${groupLabel(root.group)}, and ${victimsText}; ${assumed}`,
     ),
     victims: planned,
-    candidates: placedCandidates(nodes, found, witness),
+    candidates: placedCandidates(nodes, found, representative),
     ...placementOf(placed),
   };
 }
@@ -198,10 +221,10 @@ function gatedText({ gated }: GroupContext): string {
 
 function placementOf(placed: readonly PlacedMember[]): { readonly placement: readonly MemberPlacement[] } {
   const placement = placed.map(
-    ({ pod: { namespace, name }, site }): MemberPlacement => ({
+    ({ pod: { namespace, name }, host }): MemberPlacement => ({
       namespace,
       name,
-      node: site.occupied.node.name,
+      node: host.occupied.node.name,
     }),
   );
   return { placement };
@@ -209,21 +232,4 @@ function placementOf(placed: readonly PlacedMember[]): { readonly placement: rea
 
 function members(count: number): string {
   return count === 1 ? '1 member' : `${count} members`;
-}
-
-/** Where a member would go. */
-export interface MemberPlacement {
-  readonly namespace: string;
-  readonly name: string;
-  readonly node: string;
-}
-
-/**
- * What the scheduler would do for a group. Its domain is the cluster: a candidate is a node of which members take a part, with
- * the victims and the spared pods there; victims on other nodes, of units that go whole, are with their nodes as well.
- */
-export interface GroupPreemptionPlan extends PreemptionPlan {
-  readonly nominatedNode: null;
-  /** Where the members that look for a node go, in the order in which they are placed; empty where they do not. */
-  readonly placement: readonly MemberPlacement[];
 }

@@ -14,8 +14,8 @@ import { branchesOf, type GroupBranch, groupLabel, pendingOf } from './hierarchy
 type Groups = Pick<ClusterSnapshot, 'pods' | 'podGroups' | 'compositePodGroups'>;
 
 /**
- * What is missing or wrong about the groups of pods that may be victims, and what is made of that (of the pod or group that
- * preempts its plan tells itself). Groups that ask for what does not go together are told of, whoever is in them.
+ * Warns about missing or invalid groups of potential victims, and names the assumption made; the preemptor is covered by
+ * its plan. A group with contradictory settings is reported regardless of its members.
  */
 export function hierarchyWarnings({ pods, podGroups, compositePodGroups }: Groups): readonly Warning[] {
   const tree = new GroupTree({ podGroups, compositePodGroups });
@@ -23,7 +23,7 @@ export function hierarchyWarnings({ pods, podGroups, compositePodGroups }: Group
   const occupied = podGroups.filter((group) => named.has(podName(group)));
   const known = new Set(occupied.map(podName));
   const roots = new Set(occupied.flatMap((group) => tree.withAncestors(group).at(-1) ?? []));
-  const torn = [...podGroups, ...compositePodGroups].filter(
+  const contradictory = [...podGroups, ...compositePodGroups].filter(
     ({ policy, disruptionMode }) => policy?.kind === 'basic' && disruptionMode === 'all',
   );
   return [
@@ -32,7 +32,7 @@ export function hierarchyWarnings({ pods, podGroups, compositePodGroups }: Group
       [...roots].filter((root) => root.parent !== undefined && tree.parentOf(root) === undefined),
     ),
     ...brokenHierarchyWarnings(occupied.map((group) => endOfWalk(group, tree))),
-    ...torn.map(allWithBasic),
+    ...contradictory.map(allWithBasic),
   ];
 }
 
@@ -46,13 +46,13 @@ function namedBy(pods: Groups['pods']): ReadonlySet<string> {
 
 function missingGroups(names: readonly string[]): readonly Warning[] {
   if (names.length === 0) return [];
-  const message = `pods that run are in groups that the snapshot does not hold (${sortedNameList(names)}), so that each stands alone with its own priority; add what this prints: kubectl get podgroups -A -o yaml`;
+  const message = `running pods are in groups missing from the snapshot (${sortedNameList(names)}), so that each stands alone with its own priority; add the output of: kubectl get podgroups -A -o yaml`;
   return [warning('group-not-in-snapshot', message)];
 }
 
 function missingParents(roots: readonly AnyGroup[]): readonly Warning[] {
   if (roots.length === 0) return [];
-  const message = `groups of pods that run name parents that the snapshot does not hold (${sortedNameList(roots.map(groupLabel))}), so that they are taken to be roots; add what this prints: kubectl get compositepodgroups -A -o yaml`;
+  const message = `groups of running pods name parents missing from the snapshot (${sortedNameList(roots.map(groupLabel))}), so that they are taken to be roots; add the output of: kubectl get compositepodgroups -A -o yaml`;
   return [warning('parent-not-in-snapshot', message)];
 }
 
@@ -66,19 +66,19 @@ function endOfWalk(group: PodGroup, tree: GroupTree): GroupAncestry {
   };
 }
 
-/** With basic, members come one by one, and so they go (KEP-5710). */
+/** Members of a basic group are scheduled individually, so they are also disrupted individually (KEP-5710). */
 function allWithBasic(group: AnyGroup): Warning {
-  const message = `${groupLabel(group)}: its disruption mode all goes with the policy gang and not with basic (KEP-5710), so that an API server may refuse it; the plan goes by what it states`;
+  const message = `${groupLabel(group)}: its disruption mode all requires the policy gang, not basic (KEP-5710), so an API server may reject it; the plan uses it as written`;
   return warning('mode-without-gang', message);
 }
 
-/** What is missing about a group or does not go together in it, and what is made of that. */
+/** Warns about missing or inconsistent fields of the preemptor group, and names the assumption made. */
 export function groupWarnings(root: GroupBranch, release: SchedulerRelease): readonly Warning[] {
-  const called = groupLabel(root.group);
+  const label = groupLabel(root.group);
   const branches = branchesOf(root);
   const pending = pendingOf(root);
   const priority = root.group.priority ?? 0;
-  const silent = branches.filter(({ group }) => group.policy === undefined);
+  const unspecified = branches.filter(({ group }) => group.policy === undefined);
   const others = pending.filter((pod) => priorityOf(pod) !== priority);
   const never = pending.filter(({ preemptionPolicy }) => preemptionPolicy === 'Never');
   return [
@@ -86,21 +86,21 @@ export function groupWarnings(root: GroupBranch, release: SchedulerRelease): rea
       ? [
           warning(
             'parent-not-in-snapshot',
-            `${called}: its parent ${root.group.parent} is not in the snapshot, so it is taken to be the root`,
+            `${label}: its parent ${root.group.parent} is not in the snapshot, so it is taken to be the root`,
           ),
         ]
       : []),
-    ...silent.map(({ group }) =>
+    ...unspecified.map(({ group }) =>
       warning(
         'policy-unknown',
-        `${groupLabel(group)}: it states no scheduling policy, so each of its members is taken for itself, as with basic`,
+        `${groupLabel(group)}: it has no scheduling policy, so its members are scheduled individually, as with basic`,
       ),
     ),
     ...(release === '1.37' && others.length > 0
       ? [
           warning(
             'member-priority-differs',
-            `${called}: ${some(others)} of another priority than its ${priority}, for which a 1.37 scheduler may fail the group; the plan goes by that of the group`,
+            `${label}: ${some(others)} of another priority than its ${priority}, for which a 1.37 scheduler may fail the group; the plan uses the group priority`,
           ),
         ]
       : []),
@@ -108,7 +108,7 @@ export function groupWarnings(root: GroupBranch, release: SchedulerRelease): rea
       ? [
           warning(
             'member-policy-ignored',
-            `${called}: ${some(never)} of the preemption policy Never, and that of the group counts; without the gate PodGroupPreemptionPolicy the group would not preempt`,
+            `${label}: ${some(never)} of the preemption policy Never, and that of the group counts; without the gate PodGroupPreemptionPolicy the group would not preempt`,
           ),
         ]
       : []),
@@ -120,7 +120,7 @@ function some(pods: readonly SchedulingPod[]): string {
   return pods.length === 1 ? `its pod ${first?.name ?? ''} is` : `${pods.length} of its pods are`;
 }
 
-/** What the groups of a hierarchy ask for that a plan does not look at. */
+/** Features that the groups use and the plan does not model. */
 export function unmodelledOfGroups(root: GroupBranch): readonly string[] {
   return branchesOf(root).some(({ group }) => group.hasTopologyConstraint)
     ? ['topology constraints of groups']

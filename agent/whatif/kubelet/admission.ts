@@ -16,7 +16,13 @@ import {
 } from './critical-preemption.ts';
 import type { Shortage } from './shortage.ts';
 
-/** A pod that the kubelet would end for another one. */
+/** The reason and message that the kubelet writes to a rejected pod's status. */
+interface Rejection {
+  readonly reason: string;
+  readonly message: string;
+}
+
+/** A pod that the kubelet would preempt. */
 interface PreemptedPod {
   readonly namespace: string;
   readonly name: string;
@@ -25,13 +31,13 @@ interface PreemptedPod {
   readonly priority: number;
 }
 
-/** The kubelet's answer to a pod, in its own words. */
+/** The admission result, with the kubelet's own reason and message. */
 export interface AdmissionAnswer {
   readonly admit: boolean;
-  /** Null when the pod is let in. */
+  /** Null if the pod is admitted. */
   readonly reason: string | null;
   readonly message: string | null;
-  /** Who would be ended for it, in the kubelet's order. */
+  /** The victims, in the kubelet's order. */
   readonly preempts: readonly PreemptedPod[];
 }
 
@@ -40,28 +46,29 @@ const PRESSURES = ['DiskPressure', 'MemoryPressure', 'PIDPressure'];
 const MEMORY_PRESSURE: Taint = { key: 'node.kubernetes.io/memory-pressure', value: '', effect: 'NoSchedule' };
 
 /**
- * Whether the kubelet of a node would let a pod in now (kubelet: the admit handlers of eviction manager and predicates):
- * pressure first, then the operating system, resources by name, node affinity and name, host ports, NoExecute taints. For a
- * critical pod that lacks resources alone others are ended. `pods` are those of the node; a node that does not say what pods
- * may request of it lets nobody in, as to the kubelet it has nothing.
+ * Whether a node's kubelet would admit a pod now (kubelet: the eviction and predicate admit handlers). Checks pressure,
+ * operating system, resources by name, node affinity and name, host ports, then NoExecute taints. A critical pod that is
+ * short only of resources preempts others. `pods` are the node's pods. A node without allocatable admits no pod, since
+ * the kubelet treats it as having no resources.
  */
 export function kubeletAdmission(
   pod: SchedulingPod,
   node: NodeObject,
   pods: readonly Pod[],
 ): AdmissionAnswer {
-  const first = pressureRefusal(pod, node) ?? platformRejection(pod, node);
-  if (first !== undefined) return refusedFor(first);
+  const first = pressureRejection(pod, node) ?? platformRejection(pod, node);
+  if (first !== undefined) return rejectedFor(first);
   const others = pods.filter((other) => !isFinished(other) && !isSamePod(other, pod));
   const preemption = kubeletPreemption(pod, others, allocatableOf(node) ?? NOTHING);
-  const [besides] = predicateRejections(pod, node, others);
-  if (preemption.outcome === 'not-eligible') return refusedFor(firstByName(preemption.shortages) ?? besides);
-  // A critical pod is refused for what nobody's end would change, and nobody is ended then.
-  if (besides !== undefined) return refusedFor(besides);
+  const [predicateFailure] = predicateRejections(pod, node, others);
+  if (preemption.outcome === 'not-eligible')
+    return rejectedFor(firstByName(preemption.shortages) ?? predicateFailure);
+  // A failure that preemption cannot fix rejects even a critical pod, and nothing is preempted.
+  if (predicateFailure !== undefined) return rejectedFor(predicateFailure);
   return answerOf(preemption);
 }
 
-/** What pods may request of a node: status.allocatable, or the capacity where it is not stated, as the API fills it in. */
+/** status.allocatable, defaulted to the capacity as in the API. */
 export function allocatableOf({ allocatable, capacity }: NodeObject): Resources | undefined {
   return [allocatable, capacity].find((resources) => resources !== undefined && resources.size > 0);
 }
@@ -73,29 +80,29 @@ function answerOf(preemption: KubeletPreemption): AdmissionAnswer {
     case 'planned':
       return { ...ADMITTED, preempts: preemption.victims.map(preempted) };
     case 'no-candidate':
-      return refusedFor(noneToEnd(preemption.unmet));
+      return rejectedFor(noVictimsRejection(preemption.unmet));
     default:
       return ADMITTED;
   }
 }
 
-function refusedFor(refusal: Rejection | undefined): AdmissionAnswer {
-  return refusal === undefined ? ADMITTED : { admit: false, ...refusal, preempts: [] };
+function rejectedFor(rejection: Rejection | undefined): AdmissionAnswer {
+  return rejection === undefined ? ADMITTED : { admit: false, ...rejection, preempts: [] };
 }
 
 /**
- * Critical pods come in under any pressure. Memory alone keeps out BestEffort pods that do not tolerate its taint; disk and
- * process IDs keep out all.
+ * Critical pods are admitted under any pressure. Memory pressure alone rejects BestEffort pods that do not tolerate its
+ * taint; disk and PID pressure reject all other pods.
  */
-function pressureRefusal(pod: Pod, node: NodeObject): Rejection | undefined {
+function pressureRejection(pod: Pod, node: NodeObject): Rejection | undefined {
   const pressures = PRESSURES.filter((type) =>
     node.conditions.some((condition) => condition.type === type && condition.status === 'True'),
   );
   if (pressures.length === 0 || isCritical(pod)) return undefined;
   const isMemoryAlone = pressures.length === 1 && pressures[0] === 'MemoryPressure';
-  const maySufferMemory =
+  const toleratesMemoryPressure =
     qosClassInForce(pod) !== 'BestEffort' || pod.tolerations.some((one) => tolerates(one, MEMORY_PRESSURE));
-  return isMemoryAlone && maySufferMemory
+  return isMemoryAlone && toleratesMemoryPressure
     ? undefined
     : { reason: 'Evicted', message: `The node had condition: [${pressures.join(' ')}].` };
 }
@@ -110,7 +117,7 @@ function firstByName(all: readonly Shortage[]): Rejection | undefined {
   };
 }
 
-function noneToEnd(unmet: readonly Requirement[]): Rejection {
+function noVictimsRejection(unmet: readonly Requirement[]): Rejection {
   const list = unmet.map(({ resource, amount }) => `(res: ${resource}, q: ${amount}), `).join('');
   return {
     reason: 'UnexpectedAdmissionError',
@@ -128,19 +135,13 @@ function preempted(pod: Pod): PreemptedPod {
   };
 }
 
-/** Why a pod is refused, as the kubelet puts it into its status. */
-export interface Rejection {
-  readonly reason: string;
-  readonly message: string;
-}
-
 const OS_LABEL = 'kubernetes.io/os';
 
 /**
- * What the kubelet looks at before resources, since nobody's end would change it (kubelet: predicateAdmitHandler): the label of
- * the pod for its operating system, the system that its spec names, and a policy for groups that the node does not know.
+ * The checks that precede resources, since preemption cannot fix them (kubelet: predicateAdmitHandler): the pod's OS
+ * label, spec.os, and an unsupported supplementalGroupsPolicy.
  */
-export function platformRejection(pod: SchedulingPod, node: NodeObject): Rejection | undefined {
+function platformRejection(pod: SchedulingPod, node: NodeObject): Rejection | undefined {
   const system = operatingSystemOf(node);
   if ((pod.labels.get(OS_LABEL) ?? system) !== system) {
     return {
@@ -162,35 +163,38 @@ export function platformRejection(pod: SchedulingPod, node: NodeObject): Rejecti
     : undefined;
 }
 
-/** What the kubelet was built for, which it reports; else what the label says; else what nodeqos itself runs on. */
+/** The OS that the kubelet reports, otherwise the node label, otherwise Linux, which nodeqos runs on. */
 function operatingSystemOf({ operatingSystem, labels }: NodeObject): string {
   return operatingSystem ?? labels.get(OS_LABEL) ?? 'linux';
 }
 
-/** What resources have no part in, in the kubelet's order: node affinity, the node's name, host ports, NoExecute taints. */
-export function predicateRejections(
+/**
+ * The predicates other than resources, in the kubelet's order: node affinity, the node's name, host ports, NoExecute
+ * taints.
+ */
+function predicateRejections(
   pod: SchedulingPod,
   node: NodeObject,
   others: readonly Pod[],
 ): readonly Rejection[] {
-  const refusals: Rejection[] = [];
+  const rejections: Rejection[] = [];
   if (!isWanted(pod, node)) {
-    refusals.push(predicate('NodeAffinity', "node(s) didn't match Pod's node affinity/selector"));
+    rejections.push(predicate('NodeAffinity', "node(s) didn't match Pod's node affinity/selector"));
   }
   if (pod.nodeName !== undefined && pod.nodeName !== node.name) {
-    refusals.push(predicate('NodeName', "node(s) didn't match the requested node name"));
+    rejections.push(predicate('NodeName', "node(s) didn't match the requested node name"));
   }
   const taken = others.flatMap(({ hostPorts = [] }) => hostPorts);
   if ((pod.hostPorts ?? []).some((port) => isPortTaken(port, taken))) {
-    refusals.push(predicate('NodePorts', "node(s) didn't have free ports for the requested pod ports"));
+    rejections.push(predicate('NodePorts', "node(s) didn't have free ports for the requested pod ports"));
   }
   const isUntolerated = node.taints.some(
     (taint) => taint.effect === 'NoExecute' && !pod.tolerations.some((one) => tolerates(one, taint)),
   );
   if (isUntolerated && !isStaticOrMirror(pod)) {
-    refusals.push(predicate('TaintToleration', "node(s) had taints that the pod didn't tolerate"));
+    rejections.push(predicate('TaintToleration', "node(s) had taints that the pod didn't tolerate"));
   }
-  return refusals;
+  return rejections;
 }
 
 /** The kubelet puts its own operating system into the label before it compares. */

@@ -11,13 +11,13 @@ export interface Requirement {
   readonly amount: bigint;
 }
 
-/** Who goes, or what would still be missing if all who may went. */
+/** The victims, or what would still be missing after preempting every eligible pod. */
 export type CriticalPreemption<P extends Pod = Pod> =
   | { readonly kind: 'found'; readonly victims: readonly P[] }
   | { readonly kind: 'not-enough'; readonly unmet: readonly Requirement[] };
 
-/** What is to be freed so that the shortages are none. */
-export function requirementsOf(shortages: readonly Shortage[]): readonly Requirement[] {
+/** The amounts to free to cover the shortages. */
+function requirementsOf(shortages: readonly Shortage[]): readonly Requirement[] {
   return shortages.map(({ resource, requested, used, capacity }) => ({
     resource,
     amount: requested - (capacity - used),
@@ -25,10 +25,10 @@ export function requirementsOf(shortages: readonly Shortage[]): readonly Require
 }
 
 /**
- * Whom the kubelet ends to let a critical pod in (kubelet: getPodsToPreempt): of Guaranteed pods as few as do if all
- * others went, then of Burstable ones if all BestEffort ones went, then of BestEffort ones. They come in that order of
- * classes from the last to the first, in each as they were chosen. Budgets do not count; each ends within its own grace period.
- * Equal pods: the first by namespace and name.
+ * Selects the victims for a critical pod (kubelet: getPodsToPreempt): the Guaranteed pods needed if all others were
+ * preempted, then the Burstable pods needed if all BestEffort pods were, then BestEffort pods. Returns BestEffort first
+ * and Guaranteed last, each class in selection order. Budgets are ignored and each pod gets its own grace period. Ties
+ * break by namespace and name.
  */
 export function preemptForCritical<P extends Pod>(
   pod: Pod,
@@ -57,7 +57,7 @@ export function preemptForCritical<P extends Pod>(
   return { kind: 'found', victims: [...fromBestEffort, ...fromBurstable, ...guaranteed] };
 }
 
-/** Critical before not critical; else by priority, where both have one (kubelet: Preemptable). */
+/** A critical pod may preempt a non-critical one; otherwise priority decides, if both have one (kubelet: Preemptable). */
 function isPreemptable(preemptor: Pod, other: Pod): boolean {
   if (isCritical(preemptor) && !isCritical(other)) return true;
   return (
@@ -65,7 +65,7 @@ function isPreemptable(preemptor: Pod, other: Pod): boolean {
   );
 }
 
-/** What the end of pods frees; each pod is added up once, as every choice looks at all of them. */
+/** What preempting each pod frees. Cached, since every selection round scans all pods. */
 class Freed {
   readonly #known = new Map<string, Map<Pod, bigint>>();
 
@@ -92,7 +92,7 @@ function less(
     .filter(({ amount }) => amount > 0n);
 }
 
-/** Takes the pod that comes nearest to what is still needed, again and again until nothing is. */
+/** Repeatedly selects the pod closest to the remaining requirements until they are met. */
 function nearest<P extends Pod>(
   pods: readonly P[],
   requirements: readonly Requirement[],
@@ -120,7 +120,7 @@ function nearest<P extends Pod>(
   return victims;
 }
 
-/** Pods by what they free, which makes those of one kind equally near: of each only the first by name has to be looked at. */
+/** Groups pods that free the same amounts. They have the same distance, so only the first by name needs checking. */
 function alike<P extends Pod>(
   inOrder: readonly P[],
   requirements: readonly Requirement[],
@@ -128,11 +128,11 @@ function alike<P extends Pod>(
 ): readonly { readonly rest: P[] }[] {
   const resources = [...requirements.map(({ resource }) => resource), 'memory', 'cpu'];
   const keyOf = (pod: P): string => resources.map((resource) => freed.of(pod, resource)).join(' ');
-  // The first is to be taken from the end.
+  // Reversed, so that pop() returns the first.
   return [...groupedBy(inOrder.toReversed(), keyOf).values()].map((pods) => ({ rest: [...pods] }));
 }
 
-/** Of pods that come as near the smaller one. */
+/** At equal distance the smaller pod is selected. */
 function bySize(freed: Freed): Comparator<Pod> {
   return orderedBy<Pod>(
     byNumber((pod) => freed.of(pod, 'memory')),
@@ -142,7 +142,7 @@ function bySize(freed: Freed): Comparator<Pod> {
   );
 }
 
-/** The squares of the parts that would still be missing, summed: double precision, as in the kubelet. */
+/** The sum of the squared fractions still missing, in double precision as in the kubelet. */
 function distance(pod: Pod, needed: readonly Requirement[], freed: Freed): number {
   return needed.reduce((sum, { resource, amount }) => {
     const missing = amount - freed.of(pod, resource);
@@ -158,7 +158,7 @@ export type KubeletPreemption<P extends Pod = Pod> =
   | {
       readonly outcome: 'no-candidate';
       readonly shortages: readonly Shortage[];
-      /** What would be missing even if all went who may. */
+      /** What would still be missing after preempting every eligible pod. */
       readonly unmet: readonly Requirement[];
     }
   | {
@@ -169,8 +169,8 @@ export type KubeletPreemption<P extends Pod = Pod> =
     };
 
 /**
- * Whether the kubelet would end others for this pod, and whom. It looks at resources alone: pods on the node that have not
- * ended hold theirs, terminating ones too; `pods` may hold the pod itself. Only a critical pod ends others.
+ * Whether the kubelet would preempt for this pod, and which pods. Only resources are considered. Unfinished pods hold
+ * theirs, including terminating ones; `pods` may contain the pod itself. Only a critical pod preempts.
  */
 export function kubeletPreemption<P extends Pod>(
   pod: Pod,
@@ -188,9 +188,9 @@ export function kubeletPreemption<P extends Pod>(
 }
 
 /**
- * Whether two documents are of one pod: of the same UID, as the kubelet tells pods apart (allocation manager: canAdmitPod), a
- * mirror being its static pod. A name alone says so only where one of them has no UID yet: a pod that was deleted and made anew
- * is another one, and the old one still holds its share.
+ * Whether two objects are the same pod. Like the kubelet (allocation manager: canAdmitPod), this compares UIDs and treats
+ * a mirror pod as its static pod. Names are compared only if a UID is missing: a recreated pod is a different pod, and
+ * the old one still holds its resources.
  */
 export function isSamePod(a: Pod, b: Pod): boolean {
   return a.cgroupUid === undefined || b.cgroupUid === undefined

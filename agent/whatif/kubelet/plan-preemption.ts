@@ -14,9 +14,9 @@ import { earliestStart, type PreemptionUnit } from '../preempt/units.ts';
 import { type KubeletPreemption, kubeletPreemption } from './critical-preemption.ts';
 
 /**
- * What the kubelet of a node would do for a pod that is to be let in there: whom it ends where the pod is critical and lacks
- * resources. Nothing else of the node is looked at. Budgets do not hold the kubelet back, and the plan says which ones it
- * breaks. Refused: a pod or a node that the snapshot does not hold, and a pod that runs or belongs to another node.
+ * Plans the kubelet's preemption for a critical pod that is short of resources at admission; no other node property is
+ * checked. The kubelet ignores budgets, but the plan reports violations. Rejects a pod or node missing from the snapshot,
+ * and a pod that is running or bound to another node.
  */
 export function planKubeletPreemption(
   snapshot: ClusterSnapshot,
@@ -25,17 +25,17 @@ export function planKubeletPreemption(
 ): Parsed<PreemptionPlan> {
   const node = snapshot.nodes.find(({ name }) => name === nodeName);
   if (node === undefined) return refused(`the snapshot holds no node ${nodeName}; name one that it holds`);
-  const called = podName(wanted);
-  const pod = snapshot.pods.find((one) => podName(one) === called);
+  const label = podName(wanted);
+  const pod = snapshot.pods.find((one) => podName(one) === label);
   if (pod === undefined) {
-    return refused(`the snapshot holds no pod ${called}; name one that is to be let in`);
+    return refused(`the snapshot holds no pod ${label}; name one that awaits admission`);
   }
-  const refusal = unresolvedClassRefusal(pod);
-  if (refusal !== undefined) return refused(refusal);
+  const rejection = unresolvedClassRefusal(pod);
+  if (rejection !== undefined) return refused(rejection);
   const why = notIncoming(pod, nodeName);
   return why === undefined
     ? parsed(planFor(pod, node, snapshot))
-    : refused(`pod ${called} is not to be let in on node ${nodeName}: ${why}; name one that is`);
+    : refused(`pod ${label} is not awaiting admission on node ${nodeName}: ${why}; name one that is`);
 }
 
 function notIncoming({ nodeName, phase, terminating }: SchedulingPod, wanted: string): string | undefined {
@@ -47,8 +47,8 @@ function notIncoming({ nodeName, phase, terminating }: SchedulingPod, wanted: st
 function planFor(pod: SchedulingPod, node: ClusterNode, snapshot: ClusterSnapshot): PreemptionPlan {
   const base = { notModelled: [], warnings: [...nodeWarnings([node]), ...budgetWarnings(snapshot.budgets)] };
   if (node.allocatable === undefined) {
-    const reason = `node ${node.name} does not say what pods may request of it`;
-    return { ...without('no-candidate', reason, infeasible(node.name, reason)), ...base };
+    const reason = `node ${node.name} reports no allocatable resources`;
+    return { ...emptyPlan('no-candidate', reason, infeasible(node.name, reason)), ...base };
   }
   const there = snapshot.pods.filter(({ nodeName }) => nodeName === node.name);
   const preemption = kubeletPreemption(pod, there, node.allocatable);
@@ -60,27 +60,27 @@ type PlanCore = Omit<PreemptionPlan, 'notModelled' | 'warnings'>;
 function planOf(preemption: KubeletPreemption<SchedulingPod>, node: string, budgets: Budgets): PlanCore {
   switch (preemption.outcome) {
     case 'not-needed':
-      return without('not-needed', `it fits on ${node} as it is`);
+      return emptyPlan('not-needed', `it fits on ${node} as it is`);
     case 'not-eligible': {
       const lacks = preemption.shortages.map(({ resource, requested, used, capacity }) =>
         ofResource(resource, requested - (capacity - used)),
       );
-      return without(
+      return emptyPlan(
         'not-eligible',
-        `it is not critical, and the kubelet ends others for critical pods alone; ${node} lacks ${lacks.join(', ')}`,
+        `it is not critical, and the kubelet preempts only for critical pods; ${node} lacks ${lacks.join(', ')}`,
       );
     }
     case 'no-candidate': {
       const lacks = preemption.unmet.map(({ resource, amount }) => ofResource(resource, amount));
-      const reason = `even if all went who may, ${node} would lack ${lacks.join(', ')}`;
-      return without('no-candidate', reason, infeasible(node, reason));
+      const reason = `even with all eligible pods preempted, ${node} would lack ${lacks.join(', ')}`;
+      return emptyPlan('no-candidate', reason, infeasible(node, reason));
     }
     case 'planned':
       return planned(preemption.victims, node, budgets);
   }
 }
 
-function without(
+function emptyPlan(
   outcome: PreemptionOutcome,
   reason: string,
   ...candidates: readonly PreemptionCandidate[]
@@ -88,15 +88,15 @@ function without(
   return { outcome, reason, nominatedNode: null, tiedNodes: [], victims: [], candidates };
 }
 
-/** Victims by priority, in each as the kubelet chooses them. */
+/** Victims are sorted by priority, then in the kubelet's selection order. */
 function planned(victims: readonly SchedulingPod[], node: string, budgets: Budgets): PlanCore {
   const units = victims.map(unitOf).toSorted(reversed(byNumber(({ priority }) => priority)));
   const { violatingPods } = budgets.split(units);
   const candidate = feasible(node, { victims: units, spared: [], violatingPods });
   const whom =
     victims.length === 1 ? 'it within its own grace period' : 'them, each within its own grace period';
-  const reason = `the kubelet of ${node} ends ${whom}, whatever budgets say`;
-  return { ...without('planned', reason, candidate), victims: candidate.victims };
+  const reason = `the kubelet of ${node} terminates ${whom}, ignoring disruption budgets`;
+  return { ...emptyPlan('planned', reason, candidate), victims: candidate.victims };
 }
 
 function unitOf(pod: SchedulingPod): PreemptionUnit {

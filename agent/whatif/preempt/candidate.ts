@@ -5,7 +5,7 @@ import type { NodeVictims } from './node-victims.ts';
 import type { PlannedVictim, PreemptionCandidate } from './preemption-plan.ts';
 import { byStart, type PreemptionUnit } from './units.ts';
 
-/** A node that cannot be made free, and why. */
+/** A node where preemption does not help, and why. */
 export function infeasible(node: string, reason: string): PreemptionCandidate {
   return {
     node,
@@ -21,7 +21,7 @@ export function infeasible(node: string, reason: string): PreemptionCandidate {
   };
 }
 
-/** A node that can be made free, and what that costs. */
+/** A node where preemption helps, and its cost. */
 export function feasible(node: string, { victims, spared, violatingPods }: NodeVictims): PreemptionCandidate {
   const planned = victims.flatMap((unit) => plannedVictims(unit, violatingPods));
   const highest = victims[0]?.priority ?? null;
@@ -29,7 +29,7 @@ export function feasible(node: string, { victims, spared, violatingPods }: NodeV
   return {
     node,
     feasible: true,
-    reason: `${pods(planned.length)} would go${violationText(pdbViolations, planned.length)}`,
+    reason: `${pods(planned.length)} would be preempted${violationText(pdbViolations, planned.length)}`,
     victims: planned,
     spared: spared.flatMap((unit) => plannedVictims(unit, violatingPods)),
     pdbViolations,
@@ -64,54 +64,53 @@ function violationText(count: number, all: number): string {
   return `,${all === 1 ? '' : ' all of them'} against a disruption budget`;
 }
 
-/** The text of the earliest start, as the pod has it. */
+/** The earliest startTime, verbatim. */
 function earliestStart(units: readonly PreemptionUnit[]): string | null {
   const pods = units.flatMap((unit) => unit.pods);
   const [first] = pods.toSorted(byStart(({ startTime = '' }) => instantOf(startTime)));
   return first?.startTime ?? null;
 }
 
-/** The candidate that is chosen, those that are as good, and by what it was told from the rest. */
+/** The chosen candidate, any ties, and the deciding criterion. */
 export interface Choice {
   readonly chosen: PreemptionCandidate;
-  /** Names of all candidates that nothing tells apart, by name, the chosen one included; empty without a tie. */
+  /** The tied nodes by name, including the chosen one; empty without a tie. */
   readonly tiedNodes: readonly string[];
-  /** What set it apart, for people: the last question that was asked. */
+  /** The last criterion that narrowed the choice, for messages. */
   readonly because: string;
 }
 
-/** The questions that are asked of candidates, in this order; each keeps only the best (scheduler: pickOneNodeForPreemption). */
-const QUESTIONS: readonly { readonly because: string; readonly compare: Comparator<PreemptionCandidate> }[] =
-  [
-    {
-      because: 'it breaks the fewest disruption budgets',
-      compare: byNumber(({ pdbViolations }) => pdbViolations),
-    },
-    {
-      because: 'its most important victim is of the lowest priority',
-      compare: byNumber(({ highestVictimPriority }) => highestVictimPriority ?? Number.NEGATIVE_INFINITY),
-    },
-    {
-      because: 'the priorities of its victims, each counted from the lowest there is, add up to the least',
-      compare: byNumber(shiftedSum),
-    },
-    { because: 'it has the fewest victims', compare: byNumber(({ victimCount }) => victimCount) },
-    {
-      because: 'its most important victims have run for the shortest time',
-      compare: reversed(byStart(startOf)),
-    },
-  ];
+/** Applied in order; each criterion keeps only the best candidates (scheduler: pickOneNodeForPreemption). */
+const CRITERIA: readonly { readonly because: string; readonly compare: Comparator<PreemptionCandidate> }[] = [
+  {
+    because: 'it breaks the fewest disruption budgets',
+    compare: byNumber(({ pdbViolations }) => pdbViolations),
+  },
+  {
+    because: 'its most important victim is of the lowest priority',
+    compare: byNumber(({ highestVictimPriority }) => highestVictimPriority ?? Number.NEGATIVE_INFINITY),
+  },
+  {
+    because: 'its victims have the lowest sum of priorities, each counted from the minimum',
+    compare: byNumber(shiftedSum),
+  },
+  { because: 'it has the fewest victims', compare: byNumber(({ victimCount }) => victimCount) },
+  {
+    because: 'its most important victims have run for the shortest time',
+    compare: reversed(byStart(startOf)),
+  },
+];
 
 /**
- * Chooses the node to be made free among feasible candidates; undefined where there are none. Of candidates that nothing
- * tells apart the scheduler takes any; here it is the first by name.
+ * Picks the node to nominate among feasible candidates, if any. The scheduler breaks ties arbitrarily; here the first
+ * name wins.
  */
 export function chooseCandidate(candidates: readonly PreemptionCandidate[]): Choice | undefined {
   let best = candidates.toSorted(byText(({ node }) => node));
-  let because = best.length === 1 ? 'no other node can be made free' : 'nothing tells them apart';
-  for (const question of QUESTIONS) {
-    const kept = keepBest(best, question.compare);
-    if (kept.length < best.length) because = question.because;
+  let because = best.length === 1 ? 'it is the only candidate' : 'nothing tells them apart';
+  for (const criterion of CRITERIA) {
+    const kept = keepBest(best, criterion.compare);
+    if (kept.length < best.length) because = criterion.because;
     best = kept;
   }
   const [chosen] = best;
@@ -129,7 +128,7 @@ function keepBest(
   return candidates.filter((candidate) => compare(candidate, best) === 0);
 }
 
-/** Each priority counts from the lowest there is, so that many victims of negative priority are not cheaper than one. */
+/** Offsets each priority by 2^31, so that many victims of negative priority are not cheaper than one. */
 function shiftedSum({ prioritySum, victimCount }: PreemptionCandidate): number {
   return prioritySum + victimCount * 2 ** 31;
 }

@@ -4,47 +4,46 @@ import type { NodeResources } from '../fit/node-resources.ts';
 import { matchesLabelSelector } from '../fit/selectors.ts';
 import { BY_IMPORTANCE, BY_NAME, type PreemptionUnit } from './units.ts';
 
-/** Who would have to leave one node, and who of those that might could stay. */
+/** The victims on one node, and the units that were reprieved. */
 export interface NodeVictims {
   /** Most important first. */
   readonly victims: readonly PreemptionUnit[];
-  /** In the order in which they were given back: those first whose end would break a budget. */
+  /** In reprieve order: budget violators first. */
   readonly spared: readonly PreemptionUnit[];
   readonly violatingPods: ReadonlySet<SchedulingPod>;
 }
 
-/** One node as the search for victims needs it. */
+/** The inputs of the victim search on one node. */
 export interface VictimSearch {
   readonly nodeName: string;
-  /** What the node has left; it is changed while victims are looked for, and is spent afterwards. */
-  readonly room: NodeResources;
-  /** The units that have pods here and are of lower effective priority than who comes. */
+  /** Mutated by the search and not reusable afterwards. */
+  readonly resources: NodeResources;
+  /** Units with pods on this node and a lower effective priority than the preemptor. */
   readonly lower: readonly PreemptionUnit[];
   readonly incoming: Load;
   readonly loads: Loads;
 }
 
 /**
- * The victims of one node (scheduler: SelectVictimsOnNode): all lower units are taken away; if the pod then fits, they are
- * given back one by one, most important first and those ahead whose end would break a budget, and each one stays with
- * which the pod still fits. Only the pods on this node make room, though a unit goes with all of its pods. Undefined where
- * the pod does not fit even without all of them.
+ * Selects the victims on one node (scheduler: SelectVictimsOnNode). Removes all lower-priority units, then reprieves each
+ * unit with which the pod still fits: budget violators first, most important first. A unit is preempted as a whole, but
+ * only its pods on this node free resources. Returns undefined if the pod does not fit even with all units removed.
  */
 export function victimsOnNode(search: VictimSearch, budgets: Budgets): NodeVictims | undefined {
-  const { room, incoming, nodeName } = search;
+  const { resources, incoming, nodeName } = search;
   const loads = new Map(search.lower.map((unit) => [unit, loadsOn(nodeName, unit, search.loads)] as const));
-  for (const load of [...loads.values()].flat()) room.remove(load);
-  if (!room.fits(incoming)) return undefined;
+  for (const load of [...loads.values()].flat()) resources.remove(load);
+  if (!resources.fits(incoming)) return undefined;
   const split: BudgetSplit = budgets.split(search.lower.toSorted(BY_IMPORTANCE));
   const victims: PreemptionUnit[] = [];
   const spared: PreemptionUnit[] = [];
   for (const unit of [...split.violating, ...split.others]) {
     const own = loads.get(unit) ?? [];
-    for (const load of own) room.add(load);
-    if (room.fits(incoming)) {
+    for (const load of own) resources.add(load);
+    if (resources.fits(incoming)) {
       spared.push(unit);
     } else {
-      for (const load of own) room.remove(load);
+      for (const load of own) resources.remove(load);
       victims.push(unit);
     }
   }
@@ -55,7 +54,7 @@ function loadsOn(nodeName: string, unit: PreemptionUnit, loads: Loads): readonly
   return unit.pods.filter((pod) => pod.nodeName === nodeName).map((pod) => loads.of(pod));
 }
 
-/** Units in the order they came in, apart by whether their end would break a budget, and the pods that would break it. */
+/** Units in input order, partitioned by whether preempting them violates a budget, and the violating pods. */
 export interface BudgetSplit {
   readonly violating: readonly PreemptionUnit[];
   readonly others: readonly PreemptionUnit[];
@@ -74,10 +73,10 @@ export class Budgets {
   }
 
   /**
-   * Splits units, most important first, by whether budgets allow their end (scheduler:
-   * filterPodsWithPDBViolation). Each pod uses up the budgets that match it, also if its unit is spared later; one whose
-   * disruption a budget has counted already uses nothing of it. A budget used up makes the pod violating, and those after
-   * it, in the order of names, are left as they are.
+   * Partitions units, given most important first, by whether budgets allow their preemption (scheduler:
+   * filterPodsWithPDBViolation). Each pod consumes its matching budgets, even if its unit is reprieved later, unless it
+   * is already in a budget's disruptedPods. The first exhausted budget marks the pod as violating; later budgets, by
+   * name, are not consumed.
    */
   split(units: readonly PreemptionUnit[]): BudgetSplit {
     const left = new Map<PodDisruptionBudget, number>();

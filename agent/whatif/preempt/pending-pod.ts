@@ -10,21 +10,21 @@ export interface PodReference {
   readonly name: string;
 }
 
-/** Why a snapshot without nodes is refused. */
+/** Why a snapshot without nodes is rejected. */
 export const NO_NODES =
-  'the snapshot holds no Node, so nothing can be said; add what this prints: kubectl get nodes -o yaml';
+  'the snapshot holds no Node, so nothing can be planned; add the output of: kubectl get nodes -o yaml';
 
-/** The pod of a snapshot that waits for a node. Refused where it is missing, not pending or of an unknown class, or no node is. */
+/** Finds the preemptor. Rejects a pod that is missing, not pending or of an unknown class, and a snapshot without nodes. */
 export function pendingPod(snapshot: ClusterSnapshot, wanted: PodReference): Parsed<SchedulingPod> {
-  const called = podName(wanted);
+  const label = podName(wanted);
   const pod = snapshot.pods.find(
     ({ namespace, name }) => namespace === wanted.namespace && name === wanted.name,
   );
-  if (pod === undefined) return refused(`the snapshot holds no pod ${called}; name one that is pending`);
+  if (pod === undefined) return refused(`the snapshot holds no pod ${label}; name one that is pending`);
   const why = notPending(pod);
-  if (why !== undefined) return refused(`pod ${called} is not pending: ${why}; name one that is`);
-  const refusal = unresolvedClassRefusal(pod);
-  if (refusal !== undefined) return refused(refusal);
+  if (why !== undefined) return refused(`pod ${label} is not pending: ${why}; name one that is`);
+  const rejection = unresolvedClassRefusal(pod);
+  if (rejection !== undefined) return refused(rejection);
   return snapshot.nodes.length === 0 ? refused(NO_NODES) : parsed(pod);
 }
 
@@ -34,40 +34,40 @@ function notPending({ nodeName, phase, terminating }: SchedulingPod): string | u
   return terminating ? 'it is being deleted' : undefined;
 }
 
-/** What is known of the node that is being made free for a pod already; absent where the snapshot does not hold it. */
+/** The node that the pod is already nominated to, if it is in the snapshot. */
 export interface NominatedNode {
   readonly fit: NodeFit;
   /** Its pods of lower effective priority than the pending one. */
   readonly lower: readonly SchedulingPod[];
 }
 
-/** Why a pod is not let through to preemption before the scheduler tries any; undefined where it may. */
+/** Why the scheduler would not try this pod on its own at all; undefined if it would. */
 export function whyNotAttempted(pod: SchedulingPod): string | undefined {
   if (pod.podGroupName !== undefined) {
     return `it belongs to the PodGroup ${pod.namespace}/${pod.podGroupName}, which preempts as a whole; ask with --group ${pod.namespace}/${pod.podGroupName}`;
   }
   return pod.unmodelledUses.includes('scheduling gates')
-    ? 'its scheduling gates hold it back, and the scheduler does not look at it'
+    ? 'its scheduling gates hold it back, and the scheduler does not try it'
     : undefined;
 }
 
 /**
- * Why a pod that fits nowhere may not preempt (scheduler: PodEligibleToPreemptOthers); undefined where it may. While a
- * pod that was preempted for it is still ending on its nominated node, it waits, unless that node became impossible for
- * other reasons. A pod that ends for any other reason does not make it wait.
+ * Why an unschedulable pod may not preempt (scheduler: PodEligibleToPreemptOthers); undefined if it may. It waits while a
+ * preempted pod is still terminating on its nominated node, unless that node became unresolvable. Pods terminating for
+ * other reasons do not block it.
  */
 export function notEligible(pod: SchedulingPod, nominated: NominatedNode | undefined): string | undefined {
   if (pod.preemptionPolicy === 'Never') return 'its preemption policy is Never';
   if (nominated === undefined || nominated.fit.kind === 'unresolvable') return undefined;
-  const ending = nominated.lower.find((one) => one.terminating && one.isPreemptedByScheduler);
-  return ending === undefined
+  const victim = nominated.lower.find((one) => one.terminating && one.isPreemptedByScheduler);
+  return victim === undefined
     ? undefined
-    : `${pod.nominatedNodeName ?? 'its node'} is being made free for it: pod ${podName(ending)} was preempted and is still ending`;
+    : `${pod.nominatedNodeName ?? 'its node'} is already nominated for it: pod ${podName(victim)} was preempted and is still terminating`;
 }
 
 /**
- * What the pods that look for a place ask for, and what others forbid them, that a plan does not look at. Each once, in the
- * order of first use by name; `others` are all pods of the snapshot. Scheduling gates are looked at: who has them is not tried.
+ * Constraints on the incoming pods that the plan does not model, each once, in a fixed order. `others` is all pods of the
+ * snapshot. Scheduling gates are modelled: a gated pod is not tried.
  */
 export function notModelled(
   incoming: readonly SchedulingPod[],

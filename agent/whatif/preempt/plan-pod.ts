@@ -17,7 +17,14 @@ import type { InsufficientResource, NodeResources } from '../fit/node-resources.
 import { affinityWarnings, budgetWarnings } from '../fit/selectors.ts';
 import { chooseCandidate, feasible, infeasible } from './candidate.ts';
 import { Budgets, victimsOnNode } from './node-victims.ts';
-import { notEligible, notModelled, type PodReference, pendingPod, whyNotAttempted } from './pending-pod.ts';
+import {
+  type NominatedNode,
+  notEligible,
+  notModelled,
+  type PodReference,
+  pendingPod,
+  whyNotAttempted,
+} from './pending-pod.ts';
 import type {
   PreemptionCandidate,
   PreemptionOutcome,
@@ -26,17 +33,17 @@ import type {
 } from './preemption-plan.ts';
 import { type PreemptionUnit, preemptionUnits, priorityFor } from './units.ts';
 
-/** A node as it was found for the pending pod. */
+/** A node with its filter result for the pending pod. */
 interface TriedNode {
   readonly occupied: OccupiedNode;
-  readonly room: NodeResources | undefined;
+  readonly resources: NodeResources | undefined;
   readonly fit: NodeFit;
 }
 
 /**
- * What the scheduler's default preemption would do for one pending pod: nothing where it fits or may not preempt, else the
- * victims on every node that can be made free, and the node that is chosen. All nodes are looked at, of which the scheduler
- * takes a sample. Refused: a pod that is not there or not pending, and a snapshot without nodes.
+ * Plans the scheduler's default preemption for one pending pod: no victims if it fits or may not preempt, otherwise the
+ * victims on every feasible node, and the nominated node. All nodes are evaluated, whereas the scheduler samples. Rejects
+ * a pod that is missing or not pending, and a snapshot without nodes.
  */
 export function planPodPreemption(
   snapshot: ClusterSnapshot,
@@ -58,21 +65,21 @@ function planFor(pod: SchedulingPod, snapshot: ClusterSnapshot, release: Schedul
     ],
   };
   const held = whyNotAttempted(pod);
-  if (held !== undefined) return without('not-eligible', held, base);
+  if (held !== undefined) return emptyPlan('not-eligible', held, base);
   const loads = new Loads(resourcesOf([pod]));
   const tried = occupiedNodes(snapshot).map((occupied): TriedNode => {
-    const room = resourcesLeftFor([pod], priorityOf(pod), occupied, loads);
-    return { occupied, room, fit: nodeFit({ pod, load: loads.of(pod) }, occupied.node, room) };
+    const resources = resourcesLeftFor([pod], priorityOf(pod), occupied, loads);
+    return { occupied, resources, fit: nodeFit({ pod, load: loads.of(pod) }, occupied.node, resources) };
   });
   const fitting = tried.filter(({ fit }) => fit.kind === 'fits');
   const [first] = fitting;
   if (first !== undefined) {
     const reason = `it fits on ${first.occupied.node.name} without preemption (on ${fitting.length} of ${nodes(tried.length)})`;
-    return without('not-needed', reason, base);
+    return emptyPlan('not-needed', reason, base);
   }
   const tree = new GroupTree(snapshot);
   const why = notEligible(pod, nominatedNode(pod, tried, tree, release));
-  if (why !== undefined) return without('not-eligible', why, base);
+  if (why !== undefined) return emptyPlan('not-eligible', why, base);
   const lower = lowerUnitsByNode(pod, preemptionUnits(snapshot.pods, tree, release));
   const budgets = new Budgets(snapshot.budgets);
   const candidates = tried.map((node) =>
@@ -81,16 +88,16 @@ function planFor(pod: SchedulingPod, snapshot: ClusterSnapshot, release: Schedul
   return chosenPlan(candidates, noneText(tried), base);
 }
 
-/** Why no node can be made free: a node that is short of something is told from those that the pod cannot have for good. */
+/** Why there is no candidate, distinguishing insufficient resources from unresolvable failures. */
 function noneText(tried: readonly TriedNode[]): string {
   const none = `none of ${nodes(tried.length)} would take it`;
   const isAnyShort = tried.some(({ fit }) => fit.kind === 'unschedulable');
-  return isAnyShort ? `${none} even without all pods of lower priority` : `${none}, whatever pods end there`;
+  return isAnyShort ? `${none} even without all pods of lower priority` : `${none}, regardless of preemption`;
 }
 
 type PlanBase = Pick<PreemptionPlan, 'notModelled' | 'warnings'>;
 
-function without(outcome: PreemptionOutcome, reason: string, base: PlanBase): PreemptionPlan {
+function emptyPlan(outcome: PreemptionOutcome, reason: string, base: PlanBase): PreemptionPlan {
   return { outcome, reason, nominatedNode: null, tiedNodes: [], victims: [], candidates: [], ...base };
 }
 
@@ -101,7 +108,7 @@ function chosenPlan(
 ): PreemptionPlan {
   const choice = chooseCandidate(candidates.filter((candidate) => candidate.feasible));
   if (choice === undefined) {
-    return { ...without('no-candidate', `no node can be made free: ${none}`, base), candidates };
+    return { ...emptyPlan('no-candidate', `no candidate node: ${none}`, base), candidates };
   }
   const { chosen, tiedNodes, because } = choice;
   const tie =
@@ -110,7 +117,7 @@ function chosenPlan(
       : `; ${truncatedList(tiedNodes)} are equal, and the scheduler takes any of them`;
   return {
     outcome: 'planned',
-    reason: `${chosen.node} is made free: ${because}${tie}`,
+    reason: `${chosen.node} is nominated: ${because}${tie}`,
     nominatedNode: chosen.node,
     tiedNodes,
     victims: chosen.victims,
@@ -119,42 +126,42 @@ function chosenPlan(
   };
 }
 
-interface Means {
+interface SearchInputs {
   readonly lower: readonly PreemptionUnit[];
   readonly loads: Loads;
   readonly budgets: Budgets;
 }
 
-/** Only a node that fails for what its pods hold is tried; the scheduler never preempts against taints and the like. */
+/** Only unschedulable nodes are tried; preemption cannot resolve taints and the like. */
 function candidateOf(
   pod: SchedulingPod,
-  { occupied, room, fit }: TriedNode,
-  { lower, loads, budgets }: Means,
+  { occupied, resources, fit }: TriedNode,
+  { lower, loads, budgets }: SearchInputs,
 ): PreemptionCandidate {
   const { name } = occupied.node;
   const reasons = fit.kind === 'fits' ? [] : fit.reasons;
   const because = reasons.join('; ');
-  if (room === undefined || fit.kind !== 'unschedulable') {
-    return infeasible(name, `${because}: the end of other pods would not help`);
+  if (resources === undefined || fit.kind !== 'unschedulable') {
+    return infeasible(name, `${because}: preemption would not help`);
   }
   if (lower.length === 0) return infeasible(name, `${because}, and no pod here is of lower priority`);
-  const search = { nodeName: name, room, lower, incoming: loads.of(pod), loads };
+  const search = { nodeName: name, resources, lower, incoming: loads.of(pod), loads };
   const victims = victimsOnNode(search, budgets);
   return victims === undefined
-    ? infeasible(name, `${because}, and ${stillLacking(room.lacks(search.incoming))}`)
+    ? infeasible(name, `${because}, and ${stillMissingText(resources.shortages(search.incoming))}`)
     : feasible(name, victims);
 }
 
-/** What the end of all pods of lower priority leaves to be wished for. Ports are taken or free; of all else there is too little. */
-function stillLacking(lacks: readonly InsufficientResource[]): string {
-  const ports = lacks.filter(({ kind }) => kind === 'port').length;
+/** What is still missing with all lower-priority pods removed: only host ports, or resources. */
+function stillMissingText(shortages: readonly InsufficientResource[]): string {
+  const ports = shortages.filter(({ kind }) => kind === 'port').length;
   const port = ports === 1 ? 'the port' : 'ports';
-  return ports > 0 && ports === lacks.length
+  return ports > 0 && ports === shortages.length
     ? `${port} would still be taken without all pods of lower priority`
     : 'still too little without all pods of lower priority';
 }
 
-/** The units that may be victims, by each node that they have pods on. */
+/** Potential victims, indexed by every node that they have pods on. */
 function lowerUnitsByNode(
   pod: SchedulingPod,
   units: readonly PreemptionUnit[],
@@ -176,7 +183,7 @@ function nominatedNode(
   tried: readonly TriedNode[],
   tree: GroupTree,
   release: SchedulerRelease,
-): Parameters<typeof notEligible>[1] {
+): NominatedNode | undefined {
   const node = tried.find(({ occupied }) => occupied.node.name === pod.nominatedNodeName);
   if (node === undefined) return undefined;
   const lower = node.occupied.pods.filter((one) => priorityFor(one, tree, release) < priorityOf(pod));

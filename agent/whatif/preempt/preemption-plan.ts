@@ -1,37 +1,40 @@
 import type { Warning } from '../../../cgroup/warning.ts';
 
+/** The scheduler release to simulate: 1.37 honours the priority and disruption mode of groups, 1.36 does not. */
+export type SchedulerRelease = '1.37' | '1.36';
+
 export type PreemptionOutcome = 'not-needed' | 'planned' | 'no-candidate' | 'not-eligible';
 
-/** A pod that would go, or was spared, as plans show it (cli contract, "preempt"). */
+/** A victim or a reprieved pod in the output of `preempt`. */
 export interface PlannedVictim {
   readonly namespace: string;
   readonly name: string;
   readonly node: string;
-  /** The effective one, by which it goes. */
+  /** The effective priority. */
   readonly priority: number;
-  /** Whether its end would break a disruption budget. */
+  /** Whether preempting it would violate a disruption budget. */
   readonly violatesPdb: boolean;
 }
 
-/** What making one node free would cost; for a node that cannot be made free only why. */
+/** The cost of preemption on one node; an infeasible node has only a reason. */
 export interface PreemptionCandidate {
   readonly node: string;
   readonly feasible: boolean;
   readonly reason: string;
   /** Most important first; pods of one unit by namespace and name. */
   readonly victims: readonly PlannedVictim[];
-  /** Pods that could have been victims and stay, in the order in which they were given back. */
+  /** Reprieved pods, in reprieve order. */
   readonly spared: readonly PlannedVictim[];
   readonly pdbViolations: number;
   readonly highestVictimPriority: number | null;
   /** The plain sum of the victims' priorities. */
   readonly prioritySum: number;
   readonly victimCount: number;
-  /** RFC 3339: the earliest start among the victims of highest priority; null where none of them has started. */
+  /** RFC 3339: the earliest start among the victims of highest priority; null if none of them has started. */
   readonly latestStartTime: string | null;
 }
 
-/** What the scheduler would do for a pod, or for a group, that finds no place. */
+/** What the scheduler would do for an unschedulable pod or group. */
 export interface PreemptionPlan {
   readonly outcome: PreemptionOutcome;
   readonly reason: string;
@@ -41,12 +44,9 @@ export interface PreemptionPlan {
   readonly tiedNodes: readonly string[];
   /** Most important first. */
   readonly victims: readonly PlannedVictim[];
-  /** By name of the node; none where nothing was tried. */
+  /** Sorted by node name; empty if no node was tried. */
   readonly candidates: readonly PreemptionCandidate[];
-  /** What pods ask for that the plan does not look at. */
+  /** Features that the pods use and the plan does not model. */
   readonly notModelled: readonly string[];
   readonly warnings: readonly Warning[];
 }
-
-/** Whose preemption is played: from 1.37 on it honours priority and disruption mode of groups, in 1.36 it does not. */
-export type SchedulerRelease = '1.37' | '1.36';

@@ -6,33 +6,33 @@ import { instantOf } from '../../text/instant.ts';
 import { byNumber, byText, type Comparator, orderedBy, reversed, whereFirst } from '../../text/ordered-by.ts';
 import type { SchedulerRelease } from './preemption-plan.ts';
 
-/** What a unit is to the scheduler: at equal priority a group is worth more than a pod, and a composite one more than that. */
+/** At equal priority a composite group (3) outranks a group (2), which outranks a pod (1). */
 type UnitRank = 1 | 2 | 3;
 
-/** Pods that stay together or go together: one pod, or all scheduled pods of a group that is disrupted as a whole. */
+/** Pods that are preempted or reprieved together: one pod, or all scheduled pods of a group that is disrupted as a whole. */
 export interface PreemptionUnit {
   readonly namespace: string;
-  /** That of the group, or of the pod. */
+  /** The name of the group or pod. */
   readonly name: string;
   readonly rank: UnitRank;
   /** The effective priority of its pods. */
   readonly priority: number;
-  /** By namespace and name, on whatever node. */
+  /** Across all nodes, sorted by namespace and name. */
   readonly pods: readonly SchedulingPod[];
-  /** The earliest start among its pods; absent where none has started. */
+  /** The earliest start among its pods; absent if none has started. */
   readonly startedAt?: bigint;
 }
 
-/** Pods in the order in which they are listed wherever nothing else orders them. */
+/** The default order of pods. */
 export const BY_NAME = orderedBy<{ readonly namespace: string; readonly name: string }>(
   byText(({ namespace }) => namespace),
   byText(({ name }) => name),
 );
 
 /**
- * The units of all scheduled pods that are not finished. In 1.37 the highest group above a pod with mode `all` is its unit,
- * with all its pods cluster-wide; every other pod is a unit alone, and of a group's rank if it is in one. In 1.36 every pod
- * stands alone with its own priority.
+ * Groups scheduled, unfinished pods into units. In 1.37 a pod's unit is its highest ancestor with mode `all`,
+ * cluster-wide; any other pod is its own unit, with group rank if it belongs to a group. In 1.36 every pod is its own
+ * unit with its own priority.
  */
 export function preemptionUnits(
   pods: readonly SchedulingPod[],
@@ -62,7 +62,7 @@ export function preemptionUnits(
   ];
 }
 
-/** A pod that says that it is in a group counts as one of a group even where the group is missing or has another mode. */
+/** A pod that references a group has group rank even if the group is missing or has another mode. */
 function isInGroup(pod: SchedulingPod, release: SchedulerRelease): boolean {
   return release === '1.37' && pod.podGroupName !== undefined;
 }
@@ -78,7 +78,7 @@ function wholeUnit(group: AnyGroup, priority: number, pods: readonly SchedulingP
   };
 }
 
-/** The earliest start among pods in nanoseconds since the epoch, as a part of a unit: empty where none has started. */
+/** The earliest start among pods in nanoseconds since the epoch, as a part of a unit: empty if none has started. */
 export function earliestStart(pods: readonly SchedulingPod[]): Pick<PreemptionUnit, 'startedAt'> {
   let startedAt: bigint | undefined;
   for (const { startTime } of pods) {
@@ -88,12 +88,12 @@ export function earliestStart(pods: readonly SchedulingPod[]): Pick<PreemptionUn
   return startedAt === undefined ? {} : { startedAt };
 }
 
-/** The priority of a pod by itself, as 1.36 sees it, or with its groups. */
+/** The pod's own priority in 1.36, otherwise the effective priority from its groups. */
 export function priorityFor(pod: SchedulingPod, tree: GroupTree, release: SchedulerRelease): number {
   return release === '1.36' ? priorityOf(pod) : effectivePriority(pod, tree.groupsOf(pod));
 }
 
-/** The earliest start first; what has not started counts as started last. */
+/** Earliest start first; not yet started sorts last. */
 export function byStart<T>(startOf: (thing: T) => bigint | undefined): Comparator<T> {
   return orderedBy<T>(
     whereFirst((thing) => startOf(thing) !== undefined),
@@ -103,8 +103,8 @@ export function byStart<T>(startOf: (thing: T) => bigint | undefined): Comparato
 
 /**
  * The most important unit first (scheduler 1.37: MoreImportantVictim): priority, rank, number of pods, earliest start. In
- * 1.36, where every unit is a pod of rank 1, that is MoreImportantPod. The scheduler leaves equals in any order; here they
- * go by namespace and name.
+ * 1.36, where every unit is a pod of rank 1, that is MoreImportantPod. The scheduler leaves ties unordered; here they
+ * break by namespace and name.
  */
 export const BY_IMPORTANCE: Comparator<PreemptionUnit> = orderedBy<PreemptionUnit>(
   reversed(byNumber(({ priority }) => priority)),

@@ -1,10 +1,10 @@
 import { type Amount, conditionOf } from '../../../config/signal.ts';
 import { evictionsOf, type ReplayedEviction, type ReplayedTick } from './replay.ts';
 
-/** How far two configurations part over a trace. */
+/** How much two configurations diverge over a trace. */
 export interface ComparisonSummary {
   readonly observations: number;
-  /** Observations that lead to something else under the one than under the other. */
+  /** Observations for which the two configurations decide differently. */
   readonly differing: number;
   readonly evictionsA: number;
   readonly evictionsB: number;
@@ -17,7 +17,7 @@ export const NOTHING_COMPARED: ComparisonSummary = {
   evictionsB: 0,
 };
 
-/** The summary with one more observation, and what it led to under both configurations. */
+/** Adds one observation, replayed under both configurations, to the summary. */
 export function withComparedTick(
   summary: ComparisonSummary,
   a: ReplayedTick,
@@ -31,7 +31,7 @@ export function withComparedTick(
   };
 }
 
-/** Whether two looks lead to the same: conditions, thresholds and evictions; when they were is not looked at. */
+/** Whether two ticks have the same conditions, thresholds and evictions. Timestamps are ignored. */
 export function isSameTick(a: ReplayedTick, b: ReplayedTick): boolean {
   return (
     isSameList(a.conditions, b.conditions, (one, other) => one === other) &&
@@ -40,9 +40,9 @@ export function isSameTick(a: ReplayedTick, b: ReplayedTick): boolean {
   );
 }
 
-/** Whether a threshold that stands for a disk is served: where a kubelet would collect garbage before it evicts. */
-export function isDiskThresholdMet(look: ReplayedTick): boolean {
-  return look.thresholdsMet.some(({ signal }) => conditionOf(signal) === 'DiskPressure');
+/** Whether a disk threshold is met, in which case a kubelet would collect garbage before it evicts. */
+export function isDiskThresholdMet(tick: ReplayedTick): boolean {
+  return tick.thresholdsMet.some(({ signal }) => conditionOf(signal) === 'DiskPressure');
 }
 
 function isSameList<T>(a: readonly T[], b: readonly T[], isSame: (one: T, other: T) => boolean): boolean {

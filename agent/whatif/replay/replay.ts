@@ -8,18 +8,18 @@ import { type EvictionState, INITIAL_EVICTION_STATE } from '../../decide/evictio
 import type { EvictionDecision, PressureOrder, StorageLimit } from '../../model/eviction.ts';
 import type { Observation } from '../../model/observation.ts';
 
-/** An eviction that would have been, as a replay shows it (cli contract, "record, replay"). */
+/** A simulated eviction in the output of `replay`. */
 export interface ReplayedEviction {
   readonly namespace: string;
   readonly name: string;
   readonly uid: string | null;
-  /** What the pod goes for: a signal, or the local storage limit that it exceeds. */
+  /** The cause: a signal, or the local storage limit that it exceeds. */
   readonly signal: Signal | StorageLimit;
   readonly type: 'hard' | 'soft';
   readonly gracePeriodSeconds: number;
 }
 
-/** What one observation of a trace would have led to. */
+/** The decision for one observation of a trace. */
 export interface ReplayedTick {
   readonly atMs: number;
   readonly conditions: readonly NodeCondition[];
@@ -29,13 +29,15 @@ export interface ReplayedTick {
     readonly value: Amount;
   }[];
   readonly evict: ReplayedEviction | null;
-  /** The others of one look: only the kubelet's own rules make several pods go at once, for their local storage. */
+  /**
+   * Further evictions in the same tick: only kubelet compatibility evicts several pods at once, for local storage limits.
+   */
   readonly alsoEvict?: readonly ReplayedEviction[];
 }
 
 /**
- * Plays a trace to the function that decides in the agent, one observation after the other, under one policy. An eviction is
- * begun at once and lasts until the trace lists the pod no more; what the trace goes on to show is what was measured then.
+ * Feeds a trace to the agent's decision function under one policy. An eviction starts immediately and stays pending until
+ * the trace no longer lists the pod; it does not affect later measurements.
  */
 export class Replay {
   readonly #policy: EvictionPolicy;
@@ -45,11 +47,11 @@ export class Replay {
     this.#policy = policy;
   }
 
-  /** Observations come in the order of their times, in milliseconds. */
+  /** Observations must be passed in chronological order. */
   look(observation: Observation): ReplayedTick {
     const before = withoutUnlisted(this.#state, observation, this.#policy);
     const { state, decision } = decideEviction(before, observation, this.#policy);
-    // The kubelet remembers nobody whom it evicted.
+    // The kubelet keeps no record of the pods that it evicted.
     this.#state =
       this.#policy.compat === 'kubelet'
         ? state
@@ -96,7 +98,7 @@ function eviction({ pod, cause, gracePeriodSeconds }: PressureOrder): ReplayedEv
     : { namespace, name, uid, signal: cause.limit, type: 'hard', gracePeriodSeconds };
 }
 
-/** Every pod that a look would have made go. */
+/** All evictions of a tick. */
 export function evictionsOf({ evict, alsoEvict = [] }: ReplayedTick): readonly ReplayedEviction[] {
   return evict === null ? [] : [evict, ...alsoEvict];
 }

@@ -11,7 +11,7 @@ spec:
   updateStrategy:
     type: RollingUpdate
     rollingUpdate:
-      # The old agent goes first: a node has one that writes.
+      # Stop the old agent first: a node has a single writer.
       maxUnavailable: 10%
       maxSurge: 0
   template:
@@ -29,10 +29,10 @@ spec:
       priorityClassName: system-node-critical
       nodeSelector:
         kubernetes.io/os: linux
-      # A node that is short of memory, drained or cordoned has its pods all the same.
+      # A node under pressure, drained or cordoned still runs pods.
       tolerations:
         - operator: Exists
-      # Processes are counted, and looked up by what their cgroups say; one lock holds for the host and for the pod.
+      # Needed to count processes, to resolve the PIDs in cgroup.procs, and to share one lock between host and pod.
       hostPID: true
       terminationGracePeriodSeconds: 30
       securityContext:
@@ -61,15 +61,15 @@ spec:
             privileged: false
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
-            # The host's files are root's. Root without capabilities passes no other user's permissions.
+            # Root owns the host's files. Without capabilities it cannot bypass other users' permissions.
             runAsUser: 0
             runAsGroup: 0
             capabilities:
               drop: [ALL]
-              # A pressure trigger with a window of one second; without it the window is two, before Linux 6.5 there may be none.
+              # For a PSI trigger with a 1 s window; otherwise it is 2 s, or possibly unavailable before Linux 6.5.
               add: [SYS_RESOURCE]
           resources:
-            # No limit of cpu: an agent that is throttled is late when the node is short.
+            # No CPU limit: a throttled agent reacts late under pressure.
             requests:
               cpu: 50m
               memory: 256Mi
@@ -88,7 +88,7 @@ spec:
             initialDelaySeconds: 30
             periodSeconds: 10
             timeoutSeconds: 5
-            # On a node that is short of everything a restart makes nothing faster.
+            # A restart does not help on a starved node.
             failureThreshold: 6
           volumeMounts:
             - name: configuration
@@ -109,22 +109,22 @@ spec:
         - name: configuration
           configMap:
             name: nodeqos
-        # Not at /sys/fs/cgroup, where a container has its own cgroup alone.
+        # Not mounted at /sys/fs/cgroup, where a container sees only its own cgroup.
         - name: cgroups
           hostPath:
             path: /sys/fs/cgroup
             type: Directory
-        # As kubeadm has it; other distributions have it elsewhere or in arguments alone.
+        # The kubeadm location; other distributions use another path, or only flags.
         - name: kubelet-configuration
           hostPath:
             path: /var/lib/kubelet/config.yaml
             type: File
-        # An empty folder on the kubelet's filesystem: how full that is can be seen from it, and no secret of a pod.
+        # An empty directory on the kubelet's filesystem: it exposes disk usage but no pod secrets.
         - name: kubelet-filesystem
           hostPath:
             path: /var/lib/kubelet/plugins/nodeqos.dev
             type: DirectoryOrCreate
-        # The journal by which values are put back outlives the pod.
+        # The journal of original values must outlive the pod.
         - name: state
           hostPath:
             path: /var/lib/nodeqos

@@ -1,4 +1,4 @@
-# The agent on every Linux node of a cluster, in dry-run: it says what it would do. Overlays say what it may do besides.
+# Runs the agent in dry-run on every Linux node. Overlays allow it to act.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: nodeqos
@@ -9,7 +9,7 @@ resources:
   - pods-reader.yaml
   - daemonset.yaml
 configMapGenerator:
-  # Every key is a drop-in of nodeqos.yaml. A changed one gives the ConfigMap another name, which rolls the agents over.
+  # Each key is a drop-in of nodeqos.yaml. A change renames the ConfigMap, which triggers a rollout.
   - name: nodeqos
     files:
       - configuration/10-cluster.yaml

@@ -2,5 +2,5 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: nodeqos
-# The pod asks for its token itself.
+# The pod spec opts in to the token.
 automountServiceAccountToken: false

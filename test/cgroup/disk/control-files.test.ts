@@ -88,7 +88,7 @@ describe('a held cgroup', () => {
     held.release();
   });
 
-  it('has its files read and its folders listed, bytewise', () => {
+  it('has its files read and its directories listed, bytewise', () => {
     const held = hold();
     expect(held.read('cgroup.events')).toEqual({ kind: 'read', text: 'populated 1\nfrozen 0\n' });
     expect(held.children()).toEqual({ kind: 'read', names: ['Sandbox', 'app'] });
@@ -128,7 +128,7 @@ describe('a held cgroup', () => {
     child.held.release();
   });
 
-  it('tells a file that is missing from a cgroup that is gone', async () => {
+  it('distinguishes a file that is missing from a cgroup that is gone', async () => {
     const held = hold();
     rmSync(name(`${POD}/cgroup.kill`));
     expect(await held.write('cgroup.kill', '1')).toEqual({ kind: 'missing' });
@@ -181,7 +181,7 @@ describe('a cgroup is not held', () => {
     [
       'when it is another one by now',
       () => [POD, inode + 1n],
-      { kind: 'vanished', remade: true, error: `MOUNT/${POD} was removed and made anew meanwhile` },
+      { kind: 'vanished', remade: true, error: `MOUNT/${POD} was removed and recreated` },
     ],
     ...['../cgroup/kubepods/pod1', 'kubepods//pod1', '', 'kubepods/./pod1'].map(
       (cgroup): [string, () => [string, bigint], object] => [
@@ -204,7 +204,7 @@ describe('a cgroup is not held', () => {
         kind: 'failed',
         code: 'ENOTDIR',
         error:
-          'MOUNT/link: a part of the path is a symbolic link or not a folder; nodeqos does not follow it',
+          'MOUNT/link: a part of the path is a symbolic link or not a directory; nodeqos does not follow it',
       },
     ],
   ])('%s', (_, at, expected) => {

@@ -18,7 +18,7 @@ function modeOf(path: string): number {
   return statSync(path).mode & 0o777;
 }
 
-describe('making folders', () => {
+describe('making directories', () => {
   it('makes all that are lacking, with the mode that was asked for, and gives the topmost', () => {
     const folder = join(top, 'a', 'b', 'c');
     expect(makeDirectories(folder, 0o700)).toBe(join(top, 'a'));
@@ -37,7 +37,7 @@ describe('making folders', () => {
     expect(makeDirectories('.')).toBeUndefined();
   });
 
-  it('goes through a symbolic link to a folder', () => {
+  it('goes through a symbolic link to a directory', () => {
     mkdirSync(join(top, 'real'));
     symlinkSync('real', join(top, 'link'));
     expect(makeDirectories(join(top, 'link', 'a'))).toBe(join(top, 'link', 'a'));

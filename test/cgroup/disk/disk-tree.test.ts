@@ -58,7 +58,7 @@ describe('diskTree reading files', () => {
     expect(diskTree(folder).readFile('file/below')).toEqual({ kind: 'missing' });
   });
 
-  it('a folder, a loop of symlinks and a NUL are failures with their code', () => {
+  it('a directory, a loop of symlinks and a NUL are failures with their code', () => {
     mkdirSync(join(folder, 'dir'));
     symlinkSync('b', join(folder, 'a'));
     symlinkSync('a', join(folder, 'b'));
@@ -91,7 +91,7 @@ describe('diskTree reading files', () => {
     expect(tree.readFile('a..b')).toEqual({ kind: 'read', text: 'x' });
   });
 
-  it('the folder itself may be named with a parent step', () => {
+  it('the directory itself may be named with a parent step', () => {
     mkdirSync(join(folder, 'inner'));
     write('file', 'x');
     expect(diskTree(`${folder}/inner/..`).readFile('file')).toEqual({ kind: 'read', text: 'x' });
@@ -104,7 +104,7 @@ describe('diskTree reading files', () => {
   });
 });
 
-describe('diskTree listing folders', () => {
+describe('diskTree listing directories', () => {
   it('a symlink in a cgroup tree is not followed: it would lead into files of others', () => {
     writeFileSync(join(folder, 'secret'), 'theirs');
     symlinkSync('secret', join(folder, 'memory.low'));
@@ -128,14 +128,14 @@ describe('diskTree listing folders', () => {
     });
   });
 
-  it('missing folders and files are missing', () => {
+  it('missing directories and files are missing', () => {
     write('file', '');
     expect(diskTree(folder).readDirectory('none')).toEqual({ kind: 'missing' });
     expect(diskTree(folder).readDirectory('file')).toEqual({ kind: 'missing' });
     expect(diskTree(join(folder, 'none')).readDirectory('')).toEqual({ kind: 'missing' });
   });
 
-  it('knows a folder without folders in it', () => {
+  it('knows a directory without directories in it', () => {
     mkdirSync(join(folder, 'outer/inner'), { recursive: true });
     write('outer/inner/file', '');
     const tree = diskTree(folder);
@@ -149,7 +149,7 @@ describe('diskTree listing folders', () => {
 });
 
 describe('diskTree naming', () => {
-  it('tells the inode of what is there', () => {
+  it('returns the inode of what is there', () => {
     write('file', '');
     const tree = diskTree(folder);
     expect(tree.inodeOf('file')).toBe(statSync(join(folder, 'file'), { bigint: true }).ino);
@@ -171,7 +171,7 @@ describe('diskTree naming', () => {
 });
 
 describe('subtree', () => {
-  it('is the part below a folder, in every question', () => {
+  it('is the part below a directory, in every question', () => {
     mkdirSync(join(folder, 'a/b'), { recursive: true });
     write('a/file', 'x');
     const tree = subtree(diskTree(folder), 'a');

@@ -67,7 +67,7 @@ function printed(...records: JournalRecord[]): string {
 }
 
 describe('the journal on disk', () => {
-  it('is made with its folder, for its owner alone', async () => {
+  it('is made with its directory, for its owner alone', async () => {
     expect(readJournalFile(state)).toEqual({ kind: 'missing' });
     expect(await open().record([A])).toBeUndefined();
     expect(text()).toBe(printed(A));
@@ -100,7 +100,7 @@ describe('the journal on disk', () => {
     expect(text()).toBe(printed({ ...B, written: '4096' }));
   });
 
-  it('starts anew after a boot', async () => {
+  it('starts afresh after a boot', async () => {
     await open().record([A, B]);
     const journal = open('next');
     expect(journal.stale).toBe(2);
@@ -116,7 +116,7 @@ describe('the journal on disk', () => {
     expect(text()).toBe(printed(A, B));
   });
 
-  it('forgets what it is told to, and what is out of date with it', async () => {
+  it('removes the given records, and what is out of date with it', async () => {
     await open().record([A, B]);
     const journal = open('boot', { 'k/a': 1n });
     expect(await journal.forget(new Set())).toBeUndefined();
@@ -126,7 +126,7 @@ describe('the journal on disk', () => {
     expect(journal.journal.records.size).toBe(0);
   });
 
-  it('is written anew when it has grown by saying the same files over and over', async () => {
+  it('is rewritten when it has grown by saying the same files over and over', async () => {
     const journal = open();
     await journal.record([A, B]);
     const written = (count: number): JournalRecord[] => Array.from({ length: count }, () => A);
@@ -168,7 +168,7 @@ describe('the journal on disk', () => {
     expect(text()).toBe(printed(A, again));
   });
 
-  it('goes on after a change that the disk refused', async () => {
+  it('continues after a change that the disk refused', async () => {
     const journal = open();
     await journal.record([A]);
     rmSync(journalPath(state));
@@ -194,7 +194,7 @@ describe('the journal on disk', () => {
   });
 });
 
-describe('opening the journal of a state folder', () => {
+describe('opening the journal of a state directory', () => {
   const opened = () => openJournalFile(state, 'boot', (cgroup) => INODES[cgroup]);
 
   it('gives an empty one where there is none, and what is restorable where there is', async () => {
@@ -228,21 +228,21 @@ describe('a journal that does not work', () => {
     expect(text()).toBe('junk\n');
   });
 
-  it('is as good as damaged when it is a folder, with the same remedy', () => {
+  it('is as good as damaged when it is a directory, with the same remedy', () => {
     mkdirSync(journalPath(state), { recursive: true });
     expect(readJournalFile(state)).toEqual({
       kind: 'damaged',
-      message: `${journalPath(state)}: the journal of old values cannot be used: it is a folder; move it away to go on without it; \`nodeqos reset --neutral\` then gives the kubepods cgroups the kernel defaults`,
+      message: `${journalPath(state)}: the journal of old values cannot be used: it is a directory; move it away to continue without it; \`nodeqos reset --neutral\` then gives the kubepods cgroups the kernel defaults`,
     });
   });
 
-  it('says why it was not kept when its folder cannot be made', async () => {
+  it('says why it was not kept when its directory cannot be made', async () => {
     mkdirSync(join(top, 'var'));
     writeFileSync(join(top, 'var', 'lib'), '');
     const journal = journalFile(state, undefined, 'boot', () => 1n);
     expect(await journal.record([A])).toEqual({
       code: 'ENOTDIR',
-      message: `${state}: a part of the path is a symbolic link or not a folder; nodeqos does not follow it`,
+      message: `${state}: a part of the path is a symbolic link or not a directory; nodeqos does not follow it`,
     });
     expect(journal.journal.records.size).toBe(0);
   });
@@ -251,7 +251,7 @@ describe('a journal that does not work', () => {
     mkdirSync(`${journalPath(state)}.new`, { recursive: true });
     expect(await open().record([A])).toEqual({
       code: 'EISDIR',
-      message: `${journalPath(state)}: it is a folder; move it away`,
+      message: `${journalPath(state)}: it is a directory; move it away`,
     });
   });
 

@@ -48,7 +48,7 @@ function mountWith(calls: Partial<SystemCalls> = {}): Mount {
   return mount.value;
 }
 
-function place(cgroup: string, file: MemoryFile = 'memory.high'): PinnedLimitTarget {
+function target(cgroup: string, file: MemoryFile = 'memory.high'): PinnedLimitTarget {
   return { cgroup, file, inode: statSync(join(mountPath, cgroup), { bigint: true }).ino };
 }
 
@@ -73,7 +73,7 @@ function openDescriptors(): number {
 describe('writing a limit', () => {
   it('makes the file read the text, and nothing of what was there before', async () => {
     const mount = mountWith();
-    const at = place('kubepods/pod1');
+    const at = target('kubepods/pod1');
     expect(await writeLimit(mount, at, '993210368\n')).toEqual({ kind: 'written' });
     expect(text('kubepods/pod1')).toBe('993210368\n');
     expect(await writeLimit(mount, at, 'max\n')).toEqual({ kind: 'written' });
@@ -86,7 +86,7 @@ describe('writing a limit', () => {
     const odd = Buffer.from([0x6d, 0xff, 0x00, 0xc3, 0x0a]);
     writeFileSync(join(mountPath, 'kubepods', 'memory.min'), odd);
     const files = limitFiles(mountWith());
-    const at = place('kubepods', 'memory.min');
+    const at = target('kubepods', 'memory.min');
     const before = await files.read(at);
     expect(before).toMatchObject({ kind: 'read', inode: at.inode });
     await files.write(at, '4096\n');
@@ -97,7 +97,7 @@ describe('writing a limit', () => {
   it('counts a value as written that reads back the same but for its line break', async () => {
     const read = (_: number, buffer: Uint8Array): number =>
       Buffer.from(buffer.buffer, buffer.byteOffset, buffer.length).write('4096');
-    expect(await writeLimit(mountWith({ read }), place('kubepods/pod1'), '4096\n')).toEqual({
+    expect(await writeLimit(mountWith({ read }), target('kubepods/pod1'), '4096\n')).toEqual({
       kind: 'written',
     });
   });
@@ -111,24 +111,24 @@ describe('writing a limit', () => {
     const read = (_: number, buffer: Uint8Array): number =>
       Buffer.from(buffer.buffer, buffer.byteOffset, buffer.length).write(found);
     const mount = mountWith({ read });
-    expect(await writeLimit(mount, place('kubepods/pod1'), '4096\n')).toEqual({
+    expect(await writeLimit(mount, target('kubepods/pod1'), '4096\n')).toEqual({
       kind: 'failed',
       code: 'EREADBACK',
       error: `${mountPath}/kubepods/pod1/memory.high: found ${shown} after writing "4096": another writer, or another page size than planned`,
     });
   });
 
-  it('lets go of every descriptor, whatever happens', async () => {
+  it('closes every descriptor, whatever happens', async () => {
     const mount = mountWith();
     const before = openDescriptors();
-    await writeLimit(mount, place('kubepods/pod1'), '4096\n');
-    await writeLimit(mount, { ...place('kubepods/pod1'), inode: 1n }, '4096\n');
-    await writeLimit(mount, { ...place('kubepods/pod1'), file: 'memory.low' }, '4096\n');
+    await writeLimit(mount, target('kubepods/pod1'), '4096\n');
+    await writeLimit(mount, { ...target('kubepods/pod1'), inode: 1n }, '4096\n');
+    await writeLimit(mount, { ...target('kubepods/pod1'), file: 'memory.low' }, '4096\n');
     await writeLimit(mount, { cgroup: 'kubepods/gone/x', file: 'memory.low', inode: 1n }, '4096\n');
-    await readLimit(mount, place('kubepods/pod1'));
+    await readLimit(mount, target('kubepods/pod1'));
     for (const name of ['read', 'write', 'truncate'] as const) {
       const failing: Mount = { ...mount, calls: { ...SYSTEM_CALLS, [name]: throwing('EIO') } };
-      await writeLimit(failing, place('kubepods/pod1'), '4096\n');
+      await writeLimit(failing, target('kubepods/pod1'), '4096\n');
     }
     expect(openDescriptors()).toBe(before);
   });
@@ -140,13 +140,15 @@ describe('writing to a kernel', () => {
 
   it.each(['max\n', 'max', '0\n', '4096\n', '9999999999999999999\n'])('hands over %j', async (limit) => {
     writeFileSync(join(mountPath, 'kubepods', 'memory.min'), '');
-    expect(await writeLimit(asKernel(), place('kubepods', 'memory.min'), limit)).toEqual({ kind: 'written' });
+    expect(await writeLimit(asKernel(), target('kubepods', 'memory.min'), limit)).toEqual({
+      kind: 'written',
+    });
     expect(text('kubepods', 'memory.min')).toBe(limit);
   });
 
   it('does not cut the file', async () => {
     writeFileSync(join(mountPath, 'kubepods', 'memory.min'), '4096\nrest');
-    await writeLimit(asKernel(), place('kubepods', 'memory.min'), '8192\n');
+    await writeLimit(asKernel(), target('kubepods', 'memory.min'), '8192\n');
     expect(text('kubepods', 'memory.min')).toBe('8192\nrest');
   });
 
@@ -162,10 +164,10 @@ describe('writing to a kernel', () => {
     'MAX\n',
     '10000000000000000000\n',
   ])('keeps back %j, which a kernel refuses or takes for something else', async (limit) => {
-    expect(await writeLimit(asKernel(), place('kubepods/pod1'), limit)).toEqual({
+    expect(await writeLimit(asKernel(), target('kubepods/pod1'), limit)).toEqual({
       kind: 'failed',
       code: 'EINVAL',
-      error: `${mountPath}/kubepods/pod1/memory.high: ${JSON.stringify(limit.trimEnd())} is no limit; nothing was written`,
+      error: `${mountPath}/kubepods/pod1/memory.high: ${JSON.stringify(limit.trimEnd())} is not a limit; nothing was written`,
     });
     expect(text('kubepods/pod1')).toBe('max\n');
   });
@@ -178,22 +180,22 @@ describe('what has vanished', () => {
       kind: 'vanished',
       error: `${mountPath}/kubepods/gone/memory.low is gone`,
     });
-    expect(await writeLimit(mount, place('kubepods/pod1', 'memory.low'), '0\n')).toEqual({
+    expect(await writeLimit(mount, target('kubepods/pod1', 'memory.low'), '0\n')).toEqual({
       kind: 'vanished',
       error: `${mountPath}/kubepods/pod1/memory.low is gone`,
     });
     expect(readdirSync(join(mountPath, 'kubepods', 'pod1'))).toEqual(['memory.high']);
   });
 
-  it('is a cgroup that was made anew under its name', async () => {
+  it('is a cgroup that was recreated under its name', async () => {
     const mount = mountWith();
-    const old = place('kubepods/pod1');
+    const old = target('kubepods/pod1');
     renameSync(join(mountPath, 'kubepods', 'pod1'), join(mountPath, 'aside'));
     mkdirSync(join(mountPath, 'kubepods', 'pod1'));
     writeFileSync(join(mountPath, 'kubepods', 'pod1', 'memory.high'), 'max\n');
     const gone = {
       kind: 'vanished',
-      error: `${mountPath}/kubepods/pod1 was removed and made anew meanwhile`,
+      error: `${mountPath}/kubepods/pod1 was removed and recreated`,
     };
     expect(await readLimit(mount, old)).toEqual(gone);
     expect(await writeLimit(mount, old, '4096\n')).toEqual(gone);
@@ -202,7 +204,7 @@ describe('what has vanished', () => {
 
   it.each(['read', 'write'] as const)('is a cgroup whose open file says ENODEV at the %s', async (name) => {
     const mount = mountWith({ [name]: throwing('ENODEV') });
-    expect(await writeLimit(mount, place('kubepods/pod1'), '4096\n')).toEqual({
+    expect(await writeLimit(mount, target('kubepods/pod1'), '4096\n')).toEqual({
       kind: 'vanished',
       error: `${mountPath}/kubepods/pod1/memory.high is gone`,
     });
@@ -218,19 +220,19 @@ it('a cgroup that is removed while its file is open has vanished, although a pla
     write: (fd, bytes) => removing(SYSTEM_CALLS).write(fd, bytes),
   });
   const gone = { kind: 'vanished', error: `${mountPath}/kubepods/pod1/memory.high is gone` };
-  expect(await writeLimit(mount, place('kubepods/pod1'), '4096\n')).toEqual(gone);
+  expect(await writeLimit(mount, target('kubepods/pod1'), '4096\n')).toEqual(gone);
   const reading = mountWith({ read: (fd, buffer) => removing(SYSTEM_CALLS).read(fd, buffer) });
   mkdirSync(join(mountPath, 'kubepods', 'pod1'));
   writeFileSync(join(mountPath, 'kubepods', 'pod1', 'memory.high'), 'max\n');
-  expect(await readLimit(reading, place('kubepods/pod1'))).toEqual(gone);
+  expect(await readLimit(reading, target('kubepods/pod1'))).toEqual(gone);
 });
 
 describe('what is left alone', () => {
   const left = 'this is not a plain file of the mount; it is left alone';
 
-  it('is everything but the three files, also where the types were told otherwise', async () => {
+  it('is everything but the three files, even if the types were bypassed', async () => {
     writeFileSync(join(mountPath, 'kubepods', 'memory.max'), 'max\n');
-    const at = { ...place('kubepods'), file: 'memory.max' as MemoryFile };
+    const at = { ...target('kubepods'), file: 'memory.max' as MemoryFile };
     expect(await writeLimit(mountWith(), at, '4096\n')).toEqual({
       kind: 'failed',
       code: 'EXDEV',
@@ -250,14 +252,14 @@ describe('what is left alone', () => {
     },
   );
 
-  it('is a folder behind a symbolic link', async () => {
+  it('is a directory behind a symbolic link', async () => {
     mkdirSync(join(top, 'outside'));
     writeFileSync(join(top, 'outside', 'memory.high'), 'max\n');
     symlinkSync(join(top, 'outside'), join(mountPath, 'kubepods', 'link'));
-    expect(await writeLimit(mountWith(), place('kubepods/link'), '4096\n')).toEqual({
+    expect(await writeLimit(mountWith(), target('kubepods/link'), '4096\n')).toEqual({
       kind: 'failed',
       code: 'ENOTDIR',
-      error: `${mountPath}/kubepods/link/memory.high: a part of the path is a symbolic link or not a folder; nodeqos does not follow it`,
+      error: `${mountPath}/kubepods/link/memory.high: a part of the path is a symbolic link or not a directory; nodeqos does not follow it`,
     });
     expect(readFileSync(join(top, 'outside', 'memory.high'), 'utf8')).toBe('max\n');
   });
@@ -292,7 +294,7 @@ describe('what is left alone', () => {
     writeFileSync(outside, 'root\n');
     make(join(mountPath, 'kubepods', 'pod1', 'memory.low'), outside);
     const mount = mountWith();
-    const at = place('kubepods/pod1', 'memory.low');
+    const at = target('kubepods/pod1', 'memory.low');
     const failed = {
       kind: 'failed',
       code: 'EXDEV',
@@ -315,7 +317,7 @@ describe('what is left alone', () => {
       return seen === which ? { ...found, device: found.device + 1n } : found;
     };
     const before = openDescriptors();
-    expect(await writeLimit(mountWith({ stat }), place('kubepods/pod1'), '4096\n')).toEqual({
+    expect(await writeLimit(mountWith({ stat }), target('kubepods/pod1'), '4096\n')).toEqual({
       kind: 'failed',
       code: 'EXDEV',
       error: `${mountPath}/kubepods/pod1/memory.high: ${why}`,
@@ -326,9 +328,9 @@ describe('what is left alone', () => {
 
   it('is a file that is too long for a limit', async () => {
     writeFileSync(join(mountPath, 'kubepods', 'memory.min'), '1'.repeat(1024));
-    expect(await readLimit(mountWith(), place('kubepods', 'memory.min'))).toMatchObject({ kind: 'read' });
+    expect(await readLimit(mountWith(), target('kubepods', 'memory.min'))).toMatchObject({ kind: 'read' });
     writeFileSync(join(mountPath, 'kubepods', 'memory.min'), '1'.repeat(1025));
-    expect(await readLimit(mountWith(), place('kubepods', 'memory.min'))).toEqual({
+    expect(await readLimit(mountWith(), target('kubepods', 'memory.min'))).toEqual({
       kind: 'failed',
       code: 'EFBIG',
       error: `${mountPath}/kubepods/memory.min: this is too long for a limit file; it is left alone`,
@@ -348,16 +350,16 @@ describe('what the system refuses', () => {
     ['EIO', 'EIO'],
   ])('is a failure with a sentence: %s', async (code, why) => {
     const mount = mountWith({ write: () => Promise.reject(systemError(code)) });
-    expect(await writeLimit(mount, place('kubepods/pod1'), '4096\n')).toEqual({
+    expect(await writeLimit(mount, target('kubepods/pod1'), '4096\n')).toEqual({
       kind: 'failed',
       code,
       error: `${mountPath}/kubepods/pod1/memory.high: ${why}`,
     });
   });
 
-  it('is not an error without a code: that is a fault of the program and goes on', async () => {
+  it('is not an error without a code: that is a bug and is rethrown', async () => {
     const mount = mountWith({ write: () => Promise.reject(new TypeError('bug')) });
-    await expect(writeLimit(mount, place('kubepods/pod1'), '4096\n')).rejects.toThrow('bug');
+    await expect(writeLimit(mount, target('kubepods/pod1'), '4096\n')).rejects.toThrow('bug');
   });
 });
 
@@ -375,7 +377,7 @@ describe('opening a mount', () => {
   it('says what is wrong with a path', () => {
     expect(openMount(join(top, 'gone'), true)).toEqual({
       ok: false,
-      message: `${join(top, 'gone')}: there is no such file or folder`,
+      message: `${join(top, 'gone')}: no such file or directory`,
     });
   });
 
@@ -388,9 +390,9 @@ describe('opening a mount', () => {
     }
   });
 
-  it('holds on to the folder that it opened, whatever its path leads to later', async () => {
+  it('holds on to the directory that it opened, whatever its path leads to later', async () => {
     const mount = mountWith();
-    const at = place('kubepods/pod1');
+    const at = target('kubepods/pod1');
     renameSync(mountPath, `${mountPath}.moved`);
     mkdirSync(join(mountPath, 'kubepods', 'pod1'), { recursive: true });
     writeFileSync(join(mountPath, 'kubepods', 'pod1', 'memory.high'), 'max\n');

@@ -50,7 +50,7 @@ function holder(): Record<string, unknown> {
 }
 
 describe('the lock', () => {
-  it('is ours until somebody removes the folder, or takes what is then free', () => {
+  it('is ours until somebody removes the directory, or takes what is then free', () => {
     const lock = held(acquireLock(state, 'run', NOW));
     expect(lock.isOurs()).toBe(true);
     rmSync(state, { recursive: true });
@@ -80,7 +80,7 @@ describe('the lock', () => {
     held(acquireLock(state, 'apply', NOW));
     expect(acquireLock(state, 'reset', NOW + 1)).toEqual({
       kind: 'busy',
-      message: `${lockPath(state)}: nodeqos apply (PID ${process.pid}) has written here since ${SINCE}; only one may write, try again when it has ended`,
+      message: `${lockPath(state)}: nodeqos apply (PID ${process.pid}) has held the lock since ${SINCE}; only one may write, try again when it has ended`,
     });
     expect(readdirSync(state)).toEqual(['lock']);
     expect(holder()['command']).toBe('apply');
@@ -104,11 +104,11 @@ describe('the lock', () => {
     held(acquireLock(state, 'apply', NOW));
   });
 
-  it('is not taken over from a process of a PID namespace that is not seen from here', () => {
+  it('is not taken over from a process of a PID namespace that is not visible from here', () => {
     lockedBy({ pidNamespace: 'pid:[1]', pid: 7 });
     expect(acquireLock(state, 'apply', NOW)).toEqual({
       kind: 'busy',
-      message: `${lockPath(state)}: nodeqos run (PID 7) has written here since ${SINCE}, in a PID namespace that is not seen from here; remove ${lockPath(state)} if it is gone; only one may write, try again when it has ended`,
+      message: `${lockPath(state)}: nodeqos run (PID 7) has held the lock since ${SINCE}, in a PID namespace that is not visible from here; remove ${lockPath(state)} if it is gone; only one may write, try again when it has ended`,
     });
   });
 
@@ -183,12 +183,12 @@ describe('taking over', () => {
     writeFileSync(`${lockPath(state)}.takeover`, JSON.stringify(taker));
     expect(acquireLock(state, 'apply', NOW)).toEqual({
       kind: 'busy',
-      message: `${lockPath(state)}.takeover: nodeqos reset (PID ${process.pid}) has written here since ${SINCE}; only one may write, try again when it has ended`,
+      message: `${lockPath(state)}.takeover: nodeqos reset (PID ${process.pid}) has held the lock since ${SINCE}; only one may write, try again when it has ended`,
     });
     expect(holder()['token']).toBe('other');
   });
 
-  it('goes on where another one died taking over', async () => {
+  it('continues where another one died taking over', async () => {
     const pid = await deadPid();
     lockedBy({ pid, startTime: '1' });
     const taker = { ...ownIdentity(), pid, startTime: '1', command: 'reset', since: SINCE, token: 'taker' };
@@ -261,7 +261,7 @@ describe('taking over', () => {
   });
 });
 
-describe('looking who holds a lock', () => {
+describe('reading the lock status', () => {
   it('names the holder and takes nothing', () => {
     const lock = held(acquireLock(state, 'run', NOW));
     expect(readLockStatus(state)).toEqual({ kind: 'held', pid: process.pid, command: 'run', since: SINCE });

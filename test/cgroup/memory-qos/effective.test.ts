@@ -183,7 +183,7 @@ describe('effectiveProtection', () => {
     ]);
   });
 
-  it('a nested kubepods shares what the folders above have', () => {
+  it('a nested kubepods shares what the directories above have', () => {
     const cgroups = {
       a: { min: 60n, current: 92n },
       'a/b': { min: 60n, current: 61n },
@@ -199,12 +199,12 @@ describe('effectiveProtection', () => {
     ]);
   });
 
-  it('a nested kubepods below an unprotected folder has nothing', () => {
+  it('a nested kubepods below an unprotected directory has nothing', () => {
     const cgroups = { a: { current: 9n }, 'a/kubepods': { min: 9n, low: 9n, current: 9n } };
     expect(effective(cgroups, '/a', true)).toEqual([{ cgroup: 'a/kubepods', min: 0n, low: 0n }]);
   });
 
-  it('leaves out what nobody measured, and all that is below it', () => {
+  it('leaves out an unmeasured cgroup, and all that is below it', () => {
     const tree = cgroupTree({
       kubepods: { min: 90n },
       'kubepods/burstable': { min: 9n },

@@ -62,7 +62,7 @@ describe('reading differences', () => {
     expect(found.warnings).toEqual([
       {
         code: 'unreadable-file',
-        message: '/node/kubepods/pody/memory.min holds no number of bytes; its value counts as not known',
+        message: '/node/kubepods/pody/memory.min is not a number of bytes; its value counts as unknown',
         cgroup: 'kubepods/pody',
         pod: null,
       },
@@ -84,7 +84,7 @@ describe('reading differences', () => {
     expect(found.summary).toEqual(summarize(entries));
   });
 
-  it('reads each file of what is desired once, and lists no folder', () => {
+  it('reads each file of what is desired once, and lists no directory', () => {
     const before = tree.reads.length;
     readDifferences(tree, values);
     expect(tree.reads.slice(before)).toEqual(

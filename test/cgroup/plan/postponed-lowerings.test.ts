@@ -48,7 +48,7 @@ it('holds up what cannot be read', () => {
   expect(left.warnings).toHaveLength(2);
 });
 
-it('leaves differences as they are where nothing is held up', () => {
+it('leaves differences as they are where nothing is postponed', () => {
   const found = differences('8192\n', '4096\n', 'max\n');
   expect(postponeLowerings(found)).toEqual({ differences: found, held: new Set() });
   const raises = differences('0\n', '0\n', '0\n');

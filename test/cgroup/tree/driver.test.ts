@@ -16,7 +16,7 @@ describe('detectDriver', () => {
     expect(detectDriver(tree, root)).toBe(driver);
   });
 
-  it('a folder that cannot be listed is not seen', () => {
+  it('a directory that cannot be listed is not seen', () => {
     const tree = new FakeTree({ 'kubepods/': '', 'kubepods.slice/': '' }).failFolder('kubepods', 'EACCES');
     expect(detectDriver(tree, '/')).toBe('systemd');
   });

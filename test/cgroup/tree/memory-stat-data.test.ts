@@ -63,7 +63,7 @@ describe.skipIf(folder === undefined)('kernel files as captured', () => {
     expect([flatKeyedValue(stat, 'anon'), flatKeyedValue(stat, 'active_anon')]).toEqual([1757184n, 1892352n]);
   });
 
-  it('a whole cgroup folder: usage 13071106048, working set 10135646208', () => {
+  it('a whole cgroup directory: usage 13071106048, working set 10135646208', () => {
     const base = '07-k6.1-telegraf-docker.d';
     const current = parseCounter(text(`${base}/memory.current`));
     expect(workingSetInText(current, text(`${base}/memory.stat`))).toBe(10135646208n);

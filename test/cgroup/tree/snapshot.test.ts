@@ -101,7 +101,7 @@ describe('readCgroupSnapshot', () => {
     ['EACCES', 'permission denied (EACCES)'],
     ['EPERM', 'not permitted (EPERM)'],
     ['EIO', 'input/output error (EIO)'],
-    ['EISDIR', 'it is a folder (EISDIR)'],
+    ['EISDIR', 'it is a directory (EISDIR)'],
     ['ELOOP', 'a symbolic link is in its place (ELOOP)'],
     ['EWEIRD', 'EWEIRD'],
   ])('a file that fails with %s is not known and named once', (code, words) => {
@@ -118,13 +118,13 @@ describe('readCgroupSnapshot', () => {
   it.each([
     ['', 'is empty'],
     ['\n', 'is empty'],
-    ['junk\n', 'holds no number of bytes'],
+    ['junk\n', 'is not a number of bytes'],
   ])('a file of %j is not known, which is not 0', (text, words) => {
     const tree = smallTree().write('kubepods/podx/memory.min', text);
     const snapshot = readCgroupSnapshot(tree, REQUEST);
     expect(snapshot.byCgroup.get('kubepods/podx')?.min).toBeUndefined();
     expect(snapshot.warnings).toEqual([
-      unreadable('kubepods/podx', `/node/kubepods/podx/memory.min ${words}; its value counts as not known`),
+      unreadable('kubepods/podx', `/node/kubepods/podx/memory.min ${words}; its value counts as unknown`),
     ]);
   });
 
@@ -157,7 +157,7 @@ describe('readCgroupSnapshot', () => {
     },
   );
 
-  it('a folder below that cannot be listed is named, one that went away is not', () => {
+  it('a directory below that cannot be listed is named, one that went away is not', () => {
     const tree = cgroupTree({ kubepods: {}, 'kubepods/poda': {}, 'kubepods/podb': {} });
     tree.failFolder('kubepods/poda', 'EACCES').failFolder('kubepods/podb', 'ENODEV');
     expect(readCgroupSnapshot(tree, REQUEST).warnings).toEqual([
@@ -204,7 +204,7 @@ describe('readCgroupSnapshot', () => {
     expect(byCgroup.get('kubepods')?.children).toHaveLength(1);
   });
 
-  it('folders above a nested kubepods come with their other children', () => {
+  it('directories above a nested kubepods come with their other children', () => {
     const tree = cgroupTree({
       a: { min: 1n },
       'a/z': { min: 2n },

@@ -66,7 +66,7 @@ describe('applying a plan', () => {
     expect(ports.journal.journal.records.get('k/memory.low')?.before).toBe('');
   });
 
-  it('reports a cgroup that is gone, or was made anew since the plan, and writes the rest', async () => {
+  it('reports a cgroup that is gone, or was recreated since the plan, and writes the rest', async () => {
     const ports = node();
     const gone = write('k/gone', 'memory.min', '4096');
     const anew = write('k/p', 'memory.min', '4096', 77n);
@@ -97,7 +97,7 @@ describe('applying a plan', () => {
     expect(ports.files.contents()['k/p/memory.high']).toBe('max\n');
   });
 
-  it('does not write what it could not read, and goes on after a write that failed', async () => {
+  it('does not write what it could not read, and continues after a write that failed', async () => {
     const ports = node();
     ports.files.unreadable.set('k/memory.min', { kind: 'failed', code: 'EACCES', error: 'no reading' });
     ports.files.failures.set('k/memory.high', { kind: 'failed', code: 'EBUSY', error: 'busy' });
@@ -119,7 +119,7 @@ describe('applying a plan', () => {
     });
   });
 
-  it('stops writing when it is told to, and says what was not written', async () => {
+  it('stops writing when interrupted, and says what was not written', async () => {
     const ports = node();
     const writes = [write('k', 'memory.min', '4096'), write('k/p', 'memory.min', '4096')] as const;
     const stopAfterFirst = () => ports.files.calls.some((call) => call.startsWith('write'));
@@ -130,7 +130,7 @@ describe('applying a plan', () => {
         {
           write: writes[1],
           outcome: 'failed',
-          error: 'not written: nodeqos was told to stop',
+          error: 'not written: nodeqos is stopping',
           code: 'EINTR',
         },
       ],
@@ -142,11 +142,11 @@ describe('writing what is prepared', () => {
   it('writes the text byte for byte and passes on what was over before', async () => {
     const ports = node();
     const result = { write: 'a', outcome: 'failed', error: 'no' } as const;
-    const place = { cgroup: 'k', file: 'memory.low', inode: 1n } as const;
+    const target = { cgroup: 'k', file: 'memory.low', inode: 1n } as const;
     const results = await writeInOrder(
       [
         { kind: 'over', result },
-        { kind: 'ready', write: 'b', place, text: '' },
+        { kind: 'ready', write: 'b', target, text: '' },
       ],
       ports,
     );

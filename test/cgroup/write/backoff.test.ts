@@ -42,7 +42,7 @@ function after(...steps: readonly Step[]): {
 }
 
 const NO_SPACE: JournalFailure = { code: 'ENOSPC', message: 'no space left' };
-const NOT_KEPT = 'nothing is written, since the old values cannot be kept: no space left';
+const NOT_KEPT = 'nothing is written, since the old values cannot be journalled: no space left';
 
 describe('a place that could not be written', () => {
   it('waits five seconds, then twice as long each time, up to five minutes', () => {
@@ -51,7 +51,7 @@ describe('a place that could not be written', () => {
     let nowMs = 1000;
     for (let failures = 0; failures < 8; failures += 1) {
       backOff = updateBackoff(backOff, { results: [failed('k', 'EBUSY')], journal: 'kept' }, nowMs).backOff;
-      const { untilMs = 0 } = backOff.places.get('k/memory.min') ?? {};
+      const { untilMs = 0 } = backOff.targets.get('k/memory.min') ?? {};
       waits.push(untilMs - nowMs);
       expect(targetsInBackoff(backOff, untilMs - 1)).toEqual(new Set(['k/memory.min']));
       expect(targetsInBackoff(backOff, untilMs)).toEqual(new Set());
@@ -60,7 +60,7 @@ describe('a place that could not be written', () => {
     expect(waits).toEqual([5000, 10_000, 20_000, 40_000, 80_000, 160_000, 300_000, 300_000]);
   });
 
-  it('is told once, and again when it is another failure or another value', () => {
+  it('is reported once, and again when it is another failure or another value', () => {
     const { news } = after(
       [0, [failed('k', 'EBUSY')]],
       [9000, [failed('k', 'EBUSY')]],
@@ -79,15 +79,15 @@ describe('a place that could not be written', () => {
 
   it('is forgotten when its wait ended five minutes ago and it was not tried again', () => {
     const start: Step = [0, [failed('k', 'EBUSY')]];
-    expect(after(start, [304_999, []]).backOff.places.size).toBe(1);
-    expect(after(start, [305_000, []]).backOff.places.size).toBe(0);
+    expect(after(start, [304_999, []]).backOff.targets.size).toBe(1);
+    expect(after(start, [305_000, []]).backOff.targets.size).toBe(0);
   });
 
   it('does not keep others from being written when the value was what the system did not like', () => {
     const codes = ['EINVAL', 'EBUSY', 'EREADBACK', 'EIO'];
     const { backOff } = after([0, codes.map((code, index) => failed(`k${index}`, code))]);
     expect(backOff.obstacle).toBeUndefined();
-    expect(backOff.places.size).toBe(4);
+    expect(backOff.targets.size).toBe(4);
     expect(allowance(backOff, 64, 1)).toBe(64);
   });
 });
@@ -119,8 +119,11 @@ describe('a tree that cannot be written', () => {
     const [first, second, third] = refused(3);
     const rows = (between: WriteResult<LimitWrite>) =>
       after([0, [first, second, between, third].filter((result) => result !== undefined)]).backOff;
-    expect(rows(ended('x', 'written'))).toMatchObject({ obstacle: undefined, refusalsInARow: 1 });
-    expect(rows(ended('x', 'vanished'))).toMatchObject({ obstacle: { part: 'cgroups' }, refusalsInARow: 3 });
+    expect(rows(ended('x', 'written'))).toMatchObject({ obstacle: undefined, consecutiveRefusals: 1 });
+    expect(rows(ended('x', 'vanished'))).toMatchObject({
+      obstacle: { part: 'cgroups' },
+      consecutiveRefusals: 3,
+    });
   });
 
   it('is tried with one write after the wait, waits twice as long, and says the same', () => {
@@ -145,7 +148,7 @@ describe('a tree that cannot be written', () => {
 
   it('can be written again with the first write that works', () => {
     const { backOff, news } = after([0, refused(3)], [5000, [ended('k0', 'written')]]);
-    expect(backOff).toMatchObject({ obstacle: undefined, refusalsInARow: 0 });
+    expect(backOff).toMatchObject({ obstacle: undefined, consecutiveRefusals: 0 });
     expect(allowance(backOff, 64, 5000)).toBe(64);
     expect(news).toEqual([3, 1]);
   });
@@ -163,18 +166,18 @@ describe('a journal that cannot be kept', () => {
     const readOnly = { code: 'EROFS', message: 'read-only' };
     expect(after([0, [], NO_SPACE], [5000, [], readOnly]).backOff.obstacle).toEqual({
       part: 'journal',
-      sentence: 'nothing is written, since the old values cannot be kept: read-only',
+      sentence: 'nothing is written, since the old values cannot be journalled: read-only',
       untilMs: 15_000,
       forMs: 10_000,
     });
   });
 
-  it('is an obstacle until it is kept, whatever else is known by then', () => {
+  it('is a blocker until it is kept, whatever else is known by then', () => {
     expect(after([0, [], NO_SPACE], [1, []]).backOff.obstacle).toBeDefined();
     expect(after([0, [], NO_SPACE], [5000, [failed('k', 'EBUSY')], 'kept']).backOff.obstacle).toBeUndefined();
   });
 
-  it('is another obstacle than a tree, which a journal that is kept does not take away', () => {
+  it('is a different blocker from an unwritable tree, which a journal that is kept does not take away', () => {
     const refusals = ['a', 'b', 'c'].map((cgroup) => failed(cgroup, 'EROFS'));
     const both = after([0, refusals], [5000, [], NO_SPACE]).backOff.obstacle;
     expect(both).toEqual({ part: 'journal', sentence: NOT_KEPT, untilMs: 10_000, forMs: 5000 });

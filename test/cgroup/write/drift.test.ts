@@ -46,7 +46,7 @@ interface Looked extends Partial<DriftObservation> {
 }
 
 /** One place that reads `current` where 4096 is wanted; it differs unless it reads that. */
-function look(current: string | null, changes: Looked = {}): DriftObservation {
+function tick(current: string | null, changes: Looked = {}): DriftObservation {
   const { record: ours = record(), ...others } = changes;
   return {
     differing: current === '4096' ? [] : [entry(current, '4096')],
@@ -67,39 +67,39 @@ function result(outcome: Outcome, file: MemoryFile = 'memory.low'): WriteResult<
 
 describe('what is drift', () => {
   it.each<[string, DriftState, DriftObservation, readonly Drift[]]>([
-    ['a file that reads other than nodeqos wrote', NOTHING, look('8192'), [DRIFT]],
-    ['a file that somebody put back to what it was', NOTHING, look('0'), [{ ...DRIFT, found: '0' }]],
-    ['not a file that reads what nodeqos wrote', NOTHING, look('4096'), []],
-    ['not a file that nodeqos never wrote', NOTHING, look('8192', { records: new Map() }), []],
+    ['a file that reads other than nodeqos wrote', NOTHING, tick('8192'), [DRIFT]],
+    ['a file that somebody put back to what it was', NOTHING, tick('0'), [{ ...DRIFT, found: '0' }]],
+    ['not a file that reads what nodeqos wrote', NOTHING, tick('4096'), []],
+    ['not a file that nodeqos never wrote', NOTHING, tick('8192', { records: new Map() }), []],
     [
       'not a file of which something else is wanted by now',
       NOTHING,
-      look('8192', { record: record({ written: '12288' }) }),
+      tick('8192', { record: record({ written: '12288' }) }),
       [],
     ],
-    ['not a cgroup that was made anew', NOTHING, look('8192', { inodeOf: () => 8n }), []],
-    ['not a cgroup that is gone', NOTHING, look('8192', { inodeOf: () => undefined }), []],
-    ['not a file that is being written', NOTHING, look('8192', { inFlight: new Set([KEY]) }), []],
-    ['not a file that cannot be read', NOTHING, look(null), []],
-    ['not a place without a cgroup', NOTHING, look('4096', { differing: [entry('8192', '4096', null)] }), []],
-    ['not what reads as before a first write that may not have happened', UNSURE, look('0'), []],
-    ['what reads neither so nor as written after such a write', UNSURE, look('8192'), [DRIFT]],
+    ['not a cgroup that was made anew', NOTHING, tick('8192', { inodeOf: () => 8n }), []],
+    ['not a cgroup that is gone', NOTHING, tick('8192', { inodeOf: () => undefined }), []],
+    ['not a file that is being written', NOTHING, tick('8192', { inFlight: new Set([KEY]) }), []],
+    ['not a file that cannot be read', NOTHING, tick(null), []],
+    ['not a place without a cgroup', NOTHING, tick('4096', { differing: [entry('8192', '4096', null)] }), []],
+    ['not what reads as before a first write that may not have happened', UNSURE, tick('0'), []],
+    ['what reads neither so nor as written after such a write', UNSURE, tick('8192'), [DRIFT]],
     [
       'not what reads as before a later write that may not have happened',
       UNSURE,
-      look('8192', { record: record({ previous: '8192\n' }) }),
+      tick('8192', { record: record({ previous: '8192\n' }) }),
       [],
     ],
     [
       'what reads as before the first write when the later one may not have happened',
       UNSURE,
-      look('0', { record: record({ previous: '8192\n' }) }),
+      tick('0', { record: record({ previous: '8192\n' }) }),
       [{ ...DRIFT, found: '0' }],
     ],
     [
       'anything after a write that may not have happened to a file that was no limit',
       UNSURE,
-      look('8192', { record: record({ before: 'junk' }) }),
+      tick('8192', { record: record({ before: 'junk' }) }),
       [DRIFT],
     ],
   ])('%s', (_, state, seen, drifts) => {
@@ -108,20 +108,20 @@ describe('what is drift', () => {
     expect(found.leftAlone).toEqual(new Set());
   });
 
-  it('is told once while it lasts, and again when it is another value', () => {
-    let { state, drifts } = observeDrift(NOTHING, look('8192'), 0);
-    ({ state, drifts } = observeDrift(state, look('8192'), 1000));
+  it('is reported once while it lasts, and again when it is another value', () => {
+    let { state, drifts } = observeDrift(NOTHING, tick('8192'), 0);
+    ({ state, drifts } = observeDrift(state, tick('8192'), 1000));
     expect(drifts).toEqual([]);
-    ({ state, drifts } = observeDrift(state, look('12288'), 2000));
+    ({ state, drifts } = observeDrift(state, tick('12288'), 2000));
     expect(drifts).toEqual([{ ...DRIFT, found: '12288' }]);
   });
 
   it.each([
     ['it was written', (state: DriftState) => updateDrift(state, [result('written')], [])],
-    ['the file read as it should', (state: DriftState) => observeDrift(state, look('4096'), 500).state],
-  ])('is told again when the same value comes back after %s', (_, repaired) => {
-    const first = observeDrift(NOTHING, look('8192'), 0).state;
-    expect(observeDrift(repaired(first), look('8192'), 1000).drifts).toEqual([DRIFT]);
+    ['the file read as it should', (state: DriftState) => observeDrift(state, tick('4096'), 500).state],
+  ])('is reported again when the same value comes back after %s', (_, repaired) => {
+    const first = observeDrift(NOTHING, tick('8192'), 0).state;
+    expect(observeDrift(repaired(first), tick('8192'), 1000).drifts).toEqual([DRIFT]);
   });
 
   it.each([
@@ -132,16 +132,16 @@ describe('what is drift', () => {
     ],
     [
       'it is being written',
-      (state: DriftState) => observeDrift(state, look('4096', { inFlight: new Set([KEY]) }), 500).state,
+      (state: DriftState) => observeDrift(state, tick('4096', { inFlight: new Set([KEY]) }), 500).state,
     ],
-  ])('is not told again after %s', (_, notRepaired) => {
-    const first = observeDrift(NOTHING, look('8192'), 0).state;
-    expect(observeDrift(notRepaired(first), look('8192'), 1000).drifts).toEqual([]);
+  ])('is not reported again after %s', (_, notRepaired) => {
+    const first = observeDrift(NOTHING, tick('8192'), 0).state;
+    expect(observeDrift(notRepaired(first), tick('8192'), 1000).drifts).toEqual([]);
   });
 
-  it('is told of a cgroup that was made anew as of any other', () => {
-    const first = observeDrift(NOTHING, look('8192'), 0).state;
-    const anew = look('8192', { inodeOf: () => 8n, record: record({ inode: 8n }) });
+  it('is reported for a cgroup that was recreated as of any other', () => {
+    const first = observeDrift(NOTHING, tick('8192'), 0).state;
+    const anew = tick('8192', { inodeOf: () => 8n, record: record({ inode: 8n }) });
     expect(observeDrift(first, anew, 1000).drifts).toEqual([DRIFT]);
   });
 });
@@ -156,17 +156,17 @@ describe('writes that may not have happened', () => {
   });
 
   it.each<[string, DriftObservation, boolean]>([
-    ['the file reads as written', look('4096'), false],
-    ['the file reads otherwise', look('0'), true],
-    ['the file cannot be read', look(null), true],
-    ['it is being written', look('4096', { inFlight: new Set([KEY]) }), true],
-    ['something else is wanted that the file reads', look('4096', { desiredAt: () => '0' }), true],
+    ['the file reads as written', tick('4096'), false],
+    ['the file reads otherwise', tick('0'), true],
+    ['the file cannot be read', tick(null), true],
+    ['it is being written', tick('4096', { inFlight: new Set([KEY]) }), true],
+    ['something else is wanted that the file reads', tick('4096', { desiredAt: () => '0' }), true],
     [
       'something else is wanted, and the file reads as written',
-      look('4096', { differing: [entry('4096', '0')], desiredAt: () => '0' }),
+      tick('4096', { differing: [entry('4096', '0')], desiredAt: () => '0' }),
       false,
     ],
-    ['the journal has it no more', look('0', { records: new Map() }), false],
+    ['the journal has it no more', tick('0', { records: new Map() }), false],
   ])('stay so or not when %s', (_, seen, stays) => {
     expect(observeDrift(UNSURE, seen, 0).state.unsure.has(KEY)).toBe(stays);
   });
@@ -194,7 +194,7 @@ describe('writes that may not have happened', () => {
 function fight(minutes: readonly number[]): { truces: readonly (number | undefined)[]; state: DriftState } {
   let state = NOTHING;
   const truces = minutes.map((minute) => {
-    const seen = observeDrift(state, look('8192'), minute * MINUTE);
+    const seen = observeDrift(state, tick('8192'), minute * MINUTE);
     state = seen.leftAlone.size === 0 ? updateDrift(seen.state, [result('written')], []) : seen.state;
     const [drift] = seen.drifts;
     return drift === undefined ? undefined : (drift.leftAlone?.forMs ?? 0) / MINUTE;
@@ -202,19 +202,19 @@ function fight(minutes: readonly number[]): { truces: readonly (number | undefin
   return { truces, state };
 }
 
-describe('a fight', () => {
+describe('a conflict with another writer', () => {
   it('ends with leaving the value alone, said once with the likely writer', () => {
     const { state } = fight([0, 1, 2]);
-    const seen = observeDrift(state, look('8192'), 3 * MINUTE);
+    const seen = observeDrift(state, tick('8192'), 3 * MINUTE);
     const likelyWriter = `the writer of ${CGROUP}`;
     expect(seen.drifts).toEqual([{ ...DRIFT, leftAlone: { likelyWriter, forMs: 10 * MINUTE } }]);
     expect(seen.leftAlone).toEqual(new Set([KEY]));
     for (const current of ['8192', '12288', null]) {
-      const later = observeDrift(seen.state, look(current), 13 * MINUTE - 1);
+      const later = observeDrift(seen.state, tick(current), 13 * MINUTE - 1);
       expect(later.drifts).toEqual([]);
       expect(later.leftAlone).toEqual(new Set([KEY]));
     }
-    const over = observeDrift(seen.state, look('8192'), 13 * MINUTE);
+    const over = observeDrift(seen.state, tick('8192'), 13 * MINUTE);
     expect(over.drifts).toEqual([]);
     expect(over.leftAlone).toEqual(new Set());
   });
@@ -254,11 +254,11 @@ describe('a fight', () => {
     expect(fight(minutes).truces).toEqual(truces);
   });
 
-  it('goes on to be a fight when something else is wanted, and not when the cgroup is another one', () => {
+  it('remains a conflict when something else is wanted, and not when the cgroup is another one', () => {
     const { state } = fight([0, 1, 2, 3]);
-    const wanted = look('8192', { differing: [entry('8192', '12288')], desiredAt: () => '12288' });
+    const wanted = tick('8192', { differing: [entry('8192', '12288')], desiredAt: () => '12288' });
     expect(observeDrift(state, wanted, 4 * MINUTE).leftAlone).toEqual(new Set([KEY]));
-    const anew = look('8192', { inodeOf: () => 8n });
+    const anew = tick('8192', { inodeOf: () => 8n });
     expect(observeDrift(state, anew, 4 * MINUTE)).toEqual({
       state: NOTHING,
       drifts: [],
@@ -268,18 +268,18 @@ describe('a fight', () => {
 
   it('is forgotten, all of it, when it is long over', () => {
     const { state } = fight([0, 1, 2, 3]);
-    expect(observeDrift(state, look('4096'), 73 * MINUTE - 1).state.disputes.size).toBe(1);
-    expect(observeDrift(state, look('4096'), 73 * MINUTE).state).toEqual(NOTHING);
+    expect(observeDrift(state, tick('4096'), 73 * MINUTE - 1).state.disputes.size).toBe(1);
+    expect(observeDrift(state, tick('4096'), 73 * MINUTE).state).toEqual(NOTHING);
     const one = fight([0]).state;
-    expect(observeDrift(one, look('4096'), 5 * MINUTE - 1).state.disputes.size).toBe(1);
-    expect(observeDrift(one, look('4096'), 5 * MINUTE).state).toEqual(NOTHING);
+    expect(observeDrift(one, tick('4096'), 5 * MINUTE - 1).state.disputes.size).toBe(1);
+    expect(observeDrift(one, tick('4096'), 5 * MINUTE).state).toEqual(NOTHING);
   });
 
   it('about one value leaves the others of a cgroup alone', () => {
     const { state } = fight([0, 1, 2, 3]);
     const other = { ...entry('8192', '4096'), file: 'memory.high' } as const;
     const ours = record({ file: 'memory.high' });
-    const both = look('8192', {
+    const both = tick('8192', {
       differing: [entry('8192', '4096'), other],
       records: new Map([record(), ours].map((one) => [targetKey(one), one])),
     });

@@ -34,7 +34,7 @@ const WHOLE = [
 ].join('\n');
 
 const REMEDY =
-  'move it away to go on without it; `nodeqos reset --neutral` then gives the kubepods cgroups the kernel defaults';
+  'move it away to continue without it; `nodeqos reset --neutral` then gives the kubepods cgroups the kernel defaults';
 const CANNOT = 'the journal of old values cannot be used';
 
 describe('printing and reading a journal', () => {
@@ -109,17 +109,17 @@ describe('printing and reading a journal', () => {
   });
 
   it.each([
-    ['an empty file', '', 1, `its first line is not whole; ${REMEDY}`],
-    ['a first line without its line break', header.trimEnd(), 1, `its first line is not whole; ${REMEDY}`],
-    ['text', 'hello\n', 1, `this is no journal of nodeqos; ${REMEDY}`],
-    ['an empty first line', '\n', 1, `this is no journal of nodeqos; ${REMEDY}`],
-    ['null', 'null\n', 1, `this is no journal of nodeqos; ${REMEDY}`],
-    ['a number', '12\n', 1, `this is no journal of nodeqos; ${REMEDY}`],
+    ['an empty file', '', 1, `its first line is incomplete; ${REMEDY}`],
+    ['a first line without its line break', header.trimEnd(), 1, `its first line is incomplete; ${REMEDY}`],
+    ['text', 'hello\n', 1, `this is not a nodeqos journal; ${REMEDY}`],
+    ['an empty first line', '\n', 1, `this is not a nodeqos journal; ${REMEDY}`],
+    ['null', 'null\n', 1, `this is not a nodeqos journal; ${REMEDY}`],
+    ['a number', '12\n', 1, `this is not a nodeqos journal; ${REMEDY}`],
     [
       'another kind',
       '{"kind":"Pod","version":1,"bootId":null}\n',
       1,
-      `this is no journal of nodeqos; ${REMEDY}`,
+      `this is not a nodeqos journal; ${REMEDY}`,
     ],
     [
       'a newer version',
@@ -176,10 +176,10 @@ describe('printing and reading a journal', () => {
       `this line is damaged; ${REMEDY}`,
     ],
     ['a written value that is a number', header + line({ written: 0 }), 2, `this line is damaged; ${REMEDY}`],
-  ])('refuses %s', (_, text, place, message) => {
+  ])('refuses %s', (_, text, target, message) => {
     expect(parseJournal({ file: '/s/journal.jsonl', text })).toEqual({
       ok: false,
-      message: `/s/journal.jsonl:${place}: ${CANNOT}: ${message}`,
+      message: `/s/journal.jsonl:${target}: ${CANNOT}: ${message}`,
     });
   });
 });
@@ -207,7 +207,7 @@ describe('what a journal holds', () => {
     });
   });
 
-  it('starts anew for a cgroup that was made anew under its name', () => {
+  it('starts afresh for a cgroup that was recreated under its name', () => {
     const anew = record('kubepods/pod1', 'memory.min', 8n, ['12288\n', '8192']);
     expect([...recordWrites(journalOf(MIN), [anew]).records.values()]).toEqual([anew]);
   });
@@ -226,7 +226,7 @@ describe('what a journal holds', () => {
     ]);
   });
 
-  it('forgets the places that it is told to, and the boot stays', () => {
+  it('removes the given records, and the boot stays', () => {
     const left = removeRecords(
       journalOf(HIGH, MIN),
       new Set(['kubepods/pod1/memory.high', 'other/memory.min']),

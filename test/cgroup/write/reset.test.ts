@@ -29,7 +29,7 @@ describe('what reset puts back', () => {
         {
           kind: 'ready',
           write: { cgroup, file, inode, current: '4096', desired: 'max', reason: REASON },
-          place: { ...high, writer: 'cgroupfs' },
+          target: { ...high, writer: 'cgroupfs' },
           text: 'max\n',
         },
       ],
@@ -62,7 +62,7 @@ describe('what reset puts back', () => {
     const write = { inode, cgroup, file, desired: 'max', reason: REASON };
     for (const current of ['4096', 'max']) {
       expect(restored([high], { 'k/p/memory.high': read(`${current}\n`) })).toEqual({
-        writes: [{ kind: 'ready', write: { ...write, current }, place: high, text: 'max\n' }],
+        writes: [{ kind: 'ready', write: { ...write, current }, target: high, text: 'max\n' }],
         done: [],
         unchanged: 0,
         changedByOthers: [],
@@ -83,7 +83,7 @@ describe('what reset puts back', () => {
     });
   });
 
-  it('drops a record that nobody looked for', () => {
+  it('drops a record whose file was not read', () => {
     const high = record('k/p', 'memory.high', 'max\n', '4096');
     expect(restored([high], {}).done).toEqual([high]);
   });
@@ -118,13 +118,13 @@ describe('what reset puts back', () => {
       {
         kind: 'ready',
         write: { cgroup: 'k', file: 'memory.min', inode: 1n, current: null, desired: 'none', reason: REASON },
-        place: { ...odd, writer: 'cgroupfs' },
+        target: { ...odd, writer: 'cgroupfs' },
         text: 'none \n',
       },
       {
         kind: 'ready',
         write: { cgroup: 'k', file: 'memory.low', inode: 1n, current: '4096', desired: '', reason: REASON },
-        place: { ...empty, writer: 'cgroupfs' },
+        target: { ...empty, writer: 'cgroupfs' },
         text: '',
       },
     ]);

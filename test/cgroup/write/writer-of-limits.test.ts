@@ -25,11 +25,11 @@ class TwoWays extends FakeLimitFiles {
     );
   }
 
-  override async write(place: PinnedLimitTarget, text: string): Promise<LimitWriteResult> {
-    this.asked.push(place.writer);
-    const done = await super.write(place, text);
+  override async write(target: PinnedLimitTarget, text: string): Promise<LimitWriteResult> {
+    this.asked.push(target.writer);
+    const done = await super.write(target, text);
     if (done.kind !== 'written') return done;
-    return place.cgroup === 'k.slice' ? { ...done, writer: 'systemd' } : { ...done, writer: 'cgroupfs' };
+    return target.cgroup === 'k.slice' ? { ...done, writer: 'systemd' } : { ...done, writer: 'cgroupfs' };
   }
 }
 
@@ -42,7 +42,7 @@ const DIRECT: JournalRecord = {
 };
 const RECORD: JournalRecord = { ...DIRECT, writer: 'systemd' };
 
-describe('through whom a limit is written', () => {
+describe('the writer of a limit', () => {
   it('is asked before, journalled where it is systemd, and told of what is written', async () => {
     const files = new TwoWays()
       .with('k.slice', 1n, { 'memory.min': '0\n' })

@@ -156,7 +156,7 @@ describe('defaults', () => {
 });
 
 const NO_HARD =
-  'there is no hard threshold, since the defaults go in with a main file only and null in a drop-in deletes them; state the thresholds that are wanted';
+  'there is no hard threshold, since the defaults apply only with a main file and null in a drop-in deletes them; state the thresholds that are wanted';
 
 describe('drop-ins', () => {
   it('2: merge into defaults that are there already', () => {
@@ -222,7 +222,7 @@ describe('drop-ins', () => {
 
   it('27: are refused with a doubled key, where the main file is not', () => {
     expect(lines(read('', 'address: a\naddress: b').errors)).toEqual([
-      '0.conf:4:1: address: is there twice, which a drop-in must not have; remove one',
+      '0.conf:4:1: address: appears twice, which is not allowed in a drop-in; remove one',
     ]);
   });
 
@@ -304,7 +304,7 @@ describe('the document itself', () => {
       'no YAML',
       'a: [',
       [
-        'f:1:5: is not YAML: Flow sequence in block collection must be sufficiently indented and end with a ]; mend this line or the one before it',
+        'f:1:5: is not YAML: Flow sequence in block collection must be sufficiently indented and end with a ]; fix this line or the one before it',
       ],
     ],
     [
@@ -326,7 +326,7 @@ describe('the document itself', () => {
       'f:3:1: maxPods: expected a whole number, got a string "x"; write a whole number or remove the key',
     ]);
     expect(lines(reading.warnings)).toEqual([
-      'f:4:17: address: is there twice, and the last one counts; remove one',
+      'f:4:17: address: appears twice, and the last one wins; remove one',
     ]);
   });
 });

@@ -147,12 +147,12 @@ export const RULES: Readonly<Record<string, readonly [string, readonly string[],
   'unknown choices': [
     'cgroupDriver: cgroup\nconfigMapAndSecretChangeDetectionStrategy: Poll\nhairpinMode: x\nmemoryReservationPolicy: HardReservation\ntopologyManagerPolicy: x\ntopologyManagerScope: x',
     [
-      'f:3:1: cgroupDriver: "cgroup" is not known here; write cgroupfs or systemd',
-      'f:4:1: configMapAndSecretChangeDetectionStrategy: "Poll" is not known here; write Get or Cache or Watch',
-      'f:5:1: hairpinMode: "x" is not known here; write none or hairpin-veth or promiscuous-bridge',
-      'f:6:1: memoryReservationPolicy: "HardReservation" is not known here; write None or TieredReservation',
-      'f:7:1: topologyManagerPolicy: "x" is not known here; write none or best-effort or restricted or single-numa-node',
-      'f:8:1: topologyManagerScope: "x" is not known here; write container or pod',
+      'f:3:1: cgroupDriver: "cgroup" is not supported; write cgroupfs or systemd',
+      'f:4:1: configMapAndSecretChangeDetectionStrategy: "Poll" is not supported; write Get or Cache or Watch',
+      'f:5:1: hairpinMode: "x" is not supported; write none or hairpin-veth or promiscuous-bridge',
+      'f:6:1: memoryReservationPolicy: "HardReservation" is not supported; write None or TieredReservation',
+      'f:7:1: topologyManagerPolicy: "x" is not supported; write none or best-effort or restricted or single-numa-node',
+      'f:8:1: topologyManagerScope: "x" is not supported; write container or pod',
     ],
     [],
   ],
@@ -175,13 +175,13 @@ export const RULES: Readonly<Record<string, readonly [string, readonly string[],
   'an unknown enforced key': [
     'enforceNodeAllocatable: [pods, system]',
     [
-      'f:3:32: enforceNodeAllocatable[1]: "system" is not known here; write pods, system-reserved, system-reserved-compressible, kube-reserved, kube-reserved-compressible, none',
+      'f:3:32: enforceNodeAllocatable[1]: "system" is not supported; write pods, system-reserved, system-reserved-compressible, kube-reserved, kube-reserved-compressible, none',
     ],
     [],
   ],
   'an enforced key twice': [
     'enforceNodeAllocatable: [pods, pods]',
-    ['f:3:32: enforceNodeAllocatable[1]: pods is there twice; remove one'],
+    ['f:3:32: enforceNodeAllocatable[1]: pods appears twice; remove one'],
     [],
   ],
   'none with others': [
@@ -236,22 +236,22 @@ export const RULES: Readonly<Record<string, readonly [string, readonly string[],
   'gate off with TieredReservation': [
     'featureGates: {MemoryQoS: false}\nmemoryReservationPolicy: TieredReservation',
     [
-      'f:4:1: memoryReservationPolicy: TieredReservation needs the feature gate MemoryQoS, which is stated false; turn it on or write None',
+      'f:4:1: memoryReservationPolicy: TieredReservation needs the feature gate MemoryQoS, which is set to false; turn it on or write None',
     ],
     [],
   ],
   'gate off with a factor': [
     'featureGates: {MemoryQoS: false}\nmemoryThrottlingFactor: 0.8',
     [
-      'f:4:1: memoryThrottlingFactor: a factor other than 0.9 needs the feature gate MemoryQoS, which is stated false; turn it on or remove the factor',
+      'f:4:1: memoryThrottlingFactor: a factor other than 0.9 needs the feature gate MemoryQoS, which is set to false; turn it on or remove the factor',
     ],
     [],
   ],
   'gate null, which is off, with both': [
     'featureGates: {MemoryQoS: null}\nmemoryReservationPolicy: TieredReservation\nmemoryThrottlingFactor: 0.8',
     [
-      'f:4:1: memoryReservationPolicy: TieredReservation needs the feature gate MemoryQoS, which is stated false; turn it on or write None',
-      'f:5:1: memoryThrottlingFactor: a factor other than 0.9 needs the feature gate MemoryQoS, which is stated false; turn it on or remove the factor',
+      'f:4:1: memoryReservationPolicy: TieredReservation needs the feature gate MemoryQoS, which is set to false; turn it on or write None',
+      'f:5:1: memoryThrottlingFactor: a factor other than 0.9 needs the feature gate MemoryQoS, which is set to false; turn it on or remove the factor',
     ],
     [],
   ],
@@ -367,7 +367,7 @@ export const RULES: Readonly<Record<string, readonly [string, readonly string[],
   'a doubled key': [
     'address: a\naddress: b',
     [],
-    ['f:4:1: address: is there twice, and the last one counts; remove one'],
+    ['f:4:1: address: appears twice, and the last one wins; remove one'],
   ],
   'faults of all kinds, by place': [
     'evictionHard: {memory.available: -1}\nzzz: 1\nmaxPods: x\nkubeReserved: {cpu: x}',

@@ -86,7 +86,7 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
   'no such sizes': [
     'audit: {maxBytes: 0}\ntrace: {maxBytes: 64MB}',
     [
-      'f:3:9: audit.maxBytes: 0 is no size; write one above 0, such as 64Mi',
+      'f:3:9: audit.maxBytes: 0 is not a valid size; write one above 0, such as 64Mi',
       'f:4:9: trace.maxBytes: "64MB" is not a quantity: "MB" is not one of the units n, u, m, k, M, G, T, P, E, Ki, Mi, Gi, Ti, Pi, Ei',
     ],
     [],
@@ -129,8 +129,8 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
   'no such sources': [
     'pods: {source: kubelet}\nstats: {source: summary}',
     [
-      'f:3:8: pods.source: is not one of the forms that are known here; write auto, api, file:PATH, dir:PATH, kubelet:URL, cri:SOCKET or a path',
-      'f:4:9: stats.source: is not one of the forms that are known here; write cgroup, summary:PATH or kubelet:URL',
+      'f:3:8: pods.source: has an unsupported format; write auto, api, file:PATH, dir:PATH, kubelet:URL, cri:SOCKET or a path',
+      'f:4:9: stats.source: has an unsupported format; write cgroup, summary:PATH or kubelet:URL',
     ],
     [],
   ],
@@ -147,17 +147,17 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
   ],
   'no such address': [
     'listen: localhost',
-    ['f:3:1: listen: is not one of the forms that are known here; write ADDR:PORT, unix:PATH or none'],
+    ['f:3:1: listen: has an unsupported format; write ADDR:PORT, unix:PATH or none'],
     [],
   ],
   'an address with a path': [
     'listen: 127.0.0.1:9477/metrics',
-    ['f:3:1: listen: is not one of the forms that are known here; write ADDR:PORT, unix:PATH or none'],
+    ['f:3:1: listen: has an unsupported format; write ADDR:PORT, unix:PATH or none'],
     [],
   ],
   'a path that is empty': [
     'listen: "unix:"',
-    ['f:3:1: listen: is not one of the forms that are known here; write ADDR:PORT, unix:PATH or none'],
+    ['f:3:1: listen: has an unsupported format; write ADDR:PORT, unix:PATH or none'],
     [],
   ],
   'acting without thresholds': [
@@ -170,7 +170,7 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
   'acting with the cgroup evictor': [
     'eviction: {alongsideKubelet: act, evictor: cgroup, thresholds: {hard: {memory.available: 1Gi}}}',
     [
-      'f:3:12: eviction.alongsideKubelet: act needs another evictor than cgroup, behind whose back a kubelet restarts pods; write api or cri, or observe',
+      'f:3:12: eviction.alongsideKubelet: act needs an evictor other than cgroup, since a kubelet restarts pods killed that way; write api or cri, or observe',
     ],
     [],
   ],
@@ -187,7 +187,7 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
   'evicting for taints where nobody is evicted': [
     'eviction: {enabled: false}\ntaints: {evict: true, node: /etc/node.yaml}',
     [
-      'f:4:10: taints.evict: true needs eviction.enabled, without which nobody is evicted; turn that on or this off',
+      'f:4:10: taints.evict: true needs eviction.enabled, without which no pod is evicted; turn that on or this off',
     ],
     [],
   ],
@@ -200,16 +200,16 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
     'taints: {node: "", extra: ["a=b:NoExecute", "a:NoSchedule", "k=v", "c:NoExecute-", 5]}',
     [
       'f:3:10: taints.node: is empty; write something or remove the key',
-      'f:3:45: taints.extra[1]: a:NoSchedule evicts nobody; only NoExecute does, so write that or remove it',
-      'f:3:61: taints.extra[2]: "k=v" is no taint: "k=v" is no key: a key is 1 to 63 letters, digits, dashes, underscores and dots, and begins and ends with a letter or digit',
-      'f:3:68: taints.extra[3]: "c:NoExecute-" takes a taint away, as its last dash says; give it as a removal, without the dash if you like',
+      'f:3:45: taints.extra[1]: a:NoSchedule does not evict; only NoExecute does, so write that or remove it',
+      'f:3:61: taints.extra[2]: "k=v" is not a valid taint: "k=v" is not a valid key: a key is 1 to 63 letters, digits, dashes, underscores and dots, and begins and ends with a letter or digit',
+      'f:3:68: taints.extra[3]: "c:NoExecute-" ends in a dash, which removes a taint; give it as a removal, with or without the dash',
       'f:3:84: taints.extra[4]: expected a string, got a number 5; correct it or remove the key',
     ],
     [],
   ],
   'a taint that is there twice': [
     'taints: {extra: ["a=b:NoExecute", "b:NoExecute", "a=c:NoExecute"]}',
-    ['f:3:50: taints.extra[2]: the taint a:NoExecute is there twice; remove one'],
+    ['f:3:50: taints.extra[2]: the taint a:NoExecute appears twice; remove one'],
     [],
   ],
   'a way to treat groups that is none': [
@@ -282,7 +282,7 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
   ],
   'doubled keys': [
     'mode: enforce\nlog: {level: info, level: warn}\nmode: dry-run',
-    ['f:4:20: log.level: is there twice; remove one', 'f:5:1: mode: is there twice; remove one'],
+    ['f:4:20: log.level: appears twice; remove one', 'f:5:1: mode: appears twice; remove one'],
     [],
   ],
   'null, which is as if it was not there': [

@@ -14,7 +14,7 @@ describe('where the agent answers', () => {
     expect(parseListen(text)).toEqual({ ok: true, value });
   });
 
-  const NO_ADDRESS = 'is no address to listen at; write ADDR:PORT, unix:PATH or none';
+  const NO_ADDRESS = 'is not a listen address; write ADDR:PORT, unix:PATH or none';
   it.each([
     ['', NO_ADDRESS],
     ['9477', NO_ADDRESS],

@@ -220,7 +220,7 @@ describe('readNodeQosConfiguration', () => {
       '0.yaml:1:7: log.level: got a string "z"; write error or warn or info or debug',
       '0.yaml:2:1: foo: unknown key; correct its name or remove it',
       '1.yaml:1:1: apiVersion: is "v1"; write nodeqos.dev/v1alpha1',
-      '2.yaml:1:8: is not YAML: Flow sequence in block collection must be sufficiently indented and end with a ]; mend this line or the one before it',
+      '2.yaml:1:8: is not YAML: Flow sequence in block collection must be sufficiently indented and end with a ]; fix this line or the one before it',
     ]);
     expect(reading.settings).toBeUndefined();
   });

@@ -21,7 +21,7 @@ describe('the JSON schema of nodeqos.yaml', () => {
   const schema = JSON.parse(readFileSync(SCHEMA_FILE, 'utf8')) as object;
   const validate = new Ajv({ strict: false, formats: { regex: true } }).compile(schema);
 
-  it('is what the code says; UPDATE=1 writes it anew', () => {
+  it('is what the code says; UPDATE=1 regenerates it', () => {
     expect(schema).toEqual(nodeQosJsonSchema());
   });
 

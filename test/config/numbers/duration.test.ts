@@ -48,7 +48,7 @@ const BAD: Readonly<Record<string, string>> = {
   '1d': `"1d" is not a duration: "d" is not one of the ${UNITS}`,
   '1S': `"1S" is not a duration: "S" is not one of the ${UNITS}`,
   '1m 30s': `"1m 30s" is not a duration: "m " is not one of the ${UNITS}`,
-  '1s.s': '"1s.s" is not a duration: a point stands without digits',
+  '1s.s': '"1s.s" is not a duration: a decimal point has no digits',
   '9223372037s': '"9223372037s" is not a duration: it is longer than 292 years',
   '9223372036854775808ns': '"9223372036854775808ns" is not a duration: it is longer than 292 years',
   '-9223372036854775809ns': '"-9223372036854775809ns" is not a duration: it is longer than 292 years',

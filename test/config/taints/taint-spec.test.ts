@@ -5,11 +5,9 @@ const KEY =
   'a key is 1 to 63 letters, digits, dashes, underscores and dots, and begins and ends with a letter or digit';
 const VALUE =
   'a value is at most 63 letters, digits, dashes, underscores and dots, and begins and ends with a letter or digit';
-const PREFIX =
-  'what stands before the slash of a key is a DNS name in small letters, of at most 253 characters';
-const EFFECTS = 'give NoSchedule, PreferNoSchedule, NoExecute, written like that';
-const REMOVES =
-  'takes a taint away, as its last dash says; give it as a removal, without the dash if you like';
+const PREFIX = 'a key prefix is a lowercase DNS name of at most 253 characters';
+const EFFECTS = 'give NoSchedule, PreferNoSchedule, NoExecute (case sensitive)';
+const REMOVES = 'ends in a dash, which removes a taint; give it as a removal, with or without the dash';
 const long = (length: number): string => 'a'.repeat(length);
 
 describe('a taint that is to be added', () => {
@@ -40,75 +38,99 @@ describe('a taint that is to be added', () => {
       'key1',
       '"key1" has no effect, which a taint needs; write key=value:NoSchedule or key:NoSchedule',
     ],
-    ['vK4: no effect', 'key1=value1', `"key1=value1" is no taint: "key1=value1" is no key: ${KEY}`],
+    [
+      'vK4: no effect',
+      'key1=value1',
+      `"key1=value1" is not a valid taint: "key1=value1" is not a valid key: ${KEY}`,
+    ],
     [
       'vK6: two equals signs',
       'a=b=c:NoSchedule',
-      '"a=b=c:NoSchedule" is no taint: it has more than one equals sign',
+      '"a=b=c:NoSchedule" is not a valid taint: it has more than one equals sign',
     ],
-    ['vK6: two colons', 'a:b:NoSchedule', '"a:b:NoSchedule" is no taint: it has more than one colon'],
+    [
+      'vK6: two colons',
+      'a:b:NoSchedule',
+      '"a:b:NoSchedule" is not a valid taint: it has more than one colon',
+    ],
     [
       'vK7: a mistyped effect',
       'k=v:NoScheduler',
-      `"k=v:NoScheduler" is no taint: "NoScheduler" is no effect; ${EFFECTS}`,
+      `"k=v:NoScheduler" is not a valid taint: "NoScheduler" is not an effect; ${EFFECTS}`,
     ],
     [
       'vK8: small letters',
       'k=v:noschedule',
-      `"k=v:noschedule" is no taint: "noschedule" is no effect; ${EFFECTS}`,
+      `"k=v:noschedule" is not a valid taint: "noschedule" is not an effect; ${EFFECTS}`,
     ],
-    ['vK8: None', 'k=v:None', `"k=v:None" is no taint: "None" is no effect; ${EFFECTS}`],
-    ['an empty effect', 'k=v:', `"k=v:" is no taint: "" is no effect; ${EFFECTS}`],
+    ['vK8: None', 'k=v:None', `"k=v:None" is not a valid taint: "None" is not an effect; ${EFFECTS}`],
+    ['an empty effect', 'k=v:', `"k=v:" is not a valid taint: "" is not an effect; ${EFFECTS}`],
     [
       'vK9: a value that ends with a dash',
       'k=v-:NoSchedule',
-      `"k=v-:NoSchedule" is no taint: "v-" is no value: ${VALUE}`,
+      `"k=v-:NoSchedule" is not a valid taint: "v-" is not a valid value: ${VALUE}`,
     ],
     [
       'a value that begins with a dot',
       'k=.v:NoSchedule',
-      `"k=.v:NoSchedule" is no taint: ".v" is no value: ${VALUE}`,
+      `"k=.v:NoSchedule" is not a valid taint: ".v" is not a valid value: ${VALUE}`,
     ],
     [
       'a value of 64 characters',
       `k=${long(64)}:NoSchedule`,
-      `"k=${long(64)}:NoSchedule" is no taint: "${long(64)}" is no value: ${VALUE}`,
+      `"k=${long(64)}:NoSchedule" is not a valid taint: "${long(64)}" is not a valid value: ${VALUE}`,
     ],
-    ['no key', ':NoSchedule', `":NoSchedule" is no taint: "" is no key: ${KEY}`],
-    ['no key before a value', '=v:NoSchedule', `"=v:NoSchedule" is no taint: "" is no key: ${KEY}`],
-    ['nothing', '', `"" is no taint: "" is no key: ${KEY}`],
-    ['a key with a blank', 'a b:NoSchedule', `"a b:NoSchedule" is no taint: "a b" is no key: ${KEY}`],
-    ['a key that ends with a dash', 'a-:NoSchedule', `"a-:NoSchedule" is no taint: "a-" is no key: ${KEY}`],
+    ['no key', ':NoSchedule', `":NoSchedule" is not a valid taint: "" is not a valid key: ${KEY}`],
+    [
+      'no key before a value',
+      '=v:NoSchedule',
+      `"=v:NoSchedule" is not a valid taint: "" is not a valid key: ${KEY}`,
+    ],
+    ['nothing', '', `"" is not a valid taint: "" is not a valid key: ${KEY}`],
+    [
+      'a key with a blank',
+      'a b:NoSchedule',
+      `"a b:NoSchedule" is not a valid taint: "a b" is not a valid key: ${KEY}`,
+    ],
+    [
+      'a key that ends with a dash',
+      'a-:NoSchedule',
+      `"a-:NoSchedule" is not a valid taint: "a-" is not a valid key: ${KEY}`,
+    ],
     [
       'a key of 64 characters',
       `${long(64)}:NoSchedule`,
-      `"${long(64)}:NoSchedule" is no taint: "${long(64)}" is no key: ${KEY}`,
+      `"${long(64)}:NoSchedule" is not a valid taint: "${long(64)}" is not a valid key: ${KEY}`,
     ],
     [
       'two slashes',
       'a/b/c:NoSchedule',
-      '"a/b/c:NoSchedule" is no taint: "a/b/c" is no key: a key has at most one slash',
+      '"a/b/c:NoSchedule" is not a valid taint: "a/b/c" is not a valid key: a key has at most one slash',
     ],
-    ['an empty prefix', '/k:NoSchedule', `"/k:NoSchedule" is no taint: "/k" is no key: ${PREFIX}`],
+    [
+      'an empty prefix',
+      '/k:NoSchedule',
+      `"/k:NoSchedule" is not a valid taint: "/k" is not a valid key: ${PREFIX}`,
+    ],
     [
       'a prefix in large letters',
       'Example.com/k:NoSchedule',
-      `"Example.com/k:NoSchedule" is no taint: "Example.com/k" is no key: ${PREFIX}`,
+      `"Example.com/k:NoSchedule" is not a valid taint: "Example.com/k" is not a valid key: ${PREFIX}`,
     ],
     [
       'a prefix with two dots',
       'a..b/k:NoSchedule',
-      `"a..b/k:NoSchedule" is no taint: "a..b/k" is no key: ${PREFIX}`,
+      `"a..b/k:NoSchedule" is not a valid taint: "a..b/k" is not a valid key: ${PREFIX}`,
     ],
     [
       'a prefix of 254 characters',
       `${long(254)}/k:NoSchedule`,
-      `"${long(254)}/k:NoSchedule" is no taint: "${long(254)}/k" is no key: ${PREFIX}`,
+      `"${long(254)}/k:NoSchedule" is not a valid taint: "${long(254)}/k" is not a valid key: ${PREFIX}`,
     ],
     [
       'a prefix without a name',
       'example.com/:NoSchedule',
-      `"example.com/:NoSchedule" is no taint: "example.com/" is no key: ${KEY}`,
+      `"example.com/:NoSchedule" is not a valid taint: "example.com/" is not a valid key: ${KEY}`,
     ],
     ['a removal', 'key1:NoSchedule-', `"key1:NoSchedule-" ${REMOVES}`],
     ['a removal of a key', 'key1-', `"key1-" ${REMOVES}`],
@@ -135,12 +157,20 @@ describe('a taint that is to be taken away', () => {
     [
       'vK4: a value without an effect',
       'key1=value1-',
-      `"key1=value1-" is no taint: "key1=value1" is no key: ${KEY}`,
+      `"key1=value1-" is not a valid taint: "key1=value1" is not a valid key: ${KEY}`,
     ],
-    ['two dashes', 'key1--', `"key1--" is no taint: "key1-" is no key: ${KEY}`],
-    ['an unknown effect', 'key1:Nope-', `"key1:Nope-" is no taint: "Nope" is no effect; ${EFFECTS}`],
-    ['a bad value', 'k=v-:NoSchedule-', `"k=v-:NoSchedule-" is no taint: "v-" is no value: ${VALUE}`],
-    ['a dash alone', '-', `"-" is no taint: "" is no key: ${KEY}`],
+    ['two dashes', 'key1--', `"key1--" is not a valid taint: "key1-" is not a valid key: ${KEY}`],
+    [
+      'an unknown effect',
+      'key1:Nope-',
+      `"key1:Nope-" is not a valid taint: "Nope" is not an effect; ${EFFECTS}`,
+    ],
+    [
+      'a bad value',
+      'k=v-:NoSchedule-',
+      `"k=v-:NoSchedule-" is not a valid taint: "v-" is not a valid value: ${VALUE}`,
+    ],
+    ['a dash alone', '-', `"-" is not a valid taint: "" is not a valid key: ${KEY}`],
   ])('%s is refused', (_what, text, message) => {
     expect(parseTaintRemoval(text)).toEqual({ ok: false, message });
   });

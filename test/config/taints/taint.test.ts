@@ -4,7 +4,7 @@ import { taintFault } from '../../../config/taints/taint.ts';
 const GOOD = { key: 'example.com/team', value: 'a', effect: 'NoSchedule' };
 const NAME =
   'a key is 1 to 63 letters, digits, dashes, underscores and dots, and begins and ends with a letter or digit';
-const EFFECTS = 'give NoSchedule, PreferNoSchedule, NoExecute, written like that';
+const EFFECTS = 'give NoSchedule, PreferNoSchedule, NoExecute (case sensitive)';
 
 describe('a taint of a Node', () => {
   it.each(['NoSchedule', 'PreferNoSchedule', 'NoExecute'])(
@@ -16,32 +16,32 @@ describe('a taint of a Node', () => {
   );
 
   it.each([
-    ['without a key', { key: '' }, 'key', `"" is no key of a taint: ${NAME}`],
-    ['of a key that is none', { key: 'a b' }, 'key', `"a b" is no key of a taint: ${NAME}`],
+    ['without a key', { key: '' }, 'key', `"" is not a valid taint key: ${NAME}`],
+    ['of a key that is none', { key: 'a b' }, 'key', `"a b" is not a valid taint key: ${NAME}`],
     [
       'of a value that is none',
       { value: '-' },
       'value',
-      '"-" is no value of a taint: a value is at most 63 letters, digits, dashes, underscores and dots, and begins and ends with a letter or digit',
+      '"-" is not a valid taint value: a value is at most 63 letters, digits, dashes, underscores and dots, and begins and ends with a letter or digit',
     ],
     ['without an effect', { effect: '' }, 'effect', `a taint needs an effect; ${EFFECTS}`],
     [
       'T11: of an effect with a letter more',
       { effect: 'NoScheduler' },
       'effect',
-      `"NoScheduler" is no effect of a taint; ${EFFECTS}`,
+      `"NoScheduler" is not a taint effect; ${EFFECTS}`,
     ],
     [
       'of an effect in other letters',
       { effect: 'noexecute' },
       'effect',
-      `"noexecute" is no effect of a taint; ${EFFECTS}`,
+      `"noexecute" is not a taint effect; ${EFFECTS}`,
     ],
     [
       'with several faults is refused for its key first',
       { key: '', effect: '' },
       'key',
-      `"" is no key of a taint: ${NAME}`,
+      `"" is not a valid taint key: ${NAME}`,
     ],
   ])('%s is refused', (_what, change, field, message) => {
     expect(taintFault({ ...GOOD, ...change })).toEqual({ field, message });

@@ -126,7 +126,7 @@ describe('readDocuments of what is neither', () => {
     [
       'JSON that does not end',
       '{"a": 1,',
-      'f:1:9: is not YAML: Flow map must end with a }; mend this line or the one before it',
+      'f:1:9: is not YAML: Flow map must end with a }; fix this line or the one before it',
     ],
   ])('refuses %s', (_name, text, sentence) => {
     expect(refusalOf(text)).toBe(sentence);
@@ -134,7 +134,7 @@ describe('readDocuments of what is neither', () => {
 
   it('says of large broken JSON that it is broken, not that it is YAML', () => {
     const message =
-      'f: is no JSON, though it begins like it, and is too large to be YAML (64 MB); it may be cut off or damaged, so make it anew';
+      'f: is not valid JSON, though it starts like it, and is too large to be YAML (64 MB); it may be truncated or damaged, so recreate it';
     expect(refusalOf(` {"a":"${'x'.repeat(64 * 1024 * 1024)}`)).toBe(message);
     expect(refusalOf(`[${'1,'.repeat(32 * 1024 * 1024)}`)).toBe(message);
   });

@@ -13,7 +13,7 @@ describe('scanJson', () => {
       fc.property(fc.json(), fc.constantFrom(0, 2), (compact, indent) => {
         const value: unknown = JSON.parse(compact);
         const text = JSON.stringify(value, undefined, indent);
-        const scan = scanJson(text, 'without-places');
+        const scan = scanJson(text, 'without-positions');
         expect(JSON.stringify(scan.value, asDouble)).toBe(JSON.stringify(value));
         expect(scan.root).toBeUndefined();
         expect(scan.duplicates).toEqual([]);
@@ -22,7 +22,7 @@ describe('scanJson', () => {
   });
 
   it('reads values that are neither list nor map', () => {
-    expect(['null', '"a"', '-1.5', 'true'].map((text) => scanJson(text, 'with-places').value)).toEqual([
+    expect(['null', '"a"', '-1.5', 'true'].map((text) => scanJson(text, 'with-positions').value)).toEqual([
       null,
       'a',
       -1.5,
@@ -31,7 +31,7 @@ describe('scanJson', () => {
   });
 
   it('notes places only where they are asked for', () => {
-    const { root } = scanJson(' {"a": [1]}', 'with-places');
+    const { root } = scanJson(' {"a": [1]}', 'with-positions');
     expect([
       root?.offset,
       root?.children.get('a')?.offset,

@@ -63,7 +63,7 @@ describe('large YAML', () => {
 
   it('is refused where one document is large and no list', () => {
     const message =
-      'holds a YAML document of more than 8 MB that is no list of items, which takes too much memory; give it as JSON';
+      'holds a YAML document of more than 8 MB that is not a list of items, which takes too much memory; give it as JSON';
     expect(refusalOf(`a: 1\n---\n${filler(8 * MB)}`)).toBe(`f:2:1: ${message}`);
     expect(refusalOf(`a: 1\n---\n${filler(7 * MB)}`)).toBe('read');
   });

@@ -96,8 +96,8 @@ describe('YAML as the kubelet reads it', () => {
       c: 'd',
       '12345678901234567890': 'e',
     });
-    expect(refusalOf('a: 1\n~: b')).toBe('f:2:1: a key must be a text, a number or a boolean');
-    expect(refusalOf('? [a]\n: b')).toBe('f:1:1: a key must be a text, a number or a boolean');
+    expect(refusalOf('a: 1\n~: b')).toBe('f:2:1: a key must be a string, a number or a boolean');
+    expect(refusalOf('? [a]\n: b')).toBe('f:1:1: a key must be a string, a number or a boolean');
     expect(documentOf('a: &k x\n*k : 1').value).toEqual({ a: 'x', x: 1 });
   });
 
@@ -163,17 +163,17 @@ describe('YAML as the kubelet reads it', () => {
     [
       'a tab for an indentation',
       '\tx: 1',
-      'f:1:1: is not YAML: Tabs are not allowed as indentation; mend this line or the one before it',
+      'f:1:1: is not YAML: Tabs are not allowed as indentation; fix this line or the one before it',
     ],
     [
       'a second colon',
       'a: b: c',
-      'f:1:4: is not YAML: Nested mappings are not allowed in compact mappings; mend this line or the one before it',
+      'f:1:4: is not YAML: Nested mappings are not allowed in compact mappings; fix this line or the one before it',
     ],
     [
       'an open list',
       'a: [1',
-      'f:1:6: is not YAML: Flow sequence in block collection must be sufficiently indented and end with a ]; mend this line or the one before it',
+      'f:1:6: is not YAML: Flow sequence in block collection must be sufficiently indented and end with a ]; fix this line or the one before it',
     ],
   ])('refuses %s', (_name, text, sentence) => {
     expect(refusalOf(text)).toBe(sentence);
@@ -196,7 +196,7 @@ describe('YAML as the kubelet reads it', () => {
     });
     const started = performance.now();
     expect(refusalOf(['a: &a [x, x, x, x, x, x, x, x, x]', ...rows].join('\n'))).toBe(
-      'f:6:8: its aliases multiply it without measure; write out what they stand for',
+      'f:6:8: its aliases expand excessively; write out what they stand for',
     );
     expect(performance.now() - started).toBeLessThan(1000);
   });

@@ -44,8 +44,8 @@ const BAD_JOURNALS: Readonly<Record<string, readonly [change: (text: string) => 
       (text) => text.replace('"inode":"', '"inode":"x'),
       'journal.jsonl:2: the journal of old values cannot be used: this line is damaged',
     ],
-    'of 0 bytes': [() => '', 'its first line is not whole'],
-    'of junk': [() => '\0\xff{]\n', 'this is no journal of nodeqos'],
+    'of 0 bytes': [() => '', 'its first line is incomplete'],
+    'of junk': [() => '\0\xff{]\n', 'this is not a nodeqos journal'],
   };
 
 describe.concurrent('run with a journal', () => {
@@ -166,7 +166,7 @@ describe.concurrent('beside run', () => {
       ]) {
         const { code, stderr } = await command(...args);
         expect([args[0], code]).toEqual([args[0], 75]);
-        expect(stderr).toContain(`nodeqos run (PID ${run.agent.child.pid ?? 0}) has written here since`);
+        expect(stderr).toContain(`nodeqos run (PID ${run.agent.child.pid ?? 0}) has held the lock since`);
       }
       await run.agent.kill();
       expect((await command('reset', ...places)).code).toBe(0);

@@ -56,7 +56,7 @@ describe('run that does not start', () => {
     [
       64,
       ['--listen', 'anywhere'],
-      'nodeqos: --listen anywhere is no address to listen at; write ADDR:PORT, unix:PATH or none',
+      'nodeqos: --listen anywhere is not a listen address; write ADDR:PORT, unix:PATH or none',
     ],
     [66, ['--pods', '/nowhere'], 'nodeqos: /nowhere: there is no such file; check the path'],
     [66, ['--config', '/nowhere'], 'nodeqos: /nowhere: there is no such file; check the path'],
@@ -160,7 +160,7 @@ describe('run that does not start', () => {
     const second = nodeqos(['run', '--once', '--root', on.node.root, '--listen', 'none']);
     expect([second.status, second.stdout]).toEqual([75, '']);
     expect(normalised(second.stderr.split('\n').at(-2) ?? '', on.node.root)).toBe(
-      `nodeqos: NODE/var/lib/nodeqos/lock: nodeqos run (PID N) has written here since TIME; only one may write, try again when it has ended`,
+      `nodeqos: NODE/var/lib/nodeqos/lock: nodeqos run (PID N) has held the lock since TIME; only one may write, try again when it has ended`,
     );
     expect(second.stderr).toContain(`PID ${pid}`);
     expect(on.records('start')).toHaveLength(1);

@@ -130,7 +130,7 @@ export class FakeKernel implements Clock {
         if (cgroup === undefined) return { kind: 'vanished', remade: false, error: `${path} is gone` };
         return cgroup.inode === inode
           ? { kind: 'held', held: this.#hold(path, cgroup) }
-          : { kind: 'vanished', remade: true, error: `${path} was removed and made anew meanwhile` };
+          : { kind: 'vanished', remade: true, error: `${path} was removed and recreated` };
       },
     };
   }

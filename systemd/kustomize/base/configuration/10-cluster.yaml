@@ -1,9 +1,9 @@
-# Laid over the nodeqos.yaml of the image, which has every default; both are read again when they change.
+# Merged over the image's nodeqos.yaml, which holds the defaults; both are reloaded when they change.
 pods:
   # The pods of this node, listed and watched with the service account.
   source: api
 memoryQos:
-  # Values stay while one agent follows another. The overlay "reset" puts them back.
+  # Keep the limits across agent restarts. The "reset" overlay restores them.
   onStop: keep
-# Of the pod's own network: whoever probes and scrapes it is not on its loopback. Nothing can be changed there.
+# Probes and scrapers cannot reach the pod's loopback. The endpoints are read-only.
 listen: 0.0.0.0:9477

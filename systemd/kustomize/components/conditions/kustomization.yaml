@@ -1,4 +1,4 @@
-# Conditions and taints of the Node under names of nodeqos' own, in enforce.
+# Publishes nodeqos.dev/* conditions and taints on the Node, in enforce mode.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

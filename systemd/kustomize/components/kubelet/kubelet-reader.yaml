@@ -3,7 +3,7 @@ kind: ClusterRole
 metadata:
   name: nodeqos-kubelet-reader
 rules:
-  # By the kubelet: /stats is nodes/stats, and /pods nodes/pods since 1.33 (KEP-2862), nodes/proxy before.
+  # Kubelet authorisation: /stats is nodes/stats, and /pods nodes/pods since 1.33 (KEP-2862), nodes/proxy before.
   - apiGroups: [""]
     resources: [nodes/stats]
     verbs: [get]

@@ -1,5 +1,5 @@
-# Statistics from the kubelet instead of cgroups: with those of disks. It takes a kubelet whose certificate the cluster's
-# authority has signed (serverTLSBootstrap: true).
+# Reads stats, including disk usage, from the kubelet instead of cgroups. Requires a kubelet serving certificate signed by
+# the cluster CA (serverTLSBootstrap: true).
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

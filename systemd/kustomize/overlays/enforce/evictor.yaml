@@ -10,7 +10,7 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get]
-  # One for each eviction; what repeats is counted in the first.
+  # One Event per eviction; repeats update its count.
   - apiGroups: [""]
     resources: [events]
     verbs: [create, patch]

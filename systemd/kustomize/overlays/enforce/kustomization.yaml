@@ -1,4 +1,4 @@
-# Memory QoS is written. Evictions stay dry beside a kubelet until the configuration says eviction.alongsideKubelet: act.
+# Writes Memory QoS. Alongside a kubelet, evictions are dry-run only unless eviction.alongsideKubelet is act.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: nodeqos

@@ -1,4 +1,4 @@
-# For a cluster with the Prometheus operator; beside any of the others.
+# For a cluster with the Prometheus operator; apply in addition to any other overlay.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: nodeqos

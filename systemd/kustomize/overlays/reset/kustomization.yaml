@@ -1,4 +1,4 @@
-# components/reset for whoever applied overlays/enforce unchanged. It has fewer roles than that, so delete overlays/enforce
+# components/reset for an unmodified overlays/enforce. It has fewer roles than that, so delete overlays/enforce
 # afterwards, not this one.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

@@ -182,7 +182,7 @@ describe('a pod is not evicted', () => {
     [
       'its cgroup was made anew since it was looked at',
       { place: { cgroup: POD, inode: 1n } },
-      { kind: 'refused', why: `${POD} was removed and made anew meanwhile` },
+      { kind: 'refused', why: `${POD} was removed and recreated` },
     ],
     [
       'the cgroup is of another pod',

@@ -144,7 +144,7 @@ describe.skipIf('lack' in usable)('a pod of real processes', () => {
     expect(control.hold(pod, inode)).toEqual({
       kind: 'vanished',
       remade: true,
-      error: `${cgroups.path(pod)} was removed and made anew meanwhile`,
+      error: `${cgroups.path(pod)} was removed and recreated`,
     });
     child.held.release();
     held.held.release();

@@ -63,7 +63,7 @@ it('keeps a second one out, by name', async () => {
   const second = await holding();
   expect(() => {
     second.hold.begin();
-  }).toThrow(/nodeqos run \(PID [0-9]+\) has written here since/);
+  }).toThrow(/nodeqos run \(PID [0-9]+\) has held the lock since/);
 });
 
 it('takes the lock again after somebody removed its folder, and says so', async () => {

@@ -198,7 +198,7 @@ describe('what keeps apply from writing', () => {
     const { status, stderr, stdout } = await run('apply');
     expect([status, stdout]).toEqual([75, '']);
     expect(stderr).toBe(
-      `nodeqos: ${join(node.state, 'lock')}: nodeqos run (PID ${process.pid}) has written here since 1970-01-01T00:00:00.000Z; only one may write, try again when it has ended\n`,
+      `nodeqos: ${join(node.state, 'lock')}: nodeqos run (PID ${process.pid}) has held the lock since 1970-01-01T00:00:00.000Z; only one may write, try again when it has ended\n`,
     );
     expect(node.cgroups()).toEqual(before);
     if (lock.kind === 'held') lock.release();
@@ -206,7 +206,7 @@ describe('what keeps apply from writing', () => {
   });
 
   it.each([
-    ['junk', 'junk\n', 'this is no journal of nodeqos'],
+    ['junk', 'junk\n', 'this is not a nodeqos journal'],
     ['of a newer version', '{"kind":"NodeQosJournal","version":9,"bootId":null}\n', 'it has version 9'],
   ])('is a journal that is %s: status 65, and it stays as it is', async (_, text, why) => {
     const before = node.cgroups();
@@ -262,9 +262,7 @@ describe('what keeps apply from writing', () => {
     const status = await runProgram(['apply', ...argumentsFor(node), '-o', 'json'], io);
     const { entries } = JSON.parse(io.stdout) as Result;
     expect(status).toBe(74);
-    expect(new Set(entries.map(({ error }) => error))).toEqual(
-      new Set(['not written: nodeqos was told to stop']),
-    );
+    expect(new Set(entries.map(({ error }) => error))).toEqual(new Set(['not written: nodeqos is stopping']));
     expect(node.cgroups()).toEqual(before);
     expect(readdirSync(node.state)).toEqual(['journal.jsonl']);
   });

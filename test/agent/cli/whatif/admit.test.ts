@@ -121,14 +121,14 @@ describe('admit', () => {
     const { status, io } = await admit('large.json', 'silent.json', '-o', 'json');
     expect([status, JSON.parse(io.stdout)]).toMatchObject([1, { admit: false, reason: 'OutOfmemory' }]);
     expect(io.warnings).toContain(
-      'node n1: neither status.allocatable nor status.capacity is given, so that nothing is known to fit',
+      'node n1: neither status.allocatable nor status.capacity is set, so no pod is assumed to fit',
     );
   });
   it('says so where the node does not state how many pods it takes', async () => {
     const { status, io } = await admit('small.json', 'uncounted.json');
     expect([status, io.warnings]).toEqual([
       0,
-      ['node n1: it is not given how many pods there may be, so that any number of them is taken to fit'],
+      ['node n1: no pod limit is set, so any number of pods is assumed to fit'],
     ]);
   });
   it.each(['pod', 'node', 'pods'])('--%s given twice: 64', async (option) => {

@@ -60,7 +60,7 @@ describe('preempt for people', () => {
     const { status, stdout } = await preempt('all.json', '--pod', 'default/p');
     expect(status).toBe(0);
     expect(stdout).toBe(`\
-Pod default/p preempts: n1 is made free: its most important victim is of the lowest priority.
+Pod default/p preempts: n1 is nominated: its most important victim is of the lowest priority.
 
 Who would go, most important first:
 POD            NODE  PRIORITY  BUDGET
@@ -76,8 +76,8 @@ n1          1                0                 5    5  ${timeText(120)}
 n2          1                0                 7    7  -
 
 Nodes that do not help:
-  n3: its taint node.kubernetes.io/unschedulable:NoSchedule is not tolerated: the end of other pods
-  would not help
+  n3: its taint node.kubernetes.io/unschedulable:NoSchedule is not tolerated: preemption would not
+  help
 `);
   });
 
@@ -85,8 +85,8 @@ Nodes that do not help:
     const { status, stdout } = await preempt('all.json', '--group', 'default/job');
     expect(status).toBe(0);
     expect(stdout).toBe(`\
-Group default/job preempts: room is made for 2 members of PodGroup default/job, and 2 pods go;
-  placement assumed: first fit in name order of nodes.
+Group default/job preempts: room is made for 2 members of PodGroup default/job, and 2 pods are
+  preempted; placement assumed: first fit in name order of nodes.
 
 Who would go, most important first:
 POD            NODE  PRIORITY  BUDGET
@@ -103,8 +103,9 @@ NODE  VICTIMS  AGAINST BUDGETS  HIGHEST PRIORITY  SUM  RUN SINCE
 n1          2                1                 5    5  ${timeText(120)}
 
 Nodes that do not help:
-  n2: no member goes there, and its pods may stay
-  n3: no member goes there: its taint node.kubernetes.io/unschedulable:NoSchedule is not tolerated
+  n2: no member is placed there, and its pods may stay
+  n3: no member is placed there: its taint node.kubernetes.io/unschedulable:NoSchedule is not
+  tolerated
 `);
   });
 
@@ -117,7 +118,7 @@ Nodes that do not help:
       'm1=n1,m2=n2',
     );
     expect(status).toBe(0);
-    expect(stdout).toContain('\n  placement assumed: as it was given.\n');
+    expect(stdout).toContain('\n  preempted; placement assumed: as it was given.\n');
     expect(stdout).toContain('default/m1  n1\ndefault/m2  n2\n');
     expect(stdout).toContain('default/web  n1           0  there is room beside it; its budget put it first');
   });
@@ -136,8 +137,8 @@ Nodes that do not help:
     const { status, stdout } = await preempt('critical.json', '--pod', 'default/p', '--kubelet', 'n1');
     expect(status).toBe(0);
     expect(stdout).toBe(`\
-Pod default/p on node n1 preempts: the kubelet of n1 ends it within its own grace period, whatever
-  budgets say.
+Pod default/p on node n1 preempts: the kubelet of n1 terminates it within its own grace period,
+  ignoring disruption budgets.
 
 Who would go, highest priority first:
 POD            NODE  PRIORITY  BUDGET
@@ -153,7 +154,7 @@ n1          1                0                 0    0  -
     const { status, stdout, warnings } = await preempt('gated.json', '--pod', 'default/p');
     expect(status).toBe(1);
     expect(stdout).toBe(
-      'Pod default/p may not preempt: its scheduling gates hold it back, and the scheduler does not look at\n  it.\nNot looked at, though it may matter: volumes\n',
+      'Pod default/p may not preempt: its scheduling gates hold it back, and the scheduler does not try it.\nNot looked at, though it may matter: volumes\n',
     );
     expect(warnings).toEqual([
       'NODE/gated.json: 1 object was left out, for a plan does not look at such kinds (Secret)',
@@ -172,7 +173,7 @@ describe('preempt as a document', () => {
       kind: 'PreemptionPlan',
       outcome: 'planned',
       reason:
-        'room is made for 2 members of PodGroup default/job, and 2 pods go; placement assumed: first fit in name order of nodes',
+        'room is made for 2 members of PodGroup default/job, and 2 pods are preempted; placement assumed: first fit in name order of nodes',
       nominatedNode: null,
       tiedNodes: [],
       victims: [
@@ -237,7 +238,7 @@ describe('what preempt refuses', () => {
     [
       'a placement that is none',
       ['--group', 'a/b', '--placement', 'n1'],
-      '--placement: "n1" is no place; write POD=NODE,POD=NODE',
+      '--placement: "n1" is not a placement; write POD=NODE,POD=NODE',
     ],
   ])('%s', async (_, args, sentence) => {
     expect(await preempt('all.json', ...args)).toEqual({
@@ -271,7 +272,7 @@ describe('what preempt refuses', () => {
       'a snapshot without nodes',
       'pods.json',
       ['--group', 'default/job'],
-      /^nodeqos: NODE\/pods\.json: the snapshot holds no Node, so nothing can be said; .*\n$/,
+      /^nodeqos: NODE\/pods\.json: the snapshot holds no Node, so nothing can be planned; .*\n$/,
     ],
     [
       'a node that is there twice',

@@ -260,7 +260,7 @@ describe('taints', () => {
       'vK6 as a removal',
       ['--remove', 'a:b:NoSchedule'],
       64,
-      '--remove: "a:b:NoSchedule" is no taint: it has more than one colon',
+      '--remove: "a:b:NoSchedule" is not a valid taint: it has more than one colon',
     ],
     ['vK11', ['--remove', 'team:NoExecute'], 65, 'NODE/node.json: taint "team:NoExecute" not found'],
     [

@@ -9,7 +9,7 @@ const node = (...taints: readonly PlainRecord[]): PlainRecord => ({
   spec: { taints },
 });
 const A: PlainRecord = { key: 'k', value: 'v', effect: 'NoExecute' };
-const EFFECTS = 'give NoSchedule, PreferNoSchedule, NoExecute, written like that';
+const EFFECTS = 'give NoSchedule, PreferNoSchedule, NoExecute (case sensitive)';
 
 describe('the taints of a Node', () => {
   it('may have a key with several effects', () => {
@@ -28,20 +28,20 @@ describe('the taints of a Node', () => {
       'an effect that nobody knows',
       [{ ...A, effect: 'Evict' }],
       'spec.taints.0.effect',
-      `"Evict" is no effect of a taint; ${EFFECTS}`,
+      `"Evict" is not a taint effect; ${EFFECTS}`,
     ],
     ['no effect', [A, { key: 'b' }], 'spec.taints.1.effect', `a taint needs an effect; ${EFFECTS}`],
     [
       'no key',
       [{ effect: 'NoExecute' }],
       'spec.taints.0.key',
-      '"" is no key of a taint: a key is 1 to 63 letters, digits, dashes, underscores and dots, and begins and ends with a letter or digit',
+      '"" is not a valid taint key: a key is 1 to 63 letters, digits, dashes, underscores and dots, and begins and ends with a letter or digit',
     ],
     [
       'a value that is none',
       [{ ...A, value: '\u202ev' }],
       'spec.taints.0.value',
-      '"\u202ev" is no value of a taint: a value is at most 63 letters, digits, dashes, underscores and dots, and begins and ends with a letter or digit',
+      '"\u202ev" is not a valid taint value: a value is at most 63 letters, digits, dashes, underscores and dots, and begins and ends with a letter or digit',
     ],
   ])('with %s are refused, in a file and in a snapshot', (_what, taints, path, message) => {
     const value = node(...taints);

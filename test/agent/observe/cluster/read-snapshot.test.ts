@@ -197,7 +197,7 @@ describe('what is refused', () => {
     [
       'broken JSON',
       '{"kind":',
-      'f1:1:9: is not YAML: Flow map must end with a }; mend this line or the one before it',
+      'f1:1:9: is not YAML: Flow map must end with a }; fix this line or the one before it',
     ],
     ['a pod without name', 'kind: Pod\n', 'f1:1:1: metadata.name: a pod needs a name'],
     ['a node without name', 'kind: Node\n', 'f1:1:1: metadata.name: a Node needs a name'],

@@ -182,7 +182,7 @@ describe('the server', () => {
 
   it.each([
     ['192.0.2.1:9477', '192.0.2.1:9477 is no address of this machine'],
-    ['127.0.0.1:65536', '127.0.0.1:65536 is no address to listen at; write ADDR:PORT, unix:PATH or none'],
+    ['127.0.0.1:65536', '127.0.0.1:65536 is not a listen address; write ADDR:PORT, unix:PATH or none'],
     ['unix:/nowhere/at/all.sock', 'unix:/nowhere/at/all.sock: there is no such folder for the socket'],
     ['unix:relative.sock', 'unix:relative.sock names no socket; write unix: and an absolute path'],
     [

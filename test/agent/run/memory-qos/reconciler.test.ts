@@ -90,7 +90,7 @@ describe('a turn', () => {
       {
         kind: 'trouble',
         part: 'journal',
-        sentence: 'nothing is written, since the old values cannot be kept: no space left',
+        sentence: 'nothing is written, since the old values cannot be journalled: no space left',
         over: false,
       },
     ]);

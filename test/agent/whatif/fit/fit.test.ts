@@ -82,7 +82,7 @@ describe('resources', () => {
     [
       'a node that says nothing of itself fits nobody',
       [{ kind: 'Node', metadata: { name: 'n' } }, p()],
-      unresolvable('its status does not say what pods may request of it'),
+      unresolvable('its status reports no allocatable resources'),
     ],
     [
       'overhead counts',
@@ -94,7 +94,7 @@ describe('resources', () => {
   });
 });
 
-describe('who takes a share', () => {
+describe('which pods occupy a node', () => {
   it.each<readonly [string, readonly PlainRecord[], NodeFit]>([
     ['a finished pod does not', [other({ requests: 'XL', status: { phase: 'Succeeded' } })], FITS],
     ['nor one that failed', [other({ requests: 'XL', status: { phase: 'Failed' } })], FITS],
@@ -106,7 +106,7 @@ describe('who takes a share', () => {
     ['a pod of another node does not', [podNamed('other', { requests: 'XL', node: 'm' })], FITS],
     ['a pending pod does not', [podNamed('other', { requests: 'XL' })], FITS],
     [
-      'one that the node is being made free for does, if it is as important',
+      'one that the node is already nominated for does, if it is as important',
       [podNamed('other', { requests: 'XL', priority: 100, status: { nominatedNodeName: 'n' } })],
       unschedulable('cpu: 200m wanted, 0 free'),
     ],
@@ -124,7 +124,7 @@ describe('who takes a share', () => {
     expect(fitOf(nodeNamed('n'), p(), ...objects)).toEqual(expected);
   });
 
-  it('the pod itself takes nothing of the node that is being made free for it', () => {
+  it('the pod itself takes nothing of the node that is already nominated for it', () => {
     expect(fitOf(nodeNamed('n'), p({ requests: 'L', status: { nominatedNodeName: 'n' } }))).toEqual(FITS);
   });
 });
@@ -135,7 +135,7 @@ describe('number of pods', () => {
     const two = nodeNamed('n', { allocatable: { pods: '2' } });
     expect(fitOf(two, p(small), other(small))).toEqual(FITS);
     expect(fitOf(two, p(small), other(small), podNamed('third', { ...small, node: 'n' }))).toEqual(
-      unschedulable('no place for another pod: it takes 2'),
+      unschedulable('too many pods: the limit is 2'),
     );
   });
 
@@ -152,12 +152,9 @@ describe('number of pods', () => {
     ).toEqual([
       [
         'allocatable-unknown',
-        'nodes a, b, c, d, e and 1 more: neither status.allocatable nor status.capacity is given, so that nothing is known to fit',
+        'nodes a, b, c, d, e and 1 more: neither status.allocatable nor status.capacity is set, so no pod is assumed to fit',
       ],
-      [
-        'pods-not-limited',
-        'node n: it is not given how many pods there may be, so that any number of them is taken to fit',
-      ],
+      ['pods-not-limited', 'node n: no pod limit is set, so any number of pods is assumed to fit'],
     ]);
     expect(nodeWarnings(snapshotOf(nodeNamed('n')).nodes)).toEqual([]);
   });
@@ -272,13 +269,13 @@ describe('what about the node keeps a pod away', () => {
     ],
   ])('%s', (_, spec, isMet) => {
     expect(fitOf(node, p({ spec }))).toEqual(
-      isMet ? FITS : unresolvable('it does not meet the required node affinity'),
+      isMet ? FITS : unresolvable('it does not match the required node affinity'),
     );
   });
 
-  it('its labels do not meet the node selector', () => {
+  it('its labels do not match the node selector', () => {
     const spec = { nodeSelector: { zone: 'a', size: '11' } };
-    expect(fitOf(node, p({ spec }), full)).toEqual(unresolvable('its labels do not meet the node selector'));
+    expect(fitOf(node, p({ spec }), full)).toEqual(unresolvable('its labels do not match the node selector'));
   });
 
   it.each<readonly [string, PlainRecord, readonly PlainRecord[], NodeFit]>([

@@ -62,7 +62,7 @@ describe('required node affinity that the API refuses', () => {
     [
       'another field',
       affinity(field('spec.x', 'In', 'n')),
-      'asks for the field "spec.x"; only metadata.name is one',
+      'asks for the field "spec.x"; only metadata.name is supported',
       'such a term',
     ],
     [
@@ -77,9 +77,9 @@ describe('required node affinity that the API refuses', () => {
       'asks for metadata.name by more than In or NotIn with one value',
       'such a term',
     ],
-  ])('%s is told', (_, spec, fault, what) => {
+  ])('%s is reported', (_, spec, fault, what) => {
     expect(messagesFor(spec)).toEqual([
-      `pod default/p: its required node affinity ${fault}; the API refuses that, and no node meets ${what} here`,
+      `pod default/p: its required node affinity ${fault}; the API rejects that, and no node matches ${what} here`,
     ]);
   });
 
@@ -87,7 +87,7 @@ describe('required node affinity that the API refuses', () => {
     ['what it takes', affinity(label('Lt', '-4'), label('NotIn', 'a'), field('metadata.name', 'NotIn', 'n'))],
     ['no affinity', {}],
     ['a term that says nothing', affinity({})],
-  ])('nothing is told of %s', (_, spec) => {
+  ])('nothing is reported for %s', (_, spec) => {
     expect(messagesFor(spec)).toEqual([]);
   });
 });
@@ -100,18 +100,18 @@ describe('selectors of disruption budgets that the API refuses', () => {
       'has the operator "Gt"; there are In, NotIn, Exists and DoesNotExist',
     ],
     ['In without values', label('In'), 'has the operator In without values'],
-  ])('%s is told', (_, selector, fault) => {
+  ])('%s is reported', (_, selector, fault) => {
     expect(budgetSaid(selector)).toEqual([
       {
         code: 'budget-selector-refused',
-        message: `PodDisruptionBudget default/b: its selector ${fault}; the API refuses that, and it matches no pod here`,
+        message: `PodDisruptionBudget default/b: its selector ${fault}; the API rejects that, and it matches no pod here`,
         cgroup: null,
         pod: null,
       },
     ]);
   });
 
-  it('nothing is told of those that it takes, and of budgets without one', () => {
+  it('nothing is reported for those that it takes, and of budgets without one', () => {
     expect([budgetSaid(label('Exists')), budgetSaid({})]).toEqual([[], []]);
   });
 });

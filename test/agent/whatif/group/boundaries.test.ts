@@ -21,7 +21,7 @@ import {
 } from '../../../fakes/cluster/group-cluster.ts';
 
 describe('the boundaries of preemption for a group', () => {
-  it('in 1.36 nobody is given back beside whom fewer members find a place', () => {
+  it('in 1.36 no pod is reprieved if fewer members would then fit', () => {
     const snapshot = snapshotOf(
       jobOf(gang(1)),
       wait('m1'),

@@ -106,7 +106,7 @@ describe('composite groups', () => {
     ]);
   });
 
-  it('need nobody to go where only first fit stood in their way', () => {
+  it('need no victim where only first fit stood in their way', () => {
     const pod = (name: string, group: string, requests: PlainRecord) =>
       podNamed(name, { priority: 1000, requests, spec: { schedulingGroup: { podGroupName: group } } });
     const memory = (name: string, cpu: string) => nodeNamed(name, { allocatable: { cpu, memory: '2' } });

@@ -17,7 +17,7 @@ import {
 } from '../../../fakes/cluster/group-cluster.ts';
 
 describe('members of a group and their minimum', () => {
-  it('nobody goes where all of them fit', () => {
+  it('no pod is preempted where all of them fit', () => {
     const plan = groupPlanFor(snapshotOf(...job(2, 'high'), roomy('n2', 1), roomy('n1', 1)));
     expect([plan.outcome, plan.reason, placesOf(plan), plan.candidates]).toEqual([
       'not-needed',
@@ -48,7 +48,7 @@ describe('members of a group and their minimum', () => {
     ).toEqual(['planned', ['m1=n1'], ['low']]);
   });
 
-  it('but nobody goes where the end of others would place no more of them', () => {
+  it('but no pod is preempted where preemption would place no more of them', () => {
     const plan = groupPlanFor(
       snapshotOf(
         jobOf(gang(1)),
@@ -62,7 +62,7 @@ describe('members of a group and their minimum', () => {
     );
     expect([plan.outcome, plan.reason]).toEqual([
       'no-candidate',
-      'no more of its members would find a place even without all pods of lower priority; placement assumed: first fit in name order of nodes',
+      'no more of its members would fit even without all pods of lower priority; placement assumed: first fit in name order of nodes',
     ]);
     expect(plan.candidates.map(({ node, feasible, reason }) => [node, feasible, reason])).toEqual([
       ['n1', false, 'it would have room for m1, but no more members find room in the cluster'],
@@ -126,7 +126,7 @@ describe('members of a group and their minimum', () => {
     );
     expect(namesOf(plan.victims)).toEqual(['low']);
     expect(plan.candidates[0]?.reason).toBe(
-      'no member goes there: its taint node.kubernetes.io/unschedulable:NoSchedule is not tolerated',
+      'no member is placed there: its taint node.kubernetes.io/unschedulable:NoSchedule is not tolerated',
     );
   });
 });
@@ -139,7 +139,7 @@ describe('the placement', () => {
     run('low', 'n2', undefined, 0),
   ];
 
-  it('is fixed in 1.37 and found anew in 1.36 for each pod that is given back', () => {
+  it('is fixed in 1.37 and recomputed in 1.36 for each pod that is reprieved', () => {
     const snapshot = snapshotOf(...job(1, 'high'), ...cluster);
     const [now, before] = [groupPlanFor(snapshot), groupPlanFor(snapshot, { release: '1.36' })];
     expect([placesOf(now), namesOf(now.victims)]).toEqual([['m1=n1'], ['mid']]);
@@ -162,7 +162,7 @@ describe('the placement', () => {
     ],
     ['ask for a label', { labels: { disk: 'ssd' } }, {}],
     ['name their nodes', {}, {}],
-  ])('is looked for anew by members that %s', (what, node, spec) => {
+  ])('is recomputed for members that %s', (what, node, spec) => {
     const affinity = (operator: string, key: string, values: readonly string[]) => ({
       nodeAffinity: {
         requiredDuringSchedulingIgnoredDuringExecution: {
@@ -227,7 +227,7 @@ describe('the placement', () => {
     });
     expect([plan.outcome, plan.reason]).toEqual([
       'no-candidate',
-      'too few of its members for its minimum would find a place even without all pods of lower priority; placement assumed: as it was given',
+      'too few of its members for its minimum would fit even without all pods of lower priority; placement assumed: as it was given',
     ]);
   });
 
@@ -265,13 +265,13 @@ describe('the placement', () => {
   });
 
   it.each([
-    ['', '"" is no place; write POD=NODE,POD=NODE'],
-    ['a', '"a" is no place; write POD=NODE,POD=NODE'],
-    ['a=', '"a=" is no place; write POD=NODE,POD=NODE'],
-    ['=n', '"=n" is no place; write POD=NODE,POD=NODE'],
-    ['a=n=m', '"a=n=m" is no place; write POD=NODE,POD=NODE'],
-    ['a=n,', '"" is no place; write POD=NODE,POD=NODE'],
-    ['a=n,a=m', 'pod a is there twice; give each pod one node'],
+    ['', '"" is not a placement; write POD=NODE,POD=NODE'],
+    ['a', '"a" is not a placement; write POD=NODE,POD=NODE'],
+    ['a=', '"a=" is not a placement; write POD=NODE,POD=NODE'],
+    ['=n', '"=n" is not a placement; write POD=NODE,POD=NODE'],
+    ['a=n=m', '"a=n=m" is not a placement; write POD=NODE,POD=NODE'],
+    ['a=n,', '"" is not a placement; write POD=NODE,POD=NODE'],
+    ['a=n,a=m', 'pod a is listed twice; give each pod one node'],
   ])('is refused as %s', (text, message) => {
     expect(parsePlacement(text)).toEqual({ ok: false, message });
   });

@@ -25,7 +25,7 @@ const APP = { app: 'a' };
 describe('the victims of a group', () => {
   const three = [roomy('n1', 1), roomy('n2', 1), roomy('n3', 1)];
 
-  it('vW1: of equal priority a pod without a group goes before pods of groups', () => {
+  it('vW1: of equal priority a pod without a group is preempted before pods of groups', () => {
     const plan = groupPlanFor(
       snapshotOf(
         ...job(1, 'high'),
@@ -43,11 +43,11 @@ describe('the victims of a group', () => {
     expect(plan.nominatedNode).toBeNull();
     expect(plan.placement).toEqual([{ namespace: 'default', name: 'm1', node: 'n1' }]);
     expect(plan.reason).toBe(
-      'room is made for 1 member of PodGroup default/job, and 1 pod goes; placement assumed: first fit in name order of nodes',
+      'room is made for 1 member of PodGroup default/job, and 1 pod is preempted; placement assumed: first fit in name order of nodes',
     );
   });
 
-  it('vW2: of two pods of a group that goes one by one the younger one goes', () => {
+  it('vW2: of two pods of a group disrupted pod by pod the younger one is preempted', () => {
     expect(
       victims(
         ...job(1, 'high'),
@@ -60,7 +60,7 @@ describe('the victims of a group', () => {
     ).toEqual(['p1']);
   });
 
-  it('vW3: as many pods go as the group has members, those of the lowest priority', () => {
+  it('vW3: as many pods are preempted as the group has members, those of the lowest priority', () => {
     expect(
       [
         ...victims(
@@ -92,7 +92,7 @@ describe('the victims of a group', () => {
     ).toEqual(['victim-no-pdb']);
   });
 
-  it('vW8: a group that goes whole is spared for its budget before pods of higher priority', () => {
+  it('vW8: a group disrupted as a whole is spared for its budget before pods of higher priority', () => {
     const plan = groupPlanFor(
       snapshotOf(
         ...job(2, 'mid'),
@@ -140,14 +140,14 @@ describe('the victims of a group', () => {
     expect(victims(...job(1, 'mid', { cpu }), ...two(mode))).toEqual(expected);
   });
 
-  it('says of each node who goes there, who leaves and who stays', () => {
+  it('lists the members, victims and reprieved pods of each node', () => {
     expect(
       groupPlanFor(snapshotOf(...job(1, 'mid', { cpu: 4 }), ...two(ALL), roomy('n3', 1))).candidates,
     ).toEqual([
       {
         node: 'n1',
         feasible: true,
-        reason: 'it takes m1; 2 pods would go',
+        reason: 'it takes m1; 2 pods would be preempted',
         victims: [
           { namespace: 'default', name: 'a1', node: 'n1', priority: 10, violatesPdb: false },
           { namespace: 'default', name: 'b1', node: 'n1', priority: 10, violatesPdb: false },
@@ -162,7 +162,7 @@ describe('the victims of a group', () => {
       {
         node: 'n2',
         feasible: false,
-        reason: 'no member goes there; pods go that belong to groups which go whole',
+        reason: 'no member is placed there; its victims belong to groups that are preempted as a whole',
         victims: [{ namespace: 'default', name: 'a2', node: 'n2', priority: 10, violatesPdb: false }],
         spared: [],
         pdbViolations: 0,
@@ -174,7 +174,7 @@ describe('the victims of a group', () => {
       {
         node: 'n3',
         feasible: false,
-        reason: 'no member goes there: cpu: 4 wanted, 1 free even if it were empty',
+        reason: 'no member is placed there: cpu: 4 wanted, 1 free even if it were empty',
         victims: [],
         spared: [],
         pdbViolations: 0,
@@ -186,7 +186,7 @@ describe('the victims of a group', () => {
     ]);
   });
 
-  it('vW15: of two groups that go whole the smaller one goes, though it is older', () => {
+  it('vW15: of two groups disrupted as a whole the smaller one is preempted, though it is older', () => {
     const big = ['b1', 'b2', 'b3'].map((name) =>
       counted(name, { node: 'n1', group: 'pgBig', startedAt: 500 }),
     );
@@ -211,7 +211,7 @@ describe('the victims of a group', () => {
     ),
   ];
 
-  it('vW16: a PodGroup goes before a CompositePodGroup, whatever their sizes and ages', () => {
+  it('vW16: a PodGroup is preempted before a CompositePodGroup, whatever their sizes and ages', () => {
     expect(
       victims(
         ...job(1, 'mid'),
@@ -265,7 +265,7 @@ describe('the victims of a group', () => {
       ['v1', 'v2'],
       ['m1=n1', 'm2=n2'],
     ]);
-    expect(plan.candidates[2]?.reason).toBe('no member goes there, and its pods may stay');
+    expect(plan.candidates[2]?.reason).toBe('no member is placed there, and its pods may stay');
   });
 
   it('takes the mode of groups in the words of 1.36 too', () => {
@@ -342,7 +342,7 @@ describe('who may preempt as a group', () => {
     const plan = groupPlanFor(snapshotOf(...job(1, 'high', nominated), roomy('n1', 1), ending('n1')));
     expect([plan.outcome, plan.reason]).toEqual([
       'not-eligible',
-      'n1 is being made free for its pod m1: pod default/ending was preempted and is still ending',
+      'n1 is already nominated for its pod m1: pod default/ending was preempted and is still terminating',
     ]);
   });
 

@@ -27,7 +27,7 @@ describe('what is refused of a question about a group', () => {
     [
       'a group that only pods name',
       [node, counted('m', { group: 'job' })],
-      'the snapshot holds no PodGroup default/job, though pods name it; add what this prints: kubectl get podgroups -A -o yaml',
+      'the snapshot holds no PodGroup default/job, though pods name it; add the output of: kubectl get podgroups -A -o yaml',
     ],
     [
       'a name of two groups',
@@ -42,7 +42,7 @@ describe('what is refused of a question about a group', () => {
     [
       'a snapshot without nodes',
       job(1, 'high'),
-      'the snapshot holds no Node, so nothing can be said; add what this prints: kubectl get nodes -o yaml',
+      'the snapshot holds no Node, so nothing can be planned; add the output of: kubectl get nodes -o yaml',
     ],
     [
       'groups that are above each other',
@@ -52,7 +52,7 @@ describe('what is refused of a question about a group', () => {
         compositeNamed('a', below('b')),
         compositeNamed('b', below('a')),
       ],
-      'the parents of PodGroup default/job go round in a circle; correct parentCompositePodGroupName',
+      'the parents of PodGroup default/job form a cycle; correct parentCompositePodGroupName',
     ],
     [
       'more levels than there may be',
@@ -64,7 +64,7 @@ describe('what is refused of a question about a group', () => {
         compositeNamed('c', below('d')),
         compositeNamed('d'),
       ],
-      'the parents of PodGroup default/job go up more than the 4 levels that there may be; correct parentCompositePodGroupName',
+      'the parents of PodGroup default/job exceed the limit of 4 levels; correct parentCompositePodGroupName',
     ],
     [
       'more levels below than there may be',
@@ -77,7 +77,7 @@ describe('what is refused of a question about a group', () => {
         podGroupNamed('leaf', below('c')),
         counted('m', { group: 'leaf' }),
       ],
-      'the groups below CompositePodGroup default/job go down more than the 4 levels that there may be, PodGroup default/leaf being too deep; correct parentCompositePodGroupName',
+      'the groups below CompositePodGroup default/job exceed the limit of 4 levels, PodGroup default/leaf being too deep; correct parentCompositePodGroupName',
     ],
   ])('%s', (_, objects, message) => {
     expect(refusal(objects)).toBe(message);
@@ -105,12 +105,12 @@ describe('what is refused of a question about a group', () => {
     [
       'a pod that is no member',
       { x: 'n1' },
-      'the placement names pod default/x, which is no member that looks for a node',
+      'the placement names pod default/x, which is not a pending member',
     ],
     [
       'a pod of another namespace',
       { 'other/m1': 'n1' },
-      'the placement names pod other/m1, which is no member that looks for a node',
+      'the placement names pod other/m1, which is not a pending member',
     ],
     [
       'a pod twice, with its namespace and without',
@@ -120,7 +120,7 @@ describe('what is refused of a question about a group', () => {
     [
       'a node that is not there',
       { m1: 'n9' },
-      'the placement puts default/m1 on node n9, which the snapshot does not hold',
+      'the placement puts default/m1 on node n9, which is not in the snapshot',
     ],
   ])('a placement of %s', (_, places, message) => {
     expect(refusal([node, ...job(1, 'high')], { placement: placed(places) })).toBe(message);
@@ -150,7 +150,7 @@ describe('what a plan for a group says besides', () => {
       [
         [
           'policy-unknown',
-          'PodGroup default/job: it states no scheduling policy, so each of its members is taken for itself, as with basic',
+          'PodGroup default/job: it has no scheduling policy, so its members are scheduled individually, as with basic',
         ],
       ],
     );
@@ -163,7 +163,7 @@ describe('what a plan for a group says besides', () => {
     expect(codes(...job(count, 'high', { pod: { priority: 1 } }))).toEqual([
       [
         'member-priority-differs',
-        `PodGroup default/job: ${who} of another priority than its 1000, for which a 1.37 scheduler may fail the group; the plan goes by that of the group`,
+        `PodGroup default/job: ${who} of another priority than its 1000, for which a 1.37 scheduler may fail the group; the plan uses the group priority`,
       ],
     ]);
   });

@@ -32,7 +32,7 @@ describe('groups of pods that may be victims', () => {
     expect(told(...chain(4), member('m', 'job', 'n'))).toEqual([]);
   });
 
-  it('of more levels count with the priority of the last that there may be, which is told', () => {
+  it('of more levels count with the priority of the last that there may be, which is reported', () => {
     expect(told(...chain(5), member('m', 'job', 'n'))).toEqual([
       [
         'group-hierarchy-broken',
@@ -41,7 +41,7 @@ describe('groups of pods that may be victims', () => {
     ]);
   });
 
-  it('above which groups go round in a circle count with the priority of the last that is not there twice', () => {
+  it('above which groups form a cycle count with the priority of the last that is not there twice', () => {
     const round = [compositeNamed('a', { priority: 1, ...below('b') }), compositeNamed('b', below('a'))];
     expect(told(podGroupNamed('job', below('a')), ...round, member('m', 'job', 'n'))).toEqual([
       [
@@ -51,16 +51,16 @@ describe('groups of pods that may be victims', () => {
     ]);
   });
 
-  it('vG3: that are missing are told of, each once and by name', () => {
+  it('vG3: that are missing are reported, each once and by name', () => {
     expect(told(member('m', 'y', 'n'), member('o', 'x', 'n'), member('p', 'y', 'n'))).toEqual([
       [
         'group-not-in-snapshot',
-        'pods that run are in groups that the snapshot does not hold (default/x, default/y), so that each stands alone with its own priority; add what this prints: kubectl get podgroups -A -o yaml',
+        'running pods are in groups missing from the snapshot (default/x, default/y), so that each stands alone with its own priority; add the output of: kubectl get podgroups -A -o yaml',
       ],
     ]);
   });
 
-  it('vG7: of which a parent is missing are told of', () => {
+  it('vG7: of which a parent is missing are reported', () => {
     const groups = [
       podGroupNamed('job', below('a')),
       compositeNamed('a', below('gone')),
@@ -69,12 +69,12 @@ describe('groups of pods that may be victims', () => {
     expect(told(...groups, member('m', 'job', 'n'), member('o', 'solo', 'n'))).toEqual([
       [
         'parent-not-in-snapshot',
-        'groups of pods that run name parents that the snapshot does not hold (CompositePodGroup default/a), so that they are taken to be roots; add what this prints: kubectl get compositepodgroups -A -o yaml',
+        'groups of running pods name parents missing from the snapshot (CompositePodGroup default/a), so that they are taken to be roots; add the output of: kubectl get compositepodgroups -A -o yaml',
       ],
     ]);
   });
 
-  it('are nobody of whom a pod waits, or has ended', () => {
+  it('are ignored for pending and finished pods', () => {
     const ended = { ...member('o', 'gone', 'n'), status: { phase: 'Succeeded' } };
     expect(told(...chain(5), member('m', 'job'), ended)).toEqual([]);
   });
@@ -82,7 +82,7 @@ describe('groups of pods that may be victims', () => {
   it.each([
     ['a group', podGroupNamed, 'PodGroup'],
     ['a composite group', compositeNamed, 'CompositePodGroup'],
-  ])('may go all together with gang, and %s of basic is told of', (_what, named, kind) => {
+  ])('may go all together with gang, and %s of basic is reported', (_what, named, kind) => {
     const spec = (schedulingPolicy: PlainRecord, mode: string): PlainRecord => ({
       schedulingPolicy,
       disruptionMode: { [mode]: {} },
@@ -90,7 +90,7 @@ describe('groups of pods that may be victims', () => {
     expect(told(named('job', spec({ basic: {} }, 'all')))).toEqual([
       [
         'mode-without-gang',
-        `${kind} default/job: its disruption mode all goes with the policy gang and not with basic (KEP-5710), so that an API server may refuse it; the plan goes by what it states`,
+        `${kind} default/job: its disruption mode all requires the policy gang, not basic (KEP-5710), so an API server may reject it; the plan uses it as written`,
       ],
     ]);
     expect(told(named('job', spec({ basic: {} }, 'single')))).toEqual([]);

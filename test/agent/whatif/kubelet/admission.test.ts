@@ -279,10 +279,10 @@ describe('the answer of the kubelet', () => {
         { namespace: 'default', name: 'b', uid: null, qosClass: 'BestEffort', priority: 0 },
       ]);
     });
-    it('is no for what is wrong besides, and nobody is ended', () => {
+    it('rejects for a failure other than resources, and no pod is preempted', () => {
       expect(kubeletAdmission(pod(CRITICAL, { memory: '600' }), node(NO_EXECUTE), [a])).toEqual(TAINTED);
     });
-    it('vZ5: is no where nobody’s end is enough', () => {
+    it('vZ5: rejects if no set of victims is enough', () => {
       const held = { ...a, priority: 2_000_000_000 };
       expect(kubeletAdmission(pod(CRITICAL, { memory: '600', cpu: '2' }), node(), [held])).toEqual(
         refused(

@@ -29,7 +29,7 @@ const victims = (others: readonly Pod[], amounts: Readonly<Record<string, number
   return preemption.kind === 'found' ? preemption.victims.map(({ name }) => name) : preemption.unmet;
 };
 
-describe('whom the kubelet ends for a critical pod', () => {
+describe('the victims of the kubelet for a critical pod', () => {
   it.each<[string, Readonly<Record<string, number>>, readonly string[]]>([
     ['vZ1: the nearest Burstable one', { memory: 200 }, ['bu2']],
     ['vZ2: of two that both do, the smaller', { memory: 50 }, ['bu1']],
@@ -65,7 +65,7 @@ describe('whom the kubelet ends for a critical pod', () => {
     ];
     expect(victims(others, { 'x.com/gpu': 2 })).toEqual(['large']);
   });
-  it('of equal distance the one with less memory goes, then less cpu, then by namespace and name', () => {
+  it('of equal distance the one with less memory is preempted, then less cpu, then by namespace and name', () => {
     const others = [
       pod('a', { memory: '20', cpu: '5m' }),
       pod('b', { memory: '10', cpu: '7m' }),
@@ -81,7 +81,7 @@ describe('whom the kubelet ends for a critical pod', () => {
   });
 });
 
-describe('who may be ended', () => {
+describe('eligible victims', () => {
   const ended = (preemptor: Partial<Pod>, other: Partial<Pod>): boolean =>
     preemptForCritical({ ...podOf(), ...preemptor }, [{ ...BE1, ...other }], needs({ pods: 1 })).kind ===
     'found';
@@ -105,7 +105,7 @@ describe('who may be ended', () => {
   });
 });
 
-describe('whoever is ended', () => {
+describe('any set of victims', () => {
   const amount = fc.integer({ min: 0, max: 5 });
   const others = fc
     .array(fc.record({ memory: amount, cpu: amount, isGuaranteed: fc.boolean() }), { maxLength: 8 })

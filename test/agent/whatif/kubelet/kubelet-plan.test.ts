@@ -121,7 +121,7 @@ describe('the preemption of the kubelet itself', () => {
       victims: [a],
     });
   });
-  it('ends nobody where it would not be enough', () => {
+  it('preempts no pod where it would not be enough', () => {
     const held = { ...a, priority: 2_000_000_000 };
     expect(kubeletPreemption(pod('new', { memory: '600' }, CRITICAL), [held], NODE)).toEqual({
       outcome: 'no-candidate',

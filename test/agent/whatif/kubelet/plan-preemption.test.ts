@@ -70,11 +70,11 @@ describe('the plan of the kubelet', () => {
         ...NOTHING,
         outcome: 'not-eligible',
         reason:
-          'it is not critical, and the kubelet ends others for critical pods alone; n1 lacks 100m of cpu, 1Mi of memory',
+          'it is not critical, and the kubelet preempts only for critical pods; n1 lacks 100m of cpu, 1Mi of memory',
       },
     });
   });
-  it('names who goes by priority, and which budgets that breaks', () => {
+  it('lists the victims by priority, and which budgets that breaks', () => {
     const low = { namespace: 'ns', name: 'low', node: 'n1', priority: 1, violatesPdb: true };
     const high = { namespace: 'ns', name: 'high', node: 'n1', priority: 9, violatesPdb: false };
     expect(plan([incoming({ memory: '1000Mi', cpu: '1' }), ...PODS, budget])).toEqual({
@@ -82,13 +82,14 @@ describe('the plan of the kubelet', () => {
       value: {
         ...NOTHING,
         outcome: 'planned',
-        reason: 'the kubelet of n1 ends them, each within its own grace period, whatever budgets say',
+        reason:
+          'the kubelet of n1 terminates them, each within its own grace period, ignoring disruption budgets',
         victims: [high, low],
         candidates: [
           {
             node: 'n1',
             feasible: true,
-            reason: '2 pods would go, 1 of them against a disruption budget',
+            reason: '2 pods would be preempted, 1 of them against a disruption budget',
             victims: [high, low],
             spared: [],
             pdbViolations: 1,
@@ -111,7 +112,7 @@ describe('the plan of the kubelet', () => {
     expect(answer.ok && answer.value.victims.map(({ name }) => name)).toEqual(['b', 'a']);
   });
   it('is no candidate where all together are not enough', () => {
-    const reason = 'even if all went who may, n1 would lack 1Gi of memory, 1 of x.io/a';
+    const reason = 'even with all eligible pods preempted, n1 would lack 1Gi of memory, 1 of x.io/a';
     const one = node({ allocatable: { memory: '1Gi', 'x.io/a': '0' } });
     const answer = plan([one, incoming({ memory: '2Gi', 'x.io/a': 1 }), ...PODS]);
     expect(answer.ok && { ...answer.value, warnings: [] }).toEqual({
@@ -122,7 +123,7 @@ describe('the plan of the kubelet', () => {
     });
   });
   it('is no candidate where the node does not say what it has', () => {
-    const reason = 'node n1 does not say what pods may request of it';
+    const reason = 'node n1 reports no allocatable resources';
     const answer = plan([node({}), incoming({ memory: '1' })]);
     expect(answer).toMatchObject({
       ok: true,
@@ -147,21 +148,21 @@ describe('the plan of the kubelet', () => {
       [],
       'new',
       'n1',
-      'the snapshot holds no pod ns/new; name one that is to be let in',
+      'the snapshot holds no pod ns/new; name one that awaits admission',
     ],
     [
       'a pod of another node',
       [incoming({}, { nodeName: 'n2' })],
       'new',
       'n1',
-      'pod ns/new is not to be let in on node n1: it is on node n2; name one that is',
+      'pod ns/new is not awaiting admission on node n1: it is on node n2; name one that is',
     ],
     [
       'a pod that runs',
       [incoming({}, CRITICAL, { status: { phase: 'Running' } })],
       'new',
       'n1',
-      'pod ns/new is not to be let in on node n1: its phase is Running; name one that is',
+      'pod ns/new is not awaiting admission on node n1: its phase is Running; name one that is',
     ],
     [
       'a pod that goes',
@@ -173,7 +174,7 @@ describe('the plan of the kubelet', () => {
       ],
       'new',
       'n1',
-      'pod ns/new is not to be let in on node n1: it is being deleted; name one that is',
+      'pod ns/new is not awaiting admission on node n1: it is being deleted; name one that is',
     ],
   ])('%s is refused', (...row) => {
     const [, objects, name, nodeName, message] = row;

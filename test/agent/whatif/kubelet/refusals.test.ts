@@ -146,7 +146,7 @@ describe('host ports', () => {
     expect(answerTo(incoming(large), tainted, others)[0]).toBe('OutOfcpu');
   });
 
-  it('keep a critical pod out, and nobody is ended for it', () => {
+  it('keep a critical pod out, and no pod is preempted for it', () => {
     const spec = {
       containers: [
         { name: 'c', ports: [{ containerPort: 1, hostPort: 80 }], resources: { requests: { cpu: '2' } } },

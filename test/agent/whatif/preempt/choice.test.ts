@@ -44,7 +44,7 @@ const MID: Victim = ['mid'];
 
 const FEWEST_BUDGETS = 'it breaks the fewest disruption budgets';
 const LOWEST_FIRST = 'its most important victim is of the lowest priority';
-const LEAST_SUM = 'the priorities of its victims, each counted from the lowest there is, add up to the least';
+const LEAST_SUM = 'its victims have the lowest sum of priorities, each counted from the minimum';
 const FEWEST_VICTIMS = 'it has the fewest victims';
 const SHORTEST_RUN = 'its most important victims have run for the shortest time';
 
@@ -140,7 +140,7 @@ describe('the node that is chosen', () => {
       ['n2', LEAST_SUM],
     ],
   ])('%s', (_, nodes, [node, because, priority = 'high']) => {
-    expect(chosen(nodes, priority)).toEqual([node, `${node} is made free: ${because}`]);
+    expect(chosen(nodes, priority)).toEqual([node, `${node} is nominated: ${because}`]);
   });
 
   it('vS10: budgets count before priorities', () => {
@@ -152,14 +152,14 @@ describe('the node that is chosen', () => {
     });
     const nodes = { n2: [MID] };
     const more = [nodeNamed('n1'), guarded, budgetFor('foo', { app: 'foo' }, 0)];
-    expect(chosen(nodes, 'high', more)).toEqual(['n2', `n2 is made free: ${FEWEST_BUDGETS}`]);
+    expect(chosen(nodes, 'high', more)).toEqual(['n2', `n2 is nominated: ${FEWEST_BUDGETS}`]);
   });
 
   it('a node whose victim has not started counts as started last', () => {
     const fresh = podNamed('fresh', { priority: 'mid', requests: 'S', node: 'n2' });
     expect(chosen({ n1: [['mid', 9]] }, 'high', [nodeNamed('n2'), fresh])).toEqual([
       'n2',
-      `n2 is made free: ${SHORTEST_RUN}`,
+      `n2 is nominated: ${SHORTEST_RUN}`,
     ]);
   });
 
@@ -167,7 +167,7 @@ describe('the node that is chosen', () => {
     const lowest = (name: string) =>
       podNamed(name, { priority: -(2 ** 31), requests: 'S', node: name.slice(0, 2) });
     const more = [nodeNamed('n1'), nodeNamed('n2'), ...['n1-a', 'n1-b', 'n2-a'].map(lowest)];
-    expect(chosen({}, 'high', more)).toEqual(['n2', `n2 is made free: ${FEWEST_VICTIMS}`]);
+    expect(chosen({}, 'high', more)).toEqual(['n2', `n2 is nominated: ${FEWEST_VICTIMS}`]);
   });
 
   it('there is none among no candidates', () => {
@@ -183,12 +183,12 @@ describe('the node that is chosen', () => {
     );
     expect([plan.nominatedNode, plan.tiedNodes]).toEqual(['n2', ['n2', 'n3']]);
     expect(plan.reason).toBe(
-      'n2 is made free: the priorities of its victims, each counted from the lowest there is, add up to the least; n2, n3 are equal, and the scheduler takes any of them',
+      'n2 is nominated: its victims have the lowest sum of priorities, each counted from the minimum; n2, n3 are equal, and the scheduler takes any of them',
     );
   });
 });
 
-describe('how many nodes are looked at', () => {
+describe('how many nodes are evaluated', () => {
   const nodes = (count: number) =>
     Array.from({ length: count }, (_, at): readonly [string, readonly Victim[]] => [
       `n${String(at).padStart(3, '0')}`,

@@ -47,7 +47,7 @@ describe('the pod that is asked about', () => {
     [
       'has no nodes to go to',
       [podNamed('p')],
-      'the snapshot holds no Node, so nothing can be said; add what this prints: kubectl get nodes -o yaml',
+      'the snapshot holds no Node, so nothing can be planned; add the output of: kubectl get nodes -o yaml',
     ],
   ])('is refused where it %s', (_, objects, sentence) => {
     expect(refusal(...objects)).toBe(sentence);
@@ -99,7 +99,7 @@ describe('what a plan says beside the victims', () => {
       },
       ['inter-pod affinity', 'inter-pod anti-affinity', 'resource claims', 'another scheduler'],
     ],
-  ])('names what it does not look at: %s', (_, spec, expected) => {
+  ])('names what it does not model: %s', (_, spec, expected) => {
     expect(uses(spec)).toEqual(expected);
   });
 
@@ -123,7 +123,7 @@ describe('a pod of a node that the snapshot does not hold', () => {
       spec: { schedulingGroup: { podGroupName: 'job' } },
     });
 
-  it('goes with its group, and counts in sums and budgets', () => {
+  it('is preempted with its group, and counts in sums and budgets', () => {
     const plan = planFor(
       snapshotOf(
         podNamed('p', { priority: 'high', requests: 'L' }),

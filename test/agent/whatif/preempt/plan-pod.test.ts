@@ -17,7 +17,7 @@ const FOO = { app: 'foo' };
 const PREEMPTED = { type: 'DisruptionTarget', status: 'True', reason: 'PreemptionByScheduler' };
 
 describe('the victims of one node', () => {
-  it('vD1: on each of two nodes the one pod of lower priority goes, and the nodes are equal', () => {
+  it('vD1: on each of two nodes the one pod of lower priority is preempted, and the nodes are equal', () => {
     const plan = planFor(
       snapshotOf(
         podNamed('p', { priority: 'high', requests: 'L' }),
@@ -31,7 +31,7 @@ describe('the victims of one node', () => {
     expect(plan.tiedNodes).toEqual(['node1', 'node2']);
     expect(plan.nominatedNode).toBe('node1');
     expect(plan.reason).toBe(
-      'node1 is made free: nothing tells them apart; node1, node2 are equal, and the scheduler takes any of them',
+      'node1 is nominated: nothing tells them apart; node1, node2 are equal, and the scheduler takes any of them',
     );
   });
 
@@ -45,8 +45,7 @@ describe('the victims of one node', () => {
     );
     expect(plan).toEqual({
       outcome: 'no-candidate',
-      reason:
-        'no node can be made free: none of 1 node would take it even without all pods of lower priority',
+      reason: 'no candidate node: none of 1 node would take it even without all pods of lower priority',
       nominatedNode: null,
       tiedNodes: [],
       victims: [],
@@ -79,7 +78,7 @@ describe('the victims of one node', () => {
       ),
     );
     expect(plan.outcome).toBe('planned');
-    expect(plan.reason).toBe('node1 is made free: no other node can be made free');
+    expect(plan.reason).toBe('node1 is nominated: it is the only candidate');
     expect(plan.victims).toEqual([
       { namespace: 'default', name: 'p1.2', node: 'node1', priority: 100, violatesPdb: false },
     ]);
@@ -87,7 +86,7 @@ describe('the victims of one node', () => {
       {
         node: 'node1',
         feasible: true,
-        reason: '1 pod would go',
+        reason: '1 pod would be preempted',
         victims: plan.victims,
         spared: [{ namespace: 'default', name: 'p1.1', node: 'node1', priority: 0, violatesPdb: false }],
         pdbViolations: 0,
@@ -127,7 +126,7 @@ describe('the victims of one node', () => {
     expect(victimsByNode(plan)).toEqual({ node1: ['p1.3', 'p1.2'] });
   });
 
-  it('vD5: of two pods of equal priority the younger one goes', () => {
+  it('vD5: of two pods of equal priority the younger one is preempted', () => {
     const plan = planFor(
       snapshotOf(
         podNamed('p', { priority: 'high', requests: 'L' }),
@@ -138,7 +137,7 @@ describe('the victims of one node', () => {
     expect(victimsByNode(plan)).toEqual({ node1: ['p1.3', 'p1.1'] });
   });
 
-  it('vD6, not modelled: anti-affinity of a pod that runs makes nobody go, and the plan says so', () => {
+  it('vD6, not modelled: anti-affinity of a pod that runs causes no preemption, and the plan says so', () => {
     const term = { labelSelector: { matchLabels: FOO }, topologyKey: 'kubernetes.io/hostname' };
     const affinity = { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [term] } };
     const plan = planFor(
@@ -206,7 +205,7 @@ describe('the victims of one node', () => {
     );
     expect([plan.outcome, plan.reason]).toEqual([
       'no-candidate',
-      'no node can be made free: none of 2 nodes would take it, whatever pods end there',
+      'no candidate node: none of 2 nodes would take it, regardless of preemption',
     ]);
   });
 
@@ -296,7 +295,9 @@ describe('disruption budgets', () => {
       ['hi', false],
       ['lo', true],
     ]);
-    expect(plan.candidates[0]?.reason).toBe('2 pods would go, 1 of them against a disruption budget');
+    expect(plan.candidates[0]?.reason).toBe(
+      '2 pods would be preempted, 1 of them against a disruption budget',
+    );
   });
 });
 
@@ -306,7 +307,7 @@ describe('who may preempt', () => {
     podNamed('lower', { priority: 'low', requests, node: 'node1' }),
   ];
 
-  it('nobody where the pod fits somewhere', () => {
+  it('no preemption if the pod fits somewhere', () => {
     const plan = planFor(
       snapshotOf(
         podNamed('p', { priority: 'high', requests: 'L' }),
@@ -362,7 +363,7 @@ describe('who may preempt', () => {
     const plan = nominated(PREEMPTED);
     expect([plan.outcome, plan.reason]).toEqual([
       'not-eligible',
-      'node1 is being made free for it: pod default/ending was preempted and is still ending',
+      'node1 is already nominated for it: pod default/ending was preempted and is still terminating',
     ]);
   });
 
@@ -385,7 +386,7 @@ describe('who may preempt', () => {
     const plan = nominated(PREEMPTED, { node: { taints } });
     expect(plan.outcome).toBe('no-candidate');
     expect(plan.candidates[0]?.reason).toBe(
-      'its taint k=v:NoSchedule is not tolerated: the end of other pods would not help',
+      'its taint k=v:NoSchedule is not tolerated: preemption would not help',
     );
   });
 
@@ -419,7 +420,7 @@ describe('who may preempt', () => {
     const plan = planFor(snapshotOf(podNamed('p', { priority: 'high', requests: 'L', spec }), ...full()));
     expect([plan.outcome, plan.reason, plan.notModelled]).toEqual([
       'not-eligible',
-      'its scheduling gates hold it back, and the scheduler does not look at it',
+      'its scheduling gates hold it back, and the scheduler does not try it',
       [],
     ]);
   });

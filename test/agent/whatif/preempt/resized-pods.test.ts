@@ -53,7 +53,7 @@ describe('a pod that is resized while it runs', () => {
     it('does not hold what it asks for before it is given', () => {
       expect(plan(holder('900m', resized('500m', '500m')))).toEqual(['not-needed', []]);
     });
-    it('holds what it was told until that is taken back', () => {
+    it('holds its actuated requests until they are lowered', () => {
       expect(plan(holder('100m', resized('500m', '600m')))).toEqual(['planned', ['x']]);
     });
     it('is counted to free what was set aside for it, and no more', () => {
@@ -95,6 +95,6 @@ it('of many nodes that are equal the sentence names the first five', () => {
   const plan = planFor(snapshotOf(P, ...full));
   expect(plan.tiedNodes).toEqual(nodes);
   expect(plan.reason).toBe(
-    'n0 is made free: nothing tells them apart; n0, n1, n2, n3, n4 and 2 more are equal, and the scheduler takes any of them',
+    'n0 is nominated: nothing tells them apart; n0, n1, n2, n3, n4 and 2 more are equal, and the scheduler takes any of them',
   );
 });

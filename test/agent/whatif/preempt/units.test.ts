@@ -186,13 +186,13 @@ describe('units', () => {
     });
   const root = (mode: string) => compositeNamed('root', { disruptionMode: { [mode]: {} }, priority: 9 });
 
-  it('vU1: of a root that is disrupted child by child the child goes as a whole, with the priority of the root', () => {
+  it('vU1: of a root that is disrupted child by child the child is preempted as a whole, with the priority of the root', () => {
     expect(unitsOf(...members, job('all'), root('single'))).toEqual([
       { name: 'job', rank: 2, priority: 9, pods: ['a', 'b'], startMs: 5000 },
     ]);
   });
 
-  it('vU2: a root that is disrupted as a whole goes as a whole', () => {
+  it('vU2: a root that is disrupted as a whole is preempted as a whole', () => {
     expect(unitsOf(...members, job('all'), root('all'))).toEqual([
       { name: 'root', rank: 3, priority: 9, pods: ['a', 'b'], startMs: 5000 },
     ]);
@@ -241,7 +241,7 @@ describe('a pod that meets a group', () => {
     ]);
   });
 
-  it('vW21: in 1.37 the whole group goes, on every node', () => {
+  it('vW21: in 1.37 the whole group is preempted, on every node', () => {
     const plan = planFor(cluster, '1.37');
     expect(plan.victims).toEqual([
       { namespace: 'default', name: 'a1', node: 'n1', priority: 100, violatesPdb: false },

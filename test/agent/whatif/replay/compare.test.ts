@@ -21,7 +21,7 @@ function look(parts: Partial<ReplayedTick> = {}): ReplayedTick {
   return { atMs: 1, conditions: ['MemoryPressure'], thresholdsMet: [MET], evict: WEB, ...parts };
 }
 
-describe('two looks', () => {
+describe('two ticks', () => {
   it('that lead to the same are the same, at whatever time', () => {
     expect(isSameTick(look(), look({ atMs: 2, evict: { ...WEB }, thresholdsMet: [{ ...MET }] }))).toBe(true);
     expect(isSameTick(look({ evict: null }), look({ evict: null }))).toBe(true);

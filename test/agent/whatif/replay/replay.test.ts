@@ -46,7 +46,7 @@ function replayed(
   return looks.map((one) => replay.look(one));
 }
 
-it('says of each look what is short, which thresholds are past their grace, and who goes', () => {
+it('says of each tick what is short, which thresholds are past their grace, and which pod is evicted', () => {
   const policy = policyOf([SOFT, HARD], { maxPodGracePeriodSeconds: 20 });
   expect(
     replayed(policy, [look(0, '300Mi'), look(1_000, '150Mi'), look(31_000, '150Mi'), look(32_000, '50Mi')]),
@@ -73,7 +73,7 @@ it('takes a pod that the trace lists no more for gone', () => {
   expect(looks.map(({ evict }) => evict?.name)).toEqual(['web', undefined, 'db']);
 });
 
-it('evicts at every look under the rules of the kubelet, who remembers nobody', () => {
+it('evicts at every tick under the rules of the kubelet, which keeps no eviction history', () => {
   const looks = replayed(policyOf([HARD], { compat: 'kubelet' }), [look(0, '50Mi'), look(1_000, '50Mi')]);
   expect(looks.map(({ evict }) => evict)).toEqual([
     evicted('web', 'u1', 'hard', 1),
@@ -107,13 +107,13 @@ const overLimit = (name: string): object => ({
   gracePeriodSeconds: 1,
 });
 
-it('names the limit of local storage that a pod goes for, one pod a look', () => {
+it('names the limit of local storage that a pod is evicted for, one pod a tick', () => {
   const looks = replayed(policyOf([]), [look(0, '1Gi', { pods: LIMITED, usage: FULL })]);
   expect(looks).toEqual([{ atMs: 0, conditions: [], thresholdsMet: [], evict: overLimit('a') }]);
   expect(looks.map(evictionsOf)).toEqual([[overLimit('a')]]);
 });
 
-it('has the others beside the first where the kubelet takes several in one look', () => {
+it('has the others beside the first where the kubelet takes several in one tick', () => {
   const policy = policyOf([], { compat: 'kubelet' });
   const looks = replayed(policy, [look(0, '1Gi', { pods: LIMITED, usage: FULL })]);
   expect(looks).toEqual([
@@ -128,6 +128,6 @@ it('has the others beside the first where the kubelet takes several in one look'
   expect(looks.map(evictionsOf)).toEqual([[overLimit('a'), overLimit('b')]]);
 });
 
-it('has nobody to show of a look that leads to nothing', () => {
+it('shows no eviction for a tick that leads to nothing', () => {
   expect(replayed(policyOf([HARD]), [look(0, '1Gi')]).map(evictionsOf)).toEqual([[]]);
 });

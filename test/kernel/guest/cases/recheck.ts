@@ -59,7 +59,7 @@ async function remadeBeforeHeld(node: TestNode): Promise<void> {
   agent.child.kill('SIGCONT');
   const [record] = await agent.recorded('eviction');
   assert.equal(record?.['outcome'], 'refused');
-  assert.match(String(record['why']), /was removed and made anew meanwhile$/);
+  assert.match(String(record['why']), /was removed and recreated$/);
   await sleep(WATCH_MS);
   assert.equal(successor?.isRunning, true, 'the successor was signalled');
   assert.equal(counter(batch.container, 'cgroup.events', 'frozen'), 0);
