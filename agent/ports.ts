@@ -35,76 +35,60 @@ export interface SignalObservation {
   readonly lacks: readonly string[];
 }
 
-/** The list of pods as it is known now. */
-export interface CachedPods {
-  /** undefined: nobody has told yet which pods run here. */
-  readonly pods: readonly Pod[] | undefined;
-  /** Milliseconds since the source last answered; 0 while it does. */
-  readonly ageMs: number;
-  /** Why the source does not answer, or what is wrong with its answer. */
-  readonly lack?: string;
-  /** The source has been asked for the first time, as after a reload, and has neither answered nor failed yet. */
-  readonly isAwaited?: true;
-  /** What a person should know of the list although its source answers, or although there is none. */
-  readonly remark?: string;
-  /** The name of the source that the list is from, where one among several is taken; it decides who can evict. */
-  readonly from?: string;
+/** A pod list as one source returned it. The same object while nothing in it changes, so it is never processed twice. */
+export interface SourcedSnapshot extends PodSnapshot {
+  /** Such as `api` or `cri:/run/containerd/containerd.sock`: it determines which evictor can evict these pods. */
+  readonly source: string;
 }
 
-/** What a source of pods that is asked over a connection tells. */
+/** What a watched pod source reports. */
 export type PodUpdate =
-  /** The whole list as it is now. */
-  | { readonly kind: 'pods'; readonly read: PodSnapshot }
-  /** It does not answer, or not with a list of pods; what it told before is all that is known. */
-  | { readonly kind: 'lack'; readonly failure: Failure };
-
-/** A source of pods that is asked over a connection: a kubelet, the API server, a container runtime. */
-export interface PodSource {
-  /** As the configuration has it, such as `cri:/run/containerd/containerd.sock`. */
-  readonly name: string;
-  /** The list as it is now. Throws Failure: 69 where nobody answers, 77 where nodeqos may not ask, 65 for no list of pods, 66. */
-  list(signal: AbortSignal): Promise<PodSnapshot>;
-  /**
-   * Tells the whole list at first and whenever it has changed, a lack whenever its sentence has, and the list again once the
-   * source is back, until the signal aborts. Throws nothing that a peer can cause.
-   */
-  follow(told: (news: PodUpdate) => void, signal: AbortSignal): Promise<void>;
-}
-
-/** A feed of pods: a source, or several of which it takes the best, which may find that nothing says which pods run. */
-export interface PodFeed {
-  /** As the configuration has it, such as `auto`. */
-  readonly name: string;
-  /** As of PodSource; undefined where nothing says which pods run here. */
-  list(signal: AbortSignal): Promise<FedPods | undefined>;
-  /** As of PodSource. */
-  follow(told: (news: FeedNews) => void, signal: AbortSignal): Promise<void>;
-}
-
-/** A list of pods, and of whom it is. */
-export interface FedPods {
-  readonly read: PodSnapshot;
-  /** The name of the source that it is from. */
-  readonly from: string;
-}
-
-/** What a feed tells: a list, a lack, or that nothing says which pods run here. */
-export type FeedNews =
-  | ({ readonly kind: 'pods' } & FedPods)
-  | { readonly kind: 'lack'; readonly failure: Failure }
+  | { readonly kind: 'pods'; readonly snapshot: SourcedSnapshot }
+  /** The last snapshot stays in use, and ages. */
+  | { readonly kind: 'unavailable'; readonly failure: Failure }
+  /** This node has no pod source at all; only `auto` reports that. */
   | { readonly kind: 'none' };
 
-/** The pods of this node as they are known at each look; looking waits for nobody. */
+/** A kubelet, the API server, a container runtime, or `auto`, which uses the best one available and may find none. */
+export interface PodSource<Listed = SourcedSnapshot | undefined> {
+  /** As written in the configuration. */
+  readonly name: string;
+  /** Lists once. Throws Failure: 69 unreachable, 77 not permitted, 65 not a pod list, 66 credentials are missing. */
+  list(signal: AbortSignal): Promise<Listed>;
+  /**
+   * Reports the first state and every change until the signal aborts: a failure once per message, and the list again on
+   * recovery. Throws nothing that a peer can cause.
+   */
+  watch(onUpdate: (update: PodUpdate) => void, signal: AbortSignal): Promise<void>;
+}
+
+/** The pods as a tick sees them. Reading never waits for a peer. */
 export interface PodCache {
   /** Throws nothing that a source can cause. */
   look(nowMs: number): CachedPods;
-  /** What it knew last, and when that was right. */
+  /** Handed to the next cache at a reload. */
   readonly lastGood: LastGoodPods | undefined;
-  /** Begins with what another one knew: that is the last good list until this one's source has answered. */
+  /** Serves the previous cache's list until this cache's own source has answered. */
   adopt(before: LastGoodPods): void;
 }
 
-/** A list of pods that was right at a time. */
+/** The current content of a PodCache. */
+export interface CachedPods {
+  /** undefined: no source has provided a list yet. */
+  readonly pods: readonly Pod[] | undefined;
+  /** Milliseconds since the source last answered; 0 while it does. */
+  readonly ageMs: number;
+  /** Why the source is unavailable, or why its list was rejected. */
+  readonly lack?: string;
+  /** The first request to the source, as after a reload, has neither succeeded nor failed yet. */
+  readonly isAwaited?: true;
+  /** A notice about the list, or about the absence of a source, that is not a failure. */
+  readonly remark?: string;
+  /** The `source` of the snapshot; absent for pods from files. */
+  readonly from?: string;
+}
+
+/** The last valid pod list, and when it was last known to be current. */
 export interface LastGoodPods {
   readonly pods: readonly Pod[];
   /** Monotonic. */

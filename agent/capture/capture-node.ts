@@ -5,6 +5,7 @@ import type { TextFile } from '../../config/finding.ts';
 import { formatQuantity } from '../../config/numbers/quantity.ts';
 import { type Parsed, parsed, refused } from '../../config/result.ts';
 import { isCordonTaint } from '../decide/taints/taint.ts';
+import type { HostFacts } from '../model/host.ts';
 import type { NodeFilesystems, NodeObject, Taint } from '../model/node.ts';
 import type { Pod, Resources } from '../model/pod.ts';
 import {
@@ -14,7 +15,6 @@ import {
   MANIFEST_FILE,
 } from '../observe/captured/manifest.ts';
 import { present } from '../observe/files/present.ts';
-import type { HostFacts } from '../observe/node/host.ts';
 import { cgroupMountPoint } from '../observe/node/machine.ts';
 import { FAKE_MARKER, type NodeRoot } from '../observe/node/root.ts';
 import { podListText } from '../report/trace/pod-document.ts';

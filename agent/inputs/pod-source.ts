@@ -9,7 +9,7 @@ import { type AutoSource, autoPods } from '../peers/auto-pods.ts';
 import { criPods } from '../peers/cri/cri-pods.ts';
 import { hasKubeletCredentials } from '../peers/kubelet/credentials.ts';
 import { kubeletPods } from '../peers/kubelet/kubelet-pods.ts';
-import type { Clock, PodFeed, PodSource } from '../ports.ts';
+import type { Clock, PodSource } from '../ports.ts';
 import { manifestPaths, type PodSetup, podsInManifests } from './pod-files.ts';
 import type { RemoteClients } from './remote-clients.ts';
 
@@ -23,13 +23,13 @@ const CALLS_OF_A_LOOK = 3;
  * Whom the pods of a setup are asked from over a connection; undefined where they are read from files: a source that is
  * one, a captured node, a fake one, and `auto` under any root but this machine's. Throws Failure 64 for a source that is none.
  */
-export function podFeed(setup: PodSetup, clients: RemoteClients): PodFeed | undefined {
+export function remotePodSource(setup: PodSetup, clients: RemoteClients): PodSource | undefined {
   const { namedSource, root } = setup;
   if (namedSource === undefined && root?.captured !== undefined) return undefined;
   const name = parseSourceName(namedSource ?? setup.nodeqos.pods.source);
-  if (isRemote(name)) return feedOf(remotePods(name, setup, clients));
+  if (isRemote(name)) return remotePods(name, setup, clients);
   const isHere = root?.kind === 'host' && !root.isFake;
-  return name.kind === 'auto' && namedSource === undefined && isHere ? autoFeed(setup, clients) : undefined;
+  return name.kind === 'auto' && namedSource === undefined && isHere ? autoSource(setup, clients) : undefined;
 }
 
 function remotePods(name: PodSourceName, setup: PodSetup, clients: RemoteClients): PodSource {
@@ -82,7 +82,7 @@ function manifestReader(setup: PodSetup, clock: Clock): () => PodSnapshot | unde
   };
 }
 
-function autoFeed(setup: PodSetup, clients: RemoteClients): PodFeed {
+function autoSource(setup: PodSetup, clients: RemoteClients): PodSource {
   const { clock } = clients.parts;
   const { loop, pods, kubelet, runtime } = setup.nodeqos;
   return autoPods({
@@ -131,18 +131,4 @@ function runtimeHere(setup: PodSetup, clients: RemoteClients): AutoSource {
 function manifestsHere(setup: PodSetup, clock: Clock): AutoSource {
   const manifests = manifestReader(setup, clock);
   return { name: 'auto', list: async () => await Promise.resolve(manifests()) };
-}
-
-/** A source that is asked over a connection, as a feed of one. */
-function feedOf(remote: PodSource): PodFeed {
-  const { name } = remote;
-  return {
-    name,
-    list: async (signal) => ({ read: await remote.list(signal), from: name }),
-    follow: async (told, signal) => {
-      await remote.follow((news) => {
-        told(news.kind === 'pods' ? { ...news, from: name } : news);
-      }, signal);
-    },
-  };
 }

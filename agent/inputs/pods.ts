@@ -12,7 +12,7 @@ import { isRemote, parseSourceName } from '../observe/pods/source-name.ts';
 import type { Clock } from '../ports.ts';
 import { loadConfiguration } from './configuration.ts';
 import { type PodOrigin, type PodSetup, podSourceName, podsInFiles } from './pod-files.ts';
-import { podFeed } from './pod-source.ts';
+import { remotePodSource } from './pod-source.ts';
 import { type ConfigurationFiles, type LoadContext } from './question.ts';
 import { RemoteClients } from './remote-clients.ts';
 import { loadRoot } from './root.ts';
@@ -53,8 +53,8 @@ export async function withClients<T>(
  */
 export async function listPodsOnce(setup: PodSetup, context: LoadContext): Promise<PodSnapshot | undefined> {
   return await withClients(setup, context, async (clients) => {
-    const feed = podFeed(setup, clients);
-    return feed === undefined ? podsInFiles(setup) : (await feed.list(context.signal))?.read;
+    const source = remotePodSource(setup, clients);
+    return source === undefined ? podsInFiles(setup) : await source.list(context.signal);
   });
 }
 

@@ -59,7 +59,7 @@ export function watchedSummary(source: StatsSource, clients: RemoteClients): Wat
     first: async (before) => {
       inherited = before;
       // What a kubelet can cause is told; what is thrown is a fault of this program, and ends it.
-      void followed.follow(stopped.signal);
+      void followed.watch(stopped.signal);
       await followed.heard(nodeqos.kubelet.deadlineMs);
       inherited = undefined;
     },

@@ -3,10 +3,10 @@ import type { Failure } from '../exit.ts';
 import type { Pod, PodSnapshot } from '../model/pod.ts';
 import { NodeCheckedPodCache } from '../observe/pods/list-guards.ts';
 import { PodFileCache, WatchedPodCache } from '../observe/pods/pod-cache.ts';
-import type { PodCache, PodFeed } from '../ports.ts';
+import type { PodCache, PodSource } from '../ports.ts';
 import { type NodeSetup } from './load-node.ts';
 import { podPaths, podsInFiles } from './pod-files.ts';
-import { podFeed } from './pod-source.ts';
+import { remotePodSource } from './pod-source.ts';
 import { countedPods, type LoadedPods } from './pods.ts';
 import type { RemoteClients } from './remote-clients.ts';
 
@@ -34,9 +34,9 @@ export function watchedPods(setup: NodeSetup, peers: RemoteClients, wake: () => 
     return last.pods;
   };
   const warnings = (): readonly Warning[] => last?.warnings ?? [];
-  const feed = podFeed(setup, peers);
+  const source = remotePodSource(setup, peers);
   const remark = (): string | undefined => remarkOf(warnings());
-  if (feed !== undefined) return { ...followed(feed, { setup, peers, count, remark, wake }), warnings };
+  if (source !== undefined) return { ...followed(source, { setup, peers, count, remark, wake }), warnings };
   const read = (): readonly Pod[] | undefined => {
     const pods = podsInFiles(setup);
     return pods === undefined ? undefined : count(pods);
@@ -70,9 +70,9 @@ function remarkOf(warnings: readonly Warning[]): string | undefined {
   return sentences.length === 0 ? undefined : sentences.join('; ');
 }
 
-function followed(feed: PodFeed, { setup, peers, ...told }: FollowedWith): Omit<WatchedPods, 'warnings'> {
+function followed(source: PodSource, { setup, peers, ...told }: FollowedWith): Omit<WatchedPods, 'warnings'> {
   const { kubelet, api, runtime } = setup.nodeqos;
-  const pods = new WatchedPodCache({ feed, clock: peers.parts.clock, ...told });
+  const pods = new WatchedPodCache({ source, clock: peers.parts.clock, ...told });
   return {
     list: ownPods(pods, setup),
     first: async () => {

@@ -1,7 +1,7 @@
 import { warning } from '../../cgroup/warning.ts';
 import { EXIT, Failure } from '../exit.ts';
 import type { PodSnapshot } from '../model/pod.ts';
-import type { Clock, FedPods, FeedNews, PodFeed } from '../ports.ts';
+import type { Clock, PodSource, PodUpdate, SourcedSnapshot } from '../ports.ts';
 import { askWithTimeout } from './polling.ts';
 
 /** One of the sources that `auto` can take. */
@@ -25,30 +25,33 @@ export interface AutoPodsOptions {
 /** How often it is looked whether a better source than the one in use answers. */
 const BETTER_EVERY_MS = 30_000;
 
-type Answer = { readonly kind: 'taken'; readonly index: number; readonly fed: FedPods } | Failure | undefined;
+type Answer =
+  | { readonly kind: 'taken'; readonly index: number; readonly snapshot: SourcedSnapshot }
+  | Failure
+  | undefined;
 
 /**
  * The best of several sources that answers. The one that was taken is kept while it is away for a short time: a kubelet that
  * is restarted is back in seconds, and what the runtime knows of the same pods is less (no requests, no priorities), so
  * that to change over and back would change every value twice. A better one is taken as soon as it answers.
  */
-export function autoPods(parts: AutoPodsOptions): PodFeed {
+export function autoPods(parts: AutoPodsOptions): PodSource {
   return {
     name: 'auto',
     list: async (signal) => {
       const answer = await best(parts, parts.sources.length, signal);
       if (answer instanceof Failure) throw answer;
-      return answer?.fed;
+      return answer?.snapshot;
     },
-    follow: async (told, signal) => {
-      await follow(parts, told, signal);
+    watch: async (told, signal) => {
+      await watch(parts, told, signal);
     },
   };
 }
 
-async function follow(
+async function watch(
   parts: AutoPodsOptions,
-  told: (news: FeedNews) => void,
+  told: (news: PodUpdate) => void,
   signal: AbortSignal,
 ): Promise<void> {
   const { clock, everyMs } = parts;
@@ -67,11 +70,11 @@ async function follow(
 }
 
 /** What has to differ for somebody to be told again: the very list, or the sentence. */
-function markOf(news: FeedNews): string | PodSnapshot {
+function markOf(news: PodUpdate): string | PodSnapshot {
   switch (news.kind) {
     case 'pods':
-      return news.read;
-    case 'lack':
+      return news.snapshot;
+    case 'unavailable':
       return news.failure.message;
     case 'none':
       return '';
@@ -84,14 +87,14 @@ class SourceInUse {
   #index: number | undefined;
   #goodAtMs = Number.NEGATIVE_INFINITY;
   #soughtAtMs = Number.NEGATIVE_INFINITY;
-  /** The reading as its source gave it, and as it is told, which is with a word on those who were passed over. */
-  #told: { readonly read: PodSnapshot; readonly fed: FedPods } | undefined;
+  /** As last reported, including the warnings about sources that were skipped. */
+  #snapshot: SourcedSnapshot | undefined;
 
   constructor(parts: AutoPodsOptions) {
     this.#parts = parts;
   }
 
-  async ask(signal: AbortSignal): Promise<FeedNews> {
+  async ask(signal: AbortSignal): Promise<PodUpdate> {
     const nowMs = this.#parts.clock.nowMs();
     const { patienceMs, sources } = this.#parts;
     const current = this.#index === undefined ? undefined : sources[this.#index];
@@ -104,39 +107,38 @@ class SourceInUse {
     const answer = await askOne(current, this.#parts, signal);
     if (answer !== undefined && !(answer instanceof Failure)) return this.#keep(answer, current.name);
     if (nowMs - this.#goodAtMs > patienceMs) return this.#takeBest(sources.length, signal);
-    return { kind: 'lack', failure: answer ?? gone(current.name) };
+    return { kind: 'unavailable', failure: answer ?? gone(current.name) };
   }
 
-  async #takeBest(count: number, signal: AbortSignal): Promise<FeedNews> {
+  async #takeBest(count: number, signal: AbortSignal): Promise<PodUpdate> {
     const answer = await best(this.#parts, count, signal);
     if (answer === undefined) {
       this.#index = undefined;
       return { kind: 'none' };
     }
-    if (answer instanceof Failure) return { kind: 'lack', failure: answer };
+    if (answer instanceof Failure) return { kind: 'unavailable', failure: answer };
     return this.#take(answer);
   }
 
-  async #betterThan(index: number, signal: AbortSignal): Promise<FeedNews | undefined> {
+  async #betterThan(index: number, signal: AbortSignal): Promise<PodUpdate | undefined> {
     const answer = await best(this.#parts, index, signal);
     return answer === undefined || answer instanceof Failure ? undefined : this.#take(answer);
   }
 
-  #take({ index, fed }: Extract<Answer, { kind: 'taken' }>): FeedNews {
+  #take({ index, snapshot }: Extract<Answer, { kind: 'taken' }>): PodUpdate {
     const nowMs = this.#parts.clock.nowMs();
     this.#index = index;
     this.#goodAtMs = nowMs;
     this.#soughtAtMs = nowMs;
-    this.#told = { read: fed.read, fed };
-    return { kind: 'pods', ...fed };
+    this.#snapshot = snapshot;
+    return { kind: 'pods', snapshot };
   }
 
-  #keep(read: PodSnapshot, from: string): FeedNews {
+  #keep({ pods, warnings }: PodSnapshot, source: string): PodUpdate {
     this.#goodAtMs = this.#parts.clock.nowMs();
     // The same pods stay the same value, so that nobody works through them again.
-    const isSame = this.#told?.read.pods === read.pods;
-    if (!isSame || this.#told === undefined) this.#told = { read, fed: { read, from } };
-    return { kind: 'pods', ...this.#told.fed };
+    if (this.#snapshot?.pods !== pods) this.#snapshot = { pods, warnings, source };
+    return { kind: 'pods', snapshot: this.#snapshot };
   }
 }
 
@@ -150,8 +152,8 @@ async function best(parts: AutoPodsOptions, count: number, signal: AbortSignal):
       const passedOver = failures.map(({ message }) =>
         warning('pods-source', `${message}; the pods are taken from ${source.name}`),
       );
-      const read = { pods: answer.pods, warnings: [...passedOver, ...answer.warnings] };
-      return { kind: 'taken', index, fed: { read, from: source.name } };
+      const warnings = [...passedOver, ...answer.warnings];
+      return { kind: 'taken', index, snapshot: { pods: answer.pods, warnings, source: source.name } };
     }
   }
   return failures[0];

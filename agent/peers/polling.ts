@@ -1,7 +1,6 @@
 import { childController } from '../deadline.ts';
 import { EXIT, Failure } from '../exit.ts';
-import type { PodSnapshot } from '../model/pod.ts';
-import type { Clock, PodUpdate } from '../ports.ts';
+import type { Clock, PodUpdate, SourcedSnapshot } from '../ports.ts';
 
 /** A question to a peer, and how long its answer may take. */
 export interface Question<T> {
@@ -23,14 +22,18 @@ const LONGEST_PAUSE_MS = 30_000;
 /** So many doublings are beyond any pause; more would only make large numbers. */
 const MOST_DOUBLINGS = 16;
 
-/** Follows a source by asking it every `everyMs`: see PodSource.follow. */
+/** Follows a source by asking it every `everyMs`: see PodSource.watch. */
 export async function watchByPolling(
-  polled: Polled<PodSnapshot>,
+  polled: Polled<SourcedSnapshot>,
   told: (news: PodUpdate) => void,
   signal: AbortSignal,
 ): Promise<void> {
-  const tell = (answer: PodSnapshot | Failure): void => {
-    told(answer instanceof Failure ? { kind: 'lack', failure: answer } : { kind: 'pods', read: answer });
+  const tell = (answer: SourcedSnapshot | Failure): void => {
+    told(
+      answer instanceof Failure
+        ? { kind: 'unavailable', failure: answer }
+        : { kind: 'pods', snapshot: answer },
+    );
   };
   await poll(polled, tell, signal);
 }

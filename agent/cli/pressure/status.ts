@@ -6,7 +6,7 @@ import type { NodeStatus, SignalEntry, ThresholdEntry } from '../../decide/node/
 import { EXIT } from '../../exit.ts';
 import { reportWarnings } from '../../io.ts';
 import type { AgentView } from '../../model/agent-view.ts';
-import { type HostFacts } from '../../observe/node/host.ts';
+import type { HostFacts } from '../../model/host.ts';
 import { humanBytes, humanDuration } from '../../text/human.ts';
 import { visible } from '../../text/visible.ts';
 import { defineCommand } from '../console/command.ts';

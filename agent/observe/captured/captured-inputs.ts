@@ -4,8 +4,14 @@ import type { TextFile } from '../../../config/finding.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { present } from '../files/present.ts';
 import { aboutToParse } from '../files/slow-input.ts';
-import type { NodeRoot } from '../node/root.ts';
 import type { CapturedInput, CaptureManifest } from './manifest.ts';
+
+/** The part of a NodeRoot that is needed here. */
+interface CapturedRoot {
+  readonly name: string;
+  readonly files: FileTree;
+  readonly capture?: CaptureManifest;
+}
 
 /** The inputs that lie in a captured root, each under the name it had on the node. */
 export interface CapturedTexts {
@@ -27,7 +33,7 @@ export interface CapturedTexts {
  * The inputs of a captured root, to be used where the command line gives none; undefined where the root is no capture.
  * Throws Failure 65 where the manifest names a file that is not there.
  */
-export function capturedTexts(root: NodeRoot): CapturedTexts | undefined {
+export function capturedTexts(root: CapturedRoot): CapturedTexts | undefined {
   if (root.capture === undefined) {
     return undefined;
   }
@@ -48,7 +54,7 @@ export function capturedTexts(root: NodeRoot): CapturedTexts | undefined {
   };
 }
 
-function readInput(root: NodeRoot, input: CapturedInput): TextFile {
+function readInput(root: CapturedRoot, input: CapturedInput): TextFile {
   const read = root.files.readFile(input.path);
   if (read.kind !== 'read') {
     throw new Failure(

@@ -11,9 +11,9 @@ import {
   type PlainValue,
   valueAt,
 } from '../../../config/text/plain-value.ts';
+import type { HostFacts } from '../../model/host.ts';
 import type { FilesystemStats, NodeFilesystems } from '../../model/node.ts';
 import { present } from '../files/present.ts';
-import type { HostFacts } from '../node/host.ts';
 
 /** A file or folder of the captured node that was there and could not be read; the capture answers as the node did. */
 export interface CapturedFailure {

@@ -1,18 +1,8 @@
 import { arch, cpus, release } from 'node:os';
 import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import type { HostFacts } from '../../model/host.ts';
 import { present } from '../files/present.ts';
-
-/** Facts about a host that nothing is decided by; for a person who reads a status or an audit log. */
-export interface HostFacts {
-  readonly operatingSystem?: string;
-  readonly kernel?: string;
-  readonly architecture?: string;
-  /** The hypervisor's name, `none` on bare metal. */
-  readonly virtualisation?: string;
-  readonly cpuCount?: number;
-  readonly memoryTotalBytes?: bigint;
-}
 
 type HostFiles = Pick<FileTree, 'readFile'>;
 

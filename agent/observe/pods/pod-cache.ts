@@ -1,12 +1,20 @@
 import { Failure } from '../../exit.ts';
 import type { Pod, PodSnapshot } from '../../model/pod.ts';
-import type { CachedPods, Clock, FeedNews, LastGoodPods, PodCache, PodFeed } from '../../ports.ts';
+import type {
+  CachedPods,
+  Clock,
+  LastGoodPods,
+  PodCache,
+  PodSource,
+  PodUpdate,
+  SourcedSnapshot,
+} from '../../ports.ts';
 import { LastGood, type WatchedSource } from '../files/last-good.ts';
 import { present } from '../files/present.ts';
 
-/** What the pods of a feed are followed with. */
+/** What the pods of a source are followed with. */
 export interface WatchedPodCacheOptions {
-  readonly feed: PodFeed;
+  readonly source: PodSource;
   readonly clock: Clock;
   /** The pods that count on this node. Throws Failure 65 where they contradict each other. */
   count(read: PodSnapshot): readonly Pod[];
@@ -17,7 +25,7 @@ export interface WatchedPodCacheOptions {
 }
 
 /**
- * The pods of a feed, as it told them last. It is followed in the background: a look takes what is known and waits for nobody.
+ * The pods of a source, as it told them last. It is followed in the background: a look takes what is known and waits for nobody.
  * While the source is away, or tells what cannot be right, the last good list is kept and grows old.
  */
 export class WatchedPodCache implements PodCache {
@@ -36,11 +44,11 @@ export class WatchedPodCache implements PodCache {
 
   /** Begins to follow, until `stop`. */
   start(): void {
-    const told = (news: FeedNews): void => {
+    const told = (news: PodUpdate): void => {
       this.#hear(news);
     };
     // What a peer can cause is told; what is thrown is a fault of this program, and ends it.
-    void this.#parts.feed.follow(told, this.#stop.signal);
+    void this.#parts.source.watch(told, this.#stop.signal);
   }
 
   /** Follows no more; what is known stays. */
@@ -78,7 +86,7 @@ export class WatchedPodCache implements PodCache {
     return this.#failure;
   }
 
-  /** Resolves when the feed has told anything, or after `longestMs`. */
+  /** Resolves when the source has told anything, or after `longestMs`. */
   async heard(longestMs: number): Promise<void> {
     if (this.#hasHeard) return;
     const waited = new AbortController();
@@ -87,7 +95,7 @@ export class WatchedPodCache implements PodCache {
     waited.abort();
   }
 
-  #hear(news: FeedNews): void {
+  #hear(news: PodUpdate): void {
     if (this.#stop.signal.aborted) return;
     this.#take(news);
     this.#hasHeard = true;
@@ -95,12 +103,12 @@ export class WatchedPodCache implements PodCache {
     this.#parts.wake();
   }
 
-  #take(news: FeedNews): void {
+  #take(news: PodUpdate): void {
     const nowMs = this.#parts.clock.nowMs();
     // Until now the list before was right, as far as its source said.
     if (this.#hasHeard) this.look(nowMs);
     switch (news.kind) {
-      case 'lack':
+      case 'unavailable':
         this.#failure = news.failure;
         return;
       case 'none':
@@ -110,15 +118,15 @@ export class WatchedPodCache implements PodCache {
         this.#failure = undefined;
         return;
       case 'pods':
-        this.#takeList(news.read, news.from);
+        this.#takeList(news.snapshot);
     }
   }
 
-  #takeList(read: PodSnapshot, from: string): void {
+  #takeList(snapshot: SourcedSnapshot): void {
     try {
-      this.#pods = this.#parts.count(read);
+      this.#pods = this.#parts.count(snapshot);
       this.#goodAtMs = this.#parts.clock.nowMs();
-      this.#from = from;
+      this.#from = snapshot.source;
       this.#failure = undefined;
     } catch (error) {
       if (!(error instanceof Failure)) throw error;

@@ -2,8 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { childController } from '../../deadline.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import type { PodSnapshot } from '../../model/pod.ts';
-import type { Clock, PodSource, PodUpdate } from '../../ports.ts';
+import type { Clock, PodSource, PodUpdate, SourcedSnapshot } from '../../ports.ts';
 import { isDnsSubdomain } from '../../text/dns-subdomain.ts';
 import type { ApiClient, WatchEvent } from './api-port.ts';
 import { isVersionUnavailable, listPods, PODS_PATH, podsOn, refusalOf } from './list-pods.ts';
@@ -26,16 +25,27 @@ export interface InformerOptions {
   readonly clock: Clock;
 }
 
-/** What a ledger tells of a node. */
-export function podsRead(ledger: PodStore, nodeName: string): PodSnapshot {
-  const pods = podsInOrder(ledger);
-  return { pods, warnings: pods.length === 0 ? [noPods(nodeName)] : [] };
-}
-
-/** A name that no node has is no fault to the server: nothing is on such a node. */
-function noPods(nodeName: string): Warning {
-  const message = `the API server knows no pod of a node ${JSON.stringify(nodeName)}; if this node has another name in its cluster, say it with --node-name or NODE_NAME`;
-  return warning('no-pods-of-node', message);
+/**
+ * The pods of a node as the API server has them: listed once, then followed by a watch. Throws Failure 64 for a name that no node
+ * can have, which may also be more than a name: `a,metadata.name=b` would select other pods.
+ */
+export function apiPods(parts: InformerOptions): PodSource<SourcedSnapshot> {
+  if (!isDnsSubdomain(parts.nodeName)) {
+    const name = JSON.stringify(parts.nodeName);
+    const remedy = 'say how this one is called in its cluster, with --node-name or NODE_NAME';
+    throw new Failure(
+      EXIT.usage,
+      `${name} is no name that a node can have (small letters, digits, "-" and "."); ${remedy}`,
+    );
+  }
+  return {
+    name: 'api',
+    list: async (signal: AbortSignal): Promise<SourcedSnapshot> =>
+      podsRead(await listPods(await parts.client(), parts.nodeName, '', signal), parts.nodeName),
+    watch: async (told: (news: PodUpdate) => void, signal: AbortSignal): Promise<void> => {
+      await new PodInformer(parts, told).run(signal);
+    },
+  };
 }
 
 /** How a watch ended that the server had answered. */
@@ -53,7 +63,7 @@ interface Ended {
  * version, told nonsense, or told nothing in several watches. Whatever fails is told, and tried again after pauses that grow; a
  * list that is good, or a watch that is begun, ends them.
  */
-export class PodInformer {
+class PodInformer {
   readonly #parts: InformerOptions;
   readonly #told: (news: PodUpdate) => void;
   readonly #pace = new WatchThrottle();
@@ -75,7 +85,7 @@ export class PodInformer {
   }
 
   /** Until the signal aborts. Throws nothing that a peer can cause. */
-  async follow(signal: AbortSignal): Promise<void> {
+  async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const pauseMs = await this.#once(signal);
       if (pauseMs > 0) await this.#parts.clock.sleep(pauseMs, signal);
@@ -194,13 +204,25 @@ export class PodInformer {
     if (this.#ledger === undefined) return;
     this.#lack = undefined;
     this.#hasUnreported = false;
-    this.#told({ kind: 'pods', read: podsRead(this.#ledger, this.#parts.nodeName) });
+    this.#told({ kind: 'pods', snapshot: podsRead(this.#ledger, this.#parts.nodeName) });
   }
 
   #tellLack(failure: Failure): void {
-    if (failure.message !== this.#lack) this.#told({ kind: 'lack', failure });
+    if (failure.message !== this.#lack) this.#told({ kind: 'unavailable', failure });
     this.#lack = failure.message;
   }
+}
+
+/** What a ledger tells of a node. */
+function podsRead(ledger: PodStore, nodeName: string): SourcedSnapshot {
+  const pods = podsInOrder(ledger);
+  return { pods, warnings: pods.length === 0 ? [noPods(nodeName)] : [], source: 'api' };
+}
+
+/** A name that no node has is no fault to the server: nothing is on such a node. */
+function noPods(nodeName: string): Warning {
+  const message = `the API server knows no pod of a node ${JSON.stringify(nodeName)}; if this node has another name in its cluster, say it with --node-name or NODE_NAME`;
+  return warning('no-pods-of-node', message);
 }
 
 /** What a line says; undefined: nothing. A list made anew shows whether a pod really cannot be read. */
@@ -213,31 +235,8 @@ function readable(name: string, told: WatchEvent): ReadEvent | 'unreadable' | un
   }
 }
 
-/**
- * The pods of a node as the API server has them: listed once, then followed by a watch. Throws Failure 64 for a name that no node
- * can have, which may also be more than a name: `a,metadata.name=b` would select other pods.
- */
-export function apiPods(parts: InformerOptions): PodSource {
-  if (!isDnsSubdomain(parts.nodeName)) {
-    const name = JSON.stringify(parts.nodeName);
-    const remedy = 'say how this one is called in its cluster, with --node-name or NODE_NAME';
-    throw new Failure(
-      EXIT.usage,
-      `${name} is no name that a node can have (small letters, digits, "-" and "."); ${remedy}`,
-    );
-  }
-  return {
-    name: 'api',
-    list: async (signal: AbortSignal): Promise<PodSnapshot> =>
-      podsRead(await listPods(await parts.client(), parts.nodeName, '', signal), parts.nodeName),
-    follow: async (told: (news: PodUpdate) => void, signal: AbortSignal): Promise<void> => {
-      await new PodInformer(parts, told).follow(signal);
-    },
-  };
-}
-
 /** Listens to somebody who says something now and then, and gives up after too long a silence. */
-export class IdleTimeout {
+class IdleTimeout {
   readonly #clock: Clock;
   readonly #patienceMs: number;
   readonly #stopped: AbortController;

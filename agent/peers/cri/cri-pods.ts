@@ -4,7 +4,7 @@ import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { Failure } from '../../exit.ts';
 import type { Pod, PodSnapshot } from '../../model/pod.ts';
 import { readPod } from '../../observe/pods/podspec.ts';
-import type { Clock, PodSource } from '../../ports.ts';
+import type { Clock, PodSource, SourcedSnapshot } from '../../ports.ts';
 import { watchByPolling } from '../polling.ts';
 import type { CriClient } from './cri-client.ts';
 import { DetailCache } from './detail-cache.ts';
@@ -35,20 +35,21 @@ const ROUNDS = 2;
  * The pods that a container runtime runs, together with the manifests of static pods. Each look asks for the two lists, and for
  * the status of what is new in them. A list that says the same as the last one is the last one.
  */
-export function criPods({ client, manifests, everyMs, clock }: CriPodsOptions): PodSource {
+export function criPods({ client, manifests, everyMs, clock }: CriPodsOptions): PodSource<SourcedSnapshot> {
   const looks = new RuntimeLooks(client, clock);
-  let last: PodSnapshot | undefined;
-  const list = async (signal: AbortSignal): Promise<PodSnapshot> => {
+  const source = `cri:${client.socket}`;
+  let last: SourcedSnapshot | undefined;
+  const list = async (signal: AbortSignal): Promise<SourcedSnapshot> => {
     const known = await looks.look(signal);
-    const read = podsRead(client.name, known, manifests);
+    const read = { ...podsRead(client.name, known, manifests), source };
     last = isDeepStrictEqual(read, last) ? last : read;
     return last ?? read;
   };
   const deadlineMs = client.deadlineMs * ROUNDS;
   return {
-    name: `cri:${client.socket}`,
+    name: source,
     list,
-    follow: async (told, signal) => {
+    watch: async (told, signal) => {
       await watchByPolling({ name: client.name, list, everyMs, deadlineMs, clock }, told, signal);
     },
   };

@@ -6,7 +6,7 @@ import { EXIT, Failure } from '../../exit.ts';
 import type { Pod, PodSnapshot } from '../../model/pod.ts';
 import { SharedAmounts } from '../../observe/files/fields.ts';
 import { type PodReading, readPod } from '../../observe/pods/podspec.ts';
-import type { Clock, PodSource } from '../../ports.ts';
+import type { Clock, PodSource, SourcedSnapshot } from '../../ports.ts';
 import { watchByPolling } from '../polling.ts';
 import type { KubeletClient } from './kubelet-client.ts';
 
@@ -22,9 +22,13 @@ const AFTER_DEADLINE_MS = 1000;
 const LEARNING_MS = 5 * 60_000;
 
 /** The pods that a kubelet knows, by its /pods. */
-export function kubeletPods(client: KubeletClient, { everyMs, clock }: PodPollingOptions): PodSource {
-  const answers = new Answers(client.name, clock);
-  const list = async (signal: AbortSignal): Promise<PodSnapshot> => {
+export function kubeletPods(
+  client: KubeletClient,
+  { everyMs, clock }: PodPollingOptions,
+): PodSource<SourcedSnapshot> {
+  const source = `kubelet:${client.address.text}`;
+  const answers = new Answers(client.name, source, clock);
+  const list = async (signal: AbortSignal): Promise<SourcedSnapshot> => {
     try {
       return answers.read(await client.get('/pods', signal));
     } catch (error) {
@@ -34,9 +38,9 @@ export function kubeletPods(client: KubeletClient, { everyMs, clock }: PodPollin
   };
   const deadlineMs = client.deadlineMs + AFTER_DEADLINE_MS;
   return {
-    name: `kubelet:${client.address.text}`,
+    name: source,
     list,
-    follow: async (told, signal) => {
+    watch: async (told, signal) => {
       await watchByPolling({ name: client.name, list, everyMs, deadlineMs, clock }, told, signal);
     },
   };
@@ -45,15 +49,17 @@ export function kubeletPods(client: KubeletClient, { everyMs, clock }: PodPollin
 /** Answers of one kubelet, each seen beside the one before. */
 class Answers {
   readonly #name: string;
+  readonly #source: string;
   readonly #clock: Clock;
-  #last: { readonly digest: string; readonly read: PodSnapshot } | undefined;
+  #last: { readonly digest: string; readonly read: SourcedSnapshot } | undefined;
   /** Whether it has not answered since. */
   #wasAway = false;
   /** Since when it answers without the pods that it knew before it was away. */
   #learnsSinceMs: number | undefined;
 
-  constructor(name: string, clock: Clock) {
+  constructor(name: string, source: string, clock: Clock) {
     this.#name = name;
+    this.#source = source;
     this.#clock = clock;
   }
 
@@ -66,10 +72,11 @@ class Answers {
    * in another order, or with other times in them, are the same pods. Throws Failure 65, and 69 for a kubelet that was
    * started anew: it answers before it has heard from the API server, and then lists static pods alone.
    */
-  read(body: Buffer): PodSnapshot {
+  read(body: Buffer): SourcedSnapshot {
     const digest = createHash('sha256').update(body).digest('base64');
     const last = this.#last;
-    const read = last?.digest === digest ? last.read : readPodsAnswer(body, this.#name);
+    const read =
+      last?.digest === digest ? last.read : { ...readPodsAnswer(body, this.#name), source: this.#source };
     if (this.#wasAway && this.#isLearning(read)) {
       const message = `${this.#name} does not know the pods of its API server any more, as after its start; it is asked again, and its log says what it waits for`;
       throw new Failure(EXIT.unavailable, message);

@@ -44,7 +44,7 @@ export interface SummaryCache {
   /** Resolves when it was told anything, or when `longestMs` are over. */
   heard(longestMs: number): Promise<void>;
   /** Asks until the signal aborts. Throws nothing that a kubelet can cause. */
-  follow(signal: AbortSignal): Promise<void>;
+  watch(signal: AbortSignal): Promise<void>;
 }
 
 /**
@@ -79,7 +79,7 @@ export function summaryCache(client: KubeletClient, { clock }: { readonly clock:
       await Promise.race([first, clock.sleep(longestMs, waited.signal)]);
       waited.abort();
     },
-    follow: async (signal) => {
+    watch: async (signal) => {
       const list = (within: AbortSignal): Promise<TextFile> => kubeletSummaryText(client, within);
       const deadlineMs = client.deadlineMs + AFTER_DEADLINE_MS;
       await poll({ name: client.name, list, everyMs: EVERY_MS, deadlineMs, clock }, told, signal);

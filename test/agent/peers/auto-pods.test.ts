@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { EXIT, Failure } from '../../../agent/exit.ts';
 import type { PodSnapshot } from '../../../agent/model/pod.ts';
 import { type AutoSource, autoPods } from '../../../agent/peers/auto-pods.ts';
-import type { FeedNews } from '../../../agent/ports.ts';
+import type { PodUpdate } from '../../../agent/ports.ts';
 import { FakeClock } from '../../fakes/clocks/fake-clock.ts';
 import { podOf } from '../../fakes/cluster/pods.ts';
 
@@ -37,19 +37,19 @@ function feedOf(...sources: readonly AutoSource[]) {
   const feed = autoPods({ sources, everyMs: 1000, deadlineMs: 5000, patienceMs: 60_000, clock });
   const told: string[] = [];
   const stop = new AbortController();
-  const follow = () => feed.follow((news) => told.push(shown(news)), stop.signal);
+  const follow = () => feed.watch((news) => told.push(shown(news)), stop.signal);
   return { feed, clock, told, follow, stop };
 }
 
-function shown(news: FeedNews): string {
+function shown(news: PodUpdate): string {
   switch (news.kind) {
     case 'none':
       return 'none';
-    case 'lack':
+    case 'unavailable':
       return `lack: ${news.failure.message}`;
     case 'pods': {
-      const warnings = news.read.warnings.map(({ message }) => ` (${message})`).join('');
-      return `${news.from}: ${news.read.pods.map(({ name }) => name).join(' ')}${warnings}`;
+      const warnings = news.snapshot.warnings.map(({ message }) => ` (${message})`).join('');
+      return `${news.snapshot.source}: ${news.snapshot.pods.map(({ name }) => name).join(' ')}${warnings}`;
     }
   }
 }
@@ -60,9 +60,9 @@ describe('the best source', () => {
     const runtime = new SaidSource('cri:r', read('web'));
     const { feed } = feedOf(kubelet, runtime, new SaidSource('auto', read('static')));
     const fed = await feed.list(NONE);
-    expect(fed?.from).toBe('cri:r');
-    expect(fed?.read.pods.map(({ name }) => name)).toEqual(['web']);
-    expect(fed?.read.warnings.map(({ code, message }) => [code, message])).toEqual([
+    expect(fed?.source).toBe('cri:r');
+    expect(fed?.pods.map(({ name }) => name)).toEqual(['web']);
+    expect(fed?.warnings.map(({ code, message }) => [code, message])).toEqual([
       ['pods-source', 'the kubelet says no; the pods are taken from cri:r'],
     ]);
   });

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { EXIT, Failure } from '../../../../agent/exit.ts';
-import type { Pod, PodSnapshot } from '../../../../agent/model/pod.ts';
+import type { Pod } from '../../../../agent/model/pod.ts';
 import { WatchedPodCache } from '../../../../agent/observe/pods/pod-cache.ts';
 import { watchByPolling } from '../../../../agent/peers/polling.ts';
-import type { FeedNews } from '../../../../agent/ports.ts';
+import type { PodUpdate, SourcedSnapshot } from '../../../../agent/ports.ts';
 import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
 import { podOf } from '../../../fakes/cluster/pods.ts';
 
@@ -14,14 +14,14 @@ const AWAY = new Failure(EXIT.unavailable, 'the kubelet is away');
 /** Followed pods whose feed is spoken for by the test. */
 function followed(count: (pods: readonly Pod[]) => readonly Pod[] = (pods) => pods) {
   const clock = new FakeClock(1000);
-  let say: ((news: FeedNews) => void) | undefined;
+  let say: ((news: PodUpdate) => void) | undefined;
   let isFollowing = false;
   let wakes = 0;
   const pods = new WatchedPodCache({
-    feed: {
+    source: {
       name: 'cri:/x.sock',
       list: () => Promise.resolve(undefined),
-      follow: async (told, signal) => {
+      watch: async (told, signal) => {
         say = told;
         isFollowing = true;
         await new Promise((resolve) => {
@@ -36,9 +36,9 @@ function followed(count: (pods: readonly Pod[]) => readonly Pod[] = (pods) => po
       wakes += 1;
     },
   });
-  const tell = (news: FeedNews): void => say?.(news);
+  const tell = (news: PodUpdate): void => say?.(news);
   const list = (named: readonly Pod[]): void => {
-    tell({ kind: 'pods', read: { pods: named, warnings: [] }, from: 'cri:/x.sock' });
+    tell({ kind: 'pods', snapshot: { pods: named, warnings: [], source: 'cri:/x.sock' } });
   };
   return { pods, clock, tell, list, wakes: () => wakes, isFollowing: () => isFollowing };
 }
@@ -65,7 +65,7 @@ describe('pods that are followed', () => {
     pods.start();
     list(WEB);
     await clock.advance(4000);
-    tell({ kind: 'lack', failure: AWAY });
+    tell({ kind: 'unavailable', failure: AWAY });
     await clock.advance(7000);
     const lack = 'the kubelet is away';
     expect(pods.look(clock.nowMs())).toEqual({ pods: WEB, ageMs: 7000, lack, from: 'cri:/x.sock' });
@@ -140,7 +140,7 @@ describe('pods that are followed', () => {
 
   it('have a pod that appears by the second look, and one that went no longer, at the pace of the loop', async () => {
     const clock = new FakeClock();
-    let answer: PodSnapshot = { pods: WEB, warnings: [] };
+    let answer: SourcedSnapshot = { pods: WEB, warnings: [], source: 'cri:/x.sock' };
     const polled = {
       name: 'the runtime',
       list: () => Promise.resolve(answer),
@@ -149,17 +149,10 @@ describe('pods that are followed', () => {
       clock,
     };
     const pods = new WatchedPodCache({
-      feed: {
+      source: {
         name: 'cri:/x.sock',
         list: () => Promise.resolve(undefined),
-        follow: (told, signal) =>
-          watchByPolling(
-            polled,
-            (news) => {
-              told(news.kind === 'pods' ? { ...news, from: 'cri:/x.sock' } : news);
-            },
-            signal,
-          ),
+        watch: (told, signal) => watchByPolling(polled, told, signal),
       },
       clock,
       count: ({ pods: read }) => read,
@@ -167,10 +160,10 @@ describe('pods that are followed', () => {
     });
     pods.start();
     await clock.advance(1500);
-    answer = { pods: [...WEB, ...DB], warnings: [] };
+    answer = { pods: [...WEB, ...DB], warnings: [], source: 'cri:/x.sock' };
     await clock.advance(2000);
     expect(pods.look(clock.nowMs()).pods?.map(({ name }) => name)).toEqual(['web', 'db']);
-    answer = { pods: DB, warnings: [] };
+    answer = { pods: DB, warnings: [], source: 'cri:/x.sock' };
     await clock.advance(2000);
     expect(pods.look(clock.nowMs()).pods?.map(({ name }) => name)).toEqual(['db']);
     pods.stop();

@@ -56,13 +56,14 @@ class Listener {
   readonly #gone = new Set<string>();
 
   told(news: PodUpdate): void {
-    if (news.kind === 'lack') {
+    if (news.kind === 'none') throw new Error('only auto may report that there is no source');
+    if (news.kind === 'unavailable') {
       this.lacks += 1;
       this.isLacking = true;
       return;
     }
     this.isLacking = false;
-    const { pods } = news.read;
+    const { pods } = news.snapshot;
     expect(new Set(pods.map(({ name }) => name)).size).toBe(pods.length);
     const uids = new Set(pods.map(({ uid }) => uid ?? ''));
     expect(uids.size).toBe(pods.length);
@@ -90,7 +91,7 @@ describe('a day of disconnects', () => {
     const listener = new Listener();
     const end = new AbortController();
     const pods = apiPods({ client: () => Promise.resolve(client), nodeName: 'node-1', clock });
-    const following = pods.follow((news) => {
+    const following = pods.watch((news) => {
       listener.told(news);
     }, end.signal);
     for (let minute = 0; minute < MINUTES_OF_A_DAY; minute += 1) {

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Failure } from '../../../../agent/exit.ts';
 import { apiPods } from '../../../../agent/peers/api/pod-informer.ts';
-import type { PodSource, PodUpdate } from '../../../../agent/ports.ts';
+import type { PodSource, PodUpdate, SourcedSnapshot } from '../../../../agent/ports.ts';
 import { ApiServer } from '../../../fakes/api-server/api-server.ts';
 import { PodOfAgent } from '../../../fakes/api-server/pod-of-agent.ts';
 import { hurriedClock } from '../../../fakes/clocks/hurried-clock.ts';
@@ -29,21 +29,22 @@ afterEach(async () => {
 });
 
 /** Pauses of half a minute are over soon. */
-function source(times = 20): PodSource {
+function source(times = 20): PodSource<SourcedSnapshot> {
   const clock = hurriedClock(times);
   return apiPods({ client: () => pod.client(), nodeName: 'node-1', clock });
 }
 
 function follow(times?: number): void {
-  following = source(times).follow((news) => told.push(shown(news)), end.signal);
+  following = source(times).watch((news) => told.push(shown(news)), end.signal);
 }
 
 /** The names of the pods, or the status and sentence of a lack. */
 function shown(news: PodUpdate): string {
-  if (news.kind === 'lack') {
+  if (news.kind === 'none') throw new Error('only auto may report that there is no source');
+  if (news.kind === 'unavailable') {
     return `${news.failure.status} ${news.failure.message.replaceAll(server.url, 'URL')}`;
   }
-  return news.read.pods
+  return news.snapshot.pods
     .map(({ name, phase }) => `${name}${phase === undefined ? '' : `:${phase}`}`)
     .join(' ');
 }
@@ -106,8 +107,8 @@ describe('as it should be', () => {
   it('a pod that is made anew under its name is another one', async () => {
     put('x');
     const uids: (string | undefined)[] = [];
-    following = source().follow((news) => {
-      if (news.kind === 'pods') uids.push(...news.read.pods.map(({ uid }) => uid));
+    following = source().watch((news) => {
+      if (news.kind === 'pods') uids.push(...news.snapshot.pods.map(({ uid }) => uid));
       told.push(shown(news));
     }, end.signal);
     await watched();
@@ -378,7 +379,7 @@ describe('refusals', () => {
       return await pod.client();
     };
     const pods = apiPods({ client, nodeName: 'node-1', clock: hurriedClock(100) });
-    following = pods.follow((news) => told.push(shown(news)), end.signal);
+    following = pods.watch((news) => told.push(shown(news)), end.signal);
     await until('66 no credentials yet');
     held.available = true;
     await until('x');

@@ -26,9 +26,9 @@ afterEach(async () => {
 
 function follow(): void {
   const pods = apiPods({ client: () => Promise.resolve(client), nodeName: 'node-1', clock });
-  following = pods.follow((news) => {
-    const names = news.kind === 'pods' ? news.read.pods.map(({ name }) => name).join(' ') : '';
-    const shown = news.kind === 'lack' ? `lack ${news.failure.message}` : names;
+  following = pods.watch((news) => {
+    const names = news.kind === 'pods' ? news.snapshot.pods.map(({ name }) => name).join(' ') : '';
+    const shown = news.kind === 'unavailable' ? `lack ${news.failure.message}` : names;
     told.push(`${clock.nowMs()} ${shown}`);
   }, end.signal);
 }

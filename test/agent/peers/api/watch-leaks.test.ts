@@ -30,7 +30,7 @@ it('a watch that has ended leaves nothing on the heap while the agent goes on', 
       return hurried.sleep(ms, signal);
     },
   };
-  const following = apiPods({ client: () => pod.client(), nodeName: 'node-1', clock }).follow(
+  const following = apiPods({ client: () => pod.client(), nodeName: 'node-1', clock }).watch(
     () => undefined,
     end.signal,
   );

@@ -5,7 +5,7 @@ import type { Pod, PodSnapshot } from '../../../../agent/model/pod.ts';
 import { systemClock } from '../../../../agent/observe/node/system-clock.ts';
 import { type CriClient, criClient } from '../../../../agent/peers/cri/cri-client.ts';
 import { criPods } from '../../../../agent/peers/cri/cri-pods.ts';
-import type { Clock, PodSource, PodUpdate } from '../../../../agent/ports.ts';
+import type { Clock, PodSource, PodUpdate, SourcedSnapshot } from '../../../../agent/ports.ts';
 import { formatQuantity } from '../../../../config/numbers/quantity.ts';
 import { podOf } from '../../../fakes/cluster/pods.ts';
 import { FakeCriServer } from '../../../fakes/peers/cri-server.ts';
@@ -30,7 +30,7 @@ afterEach(() => {
   server.remove();
 });
 
-function source(...manifests: readonly Pod[]): PodSource {
+function source(...manifests: readonly Pod[]): PodSource<SourcedSnapshot> {
   const read = (): PodSnapshot => ({ pods: manifests, warnings: [] });
   return criPods({ client, ...(manifests.length > 0 && { manifests: read }), everyMs: 20, clock });
 }
@@ -311,11 +311,11 @@ describe('following', () => {
     const end = new AbortController();
     const feed = source();
     expect(feed.name).toBe(`cri:${server.socket}`);
-    const following = feed.follow((one) => news.push(one), end.signal);
+    const following = feed.watch((one) => news.push(one), end.signal);
     const last = (): string => {
       const one = news.at(-1);
       if (one === undefined) return 'nothing';
-      return one.kind === 'lack' ? 'lack' : one.read.pods.map(({ name }) => name).join();
+      return one.kind === 'pods' ? one.snapshot.pods.map(({ name }) => name).join() : one.kind;
     };
     const told = async (what: string): Promise<void> => {
       await expect.poll(last, { timeout: 20_000 }).toBe(what);
@@ -326,19 +326,19 @@ describe('following', () => {
     server.pod({ name: 'web', uid: 'u-2' });
     await told('cart,web');
     server.stop();
-    await told('lack');
+    await told('unavailable');
     server.forget(cart);
     await server.start();
     await told('web');
     server.stop();
-    await told('lack');
+    await told('unavailable');
     await server.start();
     await told('web');
     end.abort();
     await following;
     // A runtime that goes may be told twice: as one that breaks off, and as one whose socket is gone.
     const turns = news.map(({ kind }) => kind).filter((kind, index, all) => kind !== all[index - 1]);
-    expect(turns).toEqual(['pods', 'lack', 'pods', 'lack', 'pods']);
+    expect(turns).toEqual(['pods', 'unavailable', 'pods', 'unavailable', 'pods']);
   });
 });
 

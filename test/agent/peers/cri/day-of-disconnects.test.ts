@@ -35,9 +35,9 @@ class Day {
     const { client, clock } = this.runtime;
     const end = new AbortController();
     const source = criPods({ client, everyMs: EVERY_MS, clock });
-    const following = source.follow((one) => {
+    const following = source.watch((one) => {
       this.#last = one;
-      if (one.kind === 'pods') this.#told = one.read.pods.map(shown);
+      if (one.kind === 'pods') this.#told = one.snapshot.pods.map(shown);
       else this.lacks += 1;
     }, end.signal);
     for (let look = 0; look < DAY_MS / EVERY_MS; look += 1) {

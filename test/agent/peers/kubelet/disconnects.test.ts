@@ -125,13 +125,14 @@ class Listener {
   lacks = 0;
 
   hear(news: PodUpdate): void {
-    if (news.kind === 'lack') {
+    if (news.kind === 'none') throw new Error('only auto may report that there is no source');
+    if (news.kind === 'unavailable') {
       expect(news.failure.message).not.toBe(this.lack);
       this.lack = news.failure.message;
       this.lacks += 1;
       return;
     }
-    const told = news.read.pods.map(({ name, uid }) => `${name} ${uid ?? ''}`);
+    const told = news.snapshot.pods.map(({ name, uid }) => `${name} ${uid ?? ''}`);
     expect(new Set(told).size).toBe(told.length);
     // The same list is told again only where a lack was told in between.
     if (this.lack === undefined) expect(told).not.toEqual(this.pods);
@@ -150,7 +151,7 @@ it.each([1, 2])(
     const listener = new Listener();
     const stop = new AbortController();
     const pods = kubeletPods(kubelet, { everyMs: EVERY_MS, clock });
-    const over = pods.follow((news) => {
+    const over = pods.watch((news) => {
       listener.hear(news);
     }, stop.signal);
     let upSinceMs = 0;

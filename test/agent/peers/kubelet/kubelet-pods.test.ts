@@ -176,7 +176,7 @@ describe('a kubelet that is followed', () => {
   beforeEach(() => {
     told = [];
     stop = new AbortController();
-    over = source().follow((news) => {
+    over = source().watch((news) => {
       told.push(textOf(news));
       waiting?.();
     }, stop.signal);
@@ -187,7 +187,7 @@ describe('a kubelet that is followed', () => {
   });
 
   function textOf(news: PodUpdate): string {
-    return news.kind === 'lack' ? 'lack' : news.read.pods.map(({ name }) => name).join(' ');
+    return news.kind === 'pods' ? news.snapshot.pods.map(({ name }) => name).join(' ') : news.kind;
   }
 
   async function toldTimes(count: number): Promise<void> {
@@ -217,7 +217,7 @@ describe('a kubelet that is followed', () => {
     await toldTimes(2);
     server.instead = undefined;
     await toldTimes(3);
-    expect(told).toEqual(['', 'lack', '']);
+    expect(told).toEqual(['', 'unavailable', '']);
   });
 
   it('is found again after it was started anew', async () => {
@@ -229,7 +229,7 @@ describe('a kubelet that is followed', () => {
     server.tokens.add(TOKEN);
     server.pods = podList(listed('a'));
     await toldTimes(3);
-    expect(told).toEqual(['', 'lack', 'a']);
+    expect(told).toEqual(['', 'unavailable', 'a']);
   });
 });
 

@@ -36,7 +36,7 @@ function followed() {
   const { clock } = kubelet;
   const stop = new AbortController();
   const summary = summaryCache(kubelet, { clock });
-  const over = summary.follow(stop.signal);
+  const over = summary.watch(stop.signal);
   const end = async (): Promise<void> => {
     stop.abort();
     await over;
@@ -114,7 +114,7 @@ describe('a summary that is followed', () => {
     kubelet.answer = undefined;
     const stop = new AbortController();
     const summary = summaryCache(kubelet, { clock: kubelet.clock });
-    const over = summary.follow(stop.signal);
+    const over = summary.watch(stop.signal);
     await summary.heard(1000);
     expect(summary.now()).toEqual({ summary: undefined, lack: 'it is away' });
     stop.abort();
