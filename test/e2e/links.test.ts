@@ -17,7 +17,7 @@ describe('a link in the place of a file that is written', () => {
       const refused = on.start(['--once']);
       await refused.ended;
       expect(written()).toEqual([]);
-      expect(refused.stderr).toMatch(/audit.jsonl lacks \d+ records/);
+      const records = Number(/audit.jsonl lacks (\d+) records/.exec(refused.stderr)?.[1]);
       expect((await beside(['doctor', '--root', on.node.root, '-o', 'json'])).stdout).toContain(
         'is writable by other users',
       );
@@ -25,7 +25,7 @@ describe('a link in the place of a file that is written', () => {
       chmodSync(on.node.state, 0o700);
       await on.start(['--once']).ended;
       expect(written()).toEqual(names);
-      expect(on.records().slice(0, 2)).toMatchObject([{ kind: 'lost' }, { kind: 'start' }]);
+      expect(on.records().slice(0, 2)).toMatchObject([{ kind: 'lost', records }, { kind: 'start' }]);
     }),
   );
 

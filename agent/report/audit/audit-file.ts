@@ -44,6 +44,8 @@ class AuditFile {
   readonly #onTrouble: (trouble: AuditTrouble) => void;
   readonly #unwritten: UnwrittenCount | undefined;
   #isStarted = false;
+  /** Set once the loss is reported at the end; that report comes back as an event, and must not change the count. */
+  #hasGivenUp = false;
   /** A line stands for one record, or for all that a `lost` record counts. */
   #waiting: { readonly line: string; readonly records: number }[] = [];
   #waitingBytes = 0;
@@ -63,6 +65,7 @@ class AuditFile {
   }
 
   add(timed: TimedEvent): Promise<void> {
+    if (this.#hasGivenUp) return this.#flushing;
     if (!this.#isStarted) this.#flushing = this.#inheritLoss(timed);
     this.#isStarted = true;
     const line = `${jsonText(auditRecord(timed), 0)}\n`;
@@ -97,6 +100,7 @@ class AuditFile {
       await this.#unwritten?.remove();
       return;
     }
+    this.#hasGivenUp = true;
     const next =
       (await this.#unwritten?.save(records)) === true ? '; the next start logs a record of kind lost' : '';
     this.#tell(

@@ -180,8 +180,8 @@ describe('the audit file', () => {
   it('counts what it could not keep in a record at the place of the gap', async () => {
     mkdirSync(file, { recursive: true });
     const audit = open({ maxBytes: 1n << 40n });
-    for (let index = 0; index < 4100; index += 1) void audit.event(stop(String(index)));
-    await audit.close();
+    for (let index = 0; index < 4099; index += 1) void audit.event(stop(String(index)));
+    await audit.event(stop('4099'));
     rmSync(file, { recursive: true });
     await audit.event(stop('last'));
     const records = read().trimEnd().split('\n');
