@@ -56,7 +56,7 @@ const CONTENTS = {
   deployment: () => 'apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web}\n',
   scalar: () => '42\n',
   'large-yaml': () => Buffer.alloc(100 * MB, 'kind: Pod\nmetadata:\n  name: a\n---\n'),
-  'large-junk': () => Buffer.alloc(100 * MB, '{"kind":"Pod",'),
+  'large-junk': () => Buffer.alloc(100 * MB, '{"kind":"Pod"},'),
 } satisfies Record<string, () => string | Buffer>;
 
 export type BadKind = keyof typeof CONTENTS | 'missing' | 'folder' | 'secret';
