@@ -78,8 +78,8 @@ describe.each(BATCHES.map((seeds) => [seeds.join(' '), seeds] as const))('seeds 
           each(async (story) => {
             const { node } = story;
             await beginWithBudgets(story, budgets);
-            await story.until('the cache is evicted', () =>
-              node.requests(EVICT).some((one) => one.status === 201),
+            await story.until('the cache has a successor', () =>
+              node.running('cache').some((name) => !story.mayGo.has(name)),
             );
             await story.until('the remedy is on record', () =>
               JSON.stringify(node.records('no-eviction')).includes('budgetRefused: delete'),
