@@ -38,12 +38,6 @@ const CONFIG_REPORT = fields({
   valid: z.boolean(),
   errors: z.array(finding),
   warnings: z.array(finding),
-  memoryRoom: fields({
-    thresholdBytes: z.number(),
-    kernelBytes: z.number().optional(),
-    ownProtectedBytes: z.number().optional(),
-    roomBytes: z.number(),
-  }).nullish(),
   effective: fields({
     evictionThresholds: z.array(
       fields({
@@ -67,6 +61,12 @@ const CONFIG_REPORT = fields({
     enforceNodeAllocatable: z.array(text),
     staticPodPath: text.nullable(),
   }).optional(),
+  memoryRoom: fields({
+    thresholdBytes: z.number(),
+    kernelBytes: z.number().optional(),
+    ownProtectedBytes: z.number().optional(),
+    roomBytes: z.number(),
+  }).nullish(),
 });
 
 const podEntry = fields({
