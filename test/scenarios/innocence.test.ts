@@ -140,6 +140,18 @@ describe('trouble with the API server', () => {
     },
   );
 
+  it('ends no small pod for a culprit that started during the outage, and the culprit once it is listed', async () => {
+    const shop = new Shop().add('batch', 377);
+    shop.fallBackTo('cgroup');
+    shop.api.trouble = 'down';
+    shop.node.unlistedPods = 1;
+    await shop.run(100);
+    shop.api.trouble = undefined;
+    shop.add('hog', 14_000).node.unlistedPods = 0;
+    await shop.run(10);
+    expect(shop.ended).toEqual(['hog']);
+  });
+
   it('has no fallback at a soft threshold', async () => {
     const shop = new Shop().add('hog', 14_000);
     shop.node.policy = policyOf([soft('memory.available', '100Mi', 1)]);

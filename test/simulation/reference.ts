@@ -30,6 +30,8 @@ interface InLine {
   readonly pod: Pod;
   readonly over: bigint;
   readonly isWithin: boolean;
+  /** During an outage, pods that the list lacks use more. */
+  readonly isDwarfed: boolean;
 }
 
 interface Rule {
@@ -312,20 +314,38 @@ export class Reference {
       const { signal } = threshold;
       const reading = readings.get(signal);
       if (reading === undefined || !this.#isUnserved(threshold, reading, seen.atMs ?? 0)) continue;
-      const victim = this.#choose(this.#inLine(pods, usage, signal, policy), signal, seen, policy);
+      const isInDoubt =
+        seen.unlistedPods > 0 &&
+        (ageMs > 0 || restraints.outage !== undefined) &&
+        resourceOf(signal) === 'memory.available';
+      const all = isInDoubt ? readings.get('allocatableMemory.available') : undefined;
+      const totalBytes = all === undefined ? 0n : all.capacity - all.available;
+      const victim = this.#choose(
+        this.#inLine(pods, { measured: usage, totalBytes }, signal, policy),
+        signal,
+        seen,
+        policy,
+      );
       if (victim !== undefined) return { pod: victim, cause: threshold };
     }
     return first && { pod: first, cause: 'storage' };
   }
 
   /** The pods that could be ended, in their order; one on its way out counts with the most that it has used. */
-  #inLine(pods: readonly Pod[], measured: UsageByUid, signal: Signal, policy: EvictionPolicy): InLine[] {
+  #inLine(
+    pods: readonly Pod[],
+    { measured, totalBytes }: { measured: UsageByUid; totalBytes: bigint },
+    signal: Signal,
+    policy: EvictionPolicy,
+  ): InLine[] {
     const usage = new Map(measured);
     for (const [uid, before] of this.#leaving) {
       const now = measured.get(uid);
       if (now !== undefined) usage.set(uid, atLeast(before, now));
     }
     const { failures, recent } = this.restraints;
+    const used = (pod: Pod) => amountOf(signal, usageOf(pod, usage)) ?? 0n;
+    const unlisted = totalBytes - pods.reduce((sum, pod) => sum + used(pod), 0n);
     return ranked(pods, usage, signal).flatMap((pod) => {
       const name = nameOf(pod);
       const over = overRequest(pod, usage, signal);
@@ -337,7 +357,7 @@ export class Reference {
         mayGo(wasAsked ? { ...pod, terminating: false } : pod, policy) &&
         (over !== undefined || policy.unmeasured === 'evict') &&
         !(isWithin && policy.withinRequests === 'never');
-      return couldEnd ? [{ pod, over: over ?? 0n, isWithin }] : [];
+      return couldEnd ? [{ pod, over: over ?? 0n, isWithin, isDwarfed: used(pod) < unlisted }] : [];
     });
   }
 
@@ -352,24 +372,29 @@ export class Reference {
     const sparesInnocents = unlistedPods > 0 || line.some(({ over }) => over > 0n);
     const [allowed, again, bars]: [Pod[], Pod[], bigint[]] = [[], [], []];
     let isOneHeld = false;
-    for (const { pod, over, isWithin } of line.filter((one) => !(one.isWithin && sparesInnocents))) {
+    for (const { pod, over, isWithin, isDwarfed } of line.filter(
+      (one) => !(one.isWithin && sparesInnocents),
+    )) {
       const failure = this.#backOffMs.has(nameOf(pod)) ? failures.get(nameOf(pod)) : undefined;
       const isLimited = this.restraints.holdsOwnerOf(pod, atMs, policy);
       if (failure !== undefined) {
         isOneHeld = true;
         if (failure.kind !== 'refused') continue;
         if (signal === 'pid.available') bars.push(over);
-        if (atMs - failure.atMs >= 5000 && !pod.terminating && !isLimited) again.push(pod);
+        if (atMs - failure.atMs >= 5000 && !pod.terminating && !isLimited && !isDwarfed) again.push(pod);
       } else if (this.#allows(pod, true, policy)) {
         if (isLimited) bars.push(over);
         isOneHeld ||= isLimited;
-        if (!(isWithin && isOneHeld) && bars.every((bar) => over > bar)) allowed.push(pod);
+        if (!isDwarfed && !(isWithin && isOneHeld) && bars.every((bar) => over > bar)) allowed.push(pod);
       }
     }
     const asked = allowed.find(
       (pod) => outage?.name === nameOf(pod) && outage.resource === resourceOf(signal),
     );
-    return asked ?? allowed[0] ?? again[0];
+    const [worst = 0n, own = 0n] = [allowed[0], asked].map(
+      (pod) => line.find((one) => one.pod === pod)?.over,
+    );
+    return (worst > 0n && worst > 2n * own ? undefined : asked) ?? allowed[0] ?? again[0];
   }
 
   #isUnserved(threshold: Threshold, reading: SignalReading, atMs: number): boolean {

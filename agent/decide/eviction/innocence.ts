@@ -47,21 +47,44 @@ export function chooseVictim(
   const free = candidates.filter((candidate) => !held.some((one) => one.candidate === candidate));
   const isListIncomplete = (observation.unlistedPods ?? 0) > 0;
   const isAnyOverRequest = candidates.some(({ exceeds }) => exceeds);
+  const unlistedBytes = unlistedDuringOutage(ranking, rules, context);
   const isInnocent = (one: Candidate): boolean =>
-    isWithinRequest(one) && (isAnyOverRequest || isListIncomplete);
+    (isWithinRequest(one) && (isAnyOverRequest || isListIncomplete)) || (one.usage ?? 0n) < unlistedBytes;
   const blockerOf = (one: Candidate): HeldPod | undefined =>
     held.find((ahead) => ranking.indexOf(ahead.candidate) < ranking.indexOf(one) && !mayStandIn(one, ahead));
 
   const allowed = free.filter((one) => !isInnocent(one) && blockerOf(one) === undefined);
   const requested = state.outage?.resource === starvedResource(rules.signal) ? state.outage.key : undefined;
   const victim =
-    allowed.find(({ pod }) => podKey(pod) === requested) ??
+    allowed.find((one) => podKey(one.pod) === requested && !isOvertaken(one, allowed)) ??
     allowed[0] ??
     held.find((one) => !isInnocent(one.candidate) && isDueAgain(one, context))?.candidate;
   const [first] = free;
   const blockedBy =
     first === undefined ? held.find(({ by }) => by !== 'evicted') : (blockerOf(first) ?? 'unlisted');
   return { victim, held, blockedBy: victim === undefined ? blockedBy : undefined };
+}
+
+/**
+ * The memory of pods that are missing from the list while its source or the evictor's peer is down; else 0. The cause of the
+ * shortage may have started after the last list, and a fallback would end one small pod after another in its place.
+ */
+function unlistedDuringOutage(
+  ranking: readonly Candidate[],
+  { signal }: RankingRules,
+  { state, observation }: ChoiceContext,
+): bigint {
+  const { unlistedPods = 0, podsAgeMs = 0, readings } = observation;
+  const kubepods = readings.get('allocatableMemory.available');
+  const isOutage = podsAgeMs > 0 || state.outage !== undefined;
+  if (!isOutage || unlistedPods === 0 || kubepods === undefined || starvedResource(signal) !== 'memory')
+    return 0n;
+  return ranking.reduce((rest, { usage = 0n }) => rest - usage, kubepods.capacity - kubepods.available);
+}
+
+/** A requested pod loses its turn only to a far worse one, so that two similar pods do not take turns. */
+function isOvertaken(requested: Candidate, [first]: readonly Candidate[]): boolean {
+  return first !== undefined && first.over > 0n && first.over > 2n * requested.over;
 }
 
 /** Pods that are never evicted do not shield others. A pod terminating at nodeqos' request does, until it is gone. */
@@ -111,7 +134,7 @@ function isDueAgain(
 /** Why no pod is evicted, with the remedy. */
 export function blockedBecause(blocker: HeldPod | 'unlisted', { failures }: EvictionState): string {
   if (blocker === 'unlisted') {
-    return 'the pod list is incomplete, and the listed ones are within their requests; check pods.source';
+    return 'the pod list is incomplete, and the cause may be a pod that it lacks; check pods.source';
   }
   const { pod } = blocker.candidate;
   const failure = failures.get(podKey(pod));

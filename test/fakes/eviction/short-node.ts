@@ -80,7 +80,10 @@ export class ShortNode {
       this.inode === undefined ? undefined : { cgroup: `kubepods/pod${uid ?? ''}`, inode: this.inode };
     return {
       signals: (nowMs) => ({
-        readings: readingsOf({ 'memory.available': this.available }, nowMs),
+        readings: readingsOf(
+          { 'memory.available': this.available, 'allocatableMemory.available': this.available },
+          nowMs,
+        ),
         layout: 'single',
         lacks: [],
       }),
