@@ -54,6 +54,8 @@ function podOf(pod: Fields): Pod {
   add(read, 'phase', status.text('phase'));
   add(read, 'startTime', status.text('startTime'));
   add(read, 'priority', priority === undefined ? undefined : Number(priority));
+  // Only in traces and captures: see report/trace/pod-document.ts.
+  add(read, 'mayBeCritical', pod.map('nodeqos').flag('mayBeCritical') === true ? true : undefined);
   add(read, 'priorityClassName', spec.text('priorityClassName'));
   add(read, 'podGroupName', spec.map('schedulingGroup').text('podGroupName'));
   const controller = metadata.maps('ownerReferences').find((owner) => owner.flag('controller') === true);

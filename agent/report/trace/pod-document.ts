@@ -60,6 +60,8 @@ export function podDocument(pod: Pod): PlainRecord {
   return {
     apiVersion: 'v1',
     kind: 'Pod',
+    // Not an annotation: the owner of a pod could set one, and so exempt it from eviction. The API drops unknown fields.
+    ...(pod.mayBeCritical === true ? { nodeqos: { mayBeCritical: true } } : {}),
     metadata: withoutAbsent({
       name: pod.name,
       namespace: pod.namespace,

@@ -1,0 +1,41 @@
+/** report/trace/pod-document.ts, observe/pods/podspec.ts: a pod that the agent spares is spared in its traces and captures. */
+import { describe, expect, it } from 'vitest';
+import type { Pod } from '../../agent/model/pod.ts';
+import { readPodDocuments } from '../../agent/observe/pods/pod-documents.ts';
+import { TraceReader } from '../../agent/observe/trace/trace-reader.ts';
+import { podListText } from '../../agent/report/trace/pod-document.ts';
+import { traceLine } from '../../agent/report/trace/trace-line.ts';
+import { Replay } from '../../agent/whatif/replay/replay.ts';
+import { podOf } from '../fakes/cluster/pods.ts';
+import { amount, hard, policyOf, readingsOf } from '../fakes/eviction/eviction.ts';
+
+const LARGE = podOf({ name: 'large', metadata: { uid: 'u1' } });
+const SMALL = podOf({ name: 'small', metadata: { uid: 'u2' } });
+const FROM_RUNTIME: Pod = { ...LARGE, mayBeCritical: true };
+
+function victimInReplay(pods: readonly Pod[]): string | undefined {
+  const readings = readingsOf({ 'memory.available': { available: amount('10Mi') } });
+  const usage = new Map([
+    ['u1', { memoryWorkingSetBytes: amount('900Mi') }],
+    ['u2', { memoryWorkingSetBytes: amount('200Mi') }],
+  ]);
+  const { text } = traceLine({ atMs: 1, readings, pods, usage, layout: 'single' }, undefined);
+  const read = new TraceReader('trace', { warn: () => undefined }).read(text, 1);
+  if (!read.ok) throw new Error(read.message);
+  return new Replay(policyOf([hard('memory.available', '100Mi')])).look(read.value).evict?.name;
+}
+
+describe('a pod from the runtime that may be critical', () => {
+  it('is skipped in the replay of a trace', () => {
+    expect(victimInReplay([FROM_RUNTIME, SMALL])).toBe('small');
+  });
+
+  it('is an ordinary pod in a trace without the mark, as older versions wrote them', () => {
+    expect(victimInReplay([LARGE, SMALL])).toBe('large');
+  });
+
+  it('keeps its mark in the pod list of a capture', () => {
+    const read = readPodDocuments({ file: 'pods.json', text: podListText([FROM_RUNTIME, SMALL]) });
+    expect(read.ok && read.value.pods.map(({ mayBeCritical }) => mayBeCritical)).toEqual([true, undefined]);
+  });
+});
