@@ -96,7 +96,7 @@ function storageOrder({ pod, usage, limit, message }: BrokenLimit): PressureOrde
 }
 
 /** An exceeded limit, with the kubelet's message for it. */
-export interface StorageBreach {
+interface StorageBreach {
   readonly limit: StorageLimit;
   readonly message: string;
 }
@@ -104,7 +104,7 @@ export interface StorageBreach {
 const STORAGE = 'ephemeral-storage';
 
 /** The pods that have a local storage limit, in the order of the list, with their limits. */
-export function limitedPods(pods: readonly Pod[]): readonly LimitedPod[] {
+function limitedPods(pods: readonly Pod[]): readonly LimitedPod[] {
   return pods
     .map((pod) => ({
       pod,
@@ -119,7 +119,7 @@ export function limitedPods(pods: readonly Pod[]): readonly LimitedPod[] {
  * The first local storage limit that a pod exceeds: of an emptyDir, of the pod, of a container (kubelet eviction:
  * localStorageEviction). What was not measured exceeds nothing.
  */
-export function storageBreach(
+function storageBreach(
   limited: LimitedPod,
   usage: PodUsage,
   rules: { readonly layout: FilesystemLayout; readonly compat: Compatibility },
@@ -132,7 +132,7 @@ export function storageBreach(
 }
 
 /** Whether the statistics include any local storage usage. */
-export function hasStorageStats(usage: PodUsage): boolean {
+function hasStorageStats(usage: PodUsage): boolean {
   return (
     totalBytes(usage, 'nodeqos') !== undefined ||
     usage.volumeBytes !== undefined ||

@@ -70,7 +70,7 @@ export function otherNodeWarning(
 }
 
 /** Whether the pod exists in the API but is not scheduled, and so holds no resources. */
-export function isUnscheduled(pod: Pod): boolean {
+function isUnscheduled(pod: Pod): boolean {
   return pod.nodeName === undefined && pod.phase === 'Pending' && pod.uid !== undefined && !pod.isStatic;
 }
 

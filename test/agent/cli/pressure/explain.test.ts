@@ -116,8 +116,8 @@ describe('explain', () => {
     const { io } = await explain('shop/api', '--root', node.root, ...TIERED);
     const lines = io.stdout.split('\n');
     expect(lines.slice(0, 2)).toEqual([
-      'shop/api is Burstable: it requests or limits something, but not every limit is set and equal to',
-      '  its request.',
+      'shop/api is Burstable: it requests or limits something, but not every limit is set and equal to its',
+      '  request.',
     ]);
     expect(lines.filter((line) => line.length > 100)).toEqual([]);
   });

@@ -170,7 +170,7 @@ describe('rank', () => {
   it('says that nobody may go, and that there is no pod', async () => {
     const protecting = await rank('--signal', 'pid.available', '--config', node.path('protect.yaml'));
     expect(protecting.io.stdout).toContain(
-      'When pid.available falls below its threshold, nobody may go:\n  shop/cache: passed',
+      'When pid.available falls below its threshold, nobody may go:\n  shop/cache: skipped',
     );
     expect(protecting.io.stdout).toContain('2  shop/new    BestEffort           0     -  no');
     const io = new RecordingIo();

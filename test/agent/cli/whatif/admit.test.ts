@@ -94,7 +94,7 @@ describe('admit', () => {
       "Pod shop/new would be refused on node n1: OutOfmemory. Node didn't have enough resource: memory,\n  requested: 500, used: 600, capacity: 1000\nNot looked at, though the pod uses it: resource claims\n",
     ]);
     expect(io.warnings).toEqual([
-      'pod shop/new: its toleration of every key has no key and another operator than Exists, which the API refuses; it is taken as one of every key: write Exists or a key',
+      'pod shop/new: its toleration of every key has no key and another operator than Exists, which the API refuses; it is treated as matching every key: write Exists or a key',
     ]);
   });
   it('names whom the kubelet ends for a critical one, whose priority comes from its class', async () => {

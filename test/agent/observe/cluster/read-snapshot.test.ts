@@ -176,7 +176,7 @@ describe('priorities of a snapshot', () => {
     );
     expect(snapshot.podGroups.map(({ priority }) => priority)).toEqual([1000, undefined, 5]);
     expect(warnings.map(({ message }) => message)).toEqual([
-      'PodGroup default/b: the API would not admit it, for there is no PriorityClass gone; the plan goes by what it states',
+      'PodGroup default/b: the API would not admit it, because there is no PriorityClass gone; the plan uses its spec',
     ]);
   });
 });
