@@ -1,24 +1,17 @@
 import type { Clock } from './ports.ts';
 
 /**
- * Waits for work at most so long, and says whether it has ended; it goes on all the same. A disk that takes seconds for a
- * write, as the disk of a node without memory does, must not keep the agent from what would help it.
+ * Whether the work finishes within `ms`. Late work is not cancelled, only no longer awaited: a disk that takes seconds for a
+ * write, as on a node that is out of memory, must not keep the agent from evicting.
  */
 export async function finishesWithin(work: Promise<unknown>, ms: number, clock: Clock): Promise<boolean> {
-  const ended = new AbortController();
-  const late = clock.sleep(ms, ended.signal).then(() => ended.signal.aborted);
-  const inTime = work.then(() => {
-    ended.abort();
-    return true;
-  });
-  return await Promise.race([inTime, late]);
-}
-
-/** Resolves when the work has ended, or after so many milliseconds. */
-export async function endedOrLate(work: Promise<void>, ms: number, clock: Clock): Promise<void> {
-  const ended = new AbortController();
-  await Promise.race([work, clock.sleep(ms, ended.signal)]);
-  ended.abort();
+  const timer = new AbortController();
+  try {
+    const late = clock.sleep(ms, timer.signal).then(() => false);
+    return await Promise.race([work.then(() => true), late]);
+  } finally {
+    timer.abort();
+  }
 }
 
 /**
@@ -40,25 +33,18 @@ export function childController(parent: AbortSignal): AbortController {
   return child;
 }
 
-/**
- * Runs work with a signal that aborts after `ms`, or with `parent`. Not `AbortSignal.any`: Node.js keeps what that returns
- * alive for as long as the parent, which here is the life of the agent.
- */
+/** Runs work with a signal that aborts after `ms`, or when `parent` does. */
 export async function withDeadline<T>(
   { clock, ms, parent }: { readonly clock: Clock; readonly ms: number; readonly parent: AbortSignal },
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const over = new AbortController();
-  const abort = (): void => {
-    over.abort();
-  };
-  if (parent.aborted) abort();
-  parent.addEventListener('abort', abort);
-  void clock.sleep(Math.max(0, ms), over.signal).then(abort);
+  const child = childController(parent);
+  void clock.sleep(Math.max(0, ms), child.signal).then(() => {
+    child.abort();
+  });
   try {
-    return await work(over.signal);
+    return await work(child.signal);
   } finally {
-    parent.removeEventListener('abort', abort);
-    abort();
+    child.abort();
   }
 }

@@ -12,7 +12,7 @@ import type {
 import type { Pod, PodSnapshot, UsageByUid } from './model/pod.ts';
 import type { TickRecord } from './model/tick.ts';
 
-/** Time, as the agent knows it. */
+/** The agent's source of time. */
 export interface Clock {
   /** Monotonic milliseconds since this machine started, comparable between processes of one boot. */
   nowMs(): number;
@@ -25,7 +25,7 @@ export interface Clock {
 /** The signals at one moment, each reading with the time of its sample on the monotonic clock. */
 export interface SignalObservation {
   readonly readings: Readings;
-  /** null: the kernel has none. Absent: not looked. */
+  /** null: the kernel has no PSI. Absent: not read. */
   readonly psi?: Pressure | null;
   readonly memAvailableBytes?: bigint;
   /** What memory.available excludes; absent where that is nothing. */
@@ -95,7 +95,7 @@ export interface LastGoodPods {
   readonly atMs: number;
 }
 
-/** The NoExecute taints of the node as they are known now, others among them or not. */
+/** The node's taints as currently known. Taints other than NoExecute may be included. */
 export interface TaintReading {
   /** undefined: they have never been known. */
   readonly taints: readonly Taint[] | undefined;
@@ -103,53 +103,53 @@ export interface TaintReading {
   readonly ageMs: number;
   /** Why they cannot be read. */
   readonly lack?: string;
-  /** The Node that they are of, where one says them. */
+  /** The Node object that they come from, if any. */
   readonly node?: TaintedNode;
 }
 
-/** Where a pod's processes are: its cgroup relative to the mount, and which one of that name it is. */
+/** A pod's cgroup: its path relative to the mount, and the inode that distinguishes it from a successor. */
 export interface CgroupIdentity {
   readonly cgroup: string;
   readonly inode: bigint;
 }
 
-/** The node as the loop sees it. Looking changes nothing and throws nothing. */
+/** The node as the loop sees it. Reading changes nothing and never throws. */
 export interface NodeReader {
   signals(nowMs: number): SignalObservation;
   pods(nowMs: number): CachedPods;
   usage(pods: readonly Pod[]): UsageByUid;
-  /** How many pods have processes here and are not in this list; absent where there is no tree to ask. */
+  /** How many pods have processes here but are not in this list; absent without a cgroup tree. */
   unlistedPods?(pods: readonly Pod[]): number;
-  /** Whether anything of the pod runs here: its cgroup is there and holds a process, as far as can be told. */
+  /** Whether the pod's cgroup exists and has a process, as far as can be determined. */
   isRunning(pod: Pod): boolean;
   /** undefined: the pod has no cgroup here. */
   placeOf(pod: Pod): CgroupIdentity | undefined;
 }
 
-/** The pod that is to go, nailed down: what is at `cgroup` when the time comes must still have this inode. */
+/** The pod to evict. Its cgroup must still have the same inode when the evictor acts. */
 export interface EvictionTarget {
   readonly pod: Pod;
-  /** undefined where the tree has no cgroup of it. */
+  /** undefined if the pod has no cgroup in the tree. */
   readonly place: CgroupIdentity | undefined;
   readonly gracePeriodSeconds: number;
-  /** Aborted when the grace has to end early, or from the start where there is no time for one. */
+  /** Aborted when the grace period has to end early, or from the start if there is no time for one. */
   readonly graceCut?: AbortSignal;
-  /** How long a peer has for its answer, where a fallback is waiting. */
+  /** The timeout for the peer's response, if there is a fallback. */
   readonly timeoutMs?: number | undefined;
   /** Called by an evictor with a peer once that has answered; until then no other eviction begins. */
   readonly onAnswer?: () => void;
 }
 
-/** Makes pods go. Never throws for what a machine or a peer can do to it: that is an outcome. */
+/** Evicts pods. Failures of the machine or of a peer are outcomes and are never thrown. */
 export interface Evictor {
   readonly name: 'dry' | 'cgroup' | 'cri' | 'api';
   /** Loads what the first eviction would otherwise wait for. Touches no pod and never rejects. */
   prepare?(signal: AbortSignal): Promise<void>;
-  /** Resolves when the pod is gone, or when it is clear that it will not go. `signal` is the agent's own end. */
+  /** Resolves when the pod is gone or the eviction has failed. `signal` aborts when the agent shuts down. */
   evict(target: EvictionTarget, signal: AbortSignal): Promise<EvictionOutcome>;
 }
 
-/** One who is told what happens. A sink that throws is named and left out; it never ends the agent. */
+/** Receives the agent's events. A sink that throws is reported and dropped; it never stops the agent. */
 export interface EventSink {
   readonly name: string;
   /**
@@ -157,15 +157,15 @@ export interface EventSink {
    * has to be (audit: on its way to the disk).
    */
   event(event: TimedEvent): Promise<void> | void;
-  /** Told after each tick. */
+  /** Called after each tick. */
   tick?(record: TickRecord): void;
 }
 
-/** The service manager, as far as it is there (sd_notify protocol). */
+/** The service manager, if there is one (sd_notify protocol). */
 export interface ServiceManager {
-  /** Why it cannot be told anything, for people; undefined when it can or when nobody asked to be told. */
+  /** Why it cannot be notified; undefined if it can, or if it did not ask for notifications. */
   readonly lack: string | undefined;
-  /** How often it wants a sign of life, in milliseconds; undefined: never. */
+  /** The watchdog timeout; undefined without a watchdog. */
   readonly watchdogMs: number | undefined;
   ready(status: string): void;
   reloading(monotonicUs: bigint): void;
@@ -174,9 +174,9 @@ export interface ServiceManager {
   watchdog(): void;
 }
 
-/** Wakes the loop before its time. What wakes carries no facts: the world is read again. */
+/** Triggers an early tick. A wake-up carries no data: the tick reads the node again. */
 export interface WakeSource {
   readonly name: string;
-  /** Calls `wake` until the signal aborts. Gives a sentence where it cannot, such as without its native part. */
+  /** Calls `wake` until the signal aborts. Returns an error message if it cannot, as without the native module. */
   start(wake: () => void, signal: AbortSignal): string | undefined;
 }

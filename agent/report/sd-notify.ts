@@ -4,13 +4,13 @@ import type { ServiceManager } from '../ports.ts';
 type Environment = Readonly<Record<string, string | undefined>>;
 
 const US_PER_MS = 1000;
-/** A manager that takes nothing for so long is not there; only the latest words are of use if it comes back. */
+/** A manager that accepts nothing for this long is down; only the latest messages matter if it returns. */
 const MOST_UNSENT = 8;
 
 /**
- * The service manager that the environment names (sd_notify(3)): NOTIFY_SOCKET is where it listens, WATCHDOG_USEC how often
- * it wants a sign of life, from the process WATCHDOG_PID. Told through the native part, since Node.js has no datagrams of
- * Unix sockets. Without NOTIFY_SOCKET nobody asked, and everything is silent.
+ * The service manager that the environment names (sd_notify(3)): NOTIFY_SOCKET is its address, WATCHDOG_USEC the watchdog
+ * timeout for the process WATCHDOG_PID. Messages are sent through the native module, since Node.js has no Unix datagram
+ * sockets. Without NOTIFY_SOCKET nothing is sent.
  */
 export function serviceManager(
   env: Environment,
@@ -39,7 +39,7 @@ function lackOf(address: string, native: Native | NativeUnavailable): string | u
     : `NOTIFY_SOCKET is ${JSON.stringify(address)}, which is no Unix socket: the service manager is told nothing`;
 }
 
-/** sd_watchdog_enabled(3): a watchdog that is meant for another process is none. */
+/** sd_watchdog_enabled(3): a watchdog that is meant for another process is ignored. */
 function watchdogOf(env: Environment, ownPid: number): number | undefined {
   const pid = env['WATCHDOG_PID'];
   const microseconds = /^[0-9]{1,15}$/.test(env['WATCHDOG_USEC'] ?? '') ? Number(env['WATCHDOG_USEC']) : 0;
@@ -47,7 +47,7 @@ function watchdogOf(env: Environment, ownPid: number): number | undefined {
   return isMeant && microseconds > 0 ? microseconds / US_PER_MS : undefined;
 }
 
-/** Words to the service manager. One that its full socket did not take is said again before the next, in order. */
+/** Sends notifications in order. One that a full socket did not accept is retried before the next. */
 class Notifier implements ServiceManager {
   readonly lack: string | undefined;
   readonly watchdogMs: number | undefined;
@@ -77,7 +77,7 @@ class Notifier implements ServiceManager {
     this.#say('STOPPING=1');
   }
 
-  /** A sign of life is of its moment: one that was not taken is not said later. */
+  /** A keep-alive is valid only at this moment, so it is never retried. */
   watchdog(): void {
     this.#flush();
     this.#send('WATCHDOG=1');
@@ -98,7 +98,7 @@ class Notifier implements ServiceManager {
   }
 }
 
-/** A status that was not taken is out of date when there is another; so what waits is bounded. */
+/** A new status supersedes an unsent one, which keeps the queue short. */
 function replaces(text: string, unsent: string): boolean {
   return unsent === text || (unsent.startsWith('STATUS=') && text.includes('STATUS='));
 }

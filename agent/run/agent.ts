@@ -15,23 +15,23 @@ import type { MemoryQosReconciler } from './memory-qos/reconciler.ts';
 import { UnlistedCheck } from './unlisted-check.ts';
 import { type PerInput, Visibility } from './visibility.ts';
 
-/** What the agent goes by; a reload replaces all of it between two ticks. */
+/** The configuration in force. A reload replaces all of it between two ticks. */
 export interface ActiveConfiguration {
   readonly mode: AgentMode;
   readonly eyes: NodeReader;
   readonly eviction: EvictionRules;
-  /** Why evictions are dry or off; undefined when they are on. */
+  /** Why evictions are dry-run only or disabled; undefined when they are enabled. */
   readonly evictionsBecause: string | undefined;
   readonly pace: TickIntervals;
-  /** What is asked for over a connection: that it is missing is the peer's outage, and not the agent's. */
+  /** Which inputs come over a connection. If one is missing, that is the peer's outage and not the agent's. */
   readonly overConnection: PerInput;
   /** undefined: not enabled. */
   readonly memoryQos: MemoryQosReconciler | undefined;
-  /** What the tiers have and are given; read at each tick. */
+  /** Requests and usage of each QoS tier, read on every tick. */
   tiers(pods: readonly Pod[]): readonly TierStats[];
 }
 
-/** What of the agent's figures no tick finds out by itself. */
+/** The part of the agent's status that does not come from a tick. */
 export type ProcessStatus = Pick<
   AgentStatus,
   | 'pid'
@@ -48,14 +48,14 @@ export interface AgentParts {
   readonly announcer: EventReporter;
   readonly evictions: EvictionStep;
   figures(): ProcessStatus;
-  /** What the kernel's OOM killer killed since the call before. */
+  /** OOM kills since the previous call. */
   oomKills?(pods: readonly Pod[]): readonly OomKill[];
 }
 
-/** The longest that limits wait because comparing them was slow. */
+/** The longest pause after a slow reconcile. */
 const LONGEST_RECONCILE_REST_MS = 1000;
 
-/** One tick after the other: observe, decide, act, report. Nothing in a tick waits for a pod or for a write to end. */
+/** Runs ticks: observe, decide, act, report. A tick never waits for a pod to terminate or for a limit write to finish. */
 export class Agent {
   readonly #parts: AgentParts;
   #setup: ActiveConfiguration;
@@ -66,7 +66,7 @@ export class Agent {
   #reconcileRestsUntilMs = 0;
   #reconciledPods: readonly Pod[] | undefined;
   #memoryQos: MemoryQosStats | undefined;
-  /** What Memory QoS had begun when it was turned off still ends some time. */
+  /** Kept after Memory QoS is disabled, since writes in flight still have to be recorded. */
   #turnedOff: MemoryQosReconciler | undefined;
   #last: TickRecord | undefined;
 
@@ -80,7 +80,7 @@ export class Agent {
     return this.#setup;
   }
 
-  /** Takes a new setup; only between two ticks. */
+  /** Switches to a new configuration. Call only between two ticks. */
   use(setup: ActiveConfiguration): void {
     if (setup.memoryQos === undefined) {
       this.#turnedOff = this.#setup.memoryQos ?? this.#turnedOff;
@@ -124,29 +124,29 @@ export class Agent {
     return record;
   }
 
-  /** Resolves when nothing that was begun goes on any more, and what became of it is on record. */
+  /** Resolves when all evictions and writes have finished and their outcomes are recorded. */
   async idle(): Promise<void> {
     await this.#parts.evictions.idle(this.#setup.eviction.policy);
     await (this.#setup.memoryQos ?? this.#turnedOff)?.idle(this.#parts.clock.nowMs());
   }
 
-  /** For a single tick: writes until nothing is left to write that can be written. */
+  /** For `--once`: reconciles until no further write can be started. */
   async writeAll(): Promise<void> {
     const { memoryQos, eyes } = this.#setup;
     while (memoryQos?.hasBegun === true) {
       const atMs = this.#parts.clock.nowMs();
       await memoryQos.idle(atMs);
       const { pods } = eyes.pods(atMs);
-      // Without a list nothing is wanted for anybody, which is not the same as wanting nothing.
+      // Without a pod list the desired state is unknown, which is not the same as empty.
       if (pods === undefined) return;
       this.#memoryQos = await memoryQos.turn(pods, atMs);
     }
   }
 
   /**
-   * Once an interval, and at once when other pods are there. Looks that come faster than that are for the signals: reading
-   * every limit ten times a second would cost the starving node more than it brings. Where it is slow it rests for as
-   * long as it took, so that the ticks in between are quick, unless more is to write than one tick may begin.
+   * Reconciles once per interval, and at once when the pods change. Faster ticks only watch the signals: reading every
+   * limit ten times a second would burden a starving node. After a slow pass it pauses for as long as the pass took, so
+   * that the ticks in between are quick, unless there are more writes than one tick may start.
    */
   async #reconcile({ pods }: CachedPods, atMs: number): Promise<void> {
     const { memoryQos, pace } = this.#setup;
@@ -178,7 +178,7 @@ export class Agent {
     await this.#parts.announcer.trouble('unlisted', this.#unlisted.message(atMs, count));
   }
 
-  /** New pods that had to wait for that rest do not wait for a whole interval too. */
+  /** Pods that arrived during that pause do not also wait for a full interval. */
   #untilReconcileMs({ pods }: CachedPods, atMs: number): number {
     const isOwed = this.#memoryQos !== undefined && pods !== this.#reconciledPods;
     return isOwed

@@ -3,15 +3,14 @@ import type { AgentComponent, AgentEvent, AgentMode } from '../model/agent-event
 import type { TickRecord } from '../model/tick.ts';
 import type { Clock, EventSink } from '../ports.ts';
 
-/** How long the agent waits until what happens is on record. */
+/** How long the agent waits for an event to be recorded. */
 const PATIENCE_MS = 1000;
 /** Events handed over between two waits: few enough for the queue of the audit log. */
 const BATCH_SIZE = 256;
 
 /**
- * Hands every event to every sink at once, so that a line of the log never waits for the disk of the audit log. A sink that
- * throws is left out from then on, which is said to the others, and one that takes too long is not waited for: no log is
- * worth the agent.
+ * Delivers every event to all sinks concurrently, so that a log line never waits for the audit log's disk. A sink that
+ * throws is dropped, which is reported to the others, and a slow one is not awaited: logging must never stop the agent.
  */
 export class EventReporter {
   readonly #clock: Clock;
@@ -29,7 +28,7 @@ export class EventReporter {
     this.#mode = mode;
   }
 
-  /** Events from now on are of this mode. */
+  /** Sets the mode that later events carry. */
   use(mode: AgentMode): void {
     this.#mode = mode;
   }
@@ -39,7 +38,7 @@ export class EventReporter {
     this.#deadlineMs = this.#clock.nowMs() + (budgetMs ?? Infinity);
   }
 
-  /** Waits for a write to disk as long as `hurry` allows; the write goes on all the same. */
+  /** Waits for a disk write as long as `hurry` allows. The write itself is never cancelled. */
   async withinBudget(write: Promise<unknown>): Promise<void> {
     const leftMs = this.#deadlineMs - this.#clock.nowMs();
     if (leftMs === Infinity) await write;
@@ -47,8 +46,8 @@ export class EventReporter {
   }
 
   /**
-   * Resolves when every sink has the event, which for the audit log means that it was written; or when that takes too long,
-   * and then at once for all that follows until the sinks have caught up. Never rejects.
+   * Resolves when every sink has the event, which for the audit log means that it was written, or after a timeout. After a
+   * timeout, later calls resolve at once until the sinks have caught up. Never rejects.
    */
   async event(event: AgentEvent): Promise<void> {
     await this.events([event]);
@@ -76,7 +75,7 @@ export class EventReporter {
     this.#isBehind &&= this.#untold > 0;
   }
 
-  /** Shows a finished tick to the sinks that want ticks. */
+  /** Passes a finished tick to the sinks that take ticks. */
   tick(record: TickRecord): void {
     for (const sink of this.#sinks) {
       void this.#guarded(sink, () => {
@@ -85,7 +84,7 @@ export class EventReporter {
     }
   }
 
-  /** Says what a part cannot do, once per change of the sentence; undefined: it can. */
+  /** Reports a component's problem, once per change of the message; undefined reports recovery. */
   async trouble(part: AgentComponent, sentence: string | undefined): Promise<void> {
     const before = this.#troubles.get(part);
     if (before === sentence) return;
@@ -99,7 +98,7 @@ export class EventReporter {
     });
   }
 
-  /** What is wrong at the moment, by part. */
+  /** The current problems, sorted by component. */
   get troubles(): readonly string[] {
     const behind =
       this.#isBehind && !this.#troubles.has('audit')
@@ -116,7 +115,7 @@ export class EventReporter {
       this.#sinks = this.#sinks.filter((other) => other !== sink);
       const why = error instanceof Error ? error.message : String(error);
       const sentence = `${sink.name} failed and is told nothing more: ${why}`;
-      // The other sinks get the event first over which this one failed.
+      // Let the other sinks first receive the event on which this one failed.
       await Promise.resolve();
       await this.event({ kind: 'trouble', part: 'audit', sentence, over: false });
     }

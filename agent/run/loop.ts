@@ -8,19 +8,18 @@ export interface LoopParts {
   readonly clock: Clock;
   readonly wakeup: Wakeup;
   readonly manager: ServiceManager;
-  /** Aborted when the agent is told to end. */
+  /** Aborted on shutdown. */
   readonly signal: AbortSignal;
-  /** Whether the last ticks saw something. */
+  /** Whether recent ticks could read the node. */
   isHealthy(): boolean;
-  /** Between two ticks: takes a new configuration where one was asked for, and gives whether one was. */
+  /** Reloads the configuration if that was requested, and returns whether it was. */
   betweenTicks(): Promise<boolean>;
 }
 
 /**
- * Ticks until the signal aborts, one at a time. The service manager is told READY after the first finished tick and after the
- * first that goes by a configuration that was read again, what the agent's state is whenever that changed, and that it is
- * alive after each tick that saw something: a loop that hangs, or that sees nothing, is not kept alive by a timer that knows
- * nothing of it.
+ * Runs one tick at a time until the signal aborts. Sends the service manager READY after the first tick and after the first
+ * tick that follows a reload, STATUS whenever it changes, and WATCHDOG after each healthy tick. The watchdog has no timer
+ * of its own, which would keep a hung or blind loop alive.
  */
 export async function runLoop(parts: LoopParts): Promise<void> {
   const { agent, manager, wakeup, signal } = parts;
@@ -36,7 +35,7 @@ export async function runLoop(parts: LoopParts): Promise<void> {
     const { pace } = agent.setup;
     const spentMs = parts.clock.nowMs() - record.atMs;
     const recoveryMs = recoveryAfter(spentMs, record.nextInMs);
-    // At most half of what the watchdog grants, whatever the configured interval is.
+    // At most half the watchdog timeout, whatever the configured interval is.
     const longestMs = (manager.watchdogMs ?? Number.POSITIVE_INFINITY) / 2;
     const sleepMs = Math.min(Math.max(record.nextInMs - spentMs, recoveryMs), longestMs);
     await wakeup.sleep(sleepMs, pace.minIntervalMs, signal, recoveryMs);
@@ -45,16 +44,16 @@ export async function runLoop(parts: LoopParts): Promise<void> {
 
 /**
  * The pause that follows every tick, however late the next one is. Watches, limit writes and evictions make progress only
- * between ticks. It shrinks with the wanted distance of ticks, so it is short while memory runs out.
+ * between ticks. It shrinks with the tick interval, so it is short while memory runs out.
  */
 function recoveryAfter(spentMs: number, nextInMs: number): number {
   return Math.min(spentMs, nextInMs) / 2;
 }
 
-/** A look takes milliseconds; one that takes this long waits for a machine that hardly answers. */
+/** A tick takes milliseconds. One that takes this long means that the machine is barely responsive. */
 const SLOW_MS = 1000;
 
-/** The agent in one line, for whoever asks the service manager how it is. It changes only when there is something to say. */
+/** The one-line status that `systemctl status` shows. It does not change from tick to tick without a reason. */
 export function statusLine({ agent, decision, memoryQos, podCount, tookMs }: TickRecord): string {
   const mode = agent.evictions === 'on' ? agent.mode : `${agent.mode}, evictions ${agent.evictions}`;
   const conditions = decision.conditions.length === 0 ? 'no pressure' : decision.conditions.join(', ');

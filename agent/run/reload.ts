@@ -3,15 +3,15 @@ import { settingsDiff } from '../text/settings-diff.ts';
 import type { ActiveConfiguration, Agent } from './agent.ts';
 import type { EventReporter } from './event-reporter.ts';
 
-/** A setup, and the settings that it was made from, for people to compare. */
+/** A configuration, with the settings that it was built from so that changes can be logged. */
 interface LoadedSetup {
   readonly setup: ActiveConfiguration;
   readonly settings: object;
-  /** Settings that changed and are taken at the next start only. */
+  /** Changed settings that take effect only after a restart. */
   readonly later: readonly string[];
 }
 
-/** A configuration that was read again: good, or refused with one sentence. */
+/** A reloaded configuration, or the message with which it was rejected. */
 export type Loading =
   | { readonly kind: 'loaded'; readonly loaded: LoadedSetup }
   | { readonly kind: 'refused'; readonly sentence: string };
@@ -26,8 +26,8 @@ export interface ReloadParts {
 }
 
 /**
- * Takes a new configuration between two ticks, all of it or nothing: one that is refused changes nothing and stays visible
- * until a good one comes.
+ * Applies a new configuration atomically between two ticks. A rejected one changes nothing, and its error stays visible
+ * until a valid one is loaded.
  */
 export class Reload {
   readonly #parts: ReloadParts;
@@ -42,12 +42,12 @@ export class Reload {
     this.#loadedAtMs = parts.clock.wallMs();
   }
 
-  /** Somebody asked for a reload, or a file changed. */
+  /** Called on SIGHUP, or when a file changed. */
   want(): void {
     this.#wanted = true;
   }
 
-  /** How the configuration stands. */
+  /** The result of the latest load. */
   get figures(): {
     readonly configurationValid: boolean;
     readonly configurationError?: string;
@@ -61,8 +61,8 @@ export class Reload {
   }
 
   /**
-   * Does what was asked for since the last time, if anything was; gives whether. The service manager is told that it begins;
-   * it is over with the first look that goes by it, as the start is.
+   * Reloads if that was requested since the previous call, and returns whether it was. Sends RELOADING to the service
+   * manager; as at startup, READY follows the next tick.
    */
   async ifWanted(): Promise<boolean> {
     if (!this.#wanted) return false;

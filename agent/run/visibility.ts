@@ -7,7 +7,7 @@ import { humanDuration } from '../text/human.ts';
 import type { EventReporter } from './event-reporter.ts';
 import type { EvictionRules, Seen } from './eviction/rules.ts';
 
-/** Something that is true or not of each of the agent's two inputs. */
+/** A flag for each of the agent's two inputs. */
 export interface PerInput {
   readonly pods: boolean;
   readonly statistics: boolean;
@@ -18,7 +18,7 @@ export class Visibility {
   readonly #announcer: EventReporter;
   readonly #clock: Clock;
   #figures = { blindTicks: 0, ownBlindTicks: 0 };
-  /** The last word of the source of pods: a reload does not end an outage. */
+  /** The pod source's latest status: a reload does not end an outage. */
   #source: Pick<CachedPods, 'lack' | 'remark'> = {};
   /** Kept while it lasts: a source that is always late has another time in every sample. */
   #stale: { readonly signal: Signal; readonly sentence: string } | undefined;
@@ -59,7 +59,7 @@ export class Visibility {
     };
   }
 
-  /** Of the first signal that matters and whose sample is too old. */
+  /** The message for the first watched signal whose sample is stale. */
   #staleness(
     { atMs, signals: { readings } }: Seen,
     fresh: Readings,

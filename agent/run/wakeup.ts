@@ -1,6 +1,6 @@
 import type { Clock } from '../ports.ts';
 
-/** A sleep that anybody may end early. What wakes says "look now" and nothing else, so many calls are as good as one. */
+/** An interruptible sleep. A wake-up only requests a tick and carries no data, so several of them coalesce. */
 export class Wakeup {
   readonly #clock: Clock;
   #isWanted = false;
@@ -12,7 +12,7 @@ export class Wakeup {
     this.#clock = clock;
   }
 
-  /** Ends the sleep that is on, or keeps the next one short. */
+  /** Ends the current sleep, or shortens the next one. */
   wake(): void {
     this.#isWanted = true;
     this.#isUrgent = true;
@@ -48,7 +48,7 @@ export class Wakeup {
       woken.abort();
     };
     this.#end = end;
-    // Not AbortSignal.any: the long-lived signal would keep a little of each of them, tick after tick, for good.
+    // Not AbortSignal.any: the long-lived signal would leak a little memory on every tick.
     signal.addEventListener('abort', end, { once: true });
     try {
       await this.#clock.sleep(ms, woken.signal);

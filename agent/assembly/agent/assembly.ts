@@ -42,7 +42,7 @@ import { type ClusterSinks, clusterSinks, openSinks, type RunSinks } from './sin
 import { SampleTimes } from './summary-reader.ts';
 import { NodeWriteAccess } from './write-access.ts';
 
-/** Who hears of the agent, and by which address. */
+/** Everything that the agent reports through. */
 interface Outlets {
   readonly announcer: EventReporter;
   readonly sinks: RunSinks;
@@ -56,9 +56,9 @@ export interface Assembly extends Outlets {
   readonly parts: AgentEnvironment;
   /** What the agent was started with. */
   readonly first: AgentInputs;
-  /** What it goes by now. */
+  /** The inputs in force, replaced by a reload or a change of the eviction mode. */
   readonly inForce: { run: AgentInputs };
-  /** Those who were asked under former settings, until no eviction may need them. */
+  /** Clients of replaced configurations, kept open while an eviction may still need them. */
   readonly formerPeers: RemoteClients[];
   readonly native: Native | NativeUnavailable;
   readonly manager: ServiceManager;
@@ -66,7 +66,7 @@ export interface Assembly extends Outlets {
   readonly hold: NodeWriteAccess;
   readonly pending: PendingFile;
   readonly wakeup: Wakeup;
-  /** Aborted when the agent ends. */
+  /** Aborted on shutdown. */
   readonly stopping: AbortController;
   readonly evictions: EvictionStep;
   readonly memoryQos: MemoryQosReconciler;
@@ -76,8 +76,8 @@ export interface Assembly extends Outlets {
 }
 
 /**
- * Puts the agent together from its adapters, and takes the lock. Nothing is looked at yet but the configurations, the machine
- * and the pods. Throws Failure where the agent cannot start at all.
+ * Builds the agent from its adapters and takes the lock. Reads only the configuration, the machine and the pods. Throws
+ * Failure if the agent cannot start.
  */
 export async function assemble(question: RunQuestion, root: InputRoot, io: Io): Promise<Assembly> {
   const native = await loadNative();
@@ -100,7 +100,7 @@ export async function assemble(question: RunQuestion, root: InputRoot, io: Io): 
   try {
     return await assembleFrom(first, parts, { native, wakeup, wake });
   } catch (error) {
-    // A source that is still followed would keep the process from ending, as when the lock is taken.
+    // An open watch would keep the process from exiting, for example when another run holds the lock.
     closeClients(first);
     throw error;
   }
@@ -135,7 +135,7 @@ async function assembleFrom(
   hold.begin();
 
   const stopping = new AbortController();
-  // Every eviction and every wake source listens for the end, and Node.js takes more than ten for a leak.
+  // Every eviction and wake source listens for shutdown, and Node.js warns of a leak above ten listeners.
   setMaxListeners(0, stopping.signal);
   const pending = new PendingFile(places.stateFolder, readBootId(root.files) ?? null);
   const trace = tracing(parts, inForce, places);
@@ -171,8 +171,6 @@ async function assembleFrom(
   const lasting = { hold, memoryQos, inForce, formerPeers };
   const load = () => interruptibly(io, () => reloadConfiguration(parts, lasting));
   const reload: Reload = new Reload({ agent, announcer, manager, clock, load }, comparable(first));
-  const turns = { evictions, memoryQos, reload, agent, pressureTrigger };
-  const holding = { hold, pending, wakeup, stopping };
   return {
     ...outlets,
     parts,
@@ -182,12 +180,19 @@ async function assembleFrom(
     native,
     manager,
     answerParts,
-    ...holding,
-    ...turns,
+    hold,
+    pending,
+    wakeup,
+    stopping,
+    evictions,
+    memoryQos,
+    reload,
+    agent,
+    pressureTrigger,
   };
 }
 
-/** Keeps observations as the settings at the start say; gives a sentence where one could not be kept. */
+/** The trace writer, sized by the settings at startup. It returns an error message when a write fails. */
 function tracing(
   { question, root }: AgentEnvironment,
   inForce: Assembly['inForce'],
@@ -201,16 +206,16 @@ function tracing(
   return (observation) => {
     const { nodeqos } = inForce.run.node;
     const isFromTree = statsSource(question.stats, { root, nodeqos }).kind === 'cgroup';
-    // A summary says of a pod that it has no statistics yet; the tree, that it does not run.
+    // A pod that is missing from a summary has no statistics yet; one that is missing from the tree is not running.
     traced = isFromTree ? runningPodsOnly(traced, observation) : observation;
     return ring.write(traced);
   };
 }
 
 /**
- * The setup with its first list of pods, by whose source it is known who evicts. A source of files that does not answer at the
- * start is a mistake that somebody should hear of; one that is asked over a connection may answer later, and until then the
- * agent goes on without, unless there is no later. Throws Failure.
+ * The inputs with their first pod list, whose source determines the evictor. Pod files that cannot be read at startup are
+ * an error. A remote source may become available later, so the agent starts without it, except with `--once`. Throws
+ * Failure.
  */
 async function firstSetup(parts: AgentEnvironment): Promise<AgentInputs> {
   const read = readAgentInputs(parts);

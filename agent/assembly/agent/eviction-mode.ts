@@ -2,8 +2,11 @@ import { isDeepStrictEqual } from 'node:util';
 import type { ReportedEvictionMode } from '../../model/agent-event.ts';
 import type { ActiveConfiguration } from '../../run/agent.ts';
 import type { EventReporter } from '../../run/event-reporter.ts';
+import { type AgentEnvironment, type AgentInputs, currentEvictionMode, evictionRules } from './setup.ts';
+import type { NodeWriteAccess } from './write-access.ts';
+import type { Agent } from '../../run/agent.ts';
 
-/** How evictions stand under a setup. */
+/** The eviction mode of a configuration, as events carry it. */
 export function reportedEvictionMode({
   eviction: { evictions, because, taints },
 }: Pick<ActiveConfiguration, 'eviction'>): ReportedEvictionMode {
@@ -22,8 +25,8 @@ export function reportedEvictionMode({
 }
 
 /**
- * Tells how evictions stand in enforce, once per change, and at the start where they are not what the mode says. In dry-run
- * the mode says it all.
+ * In enforce, reports the eviction mode when it changes, and at startup unless evictions are fully enabled. In dry-run
+ * there is nothing to add.
  */
 export class EvictionModeReporter {
   readonly #announcer: EventReporter;

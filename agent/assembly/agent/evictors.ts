@@ -12,25 +12,25 @@ import type { NodeRoot } from '../../observe/node/root.ts';
 import type { Clock, Evictor } from '../../ports.ts';
 import type { NodeWriteAccess } from './write-access.ts';
 
-/** How long a single tick on a fake node waits for whoever plays the kernel there. */
+/** How long `--once` on a fake node waits for a simulated kernel to end the processes. */
 const QUICK_DYING_MS = 2000;
 
 const MOUNT_NOT_OPEN = 'the cgroup mount cannot be opened';
 
-/** What evictors are made of. */
+/** What evictors are built from. */
 export interface EvictorParts {
   readonly root: NodeRoot;
   readonly clock: Clock;
-  /** undefined: a fake tree, whose PIDs mean nobody here. */
+  /** undefined on a fake tree, whose PIDs are not processes of this machine. */
   readonly processes: Processes | undefined;
   readonly peers: RemoteClients;
   readonly hold: NodeWriteAccess;
   readonly budgetRefused: NodeQosSettings['eviction']['budgetRefused'];
-  /** Whether somebody waits for the end of a single tick. */
+  /** Whether this is `run --once`. */
   readonly isOnce: boolean;
 }
 
-/** The evictor of that name. Whom it asks is looked up, and connected to, when it is prepared or first wanted. */
+/** The evictor of that name. Its peer is resolved and connected to when it is prepared or first used. */
 export function evictorNamed(name: ChosenEvictor['name'], parts: EvictorParts): Evictor {
   switch (name) {
     case 'dry':
@@ -52,9 +52,9 @@ export function evictorNamed(name: ChosenEvictor['name'], parts: EvictorParts): 
   }
 }
 
-/** Evicts through the mount as it is held when the time comes: it may have become available after the start. */
+/** Uses the mount that is open at eviction time: it may have become available after startup. */
 function cgroupEvictor({ isOnce, processes, clock, hold }: EvictorParts): Evictor {
-  // On a fake node whose kernel nobody plays, a single tick should not take half a minute.
+  // On a fake node without a simulated kernel, a single tick should not take half a minute.
   const isQuick = isOnce && processes === undefined;
   const patience = isQuick ? { longestDyingMs: QUICK_DYING_MS } : {};
   return {
@@ -72,7 +72,7 @@ function criEvictor({ peers, clock, root, hold: { control } }: EvictorParts): Ev
   const socket = peers.runtimeSocket;
   if (socket === undefined) return 'no socket of a container runtime is known; name one in runtime.endpoint';
   if (control === undefined) return MOUNT_NOT_OPEN;
-  // A kubelet removes what its pods leave behind; without one nobody else does.
+  // A kubelet cleans up after its pods; without one, nodeqos has to.
   const removes = liveKubelet(root) === undefined;
   return createCriEvictor({ client: peers.runtime(socket), control, ownPid: process.pid, clock, removes });
 }

@@ -9,7 +9,7 @@ import type { EventReporter } from '../../run/event-reporter.ts';
 import { jsonText } from '../../text/json-text.ts';
 import { VERSION } from '../../version.ts';
 
-/** What answers are made from. */
+/** What HTTP responses are built from. */
 export interface AnswerParts {
   /** As a path of this machine. */
   readonly stateDir: string;
@@ -18,20 +18,20 @@ export interface AnswerParts {
   readonly agent: () => Agent;
 }
 
-/** The agent's address, where it answers who asks. */
+/** The agent's HTTP endpoint, and the sinks that feed it. */
 export interface RunAnswers {
   readonly sinks: readonly EventSink[];
   open(announcer: EventReporter): Promise<void>;
   close(): Promise<void>;
 }
 
-/** How the last ticks went. */
+/** What health is judged by at this moment. */
 export function healthInput({ clock, startedAtMs, agent }: AnswerParts): HealthInput {
   const { last, setup } = agent();
   return { record: last, startedAtMs, nowMs: clock.nowMs(), intervalMs: setup.pace.intervalMs };
 }
 
-/** Prepares the answers at `listen`; metrics are not even counted where nobody can ask for them. */
+/** Prepares the endpoint at `listen` without opening it. With `none`, metrics are not even collected. */
 export async function prepareAnswers(
   listen: string,
   parts: AnswerParts,
@@ -69,7 +69,7 @@ export async function prepareAnswers(
         const drawback = `the thread that serves ${listen} failed (${why}); until a restart, probes are answered between ticks only`;
         await use(await startServer(listen, answers), drawback);
       };
-      // Nobody probes a single tick.
+      // A single tick is not probed, so it needs no thread.
       if (isOnce) {
         await use(await startServer(listen, answers));
         return;

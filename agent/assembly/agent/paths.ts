@@ -5,17 +5,17 @@ import { EXIT, Failure } from '../../exit.ts';
 import { type RunQuestion } from '../../inputs/question.ts';
 import type { WritablePaths } from '../limits/write-session.ts';
 
-/** A file or folder that `run` makes, and who named it. */
+/** A file or directory that `run` creates, and the setting that names it. */
 interface MadePlace {
   readonly path: string;
-  /** The option, where the command line named it, else the key of nodeqos.yaml. */
+  /** Set if the path came from the command line; otherwise it came from `key` in nodeqos.yaml. */
   readonly option?: string;
   readonly key: string;
 }
 
 /**
- * Refuses places among cgroups for what `run` makes: a folder that is made there is a cgroup. Throws Failure 64 for a place
- * that the command line names, 78 for one of nodeqos.yaml, which people call `file`. Makes nothing.
+ * Rejects paths inside the cgroup filesystem, where a new directory would be a new cgroup. Throws Failure: 64 for a path
+ * from the command line, 78 for one from nodeqos.yaml, whose display name is `file`. Creates nothing.
  */
 export function refusePlacesAmongCgroups(
   settings: NodeQosSettings,
@@ -44,7 +44,7 @@ function placesOf(
   const ownAudit = audit.file === undefined ? 'audit.jsonl' : undefined;
   return [
     { path: stateFolder, key: 'stateDir' },
-    // A file of the state folder may be a link to anywhere.
+    // A file in the state directory may be a symlink to anywhere.
     ...[ownAudit, 'trace.jsonl'].flatMap((name) =>
       name === undefined ? [] : [{ path: `${stateFolder}/${name}`, key: 'stateDir' }],
     ),

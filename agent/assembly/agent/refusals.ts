@@ -4,7 +4,7 @@ import { type RunQuestion } from '../../inputs/question.ts';
 import type { InputRoot } from '../../inputs/root.ts';
 import type { Io } from '../../io.ts';
 
-/** A source that is none is a mistake of the command line only where that names it. */
+/** An invalid source is a usage error only if the command line names it; otherwise it is a configuration error. */
 export function askedFor<T>({ pods, stats }: RunQuestion, make: () => T): T {
   try {
     return make();
@@ -17,7 +17,7 @@ export function askedFor<T>({ pods, stats }: RunQuestion, make: () => T): T {
   }
 }
 
-/** The status of a refused configuration at the start of a service says so (sysexits: EX_CONFIG). */
+/** Loads the configuration. An invalid one fails with the status that services use for it (sysexits: EX_CONFIG). */
 export function configurationOrRefusal(question: RunQuestion, root: InputRoot, io: Io): Configuration {
   try {
     return loadConfiguration(question.files, root, io);

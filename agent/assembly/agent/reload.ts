@@ -12,9 +12,9 @@ import {
 } from './setup.ts';
 import type { NodeWriteAccess } from './write-access.ts';
 
-/** What goes on whatever is reloaded. */
+/** What survives a reload. */
 export interface Lasting {
-  /** Those of former settings: an eviction that goes on may be asking them. */
+  /** Clients of replaced configurations: a running eviction may still be using them. */
   readonly formerPeers: RemoteClients[];
   readonly hold: NodeWriteAccess;
   readonly memoryQos: MemoryQosReconciler;
@@ -22,8 +22,8 @@ export interface Lasting {
 }
 
 /**
- * Reads everything again. A configuration that is refused, and one whose file was there before and is gone, change
- * nothing: an agent that enforces must not fall back to the defaults because somebody moved a file.
+ * Reads everything again. Nothing changes if the configuration is rejected or its file has disappeared: an enforcing agent
+ * must not fall back to the defaults because a file was moved.
  */
 export function reloadConfiguration(
   parts: AgentEnvironment,
@@ -48,7 +48,7 @@ export function reloadConfiguration(
     before.pods.stop();
     before.summary?.stop();
     formerPeers.push(before.peers);
-    // Not waited for: until it has answered, what the source before said is the last good list.
+    // Not awaited: until the new source responds, the previous source's list stays in use.
     void run.pods.first();
     void run.summary?.first(before.summary?.now());
     return {
@@ -66,7 +66,7 @@ export function comparable({ node, settings }: AgentInputs): object {
   return { ...settings, kubelet: node.kubelet };
 }
 
-/** Settings that are taken at the start only, as far as they changed: whoever changes one has to hear that. */
+/** The changed settings that are read only at startup, so that the log can say that they need a restart. */
 function changedForLater(
   { settings: before }: AgentInputs,
   { settings: now }: AgentInputs,

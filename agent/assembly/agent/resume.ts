@@ -3,8 +3,8 @@ import type { CgroupIdentity } from '../../ports.ts';
 import type { Assembly } from './assembly.ts';
 
 /**
- * Takes over the evictions that a former run had begun. Whoever was killed while it had a pod frozen has left it frozen: it
- * is thawed before anything else, since a frozen pod neither ends nor serves.
+ * Loads the evictions that an earlier run left pending, for run/eviction/resume.ts to continue. A run that was killed may
+ * have left a pod frozen. It is thawed first, since a frozen pod neither terminates nor serves.
  */
 export async function resumeEvictions({
   parts,
@@ -29,7 +29,7 @@ export async function resumeEvictions({
   await announcer.trouble('pending', lacks.length === 0 ? undefined : lacks.join('; '));
 }
 
-/** In dry-run nothing is thawed either, but a person should know. */
+/** Dry-run thaws nothing, but warns. */
 function stillFrozen(
   { cgroup, inode }: CgroupIdentity,
   tree: Assembly['parts']['root']['cgroups'],

@@ -45,7 +45,7 @@ import type { SampleTimes } from './summary-reader.ts';
 import { kubeletSummaryReader, savedSummaryReader } from './summary-reader.ts';
 import type { NodeWriteAccess } from './write-access.ts';
 
-/** What a setup is built with, and what outlives it. */
+/** What every configuration is built with. It lasts for the whole run. */
 export interface AgentEnvironment {
   readonly question: RunQuestion;
   readonly root: InputRoot;
@@ -53,46 +53,46 @@ export interface AgentEnvironment {
   readonly clock: Clock;
   /** When the samples of a summary were taken. */
   readonly times: SampleTimes;
-  /** undefined: a fake tree, whose PIDs mean nobody here. */
+  /** undefined on a fake tree, whose PIDs are not processes of this machine. */
   readonly processes: Processes | undefined;
   /** Ends the sleep of the loop: something has changed. */
   wake(): void;
 }
 
-/** Everything that was read for a setup. */
+/** Everything that is read at startup, and again on a reload. */
 export interface AgentInputs {
   readonly node: NodeSetup;
-  /** nodeqos.yaml with what the command line says instead. */
+  /** nodeqos.yaml with the command line's overrides. */
   readonly settings: NodeQosSettings;
   readonly pods: WatchedPods;
-  /** Those who can be asked for pods, or to end them. */
+  /** The clients that list and evict pods. */
   readonly peers: RemoteClients;
-  /** Where a kubelet tells the statistics. */
+  /** Set if statistics come from a kubelet. */
   readonly summary: WatchedSummary | undefined;
   readonly taints: WatchedTaints;
-  /** How evictions stood when this was read. */
+  /** The eviction mode when it was last determined. */
   readonly standing: AgentEvictionMode;
 }
 
-/** How evictions stand, those for taints too. */
+/** Whether and how pods are evicted, for node pressure and for taints. */
 export interface AgentEvictionMode extends EvictionMode {
   readonly taints: TaintEvictionMode;
-  /** Who ends pods where evictions are real. */
+  /** The evictor that is used when evictions are enabled. */
   readonly evictor: ChosenEvictor['name'];
-  /** Who stands in while its peer is unreachable. */
+  /** The evictors that are used while its peer is unreachable. */
   readonly fallbacks: readonly ChosenEvictor['name'][];
-  /** By what a live kubelet was recognised, as a sentence; undefined where there is none. */
+  /** How a running kubelet was detected, as a sentence; undefined if there is none. */
   readonly kubelet: string | undefined;
   /** The name of the source that the pods are from, as far as that is known. */
   readonly podSource: string;
 }
 
-/** A sample older than so many intervals is none. */
+/** A sample older than this many intervals is stale. */
 const INTERVALS_OF_A_SAMPLE = 3;
 
 /**
- * Reads the configurations and looks at the machine. Throws Failure: 78 for a configuration that `check` refuses, or that
- * must not run beside a kubelet, or that has nodeqos' own files among cgroups; 64, 66, 77 as every command.
+ * Reads the configuration and the machine. Throws Failure: 78 for a configuration that `check` rejects, that must not run
+ * alongside a kubelet, or that puts nodeqos' own files in the cgroup filesystem; 64, 66 and 77 like every command.
  */
 export function readAgentInputs(parts: AgentEnvironment): AgentInputs {
   const { question, root, io, clock } = parts;
@@ -113,7 +113,7 @@ export function readAgentInputs(parts: AgentEnvironment): AgentInputs {
   return { node, settings, pods, peers, summary, taints, standing };
 }
 
-/** Asks nobody any more for this setup. */
+/** Stops the watches of these inputs and closes their connections. */
 export function closeClients({
   pods,
   peers,
@@ -124,7 +124,7 @@ export function closeClients({
   peers.close();
 }
 
-/** How evictions stand with these settings, with the source that the pods are from now, beside what runs on the node now. */
+/** The eviction mode for these settings, the current pod source, and the kubelet if one is running now. */
 export function currentEvictionMode(
   { node, settings, peers, pods }: Pick<AgentInputs, 'node' | 'settings' | 'peers' | 'pods'>,
   { question, root, clock }: AgentEnvironment,
@@ -133,7 +133,7 @@ export function currentEvictionMode(
   const named = question.pods.source ?? node.nodeqos.pods.source;
   const { from } = pods.list.look(clock.nowMs());
   const podSource = from ?? named;
-  // Of several that may be taken, it is not known yet which one that will be.
+  // `auto` has not chosen a source yet.
   const isOpen = pods.isRemote && named === 'auto' && from === undefined;
   const evictor = chooseEvictor(settings.eviction.evictor, isOpen ? undefined : podSource, peers.lacks);
   const { eviction, mode } = settings;
@@ -146,7 +146,7 @@ export function currentEvictionMode(
   return { ...standing, taints, evictor: evictor.name, fallbacks, kubelet, podSource };
 }
 
-/** What Memory QoS goes by under a setup. */
+/** The reconciler's rules for these inputs. */
 export function memoryQosRules(
   { node, settings }: AgentInputs,
   { root, question }: AgentEnvironment,
@@ -171,7 +171,7 @@ export function memoryQosRules(
         snapshot,
         warnings: [],
       };
-      // Without a capacity such a value would be `max`, which is another wish and not an unknown one.
+      // Without the capacity such a value would be `max`, which means unlimited and not unknown.
       const values = desiredValues(inputs).desired.filter(({ reason }) => reason !== CAPACITY_NOT_KNOWN);
       return { values, ...unlistedSums(unlistedPods(inputs)?.message, policy, layout) };
     },
@@ -184,7 +184,7 @@ export function memoryQosRules(
   };
 }
 
-/** What the loop goes by under a setup. */
+/** The loop's configuration for these inputs. */
 export function activeConfiguration(
   run: AgentInputs,
   parts: AgentEnvironment,
@@ -205,25 +205,25 @@ export function activeConfiguration(
   };
 }
 
-/** Statistics come from the tree, from a saved summary or from a kubelet. Throws Failure 64 for any other source. */
+/** Statistics come from the cgroup tree, a saved summary or a kubelet. */
 function eyesOf(
   { node, pods, summary }: AgentInputs,
   { question, root, clock, times }: AgentEnvironment,
 ): NodeReader {
   const { layout, machine, nodeqos } = node;
-  const parts = { clock, times, nodeName: node.nodeName };
+  const options = { clock, times, nodeName: node.nodeName };
   const named = question.pods.source !== undefined || nodeqos.pods.source !== 'auto' ? 'named' : 'auto';
   const eyes = withMissingListNotice(nodeReader({ root, layout, machine, pods: pods.list }), {
     tree: root.cgroups,
     layout,
     source: named,
   });
-  if (summary !== undefined) return kubeletSummaryReader(eyes, summary, parts);
+  if (summary !== undefined) return kubeletSummaryReader(eyes, summary, options);
   const source = node.stats;
-  return source.kind === 'summary' ? savedSummaryReader(eyes, source.path, parts) : eyes;
+  return source.kind === 'summary' ? savedSummaryReader(eyes, source.path, options) : eyes;
 }
 
-/** How evictions are decided and done, as they stand now. */
+/** The eviction step's rules for these inputs and this eviction mode. */
 export function evictionRules(
   run: AgentInputs,
   parts: AgentEnvironment,

@@ -10,13 +10,13 @@ import { nodeStatus } from '../../report/cluster/node-status.ts';
 import { createLogSink, isJournalStream, type LogTarget, syslogLevel } from '../../report/log/log.ts';
 import type { AgentEnvironment, AgentInputs } from './setup.ts';
 
-/** Who is told what the agent does, and how they are let go. */
+/** The audit log and the log. */
 export interface RunSinks {
   readonly sinks: readonly EventSink[];
   close(): Promise<void>;
 }
 
-/** The audit log; one line a decision on stdout, and what cannot be done on stderr. */
+/** Opens the audit log and the log, which has decisions on stdout and problems on stderr. */
 export function openSinks(
   { audit, log }: NodeQosSettings,
   stateFolder: string,
@@ -58,16 +58,16 @@ function target(io: Io, fd: 1 | 2, level: string): LogTarget {
   };
 }
 
-/** Those who tell the cluster. */
+/** The sinks that report to the API server. */
 export interface ClusterSinks {
   readonly sinks: readonly EventSink[];
-  /** Waits a moment for what is left to tell. */
+  /** Waits briefly for queued requests. */
   close(): Promise<void>;
 }
 
 /**
- * Who tells the API server of evictions and of how the node stands, as the settings at the start say. Events go to nobody who is
- * not spoken to anyway: for pods, for evictions, for the Node, or because a kubeconfig names them.
+ * Reports Events and node conditions to the API server, as configured at startup. Events are sent only if the API server is
+ * in use anyway: for pods, for evictions, for the Node, or because a kubeconfig is configured.
  */
 export function clusterSinks(
   inForce: { readonly run: AgentInputs },
@@ -78,17 +78,15 @@ export function clusterSinks(
   const { events, conditions, taints } = settings.api;
   const { nodeName } = peers;
   const client = laterClient(() => inForce.run.peers.api());
-  const told = (part: AgentComponent) => async (sentence: string | undefined) => {
-    await trouble(part, sentence);
-  };
   const closable: ClosableSink[] = [];
   if (events)
     closable.push(
-      clusterEvents({ client, nodeName, clock, trouble: (sentence) => void told('events')(sentence) }),
+      clusterEvents({ client, nodeName, clock, trouble: (sentence) => void trouble('events', sentence) }),
     );
   // A single tick would mark the Node and unmark it at once.
   if ((conditions || taints) && !question.once) {
-    closable.push(nodeStatus({ client, nodeName, conditions, taints, clock, trouble: told('node') }));
+    const onTrouble = (sentence: string | undefined): Promise<void> => trouble('node', sentence);
+    closable.push(nodeStatus({ client, nodeName, conditions, taints, clock, trouble: onTrouble }));
   }
   return {
     sinks: closable.map((sink) => (sink.name === 'events' ? whereSpokenTo(sink, inForce) : sink)),
@@ -118,7 +116,7 @@ function isSpokenTo({ settings: { api }, standing }: AgentInputs): boolean {
   );
 }
 
-/** A client that is made when it is first asked for something: credentials may come later than the agent. */
+/** A client that is created on first use: credentials may appear after the agent has started. */
 function laterClient(make: () => Promise<ApiClient>): ApiClient {
   return {
     name: 'the API server',

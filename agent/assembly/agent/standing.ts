@@ -1,20 +1,26 @@
-import type { Assembly } from './assembly.ts';
 import { currentEvictionMode, evictionRules } from './setup.ts';
 
-/** A kubelet that starts or stops is noticed within this time; one look at it costs some milliseconds. */
+/** A kubelet that starts or stops is noticed within this time. One check costs a few milliseconds. */
 const LOOK_EVERY_MS = 30_000;
 
+interface ModeCheckDependencies {
+  readonly parts: AgentEnvironment;
+  readonly inForce: { run: AgentInputs };
+  readonly agent: Agent;
+  readonly hold: NodeWriteAccess;
+}
+
 /**
- * Looks now and then whether a kubelet has come or gone, and changes how evictions stand with it: an agent that began alone
- * must not take a second victim beside a kubelet that was started later.
+ * Periodically checks whether a kubelet has started or stopped, and updates the eviction mode: an agent that started alone must
+ * not evict a second victim alongside a kubelet that started later.
  */
-export function evictionModeCheck({ parts, inForce, agent, hold }: Assembly): () => void {
+export function evictionModeCheck({ parts, inForce, agent, hold }: ModeCheckDependencies): () => void {
   let lookedAtMs = parts.clock.nowMs();
   return () => {
     const nowMs = parts.clock.nowMs();
     const { run } = inForce;
     const { from } = run.pods.list.look(nowMs);
-    // Whose pods they are decides who can evict them: that is not waited for.
+    // The pod source determines the evictor, so a new source is handled at once.
     const isOfAnother = from !== undefined && from !== run.standing.podSource;
     if (nowMs - lookedAtMs < LOOK_EVERY_MS && !isOfAnother) return;
     lookedAtMs = nowMs;

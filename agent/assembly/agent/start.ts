@@ -17,9 +17,22 @@ import type { NodeReader } from '../../ports.ts';
 import { humanDuration } from '../../text/human.ts';
 import { chooseLimitWriter, type LimitWriterChoice } from '../limits/limit-writer.ts';
 import type { AgentEnvironment, AgentEvictionMode, AgentInputs } from './setup.ts';
+import { reportWarnings } from '../../io.ts';
+import { VERSION } from '../../version.ts';
+import type { Assembly } from './assembly.ts';
+import { reportedEvictionMode } from './eviction-mode.ts';
 
-/** What a person who starts the agent should know, besides what its configurations warn of. */
-export function startWarnings(
+/** Prints the startup warnings, then records the start and the eviction mode. */
+export async function reportStart({ parts, first, announcer, standingNews, agent }: Assembly): Promise<void> {
+  reportWarnings(parts.io, startWarnings(first, parts, agent.setup.eyes));
+  const host = await startFacts(first, parts);
+  const mode = reportedEvictionMode(agent.setup);
+  await announcer.event({ kind: 'start', pid: process.pid, version: VERSION, host, standing: mode });
+  await standingNews.tell(agent.setup);
+}
+
+/** The warnings beyond those that loading the configuration has printed. */
+function startWarnings(
   { node, settings, pods, taints, standing }: AgentInputs,
   { clock }: AgentEnvironment,
   eyes: NodeReader,
@@ -58,7 +71,7 @@ export function startWarnings(
   ];
 }
 
-/** A list that nobody writes any more never grows old for the agent, which cannot know how it came about. */
+/** The agent never treats a pod file as stale, since it cannot know whether anything still updates it. */
 function oldPodsWarning(node: NodeSetup, maxAgeMs: number, wallMs: number): readonly Warning[] {
   const file = namedPodFile(node);
   const changedMs = file === undefined ? undefined : statSync(file, { throwIfNoEntry: false })?.mtimeMs;
@@ -67,7 +80,7 @@ function oldPodsWarning(node: NodeSetup, maxAgeMs: number, wallMs: number): read
   return [warning('pods-file-old', `${file} was last changed ${age} ago; it is taken for what runs now`)];
 }
 
-/** Whoever turned them on and is in dry-run has to hear that nobody goes; in enforce it is told how evictions stand. */
+/** Warns that `taints.evict` evicts nothing in dry-run. In enforce, the eviction mode is reported instead. */
 function dryTaintsWarning(
   { mode, taints }: NodeQosSettings,
   standing: AgentEvictionMode,
@@ -78,7 +91,7 @@ function dryTaintsWarning(
   return [warning('taint-evictions-dry', message)];
 }
 
-/** The configuration allows it, and a kubelet that is not told starts the containers of such a pod again. */
+/** The configuration allows this, but a kubelet that does not know of the eviction restarts the pod's containers. */
 function startedAgainWarning({ evictions, evictor, kubelet }: AgentEvictionMode): readonly Warning[] {
   if (evictions !== 'on' || evictor !== 'cri' || kubelet === undefined) return [];
   const message = `${kubelet}, which starts again what the evictor cri ends; eviction.evictor: api tells whoever owns the pod`;
@@ -91,8 +104,8 @@ function capacityWarning(capacityBytes: bigint | undefined): readonly Warning[] 
   return capacityBytes === undefined ? [warning('capacity-not-known', message)] : [];
 }
 
-/** What a reader of the records should know of the host and of what the agent goes by. */
-export async function startFacts(
+/** The host and the main settings, for the start record. */
+async function startFacts(
   { node, settings }: AgentInputs,
   { root }: AgentEnvironment,
 ): Promise<Readonly<Record<string, unknown>>> {
@@ -114,7 +127,7 @@ export async function startFacts(
   };
 }
 
-/** Which way limits will be written; nothing is asked of systemd where none will be. */
+/** How limits will be written. systemd is not contacted if none will be. */
 async function writerFacts(
   { node, settings }: Pick<AgentInputs, 'node' | 'settings'>,
   root: NodeRoot,

@@ -17,29 +17,26 @@ import type { SummaryStatistics } from '../../observe/summary/summary.ts';
 import type { CachedSummary, SummaryCache } from '../../peers/kubelet/kubelet-summary.ts';
 import type { Clock, NodeReader, SignalObservation } from '../../ports.ts';
 
-/** Where a summary is had from; asking for it waits for nobody. */
+/** A source of summaries. Reading never waits. */
 type SummaryFeed = Pick<SummaryCache, 'now'>;
 
-/** What a summary is seen with. */
+/** What reading a summary depends on. */
 export interface SummaryParts {
   readonly clock: Clock;
-  /** Those of the eyes before these, where there were any. */
+  /** Carried over from the previous reader on a reload. */
   readonly times?: SampleTimes;
-  /** The name of this node where somebody said it: statistics of another one are none. */
+  /** This node's name, if configured. Statistics of another node are rejected. */
   readonly nodeName: string | undefined;
 }
 
-/** A summary as it was read for the pods of a look. */
+/** A parsed summary, cached per text and pod list. */
 interface LastRead {
   readonly summary: TextFile;
   readonly pods: readonly Pod[];
   readonly read: SummaryStatistics | Failure;
 }
 
-/**
- * A node whose signals and usage come from a saved /stats/summary that somebody writes anew from time to time; everything
- * else is seen as before.
- */
+/** Takes signals and usage from a saved /stats/summary that is rewritten periodically, and everything else from `reader`. */
 export function savedSummaryReader(
   eyes: NodeReader,
   path: string,
@@ -48,7 +45,7 @@ export function savedSummaryReader(
   return feedEyes(eyes, savedSummary(path, clock), { clock, times, nodeName });
 }
 
-/** The same with the /stats/summary of a kubelet that is asked in the background. */
+/** The same with a kubelet's /stats/summary, which is polled in the background. */
 export function kubeletSummaryReader(
   eyes: NodeReader,
   followed: SummaryFeed,
@@ -72,9 +69,9 @@ function feedEyes(
   return {
     ...eyes,
     pods: (nowMs) => {
-      const look = eyes.pods(nowMs);
-      pods = look.pods ?? [];
-      return look;
+      const cached = eyes.pods(nowMs);
+      pods = cached.pods ?? [];
+      return cached;
     },
     signals: (nowMs): SignalObservation => {
       const seen = eyes.signals(nowMs);
@@ -109,15 +106,14 @@ function readOrFailure(summary: TextFile, of: ExpectedNode): SummaryStatistics |
 }
 
 /**
- * Samples of a summary have times of the wall clock, which become times of the monotonic clock, so that numbers that nobody
- * renews are soon too old to act on. A sample is placed once, when it is first seen, and never in the future: placed anew at
- * every look, an unchanged one would seem newer by what the two clocks have drifted, and be acted upon twice. So it has to
- * outlive a reload of the configuration.
+ * Converts the wall-clock times of a summary's samples to monotonic time, so that samples that are not refreshed become
+ * stale. Each is converted once, when first seen, and never lies in the future. If it were converted on every tick, clock
+ * drift would make an unchanged sample look new, and it would be acted on twice. So this has to outlive a reload.
  */
 export class SampleTimes {
   readonly #placed = new Map<Signal, { readonly wallMs: number; readonly atMs: number }>();
 
-  /** The readings with times of the monotonic clock; `nowMs` and `wallMs` are the times of the look on both clocks. */
+  /** The readings with monotonic times. `nowMs` and `wallMs` are the time of the tick on the two clocks. */
   onMonotonicClock(readings: Readings, nowMs: number, wallMs: number): Readings {
     return new Map(
       [...readings].map(([signal, reading]) => [

@@ -19,8 +19,8 @@ export interface WakeParts {
 }
 
 /**
- * Starts everything that can end a sleep early: memory pressure, cgroups that come and go, changed files, SIGHUP. What wakes
- * says no more than "look now". Gives whether the pressure trigger is armed.
+ * Starts everything that can trigger an early tick: memory pressure, created and removed cgroups, changed files, SIGHUP.
+ * Returns whether the PSI trigger is armed.
  */
 export async function startWakeSources(
   { question, root }: AgentEnvironment,
@@ -40,7 +40,7 @@ export async function startWakeSources(
   const failed = (sentence: string): void => {
     void announcer.trouble('native', sentence);
   };
-  // The files of the configuration in force at the start: a reload that names others is asked for by SIGHUP.
+  // Only the files named at startup are watched. Changes to files that a reload adds need a SIGHUP.
   filesWake('configuration', configurationPaths(question, node.nodeqos), failed).start(readAgain, signal);
   filesWake('pods', podPaths(node), failed).start(wakeSoon, signal);
   filesWake('taints', taints.paths, failed).start(wake, signal);

@@ -12,10 +12,10 @@ import type { WritableLimits } from '../../run/memory-qos/reconciler.ts';
 import { type NodeLimits, nodeLimits, type WriterSetting } from '../limits/limit-writer.ts';
 import { mountOf, openJournal, type WritablePaths } from '../limits/write-session.ts';
 
-/** How long after a failed try the lock and the journal are tried again. */
+/** The delay before the lock and the journal are retried. */
 const TRY_AGAIN_MS = 10_000;
 
-/** Limits that may be written, with the very journal of the state folder, which can also forget. */
+/** Writable limits with the state directory's journal file, from which records can also be removed. */
 interface HeldLimits extends WritableLimits {
   readonly journal: JournalFile;
 }
@@ -23,7 +23,7 @@ interface HeldLimits extends WritableLimits {
 export interface HoldParts {
   readonly root: NodeRoot;
   readonly places: WritablePaths;
-  /** Where the agent answers; `status` finds it in the lock. */
+  /** The agent's HTTP address, which `status` reads from the lock. */
   readonly listen?: string;
   readonly clock: Clock;
   readonly announcer: EventReporter;
@@ -32,8 +32,9 @@ export interface HoldParts {
 }
 
 /**
- * What the agent holds of a node: the lock of its state folder, the mount, the journal. Each can fail by itself and is tried
- * again: on a full disk there is no lock and no journal, and so no limit is written, but pods can still be evicted.
+ * What the agent needs in order to change a node: the state directory's lock, the cgroup mount and the journal. Each can
+ * fail separately and is retried. On a full disk there is no lock and no journal, so no limit is written, but pods can
+ * still be evicted.
  */
 export class NodeWriteAccess {
   readonly #parts: HoldParts;
@@ -55,32 +56,27 @@ export class NodeWriteAccess {
     return this.#control;
   }
 
-  /** undefined while the lock or the journal cannot be had. */
+  /** undefined while the lock or the journal is unavailable. */
   get limits(): HeldLimits | undefined {
     return this.#limits;
   }
 
-  /** The exit status for what could not be had at the last try: 77 where the system said permission, else 74. */
+  /** The exit status for the last failed attempt: 77 if permission was denied, else 74. */
   get statusOfLack(): ExitStatus {
     return this.#isNotPermitted ? EXIT.notPermitted : EXIT.ioError;
   }
 
   /**
-   * The first taking of the lock. Where it fails, `ensure` tries again and tells: the record of the start comes before all
-   * others. Throws Failure 75 where another nodeqos holds it.
+   * The first attempt to take the lock. A failure is retried and reported by `ensure`, since the start record has to come
+   * first. Throws Failure 75 if another nodeqos holds the lock.
    */
   begin(): void {
-    const lock = acquireLock(
-      this.#parts.places.stateFolder,
-      'run',
-      this.#parts.clock.wallMs(),
-      this.#parts.listen,
-    );
+    const lock = this.#acquireLock();
     if (lock.kind === 'busy') throw new Failure(EXIT.tryAgain, lock.message);
     if (lock.kind === 'held') this.#lock = lock;
   }
 
-  /** Gets what is lacking and is due to be tried; `mode` says whether anything but the lock is wanted. */
+  /** Acquires whatever is missing and due for a retry. Dry-run needs only the lock. */
   async ensure(mode: 'dry-run' | 'enforce'): Promise<void> {
     if (mode === 'enforce') await this.#openMount();
     await this.#checkLock();
@@ -89,15 +85,11 @@ export class NodeWriteAccess {
     const isDue = this.#triedAtMs === undefined || nowMs - this.#triedAtMs >= TRY_AGAIN_MS;
     if (isComplete || !isDue) return;
     this.#triedAtMs = nowMs;
-    if (this.#lock === undefined) {
-      await this.#took(
-        acquireLock(this.#parts.places.stateFolder, 'run', this.#parts.clock.wallMs(), this.#parts.listen),
-      );
-    }
+    if (this.#lock === undefined) await this.#retryLock();
     if (mode === 'enforce' && this.#lock !== undefined) await this.#openLimits();
   }
 
-  /** Lets go of everything. */
+  /** Closes everything and releases the lock. */
   release(): void {
     this.#nodeLimits?.close();
     if (this.#mount !== undefined) closeMount(this.#mount);
@@ -109,7 +101,7 @@ export class NodeWriteAccess {
     this.#lock = undefined;
   }
 
-  /** A lock that somebody removed, with the folder that it lay in, keeps nobody out: it is taken again, or lost. */
+  /** A lock that was removed, perhaps with its directory, excludes no other run: it has to be taken again. */
   async #checkLock(): Promise<void> {
     const nowMs = this.#parts.clock.nowMs();
     if (this.#lock === undefined || nowMs - this.#checkedAtMs < TRY_AGAIN_MS) return;
@@ -124,7 +116,13 @@ export class NodeWriteAccess {
     );
   }
 
-  async #took(lock: Lock): Promise<void> {
+  #acquireLock(): Lock {
+    const { places, clock, listen } = this.#parts;
+    return acquireLock(places.stateFolder, 'run', clock.wallMs(), listen);
+  }
+
+  async #retryLock(): Promise<void> {
+    const lock = this.#acquireLock();
     if (lock.kind === 'held') this.#lock = lock;
     this.#isNotPermitted = lock.kind === 'failed' && isPermission(lock.code);
     const sentence =
@@ -169,7 +167,7 @@ export class NodeWriteAccess {
   }
 }
 
-/** One that cannot be read at the moment may well be: what cannot be looked at is not lost. */
+/** A lock that cannot be read at the moment does not count as lost. */
 function isStillOurs(lock: { isOurs(): boolean }): boolean {
   try {
     return lock.isOurs();

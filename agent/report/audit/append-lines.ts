@@ -4,29 +4,29 @@ import { dirname } from 'node:path';
 import { linkFlag, makeDirectories } from '../../../cgroup/disk/directories.ts';
 import { errorCode } from '../../../cgroup/disk/system-error.ts';
 
-/** A file that lines are added to, and how large it and its predecessors may become. */
+/** An append-only file with size-based rotation. */
 export interface RotatedFile {
   readonly file: string;
-  /** In bytes; a file that a line would make larger is put aside first. One line alone may be larger. */
+  /** The file is rotated before a line would exceed this size. A single line may be larger. */
   readonly maxBytes: bigint;
-  /** How many files that were put aside are kept: FILE.1 is the latest. */
+  /** How many rotated files are kept: FILE.1 is the latest. */
   readonly keep: number;
 }
 
-/** How far it went. */
+/** The result of an append. */
 export interface Appended {
-  /** How many of the lines are in the file, whole, from the first one on. */
+  /** How many lines were written completely, counting from the first. */
   readonly written: number;
-  /** The system's code, where not all are. */
+  /** The errno code, if not all were. */
   readonly failed?: string;
-  /** The system's code, where the file could not be put aside; it grows on then. */
+  /** The errno code, if rotation failed. The file then keeps growing. */
   readonly notRotated?: string;
 }
 
 /**
- * Adds lines, each with its line break, to the end of a file: all of a line or nothing of it, also on a full disk. The file
- * is opened anew each time, so one that was moved away, deleted or mounted over is no trouble; it is made for its owner
- * alone where it is missing. What is no regular file (a device, a pipe somebody reads) is written to and never put aside.
+ * Appends newline-terminated lines, each completely or not at all, even on a full disk. The file is reopened every time, so
+ * it may be moved, deleted or mounted over; a missing one is created with mode 0600. Devices and pipes are written to but
+ * never rotated.
  */
 export async function appendLines(target: RotatedFile, lines: readonly string[]): Promise<Appended> {
   const progress: Progress = { written: 0 };
@@ -43,7 +43,7 @@ interface Progress {
   notRotated?: string;
 }
 
-/** Fills the file that is there as far as it goes, or puts it aside. */
+/** Appends as many lines as fit, or rotates the file if none does. */
 async function appendSome(target: RotatedFile, lines: readonly string[], progress: Progress): Promise<void> {
   const handle = await openForAppending(target.file);
   try {
@@ -63,7 +63,7 @@ async function appendSome(target: RotatedFile, lines: readonly string[], progres
   if (code !== undefined) progress.notRotated = code;
 }
 
-/** The lines that go into `room` bytes, from the first one on; one line goes into an empty file however long it is. */
+/** The leading lines that fit into `room` bytes. An empty file takes one line of any length. */
 function thoseThatFit(lines: readonly string[], room: number, size: number | undefined): readonly string[] {
   let left = room;
   const fitting: string[] = [];
@@ -75,7 +75,7 @@ function thoseThatFit(lines: readonly string[], room: number, size: number | und
   return fitting;
 }
 
-/** A pipe that nobody reads is an error (ENXIO) and not a wait without end. */
+/** With O_NONBLOCK, a pipe without a reader fails with ENXIO instead of blocking forever. */
 const APPENDING = constants.O_APPEND | constants.O_CREAT | constants.O_NONBLOCK;
 
 async function openForAppending(file: string): Promise<FileHandle> {
@@ -100,7 +100,7 @@ async function isRegularOrMissing(file: string): Promise<boolean> {
   }
 }
 
-/** The size of a regular file, after its end was made the end of a line; undefined for anything else. */
+/** Repairs a torn last line and returns the size of a regular file; undefined for anything else. */
 async function soundSize(handle: FileHandle): Promise<number | undefined> {
   const stats = await handle.stat();
   if (!stats.isFile()) return undefined;
@@ -110,7 +110,7 @@ async function soundSize(handle: FileHandle): Promise<number | undefined> {
   const tail = await readAt(handle, start, size - start);
   const torn = tail.slice(tail.lastIndexOf('\n') + 1);
   if (!torn.startsWith(OWN_LINE)) {
-    // Somebody else's text is not ours to cut.
+    // Never truncate what another program wrote.
     await writeWhole(handle, '\n', size);
     return size + 1;
   }
@@ -127,7 +127,7 @@ async function readAt(handle: FileHandle, position: number, length: number): Pro
   return buffer.toString('latin1', 0, bytesRead);
 }
 
-/** Writes all of a text, or takes back what of it was written. */
+/** Writes the whole text, or rolls back a partial write. */
 async function writeWhole(handle: FileHandle, text: string, size: number | undefined): Promise<void> {
   const bytes = Buffer.from(text);
   try {
@@ -135,13 +135,16 @@ async function writeWhole(handle: FileHandle, text: string, size: number | undef
       done += (await handle.write(bytes, done)).bytesWritten;
     }
   } catch (error) {
-    // Where even that fails, the next opening finds the torn line.
+    // If that fails too, the next open repairs the torn line.
     if (size !== undefined) await handle.truncate(size).catch(() => undefined);
     throw error;
   }
 }
 
-/** FILE becomes FILE.1, FILE.1 becomes FILE.2, and so on; what would be beyond `keep` goes. Gives the code of a failure. */
+/**
+ * FILE becomes FILE.1, FILE.1 becomes FILE.2, and so on; files beyond `keep` are removed. Returns the errno code on
+ * failure.
+ */
 async function putAside({ file, keep }: RotatedFile): Promise<string | undefined> {
   try {
     for (let beyond = Math.max(keep, 1); await removed(`${file}.${beyond}`); beyond += 1);

@@ -7,7 +7,7 @@ import { jsonText } from '../../text/json-text.ts';
 import { type Appended, appendLines, type RotatedFile } from './append-lines.ts';
 import { auditRecord, lostRecord } from './audit-record.ts';
 
-/** Why records cannot be written, said once per change; `over` when they can again. */
+/** Why records cannot be written, reported once per change; `over` on recovery. */
 export interface AuditTrouble {
   readonly sentence: string;
   readonly over: boolean;
@@ -18,10 +18,10 @@ const MOST_WAITING = 4096;
 const MOST_WAITING_BYTES = 4 << 20;
 
 /**
- * The audit log: one JSON object a line, handed to the system before event() resolves. Where it cannot be written, records
- * wait and are tried again at each event and each tick; those that do not fit in the wait are counted in a record of kind
- * `lost`, and so, at the next start, are those that still wait when the process ends (`countFile` keeps their number).
- * It never fails the agent: what it cannot do it says through `onTrouble`.
+ * The audit log: one JSON object per line, handed to the kernel before event() resolves. Records that cannot be written are
+ * queued and retried on every event and tick. Those that overflow the queue are counted in a record of kind `lost`, and so,
+ * at the next start, are those still queued at exit (`countFile` keeps their number). It never throws: problems are
+ * reported through `onTrouble`.
  */
 export function openAuditFile(
   target: RotatedFile,
@@ -70,7 +70,7 @@ class AuditFile {
     this.#isStarted = true;
     const line = `${jsonText(auditRecord(timed), 0)}\n`;
     if (this.#lost > 0 || !this.#hasRoomFor(line)) {
-      // The first ones are kept: what is missing is then one gap, and the record that names it stands at its place.
+      // Keep the oldest records, so that there is a single gap and the `lost` record marks its position.
       this.#lost += 1;
       this.#lastLost = timed;
     } else {
@@ -83,7 +83,7 @@ class AuditFile {
     if (this.#waiting.length > 0) void this.flush();
   }
 
-  /** Writes what waits, after what is being written. */
+  /** Writes the queue once the write in progress has finished. */
   flush(): Promise<void> {
     this.#flushing = this.#flushing.then(async () => {
       await this.#write();
@@ -195,7 +195,7 @@ const FLAGS = constants.O_WRONLY | constants.O_CREAT | constants.O_NOFOLLOW | co
  * How many audit records exist in memory only, kept for the next run in case this one ends or is killed. The count is the
  * length of a sparse file that is made at the start: setting it needs no free block, so it works on a full disk.
  */
-export class UnwrittenCount {
+class UnwrittenCount {
   readonly #path: string;
   #saved: number | undefined;
 
@@ -211,7 +211,7 @@ export class UnwrittenCount {
       : undefined;
   }
 
-  /** Gives whether the count is on disk. */
+  /** Returns whether the count is on disk. */
   async save(records: number): Promise<boolean> {
     if (records === this.#saved) return true;
     try {

@@ -3,18 +3,19 @@ import type { EvictionEvidence, EvictionOrder, EvictionOutcome } from '../../mod
 import type { Pod } from '../../model/pod.ts';
 
 /**
- * The audit record of an event, field by field as the contract of the command line has it; a reader may rely on these names.
- * What an eviction's `rank` holds are its candidates, the first ten of the ranking.
+ * The audit record of an event. Its field names are a stable interface. An eviction's `rank` holds its candidates, the
+ * first ten of the ranking.
  */
 export function auditRecord({ event, wallMs, mode }: TimedEvent): object {
   return { time: new Date(wallMs).toISOString(), kind: event.kind, mode, ...fieldsOf(event) };
 }
 
-/** The record that stands where records were lost, so that a gap is never mistaken for silence; `last` is the last of them. */
+/** Marks where records were lost, so that a gap is never mistaken for silence; `last` is the last lost event. */
 export function lostRecord(last: TimedEvent, records: number): object {
   return { time: new Date(last.wallMs).toISOString(), kind: 'lost', mode: last.mode, records };
 }
 
+/** A new kind of event does not compile until it has its fields here. */
 function fieldsOf(event: AgentEvent): object {
   switch (event.kind) {
     case 'condition':
@@ -37,14 +38,6 @@ function fieldsOf(event: AgentEvent): object {
       return evictionFields(event);
     case 'no-eviction':
       return withheldFields(event);
-    default:
-      return ownFields(event);
-  }
-}
-
-/** Of the agent itself. */
-function ownFields(event: EventOf<'start' | 'standing' | 'reload' | 'trouble' | 'stop'>): object {
-  switch (event.kind) {
     case 'start':
       return { pid: event.pid, version: event.version, ...standingFields(event.standing), host: event.host };
     case 'standing':
@@ -72,7 +65,7 @@ function reloadFields({ ok, changes, error }: EventOf<'reload'>): object {
   return { ok, changes, ...(error === undefined ? {} : { error }) };
 }
 
-/** The contract has one signal; all of them are there too. */
+/** `signal` holds only the first signal; `signals` holds all of them. */
 function conditionFields({ type, status, signals }: EventOf<'condition'>): object {
   return { type, status, signal: signals[0] ?? null, signals };
 }
@@ -96,7 +89,7 @@ function driftFields({ pod, container, cgroup, file, wrote, found, leftAlone }: 
   return { pod, container, cgroup, file, wrote, found, ...(leftAlone === undefined ? {} : { leftAlone }) };
 }
 
-/** What goes for a taint has no signal. */
+/** An eviction for a taint has no signal. */
 function withheldFields(event: EventOf<'no-eviction'>): object {
   const limit = event.limit === undefined ? {} : { limit: event.limit };
   if (!('taint' in event)) {
@@ -115,7 +108,7 @@ function nameFields({ namespace, name, uid }: Pick<Pod, 'namespace' | 'name' | '
   return { namespace, name, uid: uid ?? null };
 }
 
-/** Times are whole milliseconds: a monotonic clock has more digits than anybody can use. */
+/** Durations are rounded to milliseconds. */
 function evictionFields({
   order,
   evictor,
@@ -152,7 +145,7 @@ function whyOf(outcome: EvictionOutcome): object {
 
 function orderFields(order: EvictionOrder): object {
   const { pod, cause, gracePeriodSeconds, candidates, message, evidence } = order;
-  // null: nothing controls the pod, so that nothing makes it again.
+  // null: the pod has no controller to recreate it.
   const name = {
     ...nameFields(pod),
     controller: pod.controllerKind ?? null,
@@ -179,7 +172,7 @@ function orderFields(order: EvictionOrder): object {
   };
 }
 
-/** The names are those of NodeStatus, but for the time, which is one like all others of a record. */
+/** Field names follow NodeStatus, except for the time, which is formatted like the record's other times. */
 function evidenceFields(evidence: EvictionEvidence = {}): object {
   const { memAvailableBytes, psi, metSinceMs } = evidence;
   return {

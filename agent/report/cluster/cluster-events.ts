@@ -1,5 +1,5 @@
 import type { PlainRecord } from '../../../config/text/plain-value.ts';
-import { endedOrLate } from '../../deadline.ts';
+import { finishesWithin } from '../../deadline.ts';
 import type { TimedEvent } from '../../model/agent-event.ts';
 import type { TickRecord } from '../../model/tick.ts';
 import type { ApiAnswer, ApiClient } from '../../peers/api/api-client.ts';
@@ -22,32 +22,32 @@ import {
 } from './event-content.ts';
 import { eventDocument, eventName, eventNamespace, type KnownEvent, repetition } from './event-document.ts';
 
-/** What is told again of the same object within this time is the same Event, counted once more (client-go: aggregation). */
+/** A repeat for the same object within this time increments the existing Event's count (client-go: aggregation). */
 const SAME_EVENT_MS = 600_000;
 const MOST_KNOWN = 256;
-/** More than a node has to tell in the time that an API server takes to be upgraded. */
+/** More Events than a node produces during an upgrade of the API server. */
 const LONGEST_QUEUE = 100;
 const MOST_TRIES = 6;
 const FIRST_PAUSE_MS = 1000;
 const LONGEST_PAUSE_MS = 30_000;
-/** How long the end of the agent waits for Events that are still to be told. */
+/** How long a shutdown waits for queued Events. */
 const LAST_EVENTS_MS = 2000;
 
 export interface ClusterEventsParts {
   readonly client: ApiClient;
   readonly nodeName: string;
   readonly clock: Clock;
-  /** Why Events cannot be told; undefined: they can again. */
+  /** Reports why Events cannot be sent; undefined on recovery. */
   readonly trouble: (sentence: string | undefined) => void;
 }
 
-/** A sink with something of its own that has to come to an end. */
+/** A sink with background work that has to be stopped. */
 export interface ClosableSink extends EventSink {
-  /** Waits a moment for what is left to tell; tells nothing after that. */
+  /** Waits briefly for queued requests, and sends nothing afterwards. */
   close(): Promise<void>;
 }
 
-/** Why an Event was not told. */
+/** Why an Event was not sent. */
 interface Lack {
   readonly sentence: string;
   readonly isWorthATry: boolean;
@@ -55,8 +55,8 @@ interface Lack {
 }
 
 /**
- * Tells evictions and OOM kills as Kubernetes Events about their pods, and the beginning of each shortage as one about the Node. Nobody
- * waits for it: Events are told in order from a queue that has an end, and one that cannot be told is left out.
+ * Sends evictions and OOM kills as Kubernetes Events about their pods, and the start of each shortage as one about the
+ * Node. The loop never waits: Events are sent in order from a bounded queue, and one that cannot be sent is dropped.
  */
 export function clusterEvents(parts: ClusterEventsParts): ClosableSink {
   return new ClusterEvents(parts);
@@ -90,7 +90,7 @@ class ClusterEvents implements ClosableSink {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    if (this.#working !== undefined) await endedOrLate(this.#working, LAST_EVENTS_MS, this.#parts.clock);
+    if (this.#working !== undefined) await finishesWithin(this.#working, LAST_EVENTS_MS, this.#parts.clock);
     this.#ending.abort();
   }
 
@@ -137,7 +137,7 @@ class ClusterEvents implements ClosableSink {
       this.#remember(news, { namespace, name, count });
       return undefined;
     }
-    // Events live for an hour, and anybody may delete them.
+    // Events expire after an hour, and may be deleted earlier.
     if (typeof answer !== 'string' && answer.status === 404) {
       this.#known.delete(keyOf(news));
       return await this.#create(news);
@@ -182,7 +182,7 @@ class ClusterEvents implements ClosableSink {
     return known === undefined || news.wallMs - known.wallMs >= SAME_EVENT_MS ? undefined : known;
   }
 
-  /** The one that was told of last is at the end. */
+  /** Keeps the map in least-recently-sent order. */
   #remember(news: KubernetesEvent, event: KnownEvent): void {
     const key = keyOf(news);
     this.#known.delete(key);
@@ -192,7 +192,7 @@ class ClusterEvents implements ClosableSink {
   }
 }
 
-/** A namespace that is gone, or on its way: nobody looks for Events there any more. */
+/** Events in a deleted or terminating namespace are of no use. */
 function isNamespaceGone(answer: ApiAnswer): boolean {
   return (
     missingKind(answer) === 'namespaces' ||

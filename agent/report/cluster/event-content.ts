@@ -17,7 +17,7 @@ export interface Involved {
   readonly uid?: string;
 }
 
-/** Something to be told as a Kubernetes Event. */
+/** The content of a Kubernetes Event. */
 export interface KubernetesEvent {
   readonly involved: Involved;
   /** In CamelCase, from a small vocabulary. */
@@ -30,12 +30,12 @@ export interface KubernetesEvent {
 /** Names the container that an Event is about. */
 export const CONTAINER_ANNOTATION = 'nodeqos.dev/container';
 
-/** What readers of Events take at most (events.k8s.io: note), in bytes. */
+/** The limit of an Event's message (events.k8s.io: note), in bytes. */
 const LONGEST_MESSAGE = 1024;
 
 /**
- * The Event of an eviction that has come to its end; undefined for everything else, and where nothing was done, as in dry-run.
- * A pod that went has the kubelet's reason and message; one that did not has a reason of nodeqos' own.
+ * The Event for a finished eviction; undefined for anything else, and in dry-run. An evicted pod gets the kubelet's reason
+ * and message; a failed eviction gets one of nodeqos' own reasons.
  */
 export function evictionEvent({ event, mode, wallMs }: TimedEvent): KubernetesEvent | undefined {
   if (mode !== 'enforce' || event.kind !== 'eviction' || event.outcome.kind === 'dry-run') return undefined;
@@ -70,8 +70,8 @@ export function oomKillEvent(
 }
 
 /**
- * The Events of the resources that nodeqos begins to reclaim, in the kubelet's words, and all that it reclaims now: one of
- * `before` is not told again. Nothing is reclaimed where evictions are not real.
+ * Returns all resources that are being reclaimed, and an Event in the kubelet's wording for each that is not in `before`.
+ * Nothing is reclaimed unless evictions are enabled.
  */
 export function thresholdEvents(
   record: TickRecord,
@@ -124,7 +124,7 @@ function involvedPod({ namespace, name, uid }: Pick<Pod, 'namespace' | 'name' | 
 
 type Eviction = Extract<AgentEvent, { kind: 'eviction' }>;
 
-/** What the kubelet's words leave out; `starved_resource` is the kubelet's own. */
+/** Annotations with what the kubelet's message leaves out; `starved_resource` is the kubelet's own. */
 function reasonsOf({ order, evictor }: Eviction): Readonly<Record<string, string>> {
   const { pod, cause, candidates, evidence } = order;
   const { memAvailableBytes } = evidence ?? {};

@@ -1,15 +1,15 @@
 import type { PlainRecord } from '../../../config/text/plain-value.ts';
 import type { Involved, KubernetesEvent } from './event-content.ts';
 
-/** Who tells: `kubectl get events` shows it, and selectors find it. */
+/** The reporting component, which `kubectl get events` shows and field selectors match. */
 const COMPONENT = 'nodeqos';
-/** Events of what has no namespace are in this one. */
+/** Events about cluster-scoped objects are stored in this namespace. */
 const CLUSTER_NAMESPACE = 'default';
 /** A name has at most 253 characters, of which a dot and 16 digits come after the pod's. */
 const LONGEST_PREFIX = 253 - 17;
 const NS_PER_MS = 1_000_000n;
 
-/** An Event that the API has, as far as a repetition needs it. */
+/** What patching an existing Event needs. */
 export interface KnownEvent {
   readonly namespace: string;
   readonly name: string;
@@ -21,14 +21,14 @@ export function eventNamespace({ namespace }: Involved): string {
   return namespace ?? CLUSTER_NAMESPACE;
 }
 
-/** A name that no other Event has: that of the object, and the time. `serial` tells those of one millisecond apart. */
+/** A unique name from the object's name and the time. `serial` distinguishes Events of the same millisecond. */
 export function eventName({ involved, wallMs }: KubernetesEvent, serial: number): string {
   const prefix = involved.name.slice(0, LONGEST_PREFIX).replace(/[-.]+$/, '');
   const time = BigInt(Math.round(wallMs)) * NS_PER_MS + BigInt(serial);
   return `${prefix}.${time.toString(16)}`;
 }
 
-/** A v1 Event for the first time that this is told. */
+/** A v1 Event for the first occurrence. */
 export function eventDocument(news: KubernetesEvent, name: string, nodeName: string): PlainRecord {
   const { involved, reason, message, annotations, wallMs } = news;
   const time = timestamp(wallMs);
@@ -53,7 +53,7 @@ export function eventDocument(news: KubernetesEvent, name: string, nodeName: str
   };
 }
 
-/** What changes of an Event that has come to pass again. */
+/** The patch for an Event that has occurred again. */
 export function repetition({ message, annotations, wallMs }: KubernetesEvent, count: number): PlainRecord {
   return {
     ...(Object.keys(annotations).length === 0 ? {} : { metadata: { annotations } }),

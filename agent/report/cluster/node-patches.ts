@@ -5,7 +5,7 @@ import { timestamp } from './event-document.ts';
 
 /** Nothing that a kubelet or a controller writes is in this domain. */
 const DOMAIN = 'nodeqos.dev';
-/** How old the last sign of life of a condition may be (kubelet: nodeStatusReportFrequency). */
+/** The maximum age of a condition's heartbeat (kubelet: nodeStatusReportFrequency). */
 export const HEARTBEAT_MS = 300_000;
 
 const OWN_TAINTS: readonly (readonly [NodeCondition, string])[] = [
@@ -16,9 +16,9 @@ const OWN_TAINTS: readonly (readonly [NodeCondition, string])[] = [
 const EFFECT = 'NoSchedule';
 
 /**
- * The strategic merge patch of nodes/NAME/status that makes the Node say what is wished; undefined where it does. Its list of
- * conditions is merged by type, so that those of others stay. A condition that stays as it is keeps its lastTransitionTime,
- * and is written for its heartbeat alone once that is five minutes old; one that is not wished is taken out.
+ * The strategic merge patch of nodes/NAME/status that sets the desired conditions; undefined if nothing is due. Conditions
+ * are merged by type, so those of other writers stay. An unchanged condition keeps its lastTransitionTime and is rewritten
+ * only when its heartbeat is five minutes old. One that is no longer desired is removed.
  */
 export function conditionPatch(
   node: PlainRecord,
@@ -45,9 +45,9 @@ export function conditionPatch(
 }
 
 /**
- * The merge patch of nodes/NAME that gives the Node the taints of what is wished; undefined where it has them. A list of
- * taints is replaced whole: those of others go back as they came, and the resourceVersion makes the patch fail where
- * somebody has changed the Node meanwhile. Where it is not known how the node stands, its taint stays as it is.
+ * The merge patch of nodes/NAME that sets the taints for the desired conditions; undefined if the Node has them. The list
+ * is replaced as a whole: other taints are sent back unchanged, and the resourceVersion makes the patch fail after a
+ * concurrent update. The taint of an Unknown condition is left as it is.
  */
 export function taintPatch(node: PlainRecord, wish: DesiredConditions): PlainRecord | undefined {
   const taints = asList(asRecord(node['spec'])?.['taints']) ?? [];
@@ -65,7 +65,7 @@ export function taintPatch(node: PlainRecord, wish: DesiredConditions): PlainRec
   return { metadata: { resourceVersion }, spec: { taints: wanted.length === 0 ? null : wanted } };
 }
 
-/** What a Node has under names of nodeqos' own, with how a person takes it off; undefined where it has nothing of that. */
+/** Describes nodeqos' taints and conditions on a Node and how to remove them; undefined if there are none. */
 export function marksText(node: PlainRecord, nodeName: string): string | undefined {
   const keys = OWN_TAINTS.map(([, key]) => key);
   const taints = (asList(asRecord(node['spec'])?.['taints']) ?? [])
@@ -99,7 +99,7 @@ function ownConditions(node: PlainRecord): ReadonlyMap<string, PlainRecord> {
   );
 }
 
-/** A time of the future is a clock's mistake, and old as well. */
+/** A time far in the future comes from a wrong clock, and counts as old too. */
 function isOld(condition: PlainRecord, wallMs: number): boolean {
   const writtenMs = Date.parse(asString(condition['lastHeartbeatTime']) ?? '');
   return !(Math.abs(wallMs - writtenMs) < HEARTBEAT_MS);
@@ -110,7 +110,7 @@ interface Words {
   readonly message: string;
 }
 
-/** The same for as long as a condition stands: numbers in it would be a patch a second. */
+/** Constant for each status: a message with numbers in it would need a patch every second. */
 function wordsOf(condition: NodeCondition, status: ConditionStatus): Words {
   const what = WHAT[condition];
   switch (status) {
@@ -132,25 +132,25 @@ const WHAT: Readonly<Record<NodeCondition, string>> = {
   PIDPressure: 'process IDs',
 };
 
-/** How a condition stands, in the API's words; Unknown: nobody can tell. */
-export type ConditionStatus = 'True' | 'False' | 'Unknown';
+/** A condition's status in the API. */
+type ConditionStatus = 'True' | 'False' | 'Unknown';
 
-/** What the Node should say of the node; a condition that is absent should not be there. */
+/** The conditions that the Node should have. An absent one should be removed. */
 export type DesiredConditions = ReadonlyMap<NodeCondition, ConditionStatus>;
 
 /** Since when none of a condition's signals could be read, monotonic. */
 export type UnseenSince = ReadonlyMap<NodeCondition, number>;
 
-/** An agent that says nothing wants nothing of it on the Node. */
+/** Removes all of nodeqos' conditions and taints. */
 export const NOTHING: DesiredConditions = new Map();
 
-/** One look that misses its numbers is no reason to tell a whole cluster. */
+/** One tick without readings is no reason to alert the cluster. */
 const UNKNOWN_AFTER_MS = 30_000;
 const CONDITIONS: readonly NodeCondition[] = ['DiskPressure', 'MemoryPressure', 'PIDPressure'];
 
 /**
- * What a tick wishes the Node to say: the conditions that eviction decides by, for as long as it watches thresholds for them.
- * One whose signals can all not be read is Unknown after a while, unless it still holds by its transition period.
+ * The conditions that the Node should have after a tick: one for each that has thresholds. If none of its signals can be
+ * read it becomes Unknown after a while, unless its transition period keeps it True.
  */
 export function desiredConditions(
   { atMs, agent, decision }: TickRecord,
@@ -171,7 +171,7 @@ export function desiredConditions(
   return { wish, unseen };
 }
 
-/** Whether both say the same. */
+/** Whether every condition has the same status in both. */
 export function areSameConditions(one: DesiredConditions, other: DesiredConditions): boolean {
   return CONDITIONS.every((condition) => one.get(condition) === other.get(condition));
 }

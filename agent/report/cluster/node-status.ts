@@ -1,5 +1,5 @@
 import { asRecord, type PlainRecord } from '../../../config/text/plain-value.ts';
-import { endedOrLate } from '../../deadline.ts';
+import { finishesWithin } from '../../deadline.ts';
 import type { TickRecord } from '../../model/tick.ts';
 import type { ApiAnswer, ApiClient } from '../../peers/api/api-client.ts';
 import { asked, forbiddenText, isDone, missingKind } from '../../peers/api/api-status.ts';
@@ -18,20 +18,20 @@ import {
   type UnseenSince,
 } from './node-patches.ts';
 
-/** How often a patch is made anew when somebody changed the Node meanwhile. */
+/** How many times a patch is attempted when it conflicts with other updates of the Node. */
 const MOST_CONFLICTS = 5;
 const FIRST_PAUSE_MS = 5000;
 const LONGEST_PAUSE_MS = 60_000;
-/** How long the end of the agent waits until nothing of it is left on the Node. */
+/** How long a shutdown waits for nodeqos' conditions and taints to be removed. */
 const LAST_PATCH_MS = 5000;
-/** Between two tries at the end. */
+/** The retry delay during shutdown. */
 const LAST_PAUSE_MS = 500;
 
 type NodeAnswer =
   | { readonly kind: 'node'; readonly node: PlainRecord }
   | { readonly kind: 'lack'; readonly sentence: string };
 
-/** What came of one try. */
+/** The result of one attempt. */
 type Kept = { readonly kind: 'kept' | 'conflict' } | { readonly kind: 'lack'; readonly sentence: string };
 
 export interface NodeStatusParts {
@@ -40,15 +40,15 @@ export interface NodeStatusParts {
   readonly conditions: boolean;
   readonly taints: boolean;
   readonly clock: Clock;
-  /** Why the Node does not say how the node stands; undefined: it does. */
+  /** Reports why the Node is out of date; undefined on recovery. */
   readonly trouble: (sentence: string | undefined) => Promise<void> | void;
 }
 
 /**
- * Keeps conditions and taints of the Node, under names of nodeqos' own, as eviction decides by them, in enforce. The Node is
- * read and patched beside the loop: when the wish has changed, and every five minutes. When the agent ends, or comes to
- * be in dry-run, they are taken out again: a condition that nobody keeps says nothing. An agent that begins in dry-run reads the
- * Node once, and tells what a run that was killed has left there.
+ * In enforce, keeps nodeqos' own conditions and taints on the Node in sync with its eviction decisions. The Node is read
+ * and patched in the background, on every change and every five minutes. They are removed on shutdown and on a switch to
+ * dry-run, since an unmaintained condition means nothing. An agent that starts in dry-run reads the Node once and reports
+ * what a killed run left there.
  */
 export function nodeStatus(parts: NodeStatusParts): ClosableSink {
   return new NodeStatusSink(parts);
@@ -60,9 +60,9 @@ class NodeStatusSink implements ClosableSink {
   readonly #path: string;
   readonly #ending = new AbortController();
   #unseen: UnseenSince = new Map();
-  /** undefined: nothing has been wished of the Node, and nothing of it is touched. */
+  /** undefined: the agent has never enforced, and does not change the Node. */
   #wish: DesiredConditions | undefined;
-  /** What the Node says, as far as this agent knows. */
+  /** The conditions that were last synced. */
   #said: DesiredConditions | undefined;
   #working: Promise<void> | undefined;
   #nextAtMs = 0;
@@ -70,7 +70,7 @@ class NodeStatusSink implements ClosableSink {
   /** The Node as it was read last. */
   #node: PlainRecord | undefined;
   #hasLooked = false;
-  /** Answers with 401 or 403 since the Node was last kept, or the server was away. */
+  /** Responses with 401 or 403 since the last successful sync or outage. */
   #refusals = 0;
 
   constructor(parts: NodeStatusParts) {
@@ -79,13 +79,13 @@ class NodeStatusSink implements ClosableSink {
   }
 
   event(): void {
-    // What matters is how things stand, which comes with every tick.
+    // Only the current state matters, which comes with every tick.
   }
 
   tick(record: TickRecord): void {
     const { wish, unseen } = desiredConditions(record, this.#unseen);
     this.#unseen = unseen;
-    // In dry-run nothing is wished of a Node of which nothing ever was.
+    // Dry-run only cleans up after this run's own time in enforce.
     if (record.agent.mode === 'enforce') this.#wish = wish;
     else if (this.#wish !== undefined) this.#wish = NOTHING;
     if (this.#ending.signal.aborted || this.#working !== undefined) return;
@@ -110,7 +110,7 @@ class NodeStatusSink implements ClosableSink {
         await clock.sleep(LAST_PAUSE_MS, this.#ending.signal);
       }
     };
-    await endedOrLate(last(), LAST_PATCH_MS, clock);
+    await finishesWithin(last(), LAST_PATCH_MS, clock);
     const left = end.lack;
     this.#ending.abort();
     if (this.#wish === undefined || left === undefined) return;
@@ -118,7 +118,7 @@ class NodeStatusSink implements ClosableSink {
     if (marks !== undefined) await trouble(`${marks} (${left})`);
   }
 
-  /** What was left by a run that did not end properly is told and left alone. */
+  /** Reports, but does not remove, what a run left behind that did not shut down cleanly. */
   async #look(): Promise<void> {
     const read = this.#read(await this.#ask('GET', ''), 'get', 'nodes');
     if (this.#ending.signal.aborted) return;
@@ -141,7 +141,7 @@ class NodeStatusSink implements ClosableSink {
     const lack = await this.#keep(wish);
     if (this.#ending.signal.aborted) return;
     if (followsOutage && this.#refusals > 0) {
-      // A server that is starting refuses everybody: the role is blamed only if it does so again.
+      // A server that is starting rejects every client: blame the role only if it happens again.
       this.#nextAtMs = this.#parts.clock.nowMs() + FIRST_PAUSE_MS;
       return;
     }
@@ -153,7 +153,7 @@ class NodeStatusSink implements ClosableSink {
     await this.#parts.trouble(lack);
   }
 
-  /** Makes the Node say what is wished. Gives why it could not be done. */
+  /** Brings the Node to the desired state. Returns an error message on failure. */
   async #keep(wish: DesiredConditions): Promise<string | undefined> {
     for (let conflicts = 0; conflicts < MOST_CONFLICTS; conflicts += 1) {
       const kept = await this.#keepOnce(wish);
@@ -169,7 +169,7 @@ class NodeStatusSink implements ClosableSink {
     const patch = this.#parts.conditions
       ? conditionPatch(read.node, wish, this.#parts.clock.wallMs())
       : undefined;
-    // Patched, it is a newer Node, without which the patch of the taints would come too late.
+    // The taint patch needs the resourceVersion that the status patch returns.
     const now =
       patch === undefined
         ? read

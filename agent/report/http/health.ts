@@ -1,7 +1,7 @@
 import type { AgentStatus, TickRecord } from '../../model/tick.ts';
 import { humanDuration } from '../../text/human.ts';
 
-/** Whether the agent does its work, or the sentence that says why it does not. */
+/** Whether the agent is working, or why it is not. */
 export type Health = { readonly ok: true } | { readonly ok: false; readonly why: string };
 
 /** What health depends on in a tick. */
@@ -19,7 +19,7 @@ export interface HealthInput {
   readonly intervalMs: number;
 }
 
-/** An agent that has seen nothing for this many ticks protects nobody. */
+/** An agent that has been blind for this many ticks no longer protects the node. */
 const MOST_BLIND_TICKS = 5;
 /** A tick may wait for a slow machine, and a machine that slow should not also lose its agent too soon. */
 const MOST_INTERVALS = 10;
@@ -27,9 +27,8 @@ const MOST_INTERVALS = 10;
 const LEAST_PATIENCE_MS = 5000;
 
 /**
- * Healthy: ticks finish, and they see what the node itself tells. The watchdog is fed as long as this holds, so what fails here
- * for long restarts the agent: that a peer does not answer is none of it, since a restart would not bring it back, and would
- * lose the last good list.
+ * Healthy: ticks finish and can read their local inputs. The watchdog is fed only while this holds, so a lasting failure
+ * restarts the agent. A peer's outage does not count: a restart would not fix it, and would lose the last valid pod list.
  */
 export function health({ record, startedAtMs, nowMs, intervalMs }: HealthInput): Health {
   const lastMs = record === undefined ? startedAtMs : record.atMs + record.tookMs;

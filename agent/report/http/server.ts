@@ -14,7 +14,7 @@ import { limitConnections } from './connection-limit.ts';
 import type { Health } from './health.ts';
 import { clearStaleSocket } from './stale-socket.ts';
 
-/** What the agent says when it is asked. */
+/** Produces the content of each route. */
 export interface Answers {
   metrics(): Promise<{ readonly text: string; readonly contentType: string }>;
   /** JSON; undefined: before the first tick. */
@@ -25,11 +25,11 @@ export interface Answers {
 
 export type Server =
   | { readonly kind: 'listening'; readonly address: string; close(): Promise<void> }
-  /** Nobody is to be answered, as configured. */
+  /** Configured with `listen: none`. */
   | { readonly kind: 'none' }
   | { readonly kind: 'failed'; readonly sentence: string };
 
-/** Whoever asks gets little of the agent's time and memory. */
+/** Bounds the time and memory that a client can take. */
 const LIMITS = {
   maxHeaderSize: 8192,
   headersTimeout: 5000,
@@ -41,8 +41,8 @@ const IDLE_MS = 10_000;
 const MOST_CONNECTIONS = 128;
 
 /**
- * Answers GET and HEAD of /metrics, /healthz, /readyz and /state at `listen`: ADDR:PORT, unix:PATH or none. Nothing can be
- * changed through it. Never throws for what a machine can have against it: that is a sentence, and the agent goes on.
+ * Serves GET and HEAD of /metrics, /healthz, /readyz and /state at `listen`: ADDR:PORT, unix:PATH or none. All routes are
+ * read-only. A failure to listen is returned and not thrown, so that the agent keeps running.
  */
 export async function startServer(listen: string, answers: Answers): Promise<Server> {
   const address = parseListen(listen);
@@ -61,12 +61,12 @@ export async function startServer(listen: string, answers: Answers): Promise<Ser
   } catch (error) {
     return { kind: 'failed', sentence: cannotListen(listen, errorCode(error)) };
   }
-  // Once it listens, an error such as a lack of descriptors ends one connection and not the agent.
+  // Once it listens, an error such as EMFILE ends one connection and not the agent.
   server.on('error', () => undefined);
   return { kind: 'listening', address: addressOf(server), close: () => close(server) };
 }
 
-/** Gives a sentence where something else is in the way; rejects with the system's error. */
+/** Returns an error message if the socket path is unusable; rejects with the system's error. */
 async function open(
   server: HttpServer,
   address: Exclude<ListenAddress, { kind: 'none' }>,
@@ -80,7 +80,7 @@ async function open(
   const inTheWay = await clearStaleSocket(path);
   if (inTheWay !== undefined) return inTheWay;
   await listening(server, { path });
-  // The owner's group may ask; connecting to a socket needs the right to write.
+  // Connecting to a socket needs write permission, which the owner's group gets too.
   await chmod(path, 0o660);
   return undefined;
 }
@@ -127,7 +127,7 @@ async function answer({ request, response, answers }: Exchange): Promise<void> {
   try {
     reply = await replyTo(request, answers);
   } catch {
-    // What went wrong is the agent's own affair and in no answer; the log of the agent has its troubles.
+    // Error details are not exposed to clients; the agent's problems are in its log.
     reply = { status: 500, text: 'nodeqos could not answer this\n' };
   }
   const { status, text, contentType = 'text/plain; charset=utf-8' } = reply;
@@ -205,11 +205,11 @@ function cannotListen(listen: string, code: string): string {
 }
 
 /**
- * Whether a request on the loopback interface names this machine. A page in a browser can have its own name lead to
- * 127.0.0.1 and then read what is answered there (DNS rebinding), but its name is in the Host header; an address as such is
- * in nobody's power. Requests on other interfaces and on unix sockets may name what they want.
+ * Whether a request on the loopback interface names this machine. A web page can point its own name at 127.0.0.1 and read
+ * the response (DNS rebinding), but that name then appears in the Host header; an IP literal cannot be rebound. Requests on
+ * other interfaces and on unix sockets may use any name.
  */
-export function isTrustedHost(host: string | undefined, localAddress: string | undefined): boolean {
+function isTrustedHost(host: string | undefined, localAddress: string | undefined): boolean {
   // HTTP/1.0, which no browser speaks, has no such header.
   if (host === undefined || localAddress === undefined || !isLoopback(localAddress)) return true;
   const name = host.replace(/:[0-9]+$/, '').toLowerCase();

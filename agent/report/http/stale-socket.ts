@@ -4,13 +4,13 @@ import { dirname } from 'node:path';
 import { errorCode } from '../../../cgroup/disk/system-error.ts';
 
 /**
- * Makes room for a unix socket: one that a killed process left behind, which nobody answers at, is removed. Gives a sentence
- * where somebody answers, or where something else has that name, which is then left as it is. Rejects with the system's error.
+ * Removes a unix socket that a killed process left behind. If the socket is in use or the path is not a socket, it is left
+ * alone and an error message is returned. Rejects with the system's error.
  */
 export async function clearStaleSocket(path: string): Promise<string | undefined> {
   const what = await kindOf(path);
   if (what === 'missing') {
-    // The system's own answer would be called missing permission by the runtime.
+    // Node.js would report a missing directory as a permission error.
     const isThere = (await kindOf(dirname(path))) !== 'missing';
     return isThere ? undefined : `unix:${path}: there is no such folder for the socket`;
   }
@@ -40,7 +40,7 @@ function isAnswered(path: string): Promise<boolean> {
     socket.once('error', (error) => {
       const code = errorCode(error);
       if (code === 'ECONNREFUSED' || code === 'ENOENT') resolve(false);
-      // A full backlog is somebody's.
+      // A full backlog means that a process is listening.
       else if (code === 'EAGAIN') resolve(true);
       else reject(error);
     });

@@ -6,15 +6,15 @@ import type { PendingEviction, ThresholdStatus } from '../../model/eviction.ts';
 import type { AgentStatus, TaintEvictionStatus, TickRecord } from '../../model/tick.ts';
 import { wallClockMs } from './wall-clock.ts';
 
-/** What the record of a tick does not say. */
+/** What a tick's record does not contain. */
 export interface StatePlaces {
-  /** The state folder of this agent as a path of this machine, which tells it from an agent of another root. */
+  /** The state directory as a path of this machine, which distinguishes this agent from one on another root. */
   readonly stateDir: string;
 }
 
 /**
- * `kind: AgentState`: what `status` says of a node, as the agent remembers it (since when, and with the transition period of
- * conditions), and what the agent says of itself. Times are wall clock; bytes and counts are integers.
+ * `kind: AgentState`: the node as `status` shows it, with the agent's history (since when thresholds are met, the
+ * transition period of conditions), and the agent's own status. Times are wall clock; bytes and counts are integers.
  */
 export function stateDocument(record: TickRecord, { stateDir }: StatePlaces): object {
   const { decision, agent } = record;

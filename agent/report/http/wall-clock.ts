@@ -1,8 +1,8 @@
 import type { TickRecord } from '../../model/tick.ts';
 
 /**
- * A monotonic time as wall clock, both in milliseconds, by the two clocks as they stood when the tick that tells of it had
- * finished: however long ticks take, one moment is told as the same by all of them.
+ * Converts monotonic to wall-clock milliseconds, using both clocks as of the end of the tick. Every tick thus reports the
+ * same time for one moment, however long it took.
  */
 export function wallClockMs(
   { atMs, tookMs, wallMs }: Pick<TickRecord, 'atMs' | 'tookMs' | 'wallMs'>,

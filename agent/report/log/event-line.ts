@@ -20,7 +20,7 @@ import { oomText } from '../oom-text.ts';
 /** Syslog's levels, as far as an agent's lines need them. */
 type LineLevel = 'crit' | 'error' | 'warning' | 'notice' | 'info' | 'debug';
 
-/** One event for a person. */
+/** An event as a log line. */
 export interface EventLine {
   readonly level: LineLevel;
   readonly line: string;
@@ -28,7 +28,7 @@ export interface EventLine {
   readonly isTrouble: boolean;
 }
 
-/** The one line of an event; names in it are somebody's data and stay text, whatever characters they hold. */
+/** The log line of an event. Names in it are untrusted, so control characters are escaped. */
 export function eventLine({ event, mode }: TimedEvent): EventLine {
   const { level, text, isTrouble = false } = lineOf(event, mode);
   return { level, line: visible(text), isTrouble };
@@ -40,6 +40,7 @@ interface Line {
   readonly isTrouble?: boolean;
 }
 
+/** A new kind of event does not compile until it has its line here. */
 function lineOf(event: AgentEvent, mode: AgentMode): Line {
   switch (event.kind) {
     case 'condition':
@@ -61,17 +62,6 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
         level: 'waitsFor' in event && event.waitsFor === 'peer' ? 'debug' : 'warning',
         text: withheldText(event),
       };
-    default:
-      return ownLine(event, mode);
-  }
-}
-
-/** Of the agent itself. */
-function ownLine(
-  event: EventOf<'start' | 'standing' | 'reload' | 'trouble' | 'stop'>,
-  mode: AgentMode,
-): Line {
-  switch (event.kind) {
     case 'start':
       return { level: 'info', text: startText(event, mode) };
     case 'standing':
@@ -94,9 +84,19 @@ function startText({ version, pid, host }: EventOf<'start'>, mode: AgentMode): s
   return `nodeqos ${version} starts (${mode}, PID ${pid}${facts.join('')})`;
 }
 
-function standingLine(event: EventOf<'standing'>): Line {
-  const isReal = event.evictions === 'on' && event.taints?.evictions !== 'dry';
-  return { level: isReal ? 'notice' : 'warning', text: evictionModeText(event) };
+/** Alongside a kubelet, `enforce` alone does not say whether pods are evicted. */
+function standingLine({ evictions, because, taints }: EventOf<'standing'>): Line {
+  const level = evictions === 'on' && taints?.evictions !== 'dry' ? 'notice' : 'warning';
+  const forPressure = evictionModeText(evictions, because);
+  if (taints === undefined) return { level, text: `evictions: ${forPressure}` };
+  const forTaints = evictionModeText(taints.evictions, taints.because);
+  return { level, text: `evictions: ${forPressure}; for taints: ${forTaints === forPressure ? 'the same' : forTaints}` };
+}
+
+function evictionModeText(evictions: ReportedEvictionMode['evictions'], because: string | undefined): string {
+  if (evictions === 'on') return 'enabled';
+  const mode = evictions === 'dry' ? 'dry-run only' : 'disabled';
+  return because === undefined ? mode : `${mode} (${because})`;
 }
 
 function reloadLine({ ok, changes, error }: EventOf<'reload'>): Line {
@@ -130,7 +130,7 @@ function appliedLine({ written, failed, wanted }: EventOf<'plan-applied'>): Line
   return { level: failed > 0 ? 'warning' : 'info', text: `Memory QoS values: ${parts.join(', ')}` };
 }
 
-/** A person knows pods and containers; the record has the path. */
+/** The log names pods and containers; the audit record has the cgroup path. */
 function nameOf({ pod, container, cgroup }: LimitOwner & { readonly cgroup: string }): string {
   if (pod === null) return cgroup === '' ? '/' : cgroup;
   return container === null ? pod : `${pod}, container ${container}`;
@@ -223,7 +223,7 @@ function evictionLine({
 }
 
 function graceText({ cause, gracePeriodSeconds, candidates }: EvictionOrder, grantedMs = Infinity): string {
-  // An eviction that was taken over has no candidates, and had part of its grace under the former run.
+  // A resumed eviction has no candidates, and spent part of its grace period under the earlier run.
   if (cause.kind !== 'threshold' || candidates.length === 0 || grantedMs >= gracePeriodSeconds * 1000)
     return '';
   return grantedMs === 0
@@ -244,12 +244,12 @@ function orderText(order: EvictionOrder): string {
   return `${what}: ${withClauses(cause, [...rule, ...forGood(order)])}`;
 }
 
-/** What controls a pod makes it again, here or elsewhere; whoever made one by hand has to hear that it is lost. */
+/** A controller recreates its pods, here or elsewhere. A bare pod is lost, which its owner needs to know. */
 function forGood({ pod }: EvictionOrder): readonly string[] {
   return pod.controllerKind === undefined ? ['nothing controls it, so it does not come back'] : [];
 }
 
-/** Page cache in use makes the two numbers differ, and so does kernel memory: whoever is woken by this line wants both. */
+/** Active page cache and kernel memory make MemAvailable differ from the signal, and an on-call engineer needs both. */
 function kernelsNumber({ cause, evidence }: EvictionOrder): string {
   const kernels = evidence?.memAvailableBytes;
   if (cause.kind !== 'threshold' || cause.threshold.signal !== 'memory.available' || kernels === undefined)
@@ -280,7 +280,7 @@ function troubleLine({ part, sentence, over }: EventOf<'trouble'>): Line {
   return { level: GRAVITY.get(part) ?? 'error', isTrouble: true, text: `${part}: ${sentence}` };
 }
 
-/** Without statistics or pods the agent is blind; without its native part or the service manager it only lacks something. */
+/** Without statistics or pods the agent is blind; without the native module or the service manager it is only degraded. */
 const GRAVITY: ReadonlyMap<AgentComponent, LineLevel> = new Map([
   ['blindness', 'crit'],
   ['pods', 'crit'],
@@ -289,13 +289,13 @@ const GRAVITY: ReadonlyMap<AgentComponent, LineLevel> = new Map([
   ['native', 'warning'],
   ['node', 'warning'],
   ['notify', 'warning'],
-  // The outcome of the eviction has said it.
+  // The eviction's outcome has been logged already.
   ['refusals', 'debug'],
   ['stop-file', 'warning'],
   ['unlisted', 'warning'],
 ]);
 
-/** How the end of a trouble is put where "works again" would not be true. */
+/** Wording for the problems whose end "recovered" would misdescribe. */
 const RECOVERY: ReadonlyMap<AgentComponent, string> = new Map([
   ['blindness', 'no longer blind'],
   ['evictor', 'no eviction is waiting for its peer any more'],
@@ -303,25 +303,3 @@ const RECOVERY: ReadonlyMap<AgentComponent, string> = new Map([
   ['stop-file', 'the stop file is gone'],
   ['unlisted', 'every pod on the node is in the list'],
 ]);
-
-/** How evictions stand, and those for taints where there are any, as one sentence. */
-export function evictionModeText({ evictions, because, taints }: ReportedEvictionMode): string {
-  const own = `evictions ${partText(evictions, because)}`;
-  if (taints === undefined) return own;
-  const isSame = taints.evictions === evictions && taints.because === because;
-  return isSame
-    ? `${own}; those for taints too`
-    : `${own}; those for taints ${partText(taints.evictions, taints.because)}`;
-}
-
-function partText(evictions: ReportedEvictionMode['evictions'], because: string | undefined): string {
-  const why = because === undefined ? '' : `: ${because}`;
-  switch (evictions) {
-    case 'on':
-      return 'are real';
-    case 'dry':
-      return `stay dry${why}`;
-    case 'off':
-      return `are off${why}`;
-  }
-}

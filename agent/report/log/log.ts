@@ -17,8 +17,8 @@ export interface LogTarget {
 }
 
 /**
- * A logger with syslog's levels, which are also journald's numbers (emerg 0 to debug 7). On a terminal or in a file a line
- * is `level: message`, since the one-shot commands' lines are read where they were asked for; an agent's are dated.
+ * A logger with syslog's levels, which are also journald's priorities (emerg 0 to debug 7). On a terminal or in a file a
+ * line is `level: message`. The agent's lines also get a timestamp, which one-shot commands do not need.
  */
 export function createLog(target: LogTarget): winston.Logger {
   const levels = winston.config.syslog.levels;
@@ -55,13 +55,13 @@ const COLOURS: ReadonlyMap<string, number> = new Map([
   ['notice', 1],
 ]);
 
-/** Where the agent's lines go: what it decides, and what it cannot do. */
+/** The streams for decisions and for problems. */
 export interface LogSinkTargets {
   readonly decisions: LogTarget;
   readonly troubles: LogTarget;
 }
 
-/** Writes one line for each event, none for a tick: a line a second is read by nobody. */
+/** Logs one line per event. Ticks are not logged, since they would flood the log. */
 export function createLogSink(targets: LogSinkTargets): EventSink & { close(): void } {
   const decisions = createLog(targets.decisions);
   const troubles = createLog(targets.troubles);
@@ -94,7 +94,7 @@ export function isJournalStream(
     const { dev, ino } = fstatSync(descriptor, { bigint: true });
     return stream === `${dev}:${ino}`;
   } catch {
-    // A descriptor that was closed before the process began is nobody's.
+    // The descriptor was closed before the process started.
     return false;
   }
 }

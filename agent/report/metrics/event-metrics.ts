@@ -21,7 +21,7 @@ const TAINT = 'taint';
 
 type EventOf<K extends AgentEvent['kind']> = Extract<AgentEvent, { kind: K }>;
 
-/** What happened, counted. */
+/** The metrics that are derived from events. */
 export class EventMetrics {
   readonly #writes: Counter<'file' | 'outcome'>;
   readonly #drifts: Counter<'file'>;
@@ -146,7 +146,7 @@ export class EventMetrics {
         this.#countTrouble(event);
         return;
       default:
-        // Told by the gauges of a tick, or by the events that follow.
+        // Covered by the tick's gauges, or by the events that follow.
         return;
     }
   }

@@ -14,20 +14,20 @@ export interface Metrics extends EventSink {
 }
 
 /**
- * Metrics in a registry of their own, named and in units as Prometheus has them. The number of series is bounded by
- * signals, thresholds, classes, parts and the latest victims of the OOM killer. A number that is not known has no series: it is
- * never 0 for that.
+ * Metrics in their own registry, following Prometheus' conventions for names and units. Cardinality is bounded by signals,
+ * thresholds, QoS classes, components and the latest OOM victims. An unknown value has no series and is never reported as
+ * 0.
  */
 export async function createMetrics(
   version: string,
   figures: () => ProcessFigures = processFigures,
 ): Promise<Metrics> {
-  // In the bundle a CommonJS library that is imported late has no names of its own, only its default.
+  // In the bundle, a dynamically imported CommonJS library has only a default export.
   const { default: client } = await import('prom-client');
   const { Counter, Gauge, Histogram, Registry } = client;
   const kinds: MetricKinds = { Counter, Gauge, Histogram };
-  const registers = [new Registry()];
-  const [registry = new Registry()] = registers;
+  const registry = new Registry();
+  const registers = [registry];
   new Gauge({
     name: 'nodeqos_build_info',
     help: 'The version that runs; always 1.',
@@ -51,7 +51,7 @@ export async function createMetrics(
       events.expect(record.decision.thresholds.map(({ threshold }) => threshold.signal));
     },
     text: () => {
-      // Gauges are set when somebody asks: a tick should cost as little as it can.
+      // Gauges are set on scrape, to keep ticks cheap.
       if (last !== undefined) ticks.show(last);
       process.show(figures());
       return registry.metrics();

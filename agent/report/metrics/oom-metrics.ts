@@ -2,7 +2,7 @@ import type { Counter, Gauge, Registry } from 'prom-client';
 import type { OomKill } from '../../model/agent-event.ts';
 import type { MetricKinds } from './metric-kinds.ts';
 
-/** Names of pods have no end, so only the latest victims have a series. */
+/** Pod names are unbounded, so only the latest victims have a series. */
 const MOST_VICTIMS = 32;
 
 type VictimLabel = 'namespace' | 'pod' | 'container';

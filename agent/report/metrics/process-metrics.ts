@@ -2,7 +2,7 @@ import { readdirSync } from 'node:fs';
 import type { Counter, Gauge, Registry } from 'prom-client';
 import type { MetricKinds } from './metric-kinds.ts';
 
-/** What the agent itself costs. */
+/** The agent's own resource usage. */
 export interface ProcessFigures {
   readonly cpuSeconds: number;
   readonly residentBytes: number;
@@ -11,7 +11,7 @@ export interface ProcessFigures {
   readonly openDescriptors: number | undefined;
 }
 
-/** The figures of this process at this moment. */
+/** The current resource usage of this process. */
 export function processFigures(): ProcessFigures {
   const { user, system } = process.cpuUsage();
   return {

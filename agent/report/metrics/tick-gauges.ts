@@ -6,6 +6,20 @@ import type { SignalReading } from '../../model/node.ts';
 import type { MemoryQosStats, TickRecord, TierStats } from '../../model/tick.ts';
 import { wallClockMs } from '../http/wall-clock.ts';
 
+/** A gauge and how it is read from a tick. An unknown value has no series. */
+export interface TickGauge {
+  readonly name: string;
+  readonly help: string;
+  readonly labelNames: readonly string[];
+  readonly valuesOf: (record: TickRecord) => readonly GaugeValue[];
+}
+
+/** One series: its labels in the order of `labelNames`. */
+interface GaugeValue {
+  readonly labels: Readonly<Record<string, string>>;
+  readonly value: number;
+}
+
 const CONDITIONS: readonly NodeCondition[] = ['DiskPressure', 'MemoryPressure', 'PIDPressure'];
 
 const signalGauges: readonly TickGauge[] = [
@@ -170,7 +184,7 @@ export const TICK_GAUGES: readonly TickGauge[] = [
   ...podGauges,
 ];
 
-/** A share is of the capacity that was observed; an amount needs none. */
+/** A percentage needs the observed capacity; a quantity does not. */
 function thresholdIn({ threshold }: ThresholdStatus, { readings }: TickRecord): bigint | undefined {
   const { value } = threshold;
   if ('quantity' in value) return value.quantity;
@@ -189,22 +203,8 @@ function valueStates(figures: MemoryQosStats): readonly GaugeValue[] {
   return states.map(([state, value]) => ({ labels: { state }, value }));
 }
 
-/** One series: its labels in the order of `labelNames`. */
-export interface GaugeValue {
-  readonly labels: Readonly<Record<string, string>>;
-  readonly value: number;
-}
-
-/** A gauge and how it is read off a tick. No value: not known, so no series. */
-export interface TickGauge {
-  readonly name: string;
-  readonly help: string;
-  readonly labelNames: readonly string[];
-  readonly valuesOf: (record: TickRecord) => readonly GaugeValue[];
-}
-
 /** A gauge without labels; undefined: not known. */
-export function single(
+function single(
   name: string,
   help: string,
   value: (record: TickRecord) => number | bigint | undefined,
@@ -213,7 +213,7 @@ export function single(
 }
 
 /** A gauge with a series for each observed signal that counts bytes, or for each that does not. */
-export function ofSignals(
+function ofSignals(
   name: string,
   help: string,
   { inBytes, value }: { readonly inBytes: boolean; readonly value: (reading: SignalReading) => bigint },
@@ -231,7 +231,7 @@ export function ofSignals(
 }
 
 /** A gauge with a series for each threshold. */
-export function ofThresholds(
+function ofThresholds(
   name: string,
   help: string,
   value: (status: ThresholdStatus, record: TickRecord) => number | bigint | undefined,
@@ -248,7 +248,7 @@ export function ofThresholds(
 }
 
 /** A gauge with a series for each QoS class. */
-export function ofTiers(
+function ofTiers(
   name: string,
   help: string,
   value: (tier: TierStats) => number | bigint | undefined,

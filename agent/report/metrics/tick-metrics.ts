@@ -2,8 +2,7 @@ import type { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import type { Pressure } from '../../model/node.ts';
 import type { TickRecord } from '../../model/tick.ts';
 import type { MetricKinds } from './metric-kinds.ts';
-import type { TickGauge } from './tick-gauges.ts';
-import { TICK_GAUGES } from './tick-gauges.ts';
+import { TICK_GAUGES, type TickGauge } from './tick-gauges.ts';
 
 const TICK_BUCKETS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5];
 
@@ -12,7 +11,7 @@ interface ShownGauge {
   readonly gauge: Gauge;
 }
 
-/** Where the node and the agent stood after the last tick, and how the ticks went. */
+/** The state of the node and the agent after the last tick, and statistics about ticks. */
 export class TickMetrics {
   readonly #gauges: readonly ShownGauge[];
   readonly #stalls: Counter<'kind'>;
@@ -41,7 +40,7 @@ export class TickMetrics {
       help: 'Ticks without memory.available or without a list of pods.',
       registers,
     });
-    // The library has a gauge without labels begin at 0, which nobody has measured.
+    // prom-client starts a gauge without labels at 0, which would look like a measurement.
     for (const one of this.#gauges) clear(one);
   }
 
@@ -51,7 +50,7 @@ export class TickMetrics {
     if (record.agent.blindTicks > 0) this.#blind.inc();
   }
 
-  /** Sets everything that is as it was at the last tick. */
+  /** Sets all gauges from the last tick. */
   show(record: TickRecord): void {
     for (const one of this.#gauges) {
       clear(one);
@@ -60,7 +59,7 @@ export class TickMetrics {
     this.#showStalls(record.psi ?? undefined);
   }
 
-  /** The kernel has counted already. */
+  /** The kernel's totals are cumulative already. */
   #showStalls(psi: Pressure | undefined): void {
     this.#stalls.reset();
     if (psi === undefined) return;

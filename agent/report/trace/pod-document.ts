@@ -20,7 +20,7 @@ export function podListText(pods: readonly Pod[]): string {
   return `${stringify({ apiVersion: 'v1', kind, items }, undefined, 2) ?? ''}\n`;
 }
 
-/** Each group once; the one at the root of a PodGroup only where that is another one, and without what is between. */
+/** Each group once. A PodGroup's root is included if it is a different group; intermediate groups are not. */
 export function groupDocuments(pods: readonly Pod[]): readonly PlainRecord[] {
   const documents = new Map<string, PlainRecord>();
   for (const { group } of pods) {
@@ -53,8 +53,8 @@ function nameOf(name: string): string {
 }
 
 /**
- * A pod as the v1 Pod that reading gives back the same pod from. It is made from what nodeqos knows of a pod and from
- * nothing else, so that no environment, argument, command, image, volume source or unknown annotation can slip through.
+ * A v1 Pod that parses back to the same pod. It is built only from nodeqos' own model, so that no environment, argument,
+ * command, image, volume source or unknown annotation can leak.
  */
 export function podDocument(pod: Pod): PlainRecord {
   return {
@@ -66,7 +66,7 @@ export function podDocument(pod: Pod): PlainRecord {
       name: pod.name,
       namespace: pod.namespace,
       uid: pod.uid,
-      // When it began to go is not known any more, and nothing depends on it.
+      // The model does not keep the deletion time, and nothing depends on it.
       deletionTimestamp: pod.terminating ? '1970-01-01T00:00:00Z' : undefined,
       labels: unlessEmpty(Object.fromEntries(pod.labels)),
       annotations: unlessEmpty(annotations(pod)),
@@ -95,7 +95,7 @@ export function podDocument(pod: Pod): PlainRecord {
       initContainers: unlessEmpty(ofTypes(pod, 'init', 'sidecar').map(containerSpec)),
       containers: ofTypes(pod, 'regular').map((container, index) => ({
         ...containerSpec(container),
-        // Which container takes a port of the host is not known any more, and nothing depends on it.
+        // The model does not keep which container has a host port, and nothing depends on it.
         ...(index > 0 || pod.hostPorts === undefined ? {} : { ports: pod.hostPorts.map(portOf) }),
       })),
       ephemeralContainers: unlessEmpty(ofTypes(pod, 'ephemeral').map(containerSpec)),
@@ -144,7 +144,7 @@ function resizeConditions({ isResizeInfeasible, isResizeDeferred }: Pod): readon
   return isResizeDeferred === true ? [{ type: 'PodResizePending', reason: 'Deferred' }] : undefined;
 }
 
-/** What the node says of requests that it holds and that the runtime was told. */
+/** The resources that the kubelet has allocated, and those that the runtime has applied. */
 function statusRequests({ allocatedRequests, actualRequests, actualLimits }: StatusRequests): PlainRecord {
   return withoutAbsent({
     allocatedResources: allocatedRequests === undefined ? undefined : resources(allocatedRequests),

@@ -15,9 +15,9 @@ export interface TraceLine {
 }
 
 /**
- * An observation as a line of a trace (cli contract, "record, replay"). Pods and usage that are what the line before had are
- * left out; without a line before all is in it, so that a file can begin with it. Of the pods only what nodeqos knows of them
- * is written (pod-document.ts), and of readings not where they are from.
+ * An observation as a trace line. Pods and usage are omitted if they are unchanged; without a previous line everything is
+ * included, so that a file can start with it. Pods are reduced to nodeqos' model (pod-document.ts), and readings lose their
+ * source.
  */
 export function traceLine(observation: Observation, before: TraceLine | undefined): TraceLine {
   const pods = podsOf(observation, before);
@@ -43,7 +43,7 @@ function podsOf({ pods }: Observation, before: TraceLine | undefined): TraceLine
   return { list: pods, text: `"pods":${jsonText(pods.map(podDocument), 0)}${beside}` };
 }
 
-/** Usage that is not known any more is carried on by whoever reads: a trace cannot say that it was forgotten. */
+/** Readers carry the last usage forward: a trace cannot express that it has become unknown. */
 function usageOf({ usage }: Observation, before: TraceLine | undefined): TraceLine['usage'] {
   if (usage === undefined || usage === before?.usage?.byUid) return before?.usage;
   return { byUid: usage, text: jsonText(mapped(usage, usageDocument), 0) };

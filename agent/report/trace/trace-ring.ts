@@ -27,9 +27,9 @@ export interface TraceRingOptions {
 }
 
 /**
- * The last observations, for `replay`: a file that grows to half of what is allowed and is then put aside for a new one. Each
- * file begins with a line that holds everything, so that either can be read alone, and holds whole lines only, also after
- * the writer was killed in the middle of one.
+ * The latest observations, for `replay`: a file that is rotated at half the allowed size. Each file starts with a full
+ * observation, so that it can be read alone, and holds only complete lines, even if the writer was killed in the middle of
+ * one.
  */
 export class TraceRing {
   readonly #file: string;
@@ -42,7 +42,7 @@ export class TraceRing {
     this.#maxFileBytes = Number(maxBytes / 2n);
   }
 
-  /** Adds an observation. Gives a sentence where it could not; the next one is tried anew. Never throws for what a disk does. */
+  /** Appends an observation. Disk errors are returned as a message and not thrown; the next call tries again. */
   write(observation: Observation): string | undefined {
     try {
       return this.#write(observation);
@@ -71,7 +71,7 @@ export class TraceRing {
     let open = this.#opened();
     let line = traceLine(observation, this.#before);
     const isFull = open.bytes + Buffer.byteLength(line.text) > this.#maxFileBytes;
-    // After a boot time begins anew, and a trace in which it steps back cannot be replayed.
+    // Monotonic time restarts at boot, and a trace in which it steps back cannot be replayed.
     if (open.bytes > 0 && (isFull || open.lastMs > observation.atMs)) {
       this.close();
       renameSync(this.#file, `${this.#file}.1`);
@@ -88,11 +88,11 @@ export class TraceRing {
     return undefined;
   }
 
-  /** A file that is there already is gone on with, but for a last line that was not written to its end. */
+  /** Continues an existing file, dropping a torn last line. */
   #opened(): OpenTrace {
     if (this.#open !== undefined) {
       if (fstatSync(this.#open.descriptor).nlink > 0) return this.#open;
-      // Somebody removed the file: what is written into it is lost.
+      // The file was unlinked, so further writes would be lost.
       this.close();
     }
     makeDirectories(dirname(this.#file), 0o750);
@@ -135,12 +135,12 @@ function appendWhole(open: OpenTrace, bytes: Buffer): void {
   open.bytes += bytes.length;
 }
 
-/** A full disk takes the beginning of a line and then no more. What cannot be taken back is, when the file is opened again. */
+/** A full disk accepts only part of a line. If this rollback fails, the next open repairs the file. */
 function takeBack({ descriptor, bytes }: OpenTrace): void {
   try {
     ftruncateSync(descriptor, bytes);
   } catch {
-    // Why the line could not be written says more.
+    // The error of the write is the more useful one.
   }
 }
 
@@ -163,6 +163,6 @@ function lastTime({ descriptor, bytes }: OpenTrace): number {
   const head = Buffer.alloc(HEAD_BYTES);
   const length = readSync(descriptor, head, 0, HEAD_BYTES, afterLineBreak(descriptor, bytes - 1));
   const time = /^\{"atMs":(-?[0-9.e+]+)/.exec(head.toString('latin1', 0, length))?.[1];
-  // What begins otherwise is nobody's trace, and is put aside.
+  // Anything else is not a trace, and is rotated away.
   return time === undefined ? Number.POSITIVE_INFINITY : Number(time);
 }

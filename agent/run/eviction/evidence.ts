@@ -1,14 +1,14 @@
 import type { EvictionDecision, EvictionEvidence, EvictionOrder } from '../../model/eviction.ts';
 import type { Clock, SignalObservation } from '../../ports.ts';
 
-/** What was seen at the look that a decision was made at. */
+/** The readings of the tick that made the decision. */
 interface Look {
   readonly signals: Pick<SignalObservation, 'psi' | 'memAvailableBytes'>;
 }
 
 /**
- * The decision with what else was seen of the node in each of its evictions: whoever reads later why a pod had to go finds
- * the kernel's number and the pressure beside the one that the threshold goes by.
+ * Adds context to each eviction of a decision, so that its record shows MemAvailable and PSI next to the signal that met
+ * the threshold.
  */
 export function withEvidence(decision: EvictionDecision, look: Look, clock: Clock): EvictionDecision {
   const evictions = decision.evictions.map((order) => ({

@@ -14,7 +14,7 @@ import { withoutFullStop } from '../../text/sentences.ts';
 import type { EventReporter } from '../event-reporter.ts';
 import type { EvictionRules } from './rules.ts';
 
-/** Says what decisions come to, each thing once per change: a line a second with the same words is read by nobody. */
+/** Reports the results of decisions once per change, instead of repeating the same line on every tick. */
 export class EvictionNotices {
   readonly #announcer: EventReporter;
   #conditions: readonly NodeCondition[] = [];
@@ -31,7 +31,7 @@ export class EvictionNotices {
     this.#announcer = announcer;
   }
 
-  /** Evictions that dry-run kept from happening, and why nobody was evicted. */
+  /** Reports what dry-run would have evicted, and why evictions were withheld. */
   async decided(
     decision: EvictionDecision,
     { evictions, because }: Pick<EvictionRules, 'evictions' | 'because'>,
@@ -43,7 +43,7 @@ export class EvictionNotices {
     await this.#withheldNow(decision);
   }
 
-  /** Pods that were told to go by a former run, and have not gone in their time. */
+  /** Reports pods that an earlier run evicted and that have not terminated in time. */
   async overdue(failed: readonly PendingEviction[], { backOffUntilMs }: EvictionState): Promise<void> {
     for (const release of failed) {
       this.#overdue = podKey(release);
@@ -56,7 +56,7 @@ export class EvictionNotices {
     }
   }
 
-  /** What keeps evictions from happening, each a trouble with a beginning and an end, however often a request is repeated. */
+  /** Reports what blocks evictions, once when it starts and once when it ends, however often a request is retried. */
   async obstacles(
     { outage, failures, backOffUntilMs, pending }: EvictionState,
     stopFile: string | undefined,
@@ -76,7 +76,7 @@ export class EvictionNotices {
     await this.#announcer.trouble('refusals', failure && `${failure.pod} was not evicted: ${failure.why}`);
   }
 
-  /** Conditions that came or went. */
+  /** Reports node conditions that changed. */
   async conditions({ conditions, thresholds }: EvictionDecision): Promise<void> {
     const before = this.#conditions;
     this.#conditions = conditions;
@@ -135,7 +135,7 @@ export class EvictionNotices {
   }
 }
 
-/** What becomes of an eviction that is dry. */
+/** The outcome of an eviction in dry-run. */
 export function dryOutcome(because: string | undefined): EvictionOutcome {
   return { kind: 'dry-run', ...(because === undefined ? {} : { because }) };
 }

@@ -1,45 +1,111 @@
-import type { PendingEviction } from '../../model/eviction.ts';
+// Evictions that an earlier run of the agent started and did not finish. Their pods were asked to terminate, and unless the API
+// server knows of it, nothing else will kill them. Only the original pod is touched, never a successor with the same name.
+import { adoptPending } from '../../decide/eviction/pending/lifecycle.ts';
+import { stoppedBy } from '../../decide/eviction/pending/limits.ts';
+import { isOverdue } from '../../decide/eviction/pending/pending.ts';
+import { exclusionOf } from '../../decide/eviction/ranking/eligibility.ts';
+import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
+import { type EvictionState, podKey } from '../../decide/eviction/state/state.ts';
+import type { EvictionOutcome, PendingEviction } from '../../model/eviction.ts';
 import type { Pod } from '../../model/pod.ts';
-import type { CgroupIdentity, Evictor } from '../../ports.ts';
+import type { Evictor, NodeReader } from '../../ports.ts';
+import type { EvictionRules, PodListAt } from './rules.ts';
+import type { StartedEviction } from './running.ts';
 
-/** The pod of an eviction that a former run had begun, as it is found now. */
-export interface FoundAgain {
-  readonly pod: Pod;
-  readonly release: PendingEviction;
-  /** Where its cgroup is now. */
-  readonly place: CgroupIdentity | undefined;
+/** Stands in for the original message, which like the ranking is not stored. */
+const RESUMED_MESSAGE = 'started by an earlier run of nodeqos that did not finish it';
+
+/** An eviction to continue; with an `outcome`, one that has ended and only needs to be recorded. */
+interface ResumedEviction {
+  readonly eviction: StartedEviction;
+  readonly outcome?: EvictionOutcome;
 }
 
-/**
- * What follows for it: `go-on`; `gone`, since the one of then is not there any more; or `wait`, where this evictor cannot tell
- * whether it is the one of then. Whoever goes through cgroups touches only the very one of then; the API server and the
- * runtime know a pod by its UID, wherever its cgroup is.
- */
-export function whatFollows(
-  { pod, release, place }: FoundAgain,
-  evictor: Evictor,
-): 'go-on' | 'gone' | 'wait' {
-  if (knowsByUid(evictor) && pod.uid !== undefined) return 'go-on';
-  const before = release.unfinished?.place;
-  if (before === undefined) return 'wait';
-  return place?.cgroup === before.cgroup && place.inode === before.inode ? 'go-on' : 'gone';
+interface ResumeContext {
+  readonly atMs: number;
+  readonly pods: readonly Pod[];
+  readonly eyes: NodeReader;
+  readonly rules: EvictionRules;
+  readonly stopFile: string | undefined;
 }
 
-/** Whether the API server has been told already, so that going on is nothing but waiting, whatever else holds for the pod. */
-export function isOnlyWaiting({ pod }: FoundAgain, evictor: Evictor): boolean {
-  return evictor.name === 'api' && pod.terminating && pod.uid !== undefined;
+/** Each passes two stages, once: it enters the state with the first pod list, and is resumed when evictions are enabled. */
+export class InheritedEvictions {
+  #awaitingPodList: readonly PendingEviction[];
+  #awaitingResume: readonly PendingEviction[];
+
+  constructor(pending: readonly PendingEviction[]) {
+    this.#awaitingPodList = pending;
+    this.#awaitingResume = pending;
+  }
+
+  /** Those that are not in the state yet: without a pod list, no pod can be known to be gone. */
+  get awaitingPodList(): readonly PendingEviction[] {
+    return this.#awaitingPodList;
+  }
+
+  mergeInto(state: EvictionState, list: PodListAt, policy: EvictionPolicy): EvictionState {
+    const merged = adoptPending(state, this.#awaitingPodList, list, policy);
+    this.#awaitingPodList = [];
+    return merged;
+  }
+
+  /** Yields one at a time, so that each pod's cgroup is looked up right before its eviction continues. */
+  *resume(state: EvictionState, context: ResumeContext): Generator<ResumedEviction> {
+    // Evictions may have been dry-run only until now: one that has ended meanwhile is not started again.
+    const stillPending = this.#awaitingResume.filter((inherited) =>
+      state.pending.some((pending) => podKey(pending) === podKey(inherited)),
+    );
+    this.#awaitingResume = [];
+    for (const pending of stillPending) {
+      const resumed = resumeEviction(pending, context);
+      if (resumed !== undefined) yield resumed;
+    }
+  }
 }
 
-/**
- * What is left of its grace, in whole seconds. One that the API server does not have as terminating was never told to end: the
- * former run ended before it could, and the pod gets all of its time.
- */
-export function graceLeft({ pod, release }: FoundAgain, evictor: Evictor, atMs: number): number {
-  const { gracePeriodSeconds, evictedAtMs } = release;
+/** Undefined: it stays pending, since its pod has left, it is overdue, or nothing shows whether this is the same pod. */
+function resumeEviction(pending: PendingEviction, context: ResumeContext): ResumedEviction | undefined {
+  const { atMs, pods, eyes } = context;
+  const { evictor } = context.rules;
+  const { usage, gracePeriodSeconds, unfinished, evictedAtMs } = pending;
+  const pod = pods.find((candidate) => podKey(candidate) === podKey(pending));
+  if (pod === undefined || unfinished === undefined) return undefined;
+  if (isOverdue(pending, atMs) || pending.goneAtMs !== undefined) return undefined;
+
+  const place = eyes.placeOf(pod);
+  const eviction: StartedEviction = {
+    order: { pod, gracePeriodSeconds, usage, candidates: [], message: RESUMED_MESSAGE, cause: unfinished.cause },
+    evictor,
+    place,
+    gracePeriodSeconds: remainingGraceSeconds(pending, pod, evictor, atMs),
+    evictedAtMs,
+    startedAtMs: atMs,
+    reactionMs: undefined,
+  };
+  const why = refusalReason(pod, context);
+  if (why !== undefined) return { eviction, outcome: { kind: 'refused', why } };
+
+  // The API server and the runtime find a pod by its UID, wherever its cgroup is.
+  if ((evictor.name === 'api' || evictor.name === 'cri') && pod.uid !== undefined) return { eviction };
+  const before = unfinished.place;
+  if (before === undefined) return undefined;
+  const isSame = place?.cgroup === before.cgroup && place.inode === before.inode;
+  return isSame ? { eviction } : { eviction, outcome: { kind: 'gone' } };
+}
+
+/** Why the pod may no longer be evicted: an operator may have stopped the agent in order to protect it. */
+function refusalReason(pod: Pod, { rules: { evictor, policy }, stopFile }: ResumeContext): string | undefined {
+  // The API server is deleting it already, so resuming only means waiting.
+  if (evictor.name === 'api' && pod.terminating && pod.uid !== undefined) return undefined;
+  const stopped = stopFile === undefined ? undefined : stoppedBy(stopFile).why;
+  // Its owner may have deleted it meanwhile, which does not cancel the eviction.
+  return stopped ?? exclusionOf({ ...pod, terminating: false }, true, policy)?.why;
+}
+
+/** A pod that is not terminating at the API server never got the earlier run's request, so it keeps its full grace period. */
+function remainingGraceSeconds(pending: PendingEviction, pod: Pod, evictor: Evictor, atMs: number): number {
+  const { gracePeriodSeconds, evictedAtMs } = pending;
   if (evictor.name === 'api' && !pod.terminating) return gracePeriodSeconds;
   return Math.max(0, gracePeriodSeconds - Math.floor((atMs - evictedAtMs) / 1000));
-}
-
-function knowsByUid({ name }: Evictor): boolean {
-  return name === 'api' || name === 'cri';
 }

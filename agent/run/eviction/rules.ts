@@ -1,32 +1,36 @@
 import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
 import type { TaintEvictionMode } from '../../decide/taints/mode.ts';
 import type { CachedPods, Evictor, SignalObservation, TaintReading } from '../../ports.ts';
+import type { Observation } from '../../model/observation.ts';
 
-/** How evictions for NoExecute taints are decided and done, until a reload says otherwise. */
+/** How evictions for NoExecute taints are decided and carried out, until the next reload. */
 export interface TaintRules extends TaintEvictionMode {
   look(nowMs: number): TaintReading;
 }
 
-/** How evictions are done, until a reload says otherwise. */
+/** How evictions are decided and carried out, until the next reload. */
 export interface EvictionRules {
   readonly policy: EvictionPolicy;
   readonly evictor: Evictor;
-  /** Who stands in, in this order, while the evictor's peer is unreachable at a hard memory threshold. */
+  /** Tried in this order while the evictor's peer is unreachable at a hard memory threshold. */
   readonly fallbacks?: readonly Evictor[];
   readonly evictions: 'on' | 'dry' | 'off';
-  /** Why they are dry or off. */
+  /** Why evictions are dry-run only or disabled. */
   readonly because?: string;
   /** undefined: taints do not evict. */
   readonly taints?: TaintRules;
-  /** A sample that is older is none. */
+  /** Older samples are ignored. */
   readonly maxSampleAgeMs: number;
-  /** Whether somebody keeps the observations, for whom the usage of pods is read at every look. */
+  /** Whether observations are traced, in which case pod usage is read on every tick. */
   readonly isTraced: boolean;
 }
 
-/** What a look has seen, besides what pods use. */
+/** What every tick reads first. Pod usage is read later, and only if needed. */
 export interface Seen {
   readonly atMs: number;
   readonly signals: SignalObservation;
   readonly pods: CachedPods;
 }
+
+/** The pod list as decisions take it. */
+export type PodListAt = Pick<Observation, 'atMs' | 'pods' | 'podsAgeMs' | 'podsError'>;

@@ -3,15 +3,15 @@ import type { MemoryTrend } from '../../decide/eviction/signals/memory-trend.ts'
 import type { EvictionCause, EvictionOrder, EvictionOutcome } from '../../model/eviction.ts';
 import type { CgroupIdentity, Clock, Evictor } from '../../ports.ts';
 
-/** An eviction that was begun. */
+/** An eviction that is handed to an evictor. */
 export interface StartedEviction {
   readonly order: EvictionOrder;
   readonly evictor: Evictor;
   readonly place: CgroupIdentity | undefined;
-  /** What is left of the grace. */
+  /** The remaining grace period. */
   readonly gracePeriodSeconds: number;
   readonly startedAtMs: number;
-  /** Earlier than `startedAtMs` where a former run had begun it. */
+  /** Earlier than `startedAtMs` for a resumed eviction. */
   readonly evictedAtMs: number;
   readonly isFallback?: boolean;
   readonly timeoutMs?: number | undefined;
@@ -19,23 +19,23 @@ export interface StartedEviction {
   readonly reactionMs: number | undefined;
 }
 
-/** One that has ended. */
+/** An eviction with its outcome. */
 export interface EndedEviction extends StartedEviction {
   readonly outcome: EvictionOutcome;
   readonly endedAtMs: number;
-  /** undefined: the pod was not asked to end. */
+  /** undefined: the pod was not asked to terminate. */
   readonly graceGrantedMs: number | undefined;
 }
 
 export interface RunningParts {
   readonly clock: Clock;
-  /** Something has ended that a decision may be waiting for. */
+  /** Called when an eviction ends, since a decision may be waiting for that. */
   wake(): void;
-  /** Aborted when the agent ends. */
+  /** Aborted on shutdown. */
   readonly signal: AbortSignal;
 }
 
-/** Evictions that go on beside the loop, since a pod may take as long as its grace to end. */
+/** Evictions that run in the background, since a pod may take its whole grace period to terminate. */
 export class RunningEvictions {
   readonly #parts: RunningParts;
   readonly #running = new Map<Promise<void>, StartedEviction>();
@@ -47,14 +47,14 @@ export class RunningEvictions {
     this.#parts = parts;
   }
 
-  /** Lets the evictor do its work. */
+  /** Calls the evictor without waiting for it. */
   start(begun: StartedEviction, trend: MemoryTrend): void {
     const { evictor, order, place, gracePeriodSeconds, timeoutMs } = begun;
     if (evictor.name === 'api' || evictor.name === 'cri') this.#unanswered.add(begun);
     const onAnswer = (): void => {
       this.#unanswered.delete(begun);
     };
-    // Through the API it is the kubelet that ends the pod, and it takes no grace shorter than a second.
+    // Through the API the kubelet terminates the pod, and it accepts no grace period below one second.
     const grace =
       evictor.name === 'api'
         ? undefined
@@ -79,12 +79,12 @@ export class RunningEvictions {
     this.#running.set(running, begun);
   }
 
-  /** Cuts short each grace that memory no longer allows. */
+  /** Cuts short each grace period that memory no longer allows. */
   reviewGraces(trend: MemoryTrend): void {
     for (const grace of this.#graces.values()) grace.update(trend);
   }
 
-  /** Those that go on. */
+  /** The evictions in progress. */
   get begun(): readonly StartedEviction[] {
     return [...this.#running.values()];
   }
@@ -94,19 +94,19 @@ export class RunningEvictions {
     return [...this.#unanswered][0] ?? this.#ended.find(({ outcome }) => outcome.kind !== 'gone');
   }
 
-  /** Takes note of an end. */
+  /** Queues an outcome for `take`. */
   end(begun: StartedEviction, outcome: EvictionOutcome, graceGrantedMs?: number): void {
     this.#ended.push({ ...begun, outcome, graceGrantedMs, endedAtMs: this.#parts.clock.nowMs() });
   }
 
-  /** What has ended since it was asked for last. */
+  /** The evictions that have ended since the previous call. */
   take(): readonly EndedEviction[] {
     const ended = this.#ended;
     this.#ended = [];
     return ended;
   }
 
-  /** Resolves when none goes on. */
+  /** Resolves when no eviction is in progress. */
   async idle(): Promise<void> {
     await Promise.all(this.#running.keys());
   }
@@ -117,8 +117,8 @@ function failed(evictor: Evictor, error: unknown): EvictionOutcome {
   return { kind: 'still-there', why: `the ${evictor.name} evictor failed: ${why}` };
 }
 
-/** The grace period of one running eviction, which tells its evictor when it is cut short. */
-export class GraceTimer {
+/** The grace period of one running eviction. Signals the evictor when it is cut short. */
+class GraceTimer {
   readonly #cut = new AbortController();
   readonly #cause: EvictionCause;
   readonly #atStart: MemoryTrend;

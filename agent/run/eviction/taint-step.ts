@@ -29,12 +29,12 @@ interface TaintParts {
   readonly announcer: EventReporter;
 }
 
-/** What the rest of the look has come to. */
+/** What the tick has read and done so far. */
 export interface TaintStepInput extends Seen {
   readonly eyes: NodeReader;
   readonly rules: EvictionRules;
   readonly state: EvictionState;
-  /** An eviction has begun at this look already, or waits for its peer, so that none may. */
+  /** An eviction has started in this tick or is waiting for its peer, so no other may start. */
   readonly isTaken: boolean;
   readonly stopFile: string | undefined;
 }
@@ -42,15 +42,15 @@ export interface TaintStepInput extends Seen {
 type TaintOrder = EvictionOrder<TaintCause>;
 
 /**
- * The part of a look that is about taints: who has to go for one, and why somebody stays. The times of tolerations begin at
- * the look that first sees a pod that needs one, go on over a reload, and begin anew with the process.
+ * The part of a tick that handles NoExecute taints: which pod to evict, and why others stay. A toleration's timer starts on
+ * the first tick on which the pod needs it, survives a reload, and restarts with the process.
  */
 export class TaintEvictionStep {
   readonly #parts: TaintParts;
   #state: TaintEvictionState = NO_TAINT_EVICTIONS;
   #figures: TaintEvictionStatus | undefined;
   #nextAtMs = Number.POSITIVE_INFINITY;
-  /** What a dry run has told already. */
+  /** What dry-run has reported already. */
   #told: ReadonlyMap<string, string> = new Map();
   #withheld: ReadonlyMap<string, string> = new Map();
 
@@ -63,13 +63,13 @@ export class TaintEvictionStep {
     return this.#figures;
   }
 
-  /** When somebody's time will be over, or is already: monotonic milliseconds, infinite where nobody waits. */
+  /** When the next pod is due, in monotonic milliseconds; infinite if none is waiting. */
   get nextAtMs(): number {
     return this.#nextAtMs;
   }
 
-  /** One look. Gives the eviction that is to begin now; of a dry run it tells instead. */
-  async look(look: TaintStepInput): Promise<TaintOrder | undefined> {
+  /** One tick. Returns the eviction to start now; in dry-run it is reported instead. */
+  async run(look: TaintStepInput): Promise<TaintOrder | undefined> {
     const rules = look.rules.taints;
     if (rules === undefined) {
       await this.#forget();
@@ -78,7 +78,7 @@ export class TaintEvictionStep {
     const { pods } = look.pods;
     const { taints, ageMs, lack } = taintsHere(rules.look(look.atMs), pods, look.rules);
     await this.#parts.announcer.trouble('taints', lack);
-    // Without a list nobody is gone, and without taints nobody is tolerated: what is remembered stays.
+    // While pods or taints are unknown, no pod counts as gone or as tolerating: keep the deadlines.
     if (pods === undefined || taints === undefined) {
       this.#nextAtMs = Number.POSITIVE_INFINITY;
       return undefined;
@@ -106,7 +106,7 @@ export class TaintEvictionStep {
     await this.#parts.announcer.trouble('taints', undefined);
   }
 
-  /** Those who are not due any more are told of again when they are. */
+  /** A pod that is no longer due is reported again when it next is. */
   #forgetOthers(due: readonly Pod[]): void {
     const keys = new Set(due.map(podKey));
     this.#told = new Map([...this.#told].filter(([key]) => keys.has(key)));
@@ -171,7 +171,7 @@ export class TaintEvictionStep {
     });
   }
 
-  /** Each once per change of the reason. */
+  /** Reports each pod once per change of the reason. */
   async #tellWithheld(withheld: readonly WithheldForTaint[]): Promise<void> {
     const before = this.#withheld;
     this.#withheld = new Map(withheld.map((one) => [withheldKey(one), one.why]));
@@ -185,11 +185,11 @@ export class TaintEvictionStep {
 
 /** What is known of the taints of the node that these pods are on. */
 function taintsHere(
-  look: TaintReading,
+  reading: TaintReading,
   pods: readonly Pod[] | undefined,
   { policy }: EvictionRules,
 ): KnownTaints {
-  return knownTaints(look, pods ?? [], policy.maxPodListAgeMs);
+  return knownTaints(reading, pods ?? [], policy.maxPodListAgeMs);
 }
 
 function figuresOf(
@@ -205,7 +205,7 @@ function figuresOf(
   };
 }
 
-/** Pods may be others by now, and so may taints. */
+/** Why the pod list or the taints are too stale to act on, if they are. */
 function outdated(
   { ageMs, lack }: TaintStepInput['pods'],
   taintsAgeMs: number,
@@ -215,7 +215,7 @@ function outdated(
   return taintsAgeMs > maxAgeMs ? outdatedTaints(maxAgeMs) : undefined;
 }
 
-/** Now where somebody else is due already, else when the next time is over. Who is due and may not go is not waited for. */
+/** Now if another pod is due already, else the next deadline. Pods that are due but not eligible do not count. */
 function nextAt({ deadlinesMs }: TaintEvictionState, nowMs: number, isSomebodyDue: boolean): number {
   return isSomebodyDue
     ? nowMs

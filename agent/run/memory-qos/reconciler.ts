@@ -21,40 +21,40 @@ import type { EventReporter } from '../event-reporter.ts';
 import { UNLISTED_GRACE_MS } from '../unlisted-check.ts';
 import { DryRunWrites, driftEvent, endedWrite, orderedWrite, WriteTotals } from './write-events.ts';
 
-/** Where limits can be written: their files, and the journal with what it holds. */
+/** What writing limits needs: their files and the journal. */
 export interface WritableLimits extends LimitWritePorts {
   readonly journal: LimitWritePorts['journal'] & { readonly journal: Journal };
 }
 
-/** Everything that is wanted for a list of pods, and whether that is all pods. */
+/** The desired values for a pod list, and whether the list is complete. */
 interface Desired {
   readonly values: readonly DesiredValue[];
-  /** The sentence about pods that run on the node and are not in the list; undefined where there are none. */
+  /** The warning about pods that run on the node but are not in the list; undefined if there are none. */
   readonly unlisted: string | undefined;
-  /** Places, by `targetKey`, that are raised and not lowered: sums over pods of which some are not in the list. */
+  /** Files, by `targetKey`, that may be raised but not lowered: sums over an incomplete pod list. */
   readonly notLowered?: ReadonlySet<string>;
 }
 
-/** What Memory QoS goes by, until a reload says otherwise. */
+/** The Memory QoS configuration, until the next reload. */
 export interface MemoryQosRules {
   readonly mode: AgentMode;
-  /** How many writes may be begun in one tick. */
+  /** How many writes one tick may start. */
   readonly maxWritesPerTick: number;
   desired(pods: readonly Pod[]): Desired;
-  /** Whether what is wanted depends on the pods alone, and not on what they use at the moment. */
+  /** Whether the desired values depend only on the pods, and not on their current usage. */
   readonly isStable: boolean;
-  /** Who else may write a cgroup's limits, in words. */
+  /** Describes the other program that probably writes this cgroup's limits. */
   likelyWriter(cgroup: string): string;
 }
 
 export interface MemoryQosParts {
   readonly tree: FileTree;
-  /** undefined while nothing may be written, for want of the lock, the mount or the journal. */
+  /** undefined while the lock, the mount or the journal is unavailable. */
   limits(): WritableLimits | undefined;
   readonly announcer: EventReporter;
 }
 
-/** What is wanted is worked out anew after this, whatever did not change: a runtime may have made cgroups meanwhile. */
+/** Desired values are recomputed after this time even if nothing changed: a runtime may have created cgroups meanwhile. */
 const WANTED_FOR_MS = 30_000;
 
 interface Wanted extends Desired {
@@ -65,8 +65,8 @@ interface Wanted extends Desired {
 }
 
 /**
- * Memory QoS, tick by tick: reads what the governed files say, tells what somebody else changed, and begins the writes that
- * bring them to what is wanted. It waits for none of them: what is being written is neither drift nor written again.
+ * Reconciles Memory QoS tick by tick: reads the managed files, reports drift, and starts the writes that bring them to
+ * their desired values. It waits for no write. A file with a write in flight is neither drift nor written again.
  */
 export class MemoryQosReconciler {
   readonly #parts: MemoryQosParts;
@@ -88,18 +88,18 @@ export class MemoryQosReconciler {
     this.#wantedWrites = new DryRunWrites(parts.announcer);
   }
 
-  /** Goes by other rules from the next tick on. Into dry-run no write goes along that has not begun. */
+  /** Applies new rules from the next tick on. Switching to dry-run drops the writes that have not started. */
   use(rules: MemoryQosRules): void {
     this.#rules = rules;
     if (rules.mode === 'dry-run') this.halt();
   }
 
-  /** What has become of writes since the start. */
+  /** The results of all writes since startup. */
   get tally(): Readonly<WriteTotals> {
     return this.#tally;
   }
 
-  /** One look at every governed file. Resolves when what can be begun has begun. */
+  /** One pass over all managed files. Resolves once the writes have been started. */
   async turn(pods: readonly Pod[], atMs: number): Promise<MemoryQosStats> {
     this.#hasBegun = false;
     await this.#takeResults(atMs);
@@ -126,24 +126,24 @@ export class MemoryQosReconciler {
     };
   }
 
-  /** Whether the last look began writes: only then may another one find more to do. */
+  /** Whether the last pass started writes: only then can another pass find more to do. */
   get hasBegun(): boolean {
     return this.#hasBegun;
   }
 
-  /** Resolves when nothing is being written, and what became of it is on record. */
+  /** Resolves when no write is in flight and all results are recorded. */
   async idle(atMs: number): Promise<void> {
     await this.#writes?.idle();
     await this.#takeResults(atMs);
   }
 
-  /** Puts on record what has ended since the last turn, and begins nothing: for when Memory QoS has been turned off. */
+  /** Records finished writes and starts no new ones. Used once Memory QoS is disabled. */
   async settle(atMs: number): Promise<void> {
     this.halt();
     await this.#takeResults(atMs);
   }
 
-  /** Begins no further write. */
+  /** Starts no further write. */
   halt(): void {
     this.#writes?.stop();
   }
@@ -158,7 +158,7 @@ export class MemoryQosReconciler {
     const limits = this.#rules.mode === 'enforce' ? this.#parts.limits() : undefined;
     if (limits === this.#limits) return this.#writes;
     this.#writes?.stop();
-    // What blocks in the kernel still counts against how much may block at a time, and has to come on record.
+    // Writes that block in the kernel still count against the concurrency limit, and still have to be recorded.
     if (limits === undefined || (this.#writes?.inFlight().size ?? 0) > 0) return undefined;
     this.#limits = limits;
     this.#writes = new LimitWrites(limits);
@@ -205,7 +205,7 @@ export class MemoryQosReconciler {
         differing,
         records,
         inFlight,
-        // What is held up reads other than it is wanted, and nobody's write can be told from that.
+        // A file whose lowering is postponed differs from its desired value anyway, so that is no sign of drift.
         desiredAt: (key) => (held.has(key) ? undefined : wanted.byPlace.get(key)),
         inodeOf: (cgroup) => this.#parts.tree.inodeOf(cgroup),
         likelyWriter: (cgroup) => this.#rules.likelyWriter(cgroup),
@@ -234,7 +234,7 @@ export class MemoryQosReconciler {
     this.#hasBegun = writes.start(orders) && orders.length > 0;
   }
 
-  /** Puts what has ended on record. */
+  /** Records the writes that have finished. */
   async #takeResults(atMs: number): Promise<void> {
     if (this.#writes === undefined) return;
     const { announcer } = this.#parts;

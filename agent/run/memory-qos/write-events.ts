@@ -8,7 +8,7 @@ import type { FinishedWrites, RequestedWrite } from '../../act/memory-qos/limit-
 import type { AgentEvent, LimitOwner } from '../../model/agent-event.ts';
 import type { EventReporter } from '../event-reporter.ts';
 
-/** Whose value an entry of a plan is. */
+/** The pod and container that a plan entry belongs to. */
 function ownerOf({
   namespace,
   pod,
@@ -17,13 +17,13 @@ function ownerOf({
   return { pod: pod === null ? null : `${namespace ?? ''}/${pod}`, container };
 }
 
-/** What dry-run kept from being written. */
-export function wantedWrite(entry: LocatedEntry): AgentEvent {
+/** The event for a write that dry-run skipped. */
+function dryRunWriteEvent(entry: LocatedEntry): AgentEvent {
   const { cgroup, file, current: from, desired: to, reason } = entry;
   return { kind: 'write', ...ownerOf(entry), cgroup, file, from, to, reason, outcome: 'wanted' };
 }
 
-/** What became of a write. */
+/** The event for a finished write. */
 export function endedWrite({
   write,
   outcome,
@@ -41,14 +41,14 @@ export function endedWrite({
   };
 }
 
-/** A value that somebody else changed; every drift is of one of the entries that differ. */
+/** The event for a value that another writer changed. Every drift matches one of the differing entries. */
 export function driftEvent(drift: Drift, differing: readonly PlanEntry[]): AgentEvent {
   const entry = differing.find(({ cgroup, file }) => cgroup === drift.cgroup && file === drift.file);
   const owner = entry === undefined ? { pod: null, container: null } : ownerOf(entry);
   return { kind: 'drift', ...owner, ...drift };
 }
 
-/** A write of the cgroup that is there now, and of no other that may be made under its name. */
+/** Pins a write to the cgroup's current inode, so that it cannot hit a successor with the same name. */
 export function orderedWrite(entry: LocatedEntry, tree: FileTree): readonly RequestedWrite[] {
   const { cgroup, file, current, desired, reason } = entry;
   const inode = tree.inodeOf(cgroup);
@@ -57,7 +57,7 @@ export function orderedWrite(entry: LocatedEntry, tree: FileTree): readonly Requ
     : [{ ...ownerOf(entry), cgroup, file, inode, desired, from: current, reason }];
 }
 
-/** Tells, in dry-run, what would be written: each value once, until something else is wanted or found there. */
+/** Reports what dry-run would write: each file once, and again when its current or desired value changes. */
 export class DryRunWrites {
   readonly #announcer: EventReporter;
   #told = new Map<string, string>();
@@ -77,7 +77,7 @@ export class DryRunWrites {
       const what = `${current ?? 'unknown'} -> ${desired}`;
       this.#told.set(key, what);
       if (before.get(key) === what) continue;
-      events.push(wantedWrite({ ...entry, cgroup }));
+      events.push(dryRunWriteEvent({ ...entry, cgroup }));
     }
     if (events.length === 0) return;
     await this.#announcer.events([
@@ -87,23 +87,23 @@ export class DryRunWrites {
   }
 }
 
-/** What has become of the writes of a loop since its start. */
+/** The results of a reconciler's writes since startup. */
 export class WriteTotals {
   #hasWritten = false;
   readonly #failures = new Set<string | undefined>();
-  /** Whether the last look found something to write and nothing to write it with: no lock, mount or journal. */
+  /** Whether the last pass had values to write, but the lock, the mount or the journal was unavailable. */
   isHeldBack = false;
 
   get hasWritten(): boolean {
     return this.#hasWritten;
   }
 
-  /** The system's codes of what failed, the journal's among them; undefined: a failure without one. */
+  /** The errno codes of all failures, the journal's included; undefined stands for a failure without one. */
   get failures(): ReadonlySet<string | undefined> {
     return this.#failures;
   }
 
-  /** Counts what has ended; gives how much of it was written, and how much failed. */
+  /** Adds finished writes; returns how many of them succeeded and how many failed. */
   note({ results, journal }: FinishedWrites): { readonly written: number; readonly failed: number } {
     const failed = results.filter(({ outcome }) => outcome === 'failed');
     const written = results.filter(({ outcome }) => outcome === 'written').length;

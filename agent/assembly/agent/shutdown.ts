@@ -1,0 +1,72 @@
+// The steps of a shutdown that take time. Their order is in run-agent.ts.
+import { restoreJournal } from '../../act/memory-qos/restore.ts';
+import { finishesWithin } from '../../deadline.ts';
+import type { Io } from '../../io.ts';
+import { endedWrite } from '../../run/memory-qos/write-events.ts';
+import type { Assembly } from './assembly.ts';
+
+/** How long a shutdown waits for writes that block in the kernel. */
+const LAST_WRITES_MS = 5000;
+/** After a signal the agent exits within a second. These are the deadlines within it for writes and for the API server. */
+const WRITES_AFTER_SIGNAL_MS = 400;
+const CLUSTER_AFTER_SIGNAL_MS = 750;
+const RESET_PROGRESS_MS = 1000;
+
+/** Whether limits are restored on shutdown, which then has no deadline. */
+export function resetsOnStop({ inForce }: Assembly): boolean {
+  const { mode, memoryQos } = inForce.run.settings;
+  return mode === 'enforce' && memoryQos.onStop === 'reset';
+}
+
+/** Waits a limited time for writes in flight, and for the outcomes of interrupted evictions. */
+export async function drain(all: Assembly): Promise<void> {
+  const { io, clock } = all.parts;
+  if (resetsOnStop(all)) io.err('onStop is reset: restoring limits; a second signal ends nodeqos at once\n');
+  const drained = Promise.race([all.agent.idle(), afterSignal(io, WRITES_AFTER_SIGNAL_MS)]);
+  await finishesWithin(drained, LAST_WRITES_MS, clock);
+}
+
+/** Restores the original limits from the journal, and reports progress meanwhile. */
+export async function restoreLimits({ hold: { limits }, announcer, parts }: Assembly): Promise<void> {
+  if (limits === undefined) return;
+  let progress = `checking ${limits.journal.journal.records.size} limits`;
+  const report = (): void => {
+    parts.io.err(`onStop is reset: ${progress}\n`);
+  };
+  const timer = setInterval(report, RESET_PROGRESS_MS);
+  const { results, notForgotten } = await restoreJournal({
+    ...limits,
+    interrupted: () => false,
+    onProgress: (done, total) => {
+      progress = `${done} of ${total} limits done`;
+    },
+  }).finally(() => {
+    clearInterval(timer);
+  });
+  report();
+  for (const result of results) {
+    // The journal records cgroups, not pods.
+    const owner = { pod: null, container: null, from: result.write.current };
+    await announcer.event(endedWrite({ ...result, write: { ...result.write, ...owner } }));
+  }
+  await announcer.trouble('journal', notForgotten?.message);
+}
+
+/** The deadline for `closeCluster`, to be started when the shutdown begins. */
+export function startClusterDeadline(io: Io): Promise<'overdue'> {
+  return afterSignal(io, CLUSTER_AFTER_SIGNAL_MS).then(() => 'overdue');
+}
+
+/** Sends the last Events and removes nodeqos' taints and conditions from the Node, or warns that time ran out. */
+export async function closeCluster({ cluster, parts }: Assembly, deadline: Promise<'overdue'>): Promise<void> {
+  if ((await Promise.race([cluster.close(), deadline])) === 'overdue') {
+    parts.io.warn(
+      'the API server did not answer before shutdown: Events may be missing, and nodeqos.dev taints and conditions may stay on the Node until the next run in enforce',
+    );
+  }
+}
+
+/** Never resolves without a stop signal. */
+function afterSignal(io: Io, ms: number): Promise<void> {
+  return io.signals?.overdue(ms) ?? new Promise(() => undefined);
+}
