@@ -269,10 +269,11 @@ describe.concurrent('run with the pods of an API server', () => {
       on.kernel.use(FLOUR.leaf, SHORT_MIB);
       const [refused] = await on.recorded(agent, 'eviction');
       expect(refused).toMatchObject({ evictor: 'api', outcome: 'refused', controller: null });
-      expect(evictions.told).toEqual([]);
+      expect(refused).toMatchObject({ namespace: 'bakery', name: 'flour-report-28841760-kk8dp' });
       await agent.until(() => on.records('evicting').length > 1, 'the next one', 30_000);
       await agent.until(() => evictions.told.length > 0, 'the next one told', 30_000);
-      expect(evictions.told[0]?.pod).not.toBe(name);
+      // The next pod may be evicted at any moment after the refusal, so check which pods were, and not when.
+      expect(evictions.told.map(({ pod }) => pod)).not.toContain(name);
       const reasons = () => server.store.all('events').map((event) => event['reason']);
       await agent.until(() => reasons().includes('EvictionRefused'), 'an Event of the refusal', 30_000);
       expect(server.requests.every(({ user }) => user === 'system:serviceaccount:nodeqos:nodeqos')).toBe(
