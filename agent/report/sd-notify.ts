@@ -5,7 +5,7 @@ type Environment = Readonly<Record<string, string | undefined>>;
 
 const US_PER_MS = 1000;
 /** A manager that accepts nothing for this long is down; only the latest messages matter if it returns. */
-const MOST_UNSENT = 8;
+const MAX_UNSENT = 8;
 
 /**
  * The service manager that the environment names (sd_notify(3)): NOTIFY_SOCKET is its address, WATCHDOG_USEC the watchdog
@@ -22,7 +22,7 @@ export function serviceManager(
     return new Notifier(undefined, undefined, () => true);
   }
   const watchdogMs = watchdogOf(env, ownPid);
-  const lack = lackOf(address, native);
+  const lack = unavailableReason(address, native);
   return new Notifier(
     lack,
     watchdogMs,
@@ -30,7 +30,7 @@ export function serviceManager(
   );
 }
 
-function lackOf(address: string, native: Native | NativeUnavailable): string | undefined {
+function unavailableReason(address: string, native: Native | NativeUnavailable): string | undefined {
   if (!isNative(native)) {
     return `the service manager waits for news and cannot be told any: ${native.lack}`;
   }
@@ -61,20 +61,20 @@ class Notifier implements ServiceManager {
   }
 
   ready(status: string): void {
-    this.#say(`READY=1\nSTATUS=${oneLine(status)}`);
+    this.#notify(`READY=1\nSTATUS=${oneLine(status)}`);
   }
 
   /** The time goes into the same datagram: systemd orders reloads by it (Type=notify-reload). */
   reloading(monotonicUs: bigint): void {
-    this.#say(`RELOADING=1\nMONOTONIC_USEC=${monotonicUs}`);
+    this.#notify(`RELOADING=1\nMONOTONIC_USEC=${monotonicUs}`);
   }
 
   status(text: string): void {
-    this.#say(`STATUS=${oneLine(text)}`);
+    this.#notify(`STATUS=${oneLine(text)}`);
   }
 
   stopping(): void {
-    this.#say('STOPPING=1');
+    this.#notify('STOPPING=1');
   }
 
   /** A keep-alive is valid only at this moment, so it is never retried. */
@@ -83,9 +83,9 @@ class Notifier implements ServiceManager {
     this.#send('WATCHDOG=1');
   }
 
-  #say(text: string): void {
+  #notify(text: string): void {
     const unsent = this.#unsent.filter((waiting) => !replaces(text, waiting));
-    this.#unsent = [...unsent, text].slice(-MOST_UNSENT);
+    this.#unsent = [...unsent, text].slice(-MAX_UNSENT);
     this.#flush();
   }
 

@@ -18,13 +18,13 @@ import { type PerInput, Visibility } from './visibility.ts';
 /** The configuration in force. A reload replaces all of it between two ticks. */
 export interface ActiveConfiguration {
   readonly mode: AgentMode;
-  readonly eyes: NodeReader;
+  readonly reader: NodeReader;
   readonly eviction: EvictionRules;
   /** Why evictions are dry-run only or disabled; undefined when they are enabled. */
   readonly evictionsBecause: string | undefined;
-  readonly pace: TickIntervals;
+  readonly intervals: TickIntervals;
   /** Which inputs come over a connection. If one is missing, that is the peer's outage and not the agent's. */
-  readonly overConnection: PerInput;
+  readonly remoteInputs: PerInput;
   /** undefined: not enabled. */
   readonly memoryQos: MemoryQosReconciler | undefined;
   /** Requests and usage of each QoS tier, read on every tick. */
@@ -43,52 +43,52 @@ export type ProcessStatus = Pick<
   | 'psiTrigger'
 >;
 
-export interface AgentParts {
+export interface AgentDependencies {
   readonly clock: Clock;
-  readonly announcer: EventReporter;
+  readonly reporter: EventReporter;
   readonly evictions: EvictionStep;
-  figures(): ProcessStatus;
+  processStatus(): ProcessStatus;
   /** OOM kills since the previous call. */
   oomKills?(pods: readonly Pod[]): readonly OomKill[];
 }
 
 /** The longest pause after a slow reconcile. */
-const LONGEST_RECONCILE_REST_MS = 1000;
+const MAX_RECONCILE_PAUSE_MS = 1000;
 
 /** Runs ticks: observe, decide, act, report. A tick never waits for a pod to terminate or for a limit write to finish. */
 export class Agent {
-  readonly #parts: AgentParts;
-  #setup: ActiveConfiguration;
+  readonly #deps: AgentDependencies;
+  #config: ActiveConfiguration;
   #before: LastTwoSamples['before'];
   readonly #visibility: Visibility;
   readonly #unlisted = new UnlistedCheck();
   #reconciledAtMs: number | undefined;
-  #reconcileRestsUntilMs = 0;
+  #reconcilePausedUntilMs = 0;
   #reconciledPods: readonly Pod[] | undefined;
   #memoryQos: MemoryQosStats | undefined;
   /** Kept after Memory QoS is disabled, since writes in flight still have to be recorded. */
   #turnedOff: MemoryQosReconciler | undefined;
   #last: TickRecord | undefined;
 
-  constructor(parts: AgentParts, setup: ActiveConfiguration) {
-    this.#parts = parts;
-    this.#visibility = new Visibility(parts.announcer, parts.clock);
-    this.#setup = setup;
+  constructor(deps: AgentDependencies, config: ActiveConfiguration) {
+    this.#deps = deps;
+    this.#visibility = new Visibility(deps.reporter, deps.clock);
+    this.#config = config;
   }
 
-  get setup(): ActiveConfiguration {
-    return this.#setup;
+  get config(): ActiveConfiguration {
+    return this.#config;
   }
 
   /** Switches to a new configuration. Call only between two ticks. */
-  use(setup: ActiveConfiguration): void {
-    if (setup.memoryQos === undefined) {
-      this.#turnedOff = this.#setup.memoryQos ?? this.#turnedOff;
+  use(config: ActiveConfiguration): void {
+    if (config.memoryQos === undefined) {
+      this.#turnedOff = this.#config.memoryQos ?? this.#turnedOff;
       this.#turnedOff?.halt();
     } else {
       this.#turnedOff = undefined;
     }
-    this.#setup = setup;
+    this.#config = config;
     this.#reconciledAtMs = undefined;
   }
 
@@ -98,48 +98,48 @@ export class Agent {
   }
 
   async tick(): Promise<TickRecord> {
-    const { clock, announcer, evictions } = this.#parts;
-    const { eyes, eviction, pace } = this.#setup;
+    const { clock, reporter, evictions } = this.#deps;
+    const { reader, eviction, intervals } = this.#config;
     const atMs = clock.nowMs();
-    const signals = eyes.signals(atMs);
-    const pods = eyes.pods(atMs);
-    await this.#visibility.update({ atMs, signals, pods }, eviction, this.#setup.overConnection);
-    const decision = await evictions.turn({ atMs, signals, pods }, eyes, eviction);
-    const kills = this.#parts.oomKills?.(pods.pods ?? []) ?? [];
-    await announcer.events(kills.map((kill) => ({ kind: 'oom-kill', ...kill })));
+    const signals = reader.signals(atMs);
+    const pods = reader.pods(atMs);
+    await this.#visibility.update({ atMs, signals, pods }, eviction, this.#config.remoteInputs);
+    const decision = await evictions.run({ atMs, signals, pods }, reader, eviction);
+    const kills = this.#deps.oomKills?.(pods.pods ?? []) ?? [];
+    await reporter.events(kills.map((kill) => ({ kind: 'oom-kill', ...kill })));
     await this.#reconcile(pods, atMs);
-    if (this.#setup.memoryQos === undefined) await this.#reportUnlisted(pods, atMs);
+    if (this.#config.memoryQos === undefined) await this.#reportUnlisted(pods, atMs);
     const now = { readings: signals.readings, memAvailableBytes: signals.memAvailableBytes, atMs };
-    const looks = this.#before === undefined ? { now } : { before: this.#before, now };
+    const samples = this.#before === undefined ? { now } : { before: this.#before, now };
     this.#before = now;
-    const untilTaintMs = Math.max(pace.minIntervalMs, evictions.taints.nextAtMs - atMs);
+    const untilTaintMs = Math.max(intervals.minIntervalMs, evictions.taints.nextAtMs - atMs);
     const nextInMs = Math.min(
-      nextTickInMs(looks, decision.thresholds, pace),
+      nextTickInMs(samples, decision.thresholds, intervals),
       untilTaintMs,
       this.#untilReconcileMs(pods, atMs),
     );
     const record = this.#record({ atMs, signals, pods, decision, nextInMs });
     this.#last = record;
-    announcer.tick(record);
+    reporter.tick(record);
     return record;
   }
 
   /** Resolves when all evictions and writes have finished and their outcomes are recorded. */
   async idle(): Promise<void> {
-    await this.#parts.evictions.idle(this.#setup.eviction.policy);
-    await (this.#setup.memoryQos ?? this.#turnedOff)?.idle(this.#parts.clock.nowMs());
+    await this.#deps.evictions.idle(this.#config.eviction.policy);
+    await (this.#config.memoryQos ?? this.#turnedOff)?.idle(this.#deps.clock.nowMs());
   }
 
   /** For `--once`: reconciles until no further write can be started. */
   async writeAll(): Promise<void> {
-    const { memoryQos, eyes } = this.#setup;
-    while (memoryQos?.hasBegun === true) {
-      const atMs = this.#parts.clock.nowMs();
+    const { memoryQos, reader } = this.#config;
+    while (memoryQos?.hasStartedWrites === true) {
+      const atMs = this.#deps.clock.nowMs();
       await memoryQos.idle(atMs);
-      const { pods } = eyes.pods(atMs);
+      const { pods } = reader.pods(atMs);
       // Without a pod list the desired state is unknown, which is not the same as empty.
       if (pods === undefined) return;
-      this.#memoryQos = await memoryQos.turn(pods, atMs);
+      this.#memoryQos = await memoryQos.reconcile(pods, atMs);
     }
   }
 
@@ -149,7 +149,7 @@ export class Agent {
    * that the ticks in between are quick, unless there are more writes than one tick may start.
    */
   async #reconcile({ pods }: CachedPods, atMs: number): Promise<void> {
-    const { memoryQos, pace } = this.#setup;
+    const { memoryQos, intervals } = this.#config;
     if (memoryQos === undefined || pods === undefined) {
       await this.#turnedOff?.settle(atMs);
       this.#memoryQos = undefined;
@@ -157,67 +157,67 @@ export class Agent {
     }
     const isDue =
       this.#reconciledAtMs === undefined ||
-      (atMs >= this.#reconcileRestsUntilMs &&
-        (atMs - this.#reconciledAtMs >= pace.intervalMs * 0.9 || pods !== this.#reconciledPods));
+      (atMs >= this.#reconcilePausedUntilMs &&
+        (atMs - this.#reconciledAtMs >= intervals.intervalMs * 0.9 || pods !== this.#reconciledPods));
     if (!isDue) return;
     this.#reconciledAtMs = atMs;
     this.#reconciledPods = pods;
-    const { clock } = this.#parts;
-    const beganMs = clock.nowMs();
-    this.#memoryQos = await memoryQos.turn(pods, atMs);
+    const { clock } = this.#deps;
+    const startedMs = clock.nowMs();
+    this.#memoryQos = await memoryQos.reconcile(pods, atMs);
     const endedMs = clock.nowMs();
     const { write, inFlight, leftAlone } = this.#memoryQos;
-    const hasBacklog = memoryQos.hasBegun && write > inFlight + leftAlone;
-    this.#reconcileRestsUntilMs = hasBacklog
+    const hasBacklog = memoryQos.hasStartedWrites && write > inFlight + leftAlone;
+    this.#reconcilePausedUntilMs = hasBacklog
       ? 0
-      : endedMs + Math.min(endedMs - beganMs, LONGEST_RECONCILE_REST_MS);
+      : endedMs + Math.min(endedMs - startedMs, MAX_RECONCILE_PAUSE_MS);
   }
 
   async #reportUnlisted({ pods }: CachedPods, atMs: number): Promise<void> {
-    const count = (): number => (pods === undefined ? 0 : (this.#setup.eyes.unlistedPods?.(pods) ?? 0));
-    await this.#parts.announcer.trouble('unlisted', this.#unlisted.message(atMs, count));
+    const count = (): number => (pods === undefined ? 0 : (this.#config.reader.unlistedPods?.(pods) ?? 0));
+    await this.#deps.reporter.trouble('unlisted', this.#unlisted.message(atMs, count));
   }
 
   /** Pods that arrived during that pause do not also wait for a full interval. */
   #untilReconcileMs({ pods }: CachedPods, atMs: number): number {
     const isOwed = this.#memoryQos !== undefined && pods !== this.#reconciledPods;
     return isOwed
-      ? Math.max(this.#setup.pace.minIntervalMs, this.#reconcileRestsUntilMs - atMs)
+      ? Math.max(this.#config.intervals.minIntervalMs, this.#reconcilePausedUntilMs - atMs)
       : Number.POSITIVE_INFINITY;
   }
 
-  #record(seen: {
+  #record(tick: {
     readonly atMs: number;
     readonly signals: SignalObservation;
     readonly pods: CachedPods;
     readonly decision: EvictionDecision;
     readonly nextInMs: number;
   }): TickRecord {
-    const { clock, announcer, evictions } = this.#parts;
-    const { mode, eviction, evictionsBecause } = this.#setup;
-    const { signals, pods } = seen;
+    const { clock, reporter, evictions } = this.#deps;
+    const { mode, eviction, evictionsBecause } = this.#config;
+    const { signals, pods } = tick;
     return {
-      atMs: seen.atMs,
+      atMs: tick.atMs,
       wallMs: clock.wallMs(),
-      tookMs: clock.nowMs() - seen.atMs,
-      nextInMs: seen.nextInMs,
+      tookMs: clock.nowMs() - tick.atMs,
+      nextInMs: tick.nextInMs,
       readings: signals.readings,
       ...(signals.psi === undefined ? {} : { psi: signals.psi }),
       ...(signals.memAvailableBytes === undefined ? {} : { memAvailableBytes: signals.memAvailableBytes }),
       podCount: pods.pods?.length ?? 0,
       pending: evictions.pending,
-      ...(evictions.taints.figures === undefined ? {} : { taints: evictions.taints.figures }),
+      ...(evictions.taints.status === undefined ? {} : { taints: evictions.taints.status }),
       ...(pods.pods === undefined ? {} : { podsAgeMs: pods.ageMs }),
-      tiers: pods.pods === undefined ? [] : this.#setup.tiers(pods.pods),
-      decision: seen.decision,
+      tiers: pods.pods === undefined ? [] : this.#config.tiers(pods.pods),
+      decision: tick.decision,
       ...(this.#memoryQos === undefined ? {} : { memoryQos: this.#memoryQos }),
       agent: {
-        ...this.#parts.figures(),
+        ...this.#deps.processStatus(),
         mode,
         evictions: eviction.evictions,
         ...(evictionsBecause === undefined ? {} : { evictionsBecause }),
-        ...this.#visibility.figures,
-        troubles: announcer.troubles,
+        ...this.#visibility.status,
+        troubles: reporter.troubles,
       },
     };
   }

@@ -4,7 +4,7 @@ import type { TickRecord } from '../model/tick.ts';
 import type { Clock, EventSink } from '../ports.ts';
 
 /** How long the agent waits for an event to be recorded. */
-const PATIENCE_MS = 1000;
+const DELIVERY_TIMEOUT_MS = 1000;
 /** Events handed over between two waits: few enough for the queue of the audit log. */
 const BATCH_SIZE = 256;
 
@@ -18,7 +18,7 @@ export class EventReporter {
   #sinks: readonly EventSink[];
   readonly #troubles = new Map<AgentComponent, string>();
   /** Events that some sink has not taken yet. */
-  #untold = 0;
+  #undelivered = 0;
   #isBehind = false;
   #deadlineMs = Infinity;
 
@@ -64,15 +64,16 @@ export class EventReporter {
   }
 
   async #waitFor(delivered: Promise<unknown>): Promise<void> {
-    if (!(await finishesWithin(delivered, PATIENCE_MS, this.#clock))) this.#isBehind = this.#untold > 0;
+    if (!(await finishesWithin(delivered, DELIVERY_TIMEOUT_MS, this.#clock)))
+      this.#isBehind = this.#undelivered > 0;
   }
 
   async #deliver(event: AgentEvent): Promise<void> {
     const timed = { event, wallMs: this.#clock.wallMs(), mode: this.#mode };
-    this.#untold += 1;
+    this.#undelivered += 1;
     await Promise.all(this.#sinks.map((sink) => this.#guarded(sink, () => sink.event(timed))));
-    this.#untold -= 1;
-    this.#isBehind &&= this.#untold > 0;
+    this.#undelivered -= 1;
+    this.#isBehind &&= this.#undelivered > 0;
   }
 
   /** Passes a finished tick to the sinks that take ticks. */
@@ -102,14 +103,14 @@ export class EventReporter {
   get troubles(): readonly string[] {
     const behind =
       this.#isBehind && !this.#troubles.has('audit')
-        ? [`audit: ${this.#untold} records wait for a slow disk`]
+        ? [`audit: ${this.#undelivered} records wait for a slow disk`]
         : [];
     return [...[...this.#troubles].map(([part, sentence]) => `${part}: ${sentence}`), ...behind].sort();
   }
 
-  async #guarded(sink: EventSink, tell: () => Promise<void> | void): Promise<void> {
+  async #guarded(sink: EventSink, deliver: () => Promise<void> | void): Promise<void> {
     try {
-      await tell();
+      await deliver();
     } catch (error) {
       if (!this.#sinks.includes(sink)) return;
       this.#sinks = this.#sinks.filter((other) => other !== sink);

@@ -3,8 +3,8 @@ import type { Clock, ServiceManager } from '../ports.ts';
 import type { Agent } from './agent.ts';
 import type { Wakeup } from './wakeup.ts';
 
-export interface LoopParts {
-  readonly agent: Pick<Agent, 'setup' | 'tick'>;
+export interface LoopDependencies {
+  readonly agent: Pick<Agent, 'config' | 'tick'>;
   readonly clock: Clock;
   readonly wakeup: Wakeup;
   readonly manager: ServiceManager;
@@ -21,24 +21,24 @@ export interface LoopParts {
  * tick that follows a reload, STATUS whenever it changes, and WATCHDOG after each healthy tick. The watchdog has no timer
  * of its own, which would keep a hung or blind loop alive.
  */
-export async function runLoop(parts: LoopParts): Promise<void> {
-  const { agent, manager, wakeup, signal } = parts;
-  let told: string | undefined;
+export async function runLoop(deps: LoopDependencies): Promise<void> {
+  const { agent, manager, wakeup, signal } = deps;
+  let lastStatus: string | undefined;
   while (!signal.aborted) {
-    const isReloaded = await parts.betweenTicks();
+    const isReloaded = await deps.betweenTicks();
     const record = await agent.tick();
     const status = statusLine(record);
-    if (told === undefined || isReloaded) manager.ready(status);
-    else if (told !== status) manager.status(status);
-    told = status;
-    if (parts.isHealthy()) manager.watchdog();
-    const { pace } = agent.setup;
-    const spentMs = parts.clock.nowMs() - record.atMs;
+    if (lastStatus === undefined || isReloaded) manager.ready(status);
+    else if (lastStatus !== status) manager.status(status);
+    lastStatus = status;
+    if (deps.isHealthy()) manager.watchdog();
+    const { intervals } = agent.config;
+    const spentMs = deps.clock.nowMs() - record.atMs;
     const recoveryMs = recoveryAfter(spentMs, record.nextInMs);
     // At most half the watchdog timeout, whatever the configured interval is.
-    const longestMs = (manager.watchdogMs ?? Number.POSITIVE_INFINITY) / 2;
-    const sleepMs = Math.min(Math.max(record.nextInMs - spentMs, recoveryMs), longestMs);
-    await wakeup.sleep(sleepMs, pace.minIntervalMs, signal, recoveryMs);
+    const maxSleepMs = (manager.watchdogMs ?? Number.POSITIVE_INFINITY) / 2;
+    const sleepMs = Math.min(Math.max(record.nextInMs - spentMs, recoveryMs), maxSleepMs);
+    await wakeup.sleep(sleepMs, intervals.minIntervalMs, signal, recoveryMs);
   }
 }
 

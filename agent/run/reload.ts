@@ -4,25 +4,25 @@ import type { ActiveConfiguration, Agent } from './agent.ts';
 import type { EventReporter } from './event-reporter.ts';
 
 /** A configuration, with the settings that it was built from so that changes can be logged. */
-interface LoadedSetup {
-  readonly setup: ActiveConfiguration;
+interface LoadedConfiguration {
+  readonly config: ActiveConfiguration;
   readonly settings: object;
   /** Changed settings that take effect only after a restart. */
   readonly later: readonly string[];
 }
 
 /** A reloaded configuration, or the message with which it was rejected. */
-export type Loading =
-  | { readonly kind: 'loaded'; readonly loaded: LoadedSetup }
+export type LoadResult =
+  | { readonly kind: 'loaded'; readonly loaded: LoadedConfiguration }
   | { readonly kind: 'refused'; readonly sentence: string };
 
-export interface ReloadParts {
+export interface ReloadDependencies {
   readonly agent: Pick<Agent, 'use'>;
-  readonly announcer: EventReporter;
+  readonly reporter: EventReporter;
   readonly manager: ServiceManager;
   readonly clock: Clock;
   /** Reads everything again. Throws nothing that a file can cause. */
-  load(): Promise<Loading>;
+  load(): Promise<LoadResult>;
 }
 
 /**
@@ -30,25 +30,25 @@ export interface ReloadParts {
  * until a valid one is loaded.
  */
 export class Reload {
-  readonly #parts: ReloadParts;
+  readonly #deps: ReloadDependencies;
   #settings: object;
-  #wanted = false;
+  #isRequested = false;
   #loadedAtMs: number;
   #error: string | undefined;
 
-  constructor(parts: ReloadParts, settings: object) {
-    this.#parts = parts;
+  constructor(deps: ReloadDependencies, settings: object) {
+    this.#deps = deps;
     this.#settings = settings;
-    this.#loadedAtMs = parts.clock.wallMs();
+    this.#loadedAtMs = deps.clock.wallMs();
   }
 
   /** Called on SIGHUP, or when a file changed. */
-  want(): void {
-    this.#wanted = true;
+  request(): void {
+    this.#isRequested = true;
   }
 
   /** The result of the latest load. */
-  get figures(): {
+  get status(): {
     readonly configurationValid: boolean;
     readonly configurationError?: string;
     readonly configurationLoadedAtMs: number;
@@ -64,27 +64,27 @@ export class Reload {
    * Reloads if that was requested since the previous call, and returns whether it was. Sends RELOADING to the service
    * manager; as at startup, READY follows the next tick.
    */
-  async ifWanted(): Promise<boolean> {
-    if (!this.#wanted) return false;
-    this.#wanted = false;
-    const { agent, announcer, manager, clock } = this.#parts;
+  async applyIfRequested(): Promise<boolean> {
+    if (!this.#isRequested) return false;
+    this.#isRequested = false;
+    const { agent, reporter, manager, clock } = this.#deps;
     manager.reloading(BigInt(Math.round(clock.nowMs() * 1000)));
-    const loading = await this.#parts.load();
-    if (loading.kind === 'refused') {
-      const isNew = this.#error !== loading.sentence;
-      this.#error = loading.sentence;
-      if (isNew) await announcer.event({ kind: 'reload', ok: false, changes: [], error: loading.sentence });
+    const result = await this.#deps.load();
+    if (result.kind === 'refused') {
+      const isNew = this.#error !== result.sentence;
+      this.#error = result.sentence;
+      if (isNew) await reporter.event({ kind: 'reload', ok: false, changes: [], error: result.sentence });
     } else {
-      const { setup, settings, later } = loading.loaded;
+      const { config, settings, later } = result.loaded;
       const changes = settingsDiff(this.#settings, settings).map((line) =>
         later.includes(line.replace(/:.*/s, '')) ? `${line} (at the next start)` : line,
       );
       this.#settings = settings;
       this.#loadedAtMs = clock.wallMs();
       this.#error = undefined;
-      agent.use(setup);
-      announcer.use(setup.mode);
-      await announcer.event({ kind: 'reload', ok: true, changes });
+      agent.use(config);
+      reporter.use(config.mode);
+      await reporter.event({ kind: 'reload', ok: true, changes });
     }
     return true;
   }

@@ -5,7 +5,7 @@ import type { AgentStatus } from '../model/tick.ts';
 import type { CachedPods, Clock } from '../ports.ts';
 import { humanDuration } from '../text/human.ts';
 import type { EventReporter } from './event-reporter.ts';
-import type { EvictionRules, Seen } from './eviction/rules.ts';
+import type { EvictionRules, TickInput } from './eviction/rules.ts';
 
 /** A flag for each of the agent's two inputs. */
 export interface PerInput {
@@ -15,45 +15,45 @@ export interface PerInput {
 
 /** What the agent cannot see: reports missing and stale inputs and the blindness that follows, each once, and counts blind ticks. */
 export class Visibility {
-  readonly #announcer: EventReporter;
+  readonly #reporter: EventReporter;
   readonly #clock: Clock;
-  #figures = { blindTicks: 0, ownBlindTicks: 0 };
+  #status = { blindTicks: 0, ownBlindTicks: 0 };
   /** The pod source's latest status: a reload does not end an outage. */
   #source: Pick<CachedPods, 'lack' | 'remark'> = {};
   /** Kept while it lasts: a source that is always late has another time in every sample. */
   #stale: { readonly signal: Signal; readonly sentence: string } | undefined;
 
-  constructor(announcer: EventReporter, clock: Clock) {
-    this.#announcer = announcer;
+  constructor(reporter: EventReporter, clock: Clock) {
+    this.#reporter = reporter;
     this.#clock = clock;
   }
 
-  get figures(): Pick<AgentStatus, 'blindTicks' | 'ownBlindTicks'> {
-    return this.#figures;
+  get status(): Pick<AgentStatus, 'blindTicks' | 'ownBlindTicks'> {
+    return this.#status;
   }
 
   /** Once a tick. `isRemote`: which inputs come over a connection, so that no restart would bring them back. */
-  async update(seen: Seen, rules: EvictionRules, isRemote: PerInput): Promise<void> {
-    const { atMs, signals, pods } = seen;
+  async update(input: TickInput, rules: EvictionRules, isRemote: PerInput): Promise<void> {
+    const { atMs, signals, pods } = input;
     if (pods.isAwaited !== true) this.#source = pods;
     const { lack, remark } = this.#source;
     const fresh = freshReadings(signals.readings, atMs, rules.maxSampleAgeMs);
-    const problems = [...signals.lacks, ...this.#staleness(seen, fresh, rules)];
+    const problems = [...signals.lacks, ...this.#staleness(input, fresh, rules)];
     const isListUseless = pods.pods === undefined || pods.ageMs > rules.policy.maxPodListAgeMs;
     const lacks = {
       statistics: !fresh.has('memory.available'),
       pods: lack !== undefined && isListUseless,
     };
     this.#count(lacks, isRemote);
-    await this.#announcer.trouble('statistics', problems.length === 0 ? undefined : problems.join('; '));
-    await this.#announcer.trouble('pods', lack ?? remark);
-    await this.#announcer.trouble('blindness', blindnessText(lacks));
+    await this.#reporter.trouble('statistics', problems.length === 0 ? undefined : problems.join('; '));
+    await this.#reporter.trouble('pods', lack ?? remark);
+    await this.#reporter.trouble('blindness', blindnessText(lacks));
   }
 
   #count(lacks: PerInput, isRemote: PerInput): void {
-    const { blindTicks, ownBlindTicks } = this.#figures;
+    const { blindTicks, ownBlindTicks } = this.#status;
     const isOwn = (lacks.statistics && !isRemote.statistics) || (lacks.pods && !isRemote.pods);
-    this.#figures = {
+    this.#status = {
       blindTicks: lacks.statistics || lacks.pods ? blindTicks + 1 : 0,
       ownBlindTicks: isOwn ? ownBlindTicks + 1 : 0,
     };
@@ -61,7 +61,7 @@ export class Visibility {
 
   /** The message for the first watched signal whose sample is stale. */
   #staleness(
-    { atMs, signals: { readings } }: Seen,
+    { atMs, signals: { readings } }: TickInput,
     fresh: Readings,
     rules: EvictionRules,
   ): readonly string[] {

@@ -3,7 +3,7 @@ import type { Clock } from '../ports.ts';
 /** An interruptible sleep. A wake-up only requests a tick and carries no data, so several of them coalesce. */
 export class Wakeup {
   readonly #clock: Clock;
-  #isWanted = false;
+  #isRequested = false;
   #isUrgent = false;
   #isRecovering = false;
   #end: (() => void) | undefined;
@@ -14,14 +14,14 @@ export class Wakeup {
 
   /** Ends the current sleep, or shortens the next one. */
   wake(): void {
-    this.#isWanted = true;
+    this.#isRequested = true;
     this.#isUrgent = true;
     this.#end?.();
   }
 
   /** The same for routine changes, such as pods that come and go: they wait for the pause after a slow tick. */
   wakeSoon(): void {
-    this.#isWanted = true;
+    this.#isRequested = true;
     if (!this.#isRecovering) this.#end?.();
   }
 
@@ -29,15 +29,15 @@ export class Wakeup {
    * Sleeps `ms`, or until it is woken or the signal aborts. No wake-up ends the first `leastMs` of it, so that a storm of them
    * costs a few ticks and not a hundred, and no routine one ends the first `recoveryMs`.
    */
-  async sleep(ms: number, leastMs: number, signal: AbortSignal, recoveryMs = 0): Promise<void> {
-    const fixedMs = Math.min(ms, leastMs);
+  async sleep(ms: number, minMs: number, signal: AbortSignal, recoveryMs = 0): Promise<void> {
+    const fixedMs = Math.min(ms, minMs);
     const recoveredMs = Math.min(ms, Math.max(fixedMs, recoveryMs));
     this.#isRecovering = true;
     await this.#clock.sleep(fixedMs, signal);
     if (!this.#isUrgent) await this.#rest(recoveredMs - fixedMs, signal);
     this.#isRecovering = false;
-    if (!this.#isWanted) await this.#rest(ms - recoveredMs, signal);
-    this.#isWanted = false;
+    if (!this.#isRequested) await this.#rest(ms - recoveredMs, signal);
+    this.#isRequested = false;
     this.#isUrgent = false;
   }
 

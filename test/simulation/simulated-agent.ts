@@ -13,7 +13,7 @@ import type { EvictionRules } from '../../agent/run/eviction/rules.ts';
 import { EvictionStep } from '../../agent/run/eviction/step.ts';
 import { runLoop } from '../../agent/run/loop.ts';
 import { MemoryQosReconciler, type MemoryQosRules } from '../../agent/run/memory-qos/reconciler.ts';
-import { type Loading, Reload } from '../../agent/run/reload.ts';
+import { type LoadResult, Reload } from '../../agent/run/reload.ts';
 import { Wakeup } from '../../agent/run/wakeup.ts';
 import { readCgroupSnapshot } from '../../cgroup/tree/snapshot.ts';
 import type { MemoryQosPolicy } from '../../config/policy.ts';
@@ -86,7 +86,7 @@ export class SimulatedAgent {
   readonly #stopping = new AbortController();
   readonly #clock: SimClock;
   readonly #wakeup: Wakeup;
-  readonly #eyes: SimReader;
+  readonly #reader: SimReader;
   readonly #evictor: Evictor;
   readonly #evictions: EvictionStep;
   readonly #agent: Agent;
@@ -101,23 +101,23 @@ export class SimulatedAgent {
     const { lifeline, time, node, sight, witness, first } = parts;
     this.#clock = new SimClock(time, lifeline);
     this.#wakeup = new Wakeup(this.#clock);
-    this.#eyes = new SimReader({ node, sight, time, lifeline, broken: parts.broken });
+    this.#reader = new SimReader({ node, sight, time, lifeline, broken: parts.broken });
     this.promises = new Promises(
       {
-        duties: () => ({ rules: this.#agent.setup.eviction, mode: this.#agent.setup.mode }),
+        duties: () => ({ rules: this.#agent.config.eviction, mode: this.#agent.config.mode }),
         nowMs: () => time.nowMs,
         broken: parts.broken,
       },
       witness,
     );
-    this.promises.seen = () => this.#eyes.seen;
-    const announcer = new EventReporter([this.#audit(), this.#log()], this.#clock, first.mode);
+    this.promises.seen = () => this.#reader.seen;
+    const reporter = new EventReporter([this.#audit(), this.#log()], this.#clock, first.mode);
     this.#evictor = this.#witnessed(this.#cgroupEvictor());
     this.#evictions = new EvictionStep({
       clock: this.#clock,
-      announcer,
+      reporter,
       pending: { save: (pending, recent) => this.#save(pending, recent) },
-      stopFile: () => this.#eyes.stopFile(),
+      stopFile: () => this.#reader.stopFile(),
       trace: () => undefined,
       wake: () => {
         this.#wakeup.wake();
@@ -127,26 +127,26 @@ export class SimulatedAgent {
     const { limitState, limitPromises } = parts;
     this.#limits = new SimLimits({ node, state: limitState, time, lifeline, witness: limitPromises });
     limitPromises.beginAnew(limitState.journal);
-    limitPromises.mode = () => this.#agent.setup.mode;
+    limitPromises.mode = () => this.#agent.config.mode;
     limitPromises.budget = () => this.#settings.memoryQos.maxWritesPerTick;
     const writable = { files: this.#limits, journal: this.#limits.journal };
     this.#memoryQos = new MemoryQosReconciler(
-      { tree: this.#limits.tree, limits: () => writable, announcer },
+      { tree: this.#limits.tree, limits: () => writable, reporter },
       this.#memoryQosRules(first),
     );
-    const figures = () => ({
+    const processStatus = () => ({
       pid: 1,
       version: '0',
       startedAtMs: 0,
       psiTrigger: false,
-      ...this.#reload.figures,
+      ...this.#reload.status,
     });
-    const agentParts = { clock: this.#clock, announcer, evictions: this.#evictions, figures };
-    this.#agent = new Agent(agentParts, this.#setup(first));
+    const agentParts = { clock: this.#clock, reporter, evictions: this.#evictions, processStatus };
+    this.#agent = new Agent(agentParts, this.#config(first));
     this.#reload = new Reload(
       {
         agent: this.#agent,
-        announcer,
+        reporter,
         manager: MANAGER,
         clock: this.#clock,
         load: () => lifeline.later('reading the configuration', () => this.#load()),
@@ -167,9 +167,9 @@ export class SimulatedAgent {
       signal: this.#stopping.signal,
       isHealthy: () => true,
       betweenTicks: async () => {
-        this.#eyes.seen = nothingSeen();
-        const isReloaded = await this.#reload.ifWanted();
-        this.#eyes.seen.atMs = time.nowMs;
+        this.#reader.seen = nothingSeen();
+        const isReloaded = await this.#reload.applyIfRequested();
+        this.#reader.seen.atMs = time.nowMs;
         return isReloaded;
       },
     }).catch((error: unknown) => {
@@ -195,28 +195,28 @@ export class SimulatedAgent {
   }
 
   wantReload(): void {
-    this.#reload.want();
+    this.#reload.request();
     this.#wakeup.wake();
   }
 
-  get setup(): ActiveConfiguration {
-    return this.#agent.setup;
+  get config(): ActiveConfiguration {
+    return this.#agent.config;
   }
 
-  #load(): Loading {
+  #load(): LoadResult {
     const settings = this.#parts.configured();
     if (settings === undefined) return { kind: 'refused', sentence: 'it is no configuration' };
     this.#settings = settings;
     this.#memoryQos.use(this.#memoryQosRules(settings));
-    return { kind: 'loaded', loaded: { setup: this.#setup(settings), settings, later: [] } };
+    return { kind: 'loaded', loaded: { config: this.#config(settings), settings, later: [] } };
   }
 
-  #setup({ mode, policy, evictions, evictor, budgetRefused, memoryQos }: SimSettings): ActiveConfiguration {
+  #config({ mode, policy, evictions, evictor, budgetRefused, memoryQos }: SimSettings): ActiveConfiguration {
     const clock = this.#clock;
     const client = this.#parts.api.client(clock, this.#parts.count);
     return {
       mode,
-      eyes: this.#eyes,
+      reader: this.#reader,
       eviction: {
         policy,
         evictor:
@@ -228,10 +228,10 @@ export class SimulatedAgent {
         maxSampleAgeMs: MAX_SAMPLE_AGE_MS,
         isTraced: false,
       },
-      pace: { intervalMs: INTERVAL_MS, minIntervalMs: MIN_INTERVAL_MS },
+      intervals: { intervalMs: INTERVAL_MS, minIntervalMs: MIN_INTERVAL_MS },
       memoryQos: memoryQos.isEnabled ? this.#memoryQos : undefined,
       evictionsBecause: undefined,
-      overConnection: { pods: false, statistics: false },
+      remoteInputs: { pods: false, statistics: false },
       tiers: () => [],
     };
   }
@@ -316,7 +316,7 @@ export class SimulatedAgent {
       event: (timed: TimedEvent) =>
         lifeline.later(`writing ${timed.event.kind}`, () => {
           story.say(eventLine(timed));
-          if (timed.mode !== this.#agent.setup.mode) this.#parts.broken(`an event is of mode ${timed.mode}`);
+          if (timed.mode !== this.#agent.config.mode) this.#parts.broken(`an event is of mode ${timed.mode}`);
           this.#parts.count(countedAs(timed.event));
           this.promises.event(timed.event);
           this.#parts.limitPromises.event(timed.event);

@@ -27,7 +27,7 @@ import { Wakeup } from '../../run/wakeup.ts';
 import { VERSION } from '../../version.ts';
 import { type WritablePaths, writablePaths } from '../limits/write-session.ts';
 import { EvictionModeReporter } from './eviction-mode.ts';
-import { type AnswerParts, prepareAnswers, type RunAnswers } from './http.ts';
+import { type HttpDependencies, type HttpEndpoint, prepareHttp } from './http.ts';
 import { comparable, reloadConfiguration } from './reload.ts';
 import {
   type AgentEnvironment,
@@ -43,27 +43,27 @@ import { SampleTimes } from './summary-reader.ts';
 import { NodeWriteAccess } from './write-access.ts';
 
 /** Everything that the agent reports through. */
-interface Outlets {
-  readonly announcer: EventReporter;
+interface Outputs {
+  readonly reporter: EventReporter;
   readonly sinks: RunSinks;
-  readonly answers: RunAnswers;
+  readonly http: HttpEndpoint;
   readonly cluster: ClusterSinks;
-  readonly standingNews: EvictionModeReporter;
+  readonly modeReporter: EvictionModeReporter;
 }
 
 /** Everything that one run of the agent consists of. */
-export interface Assembly extends Outlets {
-  readonly parts: AgentEnvironment;
+export interface Assembly extends Outputs {
+  readonly env: AgentEnvironment;
   /** What the agent was started with. */
   readonly first: AgentInputs;
   /** The inputs in force, replaced by a reload or a change of the eviction mode. */
-  readonly inForce: { run: AgentInputs };
+  readonly current: { inputs: AgentInputs };
   /** Clients of replaced configurations, kept open while an eviction may still need them. */
-  readonly formerPeers: RemoteClients[];
+  readonly formerClients: RemoteClients[];
   readonly native: Native | NativeUnavailable;
   readonly manager: ServiceManager;
-  readonly answerParts: AnswerParts;
-  readonly hold: NodeWriteAccess;
+  readonly httpDeps: HttpDependencies;
+  readonly access: NodeWriteAccess;
   readonly pending: PendingFile;
   readonly wakeup: Wakeup;
   /** Aborted on shutdown. */
@@ -87,7 +87,7 @@ export async function assemble(question: RunQuestion, root: InputRoot, io: Io): 
   const wake = (): void => {
     wakeup.wake();
   };
-  const parts: AgentEnvironment = {
+  const env: AgentEnvironment = {
     question,
     root,
     io,
@@ -96,9 +96,9 @@ export async function assemble(question: RunQuestion, root: InputRoot, io: Io): 
     processes,
     wake: wakeup.wakeSoon.bind(wakeup),
   };
-  const first = await firstSetup(parts);
+  const first = await initialInputs(env);
   try {
-    return await assembleFrom(first, parts, { native, wakeup, wake });
+    return await assembleFrom(first, env, { native, wakeup, wake });
   } catch (error) {
     // An open watch would keep the process from exiting, for example when another run holds the lock.
     closeClients(first);
@@ -108,79 +108,85 @@ export async function assemble(question: RunQuestion, root: InputRoot, io: Io): 
 
 async function assembleFrom(
   first: AgentInputs,
-  parts: AgentEnvironment,
+  env: AgentEnvironment,
   { native, wakeup, wake }: Pick<Assembly, 'native' | 'wakeup'> & { readonly wake: () => void },
 ): Promise<Assembly> {
-  const { root, io, clock } = parts;
-  const inForce = { run: first };
-  const places = writablePaths(root, first.settings.stateDir);
+  const { root, io, clock } = env;
+  const current = { inputs: first };
+  const paths = writablePaths(root, first.settings.stateDir);
   const startedAtMs = clock.wallMs();
-  const answerParts: AnswerParts = {
-    stateDir: places.stateFolder,
+  const httpDeps: HttpDependencies = {
+    stateDir: paths.stateFolder,
     clock,
     startedAtMs: clock.nowMs(),
     agent: () => agent,
   };
-  const outlets = await openOutlets(parts, inForce, places, answerParts);
-  const { announcer } = outlets;
-  const limitWriter = () => inForce.run.settings.memoryQos.writer;
-  const hold = new NodeWriteAccess({
+  const outputs = await openOutputs(env, current, paths, httpDeps);
+  const { reporter } = outputs;
+  const limitWriter = () => current.inputs.settings.memoryQos.writer;
+  const access = new NodeWriteAccess({
     root,
-    places,
+    paths,
     clock,
-    announcer,
+    reporter,
     limitWriter,
     listen: first.settings.listen,
   });
-  hold.begin();
+  access.acquire();
 
   const stopping = new AbortController();
   // Every eviction and wake source listens for shutdown, and Node.js warns of a leak above ten listeners.
   setMaxListeners(0, stopping.signal);
-  const pending = new PendingFile(places.stateFolder, readBootId(root.files) ?? null);
-  const trace = tracing(parts, inForce, places);
+  const pending = new PendingFile(paths.stateFolder, readBootId(root.files) ?? null);
+  const trace = tracing(env, current, paths);
   const evictions = new EvictionStep({
     clock,
-    announcer,
+    reporter,
     pending,
     trace,
     wake,
-    stopFile: () => findStopFile(places.stateFolder),
+    stopFile: () => findStopFile(paths.stateFolder),
     signal: stopping.signal,
   });
-  const limits = () => hold.limits;
+  const limits = () => access.limits;
   const memoryQos = new MemoryQosReconciler(
-    { tree: root.cgroups, limits, announcer },
-    memoryQosRules(first, parts),
+    { tree: root.cgroups, limits, reporter },
+    memoryQosRules(first, env),
   );
   const manager = serviceManager(io.env, native);
   const pressureTrigger = { isArmed: false };
-  const figures = (): ProcessStatus => ({
+  const processStatus = (): ProcessStatus => ({
     pid: process.pid,
     version: VERSION,
     startedAtMs,
     psiTrigger: pressureTrigger.isArmed,
-    ...reload.figures,
+    ...reload.status,
   });
   const kills = new OomKills(root.cgroups);
   const agent: Agent = new Agent(
-    { clock, announcer, evictions, figures, oomKills: (pods) => kills.take(pods, inForce.run.node.layout) },
-    activeConfiguration(first, parts, hold, memoryQos),
+    {
+      clock,
+      reporter,
+      evictions,
+      processStatus,
+      oomKills: (pods) => kills.take(pods, current.inputs.node.layout),
+    },
+    activeConfiguration(first, env, access, memoryQos),
   );
-  const formerPeers: RemoteClients[] = [];
-  const lasting = { hold, memoryQos, inForce, formerPeers };
-  const load = () => interruptibly(io, () => reloadConfiguration(parts, lasting));
-  const reload: Reload = new Reload({ agent, announcer, manager, clock, load }, comparable(first));
+  const formerClients: RemoteClients[] = [];
+  const longLived = { access, memoryQos, current, formerClients };
+  const load = () => interruptibly(io, () => reloadConfiguration(env, longLived));
+  const reload: Reload = new Reload({ agent, reporter, manager, clock, load }, comparable(first));
   return {
-    ...outlets,
-    parts,
+    ...outputs,
+    env,
     first,
-    inForce,
-    formerPeers,
+    current,
+    formerClients,
     native,
     manager,
-    answerParts,
-    hold,
+    httpDeps,
+    access,
     pending,
     wakeup,
     stopping,
@@ -195,16 +201,16 @@ async function assembleFrom(
 /** The trace writer, sized by the settings at startup. It returns an error message when a write fails. */
 function tracing(
   { question, root }: AgentEnvironment,
-  inForce: Assembly['inForce'],
+  current: Assembly['current'],
   { stateFolder }: WritablePaths,
 ): (observation: Observation) => string | undefined {
   const ring = new TraceRing({
     file: `${stateFolder}/trace.jsonl`,
-    maxBytes: inForce.run.settings.trace.maxBytes,
+    maxBytes: current.inputs.settings.trace.maxBytes,
   });
   let traced: Observation | undefined;
   return (observation) => {
-    const { nodeqos } = inForce.run.node;
+    const { nodeqos } = current.inputs.node;
     const isFromTree = statsSource(question.stats, { root, nodeqos }).kind === 'cgroup';
     // A pod that is missing from a summary has no statistics yet; one that is missing from the tree is not running.
     traced = isFromTree ? runningPodsOnly(traced, observation) : observation;
@@ -217,40 +223,39 @@ function tracing(
  * an error. A remote source may become available later, so the agent starts without it, except with `--once`. Throws
  * Failure.
  */
-async function firstSetup(parts: AgentEnvironment): Promise<AgentInputs> {
-  const read = readAgentInputs(parts);
+async function initialInputs(env: AgentEnvironment): Promise<AgentInputs> {
+  const read = readAgentInputs(env);
   try {
     const [failure] = await Promise.all([read.pods.first(), read.summary?.first()]);
-    if (failure !== undefined && (parts.question.once || !read.pods.isRemote)) throw failure;
-    const { pods, lack } = read.pods.list.look(parts.clock.nowMs());
-    if (parts.question.once && pods === undefined && lack !== undefined)
-      throw new Failure(EXIT.badData, lack);
-    read.taints.first(parts.clock.nowMs());
-    const standing = currentEvictionMode(read, parts);
-    if (standing.refusal !== undefined) throw new Failure(EXIT.badConfiguration, standing.refusal);
-    return { ...read, standing };
+    if (failure !== undefined && (env.question.once || !read.pods.isRemote)) throw failure;
+    const { pods, lack } = read.pods.list.look(env.clock.nowMs());
+    if (env.question.once && pods === undefined && lack !== undefined) throw new Failure(EXIT.badData, lack);
+    read.taints.first(env.clock.nowMs());
+    const resolvedMode = currentEvictionMode(read, env);
+    if (resolvedMode.refusal !== undefined) throw new Failure(EXIT.badConfiguration, resolvedMode.refusal);
+    return { ...read, resolvedMode };
   } catch (error) {
     closeClients(read);
     throw error;
   }
 }
 
-async function openOutlets(
-  parts: AgentEnvironment,
-  inForce: Assembly['inForce'],
+async function openOutputs(
+  env: AgentEnvironment,
+  current: Assembly['current'],
   { stateFolder }: WritablePaths,
-  answerParts: AnswerParts,
-): Promise<Outlets> {
-  const { clock, io } = parts;
-  const { settings } = inForce.run;
+  httpDeps: HttpDependencies,
+): Promise<Outputs> {
+  const { clock, io } = env;
+  const { settings } = current.inputs;
   const sinks = openSinks(settings, stateFolder, io, ({ sentence, over }) => {
-    void announcer.trouble('audit', over ? undefined : sentence);
+    void reporter.trouble('audit', over ? undefined : sentence);
   });
-  const answers = await prepareAnswers(settings.listen, answerParts, parts.question.once);
-  const cluster = clusterSinks(inForce, parts, async (part, sentence) => {
-    await announcer.trouble(part, sentence);
+  const http = await prepareHttp(settings.listen, httpDeps, env.question.once);
+  const cluster = clusterSinks(current, env, async (part, sentence) => {
+    await reporter.trouble(part, sentence);
   });
-  const all = [...sinks.sinks, ...answers.sinks, ...cluster.sinks];
-  const announcer = new EventReporter(all, clock, settings.mode);
-  return { announcer, sinks, answers, cluster, standingNews: new EvictionModeReporter(announcer) };
+  const assembly = [...sinks.sinks, ...http.sinks, ...cluster.sinks];
+  const reporter = new EventReporter(assembly, clock, settings.mode);
+  return { reporter, sinks, http, cluster, modeReporter: new EvictionModeReporter(reporter) };
 }

@@ -1,10 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ReportedEvictionMode } from '../../model/agent-event.ts';
-import type { ActiveConfiguration } from '../../run/agent.ts';
+import type { ActiveConfiguration, Agent } from '../../run/agent.ts';
 import type { EventReporter } from '../../run/event-reporter.ts';
 import { type AgentEnvironment, type AgentInputs, currentEvictionMode, evictionRules } from './setup.ts';
 import type { NodeWriteAccess } from './write-access.ts';
-import type { Agent } from '../../run/agent.ts';
 
 /** The eviction mode of a configuration, as events carry it. */
 export function reportedEvictionMode({
@@ -29,19 +28,59 @@ export function reportedEvictionMode({
  * there is nothing to add.
  */
 export class EvictionModeReporter {
-  readonly #announcer: EventReporter;
+  readonly #reporter: EventReporter;
   #last: ReportedEvictionMode | undefined;
 
-  constructor(announcer: EventReporter) {
-    this.#announcer = announcer;
+  constructor(reporter: EventReporter) {
+    this.#reporter = reporter;
   }
 
-  async tell({ mode, ...setup }: Pick<ActiveConfiguration, 'mode' | 'eviction'>): Promise<void> {
-    const now = reportedEvictionMode(setup);
+  async report({ mode, ...config }: Pick<ActiveConfiguration, 'mode' | 'eviction'>): Promise<void> {
+    const now = reportedEvictionMode(config);
     const before = this.#last;
     this.#last = now;
     const isReal = now.evictions === 'on' && now.taints?.evictions !== 'dry';
     if (mode === 'dry-run' || isDeepStrictEqual(now, before) || (before === undefined && isReal)) return;
-    await this.#announcer.event({ kind: 'standing', ...now });
+    await this.#reporter.event({ kind: 'standing', ...now });
   }
+}
+
+/** A kubelet that starts or stops is noticed within this time. One check costs a few milliseconds. */
+const CHECK_INTERVAL_MS = 30_000;
+
+interface ModeCheckDependencies {
+  readonly env: AgentEnvironment;
+  readonly current: { inputs: AgentInputs };
+  readonly agent: Agent;
+  readonly access: NodeWriteAccess;
+}
+
+/**
+ * Periodically checks whether a kubelet has started or stopped, and updates the eviction mode: an agent that started alone must
+ * not evict a second victim alongside a kubelet that started later.
+ */
+export function evictionModeCheck({ env, current, agent, access }: ModeCheckDependencies): () => void {
+  let checkedAtMs = env.clock.nowMs();
+  return () => {
+    const nowMs = env.clock.nowMs();
+    const { inputs } = current;
+    const { from } = inputs.pods.list.look(nowMs);
+    // The pod source determines the evictor, so a new source is handled at once.
+    const hasNewSource = from !== undefined && from !== inputs.resolvedMode.podSource;
+    if (nowMs - checkedAtMs < CHECK_INTERVAL_MS && !hasNewSource) return;
+    checkedAtMs = nowMs;
+    const resolvedMode = currentEvictionMode(inputs, env);
+    current.inputs = { ...inputs, resolvedMode };
+    const { config } = agent;
+    const isSame =
+      resolvedMode.evictor === inputs.resolvedMode.evictor &&
+      resolvedMode.fallbacks.join() === inputs.resolvedMode.fallbacks.join() &&
+      resolvedMode.evictions === config.eviction.evictions &&
+      resolvedMode.because === config.evictionsBecause &&
+      (config.eviction.taints === undefined ||
+        config.eviction.taints.because === resolvedMode.taints.because);
+    if (isSame) return;
+    const eviction = evictionRules(inputs, env, access, resolvedMode);
+    agent.use({ ...config, eviction, evictionsBecause: resolvedMode.because });
+  };
 }

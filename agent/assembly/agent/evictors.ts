@@ -13,62 +13,62 @@ import type { Clock, Evictor } from '../../ports.ts';
 import type { NodeWriteAccess } from './write-access.ts';
 
 /** How long `--once` on a fake node waits for a simulated kernel to end the processes. */
-const QUICK_DYING_MS = 2000;
+const FAKE_KILL_TIMEOUT_MS = 2000;
 
 const MOUNT_NOT_OPEN = 'the cgroup mount cannot be opened';
 
 /** What evictors are built from. */
-export interface EvictorParts {
+export interface EvictorDependencies {
   readonly root: NodeRoot;
   readonly clock: Clock;
   /** undefined on a fake tree, whose PIDs are not processes of this machine. */
   readonly processes: Processes | undefined;
   readonly peers: RemoteClients;
-  readonly hold: NodeWriteAccess;
+  readonly access: NodeWriteAccess;
   readonly budgetRefused: NodeQosSettings['eviction']['budgetRefused'];
   /** Whether this is `run --once`. */
   readonly isOnce: boolean;
 }
 
 /** The evictor of that name. Its peer is resolved and connected to when it is prepared or first used. */
-export function evictorNamed(name: ChosenEvictor['name'], parts: EvictorParts): Evictor {
+export function evictorNamed(name: ChosenEvictor['name'], deps: EvictorDependencies): Evictor {
   switch (name) {
     case 'dry':
       return dryEvictor;
     case 'cgroup':
-      return cgroupEvictor(parts);
+      return cgroupEvictor(deps);
     case 'cri':
       return lazyEvictor(
         'cri',
-        () => Promise.resolve(criEvictor(parts)),
-        (signal) => connectToRuntime(parts, signal),
+        () => Promise.resolve(criEvictor(deps)),
+        (signal) => connectToRuntime(deps, signal),
       );
     case 'api':
       return lazyEvictor(
         'api',
-        async () => await apiEvictor(parts),
-        () => parts.peers.api(),
+        async () => await apiEvictor(deps),
+        () => deps.peers.api(),
       );
   }
 }
 
 /** Uses the mount that is open at eviction time: it may have become available after startup. */
-function cgroupEvictor({ isOnce, processes, clock, hold }: EvictorParts): Evictor {
+function cgroupEvictor({ isOnce, processes, clock, access }: EvictorDependencies): Evictor {
   // On a fake node without a simulated kernel, a single tick should not take half a minute.
   const isQuick = isOnce && processes === undefined;
-  const patience = isQuick ? { longestDyingMs: QUICK_DYING_MS } : {};
+  const timeout = isQuick ? { longestDyingMs: FAKE_KILL_TIMEOUT_MS } : {};
   return {
     name: 'cgroup',
     evict: async (target, signal) => {
-      const { control } = hold;
+      const { control } = access;
       return control === undefined
         ? { kind: 'unreachable', why: MOUNT_NOT_OPEN }
-        : await createCgroupEvictor({ control, processes, clock, ...patience }).evict(target, signal);
+        : await createCgroupEvictor({ control, processes, clock, ...timeout }).evict(target, signal);
     },
   };
 }
 
-function criEvictor({ peers, clock, root, hold: { control } }: EvictorParts): Evictor | string {
+function criEvictor({ peers, clock, root, access: { control } }: EvictorDependencies): Evictor | string {
   const socket = peers.runtimeSocket;
   if (socket === undefined) return 'no socket of a container runtime is known; name one in runtime.endpoint';
   if (control === undefined) return MOUNT_NOT_OPEN;
@@ -77,12 +77,12 @@ function criEvictor({ peers, clock, root, hold: { control } }: EvictorParts): Ev
   return createCriEvictor({ client: peers.runtime(socket), control, ownPid: process.pid, clock, removes });
 }
 
-async function connectToRuntime({ peers }: EvictorParts, signal: AbortSignal): Promise<void> {
+async function connectToRuntime({ peers }: EvictorDependencies, signal: AbortSignal): Promise<void> {
   const socket = peers.runtimeSocket;
   if (socket !== undefined) await peers.runtime(socket).version(signal);
 }
 
-async function apiEvictor({ peers, clock, budgetRefused }: EvictorParts): Promise<Evictor | string> {
+async function apiEvictor({ peers, clock, budgetRefused }: EvictorDependencies): Promise<Evictor | string> {
   try {
     const client = await peers.api();
     return createApiEvictor({ client, clock, budgetRefused });

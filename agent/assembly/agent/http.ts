@@ -1,6 +1,6 @@
 import type { Clock, EventSink } from '../../ports.ts';
 import { type HealthInput, health, readiness } from '../../report/http/health.ts';
-import { type Answers, type Server, startServer } from '../../report/http/server.ts';
+import { type RouteHandlers, type Server, startServer } from '../../report/http/server.ts';
 import type { Heartbeat, ServerThread } from '../../report/http/server-thread.ts';
 import { stateDocument } from '../../report/http/state-document.ts';
 import { createMetrics } from '../../report/metrics/metrics.ts';
@@ -10,7 +10,7 @@ import { jsonText } from '../../text/json-text.ts';
 import { VERSION } from '../../version.ts';
 
 /** What HTTP responses are built from. */
-export interface AnswerParts {
+export interface HttpDependencies {
   /** As a path of this machine. */
   readonly stateDir: string;
   readonly clock: Clock;
@@ -19,64 +19,64 @@ export interface AnswerParts {
 }
 
 /** The agent's HTTP endpoint, and the sinks that feed it. */
-export interface RunAnswers {
+export interface HttpEndpoint {
   readonly sinks: readonly EventSink[];
-  open(announcer: EventReporter): Promise<void>;
+  open(reporter: EventReporter): Promise<void>;
   close(): Promise<void>;
 }
 
 /** What health is judged by at this moment. */
-export function healthInput({ clock, startedAtMs, agent }: AnswerParts): HealthInput {
-  const { last, setup } = agent();
-  return { record: last, startedAtMs, nowMs: clock.nowMs(), intervalMs: setup.pace.intervalMs };
+export function healthInput({ clock, startedAtMs, agent }: HttpDependencies): HealthInput {
+  const { last, config } = agent();
+  return { record: last, startedAtMs, nowMs: clock.nowMs(), intervalMs: config.intervals.intervalMs };
 }
 
 /** Prepares the endpoint at `listen` without opening it. With `none`, metrics are not even collected. */
-export async function prepareAnswers(
+export async function prepareHttp(
   listen: string,
-  parts: AnswerParts,
+  deps: HttpDependencies,
   isOnce: boolean,
-): Promise<RunAnswers> {
+): Promise<HttpEndpoint> {
   if (listen === 'none') {
     return { sinks: [], open: () => Promise.resolve(), close: () => Promise.resolve() };
   }
   const metrics = await createMetrics(VERSION);
-  const answers: Answers = {
+  const handlers: RouteHandlers = {
     metrics: async () => ({ text: await metrics.text(), contentType: metrics.contentType }),
     state: () => {
-      const { last } = parts.agent();
-      return Promise.resolve(last && jsonText(stateDocument(last, { stateDir: parts.stateDir }), 0));
+      const { last } = deps.agent();
+      return Promise.resolve(last && jsonText(stateDocument(last, { stateDir: deps.stateDir }), 0));
     },
-    health: () => health(healthInput(parts)),
-    ready: () => readiness(healthInput(parts)),
+    health: () => health(healthInput(deps)),
+    ready: () => readiness(healthInput(deps)),
   };
   let server: Server | undefined;
   let thread: ServerThread | undefined;
   const heartbeats: EventSink = {
     name: 'health',
     event: () => undefined,
-    tick: () => thread?.beat(heartbeat(parts)),
+    tick: () => thread?.beat(heartbeat(deps)),
   };
   return {
     sinks: [metrics, heartbeats],
-    open: async (announcer) => {
+    open: async (reporter) => {
       const use = async (started: Server, drawback?: string): Promise<void> => {
         server = started;
-        await announcer.trouble('listen', started.kind === 'failed' ? started.sentence : drawback);
+        await reporter.trouble('listen', started.kind === 'failed' ? started.sentence : drawback);
       };
       const fallBack = async (error: unknown): Promise<undefined> => {
         const why = error instanceof Error ? error.message : String(error);
         const drawback = `the thread that serves ${listen} failed (${why}); until a restart, probes are answered between ticks only`;
-        await use(await startServer(listen, answers), drawback);
+        await use(await startServer(listen, handlers), drawback);
       };
       // A single tick is not probed, so it needs no thread.
       if (isOnce) {
-        await use(await startServer(listen, answers));
+        await use(await startServer(listen, handlers));
         return;
       }
       const { startServerThread } = await import('../../report/http/server-thread.ts');
-      const data = { listen, heartbeat: heartbeat(parts) };
-      thread = await startServerThread(data, answers, (error) => void fallBack(error)).catch(fallBack);
+      const data = { listen, heartbeat: heartbeat(deps) };
+      thread = await startServerThread(data, handlers, (error) => void fallBack(error)).catch(fallBack);
       if (thread !== undefined) await use(thread.server);
     },
     close: async () => {
@@ -86,8 +86,8 @@ export async function prepareAnswers(
 }
 
 /** Copied to another thread at every tick, so without the pods of the record. */
-function heartbeat(parts: AnswerParts): Heartbeat {
-  const { record, startedAtMs, intervalMs } = healthInput(parts);
+function heartbeat(deps: HttpDependencies): Heartbeat {
+  const { record, startedAtMs, intervalMs } = healthInput(deps);
   return {
     record: record && { atMs: record.atMs, tookMs: record.tookMs, agent: record.agent },
     startedAtMs,

@@ -1,7 +1,7 @@
 import { Failure } from '../../exit.ts';
 import type { RemoteClients } from '../../inputs/remote-clients.ts';
 import type { MemoryQosReconciler } from '../../run/memory-qos/reconciler.ts';
-import type { Loading } from '../../run/reload.ts';
+import type { LoadResult } from '../../run/reload.ts';
 import { settingsDiff } from '../../text/settings-diff.ts';
 import {
   type AgentEnvironment,
@@ -13,12 +13,12 @@ import {
 import type { NodeWriteAccess } from './write-access.ts';
 
 /** What survives a reload. */
-export interface Lasting {
+export interface LongLived {
   /** Clients of replaced configurations: a running eviction may still be using them. */
-  readonly formerPeers: RemoteClients[];
-  readonly hold: NodeWriteAccess;
+  readonly formerClients: RemoteClients[];
+  readonly access: NodeWriteAccess;
   readonly memoryQos: MemoryQosReconciler;
-  readonly inForce: { run: AgentInputs };
+  readonly current: { inputs: AgentInputs };
 }
 
 /**
@@ -26,34 +26,34 @@ export interface Lasting {
  * must not fall back to the defaults because a file was moved.
  */
 export function reloadConfiguration(
-  parts: AgentEnvironment,
-  { hold, memoryQos, inForce, formerPeers }: Lasting,
-): Loading {
+  env: AgentEnvironment,
+  { access, memoryQos, current, formerClients }: LongLived,
+): LoadResult {
   try {
-    const run = readAgentInputs(parts);
-    const { run: before } = inForce;
-    const gone = goneFile(before, run);
+    const inputs = readAgentInputs(env);
+    const { inputs: before } = current;
+    const gone = goneFile(before, inputs);
     if (gone !== undefined) {
       return {
         kind: 'refused',
         sentence: `${gone} is gone; the settings in force stay until it is back, or until a restart takes the defaults`,
       };
     }
-    const setup = activeConfiguration(run, parts, hold, memoryQos);
-    memoryQos.use(memoryQosRules(run, parts));
+    const config = activeConfiguration(inputs, env, access, memoryQos);
+    memoryQos.use(memoryQosRules(inputs, env));
     const { lastGood } = before.pods.list;
-    if (lastGood !== undefined) run.pods.list.adopt(lastGood);
-    run.taints.adopt(before.taints);
-    inForce.run = run;
+    if (lastGood !== undefined) inputs.pods.list.adopt(lastGood);
+    inputs.taints.adopt(before.taints);
+    current.inputs = inputs;
     before.pods.stop();
     before.summary?.stop();
-    formerPeers.push(before.peers);
+    formerClients.push(before.peers);
     // Not awaited: until the new source responds, the previous source's list stays in use.
-    void run.pods.first();
-    void run.summary?.first(before.summary?.now());
+    void inputs.pods.first();
+    void inputs.summary?.first(before.summary?.now());
     return {
       kind: 'loaded',
-      loaded: { setup, settings: comparable(run), later: changedForLater(before, run) },
+      loaded: { config, settings: comparable(inputs), later: changesNeedingRestart(before, inputs) },
     };
   } catch (error) {
     if (!(error instanceof Failure)) throw error;
@@ -67,7 +67,7 @@ export function comparable({ node, settings }: AgentInputs): object {
 }
 
 /** The changed settings that are read only at startup, so that the log can say that they need a restart. */
-function changedForLater(
+function changesNeedingRestart(
   { settings: before }: AgentInputs,
   { settings: now }: AgentInputs,
 ): readonly string[] {

@@ -8,12 +8,11 @@ import { health } from '../../report/http/health.ts';
 import { runLoop } from '../../run/loop.ts';
 import { statusOfFailures } from '../limits/apply-result.ts';
 import { type Assembly, assemble } from './assembly.ts';
+import { evictionModeCheck } from './eviction-mode.ts';
 import { healthInput } from './http.ts';
-import { resumeEvictions } from './resume.ts';
 import { closeClients } from './setup.ts';
 import { closeCluster, drain, resetsOnStop, restoreLimits, startClusterDeadline } from './shutdown.ts';
-import { evictionModeCheck } from './standing.ts';
-import { reportStart } from './start.ts';
+import { loadPendingEvictions, reportStart } from './startup.ts';
 import { startWakeSources } from './wake.ts';
 import { warmUp } from './warm-up.ts';
 
@@ -23,106 +22,106 @@ export async function runAgent(question: RunQuestion, io: Io): Promise<ExitStatu
   io.neverWait?.();
   const root = await loadRoot(question.location);
   requireCgroup2(root);
-  const all = await assemble(question, root, io);
-  const { announcer, manager, answers, sinks, memoryQos, hold, inForce, stopping } = all;
+  const assembly = await assemble(question, root, io);
+  const { reporter, manager, http, sinks, memoryQos, access, current, stopping } = assembly;
 
   // 2. From here on, a signal leads to an orderly shutdown.
   const stop = (): void => {
     stopping.abort();
   };
   io.signal.addEventListener('abort', stop, { once: true });
-  io.signals?.waiveDeadlineWhile(() => resetsOnStop(all));
+  io.signals?.waiveDeadlineWhile(() => resetsOnStop(assembly));
   io.signals?.catch();
 
   try {
     // 3. Start up. HTTP opens last, when the pending evictions are known.
-    await readChangedFiles(all);
-    await reportStart(all);
-    await resumeEvictions(all);
-    await announcer.trouble('notify', manager.lack);
-    await answers.open(announcer);
+    await readChangedFiles(assembly);
+    await reportStart(assembly);
+    await loadPendingEvictions(assembly);
+    await reporter.trouble('notify', manager.lack);
+    await http.open(reporter);
 
     // 4. Tick.
-    await (question.once ? runOnce(all) : runUntilStopped(all));
+    await (question.once ? runOnce(assembly) : runUntilStopped(assembly));
   } finally {
     // 5. Stop working. Started evictions are on disk, and the next run resumes them.
     manager.stopping();
     stop();
     memoryQos.halt();
     const clusterDeadline = startClusterDeadline(io);
-    await drain(all);
-    if (resetsOnStop(all)) await restoreLimits(all);
-    await announcer.event({ kind: 'stop', reason: io.signal.aborted ? String(io.signal.reason) : 'done' });
+    await drain(assembly);
+    if (resetsOnStop(assembly)) await restoreLimits(assembly);
+    await reporter.event({ kind: 'stop', reason: io.signal.aborted ? String(io.signal.reason) : 'done' });
 
     // 6. Close. The cluster sinks still need the log and the clients; the lock is released last.
-    await closeCluster(all, clusterDeadline);
-    await answers.close();
+    await closeCluster(assembly, clusterDeadline);
+    await http.close();
     await sinks.close();
-    closeClients(inForce.run);
-    closeFormerPeers(all);
-    hold.release();
+    closeClients(current.inputs);
+    closeFormerClients(assembly);
+    access.release();
   }
-  return question.once ? statusOfWrites(all) : EXIT.ok;
+  return question.once ? statusOfWrites(assembly) : EXIT.ok;
 }
 
 /** Runs one tick, writes every limit that can be written, and waits for all that it started. */
-async function runOnce({ hold, agent }: Assembly): Promise<void> {
-  await hold.ensure(agent.setup.mode);
+async function runOnce({ access, agent }: Assembly): Promise<void> {
+  await access.ensure(agent.config.mode);
   await agent.tick();
   await agent.writeAll();
   await agent.idle();
 }
 
-async function runUntilStopped(all: Assembly): Promise<void> {
-  const { parts, first, agent, wakeup, manager, stopping, reload, hold } = all;
+async function runUntilStopped(assembly: Assembly): Promise<void> {
+  const { env, first, agent, wakeup, manager, stopping, reload, access } = assembly;
   const { signal } = stopping;
-  const checkEvictionMode = evictionModeCheck(all);
-  all.pressureTrigger.isArmed = await startWakeSources(parts, first, { ...all, signal });
-  await warmUp(agent.setup, parts.clock);
+  const checkEvictionMode = evictionModeCheck(assembly);
+  assembly.pressureTrigger.isArmed = await startWakeSources(env, first, { ...assembly, signal });
+  await warmUp(agent.config, env.clock);
   let prepared: Evictor | undefined;
   await runLoop({
     agent,
-    clock: parts.clock,
+    clock: env.clock,
     wakeup,
     manager,
     signal,
-    isHealthy: () => health(healthInput(all.answerParts)).ok,
+    isHealthy: () => health(healthInput(assembly.httpDeps)).ok,
     betweenTicks: async () => {
-      const isReloaded = await reload.ifWanted();
-      if (all.evictions.pending.length === 0) closeFormerPeers(all);
-      await readChangedFiles(all);
+      const isReloaded = await reload.applyIfRequested();
+      if (assembly.evictions.pending.length === 0) closeFormerClients(assembly);
+      await readChangedFiles(assembly);
       checkEvictionMode();
-      const { evictor } = agent.setup.eviction;
+      const { evictor } = agent.config.eviction;
       if (evictor !== prepared) void evictor.prepare?.(signal);
       prepared = evictor;
-      await all.standingNews.tell(agent.setup);
-      await hold.ensure(agent.setup.mode);
+      await assembly.modeReporter.report(agent.config);
+      await access.ensure(agent.config.mode);
       return isReloaded;
     },
   });
 }
 
 /** Reads ahead of a tick what it would read itself, so that a large file or a pipe does not delay a signal. */
-async function readChangedFiles({ parts, inForce, agent }: Assembly): Promise<void> {
-  const { io, clock } = parts;
-  const { node, pods, taints, settings } = inForce.run;
+async function readChangedFiles({ env, current, agent }: Assembly): Promise<void> {
+  const { io, clock } = env;
+  const { node, pods, taints, settings } = current.inputs;
   await interruptibly(io, () => {
     if (!pods.isRemote) pods.list.look(clock.nowMs());
     if (settings.taints.evict) taints.look(clock.nowMs());
-    if (node.stats.kind === 'summary') agent.setup.eyes.signals(clock.nowMs());
+    if (node.stats.kind === 'summary') agent.config.reader.signals(clock.nowMs());
   });
 }
 
-function closeFormerPeers({ formerPeers }: Assembly): void {
-  for (const clients of formerPeers.splice(0)) clients.close();
+function closeFormerClients({ formerClients }: Assembly): void {
+  for (const clients of formerClients.splice(0)) clients.close();
 }
 
 /**
  * As for `apply`: 77 if permission was denied and no value was written, 74 if a value could not be written for another reason,
  * such as an unavailable lock, mount or journal; else 0.
  */
-function statusOfWrites({ memoryQos, hold }: Assembly): ExitStatus {
-  const { hasWritten, isHeldBack, failures } = memoryQos.tally;
+function statusOfWrites({ memoryQos, access }: Assembly): ExitStatus {
+  const { hasWritten, isBlocked, failures } = memoryQos.totals;
   if (failures.size > 0) return statusOfFailures([...failures], hasWritten);
-  return isHeldBack ? hold.statusOfLack : EXIT.ok;
+  return isBlocked ? access.failureStatus : EXIT.ok;
 }

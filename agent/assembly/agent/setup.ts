@@ -37,10 +37,13 @@ import type { ActiveConfiguration } from '../../run/agent.ts';
 import type { EvictionRules } from '../../run/eviction/rules.ts';
 import type { MemoryQosReconciler, MemoryQosRules } from '../../run/memory-qos/reconciler.ts';
 import { writablePaths } from '../limits/write-session.ts';
-import { type EvictorParts, evictorNamed } from './evictors.ts';
-import { refusePlacesAmongCgroups } from './paths.ts';
-import { askedFor, configurationOrRefusal } from './refusals.ts';
-import { settingsInForce } from './run-settings.ts';
+import { type EvictorDependencies, evictorNamed } from './evictors.ts';
+import {
+  loadRunConfiguration,
+  rejectPathsInCgroupfs,
+  settingsInForce,
+  withSourceErrors,
+} from './settings.ts';
 import type { SampleTimes } from './summary-reader.ts';
 import { kubeletSummaryReader, savedSummaryReader } from './summary-reader.ts';
 import type { NodeWriteAccess } from './write-access.ts';
@@ -71,7 +74,7 @@ export interface AgentInputs {
   readonly summary: WatchedSummary | undefined;
   readonly taints: WatchedTaints;
   /** The eviction mode when it was last determined. */
-  readonly standing: AgentEvictionMode;
+  readonly resolvedMode: AgentEvictionMode;
 }
 
 /** Whether and how pods are evicted, for node pressure and for taints. */
@@ -88,29 +91,29 @@ export interface AgentEvictionMode extends EvictionMode {
 }
 
 /** A sample older than this many intervals is stale. */
-const INTERVALS_OF_A_SAMPLE = 3;
+const MAX_SAMPLE_AGE_INTERVALS = 3;
 
 /**
  * Reads the configuration and the machine. Throws Failure: 78 for a configuration that `check` rejects, that must not run
  * alongside a kubelet, or that puts nodeqos' own files in the cgroup filesystem; 64, 66 and 77 like every command.
  */
-export function readAgentInputs(parts: AgentEnvironment): AgentInputs {
-  const { question, root, io, clock } = parts;
-  const node = loadSetup(question, root, configurationOrRefusal(question, root, io));
+export function readAgentInputs(env: AgentEnvironment): AgentInputs {
+  const { question, root, io, clock } = env;
+  const node = loadSetup(question, root, loadRunConfiguration(question, root, io));
   const statistics = node.stats;
   const settings = settingsInForce(node.nodeqos, question);
-  refusePlacesAmongCgroups(settings, question, writablePaths(root, settings.stateDir), node.files.nodeqos);
+  rejectPathsInCgroupfs(settings, question, writablePaths(root, settings.stateDir), node.files.nodeqos);
   const peers = createClients(node, io.env, clock);
-  const { pods, summary } = askedFor(question, () => ({
+  const { pods, summary } = withSourceErrors(question, () => ({
     pods: watchedPods(node, peers, () => {
-      parts.wake();
+      env.wake();
     }),
     summary: watchedSummary(statistics, peers),
   }));
-  const standing = currentEvictionMode({ node, settings, peers, pods }, parts);
-  if (standing.refusal !== undefined) throw new Failure(EXIT.badConfiguration, standing.refusal);
+  const resolvedMode = currentEvictionMode({ node, settings, peers, pods }, env);
+  if (resolvedMode.refusal !== undefined) throw new Failure(EXIT.badConfiguration, resolvedMode.refusal);
   const taints = new WatchedTaints(settings.taints, { root, nodeName: node.nodeName });
-  return { node, settings, pods, peers, summary, taints, standing };
+  return { node, settings, pods, peers, summary, taints, resolvedMode };
 }
 
 /** Stops the watches of these inputs and closes their connections. */
@@ -137,13 +140,13 @@ export function currentEvictionMode(
   const isOpen = pods.isRemote && named === 'auto' && from === undefined;
   const evictor = chooseEvictor(settings.eviction.evictor, isOpen ? undefined : podSource, peers.lacks);
   const { eviction, mode } = settings;
-  const standing = evictionMode({ eviction, mode, kubelet, evictor });
-  const taints = taintEvictionMode(standing, { kubelet, podSource });
+  const resolvedMode = evictionMode({ eviction, mode, kubelet, evictor });
+  const taints = taintEvictionMode(resolvedMode, { kubelet, podSource });
   const fallbacks = fallbackEvictors(eviction.evictor, evictor.name, {
     hasRuntime: peers.lacks.cri === undefined,
     hasKubelet: kubelet !== undefined,
   });
-  return { ...standing, taints, evictor: evictor.name, fallbacks, kubelet, podSource };
+  return { ...resolvedMode, taints, evictor: evictor.name, fallbacks, kubelet, podSource };
 }
 
 /** The reconciler's rules for these inputs. */
@@ -186,73 +189,74 @@ export function memoryQosRules(
 
 /** The loop's configuration for these inputs. */
 export function activeConfiguration(
-  run: AgentInputs,
-  parts: AgentEnvironment,
-  hold: NodeWriteAccess,
+  inputs: AgentInputs,
+  env: AgentEnvironment,
+  access: NodeWriteAccess,
   memoryQos: MemoryQosReconciler | undefined,
 ): ActiveConfiguration {
-  const { node, settings, standing } = run;
-  const { root } = parts;
+  const { node, settings, resolvedMode } = inputs;
+  const { root } = env;
   return {
     mode: settings.mode,
-    eyes: countingOwnPages(eyesOf(run, parts), root),
-    eviction: evictionRules(run, parts, hold, standing),
-    evictionsBecause: standing.because,
-    pace: settings.loop,
-    overConnection: { pods: run.pods.isRemote, statistics: run.summary !== undefined },
+    reader: countingOwnPages(createReader(inputs, env), root),
+    eviction: evictionRules(inputs, env, access, resolvedMode),
+    evictionsBecause: resolvedMode.because,
+    intervals: settings.loop,
+    remoteInputs: { pods: inputs.pods.isRemote, statistics: inputs.summary !== undefined },
     memoryQos: settings.memoryQos.enabled ? memoryQos : undefined,
     tiers: tierReader(root, node.layout),
   };
 }
 
 /** Statistics come from the cgroup tree, a saved summary or a kubelet. */
-function eyesOf(
+function createReader(
   { node, pods, summary }: AgentInputs,
   { question, root, clock, times }: AgentEnvironment,
 ): NodeReader {
   const { layout, machine, nodeqos } = node;
   const options = { clock, times, nodeName: node.nodeName };
   const named = question.pods.source !== undefined || nodeqos.pods.source !== 'auto' ? 'named' : 'auto';
-  const eyes = withMissingListNotice(nodeReader({ root, layout, machine, pods: pods.list }), {
+  const reader = withMissingListNotice(nodeReader({ root, layout, machine, pods: pods.list }), {
     tree: root.cgroups,
     layout,
     source: named,
   });
-  if (summary !== undefined) return kubeletSummaryReader(eyes, summary, options);
+  if (summary !== undefined) return kubeletSummaryReader(reader, summary, options);
   const source = node.stats;
-  return source.kind === 'summary' ? savedSummaryReader(eyes, source.path, options) : eyes;
+  return source.kind === 'summary' ? savedSummaryReader(reader, source.path, options) : reader;
 }
 
 /** The eviction step's rules for these inputs and this eviction mode. */
 export function evictionRules(
-  run: AgentInputs,
-  parts: AgentEnvironment,
-  hold: NodeWriteAccess,
+  inputs: AgentInputs,
+  env: AgentEnvironment,
+  access: NodeWriteAccess,
   { evictions, because, evictor, fallbacks, taints: ofTaints }: AgentEvictionMode,
 ): EvictionRules {
-  const { node, settings, taints } = run;
-  const forTaints = { ...ofTaints, look: (nowMs: number) => taints.look(nowMs) };
+  const { node, settings, taints } = inputs;
+  const forTaints = { ...ofTaints, read: (nowMs: number) => taints.look(nowMs) };
   return {
     ...(settings.taints.evict ? { taints: forTaints } : {}),
     policy: evictionPolicy(node.kubelet, settings, 'nodeqos'),
-    evictor: evictions === 'on' ? evictorNamed(evictor, evictorParts(run, parts, hold)) : dryEvictor,
-    fallbacks: fallbacks.map((name) => evictorNamed(name, evictorParts(run, parts, hold))),
+    evictor:
+      evictions === 'on' ? evictorNamed(evictor, evictorDependencies(inputs, env, access)) : dryEvictor,
+    fallbacks: fallbacks.map((name) => evictorNamed(name, evictorDependencies(inputs, env, access))),
     evictions,
     ...(because === undefined ? {} : { because }),
     isTraced: settings.trace.enabled,
     maxSampleAgeMs: Math.max(
-      settings.loop.intervalMs * INTERVALS_OF_A_SAMPLE,
-      run.summary === undefined ? 0 : KUBELET_SAMPLE_AGE_MS,
+      settings.loop.intervalMs * MAX_SAMPLE_AGE_INTERVALS,
+      inputs.summary === undefined ? 0 : KUBELET_SAMPLE_AGE_MS,
     ),
   };
 }
 
-function evictorParts(
+function evictorDependencies(
   { peers, settings }: AgentInputs,
-  parts: AgentEnvironment,
-  hold: NodeWriteAccess,
-): EvictorParts {
-  const { root, clock, processes, question } = parts;
+  env: AgentEnvironment,
+  access: NodeWriteAccess,
+): EvictorDependencies {
+  const { root, clock, processes, question } = env;
   const { budgetRefused } = settings.eviction;
-  return { root, clock, processes, peers, hold, budgetRefused, isOnce: question.once };
+  return { root, clock, processes, peers, access, budgetRefused, isOnce: question.once };
 }

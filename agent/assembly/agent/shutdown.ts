@@ -2,7 +2,7 @@
 import { restoreJournal } from '../../act/memory-qos/restore.ts';
 import { finishesWithin } from '../../deadline.ts';
 import type { Io } from '../../io.ts';
-import { endedWrite } from '../../run/memory-qos/write-events.ts';
+import { writeEvent } from '../../run/memory-qos/write-events.ts';
 import type { Assembly } from './assembly.ts';
 
 /** How long a shutdown waits for writes that block in the kernel. */
@@ -13,25 +13,26 @@ const CLUSTER_AFTER_SIGNAL_MS = 750;
 const RESET_PROGRESS_MS = 1000;
 
 /** Whether limits are restored on shutdown, which then has no deadline. */
-export function resetsOnStop({ inForce }: Assembly): boolean {
-  const { mode, memoryQos } = inForce.run.settings;
+export function resetsOnStop({ current }: Assembly): boolean {
+  const { mode, memoryQos } = current.inputs.settings;
   return mode === 'enforce' && memoryQos.onStop === 'reset';
 }
 
 /** Waits a limited time for writes in flight, and for the outcomes of interrupted evictions. */
-export async function drain(all: Assembly): Promise<void> {
-  const { io, clock } = all.parts;
-  if (resetsOnStop(all)) io.err('onStop is reset: restoring limits; a second signal ends nodeqos at once\n');
-  const drained = Promise.race([all.agent.idle(), afterSignal(io, WRITES_AFTER_SIGNAL_MS)]);
+export async function drain(assembly: Assembly): Promise<void> {
+  const { io, clock } = assembly.env;
+  if (resetsOnStop(assembly))
+    io.err('onStop is reset: restoring limits; a second signal ends nodeqos at once\n');
+  const drained = Promise.race([assembly.agent.idle(), afterSignal(io, WRITES_AFTER_SIGNAL_MS)]);
   await finishesWithin(drained, LAST_WRITES_MS, clock);
 }
 
 /** Restores the original limits from the journal, and reports progress meanwhile. */
-export async function restoreLimits({ hold: { limits }, announcer, parts }: Assembly): Promise<void> {
+export async function restoreLimits({ access: { limits }, reporter, env }: Assembly): Promise<void> {
   if (limits === undefined) return;
   let progress = `checking ${limits.journal.journal.records.size} limits`;
   const report = (): void => {
-    parts.io.err(`onStop is reset: ${progress}\n`);
+    env.io.err(`onStop is reset: ${progress}\n`);
   };
   const timer = setInterval(report, RESET_PROGRESS_MS);
   const { results, notForgotten } = await restoreJournal({
@@ -47,9 +48,9 @@ export async function restoreLimits({ hold: { limits }, announcer, parts }: Asse
   for (const result of results) {
     // The journal records cgroups, not pods.
     const owner = { pod: null, container: null, from: result.write.current };
-    await announcer.event(endedWrite({ ...result, write: { ...result.write, ...owner } }));
+    await reporter.event(writeEvent({ ...result, write: { ...result.write, ...owner } }));
   }
-  await announcer.trouble('journal', notForgotten?.message);
+  await reporter.trouble('journal', notForgotten?.message);
 }
 
 /** The deadline for `closeCluster`, to be started when the shutdown begins. */
@@ -58,9 +59,9 @@ export function startClusterDeadline(io: Io): Promise<'overdue'> {
 }
 
 /** Sends the last Events and removes nodeqos' taints and conditions from the Node, or warns that time ran out. */
-export async function closeCluster({ cluster, parts }: Assembly, deadline: Promise<'overdue'>): Promise<void> {
+export async function closeCluster({ cluster, env }: Assembly, deadline: Promise<'overdue'>): Promise<void> {
   if ((await Promise.race([cluster.close(), deadline])) === 'overdue') {
-    parts.io.warn(
+    env.io.warn(
       'the API server did not answer before shutdown: Events may be missing, and nodeqos.dev taints and conditions may stay on the Node until the next run in enforce',
     );
   }

@@ -70,14 +70,14 @@ export interface ClusterSinks {
  * in use anyway: for pods, for evictions, for the Node, or because a kubeconfig is configured.
  */
 export function clusterSinks(
-  inForce: { readonly run: AgentInputs },
+  current: { readonly inputs: AgentInputs },
   { clock, question }: AgentEnvironment,
   trouble: (part: AgentComponent, sentence: string | undefined) => Promise<void>,
 ): ClusterSinks {
-  const { peers, settings } = inForce.run;
+  const { peers, settings } = current.inputs;
   const { events, conditions, taints } = settings.api;
   const { nodeName } = peers;
-  const client = laterClient(() => inForce.run.peers.api());
+  const client = lazyClient(() => current.inputs.peers.api());
   const closable: ClosableSink[] = [];
   if (events)
     closable.push(
@@ -89,35 +89,35 @@ export function clusterSinks(
     closable.push(nodeStatus({ client, nodeName, conditions, taints, clock, trouble: onTrouble }));
   }
   return {
-    sinks: closable.map((sink) => (sink.name === 'events' ? whereSpokenTo(sink, inForce) : sink)),
+    sinks: closable.map((sink) => (sink.name === 'events' ? onlyWithApiServer(sink, current) : sink)),
     close: async () => {
       await Promise.all(closable.map((sink) => sink.close()));
     },
   };
 }
 
-function whereSpokenTo(sink: ClosableSink, inForce: { readonly run: AgentInputs }): EventSink {
+function onlyWithApiServer(sink: ClosableSink, current: { readonly inputs: AgentInputs }): EventSink {
   return {
     name: sink.name,
-    event: (event) => (isSpokenTo(inForce.run) ? sink.event(event) : undefined),
+    event: (event) => (usesApiServer(current.inputs) ? sink.event(event) : undefined),
     tick: (record) => {
-      if (isSpokenTo(inForce.run)) sink.tick?.(record);
+      if (usesApiServer(current.inputs)) sink.tick?.(record);
     },
   };
 }
 
-function isSpokenTo({ settings: { api }, standing }: AgentInputs): boolean {
+function usesApiServer({ settings: { api }, resolvedMode }: AgentInputs): boolean {
   return (
     api.kubeconfig !== undefined ||
     api.conditions ||
     api.taints ||
-    standing.podSource === 'api' ||
-    standing.evictor === 'api'
+    resolvedMode.podSource === 'api' ||
+    resolvedMode.evictor === 'api'
   );
 }
 
 /** A client that is created on first use: credentials may appear after the agent has started. */
-function laterClient(make: () => Promise<ApiClient>): ApiClient {
+function lazyClient(make: () => Promise<ApiClient>): ApiClient {
   return {
     name: 'the API server',
     identity: 'the credentials of nodeqos',

@@ -21,7 +21,7 @@ import type { Clock, NodeReader, SignalObservation } from '../../ports.ts';
 type SummaryFeed = Pick<SummaryCache, 'now'>;
 
 /** What reading a summary depends on. */
-export interface SummaryParts {
+export interface SummaryOptions {
   readonly clock: Clock;
   /** Carried over from the previous reader on a reload. */
   readonly times?: SampleTimes;
@@ -38,26 +38,26 @@ interface LastRead {
 
 /** Takes signals and usage from a saved /stats/summary that is rewritten periodically, and everything else from `reader`. */
 export function savedSummaryReader(
-  eyes: NodeReader,
+  reader: NodeReader,
   path: string,
-  { clock, times = new SampleTimes(), nodeName }: SummaryParts,
+  { clock, times = new SampleTimes(), nodeName }: SummaryOptions,
 ): NodeReader {
-  return feedEyes(eyes, savedSummary(path, clock), { clock, times, nodeName });
+  return summaryReader(reader, savedSummary(path, clock), { clock, times, nodeName });
 }
 
 /** The same with a kubelet's /stats/summary, which is polled in the background. */
 export function kubeletSummaryReader(
-  eyes: NodeReader,
+  reader: NodeReader,
   followed: SummaryFeed,
-  { clock, times = new SampleTimes(), nodeName }: SummaryParts,
+  { clock, times = new SampleTimes(), nodeName }: SummaryOptions,
 ): NodeReader {
-  return feedEyes(eyes, followed, { clock, times, nodeName });
+  return summaryReader(reader, followed, { clock, times, nodeName });
 }
 
-function feedEyes(
-  eyes: NodeReader,
+function summaryReader(
+  reader: NodeReader,
   feed: SummaryFeed,
-  { clock, times, nodeName }: Required<SummaryParts>,
+  { clock, times, nodeName }: Required<SummaryOptions>,
 ): NodeReader {
   let pods: readonly Pod[] = [];
   let last: LastRead | undefined;
@@ -67,25 +67,25 @@ function feedEyes(
     return last.read;
   };
   return {
-    ...eyes,
+    ...reader,
     pods: (nowMs) => {
-      const cached = eyes.pods(nowMs);
+      const cached = reader.pods(nowMs);
       pods = cached.pods ?? [];
       return cached;
     },
     signals: (nowMs): SignalObservation => {
-      const seen = eyes.signals(nowMs);
+      const seen = reader.signals(nowMs);
       const { summary, lack } = feed.now();
-      const lacking = lack === undefined ? [] : [lack];
-      if (summary === undefined) return { ...seen, readings: new Map(), lacks: lacking };
+      const fetchErrors = lack === undefined ? [] : [lack];
+      if (summary === undefined) return { ...seen, readings: new Map(), lacks: fetchErrors };
       const statistics = read(summary);
       if (statistics instanceof Failure) {
-        return { ...seen, readings: new Map(), lacks: [statistics.message, ...lacking] };
+        return { ...seen, readings: new Map(), lacks: [statistics.message, ...fetchErrors] };
       }
       const { readings, lacks } = plausibleReadings(withoutHugepages(statistics.readings, seen.hugepages));
       const { layout } = statistics;
       const timed = times.onMonotonicClock(readings, nowMs, clock.wallMs());
-      return { ...seen, readings: timed, layout, lacks: [...lacks, ...statistics.doubts, ...lacking] };
+      return { ...seen, readings: timed, layout, lacks: [...lacks, ...statistics.doubts, ...fetchErrors] };
     },
     usage: () => {
       const { summary } = feed.now();

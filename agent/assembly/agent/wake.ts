@@ -10,9 +10,9 @@ import type { Reload } from '../../run/reload.ts';
 import type { Wakeup } from '../../run/wakeup.ts';
 import type { AgentEnvironment, AgentInputs } from './setup.ts';
 
-export interface WakeParts {
+export interface WakeDependencies {
   readonly native: Native | NativeUnavailable;
-  readonly announcer: EventReporter;
+  readonly reporter: EventReporter;
   readonly wakeup: Wakeup;
   readonly reload: Reload;
   readonly signal: AbortSignal;
@@ -25,7 +25,7 @@ export interface WakeParts {
 export async function startWakeSources(
   { question, root }: AgentEnvironment,
   { node, taints }: AgentInputs,
-  { native, announcer, wakeup, reload, signal }: WakeParts,
+  { native, reporter, wakeup, reload, signal }: WakeDependencies,
 ): Promise<boolean> {
   const wake = (): void => {
     wakeup.wake();
@@ -33,28 +33,28 @@ export async function startWakeSources(
   const wakeSoon = (): void => {
     wakeup.wakeSoon();
   };
-  const readAgain = (): void => {
-    reload.want();
+  const requestReload = (): void => {
+    reload.request();
     wakeup.wake();
   };
   const failed = (sentence: string): void => {
-    void announcer.trouble('native', sentence);
+    void reporter.trouble('native', sentence);
   };
   // Only the files named at startup are watched. Changes to files that a reload adds need a SIGHUP.
-  filesWake('configuration', configurationPaths(question, node.nodeqos), failed).start(readAgain, signal);
+  filesWake('configuration', configurationPaths(question, node.nodeqos), failed).start(requestReload, signal);
   filesWake('pods', podPaths(node), failed).start(wakeSoon, signal);
   filesWake('taints', taints.paths, failed).start(wake, signal);
-  hangupWake.start(readAgain, signal);
-  const lacks: string[] = [];
+  hangupWake.start(requestReload, signal);
+  const problems: string[] = [];
   const start = (source: WakeSource): boolean => {
-    const lack = source.start(wake, signal);
-    if (lack !== undefined) lacks.push(lack);
-    return lack === undefined;
+    const problem = source.start(wake, signal);
+    if (problem !== undefined) problems.push(problem);
+    return problem === undefined;
   };
   if (root.cgroupMountPath !== undefined) start(cgroupWake(root.cgroupMountPath, node.layout, wakeSoon));
   // The pressure of this machine says nothing about a fake node.
   const isArmed =
     root.kind === 'host' && !root.isFake && start(pressureWake(native, '/proc/pressure/memory'));
-  await announcer.trouble('native', lacks.length === 0 ? undefined : lacks.join('; '));
+  await reporter.trouble('native', problems.length === 0 ? undefined : problems.join('; '));
   return isArmed;
 }

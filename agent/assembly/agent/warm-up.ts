@@ -38,10 +38,10 @@ const PRETEND_PROCESSES: Processes = {
  * Prepares for the first eviction while memory is plentiful. Code that has never run has to be compiled, and its part of
  * Node.js read from disk, which takes longest on a node that is out of memory. The real node is only read.
  */
-export async function warmUp({ eyes, eviction }: ActiveConfiguration, clock: Clock): Promise<void> {
+export async function warmUp({ reader, eviction }: ActiveConfiguration, clock: Clock): Promise<void> {
   // V8 discards the bytecode of functions that have not run for a while, and the first eviction may be weeks away.
   setFlagsFromString('--no-flush-bytecode');
-  eyes.usage(eyes.pods(clock.nowMs()).pods ?? []);
+  reader.usage(reader.pods(clock.nowMs()).pods ?? []);
   await rehearseEviction(eviction.policy, clock);
 }
 
@@ -59,7 +59,7 @@ export async function rehearseEviction(configured: EvictionPolicy, clock: Clock)
   };
   const evictions = new EvictionStep({
     clock,
-    announcer: new EventReporter([sink], clock, 'enforce'),
+    reporter: new EventReporter([sink], clock, 'enforce'),
     pending: {
       save: (pending) => {
         written.push(JSON.stringify(pending.map(printPending)));
@@ -73,9 +73,9 @@ export async function rehearseEviction(configured: EvictionPolicy, clock: Clock)
   const policy = { ...configured, thresholds: [THRESHOLD] };
   const evictor = createCgroupEvictor({ control: pretendCgroups(), processes: PRETEND_PROCESSES, clock });
   const rules = { policy, evictor, evictions: 'on', maxSampleAgeMs: Infinity, isTraced: false } as const;
-  const eyes = pretendNode();
+  const reader = pretendNode();
   const atMs = clock.nowMs();
-  await evictions.turn({ atMs, signals: eyes.signals(atMs), pods: eyes.pods(atMs) }, eyes, rules);
+  await evictions.run({ atMs, signals: reader.signals(atMs), pods: reader.pods(atMs) }, reader, rules);
   await evictions.idle(policy);
   return written;
 }

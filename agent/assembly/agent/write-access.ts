@@ -13,20 +13,20 @@ import { type NodeLimits, nodeLimits, type WriterSetting } from '../limits/limit
 import { mountOf, openJournal, type WritablePaths } from '../limits/write-session.ts';
 
 /** The delay before the lock and the journal are retried. */
-const TRY_AGAIN_MS = 10_000;
+const RETRY_MS = 10_000;
 
 /** Writable limits with the state directory's journal file, from which records can also be removed. */
 interface HeldLimits extends WritableLimits {
   readonly journal: JournalFile;
 }
 
-export interface HoldParts {
+export interface WriteAccessDependencies {
   readonly root: NodeRoot;
-  readonly places: WritablePaths;
+  readonly paths: WritablePaths;
   /** The agent's HTTP address, which `status` reads from the lock. */
   readonly listen?: string;
   readonly clock: Clock;
-  readonly announcer: EventReporter;
+  readonly reporter: EventReporter;
   /** `memoryQos.writer` as it is in force. */
   readonly limitWriter: () => WriterSetting;
 }
@@ -37,7 +37,7 @@ export interface HoldParts {
  * still be evicted.
  */
 export class NodeWriteAccess {
-  readonly #parts: HoldParts;
+  readonly #deps: WriteAccessDependencies;
   #lock: Extract<Lock, { kind: 'held' }> | undefined;
   #mount: Mount | undefined;
   #control: ControlFiles | undefined;
@@ -47,8 +47,8 @@ export class NodeWriteAccess {
   #checkedAtMs = Number.NEGATIVE_INFINITY;
   #isNotPermitted = false;
 
-  constructor(parts: HoldParts) {
-    this.#parts = parts;
+  constructor(deps: WriteAccessDependencies) {
+    this.#deps = deps;
   }
 
   /** The control files of pods; undefined where the mount cannot be opened. Nothing is opened for writing before it is used. */
@@ -62,7 +62,7 @@ export class NodeWriteAccess {
   }
 
   /** The exit status for the last failed attempt: 77 if permission was denied, else 74. */
-  get statusOfLack(): ExitStatus {
+  get failureStatus(): ExitStatus {
     return this.#isNotPermitted ? EXIT.notPermitted : EXIT.ioError;
   }
 
@@ -70,7 +70,7 @@ export class NodeWriteAccess {
    * The first attempt to take the lock. A failure is retried and reported by `ensure`, since the start record has to come
    * first. Throws Failure 75 if another nodeqos holds the lock.
    */
-  begin(): void {
+  acquire(): void {
     const lock = this.#acquireLock();
     if (lock.kind === 'busy') throw new Failure(EXIT.tryAgain, lock.message);
     if (lock.kind === 'held') this.#lock = lock;
@@ -81,8 +81,8 @@ export class NodeWriteAccess {
     if (mode === 'enforce') await this.#openMount();
     await this.#checkLock();
     const isComplete = this.#lock !== undefined && (mode === 'dry-run' || this.#limits !== undefined);
-    const nowMs = this.#parts.clock.nowMs();
-    const isDue = this.#triedAtMs === undefined || nowMs - this.#triedAtMs >= TRY_AGAIN_MS;
+    const nowMs = this.#deps.clock.nowMs();
+    const isDue = this.#triedAtMs === undefined || nowMs - this.#triedAtMs >= RETRY_MS;
     if (isComplete || !isDue) return;
     this.#triedAtMs = nowMs;
     if (this.#lock === undefined) await this.#retryLock();
@@ -103,22 +103,22 @@ export class NodeWriteAccess {
 
   /** A lock that was removed, perhaps with its directory, excludes no other run: it has to be taken again. */
   async #checkLock(): Promise<void> {
-    const nowMs = this.#parts.clock.nowMs();
-    if (this.#lock === undefined || nowMs - this.#checkedAtMs < TRY_AGAIN_MS) return;
+    const nowMs = this.#deps.clock.nowMs();
+    if (this.#lock === undefined || nowMs - this.#checkedAtMs < RETRY_MS) return;
     this.#checkedAtMs = nowMs;
     if (isStillOurs(this.#lock)) return;
     this.#lock = undefined;
     this.#limits = undefined;
     this.#triedAtMs = undefined;
-    await this.#parts.announcer.trouble(
+    await this.#deps.reporter.trouble(
       'lock',
       'the lock was removed by somebody else; no limit is written without it',
     );
   }
 
   #acquireLock(): Lock {
-    const { places, clock, listen } = this.#parts;
-    return acquireLock(places.stateFolder, 'run', clock.wallMs(), listen);
+    const { paths, clock, listen } = this.#deps;
+    return acquireLock(paths.stateFolder, 'run', clock.wallMs(), listen);
   }
 
   async #retryLock(): Promise<void> {
@@ -127,41 +127,41 @@ export class NodeWriteAccess {
     this.#isNotPermitted = lock.kind === 'failed' && isPermission(lock.code);
     const sentence =
       lock.kind === 'held' ? undefined : `${lock.message}; no limit is written without the lock`;
-    await this.#parts.announcer.trouble('lock', sentence);
+    await this.#deps.reporter.trouble('lock', sentence);
   }
 
   async #openMount(): Promise<void> {
     if (this.#mount !== undefined) return;
     try {
-      this.#mount = mountOf(this.#parts.root, this.#parts.places);
+      this.#mount = mountOf(this.#deps.root, this.#deps.paths);
       this.#control = controlFiles(this.#mount);
-      await this.#parts.announcer.trouble('mount', undefined);
+      await this.#deps.reporter.trouble('mount', undefined);
     } catch (error) {
       if (!(error instanceof Failure)) throw error;
-      await this.#parts.announcer.trouble('mount', error.message);
+      await this.#deps.reporter.trouble('mount', error.message);
     }
   }
 
   async #openLimits(): Promise<void> {
     if (this.#mount === undefined) return;
     try {
-      const journal = openJournal(this.#parts.root, this.#parts.places);
+      const journal = openJournal(this.#deps.root, this.#deps.paths);
       this.#nodeLimits ??= this.#limitsOf(this.#mount);
       this.#limits = { files: this.#nodeLimits.files, journal };
-      await this.#parts.announcer.trouble('journal', undefined);
+      await this.#deps.reporter.trouble('journal', undefined);
     } catch (error) {
       if (!(error instanceof Failure)) throw error;
       this.#isNotPermitted = error.status === EXIT.notPermitted;
-      await this.#parts.announcer.trouble('journal', `${error.message}; no limit is written`);
+      await this.#deps.reporter.trouble('journal', `${error.message}; no limit is written`);
     }
   }
 
   #limitsOf(mount: Mount): NodeLimits {
-    const { root, announcer, limitWriter } = this.#parts;
+    const { root, reporter, limitWriter } = this.#deps;
     const told = (lack: string | undefined): void => {
       const how =
         limitWriter() === 'systemd' ? 'no limit of a unit is written' : 'limits are written directly';
-      void announcer.trouble('writer', lack === undefined ? undefined : `${lack}; ${how}`);
+      void reporter.trouble('writer', lack === undefined ? undefined : `${lack}; ${how}`);
     };
     return nodeLimits({ root, mount, writer: limitWriter, told });
   }

@@ -47,10 +47,10 @@ interface Progress {
 async function appendSome(target: RotatedFile, lines: readonly string[], progress: Progress): Promise<void> {
   const handle = await openForAppending(target.file);
   try {
-    const size = await soundSize(handle);
+    const size = await repairedSize(handle);
     const grows = size === undefined || progress.notRotated !== undefined;
     const room = grows ? Infinity : Number(target.maxBytes) - size;
-    const batch = thoseThatFit(lines.slice(progress.written), room, size);
+    const batch = linesThatFit(lines.slice(progress.written), room, size);
     if (batch.length > 0) {
       await writeWhole(handle, batch.join(''), size);
       progress.written += batch.length;
@@ -59,12 +59,12 @@ async function appendSome(target: RotatedFile, lines: readonly string[], progres
   } finally {
     await handle.close();
   }
-  const code = await putAside(target);
+  const code = await rotate(target);
   if (code !== undefined) progress.notRotated = code;
 }
 
 /** The leading lines that fit into `room` bytes. An empty file takes one line of any length. */
-function thoseThatFit(lines: readonly string[], room: number, size: number | undefined): readonly string[] {
+function linesThatFit(lines: readonly string[], room: number, size: number | undefined): readonly string[] {
   let left = room;
   const fitting: string[] = [];
   for (const line of lines) {
@@ -101,12 +101,12 @@ async function isRegularOrMissing(file: string): Promise<boolean> {
 }
 
 /** Repairs a torn last line and returns the size of a regular file; undefined for anything else. */
-async function soundSize(handle: FileHandle): Promise<number | undefined> {
+async function repairedSize(handle: FileHandle): Promise<number | undefined> {
   const stats = await handle.stat();
   if (!stats.isFile()) return undefined;
   const { size } = stats;
   if (size === 0 || (await readAt(handle, size - 1, 1)) === '\n') return size;
-  const start = Math.max(0, size - LONGEST_TAIL);
+  const start = Math.max(0, size - MAX_TAIL_BYTES);
   const tail = await readAt(handle, start, size - start);
   const torn = tail.slice(tail.lastIndexOf('\n') + 1);
   if (!torn.startsWith(OWN_LINE)) {
@@ -119,7 +119,7 @@ async function soundSize(handle: FileHandle): Promise<number | undefined> {
   return whole;
 }
 
-const LONGEST_TAIL = 1 << 20;
+const MAX_TAIL_BYTES = 1 << 20;
 const OWN_LINE = '{"time":"';
 
 async function readAt(handle: FileHandle, position: number, length: number): Promise<string> {
@@ -145,7 +145,7 @@ async function writeWhole(handle: FileHandle, text: string, size: number | undef
  * FILE becomes FILE.1, FILE.1 becomes FILE.2, and so on; files beyond `keep` are removed. Returns the errno code on
  * failure.
  */
-async function putAside({ file, keep }: RotatedFile): Promise<string | undefined> {
+async function rotate({ file, keep }: RotatedFile): Promise<string | undefined> {
   try {
     for (let beyond = Math.max(keep, 1); await removed(`${file}.${beyond}`); beyond += 1);
     for (let place = keep; place > 1; place -= 1) await moved(`${file}.${place - 1}`, `${file}.${place}`);

@@ -14,8 +14,8 @@ export interface AuditTrouble {
 }
 
 /** Records that wait for room on the disk: enough for an incident, and bounded, since a full disk can last. */
-const MOST_WAITING = 4096;
-const MOST_WAITING_BYTES = 4 << 20;
+const MAX_WAITING = 4096;
+const MAX_WAITING_BYTES = 4 << 20;
 
 /**
  * The audit log: one JSON object per line, handed to the kernel before event() resolves. Records that cannot be written are
@@ -103,7 +103,7 @@ class AuditFile {
     this.#hasGivenUp = true;
     const next =
       (await this.#unwritten?.save(records)) === true ? '; the next start logs a record of kind lost' : '';
-    this.#tell(
+    this.#report(
       `${this.#target.file} lacks ${counted(BigInt(records), 'record', 'records')} that could not be written${next}`,
     );
   }
@@ -122,7 +122,7 @@ class AuditFile {
   }
 
   #hasRoomFor(line: string): boolean {
-    return this.#waiting.length < MOST_WAITING && this.#waitingBytes + line.length <= MOST_WAITING_BYTES;
+    return this.#waiting.length < MAX_WAITING && this.#waitingBytes + line.length <= MAX_WAITING_BYTES;
   }
 
   #enqueue(line: string, records = 1): void {
@@ -144,10 +144,10 @@ class AuditFile {
       await this.#write();
       return;
     }
-    this.#tell(sentenceOf(this.#target.file, done));
+    this.#report(sentenceOf(this.#target.file, done));
   }
 
-  #tell(sentence: string | undefined): void {
+  #report(sentence: string | undefined): void {
     const before = this.#trouble;
     if (sentence === before) return;
     this.#trouble = sentence;
@@ -157,12 +157,12 @@ class AuditFile {
 }
 
 function sentenceOf(file: string, { failed, notRotated }: Appended): string | undefined {
-  if (failed !== undefined) return `${file} cannot be written (${inWords(failed)}); records wait`;
-  if (notRotated !== undefined) return `${file} cannot be put aside (${inWords(notRotated)}) and grows on`;
+  if (failed !== undefined) return `${file} cannot be written (${errorText(failed)}); records wait`;
+  if (notRotated !== undefined) return `${file} cannot be put aside (${errorText(notRotated)}) and grows on`;
   return undefined;
 }
 
-function inWords(code: string): string {
+function errorText(code: string): string {
   switch (code) {
     case 'ENOSPC':
     case 'EDQUOT':

@@ -39,9 +39,14 @@ function fieldsOf(event: AgentEvent): object {
     case 'no-eviction':
       return withheldFields(event);
     case 'start':
-      return { pid: event.pid, version: event.version, ...standingFields(event.standing), host: event.host };
+      return {
+        pid: event.pid,
+        version: event.version,
+        ...evictionModeFields(event.standing),
+        host: event.host,
+      };
     case 'standing':
-      return standingFields(event);
+      return evictionModeFields(event);
     case 'reload':
       return reloadFields(event);
     case 'trouble':
@@ -53,7 +58,7 @@ function fieldsOf(event: AgentEvent): object {
 
 type EventOf<K extends AgentEvent['kind']> = Extract<AgentEvent, { kind: K }>;
 
-function standingFields({ evictions, because, taints }: ReportedEvictionMode): object {
+function evictionModeFields({ evictions, because, taints }: ReportedEvictionMode): object {
   return {
     evictions,
     ...(because === undefined ? {} : { because }),

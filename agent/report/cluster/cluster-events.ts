@@ -24,16 +24,16 @@ import { eventDocument, eventName, eventNamespace, type KnownEvent, repetition }
 
 /** A repeat for the same object within this time increments the existing Event's count (client-go: aggregation). */
 const SAME_EVENT_MS = 600_000;
-const MOST_KNOWN = 256;
+const MAX_KNOWN = 256;
 /** More Events than a node produces during an upgrade of the API server. */
-const LONGEST_QUEUE = 100;
-const MOST_TRIES = 6;
-const FIRST_PAUSE_MS = 1000;
-const LONGEST_PAUSE_MS = 30_000;
+const MAX_QUEUED = 100;
+const MAX_TRIES = 6;
+const INITIAL_BACKOFF_MS = 1000;
+const MAX_BACKOFF_MS = 30_000;
 /** How long a shutdown waits for queued Events. */
 const LAST_EVENTS_MS = 2000;
 
-export interface ClusterEventsParts {
+export interface ClusterEventsDependencies {
   readonly client: ApiClient;
   readonly nodeName: string;
   readonly clock: Clock;
@@ -48,9 +48,9 @@ export interface ClosableSink extends EventSink {
 }
 
 /** Why an Event was not sent. */
-interface Lack {
+interface SendFailure {
   readonly sentence: string;
-  readonly isWorthATry: boolean;
+  readonly isRetryable: boolean;
   readonly retryAfterMs?: number;
 }
 
@@ -58,137 +58,137 @@ interface Lack {
  * Sends evictions and OOM kills as Kubernetes Events about their pods, and the start of each shortage as one about the
  * Node. The loop never waits: Events are sent in order from a bounded queue, and one that cannot be sent is dropped.
  */
-export function clusterEvents(parts: ClusterEventsParts): ClosableSink {
-  return new ClusterEvents(parts);
+export function clusterEvents(deps: ClusterEventsDependencies): ClosableSink {
+  return new ClusterEvents(deps);
 }
 
 class ClusterEvents implements ClosableSink {
   readonly name = 'events';
-  readonly #parts: ClusterEventsParts;
+  readonly #deps: ClusterEventsDependencies;
   readonly #queue: KubernetesEvent[] = [];
   readonly #known = new Map<string, KnownEvent & { readonly wallMs: number }>();
-  readonly #ending = new AbortController();
+  readonly #closing = new AbortController();
   #working: Promise<void> | undefined;
   #reclaimed: ReadonlySet<string> = new Set();
   #serial = 0;
   #isClosed = false;
 
-  constructor(parts: ClusterEventsParts) {
-    this.#parts = parts;
+  constructor(deps: ClusterEventsDependencies) {
+    this.#deps = deps;
   }
 
   event(event: TimedEvent): void {
-    const news = evictionEvent(event) ?? oomKillEvent(event, this.#parts.nodeName);
-    if (news !== undefined) this.#add(news);
+    const content = evictionEvent(event) ?? oomKillEvent(event, this.#deps.nodeName);
+    if (content !== undefined) this.#add(content);
   }
 
   tick(record: TickRecord): void {
-    const { news, reclaimed } = thresholdEvents(record, this.#parts.nodeName, this.#reclaimed);
+    const { events, reclaimed } = thresholdEvents(record, this.#deps.nodeName, this.#reclaimed);
     this.#reclaimed = reclaimed;
-    for (const one of news) this.#add(one);
+    for (const content of events) this.#add(content);
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    if (this.#working !== undefined) await finishesWithin(this.#working, LAST_EVENTS_MS, this.#parts.clock);
-    this.#ending.abort();
+    if (this.#working !== undefined) await finishesWithin(this.#working, LAST_EVENTS_MS, this.#deps.clock);
+    this.#closing.abort();
   }
 
-  #add(news: KubernetesEvent): void {
+  #add(content: KubernetesEvent): void {
     if (this.#isClosed) return;
-    if (this.#queue.length >= LONGEST_QUEUE) this.#queue.shift();
-    this.#queue.push(news);
+    if (this.#queue.length >= MAX_QUEUED) this.#queue.shift();
+    this.#queue.push(content);
     this.#working ??= this.#work().finally(() => {
       this.#working = undefined;
     });
   }
 
   async #work(): Promise<void> {
-    for (let news = this.#queue.shift(); news !== undefined; news = this.#queue.shift()) {
-      if (this.#ending.signal.aborted) return;
-      await this.#tell(news);
+    for (let content = this.#queue.shift(); content !== undefined; content = this.#queue.shift()) {
+      if (this.#closing.signal.aborted) return;
+      await this.#send(content);
     }
   }
 
-  async #tell(news: KubernetesEvent): Promise<void> {
-    const { clock, trouble } = this.#parts;
-    let pauseMs = FIRST_PAUSE_MS;
+  async #send(content: KubernetesEvent): Promise<void> {
+    const { clock, trouble } = this.#deps;
+    let backoffMs = INITIAL_BACKOFF_MS;
     for (let tries = 1; ; tries += 1) {
-      const lack = await this.#tellOnce(news);
+      const failure = await this.#sendOnce(content);
       // A refusal that follows an outage may be that of a server that is starting.
-      const isOver = lack === undefined || (!lack.isWorthATry && tries === 1) || tries === MOST_TRIES;
-      if (isOver) trouble(lack?.sentence);
-      if (isOver || this.#ending.signal.aborted) return;
+      const isOver = failure === undefined || (!failure.isRetryable && tries === 1) || tries === MAX_TRIES;
+      if (isOver) trouble(failure?.sentence);
+      if (isOver || this.#closing.signal.aborted) return;
       await clock.sleep(
-        Math.min(LONGEST_PAUSE_MS, Math.max(pauseMs, lack.retryAfterMs ?? 0)),
-        this.#ending.signal,
+        Math.min(MAX_BACKOFF_MS, Math.max(backoffMs, failure.retryAfterMs ?? 0)),
+        this.#closing.signal,
       );
-      pauseMs = Math.min(pauseMs * 2, LONGEST_PAUSE_MS);
+      backoffMs = Math.min(backoffMs * 2, MAX_BACKOFF_MS);
     }
   }
 
-  async #tellOnce(news: KubernetesEvent): Promise<Lack | undefined> {
-    const known = this.#knownOf(news);
-    if (known === undefined) return await this.#create(news);
+  async #sendOnce(content: KubernetesEvent): Promise<SendFailure | undefined> {
+    const known = this.#knownOf(content);
+    if (known === undefined) return await this.#create(content);
     const count = known.count + 1;
     const { namespace, name } = known;
-    const answer = await this.#ask('PATCH', eventPath(namespace, name), repetition(news, count));
+    const answer = await this.#request('PATCH', eventPath(namespace, name), repetition(content, count));
     if (typeof answer !== 'string' && isDone(answer)) {
-      this.#remember(news, { namespace, name, count });
+      this.#remember(content, { namespace, name, count });
       return undefined;
     }
     // Events expire after an hour, and may be deleted earlier.
     if (typeof answer !== 'string' && answer.status === 404) {
-      this.#known.delete(keyOf(news));
-      return await this.#create(news);
+      this.#known.delete(keyOf(content));
+      return await this.#create(content);
     }
-    return this.#lackOf(answer, 'patch');
+    return this.#failureOf(answer, 'patch');
   }
 
-  async #create(news: KubernetesEvent): Promise<Lack | undefined> {
-    const namespace = eventNamespace(news.involved);
-    const name = eventName(news, this.#serial);
+  async #create(content: KubernetesEvent): Promise<SendFailure | undefined> {
+    const namespace = eventNamespace(content.involved);
+    const name = eventName(content, this.#serial);
     this.#serial = (this.#serial + 1) % 1000;
-    const document = eventDocument(news, name, this.#parts.nodeName);
-    const answer = await this.#ask('POST', eventPath(namespace), document);
-    if (typeof answer !== 'string' && isDone(answer)) this.#remember(news, { namespace, name, count: 1 });
-    return this.#lackOf(answer, 'create');
+    const document = eventDocument(content, name, this.#deps.nodeName);
+    const answer = await this.#request('POST', eventPath(namespace), document);
+    if (typeof answer !== 'string' && isDone(answer)) this.#remember(content, { namespace, name, count: 1 });
+    return this.#failureOf(answer, 'create');
   }
 
-  async #ask(method: 'POST' | 'PATCH', path: string, body: PlainRecord): Promise<ApiAnswer | string> {
-    const { client } = this.#parts;
+  async #request(method: 'POST' | 'PATCH', path: string, body: PlainRecord): Promise<ApiAnswer | string> {
+    const { client } = this.#deps;
     const type = method === 'PATCH' ? { contentType: 'application/strategic-merge-patch+json' } : {};
-    return await asked(client.request(method, path, { body, ...type }, this.#ending.signal));
+    return await asked(client.request(method, path, { body, ...type }, this.#closing.signal));
   }
 
-  #lackOf(answer: ApiAnswer | string, verb: string): Lack | undefined {
-    if (typeof answer === 'string') return { sentence: answer, isWorthATry: true };
+  #failureOf(answer: ApiAnswer | string, verb: string): SendFailure | undefined {
+    if (typeof answer === 'string') return { sentence: answer, isRetryable: true };
     if (isDone(answer) || isNamespaceGone(answer)) return undefined;
     const { status } = answer;
     const asking = {
-      client: this.#parts.client,
+      client: this.#deps.client,
       verb,
       resource: 'events',
       needs: 'api.events needs create and patch',
     };
     if (status === 401 || status === 403)
-      return { sentence: forbiddenText(answer, asking), isWorthATry: false };
-    const isWorthATry = status === 409 || status === 429 || status >= 500;
-    return { sentence: answerFailure(answer, asking).message, isWorthATry, ...retryAfter(answer) };
+      return { sentence: forbiddenText(answer, asking), isRetryable: false };
+    const isRetryable = status === 409 || status === 429 || status >= 500;
+    return { sentence: answerFailure(answer, asking).message, isRetryable, ...retryAfter(answer) };
   }
 
-  #knownOf(news: KubernetesEvent): KnownEvent | undefined {
-    const known = this.#known.get(keyOf(news));
-    return known === undefined || news.wallMs - known.wallMs >= SAME_EVENT_MS ? undefined : known;
+  #knownOf(content: KubernetesEvent): KnownEvent | undefined {
+    const known = this.#known.get(keyOf(content));
+    return known === undefined || content.wallMs - known.wallMs >= SAME_EVENT_MS ? undefined : known;
   }
 
   /** Keeps the map in least-recently-sent order. */
-  #remember(news: KubernetesEvent, event: KnownEvent): void {
-    const key = keyOf(news);
+  #remember(content: KubernetesEvent, event: KnownEvent): void {
+    const key = keyOf(content);
     this.#known.delete(key);
-    this.#known.set(key, { ...event, wallMs: news.wallMs });
+    this.#known.set(key, { ...event, wallMs: content.wallMs });
     const [oldest] = this.#known.keys();
-    if (this.#known.size > MOST_KNOWN && oldest !== undefined) this.#known.delete(oldest);
+    if (this.#known.size > MAX_KNOWN && oldest !== undefined) this.#known.delete(oldest);
   }
 }
 

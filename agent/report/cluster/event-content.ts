@@ -31,7 +31,7 @@ export interface KubernetesEvent {
 export const CONTAINER_ANNOTATION = 'nodeqos.dev/container';
 
 /** The limit of an Event's message (events.k8s.io: note), in bytes. */
-const LONGEST_MESSAGE = 1024;
+const MAX_MESSAGE_BYTES = 1024;
 
 /**
  * The Event for a finished eviction; undefined for anything else, and in dry-run. An evicted pod gets the kubelet's reason
@@ -42,13 +42,13 @@ export function evictionEvent({ event, mode, wallMs }: TimedEvent): KubernetesEv
   const { order, outcome } = event;
   const isRepeat = outcome.kind !== 'gone' && order.retry?.lastError === outcome.why;
   if (isRepeat || event.isHandedOver === true) return undefined;
-  const [reason, message] = wordsOf(order, outcome);
+  const [reason, message] = reasonAndMessage(order, outcome);
   const bounded = boundedMessage(message);
   return {
     involved: involvedPod(order.pod),
     reason,
     message: bounded,
-    annotations: reasonsOf(event),
+    annotations: annotationsOf(event),
     wallMs,
   };
 }
@@ -77,12 +77,12 @@ export function thresholdEvents(
   record: TickRecord,
   nodeName: string,
   before: ReadonlySet<string>,
-): { readonly news: readonly KubernetesEvent[]; readonly reclaimed: ReadonlySet<string> } {
+): { readonly events: readonly KubernetesEvent[]; readonly reclaimed: ReadonlySet<string> } {
   const { agent, decision, wallMs } = record;
   const isReal = agent.mode === 'enforce' && agent.evictions === 'on';
   const met = isReal ? decision.thresholdsMet.map(({ signal }) => resourceName(signal)) : [];
   const reclaimed = new Set(met.sort());
-  const news = [...reclaimed]
+  const events = [...reclaimed]
     .filter((resource) => !before.has(resource))
     .map((resource) => ({
       // kubectl describe node looks for the name in the place of the UID, where the kubelet puts it too.
@@ -92,10 +92,13 @@ export function thresholdEvents(
       annotations: {},
       wallMs,
     }));
-  return { news, reclaimed };
+  return { events, reclaimed };
 }
 
-function wordsOf(order: EvictionOrder, outcome: EvictionOutcome): readonly [reason: string, message: string] {
+function reasonAndMessage(
+  order: EvictionOrder,
+  outcome: EvictionOutcome,
+): readonly [reason: string, message: string] {
   switch (outcome.kind) {
     case 'refused':
       return [
@@ -125,7 +128,7 @@ function involvedPod({ namespace, name, uid }: Pick<Pod, 'namespace' | 'name' | 
 type Eviction = Extract<AgentEvent, { kind: 'eviction' }>;
 
 /** Annotations with what the kubelet's message leaves out; `starved_resource` is the kubelet's own. */
-function reasonsOf({ order, evictor }: Eviction): Readonly<Record<string, string>> {
+function annotationsOf({ order, evictor }: Eviction): Readonly<Record<string, string>> {
   const { pod, cause, candidates, evidence } = order;
   const { memAvailableBytes } = evidence ?? {};
   const own = candidates.find(({ namespace, name }) => namespace === pod.namespace && name === pod.name);
@@ -156,7 +159,7 @@ function thresholdOf({ cause }: EvictionOrder): Readonly<Record<string, string>>
 /** Cut between characters, never in one. */
 function boundedMessage(message: string): string {
   const bytes = new TextEncoder().encode(message);
-  if (bytes.length <= LONGEST_MESSAGE) return message;
-  const kept = new TextDecoder().decode(bytes.subarray(0, LONGEST_MESSAGE - 3));
+  if (bytes.length <= MAX_MESSAGE_BYTES) return message;
+  const kept = new TextDecoder().decode(bytes.subarray(0, MAX_MESSAGE_BYTES - 3));
   return `${kept.replace(/\uFFFD+$/, '')}…`;
 }

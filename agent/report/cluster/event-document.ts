@@ -6,7 +6,7 @@ const COMPONENT = 'nodeqos';
 /** Events about cluster-scoped objects are stored in this namespace. */
 const CLUSTER_NAMESPACE = 'default';
 /** A name has at most 253 characters, of which a dot and 16 digits come after the pod's. */
-const LONGEST_PREFIX = 253 - 17;
+const MAX_PREFIX_LENGTH = 253 - 17;
 const NS_PER_MS = 1_000_000n;
 
 /** What patching an existing Event needs. */
@@ -23,14 +23,14 @@ export function eventNamespace({ namespace }: Involved): string {
 
 /** A unique name from the object's name and the time. `serial` distinguishes Events of the same millisecond. */
 export function eventName({ involved, wallMs }: KubernetesEvent, serial: number): string {
-  const prefix = involved.name.slice(0, LONGEST_PREFIX).replace(/[-.]+$/, '');
+  const prefix = involved.name.slice(0, MAX_PREFIX_LENGTH).replace(/[-.]+$/, '');
   const time = BigInt(Math.round(wallMs)) * NS_PER_MS + BigInt(serial);
   return `${prefix}.${time.toString(16)}`;
 }
 
 /** A v1 Event for the first occurrence. */
-export function eventDocument(news: KubernetesEvent, name: string, nodeName: string): PlainRecord {
-  const { involved, reason, message, annotations, wallMs } = news;
+export function eventDocument(content: KubernetesEvent, name: string, nodeName: string): PlainRecord {
+  const { involved, reason, message, annotations, wallMs } = content;
   const time = timestamp(wallMs);
   return {
     apiVersion: 'v1',

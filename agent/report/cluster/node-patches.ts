@@ -22,15 +22,15 @@ const EFFECT = 'NoSchedule';
  */
 export function conditionPatch(
   node: PlainRecord,
-  wish: DesiredConditions,
+  desired: DesiredConditions,
   wallMs: number,
 ): PlainRecord | undefined {
   const now = timestamp(wallMs);
   const found = ownConditions(node);
-  const wanted = [...wish].map(([condition, status]) => {
+  const wanted = [...desired].map(([condition, status]) => {
     const type = `${DOMAIN}/${condition}`;
     const before = found.get(type);
-    const words = wordsOf(condition, status);
+    const words = reasonAndMessage(condition, status);
     const isKept = before !== undefined && asString(before['status']) === status;
     const lastTransitionTime = (isKept ? asString(before['lastTransitionTime']) : undefined) ?? now;
     const isDue = !isKept || isOld(before, wallMs) || asString(before['message']) !== words.message;
@@ -49,15 +49,15 @@ export function conditionPatch(
  * is replaced as a whole: other taints are sent back unchanged, and the resourceVersion makes the patch fail after a
  * concurrent update. The taint of an Unknown condition is left as it is.
  */
-export function taintPatch(node: PlainRecord, wish: DesiredConditions): PlainRecord | undefined {
+export function taintPatch(node: PlainRecord, desired: DesiredConditions): PlainRecord | undefined {
   const taints = asList(asRecord(node['spec'])?.['taints']) ?? [];
   const isOf = (key: string) => (taint: PlainRecord | undefined) =>
     asString(taint?.['key']) === key && asString(taint?.['effect']) === EFFECT;
   const missing = OWN_TAINTS.filter(
     ([condition, key]) =>
-      wish.get(condition) === 'True' && !taints.map((taint) => asRecord(taint)).some(isOf(key)),
+      desired.get(condition) === 'True' && !taints.map((taint) => asRecord(taint)).some(isOf(key)),
   );
-  const ended = OWN_TAINTS.filter(([condition]) => (wish.get(condition) ?? 'False') === 'False');
+  const ended = OWN_TAINTS.filter(([condition]) => (desired.get(condition) ?? 'False') === 'False');
   const kept = taints.filter((taint) => !ended.some(([, key]) => isOf(key)(asRecord(taint))));
   if (missing.length === 0 && kept.length === taints.length) return undefined;
   const wanted = [...kept, ...missing.map(([, key]) => ({ key, effect: EFFECT }))];
@@ -105,13 +105,13 @@ function isOld(condition: PlainRecord, wallMs: number): boolean {
   return !(Math.abs(wallMs - writtenMs) < HEARTBEAT_MS);
 }
 
-interface Words {
+interface ReasonAndMessage {
   readonly reason: string;
   readonly message: string;
 }
 
 /** Constant for each status: a message with numbers in it would need a patch every second. */
-function wordsOf(condition: NodeCondition, status: ConditionStatus): Words {
+function reasonAndMessage(condition: NodeCondition, status: ConditionStatus): ReasonAndMessage {
   const what = WHAT[condition];
   switch (status) {
     case 'True':
@@ -142,7 +142,7 @@ export type DesiredConditions = ReadonlyMap<NodeCondition, ConditionStatus>;
 export type UnseenSince = ReadonlyMap<NodeCondition, number>;
 
 /** Removes all of nodeqos' conditions and taints. */
-export const NOTHING: DesiredConditions = new Map();
+export const NO_CONDITIONS: DesiredConditions = new Map();
 
 /** One tick without readings is no reason to alert the cluster. */
 const UNKNOWN_AFTER_MS = 30_000;
@@ -155,10 +155,10 @@ const CONDITIONS: readonly NodeCondition[] = ['DiskPressure', 'MemoryPressure', 
 export function desiredConditions(
   { atMs, agent, decision }: TickRecord,
   before: UnseenSince,
-): { readonly wish: DesiredConditions; readonly unseen: UnseenSince } {
-  const wish = new Map<NodeCondition, ConditionStatus>();
+): { readonly desired: DesiredConditions; readonly unseen: UnseenSince } {
+  const desired = new Map<NodeCondition, ConditionStatus>();
   const unseen = new Map<NodeCondition, number>();
-  if (agent.evictions === 'off') return { wish, unseen };
+  if (agent.evictions === 'off') return { desired, unseen };
   for (const condition of CONDITIONS) {
     const own = decision.thresholds.filter(({ threshold }) => conditionOf(threshold.signal) === condition);
     if (own.length === 0) continue;
@@ -166,9 +166,9 @@ export function desiredConditions(
     if (!isSeen) unseen.set(condition, before.get(condition) ?? atMs);
     const isUnknown = !isSeen && atMs - (before.get(condition) ?? atMs) >= UNKNOWN_AFTER_MS;
     const isTrue = decision.conditions.includes(condition);
-    wish.set(condition, isTrue ? 'True' : isUnknown ? 'Unknown' : 'False');
+    desired.set(condition, isTrue ? 'True' : isUnknown ? 'Unknown' : 'False');
   }
-  return { wish, unseen };
+  return { desired, unseen };
 }
 
 /** Whether every condition has the same status in both. */

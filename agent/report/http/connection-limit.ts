@@ -4,13 +4,13 @@ import type { Server, Socket } from 'node:net';
  * Keeps at most so many connections. A new one is never refused: the address that holds the most loses its oldest, so clients
  * that never finish a request displace each other and not a probe.
  */
-export function limitConnections(server: Server, most: number): void {
+export function limitConnections(server: Server, max: number): void {
   /** With their addresses, oldest first. */
   const open = new Map<Socket, string | undefined>();
   server.on('connection', (socket) => {
     open.set(socket, socket.remoteAddress);
     socket.once('close', () => open.delete(socket));
-    const displaced = open.size > most ? oldestOfBusiest(open) : undefined;
+    const displaced = open.size > max ? oldestOfBusiest(open) : undefined;
     if (displaced === undefined) return;
     open.delete(displaced);
     displaced.destroy();

@@ -20,11 +20,11 @@ export interface HealthInput {
 }
 
 /** An agent that has been blind for this many ticks no longer protects the node. */
-const MOST_BLIND_TICKS = 5;
+const MAX_BLIND_TICKS = 5;
 /** A tick may wait for a slow machine, and a machine that slow should not also lose its agent too soon. */
-const MOST_INTERVALS = 10;
+const MAX_INTERVALS = 10;
 /** However short the interval is. */
-const LEAST_PATIENCE_MS = 5000;
+const MIN_STALL_MS = 5000;
 
 /**
  * Healthy: ticks finish and can read their local inputs. The watchdog is fed only while this holds, so a lasting failure
@@ -32,24 +32,24 @@ const LEAST_PATIENCE_MS = 5000;
  */
 export function health({ record, startedAtMs, nowMs, intervalMs }: HealthInput): Health {
   const lastMs = record === undefined ? startedAtMs : record.atMs + record.tookMs;
-  if (nowMs - lastMs > Math.max(MOST_INTERVALS * intervalMs, LEAST_PATIENCE_MS)) {
+  if (nowMs - lastMs > Math.max(MAX_INTERVALS * intervalMs, MIN_STALL_MS)) {
     const since = humanDuration(nowMs - lastMs);
     const what = record === undefined ? 'no tick has finished since the start' : 'no tick has finished for';
     return { ok: false, why: record === undefined ? `${what}, ${since} ago` : `${what} ${since}` };
   }
   const blind = record?.agent.ownBlindTicks ?? 0;
-  if (blind >= MOST_BLIND_TICKS) {
+  if (blind >= MAX_BLIND_TICKS) {
     return { ok: false, why: `blind for ${blind} ticks: ${blindness(record)}` };
   }
   return { ok: true };
 }
 
 /** Ready: healthy, and a tick has finished that saw memory and pods. */
-export function readiness(look: HealthInput): Health {
-  const state = health(look);
+export function readiness(input: HealthInput): Health {
+  const state = health(input);
   if (!state.ok) return state;
-  if (look.record === undefined) return { ok: false, why: 'no tick has finished yet' };
-  if (look.record.agent.blindTicks > 0) return { ok: false, why: `blind: ${blindness(look.record)}` };
+  if (input.record === undefined) return { ok: false, why: 'no tick has finished yet' };
+  if (input.record.agent.blindTicks > 0) return { ok: false, why: `blind: ${blindness(input.record)}` };
   return { ok: true };
 }
 

@@ -3,13 +3,13 @@
 import { type MessagePort, parentPort, Worker, workerData } from 'node:worker_threads';
 import { systemClock } from '../../observe/node/system-clock.ts';
 import { type HealthInput, health, readiness } from './health.ts';
-import { type Answers, type Server, startServer } from './server.ts';
+import { type RouteHandlers, type Server, startServer } from './server.ts';
 
 /** What the thread knows of the loop. It has a clock of its own, by which it notices a loop that hangs. */
 export type Heartbeat = Omit<HealthInput, 'nowMs'>;
 
 /** What only the main thread can answer. */
-type Documents = Pick<Answers, 'metrics' | 'state'>;
+type Documents = Pick<RouteHandlers, 'metrics' | 'state'>;
 type DocumentName = keyof Documents;
 
 interface ThreadData {

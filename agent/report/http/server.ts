@@ -15,7 +15,7 @@ import type { Health } from './health.ts';
 import { clearStaleSocket } from './stale-socket.ts';
 
 /** Produces the content of each route. */
-export interface Answers {
+export interface RouteHandlers {
   metrics(): Promise<{ readonly text: string; readonly contentType: string }>;
   /** JSON; undefined: before the first tick. */
   state(): Promise<string | undefined>;
@@ -38,20 +38,20 @@ const LIMITS = {
   keepAlive: false,
 } as const;
 const IDLE_MS = 10_000;
-const MOST_CONNECTIONS = 128;
+const MAX_CONNECTIONS = 128;
 
 /**
  * Serves GET and HEAD of /metrics, /healthz, /readyz and /state at `listen`: ADDR:PORT, unix:PATH or none. All routes are
  * read-only. A failure to listen is returned and not thrown, so that the agent keeps running.
  */
-export async function startServer(listen: string, answers: Answers): Promise<Server> {
+export async function startServer(listen: string, handlers: RouteHandlers): Promise<Server> {
   const address = parseListen(listen);
   if (!address.ok) return { kind: 'failed', sentence: address.message };
   if (address.value.kind === 'none') return { kind: 'none' };
   const server = createServer(LIMITS, (request, response) => {
-    void answer({ request, response, answers });
+    void answer({ request, response, handlers });
   });
-  limitConnections(server, MOST_CONNECTIONS);
+  limitConnections(server, MAX_CONNECTIONS);
   // Else a client that closes its side after the request, as netcat does, gets no answer that takes a moment.
   Object.assign(server, { httpAllowHalfOpen: true });
   server.setTimeout(IDLE_MS);
@@ -77,8 +77,8 @@ async function open(
     return undefined;
   }
   const { path } = address;
-  const inTheWay = await clearStaleSocket(path);
-  if (inTheWay !== undefined) return inTheWay;
+  const conflict = await clearStaleSocket(path);
+  if (conflict !== undefined) return conflict;
   await listening(server, { path });
   // Connecting to a socket needs write permission, which the owner's group gets too.
   await chmod(path, 0o660);
@@ -119,13 +119,13 @@ function close(server: HttpServer): Promise<void> {
 interface Exchange {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
-  readonly answers: Answers;
+  readonly handlers: RouteHandlers;
 }
 
-async function answer({ request, response, answers }: Exchange): Promise<void> {
+async function answer({ request, response, handlers }: Exchange): Promise<void> {
   let reply: Reply;
   try {
-    reply = await replyTo(request, answers);
+    reply = await replyTo(request, handlers);
   } catch {
     // Error details are not exposed to clients; the agent's problems are in its log.
     reply = { status: 500, text: 'nodeqos could not answer this\n' };
@@ -148,7 +148,7 @@ interface Reply {
   readonly contentType?: string;
 }
 
-async function replyTo(request: IncomingMessage, answers: Answers): Promise<Reply> {
+async function replyTo(request: IncomingMessage, handlers: RouteHandlers): Promise<Reply> {
   const { method, url = '/', socket, headers } = request;
   if (!isTrustedHost(headers.host, socket.localAddress)) {
     return { status: 403, text: 'this name is not one of this machine\n' };
@@ -159,15 +159,15 @@ async function replyTo(request: IncomingMessage, answers: Answers): Promise<Repl
   const path = url.split('?', 1)[0] ?? '/';
   switch (path) {
     case '/metrics': {
-      const { text, contentType } = await answers.metrics();
+      const { text, contentType } = await handlers.metrics();
       return { status: 200, text, contentType };
     }
     case '/healthz':
-      return healthReply(answers.health());
+      return healthReply(handlers.health());
     case '/readyz':
-      return healthReply(answers.ready());
+      return healthReply(handlers.ready());
     case '/state':
-      return stateReply(await answers.state());
+      return stateReply(await handlers.state());
     case '/':
       return { status: 200, text: 'nodeqos: /metrics /healthz /readyz /state\n' };
     default:

@@ -15,8 +15,8 @@ export async function clearStaleSocket(path: string): Promise<string | undefined
     return isThere ? undefined : `unix:${path}: there is no such folder for the socket`;
   }
   if (what === 'other') return `unix:${path} is not a socket, so it is left as it is; move it away`;
-  const answered = await isAnswered(path);
-  if (answered) return `unix:${path} is in use by another program`;
+  const isInUse = await hasListener(path);
+  if (isInUse) return `unix:${path} is in use by another program`;
   await rm(path, { force: true });
   return undefined;
 }
@@ -30,7 +30,7 @@ async function kindOf(path: string): Promise<'missing' | 'socket' | 'other'> {
   }
 }
 
-function isAnswered(path: string): Promise<boolean> {
+function hasListener(path: string): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const socket = connect(path);
     socket.once('connect', () => {

@@ -7,7 +7,7 @@ import type { AgentStatus, TaintEvictionStatus, TickRecord } from '../../model/t
 import { wallClockMs } from './wall-clock.ts';
 
 /** What a tick's record does not contain. */
-export interface StatePlaces {
+export interface StatePaths {
   /** The state directory as a path of this machine, which distinguishes this agent from one on another root. */
   readonly stateDir: string;
 }
@@ -16,7 +16,7 @@ export interface StatePlaces {
  * `kind: AgentState`: the node as `status` shows it, with the agent's history (since when thresholds are met, the
  * transition period of conditions), and the agent's own status. Times are wall clock; bytes and counts are integers.
  */
-export function stateDocument(record: TickRecord, { stateDir }: StatePlaces): object {
+export function stateDocument(record: TickRecord, { stateDir }: StatePaths): object {
   const { decision, agent } = record;
   return {
     apiVersion: API_VERSION,
@@ -35,7 +35,7 @@ export function stateDocument(record: TickRecord, { stateDir }: StatePlaces): ob
     thresholdsMet: decision.thresholdsMet.map(({ signal, type, value }) => ({ signal, type, value })),
     withheld: decision.withheld,
     ...(record.taints === undefined ? {} : { taintEvictions: taintEntry(record.taints, record) }),
-    pending: record.pending.map((release) => pendingEntry(release, record)),
+    pending: record.pending.map((eviction) => pendingEntry(eviction, record)),
     troubles: agent.troubles,
   };
 }
@@ -83,20 +83,20 @@ function agentMore(agent: AgentStatus, stateDir: string): object {
   };
 }
 
-function pendingEntry(release: PendingEviction, record: TickRecord): object {
+function pendingEntry(eviction: PendingEviction, record: TickRecord): object {
   return {
-    namespace: release.namespace,
-    name: release.name,
-    uid: release.uid ?? null,
-    evictedAt: timeText(rounded(record, release.evictedAtMs)),
-    gracePeriodSeconds: release.gracePeriodSeconds,
-    memoryWorkingSetBytes: release.usage?.memoryWorkingSetBytes ?? null,
+    namespace: eviction.namespace,
+    name: eviction.name,
+    uid: eviction.uid ?? null,
+    evictedAt: timeText(rounded(record, eviction.evictedAtMs)),
+    gracePeriodSeconds: eviction.gracePeriodSeconds,
+    memoryWorkingSetBytes: eviction.usage?.memoryWorkingSetBytes ?? null,
   };
 }
 
-function taintEntry({ waiting, ...standing }: TaintEvictionStatus, record: TickRecord): object {
+function taintEntry({ waiting, ...status }: TaintEvictionStatus, record: TickRecord): object {
   return {
-    ...standing,
+    ...status,
     waiting: waiting.map(({ namespace, name, uid, evictAtMs }) => ({
       namespace,
       name,

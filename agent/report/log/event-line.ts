@@ -65,7 +65,7 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
     case 'start':
       return { level: 'info', text: startText(event, mode) };
     case 'standing':
-      return standingLine(event);
+      return evictionModeLine(event);
     case 'reload':
       return reloadLine(event);
     case 'trouble':
@@ -85,12 +85,15 @@ function startText({ version, pid, host }: EventOf<'start'>, mode: AgentMode): s
 }
 
 /** Alongside a kubelet, `enforce` alone does not say whether pods are evicted. */
-function standingLine({ evictions, because, taints }: EventOf<'standing'>): Line {
+function evictionModeLine({ evictions, because, taints }: EventOf<'standing'>): Line {
   const level = evictions === 'on' && taints?.evictions !== 'dry' ? 'notice' : 'warning';
   const forPressure = evictionModeText(evictions, because);
   if (taints === undefined) return { level, text: `evictions: ${forPressure}` };
   const forTaints = evictionModeText(taints.evictions, taints.because);
-  return { level, text: `evictions: ${forPressure}; for taints: ${forTaints === forPressure ? 'the same' : forTaints}` };
+  return {
+    level,
+    text: `evictions: ${forPressure}; for taints: ${forTaints === forPressure ? 'the same' : forTaints}`,
+  };
 }
 
 function evictionModeText(evictions: ReportedEvictionMode['evictions'], because: string | undefined): string {
@@ -141,7 +144,7 @@ function writeLine(event: EventOf<'write'>): Line {
   const change = `${file} of ${nameOf(event)}: ${from ?? 'unknown'} -> ${to}`;
   switch (outcome) {
     case 'written':
-      return { level: 'info', text: `wrote ${change}${wayOf(event)} (${reason})` };
+      return { level: 'info', text: `wrote ${change}${writerText(event)} (${reason})` };
     case 'wanted':
       return { level: 'info', text: `would write ${change} (${reason})` };
     case 'vanished':
@@ -151,7 +154,7 @@ function writeLine(event: EventOf<'write'>): Line {
   }
 }
 
-function wayOf({ writer, because }: EventOf<'write'>): string {
+function writerText({ writer, because }: EventOf<'write'>): string {
   if (because !== undefined) return `, directly, since ${because}`;
   return writer === 'systemd' ? ' through systemd' : '';
 }
@@ -240,21 +243,21 @@ function orderText(order: EvictionOrder): string {
   );
   const rule = own === undefined ? [] : [`the pod ${own.why}`];
   const what = `${podName(order.pod)}, grace ${order.gracePeriodSeconds} s`;
-  const cause = `${causeText(order.cause)}${kernelsNumber(order)}`;
-  return `${what}: ${withClauses(cause, [...rule, ...forGood(order)])}`;
+  const cause = `${causeText(order.cause)}${memAvailableText(order)}`;
+  return `${what}: ${withClauses(cause, [...rule, ...barePodNote(order)])}`;
 }
 
 /** A controller recreates its pods, here or elsewhere. A bare pod is lost, which its owner needs to know. */
-function forGood({ pod }: EvictionOrder): readonly string[] {
+function barePodNote({ pod }: EvictionOrder): readonly string[] {
   return pod.controllerKind === undefined ? ['nothing controls it, so it does not come back'] : [];
 }
 
 /** Active page cache and kernel memory make MemAvailable differ from the signal, and an on-call engineer needs both. */
-function kernelsNumber({ cause, evidence }: EvictionOrder): string {
-  const kernels = evidence?.memAvailableBytes;
-  if (cause.kind !== 'threshold' || cause.threshold.signal !== 'memory.available' || kernels === undefined)
+function memAvailableText({ cause, evidence }: EvictionOrder): string {
+  const bytes = evidence?.memAvailableBytes;
+  if (cause.kind !== 'threshold' || cause.threshold.signal !== 'memory.available' || bytes === undefined)
     return '';
-  return ` (MemAvailable is ${amountText('memory.available', kernels)})`;
+  return ` (MemAvailable is ${amountText('memory.available', bytes)})`;
 }
 
 function causeText(cause: EvictionCause): string {
@@ -277,11 +280,11 @@ function troubleLine({ part, sentence, over }: EventOf<'trouble'>): Line {
     const now = RECOVERY.get(part) ?? `${part} works again`;
     return { level: 'notice', isTrouble: true, text: `${now}; it was: ${sentence}` };
   }
-  return { level: GRAVITY.get(part) ?? 'error', isTrouble: true, text: `${part}: ${sentence}` };
+  return { level: SEVERITY.get(part) ?? 'error', isTrouble: true, text: `${part}: ${sentence}` };
 }
 
 /** Without statistics or pods the agent is blind; without the native module or the service manager it is only degraded. */
-const GRAVITY: ReadonlyMap<AgentComponent, LineLevel> = new Map([
+const SEVERITY: ReadonlyMap<AgentComponent, LineLevel> = new Map([
   ['blindness', 'crit'],
   ['pods', 'crit'],
   ['statistics', 'crit'],

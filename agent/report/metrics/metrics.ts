@@ -3,7 +3,7 @@ import type { EventSink } from '../../ports.ts';
 import { EventMetrics } from './event-metrics.ts';
 import type { MetricKinds } from './metric-kinds.ts';
 import { OomMetrics } from './oom-metrics.ts';
-import { type ProcessFigures, ProcessMetrics, processFigures } from './process-metrics.ts';
+import { ProcessMetrics, type ProcessUsage, processUsage } from './process-metrics.ts';
 import { TickMetrics } from './tick-metrics.ts';
 
 /** Metrics of the agent, for Prometheus. */
@@ -20,7 +20,7 @@ export interface Metrics extends EventSink {
  */
 export async function createMetrics(
   version: string,
-  figures: () => ProcessFigures = processFigures,
+  stats: () => ProcessUsage = processUsage,
 ): Promise<Metrics> {
   // In the bundle, a dynamically imported CommonJS library has only a default export.
   const { default: client } = await import('prom-client');
@@ -53,7 +53,7 @@ export async function createMetrics(
     text: () => {
       // Gauges are set on scrape, to keep ticks cheap.
       if (last !== undefined) ticks.show(last);
-      process.show(figures());
+      process.show(stats());
       return registry.metrics();
     },
     contentType: registry.contentType,

@@ -3,7 +3,7 @@ import type { OomKill } from '../../model/agent-event.ts';
 import type { MetricKinds } from './metric-kinds.ts';
 
 /** Pod names are unbounded, so only the latest victims have a series. */
-const MOST_VICTIMS = 32;
+const MAX_VICTIMS = 32;
 
 type VictimLabel = 'namespace' | 'pod' | 'container';
 
@@ -23,7 +23,7 @@ export class OomMetrics {
     });
     this.#lastKill = new Gauge({
       name: 'nodeqos_last_oom_kill_timestamp_seconds',
-      help: `When an OOM kill in a container was last seen, in seconds since the epoch; the latest ${MOST_VICTIMS} containers.`,
+      help: `When an OOM kill in a container was last seen, in seconds since the epoch; the latest ${MAX_VICTIMS} containers.`,
       labelNames: ['namespace', 'pod', 'container'],
       registers,
     });
@@ -39,7 +39,7 @@ export class OomMetrics {
     this.#lastKill.set(labels, wallMs / 1000);
     this.#victims.delete(key);
     this.#victims.set(key, labels);
-    for (const [oldKey, oldLabels] of [...this.#victims].slice(0, -MOST_VICTIMS)) {
+    for (const [oldKey, oldLabels] of [...this.#victims].slice(0, -MAX_VICTIMS)) {
       this.#victims.delete(oldKey);
       this.#lastKill.remove(oldLabels);
     }

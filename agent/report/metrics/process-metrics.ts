@@ -3,7 +3,7 @@ import type { Counter, Gauge, Registry } from 'prom-client';
 import type { MetricKinds } from './metric-kinds.ts';
 
 /** The agent's own resource usage. */
-export interface ProcessFigures {
+export interface ProcessUsage {
   readonly cpuSeconds: number;
   readonly residentBytes: number;
   readonly startedAtSeconds: number;
@@ -12,7 +12,7 @@ export interface ProcessFigures {
 }
 
 /** The current resource usage of this process. */
-export function processFigures(): ProcessFigures {
+export function processUsage(): ProcessUsage {
   const { user, system } = process.cpuUsage();
   return {
     cpuSeconds: (user + system) / 1e6,
@@ -61,7 +61,7 @@ export class ProcessMetrics {
     });
   }
 
-  show({ cpuSeconds, residentBytes, startedAtSeconds, openDescriptors }: ProcessFigures): void {
+  show({ cpuSeconds, residentBytes, startedAtSeconds, openDescriptors }: ProcessUsage): void {
     this.#cpu.reset();
     this.#cpu.inc(cpuSeconds);
     this.#resident.set(residentBytes);

@@ -192,13 +192,13 @@ function thresholdIn({ threshold }: ThresholdStatus, { readings }: TickRecord): 
   return reading && amountIn(value, reading.capacity);
 }
 
-function valueStates(figures: MemoryQosStats): readonly GaugeValue[] {
+function valueStates(stats: MemoryQosStats): readonly GaugeValue[] {
   const states: readonly (readonly [string, number])[] = [
-    ['in_flight', figures.inFlight],
-    ['kept', figures.keep],
-    ['left_alone', figures.leftAlone],
-    ['missing', figures.missing],
-    ['to_write', figures.write],
+    ['in_flight', stats.inFlight],
+    ['kept', stats.keep],
+    ['left_alone', stats.leftAlone],
+    ['missing', stats.missing],
+    ['to_write', stats.write],
   ];
   return states.map(([state, value]) => ({ labels: { state }, value }));
 }

@@ -129,14 +129,14 @@ function appendWhole(open: OpenTrace, bytes: Buffer): void {
       written += writeSync(open.descriptor, bytes, written);
     }
   } catch (error) {
-    takeBack(open);
+    rollBack(open);
     throw error;
   }
   open.bytes += bytes.length;
 }
 
 /** A full disk accepts only part of a line. If this rollback fails, the next open repairs the file. */
-function takeBack({ descriptor, bytes }: OpenTrace): void {
+function rollBack({ descriptor, bytes }: OpenTrace): void {
   try {
     ftruncateSync(descriptor, bytes);
   } catch {

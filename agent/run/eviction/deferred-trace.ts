@@ -1,7 +1,7 @@
 import type { Observation } from '../../model/observation.ts';
 
 /** Ten seconds of ticks at the default minimum interval; the agent's own memory is limited too. */
-const MOST_DEFERRED = 100;
+const MAX_DEFERRED = 100;
 
 /** Holds observations back while memory is running out: the trace is written synchronously, and its disk may be stalled. */
 export class DeferredTrace {
@@ -16,7 +16,7 @@ export class DeferredTrace {
   /** Returns why the latest write failed, if it did. */
   add(observation: Observation, isUrgent: boolean): string | undefined {
     this.#deferred.push(observation);
-    if (!isUrgent || this.#deferred.length >= MOST_DEFERRED) this.flush();
+    if (!isUrgent || this.#deferred.length >= MAX_DEFERRED) this.flush();
     return this.#failure;
   }
 

@@ -2,7 +2,7 @@ import type { EvictionDecision, EvictionEvidence, EvictionOrder } from '../../mo
 import type { Clock, SignalObservation } from '../../ports.ts';
 
 /** The readings of the tick that made the decision. */
-interface Look {
+interface TickReadings {
   readonly signals: Pick<SignalObservation, 'psi' | 'memAvailableBytes'>;
 }
 
@@ -10,10 +10,14 @@ interface Look {
  * Adds context to each eviction of a decision, so that its record shows MemAvailable and PSI next to the signal that met
  * the threshold.
  */
-export function withEvidence(decision: EvictionDecision, look: Look, clock: Clock): EvictionDecision {
+export function withEvidence(
+  decision: EvictionDecision,
+  input: TickReadings,
+  clock: Clock,
+): EvictionDecision {
   const evictions = decision.evictions.map((order) => ({
     ...order,
-    evidence: evidenceOf(order, decision, look, clock),
+    evidence: evidenceOf(order, decision, input, clock),
   }));
   return { ...decision, evictions };
 }
@@ -21,7 +25,7 @@ export function withEvidence(decision: EvictionDecision, look: Look, clock: Cloc
 function evidenceOf(
   { cause }: EvictionOrder,
   { thresholds }: EvictionDecision,
-  { signals: { psi, memAvailableBytes } }: Look,
+  { signals: { psi, memAvailableBytes } }: TickReadings,
   clock: Clock,
 ): EvictionEvidence {
   const status =

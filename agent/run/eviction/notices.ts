@@ -16,7 +16,7 @@ import type { EvictionRules } from './rules.ts';
 
 /** Reports the results of decisions once per change, instead of repeating the same line on every tick. */
 export class EvictionNotices {
-  readonly #announcer: EventReporter;
+  readonly #reporter: EventReporter;
   #conditions: readonly NodeCondition[] = [];
   #dryRun: string | undefined;
   /** What was logged in the present shortages, by signal and topic. */
@@ -27,8 +27,8 @@ export class EvictionNotices {
   #overdue: string | undefined;
   #refused: string | undefined;
 
-  constructor(announcer: EventReporter) {
-    this.#announcer = announcer;
+  constructor(reporter: EventReporter) {
+    this.#reporter = reporter;
   }
 
   /** Reports what dry-run would have evicted, and why evictions were withheld. */
@@ -40,19 +40,19 @@ export class EvictionNotices {
     const isBetweenSamples =
       decision.evictions.length === 0 && decision.withheld.some(({ waitsFor }) => waitsFor === 'sample');
     if (evictions === 'dry' && !isBetweenSamples) await this.#wouldEvict(decision.evictions[0], because);
-    await this.#withheldNow(decision);
+    await this.#reportWithheld(decision);
   }
 
   /** Reports pods that an earlier run evicted and that have not terminated in time. */
   async overdue(failed: readonly PendingEviction[], { backOffUntilMs }: EvictionState): Promise<void> {
-    for (const release of failed) {
-      this.#overdue = podKey(release);
-      const sentence = `${podName(release)} was told to go and is still there after its time; it is passed over for a while`;
-      await this.#announcer.trouble('eviction', sentence);
+    for (const eviction of failed) {
+      this.#overdue = podKey(eviction);
+      const sentence = `${podName(eviction)} was told to go and is still there after its time; it is passed over for a while`;
+      await this.#reporter.trouble('eviction', sentence);
     }
     if (this.#overdue !== undefined && !backOffUntilMs.has(this.#overdue)) {
       this.#overdue = undefined;
-      await this.#announcer.trouble('eviction', undefined);
+      await this.#reporter.trouble('eviction', undefined);
     }
   }
 
@@ -61,8 +61,8 @@ export class EvictionNotices {
     { outage, failures, backOffUntilMs, pending }: EvictionState,
     stopFile: string | undefined,
   ): Promise<void> {
-    await this.#announcer.trouble('stop-file', stopFile === undefined ? undefined : stoppedBy(stopFile).why);
-    await this.#announcer.trouble(
+    await this.#reporter.trouble('stop-file', stopFile === undefined ? undefined : stoppedBy(stopFile).why);
+    await this.#reporter.trouble(
       'evictor',
       outage &&
         `cannot evict ${outage.pod}: ${withoutFullStop(outage.why)}; the request is repeated while the need lasts, and no other pod is evicted in its place`,
@@ -73,7 +73,7 @@ export class EvictionNotices {
     if (isStillRefused || isRetried) return;
     const [key, failure] = refused[0] ?? [];
     this.#refused = key;
-    await this.#announcer.trouble('refusals', failure && `${failure.pod} was not evicted: ${failure.why}`);
+    await this.#reporter.trouble('refusals', failure && `${failure.pod} was not evicted: ${failure.why}`);
   }
 
   /** Reports node conditions that changed. */
@@ -85,10 +85,10 @@ export class EvictionNotices {
         ({ threshold, met }) => met === true && conditionOf(threshold.signal) === type,
       );
       const signals = [...new Set(met.map(({ threshold }) => threshold.signal))].sort();
-      await this.#announcer.event({ kind: 'condition', type, status: true, signals });
+      await this.#reporter.event({ kind: 'condition', type, status: true, signals });
     }
     for (const type of before.filter((condition) => !conditions.includes(condition))) {
-      await this.#announcer.event({ kind: 'condition', type, status: false, signals: [] });
+      await this.#reporter.event({ kind: 'condition', type, status: false, signals: [] });
     }
   }
 
@@ -106,11 +106,11 @@ export class EvictionNotices {
       reactionMs: undefined,
       tookMs: 0,
     } as const;
-    await this.#announcer.event(event);
+    await this.#reporter.event(event);
   }
 
   /** A reason is logged when it changes. Routine waiting, which comes and goes all the time, is logged once in a shortage. */
-  async #withheldNow({ withheld, thresholdsMet, evictions }: EvictionDecision): Promise<void> {
+  async #reportWithheld({ withheld, thresholdsMet, evictions }: EvictionDecision): Promise<void> {
     const short = new Set([...thresholdsMet, ...withheld].map(({ signal }) => signal));
     const movedOn = evictions
       .filter((order) => this.#victims.get(signalOf(order)) !== podKey(order.pod))
@@ -129,7 +129,7 @@ export class EvictionNotices {
       const before = this.#withheld.get(topic);
       this.#withheld.set(topic, one);
       if (before === undefined || (one.waitsFor === undefined && before.why !== one.why)) {
-        await this.#announcer.event({ kind: 'no-eviction', ...one });
+        await this.#reporter.event({ kind: 'no-eviction', ...one });
       }
     }
   }

@@ -24,7 +24,7 @@ interface ResumedEviction {
 interface ResumeContext {
   readonly atMs: number;
   readonly pods: readonly Pod[];
-  readonly eyes: NodeReader;
+  readonly reader: NodeReader;
   readonly rules: EvictionRules;
   readonly stopFile: string | undefined;
 }
@@ -66,16 +66,23 @@ export class InheritedEvictions {
 
 /** Undefined: it stays pending, since its pod has left, it is overdue, or nothing shows whether this is the same pod. */
 function resumeEviction(pending: PendingEviction, context: ResumeContext): ResumedEviction | undefined {
-  const { atMs, pods, eyes } = context;
+  const { atMs, pods, reader } = context;
   const { evictor } = context.rules;
   const { usage, gracePeriodSeconds, unfinished, evictedAtMs } = pending;
   const pod = pods.find((candidate) => podKey(candidate) === podKey(pending));
   if (pod === undefined || unfinished === undefined) return undefined;
   if (isOverdue(pending, atMs) || pending.goneAtMs !== undefined) return undefined;
 
-  const place = eyes.placeOf(pod);
+  const place = reader.placeOf(pod);
   const eviction: StartedEviction = {
-    order: { pod, gracePeriodSeconds, usage, candidates: [], message: RESUMED_MESSAGE, cause: unfinished.cause },
+    order: {
+      pod,
+      gracePeriodSeconds,
+      usage,
+      candidates: [],
+      message: RESUMED_MESSAGE,
+      cause: unfinished.cause,
+    },
     evictor,
     place,
     gracePeriodSeconds: remainingGraceSeconds(pending, pod, evictor, atMs),
@@ -95,7 +102,10 @@ function resumeEviction(pending: PendingEviction, context: ResumeContext): Resum
 }
 
 /** Why the pod may no longer be evicted: an operator may have stopped the agent in order to protect it. */
-function refusalReason(pod: Pod, { rules: { evictor, policy }, stopFile }: ResumeContext): string | undefined {
+function refusalReason(
+  pod: Pod,
+  { rules: { evictor, policy }, stopFile }: ResumeContext,
+): string | undefined {
   // The API server is deleting it already, so resuming only means waiting.
   if (evictor.name === 'api' && pod.terminating && pod.uid !== undefined) return undefined;
   const stopped = stopFile === undefined ? undefined : stoppedBy(stopFile).why;

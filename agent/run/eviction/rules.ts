@@ -1,11 +1,11 @@
 import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
 import type { TaintEvictionMode } from '../../decide/taints/mode.ts';
-import type { CachedPods, Evictor, SignalObservation, TaintReading } from '../../ports.ts';
 import type { Observation } from '../../model/observation.ts';
+import type { CachedPods, Evictor, SignalObservation, TaintReading } from '../../ports.ts';
 
 /** How evictions for NoExecute taints are decided and carried out, until the next reload. */
 export interface TaintRules extends TaintEvictionMode {
-  look(nowMs: number): TaintReading;
+  read(nowMs: number): TaintReading;
 }
 
 /** How evictions are decided and carried out, until the next reload. */
@@ -26,7 +26,7 @@ export interface EvictionRules {
 }
 
 /** What every tick reads first. Pod usage is read later, and only if needed. */
-export interface Seen {
+export interface TickInput {
   readonly atMs: number;
   readonly signals: SignalObservation;
   readonly pods: CachedPods;

@@ -27,7 +27,7 @@ export interface EndedEviction extends StartedEviction {
   readonly graceGrantedMs: number | undefined;
 }
 
-export interface RunningParts {
+export interface RunningDependencies {
   readonly clock: Clock;
   /** Called when an eviction ends, since a decision may be waiting for that. */
   wake(): void;
@@ -37,46 +37,46 @@ export interface RunningParts {
 
 /** Evictions that run in the background, since a pod may take its whole grace period to terminate. */
 export class RunningEvictions {
-  readonly #parts: RunningParts;
+  readonly #deps: RunningDependencies;
   readonly #running = new Map<Promise<void>, StartedEviction>();
   readonly #unanswered = new Set<StartedEviction>();
   readonly #graces = new Map<StartedEviction, GraceTimer>();
   #ended: EndedEviction[] = [];
 
-  constructor(parts: RunningParts) {
-    this.#parts = parts;
+  constructor(deps: RunningDependencies) {
+    this.#deps = deps;
   }
 
   /** Calls the evictor without waiting for it. */
-  start(begun: StartedEviction, trend: MemoryTrend): void {
-    const { evictor, order, place, gracePeriodSeconds, timeoutMs } = begun;
-    if (evictor.name === 'api' || evictor.name === 'cri') this.#unanswered.add(begun);
+  start(started: StartedEviction, trend: MemoryTrend): void {
+    const { evictor, order, place, gracePeriodSeconds, timeoutMs } = started;
+    if (evictor.name === 'api' || evictor.name === 'cri') this.#unanswered.add(started);
     const onAnswer = (): void => {
-      this.#unanswered.delete(begun);
+      this.#unanswered.delete(started);
     };
     // Through the API the kubelet terminates the pod, and it accepts no grace period below one second.
     const grace =
       evictor.name === 'api'
         ? undefined
-        : new GraceTimer(order.cause, gracePeriodSeconds * 1000, trend, this.#parts.clock);
-    if (grace !== undefined) this.#graces.set(begun, grace);
+        : new GraceTimer(order.cause, gracePeriodSeconds * 1000, trend, this.#deps.clock);
+    if (grace !== undefined) this.#graces.set(started, grace);
     const graceCut = grace === undefined ? {} : { graceCut: grace.cut };
     const running = evictor
       .evict(
         { pod: order.pod, place, gracePeriodSeconds, timeoutMs, onAnswer, ...graceCut },
-        this.#parts.signal,
+        this.#deps.signal,
       )
       .catch((error: unknown) => failed(evictor, error))
       .then((outcome) => {
         onAnswer();
         const grantedMs = grace?.grantedMs ?? gracePeriodSeconds * 1000;
         const wasAsked = outcome.kind === 'gone' || outcome.kind === 'still-there';
-        this.end(begun, outcome, wasAsked ? grantedMs : undefined);
-        this.#graces.delete(begun);
+        this.end(started, outcome, wasAsked ? grantedMs : undefined);
+        this.#graces.delete(started);
         this.#running.delete(running);
-        this.#parts.wake();
+        this.#deps.wake();
       });
-    this.#running.set(running, begun);
+    this.#running.set(running, started);
   }
 
   /** Cuts short each grace period that memory no longer allows. */
@@ -85,7 +85,7 @@ export class RunningEvictions {
   }
 
   /** The evictions in progress. */
-  get begun(): readonly StartedEviction[] {
+  get started(): readonly StartedEviction[] {
     return [...this.#running.values()];
   }
 
@@ -95,8 +95,8 @@ export class RunningEvictions {
   }
 
   /** Queues an outcome for `take`. */
-  end(begun: StartedEviction, outcome: EvictionOutcome, graceGrantedMs?: number): void {
-    this.#ended.push({ ...begun, outcome, graceGrantedMs, endedAtMs: this.#parts.clock.nowMs() });
+  end(started: StartedEviction, outcome: EvictionOutcome, graceGrantedMs?: number): void {
+    this.#ended.push({ ...started, outcome, graceGrantedMs, endedAtMs: this.#deps.clock.nowMs() });
   }
 
   /** The evictions that have ended since the previous call. */

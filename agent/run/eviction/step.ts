@@ -30,8 +30,8 @@ import { DeferredTrace } from './deferred-trace.ts';
 import { withEvidence } from './evidence.ts';
 import { EvictionNotices } from './notices.ts';
 import { InheritedEvictions } from './resume.ts';
-import type { EvictionRules, PodListAt, Seen } from './rules.ts';
-import { RunningEvictions, type RunningParts } from './running.ts';
+import type { EvictionRules, PodListAt, TickInput } from './rules.ts';
+import { type RunningDependencies, RunningEvictions } from './running.ts';
 import { TaintEvictionStep } from './taint-step.ts';
 
 /** Persists started evictions, so that a restarted agent does not evict more pods for the same shortage. */
@@ -40,8 +40,8 @@ interface PendingStore {
   save(pending: readonly PendingEviction[], recent: readonly RecentEviction[]): Promise<string | undefined>;
 }
 
-export interface EvictionParts extends RunningParts {
-  readonly announcer: EventReporter;
+export interface EvictionDependencies extends RunningDependencies {
+  readonly reporter: EventReporter;
   readonly pending: PendingStore;
   /** The path of the operator's stop file while it exists. */
   stopFile?(): string | undefined;
@@ -50,26 +50,26 @@ export interface EvictionParts extends RunningParts {
 }
 
 /** How long an eviction waits for its pending record to reach the disk. */
-const PATIENCE_MS = 1000;
+const SAVE_TIMEOUT_MS = 1000;
 
 /** The part of a tick that evicts. It starts at most one new eviction and never waits for it to end. See `run`. */
 export class EvictionStep {
   #state: EvictionState = INITIAL_EVICTION_STATE;
   #trend: MemoryTrend = new Map();
   readonly #trace: DeferredTrace;
-  readonly #parts: EvictionParts;
+  readonly #deps: EvictionDependencies;
   readonly #notices: EvictionNotices;
   readonly #running: RunningEvictions;
   /** Evictions for NoExecute taints. */
   readonly taints: TaintEvictionStep;
   #inherited = new InheritedEvictions([]);
 
-  constructor(parts: EvictionParts) {
-    this.#parts = parts;
-    this.#trace = new DeferredTrace((observation) => parts.trace(observation));
-    this.#notices = new EvictionNotices(parts.announcer);
-    this.#running = new RunningEvictions(parts);
-    this.taints = new TaintEvictionStep(parts);
+  constructor(deps: EvictionDependencies) {
+    this.#deps = deps;
+    this.#trace = new DeferredTrace((observation) => deps.trace(observation));
+    this.#notices = new EvictionNotices(deps.reporter);
+    this.#running = new RunningEvictions(deps);
+    this.taints = new TaintEvictionStep(deps);
   }
 
   /** Evictions that have started and not ended. */
@@ -84,22 +84,22 @@ export class EvictionStep {
   }
 
   /** One tick. When it resolves, the eviction that it decided on has been recorded and started. */
-  async run(seen: Seen, eyes: NodeReader, rules: EvictionRules): Promise<EvictionDecision> {
-    const { clock, announcer } = this.#parts;
+  async run(input: TickInput, reader: NodeReader, rules: EvictionRules): Promise<EvictionDecision> {
+    const { clock, reporter } = this.#deps;
     const { policy } = rules;
 
     // 1. React to falling memory, before anything is awaited.
-    const isUrgent = this.#followMemory(seen, rules);
+    const isUrgent = this.#followMemory(input, rules);
 
     // 2. Catch up on evictions that are under way, an earlier run's included.
-    const stopFile = this.#parts.stopFile?.();
-    this.#resumeInherited(seen, eyes, rules, stopFile);
+    const stopFile = this.#deps.stopFile?.();
+    this.#resumeInherited(input, reader, rules, stopFile);
     await this.#recordOutcomes(policy);
-    this.#state = syncRunningEvictions(this.#state, this.#running.begun, podList(seen), policy);
+    this.#state = syncRunningEvictions(this.#state, this.#running.started, podList(input), policy);
 
     // 3. Observe.
-    const observation = { ...this.#observe(seen, eyes, rules), stopFile };
-    if (rules.isTraced) await announcer.trouble('trace', this.#trace.add(observation, isUrgent));
+    const observation = { ...this.#observe(input, reader, rules), stopFile };
+    if (rules.isTraced) await reporter.trouble('trace', this.#trace.add(observation, isUrgent));
 
     // 4. Decide, and report overdue pods and changed conditions.
     const { state, decision, failed } = decideEviction(this.#state, observation, policy);
@@ -109,44 +109,61 @@ export class EvictionStep {
     await this.#notices.conditions(decision);
 
     // 5. Recheck and evict.
-    const result = await this.#recheckAndEvict(withEvidence(decision, seen, clock), observation, eyes, rules);
+    const result = await this.#recheckAndEvict(
+      withEvidence(decision, input, clock),
+      observation,
+      reader,
+      rules,
+    );
 
     // 6. Report what was not evicted, and why.
     await this.#notices.decided(result, rules);
     await this.#notices.obstacles(this.#state, stopFile);
 
     // 7. Evict for a taint, unless node pressure has used this tick's eviction.
-    const isTaken =
+    const isSlotTaken =
       rules.evictions === 'on' &&
       (result.evictions.length > 0 || waitingForPeer(state, observation) !== undefined);
-    const order = await this.taints.run({ ...seen, eyes, rules, state: this.#state, isTaken, stopFile });
-    if (order !== undefined) await this.#begin(order, eyes, rules, []);
+    const order = await this.taints.run({
+      ...input,
+      reader,
+      rules,
+      state: this.#state,
+      isSlotTaken,
+      stopFile,
+    });
+    if (order !== undefined) await this.#start(order, reader, rules, []);
     return result;
   }
 
   /** Resolves when every started eviction has ended and is recorded. */
   async idle(policy: EvictionPolicy): Promise<void> {
-    this.#parts.announcer.hurry(undefined);
+    this.#deps.reporter.hurry(undefined);
     this.#trace.flush();
     await this.#running.idle();
     await this.#recordOutcomes(policy);
   }
 
   /** Shortens grace periods and waits for the disk as memory falls. Returns whether it is running out. */
-  #followMemory({ atMs, signals }: Seen, { maxSampleAgeMs, evictions, policy }: EvictionRules): boolean {
+  #followMemory({ atMs, signals }: TickInput, { maxSampleAgeMs, evictions, policy }: EvictionRules): boolean {
     this.#trend = withSamples(this.#trend, freshReadings(signals.readings, atMs, maxSampleAgeMs), atMs);
     this.#running.reviewGraces(this.#trend);
     const budgetMs = evictions === 'on' ? diskBudgetMs(this.#trend, policy.thresholds) : undefined;
-    this.#parts.announcer.hurry(budgetMs);
+    this.#deps.reporter.hurry(budgetMs);
     return budgetMs !== undefined;
   }
 
-  #resumeInherited(seen: Seen, eyes: NodeReader, rules: EvictionRules, stopFile: string | undefined): void {
-    const { pods } = seen.pods;
+  #resumeInherited(
+    input: TickInput,
+    reader: NodeReader,
+    rules: EvictionRules,
+    stopFile: string | undefined,
+  ): void {
+    const { pods } = input.pods;
     if (pods === undefined) return;
-    this.#state = this.#inherited.mergeInto(this.#state, podList(seen), rules.policy);
+    this.#state = this.#inherited.mergeInto(this.#state, podList(input), rules.policy);
     if (rules.evictions !== 'on') return;
-    const context = { atMs: seen.atMs, pods, eyes, rules, stopFile };
+    const context = { atMs: input.atMs, pods, reader, rules, stopFile };
     for (const { eviction, outcome } of this.#inherited.resume(this.#state, context)) {
       if (outcome === undefined) this.#running.start(eviction, this.#trend);
       else this.#running.end(eviction, outcome);
@@ -154,7 +171,7 @@ export class EvictionStep {
   }
 
   async #recordOutcomes(policy: EvictionPolicy): Promise<void> {
-    const { announcer, signal } = this.#parts;
+    const { reporter, signal } = this.#deps;
     const ended = this.#running.take();
     for (const eviction of ended) {
       const { order, outcome, startedAtMs, endedAtMs, isFallback = false } = eviction;
@@ -163,7 +180,7 @@ export class EvictionStep {
         const end = { outcome, atMs: endedAtMs, startedAtMs, isFallback };
         this.#state = evictionEnded(this.#state, order, end, policy);
       }
-      await announcer.event({
+      await reporter.event({
         kind: 'eviction',
         order,
         evictor: eviction.evictor.name,
@@ -177,27 +194,29 @@ export class EvictionStep {
     if (ended.length > 0 && !signal.aborted) await this.#save();
   }
 
-  #observe(seen: Seen, eyes: NodeReader, rules: EvictionRules): Observation {
-    const { atMs, signals, pods } = seen;
+  #observe(input: TickInput, reader: NodeReader, rules: EvictionRules): Observation {
+    const { atMs, signals, pods } = input;
     const readings = freshReadings(signals.readings, atMs, rules.maxSampleAgeMs);
     const { pods: list } = pods;
-    const isWanted = rules.isTraced || needsUsage(this.#state, readings, rules.policy, atMs);
+    const readsUsage = rules.isTraced || needsUsage(this.#state, readings, rules.policy, atMs);
     const unanswered = this.#running.unanswered?.order.pod;
-    const unlistedPods = isWanted && list !== undefined ? (eyes.unlistedPods?.(list) ?? 0) : 0;
+    const unlistedPods = readsUsage && list !== undefined ? (reader.unlistedPods?.(list) ?? 0) : 0;
     return {
-      ...podList(seen),
+      ...podList(input),
       readings,
       ...(unanswered === undefined ? {} : { unanswered: podName(unanswered) }),
       ...(unlistedPods === 0 ? {} : { unlistedPods }),
       usage:
-        isWanted && list !== undefined ? usageWithPending(eyes.usage(list), this.#state.pending) : undefined,
+        readsUsage && list !== undefined
+          ? usageWithPending(reader.usage(list), this.#state.pending)
+          : undefined,
       layout: signals.layout,
     };
   }
 
   /** While an evictor is still working on a pod, its outcome is reported instead of the delay. */
   #withoutRunning(overdue: readonly PendingEviction[]): readonly PendingEviction[] {
-    const running = new Set(this.#running.begun.map(({ order }) => podKey(order.pod)));
+    const running = new Set(this.#running.started.map(({ order }) => podKey(order.pod)));
     return overdue.filter((pending) => !running.has(podKey(pending)));
   }
 
@@ -205,39 +224,39 @@ export class EvictionStep {
   async #recheckAndEvict(
     decision: EvictionDecision,
     observation: Observation,
-    eyes: NodeReader,
+    reader: NodeReader,
     rules: EvictionRules,
   ): Promise<EvictionDecision> {
     const confirmed: PressureOrder[] = [];
     const withheld = [...decision.withheld];
     for (const order of decision.evictions) {
-      const atMs = this.#parts.clock.nowMs();
+      const atMs = this.#deps.clock.nowMs();
       const fresh = {
-        readings: freshReadings(eyes.signals(atMs).readings, atMs, rules.maxSampleAgeMs),
+        readings: freshReadings(reader.signals(atMs).readings, atMs, rules.maxSampleAgeMs),
         atMs,
       };
-      const look = recheckEviction(order, fresh, this.#state, rules.policy);
-      if (!look.stands) {
+      const recheck = recheckEviction(order, fresh, this.#state, rules.policy);
+      if (!recheck.stands) {
         if (order.cause.kind === 'threshold')
-          withheld.push({ signal: order.cause.threshold.signal, why: look.why });
+          withheld.push({ signal: order.cause.threshold.signal, why: recheck.why });
         continue;
       }
       confirmed.push(order);
       if (rules.evictions !== 'on') continue;
       this.#state = evictionCounted(this.#state, order.pod, observation, rules.policy);
-      await this.#begin(order, eyes, rules, decision.thresholds);
+      await this.#start(order, reader, rules, decision.thresholds);
     }
     return { ...decision, evictions: confirmed, withheld };
   }
 
-  async #begin(
+  async #start(
     decided: EvictionOrder,
-    eyes: NodeReader,
+    reader: NodeReader,
     { evictor: configured, fallbacks = [] }: EvictionRules,
     thresholds: readonly ThresholdStatus[],
   ): Promise<void> {
-    const { clock, announcer } = this.#parts;
-    const place = eyes.placeOf(decided.pod);
+    const { clock, reporter } = this.#deps;
+    const place = reader.placeOf(decided.pod);
     const startedAtMs = clock.nowMs();
     const { order, fallback, timeoutMs } = planAttempt(this.#state, decided, {
       atMs: startedAtMs,
@@ -247,7 +266,7 @@ export class EvictionStep {
     const evictor = (isFallback ? fallbacks[fallback] : undefined) ?? configured;
     this.#state = withResumeInfo(evictionStarted(this.#state, order, startedAtMs), order, place);
     // The audit record comes first: the next run resumes whatever is pending on disk, but no longer has the ranking.
-    await announcer.event({
+    await reporter.event({
       kind: 'evicting',
       order,
       evictor: evictor.name,
@@ -268,22 +287,22 @@ export class EvictionStep {
 
   /** Waits for the disk with a timeout: an urgent eviction cannot wait for a disk that is stalled on memory. */
   async #save(): Promise<void> {
-    await this.#parts.announcer.withinBudget(this.#saveOrWarn());
+    await this.#deps.reporter.withinBudget(this.#saveOrWarn());
   }
 
   async #saveOrWarn(): Promise<void> {
-    const { pending, announcer, clock } = this.#parts;
+    const { pending, reporter, clock } = this.#deps;
     const saving = pending
       .save(this.#state.pending, this.#state.recent)
-      .then((error) => announcer.trouble('pending', error));
-    if (!(await finishesWithin(saving, PATIENCE_MS, clock))) {
-      await announcer.trouble('pending', 'evictions that were begun are not on disk yet: it is slow');
+      .then((error) => reporter.trouble('pending', error));
+    if (!(await finishesWithin(saving, SAVE_TIMEOUT_MS, clock))) {
+      await reporter.trouble('pending', 'evictions that were begun are not on disk yet: it is slow');
     }
   }
 }
 
 /** A list that has never been received counts as infinitely old, so that no pod is taken to be gone. */
-function podList({ atMs, pods: { pods, ageMs, lack } }: Seen): PodListAt {
+function podList({ atMs, pods: { pods, ageMs, lack } }: TickInput): PodListAt {
   const list = { atMs, pods: pods ?? [], podsAgeMs: pods === undefined ? Number.POSITIVE_INFINITY : ageMs };
   return lack === undefined ? list : { ...list, podsError: lack };
 }

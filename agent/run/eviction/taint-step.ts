@@ -22,20 +22,20 @@ import type { TaintEvictionStatus } from '../../model/tick.ts';
 import type { Clock, NodeReader, TaintReading } from '../../ports.ts';
 import type { EventReporter } from '../event-reporter.ts';
 import { dryOutcome } from './notices.ts';
-import type { EvictionRules, Seen, TaintRules } from './rules.ts';
+import type { EvictionRules, TaintRules, TickInput } from './rules.ts';
 
-interface TaintParts {
+interface TaintDependencies {
   readonly clock: Clock;
-  readonly announcer: EventReporter;
+  readonly reporter: EventReporter;
 }
 
 /** What the tick has read and done so far. */
-export interface TaintStepInput extends Seen {
-  readonly eyes: NodeReader;
+export interface TaintStepInput extends TickInput {
+  readonly reader: NodeReader;
   readonly rules: EvictionRules;
   readonly state: EvictionState;
   /** An eviction has started in this tick or is waiting for its peer, so no other may start. */
-  readonly isTaken: boolean;
+  readonly isSlotTaken: boolean;
   readonly stopFile: string | undefined;
 }
 
@@ -46,21 +46,21 @@ type TaintOrder = EvictionOrder<TaintCause>;
  * the first tick on which the pod needs it, survives a reload, and restarts with the process.
  */
 export class TaintEvictionStep {
-  readonly #parts: TaintParts;
+  readonly #deps: TaintDependencies;
   #state: TaintEvictionState = NO_TAINT_EVICTIONS;
-  #figures: TaintEvictionStatus | undefined;
+  #status: TaintEvictionStatus | undefined;
   #nextAtMs = Number.POSITIVE_INFINITY;
   /** What dry-run has reported already. */
-  #told: ReadonlyMap<string, string> = new Map();
+  #reported: ReadonlyMap<string, string> = new Map();
   #withheld: ReadonlyMap<string, string> = new Map();
 
-  constructor(parts: TaintParts) {
-    this.#parts = parts;
+  constructor(deps: TaintDependencies) {
+    this.#deps = deps;
   }
 
   /** Undefined where taints do not evict. */
-  get figures(): TaintEvictionStatus | undefined {
-    return this.#figures;
+  get status(): TaintEvictionStatus | undefined {
+    return this.#status;
   }
 
   /** When the next pod is due, in monotonic milliseconds; infinite if none is waiting. */
@@ -69,65 +69,65 @@ export class TaintEvictionStep {
   }
 
   /** One tick. Returns the eviction to start now; in dry-run it is reported instead. */
-  async run(look: TaintStepInput): Promise<TaintOrder | undefined> {
-    const rules = look.rules.taints;
+  async run(input: TaintStepInput): Promise<TaintOrder | undefined> {
+    const rules = input.rules.taints;
     if (rules === undefined) {
       await this.#forget();
       return undefined;
     }
-    const { pods } = look.pods;
-    const { taints, ageMs, lack } = taintsHere(rules.look(look.atMs), pods, look.rules);
-    await this.#parts.announcer.trouble('taints', lack);
+    const { pods } = input.pods;
+    const { taints, ageMs, lack } = taintsHere(rules.read(input.atMs), pods, input.rules);
+    await this.#deps.reporter.trouble('taints', lack);
     // While pods or taints are unknown, no pod counts as gone or as tolerating: keep the deadlines.
     if (pods === undefined || taints === undefined) {
       this.#nextAtMs = Number.POSITIVE_INFINITY;
       return undefined;
     }
-    const { state, due } = updateTaintDeadlines(this.#state, { atMs: look.atMs, taints, pods });
+    const { state, due } = updateTaintDeadlines(this.#state, { atMs: input.atMs, taints, pods });
     this.#state = state;
-    this.#figures = figuresOf(rules, taints, waitingForTaints(state, pods));
+    this.#status = statusOf(rules, taints, waitingForTaints(state, pods));
     this.#forgetOthers(due);
-    const choice = this.#choose(due, taints, ageMs, look);
-    const order = await this.#act(choice, rules, look);
+    const choice = this.#choose(due, taints, ageMs, input);
+    const order = await this.#act(choice, rules, input);
     this.#nextAtMs = nextAt(
       state,
-      look.atMs,
-      choice.isMoreDue || (look.isTaken && choice.order !== undefined),
+      input.atMs,
+      choice.isMoreDue || (input.isSlotTaken && choice.order !== undefined),
     );
     return order;
   }
 
   async #forget(): Promise<void> {
     this.#state = NO_TAINT_EVICTIONS;
-    this.#figures = undefined;
+    this.#status = undefined;
     this.#nextAtMs = Number.POSITIVE_INFINITY;
-    this.#told = new Map();
+    this.#reported = new Map();
     this.#withheld = new Map();
-    await this.#parts.announcer.trouble('taints', undefined);
+    await this.#deps.reporter.trouble('taints', undefined);
   }
 
   /** A pod that is no longer due is reported again when it next is. */
   #forgetOthers(due: readonly Pod[]): void {
     const keys = new Set(due.map(podKey));
-    this.#told = new Map([...this.#told].filter(([key]) => keys.has(key)));
+    this.#reported = new Map([...this.#reported].filter(([key]) => keys.has(key)));
   }
 
   #choose(
     due: readonly Pod[],
     taints: readonly Taint[],
     taintsAgeMs: number,
-    look: TaintStepInput,
+    input: TaintStepInput,
   ): TaintChoice {
-    const { policy, taints: rules } = look.rules;
-    const { pending, backOffUntilMs } = look.state;
-    const stopped = look.stopFile === undefined ? undefined : stoppedBy(look.stopFile);
+    const { policy, taints: rules } = input.rules;
+    const { pending, backOffUntilMs } = input.state;
+    const stopped = input.stopFile === undefined ? undefined : stoppedBy(input.stopFile);
     const choice = chooseForTaints(due, {
       taints,
       victims: eligibilityRules(policy, { pending, backOffUntilMs }),
-      because: stopped?.why ?? outdated(look.pods, taintsAgeMs, policy.maxPodListAgeMs),
+      because: stopped?.why ?? outdated(input.pods, taintsAgeMs, policy.maxPodListAgeMs),
       isWanted: (order) =>
-        look.eyes.isRunning(order.pod) &&
-        (rules?.evictions === 'on' || this.#told.get(podKey(order.pod)) !== taintText(order.cause.taint)),
+        input.reader.isRunning(order.pod) &&
+        (rules?.evictions === 'on' || this.#reported.get(podKey(order.pod)) !== taintText(order.cause.taint)),
     });
     return {
       ...choice,
@@ -138,30 +138,30 @@ export class TaintEvictionStep {
   async #act(
     { order, withheld }: TaintChoice,
     rules: TaintRules,
-    look: TaintStepInput,
+    input: TaintStepInput,
   ): Promise<TaintOrder | undefined> {
-    if (order === undefined || (rules.evictions === 'on' && look.isTaken)) {
-      await this.#tellWithheld(withheld);
+    if (order === undefined || (rules.evictions === 'on' && input.isSlotTaken)) {
+      await this.#reportWithheld(withheld);
       return undefined;
     }
     if (rules.evictions === 'dry') {
-      await this.#tellWithheld(withheld);
+      await this.#reportWithheld(withheld);
       await this.#wouldEvict(order, rules.because);
       return undefined;
     }
-    const nowMs = this.#parts.clock.nowMs();
-    const fresh = rules.look(nowMs);
-    const { pods } = look.eyes.pods(nowMs);
-    const { taints } = taintsHere(fresh, pods, look.rules);
-    const second = recheckTaintEviction(order, { taints, pods });
-    const fallen = second.stands ? [] : [{ pod: order.pod, taint: order.cause.taint, why: second.why }];
-    await this.#tellWithheld([...withheld, ...fallen]);
-    return second.stands ? order : undefined;
+    const nowMs = this.#deps.clock.nowMs();
+    const fresh = rules.read(nowMs);
+    const { pods } = input.reader.pods(nowMs);
+    const { taints } = taintsHere(fresh, pods, input.rules);
+    const recheck = recheckTaintEviction(order, { taints, pods });
+    const cancelled = recheck.stands ? [] : [{ pod: order.pod, taint: order.cause.taint, why: recheck.why }];
+    await this.#reportWithheld([...withheld, ...cancelled]);
+    return recheck.stands ? order : undefined;
   }
 
   async #wouldEvict(order: TaintOrder, because: string | undefined): Promise<void> {
-    this.#told = new Map([...this.#told, [podKey(order.pod), taintText(order.cause.taint)]]);
-    await this.#parts.announcer.event({
+    this.#reported = new Map([...this.#reported, [podKey(order.pod), taintText(order.cause.taint)]]);
+    await this.#deps.reporter.event({
       kind: 'eviction',
       order,
       evictor: 'dry',
@@ -172,12 +172,12 @@ export class TaintEvictionStep {
   }
 
   /** Reports each pod once per change of the reason. */
-  async #tellWithheld(withheld: readonly WithheldForTaint[]): Promise<void> {
+  async #reportWithheld(withheld: readonly WithheldForTaint[]): Promise<void> {
     const before = this.#withheld;
     this.#withheld = new Map(withheld.map((one) => [withheldKey(one), one.why]));
     for (const one of withheld) {
       if (before.get(withheldKey(one)) !== one.why) {
-        await this.#parts.announcer.event({ kind: 'no-eviction', ...one });
+        await this.#deps.reporter.event({ kind: 'no-eviction', ...one });
       }
     }
   }
@@ -192,7 +192,7 @@ function taintsHere(
   return knownTaints(reading, pods ?? [], policy.maxPodListAgeMs);
 }
 
-function figuresOf(
+function statusOf(
   { evictions, because }: TaintEvictionMode,
   taints: readonly Taint[],
   waiting: TaintEvictionStatus['waiting'],
@@ -216,8 +216,8 @@ function outdated(
 }
 
 /** Now if another pod is due already, else the next deadline. Pods that are due but not eligible do not count. */
-function nextAt({ deadlinesMs }: TaintEvictionState, nowMs: number, isSomebodyDue: boolean): number {
-  return isSomebodyDue
+function nextAt({ deadlinesMs }: TaintEvictionState, nowMs: number, isAnotherDue: boolean): number {
+  return isAnotherDue
     ? nowMs
     : Math.min(...[...deadlinesMs.values()].filter((deadlineMs) => deadlineMs > nowMs));
 }

@@ -19,7 +19,7 @@ import type { Pod } from '../../model/pod.ts';
 import type { MemoryQosStats } from '../../model/tick.ts';
 import type { EventReporter } from '../event-reporter.ts';
 import { UNLISTED_GRACE_MS } from '../unlisted-check.ts';
-import { DryRunWrites, driftEvent, endedWrite, orderedWrite, WriteTotals } from './write-events.ts';
+import { DryRunWrites, driftEvent, requestedWrite, WriteTotals, writeEvent } from './write-events.ts';
 
 /** What writing limits needs: their files and the journal. */
 export interface WritableLimits extends LimitWritePorts {
@@ -47,21 +47,21 @@ export interface MemoryQosRules {
   likelyWriter(cgroup: string): string;
 }
 
-export interface MemoryQosParts {
+export interface ReconcilerDependencies {
   readonly tree: FileTree;
   /** undefined while the lock, the mount or the journal is unavailable. */
   limits(): WritableLimits | undefined;
-  readonly announcer: EventReporter;
+  readonly reporter: EventReporter;
 }
 
 /** Desired values are recomputed after this time even if nothing changed: a runtime may have created cgroups meanwhile. */
-const WANTED_FOR_MS = 30_000;
+const DESIRED_TTL_MS = 30_000;
 
-interface Wanted extends Desired {
+interface CachedDesired extends Desired {
   readonly pods: readonly Pod[];
   readonly rules: MemoryQosRules;
   readonly atMs: number;
-  readonly byPlace: ReadonlyMap<string, string>;
+  readonly byTarget: ReadonlyMap<string, string>;
 }
 
 /**
@@ -69,23 +69,23 @@ interface Wanted extends Desired {
  * their desired values. It waits for no write. A file with a write in flight is neither drift nor written again.
  */
 export class MemoryQosReconciler {
-  readonly #parts: MemoryQosParts;
+  readonly #deps: ReconcilerDependencies;
   #rules: MemoryQosRules;
   #limits: WritableLimits | undefined;
   #writes: LimitWrites | undefined;
   #drift: DriftState = { unsure: new Set(), disputes: new Map() };
-  #backOff: WriteBackoff = NO_WRITE_BACKOFF;
-  #wanted: Wanted | undefined;
-  readonly #tally = new WriteTotals();
-  #hasBegun = false;
+  #backoff: WriteBackoff = NO_WRITE_BACKOFF;
+  #desired: CachedDesired | undefined;
+  readonly #totals = new WriteTotals();
+  #hasStartedWrites = false;
   /** From when on pods that are not in the list are reported; at the start, at once. */
   #unlistedDueMs: number | undefined = Number.NEGATIVE_INFINITY;
-  readonly #wantedWrites: DryRunWrites;
+  readonly #dryRunWrites: DryRunWrites;
 
-  constructor(parts: MemoryQosParts, rules: MemoryQosRules) {
-    this.#parts = parts;
+  constructor(deps: ReconcilerDependencies, rules: MemoryQosRules) {
+    this.#deps = deps;
     this.#rules = rules;
-    this.#wantedWrites = new DryRunWrites(parts.announcer);
+    this.#dryRunWrites = new DryRunWrites(deps.reporter);
   }
 
   /** Applies new rules from the next tick on. Switching to dry-run drops the writes that have not started. */
@@ -95,30 +95,30 @@ export class MemoryQosReconciler {
   }
 
   /** The results of all writes since startup. */
-  get tally(): Readonly<WriteTotals> {
-    return this.#tally;
+  get totals(): Readonly<WriteTotals> {
+    return this.#totals;
   }
 
   /** One pass over all managed files. Resolves once the writes have been started. */
-  async turn(pods: readonly Pod[], atMs: number): Promise<MemoryQosStats> {
-    this.#hasBegun = false;
-    await this.#takeResults(atMs);
+  async reconcile(pods: readonly Pod[], atMs: number): Promise<MemoryQosStats> {
+    this.#hasStartedWrites = false;
+    await this.#recordResults(atMs);
     const writes = this.#opened();
     const inFlight = this.#writes?.inFlight() ?? new Set<string>();
-    const wanted = this.#wantedFor(pods, atMs);
-    const read = readDifferences(this.#parts.tree, wanted.values);
+    const wanted = this.#desiredFor(pods, atMs);
+    const read = readDifferences(this.#deps.tree, wanted.values);
     const { differences, held } = postponeLowerings(read, wanted.notLowered);
-    this.#wanted = wanted;
-    await this.#parts.announcer.trouble('cgroups', this.#obstacleOr(differences));
+    this.#desired = wanted;
+    await this.#deps.reporter.trouble('cgroups', this.#obstacleOr(differences));
     await this.#reportUnlisted(wanted, atMs);
-    this.#tally.isHeldBack =
+    this.#totals.isBlocked =
       this.#rules.mode === 'enforce' && writes === undefined && differences.summary.write > 0;
     if (this.#rules.mode === 'dry-run') {
-      await this.#wantedWrites.tell(differences.differing);
+      await this.#dryRunWrites.report(differences.differing);
       return { ...differences.summary, leftAlone: 0, inFlight: 0 };
     }
-    const leftAlone = await this.#tellDrift(differences, { wanted, held, inFlight }, atMs);
-    if (writes !== undefined) this.#begin(writes, differences, { leftAlone, inFlight, atMs });
+    const leftAlone = await this.#reportDrift(differences, { wanted, held, inFlight }, atMs);
+    if (writes !== undefined) this.#start(writes, differences, { leftAlone, inFlight, atMs });
     return {
       ...differences.summary,
       leftAlone: leftAlone.size,
@@ -127,20 +127,20 @@ export class MemoryQosReconciler {
   }
 
   /** Whether the last pass started writes: only then can another pass find more to do. */
-  get hasBegun(): boolean {
-    return this.#hasBegun;
+  get hasStartedWrites(): boolean {
+    return this.#hasStartedWrites;
   }
 
   /** Resolves when no write is in flight and all results are recorded. */
   async idle(atMs: number): Promise<void> {
     await this.#writes?.idle();
-    await this.#takeResults(atMs);
+    await this.#recordResults(atMs);
   }
 
   /** Records finished writes and starts no new ones. Used once Memory QoS is disabled. */
   async settle(atMs: number): Promise<void> {
     this.halt();
-    await this.#takeResults(atMs);
+    await this.#recordResults(atMs);
   }
 
   /** Starts no further write. */
@@ -148,14 +148,14 @@ export class MemoryQosReconciler {
     this.#writes?.stop();
   }
 
-  async #reportUnlisted({ unlisted }: Wanted, atMs: number): Promise<void> {
+  async #reportUnlisted({ unlisted }: CachedDesired, atMs: number): Promise<void> {
     this.#unlistedDueMs =
       unlisted === undefined ? undefined : (this.#unlistedDueMs ?? atMs + UNLISTED_GRACE_MS);
-    if (atMs >= (this.#unlistedDueMs ?? atMs)) await this.#parts.announcer.trouble('unlisted', unlisted);
+    if (atMs >= (this.#unlistedDueMs ?? atMs)) await this.#deps.reporter.trouble('unlisted', unlisted);
   }
 
   #opened(): LimitWrites | undefined {
-    const limits = this.#rules.mode === 'enforce' ? this.#parts.limits() : undefined;
+    const limits = this.#rules.mode === 'enforce' ? this.#deps.limits() : undefined;
     if (limits === this.#limits) return this.#writes;
     this.#writes?.stop();
     // Writes that block in the kernel still count against the concurrency limit, and still have to be recorded.
@@ -166,36 +166,40 @@ export class MemoryQosReconciler {
     return this.#writes;
   }
 
-  #wantedFor(pods: readonly Pod[], atMs: number): Wanted {
-    const known = this.#wanted;
-    const isGood =
+  #desiredFor(pods: readonly Pod[], atMs: number): CachedDesired {
+    const known = this.#desired;
+    const isValid =
       this.#rules.isStable &&
       known?.pods === pods &&
       known.rules === this.#rules &&
       // Until unlisted pods are reported, the tree is read again to confirm them.
       known.atMs >= (this.#unlistedDueMs ?? known.atMs) &&
-      atMs - known.atMs < WANTED_FOR_MS;
-    if (isGood) return known;
+      atMs - known.atMs < DESIRED_TTL_MS;
+    if (isValid) return known;
     const desired = this.#rules.desired(pods);
-    const byPlace = new Map(
+    const byTarget = new Map(
       desired.values.flatMap(({ cgroup, file, desired }) =>
         cgroup === null ? [] : [[targetKey({ cgroup, file }), formatLimit(desired)] as const],
       ),
     );
-    return { ...desired, pods, rules: this.#rules, atMs, byPlace };
+    return { ...desired, pods, rules: this.#rules, atMs, byTarget };
   }
 
   #obstacleOr({ warnings }: Differences): string | undefined {
-    const { obstacle } = this.#backOff;
+    const { obstacle } = this.#backoff;
     if (obstacle?.part === 'cgroups') return obstacle.sentence;
     const [first, ...others] = warnings;
     const more = others.length === 0 ? '' : ` (and ${others.length} more)`;
     return first === undefined ? undefined : `${first.message}${more}`;
   }
 
-  async #tellDrift(
+  async #reportDrift(
     { differing }: Differences,
-    { wanted, held, inFlight }: { wanted: Wanted; held: ReadonlySet<string>; inFlight: ReadonlySet<string> },
+    {
+      wanted,
+      held,
+      inFlight,
+    }: { wanted: CachedDesired; held: ReadonlySet<string>; inFlight: ReadonlySet<string> },
     atMs: number,
   ): Promise<ReadonlySet<string>> {
     const records = this.#limits?.journal.journal.records ?? new Map();
@@ -206,18 +210,18 @@ export class MemoryQosReconciler {
         records,
         inFlight,
         // A file whose lowering is postponed differs from its desired value anyway, so that is no sign of drift.
-        desiredAt: (key) => (held.has(key) ? undefined : wanted.byPlace.get(key)),
-        inodeOf: (cgroup) => this.#parts.tree.inodeOf(cgroup),
+        desiredAt: (key) => (held.has(key) ? undefined : wanted.byTarget.get(key)),
+        inodeOf: (cgroup) => this.#deps.tree.inodeOf(cgroup),
         likelyWriter: (cgroup) => this.#rules.likelyWriter(cgroup),
       },
       atMs,
     );
     this.#drift = seen.state;
-    await this.#parts.announcer.events(seen.drifts.map((drift) => driftEvent(drift, differing)));
+    await this.#deps.reporter.events(seen.drifts.map((drift) => driftEvent(drift, differing)));
     return seen.leftAlone;
   }
 
-  #begin(
+  #start(
     writes: LimitWrites,
     { differing }: Differences,
     held: {
@@ -227,28 +231,28 @@ export class MemoryQosReconciler {
     },
   ): void {
     const { leftAlone, inFlight, atMs } = held;
-    const budget = allowance(this.#backOff, this.#rules.maxWritesPerTick, atMs);
-    const putOff = targetsInBackoff(this.#backOff, atMs);
+    const budget = allowance(this.#backoff, this.#rules.maxWritesPerTick, atMs);
+    const putOff = targetsInBackoff(this.#backoff, atMs);
     const chosen = writesOfTick(differing, { leftAlone, putOff, inFlight, budget });
-    const orders = chosen.flatMap((entry) => orderedWrite(entry, this.#parts.tree));
-    this.#hasBegun = writes.start(orders) && orders.length > 0;
+    const orders = chosen.flatMap((entry) => requestedWrite(entry, this.#deps.tree));
+    this.#hasStartedWrites = writes.start(orders) && orders.length > 0;
   }
 
   /** Records the writes that have finished. */
-  async #takeResults(atMs: number): Promise<void> {
+  async #recordResults(atMs: number): Promise<void> {
     if (this.#writes === undefined) return;
-    const { announcer } = this.#parts;
+    const { reporter } = this.#deps;
     const taken = this.#writes.take();
     const { results, notBegun, journal } = taken;
     this.#drift = updateDrift(this.#drift, results, notBegun);
-    const { backOff, news } = updateBackoff(this.#backOff, { results, journal }, atMs);
-    this.#backOff = backOff;
+    const { backOff, news } = updateBackoff(this.#backoff, { results, journal }, atMs);
+    this.#backoff = backOff;
     const { obstacle } = backOff;
     if (journal !== undefined) {
-      await announcer.trouble('journal', obstacle?.part === 'journal' ? obstacle.sentence : undefined);
+      await reporter.trouble('journal', obstacle?.part === 'journal' ? obstacle.sentence : undefined);
     }
-    const counts = this.#tally.note(taken);
+    const counts = this.#totals.add(taken);
     if (news.length === 0) return;
-    await announcer.events([...news.map(endedWrite), { kind: 'plan-applied', ...counts, wanted: 0 }]);
+    await reporter.events([...news.map(writeEvent), { kind: 'plan-applied', ...counts, wanted: 0 }]);
   }
 }

@@ -24,7 +24,7 @@ function dryRunWriteEvent(entry: LocatedEntry): AgentEvent {
 }
 
 /** The event for a finished write. */
-export function endedWrite({
+export function writeEvent({
   write,
   outcome,
   error,
@@ -49,7 +49,7 @@ export function driftEvent(drift: Drift, differing: readonly PlanEntry[]): Agent
 }
 
 /** Pins a write to the cgroup's current inode, so that it cannot hit a successor with the same name. */
-export function orderedWrite(entry: LocatedEntry, tree: FileTree): readonly RequestedWrite[] {
+export function requestedWrite(entry: LocatedEntry, tree: FileTree): readonly RequestedWrite[] {
   const { cgroup, file, current, desired, reason } = entry;
   const inode = tree.inodeOf(cgroup);
   return inode === undefined
@@ -59,28 +59,28 @@ export function orderedWrite(entry: LocatedEntry, tree: FileTree): readonly Requ
 
 /** Reports what dry-run would write: each file once, and again when its current or desired value changes. */
 export class DryRunWrites {
-  readonly #announcer: EventReporter;
-  #told = new Map<string, string>();
+  readonly #reporter: EventReporter;
+  #reported = new Map<string, string>();
 
-  constructor(announcer: EventReporter) {
-    this.#announcer = announcer;
+  constructor(reporter: EventReporter) {
+    this.#reporter = reporter;
   }
 
-  async tell(differing: readonly PlanEntry[]): Promise<void> {
-    const before = this.#told;
-    this.#told = new Map();
+  async report(differing: readonly PlanEntry[]): Promise<void> {
+    const before = this.#reported;
+    this.#reported = new Map();
     const events: AgentEvent[] = [];
     for (const entry of differing) {
       const { cgroup, file, current, desired } = entry;
       if (cgroup === null) continue;
       const key = targetKey({ cgroup, file });
       const what = `${current ?? 'unknown'} -> ${desired}`;
-      this.#told.set(key, what);
+      this.#reported.set(key, what);
       if (before.get(key) === what) continue;
       events.push(dryRunWriteEvent({ ...entry, cgroup }));
     }
     if (events.length === 0) return;
-    await this.#announcer.events([
+    await this.#reporter.events([
       ...events,
       { kind: 'plan-applied', written: 0, failed: 0, wanted: events.length },
     ]);
@@ -92,7 +92,7 @@ export class WriteTotals {
   #hasWritten = false;
   readonly #failures = new Set<string | undefined>();
   /** Whether the last pass had values to write, but the lock, the mount or the journal was unavailable. */
-  isHeldBack = false;
+  isBlocked = false;
 
   get hasWritten(): boolean {
     return this.#hasWritten;
@@ -104,7 +104,7 @@ export class WriteTotals {
   }
 
   /** Adds finished writes; returns how many of them succeeded and how many failed. */
-  note({ results, journal }: FinishedWrites): { readonly written: number; readonly failed: number } {
+  add({ results, journal }: FinishedWrites): { readonly written: number; readonly failed: number } {
     const failed = results.filter(({ outcome }) => outcome === 'failed');
     const written = results.filter(({ outcome }) => outcome === 'written').length;
     this.#hasWritten ||= written > 0;

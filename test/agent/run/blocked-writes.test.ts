@@ -80,12 +80,12 @@ async function slowAgent(limits: SlowLimits, events: AgentEvent[]): Promise<Agen
     name: 'test',
     event: ({ event }: { readonly event: AgentEvent }) => void events.push(event),
   };
-  const announcer = new EventReporter([sink], clock, 'enforce');
+  const reporter = new EventReporter([sink], clock, 'enforce');
   const signal = new AbortController().signal;
   const pending = new PendingFile(node.state, BOOT_ID);
   const evictions = new EvictionStep({
     clock,
-    announcer,
+    reporter,
     pending,
     signal,
     wake: () => undefined,
@@ -95,7 +95,7 @@ async function slowAgent(limits: SlowLimits, events: AgentEvent[]): Promise<Agen
   if (opening.kind !== 'open') throw new Error(opening.message);
   const writable = { files: limitFiles(limits.mount()), journal: opening.journal };
   const memoryQos = new MemoryQosReconciler(
-    { tree: root.cgroups, limits: () => writable, announcer },
+    { tree: root.cgroups, limits: () => writable, reporter },
     {
       mode: 'enforce',
       maxWritesPerTick: 64,
@@ -105,7 +105,7 @@ async function slowAgent(limits: SlowLimits, events: AgentEvent[]): Promise<Agen
     },
   );
   const { pods } = readPods(node.path('pods.json'));
-  const eyes = nodeReader({
+  const reader = nodeReader({
     root,
     layout: cgroupLayout('cgroupfs', '/'),
     machine: observeMachine(root),
@@ -115,9 +115,9 @@ async function slowAgent(limits: SlowLimits, events: AgentEvent[]): Promise<Agen
   return new Agent(
     {
       clock,
-      announcer,
+      reporter,
       evictions,
-      figures: () => ({
+      processStatus: () => ({
         pid: 1,
         version: '0',
         startedAtMs: 0,
@@ -128,7 +128,7 @@ async function slowAgent(limits: SlowLimits, events: AgentEvent[]): Promise<Agen
     },
     {
       mode: 'enforce',
-      eyes,
+      reader,
       eviction: {
         policy: policyOf([hard('memory.available', '512Mi')]),
         evictor,
@@ -137,8 +137,8 @@ async function slowAgent(limits: SlowLimits, events: AgentEvent[]): Promise<Agen
         isTraced: false,
       },
       evictionsBecause: undefined,
-      overConnection: { pods: false, statistics: false },
-      pace: { intervalMs: INTERVAL_MS, minIntervalMs: 20 },
+      remoteInputs: { pods: false, statistics: false },
+      intervals: { intervalMs: INTERVAL_MS, minIntervalMs: 20 },
       memoryQos,
       tiers: () => [],
     },

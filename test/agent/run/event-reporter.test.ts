@@ -30,9 +30,9 @@ it('tells every sink every event, in order, with the time and the mode', async (
       events.push(event);
     },
   };
-  const announcer = new EventReporter([sink], clock, 'enforce');
-  void announcer.event({ kind: 'stop', reason: 'one' });
-  await announcer.event({ kind: 'stop', reason: 'two' });
+  const reporter = new EventReporter([sink], clock, 'enforce');
+  void reporter.event({ kind: 'stop', reason: 'one' });
+  await reporter.event({ kind: 'stop', reason: 'two' });
   expect(events).toEqual([
     { event: { kind: 'stop', reason: 'one' }, wallMs: 1_700_000_000_005, mode: 'enforce' },
     { event: { kind: 'stop', reason: 'two' }, wallMs: 1_700_000_000_005, mode: 'enforce' },
@@ -43,9 +43,9 @@ it('waits for the slowest sink, and lets no other sink wait for it', async () =>
   const heard: string[] = [];
   let finish: (() => void) | undefined;
   const slow = recording('slow', heard, () => new Promise((resolve) => (finish = resolve)));
-  const announcer = new EventReporter([slow, recording('fast', heard)], new FakeClock(), 'dry-run');
+  const reporter = new EventReporter([slow, recording('fast', heard)], new FakeClock(), 'dry-run');
   let isTold = false;
-  void announcer.event({ kind: 'stop', reason: 'r' }).then(() => {
+  void reporter.event({ kind: 'stop', reason: 'r' }).then(() => {
     isTold = true;
   });
   await settled();
@@ -60,9 +60,9 @@ it('leaves out a sink that throws, tells the others why, and goes on', async () 
   const broken = recording('broken', heard, () => {
     throw new Error('no space');
   });
-  const announcer = new EventReporter([broken, recording('good', heard)], new FakeClock(), 'dry-run');
-  await announcer.event({ kind: 'stop', reason: 'one' });
-  await announcer.event({ kind: 'stop', reason: 'two' });
+  const reporter = new EventReporter([broken, recording('good', heard)], new FakeClock(), 'dry-run');
+  await reporter.event({ kind: 'stop', reason: 'one' });
+  await reporter.event({ kind: 'stop', reason: 'two' });
   expect(heard).toEqual([
     'good stop',
     'good trouble broken failed and is told nothing more: no space false',
@@ -72,15 +72,15 @@ it('leaves out a sink that throws, tells the others why, and goes on', async () 
 
 it('says a trouble once per change of its sentence, and when it is over', async () => {
   const heard: string[] = [];
-  const announcer = new EventReporter([recording('a', heard)], new FakeClock(), 'dry-run');
-  await announcer.trouble('pods', undefined);
-  await announcer.trouble('pods', 'the file is gone');
-  await announcer.trouble('pods', 'the file is gone');
-  expect(announcer.troubles).toEqual(['pods: the file is gone']);
-  await announcer.trouble('pods', 'the file is bad');
-  await announcer.trouble('pods', undefined);
-  await announcer.trouble('pods', undefined);
-  expect(announcer.troubles).toEqual([]);
+  const reporter = new EventReporter([recording('a', heard)], new FakeClock(), 'dry-run');
+  await reporter.trouble('pods', undefined);
+  await reporter.trouble('pods', 'the file is gone');
+  await reporter.trouble('pods', 'the file is gone');
+  expect(reporter.troubles).toEqual(['pods: the file is gone']);
+  await reporter.trouble('pods', 'the file is bad');
+  await reporter.trouble('pods', undefined);
+  await reporter.trouble('pods', undefined);
+  expect(reporter.troubles).toEqual([]);
   expect(heard).toEqual([
     'a trouble the file is gone false',
     'a trouble the file is bad false',
@@ -93,19 +93,19 @@ it('does not wait for a sink that takes too long, nor for it again until it has 
   const finish: (() => void)[] = [];
   const slow = recording('slow', heard, () => new Promise((resolve) => finish.push(resolve)));
   const clock = new FakeClock();
-  const announcer = new EventReporter([slow], clock, 'dry-run');
+  const reporter = new EventReporter([slow], clock, 'dry-run');
   const told: string[] = [];
   const tell = (reason: string): void => {
-    void announcer.event({ kind: 'stop', reason }).then(() => told.push(`${reason} at ${clock.nowMs()}`));
+    void reporter.event({ kind: 'stop', reason }).then(() => told.push(`${reason} at ${clock.nowMs()}`));
   };
   tell('one');
   await clock.advance(999);
-  expect([told, announcer.troubles]).toEqual([[], []]);
+  expect([told, reporter.troubles]).toEqual([[], []]);
   await clock.advance(1);
-  expect([told, announcer.troubles]).toEqual([['one at 1000'], ['audit: 1 records wait for a slow disk']]);
+  expect([told, reporter.troubles]).toEqual([['one at 1000'], ['audit: 1 records wait for a slow disk']]);
   tell('two');
   await settled();
-  expect([told.at(-1), announcer.troubles]).toEqual([
+  expect([told.at(-1), reporter.troubles]).toEqual([
     'two at 1000',
     ['audit: 2 records wait for a slow disk'],
   ]);
@@ -113,7 +113,7 @@ it('does not wait for a sink that takes too long, nor for it again until it has 
   await settled();
   finish.shift()?.();
   await settled();
-  expect([heard, announcer.troubles]).toEqual([['slow stop', 'slow stop'], []]);
+  expect([heard, reporter.troubles]).toEqual([['slow stop', 'slow stop'], []]);
   tell('three');
   await settled();
   expect(told).toHaveLength(2);
@@ -125,8 +125,8 @@ it('does not wait for a sink that takes too long, nor for it again until it has 
 it('hands many events over in batches, and waits once for each batch', async () => {
   const finish: (() => void)[] = [];
   const slow = recording('slow', [], () => new Promise((resolve) => finish.push(resolve)));
-  const announcer = new EventReporter([slow], new FakeClock(), 'dry-run');
-  void announcer.events(Array.from({ length: 300 }, () => ({ kind: 'stop', reason: 'r' })));
+  const reporter = new EventReporter([slow], new FakeClock(), 'dry-run');
+  void reporter.events(Array.from({ length: 300 }, () => ({ kind: 'stop', reason: 'r' })));
   await settled();
   expect(finish).toHaveLength(256);
   for (const done of finish) done();

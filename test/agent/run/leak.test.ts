@@ -26,11 +26,11 @@ interface Leak {
 }
 
 /** A node with one pod that ignores SIGTERM. */
-function leakingNode({ availableMib, ownMib = 0 }: Leak): { kernel: FakeKernel; eyes: NodeReader } {
+function leakingNode({ availableMib, ownMib = 0 }: Leak): { kernel: FakeKernel; reader: NodeReader } {
   const kernel = new FakeKernel();
   const inode = kernel.cgroup(CGROUP, { pid: 20 });
   const isRunning = (): boolean => timeOf(kernel, 'kill') === undefined;
-  const eyes: NodeReader = {
+  const reader: NodeReader = {
     signals: (ms) => {
       const available = BigInt(Math.round(isRunning() ? availableMib(ms) : 5000)) * MI;
       const reading = { available, ownProtectedBytes: BigInt(ownMib) * MI };
@@ -41,7 +41,7 @@ function leakingNode({ availableMib, ownMib = 0 }: Leak): { kernel: FakeKernel; 
     isRunning,
     placeOf: () => ({ cgroup: CGROUP, inode }),
   };
-  return { kernel, eyes };
+  return { kernel, reader };
 }
 
 function timeOf(kernel: FakeKernel, what: 'SIGTERM' | 'kill'): number | undefined {
@@ -51,14 +51,14 @@ function timeOf(kernel: FakeKernel, what: 'SIGTERM' | 'kill'): number | undefine
 
 /** Runs the agent's evictions against a leak for eight seconds of a fake clock, with 100 ms between ticks. */
 async function run(leak: Leak) {
-  const { kernel, eyes } = leakingNode(leak);
+  const { kernel, reader } = leakingNode(leak);
   const clock = new FakeClock();
   const { signal } = new AbortController();
   const disk = () => clock.sleep(leak.diskMs ?? 0, signal).then(() => undefined);
   const records: object[] = [];
   const lines: string[] = [];
   const traced: { ofMs: number; writtenMs: number }[] = [];
-  const announcer = new EventReporter(
+  const reporter = new EventReporter(
     [
       {
         name: 'audit',
@@ -74,7 +74,7 @@ async function run(leak: Leak) {
   );
   const evictions = new EvictionStep({
     clock,
-    announcer,
+    reporter,
     signal,
     pending: { save: disk },
     wake: () => undefined,
@@ -91,7 +91,7 @@ async function run(leak: Leak) {
   const rules = { policy, evictor, evictions: 'on', maxSampleAgeMs: 3000, isTraced: true } as const;
   const loop = async (): Promise<void> => {
     for (let atMs = 0; atMs < 7000; atMs = clock.nowMs()) {
-      await evictions.turn({ atMs, signals: eyes.signals(atMs), pods: eyes.pods(atMs) }, eyes, rules);
+      await evictions.run({ atMs, signals: reader.signals(atMs), pods: reader.pods(atMs) }, reader, rules);
       await clock.sleep(100, signal);
     }
   };

@@ -25,7 +25,7 @@ class Scene {
     this.manager = new RecordingManager(watchdogMs);
     this.done = runLoop({
       agent: {
-        setup: { pace: { intervalMs: 1000, minIntervalMs: 100 } } as ActiveConfiguration,
+        config: { intervals: { intervalMs: 1000, minIntervalMs: 100 } } as ActiveConfiguration,
         tick: async () => {
           const atMs = this.clock.nowMs();
           this.ticksAtMs.push(atMs);

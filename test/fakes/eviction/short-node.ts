@@ -29,9 +29,9 @@ export class ShortNode {
     const { clock } = this;
     this.evictor = evictor(clock);
     const event = ({ event: told }: { readonly event: AgentEvent }) => void this.events.push(told);
-    const announcer = new EventReporter([{ name: 'test', event }], clock, 'enforce');
+    const reporter = new EventReporter([{ name: 'test', event }], clock, 'enforce');
     this.turn = new EvictionStep({
-      ...{ clock, announcer },
+      ...{ clock, reporter },
       pending: {
         save: (pending) => {
           this.saved = pending;
@@ -49,7 +49,7 @@ export class ShortNode {
   async look(atSeconds: number): Promise<void> {
     await this.clock.advance(1000 + atSeconds * 1000 - this.clock.nowMs());
     const atMs = this.clock.nowMs();
-    const eyes = this.#eyes();
+    const reader = this.#reader();
     const rules = {
       policy: this.policy,
       fallbacks: this.fallbacks,
@@ -58,7 +58,7 @@ export class ShortNode {
       maxSampleAgeMs: 3000,
       isTraced: false,
     } as const;
-    await this.turn.turn({ atMs, signals: eyes.signals(atMs), pods: eyes.pods(atMs) }, eyes, rules);
+    await this.turn.run({ atMs, signals: reader.signals(atMs), pods: reader.pods(atMs) }, reader, rules);
     await settled();
   }
 
@@ -72,7 +72,7 @@ export class ShortNode {
     });
   }
 
-  #eyes(): NodeReader {
+  #reader(): NodeReader {
     const usage = new Map<string, PodUsage>(
       [...this.used].map(([uid, memoryWorkingSetBytes]) => [uid, { memoryWorkingSetBytes }]),
     );

@@ -65,10 +65,10 @@ export class TaintedNode {
       // This node has no memory signal, which taints do not need.
       if (event.kind !== 'trouble' || event.part !== 'blindness') this.events.push(event);
     };
-    const announcer = new EventReporter([{ name: 'test', event }], clock, 'enforce');
+    const reporter = new EventReporter([{ name: 'test', event }], clock, 'enforce');
     this.#turn = new EvictionStep({
       clock,
-      announcer,
+      reporter,
       pending: {
         save: (pending) => {
           this.saved = pending;
@@ -79,7 +79,7 @@ export class TaintedNode {
       wake: () => undefined,
       signal: new AbortController().signal,
     });
-    const figures = () => ({
+    const processStatus = () => ({
       pid: 1,
       version: '0',
       startedAtMs: 0,
@@ -87,13 +87,13 @@ export class TaintedNode {
       configurationLoadedAtMs: 0,
       psiTrigger: false,
     });
-    this.#agent = new Agent({ clock, announcer, evictions: this.#turn, figures }, this.setup());
+    this.#agent = new Agent({ clock, reporter, evictions: this.#turn, processStatus }, this.config());
   }
 
   /** One tick at so many milliseconds; gives its record. What it began has ended when this resolves. */
   async look(atMs: number): Promise<TickRecord> {
     await this.clock.advance(atMs - this.clock.nowMs());
-    this.#agent.use(this.setup());
+    this.#agent.use(this.config());
     const record = await this.#agent.tick();
     await settled();
     return record;
@@ -116,21 +116,21 @@ export class TaintedNode {
   }
 
   /** The setup as it is now. */
-  setup(): ActiveConfiguration {
+  config(): ActiveConfiguration {
     return {
       mode: 'enforce',
-      eyes: this.#eyes(),
+      reader: this.#reader(),
       eviction: this.#rules(),
       evictionsBecause: undefined,
-      overConnection: { pods: false, statistics: false },
-      pace: { intervalMs: 1000, minIntervalMs: 100 },
+      remoteInputs: { pods: false, statistics: false },
+      intervals: { intervalMs: 1000, minIntervalMs: 100 },
       memoryQos: undefined,
       tiers: () => [],
     };
   }
 
   #rules(): EvictionRules {
-    const look = () => {
+    const read = () => {
       this.onTaints();
       return {
         taints: this.taints,
@@ -143,7 +143,7 @@ export class TaintedNode {
       policy: policyOf([]),
       evictor: this.#evictor(),
       evictions: 'on',
-      ...(this.isAsked ? { taints: { ...this.standing, look } } : {}),
+      ...(this.isAsked ? { taints: { ...this.standing, read } } : {}),
       maxSampleAgeMs: 3000,
       isTraced: false,
       ...this.rules,
@@ -161,7 +161,7 @@ export class TaintedNode {
     };
   }
 
-  #eyes(): NodeReader {
+  #reader(): NodeReader {
     const place = ({ uid }: Pod) => ({ cgroup: `kubepods/pod${uid ?? ''}`, inode: 7n });
     return {
       signals: () => ({ readings: this.readings, layout: 'single', lacks: [] }),

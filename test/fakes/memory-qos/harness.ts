@@ -71,7 +71,7 @@ export class MemoryQosHarness {
     },
     likelyWriter: () => 'somebody',
   };
-  readonly announcer = new EventReporter(
+  readonly reporter = new EventReporter(
     [
       {
         name: 'test',
@@ -84,7 +84,7 @@ export class MemoryQosHarness {
     'enforce',
   );
   readonly loop = new MemoryQosReconciler(
-    { tree: treeOver(this.files, this.inodes), limits: () => this.limits, announcer: this.announcer },
+    { tree: treeOver(this.files, this.inodes), limits: () => this.limits, reporter: this.reporter },
     this.rules,
   );
 
@@ -102,7 +102,7 @@ export class MemoryQosHarness {
   /** One turn and the end of all that it began, with what is told of it. */
   async turn(atMs: number, pods: readonly Pod[] = PODS): Promise<readonly AgentEvent[]> {
     this.events.length = 0;
-    await this.loop.turn(pods, atMs);
+    await this.loop.reconcile(pods, atMs);
     await this.loop.idle(atMs);
     return [...this.events];
   }

@@ -22,7 +22,7 @@ function rulesOf({ taints, ...standing }: ReportedEvictionMode): EvictionRules {
     evictor: dryEvictor,
     maxSampleAgeMs: 1000,
     isTraced: false,
-    ...(taints === undefined ? {} : { taints: { ...taints, look: () => ({ taints: [], ageMs: 0 }) } }),
+    ...(taints === undefined ? {} : { taints: { ...taints, read: () => ({ taints: [], ageMs: 0 }) } }),
   };
 }
 
@@ -33,7 +33,7 @@ async function told(
   const events: AgentEvent[] = [];
   const sink = { name: 'test', event: ({ event }: { event: AgentEvent }) => void events.push(event) };
   const news = new EvictionModeReporter(new EventReporter([sink], new FakeClock(), 'enforce'));
-  for (const [mode, standing] of steps) await news.tell({ mode, eviction: rulesOf(standing) });
+  for (const [mode, standing] of steps) await news.report({ mode, eviction: rulesOf(standing) });
   return events;
 }
 

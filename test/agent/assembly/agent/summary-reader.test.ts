@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
   kubeletSummaryReader,
-  type SummaryParts,
+  type SummaryOptions,
   savedSummaryReader,
 } from '../../../../agent/assembly/agent/summary-reader.ts';
 import type { CachedSummary } from '../../../../agent/peers/kubelet/kubelet-summary.ts';
@@ -19,7 +19,7 @@ const SEEN: NodeReader = {
   placeOf: () => undefined,
 };
 
-const here = (clock: FakeClock = new FakeClock(), nodeName?: string): SummaryParts => ({ clock, nodeName });
+const here = (clock: FakeClock = new FakeClock(), nodeName?: string): SummaryOptions => ({ clock, nodeName });
 
 let folder: string;
 beforeEach(() => {
@@ -60,18 +60,18 @@ it('sees a working set of twice the capacity, and none of more', () => {
 
 it('tells why a summary cannot be read, and takes it once it is there', () => {
   const path = join(folder, 'later.json');
-  const eyes = savedSummaryReader(SEEN, path, here());
+  const reader = savedSummaryReader(SEEN, path, here());
   const lacks = [`${path}: there is no such file; check the path`];
-  expect(eyes.signals(0)).toMatchObject({ readings: new Map(), lacks });
-  expect(eyes.usage([])).toEqual(new Map());
+  expect(reader.signals(0)).toMatchObject({ readings: new Map(), lacks });
+  expect(reader.usage([])).toEqual(new Map());
   writeFileSync(path, 'node: 7');
-  expect(eyes.signals(0).lacks).toEqual([
+  expect(reader.signals(0).lacks).toEqual([
     `${path}: this is no kubelet /stats/summary: it has no map "node"; save one with kubectl get --raw /api/v1/nodes/NAME/proxy/stats/summary`,
   ]);
-  expect(eyes.usage([])).toEqual(new Map());
+  expect(reader.usage([])).toEqual(new Map());
   writeFileSync(path, summaryText(0));
-  expect(eyes.signals(0).lacks).toEqual([]);
-  expect(eyes.usage([]).get('u')).toEqual({ memoryWorkingSetBytes: 7n });
+  expect(reader.signals(0).lacks).toEqual([]);
+  expect(reader.usage([]).get('u')).toEqual({ memoryWorkingSetBytes: 7n });
 });
 
 const STARTED_MS = new FakeClock().wallMs();
@@ -89,48 +89,48 @@ describe('the summary of a kubelet', () => {
     let now: CachedSummary = { summary: undefined, lack: 'nothing was told yet' };
     const hands = { nowMs: 0, wallMs: 0 };
     const clock = Object.assign(new FakeClock(), { wallMs: () => STARTED_MS + hands.wallMs });
-    const eyes = kubeletSummaryReader(SEEN, { now: () => now }, here(clock));
-    const tell = (sampleMs: number, lack?: string): void => {
+    const reader = kubeletSummaryReader(SEEN, { now: () => now }, here(clock));
+    const report = (sampleMs: number, lack?: string): void => {
       const summary = { file: 'the kubelet', text: summaryText(sampleMs) };
       now = { summary, ...(lack === undefined ? {} : { lack }) };
     };
     const look = (nowMs: number, wallMs = nowMs) => {
       hands.wallMs = wallMs;
-      const { readings, lacks } = eyes.signals(nowMs);
+      const { readings, lacks } = reader.signals(nowMs);
       return { atMs: readings.get('memory.available')?.atMs, lacks };
     };
-    return { tell, look, eyes };
+    return { report, look, reader };
   }
 
   it('is not there before it was told', () => {
-    const { look, eyes } = seen();
+    const { look, reader } = seen();
     expect(look(0)).toEqual({ atMs: undefined, lacks: ['nothing was told yet'] });
-    expect(eyes.usage([])).toEqual(new Map());
+    expect(reader.usage([])).toEqual(new Map());
   });
 
   it('is seen with the lack of a newer one', () => {
-    const { tell, look, eyes } = seen();
-    tell(0, 'it is away');
+    const { report, look, reader } = seen();
+    report(0, 'it is away');
     expect(look(10)).toEqual({ atMs: 0, lacks: ['it is away'] });
-    expect(eyes.usage([]).get('u')).toEqual({ memoryWorkingSetBytes: 7n });
+    expect(reader.usage([]).get('u')).toEqual({ memoryWorkingSetBytes: 7n });
   });
 
   it('has samples of one time, however often they are told and however the clocks drift', () => {
-    const { tell, look } = seen();
-    tell(5000);
+    const { report, look } = seen();
+    report(5000);
     expect(look(8000).atMs).toBe(5000);
     // The wall clock is read a little later than the other one, and is set right now and then.
     expect(look(9000, 9003).atMs).toBe(5000);
     expect(look(10_000, 2000).atMs).toBe(5000);
-    tell(5000);
+    report(5000);
     expect(look(11_000, 10_990).atMs).toBe(5000);
-    tell(10_000);
+    report(10_000);
     expect(look(12_000).atMs).toBe(10_000);
   });
 
   it('has no samples of the future, so that they grow old as all others', () => {
-    const { tell, look } = seen();
-    tell(3_600_000);
+    const { report, look } = seen();
+    report(3_600_000);
     expect(look(1000).atMs).toBe(1000);
     expect(look(50_000).atMs).toBe(1000);
   });
@@ -144,17 +144,17 @@ it('is blind by the statistics of another node, and takes those of its own', () 
     writeFileSync(path, JSON.stringify({ node: { nodeName, memory }, pods }));
   };
   write('shelf-10');
-  const eyes = savedSummaryReader(SEEN, path, here(new FakeClock(), 'shelf-1'));
-  expect(eyes.signals(0)).toMatchObject({
+  const reader = savedSummaryReader(SEEN, path, here(new FakeClock(), 'shelf-1'));
+  expect(reader.signals(0)).toMatchObject({
     readings: new Map(),
     lacks: [
       `${path}: these are the statistics of node shelf-10, and this is shelf-1; check stats.source or --stats`,
     ],
   });
-  expect(eyes.usage([])).toEqual(new Map());
+  expect(reader.usage([])).toEqual(new Map());
   write('shelf-1');
-  expect(eyes.signals(0).lacks).toEqual([]);
-  expect(eyes.usage([]).get('u')).toEqual({ memoryWorkingSetBytes: 7n });
+  expect(reader.signals(0).lacks).toEqual([]);
+  expect(reader.usage([]).get('u')).toEqual({ memoryWorkingSetBytes: 7n });
 });
 
 it('tells what is junk in a summary', () => {

@@ -27,13 +27,13 @@ async function holding() {
       events.push(event);
     },
   };
-  const announcer = new EventReporter([sink], clock, 'enforce');
-  const places = { cgroupMountPath: node.mount, stateFolder: node.state };
+  const reporter = new EventReporter([sink], clock, 'enforce');
+  const paths = { cgroupMountPath: node.mount, stateFolder: node.state };
   const held = new NodeWriteAccess({
     root: await openRoot({ root: node.root }),
-    places,
+    paths,
     clock,
-    announcer,
+    reporter,
     limitWriter: () => 'auto',
   });
   hold = held;
@@ -42,7 +42,7 @@ async function holding() {
 
 it('holds the lock alone in dry-run, and opens nothing to act with', async () => {
   const { hold, events } = await holding();
-  hold.begin();
+  hold.acquire();
   await hold.ensure('dry-run');
   expect(existsSync(`${node.state}/lock`)).toBe(true);
   expect([hold.control, hold.limits, events]).toEqual([undefined, undefined, []]);
@@ -50,7 +50,7 @@ it('holds the lock alone in dry-run, and opens nothing to act with', async () =>
 
 it('opens the mount and the journal when the mode is enforce', async () => {
   const { hold, events } = await holding();
-  hold.begin();
+  hold.acquire();
   await hold.ensure('enforce');
   expect(hold.control?.isCgroup2).toBe(false);
   expect(hold.limits).toBeDefined();
@@ -59,16 +59,16 @@ it('opens the mount and the journal when the mode is enforce', async () => {
 
 it('keeps a second one out, by name', async () => {
   const { hold } = await holding();
-  hold.begin();
+  hold.acquire();
   const second = await holding();
   expect(() => {
-    second.hold.begin();
+    second.hold.acquire();
   }).toThrow(/nodeqos run \(PID [0-9]+\) has held the lock since/);
 });
 
 it('takes the lock again after somebody removed its folder, and says so', async () => {
   const { hold, clock, events } = await holding();
-  hold.begin();
+  hold.acquire();
   await hold.ensure('enforce');
   rmSync(node.state, { recursive: true });
   await clock.advance(9_999);
@@ -86,11 +86,11 @@ it('takes the lock again after somebody removed its folder, and says so', async 
 
 it('writes no limit while somebody else has taken the lock that was removed', async () => {
   const { hold, clock, events } = await holding();
-  hold.begin();
+  hold.acquire();
   await hold.ensure('enforce');
   rmSync(node.state, { recursive: true });
   const second = await holding();
-  second.hold.begin();
+  second.hold.acquire();
   await clock.advance(10_000);
   await hold.ensure('enforce');
   expect(hold.limits).toBeUndefined();

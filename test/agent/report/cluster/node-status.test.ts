@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { TickRecord } from '../../../../agent/model/tick.ts';
 import type { ApiClient } from '../../../../agent/peers/api/api-client.ts';
 import type { ClosableSink } from '../../../../agent/report/cluster/cluster-events.ts';
-import { type NodeStatusParts, nodeStatus } from '../../../../agent/report/cluster/node-status.ts';
+import { type NodeStatusDependencies, nodeStatus } from '../../../../agent/report/cluster/node-status.ts';
 import type { NodeCondition } from '../../../../config/signal.ts';
 import { ApiServer } from '../../../fakes/api-server/api-server.ts';
 import { AGENT, clientOf, SECRET_TOKEN } from '../../../fakes/api-server/client-of.ts';
@@ -45,7 +45,7 @@ afterEach(async () => {
   await server.stop();
 });
 
-function sinkOf(more: Partial<NodeStatusParts>): ClosableSink {
+function sinkOf(more: Partial<NodeStatusDependencies>): ClosableSink {
   // What a sink reports late must not reach the next test's list.
   const own = troubles;
   const trouble = (sentence: string | undefined) => void own.push(sentence);

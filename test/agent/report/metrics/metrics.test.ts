@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { AgentEvent } from '../../../../agent/model/agent-event.ts';
 import { createMetrics, type Metrics } from '../../../../agent/report/metrics/metrics.ts';
-import { processFigures } from '../../../../agent/report/metrics/process-metrics.ts';
+import { processUsage } from '../../../../agent/report/metrics/process-metrics.ts';
 import { expectGolden } from '../../../e2e/support/golden-file.ts';
 import {
   evictionOrder,
@@ -207,7 +207,7 @@ describe('metrics', () => {
   });
 
   it('tell what this process costs', () => {
-    const figures = processFigures();
+    const figures = processUsage();
     expect(figures.cpuSeconds).toBeGreaterThan(0);
     expect(figures.residentBytes).toBeGreaterThan(1_000_000);
     expect(figures.openDescriptors).toBeGreaterThan(2);

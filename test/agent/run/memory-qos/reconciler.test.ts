@@ -10,7 +10,7 @@ beforeEach(() => {
 
 describe('a turn', () => {
   it('journals and writes what differs and nothing else, and says so', async () => {
-    expect(await scene.loop.turn(PODS, 0)).toEqual({
+    expect(await scene.loop.reconcile(PODS, 0)).toEqual({
       write: 1,
       keep: 1,
       missing: 0,
@@ -37,7 +37,7 @@ describe('a turn', () => {
       },
       { kind: 'plan-applied', written: 1, failed: 0, wanted: 0 },
     ]);
-    expect(scene.loop.tally).toMatchObject({ hasWritten: true, isHeldBack: false, failures: new Set() });
+    expect(scene.loop.totals).toMatchObject({ hasWritten: true, isBlocked: false, failures: new Set() });
   });
 
   it('does nothing and says nothing when all reads as wanted', async () => {
@@ -66,21 +66,21 @@ describe('a turn', () => {
     scene.limits = undefined;
     expect(await scene.turn(0)).toEqual([]);
     expect(scene.files.calls).toEqual([]);
-    expect(scene.loop.tally).toMatchObject({ hasWritten: false, isHeldBack: true, failures: new Set() });
+    expect(scene.loop.totals).toMatchObject({ hasWritten: false, isBlocked: true, failures: new Set() });
     scene.limits = { files: scene.files, journal: scene.journal };
     expect((await scene.turn(1000)).map(({ kind }) => kind)).toEqual(['write', 'plan-applied']);
-    expect(scene.loop.tally).toMatchObject({ hasWritten: true, isHeldBack: false, failures: new Set() });
+    expect(scene.loop.totals).toMatchObject({ hasWritten: true, isBlocked: false, failures: new Set() });
   });
 
   it('is held back by nothing where nothing is to be written, nor in dry-run', async () => {
     scene.limits = undefined;
     scene.wanted = [want('pods', 'memory.high', 'max')];
     await scene.turn(0);
-    expect(scene.loop.tally.isHeldBack).toBe(false);
+    expect(scene.loop.totals.isBlocked).toBe(false);
     scene.wanted = [want('pods', 'memory.min', 8192n)];
     scene.use({ mode: 'dry-run' });
     await scene.turn(30_000);
-    expect(scene.loop.tally.isHeldBack).toBe(false);
+    expect(scene.loop.totals.isBlocked).toBe(false);
   });
 
   it('writes nothing that it could not journal, says why once, and tries again later', async () => {
@@ -95,9 +95,9 @@ describe('a turn', () => {
       },
     ]);
     expect(scene.files.contents()['pods/memory.min']).toBe('0\n');
-    expect(scene.loop.tally).toMatchObject({
+    expect(scene.loop.totals).toMatchObject({
       hasWritten: false,
-      isHeldBack: false,
+      isBlocked: false,
       failures: new Set(['ENOSPC']),
     });
     scene.journal.failure = undefined;
@@ -112,7 +112,7 @@ describe('a turn', () => {
     scene.files.failures.set('pods/memory.min', failure);
     const first = await scene.turn(0);
     expect(first[0]).toMatchObject({ kind: 'write', outcome: 'failed', error: '/mount/pods/memory.min: no' });
-    expect(scene.loop.tally.failures).toEqual(new Set(['EINVAL']));
+    expect(scene.loop.totals.failures).toEqual(new Set(['EINVAL']));
     scene.files.calls.length = 0;
     expect(await scene.turn(1000)).toEqual([]);
     expect(scene.files.calls).toEqual([]);
@@ -158,7 +158,7 @@ describe('drift', () => {
     const drifts = told.flatMap((event) => (event.kind === 'drift' ? [event.leftAlone] : []));
     expect(drifts).toEqual([undefined, undefined, undefined, { likelyWriter: 'somebody', forMs: 600_000 }]);
     expect(scene.files.contents()['pods/memory.min']).toBe('4096\n');
-    expect(await scene.loop.turn(PODS, 7000)).toMatchObject({ write: 1, leftAlone: 1, inFlight: 0 });
+    expect(await scene.loop.reconcile(PODS, 7000)).toMatchObject({ write: 1, leftAlone: 1, inFlight: 0 });
   });
 
   it('is not seen in a cgroup that was made anew', async () => {
@@ -247,7 +247,7 @@ describe('whether a turn began writes', () => {
     const begun: boolean[] = [];
     for (const atMs of [0, 1, 2, 3]) {
       await scene.turn(atMs);
-      begun.push(scene.loop.hasBegun);
+      begun.push(scene.loop.hasStartedWrites);
     }
     expect(begun).toEqual([true, true, false, false]);
   });
@@ -268,18 +268,18 @@ describe('whether a turn began writes', () => {
   ])('is not so any more once %s', async (_, spoil) => {
     spoil();
     await scene.turn(0);
-    expect(scene.loop.hasBegun).toBe(true);
+    expect(scene.loop.hasStartedWrites).toBe(true);
     await scene.turn(1);
-    expect(scene.loop.hasBegun).toBe(false);
+    expect(scene.loop.hasStartedWrites).toBe(false);
   });
 
   it('is not so in dry-run, nor without the journal', async () => {
     scene.use({ mode: 'dry-run' });
     await scene.turn(0);
-    expect(scene.loop.hasBegun).toBe(false);
+    expect(scene.loop.hasStartedWrites).toBe(false);
     scene.limits = undefined;
     scene.use({ mode: 'enforce' });
     await scene.turn(1);
-    expect(scene.loop.hasBegun).toBe(false);
+    expect(scene.loop.hasStartedWrites).toBe(false);
   });
 });

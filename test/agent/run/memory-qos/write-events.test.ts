@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { AgentEvent } from '../../../agent/model/agent-event.ts';
-import { MemoryQosHarness, UNTOUCHED, want } from '../../fakes/memory-qos/harness.ts';
+import type { AgentEvent } from '../../../../agent/model/agent-event.ts';
+import { MemoryQosHarness, UNTOUCHED, want } from '../../../fakes/memory-qos/harness.ts';
 
 let scene = new MemoryQosHarness();
 beforeEach(() => {
@@ -79,7 +79,7 @@ describe('pods that run here and are not in the list', () => {
     scene.wanted = sums(0n);
     expect(await scene.turn(30_000)).toEqual([]);
     expect(await scene.turn(33_000)).toEqual([trouble('one pod is not in the list', false)]);
-    expect(scene.loop.hasBegun).toBe(false);
+    expect(scene.loop.hasStartedWrites).toBe(false);
     expect(scene.files.contents()).toMatchObject({
       'pods/memory.min': '8192\n',
       'pods/memory.low': '8192\n',

@@ -4,7 +4,7 @@ import {
   areSameConditions,
   conditionPatch,
   desiredConditions,
-  NOTHING,
+  NO_CONDITIONS,
   taintPatch,
   type UnseenSince,
 } from '../../../../agent/report/cluster/node-patches.ts';
@@ -30,40 +30,40 @@ const NOTHING_UNSEEN: UnseenSince = new Map();
 
 describe('what the Node should say', () => {
   it('is how the conditions stand that thresholds are watched for', () => {
-    const { wish } = desiredConditions(
+    const { desired } = desiredConditions(
       record(0, { memory: true, disk: false }, ['MemoryPressure']),
       NOTHING_UNSEEN,
     );
-    expect([...wish]).toEqual([
+    expect([...desired]).toEqual([
       ['DiskPressure', 'False'],
       ['MemoryPressure', 'True'],
     ]);
   });
 
   it('is a condition also while only its transition period keeps it', () => {
-    const { wish } = desiredConditions(record(0, { memory: false }, ['MemoryPressure']), NOTHING_UNSEEN);
-    expect([...wish]).toEqual([['MemoryPressure', 'True']]);
+    const { desired } = desiredConditions(record(0, { memory: false }, ['MemoryPressure']), NOTHING_UNSEEN);
+    expect([...desired]).toEqual([['MemoryPressure', 'True']]);
   });
 
   it('is Unknown 30 s after the last number of a condition, and not a moment sooner', () => {
     const first = desiredConditions(record(1000, { memory: undefined, disk: false }), NOTHING_UNSEEN);
     expect([...first.unseen]).toEqual([['MemoryPressure', 1000]]);
     const before = desiredConditions(record(30_999, { memory: undefined, disk: false }), first.unseen);
-    expect(before.wish.get('MemoryPressure')).toBe('False');
+    expect(before.desired.get('MemoryPressure')).toBe('False');
     const then = desiredConditions(record(31_000, { memory: undefined, disk: false }), before.unseen);
-    expect(then.wish.get('MemoryPressure')).toBe('Unknown');
-    expect(then.wish.get('DiskPressure')).toBe('False');
+    expect(then.desired.get('MemoryPressure')).toBe('Unknown');
+    expect(then.desired.get('DiskPressure')).toBe('False');
     const again = desiredConditions(record(32_000, { memory: false, disk: false }), then.unseen);
     expect([...again.unseen]).toEqual([]);
-    expect(again.wish.get('MemoryPressure')).toBe('False');
+    expect(again.desired.get('MemoryPressure')).toBe('False');
   });
 
   it('is nothing where evictions are off', () => {
     const one = record(0, { memory: true }, ['MemoryPressure']);
     const off = desiredConditions({ ...one, agent: { ...one.agent, evictions: 'off' } }, NOTHING_UNSEEN);
-    expect([...off.wish]).toEqual([]);
-    expect(areSameConditions(off.wish, NOTHING)).toBe(true);
-    expect(areSameConditions(new Map([['PIDPressure', 'False']]), NOTHING)).toBe(false);
+    expect([...off.desired]).toEqual([]);
+    expect(areSameConditions(off.desired, NO_CONDITIONS)).toBe(true);
+    expect(areSameConditions(new Map([['PIDPressure', 'False']]), NO_CONDITIONS)).toBe(false);
   });
 });
 
@@ -92,17 +92,17 @@ describe('what is changed of a Node', () => {
     ['is five minutes old', '2026-03-04T05:00:00Z'],
   ])('is a condition whose last sign of life %s', (_, lastHeartbeatTime) => {
     const now = Date.UTC(2026, 2, 4, 5, 5, 0);
-    const wish = new Map([['PIDPressure', 'False']] as const);
+    const desired = new Map([['PIDPressure', 'False']] as const);
     const words = {
       reason: 'NoEvictionThresholdMet',
       message: 'no eviction threshold of process IDs is met',
     };
     const condition = { type: 'nodeqos.dev/PIDPressure', status: 'False', ...words };
     const fresh = { ...condition, lastHeartbeatTime: '2026-03-04T05:00:01Z' };
-    expect(conditionPatch({ status: { conditions: [fresh] } }, wish, now)).toBeUndefined();
+    expect(conditionPatch({ status: { conditions: [fresh] } }, desired, now)).toBeUndefined();
     const times = lastHeartbeatTime === undefined ? {} : { lastHeartbeatTime };
     const old = { ...condition, ...times, lastTransitionTime: '2026-03-04T04:00:00Z' };
-    expect(conditionPatch({ status: { conditions: [old] } }, wish, now)).toEqual({
+    expect(conditionPatch({ status: { conditions: [old] } }, desired, now)).toEqual({
       status: {
         conditions: [
           {

@@ -2,11 +2,52 @@ import { isInCgroupFilesystem } from '../../../cgroup/disk/directories.ts';
 import { parseListen } from '../../../config/nodeqos/listen-address.ts';
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import { type RunQuestion } from '../../inputs/question.ts';
+import { type Configuration, loadConfiguration } from '../../inputs/configuration.ts';
+import type { RunQuestion } from '../../inputs/question.ts';
+import type { InputRoot } from '../../inputs/root.ts';
+import type { Io } from '../../io.ts';
+import { present } from '../../observe/files/present.ts';
 import type { WritablePaths } from '../limits/write-session.ts';
 
+/** nodeqos.yaml with the question's overrides applied. */
+export function settingsInForce(nodeqos: NodeQosSettings, question: RunQuestion): NodeQosSettings {
+  const { mode = nodeqos.mode, listen = nodeqos.listen, intervalMs = nodeqos.loop.intervalMs } = question;
+  return {
+    ...nodeqos,
+    mode,
+    loop: { intervalMs, minIntervalMs: Math.min(nodeqos.loop.minIntervalMs, intervalMs) },
+    audit: { ...nodeqos.audit, ...present('file', question.auditLog) },
+    listen,
+  };
+}
+
+/** An invalid source is a usage error only if the command line names it; otherwise it is a configuration error. */
+export function withSourceErrors<T>({ pods, stats }: RunQuestion, make: () => T): T {
+  try {
+    return make();
+  } catch (error) {
+    const isConfigured = pods.source === undefined && stats === undefined;
+    if (error instanceof Failure && error.status === EXIT.usage && isConfigured) {
+      throw new Failure(EXIT.badConfiguration, error.message);
+    }
+    throw error;
+  }
+}
+
+/** Loads the configuration. An invalid one fails with the status that services use for it (sysexits: EX_CONFIG). */
+export function loadRunConfiguration(question: RunQuestion, root: InputRoot, io: Io): Configuration {
+  try {
+    return loadConfiguration(question.files, root, io);
+  } catch (error) {
+    if (error instanceof Failure && error.status === EXIT.badData) {
+      throw new Failure(EXIT.badConfiguration, error.message);
+    }
+    throw error;
+  }
+}
+
 /** A file or directory that `run` creates, and the setting that names it. */
-interface MadePlace {
+interface CreatedPath {
   readonly path: string;
   /** Set if the path came from the command line; otherwise it came from `key` in nodeqos.yaml. */
   readonly option?: string;
@@ -17,13 +58,13 @@ interface MadePlace {
  * Rejects paths inside the cgroup filesystem, where a new directory would be a new cgroup. Throws Failure: 64 for a path
  * from the command line, 78 for one from nodeqos.yaml, whose display name is `file`. Creates nothing.
  */
-export function refusePlacesAmongCgroups(
+export function rejectPathsInCgroupfs(
   settings: NodeQosSettings,
   question: RunQuestion,
   { cgroupMountPath, stateFolder }: WritablePaths,
   file: string | undefined,
 ): void {
-  for (const { path, option, key } of placesOf(settings, question, stateFolder)) {
+  for (const { path, option, key } of createdPaths(settings, question, stateFolder)) {
     if (!isInCgroupFilesystem(path, cgroupMountPath)) continue;
     const why = `lies among cgroups (the mount is ${cgroupMountPath}), where a new folder is a new cgroup; name a place outside of the mount`;
     if (option !== undefined) throw new Failure(EXIT.usage, `${option} ${path} ${why}`);
@@ -34,11 +75,11 @@ export function refusePlacesAmongCgroups(
   }
 }
 
-function placesOf(
+function createdPaths(
   { audit, listen }: NodeQosSettings,
   question: RunQuestion,
   stateFolder: string,
-): readonly MadePlace[] {
+): readonly CreatedPath[] {
   const address = parseListen(listen);
   const socket = address.ok && address.value.kind === 'unix' ? address.value.path : undefined;
   const ownAudit = audit.file === undefined ? 'audit.jsonl' : undefined;

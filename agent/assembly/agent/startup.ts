@@ -3,39 +3,40 @@ import { type Warning, warning } from '../../../cgroup/warning.ts';
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
 import { evictionThresholds } from '../../../config/policy.ts';
 import type { Signal } from '../../../config/signal.ts';
+import { thawLeftBehind } from '../../act/eviction/terminate.ts';
 import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
 import { alwaysMetWarnings } from '../../decide/eviction/thresholds/thresholds.ts';
 import { planWarnings } from '../../decide/memory-qos/plan-warnings.ts';
 import { podGroupWarnings } from '../../decide/pods/group-priority.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
-import { type NodeSetup } from '../../inputs/load-node.ts';
+import type { NodeSetup } from '../../inputs/load-node.ts';
 import { namedPodFile } from '../../inputs/pod-files.ts';
+import { reportWarnings } from '../../io.ts';
 import { present } from '../../observe/files/present.ts';
 import { hostFactsOf } from '../../observe/node/host.ts';
 import type { NodeRoot } from '../../observe/node/root.ts';
-import type { NodeReader } from '../../ports.ts';
+import type { CgroupIdentity, NodeReader } from '../../ports.ts';
 import { humanDuration } from '../../text/human.ts';
-import { chooseLimitWriter, type LimitWriterChoice } from '../limits/limit-writer.ts';
-import type { AgentEnvironment, AgentEvictionMode, AgentInputs } from './setup.ts';
-import { reportWarnings } from '../../io.ts';
 import { VERSION } from '../../version.ts';
+import { chooseLimitWriter, type LimitWriterChoice } from '../limits/limit-writer.ts';
 import type { Assembly } from './assembly.ts';
 import { reportedEvictionMode } from './eviction-mode.ts';
+import type { AgentEnvironment, AgentEvictionMode, AgentInputs } from './setup.ts';
 
 /** Prints the startup warnings, then records the start and the eviction mode. */
-export async function reportStart({ parts, first, announcer, standingNews, agent }: Assembly): Promise<void> {
-  reportWarnings(parts.io, startWarnings(first, parts, agent.setup.eyes));
-  const host = await startFacts(first, parts);
-  const mode = reportedEvictionMode(agent.setup);
-  await announcer.event({ kind: 'start', pid: process.pid, version: VERSION, host, standing: mode });
-  await standingNews.tell(agent.setup);
+export async function reportStart({ env, first, reporter, modeReporter, agent }: Assembly): Promise<void> {
+  reportWarnings(env.io, startWarnings(first, env, agent.config.reader));
+  const host = await startFacts(first, env);
+  const mode = reportedEvictionMode(agent.config);
+  await reporter.event({ kind: 'start', pid: process.pid, version: VERSION, host, standing: mode });
+  await modeReporter.report(agent.config);
 }
 
 /** The warnings beyond those that loading the configuration has printed. */
 function startWarnings(
-  { node, settings, pods, taints, standing }: AgentInputs,
+  { node, settings, pods, taints, resolvedMode }: AgentInputs,
   { clock }: AgentEnvironment,
-  eyes: NodeReader,
+  reader: NodeReader,
 ): readonly Warning[] {
   const { kubelet, policy, machine, nodeObject, layout, machineWarnings, driverWarnings } = node;
   const inputs = {
@@ -52,7 +53,7 @@ function startWarnings(
   const ofPlan = settings.memoryQos.enabled
     ? [...planWarnings(inputs, undefined), ...capacityWarning(machine.memoryCapacityBytes)]
     : [];
-  const { readings } = eyes.signals(clock.nowMs());
+  const { readings } = reader.signals(clock.nowMs());
   const capacityOf = (signal: Signal): bigint | undefined =>
     readings.get(signal)?.capacity ??
     (signal === 'memory.available' ? machine.memoryCapacityBytes : undefined);
@@ -63,8 +64,8 @@ function startWarnings(
     ...driverWarnings,
     ...podGroupWarnings(inputs.pods, { groups: settings.eviction.groups, compat: 'nodeqos' }),
     ...ofPlan,
-    ...dryTaintsWarning(settings, standing),
-    ...startedAgainWarning(standing),
+    ...dryTaintsWarning(settings, resolvedMode),
+    ...kubeletRestartWarning(resolvedMode),
     ...taints.warnings(),
     ...(settings.taints.evict ? inputs.pods.flatMap(tolerationWarnings) : []),
     ...(settings.eviction.enabled ? alwaysMetWarnings(inputs.thresholds, capacityOf) : []),
@@ -83,16 +84,16 @@ function oldPodsWarning(node: NodeSetup, maxAgeMs: number, wallMs: number): read
 /** Warns that `taints.evict` evicts nothing in dry-run. In enforce, the eviction mode is reported instead. */
 function dryTaintsWarning(
   { mode, taints }: NodeQosSettings,
-  standing: AgentEvictionMode,
+  resolvedMode: AgentEvictionMode,
 ): readonly Warning[] {
-  const { evictions, because } = standing.taints;
+  const { evictions, because } = resolvedMode.taints;
   if (!taints.evict || evictions === 'on' || mode === 'enforce') return [];
   const message = `evictions for taints (taints.evict) stay dry: ${because ?? 'evictions are dry'}`;
   return [warning('taint-evictions-dry', message)];
 }
 
 /** The configuration allows this, but a kubelet that does not know of the eviction restarts the pod's containers. */
-function startedAgainWarning({ evictions, evictor, kubelet }: AgentEvictionMode): readonly Warning[] {
+function kubeletRestartWarning({ evictions, evictor, kubelet }: AgentEvictionMode): readonly Warning[] {
   if (evictions !== 'on' || evictor !== 'cri' || kubelet === undefined) return [];
   const message = `${kubelet}, which starts again what the evictor cri ends; eviction.evictor: api tells whoever owns the pod`;
   return [warning('evictor-beside-kubelet', message)];
@@ -135,4 +136,43 @@ async function writerFacts(
   const { mode, memoryQos } = settings;
   if (mode !== 'enforce' || !memoryQos.enabled) return {};
   return await chooseLimitWriter(root, node.layout.kubepods, memoryQos.writer);
+}
+
+/**
+ * Loads the evictions that an earlier run left pending, for run/eviction/resume.ts to continue. A run that was killed may
+ * have left a pod frozen. It is thawed first, since a frozen pod neither terminates nor serves.
+ */
+export async function loadPendingEvictions({
+  env,
+  pending,
+  evictions,
+  reporter,
+  access,
+  agent,
+}: Assembly): Promise<void> {
+  const left = pending.read();
+  evictions.adopt(left.pending, left.recent);
+  await access.ensure(agent.config.mode);
+  const problems = left.trouble === undefined ? [] : [left.trouble];
+  for (const { unfinished } of left.pending) {
+    const place = unfinished?.place;
+    if (place === undefined) continue;
+    const { control } = access;
+    const problem =
+      control === undefined ? stillFrozen(place, env.root.cgroups) : await thawLeftBehind(control, place);
+    if (problem !== undefined) problems.push(problem);
+  }
+  await reporter.trouble('pending', problems.length === 0 ? undefined : problems.join('; '));
+}
+
+/** Dry-run thaws nothing, but warns. */
+function stillFrozen(
+  { cgroup, inode }: CgroupIdentity,
+  tree: Assembly['env']['root']['cgroups'],
+): string | undefined {
+  const frozen = tree.readFile(`${cgroup}/cgroup.freeze`);
+  const isFrozen = tree.inodeOf(cgroup) === inode && frozen.kind === 'read' && frozen.text.trim() === '1';
+  return isFrozen
+    ? `${tree.nameOf(cgroup)} was left frozen by a run that was killed; write 0 to its cgroup.freeze, or run with --enforce`
+    : undefined;
 }
