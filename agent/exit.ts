@@ -17,14 +17,14 @@ export const EXIT = {
 export type ExitStatus = (typeof EXIT)[keyof typeof EXIT];
 
 /**
- * Ends a command with a status and one sentence for a person: what is wrong, where (file, line, column), and what to do.
- * Only the command line throws and catches it; everything below gives values.
+ * Ends a command with an exit status and a one-line message: what is wrong, where (file, line, column), and the remedy.
+ * The pure core returns values instead of throwing it.
  */
 export class Failure extends Error {
   readonly status: ExitStatus;
 
-  constructor(status: ExitStatus, sentence: string) {
-    super(sentence);
+  constructor(status: ExitStatus, message: string) {
+    super(message);
     this.name = 'Failure';
     this.status = status;
   }

@@ -1,29 +1,29 @@
 import type { Warning } from '../cgroup/warning.ts';
 
-/** What a command may do to the outside besides its files: data to `out`, everything for people to `err` or `warn`. */
+/** A command's access to its process: data is written to `out`, diagnostics to `err` or `warn`. */
 export interface Io {
   /** Writes data to stdout, as it is. */
   out(text: string): void;
   /** Writes to stderr, as it is. */
   err(text: string): void;
-  /** One warning for a person, on stderr; said once however often it is given. */
+  /** Logs a warning on stderr, once per distinct message. */
   warn(message: string): void;
-  /** Whether stdout is a terminal that a person reads: colour and progress only then. */
+  /** Whether stdout is a terminal; colour and progress need one. */
   readonly isTerminal: boolean;
   /** Whether stderr is a terminal, where progress can be shown; absent: it is not. */
   readonly isErrTerminal?: boolean;
   /** Width of the terminal, or 100 where there is none. */
   readonly columns: number;
-  /** Height of the terminal, or 24 where there is none; absent: as 24. */
+  /** Height of the terminal; 24 if there is none, or if absent. */
   readonly rows?: number;
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Aborted at SIGINT and SIGTERM once `signals.catch` was called; until then they end the process. */
   readonly signal: AbortSignal;
   /** Absent where the command does not own the process. */
   readonly signals?: SignalControl;
-  /** Aborted when stdout can no longer be written: what only talks, such as watching, has nobody to talk to. */
+  /** Aborted when stdout can no longer be written, so that commands that only print can stop. */
   readonly readerGone?: AbortSignal;
-  /** From now on nothing waits for a reader: what is not taken in time is dropped. For what must go on, whoever reads. */
+  /** Makes all further output non-blocking: lines that the reader does not consume in time are dropped. */
   neverWait?(): void;
 }
 
@@ -54,7 +54,7 @@ export async function interruptibly<T>(
   return await (io.signals === undefined ? read() : io.signals.interruptible(read, beforeSlow));
 }
 
-/** Says each warning on stderr. */
+/** Logs each warning on stderr. */
 export function reportWarnings(io: Pick<Io, 'warn'>, warnings: readonly Warning[]): void {
   for (const { message } of warnings) io.warn(message);
 }

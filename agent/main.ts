@@ -3,17 +3,17 @@ import { processIo } from './cli/console/process-io.ts';
 import { runProgram } from './cli/program.ts';
 import { EXIT } from './exit.ts';
 
-// The exit code is set, not called for: what stdout still holds is written out before the process ends.
+// Sets exitCode instead of calling exit(), so that stdout is flushed first.
 const io = processIo(process);
 const status = await runProgram(process.argv.slice(2), io);
-// Set already, since the deadline after a signal may pass while a reader is waited for.
+// Set early, since the deadline after a signal may expire while output is being flushed.
 process.exitCode = status;
-const { fault, areTaken } = await io.close();
-if (fault !== undefined) {
+const { errorCode, isDrained } = await io.close();
+if (errorCode !== undefined) {
   process.stderr.write(
-    `nodeqos: the output could not be written (${fault}); what was asked for ended with ${status}\n`,
+    `nodeqos: the output could not be written (${errorCode}); the command ended with ${status}\n`,
   );
 }
-process.exitCode = fault === undefined ? status : EXIT.ioError;
-// A reader that does not read would otherwise keep an agent that has ended.
-if (!areTaken) process.exit();
+process.exitCode = errorCode === undefined ? status : EXIT.ioError;
+// A stalled reader would otherwise keep the process alive.
+if (!isDrained) process.exit();

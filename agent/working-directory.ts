@@ -1,11 +1,8 @@
-// The first import of the program: libraries ask for the working folder while they are loaded, and one that was removed ends
-// Node.js with a stack trace. A `reset` with absolute paths, or with none, needs no such folder, so it goes on from / and says
-// what relative paths mean now.
+// Must be the first import: libraries call process.cwd() while loading, which crashes Node.js if the directory was
+// removed. `reset` with absolute or default paths needs no working directory, so continue in / with a warning.
 try {
   process.cwd();
 } catch {
   process.chdir('/');
-  process.stderr.write(
-    'nodeqos: the folder that it was started in was removed; it goes on in /, where relative paths begin now\n',
-  );
+  process.stderr.write('nodeqos: the working directory was removed; relative paths now start at /\n');
 }

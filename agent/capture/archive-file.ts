@@ -14,7 +14,7 @@ import { pack } from 'tar-stream';
 import { compareBytewise } from '../../cgroup/byte-order.ts';
 import type { CapturedFiles } from './captured-files.ts';
 
-/** An archive, and what it takes before it is compressed. */
+/** A compressed archive and its uncompressed sizes. */
 interface ArchiveBytes {
   readonly packed: Uint8Array;
   readonly unpackedBytes: number;
@@ -23,16 +23,16 @@ interface ArchiveBytes {
 }
 
 /**
- * The archive's bytes: every folder before what is in it, bytewise by path, all of them root's and of no time, so that the
- * same files give the same bytes.
+ * Packs the archive reproducibly: entries sorted bytewise by path, each directory before its contents, all owned by root
+ * and with mtime 0.
  */
 export async function archiveBytes(captured: CapturedFiles): Promise<ArchiveBytes> {
-  const { files, folders } = captured;
+  const { files, directories } = captured;
   const archive = pack();
   const entries = new Map<string, string | undefined>();
-  for (const path of [...folders, ...files.keys()]) {
-    for (const folder of withParents(path)) {
-      entries.set(folder, files.get(folder));
+  for (const path of [...directories, ...files.keys()]) {
+    for (const directory of withParents(path)) {
+      entries.set(directory, files.get(directory));
     }
   }
   for (const [path, text] of [...entries].sort(([a], [b]) => compareBytewise(a, b))) {
@@ -57,8 +57,8 @@ export async function archiveBytes(captured: CapturedFiles): Promise<ArchiveByte
 }
 
 /**
- * Writes a file that only its owner may read, whole or not at all: under another name first, then under its own. Gives
- * false where the name is taken and `replace` is not given. Throws what the system throws.
+ * Writes a file with mode 0600 atomically, through a temporary file. Returns false if the path exists and `replace` is not
+ * set. Throws system errors.
  */
 export function writeAtomically(path: string, bytes: Uint8Array, replace: boolean): boolean {
   const temporary = join(dirname(path), `.${basename(path)}.${process.pid}.part`);
@@ -76,14 +76,14 @@ export function writeAtomically(path: string, bytes: Uint8Array, replace: boolea
       renameSync(temporary, path);
       return true;
     }
-    return linkUnlessTaken(temporary, path);
+    return linkIfAbsent(temporary, path);
   } finally {
-    removeIfThere(temporary);
+    removeIfExists(temporary);
   }
 }
 
-/** A link, unlike a rename, never takes a name from a file that came up meanwhile. */
-function linkUnlessTaken(temporary: string, path: string): boolean {
+/** Unlike rename(2), link(2) never replaces a file that was created in the meantime. */
+function linkIfAbsent(temporary: string, path: string): boolean {
   try {
     linkSync(temporary, path);
     return true;
@@ -95,13 +95,13 @@ function linkUnlessTaken(temporary: string, path: string): boolean {
     if (code !== 'EPERM' && code !== 'EOPNOTSUPP' && code !== 'ENOSYS') {
       throw error;
     }
-    // A stick with FAT on it has no links.
+    // FAT, as on a USB stick, has no hard links.
     renameSync(temporary, path);
     return true;
   }
 }
 
-function removeIfThere(path: string): void {
+function removeIfExists(path: string): void {
   try {
     unlinkSync(path);
   } catch (error) {

@@ -28,7 +28,7 @@ interface CapturedConfiguration {
   readonly dropIns: readonly TextFile[];
 }
 
-/** What a capture is made from: a root, and what was found out about it with the command line's help. */
+/** The source of a capture: a root and the inputs that were loaded for it. */
 export interface CaptureSource {
   readonly root: NodeRoot;
   readonly layouts: readonly CgroupLayout[];
@@ -51,7 +51,7 @@ export interface CaptureSource {
   readonly cgroupDriver?: 'systemd' | 'cgroupfs';
 }
 
-/** Files below proc/ that some command reads, but for mounts. */
+/** The files under proc/ that any command reads, except mounts. */
 const CAPTURED_PROC_FILES = [
   'proc/loadavg',
   'proc/meminfo',
@@ -64,8 +64,8 @@ const CAPTURED_PROC_FILES = [
 ] as const;
 
 /**
- * Everything that goes into an archive, the manifest included. Each file is read by itself, since tar takes the size of a
- * kernel file, which is 0, for its length. Refused where a configuration may hold secrets that cannot be told apart.
+ * Collects the contents of an archive, including its manifest. Files are read one by one, since tar would trust the size
+ * of a kernel file, which is 0. Fails if a configuration cannot be redacted.
  */
 export function captureNode(source: CaptureSource): Parsed<CapturedFiles> {
   const { root } = source;
@@ -96,7 +96,7 @@ export function captureNode(source: CaptureSource): Parsed<CapturedFiles> {
   return parsed(captured);
 }
 
-/** Other mounts tell of volumes and secrets, and no answer depends on them. */
+/** Other mounts reveal volumes and secrets, and no command needs them. */
 function cgroupLines(mounts: string): string {
   return mounts.replace(/^(?!\S+ \S+ cgroup2? ).*\n?/gm, '');
 }
@@ -138,7 +138,7 @@ interface AddedConfiguration {
   readonly dropIns: readonly CapturedInput[];
 }
 
-/** The main file goes where its default place is, drop-ins beside it, numbered so that their order is seen. */
+/** Stores the main file at its default path, and the drop-ins next to it, numbered in order. */
 function addConfiguration(
   captured: CapturedFiles,
   texts: CapturedConfiguration,
@@ -156,9 +156,7 @@ function addConfiguration(
   for (const { path: place, input } of places) {
     const text = redactedConfiguration(input.text, rules);
     if (text === undefined) {
-      return refused(
-        `${input.file}: its secrets cannot be told apart, since it is not valid YAML; mend it first`,
-      );
+      return refused(`${input.file}: it cannot be redacted, since it is not valid YAML; fix it first`);
     }
     captured.add(place, text);
     added.push({ path: place, name: input.file });
@@ -175,8 +173,8 @@ function baseName(file: string): string {
 }
 
 /**
- * A v1 Node in JSON that reading gives back the same node from: capacity, what pods may request, taints,
- * conditions and the kubelet's version. Addresses, images, labels and annotations are not in it.
+ * Serialises a v1 Node with capacity, allocatable, taints, conditions and kubelet version, so that it parses back to the
+ * same node. Addresses, images, labels and annotations are omitted.
  */
 export function nodeText(node: NodeObject): string {
   const document = {
@@ -194,7 +192,7 @@ export function nodeText(node: NodeObject): string {
   return `${stringify(document, undefined, 2) ?? ''}\n`;
 }
 
-/** What a cordon alone stands for is no taint of the list. */
+/** Omits a taint that is only implied by spec.unschedulable. */
 function listedTaints({ taints, isCordonUnlisted }: NodeObject): readonly Taint[] {
   return isCordonUnlisted === true ? taints.filter((taint) => !isCordonTaint(taint)) : taints;
 }

@@ -2,18 +2,18 @@ import type { FileTree } from '../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../cgroup/tree/layout.ts';
 import { CAPTURED_CGROUPS, type CapturedFailure } from '../observe/captured/manifest.ts';
 
-/** What goes into an archive: texts by path, folders, and what was there but could not be read. */
+/** The contents of an archive: files by path, directories, and read failures. */
 export class CapturedFiles {
   private readonly textByPath = new Map<string, string>();
-  private readonly folderPaths = new Set<string>();
+  private readonly directoryPaths = new Set<string>();
   private readonly failureByPath = new Map<string, string>();
 
   get files(): ReadonlyMap<string, string> {
     return this.textByPath;
   }
 
-  get folders(): ReadonlySet<string> {
-    return this.folderPaths;
+  get directories(): ReadonlySet<string> {
+    return this.directoryPaths;
   }
 
   get failures(): readonly CapturedFailure[] {
@@ -25,8 +25,8 @@ export class CapturedFiles {
   }
 
   /**
-   * Copies one file of a tree, `edit`ed where that is asked for. One that cannot be read is put in empty, so that listings
-   * are the node's, and noted as failed; one that is missing stays missing.
+   * Copies one file through `edit`. An unreadable file is stored empty, so that listings match the node's, and recorded as
+   * a failure; a missing one stays missing.
    */
   copyFile(tree: FileTree, from: string, to: string, edit = (text: string): string => text): void {
     const read = tree.readFile(from);
@@ -38,13 +38,13 @@ export class CapturedFiles {
     }
   }
 
-  /** Puts in a folder of a tree by itself and gives the names of the folders in it, none where it cannot be listed. */
-  copyFolder(tree: FileTree, from: string, to: string): readonly string[] {
+  /** Adds a directory without its contents. Returns its subdirectories, or none if it cannot be listed. */
+  copyDirectory(tree: FileTree, from: string, to: string): readonly string[] {
     const read = tree.readDirectory(from);
     if (read.kind === 'missing') {
       return [];
     }
-    this.folderPaths.add(to);
+    this.directoryPaths.add(to);
     if (read.kind === 'failed') {
       this.failureByPath.set(to, read.code);
       return [];
@@ -53,7 +53,7 @@ export class CapturedFiles {
   }
 }
 
-/** Every file of a cgroup that nodeqos has a reader for. Files that can only be written are not among them. */
+/** Every cgroup file that nodeqos reads. Write-only files are not included. */
 export const CAPTURED_CGROUP_FILES = [
   'cgroup.controllers',
   'cgroup.events',
@@ -74,12 +74,12 @@ export const CAPTURED_CGROUP_FILES = [
   'pids.current',
 ] as const;
 
-/** Deeper than any container's cgroup with one of its own inside; a workload may nest its own without end. */
-const DEEPEST = 12;
+/** Enough for a container with a nested cgroup. A bound is needed, since a workload can nest without limit. */
+const MAX_DEPTH = 12;
 
 /**
- * Copies the cgroups that nodeqos looks at: the root, the folders above kubepods each with its children (they share their
- * parent's protection), kubepods with all below it under either driver, and the reserved cgroups.
+ * Copies the cgroups that nodeqos reads: the root, the ancestors of kubepods with their children (which share their
+ * parent's protection), the kubepods subtree under either driver, and the reserved cgroups.
  */
 export function captureCgroups(
   captured: CapturedFiles,
@@ -93,7 +93,7 @@ export function captureCgroups(
     for (const ancestor of ancestors) {
       copyCgroup(walk, ancestor, 1);
     }
-    copyCgroup(walk, kubepods, DEEPEST);
+    copyCgroup(walk, kubepods, MAX_DEPTH);
   }
   for (const cgroup of reserved) {
     copyCgroup(walk, cgroup, 0);
@@ -103,7 +103,7 @@ export function captureCgroups(
 interface Walk {
   readonly captured: CapturedFiles;
   readonly cgroups: FileTree;
-  /** How far below it a cgroup was already copied. */
+  /** The depth to which each cgroup has been copied. */
   readonly seen: Map<string, number>;
 }
 
@@ -113,10 +113,10 @@ function copyCgroup(walk: Walk, cgroup: string, depth: number): void {
     return;
   }
   seen.set(cgroup, depth);
-  const folder = cgroup === '' ? CAPTURED_CGROUPS : `${CAPTURED_CGROUPS}/${cgroup}`;
-  const children = captured.copyFolder(cgroups, cgroup, folder);
+  const directory = cgroup === '' ? CAPTURED_CGROUPS : `${CAPTURED_CGROUPS}/${cgroup}`;
+  const children = captured.copyDirectory(cgroups, cgroup, directory);
   for (const file of CAPTURED_CGROUP_FILES) {
-    captured.copyFile(cgroups, cgroup === '' ? file : `${cgroup}/${file}`, `${folder}/${file}`);
+    captured.copyFile(cgroups, cgroup === '' ? file : `${cgroup}/${file}`, `${directory}/${file}`);
   }
   if (depth > 0) {
     for (const child of children) {

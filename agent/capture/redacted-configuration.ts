@@ -14,7 +14,7 @@ import { readFirstDocument } from '../../config/text/document.ts';
 import type { KeyPath } from '../../config/text/position.ts';
 import { type FieldRules, withoutUrlSecrets } from './secret-fields.ts';
 
-/** A part of a text, and what takes its place. */
+/** A range of a text and its replacement. */
 interface Edit {
   readonly start: number;
   readonly end: number;
@@ -22,9 +22,9 @@ interface Edit {
 }
 
 /**
- * A configuration with nothing in it but what `rules` keep: other values, comments, names of anchors and tags, and further
- * documents are replaced. It is edited in place, so that lines and columns in messages stay those of the node. Undefined for a
- * text that is no YAML, since then nobody can say what is what.
+ * Redacts everything that `rules` do not keep: other values, comments, anchor names, tags and further documents. Edits in
+ * place, so that lines and columns in messages match the node's file. Returns undefined for invalid YAML, in which secrets
+ * cannot be identified.
  */
 export function redactedConfiguration(text: string, rules: FieldRules): string | undefined {
   const reading = readFirstDocument({ file: '', text });
@@ -62,7 +62,7 @@ function scalarEdits(document: Document, source: string, rules: FieldRules): rea
   return edits;
 }
 
-/** The keys and values that are read, wherever aliases and merge keys have them from. */
+/** The keys and values that nodeqos reads, following aliases and merge keys. */
 function keptScalars(document: Document, rules: FieldRules): ReadonlySet<unknown> {
   const kept = new Set<unknown>();
   const resolved = (node: unknown): unknown => (isAlias(node) ? node.resolve(document) : node);
@@ -89,7 +89,7 @@ function placeholder({ tag = '' }: Scalar, room: number): string {
   return ['"redacted"', '""'].find(({ length }) => length <= room) ?? 'x';
 }
 
-/** Comments, and what a password without quotes is taken for when it starts with & or !. */
+/** Comments, anchors and tags: an unquoted password that starts with & or ! parses as one. */
 function decorationEdits(source: string): readonly Edit[] {
   const anchorName = numbering();
   const edits: Edit[] = [];
@@ -121,12 +121,12 @@ function numbering(): (name: string) => string {
   };
 }
 
-/** Line breaks are kept, and so is the width of what has something after it on its line. */
+/** Preserves line breaks, and the width of any range that is followed by more on its line. */
 function edited(source: string, edits: readonly Edit[]): string {
   let result = '';
   let done = 0;
   for (const { start, end, text } of edits.toSorted((a, b) => a.start - b.start)) {
-    // A comment in the header of a block scalar went with the scalar.
+    // A comment in the header of a block scalar was replaced with the scalar.
     if (start < done) continue;
     const lines = source.slice(start, end).split('\n');
     const blank = lines.map((line, index) => {

@@ -3,9 +3,9 @@ import { KUBELET_FIELDS } from '../../config/kubelet/fields.ts';
 import type { KeyPath } from '../../config/text/position.ts';
 import type { Pod } from '../model/pod.ts';
 
-/** What of a configuration goes into a capture. */
+/** Which parts of a configuration a capture keeps. */
 export interface FieldRules {
-  /** Whether the keys of the map at `path` do. */
+  /** Whether the keys of the map at `path` are kept. */
   keepsKeysOf(path: KeyPath): boolean;
   keepsValue(path: KeyPath, value: string): boolean;
 }
@@ -44,13 +44,15 @@ const WITHOUT_FREE_TEXT: ReadonlySet<unknown> = new Set<FieldType['kind']>([
   'quantity',
 ]);
 
-/** An unknown field keeps its name, which a warning has, and nothing else. */
+/** An unknown field keeps only its name, which appears in a warning. */
 export const KUBELET_RULES: FieldRules = {
   keepsKeysOf: (path) => isReadText(path) || kubeletType(path)?.kind === 'struct',
   keepsValue: (path) => isReadText(path) || WITHOUT_FREE_TEXT.has(kubeletType(path)?.kind),
 };
 
-/** Every setting is read, and unknown ones are refused. What is no path in the place of a credential's file may be the credential. */
+/**
+ * Every setting is read, and unknown ones are rejected. A credential path that is not a path may be the credential itself.
+ */
 export const NODEQOS_RULES: FieldRules = {
   keepsKeysOf: () => true,
   keepsValue: (path, value) =>
@@ -73,7 +75,7 @@ function knownName(names: readonly string[], key: unknown): string | undefined {
   return names.find((name) => name.toLowerCase() === String(key).toLowerCase());
 }
 
-/** A URL without user, password, query and fragment, and one of HTTP without its path; any other text as it is. */
+/** Strips user, password, query and fragment from a URL, and the path from an HTTP URL. Other text is unchanged. */
 export function withoutUrlSecrets(text: string): string {
   if (!text.includes('://'))
     return text.replace(/^(kubelet:|cri:)?(?!file:|dir:|summary:)[^/]*:[^/]*@/, '$1redacted@');
@@ -86,8 +88,8 @@ export function withoutUrlSecrets(text: string): string {
 const SECRET_LABEL = /token|secret|passw|pwd|credential|auth|key$/i;
 
 /**
- * Labels stay, so that other rules of protection can be tried on a capture, but not the values of those that are named like a
- * credential, unless they protect the pod.
+ * Keeps labels, so that other protection rules can be tried on a capture. Redacts the value of a label that is named like
+ * a credential, unless it protects the pod.
  */
 export function withoutSecretLabels(pod: Pod, protectedLabels: ReadonlyMap<string, string>): Pod {
   const labels = [...pod.labels].map(([key, value]): [string, string] => {

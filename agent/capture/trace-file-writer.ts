@@ -31,13 +31,13 @@ export class TraceFileWriter {
   }
 
   /**
-   * Makes the file, which only its owner may read. Throws Failure: 64 where something is in it already and `replace` is not
-   * given, 66 where its folder is missing, 77 where it may not be written, 74 for what else the system says.
+   * Creates the file with mode 0600. Throws Failure: 64 if it is not empty and `replace` is not set, 66 if its directory
+   * is missing, 77 without permission, 74 for other system errors.
    */
   static open(path: string, replace: boolean): TraceFileWriter {
     try {
-      if (!replace && holdsSomething(path)) {
-        throw new Failure(EXIT.usage, `${path} is already there; --force replaces it`);
+      if (!replace && isNonEmptyFile(path)) {
+        throw new Failure(EXIT.usage, `${path} already exists; --force replaces it`);
       }
       return new TraceFileWriter(path, openPrivate(path));
     } catch (error) {
@@ -50,13 +50,13 @@ export class TraceFileWriter {
     const bytes = Buffer.from(line);
     try {
       for (let written = 0; written < bytes.length; ) {
-        // A pipe that nobody reads blocks, and must not block the thread that handles signals.
+        // A full pipe must not block the thread that handles signals.
         written += this.#isRegular
           ? writeSync(this.#descriptor, bytes, written)
           : (await promisify(write)(this.#descriptor, bytes, written)).bytesWritten;
       }
     } catch (error) {
-      // A full disk takes the beginning of a line and then no more.
+      // A full disk can leave a partial line.
       if (this.#isRegular) ftruncateSync(this.#descriptor, this.#bytes);
       throw failureOf(this.#path, error);
     }
@@ -64,7 +64,7 @@ export class TraceFileWriter {
     this.lines += 1;
   }
 
-  /** Closes the file with all that was appended on the disk. */
+  /** Syncs and closes the file. */
   close(): void {
     if (this.#isRegular) fsyncSync(this.#descriptor);
     closeSync(this.#descriptor);
@@ -72,8 +72,8 @@ export class TraceFileWriter {
 }
 
 /**
- * A file that is there, or a link to one, is replaced by a new file: it would keep its mode, its owner and its readers. Pipes,
- * devices and descriptors that the shell opened are written to as they are.
+ * An existing file or symlink is replaced, since it would keep its mode, owner and open readers. Pipes, devices and
+ * descriptors that the shell opened are written to directly.
  */
 function openPrivate(path: string): number {
   const isStream =
@@ -85,7 +85,7 @@ function openPrivate(path: string): number {
 }
 
 /** Pipes and devices hold nothing that could be lost. */
-function holdsSomething(path: string): boolean {
+function isNonEmptyFile(path: string): boolean {
   const stats = statSync(path, { throwIfNoEntry: false });
   return stats?.isFile() === true && stats.size > 0;
 }

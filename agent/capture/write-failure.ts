@@ -5,13 +5,13 @@ export function outputFailure(path: string, code: string, example: string): Fail
   switch (code) {
     case 'ENOENT':
     case 'ENOTDIR':
-      return new Failure(EXIT.noInput, `${path}: the folder to write it in is not there; make it first`);
+      return new Failure(EXIT.noInput, `${path}: its directory does not exist; create it first`);
     case 'EACCES':
     case 'EPERM':
     case 'EROFS':
       return new Failure(EXIT.notPermitted, `${path} may not be written by this user (${code})`);
     case 'EISDIR':
-      return new Failure(EXIT.usage, `${path} is a folder; name a file such as ${example}`);
+      return new Failure(EXIT.usage, `${path} is a directory; name a file such as ${example}`);
     default:
       return new Failure(EXIT.ioError, `${path} cannot be written (${code})`);
   }

@@ -6,14 +6,14 @@ import { onNodeQuestion } from './question.ts';
 
 export const captureCommand = defineCommand({
   signature: 'capture <archive>',
-  summary: 'Write what a plan needs from this node, and nothing secret, into a .tar.gz for --root',
+  summary: 'Capture this node, without secrets, into a .tar.gz for --root',
   positionals: {
     archive: { type: 'string', demandOption: true, describe: 'The archive to write, such as node.tar.gz' },
   },
   options: {
     ...ON_NODE_OPTIONS,
     ...STATS_OPTIONS,
-    force: { type: 'boolean', default: false, describe: 'Replace an archive that is already there' },
+    force: { type: 'boolean', default: false, describe: 'Overwrite an existing archive' },
   },
   run: async (args, io) => {
     const { archive, force } = args;

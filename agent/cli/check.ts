@@ -22,7 +22,7 @@ interface CheckArguments extends NodeArguments {
 
 export const checkCommand = defineCommand({
   signature: 'check',
-  summary: 'Check the configurations, and tell what they mean',
+  summary: 'Validate the configurations and show the effective settings',
   positionals: {},
   options: {
     ...ROOT_OPTIONS,
@@ -37,7 +37,7 @@ export const checkCommand = defineCommand({
   run: check,
 });
 
-/** 0 where both configurations are valid, 1 where one is not. Throws Failure 66 and 77 for files that cannot be read. */
+/** Returns 0 if both configurations are valid, else 1. Throws Failure 66 and 77 for unreadable files. */
 async function check(args: CheckArguments, io: Io): Promise<ExitStatus> {
   const first = await checkOnce(args, io);
   if (!args.watch) {
@@ -68,7 +68,7 @@ async function checkOnce(
   return { status: report.valid ? EXIT.ok : EXIT.no, paths };
 }
 
-/** A file that went away while it is watched does not end the watching: it may come back. */
+/** A deleted file does not end the watch: it may come back. */
 async function checkAgain(args: CheckArguments, io: Io): Promise<ExitStatus> {
   try {
     return (await interruptibly(io, () => checkOnce(args, io))).status;
@@ -81,7 +81,7 @@ async function checkAgain(args: CheckArguments, io: Io): Promise<ExitStatus> {
   }
 }
 
-/** The form for people: what was found, then what is in force. */
+/** The findings, then the effective settings. */
 export function configReportText(report: ConfigReport): string {
   const findings = [
     ...report.errors.map((finding) => `error: ${visible(formatFinding(finding))}\n`),

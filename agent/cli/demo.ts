@@ -9,19 +9,19 @@ import type { Io } from '../io.ts';
 import { type Command, defineCommand } from './console/command.ts';
 import { foldedIo } from './console/wrap.ts';
 
-/** Runs one command line of nodeqos, as a person would: the arguments after `nodeqos`, and where its output goes. */
+/** Runs one nodeqos command line; `argv` is what follows `nodeqos`. */
 export type RunCommand = (argv: readonly string[], io: Io) => Promise<ExitStatus>;
 
 const NO_OPTIONS = {} as const;
 
-/** The command `demo`, which tells a story between shipped commands; it gets the way to run them, not the commands. */
+/** `nodeqos demo` narrates a sequence of real commands, which it runs through `runCommand`. */
 export function demoCommand(runCommand: RunCommand): Command<typeof NO_OPTIONS, typeof NO_OPTIONS> {
   return defineCommand({
     signature: 'demo',
-    summary: "Show the agent's main job on a fake node in a temporary folder",
+    summary: "Show the agent's main job on a fake node in a temporary directory",
     positionals: NO_OPTIONS,
     options: NO_OPTIONS,
-    run: (_args, io) => tellInFolder(runCommand, io),
+    run: (_args, io) => runDemo(runCommand, io),
   });
 }
 
@@ -30,20 +30,20 @@ const VICTIM = 'data/nightly-report-q7d2x';
 const TMPFS_MAGIC = 0x01021994;
 
 /** Cleans up whatever happens, an interrupt included. */
-async function tellInFolder(runCommand: RunCommand, io: Io): Promise<ExitStatus> {
+async function runDemo(runCommand: RunCommand, io: Io): Promise<ExitStatus> {
   io.signals?.catch();
   const folded = foldedIo(io);
-  const folder = temporaryFolder(io);
+  const directory = temporaryDirectory(io);
   const cleanUp = (): void => {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   };
-  // A reader that goes away (`| head`) ends the process at once, and what waits in a finally is not run then.
+  // If the process exits at once (`| head`), the finally block does not run.
   process.once('exit', cleanUp);
   try {
     for (const [name, text] of demoFiles()) {
-      writeFileSync(join(folder, name), text);
+      writeFileSync(join(directory, name), text);
     }
-    return await tell({ runCommand, io: folded, folder });
+    return await playScenes({ runCommand, io: folded, directory });
   } finally {
     cleanUp();
     process.removeListener('exit', cleanUp);
@@ -53,23 +53,23 @@ async function tellInFolder(runCommand: RunCommand, io: Io): Promise<ExitStatus>
 interface Stage {
   readonly runCommand: RunCommand;
   readonly io: Io;
-  readonly folder: string;
+  readonly directory: string;
 }
 
 interface Scene {
   readonly title: string;
-  readonly words: string;
+  readonly intro: string;
   /** A command line whose output is shown. */
   readonly shown?: readonly string[];
-  /** One that sets the scene and whose output nobody needs. */
+  /** A setup command whose output is discarded. */
   readonly before?: readonly string[];
 }
 
-/** Each scene is a few words and one command; what the commands answer is the story. */
-async function tell(stage: Stage): Promise<ExitStatus> {
-  stage.io.out(`${BEGINNING}\n\n  $ NODE=${join(stage.folder, 'node')}\n`);
-  for (const scene of scenes(stage.folder)) {
-    // The one moment at which a signal that came meanwhile is heard.
+/** Each scene is a short introduction and the output of one command. */
+async function playScenes(stage: Stage): Promise<ExitStatus> {
+  stage.io.out(`${BEGINNING}\n\n  $ NODE=${join(stage.directory, 'node')}\n`);
+  for (const scene of scenes(stage.directory)) {
+    // Lets a pending signal be delivered.
     await setImmediate();
     if (stage.io.signal.aborted) {
       stage.io.err('\nStopped. The fake node is gone.\n');
@@ -82,20 +82,20 @@ async function tell(stage: Stage): Promise<ExitStatus> {
 }
 
 async function play(
-  { runCommand, io, folder }: Stage,
-  { title, words, before, shown }: Scene,
+  { runCommand, io, directory }: Stage,
+  { title, intro, before, shown }: Scene,
 ): Promise<void> {
-  io.out(`\n${heading(title, io)}\n${words}\n\n`);
+  io.out(`\n${heading(title, io)}\n${intro}\n\n`);
   if (before !== undefined) {
     await expectOk(runCommand, before, quiet(io));
   }
   if (shown !== undefined) {
-    io.out(`  $ nodeqos ${shown.join(' ').replaceAll(join(folder, 'node'), '$NODE')}\n\n`);
+    io.out(`  $ nodeqos ${shown.join(' ').replaceAll(join(directory, 'node'), '$NODE')}\n\n`);
     await expectOk(runCommand, shown, io);
   }
 }
 
-/** A command of the demo that fails is a fault of the demo, and the story ends there. */
+/** A failing command is a bug in the demo, and ends it. */
 async function expectOk(runCommand: RunCommand, argv: readonly string[], io: Io): Promise<void> {
   const status = await runCommand(argv, io);
   // A command that was interrupted may end with a status of its own; the story ends at the next scene then.
@@ -104,13 +104,13 @@ async function expectOk(runCommand: RunCommand, argv: readonly string[], io: Io)
   }
 }
 
-function scenes(folder: string): readonly Scene[] {
-  const node = join(folder, 'node');
+function scenes(directory: string): readonly Scene[] {
+  const node = join(directory, 'node');
   const root = ['--root', node];
   const pods = ['--pods', join(node, 'pods.json')];
   const build = (usage: string): readonly string[] => [
-    ...['fake-tree', '--dir', node, '--pods', join(folder, 'pods.json'), '--memory-capacity', DEMO_MEMORY],
-    ...['--kubelet-config', join(folder, 'kubelet.yaml'), '--usage', join(folder, usage)],
+    ...['fake-tree', '--dir', node, '--pods', join(directory, 'pods.json'), '--memory-capacity', DEMO_MEMORY],
+    ...['--kubelet-config', join(directory, 'kubelet.yaml'), '--usage', join(directory, usage)],
   ];
   return [
     { ...SCENES.check, before: build('usage-calm.json'), shown: ['check', ...root] },
@@ -129,56 +129,56 @@ function scenes(folder: string): readonly Scene[] {
 const SCENES = {
   check: {
     title: '1. A node',
-    words:
-      'This builds a node that does not exist: a folder with the cgroup and /proc files of a Linux 6.1\n' +
+    intro:
+      'This builds a node that does not exist: a tree with the cgroup and /proc files of a Linux 6.1\n' +
       'machine with 8Gi of memory, running fifteen pods. Nothing on your machine is touched. The kubelet of\n' +
-      'that node was given a configuration. Is it good, and what does it mean?',
+      'that node was given a configuration. Is it valid, and what does it mean?',
   },
   plan: {
     title: '2. What Memory QoS would write',
-    words:
+    intro:
       'From requests and limits follow memory.min, memory.low and memory.high of each cgroup. Planning\n' +
       'writes nothing; each value comes with the formula that made it.',
   },
   apply: {
     title: '3. Write it',
-    words: 'Applying is an explicit order. Old values go into a journal first, so that they can come back.',
+    intro: 'Applying is an explicit order. Old values go into a journal first, so that they can come back.',
   },
   again: {
     title: '4. Plan again',
-    words:
+    intro:
       'A second plan finds nothing to write: as a diff it is empty, and --check, which would give status 1\n' +
       'otherwise, gives 0.',
   },
   calm: {
-    title: '5. Evening: the node is well',
-    words: 'Eviction looks at signals. Available memory is far above both thresholds.',
+    title: '5. Evening: the node is healthy',
+    intro: 'Eviction is driven by signals. Available memory is far above both thresholds.',
   },
   pressed: {
     title: '6. Night: memory runs short',
-    words:
+    intro:
       'The nightly report has started, somebody left a notebook running, and a Spark executor grows.\n' +
       'Available memory falls below the hard threshold.',
   },
   rank: {
-    title: '7. Who would have to go',
-    words:
-      'First those that use more than they asked for, the least important of them first. Critical and\n' +
-      'static pods are passed over. Each pod has its reason.',
+    title: '7. Which pods would be evicted',
+    intro:
+      'First those that use more than they requested, lowest priority first. Critical and\n' +
+      'static pods are skipped. Each pod has its reason.',
   },
   explain: {
     title: '8. Why that one',
-    words: 'All that is known of the first candidate, in sentences.',
+    intro: 'All that is known of the first candidate, in sentences.',
   },
   run: {
-    title: '9. The agent takes one look',
-    words:
+    title: '9. The agent runs one tick',
+    intro:
       'What a person typed so far, the agent does by itself, once a second and faster while memory runs\n' +
-      'out. It acts on nothing unless told to (--enforce), so here it says what it would do.',
+      'out. Without --enforce it is in dry-run, so here it only logs what it would do.',
   },
   reset: {
-    title: '10. Put it back',
-    words: 'The journal knows what every file held before. After this the node is as it was found.',
+    title: '10. Restore the old values',
+    intro: 'The journal knows what every file held before. After this the node is as it was found.',
   },
 } as const;
 
@@ -190,38 +190,38 @@ const END =
   'nodeqos plan --pods pods.yaml, with pods.yaml from kubectl get pods -A -o yaml. Nothing is\n' +
   'written before you say apply, and the agent (nodeqos run) acts on nothing before you say --enforce.';
 
-/** A tmpfs, where there is one: a fake node is some thousand files that no disk needs to see. */
-function temporaryFolder(io: Io): string {
-  for (const place of ['/dev/shm', io.env['XDG_RUNTIME_DIR']]) {
-    if (place !== undefined && isTmpfs(place)) {
-      const folder = tryFolder(place);
-      if (folder !== undefined) {
-        return folder;
+/** Prefers a tmpfs: a fake node is thousands of files that need not reach a disk. */
+function temporaryDirectory(io: Io): string {
+  for (const parent of ['/dev/shm', io.env['XDG_RUNTIME_DIR']]) {
+    if (parent !== undefined && isTmpfs(parent)) {
+      const directory = tryMkdtemp(parent);
+      if (directory !== undefined) {
+        return directory;
       }
     }
   }
-  const folder = tryFolder(tmpdir());
-  if (folder === undefined) {
+  const directory = tryMkdtemp(tmpdir());
+  if (directory === undefined) {
     throw new Failure(
       EXIT.ioError,
-      `${tmpdir()}: no folder can be made there; set TMPDIR to a folder of yours`,
+      `${tmpdir()}: cannot create a directory there; set TMPDIR to a writable directory`,
     );
   }
-  return folder;
+  return directory;
 }
 
-function tryFolder(place: string): string | undefined {
+function tryMkdtemp(parent: string): string | undefined {
   try {
-    return mkdtempSync(join(place, 'nodeqos-demo-'));
+    return mkdtempSync(join(parent, 'nodeqos-demo-'));
   } catch {
-    // Read-only or somebody else's: the next place is tried.
+    // Read-only or not permitted: the next location is tried.
     return undefined;
   }
 }
 
-function isTmpfs(place: string): boolean {
+function isTmpfs(parent: string): boolean {
   try {
-    return statfsSync(place).type === TMPFS_MAGIC;
+    return statfsSync(parent).type === TMPFS_MAGIC;
   } catch {
     return false;
   }
@@ -233,7 +233,7 @@ function heading(title: string, io: Io): string {
   return inColour ? `\u001b[1m${line}\u001b[0m` : line;
 }
 
-/** The same outside with nothing on stdout. */
+/** The same Io with stdout discarded. */
 function quiet(io: Io): Io {
   return {
     out: () => undefined,

@@ -18,7 +18,7 @@ import { onNodeQuestion } from './question.ts';
 
 export const doctorCommand = defineCommand({
   signature: 'doctor',
-  summary: 'What a node offers, and what of nodeqos will work there',
+  summary: 'Diagnose a node and report which features of nodeqos will work',
   positionals: {},
   options: {
     ...ROOT_OPTIONS,
@@ -50,7 +50,7 @@ export interface DoctorView {
   readonly inColour: boolean;
 }
 
-const WIDEST = 100;
+const MAX_COLUMNS = 100;
 const HEADINGS: Readonly<Record<CheckGroup, string>> = {
   kernel: 'Kernel and machine',
   cgroup: 'Cgroups',
@@ -81,12 +81,12 @@ const COLOUR_OF: Readonly<Record<CheckState | DoctorFeature['works'], Colour>> =
   'not-known': 'grey',
 };
 
-/** `not-known` and a blank; the longest title and two. */
+/** `not-known` plus one space; the longest title plus two. */
 const STATE_WIDTH = 10;
 const TITLE_WIDTH = 30;
-const NARROWEST_TEXT = 24;
+const MIN_TEXT_COLUMNS = 24;
 
-/** A report for people: the checks by group, what follows and what to do below those that are not ok, and what will work. */
+/** The checks by group, with consequence and remedy under each that is not ok, then the features that will work. */
 export function doctorTable({ checks, works, summary }: DoctorReport, view: DoctorView): string {
   const { ok, warning, missing, notKnown } = summary;
   const groups = CHECK_GROUPS.map((group) => [
@@ -125,9 +125,9 @@ function row(
   return [first.replace(state, coloured(state, COLOUR_OF[state], view)), ...rest];
 }
 
-/** A text after a head, its further lines below its first. */
+/** Wraps a text after `head` with a hanging indent. */
 function hanging(head: string, text: string, { columns }: DoctorView): readonly string[] {
-  const width = Math.max(Math.min(columns, WIDEST) - head.length, NARROWEST_TEXT);
+  const width = Math.max(Math.min(columns, MAX_COLUMNS) - head.length, MIN_TEXT_COLUMNS);
   const words = visible(text).split(' ');
   const lines = wrapText(words.map((word) => pieces(word, width).join(' ')).join(' '), width).split('\n');
   return lines.map((line, index) => `${index === 0 ? head : ' '.repeat(head.length)}${line}`);

@@ -5,7 +5,7 @@ import { capacityOf } from './question.ts';
 
 export const fakeTreeCommand = defineCommand({
   signature: 'fake-tree',
-  summary: 'Build a folder that looks like a node running these pods, for --root',
+  summary: 'Build a fake node for these pods in a directory, for --root',
   positionals: {},
   options: {
     pods: {
@@ -18,7 +18,7 @@ export const fakeTreeCommand = defineCommand({
       type: 'string',
       demandOption: true,
       requiresArg: true,
-      describe: 'The folder to build in: empty, or a fake node that goes on with what was written into it',
+      describe: 'Target directory: empty, or an existing fake node, whose limits are kept',
     },
     driver: {
       choices: ['systemd', 'cgroupfs'],
@@ -37,11 +37,11 @@ export const fakeTreeCommand = defineCommand({
       describe: "The node's memory as a quantity",
     },
     'kubelet-config': { type: 'string', requiresArg: true, describe: 'KubeletConfiguration to copy in' },
-    kernel: { type: 'string', default: '6.1.0', requiresArg: true, describe: 'Kernel release to claim' },
+    kernel: { type: 'string', default: '6.1.0', requiresArg: true, describe: 'Kernel release to report' },
     'node-name': {
       type: 'string',
       requiresArg: true,
-      describe: "Which node's pods, where the input holds several",
+      describe: 'Node to select if the pods are on several nodes',
     },
   },
   run: ({ pods, dir, driver, usage, memoryCapacity, kubeletConfig, kernel, nodeName }, io) => {

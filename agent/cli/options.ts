@@ -1,6 +1,6 @@
 import type { Options } from 'yargs';
 
-/** Where the node is: for every command that looks at one. */
+/** The location of the node. */
 export const ROOT_OPTIONS = {
   root: {
     type: 'string',
@@ -25,12 +25,12 @@ export const CONFIGURATION_OPTIONS = {
   'kubelet-config-dir': {
     type: 'string',
     requiresArg: true,
-    describe: 'Folder with its drop-ins (*.conf)',
+    describe: 'Directory of KubeletConfiguration drop-ins (*.conf)',
   },
   config: {
     type: 'string',
     requiresArg: true,
-    describe: "nodeqos' own configuration [default: ROOT/etc/nodeqos/nodeqos.yaml if present]",
+    describe: 'nodeqos configuration file [default: ROOT/etc/nodeqos/nodeqos.yaml if present]',
   },
 } as const satisfies Record<string, Options>;
 
@@ -55,27 +55,27 @@ export const POD_OPTIONS = {
     type: 'string',
     requiresArg: true,
     describe:
-      'PATH or file:PATH (Pod, PodList, List; YAML or JSON), dir:PATH (a manifest folder), kubelet:URL, api, cri:SOCKET',
+      'PATH or file:PATH (Pod, PodList, List; YAML or JSON), dir:PATH (a manifest directory), kubelet:URL, api, cri:SOCKET',
   },
   'node-name': {
     type: 'string',
     requiresArg: true,
-    describe: "Which node's pods, where the input holds several",
+    describe: 'Node to select if the pods are on several nodes',
   },
 } as const satisfies Record<string, Options>;
 
-/** What the machine is, where it was seen wrongly. */
+/** Overrides for what is detected about the machine. */
 export const MACHINE_OPTIONS = {
   node: { type: 'string', requiresArg: true, describe: 'A v1 Node: capacity, taints, conditions' },
   'memory-capacity': {
     type: 'string',
     requiresArg: true,
-    describe: 'Memory capacity as a quantity, instead of what was detected',
+    describe: 'Override the detected memory capacity (a quantity)',
   },
   'page-size': {
     type: 'string',
     requiresArg: true,
-    describe: 'Page size in bytes, instead of what was detected',
+    describe: 'Override the detected page size (bytes)',
   },
   'cgroup-driver': {
     choices: ['systemd', 'cgroupfs', 'auto'],
@@ -85,7 +85,7 @@ export const MACHINE_OPTIONS = {
   },
 } as const satisfies Record<string, Options>;
 
-/** What a command takes that looks at a node and cannot do without it. */
+/** For commands that cannot run offline. */
 export const ON_NODE_OPTIONS = {
   ...ROOT_OPTIONS,
   ...CONFIGURATION_OPTIONS,
@@ -109,7 +109,7 @@ export const HIDDEN_OFFLINE_OPTION = {
   offline: { ...NODE_OPTIONS.offline, hidden: true },
 } as const satisfies Record<string, Options>;
 
-/** What if: win over both configurations. */
+/** Overrides for both configurations. */
 export const WHAT_IF_OPTIONS = {
   'throttling-factor': {
     type: 'string',
@@ -138,13 +138,12 @@ export const STATS_OPTIONS = {
   },
 } as const satisfies Record<string, Options>;
 
-/** Where the agent that runs on the node is asked. */
+/** The address of the running agent. */
 export const ASK_OPTIONS = {
   listen: {
     type: 'string',
     requiresArg: true,
-    describe:
-      'Where the agent answers: ADDR:PORT, unix:PATH or none [default: where the running agent listens]',
+    describe: 'Address of the agent: ADDR:PORT, unix:PATH or none [default: where the running agent listens]',
   },
 } as const satisfies Record<string, Options>;
 

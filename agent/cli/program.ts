@@ -26,8 +26,8 @@ import { preemptCommand } from './whatif/preempt.ts';
 import { taintsCommand } from './whatif/taints.ts';
 
 /**
- * Runs one command line and gives its exit status (sysexits, exit.ts). A Failure becomes its one sentence on stderr;
- * anything else that is thrown is a fault of nodeqos itself and ends in 70.
+ * Runs one command line and returns its exit status (exit.ts). A Failure is printed as one line on stderr; any other
+ * exception is a bug and exits with 70.
  */
 export async function runProgram(argv: readonly string[], io: Io): Promise<ExitStatus> {
   try {
@@ -35,7 +35,7 @@ export async function runProgram(argv: readonly string[], io: Io): Promise<ExitS
     return parsing === undefined ? EXIT.ok : await parsing();
   } catch (error) {
     if (error instanceof Failure) {
-      // A pod's name in the sentence is somebody's data: it must not move the cursor.
+      // The message may quote untrusted data, such as a pod name, which must not move the cursor.
       io.err(`nodeqos: ${visible(error.message)}\n`);
       return error.status;
     }
@@ -44,7 +44,7 @@ export async function runProgram(argv: readonly string[], io: Io): Promise<ExitS
   }
 }
 
-/** Gives what is to be run, or undefined where help or the version was the answer and has been printed. */
+/** Returns the command to run, or undefined after printing the help or the version. */
 async function parseArguments(
   argv: readonly string[],
   io: Io,
@@ -53,7 +53,7 @@ async function parseArguments(
   const parser = yargs()
     .scriptName('nodeqos')
     .usage(
-      '$0 <command> [options]\n\nMemory QoS and node-pressure eviction for a cgroup v2 node, in dry-run unless told otherwise.',
+      '$0 <command> [options]\n\nMemory QoS and node-pressure eviction for a cgroup v2 node. Dry-run by default.',
     )
     .detectLocale(false)
     .exitProcess(false)
@@ -125,7 +125,7 @@ export function commands(): readonly AnyCommand[] {
     admitCommand,
     captureCommand,
     fakeTreeCommand,
-    // The demo tells its story by calling the other commands, so it is handed the way to call them.
+    // Passed in to avoid an import cycle: the demo runs the other commands.
     demoCommand(runProgram),
   ];
 }

@@ -8,8 +8,7 @@ import { ifGiven, intervalOf, type NodeArguments, onNodeQuestion, parseAll } fro
 
 export const runCommand = defineCommand({
   signature: 'run',
-  summary:
-    'The agent: watch the node, write Memory QoS, evict under pressure; in dry-run unless told otherwise',
+  summary: 'Run the agent: watch the node, write Memory QoS, evict under pressure; dry-run by default',
   positionals: {},
   options: {
     ...ON_NODE_OPTIONS,
@@ -19,29 +18,37 @@ export const runCommand = defineCommand({
       type: 'string',
       requiresArg: true,
       describe:
-        'cgroup, kubelet:URL, or summary:PATH (a saved kubelet /stats/summary that is written anew) [default: stats.source of nodeqos.yaml]',
+        'cgroup, kubelet:URL, or summary:PATH (a saved kubelet /stats/summary, reread when it changes) [default: stats.source of nodeqos.yaml]',
     },
     'dry-run': {
       type: 'boolean',
       default: false,
-      describe: 'Act on nothing, whatever the configuration says',
+      describe: 'Only report actions, regardless of the configured mode',
     },
-    enforce: { type: 'boolean', default: false, describe: 'Act, whatever the configuration says' },
-    once: { type: 'boolean', default: false, describe: 'One tick, then exit when what it began has ended' },
+    enforce: {
+      type: 'boolean',
+      default: false,
+      describe: 'Write limits and evict, regardless of the configured mode',
+    },
+    once: {
+      type: 'boolean',
+      default: false,
+      describe: 'Run one tick, wait for its writes and evictions, then exit',
+    },
     'audit-log': {
       type: 'string',
       requiresArg: true,
-      describe: 'Where the audit log goes [default: audit.jsonl in the state folder]',
+      describe: 'Audit log file [default: audit.jsonl in the state directory]',
     },
     interval: {
       type: 'string',
       requiresArg: true,
-      describe: 'Longest time between two looks, such as 1s; shorter while memory runs out',
+      describe: 'Maximum time between ticks, such as 1s; shorter under memory pressure',
     },
     listen: {
       type: 'string',
       requiresArg: true,
-      describe: 'ADDR:PORT, unix:PATH or none: where /metrics, /healthz, /readyz and /state are answered',
+      describe: 'ADDR:PORT, unix:PATH or none: where to serve /metrics, /healthz, /readyz and /state',
     },
   },
   run: async (args, io) => await runAgent(runQuestion(args), io),
@@ -63,7 +70,7 @@ function runQuestion(args: RunArguments): RunQuestion {
   if (args.offline === true) {
     throw new Failure(
       EXIT.usage,
-      'run looks at a node, so it takes no --offline; replay decides on what was recorded',
+      'run watches a node, so it takes no --offline; replay decides on what was recorded',
     );
   }
   const { node, ...overrides } = parseAll({

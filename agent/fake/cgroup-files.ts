@@ -6,7 +6,7 @@ export interface FakeCgroup {
   readonly cgroup: string;
   readonly usage: MemoryUsage;
   readonly maxBytes: bigint | null;
-  /** A container's own cgroup dies whole in an OOM and may not swap, as the kubelet sets it. */
+  /** The kubelet sets memory.oom.group and disables swap on a container's cgroup. */
   readonly isContainer: boolean;
   /** Processes in the cgroup itself; only leaves have any. */
   readonly processIds: readonly number[];
@@ -14,7 +14,7 @@ export interface FakeCgroup {
   readonly tasks: number;
 }
 
-/** The files that hold what an agent writes; a fake node that goes on keeps them. */
+/** The files that the agent writes; rebuilding a fake node preserves them. */
 export const LIMIT_FILES = ['memory.min', 'memory.low', 'memory.high'] as const;
 
 const CONTROLLERS = 'cpuset cpu io memory hugetlb pids rdma misc\n';
@@ -31,7 +31,7 @@ export function cgroupFiles(cgroup: FakeCgroup): ReadonlyMap<string, string> {
     ['cgroup.freeze', '0\n'],
     ['cgroup.kill', ''],
     ['cgroup.procs', processIds.map((processId) => `${processId}\n`).join('')],
-    // A cgroup with processes of its own may not hand controllers down.
+    // A cgroup with processes cannot enable controllers for children.
     ['cgroup.subtree_control', processIds.length > 0 ? '' : CONTROLLERS],
     ['cgroup.type', 'domain\n'],
     ['memory.current', `${usage.currentBytes}\n`],

@@ -1,4 +1,4 @@
-/** One container of the demo's node: what it asks for, and what it uses before and after memory runs short, in MiB. */
+/** A demo container: its requests and limits, and its usage in MiB before and during memory pressure. */
 interface DemoContainer {
   readonly name: string;
   readonly memory?: string;
@@ -6,7 +6,7 @@ interface DemoContainer {
   readonly cpu?: string;
   readonly cpuLimit?: string;
   readonly calmMiB: number;
-  readonly pressedMiB?: number;
+  readonly pressureMiB?: number;
 }
 
 interface DemoPod {
@@ -17,7 +17,7 @@ interface DemoPod {
   readonly containers: readonly DemoContainer[];
 }
 
-/** A shop's worker node in the evening: daemons, a database, a shop, a search, batch work and somebody's notebook. */
+/** A shop's worker node: daemons, a database, web services, search, batch jobs and a notebook. */
 const PODS: readonly DemoPod[] = [
   pod('kube-system', 'kube-proxy-x7k2p', 2_000_001_000, [{ name: 'kube-proxy', cpu: '100m', calmMiB: 38 }]),
   pod('kube-system', 'coredns-wm4tz', 2_000_000_000, [
@@ -36,7 +36,7 @@ const PODS: readonly DemoPod[] = [
     { name: 'node-exporter', memory: '32Mi', memoryLimit: '64Mi', cpu: '50m', calmMiB: 22 },
   ]),
   pod('metrics', 'prometheus-agent-0', 0, [
-    { name: 'agent', memory: '400Mi', memoryLimit: '800Mi', cpu: '200m', calmMiB: 372, pressedMiB: 418 },
+    { name: 'agent', memory: '400Mi', memoryLimit: '800Mi', cpu: '200m', calmMiB: 372, pressureMiB: 418 },
   ]),
   pod('shop', 'postgres-0', 100_000, [
     {
@@ -46,7 +46,7 @@ const PODS: readonly DemoPod[] = [
       cpu: '1',
       cpuLimit: '1',
       calmMiB: 870,
-      pressedMiB: 930,
+      pressureMiB: 930,
     },
   ]),
   pod('shop', 'cart-redis-0', 100_000, [
@@ -57,19 +57,19 @@ const PODS: readonly DemoPod[] = [
     { name: 'mesh-proxy', memory: '64Mi', memoryLimit: '64Mi', cpu: '100m', cpuLimit: '100m', calmMiB: 41 },
   ]),
   pod('shop', 'catalog-4mzxk', 10_000, [
-    { name: 'catalog', memory: '256Mi', memoryLimit: '1Gi', cpu: '250m', calmMiB: 310, pressedMiB: 420 },
+    { name: 'catalog', memory: '256Mi', memoryLimit: '1Gi', cpu: '250m', calmMiB: 310, pressureMiB: 420 },
   ]),
   pod('search', 'elastic-data-1', 10_000, [
-    { name: 'elastic', memory: '1Gi', memoryLimit: '2Gi', cpu: '1', calmMiB: 980, pressedMiB: 1010 },
+    { name: 'elastic', memory: '1Gi', memoryLimit: '2Gi', cpu: '1', calmMiB: 980, pressureMiB: 1010 },
   ]),
   pod('data', 'spark-executor-17', 0, [
-    { name: 'executor', memory: '512Mi', memoryLimit: '2Gi', cpu: '500m', calmMiB: 540, pressedMiB: 1370 },
+    { name: 'executor', memory: '512Mi', memoryLimit: '2Gi', cpu: '500m', calmMiB: 540, pressureMiB: 1370 },
   ]),
   pod('data', 'nightly-report-q7d2x', -10, [
-    { name: 'report', memory: '300Mi', cpu: '100m', calmMiB: 240, pressedMiB: 1190 },
+    { name: 'report', memory: '300Mi', cpu: '100m', calmMiB: 240, pressureMiB: 1190 },
   ]),
-  pod('team-lab', 'notebook-alice', 0, [{ name: 'jupyter', calmMiB: 210, pressedMiB: 1470 }]),
-  pod('ci', 'runner-build-4711', 0, [{ name: 'build', calmMiB: 160, pressedMiB: 340 }]),
+  pod('team-lab', 'notebook-alice', 0, [{ name: 'jupyter', calmMiB: 210, pressureMiB: 1470 }]),
+  pod('ci', 'runner-build-4711', 0, [{ name: 'build', calmMiB: 160, pressureMiB: 340 }]),
 ];
 
 /** The node's KubeletConfiguration: Memory QoS turned on, and a soft threshold before the hard one. */
@@ -94,7 +94,7 @@ export function demoFiles(): ReadonlyMap<string, string> {
     ['pods.json', json({ apiVersion: 'v1', kind: 'PodList', items: PODS.map(document) })],
     ['kubelet.yaml', KUBELET],
     ['usage-calm.json', json(usage(8, ({ calmMiB }) => calmMiB))],
-    ['usage-pressed.json', json(usage(16, ({ calmMiB, pressedMiB }) => pressedMiB ?? calmMiB))],
+    ['usage-pressed.json', json(usage(16, ({ calmMiB, pressureMiB }) => pressureMiB ?? calmMiB))],
   ]);
 }
 
@@ -131,8 +131,8 @@ function document({ namespace, name, priority, isStatic, containers }: DemoPod):
 }
 
 /**
- * Most of a container's memory is its own; one part in `fileShare` are files that it has read, half of them long ago. They
- * get fewer as memory runs short.
+ * Usage is mostly anonymous memory. One part in `fileShare` is page cache, half of it inactive; that share shrinks under
+ * pressure.
  */
 function usage(
   fileShare: number,

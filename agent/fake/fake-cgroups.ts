@@ -14,7 +14,7 @@ export interface FakeCgroupInputs {
   /** The node's pods, with defaults and identities. */
   readonly pods: readonly Pod[];
   readonly layout: CgroupLayout;
-  /** What is not in it is made up from requests and limits. */
+  /** Usage of unlisted containers is derived from their requests and limits. */
   readonly usage: UsageByContainer;
   /** memory.max of the cgroup of all pods. */
   readonly kubepodsMaxBytes: bigint;
@@ -29,7 +29,7 @@ const FIRST_PROCESS_ID = 2001;
 /** A pause process and the bookkeeping of its namespaces. */
 const SANDBOX_USAGE = usageOf(40n * KIB, 0n, 280n * KIB);
 
-/** Everything of a node besides its pods, and what it uses. */
+/** The system's cgroups and their usage. */
 const SYSTEM: readonly (readonly [string, MemoryUsage])[] = [
   ['init.scope', usageOf(6n * MIB, 2n * MIB, MIB)],
   ['system.slice/containerd.service', usageOf(96n * MIB, 120n * MIB, 24n * MIB)],
@@ -48,12 +48,12 @@ export function fakeCgroups(inputs: FakeCgroupInputs): readonly FakeCgroup[] {
     tree.addLeaf({ cgroup, usage, maxBytes: null, isContainer: false });
   }
   for (const [cgroup, bytes] of inputs.reserved) {
-    tree.addFolder(cgroup, bytes);
+    tree.addCgroup(cgroup, bytes);
   }
   const { kubepods, burstable, besteffort } = inputs.layout;
-  tree.addFolder(kubepods, inputs.kubepodsMaxBytes);
-  tree.addFolder(burstable, null);
-  tree.addFolder(besteffort, null);
+  tree.addCgroup(kubepods, inputs.kubepodsMaxBytes);
+  tree.addCgroup(burstable, null);
+  tree.addCgroup(besteffort, null);
   for (const pod of inputs.pods) {
     if (!isFinished(pod)) {
       addPod(tree, pod, inputs);
@@ -72,16 +72,17 @@ export function rootUsage(cgroups: readonly FakeCgroup[]): MemoryUsage {
 
 function addPod(tree: CgroupSums, pod: Pod, inputs: FakeCgroupInputs): void {
   const qosClass = qosClassInForce(pod);
-  const folder = pod.cgroupUid === undefined ? undefined : inputs.layout.podCgroup(qosClass, pod.cgroupUid);
-  if (folder === undefined) {
+  const directory =
+    pod.cgroupUid === undefined ? undefined : inputs.layout.podCgroup(qosClass, pod.cgroupUid);
+  if (directory === undefined) {
     return;
   }
   const limitBytes = podMemoryLimitBytes(pod);
-  tree.addFolder(folder, qosClass === 'BestEffort' ? null : limitBytes);
+  tree.addCgroup(directory, qosClass === 'BestEffort' ? null : limitBytes);
   const sandbox = sandboxLeaf(pod, inputs.layout);
   if (sandbox !== undefined) {
     tree.addLeaf({
-      cgroup: `${folder}/${sandbox}`,
+      cgroup: `${directory}/${sandbox}`,
       usage: SANDBOX_USAGE,
       maxBytes: null,
       isContainer: false,
@@ -92,7 +93,7 @@ function addPod(tree: CgroupSums, pod: Pod, inputs: FakeCgroupInputs): void {
     if (leaf !== undefined) {
       const maxBytes = memoryLimitBytes(container) ?? podLevelLimitBytes(pod, limitBytes);
       const usage = usageOfContainer(pod, container, maxBytes, inputs.usage);
-      tree.addLeaf({ cgroup: `${folder}/${leaf}`, usage, maxBytes, isContainer: true });
+      tree.addLeaf({ cgroup: `${directory}/${leaf}`, usage, maxBytes, isContainer: true });
     }
   }
 }
@@ -133,19 +134,19 @@ class CgroupSums {
   private readonly byPath = new Map<string, FakeCgroup>();
   private nextProcessId = FIRST_PROCESS_ID;
 
-  addFolder(cgroup: string, maxBytes: bigint | null): void {
+  addCgroup(cgroup: string, maxBytes: bigint | null): void {
     for (const path of withParents(cgroup)) {
       const known = this.byPath.get(path);
-      const isIt = path === cgroup;
+      const isTarget = path === cgroup;
       this.byPath.set(path, {
         ...(known ?? emptyCgroup(path)),
-        maxBytes: isIt ? maxBytes : (known?.maxBytes ?? null),
+        maxBytes: isTarget ? maxBytes : (known?.maxBytes ?? null),
       });
     }
   }
 
   addLeaf({ cgroup, usage, maxBytes, isContainer }: Leaf): void {
-    this.addFolder(cgroup, maxBytes);
+    this.addCgroup(cgroup, maxBytes);
     for (const path of withParents(cgroup)) {
       const known = this.byPath.get(path) ?? emptyCgroup(path);
       const isLeaf = path === cgroup;

@@ -14,9 +14,9 @@ import { procFiles } from './proc-files.ts';
 
 /** What a fake node is made from. */
 export interface FakeNodeInputs {
-  /** All pods that were given, with identities; they are written down for `--pods`. */
+  /** All given pods, with IDs; they are saved for `--pods`. */
   readonly pods: readonly Pod[];
-  /** Those of the node that count: they get cgroups. */
+  /** The active pods of the node, which get cgroups. */
   readonly running: readonly Pod[];
   readonly layout: CgroupLayout;
   readonly kubelet: KubeletSettings;
@@ -81,24 +81,21 @@ export function fakeNodeFiles(inputs: FakeNodeInputs): ReadonlyMap<string, strin
   return files;
 }
 
-function addAll(files: Map<string, string>, folder: string, added: ReadonlyMap<string, string>): void {
+function addAll(files: Map<string, string>, directory: string, added: ReadonlyMap<string, string>): void {
   for (const [name, text] of added) {
-    files.set(`${folder}/${name}`, text);
+    files.set(`${directory}/${name}`, text);
   }
 }
 
-/** What a folder is to a builder of fake nodes. */
+/** The state of the directory that a fake node is to be built in. */
 export type TargetState = 'free' | 'fake' | 'taken';
 
-/**
- * Whether a fake node may be built in a folder: free if it is absent or empty, fake if it already holds one, taken
- * otherwise. Throws what the system throws.
- */
-export function targetState(folder: string): TargetState {
-  if (!existsSync(folder)) {
+/** `free` if the directory is missing or empty, `fake` if it holds a fake node, else `taken`. Throws system errors. */
+export function targetState(directory: string): TargetState {
+  if (!existsSync(directory)) {
     return 'free';
   }
-  const names = readdirSync(folder);
+  const names = readdirSync(directory);
   if (names.includes(FAKE_MARKER)) {
     return 'fake';
   }
@@ -106,33 +103,36 @@ export function targetState(folder: string): TargetState {
 }
 
 /**
- * Writes a fake node's files. In a folder that holds one already the node goes on: cgroups stay the same ones (their
- * folders are not made again, so their inodes stay), what an agent wrote into min, low and high stays, and cgroups of pods
- * that are gone are removed. Throws what the system throws.
+ * Writes a fake node. An existing one is updated in place: cgroups keep their inodes and their min, low and high values,
+ * and those of deleted pods are removed. Throws system errors.
  */
-export function writeFakeNode(folder: string, files: ReadonlyMap<string, string>, state: TargetState): void {
-  const cgroupFolder = join(folder, FAKE_CGROUP_MOUNT);
+export function writeFakeNode(
+  directory: string,
+  files: ReadonlyMap<string, string>,
+  state: TargetState,
+): void {
+  const mount = join(directory, FAKE_CGROUP_MOUNT);
   const wanted = new Set<string>();
   for (const path of files.keys()) {
-    wanted.add(dirname(join(folder, path)));
+    wanted.add(dirname(join(directory, path)));
   }
-  if (state === 'fake' && existsSync(cgroupFolder)) {
-    removeOthers(cgroupFolder, wanted);
+  if (state === 'fake' && existsSync(mount)) {
+    removeOthers(mount, wanted);
   }
   for (const path of wanted) {
     makeDirectories(path);
   }
   for (const [path, text] of files) {
-    const name = join(folder, path);
+    const name = join(directory, path);
     if (!(state === 'fake' && isLimit(path) && existsSync(name))) {
       writeFileSync(name, text);
     }
   }
 }
 
-function removeOthers(folder: string, wanted: ReadonlySet<string>): void {
-  for (const entry of readdirSync(folder, { withFileTypes: true })) {
-    const path = join(folder, entry.name);
+function removeOthers(directory: string, wanted: ReadonlySet<string>): void {
+  for (const entry of readdirSync(directory, { withFileTypes: true })) {
+    const path = join(directory, entry.name);
     if (!entry.isDirectory()) {
       continue;
     }

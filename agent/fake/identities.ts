@@ -5,9 +5,8 @@ import { qosClassInForce } from '../decide/pods/qos-class.ts';
 import type { Container, ContainerId, Pod } from '../model/pod.ts';
 
 /**
- * The pods as a node that runs them would know them: a UID and container IDs where there are none yet, made from the names
- * so that the same pods always get the same ones. An ordinary init container without a status has run and ended, since its
- * pod runs. What a pod already has stays as it is.
+ * Fills in missing UIDs and container IDs, derived from the names so that they are stable. A regular init container
+ * without a status counts as completed, since its pod is running.
  */
 export function withIdentities(pods: readonly Pod[]): readonly Pod[] {
   const runtime = pods.flatMap(({ containers }) => containers).find(({ containerId }) => containerId)
@@ -29,7 +28,7 @@ export function withIdentities(pods: readonly Pod[]): readonly Pod[] {
   });
 }
 
-/** A manifest that no API has seen may say Pending; a node that has the pod runs it. */
+/** A manifest that never passed through the API server may say Pending; the fake node runs it. */
 function isWaiting(pod: Pod): boolean {
   return pod.uid === undefined && pod.phase === 'Pending';
 }
@@ -39,12 +38,12 @@ export function sandboxId(pod: Pod): string {
   return digest(`${pod.cgroupUid ?? ''} sandbox`);
 }
 
-/** A number from 0 to 99 that a text always draws again. */
+/** A number from 0 to 99, derived from a hash of the text. */
 export function stablePercentile(text: string): bigint {
   return BigInt(`0x${digest(text).slice(0, 8)}`) % 100n;
 }
 
-/** A UUID that a text always gets again. */
+/** A UUID derived from a hash of the text. */
 export function uuidOf(text: string): string {
   const hex = digest(text);
   return [
@@ -65,20 +64,22 @@ function digest(text: string): string {
 }
 
 /**
- * The pods of a fake node, whose containers without an ID get the one that the fake node invented for them, where its cgroup
- * is there: so the file that a fake node was built from can be planned for as it is. Pods without a UID stay without.
+ * Fills in the generated ID of each container that has none and whose cgroup exists, so that the file that a fake node was
+ * built from works with it unchanged. Missing pod UIDs are not filled in.
  */
 export function identitiesInTree(pods: readonly Pod[], layout: CgroupLayout, tree: FileTree): readonly Pod[] {
-  const invented = withIdentities(pods);
+  const generated = withIdentities(pods);
   return pods.map((pod, index) => {
-    const folder = pod.cgroupUid && layout.podCgroup(qosClassInForce(pod), pod.cgroupUid);
-    const candidates = invented[index]?.containers ?? [];
-    if (folder === undefined || folder === '') return pod;
+    const directory = pod.cgroupUid && layout.podCgroup(qosClassInForce(pod), pod.cgroupUid);
+    const candidates = generated[index]?.containers ?? [];
+    if (directory === undefined || directory === '') return pod;
     return {
       ...pod,
       containers: pod.containers.map((container, position) => {
         const candidate = candidates[position];
-        return container.containerId === undefined && candidate && isInTree(candidate, folder, layout, tree)
+        return container.containerId === undefined &&
+          candidate &&
+          isInTree(candidate, directory, layout, tree)
           ? candidate
           : container;
       }),
@@ -86,12 +87,12 @@ export function identitiesInTree(pods: readonly Pod[], layout: CgroupLayout, tre
   });
 }
 
-function isInTree(container: Container, folder: string, layout: CgroupLayout, tree: FileTree): boolean {
+function isInTree(container: Container, directory: string, layout: CgroupLayout, tree: FileTree): boolean {
   const { containerId } = container;
   return (
     containerId !== undefined &&
     layout
       .containerLeafNames(containerId.runtime, containerId.id)
-      .some((leaf) => tree.readDirectory(`${folder}/${leaf}`).kind === 'read')
+      .some((leaf) => tree.readDirectory(`${directory}/${leaf}`).kind === 'read')
   );
 }

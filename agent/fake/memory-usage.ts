@@ -27,7 +27,7 @@ export const NO_USAGE: MemoryUsage = {
 const PAGE_BYTES = 4096n;
 const MIB = 1024n * 1024n;
 
-/** Both together, as a parent's counters hold its children's. */
+/** The sum, as a parent's counters include its children's. */
 export function addUsage(a: MemoryUsage, b: MemoryUsage): MemoryUsage {
   return {
     currentBytes: a.currentBytes + b.currentBytes,
@@ -49,18 +49,20 @@ export function usageOf(anonBytes: bigint, fileBytes: bigint, kernelBytes: bigin
   };
 }
 
-/**
- * What a container might use: a share of its request that `lot` (0 to 99) draws, at most nine tenths of its limit, and a
- * few dozen MiB where it requests nothing.
- */
-export function plausibleUsage(requestBytes: bigint, limitBytes: bigint | null, lot: bigint): MemoryUsage {
-  const wanted = requestBytes > 0n ? (requestBytes * (40n + (lot * 7n) / 10n)) / 100n : (24n + lot) * MIB;
+/** A share of the request, chosen by `percentile` (0 to 99), at most 90% of the limit; a few dozen MiB without a request. */
+export function plausibleUsage(
+  requestBytes: bigint,
+  limitBytes: bigint | null,
+  percentile: bigint,
+): MemoryUsage {
+  const wanted =
+    requestBytes > 0n ? (requestBytes * (40n + (percentile * 7n) / 10n)) / 100n : (24n + percentile) * MIB;
   const cap = limitBytes === null ? wanted : (limitBytes * 9n) / 10n;
   const total = wanted < cap ? wanted : cap;
   return usageOf((total * 68n) / 100n, (total * 28n) / 100n, (total * 4n) / 100n);
 }
 
-/** The largest number of whole pages that fits in. */
+/** Rounds down to whole pages. */
 export function wholePages(bytes: bigint): bigint {
   return bytes - (bytes % PAGE_BYTES);
 }
@@ -71,9 +73,9 @@ const FIELDS = ['current', 'anon', 'file', 'inactiveFile'] as const;
 export type UsageByContainer = ReadonlyMap<string, MemoryUsage>;
 
 /**
- * Reads a map of `namespace/pod/container` to `{current, anon, file, inactiveFile}` in quantities. What is left out follows
- * from the rest: current is anon and file together, anon what file leaves of current, inactiveFile half of file. Refused
- * with the key's name: a field that nobody knows, a quantity that is none, parts that are larger than their whole.
+ * Parses a map of `namespace/pod/container` to `{current, anon, file, inactiveFile}` quantities. Defaults: current is anon
+ * + file, anon is current - file, inactiveFile is half of file. Rejects, naming the key, an unknown field, an invalid
+ * quantity, and parts that exceed their total.
  */
 export function readUsage(value: PlainValue): Parsed<UsageByContainer> {
   const record = asRecord(value);

@@ -41,7 +41,7 @@ function meminfo(machine: FakeMachine): string {
   const lines: readonly (readonly [string, bigint])[] = [
     ['MemTotal', total],
     ['MemFree', free],
-    // The kernel counts page cache as available but for a low watermark's worth of it.
+    // The kernel counts page cache as available, minus the low watermark.
     ['MemAvailable', free + (usage.fileBytes * 9n) / 10n],
     ['Buffers', 0n],
     ['Cached', usage.fileBytes],

@@ -61,7 +61,7 @@ function validSettings<T>(settings: T | undefined, errors: readonly Finding[]): 
   );
 }
 
-/** Says that the kubelet's defaults are used, where nothing of its configuration was found. */
+/** Warns if no kubelet configuration was found. */
 export function warnWithoutKubelet({ main, dropIns }: ConfigurationTexts, context: LoadContext): void {
   if (main === undefined && dropIns.length === 0) {
     context.warn(

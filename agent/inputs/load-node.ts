@@ -137,7 +137,7 @@ async function loadSummary(
   }
 }
 
-/** The capacity, or Failure 64: for commands whose answer depends on it. */
+/** The memory capacity, for results that depend on it. Throws Failure 64 offline, else 69. */
 export function requireCapacity(node: LoadedNode): bigint {
   const capacity = node.machine.memoryCapacityBytes;
   if (capacity !== undefined) return capacity;
@@ -154,8 +154,7 @@ export function requireCapacity(node: LoadedNode): bigint {
 }
 
 /**
- * Compares the list of pods with the cgroup tree. Where that has no pods, or there is none, the pods of a summary (`usage`)
- * stand in for it.
+ * Compares the pod list with the cgroup tree. Without a tree, or with no pods in it, the pods in `usage` are used instead.
  */
 export function coverageOf(
   { root, layout, pods, podSnapshot }: LoadedNode,

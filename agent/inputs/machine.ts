@@ -14,7 +14,7 @@ import type { NodeRoot } from '../observe/node/root.ts';
 import { type MachineOverrides } from './question.ts';
 import { type InputRoot } from './root.ts';
 
-/** The Node of the command line, else the captured one. Throws Failure 65, 66 and 77. */
+/** The named Node, else the captured one. Throws Failure 65, 66 and 77. */
 export function nodeObjectOf(
   overrides: MachineOverrides,
   captured: CapturedTexts | undefined,
@@ -23,7 +23,7 @@ export function nodeObjectOf(
   return captured?.node === undefined ? undefined : readNodeText(captured.node);
 }
 
-/** The machine as it is seen, with what the command line, a capture's command line or a Node say instead. Throws Failure 64. */
+/** The observed machine, with the overrides of the question, the capture and the Node applied. */
 export function machineOf(
   overrides: MachineOverrides,
   root: NodeRoot | undefined,
@@ -38,7 +38,7 @@ export function machineOf(
   const machine = {
     ...rest,
     ...(nodeHugepagesBytes === 0n ? {} : { nodeHugepagesBytes }),
-    // No machine has 0 bytes: a file that says so does not know.
+    // A capacity of 0 means unknown.
     ...(capacity === undefined || capacity <= 0n ? {} : { memoryCapacityBytes: capacity }),
     ...(overrides.pageSizeBytes === undefined
       ? {}
@@ -47,7 +47,7 @@ export function machineOf(
   return { ...machine, ...present('hugepagesBytes', readHugepagesBytes(root?.files, machine)) };
 }
 
-/** What is given now wins over what a capture was given; in each, a capacity wins over a Node. */
+/** The question overrides the capture; within each, an explicit capacity overrides a Node. */
 function statedCapacityBytes(
   overrides: MachineOverrides,
   nodeObject: NodeObject | undefined,

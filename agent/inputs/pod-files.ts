@@ -93,11 +93,11 @@ function withoutScheme(source: string): string {
   return source.replace(/^(?:file|dir):/, '');
 }
 
-/** For a command that cannot do without pods. */
+/** For a command that requires pods. */
 export function podsNotKnown(): Failure {
   return new Failure(
     EXIT.usage,
-    'it is not known which pods run here: give --pods FILE (kubectl get pods -o yaml), dir:FOLDER, kubelet:URL, cri:SOCKET or api',
+    'no pod source was found: give --pods FILE (kubectl get pods -o yaml), dir:PATH, kubelet:URL, cri:SOCKET or api',
   );
 }
 

@@ -13,15 +13,15 @@ import type { Clock, PodSource } from '../ports.ts';
 import { manifestPaths, type PodSetup, podsInManifests } from './pod-files.ts';
 import type { RemoteClients } from './remote-clients.ts';
 
-/** The kubelet of this machine is asked without leaving it. */
+/** The local kubelet is reached over loopback. */
 const OWN_HOST = '127.0.0.1';
 const KUBELET_PORT = 10_250;
-/** How long one look at a runtime may take in all: it is several calls. */
+/** Listing pods from a runtime takes several calls, each with its own timeout. */
 const CALLS_OF_A_LOOK = 3;
 
 /**
- * Whom the pods of a setup are asked from over a connection; undefined where they are read from files: a source that is
- * one, a captured node, a fake one, and `auto` under any root but this machine's. Throws Failure 64 for a source that is none.
+ * The remote pod source; undefined if pods are read from files: a file source, a capture, a fake node, or `auto` under any
+ * root but this machine's. Throws Failure 64 for an invalid source.
  */
 export function remotePodSource(setup: PodSetup, clients: RemoteClients): PodSource | undefined {
   const { namedSource, root } = setup;
@@ -55,7 +55,7 @@ function remotePods(name: PodSourceName, setup: PodSetup, clients: RemoteClients
   }
 }
 
-/** The runtime with the manifests of static pods, which know what it does not: requests and priorities. */
+/** The runtime, combined with static pod manifests for what it does not know: requests and priorities. */
 function runtimePods(socket: string, setup: PodSetup, clients: RemoteClients): PodSource {
   const { clock } = clients.parts;
   const manifests = manifestReader(setup, clock);
@@ -69,7 +69,7 @@ function runtimePods(socket: string, setup: PodSetup, clients: RemoteClients): P
 
 const NO_PODS: PodSnapshot = { pods: [], warnings: [] };
 
-/** The manifests of static pods, read anew when they change; undefined where there is no folder of them. */
+/** Static pod manifests, reread when they change; undefined without a manifest directory. */
 function manifestReader(setup: PodSetup, clock: Clock): () => PodSnapshot | undefined {
   const last = new LastGood({
     paths: manifestPaths(setup),
@@ -94,7 +94,7 @@ function autoSource(setup: PodSetup, clients: RemoteClients): PodSource {
   });
 }
 
-/** The kubelet of this machine, where one runs and there is a way to ask it. */
+/** The local kubelet, if it is running and accessible. */
 function kubeletHere(setup: PodSetup, clients: RemoteClients): AutoSource {
   const { kubelet, nodeqos } = setup;
   const isOpen = kubelet.readOnlyPort !== undefined;
@@ -112,7 +112,7 @@ function kubeletHere(setup: PodSetup, clients: RemoteClients): AutoSource {
   };
 }
 
-/** The container runtime of this machine, where its socket is: it may come later, and elsewhere. */
+/** The local container runtime. Its socket may appear later, or move. */
 function runtimeHere(setup: PodSetup, clients: RemoteClients): AutoSource {
   let remote: PodSource | undefined;
   return {

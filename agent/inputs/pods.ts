@@ -58,7 +58,7 @@ export async function listPodsOnce(setup: PodSetup, context: LoadContext): Promi
   });
 }
 
-/** The pods of a reading that count on this node. Throws Failure 65 where they contradict each other. */
+/** Filters a snapshot to the active pods of this node. Throws Failure 65 for conflicting pods. */
 export function countedPods(
   setup: PodOrigin & { readonly layout: CgroupLayout },
   read: PodSnapshot,

@@ -11,21 +11,21 @@ import { type KubeletClient, kubeletClient } from '../peers/kubelet/kubelet-clie
 import type { Clock } from '../ports.ts';
 import { hostPath } from './root.ts';
 
-/** What peers are asked with. */
+/** What the clients are created from. */
 export interface RemoteClientOptions {
   readonly kubelet: KubeletSettings;
   readonly nodeqos: Pick<NodeQosSettings, 'kubelet' | 'api' | 'runtime'>;
   readonly root: NodeRoot | undefined;
-  /** Whom the pods are wanted from. */
+  /** The pod source. */
   readonly source: PodSourceName;
-  /** As the command line or a Node object says. */
+  /** From the question or a Node object. */
   readonly nodeName: string | undefined;
   readonly hostname: string;
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly clock: Clock;
 }
 
-/** Those who can be asked for pods, or to end them: each is made when it is first wanted, and once. */
+/** The clients of the kubelet, the API server and the container runtime. Each is created on first use. */
 export class RemoteClients {
   readonly parts: RemoteClientOptions;
   readonly #kubelets = new Map<string, KubeletClient>();
@@ -42,7 +42,7 @@ export class RemoteClients {
     return nodeNameOf({ named: nodeName, env, hostname });
   }
 
-  /** Throws Failure 64 for what is no URL of a kubelet. */
+  /** Throws Failure 64 for an invalid URL. */
   kubelet(url: string): KubeletClient {
     const known = this.#kubelets.get(url);
     if (known !== undefined) return known;
@@ -86,7 +86,7 @@ export class RemoteClients {
     return root === undefined ? undefined : runtimeSocket(nodeqos.runtime, kubelet, root);
   }
 
-  /** Whom nobody could ask to end a pod, and what to do about it. */
+  /** The evictors that have no endpoint, each with a remedy. */
   get lacks(): UnavailableEvictors {
     const { nodeqos, env } = this.parts;
     const hasApi = nodeqos.api.kubeconfig !== undefined || env['KUBERNETES_SERVICE_HOST'] !== undefined;
@@ -95,7 +95,7 @@ export class RemoteClients {
     return { ...(hasApi ? {} : { api }), ...(this.runtimeSocket === undefined ? { cri } : {}) };
   }
 
-  /** Lets go of every connection. */
+  /** Closes all connections. */
   close(): void {
     for (const runtime of this.#runtimes.values()) runtime.close();
     for (const kubelet of this.#kubelets.values()) kubelet.close();

@@ -5,13 +5,13 @@ import { type CachedSummary, type SummaryCache, summaryCache } from '../peers/ku
 import type { RemoteClients } from './remote-clients.ts';
 import { hostPath } from './root.ts';
 
-/** Where usage comes from; `path` is one of this machine. */
+/** Where usage comes from; `path` is a path on this machine. */
 export type StatsSource =
   | { readonly kind: 'cgroup' }
   | { readonly kind: 'summary'; readonly path: string }
   | { readonly kind: 'kubelet'; readonly url: string };
 
-/** Where a source can be named. */
+/** What the configured source is resolved from. */
 export interface StatsOrigin {
   readonly root: Pick<NodeRoot, 'files' | 'capture'> | undefined;
   readonly nodeqos: Pick<NodeQosSettings, 'stats'>;
@@ -39,15 +39,15 @@ export function parseStatsSource(text: string, from: '--stats' | 'stats.source')
   );
 }
 
-/** The statistics of a kubelet, for a node that is looked at again and again. */
+/** A kubelet's statistics, kept up to date for `run` and `record`. */
 export interface WatchedSummary extends Pick<SummaryCache, 'now'> {
-  /** Begins to ask, and waits as long as one answer may take; until then `before`, of former settings, stands. */
+  /** Starts polling and waits up to one request timeout. Until then `now` returns `before`, the state before a reload. */
   first(before?: CachedSummary): Promise<void>;
-  /** Asks no more. */
+  /** Stops polling. */
   stop(): void;
 }
 
-/** The statistics of the kubelet that is their source; undefined where they are from somewhere else. Throws Failure 64. */
+/** undefined unless the source is a kubelet. Throws Failure 64. */
 export function watchedSummary(source: StatsSource, clients: RemoteClients): WatchedSummary | undefined {
   if (source.kind !== 'kubelet') return undefined;
   const { clock, nodeqos } = clients.parts;
@@ -58,7 +58,7 @@ export function watchedSummary(source: StatsSource, clients: RemoteClients): Wat
     now: () => inherited ?? followed.now(),
     first: async (before) => {
       inherited = before;
-      // What a kubelet can cause is told; what is thrown is a fault of this program, and ends it.
+      // Kubelet errors are reported through `now`; a rejection is a bug and ends the process.
       void followed.watch(stopped.signal);
       await followed.heard(nodeqos.kubelet.deadlineMs);
       inherited = undefined;

@@ -18,7 +18,7 @@ import { readNodeCounters } from '../observe/node/node-counters.ts';
 import { readSummary, type SummaryStatistics } from '../observe/summary/summary.ts';
 import type { LoadedNode } from './load-node.ts';
 
-/** What the pods use. */
+/** Resource usage per pod. */
 export interface UsageStatistics {
   readonly usage: UsageByUid;
   readonly layout: FilesystemLayout;
@@ -26,8 +26,8 @@ export interface UsageStatistics {
 }
 
 /**
- * Reads usage from its source, from the captured summary where there is one, else from the tree. Impossible readings are
- * warned of and left out, as by the agent; the kubelet has no such guard. Throws Failure.
+ * Reads usage from the node's summary if it has one, else from the cgroup tree. Like the agent, drops impossible readings
+ * with a warning; the kubelet has no such guard. Throws Failure.
  */
 export function loadUsage(node: LoadedNode, compat: Compatibility = 'nodeqos'): UsageStatistics {
   const { readings, capacityBytes, ...read } = readUsage(node);
@@ -61,7 +61,7 @@ function readUsage(node: LoadedNode): UncheckedUsage {
   }
   const { root, layout, pods, machine } = node;
   if (root === undefined) {
-    const message = 'offline nothing is known of usage, so no pod is measured; give --stats summary:PATH';
+    const message = 'usage is unknown offline, so no pod is measured; give --stats summary:PATH';
     return {
       usage: new Map(),
       layout: 'single',
@@ -79,18 +79,18 @@ function readUsage(node: LoadedNode): UncheckedUsage {
   };
 }
 
-/** What the cgroup tree cannot tell; for rankings by disk or inodes. */
+/** For rankings by disk or inodes, which the cgroup tree does not account. */
 export function storageWarning(node: LoadedNode): readonly Warning[] {
   if (node.root === undefined || node.summary !== undefined) return [];
   const message =
-    'the cgroup tree does not tell what pods use of disk and inodes, so nobody is measured; give --stats summary:PATH';
+    'the cgroup tree has no disk or inode usage, so no pod is measured; give --stats summary:PATH';
   return [warning('storage-not-measured', message)];
 }
 
-/** Signals of one look. */
+/** One sample of the eviction signals. */
 export interface SignalStatistics {
   readonly readings: Readings;
-  /** The pods' statistics, where they come with the signals: in a summary. */
+  /** Pod usage, if the source is a summary. */
   readonly usage?: UsageByUid;
   readonly warnings: readonly Warning[];
 }
@@ -121,7 +121,7 @@ function doubtful({ doubts }: SummaryStatistics): readonly Warning[] {
   return doubts.map((message) => warning('summary-doubtful', message));
 }
 
-/** Reads the text of a /stats/summary of this node. Throws Failure 65 that names the file, for one of another node too. */
+/** Parses a /stats/summary. Throws Failure 65, naming the file, if it is malformed or from another node. */
 export function readSummaryText(input: TextFile, of: ExpectedNode): SummaryStatistics {
   const reading = readDocuments(input);
   if ('finding' in reading) throw new Failure(EXIT.badData, formatFinding(reading.finding));

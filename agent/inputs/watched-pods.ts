@@ -10,23 +10,23 @@ import { remotePodSource } from './pod-source.ts';
 import { countedPods, type LoadedPods } from './pods.ts';
 import type { RemoteClients } from './remote-clients.ts';
 
-/** The pods of a node that is looked at again and again. */
+/** The pods of a node, kept up to date for `run` and `record`. */
 export interface WatchedPods {
   readonly list: PodCache;
-  /** What the last reading of them had to say. */
+  /** The warnings of the latest snapshot. */
   warnings(): readonly Warning[];
   /**
-   * Begins, and looks for the first time; a source that is asked over a connection is waited for as long as one answer may
-   * take. Gives why there is no list: of files, that is a mistake that somebody should hear of at the start.
+   * Starts watching and reads the first list, waiting up to one request timeout for a remote source. Returns why there is
+   * no list; for files that is an error to report at startup.
    */
   first(): Promise<Failure | undefined>;
-  /** Whether the source is asked over a connection, and may answer later what it does not now. */
+  /** Whether the source is remote, and so may recover later. */
   readonly isRemote: boolean;
-  /** Follows no more. */
+  /** Stops watching. */
   stop(): void;
 }
 
-/** The pods of a setup; nothing is read or asked before `first`. `wake` is called when a source has told of a change. */
+/** Nothing is read or requested before `first`. `wake` is called when a remote source reports a change. */
 export function watchedPods(setup: NodeSetup, peers: RemoteClients, wake: () => void): WatchedPods {
   let last: LoadedPods | undefined;
   const count = (read: PodSnapshot): readonly Pod[] => {
@@ -49,7 +49,7 @@ export function watchedPods(setup: NodeSetup, peers: RemoteClients, wake: () => 
   return { list: ownPods(inFiles, setup), warnings, first, isRemote: false, stop: () => undefined };
 }
 
-/** Without a root there is nothing to tell the pods of another node by. */
+/** Without a root, another node's pod list cannot be detected. */
 function ownPods(list: PodCache, { root, layout }: NodeSetup): PodCache {
   return root === undefined ? list : new NodeCheckedPodCache(list, { tree: root.cgroups, layout });
 }
@@ -62,7 +62,7 @@ interface FollowedWith {
   wake(): void;
 }
 
-/** What may be wrong with the list as a whole, and can come at any time; what is to be said of single pods is said at the start. */
+/** Warnings about the whole list, which can appear at any time. Those about single pods are logged only at startup. */
 const OF_THE_WHOLE: readonly string[] = ['no-pods-of-node', 'pods-source'];
 
 function remarkOf(warnings: readonly Warning[]): string | undefined {

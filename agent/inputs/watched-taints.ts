@@ -13,24 +13,21 @@ import { hostPath, rootRelative } from './root.ts';
 /** Where this node's taints are to be found. */
 interface ThisNode {
   readonly root: NodeRoot;
-  /** undefined: nobody has said. */
+  /** undefined if unknown. */
   readonly nodeName: string | undefined;
 }
 
-/** Taints, and of which Node they are. */
+/** Taints and the Node that they came from. */
 interface KnownTaints {
   readonly taints: readonly Taint[];
   readonly node?: TaintedNode;
-  /** Those of the Node in whose place one of the configuration counts. */
+  /** The Node's taints that `taints.extra` overrides. */
   readonly replaced: readonly Taint[];
 }
 
-/**
- * The taints that the configuration speaks of, looked at again and again: those of the Node's file and its own. Nothing is
- * read where taints do not evict.
- */
+/** The taints of `taints.node` and `taints.extra`, reread on change. No file is read unless `taints.evict` is set. */
 export class WatchedTaints {
-  /** The Node's file as a path of this machine: what has to be looked at to see that it changed. */
+  /** The path of the Node file on this machine, to watch for changes. */
   readonly paths: readonly string[];
   readonly #last: LastGood<KnownTaints>;
   readonly #nodeName: string | undefined;
@@ -53,9 +50,7 @@ export class WatchedTaints {
     this.#last = new LastGood({ paths: this.paths, read });
   }
 
-  /**
-   * The taints as of now: unknown while what was read last is another Node than this one. Throws nothing that a file can cause.
-   */
+  /** The current taints; unknown while the file holds another node. File errors are returned, not thrown. */
   look(nowMs: number): TaintReading {
     const { value, ...standing } = this.#last.look(nowMs);
     this.#known = value;
@@ -69,8 +64,8 @@ export class WatchedTaints {
   }
 
   /**
-   * The first look, as of `nowMs`. Throws Failure 65, 66 and 77 for a file that is no Node, is not there or may not be read:
-   * later on the last good one counts, but at the start that is a mistake that somebody should hear of.
+   * The first read. Throws Failure 65, 66 and 77 for an invalid, missing or unreadable Node file: later the last valid one
+   * is kept, but at startup this is an error.
    */
   first(nowMs: number): void {
     this.look(nowMs);
@@ -88,16 +83,16 @@ export class WatchedTaints {
     );
   }
 
-  /** What a person should know of the taints as they were seen last: which are stated twice. */
+  /** Warns about taints that both sources state. */
   warnings(): readonly Warning[] {
     const { node, replaced = [] } = this.#known ?? {};
     if (node === undefined || replaced.length === 0) return [];
     const names = replaced.map((taint) => taintText({ ...taint, value: '' })).join(', ');
-    const message = `${node.file} and taints.extra both state ${names}; what taints.extra states counts, once`;
+    const message = `${node.file} and taints.extra both state ${names}; taints.extra takes precedence`;
     return [warning('taint-stated-twice', message)];
   }
 
-  /** Begins with what was known before, where that was of the same file. */
+  /** Takes over the last valid taints after a reload, if the file is the same. */
   adopt(before: WatchedTaints): void {
     const { lastGood } = before.#last;
     if (lastGood !== undefined && before.paths.join('\n') === this.paths.join('\n'))

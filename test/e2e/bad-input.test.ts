@@ -175,7 +175,7 @@ describe('a command line that is no good', () => {
     [64, ['plan', ...offline, '--memory-capacity', '0'], /a capacity is above 0/],
     [64, ['plan', ...offline, '--page-size', '4095'], /a power of two/],
     [64, ['apply', ...offline, '--memory-capacity', '1Gi'], /takes no --offline/],
-    [64, ['plan', '--root', 'ROOT'], /it is not known which pods run here/],
+    [64, ['plan', '--root', 'ROOT'], /no pod source was found/],
     [64, ['plan', '--root', 'ROOT', '--node-name', ''], /--node-name is empty/],
     [
       65,

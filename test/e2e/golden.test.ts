@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { FixtureNode } from '../fakes/node/fixture-node.ts';
 import { nodeqos } from './support/binary.ts';
-import { expectGolden } from './support/golden-file.ts';
+import { expectCommandGolden, expectGolden } from './support/golden-file.ts';
 
 /** What was run, what it said to people and to other programs, and how it ended; the node's folder is NODE. */
 function transcript(args: readonly string[], root: string): string {
@@ -34,15 +34,15 @@ describe('a report on a node', () => {
   it('sound, under a broken configuration, and on a hybrid host', () => {
     const node = new FixtureNode();
     const args = ['doctor', '--root', node.root, '--node', node.path('node.yaml')];
-    expectGolden('doctor.txt', report(args, node.root));
-    expectGolden('doctor.json', report([...args, '-o', 'json'], node.root));
+    expectCommandGolden('doctor.txt', report(args, node.root));
+    expectCommandGolden('doctor.json', report([...args, '-o', 'json'], node.root));
     const header = 'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\n';
     const broken = node.write('broken.yaml', `${header}mode: maybe\n`);
-    expectGolden('doctor-broken.txt', report([...args, '--config', broken], node.root));
+    expectCommandGolden('doctor-broken.txt', report([...args, '--config', broken], node.root));
     const v1 = 'cgroup /sys/fs/cgroup/memory cgroup rw,memory 0 0\n';
     node.write('proc/mounts', `${v1}cgroup2 /sys/fs/cgroup/unified cgroup2 rw 0 0\n`);
     node.writeCgroup('cgroup.controllers', '\n');
-    expectGolden('doctor-hybrid.txt', report(args, node.root));
+    expectCommandGolden('doctor-hybrid.txt', report(args, node.root));
     node.remove();
   });
 });
@@ -73,10 +73,13 @@ describe('output that is printed of a node', () => {
   });
 
   const golden = (name: string, ...args: readonly string[]): void => {
-    expectGolden(`${name}.txt`, transcript(args, node.root));
+    expectCommandGolden(`${name}.txt`, transcript(args, node.root));
   };
   const goldenJson = (name: string, ...args: readonly string[]): void => {
-    expectGolden(`${name}.json`, nodeqos([...args, '-o', 'json']).stdout.replaceAll(node.root, 'NODE'));
+    expectCommandGolden(
+      `${name}.json`,
+      nodeqos([...args, '-o', 'json']).stdout.replaceAll(node.root, 'NODE'),
+    );
   };
 
   it('check', () => {

@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { FixtureNode } from '../fakes/node/fixture-node.ts';
 import { BINARY, nodeqos } from './support/binary.ts';
-import { expectGolden } from './support/golden-file.ts';
+import { expectCommandGolden } from './support/golden-file.ts';
 
 const TRACES = resolve('test/fixtures/traces');
 
@@ -31,7 +31,7 @@ describe('a replay of one trace', () => {
   ])('is %s', (name, args) => {
     const { status, text } = replay(...args);
     expect(status).toBe(0);
-    expectGolden(name, text);
+    expectCommandGolden(name, text);
   });
 
   it('is the same from a pipe', () => {

@@ -4,8 +4,7 @@ import type { NodeFolder } from '../fakes/node/node-folder.ts';
 import { argumentsFor, nodeWithPods } from '../fakes/node/node-with-pods.ts';
 import { BINARY } from './support/binary.ts';
 
-const SAID =
-  'nodeqos: the folder that it was started in was removed; it goes on in /, where relative paths begin now\n';
+const SAID = 'nodeqos: the working directory was removed; relative paths now start at /\n';
 
 /** Runs nodeqos in a folder that is removed before it starts. */
 function inRemovedFolder(node: NodeFolder, ...args: readonly string[]) {

@@ -172,9 +172,9 @@ describe.skipIf(!canMount)(
 
     describe('on a full or read-only disk reset', () => {
       const lacking = (why: string): string =>
-        `no lock can be taken (${join(node.state, 'lock')}: ${why}); no other nodeqos is known to write, so this one goes on without it\n`;
+        `no lock can be taken (${join(node.state, 'lock')}: ${why}); no other nodeqos is known to write, so this one continues without it\n`;
       const kept = (why: string): string =>
-        `the journal could not be shortened (${join(node.state, 'journal.jsonl')}: ${why}); what was put back stays in it, and the next reset finds that unchanged\n`;
+        `the journal could not be compacted (${join(node.state, 'journal.jsonl')}: ${why}); the restored values stay in it, and the next reset finds them unchanged\n`;
       const undo = () => ['reset', '--root', node.root, '-o', 'json'];
       /** A disk of its own with what apply left in the state folder, and no room for more. */
       const full =
@@ -243,7 +243,7 @@ describe.skipIf(!canMount)(
         const { stdout, stderr } = afterMounting(wrapped, [...command.split(' '), ...inputs]);
         expect(stdout).toBe('status 74\n');
         expect(stderr).toContain(
-          `nothing was written, since the old values cannot be kept: ${join(node.state, 'journal.jsonl')}: no space left; free some and run again\n`,
+          `nothing was written, since the old values cannot be journalled: ${join(node.state, 'journal.jsonl')}: no space left; free some and run again\n`,
         );
         expect(node.cgroups()).toEqual(before);
         expect(existsSync(join(node.state, 'lock'))).toBe(false);

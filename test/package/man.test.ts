@@ -85,7 +85,7 @@ describe.skipIf(lacking('reading the man pages', { mandoc: 'mandoc', man: 'man-d
 
   it('an option is shown with its value, what it can be, and its default', () => {
     expect(section(rendered('nodeqos-rank.8'), 'OPTIONS')).toContain(
-      "       --compat RULES\n              Whose order: nodeqos' own, or the kubelet's with its known faults. One of nodeqos, kubelet. Default: nodeqos.\n",
+      '       --compat RULES\n              Rank as nodeqos does, or as the kubelet does with its known bugs. One of nodeqos, kubelet. Default: nodeqos.\n',
     );
     expect(section(rendered('nodeqos-record.8'), 'OPTIONS')).toContain(
       '       --out FILE\n              The trace to write. Required.\n',
@@ -104,7 +104,7 @@ describe.skipIf(lacking('reading the man pages', { mandoc: 'mandoc', man: 'man-d
   it('SIGNALS has those that the program listens to', () => {
     const list = section(rendered('nodeqos.8'), 'SIGNALS');
     const found = [...list.matchAll(/^ {7}(SIG.*)$/gm)].flatMap(([line]) => line.match(/SIG[A-Z]+/g) ?? []);
-    const sources = ['agent/observe/wake/reload.ts', 'agent/cli/console/process-io.ts']
+    const sources = ['agent/observe/wake/reload.ts', 'agent/cli/console/stop-signals.ts']
       .map((path) => readFileSync(path, 'utf8'))
       .join('');
     const listened = new Set([...sources.matchAll(/'(SIG\w+)'/g)].map(([, name]) => name));

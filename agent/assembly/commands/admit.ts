@@ -21,7 +21,7 @@ interface AdmitQuestion {
   readonly files: ConfigurationFiles;
 }
 
-/** An answer with whose and which node's it is. */
+/** The kubelet's decision, with the pod and the node that it concerns. */
 export interface AdmissionReport extends AdmissionAnswer {
   readonly namespace: string;
   readonly name: string;
@@ -75,7 +75,7 @@ function incomingPod(question: AdmitQuestion): {
   if (isFinished(pod)) {
     throw new Failure(
       EXIT.badData,
-      `${question.podFile}: pod ${podName(pod)} has ended; give one that is still to be let in`,
+      `${question.podFile}: pod ${podName(pod)} has ended; give one that is still to be admitted`,
     );
   }
   const refusal = question.isStatic ? undefined : unresolvedClassRefusal(pod);
@@ -87,7 +87,7 @@ function incomingPod(question: AdmitQuestion): {
   };
 }
 
-/** What the kubelet would look at besides, as far as the pod uses it. */
+/** Features of the pod that the kubelet would check too. */
 function notModelled(pod: SchedulingPod): readonly string[] {
   return pod.unmodelledUses.filter((use) => use === 'resource claims' || use === 'volumes');
 }

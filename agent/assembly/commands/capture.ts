@@ -39,11 +39,11 @@ export async function writeCapture(question: CaptureQuestion, io: Io): Promise<v
   // Dying now would leave the temporary file behind.
   io.signals?.catch();
   if (!writeArchive(question, packed)) {
-    throw new Failure(EXIT.usage, `${question.archive} is already there; --force replaces it`);
+    throw new Failure(EXIT.usage, `${question.archive} already exists; --force replaces it`);
   }
   if (unpackedBytes > ARCHIVE_LIMITS.unpackedBytes || contentBytes > ARCHIVE_LIMITS.contentBytes) {
     io.warn(
-      `${question.archive} is too large to be read as it is; unpack it and give the folder with --root`,
+      `${question.archive} is too large to be read as it is; unpack it and give the directory with --root`,
     );
   }
   const { failures } = captured.value;
@@ -52,7 +52,7 @@ export async function writeCapture(question: CaptureQuestion, io: Io): Promise<v
     io.warn(`${failures.length} files could not be read and are captured as such, the first is ${first}`);
   }
   if (node.pods.length === 0) {
-    io.warn('no pods are in this capture; give --pods FILE (kubectl get pods -o yaml) to have them in');
+    io.warn('no pods are in this capture; give --pods FILE (kubectl get pods -o yaml) to include them');
   }
 }
 
@@ -78,7 +78,7 @@ async function sourceOf(
   };
 }
 
-/** Pods and Node under the names that they were given by, now or when a root that is a capture itself was captured. */
+/** The pods and the Node under their original names, also when the root is itself a capture. */
 function podsAndNode(
   question: CaptureQuestion,
   node: LoadedNode,
@@ -112,7 +112,7 @@ function summaryOf(question: CaptureQuestion, { summary, stats }: LoadedNode, io
   }
 }
 
-/** A summary written anew from the fields that are read. Throws Failure 65 for one that cannot be parsed. */
+/** Reduces a summary to the fields that nodeqos reads. Throws Failure 65 if it cannot be parsed. */
 function reduced(summary: TextFile | undefined): TextFile | undefined {
   if (summary === undefined) return undefined;
   const reading = readDocuments(summary);

@@ -84,7 +84,7 @@ export async function checkConfiguration(
   return { report, paths: configurationPaths(question, nodeqos) };
 }
 
-/** A configuration may be good before the Node's file is there; without it `run` does not start, so that it has to be told. */
+/** A configuration can be valid before its Node file exists, but `run` does not start without it: hence a warning. */
 function taintWarnings(settings: TaintSettings, root: NodeRoot, own: ConfigurationTexts): readonly Finding[] {
   const file = own.main?.file ?? own.dropIns.at(-1)?.file;
   if (file === undefined) return [];
@@ -99,7 +99,7 @@ function taintWarnings(settings: TaintSettings, root: NodeRoot, own: Configurati
   return taints.warnings().map(({ message }) => ({ file, path: 'taints.extra', message }));
 }
 
-/** Where nodeqos.yaml is refused, the kubelet's files are looked for in their usual places. */
+/** If nodeqos.yaml is invalid, the kubelet's files are read from their default paths. */
 function defaultSettings(): NodeQosSettings {
   const { settings } = readNodeQosConfiguration(undefined, []);
   if (settings === undefined) {
@@ -108,7 +108,7 @@ function defaultSettings(): NodeQosSettings {
   return settings;
 }
 
-/** The document of `check`: what is wrong with both configurations, and, where nothing is, what is in force. */
+/** The document of `check`: the findings of both configurations and, if they are valid, the effective settings. */
 export function configReport(
   kubelet: KubeletReading,
   nodeqos: NodeQosReading,
@@ -132,7 +132,7 @@ export function configReport(
   };
 }
 
-/** The fields in the order of the contract. */
+/** Fixes the order of the fields in the output. */
 function ordered({ file, line, column, path, message }: Finding): Finding {
   return {
     file,

@@ -63,7 +63,7 @@ export async function explainPod(
   return { ...facts, sentences: explanationSentences(facts), warnings };
 }
 
-/** Warnings about files and cgroups that others do not name already: plan and usage come from the same tree. */
+/** Drops warnings about files and cgroups that `others` already cover: plan and usage read the same tree. */
 function withoutDuplicates(warnings: readonly Warning[], others: readonly Warning[]): readonly Warning[] {
   const files = new Set(
     others.filter(({ code }) => code === 'unreadable-file').map(({ message }) => message.split(' ', 1)[0]),
@@ -75,7 +75,7 @@ function withoutDuplicates(warnings: readonly Warning[], others: readonly Warnin
   );
 }
 
-/** The pod that is meant; a name alone is one of the namespace default. Throws Failure 65 with names that are near. */
+/** Finds a pod; the namespace defaults to `default`. Throws Failure 65, suggesting similar names. */
 function podNamed(text: string, pods: readonly Pod[]): Pod {
   const wanted = text.includes('/') ? text : `default/${text}`;
   const pod = pods.find((one) => podName(one) === wanted);
@@ -87,7 +87,7 @@ function podNamed(text: string, pods: readonly Pod[]): Pod {
       : `perhaps ${near.join(' or ')} is meant`;
   throw new Failure(
     EXIT.badData,
-    `no pod ${visible(wanted)} counts on this node (finished pods do not); ${visible(hint)}`,
+    `no pod ${visible(wanted)} is active on this node (finished pods are ignored); ${visible(hint)}`,
   );
 }
 

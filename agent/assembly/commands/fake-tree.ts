@@ -31,7 +31,7 @@ interface FakeTreeQuestion {
   readonly nodeName?: string | undefined;
 }
 
-/** Prints the path of the pods' file, whose pods have the IDs that the tree is named by. */
+/** `nodeqos fake-tree`. Returns the path of the pod file, whose IDs match the cgroup names. */
 export function buildFakeTree(question: FakeTreeQuestion): string {
   const directory = resolve(question.dir);
   const state = stateOf(directory, question.dir);
@@ -64,13 +64,13 @@ function stateOf(directory: string, name: string): TargetState {
   if (state === 'taken' || directory === '/') {
     throw new Failure(
       EXIT.badData,
-      `${name} holds something that is no fake node; give --dir an empty folder, or one that fake-tree built`,
+      `${name} is not empty and not a fake node; give --dir an empty directory, or one that fake-tree built`,
     );
   }
   return state;
 }
 
-/** What was given, else what a fake node that goes on already has. */
+/** The named file, else that of the existing fake node. */
 function kubeletTextOf(
   question: FakeTreeQuestion,
   directory: string,
@@ -93,7 +93,7 @@ function settingsOf(text: TextFile | undefined): KubeletSettings {
   const { settings, errors } = readKubeletConfiguration(text, []);
   const [first] = errors;
   if (settings === undefined || first !== undefined) {
-    const sentence = first === undefined ? 'the KubeletConfiguration is refused' : formatFinding(first);
+    const sentence = first === undefined ? 'the KubeletConfiguration is invalid' : formatFinding(first);
     throw new Failure(EXIT.badData, sentence);
   }
   return settings;
@@ -132,7 +132,7 @@ function attempt<T>(name: string, action: () => T): T {
     }
     throw new Failure(
       code === 'EACCES' || code === 'EPERM' || code === 'EROFS' ? EXIT.notPermitted : EXIT.ioError,
-      `${name}: the fake node cannot be built there (${code}); give --dir another folder`,
+      `${name}: the fake node cannot be built there (${code}); give --dir another directory`,
     );
   }
 }

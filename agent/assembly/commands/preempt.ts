@@ -10,7 +10,7 @@ import { type PodReference } from '../../whatif/preempt/pending-pod.ts';
 import { planPodPreemption } from '../../whatif/preempt/plan-pod.ts';
 import { type PreemptionPlan, type SchedulerRelease } from '../../whatif/preempt/preemption-plan.ts';
 
-/** What is asked about preemption: who goes for a pod, for a group, or at the kubelet of one node. */
+/** Preemption by the scheduler for a pod or a group, or by the kubelet of one node. */
 export type PreemptionQuestion =
   | { readonly kind: 'pod'; readonly pod: PodReference; readonly release: SchedulerRelease }
   | ({ readonly kind: 'group' } & GroupQuestion)
@@ -41,7 +41,7 @@ function planFor(question: PreemptionQuestion, snapshot: ClusterSnapshot): Parse
   }
 }
 
-/** Groups count where the scheduler of 1.37 preempts; a kubelet knows none. */
+/** Only the 1.37 scheduler honours groups. */
 function groupWarnings(question: PreemptionQuestion, snapshot: ClusterSnapshot): readonly Warning[] {
   return question.kind !== 'kubelet' && question.release === '1.37' ? hierarchyWarnings(snapshot) : [];
 }

@@ -24,11 +24,11 @@ import { unlistedPodCount } from '../../observe/pods/pods-in-tree.ts';
 import type { PodCache } from '../../ports.ts';
 import { type TraceLine, traceLine } from '../../report/trace/trace-line.ts';
 
-/** A node that is looked at again and again. */
+/** Samples a node repeatedly. */
 export interface Recorder {
-  /** undefined: its statistics could not be read this time, and a person was told so. */
-  look(nowMs: number): Observation | undefined;
-  /** Asks nobody any more. */
+  /** undefined if the statistics could not be read this time; a warning has been logged. */
+  sample(nowMs: number): Observation | undefined;
+  /** Stops the watches and closes the clients. */
   close(): void;
 }
 
@@ -56,7 +56,7 @@ export async function recordTrace(question: RecordQuestion, io: Io): Promise<num
   }
 }
 
-/** Looks at once and then at every full interval; a look that takes longer makes the next ones fall out, not pile up. */
+/** Samples immediately and then at each multiple of the interval. After a slow sample, missed ticks are skipped. */
 async function recordUntil(
   node: Recorder,
   file: TraceFileWriter,
@@ -68,8 +68,8 @@ async function recordUntil(
   const startMs = monotonicMs();
   let before: TraceLine | undefined;
   for (let atMs = startMs; !signal.aborted; atMs = monotonicMs()) {
-    const observation = await interruptibly(io, () => node.look(atMs));
-    // Before the line is written, so that it is written whole.
+    const observation = await interruptibly(io, () => node.sample(atMs));
+    // Catch signals before writing, so that the line is not truncated.
     io.signals?.catch();
     if (observation !== undefined) {
       const line = traceLine(observation, before);
@@ -88,19 +88,19 @@ function monotonicMs(): number {
   return Math.floor(systemClock.nowMs());
 }
 
-/** Opens a node for looking. Throws Failure where it, its configurations or its pods cannot be read to begin with. */
+/** Throws Failure if the node, its configurations or its pods cannot be read at the start. */
 async function recorder(question: OnNodeQuestion, io: Io, nowMs: number): Promise<Recorder> {
   const root = await loadRoot(question.location);
   const setup = loadSetup(question, root, loadConfiguration(question.files, root, io));
   const source = setup.stats;
   if (source.kind === 'cgroup') requireCgroup2(root);
-  const peers = createClients(setup, io.env, systemClock);
-  const watched = watchedPods(setup, peers, () => undefined);
-  const summary = watchedSummary(source, peers);
+  const clients = createClients(setup, io.env, systemClock);
+  const watched = watchedPods(setup, clients, () => undefined);
+  const summary = watchedSummary(source, clients);
   const close = (): void => {
     watched.stop();
     summary?.stop();
-    peers.close();
+    clients.close();
   };
   const first = await firstList(watched, nowMs);
   if (first instanceof Failure) {
@@ -110,19 +110,19 @@ async function recorder(question: OnNodeQuestion, io: Io, nowMs: number): Promis
   reportWarnings(io, [...setup.machineWarnings, ...watched.warnings(), ...setup.driverWarnings]);
   await summary?.first();
   const pods = watched.list;
-  const look = source.kind === 'cgroup' ? looksAtTree(root, setup, pods) : looksAtSummary(setup, summary);
+  const sample = source.kind === 'cgroup' ? treeSampler(root, setup, pods) : summarySampler(setup, summary);
   return {
     close,
-    look: (nowMs) => {
+    sample: (nowMs) => {
       const { pods: list = first, ageMs, lack } = pods.look(nowMs);
       if (lack !== undefined) io.warn(`${lack}; the pods that were read before are recorded`);
-      const seen = orNothing(() => look(list, nowMs), io);
-      if (seen === undefined) return undefined;
-      if (seen.layout !== 'single') io.warn(OTHER_FILESYSTEMS);
+      const observed = skipOnFailure(() => sample(list, nowMs), io);
+      if (observed === undefined) return undefined;
+      if (observed.layout !== 'single') io.warn(OTHER_FILESYSTEMS);
       const unlistedPods = unlistedPodCount(list, { tree: root.cgroups, layout: setup.layout });
       if (unlistedPods > 0) io.warn(incompleteList(unlistedPods));
       return {
-        ...seen,
+        ...observed,
         atMs: nowMs,
         pods: list,
         ...(unlistedPods === 0 ? {} : { unlistedPods }),
@@ -141,28 +141,28 @@ async function firstList(watched: WatchedPods, nowMs: number): Promise<readonly 
 const OTHER_FILESYSTEMS =
   'images or writable layers have a filesystem of their own here; a trace is replayed as if all were on one';
 
-type Look = (
+type Sampler = (
   pods: readonly Pod[],
   nowMs: number,
 ) => Pick<Observation, 'readings' | 'usage' | 'layout' | 'unlistedPods'>;
 
-/** As the agent itself looks. */
-function looksAtTree(root: NodeRoot, { layout, machine }: NodeSetup, pods: PodCache): Look {
-  const eyes = countingOwnPages(nodeReader({ root, layout, machine, pods }), root);
+/** Samples the same way as the agent. */
+function treeSampler(root: NodeRoot, { layout, machine }: NodeSetup, pods: PodCache): Sampler {
+  const reader = countingOwnPages(nodeReader({ root, layout, machine, pods }), root);
   return (list, nowMs) => {
-    const { readings, layout: filesystems } = eyes.signals(nowMs);
-    const unlistedPods = eyes.unlistedPods?.(list) ?? 0;
+    const { readings, layout: filesystems } = reader.signals(nowMs);
+    const unlistedPods = reader.unlistedPods?.(list) ?? 0;
     return {
       readings,
-      usage: eyes.usage(list),
+      usage: reader.usage(list),
       layout: filesystems,
       ...(unlistedPods === 0 ? {} : { unlistedPods }),
     };
   };
 }
 
-/** As somebody else looked, who writes the summary anew from time to time. */
-function looksAtSummary(setup: NodeSetup, watched: WatchedSummary | undefined): Look {
+/** Samples a kubelet's summary, or a file that another process rewrites. */
+function summarySampler(setup: NodeSetup, watched: WatchedSummary | undefined): Sampler {
   return (pods) => {
     const { summary, lack } = watched?.now() ?? {};
     if (lack !== undefined && summary === undefined) throw new Failure(EXIT.unavailable, lack);
@@ -175,10 +175,10 @@ function looksAtSummary(setup: NodeSetup, watched: WatchedSummary | undefined): 
   };
 }
 
-/** What is missing for a moment leaves a gap in the trace and does not end it. */
-function orNothing<T>(look: () => T, io: Io): T | undefined {
+/** A transient error leaves a gap in the trace instead of ending it. */
+function skipOnFailure<T>(sample: () => T, io: Io): T | undefined {
   try {
-    return look();
+    return sample();
   } catch (error) {
     if (!(error instanceof Failure) || error.status === EXIT.bug) throw error;
     io.warn(`${error.message}; nothing is recorded until it can be read`);

@@ -34,7 +34,7 @@ export interface ReplayOutput {
 }
 
 const NO_GARBAGE_COLLECTION =
-  'nodeqos collects no garbage: a kubelet under the same disk threshold first removes dead containers and unused images, and may then evict nobody';
+  'nodeqos collects no garbage: a kubelet under the same disk threshold first removes dead containers and unused images, and may then evict no pod';
 
 /** `nodeqos replay`. Stops early when stdout is closed. A truncated last line is skipped. Throws Failure. */
 export async function replayTrace(question: ReplayQuestion, output: ReplayOutput, io: Io): Promise<void> {
@@ -71,7 +71,7 @@ function replayer(
   const { kubelet, nodeqos } = loadConfiguration(files, undefined, io);
   if (compare !== undefined && nodeqos.eviction.thresholds !== undefined) {
     io.warn(
-      `${files.nodeqos ?? 'nodeqos.yaml'}: its eviction.thresholds win over those of both KubeletConfigurations`,
+      `${files.nodeqos ?? 'nodeqos.yaml'}: its eviction.thresholds override those of both KubeletConfigurations`,
     );
   }
   const replay = new Replay(evictionPolicy(kubelet, nodeqos, compat));
@@ -96,7 +96,7 @@ function* observationsIn(
       if (unlistedPods > 0) io.warn(`when it was recorded: ${incompleteList(unlistedPods)}`);
       yield reading.value;
     } else if (reading.isNoJson && isTorn) {
-      io.warn(`${reading.place}: the last line was not written to its end and is left out`);
+      io.warn(`${reading.place}: the last line is truncated and was skipped`);
     } else {
       throw new Failure(EXIT.badData, reading.message);
     }

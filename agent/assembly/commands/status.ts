@@ -18,11 +18,11 @@ import type { NodeRoot } from '../../observe/node/root.ts';
 import { writablePaths } from '../limits/write-session.ts';
 
 export interface StatusQuestion extends NodeQuestion {
-  /** Where the agent answers, if not as its lock or nodeqos.yaml says. */
+  /** Overrides the agent's address in its lock file and in nodeqos.yaml. */
   readonly listen?: string | undefined;
 }
 
-/** One look at a node. */
+/** The status of a node at one moment. */
 export interface NodeStatusReport {
   readonly status: NodeStatus;
   readonly warnings: readonly Warning[];
@@ -30,7 +30,7 @@ export interface NodeStatusReport {
   readonly hugepagesBytes: bigint | undefined;
 }
 
-/** Looks at a node once, and asks the agent that runs on it. Throws Failure. */
+/** Samples the node once and queries its running agent. Throws Failure. */
 export async function readNodeStatus(
   question: StatusQuestion,
   context: LoadContext,
@@ -103,7 +103,7 @@ async function withAgent(
   }
 }
 
-/** Absent: not known whether one runs. */
+/** An absent `agent` means that it is unknown whether one is running. */
 function withoutAgent(status: NodeStatus): NodeStatus {
   const { agent, ...rest } = status;
   return agent === null ? rest : status;

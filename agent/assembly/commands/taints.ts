@@ -50,7 +50,7 @@ export async function simulateTaints(question: TaintsQuestion, context: LoadCont
   };
 }
 
-/** Who takes the taint away expects pods to come. */
+/** Removing the taint does not uncordon the node, which a user may not expect. */
 function cordonStays({ name, isUnschedulable }: NodeObject, { remove }: TaintEdits): readonly Warning[] {
   const isRemoved = remove.some(({ key, effect = 'NoSchedule' }) =>
     isCordonTaint({ key, value: '', effect }),

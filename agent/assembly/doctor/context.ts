@@ -14,27 +14,27 @@ import type { OwnUser } from '../../observe/doctor/access.ts';
 import type { ProcessList } from '../../observe/doctor/processes.ts';
 import type { ConfigurationTexts } from '../../observe/files/configuration-files.ts';
 
-/** What the parts of the doctor share of a node. */
+/** What all of the doctor's probes share. */
 export interface DoctorContext {
   readonly root: InputRoot;
   readonly configuration: LenientConfiguration;
   readonly layout: CgroupLayout;
-  /** Of this machine; undefined on a root that is not it. */
+  /** undefined unless the root is this machine. */
   readonly processes: ProcessList | undefined;
   readonly user: OwnUser | undefined;
-  /** Whether this user may write what its owner alone may (CAP_DAC_OVERRIDE). */
-  readonly overrides: boolean;
+  /** Whether this user bypasses file permissions (CAP_DAC_OVERRIDE). */
+  readonly hasDacOverride: boolean;
 }
 
-/** Both configurations, each with how its reading ended; where it was refused, the defaults are gone by. */
+/** Both configurations with the result of reading each; an invalid one is replaced by the defaults. */
 export interface LenientConfiguration {
   readonly nodeqos: NodeQosSettings;
-  readonly nodeqosLook: ConfigurationFacts;
+  readonly nodeqosFacts: ConfigurationFacts;
   readonly kubelet: KubeletSettings;
-  readonly kubeletLook: ConfigurationFacts;
+  readonly kubeletFacts: ConfigurationFacts;
 }
 
-/** Reads both configurations like `check`, but goes on with the defaults where one is broken or cannot be read. */
+/** Reads both configurations like `check`, but falls back to the defaults if one is invalid or unreadable. */
 export function readConfigurations(files: ConfigurationFiles, root: InputRoot): LenientConfiguration {
   const own = lenient(() => nodeqosConfigurationTexts(files, root), readNodeQosConfiguration, {
     place: root.files.nameOf('etc/nodeqos/nodeqos.yaml'),
@@ -47,9 +47,9 @@ export function readConfigurations(files: ConfigurationFiles, root: InputRoot): 
   );
   return {
     nodeqos: own.settings,
-    nodeqosLook: own.look,
+    nodeqosFacts: own.facts,
     kubelet: kubelet.settings,
-    kubeletLook: kubelet.look,
+    kubeletFacts: kubelet.facts,
   };
 }
 
@@ -65,13 +65,13 @@ function lenient<S>(
   texts: () => ConfigurationTexts,
   read: Reader<S>,
   { place }: { readonly place: string },
-): { readonly settings: S; readonly look: ConfigurationFacts } {
+): { readonly settings: S; readonly facts: ConfigurationFacts } {
   let found: ConfigurationTexts;
   try {
     found = texts();
   } catch (error) {
     if (!(error instanceof Failure)) throw error;
-    return { settings: defaultsOf(read), look: { kind: 'unreadable', message: error.message } };
+    return { settings: defaultsOf(read), facts: { kind: 'unreadable', message: error.message } };
   }
   const { settings, errors, warnings } = read(found.main, found.dropIns);
   const [first] = errors;
@@ -79,16 +79,16 @@ function lenient<S>(
     const message = first === undefined ? `${place} is refused` : formatFinding(first);
     return {
       settings: defaultsOf(read),
-      look: { kind: 'refused', message, more: Math.max(0, errors.length - 1) },
+      facts: { kind: 'refused', message, more: Math.max(0, errors.length - 1) },
     };
   }
   const file = found.main?.file ?? found.dropIns[0]?.file;
-  const look: ConfigurationFacts =
+  const facts: ConfigurationFacts =
     file === undefined ? { kind: 'absent', place } : { kind: 'valid', file, warnings: warnings.length };
-  return { settings, look };
+  return { settings, facts };
 }
 
-/** No file at all is always good. */
+/** An empty configuration is always valid. */
 function defaultsOf<S>(read: Reader<S>): S {
   const { settings } = read(undefined, []);
   if (settings === undefined) throw new Error('the defaults are refused');

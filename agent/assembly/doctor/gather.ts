@@ -24,12 +24,13 @@ import { ownFacts } from './own-facts.ts';
 import { credentialsOf, kubeconfigError, socketsOf } from './source-facts.ts';
 import { writerFacts } from './writer-facts.ts';
 
-/** systemd answers a question about itself at once, or is busy with itself. */
+/** systemd answers immediately unless it is busy. */
 const BUS_TIMES = { answerMs: 3000, tryAgainMs: 10_000 };
 
 /**
- * Looks at a node, all of it, whatever is wrong with it. Writes nothing and spawns nothing; a trigger is set on
- * /proc/pressure/memory of this machine and taken away again. Throws Failure for a root or an option that cannot be used.
+ * Gathers all facts about a node. It uses the loader's parts one by one, since it continues whatever is broken. Writes and
+ * spawns nothing; a PSI trigger is briefly set on this machine's /proc/pressure/memory. Throws Failure for an unusable
+ * root or Node file.
  */
 export async function gatherFacts(question: OnNodeQuestion, env: Io['env']): Promise<DoctorFacts> {
   const root = await loadRoot(question.location);
@@ -42,21 +43,21 @@ export async function gatherFacts(question: OnNodeQuestion, env: Io['env']): Pro
   const layout = cgroupLayout(driver, kubelet.cgroupRoot);
   const native = await loadNative();
   const user = readOwnUser(diskTree('/'));
-  const scene: DoctorContext = {
+  const context: DoctorContext = {
     root,
     configuration,
     layout,
     processes: root.kind === 'host' ? listProcesses(root.files) : undefined,
     user,
-    overrides: user?.capabilities.includes('CAP_DAC_OVERRIDE') === true,
+    hasDacOverride: user?.capabilities.includes('CAP_DAC_OVERRIDE') === true,
   };
-  const own = ownFacts(scene, {
+  const own = ownFacts(context, {
     machine,
     native,
     captured,
     env,
     nodeName: nodeNameOf({ named: question.pods.nodeName ?? node?.name, env, hostname: hostname() }),
-    kubeconfigError: await kubeconfigError(scene),
+    kubeconfigError: await kubeconfigError(context),
   });
   return {
     root: { kind: kindOf(root), name: root.name },
@@ -65,7 +66,7 @@ export async function gatherFacts(question: OnNodeQuestion, env: Io['env']): Pro
       native,
       isPageSizeGiven: question.machine.pageSizeBytes !== undefined,
     }),
-    cgroup: cgroupFacts(root, layout, scene.overrides),
+    cgroup: cgroupFacts(root, layout, context.hasDacOverride),
     pressure: pressureFacts(root, machine.kernelRelease, native),
     systemd: {
       driver: {
@@ -77,16 +78,16 @@ export async function gatherFacts(question: OnNodeQuestion, env: Io['env']): Pro
       ...(await busOf(root)),
     },
     kubelet: {
-      ...present('alive', aliveOf(scene)),
-      configuration: configuration.kubeletLook,
+      ...present('alive', runningKubelet(context)),
+      configuration: configuration.kubeletFacts,
       ...present('version', node?.kubeletVersion),
       ...gateOf(configuration),
       ...reservationOf(configuration),
       ...present('readOnlyPort', kubelet.readOnlyPort),
-      credentials: credentialsOf(scene),
+      credentials: credentialsOf(context),
     },
-    runtime: present('sockets', socketsOf(scene)),
-    writers: writerFacts(scene, own),
+    runtime: present('sockets', socketsOf(context)),
+    writers: writerFacts(context, own),
     own,
   };
 }
@@ -96,8 +97,8 @@ function kindOf({ kind, capture }: NodeRoot): DoctorFacts['root']['kind'] {
   return kind === 'folder' && capture === undefined ? 'folder' : 'capture';
 }
 
-/** null: none lives here. Undefined: it could live where its processes are not seen. */
-function aliveOf({ root, processes }: DoctorContext): string | null | undefined {
+/** null: no kubelet is running. undefined: unknown, since not all processes are visible. */
+function runningKubelet({ root, processes }: DoctorContext): string | null | undefined {
   return liveKubelet(root) ?? (processes?.isWhole === true ? null : undefined);
 }
 
@@ -106,10 +107,10 @@ function gateOf({ kubelet }: LenientConfiguration): { readonly gate?: boolean } 
   return kubelet.memoryQosGateStatedTrue === true ? { gate: true } : {};
 }
 
-function reservationOf({ kubelet, kubeletLook }: LenientConfiguration): {
+function reservationOf({ kubelet, kubeletFacts }: LenientConfiguration): {
   readonly reservesMemory?: boolean;
 } {
-  return kubeletLook.kind === 'valid'
+  return kubeletFacts.kind === 'valid'
     ? { reservesMemory: kubelet.memoryReservationPolicy === 'TieredReservation' }
     : {};
 }

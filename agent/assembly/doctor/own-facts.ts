@@ -16,7 +16,7 @@ import { writablePaths } from '../limits/write-session.ts';
 import type { DoctorContext } from './context.ts';
 import { probePodSource, probeStatsSource, runtimeUnavailable, type SourceInputs } from './source-facts.ts';
 
-/** The oldest Node.js that nodeqos is tried with. */
+/** The oldest Node.js that nodeqos is tested with. */
 const OLDEST_NODE = [20, 19] as const;
 
 interface OwnInputs extends SourceInputs {
@@ -24,25 +24,25 @@ interface OwnInputs extends SourceInputs {
   readonly native: Native | NativeUnavailable;
 }
 
-/** nodeqos itself on a node. Throws nothing. */
-export function ownFacts(scene: DoctorContext, { machine, native, ...inputs }: OwnInputs): NodeqosFacts {
-  const { root, layout, configuration, user, overrides } = scene;
-  const { nodeqos, kubelet, nodeqosLook } = configuration;
+/** Facts about nodeqos itself. Never throws. */
+export function ownFacts(context: DoctorContext, { machine, native, ...inputs }: OwnInputs): NodeqosFacts {
+  const { root, layout, configuration, user, hasDacOverride } = context;
+  const { nodeqos, kubelet, nodeqosFacts } = configuration;
   const policy = memoryQosPolicy(kubelet, nodeqos);
   const { counters } = readNodeCounters(root, layout, machine);
   const { readings } = plausibleReadings(signalReadings(counters));
-  const stateFolder = stateFolderOf(scene);
-  const pods = probePodSource(scene, inputs);
+  const stateFolder = stateDirectoryOf(context);
+  const pods = probePodSource(context, inputs);
   const thresholds = evictionThresholds(kubelet, nodeqos);
   const hidden = readHiddenMemory(root);
   const isHost = root.kind === 'host';
   return {
-    configuration: nodeqosLook,
+    configuration: nodeqosFacts,
     settings: nodeqos,
     podsSource: (pods.kind === 'there' ? pods.takes : undefined) ?? nodeqos.pods.source,
     podsLook: pods,
-    statsLook: probeStatsSource(scene),
-    ...present('runtimeLack', runtimeUnavailable(scene)),
+    statsLook: probeStatsSource(context),
+    ...present('runtimeLack', runtimeUnavailable(context)),
     ...present('kubeconfigError', inputs.kubeconfigError),
     policy: {
       throttles: policy.memoryThrottlingFactor !== null,
@@ -55,7 +55,7 @@ export function ownFacts(scene: DoctorContext, { machine, native, ...inputs }: O
     },
     ...present(
       'stateFolder',
-      stateFolder === undefined ? undefined : probeStateDirectory(stateFolder, overrides),
+      stateFolder === undefined ? undefined : probeStateDirectory(stateFolder, hasDacOverride),
     ),
     ...present('lock', stateFolder === undefined ? undefined : readLockStatus(stateFolder)),
     ...present('user', isHost ? user : undefined),
@@ -65,8 +65,8 @@ export function ownFacts(scene: DoctorContext, { machine, native, ...inputs }: O
   };
 }
 
-/** Where the state of a root is; undefined for a captured node, whose state stayed there. */
-export function stateFolderOf({ root, configuration }: DoctorContext): string | undefined {
+/** The state directory; undefined for a capture, which has no state. */
+export function stateDirectoryOf({ root, configuration }: DoctorContext): string | undefined {
   return root.stateFolder === undefined || root.capture !== undefined
     ? undefined
     : writablePaths(root, configuration.nodeqos.stateDir).stateFolder;

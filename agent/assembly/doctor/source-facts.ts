@@ -19,53 +19,53 @@ import { kubeletAddress } from '../../peers/kubelet/address.ts';
 import { hasKubeletCredentials } from '../../peers/kubelet/credentials.ts';
 import type { DoctorContext } from './context.ts';
 
-/** What a look at the sources of nodeqos.yaml needs beside the scene. */
+/** What probing the configured sources needs besides the context. */
 export interface SourceInputs {
   readonly captured: Pick<CapturedTexts, 'pods'> | undefined;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Whose pods the API server would be asked for. */
+  /** The node whose pods would be requested from the API server. */
   readonly nodeName: string;
   readonly kubeconfigError: string | undefined;
 }
 
-/** Looks whether the pods of pods.source can be had, as the commands would get them. Nobody is asked. Throws nothing. */
-export function probePodSource(scene: DoctorContext, inputs: SourceInputs): SourceFacts {
-  const { source } = scene.configuration.nodeqos.pods;
-  if (inputs.captured?.pods !== undefined) return there('the pods that were captured');
+/** Checks whether pods.source is usable, without making a request. Never throws. */
+export function probePodSource(context: DoctorContext, inputs: SourceInputs): SourceFacts {
+  const { source } = context.configuration.nodeqos.pods;
+  if (inputs.captured?.pods !== undefined) return available('the pods that were captured');
   const name = parseSourceName(source);
-  if (scene.root.capture !== undefined && isRemote(name)) {
-    return { kind: 'none', found: `${source}: it stayed on the node` };
+  if (context.root.capture !== undefined && isRemote(name)) {
+    return { kind: 'none', found: `${source}: not reachable from a capture` };
   }
   switch (name.kind) {
     case 'auto':
-      return autoLook(scene);
+      return probeAuto(context);
     case 'file':
     case 'dir':
-      return pathLook(scene, { ...name, setting: 'pods.source' });
+      return probePath(context, { ...name, setting: 'pods.source' });
     case 'kubelet':
-      return kubeletLook(scene, name.url, 'pods.source');
+      return probeKubelet(context, name.url, 'pods.source');
     case 'cri':
-      return socketLook(scene, name.socket);
+      return probeSocket(context, name.socket);
     case 'api':
-      return apiLook(scene, inputs);
+      return probeApi(context, inputs);
   }
 }
 
 /** The same for stats.source. */
-export function probeStatsSource(scene: DoctorContext): SourceFacts {
-  const { root, configuration } = scene;
+export function probeStatsSource(context: DoctorContext): SourceFacts {
+  const { root, configuration } = context;
   try {
     const source = statsSource(undefined, { root, nodeqos: configuration.nodeqos });
-    if (source.kind === 'cgroup') return there('the cgroup tree');
-    if (source.kind === 'kubelet') return kubeletLook(scene, source.url, 'stats.source');
+    if (source.kind === 'cgroup') return available('the cgroup tree');
+    if (source.kind === 'kubelet') return probeKubelet(context, source.url, 'stats.source');
     const path = configuration.nodeqos.stats.source.replace(/^summary:/, '');
-    return pathLook(scene, { kind: 'file', path, setting: 'stats.source' });
+    return probePath(context, { kind: 'file', path, setting: 'stats.source' });
   } catch (error) {
-    return refused(error, 'correct stats.source in nodeqos.yaml');
+    return unavailableOnFailure(error, 'correct stats.source in nodeqos.yaml');
   }
 }
 
-/** Why there is no runtime to ask on a root that is only files; undefined where there is one or that is looked at elsewhere. */
+/** Why no runtime is available under a directory root; undefined if one is, and for other kinds of root. */
 export function runtimeUnavailable({ root, configuration }: DoctorContext): string | undefined {
   if (root.kind !== 'folder' || root.capture !== undefined) return undefined;
   const { nodeqos, kubelet } = configuration;
@@ -74,21 +74,21 @@ export function runtimeUnavailable({ root, configuration }: DoctorContext): stri
   const socket = isNamed
     ? socketPath(source.slice('cri:'.length))
     : runtimeSocket(nodeqos.runtime, kubelet, root);
-  if (socket === undefined) return 'no socket of a runtime is there';
-  return isSocket(socket) ? undefined : `${socket} is no socket of a runtime`;
+  if (socket === undefined) return 'no runtime socket was found';
+  return isSocket(socket) ? undefined : `${socket} is not a runtime socket`;
 }
 
-function there(found: string, takes?: string): SourceFacts {
+function available(found: string, takes?: string): SourceFacts {
   return { kind: 'there', found, ...(takes === undefined ? {} : { takes }) };
 }
 
-function lacking(found: string, remedy: string): SourceFacts {
+function unavailable(found: string, remedy: string): SourceFacts {
   return { kind: 'lacking', found, remedy };
 }
 
-function refused(error: unknown, remedy: string): SourceFacts {
+function unavailableOnFailure(error: unknown, remedy: string): SourceFacts {
   if (!(error instanceof Failure)) throw error;
-  return lacking(error.message, remedy);
+  return unavailable(error.message, remedy);
 }
 
 interface NamedPath {
@@ -97,113 +97,117 @@ interface NamedPath {
   readonly setting: 'pods.source' | 'stats.source';
 }
 
-function pathLook(scene: DoctorContext, named: NamedPath): SourceFacts {
+function probePath(context: DoctorContext, named: NamedPath): SourceFacts {
   const { kind, path, setting } = named;
-  if (path === '') return lacking(`${setting} names no path`, `name one in ${setting} of nodeqos.yaml`);
-  const { files } = scene.root;
+  if (path === '') return unavailable(`${setting} names no path`, `name one in ${setting} of nodeqos.yaml`);
+  const { files } = context.root;
   const file = files.nameOf(rootRelative(path));
-  const isFolder = files.readDirectory(rootRelative(path).replace(/(?<=.)\/+$/, '')).kind === 'read';
-  const denied = accessLook(scene, named, isFolder);
+  const isDirectory = files.readDirectory(rootRelative(path).replace(/(?<=.)\/+$/, '')).kind === 'read';
+  const denied = probeAccess(context, named, isDirectory);
   if (denied !== undefined) return denied;
-  if (kind === 'dir' && !isFolder) {
-    return lacking(`${file} is no folder that can be listed`, `name a folder in ${setting}`);
+  if (kind === 'dir' && !isDirectory) {
+    return unavailable(`${file} is not a readable directory`, `name a directory in ${setting}`);
   }
-  if (kind === 'file' && isFolder) {
-    const asFolder = setting === 'pods.source' ? `, or dir:${path} for a folder of manifests` : '';
-    return lacking(`${file} is a folder`, `name a file in ${setting}${asFolder}`);
+  if (kind === 'file' && isDirectory) {
+    const asDirectory = setting === 'pods.source' ? `, or dir:${path} for a manifest directory` : '';
+    return unavailable(`${file} is a directory`, `name a file in ${setting}${asDirectory}`);
   }
-  return there(`${kind}:${file}`);
+  return available(`${kind}:${file}`);
 }
 
-function accessLook(
-  { root, overrides }: DoctorContext,
+function probeAccess(
+  { root, hasDacOverride }: DoctorContext,
   { path, setting }: NamedPath,
-  isFolder: boolean,
+  isDirectory: boolean,
 ): SourceFacts | undefined {
   const file = root.files.nameOf(rootRelative(path));
-  const isRead = (): boolean => isFolder || root.files.readFile(rootRelative(path)).kind === 'read';
+  const isRead = (): boolean => isDirectory || root.files.readFile(rootRelative(path)).kind === 'read';
   const inArchive = root.kind === 'archive' && !isRead() ? 'ENOENT' : undefined;
-  const code = root.kind === 'archive' ? inArchive : readAccessError(file, overrides);
+  const code = root.kind === 'archive' ? inArchive : readAccessError(file, hasDacOverride);
   if (code === undefined) return undefined;
   return code === 'ENOENT' || code === 'ENOTDIR'
-    ? lacking(`${file} is not there`, `put it there, or set ${setting} in nodeqos.yaml`)
-    : lacking(
+    ? unavailable(`${file} is not there`, `put it there, or set ${setting} in nodeqos.yaml`)
+    : unavailable(
         `${file} cannot be read (${code})`,
         `run as a user who may read it, or set ${setting} in nodeqos.yaml`,
       );
 }
 
-function kubeletLook(scene: DoctorContext, url: string, setting: NamedPath['setting']): SourceFacts {
+function probeKubelet(context: DoctorContext, url: string, setting: NamedPath['setting']): SourceFacts {
   try {
     const address = kubeletAddress(url);
-    if (address.scheme === 'http') return there(`kubelet:${address.text}; it was not asked`);
-    const bad = credentialsOf(scene).find(({ of, state }) => of === 'kubelet' && state !== 'readable');
+    if (address.scheme === 'http') return available(`kubelet:${address.text}; not queried`);
+    const bad = credentialsOf(context).find(({ of, state }) => of === 'kubelet' && state !== 'readable');
     if (bad !== undefined) {
       const how = typeof bad.state === 'object' ? `cannot be read (${bad.state.code})` : 'is not there';
-      return lacking(
+      return unavailable(
         `kubelet:${address.text} needs credentials, and ${bad.path} ${how}`,
         'put the file there for the user of nodeqos, or correct kubelet: in nodeqos.yaml',
       );
     }
-    return hasKubeletCredentials(scene.configuration.nodeqos.kubelet)
-      ? there(`kubelet:${address.text}; it was not asked`)
-      : lacking(
+    return hasKubeletCredentials(context.configuration.nodeqos.kubelet)
+      ? available(`kubelet:${address.text}; not queried`)
+      : unavailable(
           `kubelet:${address.text} needs credentials, and there are none`,
           'set kubelet.tokenFile in nodeqos.yaml, or kubelet.clientCertificateFile and clientKeyFile',
         );
   } catch (error) {
-    return refused(error, `correct ${setting} in nodeqos.yaml`);
+    return unavailableOnFailure(error, `correct ${setting} in nodeqos.yaml`);
   }
 }
 
-/** A socket that pods.source names is one of this machine under any root, as whoever connects to it takes it. */
-function socketLook({ overrides }: DoctorContext, named: string): SourceFacts {
+/** As for the CRI client, a socket in pods.source is a path on this machine under any root. */
+function probeSocket({ hasDacOverride }: DoctorContext, named: string): SourceFacts {
   const path = socketPath(named);
   const remedy = 'start the runtime, or set pods.source in nodeqos.yaml to where it listens';
-  if (path === undefined) return lacking(`cri:${named} names no socket`, remedy);
-  if (!isSocket(path)) return lacking(`${path} is no socket that can be seen`, remedy);
-  return writeAccessError(path, overrides) === undefined
-    ? there(`cri:${path}; it was not asked`)
-    : lacking(
+  if (path === undefined) return unavailable(`cri:${named} names no socket`, remedy);
+  if (!isSocket(path)) return unavailable(`${path} is not a visible socket`, remedy);
+  return writeAccessError(path, hasDacOverride) === undefined
+    ? available(`cri:${path}; not queried`)
+    : unavailable(
         `this user may not open ${path}`,
         'run as root, or as a user of the group that owns the socket',
       );
 }
 
-function apiLook(scene: DoctorContext, { env, nodeName, kubeconfigError }: SourceInputs): SourceFacts {
-  const { api } = scene.configuration.nodeqos;
+function probeApi(context: DoctorContext, { env, nodeName, kubeconfigError }: SourceInputs): SourceFacts {
+  const { api } = context.configuration.nodeqos;
   const remedy = 'name a kubeconfig that can be read in api.kubeconfig of nodeqos.yaml';
   if (api.kubeconfig !== undefined) {
-    const file = scene.root.files.nameOf(rootRelative(api.kubeconfig));
-    const code = readAccessError(file, scene.overrides);
-    if (code !== undefined) return lacking(`api: ${file} cannot be read (${code})`, remedy);
+    const file = context.root.files.nameOf(rootRelative(api.kubeconfig));
+    const code = readAccessError(file, context.hasDacOverride);
+    if (code !== undefined) return unavailable(`api: ${file} cannot be read (${code})`, remedy);
     return kubeconfigError === undefined
-      ? there(`api, by ${file}; it was not asked for the pods of node ${nodeName}`)
-      : lacking(kubeconfigError, 'correct the kubeconfig, or name another in api.kubeconfig of nodeqos.yaml');
+      ? available(`api, by ${file}; not queried for the pods of node ${nodeName}`)
+      : unavailable(
+          kubeconfigError,
+          'correct the kubeconfig, or name another in api.kubeconfig of nodeqos.yaml',
+        );
   }
   const isInside = (env['KUBERNETES_SERVICE_HOST'] ?? '') !== '';
   const token = `${SERVICE_ACCOUNT_FOLDER}/token`;
-  if (!isInside) return lacking('api: no kubeconfig is named, and this is no pod of a cluster', remedy);
-  return readAccessError(token, scene.overrides) === undefined
-    ? there(`api, by the pod's service account; it was not asked for the pods of node ${nodeName}`)
-    : lacking(`api: ${token} cannot be read`, remedy);
+  if (!isInside)
+    return unavailable('api: no kubeconfig is named, and nodeqos is not running in a pod', remedy);
+  return readAccessError(token, context.hasDacOverride) === undefined
+    ? available(`api, by the pod's service account; not queried for the pods of node ${nodeName}`)
+    : unavailable(`api: ${token} cannot be read`, remedy);
 }
 
-/** What `auto` would take, in its order: the kubelet and the runtime of this machine, then files. */
-function autoLook(scene: DoctorContext): SourceFacts {
-  const { root, configuration } = scene;
-  const peer = root.kind === 'host' && !root.isFake ? peerHere(scene) : undefined;
-  if (peer !== undefined) return there(`auto: ${peer}; it was not asked`, peer);
+/** The source that `auto` would choose: the local kubelet, the local runtime, then files. */
+function probeAuto(context: DoctorContext): SourceFacts {
+  const { root, configuration } = context;
+  const peer = root.kind === 'host' && !root.isFake ? localPeer(context) : undefined;
+  if (peer !== undefined) return available(`auto: ${peer}; not queried`, peer);
   if (root.isFake && root.files.readFile(PODS_FILE).kind === 'read') {
-    return there(`auto: ${root.files.nameOf(PODS_FILE)}`);
+    return available(`auto: ${root.files.nameOf(PODS_FILE)}`);
   }
-  const folder = configuration.kubelet.staticPodPath;
-  return folder !== null && root.files.readDirectory(rootRelative(folder)).kind === 'read'
-    ? there(`auto: static pods of ${root.files.nameOf(rootRelative(folder))}`)
-    : { kind: 'none', found: 'auto: nothing is there that tells which pods run here' };
+  const directory = configuration.kubelet.staticPodPath;
+  return directory !== null && root.files.readDirectory(rootRelative(directory)).kind === 'read'
+    ? available(`auto: static pods of ${root.files.nameOf(rootRelative(directory))}`)
+    : { kind: 'none', found: 'auto: no pod source was found' };
 }
 
-function peerHere({ root, configuration }: DoctorContext): string | undefined {
+function localPeer({ root, configuration }: DoctorContext): string | undefined {
   const { nodeqos, kubelet } = configuration;
   const isOpen = kubelet.readOnlyPort !== undefined;
   if (liveKubelet(root) !== undefined && (isOpen || hasKubeletCredentials(nodeqos.kubelet))) {
@@ -214,11 +218,11 @@ function peerHere({ root, configuration }: DoctorContext): string | undefined {
   return socket !== undefined && isSocket(socket) ? `cri:${socket}` : undefined;
 }
 
-/** The sockets that may be the runtime's; undefined on a root that is not this machine. */
+/** Candidate runtime sockets; undefined unless the root is this machine. */
 export function socketsOf({
   root,
   configuration,
-  overrides,
+  hasDacOverride,
 }: DoctorContext): readonly SocketFacts[] | undefined {
   if (root.kind !== 'host') return undefined;
   const { nodeqos, kubelet } = configuration;
@@ -229,7 +233,7 @@ export function socketsOf({
     ...named(own, 'nodeqos.yaml'),
     ...named(kubelet.containerRuntimeEndpoint, 'KubeletConfiguration'),
   ];
-  return runtimeSockets(stated, overrides);
+  return runtimeSockets(stated, hasDacOverride);
 }
 
 function named(endpoint: string | undefined, from: NamedSocket['from']): readonly NamedSocket[] {
@@ -238,30 +242,34 @@ function named(endpoint: string | undefined, from: NamedSocket['from']): readonl
 }
 
 /**
- * The files with credentials that the configuration names, and the token of the pod that nodeqos may run in. They are not
- * opened here. None on a captured node, whose credentials stayed there.
+ * The configured credential files and the pod's service account token, without opening them. Empty for a capture, which
+ * has no credentials.
  */
-export function credentialsOf({ root, configuration, overrides }: DoctorContext): readonly CredentialFacts[] {
+export function credentialsOf({
+  root,
+  configuration,
+  hasDacOverride,
+}: DoctorContext): readonly CredentialFacts[] {
   if (root.capture !== undefined || root.kind === 'archive') return [];
   const { kubelet, api } = configuration.nodeqos;
-  const lookAt = (of: CredentialFacts['of'], path: string): CredentialFacts => ({
+  const probe = (of: CredentialFacts['of'], path: string): CredentialFacts => ({
     of,
     path,
-    state: stateOf(hostPath(root, path), overrides),
+    state: stateOf(hostPath(root, path), hasDacOverride),
   });
   const files = [kubelet.tokenFile, kubelet.caFile, kubelet.clientCertificateFile, kubelet.clientKeyFile];
   return [
-    ...files.flatMap((path) => (path === undefined ? [] : [lookAt('kubelet', path)])),
-    ...(api.kubeconfig === undefined ? [] : [lookAt('api', api.kubeconfig)]),
+    ...files.flatMap((path) => (path === undefined ? [] : [probe('kubelet', path)])),
+    ...(api.kubeconfig === undefined ? [] : [probe('api', api.kubeconfig)]),
     ...(api.kubeconfig === undefined && root.kind === 'host'
-      ? [lookAt('api', `${SERVICE_ACCOUNT_FOLDER}/token`)].filter(({ state }) => state !== 'missing')
+      ? [probe('api', `${SERVICE_ACCOUNT_FOLDER}/token`)].filter(({ state }) => state !== 'missing')
       : []),
   ];
 }
 
 /**
- * What `run` would say against api.kubeconfig or a file that it names; no server is asked. Undefined where it is good, where none
- * is named, and on a captured node.
+ * The error that `run` would report for api.kubeconfig or a file that it names; no request is made. undefined if it is
+ * valid or unset, and for a capture.
  */
 export async function kubeconfigError({ root, configuration }: DoctorContext): Promise<string | undefined> {
   const { kubeconfig } = configuration.nodeqos.api;
@@ -278,8 +286,8 @@ export async function kubeconfigError({ root, configuration }: DoctorContext): P
   }
 }
 
-function stateOf(path: string, overrides: boolean): CredentialFacts['state'] {
-  const code = readAccessError(path, overrides);
+function stateOf(path: string, hasDacOverride: boolean): CredentialFacts['state'] {
+  const code = readAccessError(path, hasDacOverride);
   if (code === undefined) return 'readable';
   return code === 'ENOENT' || code === 'ENOTDIR' ? 'missing' : { code };
 }

@@ -8,12 +8,12 @@ import { findOomd, otherAgents, type ProcessList, runningNodeqos } from '../../o
 import { present } from '../../observe/files/present.ts';
 import { readBootId } from '../../observe/node/machine.ts';
 import type { DoctorContext } from './context.ts';
-import { stateFolderOf } from './own-facts.ts';
+import { stateDirectoryOf } from './own-facts.ts';
 
-/** Who else is there. Throws nothing. */
-export function writerFacts(scene: DoctorContext, own: Pick<NodeqosFacts, 'lock'>): WriterFacts {
-  const { root, layout, processes } = scene;
-  const journal = journalOf(scene);
+/** Other software that writes limits or kills processes. Never throws. */
+export function writerFacts(context: DoctorContext, own: Pick<NodeqosFacts, 'lock'>): WriterFacts {
+  const { root, layout, processes } = context;
+  const journal = journalOf(context);
   const isSeen = root.cgroups.readFile('cgroup.controllers').kind === 'read';
   const values = isSeen ? foreignValues(root.cgroups, layout, journal) : { own: 0 };
   if (processes === undefined) return { hiddenUnits: [], values };
@@ -29,23 +29,23 @@ export function writerFacts(scene: DoctorContext, own: Pick<NodeqosFacts, 'lock'
 }
 
 function othersOf(list: ProcessList, { lock }: Pick<NodeqosFacts, 'lock'>): readonly number[] | undefined {
-  const holder = lock?.kind === 'held' ? lock.pid : undefined;
-  const others = runningNodeqos(list.processes).filter((pid) => pid !== process.pid && pid !== holder);
+  const owner = lock?.kind === 'held' ? lock.pid : undefined;
+  const others = runningNodeqos(list.processes).filter((pid) => pid !== process.pid && pid !== owner);
   return others.length === 0 && !list.isWhole ? undefined : others;
 }
 
-function journalOf(scene: DoctorContext): JournalContents {
-  const folder = stateFolderOf(scene);
-  if (folder === undefined) return { lack: 'the journal stayed on the node' };
-  const read = readJournalFile(folder);
+function journalOf(context: DoctorContext): JournalContents {
+  const directory = stateDirectoryOf(context);
+  if (directory === undefined) return { lack: 'a capture has no journal' };
+  const read = readJournalFile(directory);
   switch (read.kind) {
     case 'missing':
       return { records: new Map() };
     case 'damaged':
     case 'failed':
-      return { lack: `the journal does not tell whose they are (${read.message})` };
+      return { lack: `the journal cannot be read (${read.message})` };
     case 'read': {
-      const { files, cgroups } = scene.root;
+      const { files, cgroups } = context.root;
       const bootId = readBootId(files) ?? null;
       return pruneJournal(read.reading.journal, bootId, (cgroup) => cgroups.inodeOf(cgroup));
     }

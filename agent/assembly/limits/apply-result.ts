@@ -6,13 +6,13 @@ import type { Outcome, WriteResult } from '../../../cgroup/write/apply.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
 import { EXIT, type ExitStatus } from '../../exit.ts';
 
-/** A plan's entry and what became of it; both are absent in a dry run. `error` is null where it was written. */
+/** A plan entry with its outcome and error, both absent in a dry run. `error` is null on success. */
 export interface ApplyEntry extends PlanEntry {
   readonly outcome?: Outcome;
   readonly error?: string | null;
-  /** Through whom it was written, where there is more than one way. */
+  /** The writer that was used, if there was a choice. */
   readonly writer?: LimitWriter;
-  /** Why it was written directly although it is wanted through systemd. */
+  /** Why it was written directly instead of through systemd. */
   readonly because?: string;
 }
 
@@ -32,7 +32,7 @@ export interface ApplyReport {
   readonly status: ExitStatus;
 }
 
-/** Makes the document; `others` are counts of what needed no write. */
+/** `others` counts the values that needed no write. */
 export function applyResult(
   results: readonly WriteResult<PlanEntry>[],
   others: Readonly<Record<string, number>>,
@@ -70,7 +70,7 @@ export function dryRunResult(
   };
 }
 
-/** The exit status for what became of writes; what is missing or has vanished is no failure. */
+/** The exit status for write results; a missing or vanished cgroup is not a failure. */
 export function statusOfResults(results: readonly WriteResult<unknown>[]): ExitStatus {
   const failed = results.filter(({ outcome }) => outcome === 'failed');
   return statusOfFailures(
@@ -80,8 +80,8 @@ export function statusOfResults(results: readonly WriteResult<unknown>[]): ExitS
 }
 
 /**
- * The exit status for the system's codes of what failed: 0 without any, 77 when nothing at all could be written for lack of
- * permission, else 74.
+ * The exit status for the errno codes of failed writes: 0 if there are none, 77 if all are permission errors and nothing
+ * was written, else 74.
  */
 export function statusOfFailures(codes: readonly (string | undefined)[], hasWritten: boolean): ExitStatus {
   if (codes.length === 0) return EXIT.ok;

@@ -45,13 +45,13 @@ async function writePlan(entries: readonly PlanEntry[], root: NodeRoot, session:
   if (applied.kind === 'not-journalled') {
     throw new Failure(
       statusOf(applied.code),
-      `nothing was written, since the old values cannot be kept: ${applied.message}`,
+      `nothing was written, since the old values cannot be journalled: ${applied.message}`,
     );
   }
   return applied.results.map((result) => ({ ...result, write: result.write.entry }));
 }
 
-/** The inode is looked at right after planning: a cgroup that is made anew from now on is not the planned one. */
+/** Records the inode right after planning, so that a cgroup that is recreated later is not written to. */
 function plannedWrite(entry: PlanEntry, root: NodeRoot): readonly PlannedWrite[] {
   const { cgroup, file, desired, action } = entry;
   if (action !== 'write' || cgroup === null) {

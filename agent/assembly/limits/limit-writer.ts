@@ -12,10 +12,10 @@ import { systemClock } from '../../observe/node/system-clock.ts';
 /** `memoryQos.writer`. */
 export type WriterSetting = LimitWriter | 'auto';
 
-/** The limit files of a node, by whichever way they are written. */
+/** A node's limit files, written directly or through systemd. */
 export interface NodeLimits {
   readonly files: LimitFiles;
-  /** Lets go of the bus, if there is one. */
+  /** Closes the D-Bus connection, if there is one. */
   readonly close: () => void;
 }
 
@@ -24,15 +24,15 @@ export interface NodeLimitsOptions {
   readonly mount: Mount;
   /** The setting that is in force now. */
   readonly writer: () => WriterSetting;
-  /** Told why systemd does not set values at the moment; undefined when it does again. */
+  /** Called with the reason when systemd becomes unavailable, and with undefined when it recovers. */
   readonly told?: (lack: string | undefined) => void;
 }
 
-/** Where every system bus listens that systemd starts. */
+/** The well-known address of the system bus. */
 export const SYSTEM_BUS = '/run/dbus/system_bus_socket';
 const CGROUP_MOUNT = '/sys/fs/cgroup';
 
-/** Limits of this machine can go through its systemd; a folder, a fake node and a mount elsewhere have none. */
+/** Only this machine's limits can be set through systemd; a directory, a fake node or another mount is written directly. */
 export function nodeLimits({ root, mount, writer, told }: NodeLimitsOptions): NodeLimits {
   const direct = limitFiles(mount);
   if (!hasSystemd(root)) return { files: direct, close: () => undefined };
@@ -48,13 +48,13 @@ export function nodeLimits({ root, mount, writer, told }: NodeLimitsOptions): No
   };
 }
 
-/** Which way values go, and why not the one that is wanted. */
+/** The writer in use, and why it is not the preferred one. */
 export interface LimitWriterChoice {
   readonly memoryQosWriter: LimitWriter;
   readonly memoryQosWriterBecause?: string;
 }
 
-/** Asks systemd, once, whether values of the cgroups below `kubepods` can go through it. */
+/** Probes once whether systemd can set the limits below `kubepods`. */
 export async function chooseLimitWriter(
   root: NodeRoot,
   kubepods: string,

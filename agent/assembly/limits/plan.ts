@@ -27,8 +27,8 @@ export async function loadPlan(
 }
 
 /**
- * Reads the node's cgroups, where there is a node, and plans. Nothing is written. Throws Failure
- * 64 or 69 where a value depends on a memory capacity that is not known.
+ * Reads the cgroup tree, unless offline, and plans. Writes nothing. Throws Failure 64 or 69 if a value depends on an
+ * unknown memory capacity.
  */
 export function planOfNode(node: LoadedNode): PlanOfNode {
   const { root, kubelet, nodeqos, policy, layout, machine } = node;
@@ -53,7 +53,7 @@ export function planOfNode(node: LoadedNode): PlanOfNode {
     isListIncomplete: coverage.unlisted.length > 0,
     warnings: [...node.warnings, ...foreignListWarnings(coverage)],
   });
-  // A memory.high for want of a capacity would be `max`, which is another plan and not an unknown one.
+  // Without a capacity memory.high would be `max`, which would pass for a real plan.
   if (plan.entries.some(({ reason }) => reason === CAPACITY_NOT_KNOWN)) {
     requireCapacity(node);
   }

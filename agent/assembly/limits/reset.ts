@@ -65,13 +65,13 @@ export async function resetLimits(question: ResetQuestion, io: Io): Promise<Appl
 }
 
 /**
- * Writing cgroups needs no disk, and a full one is when limits may have to go (`apt remove`): what the journal holds is put
- * back without a lock. An agent that has no lock either writes no limit, so nothing is written twice.
+ * Limits may have to be removed while the disk is full (`apt remove`), and writing cgroups needs no disk, so the journal
+ * is restored without a lock. An agent without the lock writes no limits, so the two cannot conflict.
  */
 function warnWithoutLock(io: Io): (why: string) => void {
   return (why) => {
     io.warn(
-      `no lock can be taken (${why}); no other nodeqos is known to write, so this one goes on without it`,
+      `no lock can be taken (${why}); no other nodeqos is known to write, so this one continues without it`,
     );
   };
 }
@@ -114,12 +114,12 @@ async function planReset(
   }
 }
 
-/** Puts back what the journal holds; what failed stays in it for the next reset. */
+/** Restores the journalled values; those that fail stay in the journal for the next reset. */
 async function restore(session: WriteSession, io: Io): Promise<ResetOutcome> {
   const { results, unchanged, changedByOthers, notForgotten } = await restoreJournal(session);
   if (notForgotten !== undefined) {
     io.warn(
-      `the journal could not be shortened (${notForgotten.message}); what was put back stays in it, and the next reset finds that unchanged`,
+      `the journal could not be compacted (${notForgotten.message}); the restored values stay in it, and the next reset finds them unchanged`,
     );
   }
   return {
@@ -130,7 +130,7 @@ async function restore(session: WriteSession, io: Io): Promise<ResetOutcome> {
   };
 }
 
-/** Sets every kubepods cgroup to the kernel's defaults. The journal then has nothing more to say about them. */
+/** Sets every kubepods cgroup to the kernel's defaults and drops its journal records. */
 async function makeNeutral(
   root: NodeRoot,
   top: string,
@@ -143,7 +143,7 @@ async function makeNeutral(
   if (applied.kind === 'not-journalled') {
     throw new Failure(
       statusOf(applied.code),
-      `nothing was written, since the old values cannot be kept: ${applied.message}`,
+      `nothing was written, since the old values cannot be journalled: ${applied.message}`,
     );
   }
   const failed = new Set(
@@ -181,7 +181,7 @@ async function planNeutral(
     ...unlisted.map((cgroup) => ({
       ...warning(
         'unreadable-folder',
-        `${root.cgroups.nameOf(cgroup)} cannot be listed: what is below it stays as it is`,
+        `${root.cgroups.nameOf(cgroup)} cannot be listed: its subtree is left unchanged`,
       ),
       cgroup,
     })),
@@ -190,6 +190,6 @@ async function planNeutral(
 }
 
 function changedByOther(record: LimitTarget): Warning {
-  const message = `${record.cgroup}/${record.file} was changed by somebody else since nodeqos wrote it; the value from before nodeqos is put back all the same`;
+  const message = `${record.cgroup}/${record.file} was changed by another writer since nodeqos wrote it; the original value is restored anyway`;
   return { ...warning('changed-by-others', message), cgroup: record.cgroup };
 }

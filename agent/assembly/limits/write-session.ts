@@ -10,38 +10,38 @@ import { readBootId } from '../../observe/node/machine.ts';
 import type { NodeRoot } from '../../observe/node/root.ts';
 import { nodeLimits, type WriterSetting } from './limit-writer.ts';
 
-/** Where a root can be written: its cgroup mount, and the folder of nodeqos' own state. */
+/** The cgroup mount and the state directory of a writable root. */
 export interface WritablePaths {
   readonly cgroupMountPath: string;
   readonly stateFolder: string;
 }
 
-/** What a command that writes holds while it does. */
+/** The resources that a command holds while it writes. */
 export interface WriteSession {
   readonly files: LimitFiles;
   readonly journal: JournalFile;
-  /** Whether the process has been told to end. */
+  /** Whether SIGINT or SIGTERM has been received. */
   interrupted(): boolean;
 }
 
-/** Who writes, and what tells it to stop. */
+/** The command that writes. */
 export interface Writer {
   readonly command: string;
   readonly io: Pick<Io, 'signal' | 'signals'>;
   /** `memoryQos.writer`. */
   readonly limitWriter: WriterSetting;
   /**
-   * Told why there is no lock, where a full or read-only disk takes none and no living holder is known: the command then goes
-   * on without one. Absent: it is refused.
+   * If set, the command continues without a lock when the disk is full or read-only and no live owner is known, and this
+   * is called with the reason. Otherwise the command fails.
    */
-  readonly withoutLock?: (why: string) => void;
+  readonly withoutLock?: (reason: string) => void;
 }
 
-const DEFAULT_STATE_FOLDER = '/var/lib/nodeqos';
+const DEFAULT_STATE_DIRECTORY = '/var/lib/nodeqos';
 
 /**
- * Where to write, with the state folder that nodeqos.yaml names, below the root. Throws Failure 64 for a captured node:
- * what is written there changes no node, and the capture would no longer say what the node had.
+ * Resolves `stateDir` inside the root. Throws Failure 64 for a capture: writing to it would change no node and falsify the
+ * capture.
  */
 export function writablePaths(root: NodeRoot, stateDir: string): WritablePaths {
   const { cgroupMountPath, stateFolder } = root;
@@ -51,12 +51,15 @@ export function writablePaths(root: NodeRoot, stateDir: string): WritablePaths {
       `${root.name} is a captured node, which cannot be written to; use plan on it`,
     );
   }
-  return { cgroupMountPath, stateFolder: `${stateFolder.slice(0, -DEFAULT_STATE_FOLDER.length)}${stateDir}` };
+  return {
+    cgroupMountPath,
+    stateFolder: `${stateFolder.slice(0, -DEFAULT_STATE_DIRECTORY.length)}${stateDir}`,
+  };
 }
 
 /** Opens the journal of a root; changes nothing yet. Throws Failure 65 for one that cannot be trusted, 74, 77. */
-export function openJournal(root: NodeRoot, places: WritablePaths): JournalFile {
-  const opening = openJournalFile(places.stateFolder, readBootId(root.files) ?? null, (cgroup) =>
+export function openJournal(root: NodeRoot, paths: WritablePaths): JournalFile {
+  const opening = openJournalFile(paths.stateFolder, readBootId(root.files) ?? null, (cgroup) =>
     root.cgroups.inodeOf(cgroup),
   );
   switch (opening.kind) {
@@ -70,33 +73,33 @@ export function openJournal(root: NodeRoot, places: WritablePaths): JournalFile 
 }
 
 /**
- * Takes the lock, opens the journal and the mount, and hands them to `act`; lets go of everything at the end, also when the
- * process is told to end meanwhile. Throws Failure: 75 when somebody else writes, 69, 65, 74, 77.
+ * Acquires the lock, opens the journal and the mount, and calls `act`. Releases everything afterwards, after a signal too.
+ * Throws Failure: 75 if the lock is held, 69, 65, 74, 77.
  */
 export async function withWriteSession<T>(
   root: NodeRoot,
-  places: WritablePaths,
+  paths: WritablePaths,
   writer: Writer,
   act: (session: WriteSession) => Promise<T>,
 ): Promise<T> {
-  const { stateFolder, cgroupMountPath } = places;
+  const { stateFolder, cgroupMountPath } = paths;
   if (isInCgroupFilesystem(stateFolder, cgroupMountPath)) {
-    const why = `lies among cgroups (the mount is ${cgroupMountPath}), where a new folder is a new cgroup`;
+    const reason = `lies among cgroups (the mount is ${cgroupMountPath}), where a new folder is a new cgroup`;
     throw new Failure(
       EXIT.badData,
-      `stateDir: ${stateFolder} ${why}; name a place outside of the mount in nodeqos.yaml`,
+      `stateDir: ${stateFolder} ${reason}; name a place outside of the mount in nodeqos.yaml`,
     );
   }
   writer.io.signals?.catch();
   const release = lockFor(writer, acquireLock(stateFolder, writer.command, Date.now()));
   process.once('exit', release);
   try {
-    const mount = mountOf(root, places);
+    const mount = mountOf(root, paths);
     const { files, close } = nodeLimits({ root, mount, writer: () => writer.limitWriter });
     try {
       return await act({
         files,
-        journal: openJournal(root, places),
+        journal: openJournal(root, paths),
         interrupted: () => writer.io.signal.aborted,
       });
     } finally {
@@ -109,7 +112,7 @@ export async function withWriteSession<T>(
   }
 }
 
-/** What lets go of the lock in the end. Throws Failure where there is none and the writer does not go on without it. */
+/** Returns the function that releases the lock. Throws Failure if it was not acquired and the writer requires it. */
 function lockFor({ withoutLock }: Writer, lock: Lock): () => void {
   switch (lock.kind) {
     case 'held':
@@ -127,16 +130,16 @@ function lockFor({ withoutLock }: Writer, lock: Lock): () => void {
   }
 }
 
-/** The mount of a root, opened only to look: for --dry-run, which takes no lock. The caller closes it. Throws Failure 69. */
-export function mountOf(root: NodeRoot, places: WritablePaths): Mount {
-  const mount = openMount(places.cgroupMountPath, root.kind !== 'host' || root.isFake);
+/** Opens the cgroup mount without taking the lock. The caller closes it. Throws Failure 69. */
+export function mountOf(root: NodeRoot, paths: WritablePaths): Mount {
+  const mount = openMount(paths.cgroupMountPath, root.kind !== 'host' || root.isFake);
   if (!mount.ok) {
     throw new Failure(EXIT.unavailable, mount.message);
   }
   return mount.value;
 }
 
-/** The exit status for a call of the system that failed. */
+/** The exit status for an errno code. */
 export function statusOf(code: string): ExitStatus {
   return isPermission(code) ? EXIT.notPermitted : EXIT.ioError;
 }

@@ -4,7 +4,7 @@ import type { Io } from '../../io.ts';
 
 type OptionTable = Readonly<Record<string, Options>>;
 
-/** `node-name` as yargs also gives it: `nodeName`. */
+/** The camel-case alias that yargs adds: `node-name` becomes `nodeName`. */
 type CamelCase<Name extends string> = Name extends `${infer Head}-${infer Tail}`
   ? `${Head}${Capitalize<CamelCase<Tail>>}`
   : Name;
@@ -14,7 +14,7 @@ type Arguments<O extends OptionTable> = {
   [Name in keyof InferredOptionTypes<O> as CamelCase<Name & string>]: InferredOptionTypes<O>[Name];
 };
 
-/** One command: what it is called with, and what it does. It gives the exit status, or throws a Failure. */
+/** A command: its options and its handler, which returns the exit status or throws a Failure. */
 export interface Command<O extends OptionTable = OptionTable, P extends OptionTable = OptionTable> {
   /** As in the usage line: `explain <pod>`. */
   readonly signature: string;

@@ -8,12 +8,12 @@ import { yamlText } from './yaml-text.ts';
 
 export type OutputFormat = 'table' | 'json' | 'yaml';
 
-/** Prints a document of the contract as JSON: two spaces, bigint as exact integers, keys that are undefined left out. */
+/** Prints JSON indented by two spaces, with bigints as exact integers and without undefined keys. */
 function printJson(io: Io, document: object): void {
   io.out(`${jsonText(document, 2)}\n`);
 }
 
-/** Prints a document as its format asks; `table` is the form for people and is only made when it is wanted. */
+/** Prints a document in the given format; `table` is called only for that format. */
 export function printDocument(io: Io, format: OutputFormat, document: object, table: () => string): void {
   switch (format) {
     case 'json':
@@ -28,7 +28,7 @@ export function printDocument(io: Io, format: OutputFormat, document: object, ta
 }
 
 /** How a table is laid out. */
-export interface TableForm {
+export interface TableLayout {
   /** The columns that are aligned to the right. */
   readonly right?: readonly number[];
   /** The column whose cells are cut in the middle where the table would be wider than a terminal. Nothing is cut in a pipe. */
@@ -36,13 +36,13 @@ export interface TableForm {
 }
 
 /**
- * Draws rows under a head as plain columns without borders; text is aligned to the left unless `form` says otherwise.
- * Control characters of the cells are made visible, so that a pod's name cannot move the cursor.
+ * Draws a borderless table, left-aligned by default. Control characters in cells are escaped, so that a pod name cannot
+ * move the cursor.
  */
 export function drawTable(
   head: readonly string[],
   rows: readonly (readonly string[])[],
-  { right = [], fit }: TableForm = {},
+  { right = [], fit }: TableLayout = {},
 ): string {
   const cells = fitted(
     [head, ...rows].map((row) => row.map(visible)),
@@ -62,13 +62,13 @@ export function drawTable(
     .join('\n')}\n`;
 }
 
-/** A name that is shorter than this says too little to tell one pod from another. */
-const LEAST_NAME_COLUMNS = 24;
+/** Shorter names no longer distinguish pods. */
+const MIN_NAME_COLUMNS = 24;
 const GAP_COLUMNS = 2;
 
 function fitted(
   lines: readonly (readonly string[])[],
-  fit: TableForm['fit'],
+  fit: TableLayout['fit'],
 ): readonly (readonly string[])[] {
   if (fit?.screen.isTerminal !== true) return lines;
   const width = (column: number): number =>
@@ -79,7 +79,7 @@ function fitted(
   const left = fit.screen.columns - others.reduce((sum, one) => sum + one, 0);
   const shorten = nameShortener(
     lines.map((line) => line[fit.column] ?? ''),
-    Math.max(left, LEAST_NAME_COLUMNS),
+    Math.max(left, MIN_NAME_COLUMNS),
   );
   return lines.map((line) => line.map((cell, column) => (column === fit.column ? shorten(cell) : cell)));
 }
@@ -123,7 +123,7 @@ const EMPTY_FRAME = {
   middle: '',
 };
 
-/** Bytes in binary units where that is exact, counts as they are, a share without the noise of its 32 bits: 10.5%. */
+/** Bytes in binary units if that is exact, counts unchanged, a percentage without float32 noise: 10.5%. */
 export function thresholdAmountText(amount: Amount, signal: Signal): string {
   if ('percentage' in amount) {
     return `${Number((amount.percentage * 100).toPrecision(6))}%`;

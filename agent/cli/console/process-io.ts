@@ -5,27 +5,26 @@ import { isJournalStream } from '../../report/log/log.ts';
 import { visible } from '../../text/visible.ts';
 import { StopSignals } from './stop-signals.ts';
 
-/** An Io with an end: what was handed to the logger is written before the process goes. */
+/** An Io that must be closed, which flushes the logger before the process exits. */
 export interface ProcessIo extends Io {
-  close(): Promise<LastWords>;
+  close(): Promise<FlushResult>;
 }
 
-/** What became of the output at the end. */
-interface LastWords {
-  /** The system's code where stdout could not be written, as on a full disk; a reader that went away is no fault. */
-  readonly fault: string | undefined;
-  /** False where a reader does not take what is left, and would keep the process from ending. */
-  readonly areTaken: boolean;
+/** The result of flushing the output. */
+interface FlushResult {
+  /** The errno code if stdout could not be written, as on a full disk. EPIPE is not a failure. */
+  readonly errorCode: string | undefined;
+  /** False if a stalled reader would keep the process from exiting. */
+  readonly isDrained: boolean;
 }
 
 /**
- * The real outside of a command: the process' own streams, and a logger for warnings that is loaded only when there is
- * one to give. A stream that fails (`| head`, a full disk) ends the output and never the command: `apply` whose words nobody
- * reads must still do its work and give its own status.
+ * The Io of the real process, with a logger that is loaded at the first warning. A failed stream (`| head`, a full disk)
+ * ends the output, never the command: `apply` must still finish and return its own status.
  */
 export function processIo(owner: NodeJS.Process): ProcessIo {
   const signals = new StopSignals(owner);
-  const said = new Set<string>();
+  const logged = new Set<string>();
   let logging: Promise<Logger> | undefined;
 
   const readerGone = new AbortController();
@@ -40,13 +39,13 @@ export function processIo(owner: NodeJS.Process): ProcessIo {
     });
   }
   const isOutFile = fstatSync(owner.stdout.fd).isFile();
-  const unhurried = new Map<NodeJS.WriteStream, NonBlockingStream>();
+  const nonBlocking = new Map<NodeJS.WriteStream, NonBlockingStream>();
   const write = (stream: NodeJS.WriteStream, text: string): void => {
     if (failed.has(stream)) return;
     try {
       // Node's stream for a file ignores a short write, which is how a disk that fills up first shows. writeFileSync loops.
       if (stream === owner.stdout && isOutFile) writeFileSync(owner.stdout.fd, Buffer.from(text));
-      else (unhurried.get(stream) ?? stream).write(text);
+      else (nonBlocking.get(stream) ?? stream).write(text);
     } catch (error) {
       fail(stream, error as NodeJS.ErrnoException);
     }
@@ -55,7 +54,7 @@ export function processIo(owner: NodeJS.Process): ProcessIo {
     out: (text) => {
       write(owner.stdout, text);
     },
-    // What is said after a warning is written after it, though the logger may still be loading.
+    // Keeps the order of warnings and later output while the logger is still loading.
     err: (text) => {
       if (logging === undefined) write(owner.stderr, text);
       else
@@ -65,11 +64,11 @@ export function processIo(owner: NodeJS.Process): ProcessIo {
     },
     readerGone: readerGone.signal,
     neverWait: () => {
-      for (const stream of [owner.stdout, owner.stderr]) unhurried.set(stream, neverWait(stream));
+      for (const stream of [owner.stdout, owner.stderr]) nonBlocking.set(stream, neverWait(stream));
     },
     warn: (message) => {
-      if (said.has(message)) return;
-      said.add(message);
+      if (logged.has(message)) return;
+      logged.add(message);
       logging ??= import('../../report/log/log.ts').then(({ createLog }) =>
         createLog({ stream: owner.stderr, underJournal: isJournalStream(owner.env, 2), level: 'info' }),
       );
@@ -79,7 +78,7 @@ export function processIo(owner: NodeJS.Process): ProcessIo {
     },
     isTerminal: owner.stdout.isTTY,
     isErrTerminal: owner.stderr.isTTY,
-    // A terminal changes its size while it is watched.
+    // The terminal can be resized at any time.
     get columns() {
       return owner.stdout.isTTY ? owner.stdout.columns : 100;
     },
@@ -91,55 +90,55 @@ export function processIo(owner: NodeJS.Process): ProcessIo {
     signals,
     close: async () => {
       (await logging)?.end();
-      const open = [...unhurried].filter(([stream]) => !failed.has(stream));
-      const taken = await Promise.all(open.map(([, writer]) => writer.end()));
-      // What was written last is only known to have failed once the stream has tried.
+      const open = [...nonBlocking].filter(([stream]) => !failed.has(stream));
+      const drained = await Promise.all(open.map(([, writer]) => writer.end()));
+      // A failure of the last write is reported asynchronously.
       await new Promise((resolve) => setImmediate(resolve));
       const code = failed.get(owner.stdout);
-      return { fault: code === 'EPIPE' ? undefined : code, areTaken: !taken.includes(false) };
+      return { errorCode: code === 'EPIPE' ? undefined : code, isDrained: !drained.includes(false) };
     },
   };
 }
 
-/** What may wait for a reader; beyond it lines are dropped, since memory is what the node is short of. */
-const MOST_WAITING_BYTES = 1024 * 1024;
-/** At the end, how long a reader may take for what still waits. */
-const LAST_WORDS_MS = 1000;
+/** The buffer limit. Further lines are dropped, since the node may be short of memory. */
+const MAX_BUFFERED_BYTES = 1024 * 1024;
+/** How long the reader has to drain the buffer at exit. */
+const DRAIN_TIMEOUT_MS = 1000;
 
 /** A stream whose writer never waits for its reader. */
 export interface NonBlockingStream {
   write(text: string): void;
-  /** Resolves when all was taken, or after a while; then with false. */
+  /** Resolves to true once the buffer is drained, or to false on timeout. */
   end(): Promise<boolean>;
 }
 
 /**
- * Writes to a stream without ever waiting for its reader, and without keeping all that it does not take: a journal that is
- * starved itself must neither stop the agent nor have it take the memory that the node is short of. What is too much is
- * dropped and counted.
+ * Writes without blocking and with a bounded buffer: a starved journald must neither stall the agent nor make it use up
+ * the node's memory. Excess lines are dropped and counted.
  */
 export function neverWait(stream: NodeJS.WriteStream): NonBlockingStream {
-  let lost = 0;
+  let dropped = 0;
   return {
     write: (text) => {
-      if (stream.writableLength > MOST_WAITING_BYTES) {
-        lost += 1;
+      if (stream.writableLength > MAX_BUFFERED_BYTES) {
+        dropped += 1;
         return;
       }
-      const missed = lost === 0 ? '' : `${lost} lines before this one were not taken and are lost\n`;
-      lost = 0;
+      const missed =
+        dropped === 0 ? '' : `${dropped} lines were dropped before this one: the reader is too slow\n`;
+      dropped = 0;
       stream.write(`${missed}${text}`);
     },
     end: async () => {
-      if (stream.writableLength > 0) await takenOrLate(stream);
+      if (stream.writableLength > 0) await drainOrTimeout(stream);
       return stream.writableLength === 0;
     },
   };
 }
 
-function takenOrLate(stream: NodeJS.WriteStream): Promise<void> {
+function drainOrTimeout(stream: NodeJS.WriteStream): Promise<void> {
   return new Promise((resolve) => {
-    const timer = setTimeout(resolve, LAST_WORDS_MS);
+    const timer = setTimeout(resolve, DRAIN_TIMEOUT_MS);
     stream.write('', () => {
       clearTimeout(timer);
       resolve();

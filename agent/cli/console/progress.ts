@@ -1,21 +1,21 @@
 import type { Io } from '../../io.ts';
 
-/** What is done before nobody needs to be told how far it is. */
+/** Commands that finish sooner show no progress. */
 const QUIET_MS = 500;
 const STEP_MS = 100;
 const BAR_WIDTH = 30;
 
-/** A bar on a person's terminal that shows how far a long command is; nothing anywhere else, and nothing for a short one. */
+/** A progress bar on stderr, shown only on a terminal and only for a slow command. */
 export class Progress {
   readonly #io: Io;
-  readonly #what: string;
+  readonly #label: string;
   readonly #nowMs: () => number;
   readonly #startMs: number;
   #shownMs: number | undefined;
 
-  constructor(io: Io, what: string, nowMs: () => number) {
+  constructor(io: Io, label: string, nowMs: () => number) {
     this.#io = io;
-    this.#what = what;
+    this.#label = label;
     this.#nowMs = nowMs;
     this.#startMs = nowMs();
   }
@@ -29,10 +29,10 @@ export class Progress {
     const full = Math.round(Math.min(1, done) * BAR_WIDTH);
     const bar = '#'.repeat(full).padEnd(BAR_WIDTH, '.');
     const percent = `${Math.floor(Math.min(1, done) * 100)}%`.padStart(4);
-    this.#io.err(`\r${this.#what} [${bar}] ${percent}${this.#left(done, nowMs)}\u001b[K`);
+    this.#io.err(`\r${this.#label} [${bar}] ${percent}${this.#left(done, nowMs)}\u001b[K`);
   }
 
-  /** Takes the bar away, so that what is said next stands on a line of its own. */
+  /** Erases the bar, so that the next message starts on a clean line. */
   clear(): void {
     if (this.#shownMs === undefined) return;
     this.#shownMs = undefined;

@@ -4,10 +4,7 @@ import type { Command } from './command.ts';
 
 type OptionsOf = Pick<Command, 'options'>;
 
-/**
- * Refuses `--check=foo`: the parser takes any text after a switch's `=` for a yes or a no. Throws Failure 64. `argv` is
- * what follows `nodeqos`.
- */
+/** Rejects `--check=foo`, which yargs would coerce to a boolean. `argv` is what follows `nodeqos`. Throws Failure 64. */
 export function rejectFlagValues(argv: readonly string[], commands: readonly OptionsOf[]): void {
   const switches = new Set(
     commands
@@ -24,7 +21,7 @@ export function rejectFlagValues(argv: readonly string[], commands: readonly Opt
   }
 }
 
-/** The arguments with the last value of each option that is given several times and takes one. */
+/** Keeps the last value of each repeated single-value option. */
 export function lastOfRepeated(
   args: Readonly<Record<string, unknown>>,
   { options }: OptionsOf,
@@ -42,8 +39,8 @@ function camelCase(name: string): string {
 }
 
 /**
- * Refuses an option or argument that is there and empty, which mostly is a shell variable that nobody set: an empty node
- * name would choose no pod, and an empty root the folder one is in. Throws Failure 64.
+ * Rejects an empty option or argument, usually an unset shell variable: an empty node name would select no pod, and an
+ * empty root the working directory. Throws Failure 64.
  */
 export function rejectEmptyValues(args: Readonly<Record<string, unknown>>, command: Command): void {
   for (const name of Object.keys(command.positionals)) {
@@ -57,7 +54,7 @@ export function rejectEmptyValues(args: Readonly<Record<string, unknown>>, comma
   }
 }
 
-/** The parser's own words as one sentence that names the option, what is wrong and where to look further. */
+/** Rewrites a yargs error as one line that names the option, the problem and where to find help. */
 export function usageMessage(message: string): string {
   const sentence = message.replaceAll(/\s*\n\s*/g, ' ').trim();
   if (sentence.includes('--help')) return sentence;
@@ -81,8 +78,8 @@ function rephrased(sentence: string): string {
 }
 
 /**
- * For options that say what is asked about (yargs: `coerce`). Of most options that are given twice the last one counts, so that
- * they can be added to a line; here an answer about the last would pass for one about all. Throws Failure 64.
+ * A yargs `coerce` for options that name the subject of a command. Normally the last of a repeated option wins, so that
+ * overrides can be appended; here a result for the last would be mistaken for one about all. Throws Failure 64.
  */
 export function singleValue<T>(option: string): (value: T) => T {
   return (value) => {

@@ -22,12 +22,11 @@ export function wrapText(text: string, width: number, indent = 0): string {
 }
 
 /**
- * An Io whose lines are at most as wide as its columns: a longer one goes on below, under the start of its last column (or
- * a little to the right of its own start). Warnings come in their place between the lines, each once. A word that is wider
- * than a line stays whole.
+ * An Io that wraps long lines, continuing under the start of their last column (or slightly indented). Warnings appear in
+ * order between the lines, each once. A word wider than a line is not broken.
  */
 export function foldedIo(io: Io): Io {
-  const said = new Set<string>();
+  const logged = new Set<string>();
   return {
     out: (text) => {
       io.out(fold(text, io.columns));
@@ -36,8 +35,8 @@ export function foldedIo(io: Io): Io {
       io.err(fold(text, io.columns));
     },
     warn: (message) => {
-      if (!said.has(message)) {
-        said.add(message);
+      if (!logged.has(message)) {
+        logged.add(message);
         io.err(fold(`warning: ${message}\n`, io.columns));
       }
     },
@@ -76,7 +75,7 @@ function foldLine(line: string, columns: number): string {
   return [...lines, rest].join('\n');
 }
 
-/** Where the last column starts that leaves a third of the width, else two places right of the line's own start. */
+/** The start of the last column that leaves a third of the width, else the line's indent plus two. */
 function hangingIndent(line: string, columns: number): number {
   const limit = Math.floor((columns * 2) / 3);
   let indent = (/^ */.exec(line)?.[0].length ?? 0) + 2;

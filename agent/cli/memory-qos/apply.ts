@@ -13,7 +13,7 @@ import { planCommand } from './plan.ts';
 
 export const applyCommand = defineCommand({
   signature: 'apply',
-  summary: 'Write the plan once, whatever the mode says; old values go into the journal first',
+  summary: 'Apply the plan once, regardless of the mode; old values are journalled first',
   positionals: {},
   options: {
     ...ON_NODE_OPTIONS,
@@ -33,7 +33,7 @@ export const applyCommand = defineCommand({
   },
 });
 
-/** Prints the document; for people the writes as a table, what failed once each with its reason, and a line that sums up. */
+/** Prints the document. The table format lists the writes, each distinct error once, and the totals. */
 export function printApplyResult(io: Io, format: OutputFormat, result: ApplyResult): void {
   reportWarnings(io, result.warnings);
   const failed = result.entries.filter(({ outcome }) => outcome === 'failed').length;
@@ -45,7 +45,7 @@ export function printApplyResult(io: Io, format: OutputFormat, result: ApplyResu
   printDocument(io, format, result, () => resultTable(result, io.isTerminal));
 }
 
-/** How many values did not go through systemd although they should have, and why; undefined where none did so. */
+/** How many writes bypassed systemd, and why; undefined if none did. */
 function directWrites({ entries }: ApplyResult): string | undefined {
   const reasons = entries.flatMap(({ because }) => (because === undefined ? [] : [because]));
   const [first, ...others] = new Set(reasons);
@@ -72,7 +72,7 @@ function resultTable(result: ApplyResult, isTerminal: boolean): string {
   return `${[table, ...[...errors].map((error) => `${visible(error)}\n`)].join('')}${sums.join(', ')}\n`;
 }
 
-/** Counts of the summary that are no word by themselves after a number. */
+/** Labels for summary keys that do not read well after a number. */
 const SUM_WORDS: Readonly<Record<string, string>> = { write: 'to write', keep: 'kept' };
 
 /** The pod and container where they are known, else the cgroup's own name. */

@@ -14,7 +14,7 @@ import { type NodeArguments, nodeQuestion } from '../question.ts';
 /** `nodeqos plan`: every intended cgroup write with its formula. Nothing is written. */
 export const planCommand = defineCommand({
   signature: 'plan',
-  summary: 'Every intended cgroup write, nothing written',
+  summary: 'Show every intended cgroup write without writing',
   positionals: {},
   options: {
     ...NODE_OPTIONS,
@@ -37,7 +37,8 @@ interface PlanArguments extends NodeArguments {
 }
 
 async function runPlan(args: PlanArguments, io: Io): Promise<ExitStatus> {
-  const { plan, mount } = await loadPlan(nodeQuestion(args), io);
+  const question = nodeQuestion(args);
+  const { plan, mount } = await loadPlan(question, io);
   reportWarnings(io, plan.warnings);
   const hasWrites = plan.summary.write > 0;
   if (args.check && args.output === 'table' && !hasWrites) io.out(nothingToWrite(plan));
@@ -76,9 +77,9 @@ interface Group {
   readonly rows: readonly Row[];
 }
 
-/** The plan for people: the node first, then pod by pod, each value with its formula; defaults that stay are counted only. */
+/** The node first, then each pod, every value with its formula. Unchanged defaults are only counted. */
 export function planTable(plan: MemoryQosPlan): string {
-  const shown = plan.entries.filter((entry) => !isRestingDefault(entry));
+  const shown = plan.entries.filter((entry) => !isUnchangedDefault(entry));
   const groups = groupEntries(shown);
   const rows = [HEAD, ...groups.flatMap(({ rows: own }) => own)];
   const widths = {
@@ -95,7 +96,7 @@ export function planTable(plan: MemoryQosPlan): string {
   return `${[...lines, '', summaryLine(plan, plan.entries.length - shown.length)].join('\n')}\n`;
 }
 
-/** The short answer of a check, where a table would only repeat what is there. */
+/** The output of `--check` when the node matches the plan. */
 export function nothingToWrite({ summary: { keep, missing } }: MemoryQosPlan): string {
   const kept = counted(BigInt(keep), 'value is', 'values are');
   const rest = counted(BigInt(missing), 'belongs', 'belong');
@@ -116,12 +117,12 @@ function headLines({ node, policy }: MemoryQosPlan): readonly string[] {
 
 function summaryLine({ summary }: MemoryQosPlan, hidden: number): string {
   const { write, keep, missing } = summary;
-  const resting = hidden === 0 ? '' : ` (${hidden} of them defaults, not shown)`;
-  return `${write} to write, ${keep} to keep${resting}, ${missing} missing`;
+  const defaults = hidden === 0 ? '' : ` (${hidden} of them defaults, not shown)`;
+  return `${write} to write, ${keep} to keep${defaults}, ${missing} missing`;
 }
 
-/** 0 and max that are there already are most of a plan and say nothing to a reader. */
-function isRestingDefault({ action, file, current, desired }: PlanEntry): boolean {
+/** Unchanged defaults (0 and max) make up most of a plan and are noise. */
+function isUnchangedDefault({ action, file, current, desired }: PlanEntry): boolean {
   return action === 'keep' && current === desired && desired === (file === 'memory.high' ? 'max' : '0');
 }
 
@@ -200,7 +201,7 @@ function widest(texts: readonly string[]): number {
   return texts.reduce((width, text) => Math.max(width, text.length), 0);
 }
 
-/** What would change, cgroup by cgroup in bytewise order. A value that is not known has no line with a minus. */
+/** The changes per cgroup, in bytewise order. An unknown current value has no `-` line. */
 export function planDiff(entries: readonly PlanEntry[]): string {
   const sections = new Map<string, string[]>();
   for (const entry of entries.filter(({ action }) => action === 'write')) {
@@ -220,9 +221,9 @@ export function planDiff(entries: readonly PlanEntry[]): string {
 }
 
 /**
- * A shell script that writes the plan, in write order, each line with its reason. `mount` is the absolute path of the
- * cgroup2 mount. What has no known cgroup is said in a comment. The writes are one compound command, which a shell parses to
- * its end before it runs any of it: a truncated script is a syntax error and writes nothing.
+ * A shell script that applies the plan in write order, each line with its reason. `mount` is the absolute path of the
+ * cgroup2 mount. Entries without a known cgroup become comments. The writes form one compound command, which a shell
+ * parses completely before running it: a truncated script is a syntax error and writes nothing.
  */
 export function planScript(entries: readonly PlanEntry[], mount: string): string {
   const lines = entries
@@ -233,7 +234,7 @@ export function planScript(entries: readonly PlanEntry[], mount: string): string
         ? `# cgroup not known: ${visible(ownerOf(entry))} ${file} ${desired}  # ${reason}`
         : `printf ${desired} > ${shellWord(`${mount}/${cgroup}/${file}`)}  # ${reason}`;
     });
-  // Braces around no command are a syntax error too.
+  // Empty braces are a syntax error too.
   const body = lines.every((line) => line.startsWith('#')) ? lines : ['{', ...lines, '}  # end of plan'];
   return ['#!/bin/sh', 'set -eu', ...body].map((line) => `${line}\n`).join('');
 }
@@ -243,7 +244,7 @@ function ownerOf({ namespace, pod, container }: PlanEntry): string {
   return container === null ? name : `${name}/${container}`;
 }
 
-/** A path as one word of sh. Names come from files that anybody may have written, so all but plain ones are quoted. */
+/** Quotes a path for sh unless it is plain: names come from untrusted files. */
 function shellWord(path: string): string {
   return /^[A-Za-z0-9_./:@%+=,-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;
 }

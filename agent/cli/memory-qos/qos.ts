@@ -16,7 +16,7 @@ export interface QosArguments extends NodeArguments {
 /** `nodeqos qos`: classes and effective resources of pods. It needs no cgroup tree. */
 export const qosCommand = defineCommand({
   signature: 'qos',
-  summary: 'Classes and effective resources of pods',
+  summary: 'Show the QoS classes and effective resources of pods',
   positionals: {},
   options: {
     ...NODE_OPTIONS,
@@ -34,7 +34,7 @@ export async function runQos(args: QosArguments, io: Io): Promise<ExitStatus> {
   return EXIT.ok;
 }
 
-/** The pods of a QosReport for people: short numbers, and below them how to read them. */
+/** The pods with rounded numbers, followed by a legend. */
 export function qosTable(pods: readonly PodEntry[], screen: Screen): string {
   if (pods.length === 0) {
     return 'no pods\n';
@@ -60,14 +60,14 @@ const LEGEND = [
   'Sizes are rounded; exact numbers, and those of each container: -o json',
 ].join('\n');
 
-/** The computed class, and what the status says where that is another one. */
+/** The computed class, and the one in the pod's status if it differs. */
 function className(pod: PodEntry): string {
   return pod.reportedQosClass === null || pod.reportedQosClass === pod.qosClass
     ? pod.qosClass
     : `${pod.qosClass} (status: ${pod.reportedQosClass})`;
 }
 
-/** Thousandths of a core as Kubernetes writes them: 250m, 2. */
+/** Millicores as Kubernetes writes them: 250m, 2. */
 function cores(milli: bigint): string {
   return milli % 1000n === 0n ? String(milli / 1000n) : `${milli}m`;
 }

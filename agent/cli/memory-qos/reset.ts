@@ -6,7 +6,7 @@ import { printApplyResult } from './apply.ts';
 
 export const resetCommand = defineCommand({
   signature: 'reset',
-  summary: 'Put back every value that the journal holds',
+  summary: 'Restore the original values from the journal',
   positionals: {},
   options: {
     ...ROOT_OPTIONS,

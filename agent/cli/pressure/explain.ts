@@ -11,7 +11,7 @@ import { nodeQuestion } from '../question.ts';
 
 export const explainCommand = defineCommand({
   signature: 'explain <pod>',
-  summary: 'All that nodeqos knows of one pod, in sentences',
+  summary: 'Explain the QoS class, limits and eviction rank of one pod',
   positionals: {
     pod: { type: 'string', demandOption: true, describe: 'NAMESPACE/NAME' },
   },

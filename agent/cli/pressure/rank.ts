@@ -15,7 +15,7 @@ import { nodeQuestion } from '../question.ts';
 
 export const rankCommand = defineCommand({
   signature: 'rank',
-  summary: 'Who would be evicted under a signal, in order, and why',
+  summary: 'Rank pods in eviction order for a signal, with reasons',
   positionals: {},
   options: {
     ...NODE_OPTIONS,
@@ -25,25 +25,25 @@ export const rankCommand = defineCommand({
       choices: SIGNALS,
       default: 'memory.available',
       requiresArg: true,
-      describe: 'The eviction signal that is low',
+      describe: 'Eviction signal to rank for',
     },
     compat: {
       choices: ['nodeqos', 'kubelet'],
       default: 'nodeqos',
       requiresArg: true,
-      describe: "Whose order: nodeqos' own, or the kubelet's with its known faults",
+      describe: 'Rank as nodeqos does, or as the kubelet does with its known bugs',
     },
     groups: {
       choices: ['ignore', 'count'],
       requiresArg: true,
-      describe: 'Whether a pod of a group counts with the priority of the group [default: eviction.groups]',
+      describe: 'Whether members of a pod group are ranked by its priority [default: eviction.groups]',
     },
   },
   run: async (args, io) => {
     if (args.groups === 'count' && args.compat === 'kubelet') {
       throw new Failure(
         EXIT.usage,
-        '--groups count does not go with --compat kubelet, which knows no groups',
+        '--groups count cannot be combined with --compat kubelet, which knows no groups',
       );
     }
     const { signal, compat, groups } = args;
@@ -55,23 +55,23 @@ export const rankCommand = defineCommand({
   },
 });
 
-const HEAD = ['#', 'POD', 'CLASS', 'PRIORITY', 'USAGE', 'REQUEST', 'OVER', 'GOES'];
+const HEAD = ['#', 'POD', 'CLASS', 'PRIORITY', 'USAGE', 'REQUEST', 'OVER', 'EVICT'];
 const RIGHT = [0, 3, 4, 5, 6];
-/** Nobody can request process IDs, so the columns about requests would be empty. */
-const HEAD_WITHOUT_REQUESTS = ['#', 'POD', 'CLASS', 'PRIORITY', 'PIDS', 'GOES'];
+/** PIDs cannot be requested, so the request columns would be empty. */
+const HEAD_WITHOUT_REQUESTS = ['#', 'POD', 'CLASS', 'PRIORITY', 'PIDS', 'EVICT'];
 const RIGHT_WITHOUT_REQUESTS = [0, 3, 4];
 const POD_COLUMN = 1;
 
-/** The ranking for people: the numbers of each pod, then in words who goes first and who is passed over before. */
+/** The numbers of each pod, then the first victim and the pods skipped before it, with reasons. */
 export function rankingTable(signal: Signal, order: readonly RankedPod[], screen: Screen): string {
   if (order.length === 0) return 'There is no pod to evict.\n';
   const resource = starvedResource(signal);
   const hasRequests = resource !== 'pids';
   const amount = resource === 'memory' || resource === 'disk' ? humanBytes : String;
   const shown = (value: bigint | null): string => (value === null ? '-' : value === 0n ? '0' : amount(value));
-  let turn = 0;
+  let position = 0;
   const rows = order.map((pod) => {
-    if (pod.evictable) turn += 1;
+    if (pod.evictable) position += 1;
     return [
       String(pod.rank),
       `${pod.namespace}/${pod.name}`,
@@ -79,7 +79,7 @@ export function rankingTable(signal: Signal, order: readonly RankedPod[], screen
       String(pod.priority),
       shown(pod.usage),
       ...(hasRequests ? [shown(pod.request), shown(pod.overRequest)] : []),
-      pod.evictable ? `${turn}.` : 'no',
+      pod.evictable ? `${position}.` : 'no',
     ];
   });
   const table = drawTable(hasRequests ? HEAD : HEAD_WITHOUT_REQUESTS, rows, {
@@ -91,16 +91,16 @@ export function rankingTable(signal: Signal, order: readonly RankedPod[], screen
 
 function outcome(signal: Signal, order: readonly RankedPod[], screen: Screen): string {
   const at = order.findIndex((pod) => pod.evictable);
-  const passedOver = (at < 0 ? order : order.slice(0, at)).map((pod) => sentence(pod, screen));
+  const skipped = (at < 0 ? order : order.slice(0, at)).map((pod) => sentence(pod, screen));
   const first = order[at];
   const head =
     first === undefined
-      ? `When ${signal} falls below its threshold, nobody may go:`
-      : `When ${signal} falls below its threshold, this pod goes first:\n${sentence(first, screen)}`;
-  if (passedOver.length === 0) return `${head}\n`;
+      ? `When ${signal} falls below its threshold, no pod can be evicted:`
+      : `When ${signal} falls below its threshold, this pod is evicted first:\n${sentence(first, screen)}`;
+  if (skipped.length === 0) return `${head}\n`;
   return first === undefined
-    ? `${[head, ...passedOver].join('\n')}\n`
-    : `${[head, 'Ahead of it:', ...passedOver].join('\n')}\n`;
+    ? `${[head, ...skipped].join('\n')}\n`
+    : `${[head, 'Skipped before it:', ...skipped].join('\n')}\n`;
 }
 
 function sentence(pod: RankedPod, screen: Screen): string {

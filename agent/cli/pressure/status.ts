@@ -17,7 +17,7 @@ import { nodeQuestion } from '../question.ts';
 
 export const statusCommand = defineCommand({
   signature: 'status',
-  summary: 'Signals, thresholds and conditions of a node at this moment',
+  summary: 'Show the current signals, thresholds and conditions of a node',
   positionals: {},
   options: {
     ...NODE_OPTIONS,
@@ -52,7 +52,7 @@ export interface StatusView {
   readonly nowMs: number;
 }
 
-/** A status for people: signals with their thresholds and the distance to them, conditions, pressure, host. */
+/** Signals with their thresholds and the distance to each, then conditions, pressure, agent and host. */
 export function statusTable(view: StatusView): string {
   const { status } = view;
   const parts = [
@@ -108,10 +108,10 @@ function stateText({ met, metSinceMs, inGrace }: ThresholdEntry, nowMs: number):
   if (!met) return 'ok';
   const since =
     typeof metSinceMs === 'number' ? ` for ${humanDuration(Math.max(0, nowMs - metSinceMs))}` : '';
-  return inGrace ? `met${since}, in its grace` : `MET${since}`;
+  return inGrace ? `met${since}, in its grace period` : `MET${since}`;
 }
 
-/** Thresholds that nothing can be said about. */
+/** Thresholds whose signal was not observed. */
 function unobserved(status: NodeStatus): readonly string[] {
   const seen = new Set(status.signals.map(({ signal }) => signal));
   const missing = new Set(
@@ -121,7 +121,7 @@ function unobserved(status: NodeStatus): readonly string[] {
   return [`Not observed, so neither met nor cleared: ${[...missing].toSorted().join(', ')}`];
 }
 
-/** The kubelet's number beside the kernel's, and words where they are far apart or huge pages are in the way. */
+/** Compares the kubelet's available memory with the kernel's, with a note on a large gap and on huge pages. */
 function memoryNotes(view: StatusView): readonly string[] {
   const memory = view.status.signals.find(({ signal }) => signal === 'memory.available');
   const kernels = view.status.memAvailableBytes;
@@ -145,7 +145,7 @@ function memoryNotes(view: StatusView): readonly string[] {
 const KUBELET_SEES_MORE =
   "They are far apart: slab and other kernel memory are not in the kubelet's number, so memory can run out unseen.";
 const KUBELET_SEES_LESS =
-  'They are far apart: active page cache counts as used for the kubelet, so pods may go while memory could be reclaimed.';
+  'They are far apart: active page cache counts as used for the kubelet, so pods may be evicted while memory could be reclaimed.';
 
 /** A twentieth of the capacity. */
 function isWide(gap: bigint, capacity: bigint): boolean {
@@ -163,7 +163,7 @@ function pressureLine(status: NodeStatus): readonly string[] {
   ];
 }
 
-/** How the agent stands, where one runs. */
+/** The status of the running agent, if there is one. */
 function agentLines(agent: AgentView | null | undefined, nowMs: number): readonly string[] {
   if (agent === null || agent === undefined) return [];
   const { pid, mode, lastTickAt, evictions, evictionsBecause, configurationValid, configurationError } =
@@ -182,7 +182,7 @@ function agentLines(agent: AgentView | null | undefined, nowMs: number): readonl
     ...(configurationValid === false
       ? [
           visible(
-            `Agent: its configuration was refused and the last good one stays: ${configurationError ?? ''}`,
+            `Agent: configuration rejected, the previous one stays in force: ${configurationError ?? ''}`,
           ),
         ]
       : []),

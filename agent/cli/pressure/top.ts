@@ -20,7 +20,7 @@ const MIN_INTERVAL_MS = 100;
 
 export const topCommand = defineCommand({
   signature: 'top',
-  summary: 'The status of a node again and again: live on a terminal, else one JSON line for each look',
+  summary: 'Watch the status of a node: live on a terminal, else one JSON line per refresh',
   positionals: {},
   options: {
     ...NODE_OPTIONS,
@@ -30,9 +30,9 @@ export const topCommand = defineCommand({
       type: 'string',
       default: '1s',
       requiresArg: true,
-      describe: 'Time between two looks, 100ms to 1h',
+      describe: 'Refresh interval, 100ms to 1h',
     },
-    count: { type: 'string', requiresArg: true, describe: 'End after this many looks' },
+    count: { type: 'string', requiresArg: true, describe: 'Exit after this many refreshes' },
     output: {
       alias: 'o',
       choices: ['table', 'jsonl'],
@@ -60,7 +60,7 @@ interface TopSession {
   readonly count: number;
 }
 
-/** Looks until it is told to end, or nobody reads. Throws Failure where already the first look fails. */
+/** Refreshes until interrupted or until stdout is closed. Throws Failure if the first refresh fails. */
 async function watch({ question, io, display, intervalMs, count }: TopSession): Promise<ExitStatus> {
   io.signals?.catch();
   const { signal, readerGone } = io;
@@ -95,7 +95,7 @@ async function refresh(question: StatusQuestion, io: Io, display: Display, isFir
   }
 }
 
-/** Whether the time passed without being told to end. */
+/** Returns false if the sleep was interrupted. */
 async function pause(ms: number, stopped: AbortSignal): Promise<boolean> {
   try {
     await sleep(ms, undefined, { signal: stopped });
@@ -106,7 +106,7 @@ async function pause(ms: number, stopped: AbortSignal): Promise<boolean> {
   }
 }
 
-/** One NodeStatus a line. */
+/** One NodeStatus per line. */
 function jsonLines(io: Io): Display {
   return {
     show: ({ status, warnings }, messages) => {
@@ -126,17 +126,17 @@ function countOf(text: string): number {
   throw new Failure(EXIT.usage, `--count ${text}: give a whole number from 1`);
 }
 
-/** What is done with each look. */
+/** Where each refresh is shown. */
 export interface Display {
-  /** `said` are the warnings of this look. */
+  /** `messages` are the warnings of this refresh. */
   show(report: NodeStatusReport, messages: readonly string[]): void;
-  /** A look that failed after one that did not: the node may be back in a moment. */
+  /** A refresh failed after an earlier one succeeded: the error may be transient. */
   showError(message: string): void;
-  /** Leaves everything as it was. What is shown afterwards needs no cleaning up, so the process may be killed then. */
+  /** Restores the terminal. Later output needs no cleanup, so the process may be killed from then on. */
   close(): void;
 }
 
-/** ECMA-48 and xterm: another screen and back, no cursor and back, and drawing over what is there without a flicker. */
+/** ECMA-48 and xterm sequences: the alternate screen, hiding the cursor, and redrawing without flicker. */
 const ENTER = '\u001b[?1049h\u001b[?25l\u001b[2J';
 const LEAVE = '\u001b[?25h\u001b[?1049l';
 const CLEAR_SCREEN = '\u001b[2J';
@@ -145,8 +145,8 @@ const CLEAR_LINE = '\u001b[K';
 const CLEAR_BELOW = '\u001b[J';
 
 /**
- * Shows each look in the place of the one before, on a screen of its own that is gone at the end; where stdout is no terminal,
- * or one that cannot move its cursor, one below the other. Lines that do not fit below are left out.
+ * Redraws each refresh in place on the alternate screen, dropping lines that do not fit. In a pipe or on a dumb terminal,
+ * refreshes are appended instead.
  */
 export function terminalScreen(io: Io, interval: string): Display {
   const isLive = io.isTerminal && io.env['TERM'] !== 'dumb';
@@ -188,7 +188,7 @@ export function terminalScreen(io: Io, interval: string): Display {
 }
 
 function head(nowMs: number, interval: string): string {
-  return `nodeqos top, ${new Date(nowMs).toISOString().slice(0, 19)}Z, every ${interval}; Ctrl-C ends\n`;
+  return `nodeqos top, ${new Date(nowMs).toISOString().slice(0, 19)}Z, every ${interval}; Ctrl-C quits\n`;
 }
 
 function note(message: string, columns: number): string {

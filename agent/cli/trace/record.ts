@@ -6,12 +6,12 @@ import { defineCommand } from '../console/command.ts';
 import { ON_NODE_OPTIONS, STATS_OPTIONS } from '../options.ts';
 import { ifGiven, onNodeQuestion, parseAll } from '../question.ts';
 
-/** More often than this nothing on a node changes, and looking is all that would happen. */
+/** A node does not change faster than this; sampling more often would only burn CPU. */
 const MIN_INTERVAL_MS = 10;
 
 export const recordCommand = defineCommand({
   signature: 'record',
-  summary: 'Write down what evictions are decided by, look by look, for replay',
+  summary: 'Record a trace of eviction signals and pod usage for replay',
   positionals: {},
   options: {
     ...ON_NODE_OPTIONS,
@@ -20,15 +20,15 @@ export const recordCommand = defineCommand({
     duration: {
       type: 'string',
       requiresArg: true,
-      describe: 'For how long, such as 10m [default: until it is interrupted]',
+      describe: 'How long to record, such as 10m [default: until interrupted]',
     },
     interval: {
       type: 'string',
       default: '1s',
       requiresArg: true,
-      describe: 'From one look to the next, at least 10ms',
+      describe: 'Sampling interval, at least 10ms',
     },
-    force: { type: 'boolean', default: false, describe: 'Replace a trace that is already there' },
+    force: { type: 'boolean', default: false, describe: 'Overwrite an existing trace' },
   },
   run: async (args, io) => {
     const { node, ...timing } = parseAll({

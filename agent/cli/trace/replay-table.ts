@@ -12,34 +12,34 @@ import { evictionsOf, type ReplayedEviction, type ReplayedTick } from '../../wha
 import { drawTable, thresholdAmountText } from '../console/print.ts';
 
 /** More rows than a person reads; -o jsonl has them all. */
-const MOST_ROWS = 500;
+const MAX_ROWS = 500;
 const HEAD = ['AT', 'PRESSURE', 'THRESHOLDS', 'EVICTED'];
 const COMPARED_HEAD = ['AT', '', ...HEAD.slice(1)];
 
-/** What a trace leads to, for people: a row where something changes, counted from the first observation, and the sum. */
+/** A row for each change, timed from the first observation, and the totals. */
 export class ReplayTable {
   readonly #rows = new Rows();
   #last: ReplayedTick | undefined;
-  #looks = 0;
+  #ticks = 0;
   #evictions = 0;
 
-  add(look: ReplayedTick): void {
-    this.#rows.at(look.atMs);
-    if (!isSameTick(this.#last ?? NOTHING, look)) this.#rows.add(look.atMs, [cellsOf(look)]);
-    this.#last = look;
-    this.#looks += 1;
-    this.#evictions += evictionsOf(look).length;
+  add(tick: ReplayedTick): void {
+    this.#rows.at(tick.atMs);
+    if (!isSameTick(this.#last ?? NOTHING, tick)) this.#rows.add(tick.atMs, [cellsOf(tick)]);
+    this.#last = tick;
+    this.#ticks += 1;
+    this.#evictions += evictionsOf(tick).length;
   }
 
   text(screen: Screen): string {
-    const sum = `${looksText(this.#looks, this.#rows)}: ${evictionsText(this.#evictions)}.\n`;
+    const sum = `${ticksText(this.#ticks, this.#rows)}: ${evictionsText(this.#evictions)}.\n`;
     return this.#rows.isEmpty
-      ? `No threshold was past its grace at any time.\n${sum}`
+      ? `No threshold was past its grace period at any time.\n${sum}`
       : `${this.#rows.text(HEAD, screen)}\n${sum}`;
   }
 }
 
-/** Where two configurations part over a trace, for people: both sides where they begin to differ or differ otherwise. */
+/** Compares two configurations: a pair of rows whenever a difference begins or changes. */
 export class ComparisonTable {
   readonly #rows = new Rows();
   readonly #names: { readonly a: string; readonly b: string };
@@ -69,22 +69,22 @@ export class ComparisonTable {
     const { observations, differing, evictionsA, evictionsB } = this.#summary;
     const names = `A is ${this.#names.a}, B is ${this.#names.b}.\n`;
     const evictions = `A: ${evictionsText(evictionsA)}, B: ${evictionsText(evictionsB)}.\n`;
-    const looks = looksText(observations, this.#rows);
+    const ticks = ticksText(observations, this.#rows);
     return differing === 0
-      ? `${names}${looks}: both lead to the same.\n${evictions}`
-      : `${names}\n${this.#rows.text(COMPARED_HEAD, screen)}\n${looks}: they part at ${differing}.\n${evictions}`;
+      ? `${names}${ticks}: the results are the same.\n${evictions}`
+      : `${names}\n${this.#rows.text(COMPARED_HEAD, screen)}\n${ticks}: they differ at ${differing}.\n${evictions}`;
   }
 }
 
-/** Before the first observation: nothing is short and nobody goes. */
+/** The state before the first observation: no pressure and no eviction. */
 const NOTHING: ReplayedTick = { atMs: 0, conditions: [], thresholdsMet: [], evict: null };
 
-/** Rows with their times, as many as a person reads. */
+/** Timed rows, up to a limit. */
 class Rows {
   readonly #rows: (readonly string[])[] = [];
   #firstMs: number | undefined;
   #lastMs = 0;
-  #leftOut = 0;
+  #omitted = 0;
 
   get isEmpty(): boolean {
     return this.#rows.length === 0;
@@ -100,10 +100,10 @@ class Rows {
     this.#lastMs = atMs;
   }
 
-  /** Rows of one moment; only the first of them says which. */
+  /** Adds the rows of one tick; only the first shows the time. */
   add(atMs: number, rows: readonly (readonly string[])[]): void {
-    if (this.#rows.length >= MOST_ROWS) {
-      this.#leftOut += 1;
+    if (this.#rows.length >= MAX_ROWS) {
+      this.#omitted += 1;
       return;
     }
     const since = formatDuration(atMs - (this.#firstMs ?? atMs));
@@ -112,22 +112,22 @@ class Rows {
 
   text(head: readonly string[], screen: Screen): string {
     const table = drawTable(head, this.#rows, { fit: { column: head.length - 1, screen } });
-    const more = `... and ${counted(BigInt(this.#leftOut), 'more change', 'more changes')}; -o jsonl has them all\n`;
-    return this.#leftOut === 0 ? table : `${table}${more}`;
+    const more = `... and ${counted(BigInt(this.#omitted), 'more change', 'more changes')}; -o jsonl has them all\n`;
+    return this.#omitted === 0 ? table : `${table}${more}`;
   }
 }
 
-function cellsOf(look: ReplayedTick): readonly string[] {
-  const pressure = look.conditions.map((condition) => condition.replace('Pressure', ''));
-  const thresholds = look.thresholdsMet.map(({ signal, type, value }, index, all) => {
+function cellsOf(tick: ReplayedTick): readonly string[] {
+  const pressure = tick.conditions.map((condition) => condition.replace('Pressure', ''));
+  const thresholds = tick.thresholdsMet.map(({ signal, type, value }, index, all) => {
     const amount = `${type} ${thresholdAmountText(value, signal)}`;
     return all[index - 1]?.signal === signal ? amount : `${signal} ${amount}`;
   });
-  const evicted = evictionsOf(look).map((eviction) => evictedText(eviction, look));
+  const evicted = evictionsOf(tick).map((eviction) => evictedText(eviction, tick));
   return [pressure, thresholds, evicted].map((all) => (all.length === 0 ? '-' : all.join(', ')));
 }
 
-/** The pod, what it goes for as far as the thresholds do not say it, and its grace. */
+/** The pod, the cause of its eviction unless the thresholds make it obvious, and its grace period. */
 function evictedText(eviction: ReplayedEviction, { thresholdsMet }: ReplayedTick): string {
   const { namespace, name, signal, type, gracePeriodSeconds } = eviction;
   const isClear = thresholdsMet.every((threshold) => threshold.signal === signal);
@@ -135,8 +135,8 @@ function evictedText(eviction: ReplayedEviction, { thresholdsMet }: ReplayedTick
   return `${namespace}/${name} (${cause}, ${gracePeriodSeconds} s)`;
 }
 
-function looksText(looks: number, rows: Rows): string {
-  return `${counted(BigInt(looks), 'observation', 'observations')} over ${formatDuration(rows.spanMs)}`;
+function ticksText(ticks: number, rows: Rows): string {
+  return `${counted(BigInt(ticks), 'observation', 'observations')} over ${formatDuration(rows.spanMs)}`;
 }
 
 function evictionsText(evictions: number): string {

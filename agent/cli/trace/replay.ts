@@ -24,7 +24,7 @@ interface ReplayArguments extends NodeArguments {
 
 export const replayCommand = defineCommand({
   signature: 'replay <trace>',
-  summary: 'What a configuration would have done on a trace, and where another one parts from it',
+  summary: 'Replay a trace under a configuration, or compare two configurations',
   positionals: {
     trace: {
       type: 'string',
@@ -38,17 +38,17 @@ export const replayCommand = defineCommand({
       ...CONFIGURATION_OPTIONS['kubelet-config'],
       describe: "KubeletConfiguration file [default: the kubelet's defaults]",
     },
-    config: { ...CONFIGURATION_OPTIONS.config, describe: "nodeqos' own configuration [default: none]" },
+    config: { ...CONFIGURATION_OPTIONS.config, describe: 'nodeqos configuration file [default: none]' },
     compare: {
       type: 'string',
       requiresArg: true,
-      describe: 'Another KubeletConfiguration file, without drop-ins: show where the two part',
+      describe: 'Another KubeletConfiguration file, without drop-ins: show where the two differ',
     },
     compat: {
       choices: ['nodeqos', 'kubelet'],
       default: 'nodeqos',
       requiresArg: true,
-      describe: "Whose rules: nodeqos' own, or the kubelet's with its known faults",
+      describe: 'Decide as nodeqos does, or as the kubelet does with its known bugs',
     },
     'node-name': POD_OPTIONS['node-name'],
     output: {

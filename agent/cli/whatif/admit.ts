@@ -12,7 +12,7 @@ import { configurationFiles } from '../question.ts';
 
 export const admitCommand = defineCommand({
   signature: 'admit',
-  summary: 'Whether the kubelet of a node would let a pod in now, and whom it would end for it',
+  summary: 'Show whether a kubelet would admit a pod, and which pods it would preempt',
   positionals: {},
   options: {
     pod: {
@@ -35,12 +35,12 @@ export const admitCommand = defineCommand({
       requiresArg: true,
       coerce: singleValue<string>('pods'),
       describe:
-        'The pods that are on the node: PATH or file:PATH (Pod, PodList, List; YAML or JSON), dir:PATH (a manifest folder), kubelet:URL, api, cri:SOCKET',
+        'The pods that are on the node: PATH or file:PATH (Pod, PodList, List; YAML or JSON), dir:PATH (a manifest directory), kubelet:URL, api, cri:SOCKET',
     },
     static: {
       type: 'boolean',
       default: false,
-      describe: 'The pod is a static one: the kubelet reads it from a manifest',
+      describe: 'Treat the pod as a static pod',
     },
     ...CLIENT_CONFIGURATION_OPTIONS,
     ...OUTPUT_OPTIONS,
@@ -63,16 +63,16 @@ export const admitCommand = defineCommand({
 
 const HEAD = ['POD', 'CLASS', 'PRIORITY'];
 
-/** The kubelet's answer for people: yes or no and why, whom it would end, and what was not looked at. */
+/** The decision and its reason, the pods that would be preempted, and what is not modelled. */
 export function admissionText(answer: AdmissionReport, screen: Screen): string {
   const pod = `Pod ${answer.namespace}/${answer.name}`;
   const verdict = answer.admit
-    ? `${pod} would be let in on node ${answer.node}.`
-    : `${pod} would be refused on node ${answer.node}: ${answer.reason ?? ''}. ${answer.message ?? ''}`;
+    ? `${pod} would be admitted on node ${answer.node}.`
+    : `${pod} would be rejected on node ${answer.node}: ${answer.reason ?? ''}. ${answer.message ?? ''}`;
   const unseen =
     answer.notModelled.length === 0
       ? []
-      : [`Not looked at, though the pod uses it: ${answer.notModelled.join(', ')}`];
+      : [`Not modelled, though the pod uses it: ${answer.notModelled.join(', ')}`];
   return [verdict, ...unseen]
     .map((text) => `${wrapText(visible(text), screen.columns, 2)}\n`)
     .concat(preempted(answer, screen))
@@ -87,7 +87,7 @@ function preempted({ preempts }: AdmissionReport, screen: Screen): readonly stri
     String(priority),
   ]);
   return [
-    `\nFor it would be ended, ${preempts.length === 1 ? '' : 'each '}within its own grace period:\n`,
+    `\nIt would preempt, ${preempts.length === 1 ? '' : 'each '}within its own grace period:\n`,
     drawTable(HEAD, rows, { right: [2], fit: { column: 0, screen } }),
   ];
 }

@@ -5,7 +5,7 @@ import type { Screen } from '../../io.ts';
 import type { DeviceName } from '../../model/device.ts';
 import { drawTable } from '../console/print.ts';
 
-/** What taints of devices mean, for people: devices, claims, pods. A list that is empty is left out. */
+/** Tables of tainted devices, claims and pods. Empty tables are omitted. */
 export function devicesTable(report: DeviceReport, screen: Screen): string {
   const { devices, claims, devicePods } = report;
   if (devices.length + claims.length + devicePods.length === 0) return '\nNo device has a taint.\n';

@@ -32,7 +32,7 @@ interface PreemptArguments {
 
 export const preemptCommand = defineCommand({
   signature: 'preempt',
-  summary: 'Who would have to go for a pod or a group of pods, and why',
+  summary: 'Show which pods would be preempted for a pod or a pod group, and why',
   positionals: {},
   options: {
     snapshot: {
@@ -41,36 +41,37 @@ export const preemptCommand = defineCommand({
       demandOption: true,
       requiresArg: true,
       describe:
-        'Files with what kubectl get nodes,pods,pdb,priorityclasses,podgroups -A -o yaml (or json) prints; may be repeated',
+        'Files with the output of kubectl get nodes,pods,pdb,priorityclasses,podgroups -A -o yaml (or json); may be repeated',
     },
     pod: {
       type: 'string',
       requiresArg: true,
       coerce: singleValue<string | undefined>('pod'),
-      describe: 'NAMESPACE/NAME of a pod that is pending',
+      describe: 'NAMESPACE/NAME of a pending pod',
     },
     group: {
       type: 'string',
       requiresArg: true,
       coerce: singleValue<string | undefined>('group'),
-      describe: 'NAMESPACE/NAME of a PodGroup or CompositePodGroup with pods that are pending',
+      describe: 'NAMESPACE/NAME of a PodGroup or CompositePodGroup with pending pods',
     },
     kubelet: {
       type: 'string',
       requiresArg: true,
       coerce: singleValue<string | undefined>('kubelet'),
-      describe: 'A node: whom its kubelet would end to let --pod in, rather than the scheduler',
+      describe: 'Simulate preemption for --pod by the kubelet of this node instead of the scheduler',
     },
     compat: {
       choices: ['1.37', '1.36'],
       requiresArg: true,
-      describe: 'Whose preemption: 1.36 does not honour groups when single pods preempt [default: 1.37]',
+      describe: 'Scheduler version; 1.36 does not honour groups when single pods preempt [default: 1.37]',
     },
     placement: {
       type: 'string',
       requiresArg: true,
       coerce: singleValue<string | undefined>('placement'),
-      describe: 'Where the pods of --group go, POD=NODE,POD=NODE [default: first fit in name order of nodes]',
+      describe:
+        'Nodes for the pods of --group: POD=NODE,POD=NODE [default: first fit in name order of nodes]',
     },
     ...OUTPUT_OPTIONS,
   },
@@ -87,7 +88,7 @@ function runPreempt(args: PreemptArguments, io: Io): ExitStatus {
   return plan.outcome === 'planned' || plan.outcome === 'not-needed' ? EXIT.ok : EXIT.no;
 }
 
-/** Reads what is asked from the command line. Throws Failure 64 where options do not go together or are no names. */
+/** Throws Failure 64 for conflicting options and malformed names. */
 export function preemptionQuestion(args: PreemptArguments): PreemptionQuestion {
   rejectConflicts(args);
   const release = args.compat === '1.36' ? '1.36' : '1.37';
@@ -109,16 +110,16 @@ export function preemptionQuestion(args: PreemptArguments): PreemptionQuestion {
 
 function rejectConflicts({ pod, group, kubelet, compat, placement }: PreemptArguments): void {
   if ((pod === undefined) === (group === undefined)) {
-    throw new Failure(EXIT.usage, 'give either --pod or --group: who is looking for a place');
+    throw new Failure(EXIT.usage, 'give either --pod or --group: the preemptor');
   }
   if (kubelet !== undefined && pod === undefined) {
-    throw new Failure(EXIT.usage, '--kubelet goes with --pod: a kubelet lets pods in one by one');
+    throw new Failure(EXIT.usage, '--kubelet requires --pod: a kubelet admits pods one by one');
   }
   if (kubelet !== undefined && compat !== undefined) {
-    throw new Failure(EXIT.usage, '--compat is about the scheduler and does not go with --kubelet');
+    throw new Failure(EXIT.usage, '--compat is about the scheduler and cannot be combined with --kubelet');
   }
   if (placement !== undefined && group === undefined) {
-    throw new Failure(EXIT.usage, '--placement goes with --group: a single pod is tried on every node');
+    throw new Failure(EXIT.usage, '--placement requires --group: a single pod is tried on every node');
   }
 }
 
@@ -129,8 +130,8 @@ function referenceOf(option: string, text: string): PodReference {
 }
 
 /**
- * A plan for people: what comes of it and why, who goes, who was spared, where the members of a group go, and each node with
- * what it would cost or why it does not help.
+ * The outcome and its reason, the victims, the reprieved pods, the placement of a group, and each node with its cost or
+ * why it is infeasible.
  */
 export function preemptionText(
   question: PreemptionQuestion,
@@ -144,12 +145,12 @@ export function preemptionText(
     line(`${preemptorText(question)} ${VERDICTS[plan.outcome]}: ${plan.reason}.`),
     ...(plan.notModelled.length === 0
       ? []
-      : [line(`Not looked at, though it may matter: ${plan.notModelled.join(', ')}`)]),
-    section(`Who would go, ${orderOf(question)} first:`, VICTIMS, plan.victims.map(victimRow), screen),
-    section('Who may stay, in the order in which it was tried:', SPARED, spared.map(sparedRow), screen),
-    section('Where the members go:', PLACES, placesOf(plan), screen),
+      : [line(`Not modelled, though it may matter: ${plan.notModelled.join(', ')}`)]),
+    section(`Victims, ${orderOf(question)} first:`, VICTIMS, plan.victims.map(victimRow), screen),
+    section('Reprieved pods, in the order tried:', SPARED, spared.map(sparedRow), screen),
+    section('Placement of the members:', PLACES, placesOf(plan), screen),
     section(
-      question.kind === 'group' ? 'Nodes that take members:' : 'Nodes that can be made free:',
+      question.kind === 'group' ? 'Nodes that take members:' : 'Candidate nodes:',
       NODES,
       plan.candidates.filter(({ feasible }) => feasible).map(nodeRow),
       screen,
@@ -162,13 +163,13 @@ export function preemptionText(
 const VERDICTS: Readonly<Record<PreemptionOutcome, string>> = {
   'not-needed': 'needs no preemption',
   planned: 'preempts',
-  'no-candidate': 'finds no place by preemption',
+  'no-candidate': 'finds no node by preemption',
   'not-eligible': 'may not preempt',
 };
 
 interface Columns {
   readonly head: readonly string[];
-  /** Columns of numbers, and the one of names that is cut where lines are too long. */
+  /** The numeric columns, which are right-aligned. */
   readonly right: readonly number[];
 }
 
@@ -202,12 +203,12 @@ function preemptorText(question: PreemptionQuestion): string {
   }
 }
 
-/** A kubelet knows no importance beyond the priority: groups and starts are the scheduler's. */
+/** The kubelet orders by priority alone; groups and start times matter only to the scheduler. */
 function orderOf({ kind }: PreemptionQuestion): string {
   return kind === 'kubelet' ? 'highest priority' : 'most important';
 }
 
-/** Those of the nodes that the plan is about: of the chosen one, or of all that take members. */
+/** The reprieved pods on the nominated node, or on all nodes of a group's plan. */
 function sparedOf(
   question: PreemptionQuestion,
   { candidates, nominatedNode }: PreemptionPlan,

@@ -27,7 +27,7 @@ interface TaintsArguments extends NodeArguments {
 
 export const taintsCommand = defineCommand({
   signature: 'taints',
-  summary: "What a node's taints mean for pods, and what others would",
+  summary: "Show how a node's taints, or changes to them, affect pods",
   positionals: {},
   options: {
     node: {
@@ -40,30 +40,30 @@ export const taintsCommand = defineCommand({
       type: 'string',
       requiresArg: true,
       describe:
-        'PATH or file:PATH (Pod, PodList, List; YAML or JSON), dir:PATH (a manifest folder), kubelet:URL, api, cri:SOCKET',
+        'PATH or file:PATH (Pod, PodList, List; YAML or JSON), dir:PATH (a manifest directory), kubelet:URL, api, cri:SOCKET',
     },
     add: {
       type: 'string',
       array: true,
       requiresArg: true,
-      describe: 'What if: a taint as kubectl adds it, key[=value]:Effect; may be repeated',
+      describe: 'Simulate adding a taint: key[=value]:Effect; may be repeated',
     },
     remove: {
       type: 'string',
       array: true,
       requiresArg: true,
-      describe: 'What if: a taint taken away, key or key:Effect, before any is added; may be repeated',
+      describe: 'Simulate removing a taint, before any is added: key or key:Effect; may be repeated',
     },
     'with-defaults': {
       type: 'boolean',
       default: false,
-      describe: 'Add the tolerations that a cluster gives pods: of admission, and of their DaemonSet',
+      describe: 'Add the default tolerations of admission and of the DaemonSet controller',
     },
     snapshot: {
       type: 'string',
       array: true,
       requiresArg: true,
-      describe: 'Files with ResourceSlices, ResourceClaims and DeviceTaintRules: what taints of devices mean',
+      describe: 'Files with ResourceSlices, ResourceClaims and DeviceTaintRules, to evaluate device taints',
     },
     ...CLIENT_CONFIGURATION_OPTIONS,
     ...OUTPUT_OPTIONS,
@@ -71,7 +71,7 @@ export const taintsCommand = defineCommand({
   run: runTaints,
 });
 
-/** Prints a TaintReport. Throws Failure: 64 for a taint that is none, 65 for files and edits that do not fit, 66 and 77. */
+/** Prints a TaintReport. Throws Failure: 64 for a malformed taint, 65, 66 and 77. */
 async function runTaints(args: TaintsArguments, io: Io): Promise<ExitStatus> {
   const question = {
     nodeFile: args.node,
@@ -108,7 +108,7 @@ function editsOf(args: TaintsArguments): TaintEdits {
 const HEAD = ['POD', 'SCHEDULABLE', 'AVOIDED', 'STAYS', 'DECIDED BY'];
 const RIGHT = [2];
 
-/** A report for people: the taints, where they differ from the conditions, and then each pod. */
+/** The taints, their drift from the conditions, then each pod. */
 export function taintsTable(report: TaintReport, screen: Screen): string {
   const { node, taints, drift, pods } = report;
   return [

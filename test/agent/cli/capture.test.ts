@@ -114,7 +114,7 @@ describe('a capture', () => {
     expect(await run('rank', '-o', 'json', '--root', path)).toEqual(live);
   });
 
-  it("is its owner's alone, and its files are nobody's and of no time", () => {
+  it('is private, and its entries have no owner or mtime', () => {
     expect(statSync(archive).mode & 0o777).toBe(0o600);
     const listing = execFileSync('tar', ['tvzf', archive, '--numeric-owner', '--utc'], { encoding: 'utf8' });
     for (const line of listing.trimEnd().split('\n')) {
@@ -143,12 +143,12 @@ describe('a capture', () => {
 });
 
 describe('capture', () => {
-  it('does not replace a file unless it is told to, and leaves nothing else behind', async () => {
+  it('does not replace a file without --force, and leaves nothing else behind', async () => {
     const taken = work.write('taken.tar.gz', 'mine');
     const refused = await run('capture', taken, '--root', node, '--pods', pods);
     expect([refused.status, refused.stderr]).toEqual([
       64,
-      `nodeqos: ${taken} is already there; --force replaces it\n`,
+      `nodeqos: ${taken} already exists; --force replaces it\n`,
     ]);
     expect(readFileSync(taken, 'utf8')).toBe('mine');
     expect((await run('capture', taken, '--root', node, '--pods', pods, '--force')).status).toBe(0);
@@ -161,11 +161,11 @@ describe('capture', () => {
     const refused = await run('capture', path, '--root', node, '--pods', pods);
     expect([refused.status, refused.stderr]).toEqual([
       66,
-      `nodeqos: ${path}: the folder to write it in is not there; make it first\n`,
+      `nodeqos: ${path}: its directory does not exist; create it first\n`,
     ]);
   });
 
-  it('of a node whose pods nobody knows says so, and the capture asks for them as the node does', async () => {
+  it('of a node without a pod source says so, and the capture asks for them as the node does', async () => {
     const bare = work.path('bare.tar.gz');
     const bareNode = work.path('bare-node');
     cpSync(node, bareNode, { recursive: true });
@@ -173,7 +173,7 @@ describe('capture', () => {
     const captured = await run('capture', bare, '--root', bareNode);
     expect(captured.status).toBe(0);
     expect(captured.warnings.at(-1)).toBe(
-      'no pods are in this capture; give --pods FILE (kubectl get pods -o yaml) to have them in',
+      'no pods are in this capture; give --pods FILE (kubectl get pods -o yaml) to include them',
     );
     expect(await run('plan', '--root', bare)).toEqual(await run('plan', '--root', bareNode));
     expect((await run('plan', '--root', bare)).status).toBe(64);

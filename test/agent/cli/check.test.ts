@@ -99,7 +99,7 @@ async function failure(options: Options): Promise<readonly [number, string]> {
 }
 
 describe('check', () => {
-  it('gives the whole report of a good configuration', async () => {
+  it('gives the whole report of a valid configuration', async () => {
     const file = write(
       'kubelet.yaml',
       `${KUBELET}evictionHard: {memory.available: 10.5%}\nevictionSoft: {pid.available: "2000"}\nevictionSoftGracePeriod: {pid.available: 1m30s}\nevictionMinimumReclaim: {memory.available: 150%, pid.available: "0"}\nkubeReserved: {memory: 1.5Gi, cpu: "0.07"}\nmemoryThrottlingFactor: 0.9\n`,
@@ -256,7 +256,7 @@ describe('check', () => {
       {
         file: config,
         path: 'taints.extra',
-        message: `${node} and taints.extra both state a:NoExecute; what taints.extra states counts, once`,
+        message: `${node} and taints.extra both state a:NoExecute; taints.extra takes precedence`,
       },
     ]);
     write('nodeqos.yaml', taints(false));

@@ -27,7 +27,7 @@ describe('the demo', () => {
     expect(leftovers(io.stdout)).toEqual([]);
   });
 
-  it('shows the numbers of the story: memory.high of a pod, an empty second plan, a threshold met, who goes', async () => {
+  it('shows the numbers of the story: memory.high of a pod, an empty second plan, a threshold met, the victim', async () => {
     const io = new RecordingIo();
     await runProgram(['demo'], io);
     expect(io.stdout).toContain('max -> 993210368');

@@ -69,7 +69,7 @@ describe('doctor', () => {
     expect(node.cgroups()).toEqual(before);
   });
 
-  it('takes a broken nodeqos.yaml for a finding, goes on, and ends with 69', async () => {
+  it('takes a broken nodeqos.yaml for a finding, continues, and ends with 69', async () => {
     node.write({ 'etc/nodeqos/nodeqos.yaml': `${OWN}mode: maybe\nlisten: 7\n` });
     const all = await report();
     expect(told(all, 'configuration')).toMatch(
@@ -83,7 +83,7 @@ describe('doctor', () => {
     );
   });
 
-  it('takes a broken KubeletConfiguration for a finding, and goes on with the defaults', async () => {
+  it('takes a broken KubeletConfiguration for a finding, and continues with the defaults', async () => {
     node.write({
       'var/lib/kubelet/config.yaml': `${KUBELET}memoryThrottlingFactor: 2\ncgroupDriver: systemd\n`,
     });
@@ -155,7 +155,7 @@ describe('doctor', () => {
     expect(told(all, 'throttling')).toMatch(/^yes: /);
   });
 
-  it('tells values of its own by the journal', async () => {
+  it('recognises its own values by the journal', async () => {
     const pods = node.path('pods.yaml');
     node.write({ 'pods.yaml': 'kind: List\nitems: []\n' });
     node.writeCgroups({ 'kubepods/memory.min': '4096\n' });
@@ -182,7 +182,7 @@ describe('doctor', () => {
       'ok: 4096 bytes',
       'ok: kubepods, burstable',
       'not-known: not part of a capture',
-      'not-known: kubepods/memory.high 4096; the journal stayed on the node',
+      'not-known: kubepods/memory.high 4096; a capture has no journal',
       'partly: a capture is read-only and does not record permissions',
     ]);
   });
@@ -192,7 +192,7 @@ describe('doctor', () => {
     expect((await doctor('--memory-capacity', 'much')).status).toBe(64);
   });
 
-  it('looks at the very machine that it runs on, whatever that is', async () => {
+  it('diagnoses the machine that it runs on, whatever that is', async () => {
     const io = new RecordingIo();
     const server = createServer();
     await new Promise<void>((resolve) => {

@@ -129,7 +129,7 @@ describe('a fake node', () => {
     expect(summary.write).toBeGreaterThan(0);
   });
 
-  it('goes on where it is built again: limits and cgroups stay, usage is new, pods that are gone go', async () => {
+  it('continues where it is built again: limits and cgroups stay, usage is new, deleted pods are removed', async () => {
     writeFileSync(join(mount, WEB, 'memory.low'), '4096\n');
     const inode = statSync(join(mount, WEB)).ino;
     const usage = work.write(
@@ -197,14 +197,9 @@ describe('fake-tree refuses', () => {
       'a folder with something else in it',
       () => ['--dir', work.folder],
       65,
-      /holds something that is no fake node; give --dir an empty folder, or one that fake-tree built\n$/,
+      /is not empty and not a fake node; give --dir an empty directory, or one that fake-tree built\n$/,
     ],
-    [
-      'the root of this machine',
-      () => ['--dir', '/'],
-      65,
-      /^nodeqos: \/ holds something that is no fake node/,
-    ],
+    ['the root of this machine', () => ['--dir', '/'], 65, /^nodeqos: \/ is not empty and not a fake node/],
     ['a file', () => ['--dir', pods], 74, /the fake node cannot be built there \(ENOTDIR\)/],
     [
       'a capacity that is none',

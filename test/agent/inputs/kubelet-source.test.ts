@@ -65,7 +65,7 @@ describe('a kubelet as the source of pods and statistics', () => {
     };
   });
 
-  it('tells who goes first, and how the node is', async () => {
+  it('serves rank and status', async () => {
     const rank = await run('rank', ...asked());
     expect([rank.status, rank.stderr]).toEqual([0, '']);
     expect(rank.answer()['order']).toMatchObject([{ name: 'web', usage: 2048, request: 1024 }]);
@@ -79,7 +79,7 @@ describe('a kubelet as the source of pods and statistics', () => {
     ]);
   });
 
-  it('is not asked for statistics by who needs none', async () => {
+  it('is not asked for statistics by a command that needs none', async () => {
     expect((await run('qos', asked()[0] ?? '')).status).toBe(0);
     expect(server.asked.map(({ path }) => path)).toEqual(['/pods']);
   });
@@ -103,7 +103,7 @@ describe('a kubelet as the source of pods and statistics', () => {
   });
 });
 
-describe('a capture of a node whose kubelet tells the statistics', () => {
+describe('a capture of a node whose kubelet provides the statistics', () => {
   const PIDS = { node: { rlimit: { maxpid: 100, curproc: 30 } }, pods: [] };
   let node: NodeFolder;
   beforeAll(() => {

@@ -61,7 +61,7 @@ describe('stats.source of nodeqos.yaml', () => {
     );
   });
 
-  it('goes along with a capture, and is asked for nowhere else', async () => {
+  it('is included in a capture, and is asked for nowhere else', async () => {
     const archive = node.path('captured.tar.gz');
     expect((await run('capture', archive)).status).toBe(0);
     const io = new RecordingIo();

@@ -52,7 +52,7 @@ describe('the taints of the node', () => {
     expect(watched().paths).toEqual([node.path(FILE)]);
   });
 
-  it('that both state are told of, and count once', () => {
+  it('that both state are reported, and count once', () => {
     node.write({ [FILE]: nodeText([A, B]) });
     const taints = watched({ extra: [{ ...A, value: '2' }, OWN] });
     expect(taints.warnings()).toEqual([]);
@@ -60,7 +60,7 @@ describe('the taints of the node', () => {
     expect(taints.warnings().map(({ code, message }) => [code, message])).toEqual([
       [
         'taint-stated-twice',
-        `${node.path(FILE)} and taints.extra both state a:NoExecute; what taints.extra states counts, once`,
+        `${node.path(FILE)} and taints.extra both state a:NoExecute; taints.extra takes precedence`,
       ],
     ]);
     const others = watched({ extra: [OWN] });
@@ -96,7 +96,7 @@ describe('the taints of the node', () => {
     expect(taints.look(5000)).toEqual({ taints: [A], ageMs: 0, node: whose() });
   });
 
-  it('that cannot be read at the first look are a refusal', () => {
+  it('that cannot be read at startup are an error', () => {
     expect(refusal(watched())).toEqual([66, `${node.path(FILE)}: there is no such file; check the path`]);
     node.write({ [FILE]: '[]' });
     expect(refusal(watched())).toEqual([

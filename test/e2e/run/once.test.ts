@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { AgentOnNode, FLOUR } from '../support/agent-on-node.ts';
 import { nodeqos } from '../support/binary.ts';
-import { expectGolden } from '../support/golden-file.ts';
+import { expectCommandGolden } from '../support/golden-file.ts';
 import { normalised } from '../support/normalised.ts';
 
 let on: AgentOnNode;
@@ -31,8 +31,8 @@ function audit(): string {
 describe('run --once', () => {
   it('in dry-run, which is the default, says what it would do and does nothing', async () => {
     const before = on.node.traces();
-    expectGolden('run-once-dry-run.txt', await transcript());
-    expectGolden('run-once-dry-run.jsonl', audit());
+    expectCommandGolden('run-once-dry-run.txt', await transcript());
+    expectCommandGolden('run-once-dry-run.jsonl', audit());
     const cgroups = (traces: Record<string, string>) =>
       Object.entries(traces).filter(([path]) => !path.startsWith('var'));
     expect(cgroups(on.node.traces())).toEqual(cgroups(before));
@@ -44,8 +44,8 @@ describe('run --once', () => {
     on.configure(
       'memoryQos: {throttlingFactor: 0.9, reservationPolicy: TieredReservation, maxWritesPerTick: 1}',
     );
-    expectGolden('run-once-enforce.txt', await transcript('--enforce'));
-    expectGolden('run-once-enforce.jsonl', audit());
+    expectCommandGolden('run-once-enforce.txt', await transcript('--enforce'));
+    expectCommandGolden('run-once-enforce.jsonl', audit());
     expect(on.kernel.killedPods).toEqual([FLOUR.pod]);
     const plan = nodeqos(['plan', '--root', on.node.root, '--check', '-o', 'json']);
     const { summary } = JSON.parse(plan.stdout) as { summary: object };
@@ -55,7 +55,7 @@ describe('run --once', () => {
   it('--enforce once more has nothing to say of values that are as planned', async () => {
     on.kernel.use(FLOUR.leaf, 20);
     expect((await transcript('--enforce')).match(/wrote/g)).toHaveLength(16);
-    expectGolden('run-once-enforce-again.txt', await transcript('--enforce'));
+    expectCommandGolden('run-once-enforce-again.txt', await transcript('--enforce'));
   });
 
   it('mode: enforce of nodeqos.yaml is as good as --enforce, and --dry-run wins over it', async () => {

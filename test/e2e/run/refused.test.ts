@@ -44,7 +44,7 @@ describe('run that does not start', () => {
     [
       64,
       ['--offline'],
-      'nodeqos: run looks at a node, so it takes no --offline; replay decides on what was recorded',
+      'nodeqos: run watches a node, so it takes no --offline; replay decides on what was recorded',
     ],
     [
       64,

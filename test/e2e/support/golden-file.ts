@@ -16,3 +16,8 @@ export function expectGolden(name: string, text: string): void {
     existsSync(path) ? readFileSync(path, 'utf8') : `no ${name}; make it with UPDATE=1`,
   );
 }
+
+/** The goldens of a command are in its own directory: `plan-diff.txt` is test/golden/plan/plan-diff.txt. */
+export function expectCommandGolden(name: string, text: string): void {
+  expectGolden(`${name.replace(/[-.].*/, '')}/${name}`, text);
+}

@@ -43,19 +43,19 @@ describe('the sources of a node', () => {
   it.each([
     ['pods: {source: "file:/srv/pods.yaml"}', '0 ok: file:NODE/srv/pods.yaml'],
     ['pods: {source: "file:/srv/none.yaml"}', '69 missing: NODE/srv/none.yaml is not there'],
-    ['pods: {source: "file:/srv"}', '69 missing: NODE/srv is a folder'],
+    ['pods: {source: "file:/srv"}', '69 missing: NODE/srv is a directory'],
     ['pods: {source: "dir:/srv"}', '0 ok: dir:NODE/srv'],
     ['pods: {source: "dir:/srv/"}', '0 ok: dir:NODE/srv/'],
     ['pods: {source: "dir:/none"}', '69 missing: NODE/none is not there'],
-    ['pods: {source: "dir:/srv/token"}', '69 missing: NODE/srv/token is no folder that can be listed'],
-    ['pods: {source: "cri:/nowhere/c.sock"}', '69 missing: /nowhere/c.sock is no socket that can be seen'],
+    ['pods: {source: "dir:/srv/token"}', '69 missing: NODE/srv/token is not a readable directory'],
+    ['pods: {source: "cri:/nowhere/c.sock"}', '69 missing: /nowhere/c.sock is not a visible socket'],
     [
       'pods: {source: "kubelet:http://127.0.0.1"}\neviction: {evictor: cgroup}',
-      '0 ok: kubelet:http://127.0.0.1:10255; it was not asked',
+      '0 ok: kubelet:http://127.0.0.1:10255; not queried',
     ],
     [
       'pods: {source: "kubelet:https://127.0.0.1"}\nkubelet: {tokenFile: /srv/token}\neviction: {evictor: cgroup}',
-      '0 ok: kubelet:https://127.0.0.1:10250; it was not asked',
+      '0 ok: kubelet:https://127.0.0.1:10250; not queried',
     ],
     [
       'pods: {source: "kubelet:https://127.0.0.1"}\nkubelet: {tokenFile: /srv/none}',
@@ -63,21 +63,19 @@ describe('the sources of a node', () => {
     ],
     [
       'pods: {source: api}\napi: {kubeconfig: /srv/config}',
-      '0 ok: api, by NODE/srv/config; it was not asked for the pods of node mill-1',
+      '0 ok: api, by NODE/srv/config; not queried for the pods of node mill-1',
     ],
     [
       'pods: {source: api}\napi: {kubeconfig: /srv/none}',
       '69 missing: api: NODE/srv/none cannot be read (ENOENT)',
     ],
-    ['pods: {source: api}', '69 missing: api: no kubeconfig is named, and this is no pod of a cluster'],
+    ['pods: {source: api}', '69 missing: api: no kubeconfig is named, and nodeqos is not running in a pod'],
   ])('%s', async (yaml, expected) => {
     expect(await told('pods-source', yaml)).toBe(expected);
   });
 
   it('auto takes the static pods, if there are any', async () => {
-    expect(await told('pods-source', '')).toBe(
-      '0 warning: auto: nothing is there that tells which pods run here',
-    );
+    expect(await told('pods-source', '')).toBe('0 warning: auto: no pod source was found');
     node.write({
       'k8s/a.yaml': 'kind: Pod\n',
       'var/lib/kubelet/config.yaml':
@@ -90,12 +88,12 @@ describe('the sources of a node', () => {
     ['', '0 ok: the cgroup tree'],
     ['stats: {source: "summary:/srv/token"}', '0 ok: file:NODE/srv/token'],
     ['stats: {source: "summary:/srv/none"}', '69 missing: NODE/srv/none is not there'],
-    ['stats: {source: "kubelet:http://127.0.0.1"}', '0 ok: kubelet:http://127.0.0.1:10255; it was not asked'],
+    ['stats: {source: "kubelet:http://127.0.0.1"}', '0 ok: kubelet:http://127.0.0.1:10255; not queried'],
   ])('usage: %s', async (yaml, expected) => {
     expect(await told('stats-source', yaml)).toBe(expected);
   });
 
-  it('an evictor with nobody to ask is lacking, and nothing else', async () => {
+  it('an evictor without an endpoint is the only thing reported missing', async () => {
     expect(await told('evictor', 'eviction: {evictor: cri}')).toMatch(
       /^69 missing: the evictor cri has nobody/,
     );

@@ -28,7 +28,7 @@ function printed(...results: readonly WriteResult<PlanEntry>[]) {
   return { entries: result.entries, warnings: io.warnings };
 }
 
-it('says through whom each value was written, where there is more than one way', () => {
+it('names the writer of each value if there is a choice', () => {
   const { entries, warnings } = printed(
     { ...WRITTEN, writer: 'systemd' },
     { ...WRITTEN, writer: 'cgroupfs', because: 'systemd has no unit kubepods.slice' },

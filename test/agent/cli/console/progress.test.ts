@@ -48,6 +48,6 @@ it.each<[string, readonly (readonly [number, number])[], string]>([
   expect(shown(new TerminalIo(), steps)).toBe(text);
 });
 
-it('is not drawn where nobody looks', () => {
+it('is not drawn without a terminal', () => {
   expect(shown(new RecordingIo(), [[1000, 0.5]])).toBe('');
 });

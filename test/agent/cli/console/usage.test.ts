@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { run } from '../../../fakes/program/fake-nodes.ts';
 
-describe('a command line that is no good', () => {
+describe('a command line that is invalid', () => {
   it.each<[string, string[], string]>([
     ['no command', [], 'a command is missing; see nodeqos --help'],
     ['an unknown command', ['xyzzy'], 'unknown command: xyzzy; see nodeqos --help'],
@@ -41,7 +41,7 @@ describe('a command line that is no good', () => {
     });
   });
 
-  it('goes by the last of an option that is given twice', async () => {
+  it('uses the last of an option that is given twice', async () => {
     const { stderr } = await run('check', '--root', '/nowhere', '--root', '/elsewhere');
     expect(stderr).toContain('/elsewhere');
     expect(stderr).not.toContain('/nowhere');

@@ -158,7 +158,7 @@ describe('apply', () => {
     expect(() => readdirSync(node.state)).toThrow('ENOENT');
   });
 
-  it('goes on without a cgroup that is not there, and ends with 0', async () => {
+  it('continues without a cgroup that is not there, and ends with 0', async () => {
     rmSync(join(node.mount, BURSTABLE_CONTAINER), { recursive: true });
     const { status, result } = await run('apply', '-o', 'json');
     expect(status).toBe(0);

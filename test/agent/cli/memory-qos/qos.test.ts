@@ -227,12 +227,12 @@ describe('which pods qos lists', () => {
   it('have to be named', async () => {
     expect(await refusal({})).toEqual([
       64,
-      'it is not known which pods run here: give --pods FILE (kubectl get pods -o yaml), dir:FOLDER, kubelet:URL, cri:SOCKET or api',
+      'no pod source was found: give --pods FILE (kubectl get pods -o yaml), dir:PATH, kubelet:URL, cri:SOCKET or api',
     ]);
   });
 });
 
-describe('where the pods come from when nobody names them', () => {
+describe('where the pods come from without --pods', () => {
   const kubelet = (folder: string): string => {
     const path = join(folder, 'kubelet.yaml');
     const manifests = join(folder, 'manifests');

@@ -129,7 +129,7 @@ describe('reset', () => {
     expect(node.cgroups()).toEqual(before);
   });
 
-  it('puts back what somebody else changed since, and says so', async () => {
+  it('restores a value that another writer changed, with a warning', async () => {
     const before = node.cgroups();
     await apply();
     node.writeCgroups({ 'kubepods.slice/memory.min': '12288\n' });
@@ -139,7 +139,7 @@ describe('reset', () => {
       {
         code: 'changed-by-others',
         message:
-          'kubepods.slice/memory.min was changed by somebody else since nodeqos wrote it; the value from before nodeqos is put back all the same',
+          'kubepods.slice/memory.min was changed by another writer since nodeqos wrote it; the original value is restored anyway',
         cgroup: 'kubepods.slice',
         pod: null,
       },

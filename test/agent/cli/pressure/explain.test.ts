@@ -129,7 +129,9 @@ describe('explain', () => {
     const { status, io } = await explain(name, '--root', node.root);
     const wanted = name.includes('/') ? name : `default/${name}`;
     expect(status).toBe(65);
-    expect(io.stderr).toBe(`nodeqos: no pod ${wanted} counts on this node (finished pods do not); ${hint}\n`);
+    expect(io.stderr).toBe(
+      `nodeqos: no pod ${wanted} is active on this node (finished pods are ignored); ${hint}\n`,
+    );
     expect(io.stdout).toBe('');
   });
 });

@@ -106,7 +106,7 @@ describe.skipIf(fixtures === undefined)('answers of real kubelets', () => {
       expect.objectContaining({ met: false }),
     ]);
   });
-  it.each(['1.31', '1.34'])('%s: nodeqos passes over the pod that nobody measured', async (version) => {
+  it.each(['1.31', '1.34'])('%s: nodeqos skips the unmeasured pod', async (version) => {
     const { order } = (await answer(`${version}-kubelet`, 'rank')) as {
       readonly order: readonly RankedPod[];
     };

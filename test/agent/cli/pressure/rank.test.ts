@@ -53,7 +53,7 @@ const placesOf = (ranking: Ranking): unknown =>
   ranking.order.map(({ name, usage, evictable }) => [name, usage, evictable]);
 
 describe('rank', () => {
-  it('ranks by memory from the tree unless told otherwise', async () => {
+  it('ranks by memory from the tree by default', async () => {
     const { status, ranking } = await rank('-o', 'json');
     expect(status).toBe(0);
     const { apiVersion, kind, signal, order, warnings } = ranking();
@@ -111,7 +111,7 @@ describe('rank', () => {
     const { ranking, io } = await rank('-o', 'json', '--signal', 'nodefs.available');
     expect(ranking().order.every(({ usage }) => usage === null)).toBe(true);
     const sentence =
-      'the cgroup tree does not tell what pods use of disk and inodes, so nobody is measured; give --stats summary:PATH';
+      'the cgroup tree has no disk or inode usage, so no pod is measured; give --stats summary:PATH';
     expect(io.warnings.filter((warning) => warning === sentence)).toHaveLength(1);
   });
   it('takes usage from a saved summary', async () => {
@@ -149,28 +149,28 @@ describe('rank', () => {
       why: 'skipped: the configuration protects the namespace shop; unmeasured; priority 0',
     });
   });
-  it('draws a table for people, with the first to go in words', async () => {
+  it('draws a table for people, with the first victim in words', async () => {
     const { io } = await rank();
     expect(io.stdout).toBe(
       [
-        '#  POD         CLASS         PRIORITY  USAGE  REQUEST   OVER  GOES',
+        '#  POD         CLASS         PRIORITY  USAGE  REQUEST   OVER  EVICT',
         '1  shop/new    BestEffort           0      -        0      -  no',
         '2  shop/cache  BestEffort          -5   60Mi        0   60Mi  1.',
         '3  shop/api    Burstable            0  500Mi    100Mi  400Mi  2.',
         '4  shop/vital  Burstable   2000000000  350Mi     50Mi  300Mi  no',
         '',
-        'When memory.available falls below its threshold, this pod goes first:',
+        'When memory.available falls below its threshold, this pod is evicted first:',
         '  shop/cache: uses 60Mi, all of it over, since it requests none; priority -5; first to be evicted',
-        'Ahead of it:',
+        'Skipped before it:',
         '  shop/new: skipped: it is unmeasured (eviction.unmeasured: evict would allow it); priority 0',
         '',
       ].join('\n'),
     );
   });
-  it('says that nobody may go, and that there is no pod', async () => {
+  it('says that no pod can be evicted, and that there is no pod', async () => {
     const protecting = await rank('--signal', 'pid.available', '--config', node.path('protect.yaml'));
     expect(protecting.io.stdout).toContain(
-      'When pid.available falls below its threshold, nobody may go:\n  shop/cache: skipped',
+      'When pid.available falls below its threshold, no pod can be evicted:\n  shop/cache: skipped',
     );
     expect(protecting.io.stdout).toContain('2  shop/new    BestEffort           0     -  no');
     const io = new RecordingIo();
@@ -178,7 +178,7 @@ describe('rank', () => {
     expect(await runProgram(['rank', '--root', node.root, '--pods', node.path('none.json')], io)).toBe(0);
     expect(io.stdout).toBe('There is no pod to evict.\n');
   });
-  it('goes on where files are empty, incomplete or without a limit, and names each once', async () => {
+  it('continues where files are empty, incomplete or without a limit, and names each once', async () => {
     const broken = nodeUnderPressure();
     broken.writeCgroups({
       'kubepods/burstable/poduid-api/memory.stat': 'anon 5\n',
@@ -273,7 +273,7 @@ describe('rank where groups count', () => {
     return { order, codes: warnings.map(({ code }) => code) };
   };
 
-  it('goes by the priority of the group beside the pods, names it, and tells of a group that is missing', async () => {
+  it('uses the priority of the group beside the pods, names it, and reports a group that is missing', async () => {
     const { order, codes } = await ranked(CONFIG);
     expect(
       order.map(({ name, priority, group, ownPriority }) => [name, priority, group, ownPriority]),
@@ -290,7 +290,7 @@ describe('rank where groups count', () => {
     ['for the kubelet', CONFIG, ['--compat', 'kubelet']],
     ['for the kubelet, and as it is told to', CONFIG, ['--compat', 'kubelet', '--groups', 'ignore']],
     ['where it is told to, whatever the configuration says', CONFIG, ['--groups', 'ignore']],
-  ])('goes by the own priority %s', async (_when, config, args) => {
+  ])('uses the own priority %s', async (_when, config, args) => {
     const { order, codes } = await ranked(config, ...args);
     expect(order.map(({ name, priority }) => [name, priority])).toEqual([
       ['worker', 1],
@@ -301,7 +301,7 @@ describe('rank where groups count', () => {
     expect(codes).toEqual([]);
   });
 
-  it('goes by the priority of the group where it is told to, whatever the configuration says', async () => {
+  it('uses the priority of the group on request, whatever the configuration says', async () => {
     const { order, codes } = await ranked(CONFIG.replace('count', 'ignore'), '--groups', 'count');
     expect(order.map(({ name, priority }) => [name, priority])).toEqual([
       ['stray', 2],
@@ -318,7 +318,9 @@ describe('rank where groups count', () => {
     };
     expect(await refused('--groups', 'count', '--compat', 'kubelet')).toEqual([
       64,
-      expect.stringContaining('--groups count does not go with --compat kubelet, which knows no groups'),
+      expect.stringContaining(
+        '--groups count cannot be combined with --compat kubelet, which knows no groups',
+      ),
     ]);
     expect((await refused('--groups', 'some'))[0]).toBe(64);
   });

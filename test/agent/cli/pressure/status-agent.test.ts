@@ -137,7 +137,7 @@ describe('status of a node on which an agent runs', () => {
     const other = await table(await serve({ ...record, agent: held }));
     expect(other).toMatch(/Agent: enforce, PID .* ago; evictions are dry: a kubelet runs here\n/);
     expect(other).toContain(
-      'Agent: its configuration was refused and the last good one stays: nodeqos.yaml:1:1: no\\u001b\nAgent: trouble with audit: one\\u001b\nAgent: trouble with lock: two\n',
+      'Agent: configuration rejected, the previous one stays in force: nodeqos.yaml:1:1: no\\u001b\nAgent: trouble with audit: one\\u001b\nAgent: trouble with lock: two\n',
     );
   });
 

@@ -27,7 +27,7 @@ async function status(...args: string[]): Promise<RecordingIo> {
 const MI = 1024 * 1024;
 
 describe('status', () => {
-  it('has signals, thresholds, conditions and taints of one look', async () => {
+  it('has signals, thresholds, conditions and taints of one sample', async () => {
     const io = await status('--root', node.root, '-o', 'json');
     const threshold = { metSinceMs: null, met: false, inGrace: false };
     expect(JSON.parse(io.stdout)).toEqual({
@@ -96,7 +96,7 @@ describe('status', () => {
       [
         'SIGNAL                       AVAILABLE  CAPACITY  THRESHOLD   DISTANCE  STATE',
         'allocatableMemory.available       64Mi       1Gi  hard 100Mi     -36Mi  MET',
-        'allocatableMemory.available       64Mi       1Gi  soft 10%     -38.4Mi  met, in its grace',
+        'allocatableMemory.available       64Mi       1Gi  soft 10%     -38.4Mi  met, in its grace period',
         'memory.available                  48Mi       2Gi  hard 100Mi     -52Mi  MET',
         'pid.available                      700      1000  none',
         '',
@@ -104,8 +104,8 @@ describe('status', () => {
         'Conditions: MemoryPressure',
         'Taint that follows: node.kubernetes.io/memory-pressure:NoSchedule',
         'Memory available: 48Mi as the kubelet counts, 1Gi as the kernel does (MemAvailable)',
-        'They are far apart: active page cache counts as used for the kubelet, so pods may go while memory',
-        '  could be reclaimed.',
+        'They are far apart: active page cache counts as used for the kubelet, so pods may be evicted while',
+        '  memory could be reclaimed.',
         'Memory pressure (PSI), 10 s, 60 s, 300 s: some tasks 1%, 0.5%, 0%',
         '',
       ].join('\n'),

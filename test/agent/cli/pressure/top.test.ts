@@ -46,7 +46,7 @@ async function top(io: Io, ...args: readonly string[]): Promise<number> {
 }
 
 describe('top', () => {
-  it('prints one NodeStatus a line where nobody looks at a terminal', async () => {
+  it('prints one NodeStatus a line in a pipe', async () => {
     const io = new RecordingIo();
     expect(await top(io, '--count', '2')).toBe(0);
     const lines = io.stdout.trimEnd().split('\n');
@@ -67,7 +67,7 @@ describe('top', () => {
     const frames = io.recording.stdout.split('\u001b[H');
     expect(frames).toHaveLength(3);
     expect(frames[0]).toBe('\u001b[?1049h\u001b[?25l\u001b[2J');
-    expect(frames[1]).toMatch(/^nodeqos top, .*Z, every 100ms; Ctrl-C ends\u001b\[K\n\u001b\[K\nSIGNAL /);
+    expect(frames[1]).toMatch(/^nodeqos top, .*Z, every 100ms; Ctrl-C quits\u001b\[K\n\u001b\[K\nSIGNAL /);
     expect(frames[1]).toContain('Conditions: MemoryPressure\u001b[K\n');
     expect(frames[2]?.endsWith('\u001b[J\u001b[?25h\u001b[?1049l')).toBe(true);
     expect(io.recording.warnings).toEqual([]);
@@ -89,7 +89,7 @@ describe('top', () => {
     expect(stdout.match(/^Conditions: MemoryPressure$/gm)).toHaveLength(2);
   });
 
-  it('ends tidily when it is told to', async () => {
+  it('exits cleanly on a signal', async () => {
     const io = terminal(50, 'xterm');
     setTimeout(() => {
       io.recording.stop.abort();
@@ -98,7 +98,7 @@ describe('top', () => {
     expect(io.recording.stdout.endsWith('\u001b[?25h\u001b[?1049l')).toBe(true);
   });
 
-  it('goes on when a later look fails, and says so', async () => {
+  it('continues when a later refresh fails, and says so', async () => {
     const broken = nodeUnderPressure();
     try {
       const io = new RecordingIo();
@@ -127,7 +127,7 @@ describe('top', () => {
     expect(io.stderr).toBe(`nodeqos: ${sentence}\n`);
   });
 
-  it('fails where already the first look does', async () => {
+  it('fails if the first refresh does', async () => {
     const io = new RecordingIo();
     expect(await runProgram(['top', '--root', '/nowhere/at/all'], io)).toBe(66);
     expect(io.stdout).toBe('');

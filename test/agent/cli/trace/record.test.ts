@@ -46,7 +46,7 @@ function observations(): readonly Observation[] {
 const MI = 1024n * 1024n;
 
 describe('record', () => {
-  it('looks once where it is given no time, and says how often', async () => {
+  it('samples once with a zero duration, and says how often', async () => {
     const { status, io } = await record('--duration', '0');
     expect([status, io.stdout, io.stderr]).toEqual([0, '', `${out}: 1 observation\n`]);
     const [seen, ...others] = observations();
@@ -68,7 +68,7 @@ describe('record', () => {
     expect(statSync(out).mode & 0o777).toBe(0o600);
   });
 
-  it('looks at every interval until its time is over, on a clock that never steps back', async () => {
+  it('samples at every interval until its time is over, on a clock that never steps back', async () => {
     const { io } = await record('--interval', '20ms', '--duration', '90ms');
     const times = observations().map(({ atMs }) => atMs);
     expect(io.stderr).toBe(`${out}: ${times.length} observations\n`);
@@ -93,7 +93,7 @@ describe('record', () => {
     expect(io.stderr).toBe(`${out}: ${observations().length} observations\n`);
   });
 
-  it('sees pods that come, and goes on with those that it knew where their file is broken', async () => {
+  it('sees pods that come, and continues with those that it knew where their file is broken', async () => {
     const io = new RecordingIo();
     const pods = node.path('pods.json');
     const list = JSON.parse(readFileSync(pods, 'utf8')) as { items: object[] };
@@ -139,13 +139,13 @@ describe('record', () => {
 });
 
 describe('record refuses', () => {
-  const unwritable = 'the folder to write it in is not there; make it first';
+  const unwritable = 'its directory does not exist; create it first';
 
-  it('to replace a trace, unless it is told to', async () => {
+  it('to replace a trace, without --force', async () => {
     writeFileSync(out, 'x');
     expect(await record('--duration', '0')).toMatchObject({
       status: 64,
-      io: { stderr: `nodeqos: ${out} is already there; --force replaces it\n` },
+      io: { stderr: `nodeqos: ${out} already exists; --force replaces it\n` },
     });
     expect(readFileSync(out, 'utf8')).toBe('x');
     expect((await record('--duration', '0', '--force')).status).toBe(0);
@@ -186,7 +186,7 @@ describe('record refuses', () => {
     mkdirSync(out);
     expect(await record('--duration', '0')).toMatchObject({
       status: 64,
-      io: { stderr: `nodeqos: ${out} is a folder; name a file such as node.trace\n` },
+      io: { stderr: `nodeqos: ${out} is a directory; name a file such as node.trace\n` },
     });
     out = '/dev/full';
     expect(await record('--duration', '0')).toMatchObject({

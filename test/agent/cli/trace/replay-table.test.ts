@@ -25,7 +25,7 @@ function tableOf(looks: readonly ReplayedTick[], columns = 100): readonly string
 describe('the table of a replay', () => {
   it('says in words that nothing came of a trace', () => {
     expect(tableOf([look(7)])).toEqual([
-      'No threshold was past its grace at any time.',
+      'No threshold was past its grace period at any time.',
       '1 observation over 0s: 0 evictions.',
       '',
     ]);
@@ -113,7 +113,7 @@ describe('the table of a comparison', () => {
   it('says in words that both lead to the same', () => {
     expect(comparedOf([[look(5, { evict: WEB }), look(5, { evict: WEB })]])).toEqual([
       'A is now.yaml, B is new.yaml.',
-      '1 observation over 0s: both lead to the same.',
+      '1 observation over 0s: the results are the same.',
       'A: 1 eviction, B: 1 eviction.',
       '',
     ]);
@@ -141,7 +141,7 @@ describe('the table of a comparison', () => {
       '5s  A  Memory    memory.available hard 100Mi  -',
       '    B  -         -                            -',
       '',
-      '6 observations over 5s: they part at 4.',
+      '6 observations over 5s: they differ at 4.',
       'A: 0 evictions, B: 1 eviction.',
       '',
     ]);

@@ -108,7 +108,7 @@ describe('replay -o jsonl', () => {
     ]);
   });
 
-  it('has the fields in the order of the contract', async () => {
+  it('has the fields in the documented order', async () => {
     const { io } = await replay(trace(), '-o', 'jsonl');
     expect(io.stdout.split('\n')[2]).toBe(
       '{"atMs":12000,"conditions":["MemoryPressure"],"thresholdsMet":[{"signal":"memory.available","type":"hard","value":{"quantity":104857600}}],"evict":{"namespace":"shop","name":"web","uid":"u0","signal":"memory.available","type":"hard","gracePeriodSeconds":1}}',
@@ -159,7 +159,7 @@ describe('replay', () => {
     const high = join(folder, 'high.yaml');
     const { io } = await replay(trace(), '--config', config, '--compare', high);
     expect(io.warnings).toContain(
-      `${config}: its eviction.thresholds win over those of both KubeletConfigurations`,
+      `${config}: its eviction.thresholds override those of both KubeletConfigurations`,
     );
     expect((await replay(trace(), '--config', config)).io.warnings).toEqual([]);
   });
@@ -170,7 +170,7 @@ describe('replay', () => {
     const { io } = await replay(trace(lines), '--kubelet-config', join(folder, 'disk.yaml'));
     expect(new Set(io.warnings)).toEqual(
       new Set([
-        'nodeqos collects no garbage: a kubelet under the same disk threshold first removes dead containers and unused images, and may then evict nobody',
+        'nodeqos collects no garbage: a kubelet under the same disk threshold first removes dead containers and unused images, and may then evict no pod',
       ]),
     );
   });
@@ -180,7 +180,7 @@ describe('replay', () => {
     const file = write('torn.jsonl', `\n${whole}\r\n${whole}{"atMs":2`);
     const run = await replay(file, '-o', 'jsonl');
     expect([run.status, linesOf(run).length]).toEqual([0, 2]);
-    expect(run.io.warnings).toEqual([`${file}:5: the last line was not written to its end and is left out`]);
+    expect(run.io.warnings).toEqual([`${file}:5: the last line is truncated and was skipped`]);
   });
 
   it('reads a last line without line break that is whole', async () => {
@@ -188,7 +188,7 @@ describe('replay', () => {
     expect([linesOf(run).length, run.io.warnings]).toEqual([1, []]);
   });
 
-  it('stops where nobody reads any more', async () => {
+  it('stops when stdout is closed', async () => {
     const io = Object.assign(new RecordingIo(), { readerGone: AbortSignal.abort() });
     expect(await runProgram(['replay', trace(), '-o', 'jsonl'], io)).toBe(0);
   });

@@ -91,17 +91,17 @@ describe('admit', () => {
     const { status, io } = await admit('large.json');
     expect([status, io.stdout]).toEqual([
       1,
-      "Pod shop/new would be refused on node n1: OutOfmemory. Node didn't have enough resource: memory,\n  requested: 500, used: 600, capacity: 1000\nNot looked at, though the pod uses it: resource claims\n",
+      "Pod shop/new would be rejected on node n1: OutOfmemory. Node didn't have enough resource: memory,\n  requested: 500, used: 600, capacity: 1000\nNot modelled, though the pod uses it: resource claims\n",
     ]);
     expect(io.warnings).toEqual([
       'pod shop/new: its toleration of every key has no key and another operator than Exists, which the API refuses; it is treated as matching every key: write Exists or a key',
     ]);
   });
-  it('names whom the kubelet ends for a critical one, whose priority comes from its class', async () => {
+  it('names the pods that the kubelet preempts for a critical one, whose priority comes from its class', async () => {
     const { status, io } = await admit('critical.json');
     expect([status, io.stdout]).toEqual([
       0,
-      'Pod shop/new would be let in on node n1.\nNot looked at, though the pod uses it: resource claims\n\nFor it would be ended, within its own grace period:\nPOD     CLASS      PRIORITY\nshop/a  Burstable         5\n',
+      'Pod shop/new would be admitted on node n1.\nNot modelled, though the pod uses it: resource claims\n\nIt would preempt, within its own grace period:\nPOD     CLASS      PRIORITY\nshop/a  Burstable         5\n',
     ]);
     const { io: json } = await admit('critical.json', 'node.json', '-o', 'json');
     expect(JSON.parse(json.stdout)).toMatchObject({
@@ -113,11 +113,11 @@ describe('admit', () => {
     const refused = await admit('small.json', 'tainted.json');
     expect([refused.status, refused.io.stdout]).toEqual([
       1,
-      "Pod shop/new would be refused on node n1: TaintToleration. Predicate TaintToleration failed: node(s)\n  had taints that the pod didn't tolerate\nNot looked at, though the pod uses it: resource claims\n",
+      "Pod shop/new would be rejected on node n1: TaintToleration. Predicate TaintToleration failed:\n  node(s) had taints that the pod didn't tolerate\nNot modelled, though the pod uses it: resource claims\n",
     ]);
     expect((await admit('small.json', 'tainted.json', '--static')).status).toBe(0);
   });
-  it('lets nobody in where the node states no resources, and says why', async () => {
+  it('admits no pod where the node states no resources, and says why', async () => {
     const { status, io } = await admit('large.json', 'silent.json', '-o', 'json');
     expect([status, JSON.parse(io.stdout)]).toMatchObject([1, { admit: false, reason: 'OutOfmemory' }]);
     expect(io.warnings).toContain(
@@ -152,7 +152,7 @@ describe('admit', () => {
     [
       'a pod that has ended',
       'ended.json',
-      'NODE/ended.json: pod shop/new has ended; give one that is still to be let in',
+      'NODE/ended.json: pod shop/new has ended; give one that is still to be admitted',
     ],
   ])('%s: 65', async (_what, file, sentence) => {
     const { status, stderr } = await admit(file);

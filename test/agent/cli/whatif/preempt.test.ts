@@ -56,21 +56,21 @@ async function preempt(file: string, ...args: readonly string[]) {
 }
 
 describe('preempt for people', () => {
-  it('says of a pod who goes, who stays and why, and what each node would cost', async () => {
+  it('lists the victims of a pod, the reprieved and why, and what each node would cost', async () => {
     const { status, stdout } = await preempt('all.json', '--pod', 'default/p');
     expect(status).toBe(0);
     expect(stdout).toBe(`\
 Pod default/p preempts: n1 is nominated: its most important victim is of the lowest priority.
 
-Who would go, most important first:
+Victims, most important first:
 POD            NODE  PRIORITY  BUDGET
 default/batch  n1           5  -
 
-Who may stay, in the order in which it was tried:
+Reprieved pods, in the order tried:
 POD          NODE  PRIORITY  WHY
 default/web  n1           0  there is room beside it; its budget put it first
 
-Nodes that can be made free:
+Candidate nodes:
 NODE  VICTIMS  AGAINST BUDGETS  HIGHEST PRIORITY  SUM  RUN SINCE
 n1          1                0                 5    5  ${timeText(120)}
 n2          1                0                 7    7  -
@@ -88,12 +88,12 @@ Nodes that do not help:
 Group default/job preempts: room is made for 2 members of PodGroup default/job, and 2 pods are
   preempted; placement assumed: first fit in name order of nodes.
 
-Who would go, most important first:
+Victims, most important first:
 POD            NODE  PRIORITY  BUDGET
 default/batch  n1           5  -
 default/web    n1           0  broken
 
-Where the members go:
+Placement of the members:
 POD         NODE
 default/m1  n1
 default/m2  n1
@@ -133,28 +133,28 @@ Nodes that do not help:
     });
   });
 
-  it('says whom the kubelet of a node would end', async () => {
+  it('lists the pods that a kubelet would preempt', async () => {
     const { status, stdout } = await preempt('critical.json', '--pod', 'default/p', '--kubelet', 'n1');
     expect(status).toBe(0);
     expect(stdout).toBe(`\
 Pod default/p on node n1 preempts: the kubelet of n1 terminates it within its own grace period,
   ignoring disruption budgets.
 
-Who would go, highest priority first:
+Victims, highest priority first:
 POD            NODE  PRIORITY  BUDGET
 default/small  n1           0  -
 
-Nodes that can be made free:
+Candidate nodes:
 NODE  VICTIMS  AGAINST BUDGETS  HIGHEST PRIORITY  SUM  RUN SINCE
 n1          1                0                 0    0  -
 `);
   });
 
-  it('says what it did not look at, and what was left out', async () => {
+  it('says what is not modelled, and what was left out', async () => {
     const { status, stdout, warnings } = await preempt('gated.json', '--pod', 'default/p');
     expect(status).toBe(1);
     expect(stdout).toBe(
-      'Pod default/p may not preempt: its scheduling gates hold it back, and the scheduler does not try it.\nNot looked at, though it may matter: volumes\n',
+      'Pod default/p may not preempt: its scheduling gates hold it back, and the scheduler does not try it.\nNot modelled, though it may matter: volumes\n',
     );
     expect(warnings).toEqual([
       'NODE/gated.json: 1 object was left out, for a plan does not look at such kinds (Secret)',
@@ -209,8 +209,8 @@ describe('preempt as a document', () => {
 
 describe('what preempt refuses', () => {
   it.each([
-    ['neither a pod nor a group', [], 'give either --pod or --group: who is looking for a place'],
-    ['both', ['--pod', 'a/b', '--group', 'a/b'], 'give either --pod or --group: who is looking for a place'],
+    ['neither a pod nor a group', [], 'give either --pod or --group: the preemptor'],
+    ['both', ['--pod', 'a/b', '--group', 'a/b'], 'give either --pod or --group: the preemptor'],
     ['a name without a namespace', ['--pod', 'p'], '--pod: "p" is not NAMESPACE/NAME'],
     ['an empty name', ['--group', 'a/'], '--group: "a/" is not NAMESPACE/NAME'],
     ['an empty namespace', ['--group', '/b'], '--group: "/b" is not NAMESPACE/NAME'],
@@ -218,17 +218,17 @@ describe('what preempt refuses', () => {
     [
       'a kubelet for a group',
       ['--group', 'a/b', '--kubelet', 'n1'],
-      '--kubelet goes with --pod: a kubelet lets pods in one by one',
+      '--kubelet requires --pod: a kubelet admits pods one by one',
     ],
     [
       'a release for a kubelet',
       ['--pod', 'a/b', '--kubelet', 'n1', '--compat', '1.37'],
-      '--compat is about the scheduler and does not go with --kubelet',
+      '--compat is about the scheduler and cannot be combined with --kubelet',
     ],
     [
       'a placement of a pod',
       ['--pod', 'a/b', '--placement', 'b=n1'],
-      '--placement goes with --group: a single pod is tried on every node',
+      '--placement requires --group: a single pod is tried on every node',
     ],
     ...['pod', 'group', 'kubelet', 'placement'].map((option): [string, readonly string[], string] => [
       `two of --${option}`,

@@ -139,7 +139,7 @@ describe('taints', () => {
       ],
     });
   });
-  it('adds the tolerations of a cluster where it is told to', async () => {
+  it('adds the tolerations of a cluster on request', async () => {
     expect(outcomes(reportOf(await withPods('-o', 'json', '--with-defaults')))).toEqual([
       ['plain', 'evict-after', 300],
       ['daemon', 'stay', null],
@@ -163,7 +163,7 @@ describe('taints', () => {
       ['guest', 'evict-now', null],
     ]);
   });
-  it('tells of taints of devices from a snapshot', async () => {
+  it('reports taints of devices from a snapshot', async () => {
     const { io } = await withPods('-o', 'json', '--snapshot', files.path('devices.json'));
     const hot = { key: 'hot', value: '', effect: 'NoExecute', timeAdded: '2026-03-01T10:00:00Z' };
     const name = { driver: 'gpu', pool: 'p', device: 'a' };
@@ -184,7 +184,7 @@ describe('taints', () => {
       ],
     });
   });
-  it('tells people of taints of devices', async () => {
+  it('prints a table of taints of devices', async () => {
     const { io } = await withPods('--snapshot', files.path('devices.json'));
     const rows = io.stdout.split('\n').map((line) => line.split(/ {2,}/));
     expect(rows.slice(rows.findIndex(([first]) => first === 'DEVICE'))).toEqual([
