@@ -120,5 +120,5 @@ async function busOf(root: NodeRoot): Promise<Pick<SystemdFacts, 'bus'>> {
   const bus = new SystemBus(SYSTEM_BUS, BUS_TIMES);
   const answer = await systemdVersion(bus);
   bus.close();
-  return { bus: answer.kind === 'version' ? { version: answer.version } : { lack: answer.error } };
+  return { bus: answer.kind === 'version' ? { version: answer.version } : { error: answer.error } };
 }

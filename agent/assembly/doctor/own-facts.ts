@@ -40,9 +40,9 @@ export function ownFacts(context: DoctorContext, { machine, native, ...inputs }:
     configuration: nodeqosFacts,
     settings: nodeqos,
     podsSource: (pods.kind === 'there' ? pods.takes : undefined) ?? nodeqos.pods.source,
-    podsLook: pods,
-    statsLook: probeStatsSource(context),
-    ...present('runtimeLack', runtimeUnavailable(context)),
+    podsProbe: pods,
+    statsProbe: probeStatsSource(context),
+    ...present('runtimeError', runtimeUnavailable(context)),
     ...present('kubeconfigError', inputs.kubeconfigError),
     policy: {
       throttles: policy.memoryThrottlingFactor !== null,
@@ -59,7 +59,7 @@ export function ownFacts(context: DoctorContext, { machine, native, ...inputs }:
     ),
     ...present('lock', stateFolder === undefined ? undefined : readLockStatus(stateFolder)),
     ...present('user', isHost ? user : undefined),
-    ...present('nativeLack', isNative(native) ? undefined : native.lack),
+    ...present('nativeError', isNative(native) ? undefined : native.lack),
     node: { version: process.version, isSupported: isSupported(process.versions.node) },
     ...present('listen', isHost ? probeListenAddress(root.files, nodeqos.listen) : undefined),
   };

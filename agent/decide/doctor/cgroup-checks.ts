@@ -124,7 +124,7 @@ function isMemoryDisabled(
   { isThere, role, controllers }: CgroupLevel,
   parent: CgroupLevel | undefined,
 ): boolean {
-  const known = controllers ?? parent?.handsDown;
+  const known = controllers ?? parent?.subtreeControl;
   return isThere && role !== 'root' && known?.includes('memory') === false;
 }
 

@@ -56,7 +56,7 @@ function wakeUpFeature({ pressure, own, root }: DoctorFacts): DoctorFeature {
   }
   if (trigger !== undefined) return no(WAKE_UP, `the kernel refused a trigger (${trigger.code})`);
   if (memory !== 'read') return no(WAKE_UP, 'PSI cannot be read');
-  return root.kind === 'host' && own.nativeLack !== undefined
+  return root.kind === 'host' && own.nativeError !== undefined
     ? no(WAKE_UP, 'there is no native module')
     : partly(WAKE_UP, 'triggers can only be checked on the node');
 }
@@ -92,7 +92,7 @@ function cgroupFeature(
 }
 
 function runtimeFeature({ runtime, own }: DoctorFacts): DoctorFeature {
-  if (own.runtimeLack !== undefined) return no(BY_RUNTIME, own.runtimeLack);
+  if (own.runtimeError !== undefined) return no(BY_RUNTIME, own.runtimeError);
   if (runtime.sockets === undefined) return partly(BY_RUNTIME, 'the runtime can only be checked on the node');
   const chosen = chosenSocket(runtime.sockets);
   switch (chosen?.state) {

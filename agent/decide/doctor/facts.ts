@@ -68,7 +68,7 @@ export interface CgroupLevel {
   /** cgroup.controllers: the controllers its parent enables for it. */
   readonly controllers?: readonly string[];
   /** cgroup.subtree_control: the controllers it enables for its children. */
-  readonly handsDown?: readonly string[];
+  readonly subtreeControl?: readonly string[];
 }
 
 export interface AncestorProtection {
@@ -100,7 +100,7 @@ export interface SystemdFacts {
     readonly used: CgroupDriver;
   };
   /** Whether systemd answers on the system bus. Absent: not asked. */
-  readonly bus?: { readonly version: string } | { readonly lack: string };
+  readonly bus?: { readonly version: string } | { readonly error: string };
 }
 
 /** The result of loading a configuration file. `message` includes file and line. */
@@ -181,7 +181,7 @@ export interface ForeignValues {
   /** The number of values recorded in the journal. */
   readonly own: number;
   /** Why the journal could not be read; absent if it was read or does not exist. */
-  readonly journalLack?: string;
+  readonly journalError?: string;
 }
 
 export interface NodeqosFacts {
@@ -189,10 +189,10 @@ export interface NodeqosFacts {
   readonly settings: Pick<NodeQosSettings, 'mode' | 'eviction' | 'memoryQos' | 'listen'>;
   /** The value of pods.source, or what `auto` would resolve to. */
   readonly podsSource: string;
-  readonly podsLook: SourceFacts;
-  readonly statsLook: SourceFacts;
+  readonly podsProbe: SourceFacts;
+  readonly statsProbe: SourceFacts;
   /** Why no runtime is usable when the root is a directory; absent: the sockets decide. */
-  readonly runtimeLack?: string;
+  readonly runtimeError?: string;
   /** The error with which `run` would reject api.kubeconfig. */
   readonly kubeconfigError?: string;
   /** Whether the active policy sets any memory.high, and any memory.min or memory.low. */
@@ -209,7 +209,7 @@ export interface NodeqosFacts {
   /** Of the doctor's own process; absent on a node that is not this machine. */
   readonly user?: { readonly uid: number; readonly capabilities: readonly string[] };
   /** Why the native module is unavailable; absent if it loads. */
-  readonly nativeLack?: string;
+  readonly nativeError?: string;
   readonly node: { readonly version: string; readonly isSupported: boolean };
   /** Absent: not inspected. */
   readonly listen?: ListenFacts;

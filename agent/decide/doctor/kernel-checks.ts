@@ -29,7 +29,7 @@ export function kernelChecks({ kernel, own, root }: DoctorFacts): readonly Docto
     memoryCheck(kernel),
     pageSizeCheck(kernel),
     swapCheck(kernel),
-    pidfdCheck(kernel, own.nativeLack !== undefined, root.kind === 'host'),
+    pidfdCheck(kernel, own.nativeError !== undefined, root.kind === 'host'),
   ];
 }
 

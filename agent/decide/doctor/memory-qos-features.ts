@@ -62,7 +62,7 @@ function writerFeature({ systemd, cgroup, own, root }: DoctorFacts): DoctorFeatu
   }
   if (bus !== undefined && 'version' in bus)
     return yes(WRITES, `through systemd ${bus.version}, as properties of its units`);
-  const why = bus?.lack ?? 'systemd was not asked';
+  const why = bus?.error ?? 'systemd was not asked';
   return writer === 'systemd'
     ? no(WRITES, `${why}, and memoryQos.writer is systemd`)
     : partly(WRITES, `to files, which systemd resets at each daemon-reload: ${why}`);

@@ -109,10 +109,10 @@ function userCheck({ user }: NodeqosFacts): DoctorCheck {
   });
 }
 
-function nativeCheck({ nativeLack }: NodeqosFacts): DoctorCheck {
-  return nativeLack === undefined
+function nativeCheck({ nativeError }: NodeqosFacts): DoctorCheck {
+  return nativeError === undefined
     ? ok(NATIVE, 'loads')
-    : problem(NATIVE, 'missing', nativeLack, {
+    : problem(NATIVE, 'missing', nativeError, {
         consequence: 'no pidfds, no PSI triggers, no sd_notify',
         remedy: 'install the package of nodeqos, or the library koffi beside it; all else works without it',
       });

@@ -14,7 +14,7 @@ const NO_WAKEUP =
 export function pressureChecks({ pressure, own, root }: DoctorFacts): readonly DoctorCheck[] {
   return [
     psiCheck(pressure),
-    triggerCheck(pressure, own.nativeLack, root.kind === 'host'),
+    triggerCheck(pressure, own.nativeError, root.kind === 'host'),
     headroomCheck(own.memoryRoom),
   ];
 }
@@ -55,7 +55,7 @@ function whyOff(
 
 function triggerCheck(
   { trigger, memory }: PressureFacts,
-  nativeLack: string | undefined,
+  nativeError: string | undefined,
   isHost: boolean,
 ): DoctorCheck {
   if (trigger !== undefined && 'windowSeconds' in trigger) {
@@ -76,7 +76,7 @@ function triggerCheck(
       remedy: remedyFor(trigger.code),
     });
   }
-  return isHost && nativeLack !== undefined
+  return isHost && nativeError !== undefined
     ? problem(TRIGGER, 'missing', 'unavailable without the native module', {
         consequence: NO_WAKEUP,
         remedy: 'install the package of nodeqos, or the library koffi beside it',

@@ -14,8 +14,8 @@ const NO_USAGE = 'without usage pods cannot be ranked, and none is evicted';
 /** Checks the configured pod source, statistics source and evictor. */
 export function sourceChecks(facts: DoctorFacts): readonly DoctorCheck[] {
   return [
-    sourceCheck(PODS, facts.own.podsLook, NO_PODS),
-    sourceCheck(STATS, facts.own.statsLook, NO_USAGE),
+    sourceCheck(PODS, facts.own.podsProbe, NO_PODS),
+    sourceCheck(STATS, facts.own.statsProbe, NO_USAGE),
     evictorCheck(facts),
   ];
 }
@@ -45,10 +45,10 @@ function evictorCheck(facts: DoctorFacts): DoctorCheck {
     kubelet: kubelet.alive ?? undefined,
     evictor,
   });
-  if (evictor.lack === undefined || because !== evictor.lack) {
+  if (evictor.unavailable === undefined || because !== evictor.unavailable) {
     return ok(EVICTOR, because === undefined ? evictor.name : `none: ${because}`);
   }
-  return problem(EVICTOR, 'missing', evictor.lack, {
+  return problem(EVICTOR, 'missing', evictor.unavailable, {
     consequence: 'no pod is evicted, however low memory is',
     remedy:
       evictor.name === 'api'

@@ -51,7 +51,7 @@ function busCheck({ systemd, own, cgroup, root }: DoctorFacts): DoctorCheck {
   if (unitNameOf(cgroup.kubepods) === undefined) {
     return ok(BUS, `not needed: ${cgroup.kubepods} is not a systemd unit`);
   }
-  return problem(BUS, writer === 'systemd' ? 'missing' : 'warning', bus?.lack ?? 'it was not asked', {
+  return problem(BUS, writer === 'systemd' ? 'missing' : 'warning', bus?.error ?? 'it was not asked', {
     consequence:
       writer === 'systemd'
         ? 'memoryQos.writer is systemd, so no limit of a unit can be written'

@@ -155,7 +155,7 @@ function otherNodeqosCheck({ otherNodeqos }: WriterFacts, isHost: boolean): Doct
 }
 
 function valuesCheck(facts: DoctorFacts): DoctorCheck {
-  const { found, own, journalLack } = facts.writers.values;
+  const { found, own, journalError } = facts.writers.values;
   const consequence =
     'another writer set them: nodeqos takes them over with apply and run, and reset puts them back';
   if (found === undefined) {
@@ -167,8 +167,8 @@ function valuesCheck(facts: DoctorFacts): DoctorCheck {
   if (found.length === 0)
     return ok(VALUES, own === 0 ? 'every limit is the default' : `none; ${own} are nodeqos' own`);
   const list = shortList(found);
-  if (journalLack !== undefined) {
-    return problem(VALUES, 'not-known', `${list}; ${journalLack}`, {
+  if (journalError !== undefined) {
+    return problem(VALUES, 'not-known', `${list}; ${journalError}`, {
       consequence: 'whether nodeqos or another writer set them is not known',
       remedy: 'run the doctor as root on the node',
     });

@@ -1,5 +1,6 @@
 import { sortThresholds } from '../../../config/eviction/thresholds.ts';
 import type { EvictionDecision, PendingEviction } from '../../model/eviction.ts';
+import type { Readings } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import { updatePending } from './pending/pending.ts';
 import { currentFailures } from './pending/retry.ts';
@@ -61,4 +62,21 @@ export function decideEviction(
     },
     failed: pending.failed,
   };
+}
+
+/**
+ * Whether this tick's decision needs pod statistics: a threshold is past its grace period, an eviction is pending, or a
+ * pod has a measurable local storage limit. They are expensive to read, so a quiet tick skips them.
+ */
+export function needsUsage(
+  state: EvictionState,
+  readings: Readings,
+  policy: EvictionPolicy,
+  atMs: number,
+): boolean {
+  return (
+    state.pending.length > 0 ||
+    (state.storage.isMeasured && state.storage.limited.length > 0) ||
+    evaluateThresholds(state, { readings, atMs }, policy).past.length > 0
+  );
 }

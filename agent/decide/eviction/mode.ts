@@ -60,14 +60,14 @@ function dryRunReason({ eviction, mode, kubelet, evictor }: EvictionModeInputs):
   if (kubelet !== undefined && eviction.alongsideKubelet === 'observe') {
     return `${kubelet}, which evicts by itself (eviction.alongsideKubelet: observe)`;
   }
-  return evictor.lack ?? (evictor.name === 'dry' ? 'eviction.evictor is dry' : undefined);
+  return evictor.unavailable ?? (evictor.name === 'dry' ? 'eviction.evictor is dry' : undefined);
 }
 
 /** The evictor that a configuration resolves to. */
 export interface ChosenEvictor {
   readonly name: 'dry' | 'cgroup' | 'cri' | 'api';
   /** Why it cannot be used; evictions are then dry-run only. */
-  readonly lack?: string;
+  readonly unavailable?: string;
 }
 
 /** Why each remote evictor is unavailable; absent if it is available. */
@@ -88,14 +88,14 @@ export function chooseEvictor(
 ): ChosenEvictor {
   const name = setting === 'auto' && podSource !== undefined ? evictorOf(podSource) : setting;
   if (name === 'auto') {
-    return { name: 'dry', lack: 'the pod source is not known yet, so no evictor is chosen' };
+    return { name: 'dry', unavailable: 'the pod source is not known yet, so no evictor is chosen' };
   }
-  const lack = name === 'api' || name === 'cri' ? unavailable[name] : undefined;
-  if (lack === undefined) return { name };
+  const reason = name === 'api' || name === 'cri' ? unavailable[name] : undefined;
+  if (reason === undefined) return { name };
   const from = setting === 'auto' && podSource !== undefined ? ` for pods from ${podSource}` : '';
   return {
     name,
-    lack: `the evictor ${name}${from} is unavailable (${lack}), so evictions are dry-run only; eviction.evictor: cgroup works on cgroups alone`,
+    unavailable: `the evictor ${name}${from} is unavailable (${reason}), so evictions are dry-run only; eviction.evictor: cgroup works on cgroups alone`,
   };
 }
 

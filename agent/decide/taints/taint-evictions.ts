@@ -178,7 +178,7 @@ export function recheckTaintEviction({ pod }: EvictionOrder<TaintCause>, fresh: 
   if (now.terminating) return cancelled('it was already terminating on recheck');
   return noExecuteOutcome(now, taints).noExecute === 'stay'
     ? cancelled('no taint evicts it on recheck')
-    : { stands: true };
+    : { isWarranted: true };
 }
 
 /** The reason for withholding evictions while the taints are stale. */
@@ -187,5 +187,5 @@ export function outdatedTaints(maxAgeMs: number): string {
 }
 
 function cancelled(why: string): RecheckResult {
-  return { stands: false, why };
+  return { isWarranted: false, why };
 }

@@ -60,7 +60,7 @@ function levelOf(tree: FileTree, cgroup: string, role: CgroupLevel['role']): Cgr
     role,
     isThere: tree.readDirectory(cgroup).kind !== 'missing',
     ...present('controllers', wordsOf(tree, `${prefix}cgroup.controllers`)),
-    ...present('handsDown', wordsOf(tree, `${prefix}cgroup.subtree_control`)),
+    ...present('subtreeControl', wordsOf(tree, `${prefix}cgroup.subtree_control`)),
   };
 }
 

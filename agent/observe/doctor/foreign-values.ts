@@ -27,7 +27,7 @@ export function foreignValues(tree: FileTree, layout: CgroupLayout, journal: Jou
     const reading = byCgroup.get(cgroup);
     return reading === undefined ? [] : setLimits(reading);
   });
-  if ('lack' in journal) return { found: set.map(nameOf), own: 0, journalLack: journal.lack };
+  if ('lack' in journal) return { found: set.map(nameOf), own: 0, journalError: journal.lack };
   const found = set.filter((limit) => !isOwn(limit, journal.records.get(targetKey(limit)), tree));
   return { found: found.map(nameOf), own: set.length - found.length };
 }

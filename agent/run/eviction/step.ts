@@ -1,5 +1,5 @@
 import { finishesWithin } from '../../deadline.ts';
-import { decideEviction } from '../../decide/eviction/decide.ts';
+import { decideEviction, needsUsage } from '../../decide/eviction/decide.ts';
 import {
   evictionEnded,
   evictionStarted,
@@ -9,8 +9,9 @@ import {
 import { evictionCounted } from '../../decide/eviction/pending/limits.ts';
 import { usageWithPending } from '../../decide/eviction/pending/pending.ts';
 import { planAttempt, waitingForPeer } from '../../decide/eviction/pending/retry.ts';
-import { freshReadings, needsUsage, recheckEviction } from '../../decide/eviction/recheck.ts';
+import { recheckEviction } from '../../decide/eviction/recheck.ts';
 import { diskBudgetMs, type MemoryTrend, withSamples } from '../../decide/eviction/signals/memory-trend.ts';
+import { freshReadings } from '../../decide/eviction/signals/plausibility.ts';
 import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
 import { type EvictionState, INITIAL_EVICTION_STATE, podKey } from '../../decide/eviction/state/state.ts';
 import { reactionMs } from '../../decide/eviction/thresholds/evaluate.ts';
@@ -236,7 +237,7 @@ export class EvictionStep {
         atMs,
       };
       const recheck = recheckEviction(order, fresh, this.#state, rules.policy);
-      if (!recheck.stands) {
+      if (!recheck.isWarranted) {
         if (order.cause.kind === 'threshold')
           withheld.push({ signal: order.cause.threshold.signal, why: recheck.why });
         continue;

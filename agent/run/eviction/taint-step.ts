@@ -154,9 +154,11 @@ export class TaintEvictionStep {
     const { pods } = input.reader.pods(nowMs);
     const { taints } = taintsHere(fresh, pods, input.rules);
     const recheck = recheckTaintEviction(order, { taints, pods });
-    const cancelled = recheck.stands ? [] : [{ pod: order.pod, taint: order.cause.taint, why: recheck.why }];
+    const cancelled = recheck.isWarranted
+      ? []
+      : [{ pod: order.pod, taint: order.cause.taint, why: recheck.why }];
     await this.#reportWithheld([...withheld, ...cancelled]);
-    return recheck.stands ? order : undefined;
+    return recheck.isWarranted ? order : undefined;
   }
 
   async #wouldEvict(order: TaintOrder, because: string | undefined): Promise<void> {

@@ -64,3 +64,10 @@ export function plausiblePodUsage(
 export function memoryCapacityIn(readings: Readings): bigint | undefined {
   return readings.get('memory.available')?.capacity;
 }
+
+/** Drops readings older than `maxAgeMs`. A reading without a timestamp counts as fresh. */
+export function freshReadings(readings: Readings, nowMs: number, maxAgeMs: number): Readings {
+  const isOld = (atMs: number | undefined): boolean => atMs !== undefined && nowMs - atMs > maxAgeMs;
+  if (![...readings.values()].some(({ atMs }) => isOld(atMs))) return readings;
+  return new Map([...readings].filter(([, { atMs }]) => !isOld(atMs)));
+}

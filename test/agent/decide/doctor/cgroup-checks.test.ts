@@ -147,13 +147,13 @@ describe('cgroup v2', () => {
     [
       'not enabled by the root, as the root says',
       'memory-handed-down',
-      { cgroup: { levels: [{ ...ROOT, handsDown: ['cpu'] }, PODS] } },
+      { cgroup: { levels: [{ ...ROOT, subtreeControl: ['cpu'] }, PODS] } },
       'missing: kubepods has no memory controller | the cgroups of pods below it have no memory file: nothing can be written there | write +memory to cgroup.subtree_control of the root cgroup, which the kubelet and systemd do by themselves',
     ],
     [
       'not enabled for a tier',
       'memory-handed-down',
-      { cgroup: { levels: [ROOT, { ...PODS, controllers: ['memory'], handsDown: [] }, TIER] } },
+      { cgroup: { levels: [ROOT, { ...PODS, controllers: ['memory'], subtreeControl: [] }, TIER] } },
       'missing: kubepods/burstable has no memory controller | the cgroups of pods below it have no memory file: nothing can be written there | write +memory to cgroup.subtree_control of kubepods, which the kubelet and systemd do by themselves',
     ],
     [
@@ -163,7 +163,13 @@ describe('cgroup v2', () => {
         cgroup: {
           levels: [
             ROOT,
-            { cgroup: 'kubelet', role: 'above', isThere: true, controllers: ['memory'], handsDown: ['pids'] },
+            {
+              cgroup: 'kubelet',
+              role: 'above',
+              isThere: true,
+              controllers: ['memory'],
+              subtreeControl: ['pids'],
+            },
             { ...PODS, cgroup: 'kubelet/kubepods' },
           ],
         },
@@ -176,7 +182,7 @@ describe('cgroup v2', () => {
       {
         cgroup: {
           levels: [
-            { ...ROOT, controllers: [], handsDown: ['memory'] },
+            { ...ROOT, controllers: [], subtreeControl: ['memory'] },
             { ...PODS, controllers: ['memory'] },
           ],
         },
@@ -188,7 +194,11 @@ describe('cgroup v2', () => {
       'memory-handed-down',
       {
         cgroup: {
-          levels: [ROOT, { ...PODS, controllers: ['memory'], handsDown: [] }, { ...TIER, isThere: false }],
+          levels: [
+            ROOT,
+            { ...PODS, controllers: ['memory'], subtreeControl: [] },
+            { ...TIER, isThere: false },
+          ],
         },
       },
       'ok: kubepods',

@@ -55,7 +55,7 @@ describe('what of evictions will work', () => {
     [
       'no native module',
       'wake-up',
-      { pressure: { trigger: undefined }, own: { nativeLack: 'koffi is not there' } },
+      { pressure: { trigger: undefined }, own: { nativeError: 'koffi is not there' } },
       'no: there is no native module',
     ],
     [
@@ -70,7 +70,7 @@ describe('what of evictions will work', () => {
       {
         root: { kind: 'folder' },
         pressure: { trigger: undefined },
-        own: { nativeLack: 'koffi is not there' },
+        own: { nativeError: 'koffi is not there' },
       },
       'partly: triggers can only be checked on the node',
     ],

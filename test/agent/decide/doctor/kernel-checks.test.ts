@@ -105,13 +105,13 @@ describe('the kernel and the machine', () => {
     [
       'pidfds without the native module',
       'pidfd',
-      { kernel: { pidfd: undefined }, own: { nativeLack: 'koffi is not there' } },
+      { kernel: { pidfd: undefined }, own: { nativeError: 'koffi is not there' } },
       'missing: unavailable without the native module | processes of a pod are signalled by PID, as listed in their frozen cgroup | install the package of nodeqos, or the library koffi beside it',
     ],
     [
       'pidfds of a node elsewhere',
       'pidfd',
-      { root: { kind: 'capture' }, kernel: { pidfd: undefined }, own: { nativeLack: 'koffi is not there' } },
+      { root: { kind: 'capture' }, kernel: { pidfd: undefined }, own: { nativeError: 'koffi is not there' } },
       'not-known: can only be checked on the node | processes of a pod are signalled by PID, as listed in their frozen cgroup | run the doctor on the node',
     ],
     [

@@ -42,7 +42,7 @@ describe('what of Memory QoS will work', () => {
       {
         cgroup: {
           levels: [
-            { cgroup: '', role: 'root', isThere: true, controllers: ['memory'], handsDown: [] },
+            { cgroup: '', role: 'root', isThere: true, controllers: ['memory'], subtreeControl: [] },
             { cgroup: 'kubepods', role: 'kubepods', isThere: true },
           ],
         },
@@ -76,7 +76,7 @@ describe('what of Memory QoS will work', () => {
     [
       'writes without systemd',
       'memory-qos-writes',
-      { systemd: { bus: { lack: 'systemd does not answer' } } },
+      { systemd: { bus: { error: 'systemd does not answer' } } },
       'partly: to files, which systemd resets at each daemon-reload: systemd does not answer',
     ],
     [
@@ -89,7 +89,7 @@ describe('what of Memory QoS will work', () => {
       'no writes through a systemd that does not answer',
       'memory-qos-writes',
       {
-        systemd: { bus: { lack: 'systemd does not answer' } },
+        systemd: { bus: { error: 'systemd does not answer' } },
         own: { settings: settings('memoryQos: {writer: systemd}') },
       },
       'no: systemd does not answer, and memoryQos.writer is systemd',

@@ -108,7 +108,7 @@ describe('nodeqos itself', () => {
     [
       'no native module',
       'native',
-      { own: { nativeLack: 'koffi is not there' } },
+      { own: { nativeError: 'koffi is not there' } },
       'missing: koffi is not there | no pidfds, no PSI triggers, no sd_notify | install the package of nodeqos, or the library koffi beside it; all else works without it',
     ],
     ['Node.js', 'node-js', {}, 'ok: v20.19.2'],

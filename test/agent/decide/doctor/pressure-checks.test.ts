@@ -116,7 +116,7 @@ describe('memory pressure', () => {
     [
       'a trigger without the native module',
       'psi-trigger',
-      { pressure: { trigger: undefined }, own: { nativeLack: 'koffi is not there' } },
+      { pressure: { trigger: undefined }, own: { nativeError: 'koffi is not there' } },
       'missing: unavailable without the native module | a shortage between ticks does not wake the agent; ticks are at least loop.minInterval apart | install the package of nodeqos, or the library koffi beside it',
     ],
     [
@@ -125,7 +125,7 @@ describe('memory pressure', () => {
       {
         root: { kind: 'folder' },
         pressure: { trigger: undefined },
-        own: { nativeLack: 'koffi is not there' },
+        own: { nativeError: 'koffi is not there' },
       },
       'not-known: can only be checked on the node | a shortage between ticks does not wake the agent; ticks are at least loop.minInterval apart | run the doctor on the node',
     ],

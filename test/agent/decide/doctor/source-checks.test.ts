@@ -17,20 +17,20 @@ describe('sources and the evictor', () => {
     [
       'pods that are not',
       'pods-source',
-      { own: { podsLook: LACKING } },
+      { own: { podsProbe: LACKING } },
       'missing: /p is not there | without pods nothing can be planned, written or evicted | put it there',
     ],
     [
       'auto that finds nothing',
       'pods-source',
-      { own: { podsLook: { kind: 'none', found: 'auto: nothing' } } },
+      { own: { podsProbe: { kind: 'none', found: 'auto: nothing' } } },
       'warning: auto: nothing | without pods nothing can be planned, written or evicted | give --pods to each command, or set pods.source in nodeqos.yaml',
     ],
     ['usage that is there', 'stats-source', {}, 'ok: the cgroup tree'],
     [
       'usage that is not',
       'stats-source',
-      { own: { statsLook: LACKING } },
+      { own: { statsProbe: LACKING } },
       'missing: /p is not there | without usage pods cannot be ranked, and none is evicted | put it there',
     ],
     ['an evictor', 'evictor', {}, 'ok: cgroup'],
@@ -58,7 +58,7 @@ describe('sources and the evictor', () => {
       {
         own: {
           settings: settings('eviction: {evictor: cri}'),
-          runtimeLack: 'no runtime socket was found',
+          runtimeError: 'no runtime socket was found',
         },
       },
       'missing: the evictor cri is unavailable (no runtime socket was found), so evictions are dry-run only; eviction.evictor: cgroup works on cgroups alone | no pod is evicted, however low memory is | name the socket of the runtime in runtime.endpoint, or set eviction.evictor: cgroup',
@@ -70,9 +70,9 @@ describe('sources and the evictor', () => {
   it('are needed', () => {
     expect([
       lack({}),
-      lack({ own: { podsLook: { kind: 'none', found: 'auto: nothing' } } }),
-      lack({ own: { podsLook: LACKING, statsLook: LACKING } }),
-      lack({ own: { statsLook: LACKING } }),
+      lack({ own: { podsProbe: { kind: 'none', found: 'auto: nothing' } } }),
+      lack({ own: { podsProbe: LACKING, statsProbe: LACKING } }),
+      lack({ own: { statsProbe: LACKING } }),
       lack(API),
     ]).toEqual([undefined, undefined, 'pods-source', 'stats-source', 'evictor']);
   });
@@ -80,11 +80,11 @@ describe('sources and the evictor', () => {
   it('are needed for no more than they are for', () => {
     const works = (change: FactsChange): readonly string[] =>
       ['memory-qos-plan', 'eviction-signals'].map((id) => toldOf(id, change).replace(/^yes: .*/, 'yes'));
-    expect(works({ own: { podsLook: LACKING } })).toEqual([
+    expect(works({ own: { podsProbe: LACKING } })).toEqual([
       'no: Source of pods: /p is not there',
       'no: Source of pods: /p is not there',
     ]);
-    expect(works({ own: { statsLook: LACKING } })).toEqual(['yes', 'no: Source of usage: /p is not there']);
+    expect(works({ own: { statsProbe: LACKING } })).toEqual(['yes', 'no: Source of usage: /p is not there']);
     expect(works(API)).toEqual(['yes', 'yes']);
   });
 });

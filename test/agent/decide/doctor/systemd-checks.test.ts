@@ -32,14 +32,14 @@ describe('the driver and systemd', () => {
     [
       'systemd does not answer',
       'systemd-bus',
-      { systemd: { bus: { lack: 'systemd does not answer' } } },
+      { systemd: { bus: { error: 'systemd does not answer' } } },
       'warning: systemd does not answer | limits are written to files, and systemd resets them at each daemon-reload | let nodeqos reach /run/dbus/system_bus_socket, or set memoryQos.writer: cgroupfs',
     ],
     [
       'systemd does not answer, and is the writer',
       'systemd-bus',
       {
-        systemd: { bus: { lack: 'systemd does not answer' } },
+        systemd: { bus: { error: 'systemd does not answer' } },
         own: { settings: settings('memoryQos: {writer: systemd}') },
       },
       'missing: systemd does not answer | memoryQos.writer is systemd, so no limit of a unit can be written | let nodeqos reach /run/dbus/system_bus_socket, or set memoryQos.writer: cgroupfs',
@@ -53,7 +53,7 @@ describe('the driver and systemd', () => {
     [
       'systemd has none of the pods',
       'systemd-bus',
-      { systemd: { bus: { lack: 'systemd does not answer' } }, cgroup: { kubepods: 'kubepods' } },
+      { systemd: { bus: { error: 'systemd does not answer' } }, cgroup: { kubepods: 'kubepods' } },
       'ok: not needed: kubepods is not a systemd unit',
     ],
     [

@@ -208,13 +208,13 @@ describe('other writers', () => {
     [
       'values and no journal',
       'values-of-others',
-      { writers: { values: { found: ['a'], own: 0, journalLack: 'the journal stayed on the node' } } },
+      { writers: { values: { found: ['a'], own: 0, journalError: 'the journal stayed on the node' } } },
       'not-known: a; the journal stayed on the node | whether nodeqos or another writer set them is not known | run the doctor as root on the node',
     ],
     [
       'no values and no journal',
       'values-of-others',
-      { writers: { values: { found: [], own: 0, journalLack: 'the journal stayed on the node' } } },
+      { writers: { values: { found: [], own: 0, journalError: 'the journal stayed on the node' } } },
       'ok: every limit is the default',
     ],
     [

@@ -66,12 +66,12 @@ describe('evictions', () => {
     ],
     [
       'are dry where it is not known yet who evicts',
-      { evictor: { name: 'dry', lack: 'not known yet' } },
+      { evictor: { name: 'dry', unavailable: 'not known yet' } },
       { evictions: 'dry', because: 'not known yet' },
     ],
     [
       'are dry with an evictor that is not there',
-      { evictor: { name: 'cri', lack: 'no cri here' } },
+      { evictor: { name: 'cri', unavailable: 'no cri here' } },
       { evictions: 'dry', because: 'no cri here' },
     ],
     [
@@ -125,7 +125,7 @@ describe('evictions', () => {
       {
         kubelet: KUBELET,
         eviction: { alongsideKubelet: 'act', thresholds: [] },
-        evictor: { name: 'api', lack: 'no api here' },
+        evictor: { name: 'api', unavailable: 'no api here' },
       },
       { evictions: 'dry', because: 'no api here' },
     ],
@@ -146,21 +146,21 @@ describe('the evictor', () => {
     [['auto', 'api', {}], { name: 'api' }],
     [['auto', 'kubelet:https://localhost:10250', {}], { name: 'api' }],
     [['auto', 'cri:/run/containerd/containerd.sock', {}], { name: 'cri' }],
-    [['auto', undefined, {}], { name: 'dry', lack: NOT_KNOWN }],
+    [['auto', undefined, {}], { name: 'dry', unavailable: NOT_KNOWN }],
     [['cgroup', 'api', { api: 'no server' }], { name: 'cgroup' }],
     [['cri', undefined, {}], { name: 'cri' }],
     [['dry', 'api', { api: 'no server' }], { name: 'dry' }],
     [['auto', 'api', { cri: 'no socket' }], { name: 'api' }],
     [
       ['auto', 'api', { api: 'no server' }],
-      { name: 'api', lack: missing('api', ' for pods from api', 'no server') },
+      { name: 'api', unavailable: missing('api', ' for pods from api', 'no server') },
     ],
     [
       ['auto', 'cri:/x.sock', { cri: 'no socket' }],
-      { name: 'cri', lack: missing('cri', ' for pods from cri:/x.sock', 'no socket') },
+      { name: 'cri', unavailable: missing('cri', ' for pods from cri:/x.sock', 'no socket') },
     ],
-    [['cri', 'auto', { cri: 'no socket' }], { name: 'cri', lack: missing('cri', '', 'no socket') }],
-    [['api', undefined, { api: 'no server' }], { name: 'api', lack: missing('api', '', 'no server') }],
+    [['cri', 'auto', { cri: 'no socket' }], { name: 'cri', unavailable: missing('cri', '', 'no socket') }],
+    [['api', undefined, { api: 'no server' }], { name: 'api', unavailable: missing('api', '', 'no server') }],
   ])('of %j', ([setting, source, lacks], expected) => {
     expect(chooseEvictor(setting, source, lacks)).toEqual(expected);
   });

@@ -1,5 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { freshReadings, needsUsage, recheckEviction } from '../../../../agent/decide/eviction/recheck.ts';
+import { needsUsage } from '../../../../agent/decide/eviction/decide.ts';
+import { recheckEviction } from '../../../../agent/decide/eviction/recheck.ts';
+import { freshReadings } from '../../../../agent/decide/eviction/signals/plausibility.ts';
 import { INITIAL_EVICTION_STATE } from '../../../../agent/decide/eviction/state/state.ts';
 import { container } from '../../../fakes/cluster/pods.ts';
 import { type Available, hard, policyOf, readingsOf, Story, soft } from '../../../fakes/eviction/eviction.ts';
@@ -7,9 +9,9 @@ import { GI, memoryPod, used } from '../../../fakes/eviction/ranking.ts';
 
 const A = memoryPod('a', 500);
 const B = memoryPod('b', 400);
-const STANDS = { stands: true };
+const STANDS = { isWarranted: true };
 const NOT_MET = {
-  stands: false,
+  isWarranted: false,
   why: 'memory.available was read again and the threshold is not met any more',
 };
 
@@ -40,7 +42,7 @@ describe('the recheck', () => {
   });
   it('does not hold where the signal cannot be read again', () => {
     expect(again(decided(), undefined)).toEqual({
-      stands: false,
+      isWarranted: false,
       why: 'memory.available could not be read again',
     });
   });
@@ -66,7 +68,7 @@ describe('the recheck', () => {
     ]);
     expect(again(story, '499Mi', 1, before)).toEqual(STANDS);
     expect(again(story, '500Mi', 30.999, before)).toEqual({
-      stands: false,
+      isWarranted: false,
       why: 'default/a: evicted and still terminating, and enough will be freed',
     });
     expect(again(story, '500Mi', 31, before)).toEqual(STANDS);
@@ -90,7 +92,9 @@ describe('the recheck', () => {
     if (order === undefined) throw new Error('nothing was decided');
     const fresh = { readings: readingsOf({ 'imagefs.available': '1023Mi' }), atMs: 1000 };
     expect(recheckEviction(order, fresh, before, story.policy)).toEqual(STANDS);
-    expect(recheckEviction(order, fresh, { ...before, layout: 'single' }, story.policy).stands).toBe(false);
+    expect(recheckEviction(order, fresh, { ...before, layout: 'single' }, story.policy).isWarranted).toBe(
+      false,
+    );
   });
   it('a local storage limit is not rechecked', () => {
     const spec = { containers: [container('c', {}, { 'ephemeral-storage': '1' })] };

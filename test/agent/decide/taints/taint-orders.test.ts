@@ -114,7 +114,7 @@ it('a recheck does not mind other pods, nor other taints', () => {
   const { order } = choose([pod('a')]);
   if (order === undefined) throw new Error('nobody goes');
   const pods = [pod('b', [tolerates()]), pod('a'), pod('c', [], { terminating: true })];
-  expect(recheckTaintEviction(order, { taints: [VALUED], pods })).toEqual({ stands: true });
+  expect(recheckTaintEviction(order, { taints: [VALUED], pods })).toEqual({ isWarranted: true });
 });
 
 it('taints that are too old have a sentence', () => {

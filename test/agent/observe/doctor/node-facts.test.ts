@@ -49,7 +49,13 @@ describe('what cgroup v2 is', () => {
       options: ['rw', 'nsdelegate'],
       rootRead: 'read',
       levels: [
-        { cgroup: '', role: 'root', isThere: true, controllers: ['cpu', 'memory'], handsDown: ['memory'] },
+        {
+          cgroup: '',
+          role: 'root',
+          isThere: true,
+          controllers: ['cpu', 'memory'],
+          subtreeControl: ['memory'],
+        },
         { cgroup: 'top', role: 'above', isThere: true },
         { cgroup: 'top/kubepods', role: 'kubepods', isThere: true, controllers: ['memory'] },
         { cgroup: 'top/kubepods/burstable', role: 'tier', isThere: true },
@@ -291,7 +297,7 @@ describe('values of others', () => {
     expect(foreignValues(tree, layout, { lack: 'it stayed there' })).toEqual({
       found: ['kubepods/memory.min 4096', 'kubepods/podx/memory.high 8192', 'kubepods/podx/memory.low 12288'],
       own: 0,
-      journalLack: 'it stayed there',
+      journalError: 'it stayed there',
     });
     expect(foreignValues(new LiteralTree({}), layout, { records: new Map() })).toEqual({ found: [], own: 0 });
   });
