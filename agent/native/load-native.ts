@@ -2,17 +2,17 @@ import type { Native, NativeUnavailable } from './native.ts';
 import { nativeOver } from './native-calls.ts';
 import { bindSystem } from './system.ts';
 
-/** Loads the native part, `koffi`, which is an optional library: where it cannot be had, gives a sentence. */
+/** Loads the optional native library `koffi`, or returns why it is unavailable. */
 export async function loadNative(): Promise<Native | NativeUnavailable> {
   try {
     const koffi = await import('koffi');
     return nativeOver(bindSystem(koffi));
   } catch (error) {
-    return { lack: lackSentence(error) };
+    return { lack: unavailableMessage(error) };
   }
 }
 
-function lackSentence(error: unknown): string {
+function unavailableMessage(error: unknown): string {
   const code = error instanceof Error && 'code' in error ? error.code : undefined;
   const why =
     code === 'ERR_MODULE_NOT_FOUND'

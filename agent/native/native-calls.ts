@@ -15,7 +15,7 @@ const SOCK_NONBLOCK = 0o4000;
 const SOCK_CLOEXEC = 0o2000000;
 const MSG_NOSIGNAL = 0x4000;
 
-/** The native part over the C functions of this process. */
+/** The native module over the C functions of this process. */
 export function nativeOver(system: System): Native {
   return {
     pidfdOpen: (pid) => system.resultOf(system.syscall(SYS_PIDFD_OPEN, pid, 0, 0, 0)),

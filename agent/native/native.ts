@@ -1,4 +1,4 @@
-/** What a call into the system gave; `code` is the name of its error, such as ESRCH. */
+/** The result of a system call; `code` is the errno name, such as ESRCH. */
 export type NativeResult<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly code: string };
@@ -8,7 +8,7 @@ export interface ArmedTrigger {
   disarm(): void;
 }
 
-/** The system calls that Node.js has no name for. Errors of the system are values; nothing blocks. */
+/** System calls that Node.js does not expose. Errors are returned as values; nothing blocks. */
 export interface Native {
   /** pidfd_open(2): a descriptor of the very process that has this PID now. */
   pidfdOpen(pid: number): NativeResult<number>;
@@ -23,12 +23,12 @@ export interface Native {
   armPressureTrigger(path: string, trigger: string, fired: () => void): NativeResult<ArmedTrigger>;
 }
 
-/** Why there is no native part, as a sentence that says what is lost. */
+/** Why the native module is unavailable, and which features that costs. */
 export interface NativeUnavailable {
   readonly lack: string;
 }
 
-/** Whether there is a native part. */
+/** Whether there is a native module. */
 export function isNative(loaded: Native | NativeUnavailable): loaded is Native {
   return !('lack' in loaded);
 }

@@ -60,10 +60,7 @@ export function armPressureTrigger(
   return { ok: true, value: { disarm } };
 }
 
-/**
- * The file takes the trigger's last byte for its end whatever it is, so a text without a line break would lose a digit
- * (kernel: psi_write).
- */
+/** The kernel overwrites the last byte with NUL, so without a newline the trigger would lose a digit (psi_write). */
 function openTrigger(path: string, trigger: string): NativeResult<number> {
   let fd: number | undefined;
   try {
@@ -82,7 +79,7 @@ function openTrigger(path: string, trigger: string): NativeResult<number> {
   }
 }
 
-/** A trigger whose file went away says POLLERR for ever; the one that fired has been seen by now and says nothing. */
+/** A trigger whose file was removed reports POLLERR for ever; an ordinary event has been consumed by now. */
 function isDead(system: System, epoll: number): boolean {
   const event = Buffer.alloc(EVENT_BYTES);
   const count = system.epollWait(epoll, event, 1, 0);

@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer';
 import { endianness } from 'node:os';
 
 /** linux/un.h: sun_path of struct sockaddr_un. */
-const LONGEST_PATH_BYTES = 108;
+const MAX_PATH_BYTES = 108;
 const AF_UNIX = 1;
 const FAMILY_BYTES = 2;
 
@@ -16,7 +16,7 @@ export function unixSocketAddress(address: string): Uint8Array | undefined {
   if (!(isAbstract || address.startsWith('/')) || address.includes('\0') || address.length < 2) {
     return undefined;
   }
-  if (path.length > LONGEST_PATH_BYTES) {
+  if (path.length > MAX_PATH_BYTES) {
     return undefined;
   }
   const family = Buffer.alloc(FAMILY_BYTES);

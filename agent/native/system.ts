@@ -2,7 +2,7 @@ import { getSystemErrorName } from 'node:util';
 import type * as Koffi from 'koffi';
 import type { NativeResult } from './native.ts';
 
-/** A C function whose arguments and result are whole numbers and buffers. */
+/** A C function whose arguments and result are integers and buffers. */
 type CFunction = (...parameters: readonly (number | bigint | Uint8Array)[]) => number;
 
 /** The C functions that are called, and a way to wait for a descriptor. */
@@ -14,13 +14,13 @@ export interface System {
   readonly epollCreate: CFunction;
   readonly epollControl: CFunction;
   readonly epollWait: CFunction;
-  /** The value of a call, or the error of the system where it gave a negative one. */
+  /** The return value of a call, or errno if it is negative. */
   resultOf(value: number): NativeResult<number>;
   /** Calls `readable` from the event loop whenever the descriptor is readable, without keeping the process alive. */
   whenReadable(fd: number, readable: () => void): { close(): void };
 }
 
-/** Binds the functions of the C library that this process has loaded. Throws where one is not there. */
+/** Binds the functions of the C library that this process has loaded. Throws where one is missing. */
 export function bindSystem(koffi: typeof Koffi): System {
   const library = koffi.load(null);
   const bind = (definition: string): CFunction => library.func(definition);

@@ -4,11 +4,11 @@ import type { PodSnapshot } from '../model/pod.ts';
 import type { Clock, PodSource, PodUpdate, SourcedSnapshot } from '../ports.ts';
 import { askWithTimeout } from './polling.ts';
 
-/** One of the sources that `auto` can take. */
+/** One of the sources that `auto` chooses from. */
 export interface AutoSource {
-  /** As the configuration would name it, such as `kubelet:https://127.0.0.1:10250`; it decides who can evict. */
+  /** As in the configuration, such as `kubelet:https://127.0.0.1:10250`; it determines the evictor. */
   readonly name: string;
-  /** undefined: it is not there at the moment, which is no fault. Throws Failure. */
+  /** undefined: the source does not exist at the moment, which is not an error. Throws Failure. */
   list(signal: AbortSignal): Promise<PodSnapshot | undefined>;
 }
 
@@ -17,12 +17,12 @@ export interface AutoPodsOptions {
   readonly sources: readonly AutoSource[];
   readonly everyMs: number;
   readonly deadlineMs: number;
-  /** How long a source that went away is waited for before another one is taken. */
+  /** How long to wait for an unavailable source before failing over. */
   readonly patienceMs: number;
   readonly clock: Clock;
 }
 
-/** How often it is looked whether a better source than the one in use answers. */
+/** How often to probe for a better source than the current one. */
 const BETTER_EVERY_MS = 30_000;
 
 type Answer =
@@ -31,51 +31,51 @@ type Answer =
   | undefined;
 
 /**
- * The best of several sources that answers. The one that was taken is kept while it is away for a short time: a kubelet that
- * is restarted is back in seconds, and what the runtime knows of the same pods is less (no requests, no priorities), so
- * that to change over and back would change every value twice. A better one is taken as soon as it answers.
+ * Uses the best available source. The current one is kept through a short outage: a restarted kubelet is back in seconds,
+ * and the runtime knows neither requests nor priorities, so failing over and back would rewrite every limit twice. A better
+ * source takes over as soon as it responds.
  */
-export function autoPods(parts: AutoPodsOptions): PodSource {
+export function autoPods(options: AutoPodsOptions): PodSource {
   return {
     name: 'auto',
     list: async (signal) => {
-      const answer = await best(parts, parts.sources.length, signal);
+      const answer = await best(options, options.sources.length, signal);
       if (answer instanceof Failure) throw answer;
       return answer?.snapshot;
     },
-    watch: async (told, signal) => {
-      await watch(parts, told, signal);
+    watch: async (onUpdate, signal) => {
+      await watch(options, onUpdate, signal);
     },
   };
 }
 
 async function watch(
-  parts: AutoPodsOptions,
-  told: (news: PodUpdate) => void,
+  options: AutoPodsOptions,
+  onUpdate: (update: PodUpdate) => void,
   signal: AbortSignal,
 ): Promise<void> {
-  const { clock, everyMs } = parts;
-  const inUse = new SourceInUse(parts);
+  const { clock, everyMs } = options;
+  const inUse = new SourceInUse(options);
   let last: string | PodSnapshot | undefined;
   const isOver = (): boolean => signal.aborted;
   while (!isOver()) {
     const askedAtMs = clock.nowMs();
-    const news = await inUse.ask(signal);
+    const update = await inUse.ask(signal);
     if (isOver()) return;
-    const mark = markOf(news);
-    if (mark !== last) told(news);
+    const mark = dedupKey(update);
+    if (mark !== last) onUpdate(update);
     last = mark;
     await clock.sleep(Math.max(0, everyMs - (clock.nowMs() - askedAtMs)), signal);
   }
 }
 
-/** What has to differ for somebody to be told again: the very list, or the sentence. */
-function markOf(news: PodUpdate): string | PodSnapshot {
-  switch (news.kind) {
+/** The key for deduplicating updates: the snapshot's identity, or the error message. */
+function dedupKey(update: PodUpdate): string | PodSnapshot {
+  switch (update.kind) {
     case 'pods':
-      return news.snapshot;
+      return update.snapshot;
     case 'unavailable':
-      return news.failure.message;
+      return update.failure.message;
     case 'none':
       return '';
   }
@@ -83,35 +83,35 @@ function markOf(news: PodUpdate): string | PodSnapshot {
 
 /** Which source is in use, and since when it has not answered. */
 class SourceInUse {
-  readonly #parts: AutoPodsOptions;
+  readonly #options: AutoPodsOptions;
   #index: number | undefined;
   #goodAtMs = Number.NEGATIVE_INFINITY;
-  #soughtAtMs = Number.NEGATIVE_INFINITY;
+  #probedAtMs = Number.NEGATIVE_INFINITY;
   /** As last reported, including the warnings about sources that were skipped. */
   #snapshot: SourcedSnapshot | undefined;
 
-  constructor(parts: AutoPodsOptions) {
-    this.#parts = parts;
+  constructor(options: AutoPodsOptions) {
+    this.#options = options;
   }
 
   async ask(signal: AbortSignal): Promise<PodUpdate> {
-    const nowMs = this.#parts.clock.nowMs();
-    const { patienceMs, sources } = this.#parts;
+    const nowMs = this.#options.clock.nowMs();
+    const { patienceMs, sources } = this.#options;
     const current = this.#index === undefined ? undefined : sources[this.#index];
     if (this.#index === undefined || current === undefined) return this.#takeBest(sources.length, signal);
-    if (nowMs - this.#soughtAtMs >= BETTER_EVERY_MS && this.#index > 0) {
-      this.#soughtAtMs = nowMs;
+    if (nowMs - this.#probedAtMs >= BETTER_EVERY_MS && this.#index > 0) {
+      this.#probedAtMs = nowMs;
       const better = await this.#betterThan(this.#index, signal);
       if (better !== undefined) return better;
     }
-    const answer = await askOne(current, this.#parts, signal);
+    const answer = await askOne(current, this.#options, signal);
     if (answer !== undefined && !(answer instanceof Failure)) return this.#keep(answer, current.name);
     if (nowMs - this.#goodAtMs > patienceMs) return this.#takeBest(sources.length, signal);
     return { kind: 'unavailable', failure: answer ?? gone(current.name) };
   }
 
   async #takeBest(count: number, signal: AbortSignal): Promise<PodUpdate> {
-    const answer = await best(this.#parts, count, signal);
+    const answer = await best(this.#options, count, signal);
     if (answer === undefined) {
       this.#index = undefined;
       return { kind: 'none' };
@@ -121,38 +121,38 @@ class SourceInUse {
   }
 
   async #betterThan(index: number, signal: AbortSignal): Promise<PodUpdate | undefined> {
-    const answer = await best(this.#parts, index, signal);
+    const answer = await best(this.#options, index, signal);
     return answer === undefined || answer instanceof Failure ? undefined : this.#take(answer);
   }
 
   #take({ index, snapshot }: Extract<Answer, { kind: 'taken' }>): PodUpdate {
-    const nowMs = this.#parts.clock.nowMs();
+    const nowMs = this.#options.clock.nowMs();
     this.#index = index;
     this.#goodAtMs = nowMs;
-    this.#soughtAtMs = nowMs;
+    this.#probedAtMs = nowMs;
     this.#snapshot = snapshot;
     return { kind: 'pods', snapshot };
   }
 
   #keep({ pods, warnings }: PodSnapshot, source: string): PodUpdate {
-    this.#goodAtMs = this.#parts.clock.nowMs();
-    // The same pods stay the same value, so that nobody works through them again.
+    this.#goodAtMs = this.#options.clock.nowMs();
+    // Unchanged pods keep their snapshot, so they are not processed again.
     if (this.#snapshot?.pods !== pods) this.#snapshot = { pods, warnings, source };
     return { kind: 'pods', snapshot: this.#snapshot };
   }
 }
 
-/** The first of the best `count` sources that answers; else why the best that is there does not; else undefined. */
-async function best(parts: AutoPodsOptions, count: number, signal: AbortSignal): Promise<Answer> {
+/** The first of the top `count` sources that responds; else the first failure; undefined if none exists. */
+async function best(options: AutoPodsOptions, count: number, signal: AbortSignal): Promise<Answer> {
   const failures: Failure[] = [];
-  for (const [index, source] of parts.sources.slice(0, count).entries()) {
-    const answer = await askOne(source, parts, signal);
+  for (const [index, source] of options.sources.slice(0, count).entries()) {
+    const answer = await askOne(source, options, signal);
     if (answer instanceof Failure) failures.push(answer);
     else if (answer !== undefined) {
-      const passedOver = failures.map(({ message }) =>
+      const skipped = failures.map(({ message }) =>
         warning('pods-source', `${message}; the pods are taken from ${source.name}`),
       );
-      const warnings = [...passedOver, ...answer.warnings];
+      const warnings = [...skipped, ...answer.warnings];
       return { kind: 'taken', index, snapshot: { pods: answer.pods, warnings, source: source.name } };
     }
   }

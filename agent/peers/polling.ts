@@ -2,56 +2,55 @@ import { childController } from '../deadline.ts';
 import { EXIT, Failure } from '../exit.ts';
 import type { Clock, PodUpdate, SourcedSnapshot } from '../ports.ts';
 
-/** A question to a peer, and how long its answer may take. */
-export interface Question<T> {
-  /** As people know the peer, such as `the kubelet at https://127.0.0.1:10250`. */
+/** A request to a peer, with its timeout. */
+export interface PeerRequest<T> {
+  /** For messages, such as `the kubelet at https://127.0.0.1:10250`. */
   readonly name: string;
-  /** Asks once. Throws Failure. */
+  /** Sends the request once. Throws Failure. */
   list(signal: AbortSignal): Promise<T>;
   readonly deadlineMs: number;
   readonly clock: Clock;
 }
 
-/** Somebody who has to be asked again and again, and may give the very answer of the last time where nothing has changed. */
-export interface Polled<T> extends Question<T> {
+/** A repeated request; it may return the previous object if nothing has changed. */
+export interface Polled<T> extends PeerRequest<T> {
   readonly everyMs: number;
 }
 
-/** The longest pause between two questions to somebody who refuses. */
-const LONGEST_PAUSE_MS = 30_000;
-/** So many doublings are beyond any pause; more would only make large numbers. */
-const MOST_DOUBLINGS = 16;
+/** The maximum backoff for a peer that refuses requests. */
+const MAX_DELAY_MS = 30_000;
+/** Caps the exponent, far beyond the maximum backoff. */
+const MAX_DOUBLINGS = 16;
 
-/** Follows a source by asking it every `everyMs`: see PodSource.watch. */
+/** Implements PodSource.watch by polling. */
 export async function watchByPolling(
   polled: Polled<SourcedSnapshot>,
-  told: (news: PodUpdate) => void,
+  onUpdate: (update: PodUpdate) => void,
   signal: AbortSignal,
 ): Promise<void> {
-  const tell = (answer: SourcedSnapshot | Failure): void => {
-    told(
+  const notify = (answer: SourcedSnapshot | Failure): void => {
+    onUpdate(
       answer instanceof Failure
         ? { kind: 'unavailable', failure: answer }
         : { kind: 'pods', snapshot: answer },
     );
   };
-  await poll(polled, tell, signal);
+  await poll(polled, notify, signal);
 }
 
 /**
- * Asks every `everyMs`, and tells every answer that is another one than the last, a failure when its sentence changes, and an
- * answer again after a failure. Whoever refuses is asked ever more rarely, at most every 30 seconds, so that a kubelet is not
- * flooded with a wrong token; one that is away is asked on, since it may be back any moment and a question to a closed door
- * costs nothing.
+ * Polls every `everyMs` and reports each new result, each new error message, and recovery. Refusals back off up to 30
+ * seconds, so that a kubelet is not flooded with a bad token. An unreachable peer is polled at the normal rate: it may be
+ * back at any moment, and a failed connection costs nothing.
  */
 export async function poll<T extends object>(
   polled: Polled<T>,
-  told: (answer: T | Failure) => void,
+  onUpdate: (answer: T | Failure) => void,
   signal: AbortSignal,
 ): Promise<void> {
   const { everyMs, clock } = polled;
   let last: T | undefined;
-  let lack: string | undefined;
+  let reportedFailure: string | undefined;
   let refusals = 0;
   const isOver = (): boolean => signal.aborted;
   while (!isOver()) {
@@ -59,30 +58,30 @@ export async function poll<T extends object>(
     const answer = await askWithTimeout(polled, signal);
     if (isOver()) return;
     if (answer instanceof Failure) {
-      if (answer.message !== lack) told(answer);
-      lack = answer.message;
+      if (answer.message !== reportedFailure) onUpdate(answer);
+      reportedFailure = answer.message;
       refusals = answer.status === EXIT.unavailable ? 0 : refusals + 1;
     } else {
-      if (answer !== last || lack !== undefined) told(answer);
+      if (answer !== last || reportedFailure !== undefined) onUpdate(answer);
       last = answer;
-      lack = undefined;
+      reportedFailure = undefined;
       refusals = 0;
     }
-    const pauseMs = Math.max(
+    const delayMs = Math.max(
       everyMs,
-      Math.min(LONGEST_PAUSE_MS, everyMs * 2 ** Math.min(refusals, MOST_DOUBLINGS)),
+      Math.min(MAX_DELAY_MS, everyMs * 2 ** Math.min(refusals, MAX_DOUBLINGS)),
     );
-    await clock.sleep(Math.max(0, pauseMs - (clock.nowMs() - askedAtMs)), signal);
+    await clock.sleep(Math.max(0, delayMs - (clock.nowMs() - askedAtMs)), signal);
   }
 }
 
-/** The answer, or why there is none; one that comes too late is none. Throws what is no Failure. */
-export async function askWithTimeout<T>(question: Question<T>, signal: AbortSignal): Promise<T | Failure> {
-  const { name, deadlineMs, clock } = question;
+/** Returns the result or its Failure; on timeout the request is cancelled. Other errors are thrown. */
+export async function askWithTimeout<T>(request: PeerRequest<T>, signal: AbortSignal): Promise<T | Failure> {
+  const { name, deadlineMs, clock } = request;
   const over = childController(signal);
-  const late = clock.sleep(deadlineMs, over.signal).then(() => tooLate(name, deadlineMs));
+  const late = clock.sleep(deadlineMs, over.signal).then(() => timedOut(name, deadlineMs));
   try {
-    return await Promise.race([question.list(over.signal), late]);
+    return await Promise.race([request.list(over.signal), late]);
   } catch (error) {
     if (error instanceof Failure) return error;
     throw error;
@@ -91,7 +90,7 @@ export async function askWithTimeout<T>(question: Question<T>, signal: AbortSign
   }
 }
 
-function tooLate(name: string, deadlineMs: number): Failure {
+function timedOut(name: string, deadlineMs: number): Failure {
   const message = `${name} did not answer within ${deadlineMs / 1000} s; it is asked again`;
   return new Failure(EXIT.unavailable, message);
 }

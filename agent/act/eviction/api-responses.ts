@@ -12,12 +12,12 @@ import {
 } from '../../peers/api/api-status.ts';
 import type { RbacRequest } from '../../peers/api/failures.ts';
 
-/** What the API server says to the wish that a pod should go. */
+/** The API server's response to an eviction or deletion, classified. */
 export type Verdict =
-  /** The pod is told to end, or is being told by whoever deletes its namespace. */
-  | { readonly kind: 'told' }
+  /** The pod is terminating now, or its namespace is being deleted. */
+  | { readonly kind: 'accepted' }
   | { readonly kind: 'gone' }
-  /** The UID is another one, or somebody was faster: a look at the pod tells. */
+  /** The UID differs, or a concurrent update won: reading the pod shows which. */
   | { readonly kind: 'conflict'; readonly why: string }
   | { readonly kind: 'budget'; readonly why: string; readonly retryAfterMs?: number }
   | { readonly kind: 'refused'; readonly why: string }
@@ -25,11 +25,11 @@ export type Verdict =
   | { readonly kind: 'unreachable'; readonly why: string; readonly retryAfterMs?: number };
 
 /**
- * The verdict on POST pods/NAME/eviction or DELETE pods/NAME. A budget refuses with 429 and the cause DisruptionBudget, and
- * with 500 where more than one covers the pod, which no budget can answer; 429 without the cause is a busy server.
+ * Classifies the response to POST pods/NAME/eviction or DELETE pods/NAME. A disruption budget refuses with 429 and the
+ * cause DisruptionBudget, or with 500 if several budgets cover the pod; 429 without that cause is throttling.
  */
 export function readVerdict(answer: ApiAnswer, asked: RbacRequest): Verdict {
-  if (isDone(answer)) return { kind: 'told' };
+  if (isDone(answer)) return { kind: 'accepted' };
   const why = statusText(answer);
   // A webhook chooses its own status, 429 and 500 among them.
   if (/^admission webhook .* denied the request/.test(why)) {
@@ -54,16 +54,16 @@ export function readVerdict(answer: ApiAnswer, asked: RbacRequest): Verdict {
     : { kind: 'unreachable', why };
 }
 
-/** Whether a 404 is about the pod or its namespace, and not about the path, or from something that is no API server. */
-export function isPodMissing(answer: ApiAnswer): boolean {
+/** Whether a 404 is about the pod or its namespace, and not about the path, or from something that is not an API server. */
+function isPodMissing(answer: ApiAnswer): boolean {
   const kind = missingKind(answer);
   return kind === 'pods' || kind === 'namespaces';
 }
 
-/** A namespace that is being deleted takes nothing new, and ends its pods by itself. */
+/** A terminating namespace accepts no new objects, and deletes its pods anyway. */
 function forbidden(answer: ApiAnswer, asked: RbacRequest): Verdict {
   return statusCauses(answer).some(({ reason }) => reason === 'NamespaceTerminating')
-    ? { kind: 'told' }
+    ? { kind: 'accepted' }
     : { kind: isAuthFailure(answer) ? 'unreachable' : 'refused', why: forbiddenText(answer, asked) };
 }
 
@@ -81,20 +81,20 @@ function serverFault(answer: ApiAnswer): Verdict {
   return isOfBudgets ? { kind: 'budget', why } : { kind: 'unreachable', why, ...retryAfter(answer) };
 }
 
-/** How a pod stands that was told to go. */
+/** The status of a pod after its eviction was requested. */
 export type EvictedPodStatus =
   | { readonly kind: 'gone' }
   | {
       readonly kind: 'there';
-      /** metadata.deletionTimestamp: when it has to have ended. Absent: nobody told it to. */
+      /** metadata.deletionTimestamp: the end of its grace period. Absent: it is not terminating. */
       readonly endsBy?: string;
       readonly finalizers: readonly string[];
     }
   | { readonly kind: 'unknown'; readonly why: string };
 
 /**
- * Reads the answer to GET pods/NAME for the pod of this UID. One of another UID is another pod, so that the one of then is
- * gone; and so it is for a node once its phase says that all containers have ended, whoever still holds the object.
+ * Reads the response to GET pods/NAME. The pod is gone if the name now has another UID. For the node it is also gone once
+ * its phase is terminal, even if a finalizer keeps the object.
  */
 export function readEvictedPod(answer: ApiAnswer, uid: string, asked: RbacRequest): EvictedPodStatus {
   if (isPodMissing(answer)) return { kind: 'gone' };
@@ -112,18 +112,18 @@ export function readEvictedPod(answer: ApiAnswer, uid: string, asked: RbacReques
   return { kind: 'there', finalizers, ...(endsBy === undefined ? {} : { endsBy }) };
 }
 
-/** What a pod that should be gone waits for, as the rest of a sentence. */
-export function waitsFor(sight: EvictedPodStatus, waitedMs: number): string {
+/** Why an evicted pod is still there, as the end of a message. */
+export function waitsFor(status: EvictedPodStatus, waitedMs: number): string {
   const seconds = Math.round(waitedMs / 1000);
-  if (sight.kind === 'unknown') {
-    return `it was told to end, and whether it did is not known: ${sight.why}`;
+  if (status.kind === 'unknown') {
+    return `it was told to end, and whether it did is not known: ${status.why}`;
   }
-  if (sight.kind === 'gone' || sight.endsBy === undefined) {
+  if (status.kind === 'gone' || status.endsBy === undefined) {
     return `the API server took it, and after ${seconds} s nothing says that the pod has to end`;
   }
-  return sight.finalizers.length > 0
-    ? `it was told to end, and after ${seconds} s it waits for its finalizers ${sight.finalizers.join(', ')}`
-    : `it was told to end by ${sight.endsBy}, and after ${seconds} s its kubelet has not said that it did`;
+  return status.finalizers.length > 0
+    ? `it was told to end, and after ${seconds} s it waits for its finalizers ${status.finalizers.join(', ')}`
+    : `it was told to end by ${status.endsBy}, and after ${seconds} s its kubelet has not said that it did`;
 }
 
 function hasEnded(body: PlainValue | undefined): boolean {

@@ -14,48 +14,47 @@ import {
   type Verdict,
   waitsFor,
 } from './api-responses.ts';
+import { stillThere, TERMINATION_TIMEOUT_MS } from './outcome.ts';
 
 /**
- * How long a pod may take to go after its grace, as with the other evictors: a second less than what a pending release is
- * granted, so that whoever tried is the one who says that it failed.
+ * The minimum time for retrying a budget: a hard threshold has a grace period of one second, and budgets recover in
+ * seconds.
  */
-const LONGEST_DYING_MS = 29_000;
-/** How long a budget is asked again at least: a hard threshold gives a grace of a second, and budgets recover in seconds. */
-const SHORTEST_BUDGET_MS = 15_000;
-/** Where the server does not say when to ask a budget again. */
-const BUDGET_PAUSE_MS = 3000;
-/** Between two looks at a pod that is on its way out. */
-const FIRST_LOOK_MS = 200;
-const LONGEST_LOOK_MS = 2000;
-/** What the last request before a deadline still gets for its answer. */
-const SHORTEST_REQUEST_MS = 500;
+const MIN_BUDGET_RETRY_MS = 15_000;
+/** Used if the server sends no Retry-After. */
+const BUDGET_RETRY_DELAY_MS = 3000;
+/** The interval for polling a terminating pod. */
+const FIRST_POLL_MS = 200;
+const MAX_POLL_MS = 2000;
+/** The minimum timeout of the last request before a deadline. */
+const MIN_REQUEST_TIMEOUT_MS = 500;
 const MS_PER_SECOND = 1000;
 const BUDGET_REMEDY =
   "eviction.budgetRefused: delete would end it, as the kubelet's own evictions ignore budgets";
 
-/** What the API evictor works with. */
 export interface ApiEvictorOptions {
   readonly client: ApiClient;
   readonly clock: Clock;
   /** What follows when a PodDisruptionBudget refuses (eviction.budgetRefused). */
   readonly budgetRefused: 'pass-over' | 'retry' | 'delete';
-  /** LONGEST_DYING_MS, unless somebody waits for the end of a single tick. */
+  /** Overrides TERMINATION_TIMEOUT_MS for a run of a single tick. */
   readonly longestDyingMs?: number;
 }
 
 /**
- * Makes pods go by telling the API server: the Eviction subresource (policy/v1), which asks disruption budgets, with the grace
- * and, as a precondition, the UID, so that a pod of the same name is never touched. The pod is gone when the API has it no
- * more, or has another of its name, or says that it has ended. A grace below a second is sent as one: 0 would have the API
- * forget the pod without a word from its kubelet. One that is terminating already is only waited for. A request that fails for the
- * server's own reasons is not repeated here: whether the pod still has to be evicted is decided anew each time.
+ * Evicts through the Eviction subresource (policy/v1), which honours disruption budgets. The UID is a precondition, so a
+ * new pod of the same name is never touched. The pod is gone when it is deleted, replaced, or in a terminal phase.
+ *
+ * The grace period is at least one second: 0 would force-delete the pod without its kubelet's confirmation. A pod that is
+ * already terminating is only waited for. Server errors are not retried here: each tick decides again whether the pod still
+ * has to be evicted.
  */
-export function createApiEvictor(parts: ApiEvictorOptions): Evictor {
-  return { name: 'api', evict: (target, signal) => evict(parts, target, signal) };
+export function createApiEvictor(options: ApiEvictorOptions): Evictor {
+  return { name: 'api', evict: (target, signal) => evict(options, target, signal) };
 }
 
 async function evict(
-  parts: ApiEvictorOptions,
+  options: ApiEvictorOptions,
   target: EvictionTarget,
   signal: AbortSignal,
 ): Promise<EvictionOutcome> {
@@ -70,7 +69,7 @@ async function evict(
   if (isStaticOrMirror(target.pod)) {
     return { kind: 'refused', why: 'it is a static pod: only its manifest on the node makes it go' };
   }
-  return await new ApiEviction(parts, { ...target, uid }, signal).run();
+  return await new ApiEviction(options, { ...target, uid }, signal).run();
 }
 
 /** A target that the API knows. */
@@ -78,15 +77,15 @@ interface KnownTarget extends EvictionTarget {
   readonly uid: string;
 }
 
-/** What one question to the server came to: an outcome, the pod's being told, or a pause before the next. */
+/** The result of one request: a final outcome, acceptance, or a delay before the retry. */
 type Step =
   | { readonly kind: 'ended'; readonly outcome: EvictionOutcome }
-  | { readonly kind: 'told' }
+  | { readonly kind: 'accepted' }
   | { readonly kind: 'pause'; readonly ms: number };
 
 /** The eviction of one pod. */
 class ApiEviction {
-  readonly #parts: ApiEvictorOptions;
+  readonly #options: ApiEvictorOptions;
   readonly #target: KnownTarget;
   readonly #signal: AbortSignal;
   readonly #graceSeconds: number;
@@ -97,9 +96,9 @@ class ApiEviction {
   #answerByMs: number;
   #refusals = 0;
 
-  constructor(parts: ApiEvictorOptions, target: KnownTarget, signal: AbortSignal) {
-    const { clock, longestDyingMs = LONGEST_DYING_MS } = parts;
-    this.#parts = parts;
+  constructor(options: ApiEvictorOptions, target: KnownTarget, signal: AbortSignal) {
+    const { clock, longestDyingMs = TERMINATION_TIMEOUT_MS } = options;
+    this.#options = options;
     this.#target = target;
     this.#signal = signal;
     this.#graceSeconds = Math.max(1, target.gracePeriodSeconds);
@@ -109,30 +108,30 @@ class ApiEviction {
   }
 
   async run(): Promise<EvictionOutcome> {
-    const outcome = this.#target.pod.terminating ? undefined : await this.#tell();
+    const outcome = this.#target.pod.terminating ? undefined : await this.#requestEviction();
     if (outcome !== undefined) return outcome;
     this.#answered();
     return await this.#untilGone();
   }
 
-  /** undefined: the pod is told to end. */
-  async #tell(): Promise<EvictionOutcome | undefined> {
-    const { clock } = this.#parts;
+  /** Returns undefined once the server has accepted the eviction. */
+  async #requestEviction(): Promise<EvictionOutcome | undefined> {
+    const { clock } = this.#options;
     for (;;) {
       if (this.#signal.aborted) return stillThere('the agent ended before the API server had answered');
       const step = await this.#step();
       if (step.kind === 'ended') return step.outcome;
-      if (step.kind === 'told') return undefined;
+      if (step.kind === 'accepted') return undefined;
       await clock.sleep(step.ms, this.#signal);
     }
   }
 
   async #step(): Promise<Step> {
-    const verdict = await this.#asked();
+    const verdict = await this.#send();
     if (this.#signal.aborted && verdict.kind === 'unreachable') return { kind: 'pause', ms: 0 };
     switch (verdict.kind) {
-      case 'told':
-        return { kind: 'told' };
+      case 'accepted':
+        return { kind: 'accepted' };
       case 'gone':
         return ended({ kind: 'gone' });
       case 'refused':
@@ -141,25 +140,25 @@ class ApiEviction {
       case 'budget':
         return this.#budgetStep(verdict.why, verdict.retryAfterMs);
       case 'conflict': {
-        const sight = await this.#look();
-        return ended(sight.kind === 'gone' ? sight : { kind: 'unreachable', why: verdict.why });
+        const status = await this.#getPod();
+        return ended(status.kind === 'gone' ? status : { kind: 'unreachable', why: verdict.why });
       }
     }
   }
 
   #budgetStep(why: string, retryAfterMs: number | undefined): Step {
-    const { budgetRefused, clock } = this.#parts;
+    const { budgetRefused, clock } = this.#options;
     this.#refusals += 1;
     if (budgetRefused === 'delete' && !this.#isDeletion) {
       this.#isDeletion = true;
       return { kind: 'pause', ms: 0 };
     }
-    const pauseMs = Math.max(MS_PER_SECOND, retryAfterMs ?? BUDGET_PAUSE_MS);
-    const longestMs = Math.max(this.#graceSeconds * MS_PER_SECOND, SHORTEST_BUDGET_MS);
-    const isOver = clock.nowMs() + pauseMs > this.#startedAtMs + longestMs;
+    const delayMs = Math.max(MS_PER_SECOND, retryAfterMs ?? BUDGET_RETRY_DELAY_MS);
+    const longestMs = Math.max(this.#graceSeconds * MS_PER_SECOND, MIN_BUDGET_RETRY_MS);
+    const isOver = clock.nowMs() + delayMs > this.#startedAtMs + longestMs;
     if (budgetRefused === 'retry' && !isOver) {
       this.#answered();
-      return { kind: 'pause', ms: pauseMs };
+      return { kind: 'pause', ms: delayMs };
     }
     const often = this.#refusals === 1 ? '' : `, asked ${this.#refusals} times`;
     return ended({
@@ -172,13 +171,13 @@ class ApiEviction {
   #answered(): void {
     const { timeoutMs, onAnswer } = this.#target;
     if (timeoutMs !== undefined) {
-      this.#answerByMs = this.#parts.clock.nowMs() + FALLBACK_AFTER_MS;
+      this.#answerByMs = this.#options.clock.nowMs() + FALLBACK_AFTER_MS;
     }
     onAnswer?.();
   }
 
-  async #asked(): Promise<Verdict> {
-    const { client } = this.#parts;
+  async #send(): Promise<Verdict> {
+    const { client } = this.#options;
     const [answer, what] = this.#isDeletion
       ? ([await this.#request('DELETE', '', this.#deletion()), { verb: 'delete', resource: 'pods' }] as const)
       : ([
@@ -192,7 +191,7 @@ class ApiEviction {
 
   #eviction(): PlainRecord {
     const { namespace, name } = this.#target.pod;
-    const { gracePeriodSeconds, preconditions } = this.#options();
+    const { gracePeriodSeconds, preconditions } = this.#deleteOptions();
     return {
       apiVersion: 'policy/v1',
       kind: 'Eviction',
@@ -202,39 +201,39 @@ class ApiEviction {
   }
 
   #deletion(): PlainRecord {
-    return { apiVersion: 'v1', kind: 'DeleteOptions', ...this.#options() };
+    return { apiVersion: 'v1', kind: 'DeleteOptions', ...this.#deleteOptions() };
   }
 
-  #options(): { readonly gracePeriodSeconds: number; readonly preconditions: PlainRecord } {
+  #deleteOptions(): { readonly gracePeriodSeconds: number; readonly preconditions: PlainRecord } {
     return { gracePeriodSeconds: this.#graceSeconds, preconditions: { uid: this.#target.uid } };
   }
 
   async #untilGone(): Promise<EvictionOutcome> {
-    const { clock } = this.#parts;
-    let pauseMs = FIRST_LOOK_MS;
+    const { clock } = this.#options;
+    let delayMs = FIRST_POLL_MS;
     for (;;) {
-      const sight = await this.#look();
-      if (sight.kind === 'gone') return sight;
-      if (sight.kind === 'there') this.#answered();
+      const status = await this.#getPod();
+      if (status.kind === 'gone') return status;
+      if (status.kind === 'there') this.#answered();
       const waitedMs = clock.nowMs() - this.#startedAtMs;
       const leftMs = Math.min(this.#endMs, this.#answerByMs) - clock.nowMs();
       if (this.#signal.aborted)
         return stillThere('it was told to end, and the agent ended before it was gone');
       if (leftMs <= 0) {
-        const why = waitsFor(sight, waitedMs);
-        return sight.kind === 'unknown' ? { kind: 'unreachable', why, wasAccepted: true } : stillThere(why);
+        const why = waitsFor(status, waitedMs);
+        return status.kind === 'unknown' ? { kind: 'unreachable', why, wasAccepted: true } : stillThere(why);
       }
-      await clock.sleep(Math.min(pauseMs, leftMs), this.#signal);
-      pauseMs = Math.min(pauseMs * 2, LONGEST_LOOK_MS);
+      await clock.sleep(Math.min(delayMs, leftMs), this.#signal);
+      delayMs = Math.min(delayMs * 2, MAX_POLL_MS);
     }
   }
 
-  async #look(): Promise<EvictedPodStatus> {
+  async #getPod(): Promise<EvictedPodStatus> {
     const answer = await this.#request('GET', '');
     return typeof answer === 'string'
       ? { kind: 'unknown', why: answer }
       : readEvictedPod(answer, this.#target.uid, {
-          client: this.#parts.client,
+          client: this.#options.client,
           verb: 'get',
           resource: 'pods',
         });
@@ -245,10 +244,10 @@ class ApiEviction {
     const { namespace, name } = this.#target.pod;
     const path = `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods/${encodeURIComponent(name)}${end}`;
     const sent = body === undefined ? {} : { body };
-    const { client, clock } = this.#parts;
+    const { client, clock } = this.#options;
     if (this.#target.timeoutMs === undefined)
       return await asked(client.request(method, path, sent, this.#signal));
-    const ms = Math.max(SHORTEST_REQUEST_MS, this.#answerByMs - clock.nowMs());
+    const ms = Math.max(MIN_REQUEST_TIMEOUT_MS, this.#answerByMs - clock.nowMs());
     return await withDeadline({ clock, ms, parent: this.#signal }, async (over) => {
       const answer = await asked(client.request(method, path, sent, over));
       return typeof answer === 'string' && over.aborted ? `${client.name} did not answer in time` : answer;
@@ -258,8 +257,4 @@ class ApiEviction {
 
 function ended(outcome: EvictionOutcome): Step {
   return { kind: 'ended', outcome };
-}
-
-function stillThere(why: string): EvictionOutcome {
-  return { kind: 'still-there', why };
 }

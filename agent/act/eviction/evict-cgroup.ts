@@ -1,44 +1,37 @@
 import type { CgroupHandle, ControlFiles } from '../../../cgroup/tree/control-port.ts';
 import type { EvictionOutcome } from '../../model/eviction.ts';
 import type { Clock, EvictionTarget, Evictor } from '../../ports.ts';
+import { refused, stillThere, TERMINATION_TIMEOUT_MS } from './outcome.ts';
 import { isCgroupOf, isEmpty, openPodCgroup, type PodCgroup, processesIn } from './pod-cgroup.ts';
 import type { Processes } from './processes.ts';
 import { killPod, terminateContainers } from './terminate.ts';
 import { untilEither, waitUntil } from './wait.ts';
 
-/**
- * How long what was killed may take to go before the eviction has failed: a process that waits for a disk dies only when
- * that answers, and as long as it may still go nobody else has to. A second less than what a pending release is granted after
- * its grace, so that whoever tried is the one who says that it failed.
- */
-const LONGEST_DYING_MS = 29_000;
 const MS_PER_SECOND = 1000;
 
-/** What the cgroup evictor works with. */
 export interface CgroupEvictorOptions {
   readonly control: ControlFiles;
-  /** undefined: no process of this machine is meant by the tree's PIDs (a fake tree), so none is signalled. */
+  /** undefined on a fake tree: its PIDs are not this machine's, so nothing is signalled. */
   readonly processes: Processes | undefined;
   readonly clock: Clock;
-  /** LONGEST_DYING_MS, unless somebody waits for the end of a single tick. */
+  /** Overrides TERMINATION_TIMEOUT_MS for a run of a single tick. */
   readonly longestDyingMs?: number;
 }
 
 /**
- * Makes pods go through the files of their cgroups: each container's first process is asked to end, and after the grace
- * cgroup.kill ends what is left. The pod is the cgroup with the target's inode and the pod's UID in its name, held from the
- * first to the last step: one that is made again under that name is never touched. When the agent ends meanwhile, nothing is
- * killed any more.
+ * Evicts through cgroup files: SIGTERM to each container's main process, then cgroup.kill after the grace period. The pod
+ * is the cgroup with the target's inode and the pod's UID in its name. It stays open throughout, so a cgroup recreated
+ * under that name is never touched. Nothing is killed once the agent is stopping.
  */
-export function createCgroupEvictor(parts: CgroupEvictorOptions): Evictor {
+export function createCgroupEvictor(options: CgroupEvictorOptions): Evictor {
   return {
     name: 'cgroup',
-    evict: (target, signal) => evict(parts, target, signal),
+    evict: (target, signal) => evict(options, target, signal),
   };
 }
 
 async function evict(
-  parts: CgroupEvictorOptions,
+  options: CgroupEvictorOptions,
   target: EvictionTarget,
   signal: AbortSignal,
 ): Promise<EvictionOutcome> {
@@ -52,29 +45,29 @@ async function evict(
   if (signal.aborted) {
     return stillThere('the agent ended before anything was done');
   }
-  const held = openPodCgroup(parts.control, pod, place);
+  const held = openPodCgroup(options.control, pod, place);
   if (held.kind !== 'held') {
     return held.kind === 'gone' ? { kind: 'gone' } : refused(held.why);
   }
   try {
-    return await evictHeld(parts, held.podCgroup, target, signal);
+    return await evictOpened(options, held.podCgroup, target, signal);
   } finally {
     held.podCgroup.release();
   }
 }
 
-async function evictHeld(
-  parts: CgroupEvictorOptions,
+async function evictOpened(
+  options: CgroupEvictorOptions,
   podCgroup: PodCgroup,
   target: EvictionTarget,
   signal: AbortSignal,
 ): Promise<EvictionOutcome> {
-  const { clock, processes } = parts;
+  const { clock, processes } = options;
   if (isEmpty(podCgroup.whole)) {
     return { kind: 'gone' };
   }
-  if (processes === undefined || !parts.control.isCgroup2) {
-    return await killAndWait(parts, podCgroup, signal);
+  if (processes === undefined || !options.control.isCgroup2) {
+    return await killAndWait(options, podCgroup, signal);
   }
   if (processesIn(podCgroup.whole).includes(processes.ownPid)) {
     return refused('nodeqos itself runs in this pod');
@@ -82,10 +75,10 @@ async function evictHeld(
   if ((await grantGrace({ clock, processes }, podCgroup, target, signal)) === 'aborted') {
     return stillThere('the agent ended before the grace was over; nothing was killed');
   }
-  return await killAndWait(parts, podCgroup, signal);
+  return await killAndWait(options, podCgroup, signal);
 }
 
-/** Asks the containers to end, and waits until they have, or the grace is over or cut short. */
+/** Sends SIGTERM and waits until the containers have exited, or the grace period is over or cut short. */
 async function grantGrace(
   { clock, processes }: { readonly clock: Clock; readonly processes: Processes },
   podCgroup: PodCgroup,
@@ -94,7 +87,7 @@ async function grantGrace(
 ): Promise<'over' | 'aborted'> {
   if (gracePeriodSeconds <= 0 || graceCut.aborted) return 'over';
   if ((await terminateContainers(podCgroup, processes, clock, graceCut)) === 0) return 'over';
-  // The sandbox is not asked, and stays until the end: once the containers are gone there is nothing to wait for.
+  // The sandbox gets no SIGTERM and stays to the end: once the containers have exited there is nothing to wait for.
   const hasEnded = (): boolean => isEmpty(podCgroup.whole) || endedContainers(podCgroup);
   const waited = await untilEither(signal, graceCut, (inGrace) =>
     waitUntil(clock, hasEnded, gracePeriodSeconds * MS_PER_SECOND, inGrace),
@@ -107,11 +100,11 @@ function endedContainers({ containers }: PodCgroup): boolean {
 }
 
 async function killAndWait(
-  parts: CgroupEvictorOptions,
+  options: CgroupEvictorOptions,
   podCgroup: PodCgroup,
   signal: AbortSignal,
 ): Promise<EvictionOutcome> {
-  const { longestDyingMs: longestMs = LONGEST_DYING_MS } = parts;
+  const { longestDyingMs: longestMs = TERMINATION_TIMEOUT_MS } = options;
   const isGone = (): boolean => isEmpty(podCgroup.whole);
   if (isGone()) {
     return { kind: 'gone' };
@@ -119,11 +112,11 @@ async function killAndWait(
   if (signal.aborted) {
     return stillThere('the agent ended before anything was killed');
   }
-  const failure = await killPod(podCgroup, parts.processes, parts.clock);
+  const failure = await killPod(podCgroup, options.processes, options.clock);
   if (failure !== undefined) {
     return isGone() ? { kind: 'gone' } : stillThere(failure);
   }
-  const waited = await waitUntil(parts.clock, isGone, longestMs, signal);
+  const waited = await waitUntil(options.clock, isGone, longestMs, signal);
   if (waited === 'met') {
     return { kind: 'gone' };
   }
@@ -137,12 +130,4 @@ async function killAndWait(
 function leftIn(cgroup: CgroupHandle): string {
   const count = processesIn(cgroup).length;
   return count === 1 ? '1 process' : `${count} processes`;
-}
-
-function refused(why: string): EvictionOutcome {
-  return { kind: 'refused', why };
-}
-
-function stillThere(why: string): EvictionOutcome {
-  return { kind: 'still-there', why };
 }

@@ -1,6 +1,6 @@
 import type { Evictor } from '../../ports.ts';
 
-/** The evictor that does nothing, and says so. */
+/** The dry-run evictor: it touches nothing. */
 export const dryEvictor: Evictor = {
   name: 'dry',
   evict: () => Promise.resolve({ kind: 'dry-run' }),

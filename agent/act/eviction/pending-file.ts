@@ -4,40 +4,40 @@ import { errorCode, systemErrorMessage } from '../../../cgroup/disk/system-error
 import type { PendingEviction, RecentEviction } from '../../model/eviction.ts';
 import { parsePending, parseRecent, printPending, printRecent } from './pending-record.ts';
 
-/** What a former run left. `trouble`: its file could not be used, so that evictions of it may not be known. */
+/** What a previous run left. `trouble`: the file was unusable, so its evictions may be unknown. */
 export interface PendingRead {
   readonly pending: readonly PendingEviction[];
-  /** What counts towards the limits; absent where nothing does. */
+  /** What counts towards the limits; absent if nothing does. */
   readonly recent?: readonly RecentEviction[];
   readonly trouble?: string;
 }
 
 const SCHEMA_VERSION = 1;
 
-/** The file of pending evictions in a state folder. */
+/** The file of pending evictions in a state directory. */
 export function pendingPath(stateFolder: string): string {
   return `${stateFolder}/pending.json`;
 }
 
 /**
- * The evictions that were begun and not seen to end, on disk: an agent that is killed and started again does not take a
- * second victim for the same shortage. The file is replaced in one step and is durable before a process is signalled. It is
- * bound to the boot, since pods and monotonic times end with it.
+ * Persists evictions that were started and not seen to finish, so that a killed and restarted agent does not pick a second
+ * victim for the same shortage. The file is replaced atomically and synced before any process is signalled. It is valid for
+ * one boot only, like pods and monotonic times.
  */
 export class PendingFile {
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #bootId: string | null;
   #saved = '';
   #queue: Promise<unknown> = Promise.resolve();
 
   constructor(stateFolder: string, bootId: string | null) {
-    this.#folder = stateFolder;
+    this.#directory = stateFolder;
     this.#bootId = bootId;
   }
 
-  /** What a former run of this boot left. Changes nothing. A damaged file counts as none, and `trouble` says so. */
+  /** What a previous run of this boot left. Changes nothing. A damaged file counts as none, and `trouble` says so. */
   read(): PendingRead {
-    const path = pendingPath(this.#folder);
+    const path = pendingPath(this.#directory);
     let text: string;
     try {
       text = readTextFile(path);
@@ -53,7 +53,7 @@ export class PendingFile {
     return bootId === this.#bootId ? left : { pending: [] };
   }
 
-  /** Replaces the file, durably, when what it holds has changed; calls are done in order. Gives a sentence on failure. */
+  /** Replaces the file durably if its content has changed; calls are serialised. Returns an error message on failure. */
   save(
     pending: readonly PendingEviction[],
     recent: readonly RecentEviction[] = [],
@@ -77,11 +77,11 @@ export class PendingFile {
     if (text === this.#saved) {
       return undefined;
     }
-    const path = pendingPath(this.#folder);
+    const path = pendingPath(this.#directory);
     const failure =
-      makeStateDirectory(this.#folder) ??
+      makeStateDirectory(this.#directory) ??
       (await failureOf(path, async () => {
-        await replaceDurably(this.#folder, path, text);
+        await replaceDurably(this.#directory, path, text);
       }));
     this.#saved = failure === undefined ? text : '';
     return failure?.message;
@@ -92,7 +92,7 @@ interface Content extends PendingRead {
   readonly bootId: unknown;
 }
 
-/** Gives the content, or what is wrong with the file as the end of a sentence. */
+/** Returns the content, or what is wrong with the file as the end of a message. */
 function parseContent(text: string): Content | string {
   let value: unknown;
   try {

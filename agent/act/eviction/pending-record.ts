@@ -18,7 +18,7 @@ const STORAGE_LIMITS: readonly StorageLimit[] = [
   'ephemeralcontainerfs.limit',
 ];
 
-/** A pending release as plain JSON. Integers are text, since readers of JSON keep them exact only up to 2^53. */
+/** A pending eviction as plain JSON. Integers are strings, since JSON parsers keep them exact only up to 2^53. */
 export function printPending(pending: PendingEviction): Json {
   const { usage, unfinished, shortage, ...rest } = pending;
   return {
@@ -32,15 +32,15 @@ export function printPending(pending: PendingEviction): Json {
 /** Reads what printPending wrote; undefined for anything else. */
 export function parsePending(value: unknown): PendingEviction | undefined {
   const fields = asObject(value);
-  const told = fields === undefined ? undefined : parseTold(fields);
+  const identity = fields === undefined ? undefined : parseIdentity(fields);
   const usage = optional(fields?.['usage'], parseUsage);
   const unfinished = optional(fields?.['unfinished'], parseUnfinished);
   const shortage = optional(fields?.['shortage'], parseShortage);
-  if (told === undefined || !usage.ok || !unfinished.ok || !shortage.ok) {
+  if (identity === undefined || !usage.ok || !unfinished.ok || !shortage.ok) {
     return undefined;
   }
   return {
-    ...told,
+    ...identity,
     usage: usage.value,
     ...(unfinished.value === undefined ? {} : { unfinished: unfinished.value }),
     ...(shortage.value === undefined ? {} : { shortage: shortage.value }),
@@ -62,7 +62,7 @@ export function parseRecent(value: unknown): RecentEviction | undefined {
 
 type Optional<T> = { readonly ok: true; readonly value: T | undefined } | { readonly ok: false };
 
-/** What may be absent, and must be right where it is there. */
+/** Parses a field that may be absent, but must be valid if present. */
 function optional<T>(field: unknown, parse: (field: unknown) => T | undefined): Optional<T> {
   if (field === undefined) {
     return { ok: true, value: undefined };
@@ -71,8 +71,8 @@ function optional<T>(field: unknown, parse: (field: unknown) => T | undefined): 
   return value === undefined ? { ok: false } : { ok: true, value };
 }
 
-/** Which pod was told to go, and when. */
-function parseTold(fields: Json): Omit<PendingEviction, 'usage' | 'unfinished' | 'shortage'> | undefined {
+/** Which pod was evicted, and when. */
+function parseIdentity(fields: Json): Omit<PendingEviction, 'usage' | 'unfinished' | 'shortage'> | undefined {
   const { namespace, name, uid, cgroupUid, evictedAtMs, gracePeriodSeconds, goneAtMs } = fields;
   if (!isText(namespace) || !isText(name) || !isNumber(evictedAtMs) || !isNumber(gracePeriodSeconds)) {
     return undefined;
@@ -102,7 +102,7 @@ function parseShortage(value: unknown): Shortage | undefined {
     : undefined;
 }
 
-/** Those by container and by volume are not kept: a release is not measured by them. */
+/** Usage per container and per volume is dropped: it is not needed to track what an eviction frees. */
 function printUsage(usage: PodUsage): Json {
   return Object.fromEntries(
     USAGE_NUMBERS.flatMap((key) => (usage[key] === undefined ? [] : [[key, `${usage[key]}`]])),

@@ -4,13 +4,13 @@ import { parseCgroupEvents, parseProcs } from '../../../cgroup/tree/parse.ts';
 import type { Pod } from '../../model/pod.ts';
 import type { CgroupIdentity } from '../../ports.ts';
 
-/** A container may have a tree of its own inside (an init system does); deeper than this is nobody's. */
-const DEEPEST_CONTAINER_TREE = 8;
+/** A container may have nested cgroups (an init system does), but no real one nests deeper. */
+const MAX_CONTAINER_DEPTH = 8;
 
-/** A pod's cgroup with those of its containers, all held. */
+/** Open handles on a pod's cgroup and those of its containers. */
 export interface PodCgroup {
   readonly whole: CgroupHandle;
-  /** Those who are asked to end: the containers; all cgroups of the pod where none of its containers is known by ID. */
+  /** The cgroups that get SIGTERM: the containers, or all children if no container ID matches. */
   readonly containers: readonly CgroupHandle[];
   release(): void;
 }
@@ -30,7 +30,7 @@ export function isCgroupOf(cgroup: string, { cgroupUid }: Pod): boolean {
   );
 }
 
-/** Holds the cgroup with that inode and the cgroups of the pod's containers in it. */
+/** Opens the cgroup with that inode, and its containers' cgroups. */
 export function openPodCgroup(control: ControlFiles, pod: Pod, place: CgroupIdentity): PodCgroupOpenResult {
   const opened = control.hold(place.cgroup, place.inode);
   if (opened.kind !== 'held') {
@@ -56,9 +56,9 @@ export function openPodCgroup(control: ControlFiles, pod: Pod, place: CgroupIden
 }
 
 /**
- * The cgroups of the pod's containers among those in its cgroup: their names end in the container's ID (containerd, CRI-O,
- * cri-dockerd, under both drivers). The sandbox has an ID of its own, which nobody tells; CRI-O's conmon watches over a
- * container from a cgroup that has the container's ID too, and is not the container.
+ * Picks the container cgroups among the pod's children: their names end in the container ID (containerd, CRI-O and
+ * cri-dockerd, under both drivers). The sandbox's ID is not in the pod status. CRI-O's conmon has a cgroup with the
+ * container's ID too, but is not the container.
  */
 function containerNames(names: readonly string[], pod: Pod): readonly string[] {
   const ids = pod.containers.flatMap(({ containerId }) => (containerId?.id ? [containerId.id] : []));
@@ -72,7 +72,7 @@ function containerNames(names: readonly string[], pod: Pod): readonly string[] {
   return known.length > 0 ? known : names;
 }
 
-/** Whether nothing runs in a cgroup any more: it is removed, or it says so itself. What cannot be read is taken to run. */
+/** Whether a cgroup is removed or unpopulated. An unreadable one counts as populated. */
 export function isEmpty(cgroup: CgroupHandle): boolean {
   const events = cgroup.read('cgroup.events');
   return (
@@ -85,7 +85,7 @@ export function isEmpty(cgroup: CgroupHandle): boolean {
 export function processesIn(cgroup: CgroupHandle, depth = 0): readonly number[] {
   const procs = cgroup.read('cgroup.procs');
   const pids = new Set(procs.kind === 'read' ? parseProcs(procs.text) : []);
-  const children = depth < DEEPEST_CONTAINER_TREE ? cgroup.children() : undefined;
+  const children = depth < MAX_CONTAINER_DEPTH ? cgroup.children() : undefined;
   for (const name of children?.kind === 'read' ? children.names : []) {
     const child = cgroup.child(name);
     if (child.kind === 'held') {

@@ -3,27 +3,27 @@ import { constants } from 'node:os';
 import { errorCode } from '../../../cgroup/disk/system-error.ts';
 import { isNative, type Native, type NativeUnavailable } from '../../native/native.ts';
 
-/** What signalling a process gave; `code` is the system's. */
-export type SignalResult =
+/** The result of sending a signal; `code` is the errno name. */
+type SignalResult =
   | { readonly kind: 'sent' }
   | { readonly kind: 'gone' }
   | { readonly kind: 'failed'; readonly code: string };
 
-/** One process, held as far as the kernel lets one: by a pidfd, it is this process and no later one with its PID. */
+/** A handle on one process. With a pidfd it is safe against PID reuse. */
 export interface ProcessHandle {
   readonly pid: number;
   signal(name: 'SIGTERM' | 'SIGKILL'): SignalResult;
   release(): void;
 }
 
-/** What tells the first process of a container from its others. */
+/** What distinguishes a container's main process from its others. */
 export interface ProcessFacts {
   readonly parentPid: number;
   /** Field 22 of /proc/PID/stat: clock ticks from boot to its start. */
   readonly startTicks: bigint;
 }
 
-/** The processes of this machine, by the PIDs of the namespace that nodeqos is in. */
+/** The processes of this machine, in the PID namespace of nodeqos. */
 export interface Processes {
   readonly ownPid: number;
   /** undefined: no such process is seen. */
@@ -37,7 +37,7 @@ const STATE = 0;
 const PARENT = 1;
 const START = 19;
 
-/** The processes of this machine, held by pidfd where there is a native part and the kernel has them. */
+/** The processes of this machine, opened by pidfd if the native module and the kernel support it. */
 export function hostProcesses(native: Native | NativeUnavailable): Processes {
   return {
     ownPid: process.pid,
@@ -50,7 +50,7 @@ export function hostProcesses(native: Native | NativeUnavailable): Processes {
       if (opened.ok) {
         return byPidfd(native, pid, opened.value);
       }
-      // A kernel without pidfds (before 5.3) or a filter of system calls says something else.
+      // Other errors come from a kernel without pidfds (before 5.3) or a seccomp filter.
       return opened.code === 'ESRCH' ? undefined : byPid(pid);
     },
   };
@@ -69,7 +69,7 @@ function byPidfd(native: Native, pid: number, pidfd: number): ProcessHandle {
   };
 }
 
-/** Without a pidfd, a process is told from a later one with its PID by when it started, looked at right before. */
+/** Without a pidfd, PID reuse is detected by rechecking the start time just before the signal. */
 function byPid(pid: number): ProcessHandle | undefined {
   const seen = facts(pid);
   if (seen === undefined) {
@@ -96,7 +96,7 @@ function notSent(code: string): SignalResult {
   return code === 'ESRCH' ? { kind: 'gone' } : { kind: 'failed', code };
 }
 
-/** A process that is dead and only waited for is gone. */
+/** A zombie counts as gone. */
 function facts(pid: number): ProcessFacts | undefined {
   let stat: string;
   try {

@@ -6,8 +6,8 @@ import type { Processes } from './processes.ts';
 import { waitUntil } from './wait.ts';
 
 /**
- * Sends SIGTERM to the first process of each container of a pod, all of them frozen meanwhile, so that who is signalled is
- * who was looked at. Gives how many were told; 0 where none is seen or none may be signalled.
+ * Sends SIGTERM to the main process of each container. The pod is frozen meanwhile, so the processes cannot change between
+ * inspection and signal. Returns how many were signalled: 0 if none is visible or permitted.
  */
 export async function terminateContainers(
   { whole, containers }: PodCgroup,
@@ -15,24 +15,24 @@ export async function terminateContainers(
   clock: Clock,
   graceCut: AbortSignal,
 ): Promise<number> {
-  // A pod without cgroups of its own inside has its processes in itself.
+  // A pod without child cgroups holds its processes directly.
   const asked = containers.length === 0 ? [whole] : containers;
   return await whileFrozen(
     whole,
     clock,
-    () => asked.filter((container) => endFirstProcess(container, processes)).length,
+    () => asked.filter((container) => terminateMainProcess(container, processes)).length,
     graceCut,
   );
 }
 
-function endFirstProcess(container: CgroupHandle, processes: Processes): boolean {
-  const pid = firstProcess(processesIn(container), processes);
+function terminateMainProcess(container: CgroupHandle, processes: Processes): boolean {
+  const pid = mainProcess(processesIn(container), processes);
   const held = pid === undefined ? undefined : processes.hold(pid);
   if (held === undefined) {
     return false;
   }
   try {
-    // Only now is it certain that the process held is the one that was in the container: one with its PID is in it still.
+    // Recheck membership with the handle open: only then is it certain that the PID was not reused.
     return processesIn(container).includes(held.pid) && held.signal('SIGTERM').kind === 'sent';
   } finally {
     held.release();
@@ -46,11 +46,10 @@ interface Candidate {
 }
 
 /**
- * The process that a container was started with, out of all of its processes: its parent is not one of them, and it was
- * there first. Processes that were put into the container later (`kubectl exec`) have no parent in it either. undefined
- * when none of them is seen.
+ * A container's main process: the oldest one whose parent is outside the container. Age matters because processes from
+ * `kubectl exec` have an outside parent too. undefined if none is visible.
  */
-export function firstProcess(pids: readonly number[], processes: Processes): number | undefined {
+export function mainProcess(pids: readonly number[], processes: Processes): number | undefined {
   const members = new Set(pids);
   let first: Candidate | undefined;
   for (const pid of pids) {
@@ -74,14 +73,13 @@ function isBefore(a: Candidate, b: Candidate): boolean {
   return a.startTicks === b.startTicks ? a.pid < b.pid : a.startTicks < b.startTicks;
 }
 
-/** Without cgroup.kill, a process that would not freeze may have a child meanwhile, which is met in the next round. */
+/** Without cgroup.kill, a process that did not freeze may fork meanwhile; the next round catches the child. */
 const ROUNDS = 5;
 const ROUND_MS = 200;
 
 /**
- * Kills what runs in a pod: each container by its cgroup.kill, then the whole pod, the sandbox with it. On a kernel without
- * it (before 5.14) every process is killed by itself. Gives a sentence where nothing could be killed; to be killed is not
- * to be gone yet.
+ * Writes cgroup.kill of each container, then of the whole pod, including the sandbox. Before Linux 5.14 each process is
+ * killed individually. Returns an error message if nothing could be killed. Does not wait for the pod to disappear.
  */
 export async function killPod(
   { whole, containers }: PodCgroup,
@@ -119,14 +117,14 @@ async function killEach(
   return failure;
 }
 
-/** Gives a sentence where processes were seen and not one could be killed. */
+/** Returns an error message if there were processes and none could be killed. */
 function signalEach(whole: CgroupHandle, processes: Processes): string | undefined {
   let failure: string | undefined;
   let sent = 0;
   for (const pid of processesIn(whole)) {
     const held = processes.hold(pid);
     if (held !== undefined) {
-      // The pod is read again for each: with its process held, a PID that is in it is this process.
+      // Recheck membership with the handle open, against PID reuse.
       const signalled = processesIn(whole).includes(pid) ? held.signal('SIGKILL') : undefined;
       held.release();
       sent += signalled?.kind === 'sent' ? 1 : 0;
@@ -137,15 +135,15 @@ function signalEach(whole: CgroupHandle, processes: Processes): string | undefin
   return sent > 0 ? undefined : failure;
 }
 
-/** A process that the kernel holds back (memory.high, a dead disk) does not freeze; then it is signalled as it is. */
-const LONGEST_FREEZING_MS = 500;
+/** A process blocked in the kernel (memory.high, a dead disk) does not freeze; it is then signalled unfrozen. */
+const FREEZE_TIMEOUT_MS = 500;
 
 /**
- * Does something while no process of a cgroup can run, fork or end by itself, as far as it can be frozen, and lets them run
- * again. One that somebody else froze stays frozen. `act` must not wait. The end of the agent does not interrupt it;
- * `hurry` ends the wait for processes that are slow to freeze.
+ * Runs `act`, which must be synchronous, with the cgroup frozen as far as possible, so that no process can fork or exit. A
+ * cgroup that was already frozen stays frozen. Agent shutdown does not interrupt this; `hurry` ends the wait for processes
+ * that are slow to freeze.
  */
-export async function whileFrozen<T>(
+async function whileFrozen<T>(
   cgroup: CgroupHandle,
   clock: Clock,
   act: () => T,
@@ -157,7 +155,7 @@ export async function whileFrozen<T>(
   }
   try {
     if ((await cgroup.write('cgroup.freeze', '1')).kind === 'written') {
-      await waitUntil(clock, () => isFrozen(cgroup), LONGEST_FREEZING_MS, hurry);
+      await waitUntil(clock, () => isFrozen(cgroup), FREEZE_TIMEOUT_MS, hurry);
     }
     return act();
   } finally {
@@ -167,13 +165,13 @@ export async function whileFrozen<T>(
 
 function isFrozen(cgroup: CgroupHandle): boolean {
   const events = cgroup.read('cgroup.events');
-  // One that cannot be read, or is gone, will never say so.
+  // An unreadable or removed cgroup will never report frozen, so stop waiting.
   return events.kind !== 'read' || parseCgroupEvents(events.text).frozen === true;
 }
 
 /**
- * Lets a pod run again that an agent may have frozen and left so, since it was killed meanwhile. Gives a sentence where
- * that could not be done; a cgroup that is gone or another one by now needs nothing.
+ * Thaws a pod that a killed agent may have left frozen. Returns an error message on failure; a removed or recreated cgroup
+ * needs nothing.
  */
 export async function thawLeftBehind(
   control: ControlFiles,

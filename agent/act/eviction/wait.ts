@@ -1,13 +1,13 @@
 import { childController } from '../../deadline.ts';
 import type { Clock } from '../../ports.ts';
 
-const SHORTEST_PAUSE_MS = 5;
-const LONGEST_PAUSE_MS = 100;
+const MIN_DELAY_MS = 5;
+const MAX_DELAY_MS = 100;
 const GROWTH = 1.5;
 
 export type Waited = 'met' | 'timed-out' | 'aborted';
 
-/** Looks again and again, less often the longer it takes, until `isMet`, or `ms` have passed, or the signal aborts. */
+/** Polls with a growing interval until `isMet`, `ms` have passed, or the signal aborts. */
 export async function waitUntil(
   clock: Clock,
   isMet: () => boolean,
@@ -15,7 +15,7 @@ export async function waitUntil(
   signal: AbortSignal,
 ): Promise<Waited> {
   const endMs = clock.nowMs() + ms;
-  let pauseMs = SHORTEST_PAUSE_MS;
+  let delayMs = MIN_DELAY_MS;
   for (;;) {
     if (isMet()) {
       return 'met';
@@ -24,8 +24,8 @@ export async function waitUntil(
     if (signal.aborted || leftMs <= 0) {
       return signal.aborted ? 'aborted' : 'timed-out';
     }
-    await clock.sleep(Math.min(pauseMs, leftMs), signal);
-    pauseMs = Math.min(pauseMs * GROWTH, LONGEST_PAUSE_MS);
+    await clock.sleep(Math.min(delayMs, leftMs), signal);
+    delayMs = Math.min(delayMs * GROWTH, MAX_DELAY_MS);
   }
 }
 

@@ -13,24 +13,24 @@ import { isRefusal } from '../../../cgroup/write/backoff.ts';
 import { targetKey } from '../../../cgroup/write/journal.ts';
 import type { LimitOwner } from '../../model/agent-event.ts';
 
-/** The kernel reclaims inside a write that lowers memory.high, which can take long; each holds a thread of the process. */
+/** Lowering memory.high reclaims inside the write, which can take long and blocks a thread of the pool. */
 const HIGH_WRITES_AT_ONCE = 2;
-/** How long lowerings of min and low wait for the writes of memory.high before them; their order saves nobody from harm. */
-const PATIENCE_MS = 1000;
+/** How long lowerings of min and low wait for earlier memory.high writes; that order is not needed for safety. */
+const HIGH_WAIT_MS = 1000;
 
-/** One write of the loop, and what a record of it has to say. */
+/** One write of the loop, with the details for its audit record. */
 export interface RequestedWrite extends LimitWrite, LimitOwner {
-  /** As the file read when this was decided; null where that is not known. */
+  /** The file's value at planning time; null if unknown. */
   readonly from: string | null;
   readonly reason: string;
 }
 
-/** What has ended since it was last asked for. */
+/** The writes that have finished since the last `take`. */
 export interface FinishedWrites {
   readonly results: readonly WriteResult<RequestedWrite>[];
-  /** Journalled perhaps, and not written: the batch ended before them. */
+  /** Possibly journalled, but not written: the batch ended first. */
   readonly notBegun: readonly RequestedWrite[];
-  /** Whether old values were kept: undefined where there were none to keep. */
+  /** Whether the old values were journalled; undefined if there were none. */
   readonly journal: 'kept' | JournalFailure | undefined;
 }
 
@@ -40,17 +40,17 @@ export interface LimitWritePorts {
 }
 
 /**
- * Writes limits in the background: the loop starts a batch, goes on, and takes the results when there are some. A batch is
- * journalled first, as a whole. Then min and low are written strictly one after the other; memory.high is, in its place in
- * the order, handed to two lanes, so that at most two writes block at a time and no min or low waits long for them. A write
- * that the system refuses ends the batch: the next would be refused as well, and what is left is found again.
+ * Writes limits in the background: the loop starts a batch and collects the results in later ticks. The whole batch is
+ * journalled first. min and low are then written strictly in order. memory.high is handed, at its place in the order, to a
+ * queue of concurrency two, so at most two writes block and min and low never wait long. A refused write ends the batch:
+ * the next would be refused too, and a later plan finds the rest again.
  */
 export class LimitWrites {
   readonly #ports: LimitWritePorts;
-  readonly #patienceMs: number;
-  readonly #lanes = new TaskQueue(HIGH_WRITES_AT_ONCE);
+  readonly #highWaitMs: number;
+  readonly #highQueue = new TaskQueue(HIGH_WRITES_AT_ONCE);
   readonly #open = new Map<string, RequestedWrite>();
-  readonly #begun = new Set<string>();
+  readonly #started = new Set<string>();
   #batch: Promise<void> | undefined;
   #isEnding = false;
   #results: WriteResult<RequestedWrite>[] = [];
@@ -58,14 +58,14 @@ export class LimitWrites {
   #journal: FinishedWrites['journal'];
   #bug: { readonly error: unknown } | undefined;
 
-  constructor(ports: LimitWritePorts, patienceMs: number = PATIENCE_MS) {
+  constructor(ports: LimitWritePorts, highWaitMs: number = HIGH_WAIT_MS) {
     this.#ports = ports;
-    this.#patienceMs = patienceMs;
+    this.#highWaitMs = highWaitMs;
   }
 
   /**
-   * Takes a batch, in write order and none of it in flight; false while the one before is not done but for memory.high,
-   * and then nothing of it is kept: the next look finds it again.
+   * Starts a batch, which must be in write order with nothing in flight. Returns false and drops it while the previous
+   * batch has more than memory.high left to write; the next tick plans it again.
    */
   start(writes: readonly RequestedWrite[]): boolean {
     if (this.#batch !== undefined) {
@@ -83,14 +83,14 @@ export class LimitWrites {
         .finally(() => {
           this.#batch = undefined;
           if (this.#isEnding) {
-            this.#endUnbegun();
+            this.#abandonUnstarted();
           }
         });
     }
     return true;
   }
 
-  /** What has ended since it was asked for last. Throws what only a bug can have made a write throw. */
+  /** Returns the writes finished since the last call. Rethrows if a write threw, which only a bug can cause. */
   take(): FinishedWrites {
     if (this.#bug !== undefined) {
       throw this.#bug.error;
@@ -103,20 +103,20 @@ export class LimitWrites {
   }
 
   /**
-   * The places that are being written or about to be, by `targetKey`, as they are now; and those whose result has not been
-   * taken: until somebody knows what became of a write, its file proves nothing.
+   * The `targetKey`s of queued and running writes, and of those whose result has not been taken: until a result is
+   * processed, the file's content proves nothing.
    */
   inFlight(): ReadonlySet<string> {
     const ended = [...this.#results.map(({ write }) => write), ...this.#notBegun];
     return new Set([...this.#open.keys(), ...ended.map(targetKey)]);
   }
 
-  /** Begins no further write; what has begun goes on. */
+  /** Starts no further write; running ones continue. */
   stop(): void {
     this.#isEnding = true;
-    this.#lanes.clear();
+    this.#highQueue.clear();
     if (this.#batch === undefined) {
-      this.#endUnbegun();
+      this.#abandonUnstarted();
     }
   }
 
@@ -124,7 +124,7 @@ export class LimitWrites {
   async idle(): Promise<void> {
     do {
       await this.#batch;
-      await this.#lanes.idle();
+      await this.#highQueue.idle();
     } while (this.#batch !== undefined);
   }
 
@@ -155,7 +155,7 @@ export class LimitWrites {
       if (one.kind === 'over') {
         this.#end(one.result);
       } else if (isHigh) {
-        this.#lanes.add(() => this.#writeHigh(one));
+        this.#highQueue.add(() => this.#writeHigh(one));
         isBehindHighs = true;
       } else {
         await this.#write(one);
@@ -165,8 +165,8 @@ export class LimitWrites {
 
   async #waitForHighs(): Promise<void> {
     const timer = new AbortController();
-    const patience = sleep(this.#patienceMs, undefined, { signal: timer.signal }).catch(() => undefined);
-    await Promise.race([this.#lanes.idle(), patience]);
+    const timeout = sleep(this.#highWaitMs, undefined, { signal: timer.signal }).catch(() => undefined);
+    await Promise.race([this.#highQueue.idle(), timeout]);
     timer.abort();
   }
 
@@ -180,7 +180,7 @@ export class LimitWrites {
 
   async #write(prepared: Prepared<RequestedWrite>): Promise<void> {
     if (prepared.kind === 'ready') {
-      this.#begun.add(targetKey(prepared.write));
+      this.#started.add(targetKey(prepared.write));
     }
     const result = await writePrepared(prepared, this.#ports.files);
     this.#end(result);
@@ -192,14 +192,14 @@ export class LimitWrites {
   #end(result: WriteResult<RequestedWrite>): void {
     const key = targetKey(result.write);
     this.#open.delete(key);
-    this.#begun.delete(key);
+    this.#started.delete(key);
     this.#results.push(result);
   }
 
-  /** Gives up what has not begun. */
-  #endUnbegun(): void {
+  /** Abandons the writes that have not started. */
+  #abandonUnstarted(): void {
     for (const [key, write] of this.#open) {
-      if (!this.#begun.has(key)) {
+      if (!this.#started.has(key)) {
         this.#open.delete(key);
         this.#notBegun.push(write);
       }
@@ -207,15 +207,15 @@ export class LimitWrites {
   }
 }
 
-/** Does tasks in the order in which they came, a few at a time. Tasks see to their own failures and never reject. */
-export class TaskQueue {
-  readonly #width: number;
+/** A FIFO queue with bounded concurrency. Tasks handle their own errors and never reject. */
+class TaskQueue {
+  readonly #concurrency: number;
   readonly #waiting: (() => Promise<void>)[] = [];
   #running = 0;
   #idleWaiters: (() => void)[] = [];
 
-  constructor(width: number) {
-    this.#width = width;
+  constructor(concurrency: number) {
+    this.#concurrency = concurrency;
   }
 
   add(task: () => Promise<void>): void {
@@ -223,22 +223,22 @@ export class TaskQueue {
     this.#begin();
   }
 
-  /** Forgets the tasks that have not begun. */
+  /** Drops the tasks that have not started. */
   clear(): void {
     this.#waiting.length = 0;
-    this.#tellIdle();
+    this.#notifyIdle();
   }
 
   /** Resolves when no task is left. */
   idle(): Promise<void> {
     return new Promise((resolve) => {
       this.#idleWaiters.push(resolve);
-      this.#tellIdle();
+      this.#notifyIdle();
     });
   }
 
   #begin(): void {
-    while (this.#running < this.#width) {
+    while (this.#running < this.#concurrency) {
       const task = this.#waiting.shift();
       if (task === undefined) {
         return;
@@ -247,12 +247,12 @@ export class TaskQueue {
       void task().finally(() => {
         this.#running -= 1;
         this.#begin();
-        this.#tellIdle();
+        this.#notifyIdle();
       });
     }
   }
 
-  #tellIdle(): void {
+  #notifyIdle(): void {
     if (this.#running === 0 && this.#waiting.length === 0) {
       for (const resolve of this.#idleWaiters.splice(0)) {
         resolve();

@@ -5,14 +5,14 @@ import { type ApplyPorts, type WriteResult, writeInOrder } from '../../../cgroup
 import { type JournalRecord, targetKey } from '../../../cgroup/write/journal.ts';
 import { type ResetWrite, restorations } from '../../../cgroup/write/reset.ts';
 
-/** What became of putting back everything that the journal holds. */
+/** The result of restoring the journalled values. */
 export interface Restored {
   readonly results: readonly WriteResult<ResetWrite>[];
-  /** How many files read as before nodeqos already. */
+  /** How many files already had their original value. */
   readonly unchanged: number;
-  /** What somebody else had changed since nodeqos wrote it, and was put back all the same. */
+  /** Values that another writer had changed since nodeqos wrote them; they were restored anyway. */
   readonly changedByOthers: readonly JournalRecord[];
-  /** Why the journal still holds what is put back; undefined when it does not. */
+  /** Why the restored records could not be removed from the journal. */
   readonly notForgotten: StateFailure | undefined;
 }
 
@@ -22,7 +22,7 @@ interface RestorePorts extends Pick<ApplyPorts, 'files' | 'interrupted'> {
   readonly onProgress?: (done: number, total: number) => void;
 }
 
-/** Puts back what the journal holds, and takes what is done with out of it; what failed stays for the next time. */
+/** Restores the journalled values and removes their records; failed ones stay for the next attempt. */
 export async function restoreJournal(ports: RestorePorts): Promise<Restored> {
   const { files, journal } = ports;
   const records = journal.journal;
@@ -44,9 +44,9 @@ export async function readLimits(
   places: readonly LimitTarget[],
   files: LimitFiles,
 ): Promise<ReadonlyMap<string, LimitRead>> {
-  const looks = new Map<string, LimitRead>();
+  const reads = new Map<string, LimitRead>();
   for (const place of places) {
-    looks.set(targetKey(place), await files.read(place));
+    reads.set(targetKey(place), await files.read(place));
   }
-  return looks;
+  return reads;
 }

@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events';
 import type * as Dbus from '@jellybrick/dbus-next';
 import type { MessageBus, Variant } from '@jellybrick/dbus-next';
 
-/** One method call. What `body` gives fits `signature` (D-Bus types); it makes its variants with what it is handed. */
+/** One method call. `body` returns values matching the D-Bus `signature`, and builds variants with its argument. */
 export interface BusCall {
   readonly destination: string;
   readonly path: string;
@@ -14,15 +14,15 @@ export interface BusCall {
 
 export type BusReply =
   | { readonly kind: 'reply'; readonly body: readonly unknown[] }
-  /** The peer, or the bus, said no, with the name of a D-Bus error. */
+  /** A D-Bus error from the peer or the bus. */
   | { readonly kind: 'error'; readonly name: string; readonly text: string }
-  /** Nobody answers; `why` is a part of a sentence. */
+  /** Unreachable; `why` is part of a message. */
   | { readonly kind: 'away'; readonly why: string };
 
 export interface BusTimes {
-  /** How long a peer may take to answer; systemd answers nobody while it reads its units again. */
+  /** The timeout of a call; systemd does not respond during daemon-reload. */
   readonly answerMs: number;
-  /** How long after a failed try the bus is not tried again: writes must not wait for it one after the other. */
+  /** The backoff after a failure, so that consecutive writes do not each run into the timeout. */
   readonly tryAgainMs: number;
 }
 
@@ -67,7 +67,7 @@ export class SystemBus {
     return reply;
   }
 
-  /** Lets go of the connection; a later call opens one again. */
+  /** Closes the connection; a later call reconnects. */
   close(): void {
     const connection = this.#connection;
     this.#connection = undefined;
@@ -78,9 +78,9 @@ export class SystemBus {
 
   async #opened(): Promise<Connection | string> {
     const known = await this.#connection;
-    const isPutOff =
+    const isInBackoff =
       typeof known === 'string' && performance.now() - this.#failedAtMs < this.#times.tryAgainMs;
-    if (known !== undefined && (typeof known !== 'string' || isPutOff)) return known;
+    if (known !== undefined && (typeof known !== 'string' || isInBackoff)) return known;
     const opening = connect(this.#path, this.#times.answerMs);
     this.#connection = opening;
     const opened = await opening;
@@ -89,18 +89,18 @@ export class SystemBus {
   }
 }
 
-/** Gives the connection when the bus has said hello, else why there is none. */
-async function connect(path: string, patienceMs: number): Promise<Connection | string> {
+/** Returns the connection after the Hello handshake, or an error message. */
+async function connect(path: string, timeoutMs: number): Promise<Connection | string> {
   const library = await import('@jellybrick/dbus-next');
-  // This is the call that takes an address; a bus of its own is not asked for what belongs to a session.
+  // Only sessionBus() takes an address; given one, it uses nothing of a session.
   const bus = library.sessionBus({ busAddress: `unix:path=${path}` });
   // The library's types leave this event out, and without a listener it would end the process.
   const emitter: NodeJS.EventEmitter = bus;
   const lost = new Promise<string>((resolve) => {
     emitter.on('error', (error: unknown) => {
-      resolve(`${path}: ${sentenceOf(error)}`);
+      resolve(`${path}: ${messageOf(error)}`);
     });
-    // Nor does it pass on that the other side has ended, which would leave a call without an answer until its time is over.
+    // Nor does it report that the peer closed the socket, which would leave a call hanging until its timeout.
     const connection: unknown = Reflect.get(bus, '_connection');
     if (connection instanceof EventEmitter) {
       connection.once('end', () => {
@@ -113,7 +113,7 @@ async function connect(path: string, patienceMs: number): Promise<Connection | s
       resolve({ bus, library, lost });
     });
   });
-  const opened = await within(patienceMs, Promise.race([greeted, lost]), `${path} does not answer`);
+  const opened = await within(timeoutMs, Promise.race([greeted, lost]), `${path} does not answer`);
   if (typeof opened === 'string') bus.disconnect();
   return opened;
 }
@@ -137,23 +137,23 @@ async function answerTo(call: BusCall, { bus, library, lost }: Connection): Prom
   } catch (error) {
     return error instanceof library.DBusError
       ? { kind: 'error', name: error.type, text: error.text }
-      : { kind: 'away', why: sentenceOf(error) };
+      : { kind: 'away', why: messageOf(error) };
   }
 }
 
-function sentenceOf(error: unknown): string {
+function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
 async function within<T>(ms: number, wanted: Promise<T>, late: T): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
-  const patience = new Promise<T>((resolve) => {
+  const timeout = new Promise<T>((resolve) => {
     timer = setTimeout(() => {
       resolve(late);
     }, ms);
   });
   try {
-    return await Promise.race([wanted, patience]);
+    return await Promise.race([wanted, timeout]);
   } finally {
     clearTimeout(timer);
   }

@@ -25,11 +25,11 @@ import {
 import type { Clock } from '../../ports.ts';
 
 /** systemd writes the files after it has answered. */
-const LONGEST_DELAY_MS = 5000;
-const LOOK_AGAIN_MS = 20;
-/** Nothing ends a wait as short as these. */
+const READ_BACK_TIMEOUT_MS = 5000;
+const POLL_MS = 20;
+/** These waits are too short to need cancelling. */
 const NEVER = new AbortController().signal;
-/** systemd that did not let this user set a property will hardly let it set the next one. */
+/** The backoff after access was denied: the next call would be denied too. */
 const DENIED_FOR_MS = 60_000;
 
 export interface UnitLimitsOptions {
@@ -41,204 +41,207 @@ export interface UnitLimitsOptions {
   readonly clock: Clock;
   /** The setting that is in force: with `systemd`, what cannot be set through it fails; with `auto`, it is written directly. */
   readonly writer: () => LimitWriter | 'auto';
-  /** Told why systemd does not set values at the moment; undefined when it does again. */
+  /** Called with the reason when systemd becomes unavailable, and with undefined when it works again. */
   readonly told?: ((lack: string | undefined) => void) | undefined;
 }
 
 /**
- * Limit files of which those that belong to units are written through systemd, as runtime properties of the unit: what is
- * written to the file alone, systemd overwrites from what it keeps (daemon-reload, set-property). Reading stays with the files.
+ * Writes the limits of systemd units as runtime properties, because systemd overwrites a directly written file from its own
+ * state (daemon-reload, set-property). Reads always use the files.
  */
 export class UnitLimits implements LimitFiles {
-  readonly #parts: UnitLimitsOptions;
-  /** The last write to each unit: a write sets what the unit's other files read, so there is one at a time. */
-  readonly #turns = new Map<string, Promise<unknown>>();
+  readonly #options: UnitLimitsOptions;
+  /** The last write to each unit. Writes are serialised per unit, since each also sets its other files' current values. */
+  readonly #lastWrites = new Map<string, Promise<unknown>>();
   #denied: { readonly because: string; readonly untilMs: number } | undefined;
 
-  constructor(parts: UnitLimitsOptions) {
-    this.#parts = parts;
+  constructor(options: UnitLimitsOptions) {
+    this.#options = options;
   }
 
-  read(place: LimitTarget): Promise<LimitRead> {
-    return this.#parts.direct.read(place);
+  read(target: LimitTarget): Promise<LimitRead> {
+    return this.#options.direct.read(target);
   }
 
-  async wayOf(place: PinnedLimitTarget): Promise<WriteRoute> {
-    const through = place.writer ?? this.#parts.writer();
-    if (through === 'cgroupfs' || unitNameOf(place.cgroup) === undefined) return { writer: 'cgroupfs' };
+  async wayOf(target: PinnedLimitTarget): Promise<WriteRoute> {
+    const through = target.writer ?? this.#options.writer();
+    if (through === 'cgroupfs' || unitNameOf(target.cgroup) === undefined) return { writer: 'cgroupfs' };
     if (through === 'systemd') return { writer: 'systemd' };
     const denial = this.#denial();
     if (denial !== undefined) return { writer: 'cgroupfs', because: denial.because };
-    const lack = await this.#parts.units.lack();
+    const lack = await this.#options.units.lack();
     if (lack === undefined) return { writer: 'systemd' };
-    return { writer: 'cgroupfs', because: this.#notThrough(lack).because };
+    return { writer: 'cgroupfs', because: this.#refusal(lack).because };
   }
 
-  async write(place: PinnedLimitTarget, text: string): Promise<LimitWriteResult> {
-    const through = place.writer ?? this.#parts.writer();
-    const unit = unitNameOf(place.cgroup);
+  async write(target: PinnedLimitTarget, text: string): Promise<LimitWriteResult> {
+    const through = target.writer ?? this.#options.writer();
+    const unit = unitNameOf(target.cgroup);
     const limit = parseLimit(text);
     const isNoUnit = unit === undefined && through === 'auto';
-    if (through === 'cgroupfs' || isNoUnit || limit === undefined) return await this.#directly(place, text);
+    if (through === 'cgroupfs' || isNoUnit || limit === undefined) return await this.#directly(target, text);
     if (unit === undefined) {
-      const because = `${place.cgroup} is no unit of systemd`;
-      return await this.#otherwise(place, text, { kind: 'not-through', code: 'ENOTSUP', because });
+      const because = `${target.cgroup} is no unit of systemd`;
+      return await this.#fallBack(target, text, { kind: 'refusal', code: 'ENOTSUP', because });
     }
-    return await this.#inTurn(unit, async () => {
-      const attempt = await this.#attempt(place, unit, limit);
+    return await this.#serialised(unit, async () => {
+      const attempt = await this.#attempt(target, unit, limit);
       if (attempt.kind === 'written') return { kind: 'written', writer: 'systemd' };
-      return attempt.kind === 'not-through' ? await this.#otherwise(place, text, attempt) : attempt;
+      return attempt.kind === 'refusal' ? await this.#fallBack(target, text, attempt) : attempt;
     });
   }
 
-  async #inTurn<T>(unit: string, act: () => Promise<T>): Promise<T> {
-    const done = (this.#turns.get(unit) ?? Promise.resolve()).then(act);
+  async #serialised<T>(unit: string, act: () => Promise<T>): Promise<T> {
+    const done = (this.#lastWrites.get(unit) ?? Promise.resolve()).then(act);
     const ended = done.then(
       () => undefined,
       () => undefined,
     );
-    this.#turns.set(unit, ended);
+    this.#lastWrites.set(unit, ended);
     try {
       return await done;
     } finally {
-      if (this.#turns.get(unit) === ended) this.#turns.delete(unit);
+      if (this.#lastWrites.get(unit) === ended) this.#lastWrites.delete(unit);
     }
   }
 
-  async #directly(place: PinnedLimitTarget, text: string): Promise<LimitWriteResult> {
-    const done = await this.#parts.direct.write(place, text);
+  async #directly(target: PinnedLimitTarget, text: string): Promise<LimitWriteResult> {
+    const done = await this.#options.direct.write(target, text);
     return done.kind === 'written' ? { kind: 'written', writer: 'cgroupfs' } : done;
   }
 
-  /** What becomes of a value that cannot be set through systemd. */
-  async #otherwise(
-    place: PinnedLimitTarget,
+  /** The fallback for a value that cannot be set through systemd. */
+  async #fallBack(
+    target: PinnedLimitTarget,
     text: string,
     attempt: SystemdRefusal,
   ): Promise<LimitWriteResult> {
     const { code, because } = attempt;
-    if (place.writer === undefined && this.#parts.writer() === 'systemd') {
+    if (target.writer === undefined && this.#options.writer() === 'systemd') {
       const remedy = 'memoryQos.writer: auto writes the file instead';
-      return { kind: 'failed', code, error: `${nameOf(place)}: ${because}; ${remedy}` };
+      return { kind: 'failed', code, error: `${nameOf(target)}: ${because}; ${remedy}` };
     }
-    const done = await this.#directly(place, text);
+    const done = await this.#directly(target, text);
     if (done.kind !== 'written') return done;
-    if (place.writer !== 'systemd' || code === 'ENOENT' || code === 'ENOTSUP') {
+    if (target.writer !== 'systemd' || code === 'ENOENT' || code === 'ENOTSUP') {
       return { ...done, because };
     }
     const danger = 'systemd may still keep the value of nodeqos and write it again; run reset again';
     return {
       kind: 'failed',
       code,
-      error: `${nameOf(place)}: the file is put back, but ${because}: ${danger}`,
+      error: `${nameOf(target)}: the file is put back, but ${because}: ${danger}`,
     };
   }
 
-  async #attempt(place: PinnedLimitTarget, unit: string, limit: Limit): Promise<Attempt> {
+  async #attempt(target: PinnedLimitTarget, unit: string, limit: Limit): Promise<Attempt> {
     const denial = this.#denial();
     if (denial !== undefined) return denial;
-    if (this.#isAnother(place)) return vanished(place);
-    const { units, pageSizeBytes } = this.#parts;
-    const look = await units.look(unit);
-    if (look.kind === 'failed') return this.#notThrough(look);
-    if (look.cgroup !== place.cgroup) return elsewhere(unit, look);
-    const wish: DesiredUnitLimit = { file: place.file, limit, pageSizeBytes };
-    if (isKept(wish, look.kept)) return await this.#onlyTheFile(place, limit);
-    const change = unitChange(wish, this.#filesOf(place.cgroup), look.kept);
+    if (this.#isRecreated(target)) return vanished(target);
+    const { units, pageSizeBytes } = this.#options;
+    const current = await units.look(unit);
+    if (current.kind === 'failed') return this.#refusal(current);
+    if (current.cgroup !== target.cgroup) return elsewhere(unit, current);
+    const desired: DesiredUnitLimit = { file: target.file, limit, pageSizeBytes };
+    if (isKept(desired, current.kept)) return await this.#onlyTheFile(target, limit);
+    const change = unitChange(desired, this.#filesOf(target.cgroup), current.kept);
     if (change.kind === 'would-change') {
       const { file, reads, kept } = change;
       const because = `systemd keeps ${kept} for ${file} of ${unit}, which reads ${reads}, and would write it along`;
-      return { kind: 'not-through', code: 'EBUSY', because };
+      return { kind: 'refusal', code: 'EBUSY', because };
     }
-    const undo = await this.#reclaimFirst(place, limit);
+    const undo = await this.#reclaimFirst(target, limit);
     const set = await units.set(unit, change.properties);
     if (set.kind === 'failed') {
       await undo?.();
-      return this.#notThrough(set);
+      return this.#refusal(set);
     }
-    this.#parts.told?.(undefined);
-    return await this.#seen(place, limit);
+    this.#options.told?.(undefined);
+    return await this.#readBack(target, limit);
   }
 
   /**
-   * Lowers memory.high in the file before systemd does: the kernel reclaims inside that write, and systemd, which is one
-   * thread, would answer nobody meanwhile. Gives how to undo it; where this user may not write the file, systemd has to.
+   * Lowers memory.high in the file before systemd does: the kernel reclaims inside that write, which would block the
+   * single-threaded systemd. Returns an undo function. Without write permission, systemd has to do it.
    */
-  async #reclaimFirst(place: PinnedLimitTarget, limit: Limit): Promise<(() => Promise<unknown>) | undefined> {
-    if (place.file !== 'memory.high' || limit === 'max') return undefined;
-    const { direct } = this.#parts;
-    const before = await direct.read(place);
-    const done = await direct.write(place, `${limit}\n`);
+  async #reclaimFirst(
+    target: PinnedLimitTarget,
+    limit: Limit,
+  ): Promise<(() => Promise<unknown>) | undefined> {
+    if (target.file !== 'memory.high' || limit === 'max') return undefined;
+    const { direct } = this.#options;
+    const before = await direct.read(target);
+    const done = await direct.write(target, `${limit}\n`);
     return before.kind === 'read' && done.kind === 'written'
-      ? () => direct.write(place, before.text)
+      ? () => direct.write(target, before.text)
       : undefined;
   }
 
-  /** systemd keeps the value already, and so nothing but the file has to be set right. */
-  async #onlyTheFile(place: PinnedLimitTarget, limit: Limit): Promise<Attempt> {
-    const done = await this.#parts.direct.write(place, `${limit}\n`);
+  /** systemd already has the value, so only the file needs correcting. */
+  async #onlyTheFile(target: PinnedLimitTarget, limit: Limit): Promise<Attempt> {
+    const done = await this.#options.direct.write(target, `${limit}\n`);
     return done.kind === 'written' ? { kind: 'written' } : done;
   }
 
-  /** Whether the file, of the very cgroup that was meant, reads what was asked for; systemd may take a moment. */
-  async #seen(place: PinnedLimitTarget, limit: Limit): Promise<Attempt> {
-    const { direct, clock } = this.#parts;
-    const deadlineMs = clock.nowMs() + LONGEST_DELAY_MS;
+  /** Waits until the file of this very cgroup reads back the value; systemd may take a moment. */
+  async #readBack(target: PinnedLimitTarget, limit: Limit): Promise<Attempt> {
+    const { direct, clock } = this.#options;
+    const deadlineMs = clock.nowMs() + READ_BACK_TIMEOUT_MS;
     for (;;) {
-      const look = await direct.read(place);
-      if (look.kind !== 'read') return look;
-      if (parseLimit(look.text) === limit) return { kind: 'written' };
+      const current = await direct.read(target);
+      if (current.kind !== 'read') return current;
+      if (parseLimit(current.text) === limit) return { kind: 'written' };
       if (clock.nowMs() >= deadlineMs) {
-        const found = JSON.stringify(look.text.trimEnd());
-        const error = `${nameOf(place)}: found ${found} after systemd was told ${limit}: another writer, or another page size than planned`;
+        const found = JSON.stringify(current.text.trimEnd());
+        const error = `${nameOf(target)}: found ${found} after systemd was told ${limit}: another writer, or another page size than planned`;
         return { kind: 'failed', code: 'EREADBACK', error };
       }
-      await clock.sleep(LOOK_AGAIN_MS, NEVER);
+      await clock.sleep(POLL_MS, NEVER);
     }
   }
 
   #filesOf(cgroup: string): UnitFiles {
     const read = [...MEMORY_FILES, ...FOREIGN_FILES].flatMap((file) => {
-      const look = this.#parts.tree.readFile(`${cgroup}/${file}`);
-      return look.kind === 'read' ? [[file, look.text] as const] : [];
+      const current = this.#options.tree.readFile(`${cgroup}/${file}`);
+      return current.kind === 'read' ? [[file, current.text] as const] : [];
     });
     return Object.fromEntries(read);
   }
 
-  #isAnother({ cgroup, inode }: PinnedLimitTarget): boolean {
-    return this.#parts.tree.inodeOf(cgroup) !== inode;
+  #isRecreated({ cgroup, inode }: PinnedLimitTarget): boolean {
+    return this.#options.tree.inodeOf(cgroup) !== inode;
   }
 
   #denial(): SystemdRefusal | undefined {
     const denied = this.#denied;
-    return denied === undefined || this.#parts.clock.nowMs() >= denied.untilMs
+    return denied === undefined || this.#options.clock.nowMs() >= denied.untilMs
       ? undefined
-      : { kind: 'not-through', code: 'EACCES', because: denied.because };
+      : { kind: 'refusal', code: 'EACCES', because: denied.because };
   }
 
-  #notThrough(failure: UnitFailure): SystemdRefusal {
+  #refusal(failure: UnitFailure): SystemdRefusal {
     const { why, error } = failure;
-    if (why === 'away' || why === 'denied') this.#parts.told?.(error);
+    if (why === 'away' || why === 'denied') this.#options.told?.(error);
     if (why === 'denied') {
-      this.#denied = { because: error, untilMs: this.#parts.clock.nowMs() + DENIED_FOR_MS };
+      this.#denied = { because: error, untilMs: this.#options.clock.nowMs() + DENIED_FOR_MS };
     }
-    return notThrough(failure);
+    return refusalOf(failure);
   }
 }
 
-/** Why a value was not set through systemd; `code` is as a system's. */
-export interface SystemdRefusal {
-  readonly kind: 'not-through';
+/** Why a value was not set through systemd; `code` is an errno name. */
+interface SystemdRefusal {
+  readonly kind: 'refusal';
   readonly code: string;
   readonly because: string;
 }
 
-/** What became of setting a value through systemd. */
-export type Attempt = { readonly kind: 'written' } | LimitVanished | LimitFailure | SystemdRefusal;
+/** The result of setting a value through systemd. */
+type Attempt = { readonly kind: 'written' } | LimitVanished | LimitFailure | SystemdRefusal;
 
-/** systemd, or the way to it, did not do what was asked. */
-export function notThrough({ why, error }: UnitFailure): SystemdRefusal {
-  return { kind: 'not-through', code: CODES[why], because: error };
+/** systemd or the bus failed the request. */
+function refusalOf({ why, error }: UnitFailure): SystemdRefusal {
+  return { kind: 'refusal', code: CODES[why], because: error };
 }
 
 const CODES: Readonly<Record<UnitFailure['why'], string>> = {
@@ -248,22 +251,22 @@ const CODES: Readonly<Record<UnitFailure['why'], string>> = {
   'no-unit': 'ENOENT',
 };
 
-/** The unit has another cgroup than the one that is to be written. */
-export function elsewhere(unit: string, { cgroup }: UnitState): SystemdRefusal {
+/** The unit's cgroup is not the target of the write. */
+function elsewhere(unit: string, { cgroup }: UnitState): SystemdRefusal {
   const where = cgroup === '' ? 'has no cgroup' : `has the cgroup ${cgroup}`;
   return {
-    kind: 'not-through',
+    kind: 'refusal',
     code: 'ENOTSUP',
     because: `${unit} of systemd ${where}, which is another one`,
   };
 }
 
-/** The cgroup is not the one that was meant. */
-export function vanished(place: PinnedLimitTarget): LimitVanished {
-  return { kind: 'vanished', error: `${place.cgroup} is gone, or was made anew meanwhile` };
+/** The cgroup was removed or recreated. */
+function vanished(target: PinnedLimitTarget): LimitVanished {
+  return { kind: 'vanished', error: `${target.cgroup} is gone, or was made anew meanwhile` };
 }
 
-/** What a person calls a limit file here. */
-export function nameOf({ cgroup, file }: LimitTarget): string {
+/** The file's name in messages. */
+function nameOf({ cgroup, file }: LimitTarget): string {
   return `${cgroup}/${file}`;
 }

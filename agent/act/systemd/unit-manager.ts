@@ -7,8 +7,8 @@ const MANAGER_PATH = '/org/freedesktop/systemd1';
 const MANAGER = `${SYSTEMD}.Manager`;
 const PROPERTIES = 'org.freedesktop.DBus.Properties';
 
-/** Errors by which a bus, or systemd on it, says that there is nobody to ask. */
-const NOBODY_THERE: ReadonlySet<string> = new Set([
+/** D-Bus errors that mean systemd is unreachable. */
+const UNREACHABLE: ReadonlySet<string> = new Set([
   'org.freedesktop.DBus.Error.ServiceUnknown',
   'org.freedesktop.DBus.Error.NameHasNoOwner',
   'org.freedesktop.DBus.Error.NoReply',
@@ -26,7 +26,7 @@ export function unitManager(bus: SystemBus): UnitManager {
       const answer = await systemdVersion(bus);
       return answer.kind === 'failed' ? answer : undefined;
     },
-    look: (unit) => look(bus, unit),
+    look: (unit) => readUnit(bus, unit),
     set: async (unit, properties) => {
       const reply = await bus.call(setProperties(unit, properties));
       return reply.kind === 'reply' ? { kind: 'set' } : failureOf(reply, unit);
@@ -37,7 +37,7 @@ export function unitManager(bus: SystemBus): UnitManager {
   };
 }
 
-/** The version of systemd as it says it, such as `252.39-1~deb12u1`; asks nothing else of it. */
+/** The version that systemd reports, such as `252.39-1~deb12u1`. Makes no other call. */
 export async function systemdVersion(
   bus: SystemBus,
 ): Promise<{ readonly kind: 'version'; readonly version: string } | UnitFailure> {
@@ -49,7 +49,7 @@ export async function systemdVersion(
   return { kind: 'version', version: typeof value === 'string' ? value : 'of unknown version' };
 }
 
-async function look(
+async function readUnit(
   bus: SystemBus,
   unit: string,
 ): Promise<({ readonly kind: 'unit' } & UnitState) | UnitFailure> {
@@ -99,7 +99,7 @@ function toManager(member: string, signature: string, body: unknown[]): BusCall 
   };
 }
 
-/** Without the word that allows it, nobody is asked for a password on the way. */
+/** ALLOW_INTERACTIVE_AUTHORIZATION is not set, so polkit never prompts for a password. */
 function setProperties(unit: string, properties: readonly UnitProperty[]): BusCall {
   return {
     ...toManager('SetUnitProperties', 'sba(sv)', []),
@@ -125,7 +125,7 @@ function failureOf(reply: Exclude<BusReply, { kind: 'reply' }>, subject: string)
   if (name === `${SYSTEMD}.NoSuchUnit`) {
     return { kind: 'failed', why: 'no-unit', error: `systemd has no unit ${subject}` };
   }
-  if (NOBODY_THERE.has(name)) {
+  if (UNREACHABLE.has(name)) {
     return { kind: 'failed', why: 'away', error: `systemd is not on the system bus (${text})` };
   }
   return DENIED.has(name)

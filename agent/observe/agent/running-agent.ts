@@ -5,50 +5,50 @@ import { parseListen } from '../../../config/nodeqos/listen-address.ts';
 import { isSignal, type Signal } from '../../../config/signal.ts';
 import type { AgentView, ReportedAgentState } from '../../model/agent-view.ts';
 
-/** Whether an agent runs on a node, and what it says. */
+/** Whether an agent runs on a node, and the state that it reports. */
 export type RunningAgent =
   | { readonly kind: 'none' }
-  /** `doubt`, a sentence: it holds no lock, so that only its own word says that it is the agent of this node. */
+  /** `doubt` is a warning that it holds no lock, so its claim to be this node's agent is unverified. */
   | { readonly kind: 'answers'; readonly memory: ReportedAgentState; readonly doubt?: string }
-  /** It runs, and no more is known of it; `why` is a sentence. */
+  /** It holds the lock but does not respond; `why` is a message. */
   | { readonly kind: 'silent'; readonly view: AgentView; readonly why: string }
   | { readonly kind: 'unknown'; readonly why: string };
 
-/** What `run` calls itself in the lock; `apply` and `reset` hold it too, for a moment. */
+/** The command name of the agent in the lock; `apply` and `reset` also hold the lock briefly. */
 const AGENT_COMMAND = 'run';
 /** A busy agent answers between two ticks; one that needs longer is not waited for. */
 const DEADLINE_MS = 1000;
 const LARGEST_ANSWER_BYTES = 4 << 20;
 
 /**
- * Asks at `listen` for the agent of a state folder, and looks who holds the folder's lock. An agent on a full disk has no
- * lock and works all the same, so the answer counts without one, with a doubt that is said: anybody could answer at an
- * address. Where an agent holds the lock, only its own answer counts.
+ * Queries the agent at `listen` and checks the state directory's lock. An agent on a full disk runs without a lock, so a
+ * response counts without one, but with a warning: any process could be listening there. If an agent holds the lock, only
+ * its own response counts.
  */
 export async function findRunningAgent(stateFolder: string, listen: string): Promise<RunningAgent> {
-  const answer = await askState(listen);
-  const holder = readLockStatus(stateFolder);
-  if (holder.kind === 'held' && holder.command === AGENT_COMMAND) {
-    return answerOfHolder(answer, holder, { stateFolder, listen });
+  const answer = await fetchState(listen);
+  const lock = readLockStatus(stateFolder);
+  if (lock.kind === 'held' && lock.command === AGENT_COMMAND) {
+    return responseOfOwner(answer, lock, { stateFolder, listen });
   }
   if (typeof answer !== 'string' && answer.stateDir === stateFolder) {
     const doubt = `the agent that answers at ${listen} (PID ${answer.pid}) does not hold ${lockPath(stateFolder)}; it writes no limit until it does`;
     return { kind: 'answers', memory: answer.memory, doubt };
   }
-  if (holder.kind !== 'unknown') return { kind: 'none' };
+  if (lock.kind !== 'unknown') return { kind: 'none' };
   return {
     kind: 'unknown',
     why: `whether an agent runs is not known: ${lockPath(stateFolder)} cannot be read`,
   };
 }
 
-/** The address that the running agent was started with, as its lock says; undefined where none does. */
+/** The address that the running agent was started with, as its lock says; undefined if none does. */
 export function addressInLock(stateFolder: string): string | undefined {
-  const holder = readLockStatus(stateFolder);
-  return holder.kind === 'held' ? holder.listen : undefined;
+  const lock = readLockStatus(stateFolder);
+  return lock.kind === 'held' ? lock.listen : undefined;
 }
 
-function answerOfHolder(
+function responseOfOwner(
   answer: AgentStateResponse | string,
   { pid, since }: Extract<LockStatus, { kind: 'held' }>,
   { stateFolder, listen }: { readonly stateFolder: string; readonly listen: string },
@@ -65,7 +65,7 @@ function answerOfHolder(
 }
 
 /** The agent's answer, or why there is none. */
-async function askState(listen: string): Promise<AgentStateResponse | string> {
+async function fetchState(listen: string): Promise<AgentStateResponse | string> {
   const address = parseListen(listen);
   if (!address.ok) return address.message;
   const where = address.value;
@@ -138,15 +138,15 @@ const agentStateSchema = z.object({
   troubles: z.array(z.string()),
 });
 
-/** Who it was that answered, and what it said. */
-export interface AgentStateResponse {
+/** The identity and state of the agent that responded. */
+interface AgentStateResponse {
   readonly pid: number;
   readonly stateDir: string;
   readonly memory: ReportedAgentState;
 }
 
-/** Reads the answer to /state; undefined for anything that is not one of an agent. */
-export function parseAgentState(text: string): AgentStateResponse | undefined {
+/** Parses the response to /state; undefined if it is not an agent's. */
+function parseAgentState(text: string): AgentStateResponse | undefined {
   let document: unknown;
   try {
     document = JSON.parse(text);

@@ -19,13 +19,12 @@ export const ARCHIVE_LIMITS: ArchiveLimits = {
   entries: 1_000_000,
 };
 
-const DEEPEST_PATH = 64;
-const LONGEST_PATH = 4096;
+const MAX_PATH_DEPTH = 64;
+const MAX_PATH_LENGTH = 4096;
 
 /**
- * Reads a .tar.gz into memory as a folder to read from. Refused with a sentence: what is no gzip or no tar, a truncated
- * one, entries that are neither file nor folder, names that are absolute or lead out of the archive, doubled names, and
- * more than the limits. Nothing is ever written to a disk.
+ * Unpacks a .tar.gz into an in-memory tree; nothing is written to disk. Rejects invalid or truncated archives, entries
+ * other than files and directories, absolute, escaping or duplicate names, and anything over the limits.
  */
 export async function readArchive(
   bytes: Uint8Array,
@@ -35,11 +34,11 @@ export async function readArchive(
   if (bytes[0] !== 0x1f || bytes[1] !== 0x8b) {
     return refused('is not a gzip-compressed archive');
   }
-  const folder = new MemoryTree(nameOf);
+  const directory = new MemoryTree(nameOf);
   try {
     await checkUnpackedSize(bytes, limits);
-    const message = await unpack(bytes, folder, limits);
-    return message === undefined ? parsed(folder) : refused(message);
+    const message = await unpack(bytes, directory, limits);
+    return message === undefined ? parsed(directory) : refused(message);
   } catch (error) {
     return refused(`cannot be unpacked: ${error instanceof Error ? error.message : String(error)}`);
   }
@@ -55,10 +54,10 @@ async function checkUnpackedSize(bytes: Uint8Array, limits: ArchiveLimits): Prom
   }
 }
 
-/** Fills the folder; gives what is wrong with the first bad entry. Throws what zlib and the tar reader throw. */
+/** Fills the tree; returns the error of the first bad entry. Throws what zlib and the tar reader throw. */
 async function unpack(
   bytes: Uint8Array,
-  folder: MemoryTree,
+  directory: MemoryTree,
   limits: ArchiveLimits,
 ): Promise<string | undefined> {
   let contentBytes = 0;
@@ -77,7 +76,7 @@ async function unpack(
       const message =
         entries > limits.entries
           ? `holds more than ${limits.entries} entries`
-          : await takeEntry(entry, folder);
+          : await takeEntry(entry, directory);
       if (message !== undefined) {
         return message;
       }
@@ -92,8 +91,8 @@ async function unpack(
 /** An entry while its header has been read and its content has not. */
 type Entry = ExtractEvents['entry'][1];
 
-/** Puts one entry into the folder; gives a sentence's end where it cannot be. */
-async function takeEntry(entry: Entry, folder: MemoryTree): Promise<string | undefined> {
+/** Adds one entry to the tree; returns the end of an error message on failure. */
+async function takeEntry(entry: Entry, directory: MemoryTree): Promise<string | undefined> {
   const { name, type } = entry.header;
   const path = entryPath(name);
   if (path === undefined) {
@@ -101,7 +100,9 @@ async function takeEntry(entry: Entry, folder: MemoryTree): Promise<string | und
   }
   if (type === 'directory') {
     entry.resume();
-    return folder.addFolder(path) ? undefined : `holds ${JSON.stringify(path)} as a file and as a folder`;
+    return directory.addDirectory(path)
+      ? undefined
+      : `holds ${JSON.stringify(path)} as a file and as a folder`;
   }
   if (type !== 'file' && type !== 'contiguous-file') {
     return `holds ${JSON.stringify(path)}, which is a ${type}; only files and folders are read`;
@@ -110,18 +111,18 @@ async function takeEntry(entry: Entry, folder: MemoryTree): Promise<string | und
   for await (const chunk of entry) {
     chunks.push(chunk as Buffer);
   }
-  return path !== '' && folder.addFile(path, Buffer.concat(chunks).toString('utf8'))
+  return path !== '' && directory.addFile(path, Buffer.concat(chunks).toString('utf8'))
     ? undefined
     : `holds ${JSON.stringify(path)} twice, or as a file and as a folder`;
 }
 
-/** The name as a path below the archive's top, '' for the top; undefined where it leads elsewhere or is too deep. */
+/** The name as a path below the archive's top, '' for the top; undefined if it leads elsewhere or is too deep. */
 function entryPath(name: string): string | undefined {
-  if (name.startsWith('/') || name.includes('\0') || name.length > LONGEST_PATH) {
+  if (name.startsWith('/') || name.includes('\0') || name.length > MAX_PATH_LENGTH) {
     return undefined;
   }
   const parts = name.split('/').filter((part) => part !== '' && part !== '.');
-  return parts.includes('..') || parts.length > DEEPEST_PATH ? undefined : parts.join('/');
+  return parts.includes('..') || parts.length > MAX_PATH_DEPTH ? undefined : parts.join('/');
 }
 
 interface Listing {
@@ -130,8 +131,8 @@ interface Listing {
   readonly inode: bigint;
 }
 
-/** A folder in memory: what an archive unpacks to. Adding gives false where a name is taken, and changes nothing then. */
-export class MemoryTree implements FileTree {
+/** An in-memory file tree. Adding returns false and changes nothing if the name is taken. */
+class MemoryTree implements FileTree {
   private readonly texts = new Map<string, string>();
   private readonly listings = new Map<string, Listing>([['', emptyListing(1n)]]);
   private readonly name: (path: string) => string;
@@ -140,12 +141,12 @@ export class MemoryTree implements FileTree {
     this.name = name;
   }
 
-  addFolder(path: string): boolean {
+  addDirectory(path: string): boolean {
     if (this.listings.has(path)) {
       return true;
     }
     const [parent, base] = splitPath(path);
-    if (this.texts.has(path) || !this.addFolder(parent)) {
+    if (this.texts.has(path) || !this.addDirectory(parent)) {
       return false;
     }
     this.listings.get(parent)?.directories.add(base);
@@ -155,7 +156,7 @@ export class MemoryTree implements FileTree {
 
   addFile(path: string, text: string): boolean {
     const [parent, base] = splitPath(path);
-    if (this.texts.has(path) || this.listings.has(path) || !this.addFolder(parent)) {
+    if (this.texts.has(path) || this.listings.has(path) || !this.addDirectory(parent)) {
       return false;
     }
     this.listings.get(parent)?.files.add(base);

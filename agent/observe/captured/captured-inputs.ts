@@ -13,14 +13,14 @@ interface CapturedRoot {
   readonly capture?: CaptureManifest;
 }
 
-/** The inputs that lie in a captured root, each under the name it had on the node. */
+/** The inputs in a captured root, each under the name it had on the node. */
 export interface CapturedTexts {
   readonly kubeletMain?: TextFile;
   readonly kubeletDropIns: readonly TextFile[];
   readonly nodeqosMain?: TextFile;
   readonly nodeqosDropIns: readonly TextFile[];
   readonly pods?: TextFile;
-  /** What reading the pods on the node had to say, to be used instead of what reading them here says. */
+  /** The warnings from reading the pods on the node; they replace those from reading the captured copy. */
   readonly podWarnings: readonly Warning[];
   readonly node?: TextFile;
   readonly statsSummary?: TextFile;
@@ -30,8 +30,8 @@ export interface CapturedTexts {
 }
 
 /**
- * The inputs of a captured root, to be used where the command line gives none; undefined where the root is no capture.
- * Throws Failure 65 where the manifest names a file that is not there.
+ * The inputs of a captured root, to be used where the command line gives none; undefined if the root is not a capture.
+ * Throws Failure 65 where the manifest names a file that is missing.
  */
 export function capturedTexts(root: CapturedRoot): CapturedTexts | undefined {
   if (root.capture === undefined) {
@@ -67,8 +67,8 @@ function readInput(root: CapturedRoot, input: CapturedInput): TextFile {
 }
 
 /**
- * The files of a captured root, answering as the node did: what could not be read there cannot be read here, with the
- * same code, and messages call a file what it was called there.
+ * A captured root that behaves as the node did: files that were unreadable fail with the same code, and messages use the
+ * original names.
  */
 export function capturedTree(files: FileTree, manifest: CaptureManifest): FileTree {
   const failures = new Map(manifest.failures.map(({ path, code }) => [path, code]));

@@ -15,15 +15,15 @@ import type { HostFacts } from '../../model/host.ts';
 import type { FilesystemStats, NodeFilesystems } from '../../model/node.ts';
 import { present } from '../files/present.ts';
 
-/** A file or folder of the captured node that was there and could not be read; the capture answers as the node did. */
+/** A file or directory that existed but was unreadable; reading it from the capture fails the same way. */
 export interface CapturedFailure {
   /** Relative to the root, without a leading slash; always as in the archive. */
   readonly path: string;
-  /** The system's code: EACCES, EIO, EOPNOTSUPP. */
+  /** The errno name: EACCES, EIO, EOPNOTSUPP. */
   readonly code: string;
 }
 
-/** Where in the captured root an input lies, and what it was called on the node: messages keep naming it so. */
+/** An input's path in the capture, and its original name, which messages keep using. */
 export interface CapturedInput {
   /** Relative to the root, without a leading slash. */
   readonly path: string;
@@ -37,23 +37,23 @@ export interface CapturedInputs {
   readonly nodeqosConfig?: CapturedInput;
   readonly nodeqosDropIns: readonly CapturedInput[];
   readonly pods?: CapturedInput;
-  /** What reading the pods had to say; the captured ones are clean and say nothing. */
+  /** The warnings from reading the pods on the node; the captured copy is clean and produces none. */
   readonly podWarnings: readonly Warning[];
   readonly node?: CapturedInput;
   readonly statsSummary?: CapturedInput;
   readonly nodeName?: string;
-  /** `--memory-capacity`, where it was given. */
+  /** `--memory-capacity`, if it was given. */
   readonly memoryCapacityBytes?: bigint;
-  /** `--cgroup-driver`, where it was given and not `auto`. */
+  /** `--cgroup-driver`, if it was given and not `auto`. */
   readonly cgroupDriver?: 'systemd' | 'cgroupfs';
 }
 
 /**
- * `nodeqos-capture.json`, at the top of an archive or of its unpacked folder: what the files of a captured node do not say
- * themselves. There is no time in it, so that an unchanged node gives the same archive again.
+ * `nodeqos-capture.json`, at the top of an archive or its unpacked directory: the facts that the captured files do not
+ * contain. It has no timestamp, so an unchanged node yields an identical archive.
  */
 export interface CaptureManifest {
-  /** What the root was called on the node: `/`, or the folder of a fake node. Names in messages start with it. */
+  /** What the root was called on the node: `/`, or the directory of a fake node. Names in messages start with it. */
   readonly root: string;
   /** What the cgroup2 mount was called on the node. In the archive it is always at `sys/fs/cgroup`. */
   readonly cgroupRoot: string;
@@ -61,9 +61,9 @@ export interface CaptureManifest {
   readonly cgroupMountPoint: string;
   readonly pageSizeBytes: number;
   readonly inputs: CapturedInputs;
-  /** Absent where the disks of the node were not observed. */
+  /** Absent if the disks of the node were not observed. */
   readonly filesystems?: NodeFilesystems;
-  /** Facts for people; absent where the captured node was not a machine itself. */
+  /** Informational; absent if the captured node was not a real host. */
   readonly host?: HostFacts;
   readonly failures: readonly CapturedFailure[];
 }
@@ -71,7 +71,7 @@ export interface CaptureManifest {
 /** The manifest's name at the top of a captured root. */
 export const MANIFEST_FILE = 'nodeqos-capture.json';
 
-/** Where the cgroup2 mount lies in a captured root. */
+/** Where the cgroup2 mount is in a captured root. */
 export const CAPTURED_CGROUPS = 'sys/fs/cgroup';
 
 const KIND = 'NodeCapture';
@@ -106,7 +106,7 @@ export function formatManifest(manifest: CaptureManifest): string {
   return `${stringify(document, undefined, 2) ?? ''}\n`;
 }
 
-/** Reads a manifest. Refused with the end of a sentence: another version, a path that leads out, a field of another type. */
+/** Parses a manifest. Rejects another version, an escaping path or a wrong type, with the end of a message. */
 export function readManifest(value: PlainValue): Parsed<CaptureManifest> {
   const document = asRecord(value);
   if (valueAt(document, 'apiVersion') !== API_VERSION || valueAt(document, 'kind') !== KIND) {
@@ -219,16 +219,16 @@ function readFilesystems(value: PlainValue | undefined): NodeFilesystems | 'none
   }
   const filesystems = new Map<string, FilesystemStats>();
   for (const [name, entry] of Object.entries(asRecord(value) ?? {})) {
-    const figures = readFigures(asRecord(entry));
-    if (figures === undefined) {
+    const stats = readStats(asRecord(entry));
+    if (stats === undefined) {
       return undefined;
     }
-    filesystems.set(name, figures);
+    filesystems.set(name, stats);
   }
   return filesystems;
 }
 
-function readFigures(record: PlainRecord | undefined): FilesystemStats | undefined {
+function readStats(record: PlainRecord | undefined): FilesystemStats | undefined {
   const number = (key: string): bigint | undefined => asInteger(valueAt(record, key));
   const capacityBytes = number('capacityBytes');
   const availableBytes = number('availableBytes');
@@ -242,7 +242,7 @@ function readFigures(record: PlainRecord | undefined): FilesystemStats | undefin
     : { capacityBytes, availableBytes, inodes, inodesFree };
 }
 
-/** Every item read, or undefined where the list is none or one item cannot be read. */
+/** Reads every item; undefined if the value is not a list or any item is invalid. */
 function listOf<T>(
   value: PlainValue | undefined,
   read: (item: PlainValue) => T | undefined,
@@ -258,7 +258,7 @@ function listOf<T>(
   return items;
 }
 
-/** A manifest comes from somewhere else: its paths must stay in the captured root. */
+/** A manifest is untrusted: its paths must stay inside the captured root. */
 function isInside(path: string): boolean {
   return !path.startsWith('/') && !path.includes('\0') && !path.split('/').includes('..');
 }

@@ -14,7 +14,7 @@ import { readClusterNode } from './node-object.ts';
 import { readLabelSelector, readSchedulingPod } from './scheduling-pod.ts';
 import type { SnapshotObject } from './snapshot-documents.ts';
 
-/** What the files of a snapshot hold, as it is gathered: each name of a kind once. */
+/** Collects the objects of a snapshot's files, rejecting duplicate names within a kind. */
 export class SnapshotCollector {
   readonly nodes: ClusterNode[] = [];
   readonly pods: SchedulingPod[] = [];
@@ -27,7 +27,7 @@ export class SnapshotCollector {
   readonly #uids = new Set<string>();
   readonly #amounts = new SharedAmounts();
 
-  /** Takes an object in; false where it is of a kind that a plan does not look at. Throws FieldFault. */
+  /** Adds an object; returns false for a kind that plans do not use. Throws FieldFault. */
   add(object: SnapshotObject): boolean {
     const { kind, apiVersion } = object;
     const group = API_GROUPS.get(kind);
@@ -116,10 +116,10 @@ function validClass(fields: Fields): PriorityClass {
 }
 
 /**
- * Reads a policy/v1 PodDisruptionBudget as the scheduler does: what it allows is what its status says, and nothing without
- * one; a selector that is absent or empty matches nothing. Throws FieldFault.
+ * Reads a policy/v1 PodDisruptionBudget as the scheduler does: allowed disruptions come from the status, and are 0 without
+ * one; an absent or empty selector matches nothing. Throws FieldFault.
  */
-export function readBudget(budget: Fields): PodDisruptionBudget {
+function readBudget(budget: Fields): PodDisruptionBudget {
   const status = budget.map('status');
   const selector = readLabelSelector(budget.map('spec').map('selector'));
   return {
@@ -130,8 +130,11 @@ export function readBudget(budget: Fields): PodDisruptionBudget {
   };
 }
 
-/** Reads a scheduling.k8s.io PriorityClass; whether the API would accept it is decide/priority-class.ts. Throws FieldFault. */
-export function readPriorityClass(object: Fields): PriorityClass {
+/**
+ * Reads a scheduling.k8s.io PriorityClass; whether the API would accept it is checked in decide/pods/priority-class.ts.
+ * Throws FieldFault.
+ */
+function readPriorityClass(object: Fields): PriorityClass {
   const value = object.integer('value', 32);
   if (value === undefined) throw new FieldFault([...object.path, 'value'], 'a PriorityClass needs a value');
   const preemptionPolicy = object.text('preemptionPolicy');

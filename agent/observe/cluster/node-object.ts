@@ -18,7 +18,7 @@ export function readNodeFile(path: string): NodeObject {
   return readNodeText(readInputFile(path));
 }
 
-/** Reads the text of a Node in JSON or YAML; further documents are left alone. Throws Failure 65 that names the file. */
+/** Reads the text of a Node in JSON or YAML; further documents are ignored. Throws Failure 65 that names the file. */
 export function readNodeText(input: TextFile): NodeObject {
   const reading = readDocuments(input);
   if ('finding' in reading) throw new Failure(EXIT.badData, formatFinding(reading.finding));
@@ -117,16 +117,16 @@ function conditionsOf(status: Fields): readonly ReportedCondition[] {
 }
 
 /**
- * The taints of a Node's spec in the node's order, since the first one that a pod does not tolerate is the one that is
- * named. A node that is unschedulable has the taint for it, whether it is listed or not. Throws FieldFault, also for what the
- * API would not take: a key, value or effect that is none, and a key that is there twice with one effect.
+ * The taints of a Node in their original order, since messages name the first untolerated one. An unschedulable node always
+ * has the matching taint. Throws FieldFault, also for what the API would reject: an invalid key, value or effect, or a
+ * duplicate key and effect.
  */
-export function readTaints(spec: Fields): readonly Taint[] {
+function readTaints(spec: Fields): readonly Taint[] {
   return withCordon(listedTaints(spec), isCordoned(spec));
 }
 
 /** Whether a node is cordoned without a taint that says so. Throws FieldFault. */
-export function isCordonUnlisted(spec: Fields): boolean {
+function isCordonUnlisted(spec: Fields): boolean {
   return isCordoned(spec) && !listedTaints(spec).some(isCordonTaint);
 }
 
@@ -136,7 +136,7 @@ function isCordoned(spec: Fields): boolean {
 
 function listedTaints(spec: Fields): readonly Taint[] {
   const taints = spec.maps('taints').map(readTaint);
-  refuseTwice(taints, spec);
+  rejectDuplicates(taints, spec);
   return taints;
 }
 
@@ -151,7 +151,7 @@ function readTaint(fields: Fields): Taint {
   throw new FieldFault([...fields.path, fault.field], fault.message);
 }
 
-function refuseTwice(taints: readonly Taint[], spec: Fields): void {
+function rejectDuplicates(taints: readonly Taint[], spec: Fields): void {
   const second = taints.findIndex((taint, at) =>
     taints.slice(0, at).some((earlier) => isSameTaint(earlier, taint)),
   );

@@ -22,16 +22,15 @@ import {
   snapshotObjects,
 } from './snapshot-documents.ts';
 
-/** A snapshot, and what a person should know about what it was made of. */
+/** A snapshot with the warnings from reading it. */
 export interface SnapshotRead {
   readonly snapshot: ClusterSnapshot;
   readonly warnings: readonly Warning[];
 }
 
 /**
- * Reads the files of a snapshot: objects, Lists, several documents, JSON or YAML. Kinds that a plan does not look at are
- * left out with a warning. Throws Failure: 66 and 77 for files that cannot be read, 65 for what cannot be what it should
- * be: malformed objects, and names or UIDs that are there twice.
+ * Reads the files of a snapshot: objects, Lists or multiple documents, in JSON or YAML. Unused kinds are skipped with a
+ * warning. Throws Failure: 66 and 77 for unreadable files, 65 for malformed objects and duplicate names or UIDs.
  */
 export function readSnapshot(paths: readonly string[], wanted = SNAPSHOT_HINT): SnapshotRead {
   return readSnapshotTexts(
@@ -40,7 +39,7 @@ export function readSnapshot(paths: readonly string[], wanted = SNAPSHOT_HINT): 
   );
 }
 
-/** The same of texts that are read already. */
+/** The same for texts that are already in memory. */
 export function readSnapshotTexts(inputs: readonly ListFile[], wanted = SNAPSHOT_HINT): SnapshotRead {
   try {
     return readAll(inputs, { how: 'by-pieces', wanted });
@@ -50,43 +49,43 @@ export function readSnapshotTexts(inputs: readonly ListFile[], wanted = SNAPSHOT
   }
 }
 
-/** How texts are read, and what a refusal says is wanted. */
+/** The parsing mode, and the hint for error messages. */
 interface Reading {
   readonly how: 'by-pieces' | 'whole';
   readonly wanted: string;
 }
 
 function readAll(inputs: readonly ListFile[], reading: Reading): SnapshotRead {
-  const gathered = new SnapshotCollector();
-  const warnings = inputs.flatMap((input) => gatherFile(input, reading, gathered));
-  const classes = knownClasses(gathered.priorityClasses);
-  const pods = gathered.pods.map((pod) => resolvedPod(pod, classes));
-  const podGroups = gathered.podGroups.map((group) => resolvedGroup(group, classes));
-  const compositePodGroups = gathered.compositePodGroups.map((group) => resolvedGroup(group, classes));
+  const collected = new SnapshotCollector();
+  const warnings = inputs.flatMap((input) => collectFile(input, reading, collected));
+  const classes = knownClasses(collected.priorityClasses);
+  const pods = collected.pods.map((pod) => resolvedPod(pod, classes));
+  const podGroups = collected.podGroups.map((group) => resolvedGroup(group, classes));
+  const compositePodGroups = collected.compositePodGroups.map((group) => resolvedGroup(group, classes));
   return {
     snapshot: {
-      nodes: gathered.nodes,
+      nodes: collected.nodes,
       pods: pods.map(({ value }) => value),
-      budgets: gathered.budgets,
-      priorityClasses: gathered.priorityClasses,
+      budgets: collected.budgets,
+      priorityClasses: collected.priorityClasses,
       podGroups: podGroups.map(({ value }) => value),
       compositePodGroups: compositePodGroups.map(({ value }) => value),
     },
     warnings: [
       ...warnings,
       ...[pods, podGroups, compositePodGroups].flat().flatMap((resolved) => resolved.warnings),
-      ...unknownNodes(gathered),
-      ...saturatedAmounts(gathered.nodes, gathered.pods),
+      ...unknownNodes(collected),
+      ...saturatedAmounts(collected.nodes, collected.pods),
     ],
   };
 }
 
-function gatherFile(
+function collectFile(
   input: ListFile,
   { how, wanted }: Reading,
-  gathered: SnapshotCollector,
+  collected: SnapshotCollector,
 ): readonly Warning[] {
-  const leftOut: string[] = [];
+  const skipped: string[] = [];
   const documents = snapshotDocuments(input, how);
   if (documents.every(({ document }) => document.value === null)) {
     throw new Failure(EXIT.badData, `${input.file}: the file is empty; ${wanted}`);
@@ -94,18 +93,18 @@ function gatherFile(
   for (const { document, items } of documents) {
     placed({ input, document, wanted }, () => {
       for (const object of snapshotObjects(document.value, items, wanted)) {
-        if (!addNamed(gathered, object)) leftOut.push(object.kind);
+        if (!addNamed(collected, object)) skipped.push(object.kind);
       }
     });
   }
-  if (leftOut.length === 0) return [];
-  const kinds = [...new Set(leftOut)].sort().join(', ');
-  const objects = leftOut.length === 1 ? '1 object was' : `${leftOut.length} objects were`;
+  if (skipped.length === 0) return [];
+  const kinds = [...new Set(skipped)].sort().join(', ');
+  const objects = skipped.length === 1 ? '1 object was' : `${skipped.length} objects were`;
   const message = `${input.file}: ${objects} left out, for a plan does not look at such kinds (${kinds})`;
   return [warning('objects-left-out', message)];
 }
 
-/** Does something with a document; a fault in it becomes a Failure that says where. */
+/** Runs `work`, turning a FieldFault into a Failure with its position in the document. */
 function placed(
   { input, document, wanted }: { input: ListFile; document: StructuredDocument; wanted: string },
   work: () => void,
@@ -120,18 +119,18 @@ function placed(
   }
 }
 
-/** Faults inside an object say whose they are, as far as it has a name. */
-function addNamed(gathered: SnapshotCollector, object: SnapshotObject): boolean {
+/** Prefixes errors with the object's name, if it has one. */
+function addNamed(collected: SnapshotCollector, object: SnapshotObject): boolean {
   try {
-    return gathered.add(object);
+    return collected.add(object);
   } catch (error) {
-    const called = nameForPeople(object);
+    const called = displayName(object);
     if (!(error instanceof FieldFault) || called === undefined) throw error;
     throw new FieldFault(error.path, `${object.kind} ${called}: ${error.message}`);
   }
 }
 
-function nameForPeople({ value }: SnapshotObject): string | undefined {
+function displayName({ value }: SnapshotObject): string | undefined {
   const metadata = asRecord(valueAt(asRecord(value), 'metadata'));
   const namespace = asString(valueAt(metadata, 'namespace'));
   const name = asString(valueAt(metadata, 'name'));
@@ -150,11 +149,11 @@ function unknownNodes({ nodes, pods }: SnapshotCollector): readonly Warning[] {
 }
 
 /**
- * A pod of a snapshot with the priority that it has. One that no node has is new where it has no UID, or where it names no class
- * and has no number, as no admission leaves one: then the global default counts, and of a pod that seems to be admitted it is
- * said. A pod that is on a node keeps what it has, for a class that was made later does not change it.
+ * Resolves a pod's priority. An unbound pod counts as new if it has no UID, or neither class nor priority, which admission
+ * never leaves. The global default then applies, with a warning if the pod seems to be admitted. A bound pod keeps its
+ * priority: classes created later do not change it.
  */
-export function resolvedPod(pod: SchedulingPod, classes: readonly PriorityClass[]): Resolved<SchedulingPod> {
+function resolvedPod(pod: SchedulingPod, classes: readonly PriorityClass[]): Resolved<SchedulingPod> {
   const { nodeName, uid, priority, priorityClassName } = pod;
   const isUnresolved = priority === undefined && priorityClassName === undefined;
   const isNew = nodeName === undefined && (uid === undefined || isUnresolved);
@@ -168,8 +167,8 @@ export function resolvedPod(pod: SchedulingPod, classes: readonly PriorityClass[
   };
 }
 
-/** Tells of amounts beyond 64 bits, which are read as the most that these hold, as the API does (Quantity: cap at max size). */
-export function saturatedAmounts(nodes: readonly ClusterNode[], pods: readonly Pod[]): readonly Warning[] {
+/** Warns of amounts beyond int64, which are capped as the API does (Quantity: cap at max size). */
+function saturatedAmounts(nodes: readonly ClusterNode[], pods: readonly Pod[]): readonly Warning[] {
   const found = [
     ...nodes.flatMap(({ name, allocatable = NOTHING }) =>
       beyondInt64([allocatable]).map((resource) => `${resource} of node ${name}`),
@@ -190,7 +189,7 @@ function amountsOf({ containers, overhead, podLevel }: Pod): readonly Resources[
   return [...containers.flatMap(({ requests, limits }) => [requests, limits]), overhead, ...own];
 }
 
-/** The resources of which 64 bits do not hold an amount, each once; cpu is counted in thousandths, as the scheduler does. */
+/** The distinct resources whose amount overflows int64; cpu is counted in millicores, as in the scheduler. */
 function beyondInt64(amounts: readonly Resources[]): readonly string[] {
   const names = new Set<string>();
   for (const resources of amounts) {

@@ -14,14 +14,14 @@ import { readPreemptionPolicy } from '../pods/pod-groups.ts';
 import { readPod } from '../pods/podspec.ts';
 
 /**
- * Reads a v1 Pod with what its scheduling needs; `path` is where it stands in its document. Throws FieldFault with a path
- * of the document for a field of a wrong type, a malformed quantity, a port that is none and a start time that is none.
+ * Reads a v1 Pod with its scheduling fields; `path` is its position in the document. Throws FieldFault with a document path
+ * for a wrong type, or an invalid quantity, port or start time.
  */
 export function readSchedulingPod(value: PlainValue, path: KeyPath, amounts: SharedAmounts): SchedulingPod {
   const reading = readPod(value, amounts);
   if (!reading.ok) throw new FieldFault([...path, ...reading.path], reading.message);
   const pod = reading.value;
-  refuseBadTime(pod, path);
+  rejectInvalidTime(pod, path);
   const fields = new Fields(value, path);
   // Not a copy: the pod is this reader's own, and there may be many thousands.
   return Object.assign(pod, schedulingOf(fields.map('spec'), fields.map('status')));
@@ -47,7 +47,7 @@ function schedulingOf(spec: Fields, status: Fields): Scheduling {
   };
 }
 
-/** A pod that ends for another reason than preemption frees its place too, but does not make others wait for it. */
+/** A pod terminating for another reason also frees resources, but a preemptor does not wait for it. */
 function isPreemptedByScheduler(status: Fields): boolean {
   return status
     .maps('conditions')
@@ -97,22 +97,22 @@ const PLACED_VOLUMES = [
   'rbd',
 ] as const;
 
-function refuseBadTime(pod: Pod, path: KeyPath): void {
+function rejectInvalidTime(pod: Pod, path: KeyPath): void {
   if (pod.startTime !== undefined && instantOf(pod.startTime) === undefined) {
     const message = `${JSON.stringify(pod.startTime)} is not a time such as 2026-03-01T10:00:00Z`;
     throw new FieldFault([...path, 'status', 'startTime'], message);
   }
 }
 
-/** A label selector, or undefined where it is absent or says nothing. Throws FieldFault. */
+/** A label selector, or undefined if it is absent or says nothing. Throws FieldFault. */
 export function readLabelSelector(selector: Fields): LabelSelector | undefined {
   const matchLabels = selector.texts('matchLabels');
   const matchExpressions = readRequirements(selector, 'matchExpressions');
   return matchLabels.size + matchExpressions.length === 0 ? undefined : { matchLabels, matchExpressions };
 }
 
-/** The terms of a required node affinity, or undefined where a pod's spec requires none. Throws FieldFault. */
-export function readRequiredNodeTerms(affinity: Fields): readonly NodeSelectorTerm[] | undefined {
+/** The terms of a required node affinity, or undefined if a pod's spec requires none. Throws FieldFault. */
+function readRequiredNodeTerms(affinity: Fields): readonly NodeSelectorTerm[] | undefined {
   const nodeAffinity = affinity.map('nodeAffinity');
   if (!nodeAffinity.has(REQUIRED)) return undefined;
   return nodeAffinity
@@ -124,8 +124,8 @@ export function readRequiredNodeTerms(affinity: Fields): readonly NodeSelectorTe
     }));
 }
 
-/** What must hold for a pod to be placed; what is only preferred makes no node impossible. */
-export const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution';
+/** Only required terms filter nodes; preferred ones do not. */
+const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution';
 
 function readRequirements(fields: Fields, key: string): readonly SelectorRequirement[] {
   return fields.maps(key).map((requirement) => ({

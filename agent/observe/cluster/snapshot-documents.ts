@@ -18,16 +18,16 @@ export interface SnapshotDocument {
   readonly items?: Iterable<PlainValue>;
 }
 
-/** An item of a list that was taken apart is no JSON, so that its file has to be read as a whole. */
+/** An item of a split list is not JSON, so the file has to be parsed as a whole. */
 export class InvalidListItem extends Error {}
 
-/** From this on a JSON List is read item by item. */
+/** From this size on, a JSON List is parsed item by item. */
 const LARGE_TEXT = 1024 * 1024;
 
 /**
- * The documents of a file. JSON is only parsed, large Lists item by item: places are looked for when there is something to
- * say about them, since a snapshot of a large cluster takes as long to walk as to parse. Throws Failure 65 for a text that
- * is neither JSON nor YAML; taking items throws InvalidListItem.
+ * The documents of a file; large JSON Lists are parsed item by item. Positions are computed only for errors, since that
+ * takes as long as parsing. Throws Failure 65 for text that is neither JSON nor YAML; iterating over items throws
+ * InvalidListItem.
  */
 export function snapshotDocuments(input: ListFile, how: 'by-pieces' | 'whole'): readonly SnapshotDocument[] {
   if (input.items !== undefined) {
@@ -61,21 +61,21 @@ function documentsOf(input: TextFile): readonly StructuredDocument[] {
 /** One Kubernetes object of a snapshot. */
 export interface SnapshotObject {
   readonly kind: string;
-  /** Absent where it says none, as items of a list of one kind do not have to. */
+  /** Items of a typed list may omit it. */
   readonly apiVersion?: string;
   readonly value: PlainValue;
   /** Below the document: empty for a document that is the object. */
   readonly path: KeyPath;
 }
 
-/** How to get a snapshot: the remedy of every refusal here. */
+/** How to get a snapshot: the hint in every error here. */
 export const SNAPSHOT_HINT =
   'a snapshot is what this prints: kubectl get nodes,pods,pdb,priorityclasses -A -o json';
 
 /**
- * The objects of one document: itself, or the items of a List or of a list of one kind (PodList), which need not say
- * their kind. A document of nothing holds none. `wanted` is the remedy of refusals; `items`, where given, are the list's own, which are read one by one. Throws
- * FieldFault, also while objects are taken, where something is no Kubernetes object.
+ * The objects of one document: itself, or the items of a List or typed list (PodList), where `kind` is optional. An empty
+ * document has none. `wanted` is the hint for errors; `items` are the list's items if they are streamed. Throws FieldFault,
+ * also during iteration, for anything that is not a Kubernetes object.
  */
 export function* snapshotObjects(
   value: PlainValue,

@@ -6,10 +6,10 @@ import type {
   DeviceTaintRule,
   ResourceClaim,
 } from '../../model/device.ts';
-import type { Toleration } from '../../model/pod.ts';
 import { FieldFault, type Fields } from '../files/fields.ts';
+import { readToleration } from '../pods/podspec.ts';
 
-/** The devices of one ResourceSlice, and which state of its pool it belongs to. */
+/** The devices of one ResourceSlice, and its pool generation. */
 export interface SliceDevices {
   readonly driver: string;
   readonly pool: string;
@@ -17,7 +17,7 @@ export interface SliceDevices {
   readonly devices: readonly Device[];
 }
 
-/** Reads a resource.k8s.io ResourceSlice; up to v1beta1 what a device is stands below `basic`. Throws FieldFault. */
+/** Reads a resource.k8s.io ResourceSlice; up to v1beta1 a device's fields are under `basic`. Throws FieldFault. */
 export function readResourceSlice(object: Fields): SliceDevices {
   const spec = object.map('spec');
   const driver = required(spec, 'driver');
@@ -36,7 +36,7 @@ export function readResourceSlice(object: Fields): SliceDevices {
   return { driver, pool, generation: spec.map('pool').integer('generation', 64) ?? 0n, devices };
 }
 
-/** A rule, and whether it selects by something that is not looked at. */
+/** A rule, and whether its selector uses unsupported fields. */
 export interface RuleRead {
   readonly rule: DeviceTaintRule;
   readonly hasUnknownSelector: boolean;
@@ -85,17 +85,6 @@ function readAllocated(result: Fields): AllocatedDevice {
     pool: required(result, 'pool'),
     device: required(result, 'device'),
     tolerations: result.maps('tolerations').map(readToleration),
-  };
-}
-
-function readToleration(toleration: Fields): Toleration {
-  const seconds = toleration.integer('tolerationSeconds', 64);
-  return {
-    key: toleration.text('key') ?? '',
-    operator: toleration.text('operator') ?? 'Equal',
-    value: toleration.text('value') ?? '',
-    effect: toleration.text('effect') ?? '',
-    ...(seconds === undefined ? {} : { tolerationSeconds: seconds }),
   };
 }
 

@@ -14,14 +14,14 @@ import {
   type SliceDevices,
 } from './device-objects.ts';
 
-/** Devices and claims, and what a person should know about what they were made of. */
+/** Devices and claims, with the warnings from reading them. */
 export interface DevicesRead {
   readonly snapshot: DeviceSnapshot;
   readonly warnings: readonly Warning[];
 }
 
-/** What the files hold, as it is gathered. */
-interface Gathered {
+/** The objects collected so far. */
+interface Collected {
   readonly slices: SliceDevices[];
   readonly rules: DeviceTaintRule[];
   readonly claims: ResourceClaim[];
@@ -29,22 +29,22 @@ interface Gathered {
 }
 
 /**
- * Reads the ResourceSlices, DeviceTaintRules and ResourceClaims of files; what else they hold is passed over. Throws
- * Failure: 66 and 77 for files that cannot be read, 65 for malformed objects.
+ * Reads the ResourceSlices, DeviceTaintRules and ResourceClaims of files; what else they hold is skipped. Throws Failure:
+ * 66 and 77 for files that cannot be read, 65 for malformed objects.
  */
 export function readDevices(paths: readonly string[]): DevicesRead {
   return readDeviceTexts(paths.map((path) => readInputFile(path)));
 }
 
-/** The same of texts that are read already. */
+/** The same for texts that are already in memory. */
 export function readDeviceTexts(inputs: readonly TextFile[]): DevicesRead {
-  const gathered: Gathered = { slices: [], rules: [], claims: [], warnings: [] };
+  const collected: Collected = { slices: [], rules: [], claims: [], warnings: [] };
   for (const input of inputs) {
     const reading = readDocuments(input);
     if ('finding' in reading) throw new Failure(EXIT.badData, formatFinding(reading.finding));
-    for (const document of reading.documents) gatherDocument(input.file, document, gathered);
+    for (const document of reading.documents) collectDocument(input.file, document, collected);
   }
-  const { slices, rules, claims, warnings } = gathered;
+  const { slices, rules, claims, warnings } = collected;
   const isNothing = slices.length + rules.length + claims.length === 0;
   return {
     snapshot: { devices: latest(slices).flatMap(({ devices }) => devices), rules, claims },
@@ -52,36 +52,36 @@ export function readDeviceTexts(inputs: readonly TextFile[]): DevicesRead {
   };
 }
 
-function gatherDocument(file: string, document: StructuredDocument, gathered: Gathered): void {
+function collectDocument(file: string, document: StructuredDocument, collected: Collected): void {
   try {
-    for (const object of snapshotObjects(document.value)) gatherObject(object, gathered);
+    for (const object of snapshotObjects(document.value)) collectObject(object, collected);
   } catch (error) {
     if (!(error instanceof FieldFault)) throw error;
     throw new Failure(EXIT.badData, formatFinding(findingOf(file, document, error)));
   }
 }
 
-function gatherObject({ kind, apiVersion, value, path }: SnapshotObject, gathered: Gathered): void {
+function collectObject({ kind, apiVersion, value, path }: SnapshotObject, collected: Collected): void {
   if (apiVersion !== undefined && !apiVersion.startsWith('resource.k8s.io/')) return;
   const fields = new Fields(value, path);
   switch (kind) {
     case 'ResourceSlice':
-      gathered.slices.push(readResourceSlice(fields));
+      collected.slices.push(readResourceSlice(fields));
       break;
     case 'ResourceClaim':
-      gathered.claims.push(readResourceClaim(fields));
+      collected.claims.push(readResourceClaim(fields));
       break;
     case 'DeviceTaintRule': {
       const { rule, hasUnknownSelector } = readDeviceTaintRule(fields);
-      if (hasUnknownSelector) gathered.warnings.push(unknownSelector(rule));
-      else gathered.rules.push(rule);
+      if (hasUnknownSelector) collected.warnings.push(unknownSelector(rule));
+      else collected.rules.push(rule);
       break;
     }
     default:
   }
 }
 
-/** Of each pool the slices of its newest generation: older ones are of a state that is over. */
+/** The slices of each pool's newest generation; older ones are obsolete. */
 function latest(slices: readonly SliceDevices[]): readonly SliceDevices[] {
   const newest = new Map<string, bigint>();
   for (const slice of slices) {

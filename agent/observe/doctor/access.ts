@@ -7,20 +7,19 @@ import type { SocketFacts, StateDirectoryFacts } from '../../decide/doctor/facts
 import { DEFAULT_SOCKETS } from '../node/runtime-socket.ts';
 
 /**
- * Whether a file or folder of this machine may be written: undefined if so, else the system's code. access(2) asks for the
- * real user and leaves out what a capability allows, so with `overrides` (CAP_DAC_OVERRIDE) a lack of permission is none.
- * Nothing is opened.
+ * Returns undefined if a path is writable, else the errno name. access(2) checks the real user and ignores capabilities, so
+ * EACCES is disregarded with `overrides` (CAP_DAC_OVERRIDE). Nothing is opened.
  */
 export function writeAccessError(path: string, overrides: boolean): string | undefined {
-  return accessLack(path, constants.W_OK, overrides);
+  return accessError(path, constants.W_OK, overrides);
 }
 
 /** The same for reading. */
 export function readAccessError(path: string, overrides: boolean): string | undefined {
-  return accessLack(path, constants.R_OK, overrides);
+  return accessError(path, constants.R_OK, overrides);
 }
 
-function accessLack(path: string, mode: number, overrides: boolean): string | undefined {
+function accessError(path: string, mode: number, overrides: boolean): string | undefined {
   try {
     accessSync(path, mode);
     return undefined;
@@ -30,7 +29,7 @@ function accessLack(path: string, mode: number, overrides: boolean): string | un
   }
 }
 
-/** Whether nodeqos could keep its state in a folder, which it makes where it is not there. Nothing is made. */
+/** Whether nodeqos could use or create this state directory. Nothing is created. */
 export function probeStateDirectory(path: string, overrides: boolean): StateDirectoryFacts {
   const what = kindOf(path);
   if (what === 'folder')
@@ -42,15 +41,15 @@ export function probeStateDirectory(path: string, overrides: boolean): StateDire
   return { path, state: stateOf(writeAccessError(nearest, overrides), 'to-be-made') };
 }
 
-/** Another owner alone is no risk: root looks at the folder of the service's user. */
+/** A different owner alone is no risk: root may be checking the service user's directory. */
 function riskOf(path: string): Pick<StateDirectoryFacts, 'risk'> {
   try {
-    const folder = statSync(path);
-    if (isWritableByOthers(folder)) return { risk: 'writable-by-others' };
+    const directory = statSync(path);
+    if (isWritableByOthers(directory)) return { risk: 'writable-by-others' };
     const hasLinks = readdirSync(path, { withFileTypes: true }).some((entry) => entry.isSymbolicLink());
-    return hasLinks && isSharedDirectory(folder) ? { risk: 'foreign-links' } : {};
+    return hasLinks && isSharedDirectory(directory) ? { risk: 'foreign-links' } : {};
   } catch {
-    // It may not be read, which its state says.
+    // Unreadable, which its state already reports.
     return {};
   }
 }
@@ -80,14 +79,14 @@ const CAPABILITIES = [
   ['CAP_SYS_RESOURCE', 24n],
 ] as const;
 
-/** Who this process is. */
+/** The credentials of this process. */
 export interface OwnUser {
   readonly uid: number;
-  /** Those in force, of those that nodeqos can use. */
+  /** The effective capabilities that nodeqos can use. */
   readonly capabilities: readonly string[];
 }
 
-/** The effective user and capabilities of this process by /proc/self/status; undefined where it does not say. */
+/** The effective user and capabilities of this process by /proc/self/status; undefined if it is missing. */
 export function readOwnUser(files: Pick<FileTree, 'readFile'>): OwnUser | undefined {
   const read = files.readFile('proc/self/status');
   const text = read.kind === 'read' ? read.text : '';
@@ -99,24 +98,24 @@ export function readOwnUser(files: Pick<FileTree, 'readFile'>): OwnUser | undefi
   return { uid: Number(uid), capabilities: capabilities.map(([name]) => name) };
 }
 
-/** A socket that may be a runtime's, and who names it. */
+/** A candidate runtime socket, and where its path comes from. */
 export type NamedSocket = Pick<SocketFacts, 'path' | 'runtime' | 'from'>;
 
-const USUAL_PLACES: readonly NamedSocket[] = DEFAULT_SOCKETS.map((socket) => ({
+const DEFAULT_CANDIDATES: readonly NamedSocket[] = DEFAULT_SOCKETS.map((socket) => ({
   ...socket,
   from: 'usual-place',
 }));
 
 /**
- * Looks which sockets are there and whether this user may connect to them, which takes the right to write to one. Nobody is
- * connected to. `stated` comes first, and a usual place that it names is not listed twice.
+ * Checks which sockets exist and whether this user has the write permission needed to connect. No connection is made.
+ * `stated` comes first, and default paths among them are not repeated.
  */
 export function runtimeSockets(stated: readonly NamedSocket[], overrides: boolean): readonly SocketFacts[] {
   const named = stated.map((socket) => ({
     ...socket,
-    runtime: USUAL_PLACES.find(({ path }) => path === socket.path)?.runtime ?? socket.runtime,
+    runtime: DEFAULT_CANDIDATES.find(({ path }) => path === socket.path)?.runtime ?? socket.runtime,
   }));
-  const others = USUAL_PLACES.filter(({ path }) => named.every((socket) => socket.path !== path));
+  const others = DEFAULT_CANDIDATES.filter(({ path }) => named.every((socket) => socket.path !== path));
   return [...named, ...others].map((socket) => ({ ...socket, state: socketState(socket.path, overrides) }));
 }
 

@@ -14,7 +14,7 @@ import { cgroupMountPoint } from '../node/machine.ts';
 import type { NodeRoot } from '../node/root.ts';
 import { writeAccessError } from './access.ts';
 
-/** What cgroup v2 is on a root, under a layout. `overrides`: this user has CAP_DAC_OVERRIDE. Throws nothing. */
+/** The cgroup v2 facts of a root. `overrides`: this user has CAP_DAC_OVERRIDE. Throws nothing. */
 export function cgroupFacts(root: NodeRoot, layout: CgroupLayout, overrides: boolean): CgroupFacts {
   const { cgroups } = root;
   const { kubepods } = layout;
@@ -71,7 +71,7 @@ function wordsOf(tree: FileTree, path: string): readonly string[] | undefined {
 
 const FILES: readonly CgroupFile[] = ['cgroup.kill', 'cgroup.freeze', 'memory.reclaim', 'memory.peak'];
 
-/** Looked up in the pods' cgroup, or in any other below the root; a capture has not all files of a cgroup. */
+/** Checked in kubepods, or any other non-root cgroup. Unknown for a capture, which omits some cgroup files. */
 function filesOf({ cgroups, capture }: NodeRoot, kubepods: string): CgroupFacts['files'] {
   if (capture !== undefined) return {};
   const here = cgroups.readDirectory(kubepods);
@@ -82,7 +82,7 @@ function filesOf({ cgroups, capture }: NodeRoot, kubepods: string): CgroupFacts[
   return Object.fromEntries(FILES.map((file) => [file, listed.files.includes(file)]));
 }
 
-/** Undefined where there is no pods' cgroup, or none that anything could be written to. */
+/** Undefined if there is no pods' cgroup, or none that anything could be written to. */
 function limitWrite(
   { cgroupMountPath, capture }: NodeRoot,
   kubepods: string,

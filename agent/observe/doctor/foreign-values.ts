@@ -12,14 +12,14 @@ import { type JournalRecord, targetKey } from '../../../cgroup/write/journal.ts'
 import type { ForeignValues, UnitSetting } from '../../decide/doctor/facts.ts';
 import { byText } from '../../text/ordered-by.ts';
 
-/** What the journal of a node says, or why it says nothing. */
+/** The records of a node's journal, or why they are unavailable. */
 export type JournalContents =
   | { readonly records: ReadonlyMap<string, JournalRecord> }
   | { readonly lack: string };
 
 /**
- * The limits of kubepods and below it that are not the kernel's defaults, told apart by the journal: its own are those of a
- * cgroup that is still the same and that read what was written last. Throws nothing.
+ * The non-default limits in and below kubepods. A limit counts as written by nodeqos if its cgroup's inode and its value
+ * match the journal. Throws nothing.
  */
 export function foreignValues(tree: FileTree, layout: CgroupLayout, journal: JournalContents): ForeignValues {
   const { byCgroup } = readCgroupSnapshot(tree, { layout, reserved: [], workingSets: false });
@@ -57,8 +57,8 @@ function nameOf({ cgroup, file, value }: SetLimit): string {
   return `${cgroup}/${file} ${formatLimit(value)}`;
 }
 
-/** Where systemd has units and their drop-ins from (systemd.unit(5)); those in /run are gone at the next boot. */
-const FOLDERS = [
+/** The unit search path (systemd.unit(5)); entries in /run do not survive a reboot. */
+const UNIT_DIRECTORIES = [
   'etc/systemd/system.control',
   'run/systemd/system.control',
   'run/systemd/transient',
@@ -72,7 +72,7 @@ const UNIT_OF_PODS =
   /^(?:(?:.+-)?kubepods(?:-.+)?\.slice|(?:cri-containerd|crio|docker)-[0-9a-f]{64}\.scope)$/;
 const MEMORY_LIMIT = /^[ \t]*(MemoryHigh|MemoryLow|MemoryMin)[ \t]*=/gm;
 
-/** What was found of drop-ins, and the folders that may not be looked into. */
+/** The drop-ins found, and the paths that were unreadable. */
 export interface UnitDropIns {
   readonly units: readonly UnitSetting[];
   readonly hidden: readonly string[];
@@ -85,7 +85,7 @@ export interface UnitDropIns {
 export function unitDropIns(files: FileTree, isOwn: (unit: string, key: string) => boolean): UnitDropIns {
   const units: UnitSetting[] = [];
   const hidden: string[] = [];
-  const look = (path: string, unit: string): void => {
+  const inspect = (path: string, unit: string): void => {
     const read = files.readFile(path);
     if (read.kind === 'failed') hidden.push(files.nameOf(path));
     const text = read.kind === 'read' ? read.text : '';
@@ -93,16 +93,17 @@ export function unitDropIns(files: FileTree, isOwn: (unit: string, key: string) 
     const others = keys.filter((key) => !isOwn(unit, key));
     if (others.length > 0) units.push({ file: files.nameOf(path), keys: others });
   };
-  for (const folder of FOLDERS) {
-    const listed = files.readDirectory(folder);
-    if (listed.kind === 'failed') hidden.push(files.nameOf(folder));
+  for (const directory of UNIT_DIRECTORIES) {
+    const listed = files.readDirectory(directory);
+    if (listed.kind === 'failed') hidden.push(files.nameOf(directory));
     if (listed.kind !== 'read') continue;
-    for (const name of listed.files.filter((one) => UNIT_OF_PODS.test(one))) look(`${folder}/${name}`, name);
+    for (const name of listed.files.filter((one) => UNIT_OF_PODS.test(one)))
+      inspect(`${directory}/${name}`, name);
     for (const name of listed.directories.filter((one) => UNIT_OF_PODS.test(one.replace(/\.d$/, '')))) {
-      const inside = files.readDirectory(`${folder}/${name}`);
-      if (inside.kind === 'failed') hidden.push(files.nameOf(`${folder}/${name}`));
+      const inside = files.readDirectory(`${directory}/${name}`);
+      if (inside.kind === 'failed') hidden.push(files.nameOf(`${directory}/${name}`));
       for (const file of inside.kind === 'read' ? inside.files : []) {
-        if (file.endsWith('.conf')) look(`${folder}/${name}/${file}`, name.replace(/\.d$/, ''));
+        if (file.endsWith('.conf')) inspect(`${directory}/${name}/${file}`, name.replace(/\.d$/, ''));
       }
     }
   }

@@ -8,7 +8,6 @@ import type { MachineObservation } from '../node/machine.ts';
 import type { NodeRoot } from '../node/root.ts';
 import { PRESSURE_TRIGGERS } from '../wake/psi.ts';
 
-/** What is to be known of a machine besides what plans need of it. */
 export interface KernelFactsInputs {
   readonly machine: MachineObservation;
   /** `--page-size` was given. */
@@ -16,7 +15,7 @@ export interface KernelFactsInputs {
   readonly native: Native | NativeUnavailable;
 }
 
-/** The kernel and the machine of a root. Of this machine alone pidfds are tried, on the process itself. Throws nothing. */
+/** The kernel facts of a root. pidfds are probed only on the host, against this process. Throws nothing. */
 export function kernelFacts(
   root: NodeRoot,
   { machine, isPageSizeGiven, native }: KernelFactsInputs,
@@ -49,8 +48,8 @@ function tryPidfd(native: Native): Exclude<KernelFacts['pidfd'], undefined> {
 const FILE = 'proc/pressure/memory';
 
 /**
- * What a root tells of memory pressure. On this machine a trigger is set on /proc/pressure/memory, where it has no effect on
- * anybody, and taken away again at once; nothing is written to a cgroup. Throws nothing.
+ * The PSI facts of a root. On the host a harmless trigger is armed on /proc/pressure/memory and disarmed at once; nothing
+ * is written to a cgroup. Throws nothing.
  */
 export function pressureFacts(
   { kind, files }: NodeRoot,
@@ -68,7 +67,7 @@ export function pressureFacts(
   };
 }
 
-/** A file that holds no pressure is as good as one that cannot be read. */
+/** An unparsable file counts as unreadable. */
 function memoryPressure(files: NodeRoot['files']): PressureFacts['memory'] {
   const read = files.readFile(FILE);
   if (read.kind === 'missing') return 'missing';

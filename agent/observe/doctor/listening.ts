@@ -7,14 +7,16 @@ const LISTENS_TCP = '0A';
 const LISTENS_UNIX = '00010000';
 const ANY_ADDRESS: ReadonlySet<string> = new Set(['00000000', '0'.repeat(32)]);
 
-/** Whether somebody listens already where the agent would; undefined where nobody can tell. Nothing is opened there. */
+/** Whether the agent's listen address is already in use; undefined if unknown. No socket is opened. */
 export function probeListenAddress(files: FileTree, listen: string): ListenFacts | undefined {
   const address = parseListen(listen);
   if (!address.ok || address.value.kind === 'none') return undefined;
-  return address.value.kind === 'unix' ? unixLook(files, address.value.path) : tcpLook(files, address.value);
+  return address.value.kind === 'unix'
+    ? probeUnix(files, address.value.path)
+    : probeTcp(files, address.value);
 }
 
-function unixLook(files: FileTree, path: string): ListenFacts | undefined {
+function probeUnix(files: FileTree, path: string): ListenFacts | undefined {
   const read = files.readFile('proc/net/unix');
   if (read.kind !== 'read') return undefined;
   const isTaken = read.text.split('\n').some((line) => {
@@ -25,7 +27,7 @@ function unixLook(files: FileTree, path: string): ListenFacts | undefined {
 }
 
 /** Addresses in /proc/net/tcp are hexadecimal, in the order of bytes of the machine; IPv6 is looked up by its port alone. */
-function tcpLook(
+function probeTcp(
   files: FileTree,
   { host, port }: Extract<ListenAddress, { kind: 'tcp' }>,
 ): ListenFacts | undefined {

@@ -10,11 +10,11 @@ export interface ProcessInfo {
   readonly pid: number;
   /** At most 15 characters (proc_pid_comm(5)). */
   readonly comm: string;
-  /** Empty where it is a kernel thread's, or may not be read. */
+  /** Empty if it is a kernel thread's, or may not be read. */
   readonly argv: readonly string[];
 }
 
-/** The processes that are seen, and whether these are all of the machine. */
+/** The visible processes, and whether the list is complete. */
 export interface ProcessList {
   readonly processes: readonly ProcessInfo[];
   readonly isWhole: boolean;
@@ -23,10 +23,7 @@ export interface ProcessList {
 /** The inode of the PID namespace that a machine starts with (linux/proc_ns.h: PROC_PID_INIT_INO). */
 const FIRST_NAMESPACE = 'pid:[4026531836]';
 
-/**
- * The processes of this machine by /proc, ascending. A namespace of its own, as a container has one, and a /proc that hides
- * other users' processes show some of them only. Throws nothing.
- */
+/** The processes in /proc, by ascending PID. The list is incomplete in a PID namespace or with hidepid. Throws nothing. */
 export function listProcesses(files: NodeRoot['files'], namespace = pidNamespace()): ProcessList {
   const listed = files.readDirectory('proc');
   const pids = listed.kind === 'read' ? parseProcs(listed.directories.join('\n')) : [];
@@ -48,7 +45,7 @@ function pidNamespace(): string {
   }
 }
 
-/** PIDs of nodeqos that act, ascending: `nodeqos run`, by the program's name among the first words of its command. */
+/** The PIDs of `nodeqos run`, ascending, recognised by the program name among the first arguments. */
 export function runningNodeqos(processes: readonly ProcessInfo[]): readonly number[] {
   return processes
     .filter(({ argv }) => {
@@ -60,7 +57,7 @@ export function runningNodeqos(processes: readonly ProcessInfo[]): readonly numb
 
 type Known = Omit<OtherAgent, 'where'> & { readonly comm: string };
 
-/** Programs that end processes for want of memory, or write memory limits of pods; by their names, cut to 15 characters. */
+/** Userspace OOM killers and agents that write pod memory limits; `comm` is cut to 15 characters. */
 const KNOWN: readonly Known[] = [
   { name: 'earlyoom', comm: 'earlyoom', does: 'kills' },
   { name: 'nohang', comm: 'nohang', does: 'kills' },
@@ -74,7 +71,7 @@ const KNOWN: readonly Known[] = [
   { name: 'senpai', comm: 'senpai', does: 'limits' },
 ];
 
-/** Other agents by their processes, else by the cgroup of their service; undefined where none is seen and not all can be. */
+/** Finds other agents by process, else by service cgroup; undefined if none is found in an incomplete process list. */
 export function otherAgents(
   { processes, isWhole }: ProcessList,
   cgroups: FileTree,
@@ -88,7 +85,7 @@ export function otherAgents(
   return found.length === 0 && !isWhole ? undefined : found.toSorted(byText(({ name }) => name));
 }
 
-/** By what systemd-oomd is recognised; null where it does not run, undefined where that is not known. */
+/** The evidence that systemd-oomd runs; null if it does not, undefined if unknown. */
 export function findOomd({ processes, isWhole }: ProcessList, cgroups: FileTree): string | null | undefined {
   const process = processes.find(({ comm }) => comm === 'systemd-oomd');
   if (process !== undefined) return `process ${process.pid}`;

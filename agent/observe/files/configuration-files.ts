@@ -3,7 +3,7 @@ import type { TextFile } from '../../../config/finding.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { failedRead, HOST_PATHS, type InputTree, readInputFile } from './input-file.ts';
 
-/** What the command line says about configuration files: paths of this machine. */
+/** The configuration files given on the command line, as host paths. */
 export interface ConfigurationFileOptions {
   /** The node's root; absent with --offline. */
   readonly root?: FileTree;
@@ -27,8 +27,8 @@ export interface KubeletFilePaths {
 const NODEQOS_FILE = 'etc/nodeqos/nodeqos.yaml';
 
 /**
- * nodeqos.yaml and what lies in the folder `FILE.d` beside it. A file that is named must be there; the root's own may be
- * missing. Throws Failure 66 for what is missing or a folder, 77 for what may not be read.
+ * Reads nodeqos.yaml and the drop-ins in `FILE.d`. An explicitly named file must exist; the default may be missing. Throws
+ * Failure 66 (missing or a directory) or 77 (not permitted).
  */
 export function readNodeQosFiles(options: ConfigurationFileOptions): ConfigurationTexts {
   if (options.config !== undefined) {
@@ -45,7 +45,7 @@ export function readNodeQosFiles(options: ConfigurationFileOptions): Configurati
 
 /**
  * The KubeletConfiguration and its drop-ins: what the command line names, else what nodeqos.yaml says of the root. Like the
- * kubelet, it reads every `*.conf` at or below the drop-in folder, sorted by path. Throws Failure 66 and 77 as above.
+ * kubelet, it reads every `*.conf` at or below the drop-in directory, sorted by path. Throws Failure 66 and 77 as above.
  */
 export function readKubeletFiles(
   options: ConfigurationFileOptions,
@@ -78,15 +78,15 @@ function readIfThere(tree: InputTree, path: string): TextFile | undefined {
 
 function readDropIns(
   tree: InputTree,
-  folder: string,
+  directory: string,
   ending: string,
   need: 'required' | 'if-there',
 ): readonly TextFile[] {
-  const listing = tree.readDirectory(folder);
-  if (listing.kind === 'failed') throw failedRead(tree.nameOf(folder), listing.code);
+  const listing = tree.readDirectory(directory);
+  if (listing.kind === 'failed') throw failedRead(tree.nameOf(directory), listing.code);
   if (listing.kind === 'missing') {
     if (need === 'if-there') return [];
-    throw new Failure(EXIT.noInput, `${tree.nameOf(folder)}: there is no such folder; check the path`);
+    throw new Failure(EXIT.noInput, `${tree.nameOf(directory)}: there is no such folder; check the path`);
   }
   const names = [
     ...listing.files.filter((name) => name.endsWith(ending)),
@@ -96,12 +96,12 @@ function readDropIns(
     .sort()
     .flatMap((name) =>
       listing.directories.includes(name)
-        ? readDropIns(tree, `${folder}/${name}`, ending, 'if-there')
-        : [readInputFile(`${folder}/${name}`, tree)],
+        ? readDropIns(tree, `${directory}/${name}`, ending, 'if-there')
+        : [readInputFile(`${directory}/${name}`, tree)],
     );
 }
 
-/** Only the kubelet walks into subfolders of its drop-in folder. */
+/** Only the kubelet walks into subdirectories of its drop-in directory. */
 function nested(directories: readonly string[], ending: string): readonly string[] {
   return ending === '.conf' ? directories : [];
 }

@@ -10,7 +10,7 @@ import {
   valueAt,
 } from '../../../config/text/plain-value.ts';
 
-/** A field that cannot be what it should be. Readers throw it inside and give it to their callers as a value. */
+/** An invalid field. Readers throw it internally and return it to their callers as a value. */
 export class FieldFault extends Error {
   readonly path: KeyPath;
 
@@ -21,7 +21,7 @@ export class FieldFault extends Error {
   }
 }
 
-/** Where a value stands: a path, or a key below such a place. Most places are never asked for, so no path is made of them. */
+/** A value's position: a path, or a key under a parent. Paths are built lazily, since most are never needed. */
 type FieldPlace = KeyPath | { readonly above: FieldPlace; readonly key: string | number };
 
 function pathOf(place: FieldPlace): KeyPath {
@@ -30,11 +30,11 @@ function pathOf(place: FieldPlace): KeyPath {
 
 const NOTHING: ReadonlyMap<string, never> = new Map<string, never>();
 
-/** The amounts of one input, equal ones as one value: the pods of a cluster have few different requests. */
+/** Interns the resource maps of one input: the pods of a cluster have few distinct requests. */
 export class SharedAmounts {
   readonly #known = new Map<string, ReadonlyMap<string, Quantity>>();
 
-  /** What is known of a map with the same texts, else what `read` makes of it. */
+  /** Returns the cached map for the same strings, else calls `read`. */
   of(record: PlainRecord, read: () => ReadonlyMap<string, Quantity>): ReadonlyMap<string, Quantity> {
     let text = '';
     for (const name of Object.keys(record)) {
@@ -51,15 +51,15 @@ export class SharedAmounts {
 }
 
 /**
- * A map of a Kubernetes object, read as the API reads JSON: null is as good as absent, and a value of another type than
- * the field's is refused, never converted. Every getter throws FieldFault with the path of the field.
+ * A map in a Kubernetes object, read as the API reads JSON: null equals absent, and a wrong type is rejected, never
+ * converted. Every getter throws FieldFault with the field's path.
  */
 export class Fields {
   readonly #record: PlainRecord | undefined;
   readonly #place: FieldPlace;
   readonly #amounts: SharedAmounts | undefined;
 
-  /** `amounts`, where given, serves all of it: a large input states the same requests over and over. */
+  /** `amounts` is shared with all nested maps: a large input repeats the same requests. */
   constructor(value: PlainValue | undefined, path: FieldPlace = [], amounts?: SharedAmounts) {
     const record = asRecord(value);
     if (record === undefined && value !== undefined && value !== null) {
@@ -78,12 +78,12 @@ export class Fields {
     return this.#present(key) !== undefined;
   }
 
-  /** The value as it is, for a field of several shapes; undefined where it is absent or null. */
+  /** The value as it is, for a field of several shapes; undefined if it is absent or null. */
   plain(key: string): PlainValue | undefined {
     return this.#present(key);
   }
 
-  /** The text, or undefined where it is absent, null or empty: the API does not tell those apart. */
+  /** The text, or undefined if it is absent, null or empty: the API does not tell those apart. */
   text(key: string): string | undefined {
     const value = this.#present(key);
     if (value === undefined || value === '') {
@@ -95,7 +95,7 @@ export class Fields {
     return value;
   }
 
-  /** True or false, or undefined where it is absent. */
+  /** True or false, or undefined if it is absent. */
   flag(key: string): boolean | undefined {
     const value = this.#present(key);
     if (value !== undefined && typeof value !== 'boolean') {
@@ -104,7 +104,7 @@ export class Fields {
     return value;
   }
 
-  /** A whole number of `bits` bits with sign, or undefined where it is absent. */
+  /** A signed integer of `bits` bits, or undefined if absent. */
   integer(key: string, bits: 32 | 64): bigint | undefined {
     const value = this.#present(key);
     if (value === undefined) {
@@ -117,12 +117,12 @@ export class Fields {
     return integer;
   }
 
-  /** The map below a key, empty where it is absent. */
+  /** The map below a key, empty if it is absent. */
   map(key: string): Fields {
     return new Fields(this.#present(key), { above: this.#place, key }, this.#amounts);
   }
 
-  /** The maps of the list below a key, none where it is absent. An item that is null is an empty map. */
+  /** The maps of the list below a key, none if it is absent. An item that is null is an empty map. */
   maps(key: string): readonly Fields[] {
     const items = this.items(key);
     if (items.length === 0) return [];
@@ -130,7 +130,7 @@ export class Fields {
     return items.map((item, at) => new Fields(item, { above, key: at }, this.#amounts));
   }
 
-  /** The items of the list below a key as they are, none where it is absent. */
+  /** The items of the list below a key as they are, none if it is absent. */
   items(key: string): readonly PlainValue[] {
     const value = this.#present(key) ?? [];
     if (!isList(value)) {
@@ -139,7 +139,7 @@ export class Fields {
     return value;
   }
 
-  /** The texts of the list below a key, none where it is absent. */
+  /** The texts of the list below a key, none if it is absent. */
   textItems(key: string): readonly string[] {
     return this.items(key).map((item, at) => {
       if (typeof item === 'string') return item;
@@ -147,7 +147,7 @@ export class Fields {
     });
   }
 
-  /** A map of texts, such as labels. */
+  /** A map of strings, such as labels. */
   texts(key: string): ReadonlyMap<string, string> {
     const below = this.map(key);
     const names = below.keys();
@@ -155,8 +155,8 @@ export class Fields {
   }
 
   /**
-   * A map of quantities, such as requests. As in the API's JSON a quantity is a text, blanks around it do not count, or
-   * a number, or null for zero; it cannot be negative.
+   * A map of quantities, such as requests. As in the API, each is a string (trimmed), a number, or null for zero, and
+   * cannot be negative.
    */
   quantities(key: string): ReadonlyMap<string, Quantity> {
     const below = this.map(key);
@@ -169,7 +169,7 @@ export class Fields {
       : this.#amounts.of(below.#record, read);
   }
 
-  /** A quantity that is not negative, or undefined where it is absent or null. */
+  /** A quantity that is not negative, or undefined if it is absent or null. */
   quantity(key: string): Quantity | undefined {
     const value = this.#present(key);
     if (value === undefined) {

@@ -12,7 +12,7 @@ const TOO_LARGE =
 /** What reading inputs needs of a tree. */
 export type InputTree = Pick<FileTree, 'readFile' | 'readDirectory' | 'nameOf'>;
 
-/** The paths of this machine, as a person gives them to a command: absolute, or relative to where it was started. */
+/** Host paths as given on the command line: absolute, or relative to the working directory. */
 export const HOST_PATHS: InputTree = {
   readFile: readHostFile,
   readDirectory: readHostDirectory,
@@ -20,9 +20,8 @@ export const HOST_PATHS: InputTree = {
 };
 
 /**
- * Reads a file that a person named. Throws a Failure with a sentence: 66 for one that is missing or a folder (`instead`
- * says what to do about that), 77 for one that may not be read, 65 for one too long to hold, 74 for anything else that
- * the system says.
+ * Reads a file named by the user. Throws Failure: 66 if it is missing or a directory (`instead` is the remedy for that), 77
+ * if not permitted, 65 if too large, 74 for any other error.
  */
 export function readInputFile(
   path: string,
@@ -42,7 +41,7 @@ export function readInputFile(
   }
 }
 
-/** The Failure for a system's error code at a file that a person named. */
+/** Maps the errno from reading a user's file to a Failure. */
 export function failedRead(file: string, code: string, instead = 'a file was expected'): Failure {
   switch (code) {
     case 'EISDIR':
@@ -63,14 +62,14 @@ function readHostFile(path: string): FileRead {
   try {
     const stats = statSync(path);
     aboutToRead(stats.isFile() || stats.isDirectory() ? stats.size : Infinity);
-    // A pipe that a person names is waited for: --pods <(kubectl get pods -o json).
+    // Blocks on a pipe on purpose: --pods <(kubectl get pods -o json).
     return { kind: 'read', text: readTextFile(path, constants.O_RDONLY) };
   } catch (error) {
     return missingOrFailed(error);
   }
 }
 
-/** Symbolic links count as what they lead to; pipes, sockets and devices are listed as neither file nor folder. */
+/** Symbolic links count as what they lead to; pipes, sockets and devices are listed as neither file nor directory. */
 function readHostDirectory(path: string): DirectoryRead {
   try {
     const entries = readdirSync(path).map((name) => ({ name, stats: statOf(join(path, name)) }));

@@ -1,26 +1,26 @@
 import { pathSignature } from '../../../config/watch.ts';
 import { Failure } from '../../exit.ts';
 
-/** Where something that changes now and then is read from. */
+/** A value that is read from files that may change. */
 export interface WatchedSource<T> {
-  /** Files and folders whose change means that it has to be read again, as paths of this machine. */
+  /** The host paths whose change invalidates the value. */
   readonly paths: readonly string[];
-  /** Reads it; undefined where it is not known. May throw Failure. */
+  /** Reads it; undefined if it is unknown. May throw Failure. */
   read(): T | undefined;
 }
 
-/** What was read last, and how that stands. */
+/** The last valid value and its age. */
 export interface CachedValue<T> {
   readonly value: T | undefined;
   /** Milliseconds since the source last answered; 0 while it does. */
   readonly ageMs: number;
-  /** Why it does not. */
+  /** Why the source is unavailable. */
   readonly lack?: string;
 }
 
 /**
- * Something that is read again only when its files changed. While the source does not answer, or answers with something that
- * cannot be right, the last good value is kept and grows old.
+ * Caches a value and rereads it only when its files change. While they are unreadable or invalid, the last valid value is
+ * kept and ages.
  */
 export class LastGood<T> {
   readonly #source: WatchedSource<T>;
@@ -35,11 +35,11 @@ export class LastGood<T> {
 
   /** As of now. Throws nothing that a source can cause. */
   look(nowMs: number): CachedValue<T> {
-    // Taken before the reading: a change that comes in between is seen by the next look.
+    // Taken before reading, so that a concurrent change is seen by the next call.
     const signature = this.#source.paths.map(pathSignature).join('\n');
     if (signature !== this.#signature) {
       this.#read();
-      // Only now: a read that was put off (SlowInput) is still to be done.
+      // Set afterwards: a deferred read (SlowInput) still has to be done.
       this.#signature = signature;
     }
     if (this.#failure === undefined) this.#goodAtMs = nowMs;
@@ -50,20 +50,20 @@ export class LastGood<T> {
     };
   }
 
-  /** Begins with what another one knew: that is the last good value until this one's source has answered. */
+  /** Serves a previous cache's value until this cache's own source has been read. */
   adopt({ value, atMs }: { readonly value: T; readonly atMs: number }): void {
     this.#value = value;
     this.#goodAtMs = atMs;
   }
 
-  /** What was read last, and when it was last right; undefined where nothing was. */
+  /** The last valid value, and when it was last known to be current. */
   get lastGood(): { readonly value: T; readonly atMs: number } | undefined {
     return this.#value === undefined || this.#goodAtMs === undefined
       ? undefined
       : { value: this.#value, atMs: this.#goodAtMs };
   }
 
-  /** Why the source did not answer at the last look. */
+  /** Why the last read failed. */
   get failure(): Failure | undefined {
     return this.#failure;
   }

@@ -12,7 +12,7 @@ import { aboutToRead } from './slow-input.ts';
 
 /** A file of Kubernetes objects. Where there are `items`, `text` is the List without them. */
 export interface ListFile extends TextFile {
-  /** Parsed from the file as they are taken, which throws Failure 65 for what is no JSON. */
+  /** Parsed lazily from the file; iterating throws Failure 65 for invalid JSON. */
   readonly items?: Iterable<PlainValue>;
 }
 
@@ -42,7 +42,7 @@ function largeFileStats(path: string): Stats | undefined {
   }
 }
 
-/** Undefined where the file is no JSON List. */
+/** Undefined if the file is not a JSON List. */
 function openList(path: string, stats: Stats): ListFile | undefined {
   aboutToRead(stats.size);
   const read = (start: number, end: number): Buffer => readRange(path, stats, start, end);

@@ -14,18 +14,18 @@ export interface ManifestObject {
 /** What one document of a file holds. */
 export interface DocumentObjects {
   readonly objects: Iterable<ManifestObject>;
-  /** Whether the document is a list that may be empty: no pods is then an answer, not a mistake. */
+  /** Whether the document is an empty list, which validly means no pods. */
   readonly isEmptyList: boolean;
 }
 
-/** What is expected of a file with pods, and how to get one: the remedy of every refusal here. */
+/** What a pod file should contain, and how to get one: the hint in every error here. */
 export const POD_FILE_HINT =
   'expected a Pod, a PodList or a List with pods, as printed by: kubectl get pods --all-namespaces -o yaml';
 
 /**
  * The objects of one document: itself, or the items of a List or PodList (which need no kind in a PodList). An empty
- * document holds none. `streamed` are the items of a List that is read item by item. Throws FieldFault, also while objects
- * are taken, where something is no Kubernetes object.
+ * document holds none. `streamed` are the items of a List that is read item by item. Throws FieldFault, also during
+ * iteration, where something is not a Kubernetes object.
  */
 export function objectsOf(document: StructuredDocument, streamed?: Iterable<PlainValue>): DocumentObjects {
   if (document.value === null) {
@@ -54,7 +54,7 @@ function* itemObjects(items: Iterable<PlainValue>, listKind: string): Generator<
   }
 }
 
-/** Refuses an object of another version of the API than v1, where it says which one it is of. */
+/** Rejects an apiVersion other than v1; an absent one is accepted. */
 export function requireV1(object: Fields, kind: string): void {
   const apiVersion = object.text('apiVersion');
   if (apiVersion !== undefined && apiVersion !== 'v1') {
@@ -62,7 +62,7 @@ export function requireV1(object: Fields, kind: string): void {
   }
 }
 
-/** The fault as a finding: at the field's place, or that of the nearest thing around it that is there. */
+/** The fault as a finding, positioned at the field or its nearest existing ancestor. */
 export function findingOf(file: string, document: StructuredDocument, fault: FieldFault): Finding {
   const place = nearestPlace(document, fault.path);
   return { file, ...place, path: keyPathText(fault.path), message: fault.message };
@@ -96,7 +96,7 @@ function kindOf(object: Fields): string {
   return kind;
 }
 
-/** The name of an object; `kind` is for the sentence. Throws FieldFault where it has none. */
+/** The name of an object; `kind` is for the message. Throws FieldFault where it has none. */
 export function requiredName(object: Fields, kind: string): string {
   const metadata = object.map('metadata');
   const name = metadata.text('name');

@@ -4,7 +4,10 @@ import { startsLikeJson } from '../../../config/text/limits.ts';
 const QUICK_JSON_BYTES = 8 * 1024 * 1024;
 const QUICK_YAML_BYTES = 256 * 1024;
 
-/** Thrown inside `withQuickInputsOnly` instead of blocking the event loop. It is no Failure: nothing is wrong with the input. */
+/**
+ * Thrown inside `withQuickInputsOnly` instead of blocking the event loop. It is not a Failure: nothing is wrong with the
+ * input.
+ */
 export class SlowInput extends Error {}
 
 /** The share of that quarter of a second that is left; undefined while reading may take any time. */

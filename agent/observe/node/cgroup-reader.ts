@@ -2,13 +2,13 @@ import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { flatKeyedValue, parseCounter } from '../../../cgroup/tree/parse.ts';
 import type { Warning } from '../../../cgroup/warning.ts';
 
-/** Keys of memory.stat: those without which something is not known, and others. */
+/** The required and the optional keys of memory.stat. */
 interface StatKeys<K extends string> {
   readonly needed: readonly K[];
   readonly wanted?: readonly K[];
 }
 
-/** Reads cgroup files and keeps a sentence for each that could not be read, or lacks what it should have. */
+/** Reads cgroup files and collects a warning for each unreadable or incomplete one. */
 export class CgroupReader {
   readonly warnings: Warning[] = [];
   readonly #cgroups: FileTree;
@@ -17,7 +17,7 @@ export class CgroupReader {
     this.#cgroups = cgroups;
   }
 
-  /** The text of a file; undefined where there is none. `pod` is namespace/name, for the warning. */
+  /** The text of a file; undefined if there is none. `pod` is namespace/name, for the warning. */
   text(cgroup: string, file: string, pod: string | null, consequence: string): string | undefined {
     const path = cgroup === '' ? file : `${cgroup}/${file}`;
     const read = this.#cgroups.readFile(path);
@@ -44,8 +44,8 @@ export class CgroupReader {
   }
 
   /**
-   * Keys of memory.stat. One that is missing is unknown, where the kubelet would take 0: without inactive_file a pod full
-   * of page cache would look as if it used all of it. Of one that is merely wanted nothing is said.
+   * Reads keys of memory.stat. A missing key is unknown, not 0 as in the kubelet: without inactive_file, page cache would
+   * count as working set. Missing optional keys cause no warning.
    */
   memoryStat<K extends string>(
     cgroup: string,

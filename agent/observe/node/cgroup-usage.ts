@@ -19,8 +19,8 @@ export interface CgroupUsage {
 }
 
 /**
- * What the pods use of memory and processes, from their cgroups below a cgroup2 mount. Local storage is not in the tree. A
- * pod whose cgroup is not there has no usage at all, and a warning. Throws nothing.
+ * The memory and process usage of pods, from their cgroups, which do not account for local storage. A pod without a cgroup
+ * has no usage and causes a warning. Throws nothing.
  */
 export function readCgroupUsage(cgroups: FileTree, layout: CgroupLayout, pods: readonly Pod[]): CgroupUsage {
   const usage = new Map<string, PodUsage>();
@@ -66,8 +66,8 @@ function readPodUsage(cgroups: FileTree, reader: CgroupReader, pod: Pod, cgroup:
 }
 
 /**
- * Working sets by container name, for the eviction message; undefined where there is none. Containers come and go, and no
- * decision depends on them, so one that cannot be read is left out without a warning.
+ * Working sets by container name, for the eviction message; undefined if there is none. Containers come and go, and no
+ * decision depends on them, so one that cannot be read is skipped without a warning.
  */
 function containerWorkingSets(
   cgroups: FileTree,
@@ -103,7 +103,7 @@ function countProcesses(cgroups: FileTree, cgroup: string, children: DirectoryRe
   let count = BigInt(parseProcs(procs.text).length);
   for (const child of children.directories) {
     const path = `${cgroup}/${child}`;
-    // A child that went away between the listing and the look has no processes any more.
+    // A child removed since the listing has no processes.
     count +=
       countProcesses(cgroups, path, cgroups.isLeaf?.(path) === true ? LEAF : cgroups.readDirectory(path)) ??
       0n;

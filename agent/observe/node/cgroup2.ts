@@ -5,7 +5,7 @@ import { EXIT, Failure } from '../../exit.ts';
 /** CGROUP2_SUPER_MAGIC of linux/magic.h: "cgrp". */
 const CGROUP2_MAGIC = 0x63677270;
 
-/** What has to be known of a root to say whether it has cgroup v2. */
+/** The part of a NodeRoot needed to detect cgroup v2. */
 export interface Cgroup2Candidate {
   readonly kind: 'host' | 'folder' | 'archive';
   readonly files: FileTree;
@@ -15,10 +15,9 @@ export interface Cgroup2Candidate {
 }
 
 /**
- * Why a root has no cgroup v2 with its memory controller, as a Failure; undefined where it has. 69: no mount, a cgroup v1
- * or hybrid host (memory on the old hierarchy, an empty cgroup2 mount beside it), a kernel with the controller switched
- * off. On this machine the mount's filesystem is asked for as well, so that no other folder is taken for it; a folder or an
- * archive is taken at its word, since its files were copied. 77 where the user may not look.
+ * Returns a Failure unless the root has cgroup v2 with the memory controller. 69: no mount, a cgroup v1 or hybrid host
+ * (memory on v1 beside an empty cgroup2 mount), or the controller is disabled; 77: not permitted. On the host the
+ * filesystem type is checked too; a directory or archive holds copied files and is trusted.
  */
 export function cgroup2Fault(root: Cgroup2Candidate): Failure | undefined {
   const read = root.cgroups.readFile('cgroup.controllers');
@@ -58,7 +57,7 @@ function isCgroup2(path: string | undefined): boolean {
   try {
     return path !== undefined && statfsSync(path).type === CGROUP2_MAGIC;
   } catch {
-    // It went away or may not be looked at: then it cannot be vouched for either.
+    // Removed or inaccessible, so it cannot be verified.
     return false;
   }
 }
@@ -70,7 +69,7 @@ export interface Mount {
   readonly options: readonly string[];
 }
 
-/** Reads /proc/mounts; a line that is none is left out. Octal escapes of blanks in paths are undone (fstab(5)). */
+/** Parses /proc/mounts, skipping malformed lines and decoding octal escapes in paths (fstab(5)). */
 export function parseMounts(text: string): readonly Mount[] {
   const mounts: Mount[] = [];
   for (const line of text.split('\n')) {
@@ -83,13 +82,13 @@ export function parseMounts(text: string): readonly Mount[] {
 }
 
 /**
- * The cgroup2 mount that a folder lies in: the one with the longest mount point at or above it, the later of two on the
- * same point, since it covers the other. Undefined where there is none.
+ * The cgroup2 mount that a directory is in: the one with the longest mount point at or above it, the later of two on the
+ * same point, since it covers the other. Undefined if there is none.
  */
-export function cgroup2MountAt(mounts: readonly Mount[], folder: string): Mount | undefined {
+export function cgroup2MountAt(mounts: readonly Mount[], directory: string): Mount | undefined {
   let found: Mount | undefined;
   for (const mount of mounts) {
-    const isAbove = folder === mount.mountPoint || folder.startsWith(`${mount.mountPoint}/`);
+    const isAbove = directory === mount.mountPoint || directory.startsWith(`${mount.mountPoint}/`);
     const isNearer = found === undefined || mount.mountPoint.length >= found.mountPoint.length;
     if (mount.type === 'cgroup2' && isAbove && isNearer) {
       found = mount;

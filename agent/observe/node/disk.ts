@@ -2,13 +2,17 @@ import { statfsSync, statSync } from 'node:fs';
 import type { FilesystemStats, NodeFilesystems } from '../../model/node.ts';
 import type { NodeRoot } from './root.ts';
 
-const KUBELET_FOLDER = '/var/lib/kubelet';
-/** Where the runtimes keep images and writable layers: containerd, CRI-O, docker. The first that exists is meant. */
-const RUNTIME_FOLDERS = ['/var/lib/containerd', '/var/lib/containers/storage', '/var/lib/docker'] as const;
+const KUBELET_DIRECTORY = '/var/lib/kubelet';
+/** Where containerd, CRI-O and docker keep images and writable layers. The first that exists is used. */
+const RUNTIME_DIRECTORIES = [
+  '/var/lib/containerd',
+  '/var/lib/containers/storage',
+  '/var/lib/docker',
+] as const;
 
 /**
- * The filesystems of a root: looked at on the host itself, from the manifest of a capture, and none elsewhere, since a
- * folder that looks like a node lies on a disk of this machine.
+ * The filesystems of a root: measured on the host, or taken from a capture's manifest. Other roots have none, since statfs
+ * would describe this machine's disk.
  */
 export function filesystemsOf(root: NodeRoot): NodeFilesystems {
   if (root.capture !== undefined) return root.capture.filesystems ?? new Map();
@@ -16,20 +20,20 @@ export function filesystemsOf(root: NodeRoot): NodeFilesystems {
 }
 
 /**
- * statfs of this machine's kubelet and runtime folders. What lies on one device is looked at once, so that its figures are
- * equal. A folder that is not there gives nothing. `kubeletFolder` and `runtimeFolders` are for tests.
+ * statfs of the kubelet's and the runtime's directories. A shared device is measured once, so that the numbers are equal.
+ * Missing directories are skipped. The parameters are for tests.
  */
 export function observeHostFilesystems(
-  kubeletFolder = KUBELET_FOLDER,
-  runtimeFolders: readonly string[] = RUNTIME_FOLDERS,
+  kubeletDirectory = KUBELET_DIRECTORY,
+  runtimeDirectories: readonly string[] = RUNTIME_DIRECTORIES,
 ): NodeFilesystems {
   const filesystems = new Map<string, FilesystemStats>();
-  const nodefs = figuresOf(kubeletFolder);
+  const nodefs = statsOf(kubeletDirectory);
   if (nodefs !== undefined) filesystems.set('nodefs', nodefs);
-  const runtimeFolder = runtimeFolders.find((folder) => deviceOf(folder) !== undefined);
-  if (runtimeFolder === undefined) return filesystems;
-  const isShared = nodefs !== undefined && deviceOf(runtimeFolder) === deviceOf(kubeletFolder);
-  const imagefs = isShared ? nodefs : figuresOf(runtimeFolder);
+  const runtimeDirectory = runtimeDirectories.find((directory) => deviceOf(directory) !== undefined);
+  if (runtimeDirectory === undefined) return filesystems;
+  const isShared = nodefs !== undefined && deviceOf(runtimeDirectory) === deviceOf(kubeletDirectory);
+  const imagefs = isShared ? nodefs : statsOf(runtimeDirectory);
   if (imagefs !== undefined) {
     filesystems.set('imagefs', imagefs);
     filesystems.set('containerfs', imagefs);
@@ -37,23 +41,23 @@ export function observeHostFilesystems(
   return filesystems;
 }
 
-function figuresOf(folder: string): FilesystemStats | undefined {
+function statsOf(directory: string): FilesystemStats | undefined {
   try {
-    const figures = statfsSync(folder, { bigint: true });
+    const stats = statfsSync(directory, { bigint: true });
     return {
-      capacityBytes: figures.blocks * figures.bsize,
-      availableBytes: figures.bavail * figures.bsize,
-      inodes: figures.files,
-      inodesFree: figures.ffree,
+      capacityBytes: stats.blocks * stats.bsize,
+      availableBytes: stats.bavail * stats.bsize,
+      inodes: stats.files,
+      inodesFree: stats.ffree,
     };
   } catch {
     return undefined;
   }
 }
 
-function deviceOf(folder: string): bigint | undefined {
+function deviceOf(directory: string): bigint | undefined {
   try {
-    return statSync(folder, { bigint: true }).dev;
+    return statSync(directory, { bigint: true }).dev;
   } catch {
     return undefined;
   }

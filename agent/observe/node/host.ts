@@ -18,7 +18,7 @@ const HYPERVISORS: readonly (readonly [RegExp, string])[] = [
   [/bochs/i, 'bochs'],
 ];
 
-/** The facts of a root: of this machine, of a captured one, and none of a folder that looks like one. Throws nothing. */
+/** The facts of the host or of a capture; other roots have none. Throws nothing. */
 export async function hostFactsOf(root: {
   readonly kind: string;
   readonly capture?: { readonly host?: HostFacts };
@@ -27,11 +27,11 @@ export async function hostFactsOf(root: {
 }
 
 /**
- * Describes this machine without running a program; what cannot be read from `files` is left out. No host name, serial number
- * or UUID is in the answer: it may be handed around. Throws nothing.
+ * Describes this machine without running a program; what cannot be read from `files` is skipped. No host name, serial
+ * number or UUID is in the answer: it may be handed around. Throws nothing.
  */
 export async function observeHost(files: HostFiles): Promise<HostFacts> {
-  // In the bundle a CommonJS library that is imported late has no names of its own, only its default.
+  // In the bundle, a dynamically imported CommonJS library has only a default export.
   const { default: information } = await import('systeminformation');
   // mem() only reads /proc. The library's osInfo(), system() and cpu() run programs through a shell.
   const memory = await information.mem().catch(() => undefined);

@@ -1,20 +1,19 @@
 import { parseProcs } from '../../../cgroup/tree/parse.ts';
 import type { NodeRoot } from './root.ts';
 
-/** comm of the process (kubelet; microk8s and k3s run it inside a process of another name, and are told by its socket). */
+/** The process's comm. microk8s and k3s embed the kubelet under another name, and are detected by its socket. */
 const KUBELET = 'kubelet';
-/** Sockets that every kubelet listens on; distributions put them elsewhere, but where root alone may. */
+/** Sockets that every kubelet listens on. Distributions move them, but only to paths that root alone can write. */
 const KUBELET_SOCKET = /^\/var\/(?:lib|snap)\/(?:.*\/)?(?:device-plugins|pod-resources)\/kubelet\.sock$/;
-/** __SO_ACCEPTCON: somebody listens. A socket's file stays behind when its kubelet is killed; this line does not. */
+/** __SO_ACCEPTCON: a listening socket. The file outlives a killed kubelet; this entry does not. */
 const LISTENS = '00010000';
 const FLAGS_FIELD = 3;
 const PATH_FIELD = 7;
 
 /**
- * By what a live kubelet was recognised, for people; undefined where there is none: a process of root called kubelet, or a
- * listening socket of a kubelet. Under a root other than `/` there is none, since its processes are not this machine's.
- * A name that only looks like one keeps evictions dry, which is the safe side; so as not to hand that to every user, a
- * process must be root's.
+ * The evidence of a running kubelet, for messages: a root process named kubelet, or a listening kubelet socket. Always
+ * undefined for a root other than `/`. A false match makes evictions dry-run only, which is safe; the process must be
+ * root's so that ordinary users cannot cause that.
  */
 export function liveKubelet(root: Pick<NodeRoot, 'kind' | 'files'>): string | undefined {
   if (root.kind !== 'host') {
@@ -29,8 +28,8 @@ export function liveKubelet(root: Pick<NodeRoot, 'kind' | 'files'>): string | un
 }
 
 /**
- * Fields of a line: address, references, protocol, flags, type, state, inode, path (proc_net_unix(5)). The file has the sockets
- * of the reader's network alone: in a pod with the processes of its node, those of the node are in that of its first process.
+ * Fields of a line: address, references, protocol, flags, type, state, inode, path (proc_net_unix(5)). The file covers one
+ * network namespace; in a hostPID pod, the node's sockets are in that of PID 1.
  */
 function listeningSocket(files: NodeRoot['files']): string | undefined {
   return ['proc/1/net/unix', 'proc/net/unix'].map((path) => listeningIn(path, files)).find(Boolean);

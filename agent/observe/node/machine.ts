@@ -29,7 +29,7 @@ export interface Machine {
   readonly bootId?: string;
 }
 
-/** A machine, and what a person should know about how it was seen. */
+/** A machine with the warnings from observing it. */
 export interface MachineObservation extends Machine {
   readonly warnings: readonly Warning[];
 }
@@ -38,7 +38,7 @@ export interface MachineObservation extends Machine {
 export const DEFAULT_PAGE_SIZE_BYTES = 4096;
 
 /**
- * Looks at a root's machine. A captured page size is taken from the manifest, any other root that is not the host gets
+ * Observes a root's machine. A captured page size is taken from the manifest, any other root that is not the host gets
  * 4096, so that nothing of the real host leaks in. Throws nothing.
  */
 export function observeMachine(root: NodeRoot): MachineObservation {
@@ -98,7 +98,7 @@ export function readHugepagesBytes(files: FileTree | undefined, machine: Machine
   return larger(hugepagesIn(meminfo), isComplete ? undefined : machine.nodeHugepagesBytes);
 }
 
-/** What memory.available has to exclude right now; undefined where that is nothing. */
+/** What memory.available has to exclude right now; undefined if that is nothing. */
 export function readHugepageReservation(
   files: FileTree | undefined,
   machine: Machine,
@@ -112,12 +112,12 @@ export function readHugepageReservation(
     : { reservedBytes, memoryCapacityBytes };
 }
 
-/** MemAvailable of a root's /proc/meminfo in bytes; undefined where it does not say. */
+/** MemAvailable of a root's /proc/meminfo in bytes; undefined if it is missing. */
 export function readMemAvailable(files: FileTree): bigint | undefined {
   return readMeminfo(files).get('MemAvailable');
 }
 
-/** The boot that a root's cgroups are of; undefined where it is not said, as on most fake trees. */
+/** The root's boot ID; undefined if it has none, like most fake trees. */
 export function readBootId(files: FileTree): string | undefined {
   return readWord(files, 'proc/sys/kernel/random/boot_id');
 }
@@ -174,7 +174,7 @@ function hostPageSize(): number | undefined {
       isLittleEndian: endianness() === 'LE',
     });
   } catch {
-    // No /proc in this container: the caller says what is assumed instead.
+    // No /proc in this container: the caller warns and assumes a default.
     return undefined;
   }
 }
@@ -188,8 +188,8 @@ export interface VectorLayout {
 const AT_PAGESZ = 6n;
 
 /**
- * The page size in bytes from /proc/self/auxv (getauxval(3), AT_PAGESZ); undefined where it is not in there or is no
- * power of two, which means that the layout is another one.
+ * The page size in bytes from /proc/self/auxv (getauxval(3), AT_PAGESZ); undefined if it is not in there or is not a power
+ * of two, which means that the layout is another one.
  */
 export function parsePageSize(vector: Uint8Array, layout: VectorLayout): number | undefined {
   const view = new DataView(vector.buffer, vector.byteOffset, vector.byteLength);

@@ -57,13 +57,13 @@ function readKubepods(root: NodeRoot, cgroup: string, reader: CgroupReader): Kub
   };
 }
 
-/** What /proc tells of processes and pressure; a number that could not be read is absent. */
+/** Task counts and pressure from /proc; an unreadable number is absent. */
 export interface ProcNumbers {
   readonly pidMax?: bigint | undefined;
   readonly threadsMax?: bigint | undefined;
   /** Tasks, threads included. */
   readonly tasks?: bigint | undefined;
-  /** /proc/pressure/memory; absent where the kernel has none or it is off. */
+  /** /proc/pressure/memory; absent if the kernel has none or it is off. */
   readonly memoryPressure?: Pressure | undefined;
 }
 

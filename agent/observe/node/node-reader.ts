@@ -12,7 +12,6 @@ import { type Machine, readMemAvailable } from './machine.ts';
 import { readNodeCounters } from './node-counters.ts';
 import type { NodeRoot } from './root.ts';
 
-/** What a node is looked at with. */
 export interface NodeReaderOptions {
   readonly root: NodeRoot;
   readonly layout: CgroupLayout;
@@ -20,10 +19,10 @@ export interface NodeReaderOptions {
   readonly pods: Pick<PodCache, 'look'>;
 }
 
-/** A node by its files: /proc, the cgroup tree and the disks. */
+/** Reads a node from its files: /proc, the cgroup tree and the disks. */
 export function nodeReader({ root, layout, machine, pods }: NodeReaderOptions): NodeReader {
   return {
-    signals: (nowMs) => lookAtSignals({ root, layout, machine }, nowMs),
+    signals: (nowMs) => readSignals({ root, layout, machine }, nowMs),
     pods: (nowMs): CachedPods => pods.look(nowMs),
     unlistedPods: (list) => unlistedPodCount(list, { tree: root.cgroups, layout }),
     usage: (list) =>
@@ -33,7 +32,7 @@ export function nodeReader({ root, layout, machine, pods }: NodeReaderOptions): 
   };
 }
 
-function lookAtSignals(
+function readSignals(
   { root, layout, machine }: Omit<NodeReaderOptions, 'pods'>,
   nowMs: number,
 ): SignalObservation {
@@ -54,15 +53,15 @@ function lookAtSignals(
 }
 
 /**
- * Usage of the pods that have processes. What is charged to a cgroup without any is page cache that nobody's end would
- * bring back sooner, and a pod that was just killed must not be taken for the one that uses most.
+ * The usage of pods that have processes. An empty cgroup is charged only for page cache, which no eviction frees sooner,
+ * and a pod that was just killed must not rank as the largest.
  */
 function populatedUsage(root: NodeRoot, layout: CgroupLayout, pods: readonly Pod[]): UsageByUid {
   const populated = pods.filter((pod) => !isFinished(pod) && isPopulated(root, layout, pod));
   return readCgroupUsage(root.cgroups, layout, populated).usage;
 }
 
-/** What cannot be read may be populated; a pod without UID has no cgroup. */
+/** An unreadable cgroup counts as populated; a pod without UID has no cgroup. */
 function isPopulated(root: NodeRoot, layout: CgroupLayout, pod: Pod): boolean {
   const cgroup = cgroupOf(layout, pod);
   if (cgroup === undefined) return false;

@@ -49,7 +49,7 @@ export class OomKills {
     if (kills === undefined) return { tally: before, counts: [] };
     if (kills === 0) return { tally: undefined, counts: [] };
     const inode = this.#tree.inodeOf(cgroup);
-    // A cgroup that was made anew under the same name counts from 0.
+    // A cgroup that was recreated under the same name counts from 0.
     const isSame = before !== undefined && (inode === undefined || before.inode === inode);
     const known: Tally = isSame ? before : { inode, kills: 0, children: new Map() };
     if (kills <= known.kills) return { tally: known, counts: [] };
@@ -80,7 +80,7 @@ export class OomKills {
     return { children, counts };
   }
 
-  /** 0 for a cgroup that is not there; undefined where the count cannot be read. */
+  /** 0 for a cgroup that is missing; undefined if the count cannot be read. */
   #killsIn(cgroup: string): number | undefined {
     const read = this.#tree.readFile(`${cgroup}/memory.events`);
     if (read.kind === 'missing') return 0;

@@ -14,9 +14,9 @@ export interface OwnView {
 const OWN_VIEW: OwnView = { namespaceLink: '/proc/self/ns/cgroup', mountPoint: '/sys/fs/cgroup' };
 
 /**
- * The cgroup that is the root of this process' cgroup namespace, as a path below a mount of all cgroups; undefined in the
- * namespace of the machine, or where the mount does not hold it. A kernel whose mount has `nsdelegate` lets nobody write the
- * limits of that one from inside of the namespace (cgroup-v2, "Delegation Containment"), whatever his capabilities are.
+ * The root of this process's cgroup namespace, as a path in a mount of the whole hierarchy; undefined in the initial
+ * namespace or if the mount does not contain it. With `nsdelegate`, its limits cannot be written from inside the namespace,
+ * regardless of capabilities (cgroup-v2, "Delegation Containment").
  */
 export function ownNamespaceRoot(
   cgroups: FileTree,
@@ -29,7 +29,7 @@ export function ownNamespaceRoot(
     const all = statSync(cgroupMountPath, { bigint: true });
     return own.dev === all.dev && own.ino !== all.ino ? pathOf(own.ino, cgroups, '') : undefined;
   } catch {
-    // No /proc, or no cgroups of its own: nothing is known to be closed to it.
+    // No /proc or no cgroup mount of its own: no restriction is known.
     return undefined;
   }
 }

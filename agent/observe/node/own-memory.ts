@@ -18,16 +18,16 @@ import type { NodeRoot } from './root.ts';
 const SERVICE_CGROUP = 'nodeqos.slice/nodeqos.service';
 
 /** The agent's cgroup below the mount: that of the service if it runs, else that of this container or process. */
-export function agentCgroup({ kind, files, cgroups, cgroupMountPath }: NodeRoot): string | undefined {
+function agentCgroup({ kind, files, cgroups, cgroupMountPath }: NodeRoot): string | undefined {
   if (cgroups.readDirectory(SERVICE_CGROUP).kind === 'read') return SERVICE_CGROUP;
   const container =
     kind === 'host' && cgroupMountPath !== undefined ? ownNamespaceRoot(cgroups, cgroupMountPath) : undefined;
-  // A path that starts with `..` lies outside of this cgroup namespace.
+  // A path that starts with `..` is outside of this cgroup namespace.
   return container ?? /^0::\/(?!\.\.)(.+)$/m.exec(textOf(files, 'proc/self/cgroup'))?.[1];
 }
 
-/** The memory of the agent's cgroup; undefined where memory.min does not protect it, or a number cannot be read. */
-export function readOwnMemory(cgroups: FileTree, cgroup: string | undefined): OwnMemory | undefined {
+/** The memory of the agent's cgroup; undefined if memory.min does not protect it, or a number cannot be read. */
+function readOwnMemory(cgroups: FileTree, cgroup: string | undefined): OwnMemory | undefined {
   if (cgroup === undefined) return undefined;
   const min = lowestMin(cgroups, cgroup);
   if (min === undefined) return undefined;
@@ -41,12 +41,12 @@ export function readOwnMemory(cgroups: FileTree, cgroup: string | undefined): Ow
 }
 
 /** Marks the agent's protected pages in memory.available, whichever source that is read from. */
-export function countingOwnPages(eyes: NodeReader, root: NodeRoot): NodeReader {
+export function countingOwnPages(reader: NodeReader, root: NodeRoot): NodeReader {
   const cgroup = agentCgroup(root);
   return {
-    ...eyes,
+    ...reader,
     signals: (nowMs) => {
-      const signals = eyes.signals(nowMs);
+      const signals = reader.signals(nowMs);
       const reading = signals.readings.get('memory.available');
       const own = readOwnMemory(root.cgroups, cgroup);
       if (reading === undefined || own === undefined) return signals;
@@ -75,7 +75,7 @@ function textOf(tree: FileTree, path: string): string {
 /** Kernel memory that is neither anon nor file, and that reclaim does not free. Not every kernel lists the last two. */
 const KERNEL_KEYS = ['SUnreclaim', 'KernelStack', 'PageTables', 'SecPageTables', 'Percpu'] as const;
 
-/** What memory.available overstates on a node right now; undefined where its capacity is not known. Throws nothing. */
+/** What memory.available overstates on a node right now; undefined if its capacity is unknown. Throws nothing. */
 export function readHiddenMemory(root: NodeRoot): HiddenMemory | undefined {
   const meminfo = readMeminfo(root.files);
   const capacityBytes = meminfo.get('MemTotal');

@@ -11,7 +11,7 @@ import { CAPTURED_CGROUPS, type CaptureManifest, MANIFEST_FILE, readManifest } f
 import { failedRead } from '../files/input-file.ts';
 import { cgroup2Fault } from './cgroup2.ts';
 
-/** A node to look at: this machine, a folder that looks like one, or a captured one in an archive. */
+/** The node to observe: this machine, a directory laid out like one, or a capture archive. */
 export interface NodeRoot {
   readonly kind: 'host' | 'folder' | 'archive';
   /** As given with `--root`. */
@@ -24,23 +24,23 @@ export interface NodeRoot {
   readonly cgroupMountPath?: string;
   /** ROOT/var/lib/nodeqos as a path of this machine; absent in an archive. */
   readonly stateFolder?: string;
-  /** Whether `.nodeqos-fake` lies at the root or its cgroup root: no process of this machine is meant by its PIDs. */
+  /** Whether the root or its cgroup root contains `.nodeqos-fake`: its PIDs are then not this machine's. */
   readonly isFake: boolean;
   readonly capture?: CaptureManifest;
 }
 
-/** What `--root` and `--cgroup-root` say. */
+/** The values of `--root` and `--cgroup-root`. */
 export interface RootOptions {
   readonly root: string;
   readonly cgroupRoot?: string | undefined;
 }
 
-/** The file that makes a folder a fake node. */
+/** The file that makes a directory a fake node. */
 export const FAKE_MARKER = '.nodeqos-fake';
 
 /**
- * Opens a root: `/` is this machine, a folder is a node's files below it, a file is an archive of `nodeqos capture`.
- * Throws Failure 65 for an archive or a manifest that cannot be one, 66 where there is nothing, 77 without permission.
+ * Opens a root: `/` is this machine, a directory holds a node's files, a file is an archive of `nodeqos capture`. Throws
+ * Failure: 65 for an invalid archive or manifest, 66 if missing, 77 if not permitted.
  */
 export async function openRoot(options: RootOptions): Promise<NodeRoot> {
   const path = resolve(options.root);
@@ -48,10 +48,10 @@ export async function openRoot(options: RootOptions): Promise<NodeRoot> {
     return openHost(options);
   }
   const what = await kindOfPath(path, options.root);
-  return what === 'folder' ? openFolder(path, options) : openArchive(path, options);
+  return what === 'folder' ? openDirectory(path, options) : openArchive(path, options);
 }
 
-/** Throws Failure 69 (77 without permission) with one sentence unless the root has cgroup v2 with its memory controller. */
+/** Throws Failure 69 (77 without permission) with one message unless the root has cgroup v2 with its memory controller. */
 export function requireCgroup2(root: NodeRoot): void {
   const fault = cgroup2Fault(root);
   if (fault !== undefined) {
@@ -59,7 +59,7 @@ export function requireCgroup2(root: NodeRoot): void {
   }
 }
 
-/** The marker at `/` itself says nothing: only a folder that somebody built can be a fake node. */
+/** A marker at `/` is ignored: only a purpose-built directory can be a fake node. */
 function openHost(options: RootOptions): NodeRoot {
   const cgroupMountPath = resolve(options.cgroupRoot ?? '/sys/fs/cgroup');
   const cgroups = diskTree(cgroupMountPath, 'cgroups');
@@ -74,7 +74,7 @@ function openHost(options: RootOptions): NodeRoot {
   };
 }
 
-function openFolder(path: string, options: RootOptions): NodeRoot {
+function openDirectory(path: string, options: RootOptions): NodeRoot {
   const onDisk = diskTree(path);
   const capture = manifestOf(onDisk, options.root);
   const cgroupMountPath =
@@ -146,9 +146,9 @@ function manifestOf(files: FileTree, name: string): CaptureManifest | undefined 
   return manifest.value;
 }
 
-/** The captured mount, its files called what they were on the node, also where the mount lay outside of the root. */
-function capturedCgroups(files: FileTree, capture: CaptureManifest, folder: string): FileTree {
-  const tree = subtree(files, folder);
+/** The captured mount with its original file names, even if it was outside the root. */
+function capturedCgroups(files: FileTree, capture: CaptureManifest, directory: string): FileTree {
+  const tree = subtree(files, directory);
   return {
     ...tree,
     nameOf: (path) => (path === '' ? capture.cgroupRoot : `${capture.cgroupRoot}/${path}`),
@@ -159,11 +159,11 @@ function hasMarker(tree: FileTree): boolean {
   return tree.readFile(FAKE_MARKER).kind === 'read';
 }
 
-/** What a capture may take packed; unpacked it may take more (archive-tree.ts). */
+/** The maximum compressed size of a capture; archive-tree.ts limits the unpacked size. */
 const ARCHIVE_BYTES = 256 * 1024 * 1024;
 
-/** What a root's path is. Throws Failure 65 for what is neither, 66 where there is nothing, 77 without permission. */
-export async function kindOfPath(path: string, name: string): Promise<'folder' | 'file'> {
+/** Whether a root is a directory or a file. Throws Failure: 65 if neither, 66 if missing, 77 if not permitted. */
+async function kindOfPath(path: string, name: string): Promise<'folder' | 'file'> {
   const found = await attempt(() => stat(path), name);
   if (found.isDirectory()) {
     return 'folder';
@@ -180,8 +180,8 @@ export async function kindOfPath(path: string, name: string): Promise<'folder' |
   return 'file';
 }
 
-/** An archive's bytes as they lie on the disk. Throws as kindOfPath does. */
-export async function readPacked(path: string, name: string): Promise<Uint8Array> {
+/** The compressed bytes of an archive. Throws as kindOfPath does. */
+async function readPacked(path: string, name: string): Promise<Uint8Array> {
   return attempt(() => readFile(path), name);
 }
 

@@ -3,7 +3,7 @@ import type { KubeletSettings } from '../../../config/kubelet/settings.ts';
 import type { RuntimeAccess } from '../../../config/nodeqos/settings.ts';
 import type { NodeRoot } from './root.ts';
 
-/** Where the runtimes put their sockets when nobody says otherwise, the likeliest first. */
+/** The runtimes' default socket paths, most likely first. */
 export const DEFAULT_SOCKETS: readonly { readonly path: string; readonly runtime: string }[] = [
   { path: '/run/containerd/containerd.sock', runtime: 'containerd' },
   { path: '/run/crio/crio.sock', runtime: 'CRI-O' },
@@ -15,7 +15,7 @@ export const DEFAULT_SOCKETS: readonly { readonly path: string; readonly runtime
 
 /**
  * The socket of this node's container runtime, as a path of this machine: the one that nodeqos.yaml names, else
- * containerRuntimeEndpoint of KubeletConfiguration, else the first usual place that has one; undefined where none does.
+ * containerRuntimeEndpoint of KubeletConfiguration, else the first default path that has one; undefined if none does.
  */
 export function runtimeSocket(
   { endpoint }: RuntimeAccess,
@@ -29,13 +29,13 @@ export function runtimeSocket(
   return path === undefined ? undefined : inRoot(path);
 }
 
-/** The path in an endpoint such as `unix:///run/crio/crio.sock`; undefined for what is no path on this machine. */
+/** The path in an endpoint such as `unix:///run/crio/crio.sock`; undefined for what is not a path on this machine. */
 export function socketPath(endpoint: string): string | undefined {
   const path = endpoint.replace(/^unix:(?:\/\/)?/, '').replace(/^\/var\/run\//, '/run/');
   return path.startsWith('/') ? path : undefined;
 }
 
-/** Whether a socket is there; one that may not be looked at is not. */
+/** Whether the path is a socket; false if it is inaccessible. */
 export function isSocket(path: string): boolean {
   try {
     return statSync(path).isSocket();

@@ -9,7 +9,7 @@ export const systemClock: Clock = {
     try {
       await sleep(ms, undefined, { signal });
     } catch (error) {
-      // Being woken is how a sleep ends too.
+      // An abort ends the sleep normally.
       if (!signal.aborted) throw error;
     }
   },

@@ -9,9 +9,8 @@ import { present } from '../files/present.ts';
 import type { NodeRoot } from './root.ts';
 
 /**
- * Tells what each tier has and is given: pods and requests by their class, which are worked out once for each list of pods,
- * and usage from the tier's own cgroup, read each time. Guaranteed pods have no tier of their own in the tree, so their
- * usage is not known.
+ * Returns a reader of per-tier statistics. Pod counts and requests are computed once per pod list; usage is read from the
+ * tier's cgroup each time. Guaranteed pods have no tier cgroup, so their usage is unknown.
  */
 export function tierReader(
   root: NodeRoot,

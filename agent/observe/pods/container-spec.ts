@@ -54,7 +54,7 @@ function statusOf(status: Fields): ContainerStatus {
   return containerId === undefined ? { terminated, ...requests } : { containerId, terminated, ...requests };
 }
 
-/** `runtime://id` of a status; undefined where it names none or the ID could not be part of a file name. */
+/** `runtime://id` of a status; undefined if it names none or the ID could not be part of a file name. */
 function containerIdOf(text: string): ContainerId | undefined {
   const [, runtime, id] = /^([^:]+):\/\/([A-Za-z0-9][A-Za-z0-9_.-]*)$/.exec(text) ?? [];
   if (runtime === undefined || id === undefined) {
@@ -67,16 +67,13 @@ const KNOWN_RUNTIMES = ['containerd', 'cri-o', 'docker'] as const;
 
 const NO_RESOURCES: ResourceRequirements = { requests: new Map(), limits: new Map() };
 
-/**
- * What the status of a container, or of a pod, says of requests that were allocated and that the runtime was told; one that
- * is empty says nothing. Throws FieldFault.
- */
+/** The allocated and actual resources in a container or pod status; empty maps are omitted. Throws FieldFault. */
 export function readStatusRequests(status: Fields): StatusRequests {
   const allocatedRequests = status.quantities('allocatedResources');
   const resources = status.map('resources');
   const actualRequests = resources.quantities('requests');
   const actualLimits = resources.quantities('limits');
-  if (allocatedRequests.size + actualRequests.size + actualLimits.size === 0) return NOTHING_SAID;
+  if (allocatedRequests.size + actualRequests.size + actualLimits.size === 0) return NO_STATUS_REQUESTS;
   return {
     ...(allocatedRequests.size === 0 ? {} : { allocatedRequests }),
     ...(actualRequests.size === 0 ? {} : { actualRequests }),
@@ -84,17 +81,17 @@ export function readStatusRequests(status: Fields): StatusRequests {
   };
 }
 
-const NOTHING_SAID: StatusRequests = {};
+const NO_STATUS_REQUESTS: StatusRequests = {};
 
-/** Why the kubelet has not granted a resize: Infeasible or Deferred; undefined where none is pending. */
+/** Why the kubelet has not granted a resize: Infeasible or Deferred; undefined if none is pending. */
 export function pendingResizeReason(status: Fields): string | undefined {
   const pending = status.maps('conditions').find((one) => one.text('type') === 'PodResizePending');
   return pending?.text('reason');
 }
 
 /**
- * The ports of the node that a pod takes: those of regular containers and sidecars; on the host's network every port is one
- * of the host's (API defaulting). Throws FieldFault for a port of any container that the API would not take.
+ * The host ports of regular containers and sidecars; with hostNetwork every port is a host port (API defaulting). Throws
+ * FieldFault for an invalid port in any container.
  */
 export function readHostPorts(spec: Fields): readonly HostPort[] {
   const isOnHostNetwork = spec.flag('hostNetwork') === true;

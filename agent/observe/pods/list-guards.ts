@@ -4,15 +4,15 @@ import type { Pod } from '../../model/pod.ts';
 import type { CachedPods, LastGoodPods, NodeReader, PodCache } from '../../ports.ts';
 import { anyHasCgroup, foreignListHere, type PodTree, podCgroups } from './pods-in-tree.ts';
 
-/** A list of which a pod was seen here. */
+/** A list with at least one pod that was seen on this node. */
 interface Confirmed extends LastGoodPods {
   readonly uids: ReadonlySet<string>;
 }
 
 /**
- * The pods of a source, as long as they can be this node's. A list that names none of those that run here is a lack, as if its
- * source did not answer: by the pods of another node limits would be written and pods be measured that are not here. A list of
- * which a pod was seen here stays this node's, and so does one that shares a pod with it: its pods may all have gone meanwhile.
+ * Guards against another node's pod list. A list with none of the pods that run here is treated like an unavailable source,
+ * or limits and usage would be based on foreign pods. Once a list is confirmed it stays so, as does any list that shares a
+ * pod with it, even if all its pods have since exited.
  */
 export class NodeCheckedPodCache implements PodCache {
   readonly #inner: PodCache;
@@ -26,11 +26,11 @@ export class NodeCheckedPodCache implements PodCache {
   }
 
   look(nowMs: number): CachedPods {
-    const look = this.#inner.look(nowMs);
-    const { pods, ageMs, lack, ...rest } = look;
-    const foreign = pods === undefined ? undefined : this.#judge(pods, nowMs - ageMs);
+    const cached = this.#inner.look(nowMs);
+    const { pods, ageMs, lack, ...rest } = cached;
+    const foreign = pods === undefined ? undefined : this.#check(pods, nowMs - ageMs);
     this.#isForeign = foreign !== undefined;
-    if (foreign === undefined) return look;
+    if (foreign === undefined) return cached;
     const { pods: good, atMs } = this.#good ?? { pods: undefined, atMs: nowMs };
     return { ...rest, pods: good, ageMs: nowMs - atMs, lack: lack ?? foreign };
   }
@@ -45,8 +45,8 @@ export class NodeCheckedPodCache implements PodCache {
     this.#inner.adopt(before);
   }
 
-  /** The sentence for a list that is another node's; keeps in mind which lists are not. */
-  #judge(pods: readonly Pod[], atMs: number): string | undefined {
+  /** Returns an error message for another node's list, and remembers confirmed lists. */
+  #check(pods: readonly Pod[], atMs: number): string | undefined {
     const known = this.#good;
     const isKnown =
       known?.pods === pods ||
@@ -63,29 +63,28 @@ export class NodeCheckedPodCache implements PodCache {
   }
 }
 
-/** What has to be known to say who should have named the pods. */
 export interface MissingListContext {
   readonly tree: Pick<FileTree, 'readDirectory'>;
   readonly layout: Pick<CgroupLayout, 'kubepods' | 'burstable' | 'besteffort'>;
-  /** Whether somebody named a list, or nodeqos knows static pods only. */
+  /** Whether a source was configured, or only static pods are known. */
   readonly source: 'named' | 'auto';
 }
 
-const NAME_THEM =
+const SOURCE_HINT =
   'name whom to ask (api, kubelet:URL or cri:SOCKET), a list that is kept fresh (file:PATH) or a folder of manifests (dir:PATH) in pods.source of nodeqos.yaml';
-const CHECK_IT = 'check that the list is whole and of this node';
+const LIST_HINT = 'check that the list is whole and of this node';
 
 /**
- * A node that says so where nobody names its pods: an agent that watches over none looks just as calm as one with nothing to do.
- * It is not blind, and a restart would not help: there is nothing that it waits for.
+ * Adds a notice if there is no pod list or an empty one: an agent that knows no pods would otherwise look healthy and idle.
+ * This is not a failure, since it waits for nothing and a restart would not help.
  */
-export function withMissingListNotice(eyes: NodeReader, unnamed: MissingListContext): NodeReader {
+export function withMissingListNotice(reader: NodeReader, context: MissingListContext): NodeReader {
   return {
-    ...eyes,
+    ...reader,
     pods: (nowMs): CachedPods => {
-      const look = eyes.pods(nowMs);
-      const remark = look.lack === undefined ? remarkOn(look.pods, unnamed) : undefined;
-      return remark === undefined ? look : { ...look, remark: joined(look.remark, remark) };
+      const cached = reader.pods(nowMs);
+      const remark = cached.lack === undefined ? remarkOn(cached.pods, context) : undefined;
+      return remark === undefined ? cached : { ...cached, remark: joined(cached.remark, remark) };
     },
   };
 }
@@ -98,12 +97,12 @@ function remarkOn(
   const run = podCgroups({ tree, layout }).length > 0 ? `pods run below ${layout.kubepods}` : undefined;
   if (pods === undefined) {
     const seen = run === undefined ? '' : `, while ${run}`;
-    return `nothing says which pods run here${seen}: nobody can be evicted, and no limit is written; ${NAME_THEM}`;
+    return `nothing says which pods run here${seen}: nobody can be evicted, and no limit is written; ${SOURCE_HINT}`;
   }
   if (run === undefined) return undefined;
   return source === 'auto'
-    ? `there is no manifest of a static pod, while ${run}: none of them can be evicted or given limits; ${NAME_THEM}`
-    : `the list of pods names none, while ${run}: none of them can be evicted or given limits; ${CHECK_IT}`;
+    ? `there is no manifest of a static pod, while ${run}: none of them can be evicted or given limits; ${SOURCE_HINT}`
+    : `the list of pods names none, while ${run}: none of them can be evicted or given limits; ${LIST_HINT}`;
 }
 
 function joined(first: string | undefined, second: string): string {

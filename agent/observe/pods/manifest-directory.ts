@@ -12,29 +12,27 @@ import { aboutToParse } from '../files/slow-input.ts';
 import { podOfDocument } from './pod-documents.ts';
 
 /** The most that the kubelet reads of one manifest, in characters here: 10 MiB. */
-const LONGEST_MANIFEST = 10 * 1024 * 1024;
+const MAX_MANIFEST_LENGTH = 10 * 1024 * 1024;
 
-/** What the kubelet adds to every pod from a file, so that no taint drives it away. */
+/** The kubelet adds this to every static pod, so that no taint evicts it. */
 const TOLERATES_EVICTION: Toleration = { key: '', operator: 'Exists', value: '', effect: 'NoExecute' };
 
 /**
- * The static pods of a manifest folder, as the kubelet reads it: each file directly in it whose name does not start
- * with a dot, by name, its first document, which must be one Pod. What is no such file is left out with a warning and
- * ends nothing; so is a later file for the same pod, such as a backup copy.
- * `nodeName`, where it is known, becomes the pods' node and, in small letters, the end of their names. A
- * manifest without UID stays without: the kubelet's own is a hash that is read, not guessed. Throws a Failure (66, 77,
- * 74) where the folder itself cannot be read.
+ * Reads a static pod directory as the kubelet does: every file not starting with a dot, in name order and not recursively,
+ * whose first document must be a Pod. Invalid files and duplicates, such as backup copies, are skipped with a warning.
+ * `nodeName` becomes the pods' node and, in lower case, their name suffix. A missing UID stays missing: the kubelet's hash
+ * is read, never guessed. Throws Failure (66, 77, 74) if the directory is unreadable.
  */
 export function readManifestDirectory(
-  folder: string,
+  directory: string,
   tree: InputTree,
   nodeName: string | undefined,
 ): PodSnapshot {
   const pods: Pod[] = [];
   const warnings: Warning[] = [];
   const fileByPod = new Map<string, string>();
-  for (const name of manifestNames(folder, tree)) {
-    const path = `${folder}/${name}`;
+  for (const name of manifestNames(directory, tree)) {
+    const path = `${directory}/${name}`;
     const manifest = readManifest(path, tree);
     if (!manifest.ok) {
       warnings.push(warning('manifest-left-out', `left out of the manifests: ${manifest.message}`));
@@ -53,9 +51,9 @@ export function readManifestDirectory(
   return { pods, warnings };
 }
 
-function manifestNames(folder: string, tree: InputTree): readonly string[] {
-  const name = tree.nameOf(folder);
-  const read = tree.readDirectory(folder);
+function manifestNames(directory: string, tree: InputTree): readonly string[] {
+  const name = tree.nameOf(directory);
+  const read = tree.readDirectory(directory);
   switch (read.kind) {
     case 'read':
       return read.files.filter((file) => !file.startsWith('.'));
@@ -73,7 +71,7 @@ function readManifest(path: string, tree: InputTree): Parsed<Pod> {
   const read = tree.readFile(path);
   switch (read.kind) {
     case 'read':
-      return read.text.length > LONGEST_MANIFEST
+      return read.text.length > MAX_MANIFEST_LENGTH
         ? refused(`${file}: it is longer than the 10 MiB that the kubelet reads of a manifest`)
         : podOfText({ file, text: read.text });
     case 'missing':

@@ -1,3 +1,4 @@
+import { finishesWithin } from '../../deadline.ts';
 import { Failure } from '../../exit.ts';
 import type { Pod, PodSnapshot } from '../../model/pod.ts';
 import type {
@@ -12,58 +13,57 @@ import type {
 import { LastGood, type WatchedSource } from '../files/last-good.ts';
 import { present } from '../files/present.ts';
 
-/** What the pods of a source are followed with. */
 export interface WatchedPodCacheOptions {
   readonly source: PodSource;
   readonly clock: Clock;
-  /** The pods that count on this node. Throws Failure 65 where they contradict each other. */
+  /** Selects this node's pods. Throws Failure 65 if they conflict. */
   count(read: PodSnapshot): readonly Pod[];
-  /** What a person should know of the list that was counted last. */
+  /** A notice about the latest list. */
   remark?(): string | undefined;
-  /** Something has changed that the next look will show. */
+  /** Called after each update, to trigger a tick. */
   wake(): void;
 }
 
 /**
- * The pods of a source, as it told them last. It is followed in the background: a look takes what is known and waits for nobody.
- * While the source is away, or tells what cannot be right, the last good list is kept and grows old.
+ * Caches a pod source that is watched in the background, so that reading never waits. While the source is unavailable or
+ * its list is invalid, the last valid list is kept and ages.
  */
 export class WatchedPodCache implements PodCache {
-  readonly #parts: WatchedPodCacheOptions;
+  readonly #options: WatchedPodCacheOptions;
   readonly #stop = new AbortController();
-  readonly #heard: (() => void)[] = [];
+  readonly #waiters: (() => void)[] = [];
   #pods: readonly Pod[] | undefined;
   #from: string | undefined;
   #goodAtMs: number | undefined;
   #failure: Failure | undefined;
-  #hasHeard = false;
+  #hasUpdate = false;
 
-  constructor(parts: WatchedPodCacheOptions) {
-    this.#parts = parts;
+  constructor(options: WatchedPodCacheOptions) {
+    this.#options = options;
   }
 
-  /** Begins to follow, until `stop`. */
+  /** Starts watching, until `stop`. */
   start(): void {
-    const told = (news: PodUpdate): void => {
-      this.#hear(news);
+    const onUpdate = (update: PodUpdate): void => {
+      this.#onUpdate(update);
     };
-    // What a peer can cause is told; what is thrown is a fault of this program, and ends it.
-    void this.#parts.source.watch(told, this.#stop.signal);
+    // Peer failures arrive as updates; a rejection is a bug and ends the process.
+    void this.#options.source.watch(onUpdate, this.#stop.signal);
   }
 
-  /** Follows no more; what is known stays. */
+  /** Stops watching; the cached list stays. */
   stop(): void {
     this.#stop.abort();
   }
 
   look(nowMs: number): CachedPods {
-    if (this.#pods !== undefined && this.#failure === undefined && this.#hasHeard) this.#goodAtMs = nowMs;
-    const remark = this.#hasHeard ? this.#parts.remark?.() : undefined;
+    if (this.#pods !== undefined && this.#failure === undefined && this.#hasUpdate) this.#goodAtMs = nowMs;
+    const remark = this.#hasUpdate ? this.#options.remark?.() : undefined;
     return {
       pods: this.#pods,
       ageMs: this.#goodAtMs === undefined ? 0 : nowMs - this.#goodAtMs,
       ...present('remark', remark),
-      ...(this.#hasHeard ? {} : { isAwaited: true }),
+      ...(this.#hasUpdate ? {} : { isAwaited: true }),
       ...(this.#failure === undefined ? {} : { lack: this.#failure.message }),
       ...(this.#from === undefined ? {} : { from: this.#from }),
     };
@@ -76,40 +76,38 @@ export class WatchedPodCache implements PodCache {
   }
 
   adopt({ pods, atMs }: LastGoodPods): void {
-    if (this.#hasHeard) return;
+    if (this.#hasUpdate) return;
     this.#pods = pods;
     this.#goodAtMs = atMs;
   }
 
-  /** Why the source does not answer; undefined while it does, and before it was heard. */
+  /** Why the source is unavailable; undefined while it works, and before its first update. */
   get failure(): Failure | undefined {
     return this.#failure;
   }
 
-  /** Resolves when the source has told anything, or after `longestMs`. */
-  async heard(longestMs: number): Promise<void> {
-    if (this.#hasHeard) return;
-    const waited = new AbortController();
-    const first = new Promise<void>((resolve) => this.#heard.push(resolve));
-    await Promise.race([first, this.#parts.clock.sleep(longestMs, waited.signal)]);
-    waited.abort();
+  /** Resolves at the first update, or after `timeoutMs`. */
+  async heard(timeoutMs: number): Promise<void> {
+    if (this.#hasUpdate) return;
+    const first = new Promise<void>((resolve) => this.#waiters.push(resolve));
+    await finishesWithin(first, timeoutMs, this.#options.clock);
   }
 
-  #hear(news: PodUpdate): void {
+  #onUpdate(update: PodUpdate): void {
     if (this.#stop.signal.aborted) return;
-    this.#take(news);
-    this.#hasHeard = true;
-    for (const resolve of this.#heard.splice(0)) resolve();
-    this.#parts.wake();
+    this.#take(update);
+    this.#hasUpdate = true;
+    for (const resolve of this.#waiters.splice(0)) resolve();
+    this.#options.wake();
   }
 
-  #take(news: PodUpdate): void {
-    const nowMs = this.#parts.clock.nowMs();
-    // Until now the list before was right, as far as its source said.
-    if (this.#hasHeard) this.look(nowMs);
-    switch (news.kind) {
+  #take(update: PodUpdate): void {
+    const nowMs = this.#options.clock.nowMs();
+    // The previous list was current until now.
+    if (this.#hasUpdate) this.look(nowMs);
+    switch (update.kind) {
       case 'unavailable':
-        this.#failure = news.failure;
+        this.#failure = update.failure;
         return;
       case 'none':
         this.#pods = undefined;
@@ -118,14 +116,14 @@ export class WatchedPodCache implements PodCache {
         this.#failure = undefined;
         return;
       case 'pods':
-        this.#takeList(news.snapshot);
+        this.#takeList(update.snapshot);
     }
   }
 
   #takeList(snapshot: SourcedSnapshot): void {
     try {
-      this.#pods = this.#parts.count(snapshot);
-      this.#goodAtMs = this.#parts.clock.nowMs();
+      this.#pods = this.#options.count(snapshot);
+      this.#goodAtMs = this.#options.clock.nowMs();
       this.#from = snapshot.source;
       this.#failure = undefined;
     } catch (error) {
@@ -136,21 +134,21 @@ export class WatchedPodCache implements PodCache {
 }
 
 /**
- * A list of pods that is read again only when its files changed, since parsing them at every look costs more than all else.
- * While the source does not answer, or answers with something that is no list of pods, the last good one is kept and grows old.
+ * Caches pods from files and rereads them only on change, since parsing would dominate the cost of a tick. While the files
+ * are unreadable or invalid, the last valid list is kept and ages.
  */
 export class PodFileCache implements PodCache {
   readonly #last: LastGood<readonly Pod[]>;
 
-  /** `read` gives undefined where nothing says which pods run. */
+  /** The source returns undefined if the node has no pod files. */
   constructor(source: WatchedSource<readonly Pod[]>) {
     this.#last = new LastGood(source);
   }
 
   /** The list as of now. Throws nothing that a source can cause. */
   look(nowMs: number): CachedPods {
-    const { value, ...standing } = this.#last.look(nowMs);
-    return { pods: value, ...standing };
+    const { value, ...status } = this.#last.look(nowMs);
+    return { pods: value, ...status };
   }
 
   get lastGood(): LastGoodPods | undefined {
@@ -162,7 +160,7 @@ export class PodFileCache implements PodCache {
     this.#last.adopt({ value: pods, atMs });
   }
 
-  /** Why the source did not answer at the last look. */
+  /** Why the last read failed. */
   get failure(): Failure | undefined {
     return this.#last.failure;
   }

@@ -20,13 +20,13 @@ import {
 import { PodGroupCollector } from './pod-groups.ts';
 import { readPod } from './podspec.ts';
 
-/** Pods, or the first thing that is wrong: `message` is the finding as a sentence. Assignable to Parsed<PodSnapshot>. */
+/** Pods, or the first thing that is wrong: `message` is the finding as a message. Assignable to Parsed<PodSnapshot>. */
 export type PodDocumentsReading =
   | { readonly ok: true; readonly value: PodSnapshot }
   | { readonly ok: false; readonly message: string; readonly finding: Finding };
 
-/** What a file's documents hold, as it is gathered. */
-interface Gathered {
+/** The objects collected so far. */
+interface Collected {
   readonly pods: Pod[];
   readonly priorityClasses: Map<string, PriorityClass>;
   readonly groups: PodGroupCollector;
@@ -35,18 +35,17 @@ interface Gathered {
 }
 
 /**
- * Reads the pods of a file: a Pod, a PodList, a List, or several documents of these. PriorityClass objects beside them
- * give their number to pods that name a class and have no priority
- * (the global default does not: it is for pods that are made after it). PodGroup and CompositePodGroup objects say what the
- * pods in them count for, where groups count. Nodes are passed over; other kinds are left out
- * with a warning where there are pods too, and are refused where there are none. One malformed pod refuses the file.
+ * Reads the pods of a file: a Pod, a PodList, a List, or several such documents. PriorityClasses in it resolve pods that
+ * name a class and have no priority (the global default does not: it applies only to pods created later). PodGroups and
+ * CompositePodGroups provide group priorities. Nodes are skipped. Other kinds cause a warning, or an error if there are no
+ * pods. One malformed pod invalidates the file.
  */
 export function readPodDocuments(input: ListFile): PodDocumentsReading {
   const reading = readDocuments(input);
   if ('finding' in reading) {
     return refusal(reading.finding);
   }
-  const gathered: Gathered = {
+  const collected: Collected = {
     pods: [],
     priorityClasses: new Map(),
     groups: new PodGroupCollector(),
@@ -54,25 +53,25 @@ export function readPodDocuments(input: ListFile): PodDocumentsReading {
     holdsEmptyList: false,
   };
   for (const document of reading.documents) {
-    const finding = gather(
+    const finding = collect(
       input,
       input.items === undefined ? document : withoutPositions(document.value),
-      gathered,
+      collected,
     );
     if (finding !== undefined) {
       return refusal(finding);
     }
   }
-  if (gathered.pods.length === 0 && !gathered.holdsEmptyList) {
-    return refusal(noPods(input.file, gathered));
+  if (collected.pods.length === 0 && !collected.holdsEmptyList) {
+    return refusal(noPods(input.file, collected));
   }
-  const classes = knownClasses([...gathered.priorityClasses.values()]);
-  const tree = gathered.groups.tree(classes);
-  const pods = gathered.pods.map((pod) => withGroupPriority(withPriority(pod, classes), tree.value));
-  return { ok: true, value: { pods, warnings: [...leftOut(input.file, gathered), ...tree.warnings] } };
+  const classes = knownClasses([...collected.priorityClasses.values()]);
+  const tree = collected.groups.tree(classes);
+  const pods = collected.pods.map((pod) => withGroupPriority(withPriority(pod, classes), tree.value));
+  return { ok: true, value: { pods, warnings: [...skipped(input.file, collected), ...tree.warnings] } };
 }
 
-/** Reads the pod that one document is: what the kubelet wants of a manifest. Throws FieldFault. */
+/** Reads a document that must be a single Pod, as the kubelet requires of a manifest. Throws FieldFault. */
 export function podOfDocument(value: PlainValue): Pod {
   const root = new Fields(value);
   const kind = root.text('kind');
@@ -86,21 +85,21 @@ function refusal(finding: Finding): PodDocumentsReading {
   return { ok: false, message: formatFinding(finding), finding };
 }
 
-function gather(
+function collect(
   { file, items }: ListFile,
   document: StructuredDocument,
-  gathered: Gathered,
+  collected: Collected,
 ): Finding | undefined {
   try {
     const { objects, isEmptyList } = objectsOf(document, items);
-    gathered.holdsEmptyList ||= isEmptyList;
+    collected.holdsEmptyList ||= isEmptyList;
     for (const object of objects) {
-      gatherObject(object, document, gathered);
+      collectObject(object, document, collected);
     }
     return undefined;
   } catch (error) {
     if (error instanceof FieldFault) {
-      // A document that is no object at all: what it should have been helps more than where.
+      // If the document is not an object at all, the expected format helps more than a position.
       const wanted = error.path.length === 0 ? `; ${POD_FILE_HINT}` : '';
       return findingOf(file, document, new FieldFault(error.path, `${error.message}${wanted}`));
     }
@@ -108,16 +107,16 @@ function gather(
   }
 }
 
-function gatherObject(object: ManifestObject, document: StructuredDocument, gathered: Gathered): void {
+function collectObject(object: ManifestObject, document: StructuredDocument, collected: Collected): void {
   switch (object.kind) {
     case 'Pod':
-      gathered.pods.push(podOf(object));
+      collected.pods.push(podOf(object));
       break;
     case 'PriorityClass':
-      gatherPriorityClass(new Fields(object.value, object.path), gathered);
+      collectPriorityClass(new Fields(object.value, object.path), collected);
       break;
     default:
-      if (!gathered.groups.add(object)) gathered.others.push({ document, object });
+      if (!collected.groups.add(object)) collected.others.push({ document, object });
   }
 }
 
@@ -125,38 +124,38 @@ function podOf({ value, path }: ManifestObject): Pod {
   requireV1(new Fields(value, path), 'Pod');
   const pod = readPod(value);
   if (!pod.ok) {
-    throw new FieldFault([...path, ...pod.path], `${nameForPeople(value)}${pod.message}`);
+    throw new FieldFault([...path, ...pod.path], `${displayName(value)}${pod.message}`);
   }
   return pod.value;
 }
 
-/** `pod namespace/name: ` as far as the broken pod says it. */
-function nameForPeople(value: PlainValue): string {
+/** The message prefix `pod namespace/name: `, if the invalid pod has a name. */
+function displayName(value: PlainValue): string {
   const metadata = asRecord(valueAt(asRecord(value), 'metadata'));
   const name = asString(valueAt(metadata, 'name'));
   const namespace = asString(valueAt(metadata, 'namespace')) ?? 'default';
   return name === undefined ? '' : `pod ${namespace}/${name}: `;
 }
 
-function gatherPriorityClass(object: Fields, gathered: Gathered): void {
+function collectPriorityClass(object: Fields, collected: Collected): void {
   const name = object.map('metadata').text('name');
   const value = object.integer('value', 32);
   if (name !== undefined && value !== undefined) {
-    gathered.priorityClasses.set(name, { name, value: Number(value), globalDefault: false });
+    collected.priorityClasses.set(name, { name, value: Number(value), globalDefault: false });
   }
 }
 
-/** Only the number counts here; a class that is not known is a warning of the pod (decide/pod-warnings.ts). */
+/** Only the value is needed here; decide/pods/pods-of-node.ts warns of an unknown class. */
 function withPriority(pod: Pod, classes: readonly PriorityClass[]): Pod {
   const { priority } = resolvePriority(pod, { called: () => podName(pod), isNew: false }, classes).value;
   return priority === undefined ? pod : { ...pod, priority };
 }
 
-/** Why a file without pods is refused, at the first thing in it that is something else. */
-function noPods(file: string, gathered: Gathered): Finding {
-  const [first] = gathered.others;
+/** The error for a file without pods, positioned at its first other object. */
+function noPods(file: string, collected: Collected): Finding {
+  const [first] = collected.others;
   if (first === undefined) {
-    const isNothing = gathered.priorityClasses.size === 0 && gathered.groups.isEmpty;
+    const isNothing = collected.priorityClasses.size === 0 && collected.groups.isEmpty;
     const holds = isNothing ? 'is empty' : 'holds no pods';
     return { file, path: '', message: `the file ${holds}; ${POD_FILE_HINT}` };
   }
@@ -166,8 +165,8 @@ function noPods(file: string, gathered: Gathered): Finding {
 }
 
 /** One warning for all objects of a file that nodeqos has no use for. */
-function leftOut(file: string, gathered: Gathered): readonly Warning[] {
-  const kinds = gathered.others.map(({ object }) => object.kind).filter((kind) => kind !== 'Node');
+function skipped(file: string, collected: Collected): readonly Warning[] {
+  const kinds = collected.others.map(({ object }) => object.kind).filter((kind) => kind !== 'Node');
   if (kinds.length === 0) {
     return [];
   }

@@ -8,10 +8,11 @@ import { readPodDocuments } from './pod-documents.ts';
 import { parseSourceName } from './source-name.ts';
 
 /**
- * Reads the pods of a source: PATH or file:PATH (Pod, PodList, List; JSON or YAML), or dir:PATH (a manifest folder). PATH
- * is a path of this machine, or inside `root` where one is given (for a source that the node's own configuration names).
- * `nodeName`, where it is known, is the node of static pods. Throws a Failure: 64 for a source without a path or that is no
- * file, 66 for one that is missing, 77 for one that may not be read, 65 for one that holds no pods or malformed ones.
+ * Reads the pods of a source: PATH or file:PATH (Pod, PodList, List; JSON or YAML), or dir:PATH (a manifest directory).
+ * PATH is a path of this machine, or inside `root` where one is given (for a source that the node's own configuration
+ * names). `nodeName`, if it is known, is the node of static pods. Throws a Failure: 64 for a source without a path or that
+ * is not a file, 66 for one that is missing, 77 for one that may not be read, 65 for one that holds no pods or malformed
+ * ones.
  */
 export function readPods(source: string, root?: FileTree, nodeName?: string): PodSnapshot {
   const name = parseSourceName(source === 'auto' ? 'file:auto' : source);

@@ -43,7 +43,7 @@ function commonOf(group: Fields, kind: string, minimum: Minimum): Omit<PodGroup,
   };
 }
 
-/** Absent where the group says nothing of a policy; one that it states is exactly one (API: union of basic and gang). */
+/** undefined without a policy; otherwise exactly one of basic and gang must be set (an API union). */
 function policyOf(spec: Fields, minimum: Minimum): GroupPolicy | undefined {
   if (!spec.has('schedulingPolicy')) return undefined;
   const policy = spec.map('schedulingPolicy');
@@ -80,16 +80,16 @@ function disruptionModeOf(spec: Fields): DisruptionMode | undefined {
 function modeOfUnion(spec: Fields): DisruptionMode | undefined {
   if (!spec.has('disruptionMode')) return undefined;
   const path = [...spec.path, 'disruptionMode'];
-  if (typeof spec.plain('disruptionMode') === 'string') throw new FieldFault(path, MODE_WANTED);
+  if (typeof spec.plain('disruptionMode') === 'string') throw new FieldFault(path, MODE_HINT);
   const mode = spec.map('disruptionMode');
   const isSingle = mode.has('single');
-  if (isSingle === mode.has('all')) throw new FieldFault(path, MODE_WANTED);
+  if (isSingle === mode.has('all')) throw new FieldFault(path, MODE_HINT);
   return isSingle ? 'single' : 'all';
 }
 
-const MODE_WANTED = 'a disruption mode is single: {} or all: {} (in 1.36 Pod or PodGroup), one of them';
+const MODE_HINT = 'a disruption mode is single: {} or all: {} (in 1.36 Pod or PodGroup), one of them';
 
-/** `preemptionPolicy` of a pod or group as a part of it: empty where it is absent. Throws FieldFault for one nobody knows. */
+/** The `preemptionPolicy` of a pod or group, for spreading. Throws FieldFault for an unknown value. */
 export function readPreemptionPolicy(spec: Fields): { readonly preemptionPolicy?: PreemptionPolicy } {
   const policy = spec.text('preemptionPolicy');
   switch (policy) {
@@ -106,12 +106,12 @@ export function readPreemptionPolicy(spec: Fields): { readonly preemptionPolicy?
   }
 }
 
-/** The groups that stand beside pods, as they are gathered; of two of one name the last one counts. */
+/** Collects the groups in a pod file; of duplicates the last one wins. */
 export class PodGroupCollector {
   readonly #podGroups: PodGroup[] = [];
   readonly #compositePodGroups: CompositePodGroup[] = [];
 
-  /** Takes a group in; false for any other object, groups of another API too. Throws FieldFault. */
+  /** Adds a group; returns false for other objects, including groups of another API. Throws FieldFault. */
   add({ kind, value, path }: ManifestObject): boolean {
     if (kind !== 'PodGroup' && kind !== 'CompositePodGroup') return false;
     const fields = new Fields(value, path);
@@ -125,7 +125,7 @@ export class PodGroupCollector {
     return this.#podGroups.length + this.#compositePodGroups.length === 0;
   }
 
-  /** The groups with their priorities, which admission has left in them, else those of their classes, and what to say of them. */
+  /** The groups with their priorities, as set by admission or else by their classes, and any warnings. */
   tree(classes: readonly PriorityClass[]): Resolved<GroupTree> {
     const podGroups = this.#podGroups.map((group) => resolvedGroup(group, classes));
     const compositePodGroups = this.#compositePodGroups.map((group) => resolvedGroup(group, classes));

@@ -6,7 +6,7 @@ import { foreignList } from '../../decide/pods/list-coverage.ts';
 import { qosClassInForce } from '../../decide/pods/qos-class.ts';
 import type { Pod } from '../../model/pod.ts';
 
-/** What pods are looked for in. */
+/** The cgroup tree in which pods are looked up. */
 export interface PodTree {
   readonly tree: Pick<FileTree, 'readDirectory' | 'readFile' | 'inodeOf'>;
   readonly layout: CgroupLayout;
@@ -40,7 +40,7 @@ export function anyHasCgroup(pods: readonly Pod[], { tree, layout }: PodTree): b
   });
 }
 
-/** The sentence for a list of pods that is another node's, by what the tree has now; undefined for any other list. */
+/** An error message if the cgroup tree shows that the list is another node's. */
 export function foreignListHere(pods: readonly Pod[], where: PodTree): string | undefined {
   if (pods.length === 0 || anyHasCgroup(pods, where)) return undefined;
   return foreignList(pods, podsInTree(where));
@@ -62,7 +62,7 @@ export function unlistedPodCount(pods: readonly Pod[], where: PodTree): number {
   ).length;
 }
 
-/** What cannot be read may be populated. */
+/** An unreadable cgroup counts as populated. */
 function isPopulated(tree: PodTree['tree'], cgroup: string): boolean {
   const events = tree.readFile(`${cgroup}/cgroup.events`);
   return events.kind !== 'read' || parseCgroupEvents(events.text).populated !== false;

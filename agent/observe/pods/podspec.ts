@@ -4,6 +4,7 @@ import { withDefaults } from '../../decide/pods/pod-defaults.ts';
 import { isPodLevelResource } from '../../decide/pods/resources.ts';
 import type { Pod, PodVolume, QosClass, ResourceRequirements, Toleration } from '../../model/pod.ts';
 import { FieldFault, Fields, type SharedAmounts } from '../files/fields.ts';
+import { present } from '../files/present.ts';
 import { pendingResizeReason, readContainers, readHostPorts, readStatusRequests } from './container-spec.ts';
 
 /** A pod, or what is wrong with it and where below the pod: assignable to Parsed<Pod>. */
@@ -12,10 +13,9 @@ export type PodReading =
   | { readonly ok: false; readonly path: KeyPath; readonly message: string };
 
 /**
- * Reads a v1 Pod, of which only what nodeqos needs is looked at, and fills in what follows from its resources
- * (decide/pod-defaults.ts). A field of a wrong type, a malformed quantity and a missing name are refused with the
- * field's path; unknown fields and junk elsewhere are not looked at. `kind` and `apiVersion` are the caller's matter; `amounts` is shared by
- * the pods of one input.
+ * Reads the fields of a v1 Pod that nodeqos needs, and applies resource defaults (decide/pods/pod-defaults.ts). A wrong
+ * type, a malformed quantity or a missing name is rejected with the field's path; all other fields are ignored. The caller
+ * checks `kind` and `apiVersion`; `amounts` is shared by the pods of one input.
  */
 export function readPod(value: PlainValue, amounts?: SharedAmounts): PodReading {
   try {
@@ -46,7 +46,7 @@ function podOf(pod: Fields): Pod {
     hostNetwork: spec.flag('hostNetwork') === true,
     containers: readContainers(spec, status),
     overhead: spec.quantities('overhead'),
-    tolerations: spec.maps('tolerations').map(tolerationOf),
+    tolerations: spec.maps('tolerations').map(readToleration),
     volumes: spec.maps('volumes').map(volumeOf),
     labels: metadata.texts('labels'),
   };
@@ -75,14 +75,9 @@ function podOf(pod: Fields): Pod {
 
 type Unfinished<T> = { -readonly [key in keyof T]: T[key] };
 
-/** A key that is there is never undefined. Put in one by one, since copies cost most of reading a large cluster. */
+/** Sets a key unless the value is undefined. Mutates, since copying would dominate the cost of reading a large cluster. */
 function add<K extends keyof Pod>(pod: Unfinished<Pod>, key: K, value: Pod[K] | undefined): void {
   if (value !== undefined) pod[key] = value;
-}
-
-/** An object with the one key, or with none where the value is not known. */
-function defined<K extends string, V>(key: K, value: V | undefined): { readonly [key in K]?: V } {
-  return value === undefined ? {} : ({ [key]: value } as { readonly [key in K]?: V });
 }
 
 function nameOf(metadata: Fields): string {
@@ -101,8 +96,8 @@ function identityOf(metadata: Fields): Pick<Pod, 'uid' | 'cgroupUid' | 'isStatic
   const isMirror = annotations.has('kubernetes.io/config.mirror');
   const hash = isMirror ? uidOf(annotations, 'kubernetes.io/config.hash') : undefined;
   return {
-    ...defined('uid', uid),
-    ...defined('cgroupUid', hash ?? uid),
+    ...present('uid', uid),
+    ...present('cgroupUid', hash ?? uid),
     isStatic: annotations.has(source) && annotations.text(source) !== 'api',
     isMirror,
   };
@@ -121,7 +116,7 @@ function qosClassOf(text: string | undefined): QosClass | undefined {
   return text === 'Guaranteed' || text === 'Burstable' || text === 'BestEffort' ? text : undefined;
 }
 
-/** The pod's own resources; absent where nothing is stated that may be stated for a pod (kubelet: 1.36 and later). */
+/** Pod-level resources; absent if no supported resource is set (kubelet 1.36 and later). */
 function podLevelOf(spec: Fields): ResourceRequirements | undefined {
   const resources = spec.map('resources');
   const requests = podLevelOnly(resources, 'requests');
@@ -133,13 +128,14 @@ function podLevelOnly(resources: Fields, key: 'requests' | 'limits'): ResourceRe
   return new Map([...resources.quantities(key)].filter(([resource]) => isPodLevelResource(resource)));
 }
 
-function tolerationOf(toleration: Fields): Toleration {
+/** Reads a toleration of a pod or of a device request. Throws FieldFault. */
+export function readToleration(toleration: Fields): Toleration {
   return {
     key: toleration.text('key') ?? '',
     operator: toleration.text('operator') ?? 'Equal',
     value: toleration.text('value') ?? '',
     effect: toleration.text('effect') ?? '',
-    ...defined('tolerationSeconds', toleration.integer('tolerationSeconds', 64)),
+    ...present('tolerationSeconds', toleration.integer('tolerationSeconds', 64)),
   };
 }
 
@@ -150,7 +146,7 @@ function volumeOf(volume: Fields): PodVolume {
     name: volume.text('name') ?? '',
     kind: VOLUME_KINDS.find((kind) => volume.has(kind)) ?? 'other',
     memoryBacked: medium === 'Memory' || medium.startsWith('HugePages'),
-    ...defined('sizeLimit', emptyDir.quantity('sizeLimit')),
+    ...present('sizeLimit', emptyDir.quantity('sizeLimit')),
   };
 }
 

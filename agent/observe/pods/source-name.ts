@@ -1,4 +1,4 @@
-/** What the name of a source of pods means: `--pods`, or `pods.source` of nodeqos.yaml. */
+/** The parsed value of `--pods` or `pods.source`. */
 export type PodSourceName =
   | { readonly kind: 'auto' }
   | { readonly kind: 'api' }
@@ -16,7 +16,7 @@ export function parseSourceName(name: string): PodSourceName {
   return { kind: scheme === 'dir' ? 'dir' : 'file', path: rest };
 }
 
-/** Whether a source is asked over a connection and not read from files. */
+/** Whether a source is queried over a connection and not read from files. */
 export function isRemote(name: PodSourceName): boolean {
   return name.kind === 'api' || name.kind === 'kubelet' || name.kind === 'cri';
 }

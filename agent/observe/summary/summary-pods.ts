@@ -31,7 +31,7 @@ export function summaryUsage(entries: readonly PlainValue[], pods: readonly Pod[
 function podUsage(entry: PlainRecord, volumes: readonly PodVolume[]): PodUsage {
   return withoutUnknown({
     memoryWorkingSetBytes: partOf(entry, 'memory', 'workingSetBytes'),
-    // A summary does not tell the page cache that is in use from the rest.
+    // A summary does not report the active page cache separately.
     activeFileBytes: undefined,
     processCount: partOf(entry, 'process_stats', 'process_count'),
     taskCount: undefined,
@@ -69,7 +69,7 @@ function byContainer<T>(
   return byName(asList(valueAt(entry, 'containers')), read);
 }
 
-/** By name, in their order, what is known of each: of two of one name the first. Undefined where nothing is known. */
+/** The known values by name, in order; of duplicates the first wins. undefined if there are none. */
 function byName<T>(
   list: readonly PlainValue[] | undefined,
   read: (one: PlainRecord) => T | undefined,

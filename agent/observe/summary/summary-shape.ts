@@ -7,7 +7,7 @@ import {
   valueAt,
 } from '../../../config/text/plain-value.ts';
 
-/** What a part of the summary has to be: a whole number, a text, a list of something, or a map with these keys. */
+/** The expected type of a part of the summary. */
 type Shape =
   | 'integer'
   | 'text'
@@ -57,8 +57,8 @@ const SUMMARY: Shape = {
 };
 
 /**
- * The sentence for what a summary has of another type than the kubelet writes, which is taken for nothing. What is not there,
- * or null, is missing and no junk. undefined: there is none.
+ * A warning about fields of the wrong type, which are ignored; undefined if there are none. Absent and null fields are just
+ * missing.
  */
 export function wrongTypeMessage(summary: PlainValue): string | undefined {
   const [first, ...others] = wrongTypes(summary, SUMMARY, '');
@@ -67,7 +67,7 @@ export function wrongTypeMessage(summary: PlainValue): string | undefined {
   return `${first}, so it is taken for nothing${more}; check who writes this summary`;
 }
 
-/** A summary without the fields that are not read. Of junk only the type is left, which is all that is said of it. */
+/** Strips the fields that are not read. A value of the wrong type keeps only its type, which is all that the warning needs. */
 export function knownFieldsOf(value: PlainValue, shape: Shape = SUMMARY): PlainValue {
   if (typeof value === 'string') return shape === 'text' ? value : '';
   if (isList(value)) {
@@ -87,7 +87,7 @@ export function knownFieldsOf(value: PlainValue, shape: Shape = SUMMARY): PlainV
 
 function wrongTypes(value: PlainValue | undefined, shape: Shape, at: string): readonly string[] {
   if (value === undefined || value === null) return [];
-  if (shape === 'integer') return asInteger(value) === undefined ? [`${at} is ${notWhole(value)}`] : [];
+  if (shape === 'integer') return asInteger(value) === undefined ? [`${at} is ${notInteger(value)}`] : [];
   if (shape === 'text') return typeof value === 'string' ? [] : [`${at} is ${typeName(value)} and no text`];
   if ('listOf' in shape) {
     if (!isList(value)) return [`${at} is ${typeName(value)} and no list`];
@@ -99,13 +99,13 @@ function wrongTypes(value: PlainValue | undefined, shape: Shape, at: string): re
   );
 }
 
-function notWhole(value: PlainValue): string {
+function notInteger(value: PlainValue): string {
   return typeof value === 'number' ? 'a number that is not whole' : `${typeName(value)} and no whole number`;
 }
 
 /**
- * A number of the summary that can mean less than nothing. The kubelet subtracts without a sign and writes 2^64 - n for -n
- * (working set above the limit), so numbers from 2^63 on are negative ones.
+ * A number that may be negative. The kubelet subtracts unsigned and writes 2^64 - n for -n (working set above the limit),
+ * so values from 2^63 on are negative.
  */
 export function signedInteger(value: PlainValue | undefined): bigint | undefined {
   const integer = asInteger(value);

@@ -22,15 +22,16 @@ export interface SummaryStatistics {
   readonly readings: Readings;
   readonly usage: UsageByUid;
   readonly layout: FilesystemLayout;
-  /** The node that they are of, where the summary says it. */
+  /** The node that the summary names, if any. */
   readonly nodeName: string | undefined;
-  /** What is wrong with the summary although it is one, one sentence each. */
+  /** Warnings about a summary that is still usable. */
   readonly doubts: readonly string[];
 }
 
 /**
- * Reads /stats/summary as the kubelet's eviction manager does. A signal of which one of the two numbers is missing is absent;
- * the system container `pods` is found by its name, since the order differs between versions. Refused when it has no `node`.
+ * Reads /stats/summary as the kubelet's eviction manager does. A signal of which one of the two numbers is missing is
+ * absent; the system container `pods` is found by its name, since the order differs between versions. Rejected when it has
+ * no `node`.
  */
 export function readSummary(value: PlainValue, pods: readonly Pod[]): Parsed<SummaryStatistics> {
   const summary = asRecord(value);
@@ -47,23 +48,25 @@ export function readSummary(value: PlainValue, pods: readonly Pod[]): Parsed<Sum
     usage,
     layout: filesystemLayout(filesystems),
     nodeName: asString(valueAt(node, 'nodeName')),
-    doubts: [wrongTypeMessage(summary), nobodyMeasured(usage, pods)].filter((doubt) => doubt !== undefined),
+    doubts: [wrongTypeMessage(summary), noPodStatsWarning(usage, pods)].filter(
+      (doubt) => doubt !== undefined,
+    ),
   });
 }
 
-/** As of a kubelet that has just started, or of another node's. */
-function nobodyMeasured(usage: UsageByUid, pods: readonly Pod[]): string | undefined {
+/** Typical of a kubelet that has just started, or of another node's summary. */
+function noPodStatsWarning(usage: UsageByUid, pods: readonly Pod[]): string | undefined {
   const listed = BigInt(podsWithCgroups(pods).length);
   if (usage.size > 0 || listed === 0n) return undefined;
   const others = counted(listed, 'pod is', 'pods are');
   return `the summary has statistics of no pod, while ${others} in the list: nobody is measured; check that it is whole and of this node`;
 }
 
-interface SummaryFigures extends PartialFilesystemStats {
+interface SummaryFilesystem extends PartialFilesystemStats {
   readonly atMs: number | undefined;
 }
 
-function nodeReadings(node: PlainRecord, filesystems: ReadonlyMap<string, SummaryFigures>): Readings {
+function nodeReadings(node: PlainRecord, filesystems: ReadonlyMap<string, SummaryFilesystem>): Readings {
   const readings = new Map<Signal, SignalReading>();
   const add = (signal: Signal, reading: SignalReading | undefined): void => {
     if (reading !== undefined) readings.set(signal, reading);
@@ -72,9 +75,9 @@ function nodeReadings(node: PlainRecord, filesystems: ReadonlyMap<string, Summar
   add('allocatableMemory.available', podsReading(node));
   add('pid.available', pidReading(asRecord(valueAt(node, 'rlimit'))));
   for (const name of ['nodefs', 'imagefs', 'containerfs'] as const) {
-    const figures = filesystems.get(name);
-    add(`${name}.available`, fsReading(name, figures?.availableBytes, figures?.capacityBytes, figures?.atMs));
-    add(`${name}.inodesFree`, fsReading(name, figures?.inodesFree, figures?.inodes, figures?.atMs));
+    const stats = filesystems.get(name);
+    add(`${name}.available`, fsReading(name, stats?.availableBytes, stats?.capacityBytes, stats?.atMs));
+    add(`${name}.inodesFree`, fsReading(name, stats?.inodesFree, stats?.inodes, stats?.atMs));
   }
   return readings;
 }
@@ -122,17 +125,17 @@ function fsReading(
   return { available, capacity, ...atTime(atMs), source: FILESYSTEM_SOURCES[name] };
 }
 
-function summaryFilesystems(node: PlainRecord): ReadonlyMap<string, SummaryFigures> {
+function summaryFilesystems(node: PlainRecord): ReadonlyMap<string, SummaryFilesystem> {
   const runtime = asRecord(valueAt(node, 'runtime'));
   const found: readonly (readonly [string, PlainRecord | undefined])[] = [
     ['nodefs', asRecord(valueAt(node, 'fs'))],
     ['imagefs', asRecord(valueAt(runtime, 'imageFs'))],
     ['containerfs', asRecord(valueAt(runtime, 'containerFs'))],
   ];
-  return new Map(found.flatMap(([name, fs]) => (fs === undefined ? [] : [[name, figuresOf(fs)] as const])));
+  return new Map(found.flatMap(([name, fs]) => (fs === undefined ? [] : [[name, statsOf(fs)] as const])));
 }
 
-function figuresOf(fs: PlainRecord): SummaryFigures {
+function statsOf(fs: PlainRecord): SummaryFilesystem {
   return {
     availableBytes: signedInteger(valueAt(fs, 'availableBytes')),
     capacityBytes: unsignedCount(valueAt(fs, 'capacityBytes')),

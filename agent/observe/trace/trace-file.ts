@@ -5,26 +5,26 @@ import { failedRead } from '../files/input-file.ts';
 /** Some lines of a trace, in order. */
 export interface TraceLines {
   readonly lines: readonly string[];
-  /** The place of the first of them in the file, from 1. */
+  /** The 1-based number of the first line. */
   readonly firstNumber: number;
-  /** Whether the last of them is not ended: the file was read while it was written, or its writer was ended. */
+  /** Whether the last line is unterminated: the file is still being written, or its writer was killed. */
   readonly isTorn: boolean;
   readonly bytesRead: number;
   /** undefined for a pipe. */
   readonly bytesInAll: number | undefined;
 }
 
-/** Larger ones keep more lines alive at once and let the peak of memory grow, for no time that could be noticed. */
+/** Larger chunks raise peak memory without a noticeable gain in speed. */
 const CHUNK_BYTES = 1 << 16;
 /** A line of a node with thousands of whole v1 pods is some ten times smaller. */
-const LONGEST_LINE_BYTES = 128 << 20;
+const MAX_LINE_BYTES = 128 << 20;
 /** Blank lines are skipped, so nothing else would end an endless stream of them. */
 const MAX_BLANK_LINES = 1_000_000;
 const LINE_FEED = 10;
 
 /**
- * Reads a trace chunk by chunk, so that a day of it needs no more memory than a minute. Throws Failure: 66 for what is missing
- * or a folder, 77 for what may not be read, 65 for a line too long to be an observation, 74 for what else the system says.
+ * Streams a trace in constant memory. Throws Failure: 66 if it is missing or a directory, 77 if not permitted, 65 for an
+ * overlong line, 74 for any other error.
  */
 export async function* traceLines(file: string): AsyncGenerator<TraceLines> {
   const handle = await attempt(file, () => open(file, 'r'));
@@ -51,7 +51,7 @@ async function* linesOf(
     if (length === 0) break;
     bytesRead += length;
     const lines = wholeLines(chunk.subarray(0, length), rest);
-    if (rest.bytes > LONGEST_LINE_BYTES) throw tooLong(file, firstNumber + lines.length);
+    if (rest.bytes > MAX_LINE_BYTES) throw tooLong(file, firstNumber + lines.length);
     blankLines = lines.every((line) => line.trim() === '') ? blankLines + lines.length : 0;
     if (blankLines > MAX_BLANK_LINES) {
       throw new Failure(

@@ -17,7 +17,7 @@ import { readPod } from '../pods/podspec.ts';
 import { signedInteger } from '../summary/summary-shape.ts';
 import { readUsage } from './trace-usage.ts';
 
-/** An observation, or what is wrong with its line as a sentence with file, line and, where it is known, column. */
+/** An observation, or what is wrong with its line as a message with file, line and, if it is known, column. */
 export type TraceReading =
   | { readonly ok: true; readonly value: Observation }
   | {
@@ -25,21 +25,20 @@ export type TraceReading =
       readonly message: string;
       /** `file:line`. */
       readonly place: string;
-      /** Whether the line is no JSON at all, as a line that was not written to its end is. */
+      /** Whether the line is invalid JSON, as a truncated line is. */
       readonly isNoJson: boolean;
     };
 
 export interface TraceReaderOptions {
-  /** Whose pods, where the trace names several nodes. */
+  /** Selects the pods if the trace names several nodes. */
   readonly nodeName?: string | undefined;
-  /** Told of what a person should know about the trace and can go on with. */
+  /** Receives non-fatal problems of the trace. */
   readonly warn: (message: string) => void;
 }
 
 /**
- * Reads the lines of a trace in their order (cli contract, "record, replay"): pods and usage that a line leaves out are those
- * of the line before. Pods whose document did not change are the same objects as before, so that nothing that was worked out
- * for them has to be worked out again. Fields that nobody knows are passed over.
+ * Reads the lines of a trace in order. Pods and usage that a line omits carry over from the previous one. Unchanged pods
+ * keep their object identity, so results cached for them stay valid. Unknown fields are ignored.
  */
 export class TraceReader {
   readonly #file: string;
@@ -112,14 +111,14 @@ export class TraceReader {
     return readings;
   }
 
-  /** Throws FieldFault for a pod that is refused, for pods of several nodes and for a UID that occurs twice. */
+  /** Throws FieldFault for a pod that is rejected, for pods of several nodes and for a UID that occurs twice. */
   #readPods(items: readonly PlainValue[], groups: readonly PlainValue[]): void {
     const tree = groupsOf(groups);
-    const standing = groups.length === 0 ? '' : textOf(groups);
+    const groupsKey = groups.length === 0 ? '' : textOf(groups);
     const byText = new Map<string, Pod>();
     const pods = items.map((item, index) => {
       if (isDeeperThan(item, DEEPEST_LEVEL)) throw new FieldFault(['pods', index], TOO_DEEP);
-      const text = `${textOf(item)}${standing}`;
+      const text = `${textOf(item)}${groupsKey}`;
       const pod =
         byText.get(text) ?? this.#podsByText.get(text) ?? withGroupPriority(podOf(item, index), tree);
       byText.set(text, pod);
@@ -157,7 +156,7 @@ function groupsOf(items: readonly PlainValue[]): GroupTree {
   return groups.tree([]).value;
 }
 
-/** What a document is told from others by. Integers that no double holds are bigint, which JSON has no word for. */
+/** The cache key of a document. Large integers are bigint, which JSON.stringify cannot serialise. */
 function textOf(item: PlainValue): string {
   return JSON.stringify(item, (_key, value: unknown) => (typeof value === 'bigint' ? `${value}n` : value));
 }
@@ -187,7 +186,7 @@ function readingOf(record: ReturnType<typeof asRecord>, path: FieldFault['path']
   };
 }
 
-/** Milliseconds, with fractions where there are; undefined where nothing is stated. */
+/** Milliseconds, with fractions where there are; undefined if nothing is stated. */
 function timeOf(value: PlainValue | undefined, path: FieldFault['path']): number | undefined {
   if (value === undefined || value === null) return undefined;
   const atMs = typeof value === 'bigint' ? Number(value) : value;
@@ -199,7 +198,7 @@ function shown(value: PlainValue): string {
   return typeof value === 'number' || typeof value === 'bigint' ? String(value) : typeName(value);
 }
 
-/** Where the fault stands in its line; only looked for once there is one. */
+/** The fault's column, computed only on error. */
 function columnOf(text: string, { path }: FieldFault): { readonly column?: number } {
   const reading = readDocuments({ file: '', text });
   const place = 'finding' in reading ? undefined : reading.documents[0]?.placeOf(path);

@@ -13,7 +13,7 @@ import { unsignedCount } from '../summary/summary-shape.ts';
 
 /**
  * Reads the usage of one line of a trace, by UID. What is absent or null was not measured; a counter that came out negative
- * is 0. Throws FieldFault with the path of what is no count.
+ * is 0. Throws FieldFault with the path of what is not a count.
  */
 export function readUsage(value: PlainValue | undefined, path: KeyPath): UsageByUid {
   const usage = new Map<string, PodUsage>();
@@ -84,7 +84,7 @@ function countAt(record: PlainRecord, key: string, path: KeyPath): bigint | unde
   throw new FieldFault([...path, key], `expected a whole number of bytes or counts, found ${found}`);
 }
 
-/** null is a map without anything in it. */
+/** null counts as an empty map. */
 function recordOf(value: PlainValue | undefined, path: KeyPath): PlainRecord {
   if (value === undefined || value === null) return {};
   if (isRecord(value)) return value;

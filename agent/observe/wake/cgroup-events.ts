@@ -3,13 +3,13 @@ import { errorCode } from '../../../cgroup/disk/system-error.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import type { WakeSource } from '../../ports.ts';
 
-/** The one file of these folders whose change matters: limits are hit and processes killed anywhere below (kernel: memory.events). */
+/** The only file whose changes matter: it counts limit hits and OOM kills anywhere below. */
 const EVENTS_FILE = 'memory.events';
 
 /**
- * Wakes when the cgroup of a pod comes or goes, and when memory.events of all pods change, by inotify on kubepods and its
- * tiers. Their folders need not be there yet: those above are watched for them. Nothing is opened; a watch that the system
- * does not give is told, and the loop still looks by itself. Cgroups that come and go call `onChurn`, where one is given.
+ * Wakes the loop when a pod cgroup is created or removed, or memory.events changes, by inotify on kubepods and its tiers.
+ * They need not exist yet: their ancestors are watched too. No file is opened. A failed watch is reported, and the loop
+ * still polls. Created and removed cgroups call `onChurn` if it is given.
  */
 export function cgroupWake(mountPath: string, layout: CgroupLayout, onChurn?: () => void): WakeSource {
   const below = (cgroup: string): string => `${mountPath}/${cgroup}`;
@@ -18,21 +18,21 @@ export function cgroupWake(mountPath: string, layout: CgroupLayout, onChurn?: ()
   return {
     name: 'cgroups',
     start: (wake, signal) =>
-      new FolderWatches({ tiers, above, wake, onChurn: onChurn ?? wake }, signal).start(),
+      new DirectoryWatches({ tiers, above, wake, onChurn: onChurn ?? wake }, signal).start(),
   };
 }
 
 interface Watched {
-  /** What happens in these wakes. */
+  /** Events in these wake the loop. */
   readonly tiers: readonly string[];
-  /** These are watched only because a tier may be made, or made again, in them. */
+  /** Watched only because a tier may be created or recreated in them. */
   readonly above: readonly string[];
   readonly wake: () => void;
   readonly onChurn: () => void;
 }
 
-/** Watches on folders, made again when a folder is: the watch of one that is removed says nothing about its successor. */
-class FolderWatches {
+/** Directory watches that are renewed when a directory is recreated, since inotify follows the inode. */
+class DirectoryWatches {
   readonly #watched: Watched;
   readonly #signal: AbortSignal;
   readonly #watchers = new Map<string, FSWatcher>();
@@ -49,65 +49,65 @@ class FolderWatches {
     this.#signal.addEventListener(
       'abort',
       () => {
-        for (const folder of [...this.#watchers.keys()]) {
-          this.#unwatch(folder);
+        for (const directory of [...this.#watchers.keys()]) {
+          this.#unwatch(directory);
         }
       },
       { once: true },
     );
     const { above, tiers } = this.#watched;
-    const codes = [...above, ...tiers].map((folder) => this.#watch(folder));
+    const codes = [...above, ...tiers].map((directory) => this.#watch(directory));
     const code = codes.find((one) => one !== undefined && one !== 'ENOENT');
     return code === undefined
       ? undefined
       : `changes in the cgroup tree wake nobody between two ticks: the system gives no watch (${code})`;
   }
 
-  /** Gives the system's code where there is no watch. */
-  #watch(folder: string): string | undefined {
-    this.#unwatch(folder);
+  /** Returns the errno name on failure. */
+  #watch(directory: string): string | undefined {
+    this.#unwatch(directory);
     try {
-      const watcher = watch(folder, { persistent: false }, (event, name) => {
-        this.#happened(folder, event, name);
+      const watcher = watch(directory, { persistent: false }, (event, name) => {
+        this.#onEvent(directory, event, name);
       });
       watcher.on('error', () => {
-        this.#unwatch(folder);
+        this.#unwatch(directory);
       });
-      this.#watchers.set(folder, watcher);
+      this.#watchers.set(directory, watcher);
       return undefined;
     } catch (error) {
       return errorCode(error);
     }
   }
 
-  #unwatch(folder: string): void {
-    this.#watchers.get(folder)?.close();
-    this.#watchers.delete(folder);
+  #unwatch(directory: string): void {
+    this.#watchers.get(directory)?.close();
+    this.#watchers.delete(directory);
   }
 
-  #happened(folder: string, event: string, name: string | null): void {
+  #onEvent(directory: string, event: string, name: string | null): void {
     const { tiers, wake, onChurn } = this.#watched;
     const isNaming = event === 'rename';
-    const remade = isNaming && name !== null ? `${folder}/${name}` : undefined;
+    const remade = isNaming && name !== null ? `${directory}/${name}` : undefined;
     const isOwn = remade !== undefined && this.#isWatched(remade);
     if (isOwn) {
       this.#watchFrom(remade);
     }
-    if (isOwn || (tiers.includes(folder) && isNaming)) {
+    if (isOwn || (tiers.includes(directory) && isNaming)) {
       onChurn();
-    } else if (tiers.includes(folder) && name === EVENTS_FILE) {
+    } else if (tiers.includes(directory) && name === EVENTS_FILE) {
       wake();
     }
   }
 
-  #isWatched(folder: string): boolean {
-    return this.#watched.tiers.includes(folder) || this.#watched.above.includes(folder);
+  #isWatched(directory: string): boolean {
+    return this.#watched.tiers.includes(directory) || this.#watched.above.includes(directory);
   }
 
-  /** A folder that came or went, and every watched one inside it, which came or went with it. */
-  #watchFrom(folder: string): void {
+  /** Renews the watches on a created or removed directory and on those inside it. */
+  #watchFrom(directory: string): void {
     for (const one of [...this.#watched.above, ...this.#watched.tiers]) {
-      if (one === folder || one.startsWith(`${folder}/`)) {
+      if (one === directory || one.startsWith(`${directory}/`)) {
         this.#watch(one);
       }
     }

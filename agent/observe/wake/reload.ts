@@ -2,13 +2,13 @@ import { watchFiles } from '../../../config/watch.ts';
 import type { WakeSource } from '../../ports.ts';
 
 /**
- * Wakes after a change of files or folders at the paths, which need not be there yet. Watching that fails later, such as for
- * want of watches, is told to `failed` as a sentence; the loop still looks by itself.
+ * Wakes the loop when one of the paths changes; they need not exist yet. A later failure, such as running out of inotify
+ * watches, is passed to `failed`; the loop still polls.
  */
 export function filesWake(
   name: string,
   paths: readonly string[],
-  failed: (sentence: string) => void,
+  failed: (message: string) => void,
 ): WakeSource {
   return {
     name,
@@ -24,7 +24,7 @@ export function filesWake(
   };
 }
 
-/** Wakes on SIGHUP, by which an operator asks for a fresh look at everything. */
+/** Wakes the loop on SIGHUP, by which an operator requests a reload. */
 export const hangupWake: WakeSource = {
   name: 'SIGHUP',
   start: (wake, signal) => {

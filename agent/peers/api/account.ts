@@ -2,18 +2,18 @@ import { isIPv6 } from 'node:net';
 import { EXIT, Failure } from '../../exit.ts';
 import { SERVICE_ACCOUNT_FOLDER } from '../https.ts';
 
-/** Something that a file holds, or that is written where the file would be named. */
+/** A credential given as a file path or inline. */
 export type FileOrText = { readonly file: string } | { readonly text: string };
 
-/** Which API server is asked, and as whom: what the configuration says, before any file is read for it. */
+/** The API server and the identity to use, as configured; no credential file has been read yet. */
 export interface ApiAccount {
-  /** `https://HOST:PORT`, and the path below which its API is, without a slash at the end. */
+  /** `https://HOST:PORT` with an optional path prefix, without a trailing slash. */
   readonly server: string;
-  /** What says so, for people: the path of a kubeconfig, or where the service account lies. */
+  /** For messages: the path of the kubeconfig or of the service account. */
   readonly from: string;
   /** PEM. Absent: the authorities that Node.js trusts. */
   readonly ca?: FileOrText;
-  /** The name in the server's certificate, where it is not the host. */
+  /** The name in the server's certificate, if it is not the host. */
   readonly serverName?: string;
   readonly token?: FileOrText;
   /** PEM. */
@@ -26,7 +26,7 @@ export interface ApiAccount {
  */
 export function inClusterAccount(
   env: Readonly<Record<string, string | undefined>>,
-  folder = SERVICE_ACCOUNT_FOLDER,
+  directory = SERVICE_ACCOUNT_FOLDER,
 ): ApiAccount {
   const host = env['KUBERNETES_SERVICE_HOST'] ?? '';
   const port = env['KUBERNETES_SERVICE_PORT'] ?? '';
@@ -45,13 +45,13 @@ export function inClusterAccount(
   }
   return {
     server,
-    from: folder,
-    ca: { file: `${folder}/ca.crt` },
-    token: { file: `${folder}/token` },
+    from: directory,
+    ca: { file: `${directory}/ca.crt` },
+    token: { file: `${directory}/token` },
   };
 }
 
-/** The URL of a server without what does not belong there; undefined for one that is none, or that is not https. */
+/** Normalises a server URL; undefined if it is invalid, not https, or has credentials, a query or a fragment. */
 export function serverUrl(text: string): string | undefined {
   if (!URL.canParse(text)) return undefined;
   const { protocol, username, password, host, pathname, search, hash } = new URL(text);

@@ -9,9 +9,9 @@ import type { Clock } from '../../ports.ts';
 import type { ApiAnswer, ApiClient, ApiRequest, WatchEnd, WatchListener } from './api-port.ts';
 import { type ApiCredentials, type CredentialSources, nameOf, readApiCredentials } from './credentials.ts';
 import {
-  type Asking,
   connectionFailure,
   noEventFailure,
+  type RequestContext,
   redirectFailure,
   timeoutFailure,
 } from './failures.ts';
@@ -25,26 +25,25 @@ export interface ApiClientOptions extends CredentialSources {
 }
 
 /**
- * A client for the API server that a kubeconfig names, or the service account of the pod that this is. Asks nothing yet, but reads
- * what it would ask with: rejects with Failure 66 for what is missing, 77 for what may not be read or used, 65 for what
- * is malformed.
+ * A client for the API server of a kubeconfig, or of the in-cluster service account. Makes no request yet, but reads the
+ * credentials: rejects with Failure 66 if they are missing, 77 if not permitted, 65 if malformed.
  */
 export async function apiClient(parts: ApiClientOptions): Promise<ApiClient> {
   return new HttpsApiClient(parts, await readApiCredentials(parts));
 }
 
-/** An object of a pod has at most 1.5 MB in etcd, and as JSON some times as much. */
-const LONGEST_LINE = 16 * 1024 * 1024;
+/** A pod has at most 1.5 MB in etcd, and several times that as JSON. */
+const MAX_LINE_BYTES = 16 * 1024 * 1024;
 
-/** What is made of an answer that has begun. */
-type Take<T> = (response: IncomingMessage, asking: Asking) => Promise<T>;
+/** Consumes a response whose headers have arrived. */
+type Consume<T> = (response: IncomingMessage, context: RequestContext) => Promise<T>;
 
 class HttpsApiClient implements ApiClient {
-  readonly #parts: ApiClientOptions;
+  readonly #options: ApiClientOptions;
   #credentials: ApiCredentials;
 
   constructor(parts: ApiClientOptions, credentials: ApiCredentials) {
-    this.#parts = parts;
+    this.#options = parts;
     this.#credentials = credentials;
   }
 
@@ -54,7 +53,7 @@ class HttpsApiClient implements ApiClient {
 
   get identity(): string {
     const { account } = this.#credentials;
-    // A server goes by a certificate before it looks at a token.
+    // The server prefers a client certificate to a token.
     if (account.client !== undefined) {
       return `the client certificate of ${nameOf(account.client.certificate, account)}`;
     }
@@ -71,7 +70,7 @@ class HttpsApiClient implements ApiClient {
     const parts = { method, path, query, ...(text === undefined ? {} : { body: { text, contentType } }) };
     const open = childController(signal);
     try {
-      return await this.#within(open, () => this.#authenticated(parts, open.signal, this.#answer));
+      return await this.#withTimeout(open, () => this.#authenticated(parts, open.signal, this.#answer));
     } finally {
       open.abort();
     }
@@ -83,72 +82,72 @@ class HttpsApiClient implements ApiClient {
     listener: WatchListener,
     signal: AbortSignal,
   ): Promise<WatchEnd> {
-    // The request lives as long as the watch does; only its beginning has to be in time.
+    // The request lasts as long as the watch; the timeout covers only its start.
     const open = childController(signal);
     const parts = { method: 'GET', path, query: { ...query, watch: 'true' } };
     try {
-      const begun = await this.#within(open, async () => {
-        return await this.#authenticated(parts, open.signal, async (response, asking) =>
+      const begun = await this.#withTimeout(open, async () => {
+        return await this.#authenticated(parts, open.signal, async (response, context) =>
           response.statusCode === 200
-            ? { response, asking, status: 200 }
-            : await this.#answer(response, asking),
+            ? { response, context, status: 200 }
+            : await this.#answer(response, context),
         );
       });
       if (!('response' in begun)) return { kind: 'refused', answer: begun };
       listener.begun();
-      await tellEvents(begun.response, begun.asking, listener);
+      await dispatchEvents(begun.response, begun.context, listener);
       return { kind: 'closed' };
     } finally {
       open.abort();
     }
   }
 
-  /** Asks with what is in force now, and again where that was refused and is another by now. */
+  /** Sends with the current credentials, and retries after a 401 if they have been rotated meanwhile. */
   async #authenticated<T extends { readonly status: number }>(
     parts: Omit<Outgoing, 'credentials'>,
     signal: AbortSignal,
-    take: Take<T>,
+    consume: Consume<T>,
   ): Promise<T> {
-    const first = await readApiCredentials(this.#parts);
-    const answer = await this.#ask({ ...parts, credentials: first }, signal, take);
+    const first = await readApiCredentials(this.#options);
+    const answer = await this.#send({ ...parts, credentials: first }, signal, consume);
     if (answer.status !== 401) return answer;
-    const now = await readApiCredentials(this.#parts);
-    return isSame(first, now) ? answer : await this.#ask({ ...parts, credentials: now }, signal, take);
+    const now = await readApiCredentials(this.#options);
+    return isSame(first, now) ? answer : await this.#send({ ...parts, credentials: now }, signal, consume);
   }
 
-  async #ask<T>(outgoing: Outgoing, signal: AbortSignal, take: Take<T>): Promise<T> {
+  async #send<T>(outgoing: Outgoing, signal: AbortSignal, consume: Consume<T>): Promise<T> {
     const { credentials } = outgoing;
     this.#credentials = credentials;
-    const asking = { name: nameOfServer(credentials), credentials };
+    const context = { name: nameOfServer(credentials), credentials };
     try {
-      return await take(await send(outgoing, signal), asking);
+      return await consume(await send(outgoing, signal), context);
     } catch (error) {
-      throw error instanceof Failure ? error : connectionFailure(asking, error);
+      throw error instanceof Failure ? error : connectionFailure(context, error);
     }
   }
 
-  readonly #answer = async (response: IncomingMessage, asking: Asking): Promise<ApiAnswer> => {
+  readonly #answer = async (response: IncomingMessage, context: RequestContext): Promise<ApiAnswer> => {
     const { statusCode: status = 0, headers } = response;
     if (status >= 300 && status < 400) {
       response.destroy();
-      throw redirectFailure(asking);
+      throw redirectFailure(context);
     }
     const body = parseJson(await bodyText(response));
-    const retryAfterMs = this.#pauseOf(headers['retry-after']);
+    const retryAfterMs = this.#retryAfterMs(headers['retry-after']);
     return { status, body, ...(retryAfterMs === undefined ? {} : { retryAfterMs }) };
   };
 
   /** Seconds, or a date (RFC 9110, 10.2.3). */
-  #pauseOf(retryAfter: string | undefined): number | undefined {
+  #retryAfterMs(retryAfter: string | undefined): number | undefined {
     if (retryAfter === undefined) return undefined;
     const seconds = /^\d{1,9}$/.test(retryAfter.trim()) ? Number(retryAfter) : undefined;
-    const ms = seconds === undefined ? Date.parse(retryAfter) - this.#parts.clock.wallMs() : seconds * 1000;
+    const ms = seconds === undefined ? Date.parse(retryAfter) - this.#options.clock.wallMs() : seconds * 1000;
     return Number.isFinite(ms) ? Math.max(0, ms) : undefined;
   }
 
   /** Aborts the request where `work` misses the deadline. */
-  async #within<T>(request: AbortController, work: () => Promise<T>): Promise<T> {
-    const { access, clock } = this.#parts;
+  async #withTimeout<T>(request: AbortController, work: () => Promise<T>): Promise<T> {
+    const { access, clock } = this.#options;
     const answered = childController(request.signal);
     const deadline = { isMissed: false };
     const late = clock.sleep(access.deadlineMs, answered.signal).then(() => {
@@ -174,27 +173,31 @@ function isSame(one: ApiCredentials, other: ApiCredentials): boolean {
   return stringify(one) === stringify(other);
 }
 
-/** Tells the events of a watch until it is closed or breaks off; a line that it breaks off in is none. */
-async function tellEvents(response: IncomingMessage, asking: Asking, listener: WatchListener): Promise<void> {
-  const lines = new LineSplitter(LONGEST_LINE);
-  for await (const piece of pieces(response)) {
-    for (const line of lines.push(piece) ?? [undefined]) {
+/** Dispatches the events of a watch until it ends; a truncated last line is dropped. */
+async function dispatchEvents(
+  response: IncomingMessage,
+  context: RequestContext,
+  listener: WatchListener,
+): Promise<void> {
+  const lines = new LineSplitter(MAX_LINE_BYTES);
+  for await (const chunk of chunks(response)) {
+    for (const line of lines.push(chunk) ?? [undefined]) {
       const event = asRecord(line === undefined ? undefined : parseJson(line));
       const type = asString(valueAt(event, 'type'));
       const object = valueAt(event, 'object');
       if (type === undefined || object === undefined) {
         response.destroy();
-        throw noEventFailure(asking);
+        throw noEventFailure(context);
       }
       listener.event({ type, object });
     }
   }
 }
 
-/** What arrives, until it ends in whatever way. */
-async function* pieces(response: IncomingMessage): AsyncGenerator<Buffer> {
+/** The chunks of a response, until it ends or breaks. */
+async function* chunks(response: IncomingMessage): AsyncGenerator<Buffer> {
   try {
-    for await (const piece of response as AsyncIterable<Buffer>) yield piece;
+    for await (const chunk of response as AsyncIterable<Buffer>) yield chunk;
   } catch {
     // A connection that breaks off is how most watches end.
   }

@@ -1,6 +1,6 @@
 import type { PlainValue } from '../../../config/text/plain-value.ts';
 
-/** What goes with a request, beside its method and path. */
+/** The parts of a request other than method and path. */
 export interface ApiRequest {
   /** Parameters of the query, such as `fieldSelector`. */
   readonly query?: Readonly<Record<string, string>>;
@@ -10,12 +10,12 @@ export interface ApiRequest {
   readonly contentType?: string;
 }
 
-/** An answer of the API server, whatever its status; a redirect is none. */
+/** A response of any status except a redirect. */
 export interface ApiAnswer {
   readonly status: number;
   /** undefined: the answer holds no JSON. */
   readonly body: PlainValue | undefined;
-  /** How long the server wants to be left alone, where it says so (Retry-After). */
+  /** From the Retry-After header. */
   readonly retryAfterMs?: number;
 }
 
@@ -26,31 +26,34 @@ export interface WatchEvent {
   readonly object: PlainValue;
 }
 
-/** Who is told what a watch brings. */
+/** Receives the events of a watch. */
 export interface WatchListener {
-  /** The server has begun: it answers, and nothing may come for long. */
+  /** The server has accepted the watch; the first event may take long. */
   begun(): void;
   event(event: WatchEvent): void;
 }
 
-/** How a watch ended: with an answer of its own where the server did not begin it. */
+/** How a watch ended; includes the response if the server refused it. */
 export type WatchEnd =
-  /** Closed or cut off, by the server, by what is between, or by the signal. */
+  /** Closed by the server, a proxy or the signal. */
   { readonly kind: 'closed' } | { readonly kind: 'refused'; readonly answer: ApiAnswer };
 
 /**
- * The API server that the configuration names, and no other host. Whoever asks it for something gets every answer, also one that
- * says no. Both calls throw Failure where there is no answer: 69 for a server that is away, too slow, or no API server;
- * 77 for a certificate that is not trusted; 66 and 65 for credentials that are missing or unreadable.
+ * Talks only to the configured API server. Error responses are returned like any other. Both calls throw Failure if there
+ * is no response: 69 if the server is unreachable, times out or is not an API server; 77 for an untrusted certificate; 66
+ * and 65 for missing or invalid credentials.
  */
 export interface ApiClient {
-  /** For people: `the API server at https://10.96.0.1:443`. */
+  /** For messages: `the API server at https://10.96.0.1:443`. */
   readonly name: string;
-  /** What it is asked with, for people: `the token of FILE`. */
+  /** The credentials in use, for messages: `the token of FILE`. */
   readonly identity: string;
-  /** Asks once, within the deadline of the settings; a second time where a 401 met a token that has since been replaced. */
+  /** Sends one request within the configured timeout; retries once after a 401 if the token has been rotated. */
   request(method: string, path: string, request: ApiRequest, signal: AbortSignal): Promise<ApiAnswer>;
-  /** Tells every event until the watch ends; what the listener throws ends it too. Only its beginning has a deadline: what is silent for too long, the caller ends. */
+  /**
+   * Dispatches events until the watch ends or the listener throws. Only its start has a timeout; an idle timeout is up to
+   * the caller.
+   */
   watch(
     path: string,
     query: Readonly<Record<string, string>>,

@@ -3,8 +3,8 @@ import { Failure } from '../../exit.ts';
 import type { ApiAnswer } from './api-client.ts';
 import { answerFailure, type RbacRequest } from './failures.ts';
 
-/** A sentence of a server is somebody's data, and may be a page. */
-const LONGEST_MESSAGE = 300;
+/** A server's message is untrusted and can be very long. */
+const MAX_MESSAGE_LENGTH = 300;
 
 /** One of the causes in a v1 Status: `reason` is from a closed vocabulary, such as DisruptionBudget. */
 export interface StatusCause {
@@ -12,24 +12,24 @@ export interface StatusCause {
   readonly message: string;
 }
 
-/** Whether the server has done what it was asked for. */
+/** Whether the status is 2xx. */
 export function isDone({ status }: ApiAnswer): boolean {
   return status >= 200 && status < 300;
 }
 
-/** What a server says for why it did not, for the end of a sentence. */
+/** The server's error message, for the end of one of ours. */
 export function statusText({ status, body }: ApiAnswer): string {
   const message = asString(asRecord(body)?.['message']) ?? '';
   return message === '' ? `it answers with status ${status}` : shortened(message);
 }
 
-/** Somebody's words as the end of a sentence: of a bearable length, and without their full stop. */
+/** Truncates a peer's message and drops its full stop. */
 export function shortened(message: string): string {
   const text = message.trim().replace(/\.$/, '');
-  return text.length <= LONGEST_MESSAGE ? text : `${text.slice(0, LONGEST_MESSAGE)}…`;
+  return text.length <= MAX_MESSAGE_LENGTH ? text : `${text.slice(0, MAX_MESSAGE_LENGTH)}…`;
 }
 
-/** The causes that a v1 Status names; none where the body is something else. */
+/** The causes that a v1 Status names; none if the body is something else. */
 export function statusCauses(answer: ApiAnswer): readonly StatusCause[] {
   return (asList(statusDetails(answer)['causes']) ?? []).map((one) => {
     const cause = asRecord(one) ?? {};
@@ -42,7 +42,7 @@ export function missingKind(answer: ApiAnswer): string | undefined {
   return answer.status === 404 ? asString(statusDetails(answer)['kind']) : undefined;
 }
 
-/** How long the server wants to be left alone: the header, else the same number in the body. */
+/** The requested backoff: the Retry-After header, else retryAfterSeconds in the body. */
 export function retryAfter(answer: ApiAnswer): { readonly retryAfterMs?: number } {
   if (answer.retryAfterMs !== undefined) return { retryAfterMs: answer.retryAfterMs };
   const seconds = asInteger(statusDetails(answer)['retryAfterSeconds']);
@@ -50,8 +50,8 @@ export function retryAfter(answer: ApiAnswer): { readonly retryAfterMs?: number 
 }
 
 /**
- * Why a server says that nodeqos may not (401, 403), with the remedy. Authorization names verb and resource; whoever else
- * forbids, such as admission, says it in words of his own.
+ * The message for a 401 or 403, with the remedy. An authorization error names verb and resource; other denials, such as by
+ * admission, are quoted.
  */
 export function forbiddenText(answer: ApiAnswer, asked: RbacRequest): string {
   const message = asString(asRecord(answer.body)?.['message']) ?? '';
@@ -70,7 +70,7 @@ function statusDetails({ body }: ApiAnswer): PlainRecord {
   return asRecord(asRecord(body)?.['details']) ?? {};
 }
 
-/** The answer to a request, or the sentence that says why there is none; for whoever takes both as they come. */
+/** Resolves with the response, or with the error message instead of rejecting. */
 export async function asked(request: Promise<ApiAnswer>): Promise<ApiAnswer | string> {
   try {
     return await request;

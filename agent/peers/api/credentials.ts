@@ -4,11 +4,11 @@ import { createSecureContext } from 'node:tls';
 import type { ApiAccess } from '../../../config/nodeqos/settings.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { readInputFile } from '../../observe/files/input-file.ts';
-import { SERVICE_ACCOUNT_FOLDER } from '../https.ts';
+import { PEM_CERTIFICATE, SERVICE_ACCOUNT_FOLDER } from '../https.ts';
 import { type ApiAccount, type FileOrText, inClusterAccount } from './account.ts';
 import { readKubeconfig } from './kubeconfig.ts';
 
-/** What a request to the API server goes out with. */
+/** The credentials of a request to the API server. */
 export interface ApiCredentials {
   readonly account: ApiAccount;
   readonly headers: Readonly<Record<string, string>>;
@@ -16,18 +16,18 @@ export interface ApiCredentials {
   readonly tls: Pick<RequestOptions, 'ca' | 'cert' | 'key' | 'servername'>;
 }
 
-/** What says who asks whom. */
+/** Where the server address and the credentials come from. */
 export interface CredentialSources {
   readonly access: Pick<ApiAccess, 'kubeconfig'>;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Where the service account of a pod lies, unless it is where the kubelet puts it. */
+  /** Overrides the default service account directory. */
   readonly serviceAccountFolder?: string;
 }
 
 /**
- * Reads what a request goes out with, all of it anew: tokens live for an hour or so, client certificates for some months, and whoever
- * renews them replaces the files. The client library keeps a token for a minute, so it is given the text, and puts it where it
- * belongs. Throws Failure: 66 for what is not there, 77 for what may not be read or used, 65 for what is something else.
+ * Rereads all credentials for each request, since rotation replaces the files: tokens last about an hour, client
+ * certificates months. The client library caches a token file for a minute, so it gets the content instead. Throws Failure:
+ * 66 if missing, 77 if not permitted, 65 if malformed.
  */
 export async function readApiCredentials(sources: CredentialSources): Promise<ApiCredentials> {
   const account = accountOf(sources);
@@ -86,7 +86,7 @@ function tokenOf(source: FileOrText, account: ApiAccount): string {
   );
 }
 
-/** Where something is from, for people. */
+/** Where something is from, for messages. */
 export function nameOf(source: FileOrText, account: ApiAccount): string {
   return 'file' in source ? source.file : account.from;
 }
@@ -100,9 +100,7 @@ function textHeaders(headers: RequestOptions['headers']): Readonly<Record<string
   return Object.fromEntries(entries) as Record<string, string>;
 }
 
-const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
-
-/** Node.js passes over what it cannot read of an authority, and what it says of a damaged key may hold parts of it. */
+/** Node.js silently skips an invalid CA, and its error for a damaged key may quote the key. */
 function requireUsable(account: ApiAccount, tls: ApiCredentials['tls']): void {
   const { ca, client } = account;
   if (ca !== undefined && !areCertificates(String(tls.ca))) throw unusable(nameOf(ca, account), NO_AUTHORITY);

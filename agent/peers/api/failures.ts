@@ -1,22 +1,22 @@
 import { asRecord, asString, valueAt } from '../../../config/text/plain-value.ts';
-import { EXIT, Failure } from '../../exit.ts';
-import { isUntrusted, validityError } from '../https.ts';
+import type { Failure } from '../../exit.ts';
+import { codeOf, isUntrusted, notPermitted, unavailable, validityError } from '../https.ts';
 import type { ApiAnswer, ApiClient } from './api-port.ts';
 import { type ApiCredentials, nameOf } from './credentials.ts';
 import { TooLong } from './transport.ts';
 
-/** What a request wanted, in the words of RBAC: a ClusterRole that allows it has these. */
+/** A request in RBAC terms, as a ClusterRole would allow it. */
 export interface RbacRequest {
   readonly client: Pick<ApiClient, 'name' | 'identity'>;
   /** Such as `list`, or `create`. */
   readonly verb: string;
   /** Such as `pods`, or `pods/eviction`. */
   readonly resource: string;
-  /** All that the same task needs, where that is more, so that a role is mended in one go. */
+  /** Other permissions that the same task needs, so that the role can be fixed in one go. */
   readonly needs?: string;
 }
 
-/** The failure that an answer is where another one was needed, in a sentence with the remedy. */
+/** Maps an unexpected response to a Failure with a remedy. */
 export function answerFailure(answer: ApiAnswer, { client, verb, resource, needs }: RbacRequest): Failure {
   const { status, body } = answer;
   const who = client.name;
@@ -40,48 +40,48 @@ export function answerFailure(answer: ApiAnswer, { client, verb, resource, needs
         return unavailable(`${who} failed to ${verb} ${resource} (status ${status}); its log says why`);
       }
       return status < 300 && body === undefined
-        ? unavailable(`${who} answers with something else than JSON; ${CHECK_WHO}`)
-        : unavailable(`${who} does not ${verb} ${resource} (status ${status}); ${CHECK_WHO}`);
+        ? unavailable(`${who} answers with something else than JSON; ${CHECK_ENDPOINT}`)
+        : unavailable(`${who} does not ${verb} ${resource} (status ${status}); ${CHECK_ENDPOINT}`);
   }
 }
 
-const CHECK_WHO = 'check that an API server listens there, and not something in front of it';
+const CHECK_ENDPOINT = 'check that an API server listens there, and not something in front of it';
 
-/** ` (as NAME)`: whom a server takes nodeqos for, where it says so as API servers do. */
+/** ` (as NAME)`: the authenticated user, if the server's message names one. */
 function knownAs({ body }: ApiAnswer): string {
   const message = asString(valueAt(asRecord(body), 'message')) ?? '';
   const [, name] = /User "([\x21\x23-\x7e]{1,253})"/.exec(message) ?? [];
   return name === undefined ? '' : ` (as ${name})`;
 }
 
-/** What asks with certificates, as far as it is known when nobody has answered. */
-export interface Asking {
+/** What is known of a request before there is a response. */
+export interface RequestContext {
   readonly name: string;
   readonly credentials: ApiCredentials;
 }
 
-/** A redirect: whom it leads to, nobody has named. */
-export function redirectFailure({ name }: Asking): Failure {
+/** Redirects are not followed: their target was never configured. */
+export function redirectFailure({ name }: RequestContext): Failure {
   return unavailable(`${name} answers with a redirect, which is not followed; name the API server itself`);
 }
 
-/** A line of a watch that is no event. */
-export function noEventFailure({ name }: Asking): Failure {
-  return unavailable(`${name} sends something else than events; ${CHECK_WHO}`);
+/** A line of a watch that is not an event. */
+export function noEventFailure({ name }: RequestContext): Failure {
+  return unavailable(`${name} sends something else than events; ${CHECK_ENDPOINT}`);
 }
 
 export function timeoutFailure(name: string, deadlineMs: number): Failure {
   return unavailable(`${name} did not answer within ${deadlineMs / 1000} s; check the network, and its load`);
 }
 
-/** The failure that lies behind what node:https, node:tls or the resolver rejected with. */
-export function connectionFailure(asking: Asking, error: unknown): Failure {
-  const { name } = asking;
+/** Maps an error of node:https, node:tls or the resolver to a Failure. */
+export function connectionFailure(context: RequestContext, error: unknown): Failure {
+  const { name } = context;
   if (error instanceof TooLong) {
-    return unavailable(`${name} answers with more than ${error.megabytes} MB; ${CHECK_WHO}`);
+    return unavailable(`${name} answers with more than ${error.megabytes} MB; ${CHECK_ENDPOINT}`);
   }
   const code = codeOf(error);
-  const refusal = certificateFault(asking, code) ?? clientCertificateFault(asking, code);
+  const refusal = certificateFault(context, code) ?? clientCertificateFault(context, code);
   if (refusal !== undefined) return notPermitted(`${name} ${refusal}`);
   const known = CONNECTION_FAULTS.find(([codes]) => codes.test(code))?.[1];
   return unavailable(
@@ -89,7 +89,7 @@ export function connectionFailure(asking: Asking, error: unknown): Failure {
   );
 }
 
-/** What codes of the system, of TLS and of HTTP mean, % being who was asked. */
+/** Messages by system, TLS and HTTP error code; % stands for the server. */
 const CONNECTION_FAULTS: readonly (readonly [RegExp, string])[] = [
   [/^ECONNREFUSED$/, '% does not listen there; check the address, and whether it runs'],
   [/^(?:ENOTFOUND|EAI_AGAIN)$/, 'the name of % is not known here; check the URL and the name servers'],
@@ -104,8 +104,8 @@ const CONNECTION_FAULTS: readonly (readonly [RegExp, string])[] = [
   [/^HPE_/, '% does not speak HTTP; check the URL'],
 ];
 
-/** A certificate that was not made by who is trusted, is out of its time, or is of somebody else. */
-function certificateFault({ credentials }: Asking, code: string): string | undefined {
+/** The server's certificate is untrusted, outside its validity period, or for another name. */
+function certificateFault({ credentials }: RequestContext, code: string): string | undefined {
   const { account } = credentials;
   const { ca } = account;
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
@@ -117,23 +117,11 @@ function certificateFault({ credentials }: Asking, code: string): string | undef
   return `has a certificate that does not come from ${trusted}; name the authority of the cluster there`;
 }
 
-/** Alerts with which a TLS server refuses the certificate of who asks, or its absence. */
-function clientCertificateFault({ credentials }: Asking, code: string): string | undefined {
+/** TLS alerts for a rejected or missing client certificate. */
+function clientCertificateFault({ credentials }: RequestContext, code: string): string | undefined {
   if (!/^ERR_SSL_.*ALERT/.test(code)) return undefined;
   const { account } = credentials;
   return account.client === undefined
     ? `speaks to nobody without a client certificate; add one to ${account.from}`
     : `does not accept the client certificate of ${nameOf(account.client.certificate, account)}; put one there that its cluster has issued`;
-}
-
-function codeOf(error: unknown): string {
-  return error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : '';
-}
-
-function unavailable(sentence: string): Failure {
-  return new Failure(EXIT.unavailable, sentence);
-}
-
-function notPermitted(sentence: string): Failure {
-  return new Failure(EXIT.notPermitted, sentence);
 }

@@ -1,5 +1,5 @@
 /**
- * The one part of the client library that is needed, in a module that is imported late: bundled like this, it leaves the
- * library's models of every kind of object behind, which are nine tenths of it and take as much time and memory to load.
+ * Re-exports the only part of the client library in use, for dynamic import. That lets the bundler drop the library's
+ * object models, which are nine tenths of its size, load time and memory.
  */
 export { KubeConfig } from '@kubernetes/client-node';

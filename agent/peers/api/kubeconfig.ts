@@ -6,9 +6,9 @@ import { FieldFault, Fields } from '../../observe/files/fields.ts';
 import { type ApiAccount, type FileOrText, serverUrl } from './account.ts';
 
 /**
- * Reads what the current context of a kubeconfig says. What would run a command, ask another host, or leave the server's
- * certificate unchecked is refused (77); what is malformed, with its place (65). No sentence repeats a value of the file but
- * names: the others are secrets, or may be. Relative paths are beside the file.
+ * Reads the current context of a kubeconfig. Settings that would run a command, contact another host or skip certificate
+ * verification are rejected (77); malformed ones are reported with their position (65). Messages quote only names, since
+ * other values may be secrets. Relative paths are resolved against the file's directory.
  */
 export function readKubeconfig(input: TextFile): ApiAccount {
   const { document, root } = rootOf(input);
@@ -21,7 +21,7 @@ export function readKubeconfig(input: TextFile): ApiAccount {
   }
 }
 
-/** A part that is there and does not do. */
+/** A well-formed setting that nodeqos does not support. */
 class Unusable extends FieldFault {
   readonly status: ExitStatus;
 
@@ -36,22 +36,22 @@ interface KubeconfigRoot {
   readonly root: Fields;
 }
 
-const WANTED = 'name a kubeconfig, as kubectl writes it, as api.kubeconfig';
+const HINT = 'name a kubeconfig, as kubectl writes it, as api.kubeconfig';
 
 function rootOf(input: TextFile): KubeconfigRoot {
   const reading = readFirstDocument(input);
   if ('finding' in reading) {
-    // What the parser says may repeat a part of the text.
-    const message = `this is no YAML; ${WANTED}`;
+    // The parser's message may quote secrets from the file.
+    const message = `this is no YAML; ${HINT}`;
     throw new Failure(EXIT.badData, formatFinding({ ...reading.finding, path: '', message }));
   }
   const { document } = reading;
-  if (document === undefined) throw new Failure(EXIT.badData, `${input.file}: the file is empty; ${WANTED}`);
+  if (document === undefined) throw new Failure(EXIT.badData, `${input.file}: the file is empty; ${HINT}`);
   try {
     return { document, root: new Fields(document.value) };
   } catch (error) {
     if (!(error instanceof FieldFault)) throw error;
-    throw new Failure(EXIT.badData, `${input.file}: ${error.message}; ${WANTED}`);
+    throw new Failure(EXIT.badData, `${input.file}: ${error.message}; ${HINT}`);
   }
 }
 
@@ -67,7 +67,7 @@ function at(file: string, document: StructuredDocument, fault: FieldFault, statu
   );
 }
 
-/** Ways to say who asks that are not gone, and why. */
+/** Unsupported authentication methods, with the reasons. */
 const REFUSED_OF_USER: readonly (readonly [string, string])[] = [
   [
     'exec',
@@ -82,7 +82,7 @@ const REFUSED_OF_USER: readonly (readonly [string, string])[] = [
   ['as-user-extra', 'is somebody else, and nodeqos asks only as itself; give this user what it needs'],
 ];
 
-/** One kubeconfig with its lists of named things. */
+/** A kubeconfig with its contexts, clusters and users. */
 class Kubeconfig {
   readonly #file: string;
   readonly #root: Fields;
@@ -145,7 +145,7 @@ class Kubeconfig {
     for (const [key, why] of REFUSED_OF_USER) {
       if (user.has(key)) throw new Unusable(EXIT.notPermitted, [...user.path, key], why);
     }
-    // As kubectl has it: a file wins, since what is written down beside it is what the file held once.
+    // As in kubectl, tokenFile wins: an inline token is only an earlier copy of it.
     const tokenFile = user.text('tokenFile');
     const text = user.text('token');
     const named = tokenFile === undefined ? undefined : { file: this.#beside(tokenFile) };
@@ -166,7 +166,7 @@ class Kubeconfig {
     throw new FieldFault([...user.path, lacking], 'is not there, and certificate and key go together');
   }
 
-  /** As kubectl has it: what is written in the file wins over the file that is named. */
+  /** As in kubectl, inline data wins over a file path. */
   #fileOrData(fields: Fields, key: string): FileOrText | undefined {
     const data = fields.text(`${key}-data`);
     if (data !== undefined) {

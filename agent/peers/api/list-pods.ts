@@ -7,12 +7,12 @@ import { readPodPage } from './pod-responses.ts';
 import { type PodStore, storeOf } from './pod-store.ts';
 
 export const PODS_PATH = '/api/v1/pods';
-/** As kubectl asks. */
+/** The page size of kubectl. */
 const PAGE = '500';
-/** A node has some hundred pods: a list of more pages goes round in circles. */
-const MOST_PAGES = 100;
+/** A node has a few hundred pods: more pages mean a pagination loop. */
+const MAX_PAGES = 100;
 
-/** An answer that says no, and for how long. */
+/** An error response, with its Retry-After. */
 export class ApiRefusal extends Failure {
   readonly retryAfterMs: number;
 
@@ -22,22 +22,21 @@ export class ApiRefusal extends Failure {
   }
 }
 
-/** The refusal that an answer to a question about pods is. */
+/** Maps an error response to a list or watch of pods. */
 export function refusalOf(client: ApiClient, verb: 'list' | 'watch', answer: ApiAnswer): ApiRefusal {
   const more = verb === 'list' ? { needs: 'the agent needs "watch" too' } : {};
   const { status, message } = answerFailure(answer, { client, verb, resource: 'pods', ...more });
   return new ApiRefusal(status, message, answer.retryAfterMs ?? 0);
 }
 
-/** Which pods are meant: those of a node, wherever they are in their lives. */
+/** Selects the pods of a node in all phases. */
 export function podsOn(nodeName: string): Readonly<Record<string, string>> {
   return { fieldSelector: `spec.nodeName=${nodeName}` };
 }
 
 /**
- * The pods of a node, not older than a version: '0' is whatever the server has in its memory, which costs it next to nothing,
- * and '' what is true now, which it may have to look up. Pages are of one moment. Where the server has forgotten the version, or
- * does not have it yet, what is true now is asked for. Throws Failure.
+ * Lists a node's pods, not older than `version`: '0' is served cheaply from the watch cache, '' is a consistent read. Pages
+ * belong to one snapshot. Falls back to a consistent read if the version has expired or is too new. Throws Failure.
  */
 export async function listPods(
   client: ApiClient,
@@ -48,8 +47,8 @@ export async function listPods(
   const reader = new ListReader(client, nodeName, signal);
   const kept = version === '' ? [] : [{ resourceVersion: version }];
   for (const query of [...kept, NOW, WHOLE]) {
-    const ledger = await reader.read(query);
-    if (ledger !== undefined) return ledger;
+    const store = await reader.read(query);
+    if (store !== undefined) return store;
   }
   throw new Failure(
     EXIT.unavailable,
@@ -58,7 +57,7 @@ export async function listPods(
 }
 
 const NOW = { limit: PAGE };
-/** In one piece, where pages are forgotten faster than they are read. */
+/** Unpaginated, for when continue tokens expire too quickly. */
 const WHOLE = {};
 
 class ListReader {
@@ -72,11 +71,11 @@ class ListReader {
     this.#signal = signal;
   }
 
-  /** undefined: the server cannot give the list of this moment. */
+  /** undefined: the server cannot serve this resourceVersion. */
   async read(query: Readonly<Record<string, string>>): Promise<PodStore | undefined> {
     const pods: Pod[] = [];
     let next: Readonly<Record<string, string>> = {};
-    for (let page = 0; page < MOST_PAGES; page += 1) {
+    for (let page = 0; page < MAX_PAGES; page += 1) {
       const asked = { ...podsOn(this.#nodeName), ...query, ...next };
       const answer = await this.#client.request('GET', PODS_PATH, { query: asked }, this.#signal);
       if (isVersionUnavailable(answer)) return undefined;
@@ -93,7 +92,7 @@ class ListReader {
   }
 }
 
-/** The server has forgotten the version or the page (410), or has not got so far (504 for that reason). */
+/** The version or continue token has expired (410), or the version is too new (504). */
 export function isVersionUnavailable({ status, body }: ApiAnswer): boolean {
   if (status === 410) return true;
   const details = asRecord(valueAt(asRecord(body), 'details'));

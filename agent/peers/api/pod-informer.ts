@@ -10,28 +10,28 @@ import { type ReadEvent, readPodEvent } from './pod-responses.ts';
 import { afterChange, type PodStore, podsInOrder } from './pod-store.ts';
 import { WatchBackoff, WatchThrottle } from './watch-backoff.ts';
 
-/** How long the server keeps a watch open; then it is begun anew where it ended. */
+/** The server closes a watch after this long; it is then resumed from its last version. */
 const WATCH_SECONDS = '300';
-/** A server tells once a minute that it is there (bookmarks), so that nothing for longer means that nothing arrives. */
-const SILENCE_MS = 90_000;
+/** The server sends a bookmark every minute, so a longer silence means a dead connection. */
+const IDLE_TIMEOUT_MS = 90_000;
 /** Passing a list on costs time for every pod in it, so a burst of events is passed on in batches. */
 const BATCH_MS = 100;
 
 export interface InformerOptions {
-  /** Gives the client, made when it is first wanted; throws Failure where its credentials are not there. */
+  /** Returns the lazily created client; throws Failure if credentials are missing. */
   readonly client: () => Promise<ApiClient>;
-  /** Of the node in its cluster. */
+  /** The node's name in the cluster. */
   readonly nodeName: string;
   readonly clock: Clock;
 }
 
 /**
- * The pods of a node as the API server has them: listed once, then followed by a watch. Throws Failure 64 for a name that no node
- * can have, which may also be more than a name: `a,metadata.name=b` would select other pods.
+ * The API server as a pod source. Throws Failure 64 for an invalid node name, which could also inject a field selector:
+ * `a,metadata.name=b` would select other pods.
  */
-export function apiPods(parts: InformerOptions): PodSource<SourcedSnapshot> {
-  if (!isDnsSubdomain(parts.nodeName)) {
-    const name = JSON.stringify(parts.nodeName);
+export function apiPods(options: InformerOptions): PodSource<SourcedSnapshot> {
+  if (!isDnsSubdomain(options.nodeName)) {
+    const name = JSON.stringify(options.nodeName);
     const remedy = 'say how this one is called in its cluster, with --node-name or NODE_NAME';
     throw new Failure(
       EXIT.usage,
@@ -41,132 +41,134 @@ export function apiPods(parts: InformerOptions): PodSource<SourcedSnapshot> {
   return {
     name: 'api',
     list: async (signal: AbortSignal): Promise<SourcedSnapshot> =>
-      podsRead(await listPods(await parts.client(), parts.nodeName, '', signal), parts.nodeName),
-    watch: async (told: (news: PodUpdate) => void, signal: AbortSignal): Promise<void> => {
-      await new PodInformer(parts, told).run(signal);
+      snapshotOf(await listPods(await options.client(), options.nodeName, '', signal), options.nodeName),
+    watch: async (onUpdate: (update: PodUpdate) => void, signal: AbortSignal): Promise<void> => {
+      await new PodInformer(options, onUpdate).run(signal);
     },
   };
 }
 
-/** How a watch ended that the server had answered. */
-interface Ended {
-  /** Whether the next one can go on from where it was; else a list has to be made. */
-  readonly goesOn: boolean;
-  /** Whether it told anything that was not known. */
-  readonly toldNews: boolean;
-  /** What the server sent that no watch sends. */
+/** How a watch ended after the server had responded. */
+interface WatchResult {
+  /** Whether the next watch can continue from the same version; otherwise a relist is needed. */
+  readonly canResume: boolean;
+  /** Whether it delivered a change or a newer version. */
+  readonly madeProgress: boolean;
+  /** Set if the server sent something other than events. */
   readonly failure?: Failure;
 }
 
 /**
- * Follows the pods of a node: a list, then a watch from its version on, and a list again only where the server has forgotten that
- * version, told nonsense, or told nothing in several watches. Whatever fails is told, and tried again after pauses that grow; a
- * list that is good, or a watch that is begun, ends them.
+ * Follows the pods of a node: one list, then watches that continue from its resourceVersion.
+ *
+ * It relists only if that version is unavailable (410, 504), after an error event or an unreadable one, or after three
+ * watches in a row without an event. Failures are reported and retried with backoff (watch-backoff.ts), which a successful
+ * list or an accepted watch resets.
  */
 class PodInformer {
-  readonly #parts: InformerOptions;
-  readonly #told: (news: PodUpdate) => void;
-  readonly #pace = new WatchThrottle();
+  readonly #options: InformerOptions;
+  readonly #onUpdate: (update: PodUpdate) => void;
+  readonly #throttle = new WatchThrottle();
   /** undefined: nothing has been listed yet. */
-  #ledger: PodStore | undefined;
-  /** The version from which a list has to be made before it is watched on; undefined: none has to. */
-  #listFrom: string | undefined = '0';
-  #lack: string | undefined;
-  /** What was wrong with watches that the server began, since the last good one: told once, as lists may be good meanwhile. */
-  #complaint: string | undefined;
+  #store: PodStore | undefined;
+  /** The version to list from before the next watch; '' is the newest, undefined: no relist is due. */
+  #relistFrom: string | undefined = '0';
+  #reportedFailure: string | undefined;
+  /** The error of accepted watches since the last healthy one. Reported once, although lists in between may succeed. */
+  #lastWatchError: string | undefined;
   readonly #backoff = new WatchBackoff();
-  /** Whether the ledger has changes that were not passed on yet. */
+  /** Whether the store has unreported changes. */
   #hasUnreported = false;
   #isBatching = false;
 
-  constructor(parts: InformerOptions, told: (news: PodUpdate) => void) {
-    this.#parts = parts;
-    this.#told = told;
+  constructor(options: InformerOptions, onUpdate: (update: PodUpdate) => void) {
+    this.#options = options;
+    this.#onUpdate = onUpdate;
   }
 
-  /** Until the signal aborts. Throws nothing that a peer can cause. */
+  /** Runs until the signal aborts. Throws nothing that a server can cause. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      const pauseMs = await this.#once(signal);
-      if (pauseMs > 0) await this.#parts.clock.sleep(pauseMs, signal);
+      const delayMs = await this.#listAndWatch(signal);
+      if (delayMs > 0) await this.#options.clock.sleep(delayMs, signal);
     }
   }
 
-  /** Lists where that is due, and watches as long as it lasts; gives the pause until the next time. */
-  async #once(signal: AbortSignal): Promise<number> {
-    const { clock } = this.#parts;
+  /** One round: a list if it is due, then a watch. Returns the delay before the next round. */
+  async #listAndWatch(signal: AbortSignal): Promise<number> {
+    const { clock } = this.#options;
     const beganMs = clock.nowMs();
     try {
-      const client = await this.#parts.client();
-      if (this.#listFrom !== undefined) await this.#list(client, this.#listFrom, signal);
+      const client = await this.#options.client();
+      if (this.#relistFrom !== undefined) await this.#list(client, this.#relistFrom, signal);
       const ended = await this.#watch(client, signal);
       return this.#afterWatch(ended, clock.nowMs() - beganMs);
     } catch (error) {
       if (signal.aborted) return 0;
       if (!(error instanceof Failure)) throw error;
-      const { failure, pauseMs } = this.#backoff.failed({ failure: error, beganMs, endedMs: clock.nowMs() });
-      this.#tellLack(failure);
-      return pauseMs;
+      const { failure, delayMs } = this.#backoff.failed({ failure: error, beganMs, endedMs: clock.nowMs() });
+      this.#reportUnavailable(failure);
+      return delayMs;
     }
   }
 
-  /** The pause after a watch that the server had answered, and whether a list comes before the next. */
-  #afterWatch({ goesOn, toldNews, failure }: Ended, tookMs: number): number {
-    const pauseMs = this.#pace.after({ tookMs, toldNews });
-    if (!goesOn || this.#pace.isListDue) this.#listFrom ??= this.#ledger?.resourceVersion ?? '';
-    if (failure !== undefined && failure.message !== this.#complaint) this.#tellLack(failure);
-    this.#complaint = this.#pace.isGood ? undefined : (failure?.message ?? this.#complaint);
-    return pauseMs;
+  /** Schedules a relist if needed, and returns the delay before the next round. */
+  #afterWatch({ canResume, madeProgress, failure }: WatchResult, tookMs: number): number {
+    const delayMs = this.#throttle.after({ tookMs, madeProgress });
+    if (!canResume || this.#throttle.isRelistDue) this.#relistFrom ??= this.#store?.resourceVersion ?? '';
+    if (failure !== undefined && failure.message !== this.#lastWatchError) this.#reportUnavailable(failure);
+    this.#lastWatchError = this.#throttle.isHealthy ? undefined : (failure?.message ?? this.#lastWatchError);
+    return delayMs;
   }
 
   async #list(client: ApiClient, from: string, signal: AbortSignal): Promise<void> {
-    const known = this.#ledger;
-    const listed = await listPods(client, this.#parts.nodeName, from, signal);
+    const known = this.#store;
+    const listed = await listPods(client, this.#options.nodeName, from, signal);
     const isSame = known !== undefined && isDeepStrictEqual(known.pods, listed.pods);
-    this.#ledger = isSame ? { ...listed, pods: known.pods } : listed;
-    this.#listFrom = undefined;
+    this.#store = isSame ? { ...listed, pods: known.pods } : listed;
+    this.#relistFrom = undefined;
     this.#backoff.succeeded();
-    if (!isSame) this.#pace.sawChange();
-    if (!isSame || this.#lack !== undefined) this.#tellPods();
+    if (!isSame) this.#throttle.sawChange();
+    if (!isSame || this.#reportedFailure !== undefined) this.#reportPods();
   }
 
-  async #watch(client: ApiClient, signal: AbortSignal): Promise<Ended> {
-    const { nodeName, clock } = this.#parts;
+  async #watch(client: ApiClient, signal: AbortSignal): Promise<WatchResult> {
+    const { nodeName, clock } = this.#options;
     const query = {
       ...podsOn(nodeName),
-      resourceVersion: this.#ledger?.resourceVersion ?? '',
+      resourceVersion: this.#store?.resourceVersion ?? '',
       allowWatchBookmarks: 'true',
       timeoutSeconds: WATCH_SECONDS,
     };
-    const ear = new IdleTimeout(clock, SILENCE_MS, signal);
-    const before = this.#ledger;
-    const state = { hasBegun: false, goesOn: true };
+    const idle = new IdleTimeout(clock, IDLE_TIMEOUT_MS, signal);
+    const before = this.#store;
+    const state = { isAccepted: false, canResume: true };
     const begun = (): void => {
-      state.hasBegun = true;
-      ear.begin();
+      state.isAccepted = true;
+      idle.start();
       this.#backoff.succeeded();
-      if (this.#lack !== undefined) this.#tellPods();
+      if (this.#reportedFailure !== undefined) this.#reportPods();
     };
-    const event = (told: WatchEvent): void => {
-      ear.heard();
-      if (state.goesOn) state.goesOn = this.#take(client.name, told);
-      if (!state.goesOn) ear.stop();
-      else if (!this.#isBatching) void this.#reportInBatches(ear.signal);
+    const event = (received: WatchEvent): void => {
+      idle.restart();
+      if (state.canResume) state.canResume = this.#apply(client.name, received);
+      if (!state.canResume) idle.stop();
+      else if (!this.#isBatching) void this.#reportInBatches(idle.signal);
     };
     try {
-      const end = await client.watch(PODS_PATH, query, { begun, event }, ear.signal);
+      const end = await client.watch(PODS_PATH, query, { begun, event }, idle.signal);
       if (end.kind === 'refused') {
         if (!isVersionUnavailable(end.answer)) throw refusalOf(client, 'watch', end.answer);
-        this.#listFrom = '';
-        state.goesOn = false;
+        this.#relistFrom = '';
+        state.canResume = false;
       }
-      return { goesOn: state.goesOn, toldNews: this.#hasNews(before) };
+      return { canResume: state.canResume, madeProgress: this.#hasProgressed(before) };
     } catch (error) {
-      if (!state.hasBegun || !(error instanceof Failure)) throw error;
-      return { goesOn: false, toldNews: this.#hasNews(before), failure: error };
+      if (!state.isAccepted || !(error instanceof Failure)) throw error;
+      return { canResume: false, madeProgress: this.#hasProgressed(before), failure: error };
     } finally {
-      ear.stop();
-      if (this.#hasUnreported) this.#tellPods();
+      idle.stop();
+      if (this.#hasUnreported) this.#reportPods();
     }
   }
 
@@ -174,102 +176,101 @@ class PodInformer {
   async #reportInBatches(signal: AbortSignal): Promise<void> {
     this.#isBatching = true;
     while (this.#hasUnreported && !signal.aborted) {
-      this.#tellPods();
-      await this.#parts.clock.sleep(BATCH_MS, signal);
+      this.#reportPods();
+      await this.#options.clock.sleep(BATCH_MS, signal);
     }
     this.#isBatching = false;
   }
 
-  #hasNews(before: PodStore | undefined): boolean {
-    const after = this.#ledger;
+  #hasProgressed(before: PodStore | undefined): boolean {
+    const after = this.#store;
     return after?.resourceVersion !== before?.resourceVersion || after?.pods !== before?.pods;
   }
 
-  /** Whether the watch goes on after this line. */
-  #take(name: string, told: WatchEvent): boolean {
-    const ledger = this.#ledger;
-    const read = readable(name, told);
-    if (ledger === undefined || read === 'unreadable' || read?.kind === 'error') return false;
+  /** Applies an event; returns whether the watch can continue. */
+  #apply(name: string, received: WatchEvent): boolean {
+    const store = this.#store;
+    const read = parseEvent(name, received);
+    if (store === undefined || read === 'unreadable' || read?.kind === 'error') return false;
     if (read === undefined) return true;
     if (read.kind === 'expired') {
-      this.#listFrom = '';
+      this.#relistFrom = '';
       return false;
     }
-    this.#ledger = afterChange(ledger, read);
-    if (this.#ledger.pods !== ledger.pods) this.#hasUnreported = true;
+    this.#store = afterChange(store, read);
+    if (this.#store.pods !== store.pods) this.#hasUnreported = true;
     return true;
   }
 
-  #tellPods(): void {
-    if (this.#ledger === undefined) return;
-    this.#lack = undefined;
+  #reportPods(): void {
+    if (this.#store === undefined) return;
+    this.#reportedFailure = undefined;
     this.#hasUnreported = false;
-    this.#told({ kind: 'pods', snapshot: podsRead(this.#ledger, this.#parts.nodeName) });
+    this.#onUpdate({ kind: 'pods', snapshot: snapshotOf(this.#store, this.#options.nodeName) });
   }
 
-  #tellLack(failure: Failure): void {
-    if (failure.message !== this.#lack) this.#told({ kind: 'unavailable', failure });
-    this.#lack = failure.message;
+  #reportUnavailable(failure: Failure): void {
+    if (failure.message !== this.#reportedFailure) this.#onUpdate({ kind: 'unavailable', failure });
+    this.#reportedFailure = failure.message;
   }
 }
 
-/** What a ledger tells of a node. */
-function podsRead(ledger: PodStore, nodeName: string): SourcedSnapshot {
-  const pods = podsInOrder(ledger);
+function snapshotOf(store: PodStore, nodeName: string): SourcedSnapshot {
+  const pods = podsInOrder(store);
   return { pods, warnings: pods.length === 0 ? [noPods(nodeName)] : [], source: 'api' };
 }
 
-/** A name that no node has is no fault to the server: nothing is on such a node. */
+/** An unknown node name is not an error to the server: the list is just empty. */
 function noPods(nodeName: string): Warning {
   const message = `the API server knows no pod of a node ${JSON.stringify(nodeName)}; if this node has another name in its cluster, say it with --node-name or NODE_NAME`;
   return warning('no-pods-of-node', message);
 }
 
-/** What a line says; undefined: nothing. A list made anew shows whether a pod really cannot be read. */
-function readable(name: string, told: WatchEvent): ReadEvent | 'unreadable' | undefined {
+/** undefined for an unknown event type. After 'unreadable', the relist shows whether the pod itself is the problem. */
+function parseEvent(name: string, received: WatchEvent): ReadEvent | 'unreadable' | undefined {
   try {
-    return readPodEvent(name, told);
+    return readPodEvent(name, received);
   } catch (error) {
     if (error instanceof Failure) return 'unreadable';
     throw error;
   }
 }
 
-/** Listens to somebody who says something now and then, and gives up after too long a silence. */
+/** Aborts its signal when `restart` has not been called for `idleMs`. It sleeps once per period, not once per event. */
 class IdleTimeout {
   readonly #clock: Clock;
-  readonly #patienceMs: number;
+  readonly #idleMs: number;
   readonly #stopped: AbortController;
-  #heardMs = 0;
+  #activeAtMs = 0;
 
-  constructor(clock: Clock, patienceMs: number, parent: AbortSignal) {
+  constructor(clock: Clock, idleMs: number, parent: AbortSignal) {
     this.#stopped = childController(parent);
     this.#clock = clock;
-    this.#patienceMs = patienceMs;
+    this.#idleMs = idleMs;
   }
 
-  /** Aborts after too long a silence, with its parent, and when it is stopped. */
+  /** Aborts on timeout, with its parent, and on `stop`. */
   get signal(): AbortSignal {
     return this.#stopped.signal;
   }
 
-  /** From now on silence counts. */
-  begin(): void {
-    this.#heardMs = this.#clock.nowMs();
-    void this.#listen();
+  /** Called when the server accepts the watch; until then the client's own timeout applies. */
+  start(): void {
+    this.#activeAtMs = this.#clock.nowMs();
+    void this.#wait();
   }
 
-  heard(): void {
-    this.#heardMs = this.#clock.nowMs();
+  restart(): void {
+    this.#activeAtMs = this.#clock.nowMs();
   }
 
   stop(): void {
     this.#stopped.abort();
   }
 
-  async #listen(): Promise<void> {
+  async #wait(): Promise<void> {
     while (!this.signal.aborted) {
-      const leftMs = this.#heardMs + this.#patienceMs - this.#clock.nowMs();
+      const leftMs = this.#activeAtMs + this.#idleMs - this.#clock.nowMs();
       if (leftMs <= 0) {
         this.stop();
       } else {

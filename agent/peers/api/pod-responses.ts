@@ -14,16 +14,16 @@ import { readPod } from '../../observe/pods/podspec.ts';
 import type { WatchEvent } from './api-port.ts';
 import type { PodChange } from './pod-store.ts';
 
-/** A part of a list of pods. */
+/** One page of a pod list. */
 export interface PodPage {
   readonly pods: readonly Pod[];
   /** Of the whole list. */
   readonly resourceVersion: string;
-  /** What the next page is asked with; undefined: this is the last one. */
+  /** The continue token; undefined on the last page. */
   readonly next: string | undefined;
 }
 
-/** Reads a PodList of `name`. Throws Failure 65 for what is none, and for a pod that cannot be read. */
+/** Reads a PodList from the server `name`. Throws Failure 65 for anything else, or for an invalid pod. */
 export function readPodPage(name: string, body: PlainValue | undefined): PodPage {
   const list = asRecord(body);
   // A list that is empty may be written as null (a nil slice of Go), or not at all.
@@ -40,10 +40,10 @@ export function readPodPage(name: string, body: PlainValue | undefined): PodPage
   };
 }
 
-/** What a line of a watch comes to, or that the changes it would tell are forgotten, or that the server failed. */
+/** A parsed watch event: a change, an expired resourceVersion, or a server error. */
 export type ReadEvent = PodChange | { readonly kind: 'expired' } | { readonly kind: 'error' };
 
-/** Reads a line of a watch of `name`. Throws Failure 65 for a pod that cannot be read. Unknown types say nothing. */
+/** Reads a watch event from the server `name`; unknown types are ignored. Throws Failure 65 for an invalid pod. */
 export function readPodEvent(name: string, { type, object }: WatchEvent): ReadEvent | undefined {
   switch (type) {
     case 'ADDED':
@@ -60,7 +60,7 @@ export function readPodEvent(name: string, { type, object }: WatchEvent): ReadEv
   }
 }
 
-/** Whether a Status says that what was asked from is forgotten (410). */
+/** Whether a Status means that the resourceVersion has expired (410). */
 function isExpired(status: PlainValue): boolean {
   const record = asRecord(status);
   const reason = asString(valueAt(record, 'reason'));

@@ -8,14 +8,14 @@ interface VersionedPod {
   readonly resourceVersion: string;
 }
 
-/** What is known of the pods of a node, and up to which version: a watch goes on from there. */
+/** The pods of a node as of a resourceVersion, from which a watch resumes. */
 export interface PodStore {
   readonly resourceVersion: string;
   /** By UID. The same value as long as nothing in it changes. */
   readonly pods: ReadonlyMap<string, Pod>;
 }
 
-/** What a line of a watch says. */
+/** The content of a watch event. */
 export type PodChange =
   /** Added or modified. */
   | ({ readonly kind: 'put' } & VersionedPod)
@@ -23,19 +23,19 @@ export type PodChange =
   /** Nothing has changed up to this version. */
   | { readonly kind: 'bookmark'; readonly resourceVersion: string };
 
-/** The ledger that a whole list is; it says all there is, so that nothing of an earlier one counts any more. */
+/** A store from a complete list, which replaces any earlier one. */
 export function storeOf(pods: readonly Pod[], resourceVersion: string): PodStore {
   return { resourceVersion, pods: new Map(pods.map((pod) => [keyOf(pod), pod])) };
 }
 
 /**
- * The ledger after a change. Changes come in the order of their versions, so that one which is not later than what is known has
- * been seen before: after a connection that broke off, or from a server that is behind. A UID that is gone never comes back,
- * so that counts at any time. Of two pods with one name the one that was told of later is there.
+ * Applies a change. Events arrive in version order, so one that is not newer than the store is a replay, after a reconnect
+ * or from a lagging server. Deletions always apply, since a UID never returns. Of two pods with one name, the later event
+ * wins.
  */
-export function afterChange(ledger: PodStore, change: PodChange): PodStore {
-  const resourceVersion = later(ledger.resourceVersion, change.resourceVersion);
-  const pods = podsAfter(ledger, change);
+export function afterChange(store: PodStore, change: PodChange): PodStore {
+  const resourceVersion = later(store.resourceVersion, change.resourceVersion);
+  const pods = podsAfter(store, change);
   return { resourceVersion, pods };
 }
 
@@ -70,13 +70,13 @@ function keyOf({ uid, namespace, name }: Pod): string {
   return uid ?? `${namespace}/${name}`;
 }
 
-function later(known: string, told: string): string {
-  return told === '' || isLaterOrSame(known, told) ? known : told;
+function later(known: string, received: string): string {
+  return received === '' || isLaterOrSame(known, received) ? known : received;
 }
 
-/** Versions can be compared where both are whole numbers (API conventions since 1.35; etcd's revisions ever were). */
-function isLaterOrSame(known: string, told: string): boolean {
-  return NUMBER.test(known) && NUMBER.test(told) && BigInt(known) >= BigInt(told);
+/** Versions are comparable if both are integers (API conventions since 1.35; etcd revisions always were). */
+function isLaterOrSame(known: string, received: string): boolean {
+  return NUMBER.test(known) && NUMBER.test(received) && BigInt(known) >= BigInt(received);
 }
 
 const NUMBER = /^\d{1,30}$/;

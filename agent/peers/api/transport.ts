@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import { Agent, type RequestOptions, request } from 'node:https';
 import type { ApiCredentials } from './credentials.ts';
 
-/** One request, ready to go out. */
+/** One request, ready to send. */
 export interface Outgoing {
   readonly method: string;
   /** Below the server, such as `/api/v1/pods`. */
@@ -12,10 +12,10 @@ export interface Outgoing {
   readonly body?: { readonly text: string; readonly contentType: string };
 }
 
-/** A page of pods has some megabytes; more than this is no API server's, and would not fit the agent's memory. */
-const LONGEST_BODY = 64 * 1024 * 1024;
+/** A page of pods has a few megabytes; anything larger is not from an API server and would not fit the agent's memory. */
+const MAX_BODY_BYTES = 64 * 1024 * 1024;
 
-/** An answer, or a line of a watch, that goes on for longer than any of an API server. */
+/** A response or watch line exceeds its size limit. */
 export class TooLong extends Error {
   readonly megabytes: number;
 
@@ -26,9 +26,8 @@ export class TooLong extends Error {
 }
 
 /**
- * Sends a request over a connection of its own, and gives the beginning of the answer. Nothing goes through a proxy, whatever
- * the environment says, certificates are checked always, and redirects are answers that lead nowhere. Rejects with what
- * node:https says.
+ * Sends a request on a new connection and resolves when the headers arrive. Ignores proxy variables, always verifies
+ * certificates and follows no redirect. Rejects with the error of node:https.
  */
 export function send(outgoing: Outgoing, signal: AbortSignal): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
@@ -37,12 +36,12 @@ export function send(outgoing: Outgoing, signal: AbortSignal): Promise<IncomingM
     let isAnswered = false;
     sent.on('response', (response) => {
       isAnswered = true;
-      // Whoever reads it is told; one that nobody reads any more may break as it likes.
+      // A reader still sees the error; an abandoned response must not crash the process.
       response.on('error', () => undefined);
       resolve(response);
     });
     sent.on('error', reject);
-    // Nothing came and nothing is to come, such as after a change of protocol that nobody asked for.
+    // Closed without response or error, such as after an unsolicited protocol upgrade.
     sent.on('close', () => {
       if (!isAnswered) reject(new Error('the connection was closed'));
     });
@@ -63,13 +62,13 @@ function optionsOf(
     host: hostname.replace(/^\[(.*)\]$/, '$1'),
     port: port === '' ? 443 : Number(port),
     path: `${pathname.replace(/\/$/, '')}${path}${search === '' ? '' : `?${search}`}`,
-    // Said, since its default is taken from the environment.
+    // Explicit, since the default comes from the environment.
     rejectUnauthorized: true,
     agent: new Agent({ keepAlive: false, maxCachedSessions: 0 }),
     headers: {
       ...headers,
       accept: 'application/json',
-      // An answer that has to be unpacked could be any number of times as long as its limit.
+      // A compressed response could expand far beyond the size limit.
       'accept-encoding': 'identity',
       'user-agent': 'nodeqos',
       ...(body === undefined
@@ -81,7 +80,7 @@ function optionsOf(
 }
 
 /** The whole body as text. Rejects where it breaks off, and with TooLong. */
-export async function bodyText(response: IncomingMessage, longest = LONGEST_BODY): Promise<string> {
+export async function bodyText(response: IncomingMessage, longest = MAX_BODY_BYTES): Promise<string> {
   const chunks: Buffer[] = [];
   let length = 0;
   for await (const chunk of response as AsyncIterable<Buffer>) {
@@ -95,7 +94,7 @@ export async function bodyText(response: IncomingMessage, longest = LONGEST_BODY
   return Buffer.concat(chunks, length).toString('utf8');
 }
 
-/** Takes a stream of bytes apart into lines; what has no end yet waits for it, and is lost where none comes. */
+/** Splits a byte stream into lines; an unterminated line is buffered, and dropped if the stream ends. */
 export class LineSplitter {
   readonly #longest: number;
   #begun: Uint8Array[] = [];
@@ -106,7 +105,7 @@ export class LineSplitter {
     this.#longest = longest;
   }
 
-  /** The lines that end in this piece, without those that are empty; undefined where one is too long. */
+  /** The lines that end in this piece, without those that are empty; undefined if one is too long. */
   push(piece: Uint8Array): readonly string[] | undefined {
     const lines: string[] = [];
     let start = 0;

@@ -3,18 +3,18 @@ import type { MethodDefinition } from '@grpc/proto-loader';
 import { childController } from '../../deadline.ts';
 import { Failure } from '../../exit.ts';
 import type { Clock } from '../../ports.ts';
-import { failedCall, MAX_RESPONSE_MIB, tooLate } from './failures.ts';
+import { failedCall, MAX_RESPONSE_MIB, timedOut } from './failures.ts';
 import { CRI_READING, CRI_SERVICE, type CriCall, criDescriptor } from './wire.ts';
 
-/** What a call gave. */
+/** The result of a call. */
 export type Called<Response> =
   | { readonly kind: 'answer'; readonly response: Response }
-  /** There is nothing by that ID. */
+  /** The ID was not found. */
   | { readonly kind: 'gone' }
-  /** The runtime is there, and could not do it. */
+  /** The runtime responded with an error. */
   | { readonly kind: 'error'; readonly failure: Failure }
-  /** It is not there, does not answer, or is not what it should be. */
-  | { readonly kind: 'away'; readonly failure: Failure };
+  /** It is unreachable, timed out, or is not a usable CRI runtime. */
+  | { readonly kind: 'unreachable'; readonly failure: Failure };
 
 /** One call. */
 export interface Call {
@@ -30,7 +30,7 @@ export interface CriConnectionOptions {
   readonly clock: Clock;
 }
 
-/** The library, loaded when the first call is made, and a connection by it. */
+/** A gRPC client; the library is loaded at the first call. */
 interface Open {
   readonly client: Client;
   readonly methods: ReadonlyMap<string, MethodDefinition<object, object>>;
@@ -38,34 +38,34 @@ interface Open {
 
 const OPTIONS = {
   'grpc.max_receive_message_length': MAX_RESPONSE_MIB * 1024 * 1024,
-  // A socket of this machine: no proxy stands between, and nobody is asked how to talk to it.
+  // A local socket: no proxy, and no service config lookup.
   'grpc.enable_http_proxy': 0,
   'grpc.service_config_disable_resolution': 1,
   'grpc.enable_retries': 0,
-  // A connection of its own each time: one that failed would be shared, with its pause before it is tried again.
+  // A shared subchannel would carry its reconnect backoff over to the new connection.
   'grpc.use_local_subchannel_pool': 1,
 };
 
 /**
- * A connection to a runtime's socket. It is made by the first call, and after a call that found nobody the next one makes it
- * anew: a runtime that was just started is found at once, whatever the library's own pauses are.
+ * A lazy connection to a runtime's socket. It is dropped when the runtime is unreachable, so the next call finds a
+ * restarted runtime at once, regardless of gRPC's backoff.
  */
 export class CriConnection {
-  readonly #parts: CriConnectionOptions;
+  readonly #options: CriConnectionOptions;
   #open: Promise<Open> | undefined;
 
-  constructor(parts: CriConnectionOptions) {
-    this.#parts = parts;
+  constructor(options: CriConnectionOptions) {
+    this.#options = options;
   }
 
-  /** Makes a call. One that the signal ends is an error of the runtime's to nobody, since nobody waits for it any more. */
+  /** Makes a call. An aborted one comes back as a runtime error, which is harmless: its caller has stopped waiting. */
   async call<Response>({ call, request, deadlineMs, signal }: Call): Promise<Called<Response>> {
-    this.#open ??= opened(this.#parts.socket);
+    this.#open ??= opened(this.#options.socket);
     const connection = this.#open;
     const { client, methods } = await connection;
     const method = methods.get(call);
     if (method === undefined) throw new Error(`the description of the service has no ${call}`);
-    const { name, clock, socket } = this.#parts;
+    const { name, clock, socket } = this.#options;
     const over = childController(signal);
     try {
       const response = await new Promise<object | undefined>((resolve, reject) => {
@@ -85,7 +85,7 @@ export class CriConnection {
         void clock.sleep(deadlineMs, over.signal).then(() => {
           if (signal.aborted) cancel();
           if (over.signal.aborted) return;
-          reject(tooLate(name, call, deadlineMs));
+          reject(timedOut(name, call, deadlineMs));
           cancel();
         });
       });
@@ -93,9 +93,9 @@ export class CriConnection {
     } catch (error) {
       const called =
         error instanceof Failure
-          ? { kind: 'away' as const, failure: error }
+          ? { kind: 'unreachable' as const, failure: error }
           : failedCall({ name, socket, call }, error);
-      if (called.kind === 'away' && this.#open === connection) this.close();
+      if (called.kind === 'unreachable' && this.#open === connection) this.close();
       return called;
     } finally {
       over.abort();
@@ -112,7 +112,7 @@ export class CriConnection {
 }
 
 async function opened(socket: string): Promise<Open> {
-  // In the bundle a CommonJS library that is imported late has no names of its own, only its default.
+  // In the bundle, a dynamically imported CommonJS library has only a default export.
   const [{ default: grpc }, { default: loader }] = await Promise.all([
     import('@grpc/grpc-js'),
     import('@grpc/proto-loader'),

@@ -23,15 +23,12 @@ import {
 } from './messages.ts';
 import type { CriCall } from './wire.ts';
 
-/**
- * A container runtime, asked over its socket. Every call throws Failure: 69 where it does not answer or cannot do it, 77 where
- * nodeqos may not ask.
- */
+/** A container runtime client. Every call throws Failure: 69 if it is unreachable or fails, 77 if not permitted. */
 export interface CriClient {
-  /** As people know it, such as `the container runtime at /run/containerd/containerd.sock`. */
+  /** For messages, such as `the container runtime at /run/containerd/containerd.sock`. */
   readonly name: string;
   readonly socket: string;
-  /** How long one answer may take. */
+  /** The timeout of one call. */
   readonly deadlineMs: number;
   version(signal: AbortSignal): Promise<RuntimeVersion>;
   sandboxes(signal: AbortSignal): Promise<readonly Sandbox[]>;
@@ -39,17 +36,16 @@ export interface CriClient {
   /** `gone`: there is no such sandbox. `unknown`: the runtime could not say. */
   sandboxDetail(id: string, signal: AbortSignal): Promise<SandboxDetail | 'gone' | 'unknown'>;
   containerDetail(id: string, signal: AbortSignal): Promise<ContainerDetail | 'gone' | 'unknown'>;
-  /** Has it asked to end, and killed after its grace; resolves when it has ended. One that is gone already is no failure. */
+  /** Signals the container and kills it after the grace period; resolves when it has exited. A missing one is not an error. */
   stopContainer(id: string, graceSeconds: number, signal: AbortSignal): Promise<void>;
-  /** Ends what is left in a sandbox without any grace, and its network. */
+  /** Kills what is left in a sandbox at once, and tears down its network. */
   stopSandbox(id: string, signal: AbortSignal): Promise<void>;
-  /** Takes a sandbox and its containers off the runtime's list, and their files off the disk. */
+  /** Removes a sandbox, its containers and their files. */
   removeSandbox(id: string, signal: AbortSignal): Promise<void>;
-  /** Lets go of the connection; a later call makes one again. */
+  /** Closes the connection; a later call reconnects. */
   close(): void;
 }
 
-/** What a client works with. */
 export interface CriClientOptions {
   /** A path, or a unix: URL. */
   readonly socket: string;
@@ -74,19 +70,20 @@ export function criClient({ socket: endpoint, access, clock }: CriClientOptions)
   ): Promise<Called<R>> => {
     return await connection.call<R>({ call, request, deadlineMs: deadlineMs + graceMs, signal });
   };
-  /** The answer to a question about everything. */
+  /** A call without a filter or ID. */
   const whole = async <R>(call: CriCall, signal: AbortSignal): Promise<R> => {
     const answer = await called<R>(call, {}, signal);
     if (answer.kind === 'answer') return answer.response;
     throw answer.kind === 'gone' ? ownError(name, call) : answer.failure;
   };
   const orUnknown = <R, D>(answer: Called<R>, read: (response: R) => D): D | 'gone' | 'unknown' => {
-    if (answer.kind === 'away') throw answer.failure;
+    if (answer.kind === 'unreachable') throw answer.failure;
     if (answer.kind === 'answer') return read(answer.response);
     return answer.kind === 'gone' ? 'gone' : 'unknown';
   };
   const done = (answer: Called<object>): void => {
-    if (answer.kind === 'away') throw new RuntimeUnreachable(answer.failure.status, answer.failure.message);
+    if (answer.kind === 'unreachable')
+      throw new RuntimeUnreachable(answer.failure.status, answer.failure.message);
     if (answer.kind === 'error') throw answer.failure;
   };
 

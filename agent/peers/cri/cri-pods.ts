@@ -19,29 +19,28 @@ import {
   runtimePods,
 } from './runtime-pod.ts';
 
-/** What the source of pods works with. */
 export interface CriPodsOptions {
   readonly client: CriClient;
-  /** The manifests of static pods, as they are now: what the runtime cannot tell of a pod is in its manifest. */
+  /** The current static pod manifests, which supply what the runtime does not know. */
   readonly manifests?: () => PodSnapshot;
   readonly everyMs: number;
   readonly clock: Clock;
 }
 
-/** A look is two rounds of calls: lists, and then what is new in them. */
+/** A poll is two rounds of calls: the lists, then the status of new entries. */
 const ROUNDS = 2;
 
 /**
- * The pods that a container runtime runs, together with the manifests of static pods. Each look asks for the two lists, and for
- * the status of what is new in them. A list that says the same as the last one is the last one.
+ * A container runtime as a pod source, merged with the static pod manifests. Each poll lists sandboxes and containers, and
+ * fetches the status of new ones. An unchanged list keeps its object identity.
  */
 export function criPods({ client, manifests, everyMs, clock }: CriPodsOptions): PodSource<SourcedSnapshot> {
-  const looks = new RuntimeLooks(client, clock);
+  const lister = new RuntimeLister(client, clock);
   const source = `cri:${client.socket}`;
   let last: SourcedSnapshot | undefined;
   const list = async (signal: AbortSignal): Promise<SourcedSnapshot> => {
-    const known = await looks.look(signal);
-    const read = { ...podsRead(client.name, known, manifests), source };
+    const known = await lister.list(signal);
+    const read = { ...snapshotOf(client.name, known, manifests), source };
     last = isDeepStrictEqual(read, last) ? last : read;
     return last ?? read;
   };
@@ -49,14 +48,14 @@ export function criPods({ client, manifests, everyMs, clock }: CriPodsOptions): 
   return {
     name: source,
     list,
-    watch: async (told, signal) => {
-      await watchByPolling({ name: client.name, list, everyMs, deadlineMs, clock }, told, signal);
+    watch: async (onUpdate, signal) => {
+      await watchByPolling({ name: client.name, list, everyMs, deadlineMs, clock }, onUpdate, signal);
     },
   };
 }
 
-/** Looks at what a runtime has, and remembers what it was told of it. */
-class RuntimeLooks {
+/** Lists a runtime's pods and caches their details. */
+class RuntimeLister {
   readonly #client: CriClient;
   readonly #sandboxes: DetailCache<SandboxDetail>;
   readonly #containers: DetailCache<ContainerDetail>;
@@ -68,7 +67,7 @@ class RuntimeLooks {
     this.#containers = new DetailCache({ ask: (id, signal) => client.containerDetail(id, signal), clock });
   }
 
-  async look(signal: AbortSignal): Promise<readonly KnownPod[]> {
+  async list(signal: AbortSignal): Promise<readonly KnownPod[]> {
     const [sandboxes, containers] = await Promise.all([
       this.#client.sandboxes(signal),
       this.#client.containers(signal),
@@ -91,7 +90,7 @@ class RuntimeLooks {
     });
   }
 
-  /** As it calls itself, which is how statuses name it. */
+  /** The runtime's own name, which prefixes container IDs in a pod status. */
   async #nameOfRuntime(signal: AbortSignal): Promise<string> {
     this.#runtime ??= (await this.#client.version(signal)).name;
     return this.#runtime;
@@ -105,7 +104,7 @@ function stillThere(
   return { containers: containers.filter(({ id }) => limits.has(id)) };
 }
 
-function podsRead(
+function snapshotOf(
   name: string,
   known: readonly KnownPod[],
   manifests: CriPodsOptions['manifests'],
@@ -126,11 +125,11 @@ function podsRead(
   }
   const stated = manifestsRead(manifests);
   const { ofManifests, others } = combined(stated.pods, running);
-  const pods = [...ofManifests, ...others.map(bare)].toSorted(comparePods);
+  const pods = [...ofManifests, ...others.map(withUnknownPriority)].toSorted(comparePods);
   return { pods, warnings: [...stated.warnings, ...warnings, ...warningsOf(name, others)] };
 }
 
-/** Where the manifests cannot be read, what runs is known all the same. */
+/** Unreadable manifests are only a warning: the running pods are still known. */
 function manifestsRead(manifests: CriPodsOptions['manifests']): PodSnapshot {
   try {
     return manifests?.() ?? { pods: [], warnings: [] };
@@ -148,20 +147,20 @@ function comparePods(a: Pod, b: Pod): number {
   );
 }
 
-/** The namespace of what a cluster needs to work. */
+/** The namespace of cluster components. */
 const SYSTEM_NAMESPACE = 'kube-system';
 
 /**
- * A pod of which nobody but the runtime tells. Where a kubelet made it, it has a priority, which only the API server knows: it may
- * be critical, and so may everything in the namespace of the system. A pod that somebody else made never had a priority.
+ * Marks a pod known only from the runtime. If a kubelet created it, only the API server knows its priority, so it may be
+ * critical; so may anything in kube-system. Other pods never had a priority.
  */
-export function bare({ pod, isOfKubelet }: RunningCriPod): Pod {
+function withUnknownPriority({ pod, isOfKubelet }: RunningCriPod): Pod {
   const mayBeCritical = isOfKubelet || pod.namespace === SYSTEM_NAMESPACE;
   return mayBeCritical && !pod.isStatic ? { ...pod, mayBeCritical: true } : pod;
 }
 
-/** What a runtime cannot tell of these pods, in the same words however many they are. */
-export function warningsOf(name: string, pods: readonly RunningCriPod[]): readonly Warning[] {
+/** Warnings about what the runtime does not know. Their text does not depend on the number of pods. */
+function warningsOf(name: string, pods: readonly RunningCriPod[]): readonly Warning[] {
   if (pods.length === 0) return [];
   const warnings = [
     warning(

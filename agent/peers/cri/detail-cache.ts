@@ -1,14 +1,13 @@
 import type { Clock } from '../../ports.ts';
 
-/** How many are asked for at the same time. */
+/** The number of concurrent requests. */
 const AT_ONCE = 8;
-/** After this long a detail is asked for again: limits of a container that runs can be changed. */
+/** Details are refreshed after this long, since a running container can be resized. */
 const STALE_MS = 60_000;
-/** How many stale ones are asked for at one look, so that no look asks for all of them. */
+/** The number of stale entries refreshed per poll, to spread the load. */
 const STALE_AT_ONCE = 4;
 
-/** What is asked for by ID. */
-export interface DetailQuestions<D> {
+export interface DetailCacheOptions<D> {
   readonly ask: (id: string, signal: AbortSignal) => Promise<D | 'gone' | 'unknown'>;
   readonly clock: Clock;
 }
@@ -18,21 +17,21 @@ interface Known<D> {
   readonly atMs: number;
 }
 
-/** Details of what a runtime lists: asked for once when an ID is new, and seldom again. */
+/** Caches sandbox or container details: fetched when an ID is new, and refreshed rarely. */
 export class DetailCache<D> {
-  readonly #questions: DetailQuestions<D>;
+  readonly #options: DetailCacheOptions<D>;
   #known: ReadonlyMap<string, Known<D>> = new Map();
 
-  constructor(questions: DetailQuestions<D>) {
-    this.#questions = questions;
+  constructor(options: DetailCacheOptions<D>) {
+    this.#options = options;
   }
 
   /**
-   * The details of all of these but those that are gone meanwhile; what is not in the list is forgotten. Throws what asking
-   * throws, and then still knows what it has learnt so far.
+   * The details for these IDs, except those removed meanwhile; other entries are dropped. If a request throws, the details
+   * fetched so far stay cached.
    */
   async of(ids: readonly string[], signal: AbortSignal): Promise<ReadonlyMap<string, D | 'unknown'>> {
-    const { ask, clock } = this.#questions;
+    const { ask, clock } = this.#options;
     const nowMs = clock.nowMs();
     const known = new Map<string, Known<D>>();
     for (const id of ids) {

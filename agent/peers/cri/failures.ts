@@ -3,10 +3,10 @@ import { errorCode } from '../../../cgroup/disk/system-error.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import type { CriCall } from './wire.ts';
 
-/** The most of one answer that is read: what the kubelet reads of one. */
+/** The maximum response size, the same as the kubelet's. */
 export const MAX_RESPONSE_MIB = 16;
 
-/** The statuses of gRPC that say something here (grpc.io, Status Codes). */
+/** The gRPC status codes handled here (grpc.io, Status Codes). */
 const STATUS = {
   notFound: 5,
   permissionDenied: 7,
@@ -16,35 +16,35 @@ const STATUS = {
   unauthenticated: 16,
 } as const;
 
-const NAME_IT = 'name its socket in runtime.endpoint of nodeqos.yaml or after cri:';
+const SOCKET_HINT = 'name its socket in runtime.endpoint of nodeqos.yaml or after cri:';
 
 /** The runtime is down, hangs or refuses nodeqos, as opposed to failing with one container. */
 export class RuntimeUnreachable extends Failure {}
 
-/** What was asked of whom. */
-export interface Asked {
+/** Identifies a call in messages. */
+export interface RequestContext {
   readonly name: string;
   readonly socket: string;
   readonly call: CriCall;
 }
 
-/** What a call that failed comes to. What the runtime wrote about it is in its own log, and goes no further. */
+/** Classifies a failed call. The runtime's error text is not passed on; it is in the runtime's log. */
 export function failedCall(
-  asked: Asked,
+  context: RequestContext,
   error: unknown,
-): { readonly kind: 'gone' } | { readonly kind: 'error' | 'away'; readonly failure: Failure } {
-  const { name, socket, call } = asked;
-  const away = (failure: Failure): { readonly kind: 'away'; readonly failure: Failure } => ({
-    kind: 'away',
+): { readonly kind: 'gone' } | { readonly kind: 'error' | 'unreachable'; readonly failure: Failure } {
+  const { name, socket, call } = context;
+  const unreachable = (failure: Failure): { readonly kind: 'unreachable'; readonly failure: Failure } => ({
+    kind: 'unreachable',
     failure,
   });
   switch (statusOf(error)) {
     case STATUS.notFound:
       return { kind: 'gone' };
     case STATUS.unavailable:
-      return away(nobody(socket));
+      return unreachable(unreachableSocket(socket));
     case STATUS.unimplemented:
-      return away(
+      return unreachable(
         new Failure(
           EXIT.unavailable,
           `${name} does not offer CRI runtime.v1: its CRI part is off, or it is older than containerd 1.6; turn it on or update it`,
@@ -52,14 +52,14 @@ export function failedCall(
       );
     case STATUS.permissionDenied:
     case STATUS.unauthenticated:
-      return away(
+      return unreachable(
         new Failure(
           EXIT.notPermitted,
           `${name} does not allow nodeqos to call ${call}; ask whoever set up its permissions`,
         ),
       );
     case STATUS.resourceExhausted:
-      return away(
+      return unreachable(
         new Failure(
           EXIT.unavailable,
           `${name} did not answer ${call} in ${MAX_RESPONSE_MIB} MiB; remove dead containers from it`,
@@ -70,14 +70,14 @@ export function failedCall(
   }
 }
 
-/** The runtime could not do it, for reasons of its own. */
+/** An internal error of the runtime. */
 export function ownError(name: string, call: CriCall): Failure {
   const message = `${name} answered ${call} with an error of its own; its log says which`;
   return new Failure(EXIT.unavailable, message);
 }
 
-/** An answer that did not come in time. */
-export function tooLate(name: string, call: CriCall, deadlineMs: number): Failure {
+/** A call that timed out. */
+export function timedOut(name: string, call: CriCall, deadlineMs: number): Failure {
   return new Failure(
     EXIT.unavailable,
     `${name} did not answer ${call} within ${deadlineMs / 1000} s; if it is only slow, raise runtime.deadline`,
@@ -89,11 +89,11 @@ function statusOf(error: unknown): number | undefined {
   return typeof error.code === 'number' ? error.code : undefined;
 }
 
-/** Nobody was reached by the socket. The library says why in prose; the socket says it in codes. */
-function nobody(socket: string): Failure {
+/** Diagnoses an unreachable socket from the file itself, since gRPC reports the cause only as text. */
+function unreachableSocket(socket: string): Failure {
   try {
     if (!statSync(socket).isSocket()) {
-      return new Failure(EXIT.unavailable, `${socket} is not a socket; ${NAME_IT}`);
+      return new Failure(EXIT.unavailable, `${socket} is not a socket; ${SOCKET_HINT}`);
     }
     accessSync(socket, constants.R_OK | constants.W_OK);
   } catch (error) {
@@ -101,7 +101,7 @@ function nobody(socket: string): Failure {
       case 'ENOENT':
         return new Failure(
           EXIT.unavailable,
-          `there is no socket of a container runtime at ${socket}; start the runtime, or ${NAME_IT}`,
+          `there is no socket of a container runtime at ${socket}; start the runtime, or ${SOCKET_HINT}`,
         );
       case 'EACCES':
       case 'EPERM':
@@ -114,6 +114,6 @@ function nobody(socket: string): Failure {
   }
   return new Failure(
     EXIT.unavailable,
-    `nobody answers at the container runtime's socket ${socket}; start the runtime, or ${NAME_IT}`,
+    `nobody answers at the container runtime's socket ${socket}; start the runtime, or ${SOCKET_HINT}`,
   );
 }

@@ -6,22 +6,22 @@ import type { Container, ContainerId, Pod } from '../../model/pod.ts';
 export interface RunningCriPod {
   readonly pod: Pod;
   readonly qosClass: QosClass | undefined;
-  /** Whether a kubelet told the runtime to run it. */
+  /** Whether a kubelet created it. */
   readonly isOfKubelet: boolean;
 }
 
-/** Manifests and what runs, put together. */
+/** Manifests merged with running pods. */
 export interface Combined {
   /** Each manifest once: with UID, class and container IDs where it runs, else as it is. */
   readonly ofManifests: readonly Pod[];
-  /** Those that run and have no manifest. */
+  /** Running pods without a manifest. */
   readonly others: readonly RunningCriPod[];
 }
 
 /**
- * Finds what runs for each manifest: by its UID where it states one, else by namespace and name; and where the node is not known,
- * whose name the kubelet puts behind a static pod's, by the beginning of the name, if the containers are those of the
- * manifest. The spec is the manifest's, what there is of it now is the runtime's.
+ * Matches each manifest to a running pod: by UID if it has one, else by namespace and name. If the node name, which the
+ * kubelet appends to static pods, is unknown, a name prefix with the same containers matches too. The spec comes from the
+ * manifest, the status from the runtime.
  */
 export function combined(manifests: readonly Pod[], running: readonly RunningCriPod[]): Combined {
   const left = new Set(running);
@@ -79,7 +79,7 @@ function joined(manifest: Pod, { pod, qosClass }: RunningCriPod): Pod {
   };
 }
 
-/** An init container of a pod that runs and that does not run itself is through. */
+/** In a running pod, an init container that is not running has completed. */
 function identified(container: Container, id: ContainerId | undefined): Container {
   if (id !== undefined) return { ...container, containerId: id, terminated: false };
   return container.type === 'init' ? { ...container, terminated: true } : container;

@@ -7,14 +7,14 @@ import {
   valueAt,
 } from '../../../config/text/plain-value.ts';
 
-/** A pod sandbox, as a list of them has it. */
+/** An entry of ListPodSandbox. */
 export interface Sandbox {
   readonly id: string;
   readonly namespace: string;
   readonly name: string;
-  /** Empty where whoever made it gave it none. */
+  /** Empty if its creator set none. */
   readonly uid: string;
-  /** Counts up each time that the sandbox of one pod is made again. */
+  /** Incremented each time the pod's sandbox is recreated. */
   readonly attempt: number;
   readonly isReady: boolean;
   /** Nanoseconds since the epoch. */
@@ -23,7 +23,7 @@ export interface Sandbox {
   readonly annotations: ReadonlyMap<string, string>;
 }
 
-/** A container, as a list of them has it. */
+/** An entry of ListContainers. */
 export interface RuntimeContainer {
   readonly id: string;
   readonly sandboxId: string;
@@ -34,30 +34,30 @@ export interface RuntimeContainer {
   readonly annotations: ReadonlyMap<string, string>;
 }
 
-/** What the status of a sandbox adds to that. */
+/** Details from PodSandboxStatus. */
 export interface SandboxDetail {
-  /** The cgroup that its containers are in, as the runtime was told; undefined where it does not say so. */
+  /** The parent cgroup of its containers; undefined if the runtime does not report it. */
   readonly cgroupParent?: string;
   readonly isOnHostNetwork: boolean;
 }
 
-/** What the status of a container adds to that. A limit that is absent is none, or the runtime does not say it. */
+/** Details from ContainerStatus. An absent limit is unlimited or unreported. */
 export interface ContainerDetail {
   readonly memoryLimitBytes?: bigint;
-  /** Thousandths of a processor. */
+  /** Millicores. */
   readonly cpuLimitMilli?: bigint;
 }
 
-/** Who answers. */
+/** The runtime's identity. */
 export interface RuntimeVersion {
-  /** As it calls itself: `containerd`, `cri-o`. */
+  /** Such as `containerd` or `cri-o`. */
   readonly name: string;
   readonly version: string;
 }
 
 type Texts = Readonly<Record<string, string>>;
 
-/** Answers as the library gives them: a message that is not there is null, a 64-bit number a text. */
+/** Responses as the library decodes them: an absent message is null, a 64-bit integer a string. */
 export interface VersionResponse {
   readonly runtime_name: string;
   readonly runtime_version: string;
@@ -106,7 +106,7 @@ export interface ContainerStatusResponse {
   readonly info: Texts;
 }
 
-export interface LinuxResources {
+interface LinuxResources {
   readonly cpu_period: string;
   readonly cpu_quota: string;
   readonly memory_limit_in_bytes: string;
@@ -117,10 +117,10 @@ const READY = 0;
 /** ContainerState, by its numbers. */
 const STATES = ['created', 'running', 'exited', 'unknown'] as const;
 
-/** Whoever makes a pod through CRI gives it these labels (kubelet: kuberuntime/labels.go). */
+/** The prefix of the labels that identify a pod in CRI (kubelet: kuberuntime/labels.go). */
 const POD_LABEL = 'io.kubernetes.pod.';
 
-/** Sandboxes. The labels name a pod as Kubernetes does; whoever gives none has the sandbox's own metadata. */
+/** Converts sandboxes. The Kubernetes labels identify the pod, with the sandbox metadata as fallback. */
 export function sandboxesOf({ items }: ListPodSandboxResponse): readonly Sandbox[] {
   return items.map(({ id, metadata, state, created_at: createdAt, labels, annotations }) => ({
     id,
@@ -135,7 +135,7 @@ export function sandboxesOf({ items }: ListPodSandboxResponse): readonly Sandbox
   }));
 }
 
-/** Containers. A state that nobody knows yet is unknown. */
+/** Converts containers. An unrecognised state becomes unknown. */
 export function containersOf({ containers }: ListContainersResponse): readonly RuntimeContainer[] {
   return containers.map((container) => ({
     id: container.id,
@@ -152,14 +152,14 @@ export function containersOf({ containers }: ListContainersResponse): readonly R
 const HOST_NETWORK = 2;
 
 /**
- * What the status of a sandbox says. The cgroup of a pod is in no field of it: it is in what containerd and CRI-O say when they
- * are asked for more, as a path of the OCI runtime's specification, and in containerd's own record of what it was told.
+ * Reads a sandbox status. CRI has no field for the pod's cgroup: it is in the verbose info of containerd and CRI-O, in the
+ * OCI spec's cgroupsPath or in containerd's copy of the sandbox config.
  */
 export function sandboxDetailOf({ status, info }: PodSandboxStatusResponse): SandboxDetail {
-  const more = moreOf(info);
-  const path = asString(valueAt(below(more, 'runtimeSpec', 'linux'), 'cgroupsPath'));
-  const told = asString(valueAt(below(more, 'config', 'linux'), 'cgroup_parent'));
-  const parent = path === undefined ? told : parentOf(path);
+  const verbose = verboseInfo(info);
+  const path = asString(valueAt(below(verbose, 'runtimeSpec', 'linux'), 'cgroupsPath'));
+  const configured = asString(valueAt(below(verbose, 'config', 'linux'), 'cgroup_parent'));
+  const parent = path === undefined ? configured : parentOf(path);
   return {
     isOnHostNetwork: status?.linux?.namespaces?.options?.network === HOST_NETWORK,
     ...(parent === undefined || parent === '' ? {} : { cgroupParent: parent }),
@@ -175,22 +175,22 @@ function parentOf(cgroupsPath: string): string {
 /** The limits of a container: in its status since containerd 1.7, before that in its specification only. */
 export function containerDetailOf({ status, info }: ContainerStatusResponse): ContainerDetail {
   const stated = status?.resources?.linux ?? undefined;
-  return stated === undefined ? detailOfSpec(moreOf(info)) : detailOfStatus(stated);
+  return stated === undefined ? detailOfSpec(verboseInfo(info)) : detailOfStatus(stated);
 }
 
 function detailOfStatus(linux: LinuxResources): ContainerDetail {
   return detail(BigInt(linux.memory_limit_in_bytes), BigInt(linux.cpu_quota), BigInt(linux.cpu_period));
 }
 
-function detailOfSpec(more: PlainRecord | undefined): ContainerDetail {
-  const resources = below(more, 'runtimeSpec', 'linux', 'resources');
+function detailOfSpec(verbose: PlainRecord | undefined): ContainerDetail {
+  const resources = below(verbose, 'runtimeSpec', 'linux', 'resources');
   const number = (record: PlainRecord | undefined, key: string): bigint =>
     asInteger(valueAt(record, key) ?? null) ?? 0n;
   const cpu = below(resources, 'cpu');
   return detail(number(below(resources, 'memory'), 'limit'), number(cpu, 'quota'), number(cpu, 'period'));
 }
 
-/** More than any machine has: the kernel's word for no limit. */
+/** Values this large mean unlimited. */
 const NO_LIMIT_BYTES = 1n << 62n;
 
 function detail(limitBytes: bigint, quota: bigint, period: bigint): ContainerDetail {
@@ -200,8 +200,8 @@ function detail(limitBytes: bigint, quota: bigint, period: bigint): ContainerDet
   };
 }
 
-/** What a verbose answer has besides its fields: JSON under the one key that containerd and CRI-O use. */
-function moreOf(info: Readonly<Record<string, string>>): PlainRecord | undefined {
+/** The verbose info: JSON under the key that containerd and CRI-O use. */
+function verboseInfo(info: Readonly<Record<string, string>>): PlainRecord | undefined {
   const text = info['info'];
   return text === undefined ? undefined : asRecord(parseJson(text));
 }

@@ -10,7 +10,7 @@ export interface RuntimePod {
   readonly containers: readonly RuntimeContainer[];
 }
 
-/** A pod with what was asked about it. */
+/** A pod with its fetched details. */
 export interface KnownPod extends RuntimePod {
   readonly runtime: string;
   readonly detail: SandboxDetail | 'unknown';
@@ -18,9 +18,9 @@ export interface KnownPod extends RuntimePod {
 }
 
 /**
- * The pods that run: of several sandboxes with one UID the latest, and only one that is ready or still has a container that runs
- * (whose own process may have been killed). A container counts while it runs, or nobody knows better; one that ended and comes
- * back is another one. What is no longer there at all, such as an init container that is through, nobody has to plan for.
+ * The running pods: per UID the latest sandbox that is ready or still has a running container (the pause process may have
+ * been killed). A container counts while its state is running or unknown; a restart creates a new one. Exited containers,
+ * such as completed init containers, need no plan.
  */
 export function runtimePods(
   sandboxes: readonly Sandbox[],
@@ -54,7 +54,7 @@ function compareAttempts(a: Attempt, b: Attempt): number {
   return a.attempt - b.attempt || compareBytewise(a.id, b.id);
 }
 
-/** The class that the pod's place among cgroups gives it; undefined where that is not among those of pods. */
+/** The QoS class implied by the cgroup parent; undefined if that is not this pod's cgroup. */
 export function qosClassOf({ sandbox, detail }: KnownPod): QosClass | undefined {
   if (detail === 'unknown' || detail.cgroupParent === undefined) return undefined;
   const named = parsePodCgroup(detail.cgroupParent);
@@ -73,16 +73,16 @@ function groupedBy<T>(all: readonly T[], keyOf: (one: T) => string): ReadonlyMap
   return groups;
 }
 
-/** What a kubelet tells the runtime of where a pod is from (kubelet: types/pod_update.go). */
+/** The kubelet's annotation for a pod's origin (kubelet: types/pod_update.go). */
 export const CONFIG_SOURCE = 'kubernetes.io/config.source';
 const ORIGIN = [CONFIG_SOURCE, 'kubernetes.io/config.hash', 'kubernetes.io/config.mirror'] as const;
 
-/** What a kubelet tells of a container (kubelet: kuberuntime/labels.go). */
+/** The kubelet's annotation on each container (kubelet: kuberuntime/labels.go). */
 const GRACE = 'io.kubernetes.pod.terminationGracePeriod';
 
 /**
- * What a runtime knows of a pod, as a v1 Pod. Requests are not among it: for a Guaranteed pod they are the limits, which the
- * API fills in; for any other one they are stated as 0, so that nobody takes the limits for them.
+ * A runtime's pod as a v1 Pod. The runtime knows no requests: for a Guaranteed pod they default to the limits; for others
+ * they are set to 0 to prevent that defaulting.
  */
 export function podDocument(pod: KnownPod): PlainRecord {
   const { sandbox, containers, detail, limits, runtime } = pod;
@@ -137,11 +137,11 @@ function resources(
   return { limits, requests: Object.fromEntries(Object.keys(limits).map((resource) => [resource, '0'])) };
 }
 
-/** The longest of its containers', which is that of the pod: each of them has been told it. */
+/** The pod's grace period: the longest that its containers are annotated with. */
 function graceSecondsOf(containers: readonly RuntimeContainer[]): number | undefined {
-  const told = containers.flatMap(({ annotations }) => {
+  const configured = containers.flatMap(({ annotations }) => {
     const text = annotations.get(GRACE) ?? '';
     return /^\d{1,9}$/.test(text) ? [Number(text)] : [];
   });
-  return told.length === 0 ? undefined : Math.max(...told);
+  return configured.length === 0 ? undefined : Math.max(...configured);
 }

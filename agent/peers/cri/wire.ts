@@ -19,14 +19,14 @@ function many(type: string, id: number): WireField {
   return { type, id, rule: 'repeated' };
 }
 
-/** A map of texts. */
+/** A map of strings. */
 function texts(id: number): WireField {
   return { type: 'string', id, keyType: 'string' };
 }
 
 /**
- * The messages of CRI runtime.v1 that nodeqos sends and reads, each with the fields that it looks at: a message on the wire may
- * hold more, which is passed over. Numbers as in the API's own description (k8s.io/cri-api, runtime/v1/api.proto).
+ * The CRI runtime.v1 messages and fields that nodeqos uses; other fields on the wire are ignored. Field numbers are those
+ * of k8s.io/cri-api, runtime/v1/api.proto.
  */
 export const CRI_MESSAGES: Readonly<Record<string, Readonly<Record<string, WireField>>>> = {
   VersionRequest: { version: one('string', 1) },
@@ -86,7 +86,7 @@ export const CRI_MESSAGES: Readonly<Record<string, Readonly<Record<string, WireF
   RemovePodSandboxResponse: {},
 };
 
-/** The calls of RuntimeService that nodeqos makes; each takes NAMERequest and gives NAMEResponse. */
+/** The calls of RuntimeService that nodeqos makes; each takes NAMERequest and returns NAMEResponse. */
 const CRI_CALLS = [
   'Version',
   'ListPodSandbox',
@@ -103,7 +103,7 @@ export type CriCall = (typeof CRI_CALLS)[number];
 /** As the service is called on the wire. */
 export const CRI_SERVICE = 'runtime.v1.RuntimeService';
 
-/** How protobuf.js gives what it reads: field names as above, every field there, 64-bit numbers as texts, enums as numbers. */
+/** Decoding options: field names as above, defaults filled in, 64-bit integers as strings, enums as numbers. */
 export const CRI_READING = { keepCase: true, defaults: true, longs: String } as const;
 
 /** The description of the service, with these calls and messages. */

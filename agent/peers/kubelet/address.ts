@@ -7,28 +7,28 @@ export interface KubeletAddress {
   /** A name or an IP address, the latter without brackets. */
   readonly host: string;
   readonly port: number;
-  /** `https://127.0.0.1:10250`, as people are told of it. */
+  /** For messages: `https://127.0.0.1:10250`. */
   readonly text: string;
-  /** Whether only this machine can be meant. */
+  /** Whether the host is a loopback address. */
   readonly isLoopback: boolean;
 }
 
 /** The kubelet's own ports: the authenticated one, and the read-only one (KubeletConfiguration port and readOnlyPort). */
 const PORTS = { https: 10_250, http: 10_255 } as const;
 
-const WANTED = 'give https://HOST:10250, or http://HOST:10255 for a read-only port';
+const HINT = 'give https://HOST:10250, or http://HOST:10255 for a read-only port';
 
 /**
- * Reads the URL of a kubelet: scheme, host and port, and nothing else, since all else would be left out of the questions or
- * be told to everybody who reads the configuration. Throws Failure 64, which repeats nothing that could be a secret.
+ * Parses a kubelet URL: only scheme, host and port, since anything else would be ignored or exposed to every reader of the
+ * configuration. Throws Failure 64 without quoting possible secrets.
  */
 export function kubeletAddress(url: string): KubeletAddress {
   const { protocol, hostname, port: stated, isPortStated } = partsOf(url);
   const scheme = protocol === 'https:' ? 'https' : 'http';
-  // An URL forgets a port that is the scheme's own, and a kubelet's is another.
+  // URL drops the scheme's default port, which is not the kubelet's default.
   const schemesOwn = scheme === 'https' ? 443 : 80;
   const port = isPortStated ? Number(stated === '' ? schemesOwn : stated) : PORTS[scheme];
-  if (port === 0) throw refused(`has the port 0, at which nobody can be asked; ${WANTED}`);
+  if (port === 0) throw refused(`has the port 0, at which nobody can be asked; ${HINT}`);
   const host = hostname.replace(/^\[(.*)\]$/, '$1');
   return { scheme, host, port, text: `${scheme}://${hostname}:${port}`, isLoopback: isLoopback(host) };
 }
@@ -37,26 +37,26 @@ interface UrlParts extends Pick<URL, 'protocol' | 'hostname' | 'port'> {
   readonly isPortStated: boolean;
 }
 
-/** By hand as far as an URL parser would repair in silence what it is given. */
+/** Checks by hand what the URL parser would silently repair. */
 function partsOf(url: string): UrlParts {
   const [, scheme = '', authority = '', rest = ''] = /^(https?):\/\/([^/?#\\\s]*)(.*)$/is.exec(url) ?? [];
-  if (authority === '') throw refused(`is no URL of one; ${WANTED}`);
+  if (authority === '') throw refused(`is no URL of one; ${HINT}`);
   if (authority.includes('@')) {
-    throw refused(`holds a user or a password; ${WANTED}, and name a token as kubelet.tokenFile`);
+    throw refused(`holds a user or a password; ${HINT}, and name a token as kubelet.tokenFile`);
   }
   if (rest !== '' && rest !== '/') {
-    throw refused(`holds more than a host and a port; ${WANTED}, without a path or a query`);
+    throw refused(`holds more than a host and a port; ${HINT}, without a path or a query`);
   }
   const bracketed = withBrackets(authority);
   const parsed = parsedUrl(`${scheme}://${bracketed}/`);
-  if (parsed === undefined || parsed.hostname === '') throw refused(`is no URL of one; ${WANTED}`);
+  if (parsed === undefined || parsed.hostname === '') throw refused(`is no URL of one; ${HINT}`);
   const { protocol, hostname, port } = parsed;
   return { protocol, hostname, port, isPortStated: /:\d+$/.test(bracketed) };
 }
 
 /**
- * An IPv6 address that has no brackets gets them, as where the address of a node is put before a port (status.hostIP). Throws
- * Failure 64 where the last group may be either part of the address or the port, as in `fd00::1:443`.
+ * Adds brackets to a bare IPv6 address, as results from status.hostIP followed by a port. Throws Failure 64 if the last
+ * group could be either address or port, as in `fd00::1:443`.
  */
 function withBrackets(authority: string): string {
   const isWhole = isBareIPv6(authority);
@@ -70,7 +70,7 @@ function withBrackets(authority: string): string {
   return `[${address}]:${port}`;
 }
 
-/** Without the zone that an address of one link has: an URL has no place for it. */
+/** Zone IDs are excluded: a URL cannot hold them. */
 function isBareIPv6(text: string): boolean {
   return isIPv6(text) && !text.includes('%');
 }

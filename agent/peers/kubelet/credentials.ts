@@ -2,16 +2,16 @@ import { X509Certificate } from 'node:crypto';
 import type { KubeletAccess } from '../../../config/nodeqos/settings.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { HOST_PATHS, type InputTree, readInputFile } from '../../observe/files/input-file.ts';
-import { SERVICE_ACCOUNT_FOLDER } from '../https.ts';
+import { PEM_CERTIFICATE, SERVICE_ACCOUNT_FOLDER } from '../https.ts';
 import type { KubeletAddress } from './address.ts';
 
-/** The files that count where the configuration names none. */
+/** The default credential files. */
 export interface KubeletFiles {
   readonly tree: InputTree;
   /** The service account of the pod that nodeqos runs in, if it runs in one. */
   readonly serviceAccountToken: string;
   readonly serviceAccountCa: string;
-  /** What a kubelet of this machine made for itself, where nobody gave it a certificate (kubelet --cert-dir). */
+  /** The local kubelet's self-signed certificate (kubelet --cert-dir). */
   readonly ownCertificate: string;
 }
 
@@ -23,13 +23,13 @@ export const HOST_FILES: KubeletFiles = {
   ownCertificate: '/var/lib/kubelet/pki/kubelet.crt',
 };
 
-/** A bearer token, and where it is from: the file may be told, the token never. */
+/** A bearer token and its file. The path may be logged, the token never. */
 interface BearerToken {
   readonly token: string;
   readonly file: string;
 }
 
-/** What proves who asks, beside or in place of a token. */
+/** Used with or instead of a token. */
 interface ClientCertificate {
   readonly certificate: string;
   readonly key: string;
@@ -37,21 +37,20 @@ interface ClientCertificate {
   readonly keyFile: string;
 }
 
-/** What a question over TLS needs. */
+/** The credentials of a request over TLS. */
 export interface Credentials {
   readonly token?: BearerToken;
   readonly client?: ClientCertificate;
-  /** PEM, one certificate each: whom the kubelet's own has to come from. Never empty. */
+  /** The trust anchors for the kubelet's certificate, one PEM each. Never empty. */
   readonly trusted: readonly string[];
   /** The files of `trusted`. */
   readonly trustedFiles: readonly string[];
 }
 
 /**
- * Reads what is needed to ask a kubelet over TLS. It is read for every question: a token lives for an hour or so, and whoever
- * renews it replaces the file. A named client certificate goes without a token, unless that is named too. Throws Failure: 66
- * for a named file that is not there and where no file says whom to trust, 77 for one that may not be read, 65 for one that
- * holds something else.
+ * Rereads the credentials for each request: a token lasts about an hour, and rotation replaces its file. With a client
+ * certificate, a token is sent only if it is configured too. Throws Failure: 66 for a missing file or without any CA, 77 if
+ * not permitted, 65 if malformed.
  */
 export function readCredentials(
   access: KubeletAccess,
@@ -67,7 +66,7 @@ export function readCredentials(
   };
 }
 
-/** Whether there is anything to show to a kubelet that asks who wants to know: what it is worth, it will say. */
+/** Whether there are any credentials to present; only the kubelet can judge whether they are valid. */
 export function hasKubeletCredentials(
   access: KubeletAccess,
   { tree, serviceAccountToken } = HOST_FILES,
@@ -109,7 +108,7 @@ function trustedCertificates(
     if (trusted.length === 0) throw holdsNone(caFile, 'kubelet.caFile');
     return { trusted, trustedFiles: [caFile] };
   }
-  // A kubelet signs for itself unless the cluster does: on its own machine both are as good as the folder they lie in.
+  // A kubelet's certificate is cluster-signed or self-signed; locally, both files are as trustworthy as their directories.
   const usual = [files.serviceAccountCa, ...(address.isLoopback ? [files.ownCertificate] : [])];
   const found = usual.flatMap((file) => {
     const text = textIfThere(file, files);
@@ -127,8 +126,6 @@ function trustedCertificates(
 function neither(files: readonly string[]): string {
   return files.length === 1 ? `no file ${files.join('')}` : `neither ${files.join(' nor ')}`;
 }
-
-const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 /** The certificates of a PEM file, which may hold a key as well. Throws Failure 65 for one that is damaged. */
 function certificatesIn(text: string, file: string): readonly string[] {

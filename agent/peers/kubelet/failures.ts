@@ -1,36 +1,33 @@
-import { EXIT, Failure } from '../../exit.ts';
-import { isUntrusted, validityError } from '../https.ts';
+import type { Failure } from '../../exit.ts';
+import { codeOf, isUntrusted, notPermitted, unavailable, validityError } from '../https.ts';
 import type { KubeletAddress } from './address.ts';
 import type { Credentials } from './credentials.ts';
 import { type Reply, TooLong } from './transport.ts';
 
-/** What was asked, for the sentences about what came of it. */
-export interface Asked {
+/** Identifies a request in messages. */
+export interface RequestContext {
   readonly address: KubeletAddress;
   readonly path: KubeletPath;
   readonly credentials: Credentials | undefined;
 }
 
-/** What a kubelet is asked for. */
+/** The kubelet endpoints in use. */
 export type KubeletPath = '/pods' | '/stats/summary';
 
-/**
- * The RBAC resource of each path (kubelet authorization; those of their own need the gate KubeletFineGrainedAuthz for pods,
- * which is on from 1.33).
- */
+/** The RBAC permission for each path. nodes/pods needs the gate KubeletFineGrainedAuthz, on by default from 1.33. */
 const RIGHTS = {
   '/pods': '"get" on nodes/pods, or on nodes/proxy before Kubernetes 1.33',
   '/stats/summary': '"get" on nodes/stats',
 } as const;
 
-/** The failure that an answer of another status than 200 is, and 200 with something else than JSON. */
+/** Maps any response other than 200 with JSON to a Failure. */
 export function answerFault(
-  asked: Asked,
+  context: RequestContext,
   { status, contentType, contentEncoding }: Reply,
 ): Failure | undefined {
-  const { address, path } = asked;
+  const { address, path } = context;
   const who = nameOf(address);
-  if (status === 401) return notAuthenticated(asked);
+  if (status === 401) return notAuthenticated(context);
   if (status === 403) {
     return notPermitted(`${who} does not let nodeqos read ${path}; allow it ${RIGHTS[path]}`);
   }
@@ -39,17 +36,17 @@ export function answerFault(
       `${who} answers ${path} with a redirect, which is not followed; name the kubelet itself`,
     );
   }
-  if (status !== 200) return unavailable(`${who} ${statusFault(asked, status)}`);
+  if (status !== 200) return unavailable(`${who} ${statusFault(context, status)}`);
   if (contentEncoding !== '' && contentEncoding !== 'identity') {
-    return unavailable(`${who} answers ${path} packed, although nobody asked for that; ${CHECK_WHO}`);
+    return unavailable(`${who} answers ${path} packed, although nobody asked for that; ${CHECK_ENDPOINT}`);
   }
   return /^application\/json(?:\s*;|$)/i.test(contentType)
     ? undefined
-    : unavailable(`${who} answers ${path} with something else than JSON; ${CHECK_WHO}`);
+    : unavailable(`${who} answers ${path} with something else than JSON; ${CHECK_ENDPOINT}`);
 }
 
-/** What a kubelet does that answers with another status than 200, where that is neither a redirect nor about who asks. */
-function statusFault({ address, path }: Asked, status: number): string {
+/** The message for a status that is neither a redirect nor an authentication or authorization error. */
+function statusFault({ address, path }: RequestContext, status: number): string {
   if (status === 404) return `has no ${path}; check that a kubelet listens there`;
   if (status === 429) return `has too much to do to answer ${path}; it is to be asked again later`;
   return status === 400 && address.scheme === 'http'
@@ -57,9 +54,10 @@ function statusFault({ address, path }: Asked, status: number): string {
     : `failed to answer ${path} (status ${status}); its log says why`;
 }
 
-const CHECK_WHO = 'check that a kubelet listens there, and not something in front of it';
+/** The remedy for a response that a kubelet would not send. */
+export const CHECK_ENDPOINT = 'check that a kubelet listens there, and not something in front of it';
 
-function notAuthenticated({ address, path, credentials }: Asked): Failure {
+function notAuthenticated({ address, path, credentials }: RequestContext): Failure {
   const who = nameOf(address);
   if (credentials === undefined) {
     return notPermitted(
@@ -80,16 +78,16 @@ function notAuthenticated({ address, path, credentials }: Asked): Failure {
   );
 }
 
-/** The failure that lies behind what node:https, node:tls or the resolver rejected with. */
-export function connectionFault(asked: Asked, error: unknown): Failure {
-  const { address, path } = asked;
+/** Maps an error of node:https, node:tls or the resolver to a Failure. */
+export function connectionFault(context: RequestContext, error: unknown): Failure {
+  const { address, path } = context;
   const who = nameOf(address);
   if (error instanceof TooLong) {
-    return unavailable(`${who} answers ${path} with more than ${error.megabytes} MB; ${CHECK_WHO}`);
+    return unavailable(`${who} answers ${path} with more than ${error.megabytes} MB; ${CHECK_ENDPOINT}`);
   }
   const code = codeOf(error);
-  const sentence = certificateFault(asked, error, code) ?? clientCertificateFault(asked, code);
-  if (sentence !== undefined) return notPermitted(`${who} ${sentence}`);
+  const message = certificateFault(context, error, code) ?? clientCertificateFault(context, code);
+  if (message !== undefined) return notPermitted(`${who} ${message}`);
   if (code === 'ENOTFOUND' || code === 'EAI_AGAIN') {
     const remedy = 'check the URL, or name an address';
     return unavailable(`the name ${address.host} of the kubelet is not known here; ${remedy}`);
@@ -102,8 +100,8 @@ export function connectionFault(asked: Asked, error: unknown): Failure {
   );
 }
 
-/** What the system, OpenSSL and Node's HTTP parser say of a connection on which nobody answers as a kubelet would. */
-const NOT_CONNECTED: readonly (readonly [codes: RegExp, sentence: string])[] = [
+/** Messages by error code of the system, OpenSSL and Node's HTTP parser. */
+const NOT_CONNECTED: readonly (readonly [codes: RegExp, message: string])[] = [
   [/^ECONNREFUSED$/, 'does not listen there; check the URL, and whether the kubelet runs'],
   [
     /^(?:ETIMEDOUT|EHOSTUNREACH|ENETUNREACH|EADDRNOTAVAIL)$/,
@@ -116,8 +114,8 @@ const NOT_CONNECTED: readonly (readonly [codes: RegExp, sentence: string])[] = [
   [/^HPE_/, 'does not speak HTTP; check the URL'],
 ];
 
-/** A certificate that was not made by who is trusted, is out of its time, or is of somebody else. */
-function certificateFault({ credentials }: Asked, error: unknown, code: string): string | undefined {
+/** The server's certificate is untrusted, outside its validity period, or for another name. */
+function certificateFault({ credentials }: RequestContext, error: unknown, code: string): string | undefined {
   const trusted = credentials?.trustedFiles.join(' or ') ?? '';
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
     return `has a certificate of another name${namesOf(error)}; name the one that it has to bear as kubelet.serverName`;
@@ -127,8 +125,8 @@ function certificateFault({ credentials }: Asked, error: unknown, code: string):
   return `has a certificate that does not come from ${trusted}; name the CA that signed it as kubelet.caFile: that of the cluster, or /var/lib/kubelet/pki/kubelet.crt of the kubelet's machine where it signs for itself`;
 }
 
-/** Alerts with which a TLS server refuses the certificate of who asks, or its absence. */
-function clientCertificateFault({ credentials }: Asked, code: string): string | undefined {
+/** TLS alerts for a rejected or missing client certificate. */
+function clientCertificateFault({ credentials }: RequestContext, code: string): string | undefined {
   if (!/^ERR_SSL_.*ALERT/.test(code)) return undefined;
   const client = credentials?.client;
   return client === undefined
@@ -136,7 +134,7 @@ function clientCertificateFault({ credentials }: Asked, code: string): string | 
     : `does not accept the client certificate of ${client.file}; name one that the kubelet's clientCAFile has signed as kubelet.clientCertificateFile`;
 }
 
-/** ` (node-1, 10.0.0.7)`: the names that the certificate bears. They are of a peer that nobody trusts yet. */
+/** ` (node-1, 10.0.0.7)`: the certificate's subject alternative names, which are untrusted input. */
 function namesOf(error: unknown): string {
   const certificate = error instanceof Error && 'cert' in error ? error.cert : undefined;
   const stated =
@@ -150,19 +148,7 @@ function namesOf(error: unknown): string {
   return names.length === 0 ? '' : ` (${names.slice(0, 5).join(', ')})`;
 }
 
-function codeOf(error: unknown): string {
-  return error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : '';
-}
-
-/** How people know a kubelet. */
+/** The kubelet's name in messages. */
 export function nameOf({ text }: KubeletAddress): string {
   return `the kubelet at ${text}`;
-}
-
-function unavailable(sentence: string): Failure {
-  return new Failure(EXIT.unavailable, sentence);
-}
-
-function notPermitted(sentence: string): Failure {
-  return new Failure(EXIT.notPermitted, sentence);
 }

@@ -5,37 +5,37 @@ import { EXIT, Failure } from '../../exit.ts';
 import type { Clock } from '../../ports.ts';
 import { type KubeletAddress, kubeletAddress } from './address.ts';
 import { type Credentials, HOST_FILES, type KubeletFiles, readCredentials } from './credentials.ts';
-import { type Asked, answerFault, connectionFault, type KubeletPath, nameOf } from './failures.ts';
+import { answerFault, connectionFault, type KubeletPath, nameOf, type RequestContext } from './failures.ts';
 import { get, KubeletConnections, type Reply } from './transport.ts';
 
-/** A kubelet that can be asked. */
+/** A client of the kubelet API. */
 export interface KubeletClient {
   readonly address: KubeletAddress;
   /** `the kubelet at https://127.0.0.1:10250`. */
   readonly name: string;
-  /** How long one answer may take, in milliseconds. */
+  /** The timeout of one request. */
   readonly deadlineMs: number;
   /**
-   * The body of one answer. Throws Failure: 69 where nobody answers as a kubelet would, in time; 77 where nodeqos may not ask
-   * or the certificate is not trusted; 65 and 66 for files of credentials.
+   * Returns the response body. Throws Failure: 69 if unreachable, timed out or not a kubelet; 77 if not permitted or the
+   * certificate is untrusted; 65 and 66 for credential files.
    */
   get(path: KubeletPath, signal: AbortSignal): Promise<Buffer>;
-  /** Lets go of connections that nobody asks anything over. */
+  /** Closes its connections. */
   close(): void;
 }
 
 export interface KubeletClientOptions {
-  /** As it stands after `kubelet:` in a source. */
+  /** The part of a source name after `kubelet:`. */
   readonly url: string;
   readonly access: KubeletAccess;
-  /** What the node is called, where that is known. */
+  /** The node's name, if known. */
   readonly nodeName?: string | undefined;
   /** Default: those of this machine. */
   readonly files?: KubeletFiles;
   readonly clock: Clock;
 }
 
-/** A client for the API of the kubelet at a URL. Asks nothing yet. Throws Failure 64 for what is no URL of one. */
+/** Creates a kubelet client without making a request. Throws Failure 64 for an invalid URL. */
 export function kubeletClient({
   url,
   access,
@@ -50,20 +50,20 @@ export function kubeletClient({
   const { deadlineMs } = access;
 
   async function ask(path: KubeletPath, signal: AbortSignal): Promise<Buffer> {
-    const asked: Asked = { address, path, credentials: credentials() };
-    const first = await reply(asked, signal);
-    if (first.status !== 401) return bodyOf(asked, first);
+    const context: RequestContext = { address, path, credentials: credentials() };
+    const first = await reply(context, signal);
+    if (first.status !== 401) return bodyOf(context, first);
     // The token may have been replaced after it was read.
-    const again: Asked = { ...asked, credentials: credentials() };
-    const isNew = again.credentials?.token?.token !== asked.credentials?.token?.token;
+    const again: RequestContext = { ...context, credentials: credentials() };
+    const isNew = again.credentials?.token?.token !== context.credentials?.token?.token;
     return bodyOf(again, isNew ? await reply(again, signal) : first);
   }
 
-  async function reply(asked: Asked, signal: AbortSignal): Promise<Reply> {
+  async function reply(context: RequestContext, signal: AbortSignal): Promise<Reply> {
     try {
-      return await get({ ...asked, connections }, signal);
+      return await get({ ...context, connections }, signal);
     } catch (error) {
-      throw error instanceof Failure ? error : connectionFault(asked, error);
+      throw error instanceof Failure ? error : connectionFault(context, error);
     }
   }
 
@@ -81,7 +81,7 @@ export function kubeletClient({
       try {
         return await ask(path, over.signal);
       } catch (error) {
-        throw late.signal.aborted ? tooLate(address, path, deadlineMs) : error;
+        throw late.signal.aborted ? timedOut(address, path, deadlineMs) : error;
       } finally {
         over.abort();
       }
@@ -92,15 +92,15 @@ export function kubeletClient({
   };
 }
 
-function bodyOf(asked: Asked, reply: Reply): Buffer {
-  const fault = answerFault(asked, reply);
+function bodyOf(context: RequestContext, reply: Reply): Buffer {
+  const fault = answerFault(context, reply);
   if (fault !== undefined) throw fault;
   return reply.body;
 }
 
 /**
- * The names of which the kubelet's certificate has to bear one. One that signs for itself puts the name of its machine in and
- * no address, so that name is as good for the kubelet of this machine.
+ * The names accepted in the kubelet's certificate. A self-signed one has the host name and no address, so that name is
+ * accepted for the local kubelet.
  */
 function namesOf(
   { host, isLoopback }: KubeletAddress,
@@ -112,7 +112,7 @@ function namesOf(
   return isLoopback ? [...own, hostname().toLowerCase(), host] : [host];
 }
 
-function tooLate(address: KubeletAddress, path: KubeletPath, deadlineMs: number): Failure {
+function timedOut(address: KubeletAddress, path: KubeletPath, deadlineMs: number): Failure {
   const message = `${nameOf(address)} did not answer ${path} within ${deadlineMs / 1000} s; check how busy the node is, or raise kubelet.deadline`;
   return new Failure(EXIT.unavailable, message);
 }

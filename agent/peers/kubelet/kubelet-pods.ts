@@ -8,54 +8,54 @@ import { SharedAmounts } from '../../observe/files/fields.ts';
 import { type PodReading, readPod } from '../../observe/pods/podspec.ts';
 import type { Clock, PodSource, SourcedSnapshot } from '../../ports.ts';
 import { watchByPolling } from '../polling.ts';
+import { CHECK_ENDPOINT } from './failures.ts';
 import type { KubeletClient } from './kubelet-client.ts';
 
-/** How a list of pods is asked for again and again. */
 export interface PodPollingOptions {
   readonly everyMs: number;
   readonly clock: Clock;
 }
 
-/** The client has a deadline of its own, whose sentence says more: this one is for what it does not see. */
-const AFTER_DEADLINE_MS = 1000;
-/** How long a kubelet that is back is given to learn of its pods from the API server. */
-const LEARNING_MS = 5 * 60_000;
+/** The client's own timeout has the better message and fires first; this one is a backstop. */
+const TIMEOUT_MARGIN_MS = 1000;
+/** How long a restarted kubelet may take to sync its pods from the API server. */
+const SYNC_TIMEOUT_MS = 5 * 60_000;
 
-/** The pods that a kubelet knows, by its /pods. */
+/** A kubelet's /pods as a pod source. */
 export function kubeletPods(
   client: KubeletClient,
   { everyMs, clock }: PodPollingOptions,
 ): PodSource<SourcedSnapshot> {
   const source = `kubelet:${client.address.text}`;
-  const answers = new Answers(client.name, source, clock);
+  const responses = new PodResponses(client.name, source, clock);
   const list = async (signal: AbortSignal): Promise<SourcedSnapshot> => {
     try {
-      return answers.read(await client.get('/pods', signal));
+      return responses.read(await client.get('/pods', signal));
     } catch (error) {
-      answers.failed();
+      responses.failed();
       throw error;
     }
   };
-  const deadlineMs = client.deadlineMs + AFTER_DEADLINE_MS;
+  const deadlineMs = client.deadlineMs + TIMEOUT_MARGIN_MS;
   return {
     name: source,
     list,
-    watch: async (told, signal) => {
-      await watchByPolling({ name: client.name, list, everyMs, deadlineMs, clock }, told, signal);
+    watch: async (onUpdate, signal) => {
+      await watchByPolling({ name: client.name, list, everyMs, deadlineMs, clock }, onUpdate, signal);
     },
   };
 }
 
-/** Answers of one kubelet, each seen beside the one before. */
-class Answers {
+/** Parses the responses of one kubelet, comparing each with the previous one. */
+class PodResponses {
   readonly #name: string;
   readonly #source: string;
   readonly #clock: Clock;
   #last: { readonly digest: string; readonly read: SourcedSnapshot } | undefined;
-  /** Whether it has not answered since. */
-  #wasAway = false;
-  /** Since when it answers without the pods that it knew before it was away. */
-  #learnsSinceMs: number | undefined;
+  /** Whether a request has failed since the last accepted response. */
+  #wasUnavailable = false;
+  /** Since when it has been responding without the pods that it had before the outage. */
+  #unsyncedSinceMs: number | undefined;
 
   constructor(name: string, source: string, clock: Clock) {
     this.#name = name;
@@ -64,25 +64,25 @@ class Answers {
   }
 
   failed(): void {
-    this.#wasAway = true;
+    this.#wasUnavailable = true;
   }
 
   /**
-   * The very list of the last time where nothing that counts has changed: the same bytes are not read again, and the same pods
-   * in another order, or with other times in them, are the same pods. Throws Failure 65, and 69 for a kubelet that was
-   * started anew: it answers before it has heard from the API server, and then lists static pods alone.
+   * Returns the previous snapshot if nothing relevant changed: identical bytes are not parsed again, and order and
+   * timestamps do not matter. Throws Failure 65, or 69 for a restarted kubelet that has not synced with the API server yet
+   * and lists only static pods.
    */
   read(body: Buffer): SourcedSnapshot {
     const digest = createHash('sha256').update(body).digest('base64');
     const last = this.#last;
     const read =
-      last?.digest === digest ? last.read : { ...readPodsAnswer(body, this.#name), source: this.#source };
-    if (this.#wasAway && this.#isLearning(read)) {
+      last?.digest === digest ? last.read : { ...parsePodList(body, this.#name), source: this.#source };
+    if (this.#wasUnavailable && this.#isSyncing(read)) {
       const message = `${this.#name} does not know the pods of its API server any more, as after its start; it is asked again, and its log says what it waits for`;
       throw new Failure(EXIT.unavailable, message);
     }
-    this.#wasAway = false;
-    this.#learnsSinceMs = undefined;
+    this.#wasUnavailable = false;
+    this.#unsyncedSinceMs = undefined;
     this.#last = {
       digest,
       read: last !== undefined && isDeepStrictEqual(last.read, read) ? last.read : read,
@@ -90,11 +90,11 @@ class Answers {
     return this.#last.read;
   }
 
-  #isLearning(read: PodSnapshot): boolean {
+  #isSyncing(read: PodSnapshot): boolean {
     if (this.#last === undefined || !hasPodsOfApi(this.#last.read) || hasPodsOfApi(read)) return false;
     const nowMs = this.#clock.nowMs();
-    this.#learnsSinceMs ??= nowMs;
-    return nowMs - this.#learnsSinceMs <= LEARNING_MS;
+    this.#unsyncedSinceMs ??= nowMs;
+    return nowMs - this.#unsyncedSinceMs <= SYNC_TIMEOUT_MS;
   }
 }
 
@@ -103,25 +103,23 @@ function hasPodsOfApi({ pods }: PodSnapshot): boolean {
 }
 
 /**
- * Reads a kubelet's /pods, sorted by namespace, name and UID: the kubelet lists them in another order each time, as its maps
- * have them. The static pods are in it as its files have them, without their mirrors, and all that have ended as long as it
- * knows them. Throws Failure 65 for what is no list of pods; `name` says who answered.
+ * Parses /pods and sorts it by namespace, name and UID, since the kubelet's order is random. The list has static pods
+ * without their mirrors, and finished pods as long as the kubelet knows them. Throws Failure 65 if it is not a pod list;
+ * `name` is for messages.
  */
-export function readPodsAnswer(body: Buffer, name: string): PodSnapshot {
+function parsePodList(body: Buffer, name: string): PodSnapshot {
   const value = parseJson(body.toString('utf8'));
-  if (value === undefined) throw wrong(`${name} answers /pods with text that is not JSON; ${CHECK_WHO}`);
+  if (value === undefined) throw wrong(`${name} answers /pods with text that is not JSON; ${CHECK_ENDPOINT}`);
   const list = asRecord(value);
   const items = valueAt(list, 'items') ?? [];
   // A kubelet without pods writes null.
   if (asString(valueAt(list, 'kind')) !== 'PodList' || !isList(items)) {
-    throw wrong(`${name} answers /pods with JSON that is no list of pods; ${CHECK_WHO}`);
+    throw wrong(`${name} answers /pods with JSON that is no list of pods; ${CHECK_ENDPOINT}`);
   }
   const amounts = new SharedAmounts();
   const pods = items.map((item) => podOf(item, readPod(item, amounts), name));
   return { pods: pods.toSorted(byName), warnings: [] };
 }
-
-const CHECK_WHO = 'check that a kubelet listens there, and not something in front of it';
 
 function podOf(item: PlainValue, reading: PodReading, name: string): Pod {
   if (reading.ok) return reading.value;

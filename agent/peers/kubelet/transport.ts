@@ -7,15 +7,15 @@ import type { KubeletAddress } from './address.ts';
 import type { Credentials } from './credentials.ts';
 
 /** One GET. */
-export interface Question {
+export interface KubeletRequest {
   readonly address: KubeletAddress;
   readonly path: string;
   readonly connections: KubeletConnections;
-  /** Absent over http: whoever listens on the way must not get them. */
+  /** Absent over http, where they could be intercepted. */
   readonly credentials: Credentials | undefined;
 }
 
-/** What came back. */
+/** The response. */
 export interface Reply {
   readonly status: number;
   readonly contentType: string;
@@ -24,32 +24,32 @@ export interface Reply {
   readonly body: Buffer;
 }
 
-/** A list of 250 pods with much in each has some 5 MB; more than this is no kubelet's, and would not fit the agent's memory. */
-const LONGEST_BODY = 64 * 1024 * 1024;
+/** 250 large pods take about 5 MB; anything over this limit is not from a kubelet and would not fit the agent's memory. */
+const MAX_BODY_BYTES = 64 * 1024 * 1024;
 
-/** An answer that goes on for longer than any list of pods. */
+/** A response exceeds the size limit. */
 export class TooLong extends Error {
-  readonly megabytes = LONGEST_BODY / 1024 / 1024;
+  readonly megabytes = MAX_BODY_BYTES / 1024 / 1024;
 }
 
 /**
- * Asks once. Redirects are answers like any other and lead nowhere. Rejects with whatever node:https says, or TooLong; a
- * connection that was kept and turns out to be closed is no failure yet: the question goes out on another one.
+ * Sends one GET and follows no redirect. Rejects with the error of node:https, or TooLong. If a keep-alive connection turns
+ * out to be closed, the request is retried on another.
  */
-export async function get(question: Question, signal: AbortSignal): Promise<Reply> {
+export async function get(question: KubeletRequest, signal: AbortSignal): Promise<Reply> {
   for (;;) {
     try {
       return await getOnce(question, signal);
     } catch (error) {
-      // Each of these uses up a kept connection, of which there are a few.
-      if (!(error instanceof ClosedMeanwhile) || signal.aborted) throw error;
+      // Bounded: each retry uses up one of the few keep-alive connections.
+      if (!(error instanceof StaleConnection) || signal.aborted) throw error;
     }
   }
 }
 
-class ClosedMeanwhile extends Error {}
+class StaleConnection extends Error {}
 
-function getOnce(question: Question, signal: AbortSignal): Promise<Reply> {
+function getOnce(question: KubeletRequest, signal: AbortSignal): Promise<Reply> {
   return new Promise((resolve, reject) => {
     const { address, path, connections, credentials } = question;
     const common = { host: address.host, port: address.port, path, headers: headersFor(credentials), signal };
@@ -65,9 +65,9 @@ function getOnce(question: Question, signal: AbortSignal): Promise<Reply> {
     sent.on('error', (error: NodeJS.ErrnoException) => {
       const wasKept =
         !isAnswered && sent.reusedSocket && (error.code === 'ECONNRESET' || error.code === 'EPIPE');
-      reject(wasKept ? new ClosedMeanwhile(error.message, { cause: error }) : error);
+      reject(wasKept ? new StaleConnection(error.message, { cause: error }) : error);
     });
-    // Nothing came and nothing is to come, such as after a change of protocol that nobody asked for.
+    // Closed without response or error, such as after an unsolicited protocol upgrade.
     sent.on('close', () => {
       if (!isAnswered) reject(new Error('the connection was closed'));
     });
@@ -79,7 +79,7 @@ function headersFor(credentials: Credentials | undefined): Record<string, string
   const token = credentials?.token;
   return {
     accept: 'application/json',
-    // An answer that has to be unpacked could be any number of times as long as its limit.
+    // A compressed response could expand far beyond the size limit.
     'accept-encoding': 'identity',
     'user-agent': 'nodeqos',
     ...(token === undefined ? {} : { authorization: `Bearer ${token.token}` }),
@@ -96,29 +96,30 @@ async function replyOf(response: IncomingMessage): Promise<Reply> {
 
 async function bodyOf(response: IncomingMessage): Promise<Buffer> {
   const chunks: Buffer[] = [];
-  let length = Number(response.headers['content-length'] ?? 0) > LONGEST_BODY ? Number.POSITIVE_INFINITY : 0;
+  let length =
+    Number(response.headers['content-length'] ?? 0) > MAX_BODY_BYTES ? Number.POSITIVE_INFINITY : 0;
   if (length === 0) {
     for await (const chunk of response as AsyncIterable<Buffer>) {
       length += chunk.length;
-      if (length > LONGEST_BODY) break;
+      if (length > MAX_BODY_BYTES) break;
       chunks.push(chunk);
     }
   }
-  if (length <= LONGEST_BODY) return Buffer.concat(chunks, length);
+  if (length <= MAX_BODY_BYTES) return Buffer.concat(chunks, length);
   response.destroy();
   throw new TooLong();
 }
 
-/** How long a connection that nobody asks anything over is kept. */
+/** How long an idle connection is kept. */
 const IDLE_MS = 60_000;
 
 /**
- * Connections to one kubelet. They are kept between questions, and given up for new ones when other certificates are trusted
- * or presented: what was checked by the old ones says nothing about the new ones. Certificates are checked always, whatever
- * the environment says, and nothing goes through a proxy.
+ * Keep-alive connections to one kubelet. They are replaced when the CA or the client certificate changes, since earlier
+ * handshakes prove nothing about the new ones. Certificates are always verified and no proxy is used, regardless of the
+ * environment.
  */
 export class KubeletConnections {
-  /** The names of which the kubelet's certificate has to bear one, the most likely first. */
+  /** The names accepted in the kubelet's certificate, most likely first. */
   readonly #names: readonly string[];
   readonly #plain = new HttpAgent({ keepAlive: true, timeout: IDLE_MS });
   #secure: { readonly made: Credentials; readonly agent: HttpsAgent } | undefined;
@@ -127,19 +128,19 @@ export class KubeletConnections {
     this.#names = names;
   }
 
-  /** Connections without TLS, over which no credentials go. */
+  /** Plain HTTP connections, which carry no credentials. */
   get plain(): HttpAgent {
     return this.#plain;
   }
 
-  /** Connections with these credentials. Throws Failure 65 where certificate and key do not make one. */
+  /** Connections with these credentials. Throws Failure 65 if certificate and key are not a valid pair. */
   secure(credentials: Credentials): HttpsAgent {
     if (this.#secure !== undefined && isSame(this.#secure.made, credentials)) return this.#secure.agent;
     const agent = new HttpsAgent({
       keepAlive: true,
       timeout: IDLE_MS,
       secureContext: secureContext(credentials),
-      // Said, since its default is taken from the environment.
+      // Explicit, since the default comes from the environment.
       rejectUnauthorized: true,
       servername: this.#names.find((name) => isIP(name) === 0) ?? '',
       checkServerIdentity: (_host, certificate) => this.#identityFault(certificate),
@@ -148,7 +149,7 @@ export class KubeletConnections {
     return agent;
   }
 
-  /** Ends the connections, of whoever still asks over one too. */
+  /** Closes all connections, including those in use. */
   close(): void {
     this.#plain.destroy();
     this.#secure?.agent.destroy();
@@ -173,12 +174,12 @@ function secureContext({ trusted, client }: Credentials): SecureContext {
   try {
     return createSecureContext({
       ca: [...trusted],
-      // A kubelet's own certificate may be named without the one that it signed it with.
+      // The kubelet's own certificate may be trusted without its issuer.
       allowPartialTrustChain: true,
       ...(client === undefined ? {} : { cert: client.certificate, key: client.key }),
     });
   } catch {
-    // What the library says of a key may hold parts of it.
+    // The library's error may quote the key.
     const files = client === undefined ? 'the trusted certificates' : `${client.file} and ${client.keyFile}`;
     const remedy = 'name a certificate and its own key, in PEM and without a passphrase';
     throw new Failure(EXIT.badData, `${files} make no client certificate; ${remedy}`);

@@ -37,19 +37,19 @@ function feedOf(...sources: readonly AutoSource[]) {
   const feed = autoPods({ sources, everyMs: 1000, deadlineMs: 5000, patienceMs: 60_000, clock });
   const told: string[] = [];
   const stop = new AbortController();
-  const follow = () => feed.watch((news) => told.push(shown(news)), stop.signal);
+  const follow = () => feed.watch((update) => told.push(shown(update)), stop.signal);
   return { feed, clock, told, follow, stop };
 }
 
-function shown(news: PodUpdate): string {
-  switch (news.kind) {
+function shown(update: PodUpdate): string {
+  switch (update.kind) {
     case 'none':
       return 'none';
     case 'unavailable':
-      return `lack: ${news.failure.message}`;
+      return `lack: ${update.failure.message}`;
     case 'pods': {
-      const warnings = news.snapshot.warnings.map(({ message }) => ` (${message})`).join('');
-      return `${news.snapshot.source}: ${news.snapshot.pods.map(({ name }) => name).join(' ')}${warnings}`;
+      const warnings = update.snapshot.warnings.map(({ message }) => ` (${message})`).join('');
+      return `${update.snapshot.source}: ${update.snapshot.pods.map(({ name }) => name).join(' ')}${warnings}`;
     }
   }
 }

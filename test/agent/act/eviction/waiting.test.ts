@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Processes, ProcessFacts } from '../../../../agent/act/eviction/processes.ts';
-import { firstProcess, thawLeftBehind } from '../../../../agent/act/eviction/terminate.ts';
+import { mainProcess, thawLeftBehind } from '../../../../agent/act/eviction/terminate.ts';
 import { waitUntil } from '../../../../agent/act/eviction/wait.ts';
 import { FakeKernel } from '../../../fakes/kernel/fake-kernel.ts';
 
@@ -62,8 +62,8 @@ describe('the first process of a container', () => {
     ['is the eldest where they are in a ring', { 40: [41, 900], 41: [40, 800] }, 41],
   ])('%s', (_, facts, expected) => {
     const pids = [...Object.keys(facts).map(Number), 99];
-    expect(firstProcess(pids, seeing(facts))).toBe(expected);
-    expect(firstProcess(pids.toReversed(), seeing(facts))).toBe(expected);
+    expect(mainProcess(pids, seeing(facts))).toBe(expected);
+    expect(mainProcess(pids.toReversed(), seeing(facts))).toBe(expected);
   });
 
   function seeing(facts: Record<number, [number, number]>): Processes {

@@ -55,15 +55,15 @@ class Listener {
   #here: ReadonlySet<string> = new Set();
   readonly #gone = new Set<string>();
 
-  told(news: PodUpdate): void {
-    if (news.kind === 'none') throw new Error('only auto may report that there is no source');
-    if (news.kind === 'unavailable') {
+  told(update: PodUpdate): void {
+    if (update.kind === 'none') throw new Error('only auto may report that there is no source');
+    if (update.kind === 'unavailable') {
       this.lacks += 1;
       this.isLacking = true;
       return;
     }
     this.isLacking = false;
-    const { pods } = news.snapshot;
+    const { pods } = update.snapshot;
     expect(new Set(pods.map(({ name }) => name)).size).toBe(pods.length);
     const uids = new Set(pods.map(({ uid }) => uid ?? ''));
     expect(uids.size).toBe(pods.length);
@@ -91,8 +91,8 @@ describe('a day of disconnects', () => {
     const listener = new Listener();
     const end = new AbortController();
     const pods = apiPods({ client: () => Promise.resolve(client), nodeName: 'node-1', clock });
-    const following = pods.watch((news) => {
-      listener.told(news);
+    const following = pods.watch((update) => {
+      listener.told(update);
     }, end.signal);
     for (let minute = 0; minute < MINUTES_OF_A_DAY; minute += 1) {
       // Bad weather for forty minutes, fair for twenty.

@@ -35,16 +35,16 @@ function source(times = 20): PodSource<SourcedSnapshot> {
 }
 
 function follow(times?: number): void {
-  following = source(times).watch((news) => told.push(shown(news)), end.signal);
+  following = source(times).watch((update) => told.push(shown(update)), end.signal);
 }
 
 /** The names of the pods, or the status and sentence of a lack. */
-function shown(news: PodUpdate): string {
-  if (news.kind === 'none') throw new Error('only auto may report that there is no source');
-  if (news.kind === 'unavailable') {
-    return `${news.failure.status} ${news.failure.message.replaceAll(server.url, 'URL')}`;
+function shown(update: PodUpdate): string {
+  if (update.kind === 'none') throw new Error('only auto may report that there is no source');
+  if (update.kind === 'unavailable') {
+    return `${update.failure.status} ${update.failure.message.replaceAll(server.url, 'URL')}`;
   }
-  return news.snapshot.pods
+  return update.snapshot.pods
     .map(({ name, phase }) => `${name}${phase === undefined ? '' : `:${phase}`}`)
     .join(' ');
 }
@@ -107,9 +107,9 @@ describe('as it should be', () => {
   it('a pod that is made anew under its name is another one', async () => {
     put('x');
     const uids: (string | undefined)[] = [];
-    following = source().watch((news) => {
-      if (news.kind === 'pods') uids.push(...news.snapshot.pods.map(({ uid }) => uid));
-      told.push(shown(news));
+    following = source().watch((update) => {
+      if (update.kind === 'pods') uids.push(...update.snapshot.pods.map(({ uid }) => uid));
+      told.push(shown(update));
     }, end.signal);
     await watched();
     remove('x');
@@ -379,7 +379,7 @@ describe('refusals', () => {
       return await pod.client();
     };
     const pods = apiPods({ client, nodeName: 'node-1', clock: hurriedClock(100) });
-    following = pods.watch((news) => told.push(shown(news)), end.signal);
+    following = pods.watch((update) => told.push(shown(update)), end.signal);
     await until('66 no credentials yet');
     held.available = true;
     await until('x');

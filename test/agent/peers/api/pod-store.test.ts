@@ -24,9 +24,9 @@ function gone(name: string, uid: string, resourceVersion: string): PodChange {
   return { kind: 'gone', pod: pod(name, uid), resourceVersion };
 }
 
-function shown(ledger: PodStore): readonly string[] {
-  const pods = podsInOrder(ledger).map(({ name, uid, phase }) => `${name}/${uid ?? ''}/${phase ?? ''}`);
-  return [ledger.resourceVersion, ...pods];
+function shown(store: PodStore): readonly string[] {
+  const pods = podsInOrder(store).map(({ name, uid, phase }) => `${name}/${uid ?? ''}/${phase ?? ''}`);
+  return [store.resourceVersion, ...pods];
 }
 
 const LISTED = storeOf([pod('x', '1')], '10');
@@ -82,8 +82,8 @@ describe('one change', () => {
   it('pods without a UID go by their names', () => {
     const reading = readPod({ metadata: { namespace: 'a', name: 'n' } });
     if (!reading.ok) throw new Error(reading.message);
-    const ledger = storeOf([reading.value], '1');
-    expect(afterChange(ledger, { kind: 'gone', pod: reading.value, resourceVersion: '2' }).pods.size).toBe(0);
+    const store = storeOf([reading.value], '1');
+    expect(afterChange(store, { kind: 'gone', pod: reading.value, resourceVersion: '2' }).pods.size).toBe(0);
   });
 });
 

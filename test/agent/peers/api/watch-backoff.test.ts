@@ -26,9 +26,9 @@ afterEach(async () => {
 
 function follow(): void {
   const pods = apiPods({ client: () => Promise.resolve(client), nodeName: 'node-1', clock });
-  following = pods.watch((news) => {
-    const names = news.kind === 'pods' ? news.snapshot.pods.map(({ name }) => name).join(' ') : '';
-    const shown = news.kind === 'unavailable' ? `lack ${news.failure.message}` : names;
+  following = pods.watch((update) => {
+    const names = update.kind === 'pods' ? update.snapshot.pods.map(({ name }) => name).join(' ') : '';
+    const shown = update.kind === 'unavailable' ? `lack ${update.failure.message}` : names;
     told.push(`${clock.nowMs()} ${shown}`);
   }, end.signal);
 }

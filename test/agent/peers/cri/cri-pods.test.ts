@@ -307,13 +307,13 @@ describe('looking again', () => {
 
 describe('following', () => {
   it('tells what appears and disappears, a lack while the runtime is away, and the list when it is back', async () => {
-    const news: PodUpdate[] = [];
+    const update: PodUpdate[] = [];
     const end = new AbortController();
     const feed = source();
     expect(feed.name).toBe(`cri:${server.socket}`);
-    const following = feed.watch((one) => news.push(one), end.signal);
+    const following = feed.watch((one) => update.push(one), end.signal);
     const last = (): string => {
-      const one = news.at(-1);
+      const one = update.at(-1);
       if (one === undefined) return 'nothing';
       return one.kind === 'pods' ? one.snapshot.pods.map(({ name }) => name).join() : one.kind;
     };
@@ -337,7 +337,7 @@ describe('following', () => {
     end.abort();
     await following;
     // A runtime that goes may be told twice: as one that breaks off, and as one whose socket is gone.
-    const turns = news.map(({ kind }) => kind).filter((kind, index, all) => kind !== all[index - 1]);
+    const turns = update.map(({ kind }) => kind).filter((kind, index, all) => kind !== all[index - 1]);
     expect(turns).toEqual(['pods', 'unavailable', 'pods', 'unavailable', 'pods']);
   });
 });

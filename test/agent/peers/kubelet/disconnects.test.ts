@@ -124,15 +124,15 @@ class Listener {
   lists = 0;
   lacks = 0;
 
-  hear(news: PodUpdate): void {
-    if (news.kind === 'none') throw new Error('only auto may report that there is no source');
-    if (news.kind === 'unavailable') {
-      expect(news.failure.message).not.toBe(this.lack);
-      this.lack = news.failure.message;
+  hear(update: PodUpdate): void {
+    if (update.kind === 'none') throw new Error('only auto may report that there is no source');
+    if (update.kind === 'unavailable') {
+      expect(update.failure.message).not.toBe(this.lack);
+      this.lack = update.failure.message;
       this.lacks += 1;
       return;
     }
-    const told = news.snapshot.pods.map(({ name, uid }) => `${name} ${uid ?? ''}`);
+    const told = update.snapshot.pods.map(({ name, uid }) => `${name} ${uid ?? ''}`);
     expect(new Set(told).size).toBe(told.length);
     // The same list is told again only where a lack was told in between.
     if (this.lack === undefined) expect(told).not.toEqual(this.pods);
@@ -151,8 +151,8 @@ it.each([1, 2])(
     const listener = new Listener();
     const stop = new AbortController();
     const pods = kubeletPods(kubelet, { everyMs: EVERY_MS, clock });
-    const over = pods.watch((news) => {
-      listener.hear(news);
+    const over = pods.watch((update) => {
+      listener.hear(update);
     }, stop.signal);
     let upSinceMs = 0;
     while (clock.nowMs() < DAY_MS) {

@@ -176,8 +176,8 @@ describe('a kubelet that is followed', () => {
   beforeEach(() => {
     told = [];
     stop = new AbortController();
-    over = source().watch((news) => {
-      told.push(textOf(news));
+    over = source().watch((update) => {
+      told.push(textOf(update));
       waiting?.();
     }, stop.signal);
   });
@@ -186,8 +186,8 @@ describe('a kubelet that is followed', () => {
     await over;
   });
 
-  function textOf(news: PodUpdate): string {
-    return news.kind === 'pods' ? news.snapshot.pods.map(({ name }) => name).join(' ') : news.kind;
+  function textOf(update: PodUpdate): string {
+    return update.kind === 'pods' ? update.snapshot.pods.map(({ name }) => name).join(' ') : update.kind;
   }
 
   async function toldTimes(count: number): Promise<void> {
