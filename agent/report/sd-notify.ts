@@ -32,11 +32,11 @@ export function serviceManager(
 
 function unavailableReason(address: string, native: Native | NativeUnavailable): string | undefined {
   if (!isNative(native)) {
-    return `the service manager waits for news and cannot be told any: ${native.lack}`;
+    return `the service manager expects notifications, which cannot be sent: ${native.lack}`;
   }
   return address.startsWith('/') || address.startsWith('@')
     ? undefined
-    : `NOTIFY_SOCKET is ${JSON.stringify(address)}, which is no Unix socket: the service manager is told nothing`;
+    : `NOTIFY_SOCKET is ${JSON.stringify(address)}, which is not a Unix socket: the service manager is not notified`;
 }
 
 /** sd_watchdog_enabled(3): a watchdog that is meant for another process is ignored. */

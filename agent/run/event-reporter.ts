@@ -115,7 +115,7 @@ export class EventReporter {
       if (!this.#sinks.includes(sink)) return;
       this.#sinks = this.#sinks.filter((other) => other !== sink);
       const why = error instanceof Error ? error.message : String(error);
-      const sentence = `${sink.name} failed and is told nothing more: ${why}`;
+      const sentence = `${sink.name} failed and receives no more events: ${why}`;
       // Let the other sinks first receive the event on which this one failed.
       await Promise.resolve();
       await this.event({ kind: 'trouble', part: 'audit', sentence, over: false });

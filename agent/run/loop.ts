@@ -58,8 +58,8 @@ export function statusLine({ agent, decision, memoryQos, podCount, tookMs }: Tic
   const mode = agent.evictions === 'on' ? agent.mode : `${agent.mode}, evictions ${agent.evictions}`;
   const conditions = decision.conditions.length === 0 ? 'no pressure' : decision.conditions.join(', ');
   const blind = agent.blindTicks === 0 ? [] : ['blind'];
-  const slow = tookMs < SLOW_MS ? [] : [`slow: the last look took ${Math.round(tookMs / 1000)} s`];
-  const configuration = agent.configurationValid ? [] : ['the configuration on disk is refused'];
+  const slow = tookMs < SLOW_MS ? [] : [`slow: the last tick took ${Math.round(tookMs / 1000)} s`];
+  const configuration = agent.configurationValid ? [] : ['the configuration on disk was rejected'];
   const values =
     memoryQos === undefined
       ? []

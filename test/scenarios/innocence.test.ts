@@ -96,9 +96,11 @@ describe('trouble with the API server', () => {
       expect(new Set(shop.requests)).toEqual(new Set(['hog']));
       expect(shop.requests.length).toBeLessThan(30);
       expect(
-        shop.log.filter((line) => !line.startsWith('nobody')).map((line) => line.split(/[:;,]/)[0]),
+        shop.log
+          .filter((line) => !line.startsWith('no eviction for'))
+          .map((line) => line.split(/[:;,]| \(was: /)[0]),
       ).toEqual([
-        'MemoryPressure begins (memory.available)',
+        'MemoryPressure is True (memory.available)',
         'evicting shop/hog',
         'evictor',
         'evicted shop/hog',
@@ -297,7 +299,7 @@ it('does not report a resumed eviction as failed while it is pending', async () 
     },
   ]);
   const failures = () =>
-    shop.log.filter((line) => !line.startsWith('nobody') && line.includes('still there'));
+    shop.log.filter((line) => !line.startsWith('no eviction for') && line.includes('still there'));
   for (let second = 0; second < 40; second += 1) {
     await shop.run(1);
     expect(failures().length + shop.node.turn.pending.length).toBeLessThan(2);

@@ -31,7 +31,7 @@ export function faultsOfBeginning(call: Call, witness: Witness): readonly string
   ].map((fault) => `${name} is told to go: ${fault}`);
 }
 
-/** What is wrong with seeing through what a former process had begun: the same pod in the same cgroup, in its time. */
+/** Violations in resuming an earlier process's eviction: it must be the same pod in the same cgroup, and not overdue. */
 export function faultsOfSeeingThrough(
   { target, seen, rules }: Call,
   stored: PendingEviction,
@@ -54,7 +54,7 @@ export function faultsOfSeeingThrough(
   ].map((fault) => `the eviction of ${name} is seen through: ${fault}`);
 }
 
-/** A pod that may not go, or of which too little is known. */
+/** A pod that is not eligible for eviction, or of which too little is known. */
 function faultsOfPod({ target: { pod }, seen, rules: { policy } }: Call): readonly string[] {
   const why = whyNot(pod, policy);
   const { pods, ageMs = 0 } = seen.pods ?? { pods: undefined };

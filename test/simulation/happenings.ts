@@ -23,7 +23,7 @@ interface WorldParts {
   readonly sight: SimVisibility;
   readonly api: SimApi;
   readonly count: (what: string) => void;
-  /** The thresholds that are in force, and what pods that were told to go still hold: numbers worth coming close to. */
+  /** The thresholds in force, and what evicted pods still hold: boundary values worth approaching. */
   readonly thresholds: () => readonly Threshold[];
   readonly comingBack: (signal: SimSignal) => bigint;
 }
@@ -38,11 +38,11 @@ const SAMPLINGS = [
   [1, 'absent'],
 ] as const satisfies readonly (readonly [number, Sampling])[];
 
-/** What goes on at a node besides the agent: a step is one thing that happens, drawn from the seed. */
+/** What happens on a node apart from the agent: each step is one event, drawn from the seed. */
 export class World {
   readonly #parts: WorldParts;
   #serial = 0;
-  /** The pods that should run, as whoever owns them says. */
+  /** The pods that should run, according to their owners. */
   #wanted: Pod[] = [];
   /** The pod that every list lacks. */
   #unlisted: string | undefined;
@@ -88,7 +88,7 @@ export class World {
     if (random.chance(0.7)) this.#publish();
   }
 
-  /** The numbers change between two looks of one tick. */
+  /** The numbers change between a tick's reading and its recheck. */
   jolt(): void {
     if (this.#parts.random.chance(0.5)) this.#relax();
     else this.#grow();

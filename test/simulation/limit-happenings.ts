@@ -69,7 +69,7 @@ export class LimitWorld {
     this.#parts.random.weighted(this.#steps, () => undefined)();
   }
 
-  /** Somebody writes a value of his own. */
+  /** Another writer changes a value. */
   #change(place: Place | undefined): void {
     const { node, random, promises } = this.#parts;
     const group = place === undefined ? undefined : node.limitsOf(place.cgroup);
@@ -81,7 +81,7 @@ export class LimitWorld {
     promises.dirtied({ ...place, inode: group.inode }, before, text);
   }
 
-  /** Somebody who does so again and again. */
+  /** Another writer does so repeatedly. */
   #fight(): void {
     const { random, time } = this.#parts;
     const place = this.#somePlace();

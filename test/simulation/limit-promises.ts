@@ -14,19 +14,19 @@ interface Parts {
   readonly broken: (sentence: string) => void;
 }
 
-/** What somebody else wrote over a value of ours. */
+/** What another writer wrote over a value of ours. */
 interface Dirt {
   readonly text: string;
-  /** What was there, written by this very process and settled: then it is drift, and has to be told. */
+  /** The previous value, if this very process wrote it and it had settled: then this is drift, and must be reported. */
   readonly settled: string | undefined;
   isTold: boolean;
 }
 
 /** How long a failure excuses that values are not as they should be: it is tried again after a while, not at once. */
 const EXCUSED_MS = 60_000;
-/** So many looks in a row may find a value other than it should be and do nothing about it. */
+/** This many reconciles in a row may find a wrong value without correcting it. */
 const PATIENT_LOOKS = 40;
-/** A look at limits comes once an interval, ten times as rarely as the quickest ticks. */
+/** Limits are reconciled once per interval, a tenth as often as the fastest ticks. */
 const PATIENT_TICKS = 15;
 
 /** What the world knows of limit files whichever agent writes them, and what it holds each agent to. */
@@ -35,16 +35,16 @@ export class LimitPromises implements LimitWitness {
   /** What each file of each cgroup read before nodeqos came to it, by `targetKey` and inode. */
   readonly #originals = new Map<string, string>();
   readonly #dirt = new Map<string, Dirt>();
-  /** Places that somebody else changed, or that could not be read or written, until nodeqos has written them. */
+  /** Files that another writer changed, or that could not be read or written, until nodeqos has written them. */
   readonly #disturbed = new Set<string>();
   #excusedUntilMs = 0;
   #journal: Journal | undefined;
   #desired: ReadonlyMap<string, string> = new Map();
-  /** What was wanted when what is being written was begun. */
+  /** The desired values when the writes in flight were started. */
   #planned: ReadonlyMap<string, string> = new Map();
   readonly #writing = new Map<string, MemoryFile>();
   readonly #leftAloneUntilMs = new Map<string, number>();
-  /** What this process has written and nobody touched since. */
+  /** What this process has written, and is unchanged since. */
   readonly #settled = new Map<string, string>();
   readonly #waiting = new Map<string, number>();
   /** Written, by a write that is not over yet. */
@@ -128,7 +128,7 @@ export class LimitPromises implements LimitWitness {
     this.#excusedUntilMs = this.#parts.nowMs() + EXCUSED_MS;
   }
 
-  /** Somebody else has written a file. */
+  /** Another writer has written a file. */
   dirtied(place: PinnedLimitTarget, before: string, text: string): void {
     const key = targetKey(place);
     const isOurs = this.#settled.get(ownKey(place)) === before && this.#desired.get(key) === before.trim();
@@ -227,7 +227,7 @@ export class LimitPromises implements LimitWitness {
     const known = this.#originals.get(ownKey(place));
     const record = this.#journal?.records.get(key);
     const isOurs = record?.inode === place.inode;
-    // What was changed between the look and the write counts as changed after it: nobody can tell.
+    // A change between the read and the write counts as one after the write: they are indistinguishable.
     this.#originals.set(ownKey(place), known ?? (isOurs ? record.before : before));
     if (!isOurs || this.#disturbed.has(key) || record.before === (known ?? before)) return;
     this.#break(`the journal has ${record.before.trim()} for ${key}, which read ${(known ?? before).trim()}`);

@@ -18,7 +18,7 @@ import { amountOf, type Expected, fresh, isShort, Reference } from './reference.
 import type { Attempt } from './restraints.ts';
 import type { Witness } from './witness.ts';
 
-/** What one process of the agent may be held to; asked for anew each time, since a reload changes it. */
+/** The rules that one process of the agent must follow; fetched on each use, since a reload changes them. */
 interface Duties {
   readonly rules: EvictionRules;
   readonly mode: 'dry-run' | 'enforce';
@@ -71,7 +71,7 @@ export class Promises {
     );
   }
 
-  /** How much the pods that were told to go still hold, for whoever wants to come close to it. */
+  /** How much evicted pods still hold, for choosing boundary values. */
   comingBack(signal: Parameters<typeof amountOf>[0]): bigint {
     const releases = [...this.#reference.pending.values()];
     return releases.reduce((sum, { usage }) => sum + (amountOf(signal, usage) ?? 0n), 0n);
@@ -233,7 +233,7 @@ export class Promises {
     }
   }
 
-  /** The same by the numbers of the second look. */
+  /** The same with the readings of the recheck. */
   #standsAgain({ cause }: NonNullable<Expected['victim']>, seen: Seen): boolean {
     if (cause === 'storage') return true;
     const [one, second] = seen.signals;
@@ -248,12 +248,12 @@ export class Promises {
   #refusalsOnRecord({ decision }: TickRecord, expected: Expected): void {
     const said = new Set<string>(decision.withheld.map(({ signal }) => signal));
     for (const one of decision.withheld) {
-      // Routine waiting is on record once, whoever is waited for by now.
+      // Routine waiting is recorded once, even if the awaited pod changes.
       const recorded = this.#noEviction.get(topicOf(one));
       const isOnRecord = one.waitsFor === undefined ? recorded === one.why : recorded !== undefined;
       if (!isOnRecord) this.#break(`no record says of ${one.signal}: ${one.why}`);
     }
-    // Where a second look has kept one from going, the others come with the next tick.
+    // If a recheck cancelled one eviction, the others follow with the next tick.
     if (decision.evictions.length > 0 || expected.victim !== undefined) return;
     for (const id of expected.past) {
       const signal = id.split(' ')[0] ?? id;
@@ -288,7 +288,7 @@ export class Promises {
     this.#same(`what became of ${name}`, outcome, ended?.outcome ?? outcome);
     if (this.isEnding) return;
     this.#witness.told.delete(name);
-    // Of one that a former process had begun, that its cgroup is another one by now is seen at once.
+    // For a resumed eviction, a recreated cgroup is noticed at once.
     const atMs = ended?.atMs ?? this.seen().placedAtMs.get(pod) ?? this.#parts.nowMs();
     const attempt = this.#attempts.get(name) ?? { startedAtMs: this.seen().atMs ?? 0, isFallback: false };
     this.#reference.ended(order, outcome, { atMs, ...attempt }, rules.policy);

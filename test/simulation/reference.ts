@@ -59,7 +59,7 @@ export class Reference {
   readonly #samplesMs = new Map<Signal, number>();
   pending = new Map<string, PendingEviction>();
   #backOffMs = new Map<string, number>();
-  /** Before there is a list of pods, nothing is made of what a former process had begun. */
+  /** An earlier process's evictions are not evaluated until there is a pod list. */
   #hasList = false;
   #usage: UsageByUid | undefined;
   /** What the pods that were on their way out at the start of the tick had used, by cgroup UID. */
@@ -88,7 +88,7 @@ export class Reference {
     if (this.restraints.ended(order, outcome, atMs, attempt)) this.#backOffMs.delete(name);
     if (known?.goneAtMs !== undefined) this.pending.set(name, known);
     if (known?.goneAtMs !== undefined || outcome.kind !== 'gone' || cause.kind !== 'threshold') return;
-    // Its list has told before that it is gone, and all that it used is back.
+    // The pod list showed it as gone earlier, and all that it used has been freed.
     if (known === undefined && !wasPassedOver) return;
     const shortage = {
       signal: cause.threshold.signal,
@@ -151,7 +151,7 @@ export class Reference {
     };
   }
 
-  /** Whether the release of pods that were told to go ends a shortage, by the numbers of this reading. */
+  /** Whether what evicted pods will free ends the shortage in this reading. */
   covers(
     threshold: Threshold,
     reading: SignalReading,
@@ -208,7 +208,7 @@ export class Reference {
   }
 
   /** Who is not on a list that is new has gone, at the end of its time at the latest. */
-  /** Who went while no process looked is not waited for: nobody knows when that was. */
+  /** A pod that disappeared while no agent ran is not waited for, since the time is unknown. */
   #firstList(look: CachedPods | undefined, policy: EvictionPolicy): void {
     if (this.#hasList || look?.pods === undefined) return;
     this.#hasList = true;
@@ -237,7 +237,7 @@ export class Reference {
     const listed = new Set(pods.filter((pod) => !isFinished(pod)).map(nameOf));
     const { failures } = this.restraints;
     for (const name of failures.keys()) if (!listed.has(name)) failures.delete(name);
-    // Nobody is gone for not being on a list that is too old.
+    // A pod that is missing from a stale list does not count as gone.
     const isThere = (name: string): boolean => ageMs > policy.maxPodListAgeMs || listed.has(name);
     for (const [name, release] of this.pending) {
       if (release.goneAtMs !== undefined) continue;
@@ -517,7 +517,7 @@ export function atLeast(before: PodUsage | undefined, now: PodUsage): PodUsage {
   return largest;
 }
 
-/** What a pod that was told to go still owes: all that it used, but for what a pod that is gone is seen to have given back. */
+/** What an evicted pod has yet to free: all that it used, less what it is seen to have freed once it is gone. */
 function stillOwed({ usage, shortage, goneAtMs }: PendingEviction, signal: Signal): bigint {
   const used = amountOf(signal, usage) ?? 0n;
   if (goneAtMs === undefined || shortage?.signal !== signal) return used;

@@ -57,7 +57,7 @@ export class Restraints {
     });
   }
 
-  /** Gives whether the pod keeps its place in line. */
+  /** Returns whether the pod keeps its place in line. */
   ended(order: EvictionOrder, outcome: EvictionOutcome, atMs: number, attempt: Attempt): boolean {
     const name = nameOf(order.pod);
     const keepsPlace = outcome.kind === 'unreachable' || (attempt.isFallback && outcome.kind === 'refused');

@@ -54,7 +54,7 @@ export interface AgentParts {
   readonly limitState: SimLimitState;
   readonly limitPromises: LimitPromises;
   readonly story: Story;
-  /** What a look at the configuration gives; undefined: it is refused. */
+  /** The result of reading the configuration; undefined if it is rejected. */
   configured(): SimSettings | undefined;
   readonly first: SimSettings;
   /** A sink that is not worth the agent fails. */
@@ -155,7 +155,7 @@ export class SimulatedAgent {
     );
   }
 
-  /** Goes on until it is killed or told to end. */
+  /** Runs until it is killed or stopped. */
   start(): void {
     const { witness, time } = this.#parts;
     this.#evictions.adopt(witness.stored, witness.storedRecent);
@@ -180,7 +180,7 @@ export class SimulatedAgent {
     });
   }
 
-  /** Told to end: lets go of what it can. */
+  /** A graceful shutdown: releases what it can. */
   stop(): void {
     this.promises.isEnding = true;
     this.#stopping.abort();

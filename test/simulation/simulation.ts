@@ -164,7 +164,7 @@ class Simulation {
     };
   }
 
-  /** Told to end, and gone for good a moment later. */
+  /** Asked to stop, and gone for good a moment later. */
   #end(): void {
     this.#count('ends');
     const lifeline = this.#lifeline;

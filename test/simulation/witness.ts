@@ -4,15 +4,15 @@ import type { Seen } from '../fakes/simulation/sim-reader.ts';
 import { isFinished, nameOf } from './pod-rules.ts';
 import { amountOf, atLeast, isOver } from './reference.ts';
 
-/** An order as it stands on record, and since when. */
+/** An order as it was recorded, and when. */
 export interface Recorded {
   readonly order: EvictionOrder;
   readonly atMs: number;
 }
 
-/** What survives an agent: who was told to go, what is on record, what the disk has. */
+/** What survives an agent: which pods were evicted, the records, the disk. */
 export class Witness {
-  /** Pods that were told to go, as the world knows it: whatever the agent remembers. */
+  /** The pods that were really evicted, whatever the agent remembers. */
   readonly told = new Map<string, PendingEviction>();
   readonly recorded = new Map<string, Recorded>();
   /** What is on disk. */
@@ -46,7 +46,7 @@ export class Witness {
     }
   }
 
-  /** Whoever is on the way out and gives back enough to end the shortage that an order is for; undefined: nobody. */
+  /** The terminating pods that free enough to end the shortage behind an order; undefined if they do not. */
   whoCovers({ cause }: EvictionOrder, seen: Seen, nowMs: number): string | undefined {
     if (cause.kind !== 'threshold') return undefined;
     const { value, signal } = cause.threshold;
@@ -63,7 +63,7 @@ export class Witness {
     return isEnough ? going.map(([name]) => name).join(', ') : undefined;
   }
 
-  /** Whether a pod was told to go, is there, and may still take its time. */
+  /** Whether a pod was evicted, is still there, and is not overdue yet. */
   isGoing(name: string, { pods }: Seen, nowMs: number): boolean {
     const release = this.told.get(name);
     const isListed = pods?.pods?.some((pod) => nameOf(pod) === name && !isFinished(pod)) === true;

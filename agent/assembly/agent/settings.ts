@@ -66,7 +66,7 @@ export function rejectPathsInCgroupfs(
 ): void {
   for (const { path, option, key } of createdPaths(settings, question, stateFolder)) {
     if (!isInCgroupFilesystem(path, cgroupMountPath)) continue;
-    const why = `lies among cgroups (the mount is ${cgroupMountPath}), where a new folder is a new cgroup; name a place outside of the mount`;
+    const why = `is in the cgroup filesystem (mounted at ${cgroupMountPath}), where a new directory is a new cgroup; choose a path outside the mount`;
     if (option !== undefined) throw new Failure(EXIT.usage, `${option} ${path} ${why}`);
     throw new Failure(
       EXIT.badConfiguration,

@@ -78,7 +78,7 @@ function oldPodsWarning(node: NodeSetup, maxAgeMs: number, wallMs: number): read
   const changedMs = file === undefined ? undefined : statSync(file, { throwIfNoEntry: false })?.mtimeMs;
   if (file === undefined || changedMs === undefined || wallMs - changedMs <= maxAgeMs) return [];
   const age = humanDuration(wallMs - changedMs);
-  return [warning('pods-file-old', `${file} was last changed ${age} ago; it is taken for what runs now`)];
+  return [warning('pods-file-old', `${file} was last changed ${age} ago; it is assumed to be current`)];
 }
 
 /** Warns that `taints.evict` evicts nothing in dry-run. In enforce, the eviction mode is reported instead. */
@@ -88,14 +88,14 @@ function dryTaintsWarning(
 ): readonly Warning[] {
   const { evictions, because } = resolvedMode.taints;
   if (!taints.evict || evictions === 'on' || mode === 'enforce') return [];
-  const message = `evictions for taints (taints.evict) stay dry: ${because ?? 'evictions are dry'}`;
+  const message = `evictions for taints (taints.evict) are dry-run only: ${because ?? 'evictions are not enabled'}`;
   return [warning('taint-evictions-dry', message)];
 }
 
 /** The configuration allows this, but a kubelet that does not know of the eviction restarts the pod's containers. */
 function kubeletRestartWarning({ evictions, evictor, kubelet }: AgentEvictionMode): readonly Warning[] {
   if (evictions !== 'on' || evictor !== 'cri' || kubelet === undefined) return [];
-  const message = `${kubelet}, which starts again what the evictor cri ends; eviction.evictor: api tells whoever owns the pod`;
+  const message = `${kubelet}, which restarts what the evictor cri stops; eviction.evictor: api notifies the owner of the pod`;
   return [warning('evictor-beside-kubelet', message)];
 }
 

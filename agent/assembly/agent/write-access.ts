@@ -112,7 +112,7 @@ export class NodeWriteAccess {
     this.#triedAtMs = undefined;
     await this.#deps.reporter.trouble(
       'lock',
-      'the lock was removed by somebody else; no limit is written without it',
+      'the lock was removed by another process; no limit is written without it',
     );
   }
 

@@ -158,7 +158,8 @@ class AuditFile {
 
 function sentenceOf(file: string, { failed, notRotated }: Appended): string | undefined {
   if (failed !== undefined) return `${file} cannot be written (${errorText(failed)}); records wait`;
-  if (notRotated !== undefined) return `${file} cannot be put aside (${errorText(notRotated)}) and grows on`;
+  if (notRotated !== undefined)
+    return `${file} cannot be rotated (${errorText(notRotated)}) and keeps growing`;
   return undefined;
 }
 
@@ -173,17 +174,17 @@ function errorText(code: string): string {
     case 'EPERM':
       return 'permission denied';
     case 'ELOOP':
-      return 'it is a link in a folder that another user can write to';
+      return 'it is a link in a directory that another user can write to';
     case 'EISDIR':
-      return 'it is a folder';
+      return 'it is a directory';
     case 'ENOENT':
-      return 'its folder is not there and cannot be made';
+      return 'its directory does not exist and cannot be created';
     case 'ENOTDIR':
     case 'EEXIST':
-      return 'a part of its path is no folder';
+      return 'a part of its path is not a directory';
     case 'ENXIO':
     case 'EAGAIN':
-      return 'nobody reads it';
+      return 'it has no reader';
     default:
       return code;
   }

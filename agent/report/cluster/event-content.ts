@@ -103,7 +103,7 @@ function reasonAndMessage(
     case 'refused':
       return [
         'EvictionRefused',
-        `nodeqos wants to evict this pod, and may not: ${withoutFullStop(outcome.why)}. ${order.message}`,
+        `nodeqos tried to evict this pod and was refused: ${withoutFullStop(outcome.why)}. ${order.message}`,
       ];
     case 'unreachable':
       return [
@@ -113,7 +113,7 @@ function reasonAndMessage(
     case 'still-there':
       return [
         'EvictionFailed',
-        `nodeqos evicts this pod, and it is still there: ${withoutFullStop(outcome.why)}. ${order.message}`,
+        `nodeqos evicted this pod, but it is still there: ${withoutFullStop(outcome.why)}. ${order.message}`,
       ];
     case 'gone':
     case 'dry-run':

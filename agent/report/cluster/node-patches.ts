@@ -84,7 +84,7 @@ export function marksText(node: PlainRecord, nodeName: string): string | undefin
       : [`kubectl taint node ${nodeName} ${taints.map((key) => `${key}-`).join(' ')}`]),
     ...(conditions.length === 0 ? [] : [`kubectl edit node ${nodeName} --subresource=status`]),
   ].join(' and ');
-  return `the Node ${nodeName} still has ${what} of nodeqos; a run in enforce that ends properly takes them off, or ${ways}`;
+  return `the Node ${nodeName} still has ${what} of nodeqos; a run in enforce that shuts down cleanly removes them, or ${ways}`;
 }
 
 function ownConditions(node: PlainRecord): ReadonlyMap<string, PlainRecord> {
@@ -122,7 +122,7 @@ function reasonAndMessage(condition: NodeCondition, status: ConditionStatus): Re
     case 'False':
       return { reason: 'NoEvictionThresholdMet', message: `no eviction threshold of ${what} is met` };
     case 'Unknown':
-      return { reason: 'SignalsNotRead', message: `what there is of ${what} could not be read` };
+      return { reason: 'SignalsNotRead', message: `the available ${what} could not be read` };
   }
 }
 

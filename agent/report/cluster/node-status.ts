@@ -161,7 +161,7 @@ class NodeStatusSink implements ClosableSink {
       const result = await this.#syncOnce(desired);
       if (result.kind !== 'conflict') return result.kind === 'failed' ? result.sentence : undefined;
     }
-    return `the taints of the Node ${this.#deps.nodeName} are changed by somebody else all the time; they are tried again later`;
+    return `the taints of the Node ${this.#deps.nodeName} keep conflicting with other updates; the patch is retried later`;
   }
 
   async #syncOnce(desired: DesiredConditions): Promise<SyncResult> {

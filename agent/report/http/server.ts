@@ -151,7 +151,7 @@ interface Reply {
 async function replyTo(request: IncomingMessage, handlers: RouteHandlers): Promise<Reply> {
   const { method, url = '/', socket, headers } = request;
   if (!isTrustedHost(headers.host, socket.localAddress)) {
-    return { status: 403, text: 'this name is not one of this machine\n' };
+    return { status: 403, text: 'the Host header does not name this machine\n' };
   }
   if (method !== 'GET' && method !== 'HEAD') {
     return { status: 405, text: 'only GET and HEAD are answered here\n' };
@@ -195,12 +195,12 @@ function cannotListen(listen: string, code: string): string {
     case 'EADDRNOTAVAIL':
     case 'ENOTFOUND':
     case 'EAI_AGAIN':
-      return `${listen} is no address of this machine`;
+      return `${listen} is not an address of this machine`;
     case 'ENOENT':
     case 'ENOTDIR':
-      return `${listen}: there is no such folder for the socket`;
+      return `${listen}: there is no such directory for the socket`;
     default:
-      return `${listen} cannot be listened at (${code})`;
+      return `cannot listen on ${listen} (${code})`;
   }
 }
 

@@ -12,7 +12,7 @@ export async function clearStaleSocket(path: string): Promise<string | undefined
   if (what === 'missing') {
     // Node.js would report a missing directory as a permission error.
     const isThere = (await kindOf(dirname(path))) !== 'missing';
-    return isThere ? undefined : `unix:${path}: there is no such folder for the socket`;
+    return isThere ? undefined : `unix:${path}: there is no such directory for the socket`;
   }
   if (what === 'other') return `unix:${path} is not a socket, so it is left as it is; move it away`;
   const isInUse = await hasListener(path);

@@ -108,20 +108,20 @@ function reloadLine({ ok, changes, error }: EventOf<'reload'>): Line {
     return {
       level: 'error',
       isTrouble: true,
-      text: `the new configuration is refused and the last good one stays: ${why}`,
+      text: `configuration rejected, the previous one stays in force: ${why}`,
     };
   }
   const text =
     changes.length === 0
-      ? 'the configuration was read again; nothing changed'
-      : `the configuration changed: ${changes.join('; ')}`;
+      ? 'configuration reloaded; nothing changed'
+      : `configuration reloaded: ${changes.join('; ')}`;
   return { level: 'info', text };
 }
 
 function conditionLine({ type, status, signals }: EventOf<'condition'>): Line {
-  if (!status) return { level: 'notice', text: `${type} is over` };
+  if (!status) return { level: 'notice', text: `${type} is False` };
   const because = signals.length === 0 ? '' : ` (${signals.join(', ')})`;
-  return { level: 'warning', text: `${type} begins${because}` };
+  return { level: 'warning', text: `${type} is True${because}` };
 }
 
 function appliedLine({ written, failed, wanted }: EventOf<'plan-applied'>): Line {
@@ -148,9 +148,9 @@ function writeLine(event: EventOf<'write'>): Line {
     case 'wanted':
       return { level: 'info', text: `would write ${change} (${reason})` };
     case 'vanished':
-      return { level: 'debug', text: `${change} is left out: the cgroup is gone` };
+      return { level: 'debug', text: `${change} skipped: the cgroup is gone` };
     case 'failed':
-      return { level: 'error', isTrouble: true, text: `${change} failed: ${error ?? 'for no reason given'}` };
+      return { level: 'error', isTrouble: true, text: `${change} failed: ${error ?? 'unknown error'}` };
   }
 }
 
@@ -161,7 +161,7 @@ function writerText({ writer, because }: EventOf<'write'>): string {
 
 function driftText(event: EventOf<'drift'>): string {
   const { file, wrote, found, leftAlone } = event;
-  const change = `somebody changed ${file} of ${nameOf(event)}: ${wrote} was written, ${found} is there`;
+  const change = `drift in ${file} of ${nameOf(event)}: wrote ${wrote}, found ${found}`;
   if (leftAlone === undefined) return change;
   return `${change}; left alone for ${humanDuration(leftAlone.forMs)}, likely written by ${leftAlone.likelyWriter}`;
 }
@@ -169,7 +169,7 @@ function driftText(event: EventOf<'drift'>): string {
 function withheldText(event: EventOf<'no-eviction'>): string {
   return 'taint' in event
     ? `${podName(event.pod)} is not evicted for the taint ${taintText(event.taint)}: ${event.why}`
-    : `${event.pod === undefined ? 'nobody is' : `${event.pod} is not`} evicted for ${event.signal}: ${event.why}`;
+    : `${event.pod === undefined ? 'no eviction' : `${event.pod} is not evicted`} for ${event.signal}: ${event.why}`;
 }
 
 /** A request that is merely repeated has its audit record, but no line at the default level. */
@@ -249,7 +249,7 @@ function orderText(order: EvictionOrder): string {
 
 /** A controller recreates its pods, here or elsewhere. A bare pod is lost, which its owner needs to know. */
 function barePodNote({ pod }: EvictionOrder): readonly string[] {
-  return pod.controllerKind === undefined ? ['nothing controls it, so it does not come back'] : [];
+  return pod.controllerKind === undefined ? ['it has no controller, so it will not be recreated'] : [];
 }
 
 /** Active page cache and kernel memory make MemAvailable differ from the signal, and an on-call engineer needs both. */
@@ -277,8 +277,8 @@ function causeText(cause: EvictionCause): string {
 
 function troubleLine({ part, sentence, over }: EventOf<'trouble'>): Line {
   if (over) {
-    const now = RECOVERY.get(part) ?? `${part} works again`;
-    return { level: 'notice', isTrouble: true, text: `${now}; it was: ${sentence}` };
+    const now = RECOVERY.get(part) ?? `${part}: recovered`;
+    return { level: 'notice', isTrouble: true, text: `${now} (was: ${sentence})` };
   }
   return { level: SEVERITY.get(part) ?? 'error', isTrouble: true, text: `${part}: ${sentence}` };
 }

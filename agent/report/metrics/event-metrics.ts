@@ -38,13 +38,13 @@ export class EventMetrics {
   constructor({ Counter, Gauge, Histogram }: MetricKinds, registers: Registry[]) {
     this.#evictions = new Counter({
       name: 'nodeqos_evictions_total',
-      help: 'Evictions that ended, by the signal, storage limit or taint behind them and by what became of them.',
+      help: 'Evictions that ended, by the signal, storage limit or taint behind them and by outcome.',
       labelNames: ['signal', 'outcome'],
       registers,
     });
     this.#withheld = new Counter({
       name: 'nodeqos_evictions_withheld_total',
-      help: 'Times that nobody was evicted although a threshold was past its grace, or a pod stayed in spite of a taint; counted once per change of the reason.',
+      help: 'Times that no pod was evicted although a threshold was past its grace period, or a pod stayed in spite of a taint; counted once per change of the reason.',
       labelNames: ['signal'],
       registers,
     });
@@ -68,19 +68,19 @@ export class EventMetrics {
     });
     this.#writes = new Counter({
       name: 'nodeqos_memory_qos_writes_total',
-      help: 'Writes of cgroup files by what became of them; wanted: kept from happening by dry-run.',
+      help: 'Writes of cgroup files by outcome; wanted: skipped by dry-run.',
       labelNames: ['file', 'outcome'],
       registers,
     });
     this.#drifts = new Counter({
       name: 'nodeqos_memory_qos_drifts_total',
-      help: 'Values that somebody else changed after nodeqos had written them.',
+      help: 'Values that another writer changed after nodeqos had written them.',
       labelNames: ['file'],
       registers,
     });
     this.#leftAlone = new Counter({
       name: 'nodeqos_memory_qos_left_alone_total',
-      help: 'Times that a value was left alone for a while because somebody else kept changing it.',
+      help: 'Times that a value was left alone for a while because another writer kept changing it.',
       labelNames: ['file'],
       registers,
     });

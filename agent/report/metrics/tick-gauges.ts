@@ -57,7 +57,7 @@ const thresholdGauges: readonly TickGauge[] = [
   ),
   ofThresholds(
     'nodeqos_threshold_in_grace',
-    'Whether a threshold is met and waits for the end of its grace.',
+    'Whether a threshold is met and still within its grace period.',
     ({ inGrace }) => Number(inGrace),
   ),
   ofThresholds(
@@ -87,7 +87,7 @@ const pressureGauges: readonly TickGauge[] = [
   },
   single(
     'nodeqos_kernel_memory_available_bytes',
-    'What the kernel takes for available (MemAvailable of /proc/meminfo), in bytes.',
+    'Available memory as the kernel estimates it (MemAvailable of /proc/meminfo), in bytes.',
     ({ memAvailableBytes }) => memAvailableBytes,
   ),
   {
@@ -118,11 +118,7 @@ const podGauges: readonly TickGauge[] = [
     "What a QoS class' cgroups use (memory.current), in bytes.",
     ({ usageBytes }) => usageBytes,
   ),
-  single(
-    'nodeqos_evictions_pending',
-    'Pods that were told to go and have not gone yet.',
-    ({ pending }) => pending.length,
-  ),
+  single('nodeqos_evictions_pending', 'Evicted pods that are not gone yet.', ({ pending }) => pending.length),
   single(
     'nodeqos_taint_evictions_waiting',
     'Pods that a NoExecute taint of the node lets stay for a while or that are due; no series where taints do not evict.',
@@ -130,7 +126,7 @@ const podGauges: readonly TickGauge[] = [
   ),
   {
     name: 'nodeqos_memory_qos_values',
-    help: 'Planned values of cgroup files by where they stand; no series while Memory QoS is off.',
+    help: 'Planned values of cgroup files by state; no series while Memory QoS is off.',
     labelNames: ['state'],
     valuesOf: ({ memoryQos }) => (memoryQos === undefined ? [] : valueStates(memoryQos)),
   },
@@ -139,7 +135,7 @@ const podGauges: readonly TickGauge[] = [
 const agentGauges: readonly TickGauge[] = [
   {
     name: 'nodeqos_agent_info',
-    help: 'What the agent may do: its mode, and whether its evictions are real; always 1.',
+    help: 'What the agent may do: its mode, and whether evictions are enabled; always 1.',
     labelNames: ['mode', 'evictions'],
     valuesOf: ({ agent: { mode, evictions } }) => [{ labels: { mode, evictions }, value: 1 }],
   },

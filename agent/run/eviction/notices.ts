@@ -47,7 +47,7 @@ export class EvictionNotices {
   async overdue(failed: readonly PendingEviction[], { backOffUntilMs }: EvictionState): Promise<void> {
     for (const eviction of failed) {
       this.#overdue = podKey(eviction);
-      const sentence = `${podName(eviction)} was told to go and is still there after its time; it is passed over for a while`;
+      const sentence = `${podName(eviction)} was evicted and is still there after its deadline; it is skipped during a backoff`;
       await this.#reporter.trouble('eviction', sentence);
     }
     if (this.#overdue !== undefined && !backOffUntilMs.has(this.#overdue)) {

@@ -297,7 +297,7 @@ export class EvictionStep {
       .save(this.#state.pending, this.#state.recent)
       .then((error) => reporter.trouble('pending', error));
     if (!(await finishesWithin(saving, SAVE_TIMEOUT_MS, clock))) {
-      await reporter.trouble('pending', 'evictions that were begun are not on disk yet: it is slow');
+      await reporter.trouble('pending', 'pending evictions are not saved yet: the disk is slow');
     }
   }
 }

@@ -44,7 +44,7 @@ function sayAll(manager: ServiceManager): void {
 }
 
 describe('the service manager', () => {
-  it('is told in its own words', () => {
+  it('is notified in the sd_notify format', () => {
     const socket = new FakeSocket();
     const manager = serviceManager({ NOTIFY_SOCKET: SOCKET }, socket);
     sayAll(manager);
@@ -106,7 +106,7 @@ describe('the service manager', () => {
   it.each<[string, Record<string, string>]>([
     ['nobody asked to be told', {}],
     ['the socket is empty', { NOTIFY_SOCKET: '' }],
-  ])('is not told anything where %s, and nothing is lacking', (_, env) => {
+  ])('is not notified where %s, which is no error', (_, env) => {
     const socket = new FakeSocket();
     for (const native of [socket, LACK]) {
       const manager = serviceManager({ ...env, WATCHDOG_USEC: '30000000' }, native);
@@ -116,21 +116,21 @@ describe('the service manager', () => {
     expect(socket.sent).toEqual([]);
   });
 
-  it('cannot be told without the native part, which is said', () => {
+  it('cannot be notified without the native module, which is reported', () => {
     const manager = serviceManager({ NOTIFY_SOCKET: SOCKET, WATCHDOG_USEC: '30000000' }, LACK);
     sayAll(manager);
     expect(manager.lack).toBe(
-      'the service manager waits for news and cannot be told any: the library koffi is not installed beside nodeqos',
+      'the service manager expects notifications, which cannot be sent: the library koffi is not installed beside nodeqos',
     );
     expect(manager.watchdogMs).toBe(30_000);
   });
 
-  it('cannot be told over another kind of socket, which is said', () => {
+  it('cannot be notified over another kind of socket, which is reported', () => {
     const socket = new FakeSocket();
     const manager = serviceManager({ NOTIFY_SOCKET: 'vsock:2:1234' }, socket);
     sayAll(manager);
     expect(manager.lack).toBe(
-      'NOTIFY_SOCKET is "vsock:2:1234", which is no Unix socket: the service manager is told nothing',
+      'NOTIFY_SOCKET is "vsock:2:1234", which is not a Unix socket: the service manager is not notified',
     );
     expect(socket.sent).toEqual([]);
   });

@@ -21,7 +21,7 @@ function recording(
   };
 }
 
-it('tells every sink every event, in order, with the time and the mode', async () => {
+it('delivers every event to every sink, in order, with the time and the mode', async () => {
   const events: TimedEvent[] = [];
   const clock = new FakeClock(5);
   const sink: EventSink = {
@@ -55,7 +55,7 @@ it('waits for the slowest sink, and lets no other sink wait for it', async () =>
   expect({ heard, isTold }).toEqual({ heard: ['fast stop', 'slow stop'], isTold: true });
 });
 
-it('leaves out a sink that throws, tells the others why, and goes on', async () => {
+it('drops a sink that throws, reports that to the others, and continues', async () => {
   const heard: string[] = [];
   const broken = recording('broken', heard, () => {
     throw new Error('no space');
@@ -65,7 +65,7 @@ it('leaves out a sink that throws, tells the others why, and goes on', async () 
   await reporter.event({ kind: 'stop', reason: 'two' });
   expect(heard).toEqual([
     'good stop',
-    'good trouble broken failed and is told nothing more: no space false',
+    'good trouble broken failed and receives no more events: no space false',
     'good stop',
   ]);
 });

@@ -64,7 +64,7 @@ it('ticks at its pace, and never a tick before the one before has ended', async 
   expect(scene.ticksAtMs).toEqual([0, 1000, 2000, 3000, 3350, 3700]);
 });
 
-it('tells READY after the first tick, STATUS only when it changed, and is alive after each tick', async () => {
+it('sends READY after the first tick, STATUS only on a change, and WATCHDOG after each tick', async () => {
   const scene = new Scene();
   await settled();
   await scene.clock.advance(1000);
@@ -82,7 +82,7 @@ it('tells READY after the first tick, STATUS only when it changed, and is alive 
   expect(scene.manager.told[3]).toMatch(/; 4 pods; /);
 });
 
-it('tells READY with its state again after the first tick that goes by a configuration that was read again', async () => {
+it('sends READY with its status again after the first tick that follows a reload', async () => {
   const scene = new Scene();
   await settled();
   scene.isReloaded = true;
@@ -103,7 +103,7 @@ it('is not alive while it is not healthy', async () => {
   expect(scene.ticksAtMs).toHaveLength(7);
 });
 
-it('looks at least twice in the time that the watchdog grants', async () => {
+it('ticks at least twice per watchdog timeout', async () => {
   const scene = new Scene(600);
   await scene.clock.advance(900);
   await scene.end();
@@ -117,7 +117,7 @@ it('does what has to be done between ticks before each of them', async () => {
   expect([scene.betweenTicks, scene.ticksAtMs.length]).toEqual([3, 3]);
 });
 
-it('looks early when it is woken', async () => {
+it('ticks early when it is woken', async () => {
   const scene = new Scene();
   await scene.clock.advance(250);
   scene.wakeup.wake();

@@ -57,7 +57,7 @@ it('takes a good configuration, says what changed, and counts from then on as of
   expect(events).toEqual([
     { kind: 'reload', ok: true, changes: ['mode: "dry-run" -> "enforce"'], mode: 'enforce' },
   ]);
-  // That it is over is said when there was a look that goes by it.
+  // READY follows only after a tick with the new configuration.
   expect(manager.told).toEqual(['reloading 1500000']);
   expect(reload.status).toEqual({ configurationValid: true, configurationLoadedAtMs: 1_700_000_001_500 });
 });

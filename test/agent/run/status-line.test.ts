@@ -27,12 +27,12 @@ it.each<[string, Partial<TickRecord>, string]>([
   [
     'one whose look took a second',
     { tookMs: 1000 },
-    'enforce; no pressure; slow: the last look took 1 s; 3 pods; 12 values, 2 to write',
+    'enforce; no pressure; slow: the last tick took 1 s; 3 pods; 12 values, 2 to write',
   ],
   [
     'one whose look took seconds',
     { tookMs: 6600 },
-    'enforce; no pressure; slow: the last look took 7 s; 3 pods; 12 values, 2 to write',
+    'enforce; no pressure; slow: the last tick took 7 s; 3 pods; 12 values, 2 to write',
   ],
   [
     'one that is blind as well',
@@ -47,7 +47,7 @@ it.each<[string, Partial<TickRecord>, string]>([
         troubles: ['pods: none'],
       },
     },
-    'dry-run, evictions dry; no pressure; blind; slow: the last look took 3 s; 3 pods; 12 values, 2 to write; the configuration on disk is refused; trouble: pods: none',
+    'dry-run, evictions dry; no pressure; blind; slow: the last tick took 3 s; 3 pods; 12 values, 2 to write; the configuration on disk was rejected; trouble: pods: none',
   ],
 ])('the status of %s', (_, parts, line) => {
   expect(statusLine(tickRecord({ ...WELL, ...parts }))).toBe(line);

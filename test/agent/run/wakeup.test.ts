@@ -15,7 +15,7 @@ function sleeping(ms = 1000, leastMs = 100) {
   return { clock, wakeup, stop, sleep, wokeAtMs: () => wokeAtMs };
 }
 
-it('sleeps as long as it is told to where nobody wakes it', async () => {
+it('sleeps the full time unless it is woken', async () => {
   const { clock, sleep, wokeAtMs } = sleeping();
   void sleep();
   await clock.advance(999);
@@ -33,7 +33,7 @@ it('ends the sleep when it is woken', async () => {
   expect(wokeAtMs()).toBe(400);
 });
 
-it('sleeps the least in any case, so that a storm of wake-ups is a few looks', async () => {
+it('always sleeps the minimum, so that a storm of wake-ups costs only a few ticks', async () => {
   const { clock, wakeup, sleep, wokeAtMs } = sleeping();
   void sleep();
   await clock.advance(20);
@@ -44,7 +44,7 @@ it('sleeps the least in any case, so that a storm of wake-ups is a few looks', a
   expect(wokeAtMs()).toBe(100);
 });
 
-it('remembers a call that came while nobody slept, once', async () => {
+it('remembers, once, a wake-up that came between two sleeps', async () => {
   const { clock, wakeup, sleep, wokeAtMs } = sleeping();
   wakeup.wake();
   void sleep();

@@ -161,7 +161,7 @@ describe.concurrent('run on a node of which something goes away', () => {
         error = agent.configurationError;
         await run.evicts();
       }
-      expect(run.lines('the new configuration is refused')).toBe(3);
+      expect(run.lines('configuration rejected')).toBe(3);
       expect((await run.ask('/metrics')).body).toMatch(/^nodeqos_config_last_reload_successful 0$/m);
       rmSync(file, { recursive: true });
       run.node.setPolicy(0.5);

@@ -150,7 +150,7 @@ describe.concurrent('run under a service manager', () => {
       await manager.hears(agent, /^READY=1\nSTATUS=/, reloading);
 
       on.configure('mode: [');
-      await manager.hears(agent, /STATUS=.*the configuration on disk is refused/);
+      await manager.hears(agent, /STATUS=.*the configuration on disk was rejected/);
       on.kernel.dies(FLOUR.pod, 'never');
       on.kernel.use(FLOUR.leaf, 290);
       await manager.hears(agent, /^STATUS=enforce; MemoryPressure; /);
@@ -191,7 +191,7 @@ describe.concurrent('run under a service manager', () => {
       renameSync(on.node.path('memory.stat.away'), stat);
       await manager.hears(agent, /^WATCHDOG=1$/, seeing);
       expect((await on.ask('/healthz')).status).toBe(200);
-      await agent.says('statistics works again');
+      await agent.says('statistics: recovered');
       manager.receiver.close();
     }),
   );

@@ -224,7 +224,7 @@ describe.concurrent('run --enforce that must not evict', () => {
       expect(withheld).toMatchObject({ signal: HARD });
       expect(on.records('no-eviction')).toHaveLength(1);
       expect(on.kernel.killed).toEqual([]);
-      expect(agent.stdout.match(/nobody is evicted for memory\.available/g)).toHaveLength(1);
+      expect(agent.stdout.match(/no eviction for memory\.available/g)).toHaveLength(1);
     }),
   );
 

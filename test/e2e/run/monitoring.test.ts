@@ -61,16 +61,15 @@ it(
       'nodeqos_trouble{part="blindness"} 0',
     ]);
     await agent.kill('SIGTERM');
-    expect(agent.stderr.match(/(?<=Z )(?:crit|notice): [^:;]+/g)).toEqual([
+    expect(
+      agent.stderr.match(/(?<=Z )(?:crit|notice): [^:;]+?(?:: recovered)?(?=[:;]| \(was: |$)/gm),
+    ).toEqual([
       'crit: statistics',
       'crit: blindness',
-      'notice: statistics works again',
+      'notice: statistics: recovered',
       'notice: no longer blind',
     ]);
-    expect(agent.stdout.match(/would evict|nobody is evicted/g)).toEqual([
-      'would evict',
-      'nobody is evicted',
-    ]);
+    expect(agent.stdout.match(/would evict|no eviction for/g)).toEqual(['would evict', 'no eviction for']);
   }),
 );
 

@@ -4,7 +4,7 @@ import { AgentOnNode, onCalmNode } from '../support/agent-on-node.ts';
 import { nodeqos } from '../support/binary.ts';
 
 const ENDING =
-  'lies among cgroups (the mount is NODE/sys/fs/cgroup), where a new folder is a new cgroup; name a place outside of the mount';
+  'is in the cgroup filesystem (mounted at NODE/sys/fs/cgroup), where a new directory is a new cgroup; choose a path outside the mount';
 const CONFIG = 'NODE/etc/nodeqos/nodeqos.yaml';
 
 const on = new AgentOnNode();

@@ -221,7 +221,7 @@ describe.skipIf(!isRoot)('run beside a live kubelet', () => {
     expect(status).toBe(0);
     const because = expect.stringMatching(/kubelet.*, which evicts by itself/) as string;
     expect(
-      `${stdout}${stderr}`.match(/evictions.* dry: .*kubelet.*, which evicts by itself/g),
+      `${stdout}${stderr}`.match(/evictions.* dry-run only.*kubelet.*, which evicts by itself/g),
       stdout,
     ).toHaveLength(1);
     expect(on.records('start').at(-1)).toMatchObject({ evictions: 'dry', because });

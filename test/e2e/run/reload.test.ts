@@ -44,7 +44,7 @@ describe.concurrent('run whose nodeqos.yaml changes', () => {
         expect.stringMatching(/^eviction\.thresholds: .*hard 200Mi.* -> .*hard 300Mi/),
         'mode: "dry-run" -> "enforce"',
       ]);
-      await agent.says('info: the configuration changed: ');
+      await agent.says('info: configuration reloaded: ');
       // It acts by it: another threshold, and no dry-run any more.
       on.kernel.use(FLOUR.leaf, 200);
       const [eviction] = await on.recorded(agent, 'eviction');
@@ -65,7 +65,7 @@ describe.concurrent('run whose nodeqos.yaml changes', () => {
       const refused = await reloaded(on, agent, 1);
       expect(refused).toMatchObject({ ok: false, mode: 'enforce', changes: [] });
       expect(refused?.['error']).toContain(`${on.node.path(CONFIG)}:3:`);
-      await agent.says('error: the new configuration is refused and the last good one stays: ');
+      await agent.says('error: configuration rejected, the previous one stays in force: ');
       await on.state(agent, (state) => state.agent['configurationValid'] === false, 'the refusal');
       expect(await everywhere(on)).toEqual({
         state: false,
@@ -112,7 +112,7 @@ describe.concurrent('run whose nodeqos.yaml changes', () => {
       expect(refused?.['error']).toContain(`${on.node.path(CONFIG)} is gone; the settings in force stay`);
       on.configure(NO_SOFT, 'mode: enforce');
       expect(await reloaded(on, agent, 3)).toMatchObject({ ok: true, mode: 'enforce', changes: [] });
-      await agent.says('info: the configuration was read again; nothing changed');
+      await agent.says('info: configuration reloaded; nothing changed');
     }),
   );
 

@@ -60,7 +60,7 @@ describe.skipIf(!canSlowDown)('run where reads take seconds', () => {
         // Each look opens the file once at least, so that more signs than this would be told by somebody who has not looked.
         const most = Math.floor((performance.now() - beginMs) / SLOW_MS) + 1;
         expect(signs() - signsBefore).toBeLessThanOrEqual(most);
-        const slow = /^STATUS=enforce; no pressure; slow: the last look took \d+ s; /m;
+        const slow = /^STATUS=enforce; no pressure; slow: the last tick took \d+ s; /m;
         expect(listen().some((text) => slow.test(text))).toBe(true);
         on.kernel.use(FLOUR.leaf, SHORT_MIB);
         await agent.until(() => on.records('eviction').length > 0, 'an eviction', 60_000);

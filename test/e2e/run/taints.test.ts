@@ -74,13 +74,13 @@ describe.concurrent('run on a node with a NoExecute taint', () => {
       const agent = await on.started(['--enforce']);
       await agent.says(/taints: .*: it is the Node other, and the pods here are on mill-1/);
       on.node.write(NODE_FILE, 'kind: Pod\n');
-      await agent.says(/taints: .*: a v1 Node is wanted here, and this is a Pod; nobody is evicted/);
+      await agent.says(/taints: .*: a v1 Node is wanted here, and this is a Pod; no pod is evicted/);
       rmSync(file);
-      await agent.says(/taints: .*: there is no such file; check the path; nobody is evicted/);
+      await agent.says(/taints: .*: there is no such file; check the path; no pod is evicted/);
       writeNode(on, '');
-      await agent.says(/taints works again/);
+      await agent.says(/taints: recovered/);
       const gone = `${file}: there is no such file; check the path; ${unknown}`;
-      expect(agent.stderr).toContain(`taints works again; it was: ${gone}`);
+      expect(agent.stderr).toContain(`taints: recovered (was: ${gone}`);
       rmSync(file);
       await agent.says(/check the path; the last known taints stay in force for 5m0s \(pods\.maxAge\)/);
       expect(on.kernel.killedPods).toEqual([]);
@@ -103,9 +103,11 @@ describe.concurrent('run on a node with a NoExecute taint', () => {
       await new Promise((resolve) => setTimeout(resolve, 500));
       expect(on.records('eviction')).toHaveLength(1);
       expect([on.records('evicting'), on.kernel.killed]).toEqual([[], []]);
-      expect(agent.stderr).toContain('evictions for taints (taints.evict) stay dry: the mode is dry-run');
+      expect(agent.stderr).toContain(
+        'evictions for taints (taints.evict) are dry-run only: the mode is dry-run',
+      );
       expect(agent.stdout).toContain(
-        'would evict bakery/flour-report-28841760-kk8dp, grace 30 s: The node has the taint maintenance=now:NoExecute, which the pod does not tolerate; nothing controls it',
+        'would evict bakery/flour-report-28841760-kk8dp, grace 30 s: The node has the taint maintenance=now:NoExecute, which the pod does not tolerate; it has no controller',
       );
     }),
   );

@@ -32,7 +32,7 @@ function changedBefore(path: string, seconds: number): void {
 describe('the start of run warns', () => {
   it('of a list of pods that nobody has written for longer than pods.maxAge', () => {
     const file = on.node.path('pods.json');
-    const old = 'NODE/pods.json was last changed 3 h ago; it is taken for what runs now';
+    const old = 'NODE/pods.json was last changed 3 h ago; it is assumed to be current';
     changedBefore(file, 3 * HOUR_S + 60);
     expect(warnings('--pods', file)).toContain(old);
     expect(warnings('--pods', `file:${file}`)).toContain(old);
@@ -105,7 +105,7 @@ describe('run', () => {
         ['unlisted', false],
         ['unlisted', true],
       ]);
-      await agent.says('every pod on the node is in the list; it was: pod cgroups');
+      await agent.says('every pod on the node is in the list (was: pod cgroups');
     }),
   );
 

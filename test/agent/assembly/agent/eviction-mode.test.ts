@@ -26,7 +26,7 @@ function rulesOf({ taints, ...standing }: ReportedEvictionMode): EvictionRules {
   };
 }
 
-/** What is told of standings that follow on each other. */
+/** The events that a sequence of eviction modes produces. */
 async function told(
   ...steps: readonly (readonly [AgentMode, ReportedEvictionMode])[]
 ): Promise<readonly AgentEvent[]> {
@@ -37,14 +37,14 @@ async function told(
   return events;
 }
 
-describe('how evictions stand', () => {
+describe('the eviction mode', () => {
   it.each<[string, readonly (readonly [AgentMode, ReportedEvictionMode])[], readonly ReportedEvictionMode[]]>(
     [
-      ['is told at the start where they are dry in enforce', [['enforce', DRY]], [DRY]],
-      ['is not told at the start where they are real, as the mode says', [['enforce', ON]], []],
-      ['is not told in dry-run, which says it all', [['dry-run', DRY]], []],
+      ['is reported at the start where they are dry in enforce', [['enforce', DRY]], [DRY]],
+      ['is not reported at the start where they are real, as the mode says', [['enforce', ON]], []],
+      ['is not reported in dry-run, which says it all', [['dry-run', DRY]], []],
       [
-        'is told once',
+        'is reported once',
         [
           ['enforce', DRY],
           ['enforce', DRY],
@@ -52,7 +52,7 @@ describe('how evictions stand', () => {
         [DRY],
       ],
       [
-        'is told when it changes',
+        'is reported when it changes',
         [
           ['enforce', ON],
           ['enforce', DRY],
@@ -61,7 +61,7 @@ describe('how evictions stand', () => {
         [DRY, ON],
       ],
       [
-        'is told when the reason changes',
+        'is reported when the reason changes',
         [
           ['enforce', DRY],
           ['enforce', { ...DRY, because: 'eviction.evictor is dry' }],
@@ -69,12 +69,12 @@ describe('how evictions stand', () => {
         [DRY, { ...DRY, because: 'eviction.evictor is dry' }],
       ],
       [
-        'is told where those for taints alone are dry',
+        'is reported where those for taints alone are dry',
         [['enforce', { ...ON, taints: DRY }]],
         [{ ...ON, taints: DRY }],
       ],
       [
-        'is told when enforce follows on dry-run',
+        'is reported when enforce follows on dry-run',
         [
           ['dry-run', { ...DRY, because: 'the mode is dry-run' }],
           ['enforce', ON],

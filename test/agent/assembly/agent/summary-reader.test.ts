@@ -58,7 +58,7 @@ it('sees a working set of twice the capacity, and none of more', () => {
   });
 });
 
-it('tells why a summary cannot be read, and takes it once it is there', () => {
+it('reports why a summary cannot be read, and uses it once it exists', () => {
   const path = join(folder, 'later.json');
   const reader = savedSummaryReader(SEEN, path, here());
   const lacks = [`${path}: there is no such file; check the path`];
@@ -102,20 +102,20 @@ describe('the summary of a kubelet', () => {
     return { report, look, reader };
   }
 
-  it('is not there before it was told', () => {
+  it('is unavailable before the first response', () => {
     const { look, reader } = seen();
     expect(look(0)).toEqual({ atMs: undefined, lacks: ['nothing was told yet'] });
     expect(reader.usage([])).toEqual(new Map());
   });
 
-  it('is seen with the lack of a newer one', () => {
+  it('is still used, with the error, when a newer one cannot be fetched', () => {
     const { report, look, reader } = seen();
     report(0, 'it is away');
     expect(look(10)).toEqual({ atMs: 0, lacks: ['it is away'] });
     expect(reader.usage([]).get('u')).toEqual({ memoryWorkingSetBytes: 7n });
   });
 
-  it('has samples of one time, however often they are told and however the clocks drift', () => {
+  it('keeps the time of a sample, however often it is received and however the clocks drift', () => {
     const { report, look } = seen();
     report(5000);
     expect(look(8000).atMs).toBe(5000);
@@ -157,7 +157,7 @@ it('is blind by the statistics of another node, and takes those of its own', () 
   expect(reader.usage([]).get('u')).toEqual({ memoryWorkingSetBytes: 7n });
 });
 
-it('tells what is junk in a summary', () => {
+it('reports implausible values in a summary', () => {
   const path = join(folder, 'summary.json');
   writeFileSync(path, '{"node": {}, "pods": "y"}');
   expect(savedSummaryReader(SEEN, path, here()).signals(0).lacks).toEqual([

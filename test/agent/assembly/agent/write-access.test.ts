@@ -66,7 +66,7 @@ it('keeps a second one out, by name', async () => {
   }).toThrow(/nodeqos run \(PID [0-9]+\) has held the lock since/);
 });
 
-it('takes the lock again after somebody removed its folder, and says so', async () => {
+it('retakes the lock after its directory was removed, and reports that', async () => {
   const { hold, clock, events } = await holding();
   hold.acquire();
   await hold.ensure('enforce');
@@ -84,7 +84,7 @@ it('takes the lock again after somebody removed its folder, and says so', async 
   ]);
 });
 
-it('writes no limit while somebody else has taken the lock that was removed', async () => {
+it('writes no limit while another process holds the lock that was removed', async () => {
   const { hold, clock, events } = await holding();
   hold.acquire();
   await hold.ensure('enforce');

@@ -80,13 +80,13 @@ describe('the audit file', () => {
     expect(read()).toBe(reasons.map(line).join(''));
   });
 
-  it('goes on after what an earlier run has written', async () => {
+  it('appends to what an earlier run has written', async () => {
     await open().event(stop('a'));
     await open().event(stop('b'));
     expect(read()).toBe(line('a') + line('b'));
   });
 
-  it('is put aside before it would be too large, and the oldest go', async () => {
+  it('is rotated before it would be too large, and the oldest files are removed', async () => {
     const size = BigInt(line('a').length);
     const audit = open({ maxBytes: size * 2n });
     for (const reason of 'abcdefg') await audit.event(stop(reason));
@@ -96,7 +96,7 @@ describe('the audit file', () => {
     expect(existsSync(`${file}.3`)).toBe(false);
   });
 
-  it('is put aside at one byte too much, not before', async () => {
+  it('is rotated at one byte too many, not before', async () => {
     const size = BigInt(line('a').length);
     await open({ maxBytes: size * 2n - 1n }).event(stop('a'));
     await open({ maxBytes: size * 2n }).event(stop('b'));
@@ -106,7 +106,7 @@ describe('the audit file', () => {
     expect(read()).toBe(line('c'));
   });
 
-  it('is begun anew where none is to be kept, and lets go of more than are to be kept', async () => {
+  it('starts over if no file is to be kept, and removes surplus files', async () => {
     mkdirSync(join(folder, 'state'));
     for (const name of ['.1', '.2', '.3']) writeFileSync(`${file}${name}`, 'old\n');
     const audit = open({ maxBytes: 1n, keep: 0 });
@@ -150,7 +150,7 @@ describe('the audit file', () => {
     const audit = open();
     await audit.event(stop('a'));
     await audit.event(stop('b'));
-    const sentence = `${file} cannot be written (it is a folder); records wait`;
+    const sentence = `${file} cannot be written (it is a directory); records wait`;
     expect(troubles).toEqual([{ sentence, over: false }]);
     rmSync(file, { recursive: true });
     audit.tick?.(tickRecord());
@@ -166,10 +166,14 @@ describe('the audit file', () => {
     [
       'a folder where the system takes none',
       () => '/proc/nope/x/a.jsonl',
-      'its folder is not there and cannot be made',
+      'its directory does not exist and cannot be created',
     ],
-    ['a file above it', () => join(folder, 'file', 'a.jsonl'), 'a part of its path is no folder'],
-    ['a file for its folder', () => join(folder, 'file', 'x', 'a.jsonl'), 'a part of its path is no folder'],
+    ['a file above it', () => join(folder, 'file', 'a.jsonl'), 'a part of its path is not a directory'],
+    [
+      'a file for its folder',
+      () => join(folder, 'file', 'x', 'a.jsonl'),
+      'a part of its path is not a directory',
+    ],
   ])('says in words why it cannot be written: %s', async (_, place, why) => {
     writeFileSync(join(folder, 'file'), '');
     file = place();
@@ -192,7 +196,7 @@ describe('the audit file', () => {
     expect(JSON.parse(read().trimEnd().split('\n').at(-1) ?? '')).toMatchObject({ reason: 'after' });
   });
 
-  it('grows on where it cannot be put aside, and says so', async () => {
+  it('grows on where it cannot be rotated, and says so', async () => {
     const size = BigInt(line('a').length);
     const audit = open({ maxBytes: size, keep: 1 });
     await audit.event(stop('a'));
@@ -200,15 +204,15 @@ describe('the audit file', () => {
     await audit.event(stop('b'));
     expect(read()).toBe(line('a') + line('b'));
     expect(troubles).toHaveLength(1);
-    expect(troubles[0]?.sentence).toMatch(/audit\.jsonl cannot be put aside \(.+\) and grows on$/);
+    expect(troubles[0]?.sentence).toMatch(/audit\.jsonl cannot be rotated \(.+\) and keeps growing$/);
   });
 
-  it('can be a pipe that somebody reads or a device, and does not wait for a reader', async () => {
+  it('can be a pipe or a device, and does not wait for a reader', async () => {
     file = join(folder, 'pipe');
     expect(spawnSync('mkfifo', [file]).status).toBe(0);
     await open().event(stop('a'));
     expect(troubles).toEqual([
-      { sentence: `${file} cannot be written (nobody reads it); records wait`, over: false },
+      { sentence: `${file} cannot be written (it has no reader); records wait`, over: false },
     ]);
     file = '/dev/null';
     expect(await appendLines({ file, maxBytes: 1n, keep: 1 }, ['a\n', 'b\n'])).toEqual({ written: 2 });
@@ -251,7 +255,7 @@ const canMount =
 if (!canMount) console.warn('no mount namespaces here: the audit log on a full disk is skipped');
 
 describe.skipIf(!canMount)('the audit file on a full disk', () => {
-  it('holds whole records only, and goes on when there is room', () => {
+  it('holds only complete records, and continues when there is room', () => {
     const script = join(folder, 'script.mjs');
     buildSync({
       stdin: { contents: ON_A_SMALL_DISK, resolveDir: process.cwd(), loader: 'ts' },

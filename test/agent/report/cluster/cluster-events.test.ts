@@ -51,7 +51,7 @@ function tell({ order = ORDER, outcome = { kind: 'gone' }, mode = 'enforce', wal
   void sink.event({ event: { kind: 'eviction', order, evictor: 'api', outcome, ...times }, mode, wallMs });
 }
 
-/** So many Events are told, or given up, when this resolves. */
+/** Resolves when this many Events have been sent or dropped. */
 async function requests(events = 1): Promise<readonly object[]> {
   await expect.poll(() => troubles.length).toBe(events);
   await sink.close();
@@ -113,19 +113,19 @@ describe('an eviction', () => {
       'was refused',
       { kind: 'refused', why: 'a budget' },
       'EvictionRefused',
-      'nodeqos wants to evict this pod, and may not: a budget. The node was low on resource: memory.',
+      'nodeqos tried to evict this pod and was refused: a budget. The node was low on resource: memory.',
     ],
     [
       'was refused in a whole sentence',
       { kind: 'refused', why: 'It would violate a budget.' },
       'EvictionRefused',
-      'nodeqos wants to evict this pod, and may not: It would violate a budget. The node was low on resource: memory.',
+      'nodeqos tried to evict this pod and was refused: It would violate a budget. The node was low on resource: memory.',
     ],
     [
       'failed',
       { kind: 'still-there', why: 'a finalizer' },
       'EvictionFailed',
-      'nodeqos evicts this pod, and it is still there: a finalizer. The node was low on resource: memory.',
+      'nodeqos evicted this pod, but it is still there: a finalizer. The node was low on resource: memory.',
     ],
   ])('that %s says so', async (_, outcome, reason, message) => {
     tell({ outcome });
@@ -245,8 +245,8 @@ describe('a shortage', () => {
   });
 });
 
-describe('Events that cannot be told', () => {
-  it('for want of a permission are told of once, with the remedy and without the token', async () => {
+describe('Events that cannot be sent', () => {
+  it('without a permission are reported once, with the remedy and without the token', async () => {
     server.forbidden.add('create events');
     tell({});
     await expect.poll(() => troubles.length).toBe(1);
@@ -261,7 +261,7 @@ describe('Events that cannot be told', () => {
     expect(troubles[1]).toBeUndefined();
   });
 
-  it('are tried again after a failure, and left out when that goes on', async () => {
+  it('are retried after a failure, and dropped if it persists', async () => {
     const busy = { kind: 'status', code: 503, reason: 'ServiceUnavailable', message: 'no' } as const;
     server.misbehave({ kind: 'drop' });
     server.misbehave(busy);
@@ -279,7 +279,7 @@ describe('Events that cannot be told', () => {
     ]);
   });
 
-  it('of a namespace that is being deleted are missed by nobody', async () => {
+  it('in a terminating namespace are dropped silently', async () => {
     const details = { causes: [{ reason: 'NamespaceTerminating', message: 'x' }] };
     server.misbehave({ kind: 'status', code: 403, reason: 'Forbidden', message: 'x', details });
     const gone = { kind: 'namespaces', name: 'shop' };
@@ -290,7 +290,7 @@ describe('Events that cannot be told', () => {
     expect(troubles).toEqual([undefined, undefined]);
   });
 
-  it('do not hold up whoever tells, nor the end, and the oldest are left out', async () => {
+  it('block neither the caller nor a shutdown, and the oldest are dropped', async () => {
     server.misbehave({ kind: 'hang' }, { times: 1000 });
     for (let count = 0; count < 500; count += 1) {
       const pod = podOf({ metadata: { namespace: 'shop', name: `p${count}`, uid: `u${count}` } });

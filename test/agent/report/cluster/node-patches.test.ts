@@ -29,7 +29,7 @@ function record(
 const NOTHING_UNSEEN: UnseenSince = new Map();
 
 describe('what the Node should say', () => {
-  it('is how the conditions stand that thresholds are watched for', () => {
+  it('is the status of each condition that has thresholds', () => {
     const { desired } = desiredConditions(
       record(0, { memory: true, disk: false }, ['MemoryPressure']),
       NOTHING_UNSEEN,
@@ -71,13 +71,13 @@ describe('what is changed of a Node', () => {
   const taint = { key: 'nodeqos.dev/memory-pressure', effect: 'NoSchedule' };
   const noExecute = { ...taint, effect: 'NoExecute' };
 
-  it('is no taint where nobody can tell how the node stands', () => {
+  it('leaves the taint of an Unknown condition alone', () => {
     const unknown = new Map([['MemoryPressure', 'Unknown']] as const);
     expect(taintPatch({ spec: { taints: [taint] } }, unknown)).toBeUndefined();
     expect(taintPatch({}, unknown)).toBeUndefined();
   });
 
-  it('is no taint of the same key with another effect, which somebody else has put there', () => {
+  it('leaves a taint with the same key and another effect alone', () => {
     const over = new Map([['MemoryPressure', 'False']] as const);
     expect(taintPatch({ spec: { taints: [noExecute] } }, over)).toBeUndefined();
     expect(

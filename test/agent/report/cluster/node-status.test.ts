@@ -142,7 +142,7 @@ describe('the Node', () => {
     expect(server.requests.slice(before).map(({ method }) => method)).toEqual(['GET', 'PATCH', 'PATCH']);
   });
 
-  it('is let go where the agent comes to be in dry-run', async () => {
+  it('is cleaned up when the agent switches to dry-run', async () => {
     await tick(['MemoryPressure']);
     await tick(['MemoryPressure'], { mode: 'dry-run' });
     expect(found()).toEqual({ conditions: [READY], taints: OTHERS });
@@ -226,7 +226,7 @@ describe('the Node', () => {
     expect(server.requests.map(({ method }) => method)).toEqual(['GET']);
   });
 
-  it('is let go where evictions are turned off', async () => {
+  it('is cleaned up when evictions are disabled', async () => {
     await tick(['MemoryPressure']);
     await tick(['MemoryPressure'], { evictions: 'off' });
     expect(found()).toEqual({ conditions: [READY], taints: OTHERS });
@@ -244,7 +244,7 @@ describe('the Node', () => {
     expect(found().conditions).toHaveLength(3);
   });
 
-  it('never loses the taint of somebody who was faster', async () => {
+  it('never loses a taint that was added concurrently', async () => {
     const added = { key: 'new', effect: 'NoSchedule' };
     let left = 2;
     node.onPatch = () => {
@@ -268,14 +268,14 @@ describe('the Node', () => {
     expect(troubles).toEqual([undefined]);
   });
 
-  it('is left alone for a while by whoever is always too late', async () => {
+  it('is retried later after repeated conflicts', async () => {
     node.onPatch = () => {
       const now = server.store.get('nodes', 'node-1');
       if (now !== undefined) server.store.put('nodes', now);
     };
     await tick(['MemoryPressure']);
     expect(troubles).toEqual([
-      'the taints of the Node node-1 are changed by somebody else all the time; they are tried again later',
+      'the taints of the Node node-1 keep conflicting with other updates; the patch is retried later',
     ]);
     expect(found().taints).toEqual(OTHERS);
     node.onPatch = () => undefined;
@@ -290,7 +290,7 @@ describe('a Node that cannot be kept', () => {
     ['get nodes', 'get', 'nodes'],
     ['patch nodes/status', 'patch', 'nodes/status'],
     ['patch nodes', 'patch', 'nodes'],
-  ])('for want of the permission to %s is told of with the remedy', async (forbidden, verb, resource) => {
+  ])('without the permission to %s is reported with the remedy', async (forbidden, verb, resource) => {
     server.forbidden.add(forbidden);
     await tick(['MemoryPressure']);
     expect(troubles).toEqual([
@@ -356,10 +356,10 @@ describe('what a killed run left on the Node', () => {
   };
   const SENTENCE =
     'the Node node-1 still has the taints nodeqos.dev/memory-pressure and the conditions nodeqos.dev/MemoryPressure of nodeqos; ' +
-    'a run in enforce that ends properly takes them off, or kubectl taint node node-1 nodeqos.dev/memory-pressure- and ' +
+    'a run in enforce that shuts down cleanly removes them, or kubectl taint node node-1 nodeqos.dev/memory-pressure- and ' +
     'kubectl edit node node-1 --subresource=status';
 
-  it('is told in dry-run, once, and left alone', async () => {
+  it('is reported once in dry-run, and left alone', async () => {
     leave();
     await tick([], { mode: 'dry-run' });
     sink.tick?.(recordOf([], { mode: 'dry-run' }));
@@ -375,7 +375,7 @@ describe('what a killed run left on the Node', () => {
     expect(found()).toEqual({ conditions: [READY], taints: OTHERS });
   });
 
-  it('is told at the end where the API server is away', async () => {
+  it('is reported on shutdown if the API server is unreachable', async () => {
     sink = sinkOf({ clock: new FastClock(20) });
     await tick(['MemoryPressure']);
     await server.stop();

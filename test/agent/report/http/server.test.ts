@@ -151,7 +151,7 @@ describe('the server', () => {
   ])('on the loopback interface, answers a request for the host %j with %d', async (host, status) => {
     const reply = await ask(await startAt('127.0.0.1:0'), '/state', { headers: { Host: host } });
     expect(reply.status).toBe(status);
-    if (status === 403) expect(reply.text).toBe('this name is not one of this machine\n');
+    if (status === 403) expect(reply.text).toBe('the Host header does not name this machine\n');
   });
 
   it('checks the name also where it listens at every address and is asked on loopback', async () => {
@@ -168,11 +168,11 @@ describe('the server', () => {
     expect(await startAt('localhost:0')).toMatch(/:[0-9]+$/);
   });
 
-  it('answers nobody where it is told so', async () => {
+  it('does not listen with listen: none', async () => {
     expect(await start('none')).toEqual({ kind: 'none' });
   });
 
-  it('gives a sentence where a port is taken, and the agent goes on', async () => {
+  it('returns an error message if the port is in use', async () => {
     const address = await startAt('127.0.0.1:0');
     expect(await start(address)).toEqual({
       kind: 'failed',
@@ -181,19 +181,19 @@ describe('the server', () => {
   });
 
   it.each([
-    ['192.0.2.1:9477', '192.0.2.1:9477 is no address of this machine'],
+    ['192.0.2.1:9477', '192.0.2.1:9477 is not an address of this machine'],
     ['127.0.0.1:65536', '127.0.0.1:65536 is not a listen address; write ADDR:PORT, unix:PATH or none'],
-    ['unix:/nowhere/at/all.sock', 'unix:/nowhere/at/all.sock: there is no such folder for the socket'],
+    ['unix:/nowhere/at/all.sock', 'unix:/nowhere/at/all.sock: there is no such directory for the socket'],
     ['unix:relative.sock', 'unix:relative.sock names no socket; write unix: and an absolute path'],
     [
       `unix:/${'x'.repeat(107)}`,
       `unix:/${'x'.repeat(107)} is too long for a socket, whose path has at most 107 bytes`,
     ],
-  ])('gives a sentence for %s', async (listen, sentence) => {
+  ])('returns an error message for %s', async (listen, sentence) => {
     expect(await start(listen)).toEqual({ kind: 'failed', sentence });
   });
 
-  it('lets go of its port and of those who ask when it is closed', async () => {
+  it('releases its port and its connections when it is closed', async () => {
     const server = await start('127.0.0.1:0');
     if (server.kind !== 'listening') throw new Error(server.kind);
     const { port } = targetOf(server.address) as { port: number };
@@ -257,7 +257,7 @@ describe('the server at a unix socket', () => {
     const path = join(folder, 'stale.sock');
     const left = createServer().listen(path);
     await once(left, 'listening');
-    // What a killed process leaves: the file of a socket that nobody holds any more.
+    // What a killed process leaves: a socket file without a listener.
     const copy = join(folder, 'kept.sock');
     renameSync(path, copy);
     left.close();
@@ -266,7 +266,7 @@ describe('the server at a unix socket', () => {
     expect(await startAt(`unix:${copy}`)).toBe(`unix:${copy}`);
   });
 
-  it('leaves a socket alone at which somebody answers, and a file that is no socket', async () => {
+  it('leaves alone a socket that is in use, and a file that is not a socket', async () => {
     const path = join(folder, 'a.sock');
     await startAt(`unix:${path}`);
     expect(await start(`unix:${path}`)).toEqual({

@@ -102,7 +102,7 @@ describe('the state of the agent', () => {
     });
   });
 
-  it('says where evictions for taints stand, with the time of each in wall clock', () => {
+  it('shows the status of evictions for taints, each with its wall-clock time', () => {
     const taint = { key: 'a', value: '', effect: 'NoExecute' };
     const waiting = [
       { namespace: 'shop', name: 'web', uid: 'u', evictAtMs: 99_500 },

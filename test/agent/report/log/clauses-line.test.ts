@@ -7,7 +7,7 @@ import { evictionOrder, WALL_MS } from '../../../fakes/program/tick-records.ts';
 
 const ALONE = podOf({ metadata: { namespace: 'shop', name: 'cache', uid: 'uid-cache' } });
 const { pod: CONTROLLED } = evictionOrder();
-const LOST = 'nothing controls it, so it does not come back';
+const LOST = 'it has no controller, so it will not be recreated';
 const TAINT: EvictionCause = {
   kind: 'taint',
   taint: { key: 'a', value: '', effect: 'NoExecute' },
@@ -23,7 +23,7 @@ describe('a line that goes on after a whole sentence has no full stop in its mid
   it.each([
     [TAINT, 'The node has the taint a:NoExecute, which the pod does not tolerate'],
     [STORAGE, 'Usage of EmptyDir volume "a" exceeds the limit "1Gi"'],
-  ])('about why a pod goes', (cause, why) => {
+  ])('about why a pod is evicted', (cause, why) => {
     const order = { ...evictionOrder(), cause, candidates: [] };
     const [evicting, evictor] = ['evicting', 'cgroup'] as const;
     const line = `evicting shop/cache, grace 1 s: `;

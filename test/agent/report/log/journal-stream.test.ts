@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { isJournalStream } from '../../../../agent/report/log/log.ts';
 
 describe('whether a stream is the journal', () => {
-  it('goes by device and inode', () => {
+  it('compares device and inode', () => {
     const descriptor = openSync('/dev/null', 'r');
     try {
       const { dev, ino } = fstatSync(descriptor, { bigint: true });

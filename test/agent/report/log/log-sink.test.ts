@@ -51,13 +51,13 @@ describe('the log', () => {
       troubles: '2026-03-04T05:06:07.500Z crit: pods: no list\n',
     });
   });
-  it('colours levels where it is told that a terminal reads, and only those that matter', async () => {
+  it('colours only the important levels, and only on a terminal', async () => {
     const events: AgentEvent[] = [STOP, EVICTION, DRIFT, TROUBLE];
     expect(await logged({ underJournal: false, coloured: true }, events)).toEqual({
       decisions: [
         'info: nodeqos stops: SIGTERM\n',
         '\u001b[1mnotice\u001b[0m: evicted shop/cache: gone after 1.2 s (evictor cgroup)\n',
-        '\u001b[33mwarning\u001b[0m: somebody changed memory.min of /: 4096 was written, 0 is there\n',
+        '\u001b[33mwarning\u001b[0m: drift in memory.min of /: wrote 4096, found 0\n',
       ].join(''),
       troubles: '\u001b[31mcrit\u001b[0m: pods: no list\n',
     });
@@ -65,7 +65,7 @@ describe('the log', () => {
   it('leaves out what is less important than its level', async () => {
     const events = [STOP, EVICTION, DRIFT, VANISHED];
     const { decisions } = await logged({ underJournal: true, level: 'warning' }, events);
-    expect(decisions).toBe('<4>somebody changed memory.min of /: 4096 was written, 0 is there\n');
+    expect(decisions).toBe('<4>drift in memory.min of /: wrote 4096, found 0\n');
     expect((await logged({ underJournal: true, level: 'debug' }, events)).decisions).toContain('<7>');
   });
   it('says nothing at all for a tick', () => {

@@ -113,7 +113,7 @@ describe('metrics', () => {
     expectGolden('metrics.txt', await metrics.text());
   });
 
-  it('have no series for what nobody has measured: before the first tick', async () => {
+  it('have no series for unmeasured values before the first tick', async () => {
     expect(await samples('nodeqos_')).toEqual(
       expect.not.objectContaining({ nodeqos_pods: '0', nodeqos_consecutive_blind_ticks: '0' }),
     );
@@ -170,7 +170,7 @@ describe('metrics', () => {
     expect(await samples('nodeqos_memory_pressure_stall')).toEqual({});
   });
 
-  it('have a bounded number of series, whatever the pods are called and however many go', async () => {
+  it('have a bounded number of series, whatever the pods are called and however many are evicted', async () => {
     const counted = async (): Promise<number> => {
       const text = await metrics.text();
       return text.split('\n').filter((line) => line !== '' && !line.startsWith('#')).length;
@@ -206,7 +206,7 @@ describe('metrics', () => {
     expect(MEMORY_HARD.signal).toBe('memory.available');
   });
 
-  it('tell what this process costs', () => {
+  it('report the resource usage of this process', () => {
     const figures = processUsage();
     expect(figures.cpuSeconds).toBeGreaterThan(0);
     expect(figures.residentBytes).toBeGreaterThan(1_000_000);

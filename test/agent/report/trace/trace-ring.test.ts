@@ -51,14 +51,14 @@ function texts(): readonly (string | undefined)[] {
 }
 
 describe('a ring of observations', () => {
-  it('is a file in a folder that is made for it, which others may not read', () => {
+  it('is a file in a directory that is created for it, which others may not read', () => {
     const ring = ringOf();
     expect([ring.write(at(1)), ring.write(at(2))]).toEqual([undefined, undefined]);
     expect(texts()).toEqual([full(1) + short(2), undefined]);
     expect(statSync(file).mode & 0o777).toBe(0o600);
   });
 
-  it('puts a file aside that is half of what is allowed, and begins the next with all that counts', () => {
+  it('rotates at half the allowed size, and starts the next file with a full observation', () => {
     const ring = ringOf(2 * FILE_BYTES);
     for (const atMs of [1, 2, 3]) ring.write(at(atMs));
     expect(texts()).toEqual([full(1) + short(2) + short(3), undefined]);
@@ -75,13 +75,13 @@ describe('a ring of observations', () => {
     expect([readFileSync(file, 'utf8'), statSync(`${file}.1`).size]).toEqual([full(2), 10e9]);
   });
 
-  it('puts it aside one byte earlier where one byte less is allowed', () => {
+  it('rotates one byte earlier if one byte less is allowed', () => {
     const ring = ringOf(2 * FILE_BYTES - 2);
     for (const atMs of [1, 2, 3]) ring.write(at(atMs));
     expect(texts()).toEqual([full(3), full(1) + short(2)]);
   });
 
-  it('goes on with what a former run has written, with a line that holds everything', () => {
+  it('continues the file of an earlier run with a full observation', () => {
     ringOf().write(at(1));
     ringOf().write(at(2));
     expect(texts()).toEqual([full(1) + full(2), undefined]);
@@ -108,7 +108,7 @@ describe('a ring of observations', () => {
   it.each([
     ['of a former boot', short(100)],
     ['of something else', 'hello\n'],
-  ])('puts a file aside that is %s, since time would step back in it', (_, text) => {
+  ])('rotates a file that is %s, since time would step back in it', (_, text) => {
     mkdirSync(join(folder, 'state'));
     writeFileSync(file, text);
     const ring = ringOf();
@@ -117,14 +117,14 @@ describe('a ring of observations', () => {
     expect(texts()).toEqual([full(99) + short(100), text]);
   });
 
-  it('goes on in a file whose last line is of the same moment', () => {
+  it('continues a file whose last line has the same time', () => {
     mkdirSync(join(folder, 'state'));
     writeFileSync(file, short(100));
     ringOf().write(at(100));
     expect(texts()).toEqual([short(100) + full(100), undefined]);
   });
 
-  it('begins anew where somebody removed the file', () => {
+  it('starts over if the file was removed', () => {
     const ring = ringOf();
     ring.write(at(1));
     rmSync(file);
@@ -143,7 +143,7 @@ describe('a ring of observations', () => {
 });
 
 describe('a ring that cannot be written', () => {
-  it('says so, and is tried anew with the next observation', () => {
+  it('reports it, and retries with the next observation', () => {
     writeFileSync(join(folder, 'state'), '');
     const ring = ringOf();
     const said = `${file}: this observation is not in the trace, since writing it failed (EEXIST)`;

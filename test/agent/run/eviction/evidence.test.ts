@@ -49,7 +49,7 @@ it.each<[string, EvictionDecision, Pick<SignalObservation, 'psi' | 'memAvailable
     { memAvailableBytes: 7n },
     { memAvailableBytes: 7n },
   ],
-])('an eviction is told with %s', (_, decided, signals, evidence) => {
+])('an eviction is reported with %s', (_, decided, signals, evidence) => {
   const told = withEvidence(decided, { signals }, clock);
   expect(told).toEqual({ ...decided, evictions: [{ ...decided.evictions[0], evidence }] });
 });

@@ -120,7 +120,7 @@ describe('a turn', () => {
 });
 
 describe('drift', () => {
-  it('is told once and repaired', async () => {
+  it('is reported once and repaired', async () => {
     await scene.turn(0);
     scene.with('pods', 7n, { ...UNTOUCHED, 'memory.min': '4096\n' });
     expect(await scene.turn(1000)).toEqual([
@@ -161,7 +161,7 @@ describe('drift', () => {
     expect(await scene.loop.reconcile(PODS, 7000)).toMatchObject({ write: 1, leftAlone: 1, inFlight: 0 });
   });
 
-  it('is not seen in a cgroup that was made anew', async () => {
+  it('is not reported for a recreated cgroup', async () => {
     await scene.turn(0);
     scene.with('pods', 9n, UNTOUCHED);
     expect((await scene.turn(1000)).map(({ kind }) => kind)).toEqual(['write', 'plan-applied']);
@@ -195,7 +195,7 @@ describe('dry-run', () => {
     scene.use({ mode: 'dry-run' });
   });
 
-  it('tells what would be written, once, and opens nothing', async () => {
+  it('reports once what it would write, and opens nothing', async () => {
     expect(await scene.turn(0)).toEqual([
       {
         kind: 'write',
@@ -214,7 +214,7 @@ describe('dry-run', () => {
     expect(scene.files.calls).toEqual([]);
   });
 
-  it('tells it again when something else is wanted or found', async () => {
+  it('reports a write again when the desired or the current value changes', async () => {
     await scene.turn(0);
     scene.with('pods', 7n, { ...UNTOUCHED, 'memory.min': '4096\n' });
     expect((await scene.turn(1000))[0]).toMatchObject({ from: '4096', to: '8192', outcome: 'wanted' });

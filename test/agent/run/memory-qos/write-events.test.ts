@@ -29,16 +29,16 @@ describe('whose value it is', () => {
     ['pods/a/c', 'shop/api', 'c'],
   ];
 
-  it('is told of every write', async () => {
+  it('is named in the event of every write', async () => {
     expect(owners(await scene.turn(0), 'write')).toEqual(ALL);
   });
 
-  it('is told of what dry-run kept from being written', async () => {
+  it('is named in the event of a write that dry-run skipped', async () => {
     scene.use({ mode: 'dry-run' });
     expect(owners(await scene.turn(0), 'write')).toEqual(ALL);
   });
 
-  it('is told of what somebody else changed', async () => {
+  it('is named in the event of a drift', async () => {
     await scene.turn(0);
     for (const [cgroup, inode] of [
       ['pods', 7n],

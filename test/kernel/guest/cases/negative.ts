@@ -93,7 +93,7 @@ async function slowReadsAreTold(node: TestNode, notes: Notes): Promise<void> {
       assert.deepEqual(manager.news(), [], 'something was said while nothing was looked at');
       opener.allow();
       const slow = gate.slow(SLOW_MS);
-      await manager.says('slow: the last look took ');
+      await manager.says('slow: the last tick took ');
       await manager.says('WATCHDOG=1');
       batchProcess.order(missingMib);
       await shortage.gone();

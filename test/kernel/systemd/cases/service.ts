@@ -88,15 +88,15 @@ async function theJournalHasPriorities(service: Service): Promise<void> {
   service.configure({ eviction: { enabled: true, thresholds, unmeasured: 'evict' } });
   await service.takeConfiguration();
   const expected = [
-    ['the configuration changed', PRIORITY.info],
-    ['MemoryPressure begins', PRIORITY.warning],
+    ['configuration reloaded: ', PRIORITY.info],
+    ['MemoryPressure is True', PRIORITY.warning],
     ['would evict shop/batch', PRIORITY.notice],
   ] as const;
   for (const [text, priority] of expected)
     assert.equal((await service.journalled(text)).PRIORITY, priority, text);
   service.breakConfiguration();
   await systemctl('reload', UNIT);
-  assert.equal((await service.journalled('is refused')).PRIORITY, PRIORITY.error);
+  assert.equal((await service.journalled('configuration rejected')).PRIORITY, PRIORITY.error);
   const uid = (await succeed('id', '-u', 'nodeqos')).trim();
   const own = (await service.journal()).filter(({ _UID }) => _UID === uid);
   assert.ok(own.length >= expected.length, `${own.length} lines of its own`);
@@ -120,8 +120,8 @@ async function isReloaded(service: Service): Promise<void> {
   service.breakConfiguration();
   await systemctl('reload', UNIT);
   await service.state(({ agent }) => agent['configurationValid'] === false, 'the refusal in its state');
-  await service.journalled('the last good one stays');
-  await service.says(/the configuration on disk is refused/);
+  await service.journalled('the previous one stays in force');
+  await service.says(/the configuration on disk was rejected/);
   assert.deepEqual(await service.show('ActiveState'), { ActiveState: 'active' });
   service.configure({ mode: 'enforce' });
   await systemctl('reload', UNIT);
