@@ -34,7 +34,7 @@ export const PODS_FILE = 'pods.json';
 export const KUBELET_FILE = 'var/lib/kubelet/config.yaml';
 
 /** Where the cgroup2 mount of a fake node is. */
-export const FAKE_CGROUP_MOUNT = 'sys/fs/cgroup';
+const FAKE_CGROUP_MOUNT = 'sys/fs/cgroup';
 
 const MARKER_TEXT =
   'This folder is a fake node, built by nodeqos fake-tree. No process of this machine is in it.\n';

@@ -14,10 +14,10 @@ import { manifestPaths, type PodSetup, podsInManifests } from './pod-files.ts';
 import type { RemoteClients } from './remote-clients.ts';
 
 /** The local kubelet is reached over loopback. */
-const OWN_HOST = '127.0.0.1';
+const LOOPBACK = '127.0.0.1';
 const KUBELET_PORT = 10_250;
 /** Listing pods from a runtime takes several calls, each with its own timeout. */
-const CALLS_OF_A_LOOK = 3;
+const CALLS_PER_LIST = 3;
 
 /**
  * The remote pod source; undefined if pods are read from files: a file source, a capture, a fake node, or `auto` under any
@@ -28,12 +28,12 @@ export function remotePodSource(setup: PodSetup, clients: RemoteClients): PodSou
   if (namedSource === undefined && root?.captured !== undefined) return undefined;
   const name = parseSourceName(namedSource ?? setup.nodeqos.pods.source);
   if (isRemote(name)) return remotePods(name, setup, clients);
-  const isHere = root?.kind === 'host' && !root.isFake;
-  return name.kind === 'auto' && namedSource === undefined && isHere ? autoSource(setup, clients) : undefined;
+  const isHost = root?.kind === 'host' && !root.isFake;
+  return name.kind === 'auto' && namedSource === undefined && isHost ? autoSource(setup, clients) : undefined;
 }
 
 function remotePods(name: PodSourceName, setup: PodSetup, clients: RemoteClients): PodSource {
-  const { clock } = clients.parts;
+  const { clock } = clients.options;
   const everyMs = setup.nodeqos.loop.intervalMs;
   switch (name.kind) {
     case 'kubelet':
@@ -57,7 +57,7 @@ function remotePods(name: PodSourceName, setup: PodSetup, clients: RemoteClients
 
 /** The runtime, combined with static pod manifests for what it does not know: requests and priorities. */
 function runtimePods(socket: string, setup: PodSetup, clients: RemoteClients): PodSource {
-  const { clock } = clients.parts;
+  const { clock } = clients.options;
   const manifests = manifestReader(setup, clock);
   return criPods({
     client: clients.runtime(socket),
@@ -83,23 +83,23 @@ function manifestReader(setup: PodSetup, clock: Clock): () => PodSnapshot | unde
 }
 
 function autoSource(setup: PodSetup, clients: RemoteClients): PodSource {
-  const { clock } = clients.parts;
+  const { clock } = clients.options;
   const { loop, pods, kubelet, runtime } = setup.nodeqos;
   return autoPods({
-    sources: [kubeletHere(setup, clients), runtimeHere(setup, clients), manifestsHere(setup, clock)],
+    sources: [localKubelet(setup, clients), localRuntime(setup, clients), localManifests(setup, clock)],
     everyMs: loop.intervalMs,
-    deadlineMs: Math.max(kubelet.deadlineMs, runtime.deadlineMs * CALLS_OF_A_LOOK),
+    deadlineMs: Math.max(kubelet.deadlineMs, runtime.deadlineMs * CALLS_PER_LIST),
     patienceMs: pods.maxAgeMs,
     clock,
   });
 }
 
 /** The local kubelet, if it is running and accessible. */
-function kubeletHere(setup: PodSetup, clients: RemoteClients): AutoSource {
+function localKubelet(setup: PodSetup, clients: RemoteClients): AutoSource {
   const { kubelet, nodeqos } = setup;
   const isOpen = kubelet.readOnlyPort !== undefined;
   const port = kubelet.readOnlyPort ?? kubelet.port ?? KUBELET_PORT;
-  const url = `${isOpen ? 'http' : 'https'}://${OWN_HOST}:${port}`;
+  const url = `${isOpen ? 'http' : 'https'}://${LOOPBACK}:${port}`;
   const name = `kubelet:${url}`;
   const remote = remotePods({ kind: 'kubelet', url }, setup, clients);
   return {
@@ -113,7 +113,7 @@ function kubeletHere(setup: PodSetup, clients: RemoteClients): AutoSource {
 }
 
 /** The local container runtime. Its socket may appear later, or move. */
-function runtimeHere(setup: PodSetup, clients: RemoteClients): AutoSource {
+function localRuntime(setup: PodSetup, clients: RemoteClients): AutoSource {
   let remote: PodSource | undefined;
   return {
     get name() {
@@ -128,7 +128,7 @@ function runtimeHere(setup: PodSetup, clients: RemoteClients): AutoSource {
   };
 }
 
-function manifestsHere(setup: PodSetup, clock: Clock): AutoSource {
+function localManifests(setup: PodSetup, clock: Clock): AutoSource {
   const manifests = manifestReader(setup, clock);
   return { name: 'auto', list: async () => await Promise.resolve(manifests()) };
 }

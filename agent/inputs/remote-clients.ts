@@ -27,18 +27,18 @@ export interface RemoteClientOptions {
 
 /** The clients of the kubelet, the API server and the container runtime. Each is created on first use. */
 export class RemoteClients {
-  readonly parts: RemoteClientOptions;
+  readonly options: RemoteClientOptions;
   readonly #kubelets = new Map<string, KubeletClient>();
   readonly #runtimes = new Map<string, CriClient>();
   #api: Promise<ApiClient> | undefined;
 
-  constructor(parts: RemoteClientOptions) {
-    this.parts = parts;
+  constructor(options: RemoteClientOptions) {
+    this.options = options;
   }
 
   /** The name that this node has in its cluster. */
   get nodeName(): string {
-    const { nodeName, env, hostname } = this.parts;
+    const { nodeName, env, hostname } = this.options;
     return nodeNameOf({ named: nodeName, env, hostname });
   }
 
@@ -46,22 +46,22 @@ export class RemoteClients {
   kubelet(url: string): KubeletClient {
     const known = this.#kubelets.get(url);
     if (known !== undefined) return known;
-    const { nodeqos, clock } = this.parts;
-    const access = this.#placed(nodeqos.kubelet, [
+    const { nodeqos, clock } = this.options;
+    const access = this.#withHostPaths(nodeqos.kubelet, [
       'tokenFile',
       'caFile',
       'clientCertificateFile',
       'clientKeyFile',
     ]);
-    const made = kubeletClient({ url, access, nodeName: this.nodeName, clock });
-    this.#kubelets.set(url, made);
-    return made;
+    const client = kubeletClient({ url, access, nodeName: this.nodeName, clock });
+    this.#kubelets.set(url, client);
+    return client;
   }
 
   /** Rejects with Failure where credentials are missing or malformed; then the next call tries again. */
   async api(): Promise<ApiClient> {
-    const { nodeqos, env, clock } = this.parts;
-    this.#api ??= apiClient({ access: this.#placed(nodeqos.api, ['kubeconfig']), env, clock });
+    const { nodeqos, env, clock } = this.options;
+    this.#api ??= apiClient({ access: this.#withHostPaths(nodeqos.api, ['kubeconfig']), env, clock });
     try {
       return await this.#api;
     } catch (error) {
@@ -73,22 +73,22 @@ export class RemoteClients {
   runtime(socket: string): CriClient {
     const known = this.#runtimes.get(socket);
     if (known !== undefined) return known;
-    const { nodeqos, clock } = this.parts;
-    const made = criClient({ socket, access: nodeqos.runtime, clock });
-    this.#runtimes.set(socket, made);
-    return made;
+    const { nodeqos, clock } = this.options;
+    const client = criClient({ socket, access: nodeqos.runtime, clock });
+    this.#runtimes.set(socket, client);
+    return client;
   }
 
   /** The socket of this node's runtime; undefined where there is none. */
   get runtimeSocket(): string | undefined {
-    const { root, nodeqos, kubelet, source } = this.parts;
+    const { root, nodeqos, kubelet, source } = this.options;
     if (nodeqos.runtime.endpoint === undefined && source.kind === 'cri') return socketPath(source.socket);
     return root === undefined ? undefined : runtimeSocket(nodeqos.runtime, kubelet, root);
   }
 
   /** The evictors that have no endpoint, each with a remedy. */
   get lacks(): UnavailableEvictors {
-    const { nodeqos, env } = this.parts;
+    const { nodeqos, env } = this.options;
     const hasApi = nodeqos.api.kubeconfig !== undefined || env['KUBERNETES_SERVICE_HOST'] !== undefined;
     const api = 'no API server is known; name a kubeconfig in api.kubeconfig';
     const cri = 'no socket of a container runtime is known; name one in runtime.endpoint';
@@ -102,16 +102,19 @@ export class RemoteClients {
   }
 
   /** The files that nodeqos.yaml names are inside the root. */
-  #placed<Access extends object, Key extends keyof Access>(access: Access, keys: readonly Key[]): Access {
-    const { root } = this.parts;
+  #withHostPaths<Access extends object, Key extends keyof Access>(
+    access: Access,
+    keys: readonly Key[],
+  ): Access {
+    const { root } = this.options;
     if (root === undefined) return access;
-    const placed = { ...access };
+    const resolved = { ...access };
     for (const key of keys) {
       const path = access[key];
       if (typeof path === 'string') {
-        placed[key] = hostPath(root, path) as Access[Key];
+        resolved[key] = hostPath(root, path) as Access[Key];
       }
     }
-    return placed;
+    return resolved;
   }
 }

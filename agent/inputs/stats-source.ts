@@ -50,17 +50,17 @@ export interface WatchedSummary extends Pick<SummaryCache, 'now'> {
 /** undefined unless the source is a kubelet. Throws Failure 64. */
 export function watchedSummary(source: StatsSource, clients: RemoteClients): WatchedSummary | undefined {
   if (source.kind !== 'kubelet') return undefined;
-  const { clock, nodeqos } = clients.parts;
-  const followed = summaryCache(clients.kubelet(source.url), { clock });
+  const { clock, nodeqos } = clients.options;
+  const poller = summaryCache(clients.kubelet(source.url), { clock });
   const stopped = new AbortController();
   let inherited: CachedSummary | undefined;
   return {
-    now: () => inherited ?? followed.now(),
+    now: () => inherited ?? poller.now(),
     first: async (before) => {
       inherited = before;
       // Kubelet errors are reported through `now`; a rejection is a bug and ends the process.
-      void followed.watch(stopped.signal);
-      await followed.heard(nodeqos.kubelet.deadlineMs);
+      void poller.watch(stopped.signal);
+      await poller.heard(nodeqos.kubelet.deadlineMs);
       inherited = undefined;
     },
     stop: () => {

@@ -27,23 +27,24 @@ export interface WatchedPods {
 }
 
 /** Nothing is read or requested before `first`. `wake` is called when a remote source reports a change. */
-export function watchedPods(setup: NodeSetup, peers: RemoteClients, wake: () => void): WatchedPods {
+export function watchedPods(setup: NodeSetup, clients: RemoteClients, wake: () => void): WatchedPods {
   let last: LoadedPods | undefined;
   const count = (read: PodSnapshot): readonly Pod[] => {
     last = countedPods(setup, read);
     return last.pods;
   };
   const warnings = (): readonly Warning[] => last?.warnings ?? [];
-  const source = remotePodSource(setup, peers);
+  const source = remotePodSource(setup, clients);
   const remark = (): string | undefined => remarkOf(warnings());
-  if (source !== undefined) return { ...followed(source, { setup, peers, count, remark, wake }), warnings };
+  if (source !== undefined)
+    return { ...watchRemote(source, { setup, clients, count, remark, wake }), warnings };
   const read = (): readonly Pod[] | undefined => {
     const pods = podsInFiles(setup);
     return pods === undefined ? undefined : count(pods);
   };
   const inFiles = new PodFileCache({ paths: podPaths(setup), read });
   const first = (): Promise<Failure | undefined> => {
-    inFiles.look(peers.parts.clock.nowMs());
+    inFiles.look(clients.options.clock.nowMs());
     return Promise.resolve(inFiles.failure);
   };
   return { list: ownPods(inFiles, setup), warnings, first, isRemote: false, stop: () => undefined };
@@ -54,25 +55,30 @@ function ownPods(list: PodCache, { root, layout }: NodeSetup): PodCache {
   return root === undefined ? list : new NodeCheckedPodCache(list, { tree: root.cgroups, layout });
 }
 
-interface FollowedWith {
+interface RemoteWatchOptions {
   readonly setup: NodeSetup;
-  readonly peers: RemoteClients;
+  readonly clients: RemoteClients;
   count(read: PodSnapshot): readonly Pod[];
   remark(): string | undefined;
   wake(): void;
 }
 
 /** Warnings about the whole list, which can appear at any time. Those about single pods are logged only at startup. */
-const OF_THE_WHOLE: readonly string[] = ['no-pods-of-node', 'pods-source'];
+const LIST_WARNING_CODES: readonly string[] = ['no-pods-of-node', 'pods-source'];
 
 function remarkOf(warnings: readonly Warning[]): string | undefined {
-  const sentences = warnings.filter(({ code }) => OF_THE_WHOLE.includes(code)).map(({ message }) => message);
-  return sentences.length === 0 ? undefined : sentences.join('; ');
+  const messages = warnings
+    .filter(({ code }) => LIST_WARNING_CODES.includes(code))
+    .map(({ message }) => message);
+  return messages.length === 0 ? undefined : messages.join('; ');
 }
 
-function followed(source: PodSource, { setup, peers, ...told }: FollowedWith): Omit<WatchedPods, 'warnings'> {
+function watchRemote(
+  source: PodSource,
+  { setup, clients, ...callbacks }: RemoteWatchOptions,
+): Omit<WatchedPods, 'warnings'> {
   const { kubelet, api, runtime } = setup.nodeqos;
-  const pods = new WatchedPodCache({ source, clock: peers.parts.clock, ...told });
+  const pods = new WatchedPodCache({ source, clock: clients.options.clock, ...callbacks });
   return {
     list: ownPods(pods, setup),
     first: async () => {

@@ -52,13 +52,13 @@ export class WatchedTaints {
 
   /** The current taints; unknown while the file holds another node. File errors are returned, not thrown. */
   look(nowMs: number): TaintReading {
-    const { value, ...standing } = this.#last.look(nowMs);
+    const { value, ...status } = this.#last.look(nowMs);
     this.#known = value;
     const foreign = this.#foreign;
     return {
       ...(foreign === undefined ? {} : { lack: foreign.message }),
       taints: foreign === undefined ? value?.taints : undefined,
-      ...standing,
+      ...status,
       ...(value?.node === undefined ? {} : { node: value.node }),
     };
   }

@@ -25,7 +25,7 @@ import type { PodCache } from '../../ports.ts';
 import { type TraceLine, traceLine } from '../../report/trace/trace-line.ts';
 
 /** Samples a node repeatedly. */
-export interface Recorder {
+interface Recorder {
   /** undefined if the statistics could not be read this time; a warning has been logged. */
   sample(nowMs: number): Observation | undefined;
   /** Stops the watches and closes the clients. */

@@ -43,7 +43,7 @@ export async function readNodeStatus(
   const { readings, usage, warnings } = loadReadings(node);
   const ofList = node.podSnapshot === undefined ? [] : coverageWarnings(coverageOf(node, usage));
   const thresholds = evictionThresholds(node.kubelet, node.nodeqos);
-  const observed = nodeStatus(readings, thresholds, lookAt(node));
+  const observed = nodeStatus(readings, thresholds, nodeMemoryPressure(node));
   const known = await withAgent(observed, node, question.listen);
   return {
     status: known.status,
@@ -62,7 +62,7 @@ export async function readStatusWithHost(
   return { ...report, host: report.root && (await hostFactsOf(report.root)) };
 }
 
-function lookAt(node: LoadedNode): NodeMemoryPressure {
+function nodeMemoryPressure(node: LoadedNode): NodeMemoryPressure {
   const { root, machine } = node;
   return {
     ...(root === undefined ? {} : { psi: readMemoryPressure(root.files) ?? null }),

@@ -84,10 +84,10 @@ export async function withWriteSession<T>(
 ): Promise<T> {
   const { stateFolder, cgroupMountPath } = paths;
   if (isInCgroupFilesystem(stateFolder, cgroupMountPath)) {
-    const reason = `lies among cgroups (the mount is ${cgroupMountPath}), where a new folder is a new cgroup`;
+    const reason = `is in the cgroup filesystem (mounted at ${cgroupMountPath}), where a new directory is a new cgroup`;
     throw new Failure(
       EXIT.badData,
-      `stateDir: ${stateFolder} ${reason}; name a place outside of the mount in nodeqos.yaml`,
+      `stateDir: ${stateFolder} ${reason}; choose a path outside the mount in nodeqos.yaml`,
     );
   }
   writer.io.signals?.catch();

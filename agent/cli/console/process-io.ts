@@ -106,7 +106,7 @@ const MAX_BUFFERED_BYTES = 1024 * 1024;
 const DRAIN_TIMEOUT_MS = 1000;
 
 /** A stream whose writer never waits for its reader. */
-export interface NonBlockingStream {
+interface NonBlockingStream {
   write(text: string): void;
   /** Resolves to true once the buffer is drained, or to false on timeout. */
   end(): Promise<boolean>;

@@ -35,7 +35,7 @@ export async function runQos(args: QosArguments, io: Io): Promise<ExitStatus> {
 }
 
 /** The pods with rounded numbers, followed by a legend. */
-export function qosTable(pods: readonly PodEntry[], screen: Screen): string {
+function qosTable(pods: readonly PodEntry[], screen: Screen): string {
   if (pods.length === 0) {
     return 'no pods\n';
   }

@@ -63,7 +63,7 @@ const RIGHT_WITHOUT_REQUESTS = [0, 3, 4];
 const POD_COLUMN = 1;
 
 /** The numbers of each pod, then the first victim and the pods skipped before it, with reasons. */
-export function rankingTable(signal: Signal, order: readonly RankedPod[], screen: Screen): string {
+function rankingTable(signal: Signal, order: readonly RankedPod[], screen: Screen): string {
   if (order.length === 0) return 'There is no pod to evict.\n';
   const resource = starvedResource(signal);
   const hasRequests = resource !== 'pids';

@@ -127,7 +127,7 @@ function countOf(text: string): number {
 }
 
 /** Where each refresh is shown. */
-export interface Display {
+interface Display {
   /** `messages` are the warnings of this refresh. */
   show(report: NodeStatusReport, messages: readonly string[]): void;
   /** A refresh failed after an earlier one succeeded: the error may be transient. */
@@ -148,7 +148,7 @@ const CLEAR_BELOW = '\u001b[J';
  * Redraws each refresh in place on the alternate screen, dropping lines that do not fit. In a pipe or on a dumb terminal,
  * refreshes are appended instead.
  */
-export function terminalScreen(io: Io, interval: string): Display {
+function terminalScreen(io: Io, interval: string): Display {
   const isLive = io.isTerminal && io.env['TERM'] !== 'dumb';
   let isOpen = false;
   let opening = ENTER;

@@ -64,7 +64,7 @@ export const admitCommand = defineCommand({
 const HEAD = ['POD', 'CLASS', 'PRIORITY'];
 
 /** The decision and its reason, the pods that would be preempted, and what is not modelled. */
-export function admissionText(answer: AdmissionReport, screen: Screen): string {
+function admissionText(answer: AdmissionReport, screen: Screen): string {
   const pod = `Pod ${answer.namespace}/${answer.name}`;
   const verdict = answer.admit
     ? `${pod} would be admitted on node ${answer.node}.`

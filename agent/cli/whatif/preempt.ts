@@ -89,7 +89,7 @@ function runPreempt(args: PreemptArguments, io: Io): ExitStatus {
 }
 
 /** Throws Failure 64 for conflicting options and malformed names. */
-export function preemptionQuestion(args: PreemptArguments): PreemptionQuestion {
+function preemptionQuestion(args: PreemptArguments): PreemptionQuestion {
   rejectConflicts(args);
   const release = args.compat === '1.36' ? '1.36' : '1.37';
   if (args.group !== undefined) {
@@ -133,7 +133,7 @@ function referenceOf(option: string, text: string): PodReference {
  * The outcome and its reason, the victims, the reprieved pods, the placement of a group, and each node with its cost or
  * why it is infeasible.
  */
-export function preemptionText(
+function preemptionText(
   question: PreemptionQuestion,
   plan: PreemptionPlan | GroupPreemptionPlan,
   screen: Screen,

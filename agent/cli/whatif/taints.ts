@@ -109,7 +109,7 @@ const HEAD = ['POD', 'SCHEDULABLE', 'AVOIDED', 'STAYS', 'DECIDED BY'];
 const RIGHT = [2];
 
 /** The taints, their drift from the conditions, then each pod. */
-export function taintsTable(report: TaintReport, screen: Screen): string {
+function taintsTable(report: TaintReport, screen: Screen): string {
   const { node, taints, drift, pods } = report;
   return [
     taints.length === 0 ? `Node ${visible(node)} has no taints.\n` : `Taints of node ${visible(node)}:\n`,
