@@ -1,10 +1,10 @@
 import { EXIT } from '../../agent/exit.ts';
-import { taggedParagraph } from './roff.ts';
+import { roffText, taggedParagraph } from './roff.ts';
 
 /** What each exit status means; the compiler names one that is missing. */
 const MEANINGS: Readonly<Record<keyof typeof EXIT, string>> = {
   ok: 'Success.',
-  no: 'The answer is no: a configuration that is not valid (check), something to write (plan \\-\\-check).',
+  no: 'The answer is no: a configuration that is not valid (check), something to write (plan --check).',
   usage: 'Invalid command line.',
   badData: 'Invalid input: a configuration, a manifest, a trace, a journal.',
   noInput: 'An input is missing.',
@@ -16,9 +16,17 @@ const MEANINGS: Readonly<Record<keyof typeof EXIT, string>> = {
   badConfiguration: 'The agent does not start with this configuration.',
 };
 
-/** The list of exit statuses, in order (sysexits.h(3head)). */
+/** The exit statuses, in order (sysexits.h(3head)). */
+export function exitStatuses(): readonly { readonly status: number; readonly meaning: string }[] {
+  return Object.entries(EXIT).map(([name, status]) => ({
+    status,
+    meaning: MEANINGS[name as keyof typeof EXIT],
+  }));
+}
+
+/** One paragraph per exit status. */
 export function exitStatusParagraphs(): string {
-  return Object.entries(EXIT)
-    .map(([name, status]) => taggedParagraph(`.B ${status}`, MEANINGS[name as keyof typeof EXIT]))
+  return exitStatuses()
+    .map(({ status, meaning }) => taggedParagraph(`.B ${status}`, roffText(meaning)))
     .join('');
 }

@@ -292,10 +292,10 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
     ).toEqual(['/host/sys/fs/cgroup', '/var/lib/nodeqos']);
   });
 
-  it('are removed whole by what the README says: reset first, then the deletion of what was applied', () => {
-    const removal = /- \*\*To remove it\*\*, (.*?)\n- /s.exec(readFileSync('README.md', 'utf8'))?.[1];
+  it('are removed completely by the documented steps: reset first, then the deletion of what was applied', () => {
+    const removal = /\n## Removal\n(.*)/s.exec(readFileSync('docs/cluster.md', 'utf8'))?.[1];
     expect(removal).toMatch(
-      /apply `overlays\/reset` .*`kubectl delete -k` the kustomization that you had applied/s,
+      /apply `overlays\/reset`.*`kubectl delete -k` the kustomization that you had applied/s,
     );
     // What is in the namespace goes with it.
     const ofCluster = (name: string) =>

@@ -1,0 +1,176 @@
+/**
+ * The tables of audit records. Their fields are what the program writes for events that have every optional field set. A new
+ * kind, event field or outcome does not compile until it is here.
+ */
+import type { AgentEvent, WriteOutcome } from '../../agent/model/agent-event.ts';
+import type { EvictionOrder, EvictionOutcome } from '../../agent/model/eviction.ts';
+import { auditRecord, lostRecord } from '../../agent/report/audit/audit-record.ts';
+import { evictionOrder, MEMORY_HARD } from '../fakes/program/tick-records.ts';
+import { codeList, table } from './markdown.ts';
+
+type Kinds = {
+  readonly [K in AgentEvent['kind']]: {
+    readonly when: string;
+    readonly events: readonly Required<Extract<AgentEvent, { kind: K }>>[];
+  };
+};
+
+const COMMON_FIELDS = ['time', 'kind', 'mode'];
+const STAMP = { wallMs: 0, mode: 'enforce' } as const;
+const MODE = { evictions: 'dry', because: '', taints: { evictions: 'dry' } } as const;
+const LIMIT = { pod: null, container: null, cgroup: '', file: 'memory.min' } as const;
+const TAINT = { key: 'maintenance', value: 'now', effect: 'NoExecute' } as const;
+const FOR_PRESSURE: EvictionOrder = {
+  ...evictionOrder(),
+  cause: { kind: 'threshold', threshold: MEMORY_HARD, available: 0n, capacity: 1n, ownProtectedBytes: 1n },
+  evidence: { memAvailableBytes: 0n, psi: null, metSinceMs: 0 },
+  retry: { attempt: 2, lastError: '' },
+};
+const FOR_TAINT: EvictionOrder = { ...FOR_PRESSURE, cause: { kind: 'taint', taint: TAINT, message: '' } };
+const ENDED = {
+  kind: 'eviction',
+  evictor: '',
+  reactionMs: 0,
+  tookMs: 0,
+  graceGrantedMs: 0,
+  isHandedOver: true,
+} as const;
+
+const KINDS: Kinds = {
+  start: {
+    when: 'The agent starts',
+    events: [{ kind: 'start', pid: 1, version: '', host: {}, standing: MODE }],
+  },
+  standing: {
+    when: 'In enforce mode, evictions become `on`, `dry` or `off`',
+    events: [{ kind: 'standing', ...MODE }],
+  },
+  reload: {
+    when: 'A configuration is reloaded or rejected',
+    events: [{ kind: 'reload', ok: false, changes: [], error: '' }],
+  },
+  condition: {
+    when: 'A pressure condition changes',
+    events: [{ kind: 'condition', type: 'MemoryPressure', status: true, signals: [] }],
+  },
+  write: {
+    when: 'A limit is written, or would be',
+    events: [
+      {
+        kind: 'write',
+        ...LIMIT,
+        from: '',
+        to: '',
+        reason: '',
+        outcome: 'failed',
+        error: '',
+        writer: 'systemd',
+        because: '',
+      },
+    ],
+  },
+  'plan-applied': {
+    when: 'A batch of writes ends',
+    events: [{ kind: 'plan-applied', written: 0, failed: 0, wanted: 0 }],
+  },
+  drift: {
+    when: 'Another writer changed a limit; `leftAlone` if repairs pause',
+    events: [{ kind: 'drift', ...LIMIT, wrote: '', found: '', leftAlone: { likelyWriter: '', forMs: 0 } }],
+  },
+  evicting: {
+    when: 'An eviction is about to start; `insteadOf` if the evictor is a fallback',
+    events: [FOR_PRESSURE, FOR_TAINT].map((order) => ({
+      kind: 'evicting',
+      order,
+      evictor: '',
+      insteadOf: '',
+    })),
+  },
+  eviction: {
+    when: 'Its outcome is known; `handedOver` if the agent stopped first',
+    events: [
+      { ...ENDED, order: FOR_PRESSURE, outcome: { kind: 'refused', why: '' } },
+      { ...ENDED, order: FOR_TAINT, outcome: { kind: 'dry-run', because: '' } },
+    ],
+  },
+  'no-eviction': {
+    when: 'An eviction is due, but none starts',
+    events: [
+      {
+        kind: 'no-eviction',
+        signal: 'memory.available',
+        why: '',
+        limit: 'perOwner',
+        pod: '',
+        waitsFor: 'peer',
+      },
+      { kind: 'no-eviction', pod: FOR_TAINT.pod, taint: TAINT, why: '', limit: 'stopFile' },
+    ],
+  },
+  'oom-kill': {
+    when: "The kernel's OOM killer killed processes of a pod",
+    events: [
+      {
+        kind: 'oom-kill',
+        cgroup: '',
+        processes: 1,
+        qosClass: 'Burstable',
+        pod: FOR_TAINT.pod,
+        container: '',
+        isInferred: true,
+      },
+    ],
+  },
+  trouble: {
+    when: 'A part of the agent fails, or recovers (`over`)',
+    events: [{ kind: 'trouble', part: 'pods', sentence: '', over: false }],
+  },
+  stop: { when: 'The agent stops', events: [{ kind: 'stop', reason: '' }] },
+};
+
+const EVICTION_OUTCOMES: Readonly<Record<EvictionOutcome['kind'], string>> = {
+  gone: 'The pod has terminated',
+  'still-there': 'The pod had not terminated when the evictor stopped waiting',
+  refused: 'This pod cannot be evicted, for example because of a PodDisruptionBudget',
+  unreachable: 'The API server or the runtime failed, which says nothing about the pod',
+  'dry-run': 'Nothing was done',
+};
+
+const WRITE_OUTCOMES: Readonly<Record<WriteOutcome, string>> = {
+  written: 'The limit is set',
+  failed: 'It could not be set; see `error`',
+  vanished: 'The cgroup was removed or recreated first',
+  wanted: 'Dry-run: it would have been written',
+};
+
+export function auditTables(): string {
+  const kinds = Object.entries<{ when: string; events: readonly AgentEvent[] }>(KINDS).map(
+    ([kind, { when, events }]) =>
+      kindRow(
+        kind,
+        when,
+        events.map((event) => auditRecord({ event, ...STAMP })),
+      ),
+  );
+  const lost = lostRecord({ event: { kind: 'stop', reason: '' }, ...STAMP }, 1);
+  return [
+    '## Kinds',
+    table(['Kind', 'When', 'Fields'], [...kinds, kindRow('lost', 'Records could not be written', [lost])]),
+    '## Outcomes of an eviction',
+    outcomeTable(EVICTION_OUTCOMES),
+    '## Outcomes of a write',
+    outcomeTable(WRITE_OUTCOMES),
+  ].join('\n\n');
+}
+
+function kindRow(kind: string, when: string, records: readonly object[]): readonly string[] {
+  const fields = new Set(records.flatMap((record) => Object.keys(record)));
+  return [`\`${kind}\``, when, codeList([...fields].filter((field) => !COMMON_FIELDS.includes(field)))];
+}
+
+function outcomeTable(meanings: Readonly<Record<string, string>>): string {
+  return table(
+    ['Outcome', 'Meaning'],
+    Object.entries(meanings).map(([name, meaning]) => [`\`${name}\``, meaning]),
+  );
+}

@@ -1,0 +1,84 @@
+/** Whatever the documentation names must exist. */
+import { existsSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { COMMON_OPTIONS, commandTree } from '../../systemd/completion/command-tree.ts';
+import { settingKeys } from '../../systemd/man/setting-keys.ts';
+import { anchors, captures, codeSnippets, localLinks, type Page, readPages } from './markdown.ts';
+import { registeredMetrics } from './reference-tables.ts';
+
+const PAGES = readPages();
+const COMMANDS = commandTree();
+const SETTINGS = settingKeys().map(({ path }) => path);
+const METRICS = (await registeredMetrics()).map(({ name }) => name);
+const { scripts } = JSON.parse(readFileSync('package.json', 'utf8')) as { scripts: object };
+
+function inCode({ text }: Page, pattern: RegExp): readonly string[] {
+  return codeSnippets(text).flatMap((snippet) => captures(snippet, pattern));
+}
+
+function brokenLinks({ path, text }: Page): readonly string[] {
+  return localLinks(text).filter((link) => {
+    const [file = '', anchor] = link.split('#');
+    const target = file === '' ? path : join(dirname(path), file);
+    if (!existsSync(target)) return true;
+    return anchor !== undefined && !anchors(readFileSync(target, 'utf8')).includes(anchor);
+  });
+}
+
+function missingPaths(page: Page): readonly string[] {
+  const sources = inCode(page, /(?:^| )((?:agent|cgroup|config|docs|systemd|test|\.ci)\/[\w./-]*)/g);
+  const manifests = inCode(page, /^((?:base|components|overlays)\/[\w.-]+)/g);
+  return [...sources, ...manifests.map((path) => `systemd/kustomize/${path}`)].filter(
+    (path) => !existsSync(path),
+  );
+}
+
+function invalidCommands(page: Page): readonly string[] {
+  return inCode(page, /^nodeqos ([a-z].*)/g).filter((line) => {
+    const command = COMMANDS.find(({ name }) => name === line.split(' ')[0]);
+    if (command === undefined) return true;
+    const known = [...COMMON_OPTIONS, ...command.options].map(({ name }) => name);
+    return captures(line, / --([\w-]+)/g).some((option) => !known.includes(option));
+  });
+}
+
+function unknownScripts(page: Page): readonly string[] {
+  return inCode(page, /npm run ([\w:-]+)/g).filter((name) => !(name in scripts));
+}
+
+/** A dotted name counts as a setting if it starts with a section of nodeqos.yaml and is not a file name. */
+function unknownSettings(page: Page): readonly string[] {
+  const exists = (name: string): boolean => SETTINGS.some((key) => `${key}.`.startsWith(`${name}.`));
+  return inCode(page, /^(\w+(?:\.\w+)+)(?::|$)/g).filter(
+    (name) => exists(name.replace(/\..*/, '')) && !/\.(jsonl?|yaml)$/.test(name) && !exists(name),
+  );
+}
+
+function unknownMetrics(page: Page): readonly string[] {
+  return inCode(page, /\b(nodeqos_[a-z_]+)/g).filter((name) => !METRICS.includes(name));
+}
+
+describe('the documentation', () => {
+  describe.each([
+    { fault: 'broken link', find: brokenLinks, example: '[a](docs/none.md)' },
+    { fault: 'broken anchor', find: brokenLinks, example: '[a](docs/eviction.md#none)' },
+    { fault: 'missing source path', find: missingPaths, example: '`agent/none.ts`' },
+    { fault: 'unknown command or option', find: invalidCommands, example: '    nodeqos plan --none' },
+    { fault: 'unknown npm script', find: unknownScripts, example: '`npm run none`' },
+    { fault: 'unknown setting', find: unknownSettings, example: '`eviction.none: true`' },
+    { fault: 'unknown metric', find: unknownMetrics, example: '`nodeqos_none > 0`' },
+  ])('$fault', ({ find, example }) => {
+    it('is on no page, and would be found', () => {
+      expect(PAGES.flatMap((page) => find(page).map((name) => `${page.path}: ${name}`))).toEqual([]);
+      expect(find({ path: 'README.md', text: example })).toHaveLength(1);
+    });
+  });
+
+  it('lists every page of docs/ in the README', () => {
+    const linked = localLinks(readFileSync('README.md', 'utf8'));
+    const paths = PAGES.map(({ path }) => path).filter((path) => path.startsWith('docs/'));
+    expect(paths).toContain('docs/reference/settings.md');
+    expect(paths.filter((path) => !linked.includes(path))).toEqual([]);
+  });
+});

@@ -1,0 +1,123 @@
+/** The generated parts of docs/reference, from the program's own tables. */
+import { Registry } from 'prom-client';
+import { vi } from 'vitest';
+import { z } from 'zod';
+import { createMetrics } from '../../agent/report/metrics/metrics.ts';
+import {
+  type CommandDescription,
+  commandTree,
+  type OptionDescription,
+} from '../../systemd/completion/command-tree.ts';
+import { exitStatuses } from '../../systemd/man/exit-statuses.ts';
+import { settingKeys } from '../../systemd/man/setting-keys.ts';
+import { codeList, escaped, table } from './markdown.ts';
+
+/** An option that this many commands declare alike is described once. */
+const SHARED_FROM = 4;
+const OPTION_COLUMNS = ['Option', 'Meaning', 'Default'];
+
+const METRIC = z.object({
+  name: z.string(),
+  type: z.string(),
+  help: z.string(),
+  labelNames: z.array(z.string()),
+});
+
+export function settingsTable(): string {
+  return table(
+    ['Key', 'Values', 'Default', 'Meaning'],
+    settingKeys().map((key) => [
+      `\`${key.path}\``,
+      key.values,
+      key.default === undefined ? '' : `\`${key.default}\``,
+      escaped(key.description ?? ''),
+    ]),
+  );
+}
+
+export function exitStatusTable(): string {
+  return table(
+    ['Status', 'Meaning'],
+    exitStatuses().map(({ status, meaning }) => [String(status), meaning]),
+  );
+}
+
+/** Taken at registration, since the exposition format shows no labels for a metric without series. */
+export async function registeredMetrics(): Promise<readonly z.infer<typeof METRIC>[]> {
+  const register = vi.spyOn(Registry.prototype, 'registerMetric');
+  try {
+    await createMetrics('0');
+    return register.mock.calls.map(([metric]) => METRIC.parse(metric));
+  } finally {
+    register.mockRestore();
+  }
+}
+
+export async function metricsTable(): Promise<string> {
+  const metrics = (await registeredMetrics()).toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  return table(
+    ['Metric', 'Type', 'Labels', 'Meaning'],
+    metrics.map(({ name, type, labelNames, help }) => [
+      `\`${name}\``,
+      type,
+      codeList(labelNames),
+      escaped(help),
+    ]),
+  );
+}
+
+export function commandTables(): string {
+  const commands = commandTree();
+  const shared = sharedOptions(commands.flatMap(({ options }) => options));
+  return [
+    table(
+      ['Command', 'Purpose'],
+      commands.map(({ name, summary }) => [`[${name}](#${name})`, escaped(summary)]),
+    ),
+    '## Shared options',
+    table(OPTION_COLUMNS, shared.map(optionRow)),
+    ...commands.flatMap((command) => commandSection(command, shared)),
+  ].join('\n\n');
+}
+
+function sharedOptions(all: readonly OptionDescription[]): readonly OptionDescription[] {
+  return all
+    .filter((option) => all.filter((other) => isSame(option, other)).length >= SHARED_FROM)
+    .filter((option, index, common) => common.findIndex(({ name }) => name === option.name) === index);
+}
+
+function isSame(a: OptionDescription, b: OptionDescription): boolean {
+  return JSON.stringify(a) === JSON.stringify(b);
+}
+
+function commandSection(
+  command: CommandDescription,
+  shared: readonly OptionDescription[],
+): readonly string[] {
+  const isShared = (option: OptionDescription): boolean => shared.some((other) => isSame(option, other));
+  const names = command.options.filter(isShared).map(({ name }) => `--${name}`);
+  const rows = [
+    ...command.arguments.map(({ name, describe }) => [
+      `\`${name.toUpperCase()}\` (argument)`,
+      escaped(describe),
+      'required',
+    ]),
+    ...command.options.filter((option) => !isShared(option)).map(optionRow),
+  ];
+  const parts = [
+    ...(rows.length === 0 ? [] : [table(OPTION_COLUMNS, rows)]),
+    ...(names.length === 0 ? [] : [`[Shared options](#shared-options): ${codeList(names)}.`]),
+  ];
+  return [`## ${command.name}`, ...(parts.length === 0 ? ['No options.'] : parts)];
+}
+
+function optionRow(option: OptionDescription): readonly string[] {
+  const [, meaning = '', describedDefault] = /^(.*?)(?: \[default: (.*)\])?$/s.exec(option.describe) ?? [];
+  const choices = option.value?.choices ?? [];
+  const fallback = option.value === undefined ? 'off' : '';
+  return [
+    codeList([...(option.letter === undefined ? [] : [`-${option.letter}`]), `--${option.name}`]),
+    `${escaped(meaning)}${choices.length === 0 ? '' : `. One of ${codeList(choices)}`}`,
+    option.isRequired ? 'required' : escaped(describedDefault ?? option.default ?? fallback),
+  ];
+}

@@ -1,0 +1,27 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { auditTables } from './audit-tables.ts';
+import { commandTables, exitStatusTable, metricsTable, settingsTable } from './reference-tables.ts';
+
+const MARKER = '<!-- Generated from here on: UPDATE=1 npx vitest run test/docs -->';
+
+const GENERATORS: Readonly<Record<string, () => string | Promise<string>>> = {
+  'audit-records.md': auditTables,
+  'commands.md': commandTables,
+  'exit-statuses.md': exitStatusTable,
+  'metrics.md': metricsTable,
+  'settings.md': settingsTable,
+};
+
+describe('docs/reference', () => {
+  it.each(Object.entries(GENERATORS))(
+    '%s matches the program; UPDATE=1 rewrites it',
+    async (name, generate) => {
+      const path = `docs/reference/${name}`;
+      const [introduction = ''] = readFileSync(path, 'utf8').split(MARKER);
+      const expected = `${introduction}${MARKER}\n\n${await generate()}\n`;
+      if (process.env['UPDATE'] === '1') writeFileSync(path, expected);
+      expect(readFileSync(path, 'utf8')).toBe(expected);
+    },
+  );
+});
