@@ -26,9 +26,10 @@ import {
   warnWithoutKubelet,
 } from '../../inputs/configuration.ts';
 import { type LoadContext, type OnNodeQuestion } from '../../inputs/question.ts';
-import { loadRoot } from '../../inputs/root.ts';
+import { type InputRoot, loadRoot } from '../../inputs/root.ts';
 import { WatchedTaints } from '../../inputs/watched-taints.ts';
 import { type ConfigurationTexts } from '../../observe/files/configuration-files.ts';
+import { OversizedInput } from '../../observe/files/input-file.ts';
 import { readHiddenMemory } from '../../observe/node/own-memory.ts';
 import { type NodeRoot } from '../../observe/node/root.ts';
 
@@ -58,12 +59,28 @@ export interface EffectiveConfiguration {
   readonly staticPodPath: string | null;
 }
 
-/** `nodeqos check`. `paths` are the files to watch for a change. Throws Failure 66 and 77 for unreadable files. */
+interface CheckResult {
+  readonly report: ConfigReport;
+  /** The files to watch for a change. */
+  readonly paths: readonly string[];
+}
+
+/** `nodeqos check`. Throws Failure 66 and 77 for unreadable files. */
 export async function checkConfiguration(
   question: OnNodeQuestion,
   context: LoadContext,
-): Promise<{ readonly report: ConfigReport; readonly paths: readonly string[] }> {
+): Promise<CheckResult> {
   const root = await loadRoot(question.location);
+  try {
+    return checkFiles(question, root, context);
+  } catch (error) {
+    if (!(error instanceof OversizedInput)) throw error;
+    const report = configReport({ errors: [error.finding], warnings: [] }, { errors: [], warnings: [] });
+    return { report, paths: configurationPaths(question, defaultSettings()) };
+  }
+}
+
+function checkFiles(question: OnNodeQuestion, root: InputRoot, context: LoadContext): CheckResult {
   const own = nodeqosConfigurationTexts(question.files, root);
   const nodeqosReading = readNodeQosConfiguration(own.main, own.dropIns);
   const nodeqos = nodeqosReading.settings ?? defaultSettings();

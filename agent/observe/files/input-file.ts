@@ -2,12 +2,22 @@ import { constants, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { readTextFile } from '../../../cgroup/disk/bounded-read.ts';
 import type { DirectoryRead, FileRead, FileTree } from '../../../cgroup/tree/file-tree.ts';
-import type { TextFile } from '../../../config/finding.ts';
+import type { Finding, TextFile } from '../../../config/finding.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { aboutToParse, aboutToRead } from './slow-input.ts';
 
 const TOO_LARGE =
   'is too large or does not end: YAML of more than 64 MB and JSON of more than 512 MB (2 GB for a List in a file) are refused; split it, or if it is YAML give the same as JSON (kubectl get -o json)';
+
+/** A file above its size limit. To `check` that is a finding like any other. */
+export class OversizedInput extends Failure {
+  readonly finding: Finding;
+
+  constructor(file: string) {
+    super(EXIT.badData, `${file}: ${TOO_LARGE}`);
+    this.finding = { file, path: '', message: TOO_LARGE };
+  }
+}
 
 /** What reading inputs needs of a tree. */
 export type InputTree = Pick<FileTree, 'readFile' | 'readDirectory' | 'nameOf'>;
@@ -52,7 +62,7 @@ export function failedRead(file: string, code: string, instead = 'a file was exp
     case 'EPERM':
       return new Failure(EXIT.notPermitted, `${file}: not permitted to read it; run as a user who may`);
     case 'EFBIG':
-      return new Failure(EXIT.badData, `${file}: ${TOO_LARGE}`);
+      return new OversizedInput(file);
     default:
       return new Failure(EXIT.ioError, `${file}: reading it failed (${code})`);
   }
