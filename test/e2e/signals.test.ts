@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, constants, openSync, readFileSync, renameSync } from 'node:fs';
+import { closeSync, constants, openSync, readFileSync, renameSync, writeSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { describe, expect, it } from 'vitest';
@@ -13,29 +13,36 @@ function fifoAt(path: string): string {
   return path;
 }
 
+/** Waits until the command reads the FIFO, and returns a descriptor that writes to it. */
+async function openOnceRead(command: RunningNodeqos, fifo: string): Promise<number> {
+  let writer = -1;
+  const hasReader = (): boolean => {
+    try {
+      if (writer < 0) writer = openSync(fifo, constants.O_WRONLY | constants.O_NONBLOCK);
+      return true;
+    } catch {
+      return false;
+    }
+  };
+  await command.until(hasReader, 'it opens the FIFO');
+  return writer;
+}
+
 /** Signals a command once it reads the FIFO, which stays open and empty: only the signal can end it. */
 async function expectEndsWhileReading(
   command: RunningNodeqos,
   fifo: string,
   signal: NodeJS.Signals,
 ): Promise<void> {
-  const writers: number[] = [];
-  const hasReader = (): boolean => {
-    try {
-      writers.push(openSync(fifo, constants.O_WRONLY | constants.O_NONBLOCK));
-      return true;
-    } catch {
-      return false;
-    }
-  };
+  let writer: number | undefined;
   try {
-    await command.until(hasReader, 'it opens the FIFO');
+    writer = await openOnceRead(command, fifo);
     command.child.kill(signal);
     await command.until(() => !command.isRunning, 'it ends');
     expect(await command.ended).toEqual({ code: null, signal });
   } finally {
     await command.kill();
-    for (const writer of writers) closeSync(writer);
+    if (writer !== undefined) closeSync(writer);
   }
 }
 
@@ -131,6 +138,27 @@ describe('a second run', () => {
         expect((await second.ended).code, second.stderr).toBe(75);
       }
       server.close();
+    }),
+  );
+});
+
+describe('SIGHUP while run starts', () => {
+  it(
+    'reloads the configuration once the agent runs',
+    onCalmNode(async (on) => {
+      const fifo = fifoAt(on.node.path('input'));
+      const agent = start(on, 'run --listen none --config NODE/input');
+      try {
+        const writer = await openOnceRead(agent, fifo);
+        agent.child.kill('SIGHUP');
+        const config = readFileSync('test/fixtures/node/nodeqos.yaml');
+        renameSync(on.node.write('own.yaml', config), fifo);
+        writeSync(writer, config);
+        closeSync(writer);
+        expect((await on.recorded(agent, 'reload'))[0]).toMatchObject({ ok: true });
+      } finally {
+        await agent.kill();
+      }
     }),
   );
 });

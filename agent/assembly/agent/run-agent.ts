@@ -20,6 +20,7 @@ import { warmUp } from './warm-up.ts';
 export async function runAgent(question: RunQuestion, io: Io): Promise<ExitStatus> {
   // 1. Read the configuration and the pods, build the agent, take the lock.
   io.neverWait?.();
+  const takeHangup = question.once || io.signals === undefined ? undefined : deferHangup();
   const root = await loadRoot(question.location);
   requireCgroup2(root);
   const assembly = await assemble(question, root, io);
@@ -42,7 +43,7 @@ export async function runAgent(question: RunQuestion, io: Io): Promise<ExitStatu
     await http.open(reporter);
 
     // 4. Tick.
-    await (question.once ? runOnce(assembly) : runUntilStopped(assembly));
+    await (question.once ? runOnce(assembly) : runUntilStopped(assembly, takeHangup));
   } finally {
     // 5. Stop working. Started evictions are on disk, and the next run resumes them.
     manager.stopping();
@@ -72,11 +73,12 @@ async function runOnce({ access, agent }: Assembly): Promise<void> {
   await agent.idle();
 }
 
-async function runUntilStopped(assembly: Assembly): Promise<void> {
+async function runUntilStopped(assembly: Assembly, takeHangup: (() => boolean) | undefined): Promise<void> {
   const { env, first, agent, wakeup, manager, stopping, reload, access } = assembly;
   const { signal } = stopping;
   const checkEvictionMode = evictionModeCheck(assembly);
   assembly.pressureTrigger.isArmed = await startWakeSources(env, first, { ...assembly, signal });
+  if (takeHangup?.() === true) reload.request();
   await warmUp(agent.config, env.clock);
   let prepared: Evictor | undefined;
   await runLoop({
@@ -99,6 +101,19 @@ async function runUntilStopped(assembly: Assembly): Promise<void> {
       return isReloaded;
     },
   });
+}
+
+/** Keeps a SIGHUP during startup from killing the agent. The returned function ends that, and returns whether one arrived. */
+function deferHangup(): () => boolean {
+  let hasArrived = false;
+  const remember = (): void => {
+    hasArrived = true;
+  };
+  process.on('SIGHUP', remember);
+  return () => {
+    process.off('SIGHUP', remember);
+    return hasArrived;
+  };
 }
 
 /** Reads ahead of a tick what it would read itself, so that a large file or a pipe does not delay a signal. */
