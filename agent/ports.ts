@@ -65,7 +65,7 @@ export interface PodSource<Listed = SourcedSnapshot | undefined> {
 /** The pods as a tick sees them. Reading never waits for a peer. */
 export interface PodCache {
   /** Throws nothing that a source can cause. */
-  look(nowMs: number): CachedPods;
+  read(nowMs: number): CachedPods;
   /** Handed to the next cache at a reload. */
   readonly lastGood: LastGoodPods | undefined;
   /** Serves the previous cache's list until this cache's own source has answered. */

@@ -76,7 +76,7 @@ function manifestReader(setup: PodSetup, clock: Clock): () => PodSnapshot | unde
     read: () => podsInManifests(setup),
   });
   return () => {
-    const { value } = last.look(clock.nowMs());
+    const { value } = last.read(clock.nowMs());
     if (last.failure !== undefined) throw last.failure;
     return value;
   };

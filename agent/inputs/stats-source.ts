@@ -60,7 +60,7 @@ export function watchedSummary(source: StatsSource, clients: RemoteClients): Wat
       inherited = before;
       // Kubelet errors are reported through `now`; a rejection is a bug and ends the process.
       void poller.watch(stopped.signal);
-      await poller.heard(nodeqos.kubelet.deadlineMs);
+      await poller.firstUpdate(nodeqos.kubelet.deadlineMs);
       inherited = undefined;
     },
     stop: () => {

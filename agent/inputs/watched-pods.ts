@@ -44,7 +44,7 @@ export function watchedPods(setup: NodeSetup, clients: RemoteClients, wake: () =
   };
   const inFiles = new PodFileCache({ paths: podPaths(setup), read });
   const first = (): Promise<Failure | undefined> => {
-    inFiles.look(clients.options.clock.nowMs());
+    inFiles.read(clients.options.clock.nowMs());
     return Promise.resolve(inFiles.failure);
   };
   return { list: ownPods(inFiles, setup), warnings, first, isRemote: false, stop: () => undefined };
@@ -83,7 +83,7 @@ function watchRemote(
     list: ownPods(pods, setup),
     first: async () => {
       pods.start();
-      await pods.heard(Math.max(kubelet.deadlineMs, api.deadlineMs, runtime.deadlineMs));
+      await pods.firstUpdate(Math.max(kubelet.deadlineMs, api.deadlineMs, runtime.deadlineMs));
       return pods.failure;
     },
     isRemote: true,

@@ -52,7 +52,7 @@ export class WatchedTaints {
 
   /** The current taints; unknown while the file holds another node. File errors are returned, not thrown. */
   look(nowMs: number): TaintReading {
-    const { value, ...status } = this.#last.look(nowMs);
+    const { value, ...status } = this.#last.read(nowMs);
     this.#known = value;
     const foreign = this.#foreign;
     return {

@@ -19,7 +19,7 @@ function unavailableMessage(error: unknown): string {
       ? 'the library koffi is not installed beside nodeqos'
       : `the library koffi does not load here (${firstLine(error)})`;
   return (
-    `${why}: the service manager is told nothing, memory pressure wakes nobody between two ticks, and processes are ` +
+    `${why}: the service manager is not notified, memory pressure is not noticed between ticks, and processes are ` +
     'signalled by PID'
   );
 }

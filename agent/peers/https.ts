@@ -13,9 +13,9 @@ export function isUntrusted(code: string): boolean {
 export function validityError(code: string): string | undefined {
   switch (code) {
     case 'CERT_HAS_EXPIRED':
-      return 'has a certificate whose time is over; renew it, or set the clock right';
+      return 'has an expired certificate; renew it, or set the clock right';
     case 'CERT_NOT_YET_VALID':
-      return 'has a certificate whose time has not begun; set the clock right';
+      return 'has a certificate that is not valid yet; set the clock right';
     default:
       return undefined;
   }

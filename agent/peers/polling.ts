@@ -91,6 +91,6 @@ export async function askWithTimeout<T>(request: PeerRequest<T>, signal: AbortSi
 }
 
 function timedOut(name: string, deadlineMs: number): Failure {
-  const message = `${name} did not answer within ${deadlineMs / 1000} s; it is asked again`;
+  const message = `${name} did not answer within ${deadlineMs / 1000} s; retrying`;
   return new Failure(EXIT.unavailable, message);
 }

@@ -105,11 +105,11 @@ describe('the files of the KubeletConfiguration', () => {
     ]);
     expect(refusal(() => readKubeletFiles({ kubeletConfigDir: none }, PLACES))).toEqual([
       66,
-      'ROOT/none: there is no such folder; check the path',
+      'ROOT/none: there is no such directory; check the path',
     ]);
     expect(refusal(() => readKubeletFiles({ kubeletConfig: join(root, 'folder') }, PLACES))).toEqual([
       66,
-      'ROOT/folder: this is a folder; a file was expected',
+      'ROOT/folder: this is a directory; a file was expected',
     ]);
     expect(refusal(() => readKubeletFiles({ root: diskTree(root) }, { file: '/folder' }))[0]).toBe(66);
   });

@@ -47,7 +47,7 @@ const KINDS: readonly (readonly [BadKind, number, RegExp])[] = [
   ['scalar', 65, /map|v1 Node/],
   ['large-yaml', 65, /YAML of more than 64 MB.*give the same as JSON/],
   ['large-junk', 65, /is not valid JSON, though it starts like it/],
-  ['folder', 66, /this is a folder/],
+  ['folder', 66, /this is a directory/],
   ['missing', 66, /there is no such file/],
 ];
 
@@ -183,12 +183,16 @@ describe('a command line that is no good', () => {
       /perhaps bakery\/recipes-0 is meant/,
     ],
     [66, ['plan', '--root', '/nowhere/at/all'], /is not there/],
-    [66, ['plan', '--root', 'ROOT', '--pods', 'dir:/nowhere'], /there is no such folder/],
-    [66, ['plan', '--root', 'ROOT', '--pods', 'PODS', '--kubelet-config-dir', '/nowhere'], /no such folder/],
+    [66, ['plan', '--root', 'ROOT', '--pods', 'dir:/nowhere'], /there is no such directory/],
+    [
+      66,
+      ['plan', '--root', 'ROOT', '--pods', 'PODS', '--kubelet-config-dir', '/nowhere'],
+      /no such directory/,
+    ],
     [65, ['plan', '--root', 'PODS'], /is not a gzip-compressed archive/],
-    [69, ['plan', '--root', 'BAD', '--pods', 'PODS'], /this is no cgroup v2 node/],
-    [69, ['reset', '--root', 'BAD'], /this is no cgroup v2 node/],
-    [66, ['plan', '--root', 'ROOT', '--pods', 'api'], /nothing says where the API server is/],
+    [69, ['plan', '--root', 'BAD', '--pods', 'PODS'], /this is not a cgroup v2 node/],
+    [69, ['reset', '--root', 'BAD'], /this is not a cgroup v2 node/],
+    [66, ['plan', '--root', 'ROOT', '--pods', 'api'], /the address of the API server is unknown/],
     [
       69,
       ['plan', '--root', 'ROOT', '--pods', 'cri:/nowhere.sock'],

@@ -61,7 +61,7 @@ describe('the shipped qos on input that is no good', () => {
     expect(qos(join(folder, 'folder'))).toEqual([
       66,
       '',
-      'nodeqos: FOLDER/folder: this is a folder; name a file, or the folder of manifests as dir:FOLDER/folder\n',
+      'nodeqos: FOLDER/folder: this is a directory; name a file, or the manifest directory as dir:FOLDER/folder\n',
     ]);
     expect(qos(join(folder, 'none'))).toEqual([
       66,

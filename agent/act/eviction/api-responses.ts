@@ -50,7 +50,7 @@ export function readVerdict(answer: ApiAnswer, asked: RbacRequest): Verdict {
   if (answer.status >= 500) return serverFault(answer);
   // Validation and admission policies answer 400 or 422; any other status is about the way to the server.
   return answer.status === 400 || answer.status === 422
-    ? { kind: 'refused', why: `the API server does not take it: ${why}` }
+    ? { kind: 'refused', why: `the API server rejects it: ${why}` }
     : { kind: 'unreachable', why };
 }
 
@@ -116,14 +116,14 @@ export function readEvictedPod(answer: ApiAnswer, uid: string, asked: RbacReques
 export function waitsFor(status: EvictedPodStatus, waitedMs: number): string {
   const seconds = Math.round(waitedMs / 1000);
   if (status.kind === 'unknown') {
-    return `it was told to end, and whether it did is not known: ${status.why}`;
+    return `its eviction was accepted, but its status is unknown: ${status.why}`;
   }
   if (status.kind === 'gone' || status.endsBy === undefined) {
-    return `the API server took it, and after ${seconds} s nothing says that the pod has to end`;
+    return `the API server accepted it, and after ${seconds} s the pod is not terminating`;
   }
   return status.finalizers.length > 0
-    ? `it was told to end, and after ${seconds} s it waits for its finalizers ${status.finalizers.join(', ')}`
-    : `it was told to end by ${status.endsBy}, and after ${seconds} s its kubelet has not said that it did`;
+    ? `its eviction was accepted, and after ${seconds} s it waits for its finalizers ${status.finalizers.join(', ')}`
+    : `it was due to terminate by ${status.endsBy}, and after ${seconds} s its kubelet has not confirmed that`;
 }
 
 function hasEnded(body: PlainValue | undefined): boolean {

@@ -64,10 +64,10 @@ async function evict(
     return { kind: 'refused', why: 'no pod of an API server can have its name or namespace' };
   }
   if (uid === undefined) {
-    return { kind: 'refused', why: 'it has no UID, so the API server cannot be told which pod is meant' };
+    return { kind: 'refused', why: 'it has no UID, so it cannot be identified at the API server' };
   }
   if (isStaticOrMirror(target.pod)) {
-    return { kind: 'refused', why: 'it is a static pod: only its manifest on the node makes it go' };
+    return { kind: 'refused', why: 'it is a static pod: only removing its manifest stops it' };
   }
   return await new ApiEviction(options, { ...target, uid }, signal).run();
 }
@@ -118,7 +118,7 @@ class ApiEviction {
   async #requestEviction(): Promise<EvictionOutcome | undefined> {
     const { clock } = this.#options;
     for (;;) {
-      if (this.#signal.aborted) return stillThere('the agent ended before the API server had answered');
+      if (this.#signal.aborted) return stillThere('the agent stopped before the API server had answered');
       const step = await this.#step();
       if (step.kind === 'ended') return step.outcome;
       if (step.kind === 'accepted') return undefined;
@@ -218,7 +218,7 @@ class ApiEviction {
       const waitedMs = clock.nowMs() - this.#startedAtMs;
       const leftMs = Math.min(this.#endMs, this.#answerByMs) - clock.nowMs();
       if (this.#signal.aborted)
-        return stillThere('it was told to end, and the agent ended before it was gone');
+        return stillThere('its eviction was accepted, and the agent stopped before it was gone');
       if (leftMs <= 0) {
         const why = waitsFor(status, waitedMs);
         return status.kind === 'unknown' ? { kind: 'unreachable', why, wasAccepted: true } : stillThere(why);

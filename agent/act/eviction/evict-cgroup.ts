@@ -43,7 +43,7 @@ async function evict(
     return refused(`${place.cgroup} does not carry the UID of the pod; it is left alone`);
   }
   if (signal.aborted) {
-    return stillThere('the agent ended before anything was done');
+    return stillThere('the agent stopped before anything was done');
   }
   const held = openPodCgroup(options.control, pod, place);
   if (held.kind !== 'held') {
@@ -73,7 +73,7 @@ async function evictOpened(
     return refused('nodeqos itself runs in this pod');
   }
   if ((await grantGrace({ clock, processes }, podCgroup, target, signal)) === 'aborted') {
-    return stillThere('the agent ended before the grace was over; nothing was killed');
+    return stillThere('the agent stopped before the grace period was over; nothing was killed');
   }
   return await killAndWait(options, podCgroup, signal);
 }
@@ -110,7 +110,7 @@ async function killAndWait(
     return { kind: 'gone' };
   }
   if (signal.aborted) {
-    return stillThere('the agent ended before anything was killed');
+    return stillThere('the agent stopped before anything was killed');
   }
   const failure = await killPod(podCgroup, options.processes, options.clock);
   if (failure !== undefined) {
@@ -122,7 +122,7 @@ async function killAndWait(
   }
   return stillThere(
     waited === 'aborted'
-      ? 'it was killed, and the agent ended before it was gone'
+      ? 'it was killed, and the agent stopped before it was gone'
       : `it was killed and is still there after ${longestMs / MS_PER_SECOND} s (${leftIn(podCgroup.whole)})`,
   );
 }

@@ -69,7 +69,7 @@ async function evict(
   if (place !== undefined && !isCgroupOf(place.cgroup, pod)) {
     return refused(`${place.cgroup} does not carry the UID of the pod; it is left alone`);
   }
-  if (signal.aborted) return stillThere('the agent ended before anything was done');
+  if (signal.aborted) return stillThere('the agent stopped before anything was done');
   const held = place === undefined ? undefined : openPodCgroup(options.control, pod, place);
   if (held?.kind === 'refused') return refused(held.why);
   const podCgroup = held?.kind === 'held' ? held.podCgroup : undefined;
@@ -103,7 +103,8 @@ async function evictOpened(eviction: Eviction): Promise<EvictionOutcome> {
   const container = await untilEither(eviction.over, target.graceCut, (inGrace) =>
     stopContainers(eviction, victim, inGrace),
   );
-  if (signal.aborted) return stillThere('the agent ended before the grace was over; its sandbox was left');
+  if (signal.aborted)
+    return stillThere('the agent stopped before the grace period was over; its sandbox was left');
   const sandbox = await stopSandboxes(eviction, victim);
   if (sandbox === undefined) target.onAnswer?.();
   return await ended(eviction, victim, { container, sandbox });
@@ -161,11 +162,11 @@ async function ended(
     if (options.removes) await removeSandboxes(eviction, victim);
     return { kind: 'gone' };
   }
-  if (signal.aborted) return stillThere('it was stopped, and the agent ended before it was gone');
+  if (signal.aborted) return stillThere('it was stopped, and the agent stopped before it was gone');
   if (left.sandbox instanceof RuntimeUnreachable) return { kind: 'unreachable', why: left.sandbox.message };
   const because = (left.sandbox ?? left.container)?.message;
   if (!over.aborted && because !== undefined) return stillThere(because);
-  const after = `${target.gracePeriodSeconds + TERMINATION_TIMEOUT_MS / MS_PER_SECOND} s after it was told to go`;
+  const after = `${target.gracePeriodSeconds + TERMINATION_TIMEOUT_MS / MS_PER_SECOND} s after its eviction started`;
   return stillThere(`it is still there ${after}${because === undefined ? '' : `: ${because}`}`);
 }
 

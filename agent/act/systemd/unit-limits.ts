@@ -81,7 +81,7 @@ export class UnitLimits implements LimitFiles {
     const isNoUnit = unit === undefined && through === 'auto';
     if (through === 'cgroupfs' || isNoUnit || limit === undefined) return await this.#directly(target, text);
     if (unit === undefined) {
-      const because = `${target.cgroup} is no unit of systemd`;
+      const because = `${target.cgroup} is not a systemd unit`;
       return await this.#fallBack(target, text, { kind: 'refusal', code: 'ENOTSUP', because });
     }
     return await this.#serialised(unit, async () => {
@@ -130,7 +130,7 @@ export class UnitLimits implements LimitFiles {
     return {
       kind: 'failed',
       code,
-      error: `${nameOf(target)}: the file is put back, but ${because}: ${danger}`,
+      error: `${nameOf(target)}: the file is restored, but ${because}: ${danger}`,
     };
   }
 
@@ -193,7 +193,7 @@ export class UnitLimits implements LimitFiles {
       if (parseLimit(current.text) === limit) return { kind: 'written' };
       if (clock.nowMs() >= deadlineMs) {
         const found = JSON.stringify(current.text.trimEnd());
-        const error = `${nameOf(target)}: found ${found} after systemd was told ${limit}: another writer, or another page size than planned`;
+        const error = `${nameOf(target)}: found ${found} after systemd was set to ${limit}: another writer, or another page size than planned`;
         return { kind: 'failed', code: 'EREADBACK', error };
       }
       await clock.sleep(POLL_MS, NEVER);
@@ -263,7 +263,7 @@ function elsewhere(unit: string, { cgroup }: UnitState): SystemdRefusal {
 
 /** The cgroup was removed or recreated. */
 function vanished(target: PinnedLimitTarget): LimitVanished {
-  return { kind: 'vanished', error: `${target.cgroup} is gone, or was made anew meanwhile` };
+  return { kind: 'vanished', error: `${target.cgroup} was removed or recreated` };
 }
 
 /** The file's name in messages. */

@@ -228,7 +228,7 @@ async function initialInputs(env: AgentEnvironment): Promise<AgentInputs> {
   try {
     const [failure] = await Promise.all([read.pods.first(), read.summary?.first()]);
     if (failure !== undefined && (env.question.once || !read.pods.isRemote)) throw failure;
-    const { pods, lack } = read.pods.list.look(env.clock.nowMs());
+    const { pods, lack } = read.pods.list.read(env.clock.nowMs());
     if (env.question.once && pods === undefined && lack !== undefined) throw new Failure(EXIT.badData, lack);
     read.taints.first(env.clock.nowMs());
     const resolvedMode = currentEvictionMode(read, env);

@@ -64,7 +64,7 @@ export function evictionModeCheck({ env, current, agent, access }: ModeCheckDepe
   return () => {
     const nowMs = env.clock.nowMs();
     const { inputs } = current;
-    const { from } = inputs.pods.list.look(nowMs);
+    const { from } = inputs.pods.list.read(nowMs);
     // The pod source determines the evictor, so a new source is handled at once.
     const hasNewSource = from !== undefined && from !== inputs.resolvedMode.podSource;
     if (nowMs - checkedAtMs < CHECK_INTERVAL_MS && !hasNewSource) return;

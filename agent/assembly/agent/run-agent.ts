@@ -121,7 +121,7 @@ async function readChangedFiles({ env, current, agent }: Assembly): Promise<void
   const { io, clock } = env;
   const { node, pods, taints, settings } = current.inputs;
   await interruptibly(io, () => {
-    if (!pods.isRemote) pods.list.look(clock.nowMs());
+    if (!pods.isRemote) pods.list.read(clock.nowMs());
     if (settings.taints.evict) taints.look(clock.nowMs());
     if (node.stats.kind === 'summary') agent.config.reader.signals(clock.nowMs());
   });

@@ -134,7 +134,7 @@ export function currentEvictionMode(
 ): AgentEvictionMode {
   const kubelet = liveKubelet(root);
   const named = question.pods.source ?? node.nodeqos.pods.source;
-  const { from } = pods.list.look(clock.nowMs());
+  const { from } = pods.list.read(clock.nowMs());
   const podSource = from ?? named;
   // `auto` has not chosen a source yet.
   const isOpen = pods.isRemote && named === 'auto' && from === undefined;

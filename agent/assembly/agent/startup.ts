@@ -40,7 +40,7 @@ function startWarnings(
 ): readonly Warning[] {
   const { kubelet, policy, machine, nodeObject, layout, machineWarnings, driverWarnings } = node;
   const inputs = {
-    pods: pods.list.look(clock.nowMs()).pods ?? [],
+    pods: pods.list.read(clock.nowMs()).pods ?? [],
     kubelet,
     policy,
     thresholds: evictionThresholds(kubelet, settings),

@@ -114,7 +114,7 @@ async function recorder(question: OnNodeQuestion, io: Io, nowMs: number): Promis
   return {
     close,
     sample: (nowMs) => {
-      const { pods: list = first, ageMs, lack } = pods.look(nowMs);
+      const { pods: list = first, ageMs, lack } = pods.read(nowMs);
       if (lack !== undefined) io.warn(`${lack}; the pods that were read before are recorded`);
       const observed = skipOnFailure(() => sample(list, nowMs), io);
       if (observed === undefined) return undefined;
@@ -134,7 +134,7 @@ async function recorder(question: OnNodeQuestion, io: Io, nowMs: number): Promis
 
 async function firstList(watched: WatchedPods, nowMs: number): Promise<readonly Pod[] | Failure> {
   const failure = await watched.first();
-  const { pods, lack } = watched.list.look(nowMs);
+  const { pods, lack } = watched.list.read(nowMs);
   return failure ?? pods ?? (lack === undefined ? podsNotKnown() : new Failure(EXIT.badData, lack));
 }
 

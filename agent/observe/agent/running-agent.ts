@@ -69,13 +69,16 @@ async function fetchState(listen: string): Promise<AgentStateResponse | string> 
   const address = parseListen(listen);
   if (!address.ok) return address.message;
   const where = address.value;
-  if (where.kind === 'none') return 'it was told to answer nobody';
+  if (where.kind === 'none') return 'its HTTP endpoint is disabled';
   const target =
     where.kind === 'unix'
       ? { socketPath: where.path }
       : { host: where.host ?? '127.0.0.1', port: where.port };
   try {
-    return parseAgentState(await getState(target)) ?? 'what answers there is no agent, or has not looked yet';
+    return (
+      parseAgentState(await getState(target)) ??
+      'the response is not from an agent, or it has had no tick yet'
+    );
   } catch (error) {
     return error instanceof Error ? error.message : String(error);
   }

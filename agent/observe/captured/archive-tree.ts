@@ -102,10 +102,10 @@ async function takeEntry(entry: Entry, directory: MemoryTree): Promise<string | 
     entry.resume();
     return directory.addDirectory(path)
       ? undefined
-      : `holds ${JSON.stringify(path)} as a file and as a folder`;
+      : `holds ${JSON.stringify(path)} as a file and as a directory`;
   }
   if (type !== 'file' && type !== 'contiguous-file') {
-    return `holds ${JSON.stringify(path)}, which is a ${type}; only files and folders are read`;
+    return `holds ${JSON.stringify(path)}, which is a ${type}; only files and directories are read`;
   }
   const chunks: Buffer[] = [];
   for await (const chunk of entry) {
@@ -113,7 +113,7 @@ async function takeEntry(entry: Entry, directory: MemoryTree): Promise<string | 
   }
   return path !== '' && directory.addFile(path, Buffer.concat(chunks).toString('utf8'))
     ? undefined
-    : `holds ${JSON.stringify(path)} twice, or as a file and as a folder`;
+    : `holds ${JSON.stringify(path)} twice, or as a file and as a directory`;
 }
 
 /** The name as a path below the archive's top, '' for the top; undefined if it leads elsewhere or is too deep. */

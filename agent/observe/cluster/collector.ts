@@ -111,7 +111,7 @@ function validClass(fields: Fields): PriorityClass {
   if (refusal === undefined) return one;
   throw new FieldFault(
     [...fields.path, ...refusal.field.split('.')],
-    `the API would not take it: ${refusal.message}`,
+    `the API would reject it: ${refusal.message}`,
   );
 }
 

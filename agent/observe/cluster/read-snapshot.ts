@@ -100,7 +100,7 @@ function collectFile(
   if (skipped.length === 0) return [];
   const kinds = [...new Set(skipped)].sort().join(', ');
   const objects = skipped.length === 1 ? '1 object was' : `${skipped.length} objects were`;
-  const message = `${input.file}: ${objects} left out, for a plan does not look at such kinds (${kinds})`;
+  const message = `${input.file}: ${objects} left out, since plans do not use these kinds (${kinds})`;
   return [warning('objects-left-out', message)];
 }
 
@@ -178,7 +178,7 @@ function saturatedAmounts(nodes: readonly ClusterNode[], pods: readonly Pod[]): 
     ),
   ];
   if (found.length === 0) return [];
-  const message = `more than 64 bits hold is taken as the most that they do: ${truncatedList(found)}`;
+  const message = `amounts beyond 64 bits are capped: ${truncatedList(found)}`;
   return [warning('amount-saturated', message)];
 }
 

@@ -86,7 +86,7 @@ function readDropIns(
   if (listing.kind === 'failed') throw failedRead(tree.nameOf(directory), listing.code);
   if (listing.kind === 'missing') {
     if (need === 'if-there') return [];
-    throw new Failure(EXIT.noInput, `${tree.nameOf(directory)}: there is no such folder; check the path`);
+    throw new Failure(EXIT.noInput, `${tree.nameOf(directory)}: there is no such directory; check the path`);
   }
   const names = [
     ...listing.files.filter((name) => name.endsWith(ending)),

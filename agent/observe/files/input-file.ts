@@ -55,9 +55,12 @@ export function readInputFile(
 export function failedRead(file: string, code: string, instead = 'a file was expected'): Failure {
   switch (code) {
     case 'EISDIR':
-      return new Failure(EXIT.noInput, `${file}: this is a folder; ${instead}`);
+      return new Failure(EXIT.noInput, `${file}: this is a directory; ${instead}`);
     case 'ENOTDIR':
-      return new Failure(EXIT.noInput, `${file}: there is no such file; a part of the path is not a folder`);
+      return new Failure(
+        EXIT.noInput,
+        `${file}: there is no such file; a part of the path is not a directory`,
+      );
     case 'EACCES':
     case 'EPERM':
       return new Failure(EXIT.notPermitted, `${file}: not permitted to read it; run as a user who may`);

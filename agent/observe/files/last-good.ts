@@ -34,11 +34,11 @@ export class LastGood<T> {
   }
 
   /** As of now. Throws nothing that a source can cause. */
-  look(nowMs: number): CachedValue<T> {
+  read(nowMs: number): CachedValue<T> {
     // Taken before reading, so that a concurrent change is seen by the next call.
     const signature = this.#source.paths.map(pathSignature).join('\n');
     if (signature !== this.#signature) {
-      this.#read();
+      this.#refresh();
       // Set afterwards: a deferred read (SlowInput) still has to be done.
       this.#signature = signature;
     }
@@ -68,7 +68,7 @@ export class LastGood<T> {
     return this.#failure;
   }
 
-  #read(): void {
+  #refresh(): void {
     try {
       this.#value = this.#source.read();
       this.#failure = undefined;

@@ -108,6 +108,6 @@ function readRange(path: string, expected: Stats, start: number, end: number): B
 function damaged(path: string, offset: number): Failure {
   return new Failure(
     EXIT.badData,
-    `${path}: is not valid JSON after byte ${offset}; it may be cut off or damaged, so make it anew`,
+    `${path}: is not valid JSON after byte ${offset}; it may be cut off or damaged, so recreate it`,
   );
 }

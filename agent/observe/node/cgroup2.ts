@@ -50,7 +50,7 @@ function withoutMemory(root: Cgroup2Candidate, file: string, isThere: boolean): 
   }
   return isThere
     ? `${file} does not name the memory controller; boot without cgroup_disable=memory, or with cgroup_enable=memory`
-    : `${file} is not there, so this is no cgroup v2 node; --root or --cgroup-root may name the wrong folder`;
+    : `${file} is not there, so this is not a cgroup v2 node; --root or --cgroup-root may name the wrong directory`;
 }
 
 function isCgroup2(path: string | undefined): boolean {

@@ -16,14 +16,14 @@ export interface NodeReaderOptions {
   readonly root: NodeRoot;
   readonly layout: CgroupLayout;
   readonly machine: Machine;
-  readonly pods: Pick<PodCache, 'look'>;
+  readonly pods: Pick<PodCache, 'read'>;
 }
 
 /** Reads a node from its files: /proc, the cgroup tree and the disks. */
 export function nodeReader({ root, layout, machine, pods }: NodeReaderOptions): NodeReader {
   return {
     signals: (nowMs) => readSignals({ root, layout, machine }, nowMs),
-    pods: (nowMs): CachedPods => pods.look(nowMs),
+    pods: (nowMs): CachedPods => pods.read(nowMs),
     unlistedPods: (list) => unlistedPodCount(list, { tree: root.cgroups, layout }),
     usage: (list) =>
       plausiblePodUsage(populatedUsage(root, layout, list), list, machine.memoryCapacityBytes).usage,

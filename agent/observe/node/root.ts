@@ -105,7 +105,7 @@ async function openArchive(path: string, options: RootOptions): Promise<NodeRoot
   if (!archive.ok) {
     throw new Failure(
       EXIT.badData,
-      `${options.root} ${archive.message}; --root takes /, a folder, or an archive that nodeqos capture wrote`,
+      `${options.root} ${archive.message}; --root takes /, a directory, or an archive that nodeqos capture wrote`,
     );
   }
   const capture = manifestOf(archive.value, options.root);
@@ -169,12 +169,15 @@ async function kindOfPath(path: string, name: string): Promise<'folder' | 'file'
     return 'folder';
   }
   if (!found.isFile()) {
-    throw new Failure(EXIT.badData, `${name} is neither a folder nor a file; --root cannot be read from it`);
+    throw new Failure(
+      EXIT.badData,
+      `${name} is neither a directory nor a file; --root cannot be read from it`,
+    );
   }
   if (found.size > ARCHIVE_BYTES) {
     throw new Failure(
       EXIT.badData,
-      `${name} is larger than ${ARCHIVE_BYTES} bytes; unpack it and give the folder with --root`,
+      `${name} is larger than ${ARCHIVE_BYTES} bytes; unpack it and give the directory with --root`,
     );
   }
   return 'file';
@@ -193,7 +196,7 @@ async function attempt<T>(read: () => Promise<T>, name: string): Promise<T> {
     switch (code) {
       case 'ENOENT':
       case 'ENOTDIR':
-        throw new Failure(EXIT.noInput, `${name} is not there; --root takes /, a folder or an archive`);
+        throw new Failure(EXIT.noInput, `${name} is not there; --root takes /, a directory or an archive`);
       case 'EACCES':
       case 'EPERM':
         throw new Failure(EXIT.notPermitted, `${name} may not be read by this user (${code})`);

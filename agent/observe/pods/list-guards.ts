@@ -25,8 +25,8 @@ export class NodeCheckedPodCache implements PodCache {
     this.#where = where;
   }
 
-  look(nowMs: number): CachedPods {
-    const cached = this.#inner.look(nowMs);
+  read(nowMs: number): CachedPods {
+    const cached = this.#inner.read(nowMs);
     const { pods, ageMs, lack, ...rest } = cached;
     const foreign = pods === undefined ? undefined : this.#check(pods, nowMs - ageMs);
     this.#isForeign = foreign !== undefined;
@@ -71,8 +71,8 @@ export interface MissingListContext {
 }
 
 const SOURCE_HINT =
-  'name whom to ask (api, kubelet:URL or cri:SOCKET), a list that is kept fresh (file:PATH) or a folder of manifests (dir:PATH) in pods.source of nodeqos.yaml';
-const LIST_HINT = 'check that the list is whole and of this node';
+  'name a source (api, kubelet:URL or cri:SOCKET), a list that is kept fresh (file:PATH) or a manifest directory (dir:PATH) in pods.source of nodeqos.yaml';
+const LIST_HINT = 'check that the list is complete and from this node';
 
 /**
  * Adds a notice if there is no pod list or an empty one: an agent that knows no pods would otherwise look healthy and idle.
@@ -97,12 +97,12 @@ function remarkOn(
   const run = podCgroups({ tree, layout }).length > 0 ? `pods run below ${layout.kubepods}` : undefined;
   if (pods === undefined) {
     const seen = run === undefined ? '' : `, while ${run}`;
-    return `nothing says which pods run here${seen}: nobody can be evicted, and no limit is written; ${SOURCE_HINT}`;
+    return `no pod source was found${seen}: no pod can be evicted, and no limit is written; ${SOURCE_HINT}`;
   }
   if (run === undefined) return undefined;
   return source === 'auto'
     ? `there is no manifest of a static pod, while ${run}: none of them can be evicted or given limits; ${SOURCE_HINT}`
-    : `the list of pods names none, while ${run}: none of them can be evicted or given limits; ${LIST_HINT}`;
+    : `the pod list is empty, while ${run}: none of them can be evicted or given limits; ${LIST_HINT}`;
 }
 
 function joined(first: string | undefined, second: string): string {

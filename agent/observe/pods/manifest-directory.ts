@@ -44,7 +44,7 @@ export function readManifestDirectory(
       fileByPod.set(podName(pod), name);
       pods.push(pod);
     } else {
-      const message = `left out of the manifests: ${tree.nameOf(path)} defines pod ${podName(pod)} again, after ${first}; move the copy out of the folder, since the kubelet may run either`;
+      const message = `left out of the manifests: ${tree.nameOf(path)} defines pod ${podName(pod)} again, after ${first}; move the copy out of the directory, since the kubelet may run either`;
       warnings.push(podWarning('manifest-duplicate', podName(pod), message));
     }
   }
@@ -58,10 +58,10 @@ function manifestNames(directory: string, tree: InputTree): readonly string[] {
     case 'read':
       return read.files.filter((file) => !file.startsWith('.'));
     case 'missing':
-      throw new Failure(EXIT.noInput, `${name}: there is no such folder; check the path after dir:`);
+      throw new Failure(EXIT.noInput, `${name}: there is no such directory; check the path after dir:`);
     case 'failed':
       throw read.code === 'ENOTDIR'
-        ? new Failure(EXIT.noInput, `${name}: this is not a folder; name a file as file:${name}`)
+        ? new Failure(EXIT.noInput, `${name}: this is not a directory; name a file as file:${name}`)
         : failedRead(name, read.code);
   }
 }

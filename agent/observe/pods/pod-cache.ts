@@ -56,7 +56,7 @@ export class WatchedPodCache implements PodCache {
     this.#stop.abort();
   }
 
-  look(nowMs: number): CachedPods {
+  read(nowMs: number): CachedPods {
     if (this.#pods !== undefined && this.#failure === undefined && this.#hasUpdate) this.#goodAtMs = nowMs;
     const remark = this.#hasUpdate ? this.#options.remark?.() : undefined;
     return {
@@ -87,7 +87,7 @@ export class WatchedPodCache implements PodCache {
   }
 
   /** Resolves at the first update, or after `timeoutMs`. */
-  async heard(timeoutMs: number): Promise<void> {
+  async firstUpdate(timeoutMs: number): Promise<void> {
     if (this.#hasUpdate) return;
     const first = new Promise<void>((resolve) => this.#waiters.push(resolve));
     await finishesWithin(first, timeoutMs, this.#options.clock);
@@ -104,7 +104,7 @@ export class WatchedPodCache implements PodCache {
   #take(update: PodUpdate): void {
     const nowMs = this.#options.clock.nowMs();
     // The previous list was current until now.
-    if (this.#hasUpdate) this.look(nowMs);
+    if (this.#hasUpdate) this.read(nowMs);
     switch (update.kind) {
       case 'unavailable':
         this.#failure = update.failure;
@@ -146,8 +146,8 @@ export class PodFileCache implements PodCache {
   }
 
   /** The list as of now. Throws nothing that a source can cause. */
-  look(nowMs: number): CachedPods {
-    const { value, ...status } = this.#last.look(nowMs);
+  read(nowMs: number): CachedPods {
+    const { value, ...status } = this.#last.read(nowMs);
     return { pods: value, ...status };
   }
 

@@ -171,7 +171,7 @@ function skipped(file: string, collected: Collected): readonly Warning[] {
     return [];
   }
   const objects =
-    kinds.length === 1 ? '1 object that is no pod was' : `${kinds.length} objects that are no pods were`;
+    kinds.length === 1 ? '1 object that is not a pod was' : `${kinds.length} objects that are not pods were`;
   const message = `${file}: ${objects} left out (${[...new Set(kinds)].sort().join(', ')})`;
   return [warning('objects-left-out', message)];
 }

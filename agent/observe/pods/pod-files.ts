@@ -34,7 +34,7 @@ export function readPods(source: string, root?: FileTree, nodeName?: string): Po
 }
 
 function podsOfFile(path: string, tree: typeof HOST_PATHS): PodSnapshot {
-  const instead = `name a file, or the folder of manifests as dir:${path}`;
+  const instead = `name a file, or the manifest directory as dir:${path}`;
   const reading = readPodDocuments(
     tree === HOST_PATHS ? readListFile(path, instead) : readInputFile(path, tree, instead),
   );

@@ -64,7 +64,7 @@ export function wrongTypeMessage(summary: PlainValue): string | undefined {
   const [first, ...others] = wrongTypes(summary, SUMMARY, '');
   if (first === undefined) return undefined;
   const more = others.length === 0 ? '' : ` (and ${others.length} more)`;
-  return `${first}, so it is taken for nothing${more}; check who writes this summary`;
+  return `${first}, so it is ignored${more}; check who writes this summary`;
 }
 
 /** Strips the fields that are not read. A value of the wrong type keeps only its type, which is all that the warning needs. */
@@ -88,19 +88,19 @@ export function knownFieldsOf(value: PlainValue, shape: Shape = SUMMARY): PlainV
 function wrongTypes(value: PlainValue | undefined, shape: Shape, at: string): readonly string[] {
   if (value === undefined || value === null) return [];
   if (shape === 'integer') return asInteger(value) === undefined ? [`${at} is ${notInteger(value)}`] : [];
-  if (shape === 'text') return typeof value === 'string' ? [] : [`${at} is ${typeName(value)} and no text`];
+  if (shape === 'text') return typeof value === 'string' ? [] : [`${at} is ${typeName(value)}, not a string`];
   if ('listOf' in shape) {
-    if (!isList(value)) return [`${at} is ${typeName(value)} and no list`];
+    if (!isList(value)) return [`${at} is ${typeName(value)}, not a list`];
     return value.flatMap((one, index) => wrongTypes(one, shape.listOf, `${at}[${index}]`));
   }
-  if (!isRecord(value)) return [`${at} is ${typeName(value)} and no map`];
+  if (!isRecord(value)) return [`${at} is ${typeName(value)}, not a map`];
   return Object.entries(shape.keys).flatMap(([key, inside]) =>
     wrongTypes(valueAt(value, key), inside, at === '' ? key : `${at}.${key}`),
   );
 }
 
 function notInteger(value: PlainValue): string {
-  return typeof value === 'number' ? 'a number that is not whole' : `${typeName(value)} and no whole number`;
+  return typeof value === 'number' ? 'a fractional number' : `${typeName(value)}, not an integer`;
 }
 
 /**

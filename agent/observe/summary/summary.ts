@@ -38,7 +38,7 @@ export function readSummary(value: PlainValue, pods: readonly Pod[]): Parsed<Sum
   const node = asRecord(valueAt(summary, 'node'));
   if (summary === undefined || node === undefined) {
     return refused(
-      'this is no kubelet /stats/summary: it has no map "node"; save one with kubectl get --raw /api/v1/nodes/NAME/proxy/stats/summary',
+      'this is not a kubelet /stats/summary: it has no map "node"; save one with kubectl get --raw /api/v1/nodes/NAME/proxy/stats/summary',
     );
   }
   const filesystems = summaryFilesystems(node);
@@ -59,7 +59,7 @@ function noPodStatsWarning(usage: UsageByUid, pods: readonly Pod[]): string | un
   const listed = BigInt(podsWithCgroups(pods).length);
   if (usage.size > 0 || listed === 0n) return undefined;
   const others = counted(listed, 'pod is', 'pods are');
-  return `the summary has statistics of no pod, while ${others} in the list: nobody is measured; check that it is whole and of this node`;
+  return `the summary has statistics of no pod, while ${others} in the list: no pod is measured; check that it is complete and from this node`;
 }
 
 interface SummaryFilesystem extends PartialFilesystemStats {

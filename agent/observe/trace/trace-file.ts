@@ -105,7 +105,7 @@ function wholeLines(chunk: Buffer, rest: Rest): readonly string[] {
 function tooLong(file: string, line: number): Failure {
   return new Failure(
     EXIT.badData,
-    `${file}:${line}: the line is longer than 128 MB, so it is no observation; a trace has one a line`,
+    `${file}:${line}: the line is longer than 128 MB, so it cannot be an observation; a trace has one a line`,
   );
 }
 

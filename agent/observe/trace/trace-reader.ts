@@ -132,8 +132,8 @@ export class TraceReader {
   }
 }
 
-const NO_JSON = 'is no JSON; a trace has one observation a line, as nodeqos record writes it';
-const UNKNOWN_SIGNALS = 'has signals that nodeqos does not know; they are passed over';
+const NO_JSON = 'is not JSON; a trace has one observation a line, as nodeqos record writes it';
+const UNKNOWN_SIGNALS = 'has signals that nodeqos does not know; they are ignored';
 
 function stepBack(last: number, atMs: number): string {
   return `time steps back from ${last} to ${atMs}; a trace is of one boot of one machine, in order`;

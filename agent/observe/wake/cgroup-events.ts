@@ -60,7 +60,7 @@ class DirectoryWatches {
     const code = codes.find((one) => one !== undefined && one !== 'ENOENT');
     return code === undefined
       ? undefined
-      : `changes in the cgroup tree wake nobody between two ticks: the system gives no watch (${code})`;
+      : `changes in the cgroup tree are not noticed between ticks: inotify failed (${code})`;
   }
 
   /** Returns the errno name on failure. */

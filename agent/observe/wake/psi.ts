@@ -37,7 +37,7 @@ function arm(native: Native, path: string, wake: () => void, signal: AbortSignal
       break;
     }
   }
-  return `memory pressure wakes nobody between two ticks: ${whyNot(path, code)}`;
+  return `memory pressure is not noticed between ticks: ${whyNot(path, code)}`;
 }
 
 function whyNot(path: string, code: string): string {

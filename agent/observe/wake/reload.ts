@@ -16,7 +16,7 @@ export function filesWake(
       if (paths.length > 0) {
         watchFiles(paths, wake, signal).catch((error: unknown) => {
           const why = error instanceof Error ? error.message : String(error);
-          failed(`changes of ${paths.join(', ')} wake nobody between two ticks: ${why}`);
+          failed(`changes of ${paths.join(', ')} are not noticed between ticks: ${why}`);
         });
       }
       return undefined;

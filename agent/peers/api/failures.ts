@@ -34,13 +34,13 @@ export function answerFailure(answer: ApiAnswer, { client, verb, resource, needs
         `${who} does not know the ${resource} that it was asked for; check that it is an API server`,
       );
     case 429:
-      return unavailable(`${who} has too much to do to ${verb} ${resource}; it is to be asked again later`);
+      return unavailable(`${who} is too busy to ${verb} ${resource}; retry later`);
     default:
       if (status >= 500) {
         return unavailable(`${who} failed to ${verb} ${resource} (status ${status}); its log says why`);
       }
       return status < 300 && body === undefined
-        ? unavailable(`${who} answers with something else than JSON; ${CHECK_ENDPOINT}`)
+        ? unavailable(`${who} answers with something other than JSON; ${CHECK_ENDPOINT}`)
         : unavailable(`${who} does not ${verb} ${resource} (status ${status}); ${CHECK_ENDPOINT}`);
   }
 }
@@ -67,7 +67,7 @@ export function redirectFailure({ name }: RequestContext): Failure {
 
 /** A line of a watch that is not an event. */
 export function noEventFailure({ name }: RequestContext): Failure {
-  return unavailable(`${name} sends something else than events; ${CHECK_ENDPOINT}`);
+  return unavailable(`${name} sends something other than events; ${CHECK_ENDPOINT}`);
 }
 
 export function timeoutFailure(name: string, deadlineMs: number): Failure {
@@ -122,6 +122,6 @@ function clientCertificateFault({ credentials }: RequestContext, code: string): 
   if (!/^ERR_SSL_.*ALERT/.test(code)) return undefined;
   const { account } = credentials;
   return account.client === undefined
-    ? `speaks to nobody without a client certificate; add one to ${account.from}`
+    ? `requires a client certificate; add one to ${account.from}`
     : `does not accept the client certificate of ${nameOf(account.client.certificate, account)}; put one there that its cluster has issued`;
 }

@@ -42,7 +42,7 @@ function rootOf(input: TextFile): KubeconfigRoot {
   const reading = readFirstDocument(input);
   if ('finding' in reading) {
     // The parser's message may quote secrets from the file.
-    const message = `this is no YAML; ${HINT}`;
+    const message = `this is not YAML; ${HINT}`;
     throw new Failure(EXIT.badData, formatFinding({ ...reading.finding, path: '', message }));
   }
   const { document } = reading;
@@ -76,10 +76,10 @@ const REFUSED_OF_USER: readonly (readonly [string, string])[] = [
   ['auth-provider', 'gets credentials from another host; use a token file or a client certificate'],
   ['username', 'is a password, which no API server takes; use a token file or a client certificate'],
   ['password', 'is a password, which no API server takes; use a token file or a client certificate'],
-  ['as', 'is somebody else, and nodeqos asks only as itself; give this user what it needs'],
-  ['as-uid', 'is somebody else, and nodeqos asks only as itself; give this user what it needs'],
-  ['as-groups', 'is somebody else, and nodeqos asks only as itself; give this user what it needs'],
-  ['as-user-extra', 'is somebody else, and nodeqos asks only as itself; give this user what it needs'],
+  ['as', 'is impersonation, which nodeqos does not support; give this user what it needs'],
+  ['as-uid', 'is impersonation, which nodeqos does not support; give this user what it needs'],
+  ['as-groups', 'is impersonation, which nodeqos does not support; give this user what it needs'],
+  ['as-user-extra', 'is impersonation, which nodeqos does not support; give this user what it needs'],
 ];
 
 /** A kubeconfig with its contexts, clusters and users. */
@@ -130,7 +130,7 @@ class Kubeconfig {
     }
     const server = serverUrl(stated);
     if (server === undefined) {
-      throw new FieldFault([...cluster.path, 'server'], 'is no URL of a server; give https://HOST:PORT');
+      throw new FieldFault([...cluster.path, 'server'], 'is not a server URL; give https://HOST:PORT');
     }
     const ca = this.#fileOrData(cluster, 'certificate-authority');
     const serverName = cluster.text('tls-server-name');
@@ -171,7 +171,7 @@ class Kubeconfig {
     const data = fields.text(`${key}-data`);
     if (data !== undefined) {
       if (!/^[A-Za-z0-9+/\s]+=*\s*$/.test(data)) {
-        throw new FieldFault([...fields.path, `${key}-data`], 'is not base64; write the configuration anew');
+        throw new FieldFault([...fields.path, `${key}-data`], 'is not base64; regenerate the kubeconfig');
       }
       return { text: Buffer.from(data, 'base64').toString('utf8') };
     }

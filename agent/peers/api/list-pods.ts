@@ -52,7 +52,7 @@ export async function listPods(
   }
   throw new Failure(
     EXIT.unavailable,
-    `${client.name} forgets every list of pods before it is read; check its load`,
+    `${client.name} expires every pod list before it is read; check its load`,
   );
 }
 
@@ -87,7 +87,7 @@ class ListReader {
     }
     throw new Failure(
       EXIT.unavailable,
-      `${this.#client.name} gives a list of pods without end; check what answers there`,
+      `${this.#client.name} returns an endless pod list; check what answers there`,
     );
   }
 }

@@ -32,10 +32,10 @@ export interface InformerOptions {
 export function apiPods(options: InformerOptions): PodSource<SourcedSnapshot> {
   if (!isDnsSubdomain(options.nodeName)) {
     const name = JSON.stringify(options.nodeName);
-    const remedy = 'say how this one is called in its cluster, with --node-name or NODE_NAME';
+    const remedy = 'give its name in the cluster with --node-name or NODE_NAME';
     throw new Failure(
       EXIT.usage,
-      `${name} is no name that a node can have (small letters, digits, "-" and "."); ${remedy}`,
+      `${name} is not a valid node name (lower-case letters, digits, "-" and "."); ${remedy}`,
     );
   }
   return {

@@ -80,6 +80,6 @@ function podOf(name: string, value: PlainValue, { path, amounts }: CgroupIdentit
   const pod = readPod(value, amounts);
   if (pod.ok) return pod.value;
   const place = formatPath([...path, ...pod.path]);
-  const message = `${name} tells of a pod that cannot be read: ${place}: ${pod.message}; the pods that were known before count`;
+  const message = `${name} returns a pod that cannot be read: ${place}: ${pod.message}; the last valid list stays in use`;
   throw new Failure(EXIT.badData, message);
 }

@@ -165,14 +165,14 @@ function warningsOf(name: string, pods: readonly RunningCriPod[]): readonly Warn
   const warnings = [
     warning(
       'priority-not-known',
-      `${name} knows no priorities and no controllers: pods that it alone tells of rank with priority 0, and those that a kubelet made or that are in ${SYSTEM_NAMESPACE} are not evicted, since they may be critical`,
+      `${name} knows no priorities and no controllers: pods known only from it rank with priority 0, and those that a kubelet made or that are in ${SYSTEM_NAMESPACE} are not evicted, since they may be critical`,
     ),
   ];
   if (pods.some(({ qosClass, pod }) => qosClass !== 'Guaranteed' && pod.containers.length > 0)) {
     warnings.push(
       warning(
         'requests-not-known',
-        `${name} knows no memory requests: those of pods that it alone tells of count as 0, unless they are Guaranteed; a kubelet, the API server or a file as pods.source knows them`,
+        `${name} knows no memory requests: those of pods known only from it count as 0, unless they are Guaranteed; a kubelet, the API server or a file as pods.source knows them`,
       ),
     );
   }

@@ -55,7 +55,7 @@ export function failedCall(
       return unreachable(
         new Failure(
           EXIT.notPermitted,
-          `${name} does not allow nodeqos to call ${call}; ask whoever set up its permissions`,
+          `${name} does not allow nodeqos to call ${call}; check its permissions`,
         ),
       );
     case STATUS.resourceExhausted:
@@ -72,7 +72,7 @@ export function failedCall(
 
 /** An internal error of the runtime. */
 export function ownError(name: string, call: CriCall): Failure {
-  const message = `${name} answered ${call} with an error of its own; its log says which`;
+  const message = `${name} answered ${call} with an internal error; see its log`;
   return new Failure(EXIT.unavailable, message);
 }
 
@@ -114,6 +114,6 @@ function unreachableSocket(socket: string): Failure {
   }
   return new Failure(
     EXIT.unavailable,
-    `nobody answers at the container runtime's socket ${socket}; start the runtime, or ${SOCKET_HINT}`,
+    `no response from the container runtime's socket ${socket}; start the runtime, or ${SOCKET_HINT}`,
   );
 }

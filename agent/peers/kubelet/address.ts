@@ -28,7 +28,7 @@ export function kubeletAddress(url: string): KubeletAddress {
   // URL drops the scheme's default port, which is not the kubelet's default.
   const schemesOwn = scheme === 'https' ? 443 : 80;
   const port = isPortStated ? Number(stated === '' ? schemesOwn : stated) : PORTS[scheme];
-  if (port === 0) throw refused(`has the port 0, at which nobody can be asked; ${HINT}`);
+  if (port === 0) throw refused(`has the port 0, which is not a valid port; ${HINT}`);
   const host = hostname.replace(/^\[(.*)\]$/, '$1');
   return { scheme, host, port, text: `${scheme}://${hostname}:${port}`, isLoopback: isLoopback(host) };
 }
@@ -40,7 +40,7 @@ interface UrlParts extends Pick<URL, 'protocol' | 'hostname' | 'port'> {
 /** Checks by hand what the URL parser would silently repair. */
 function partsOf(url: string): UrlParts {
   const [, scheme = '', authority = '', rest = ''] = /^(https?):\/\/([^/?#\\\s]*)(.*)$/is.exec(url) ?? [];
-  if (authority === '') throw refused(`is no URL of one; ${HINT}`);
+  if (authority === '') throw refused(`is not valid; ${HINT}`);
   if (authority.includes('@')) {
     throw refused(`holds a user or a password; ${HINT}, and name a token as kubelet.tokenFile`);
   }
@@ -49,7 +49,7 @@ function partsOf(url: string): UrlParts {
   }
   const bracketed = withBrackets(authority);
   const parsed = parsedUrl(`${scheme}://${bracketed}/`);
-  if (parsed === undefined || parsed.hostname === '') throw refused(`is no URL of one; ${HINT}`);
+  if (parsed === undefined || parsed.hostname === '') throw refused(`is not valid; ${HINT}`);
   const { protocol, hostname, port } = parsed;
   return { protocol, hostname, port, isPortStated: /:\d+$/.test(bracketed) };
 }
@@ -92,5 +92,5 @@ function isLoopback(host: string): boolean {
 }
 
 function refused(why: string): Failure {
-  return new Failure(EXIT.usage, `what is named as the URL of a kubelet ${why}`);
+  return new Failure(EXIT.usage, `the kubelet URL ${why}`);
 }

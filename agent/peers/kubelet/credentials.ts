@@ -119,7 +119,7 @@ function trustedCertificates(
   const which = found.length === 0 ? 'is there' : 'holds a certificate';
   throw new Failure(
     EXIT.noInput,
-    `nothing says which certificate the kubelet at ${address.text} may have: ${neither(usual)} ${which}; name the CA that signed it as kubelet.caFile`,
+    `no CA determines which certificate the kubelet at ${address.text} may have: ${neither(usual)} ${which}; name the CA that signed it as kubelet.caFile`,
   );
 }
 
@@ -134,7 +134,7 @@ function certificatesIn(text: string, file: string): readonly string[] {
     try {
       new X509Certificate(pem);
     } catch {
-      throw new Failure(EXIT.badData, `${file} holds a certificate that cannot be read; make the file anew`);
+      throw new Failure(EXIT.badData, `${file} holds a certificate that cannot be read; recreate the file`);
     }
   }
   return found;

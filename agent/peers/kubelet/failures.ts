@@ -38,19 +38,19 @@ export function answerFault(
   }
   if (status !== 200) return unavailable(`${who} ${statusFault(context, status)}`);
   if (contentEncoding !== '' && contentEncoding !== 'identity') {
-    return unavailable(`${who} answers ${path} packed, although nobody asked for that; ${CHECK_ENDPOINT}`);
+    return unavailable(`${who} answers ${path} with compression that was not requested; ${CHECK_ENDPOINT}`);
   }
   return /^application\/json(?:\s*;|$)/i.test(contentType)
     ? undefined
-    : unavailable(`${who} answers ${path} with something else than JSON; ${CHECK_ENDPOINT}`);
+    : unavailable(`${who} answers ${path} with something other than JSON; ${CHECK_ENDPOINT}`);
 }
 
 /** The message for a status that is neither a redirect nor an authentication or authorization error. */
 function statusFault({ address, path }: RequestContext, status: number): string {
   if (status === 404) return `has no ${path}; check that a kubelet listens there`;
-  if (status === 429) return `has too much to do to answer ${path}; it is to be asked again later`;
+  if (status === 429) return `is too busy to answer ${path}; retry later`;
   return status === 400 && address.scheme === 'http'
-    ? `does not understand the question for ${path}; check whether it wants https`
+    ? `rejects the request for ${path}; check whether it wants https`
     : `failed to answer ${path} (status ${status}); its log says why`;
 }
 
@@ -61,7 +61,7 @@ function notAuthenticated({ address, path, credentials }: RequestContext): Failu
   const who = nameOf(address);
   if (credentials === undefined) {
     return notPermitted(
-      `${who} wants to know who asks for ${path}, which is not told over http; name its https port (10250)`,
+      `${who} requires authentication for ${path}, which is not sent over http; name its https port (10250)`,
     );
   }
   const { token, client } = credentials;
@@ -74,7 +74,7 @@ function notAuthenticated({ address, path, credentials }: RequestContext): Failu
     return notPermitted(`${who} does not accept the client certificate of ${client.file}; ${remedy}`);
   }
   return notPermitted(
-    `${who} wants to know who asks for ${path}; name a token as kubelet.tokenFile, or a client certificate as kubelet.clientCertificateFile`,
+    `${who} requires authentication for ${path}; name a token as kubelet.tokenFile, or a client certificate as kubelet.clientCertificateFile`,
   );
 }
 
@@ -130,7 +130,7 @@ function clientCertificateFault({ credentials }: RequestContext, code: string): 
   if (!/^ERR_SSL_.*ALERT/.test(code)) return undefined;
   const client = credentials?.client;
   return client === undefined
-    ? 'speaks to nobody without a client certificate; name one as kubelet.clientCertificateFile'
+    ? 'requires a client certificate; name one as kubelet.clientCertificateFile'
     : `does not accept the client certificate of ${client.file}; name one that the kubelet's clientCAFile has signed as kubelet.clientCertificateFile`;
 }
 

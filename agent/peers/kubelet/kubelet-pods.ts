@@ -78,7 +78,7 @@ class PodResponses {
     const read =
       last?.digest === digest ? last.read : { ...parsePodList(body, this.#name), source: this.#source };
     if (this.#wasUnavailable && this.#isSyncing(read)) {
-      const message = `${this.#name} does not know the pods of its API server any more, as after its start; it is asked again, and its log says what it waits for`;
+      const message = `${this.#name} does not know the pods of its API server any more, as after its start; retrying, and its log says what it waits for`;
       throw new Failure(EXIT.unavailable, message);
     }
     this.#wasUnavailable = false;
@@ -114,7 +114,7 @@ function parsePodList(body: Buffer, name: string): PodSnapshot {
   const items = valueAt(list, 'items') ?? [];
   // A kubelet without pods writes null.
   if (asString(valueAt(list, 'kind')) !== 'PodList' || !isList(items)) {
-    throw wrong(`${name} answers /pods with JSON that is no list of pods; ${CHECK_ENDPOINT}`);
+    throw wrong(`${name} answers /pods with JSON that is not a pod list; ${CHECK_ENDPOINT}`);
   }
   const amounts = new SharedAmounts();
   const pods = items.map((item) => podOf(item, readPod(item, amounts), name));

@@ -43,7 +43,7 @@ export interface SummaryCache {
   /** Never waits. */
   now(): CachedSummary;
   /** Resolves at the first response or failure, or after `timeoutMs`. */
-  heard(timeoutMs: number): Promise<void>;
+  firstUpdate(timeoutMs: number): Promise<void>;
   /** Polls until the signal aborts. Throws nothing that a kubelet can cause. */
   watch(signal: AbortSignal): Promise<void>;
 }
@@ -70,10 +70,10 @@ export function summaryCache(client: KubeletClient, { clock }: { readonly clock:
       const summary = isNew ? last?.summary : undefined;
       if (failure !== undefined) return { summary, lack: failure.message };
       return summary === undefined
-        ? { summary, lack: `${client.name} has not told its statistics yet` }
+        ? { summary, lack: `${client.name} has not sent its statistics yet` }
         : { summary };
     },
-    heard: async (timeoutMs) => {
+    firstUpdate: async (timeoutMs) => {
       if (last !== undefined || failure !== undefined) return;
       const first = new Promise<void>((resolve) => waiters.push(resolve));
       await finishesWithin(first, timeoutMs, clock);

@@ -64,22 +64,22 @@ describe('an archive', () => {
     [
       'holds a symlink',
       [{ name: 'x', type: 'symlink', linkname: '/etc' }],
-      'holds "x", which is a symlink; only files and folders are read',
+      'holds "x", which is a symlink; only files and directories are read',
     ],
     [
       'holds a hard link',
       [{ name: 'x', type: 'link', linkname: '/etc/passwd' }],
-      'holds "x", which is a link; only files and folders are read',
+      'holds "x", which is a link; only files and directories are read',
     ],
     [
       'holds a device',
       [{ name: 'x', type: 'character-device' }],
-      'holds "x", which is a character-device; only files and folders are read',
+      'holds "x", which is a character-device; only files and directories are read',
     ],
     [
       'holds a pipe',
       [{ name: 'x', type: 'fifo' }],
-      'holds "x", which is a fifo; only files and folders are read',
+      'holds "x", which is a fifo; only files and directories are read',
     ],
     [
       'holds a name twice',
@@ -87,7 +87,7 @@ describe('an archive', () => {
         { name: 'x', text: '1' },
         { name: 'x', text: '2' },
       ],
-      'holds "x" twice, or as a file and as a folder',
+      'holds "x" twice, or as a file and as a directory',
     ],
     [
       'holds a file below a file',
@@ -95,7 +95,7 @@ describe('an archive', () => {
         { name: 'x', text: '1' },
         { name: 'x/y', text: '2' },
       ],
-      'holds "x/y" twice, or as a file and as a folder',
+      'holds "x/y" twice, or as a file and as a directory',
     ],
     [
       'holds a folder in a file',
@@ -103,7 +103,7 @@ describe('an archive', () => {
         { name: 'x', text: '1' },
         { name: 'x', type: 'directory' },
       ],
-      'holds "x" as a file and as a folder',
+      'holds "x" as a file and as a directory',
     ],
     ['holds nothing', [], 'holds nothing'],
   ];

@@ -276,11 +276,11 @@ describe('check', () => {
     ]);
     expect(await failure({ kubeletConfig: folder })).toEqual([
       66,
-      'ROOT/folder: this is a folder; a file was expected',
+      'ROOT/folder: this is a directory; a file was expected',
     ]);
     expect(await failure({ kubeletConfigDir: join(root, 'none') })).toEqual([
       66,
-      'ROOT/none: there is no such folder; check the path',
+      'ROOT/none: there is no such directory; check the path',
     ]);
   });
 

@@ -97,7 +97,7 @@ describe('a kubelet as the source of pods and statistics', () => {
     for (const option of ['--pods', '--stats']) {
       const { status, stderr } = await run('rank', ...asked(), `${option}=kubelet:https://me:secret@node`);
       expect(status).toBe(64);
-      expect(stderr).toContain('what is named as the URL of a kubelet holds a user or a password; ');
+      expect(stderr).toContain('the kubelet URL holds a user or a password; ');
       expect(stderr).not.toContain('secret');
     }
   });

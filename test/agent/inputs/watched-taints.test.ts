@@ -106,7 +106,7 @@ describe('the taints of the node', () => {
     node.write({ [`${FILE}/x`.replace('node.json', 'folder')]: '' });
     expect(refusal(watched({ node: '/etc/nodeqos/folder' }))).toEqual([
       66,
-      `${node.path('etc/nodeqos/folder')}: this is a folder; taints.node names the file of a v1 Node`,
+      `${node.path('etc/nodeqos/folder')}: this is a directory; taints.node names the file of a v1 Node`,
     ]);
   });
 

@@ -100,7 +100,7 @@ describe.each([
     expect(openDescriptors()).toBe(before);
   });
 
-  it('is nobody where there is none', () => {
+  it('is undefined if there is none', () => {
     expect(processes().hold(4_194_305)).toBeUndefined();
   });
 

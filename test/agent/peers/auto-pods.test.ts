@@ -83,7 +83,7 @@ describe('the best source', () => {
 });
 
 describe('a feed of several sources', () => {
-  it('tells a list once as long as it is the same, and again when it has changed', async () => {
+  it('reports a list once as long as it is the same, and again when it has changed', async () => {
     const kubelet = new SaidSource('kubelet:k', read('web'));
     const { clock, told, follow, stop } = feedOf(kubelet);
     const following = follow();
@@ -157,7 +157,7 @@ describe('a feed of several sources', () => {
     expect(told).toEqual([]);
     await clock.advance(1);
     expect(told).toEqual([
-      'auto: static (kubelet:k did not answer within 5 s; it is asked again; the pods are taken from auto)',
+      'auto: static (kubelet:k did not answer within 5 s; retrying; the pods are taken from auto)',
     ]);
     stop.abort();
     await following;

@@ -103,7 +103,7 @@ describe.concurrent('run that is told to end', () => {
       expect(await agent.kill('SIGTERM')).toEqual({ code: 0, signal: null });
       expect(performance.now() - endedMs).toBeLessThan(5000);
       expect(on.records('eviction')).toMatchObject([
-        { outcome: 'still-there', why: 'it was killed, and the agent ended before it was gone' },
+        { outcome: 'still-there', why: 'it was killed, and the agent stopped before it was gone' },
       ]);
       expect(on.kernel.killedPods).toEqual([FLOUR.pod]);
 

@@ -64,7 +64,7 @@ describe('run that does not start', () => {
     [
       66,
       ['--once', '--pods', 'api'],
-      'nodeqos: nothing says where the API server is: KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set, since this is no pod of a cluster; name a kubeconfig as api.kubeconfig',
+      'nodeqos: the address of the API server is unknown: KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set, since nodeqos is not running in a pod; name a kubeconfig as api.kubeconfig',
     ],
     [
       64,
@@ -74,7 +74,7 @@ describe('run that does not start', () => {
     [
       64,
       ['--stats', 'kubelet:ftp://localhost'],
-      'nodeqos: what is named as the URL of a kubelet is no URL of one; give https://HOST:10250, or http://HOST:10255 for a read-only port',
+      'nodeqos: the kubelet URL is not valid; give https://HOST:10250, or http://HOST:10255 for a read-only port',
     ],
     [
       64,
@@ -120,19 +120,11 @@ describe('run that does not start', () => {
   });
 
   it.each([
-    [
-      78,
-      'pods: {source: "kubelet:ftp://b"}',
-      'what is named as the URL of a kubelet is no URL of one; give https://HOST:10250',
-    ],
-    [
-      78,
-      'stats: {source: "kubelet:b"}',
-      'what is named as the URL of a kubelet is no URL of one; give https://HOST:10250',
-    ],
+    [78, 'pods: {source: "kubelet:ftp://b"}', 'the kubelet URL is not valid; give https://HOST:10250'],
+    [78, 'stats: {source: "kubelet:b"}', 'the kubelet URL is not valid; give https://HOST:10250'],
     // What is missing may come: the service tries again.
     [66, 'pods: {source: "file:/none"}', 'NODE/none: there is no such file; check the path'],
-    [66, 'pods: {source: "dir:/none"}', 'NODE/none: there is no such folder; check the path after dir:'],
+    [66, 'pods: {source: "dir:/none"}', 'NODE/none: there is no such directory; check the path after dir:'],
   ])('%i: %s', (status, text, sentence) => {
     const config = on.node.write('sources.yaml', `${head}${text}\n`);
     expect(refusal(status, '--config', config)).toContain(`nodeqos: ${sentence}`);
@@ -150,7 +142,7 @@ describe('run that does not start', () => {
 
   it('69: a folder without cgroup v2', () => {
     expect(refusal(69, '--cgroup-root', on.node.path('proc'))).toBe(
-      'nodeqos: NODE/proc/cgroup.controllers is not there, so this is no cgroup v2 node; --root or --cgroup-root may name the wrong folder',
+      'nodeqos: NODE/proc/cgroup.controllers is not there, so this is not a cgroup v2 node; --root or --cgroup-root may name the wrong directory',
     );
   });
 

@@ -48,7 +48,7 @@ describe('a budget that refuses', () => {
     expect(outcome).toMatchObject({ kind: 'refused' });
   });
 
-  it('retry: goes by the number in the body where there is no header', async () => {
+  it('retry: uses the number in the body where there is no header', async () => {
     const body = refusal(429, {
       details: { retryAfterSeconds: 4, causes: [{ reason: 'DisruptionBudget', message: 'wait' }] },
     });

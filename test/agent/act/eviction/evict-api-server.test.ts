@@ -180,7 +180,7 @@ describe('over the wire, the API evictor', () => {
     server.store.put('pods', { metadata: CACHE });
     expect(await evicted({ longestDyingMs: 4000 })).toMatchObject({
       kind: 'still-there',
-      why: expect.stringContaining('its kubelet has not said that it did') as string,
+      why: expect.stringContaining('its kubelet has not confirmed that') as string,
     });
     expect(evictions.told.map(({ gracePeriodSeconds }) => gracePeriodSeconds)).toEqual([1, 1]);
   });

@@ -28,7 +28,7 @@ describe('the API evictor', () => {
     expect(createApiEvictor({ client, clock, budgetRefused: 'retry' }).name).toBe('api');
   });
 
-  it('tells the API server with grace and UID, and looks until the pod is gone', async () => {
+  it('sends grace period and UID to the API server, and polls until the pod is gone', async () => {
     const { outcome, api, asked } = await play({ grace: 30, look: [there(), DYING, DYING, GONE] });
     expect(outcome).toEqual({ kind: 'gone' });
     expect(asked).toEqual(['POST/eviction 0', 'GET 0', 'GET 0.2', 'GET 0.6', 'GET 1.4']);
@@ -113,18 +113,18 @@ describe('the API evictor', () => {
   });
 
   it.each<[string, PlainRecord, string]>([
-    ['has no UID', { uid: null }, 'it has no UID, so the API server cannot be told which pod is meant'],
+    ['has no UID', { uid: null }, 'it has no UID, so it cannot be identified at the API server'],
     [
       'is static',
       { annotations: { 'kubernetes.io/config.source': 'file' } },
-      'it is a static pod: only its manifest on the node makes it go',
+      'it is a static pod: only removing its manifest stops it',
     ],
     [
       'is the mirror of a static pod',
       { annotations: { 'kubernetes.io/config.mirror': 'abc' } },
-      'it is a static pod: only its manifest on the node makes it go',
+      'it is a static pod: only removing its manifest stops it',
     ],
-  ])('refuses a pod that %s, and asks nobody', async (_, metadata, why) => {
+  ])('refuses a pod that %s, and makes no request', async (_, metadata, why) => {
     const { outcome, asked } = await play({ metadata });
     expect(outcome).toEqual({ kind: 'refused', why });
     expect(asked).toEqual([]);
@@ -144,12 +144,12 @@ describe('the API evictor', () => {
     [
       'the server does not understand',
       refusal(422, { message: 'x'.repeat(301) }),
-      `the API server does not take it: ${'x'.repeat(300)}…`,
+      `the API server rejects it: ${'x'.repeat(300)}…`,
     ],
     [
       'it gets another answer',
       { status: 400, body: 'no' },
-      'the API server does not take it: it answers with status 400',
+      'the API server rejects it: it answers with status 400',
     ],
   ])('is refused at once where %s', async (_, answer, why) => {
     const { outcome, asked } = await play({ tell: [answer] });
@@ -211,19 +211,19 @@ describe('a pod that does not go', () => {
       'its finalizers',
       there({ deletionTimestamp: '2026-03-04T05:06:08Z', finalizers: ['shop.example/drain', 'b/c'] }),
       30_000,
-      'it was told to end, and after 30 s it waits for its finalizers shop.example/drain, b/c',
+      'its eviction was accepted, and after 30 s it waits for its finalizers shop.example/drain, b/c',
     ],
     [
       'its kubelet',
       DYING,
       30_000,
-      'it was told to end by 2026-03-04T05:06:08Z, and after 30 s its kubelet has not said that it did',
+      'it was due to terminate by 2026-03-04T05:06:08Z, and after 30 s its kubelet has not confirmed that',
     ],
     [
       'an end that nobody ordered',
       there(),
       30_000,
-      'the API server took it, and after 30 s nothing says that the pod has to end',
+      'the API server accepted it, and after 30 s the pod is not terminating',
     ],
   ])('waits for %s', async (_, look, endedAtMs, why) => {
     expect(await play({ look: [look] })).toMatchObject({ outcome: { kind: 'still-there', why }, endedAtMs });
@@ -234,13 +234,13 @@ describe('a pod that does not go', () => {
       'a server that does not answer',
       noAnswer('the API server is away'),
       30_000,
-      'it was told to end, and whether it did is not known: the API server is away',
+      'its eviction was accepted, but its status is unknown: the API server is away',
     ],
     [
       'a role that may not look, as after a restart of the server',
       refusal(403),
       30_000,
-      'it was told to end, and whether it did is not known: the API server at https://10.0.0.1:443 does not let nodeqos get pods; allow it the verb "get" on pods in a ClusterRole',
+      'its eviction was accepted, but its status is unknown: the API server at https://10.0.0.1:443 does not let nodeqos get pods; allow it the verb "get" on pods in a ClusterRole',
     ],
   ])('waits for %s', async (_, look, endedAtMs, why) => {
     const played = await play({ look: [look] });
@@ -255,24 +255,24 @@ describe('a pod that does not go', () => {
 });
 
 describe('when the agent ends', () => {
-  it('nobody is told any more', async () => {
+  it('nothing more is reported', async () => {
     const { outcome, asked } = await play({ tell: [BUDGET], budgetRefused: 'retry', abortAtMs: 300 });
     expect(outcome).toEqual({
       kind: 'still-there',
-      why: 'the agent ended before the API server had answered',
+      why: 'the agent stopped before the API server had answered',
     });
     expect(asked).toEqual(['POST/eviction 0']);
   });
 
-  it('a pod that was told goes on ending', async () => {
+  it('a pod whose eviction was accepted keeps terminating', async () => {
     const { outcome } = await play({ look: [DYING], abortAtMs: 700 });
     expect(outcome).toEqual({
       kind: 'still-there',
-      why: 'it was told to end, and the agent ended before it was gone',
+      why: 'its eviction was accepted, and the agent stopped before it was gone',
     });
   });
 
-  it('one that is gone at the last look is gone', async () => {
+  it('one that is gone at the last poll is gone', async () => {
     const { outcome } = await play({ look: [DYING, GONE], abortAtMs: 250 });
     expect(outcome).toEqual({ kind: 'gone' });
   });

@@ -105,7 +105,7 @@ describe('a pod is evicted through its cgroup', () => {
     ]);
   });
 
-  it('kills nobody where the whole pod ends by itself', async () => {
+  it('kills nothing if the whole pod exits by itself', async () => {
     const { kernel, place } = scene();
     kernel.at(70, () => {
       kernel.remove(POD);
@@ -123,7 +123,7 @@ describe('a pod is evicted through its cgroup', () => {
     });
   });
 
-  it('kills at once where nobody could be asked', async () => {
+  it('kills at once if no process could get SIGTERM', async () => {
     const { outcome, log } = await evict(scene({ signals: 'EPERM' }), { graceS: 30 });
     expect(outcome).toEqual({ kind: 'gone' });
     expect(log[2]).toBe(`0 kill ${POD}/${APP}`);
@@ -202,7 +202,7 @@ describe('a pod is not evicted', () => {
     [
       'the agent has ended already',
       { signal: AbortSignal.abort() },
-      { kind: 'still-there', why: 'the agent ended before anything was done' },
+      { kind: 'still-there', why: 'the agent stopped before anything was done' },
     ],
   ])('when %s', async (_, options, outcome) => {
     expect(await evict(scene(), options)).toEqual({ outcome, log: [], held: 0 });
@@ -220,7 +220,7 @@ describe('a pod is not evicted', () => {
   });
 });
 
-describe('a pod that goes while it is evicted', () => {
+describe('a pod that exits while it is evicted', () => {
   it('is gone where its cgroup is gone, or where nothing runs in it any more', async () => {
     const kernel = new FakeKernel();
     const inode = kernel.cgroup(POD);
@@ -233,7 +233,7 @@ describe('a pod that goes while it is evicted', () => {
     expect((await evict({ kernel, place: { cgroup: POD, inode } })).outcome).toEqual({ kind: 'gone' });
   });
 
-  it('is gone when it is made anew during its grace, and the new one is not touched', async () => {
+  it('is gone when it is recreated during its grace, and the new one is not touched', async () => {
     const { kernel, place } = scene({}, 'ignores');
     kernel.at(300, () => {
       kernel.cgroup(POD);
@@ -264,7 +264,7 @@ describe('what cannot be done', () => {
     expect(held).toBe(0);
   });
 
-  it('goes on where the pod does not freeze, after half a second', async () => {
+  it('continues where the pod does not freeze, after half a second', async () => {
     const { outcome, log } = await evict(scene({ canFreeze: false }));
     expect(outcome).toEqual({ kind: 'gone' });
     expect(log.slice(0, 4)).toEqual([
@@ -275,12 +275,12 @@ describe('what cannot be done', () => {
     ]);
   });
 
-  it('goes on where nothing can be frozen', async () => {
+  it('continues where nothing can be frozen', async () => {
     const { log } = await evict(scene({ hasFreeze: false }));
     expect(log.slice(0, 2)).toEqual(['0 SIGTERM 20', '0 SIGTERM 30']);
   });
 
-  it('leaves a pod frozen that somebody else froze', async () => {
+  it('leaves a pod frozen that was already frozen', async () => {
     const { kernel, place } = scene();
     kernel.freeze(POD);
     const { log } = await evict({ kernel, place });
@@ -320,7 +320,7 @@ describe('on a kernel without cgroup.kill', () => {
 });
 
 describe('the end of the agent', () => {
-  it('keeps everybody from being killed after it, and leaves nobody frozen', async () => {
+  it('prevents any further kill, and leaves nothing frozen', async () => {
     const end = new AbortController();
     const { kernel, place } = scene({}, 'ignores');
     kernel.at(400, () => {
@@ -329,7 +329,7 @@ describe('the end of the agent', () => {
     const { outcome, log, held } = await evict({ kernel, place }, { graceS: 30, signal: end.signal });
     expect(outcome).toEqual({
       kind: 'still-there',
-      why: 'the agent ended before the grace was over; nothing was killed',
+      why: 'the agent stopped before the grace period was over; nothing was killed',
     });
     expect(log).toEqual([`0 freeze ${POD}`, '0 SIGTERM 20', '0 SIGTERM 30', `0 thaw ${POD}`]);
     expect(kernel.isFrozen(POD)).toBe(false);
@@ -345,7 +345,7 @@ describe('the end of the agent', () => {
     });
     expect((await evict({ kernel, place }, { graceS: 0, signal: end.signal })).outcome).toEqual({
       kind: 'still-there',
-      why: 'it was killed, and the agent ended before it was gone',
+      why: 'it was killed, and the agent stopped before it was gone',
     });
     expect(kernel.nowMs()).toBe(400);
   });
@@ -363,7 +363,7 @@ describe('on a fake tree', () => {
     });
   });
 
-  it('waits half a minute for whoever plays the kernel', async () => {
+  it('waits half a minute for the simulated kernel', async () => {
     const { kernel, place } = scene({ isCgroup2: false });
     kernel.cgroup(`${POD}/${PROXY}`, { pid: 30, diesInMs: 29_001 });
     expect((await evict({ kernel, place })).outcome).toEqual({

@@ -78,7 +78,7 @@ describe('an eviction through the runtime', () => {
     expect(runtime.log.slice(-3)).toEqual(['200 stop app 0', '200 stop proxy 0', '200 stopSandbox s1']);
   });
 
-  it('goes on as soon as all have ended', async () => {
+  it('continues as soon as all have ended', async () => {
     runtime = new FakeRuntime();
     runtime.sandbox('s1', UID);
     runtime.container('app', 's1', 1500);
@@ -86,7 +86,7 @@ describe('an eviction through the runtime', () => {
     expect(runtime.log.at(-1)).toBe('1500 stopSandbox s1');
   });
 
-  it('removes the sandbox where nobody else does', async () => {
+  it('removes the sandbox if no kubelet does', async () => {
     expect((await evicted({ removes: true })).outcome).toEqual({ kind: 'gone' });
     expect(runtime.sandboxIds).toEqual([]);
   });
@@ -112,7 +112,7 @@ describe('an eviction through the runtime', () => {
     expect((await evicted({ pod: owned })).outcome).toEqual({ kind: 'gone' });
   });
 
-  it('goes by the hash of a mirror pod, which is what the runtime was told', async () => {
+  it('uses the hash of a mirror pod, which is its UID at the runtime', async () => {
     const annotations = { 'kubernetes.io/config.mirror': UID, 'kubernetes.io/config.hash': UID };
     const mirror = cart({ uid: 'of-the-api', annotations });
     expect((await evicted({ pod: mirror })).outcome).toEqual({ kind: 'gone' });
@@ -146,7 +146,7 @@ describe('whom an eviction through the runtime never touches', () => {
     untouched();
   });
 
-  it('one that is made under its name while it goes', async () => {
+  it('one that is created under its name while it terminates', async () => {
     const { outcome } = await evicted({
       at: [
         [
@@ -174,7 +174,7 @@ describe('whom an eviction through the runtime never touches', () => {
     untouched();
   });
 
-  it('one whose cgroup was made anew', async () => {
+  it('one whose cgroup was recreated', async () => {
     runtime.cgroup.inode = 8n;
     expect((await evicted()).outcome).toEqual({ kind: 'refused', why: `${PLACE.cgroup} was made anew` });
     expect(runtime.log).toEqual([]);
@@ -256,7 +256,7 @@ describe('a runtime that does not do it', () => {
     runtime.isStuck = true;
     expect((await evicted()).outcome).toEqual({
       kind: 'still-there',
-      why: 'it is still there 32 s after it was told to go',
+      why: 'it is still there 32 s after its eviction started',
     });
   });
 });
@@ -265,7 +265,7 @@ describe('when the agent ends', () => {
   it('before it begins, nothing is done', async () => {
     expect((await evicted({ signal: AbortSignal.abort() })).outcome).toEqual({
       kind: 'still-there',
-      why: 'the agent ended before anything was done',
+      why: 'the agent stopped before anything was done',
     });
     expect(runtime.log).toEqual([]);
   });
@@ -283,12 +283,12 @@ describe('when the agent ends', () => {
     const { outcome } = await evicted({ signal: end.signal, at });
     expect(outcome).toEqual({
       kind: 'still-there',
-      why: 'the agent ended before the grace was over; its sandbox was left',
+      why: 'the agent stopped before the grace period was over; its sandbox was left',
     });
     expect(runtime.log.join()).not.toContain('stopSandbox');
   });
 
-  it('after it was stopped, that is told', async () => {
+  it('after it was stopped, that is reported', async () => {
     runtime.isStuck = true;
     const end = new AbortController();
     const at = [
@@ -301,7 +301,7 @@ describe('when the agent ends', () => {
     ] as const;
     expect((await evicted({ signal: end.signal, at })).outcome).toEqual({
       kind: 'still-there',
-      why: 'it was stopped, and the agent ended before it was gone',
+      why: 'it was stopped, and the agent stopped before it was gone',
     });
   });
 });

@@ -101,7 +101,7 @@ describe('a pod of a fake tree', () => {
     expect(bytes(LAYOUT.kubepods)).toBe(before.all - before.pod);
   });
 
-  it('is still there when nobody plays the kernel, and nothing but cgroup.kill of its own was written', async () => {
+  it('is still there without a kernel, and only its own cgroup.kill was written', async () => {
     const before = contents();
     expect(await evictWeb()).toEqual({
       kind: 'still-there',

@@ -92,7 +92,7 @@ describe.skipIf('lack' in usable)('a pod of real processes', () => {
     expect(await ended).toEqual({ code: null, signal: 'SIGKILL' });
   });
 
-  it('is killed although somebody froze it', async () => {
+  it('is killed although it was already frozen', async () => {
     await cgroups.run(`${pod}/${APP}`, 'exec sleep 300');
     const held = control.hold(pod, inode);
     if (held.kind !== 'held') throw new Error(held.error);
@@ -124,7 +124,7 @@ describe.skipIf('lack' in usable)('a pod of real processes', () => {
     expect(await thawLeftBehind(control, { cgroup: pod, inode })).toBeUndefined();
   });
 
-  it('that is made anew is not the one that was held', async () => {
+  it('that is recreated is not the one that was held', async () => {
     const held = control.hold(pod, inode);
     if (held.kind !== 'held') throw new Error(held.error);
     const child = held.held.child(APP);

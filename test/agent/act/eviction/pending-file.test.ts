@@ -99,7 +99,7 @@ describe('pending evictions on disk', () => {
     expect(file.read()).toEqual({ pending: [] });
   });
 
-  it('are told of when they cannot be saved, and are tried again', async () => {
+  it('are reported when they cannot be saved, and are tried again', async () => {
     mkdirSync(folder, { recursive: true });
     mkdirSync(pendingPath(folder));
     const file = new PendingFile(folder, 'boot-1');

@@ -13,7 +13,7 @@ describe('waiting for something', () => {
     expect(clock.nowMs()).toBe(0);
   });
 
-  it('looks often at first, and every tenth of a second later', async () => {
+  it('polls often at first, and every tenth of a second later', async () => {
     const clock = new FakeKernel();
     const looks: number[] = [];
     expect(
@@ -105,7 +105,7 @@ describe('a pod that an agent left frozen', () => {
     expect(kernel.log).toEqual([]);
   });
 
-  it('is told of where it cannot be thawed', async () => {
+  it('is reported where it cannot be thawed', async () => {
     const kernel = new FakeKernel({ writes: 'pod/cgroup.freeze: permission denied' });
     const inode = kernel.cgroup('pod');
     kernel.freeze('pod');

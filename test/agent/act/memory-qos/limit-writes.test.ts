@@ -105,7 +105,7 @@ describe('writing in the background', () => {
     expect(fake.plain.calls).toEqual([]);
   });
 
-  it('tells of a cgroup that is gone, and of a file that cannot be read, and goes on', async () => {
+  it('reports a cgroup that is gone, and of a file that cannot be read, and continues', async () => {
     const fake = node();
     fake.plain.unreadable.set('k/memory.min', { kind: 'failed', code: 'EIO', error: 'no reading' });
     fake.writes.start(orders('k min', 'gone high', 'k/a min'));
@@ -243,7 +243,7 @@ describe('a batch that ends early', () => {
     expect([...fake.writes.inFlight()]).toEqual(['k/a/memory.high']);
   });
 
-  it('does so when it is stopped: what has begun goes on, and the rest is given back', async () => {
+  it('does so when it is stopped: what has begun continues, and the rest is given back', async () => {
     const fake = node((key) => key === 'k/memory.min' || key.endsWith('memory.high'));
     fake.writes.start(orders('k min', 'k/b min'));
     await settle();

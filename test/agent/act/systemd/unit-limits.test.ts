@@ -97,7 +97,7 @@ describe('a limit of a unit', () => {
   it('has vanished where another cgroup has its name, and systemd is not asked', async () => {
     expect(await limits.write({ ...HIGH, inode: 2n }, '4096\n')).toEqual({
       kind: 'vanished',
-      error: `${SLICE} is gone, or was made anew meanwhile`,
+      error: `${SLICE} was removed or recreated`,
     });
     expect([units.calls, texts()]).toEqual([[], NEW_CGROUP]);
   });
@@ -109,12 +109,12 @@ describe('a limit of a unit', () => {
     expect(await writing).toEqual({
       kind: 'failed',
       code: 'EREADBACK',
-      error: `${SLICE}/memory.low: found "0" after systemd was told 4096: another writer, or another page size than planned`,
+      error: `${SLICE}/memory.low: found "0" after systemd was set to 4096: another writer, or another page size than planned`,
     });
     expect(clock.slept).toHaveLength(250);
   });
 
-  it('has vanished where its cgroup was made anew while systemd took it', async () => {
+  it('has vanished where its cgroup was recreated while systemd took it', async () => {
     units.writesFiles = false;
     const writing = limits.write({ ...HIGH, file: 'memory.low' }, '4096\n');
     await clock.advance(0);
@@ -183,7 +183,7 @@ describe('what cannot be set through systemd', () => {
     expect(await limits.write(place, '8192\n')).toEqual({
       kind: 'failed',
       code: 'ENOTSUP',
-      error: `kubepods/pod1/memory.high: kubepods/pod1 is no unit of systemd; ${REMEDY}`,
+      error: `kubepods/pod1/memory.high: kubepods/pod1 is not a systemd unit; ${REMEDY}`,
     });
     expect(texts('kubepods/pod1')['memory.high']).toBe('4096\n');
   });
@@ -194,7 +194,7 @@ describe('what cannot be set through systemd', () => {
     expect(await limits.write(HIGH, '4096\n')).toEqual({ kind: 'failed', code: 'EROFS', error: 'read-only' });
   });
 
-  it('is told once systemd is away and once it is back', async () => {
+  it('is reported once systemd is unavailable and once it is back', async () => {
     units.failure = AWAY;
     await limits.write(HIGH, '4096\n');
     units.failure = undefined;
@@ -215,7 +215,7 @@ describe('what cannot be set through systemd', () => {
   });
 });
 
-it('writes files alone under cgroupfs, and asks nobody', async () => {
+it('writes files alone under cgroupfs, and makes no request', async () => {
   setting = 'cgroupfs';
   expect(await limits.write(HIGH, '4096\n')).toEqual({ kind: 'written', writer: 'cgroupfs' });
   expect(await limits.wayOf(HIGH)).toEqual({ writer: 'cgroupfs' });
@@ -286,7 +286,7 @@ describe('what is put back', () => {
       expect(await limits.write(THROUGH, 'max\n')).toEqual({
         kind: 'failed',
         code,
-        error: `${SLICE}/memory.high: the file is put back, but ${why}: ${danger}`,
+        error: `${SLICE}/memory.high: the file is restored, but ${why}: ${danger}`,
       });
       expect(texts()['memory.high']).toBe('max\n');
     },

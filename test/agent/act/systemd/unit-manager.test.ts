@@ -39,7 +39,7 @@ describe.skipIf(!HAS_BUS)('systemd over a message bus', () => {
     await bus.remove();
   });
 
-  it('tells the cgroup of a unit, and what it keeps for its files', async () => {
+  it('reports the cgroup of a unit, and what it keeps for its files', async () => {
     await systemd().on(bus);
     const manager = unitManager(systemBus);
     expect(await manager.lack()).toBeUndefined();
@@ -116,13 +116,13 @@ describe.skipIf(!HAS_BUS)('systemd over a message bus', () => {
     expect(set).toEqual({ kind: 'failed', why, error });
   });
 
-  it('is away where nobody has its name', async () => {
+  it('is unreachable if its bus name has no owner', async () => {
     const lack = await unitManager(systemBus).lack();
     expect(lack).toMatchObject({ kind: 'failed', why: 'away' });
     expect(lack?.error).toMatch(/^systemd is not on the system bus \(.*org\.freedesktop\.systemd1.*\)$/);
   });
 
-  it('answers with anything, and nobody falls over it', async () => {
+  it('answers with garbage, which is tolerated', async () => {
     await bus.peer('org.freedesktop.systemd1', (call) => Message.newMethodReturn(call, 's', ['nonsense']));
     const manager = unitManager(systemBus);
     expect(await manager.look(POD)).toEqual({
@@ -133,7 +133,7 @@ describe.skipIf(!HAS_BUS)('systemd over a message bus', () => {
     expect(await manager.set(POD, [])).toEqual({ kind: 'set' });
   });
 
-  it('gives no properties, and nobody falls over it', async () => {
+  it('returns no properties, which is tolerated', async () => {
     await bus.peer('org.freedesktop.systemd1', (call) =>
       call.member === 'GetUnit'
         ? Message.newMethodReturn(call, 'o', ['/unit'])

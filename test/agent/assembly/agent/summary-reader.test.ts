@@ -66,7 +66,7 @@ it('reports why a summary cannot be read, and uses it once it exists', () => {
   expect(reader.usage([])).toEqual(new Map());
   writeFileSync(path, 'node: 7');
   expect(reader.signals(0).lacks).toEqual([
-    `${path}: this is no kubelet /stats/summary: it has no map "node"; save one with kubectl get --raw /api/v1/nodes/NAME/proxy/stats/summary`,
+    `${path}: this is not a kubelet /stats/summary: it has no map "node"; save one with kubectl get --raw /api/v1/nodes/NAME/proxy/stats/summary`,
   ]);
   expect(reader.usage([])).toEqual(new Map());
   writeFileSync(path, summaryText(0));
@@ -161,6 +161,6 @@ it('reports implausible values in a summary', () => {
   const path = join(folder, 'summary.json');
   writeFileSync(path, '{"node": {}, "pods": "y"}');
   expect(savedSummaryReader(SEEN, path, here()).signals(0).lacks).toEqual([
-    'pods is a string and no list, so it is taken for nothing; check who writes this summary',
+    'pods is a string, not a list, so it is ignored; check who writes this summary',
   ]);
 });

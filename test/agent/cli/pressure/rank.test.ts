@@ -211,7 +211,7 @@ describe('rank', () => {
   it.each<[string, readonly string[], number, RegExp]>([
     ['a source that nobody knows', ['--stats', 'foo'], 64, /--stats foo: give cgroup, summary:PATH/],
     ['a summary without a path', ['--stats', 'summary:'], 64, /--stats summary:: give cgroup, summary:PATH/],
-    ['a kubelet that is none', ['--stats', 'kubelet:ftp://x'], 64, /no URL of one/],
+    ['a kubelet that is none', ['--stats', 'kubelet:ftp://x'], 64, /the kubelet URL is not valid/],
     ['a summary that is not there', ['--stats', 'summary:/nowhere.json'], 66, /\/nowhere\.json/],
     ['a signal that nobody knows', ['--signal', 'swap.available'], 64, /swap\.available/],
   ])('ends with a status for %s', async (_what, args, status, sentence) => {
@@ -224,7 +224,7 @@ describe('rank', () => {
     const { status, io } = await rank('--stats', `summary:${node.path('not-a-summary.json')}`);
     expect(status).toBe(65);
     expect(io.stderr).toBe(
-      `nodeqos: ${node.path('not-a-summary.json')}: this is no kubelet /stats/summary: it has no map "node"; save one with kubectl get --raw /api/v1/nodes/NAME/proxy/stats/summary\n`,
+      `nodeqos: ${node.path('not-a-summary.json')}: this is not a kubelet /stats/summary: it has no map "node"; save one with kubectl get --raw /api/v1/nodes/NAME/proxy/stats/summary\n`,
     );
   });
 });

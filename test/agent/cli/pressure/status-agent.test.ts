@@ -214,16 +214,16 @@ describe('status of a node on which an agent runs', () => {
     [
       'that has not looked yet',
       () => serve(undefined),
-      'what answers there is no agent, or has not looked yet',
+      'the response is not from an agent, or it has had no tick yet',
     ],
     [
       'in whose place something else answers',
       () => serveText('{"kind":"AgentState","agent":{}}'),
-      'what answers there is no agent, or has not looked yet',
+      'the response is not from an agent, or it has had no tick yet',
     ],
     ['that takes too long', () => serveText(undefined), 'nothing came within 1000 ms'],
     ['that says too much', () => serveText('x'.repeat(5 << 20)), 'the answer is too long'],
-    ['that answers nobody', () => Promise.resolve('none'), 'it was told to answer nobody'],
+    ['that answers nobody', () => Promise.resolve('none'), 'its HTTP endpoint is disabled'],
   ])('knows of an agent %s only that it runs', async (_, answering, why) => {
     lock();
     const listen = await answering();

@@ -213,7 +213,7 @@ describe('replay', () => {
       'a line that is no JSON, before the last',
       () => `{"atMs":1\n${JSON.stringify(line(1, 1))}`,
       65,
-      ':1: is no JSON; a trace has one observation a line, as nodeqos record writes it',
+      ':1: is not JSON; a trace has one observation a line, as nodeqos record writes it',
     ],
     [
       'a last line that is no observation',

@@ -157,7 +157,7 @@ n1          1                0                 0    0  -
       'Pod default/p may not preempt: its scheduling gates hold it back, and the scheduler does not try it.\nNot modelled, though it may matter: volumes\n',
     );
     expect(warnings).toEqual([
-      'NODE/gated.json: 1 object was left out, for a plan does not look at such kinds (Secret)',
+      'NODE/gated.json: 1 object was left out, since plans do not use these kinds (Secret)',
     ]);
   });
 });

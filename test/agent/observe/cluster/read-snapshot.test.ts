@@ -87,11 +87,11 @@ describe('what a snapshot may look like', () => {
     expect(warnings.map(({ code, message }) => [code, message])).toEqual([
       [
         'objects-left-out',
-        'f1: 3 objects were left out, for a plan does not look at such kinds (ConfigMap, Node, PodGroup)',
+        'f1: 3 objects were left out, since plans do not use these kinds (ConfigMap, Node, PodGroup)',
       ],
     ]);
     expect(read('kind: Secret').warnings[0]?.message).toBe(
-      'f1: 1 object was left out, for a plan does not look at such kinds (Secret)',
+      'f1: 1 object was left out, since plans do not use these kinds (Secret)',
     );
   });
 
@@ -244,7 +244,7 @@ describe('what is refused', () => {
     [
       'a class that the API would not take',
       'kind: PriorityClass\nmetadata: {name: a}\nvalue: 1000000001\n',
-      `${item('value', 3, 1)}: PriorityClass a: the API would not take it: 1000000001 is above 1000000000, the highest that users may give`,
+      `${item('value', 3, 1)}: PriorityClass a: the API would reject it: 1000000001 is above 1000000000, the highest that users may give`,
     ],
     [
       'a class without value',
@@ -304,7 +304,7 @@ describe('amounts at the end of 64 bits', () => {
     expect(warnings).toEqual([
       {
         code: 'amount-saturated',
-        message: `more than 64 bits hold is taken as the most that they do: ${name} of pod default/a`,
+        message: `amounts beyond 64 bits are capped: ${name} of pod default/a`,
         cgroup: null,
         pod: null,
       },
@@ -322,7 +322,7 @@ describe('amounts at the end of 64 bits', () => {
       podNamed('e', { requests: { memory } }),
     );
     expect(warnings.map(({ message }) => message)).toEqual([
-      'more than 64 bits hold is taken as the most that they do: memory of node n, memory of pod default/a, memory of pod default/b, memory of pod default/c, memory of pod default/d and 1 more',
+      'amounts beyond 64 bits are capped: memory of node n, memory of pod default/a, memory of pod default/b, memory of pod default/c, memory of pod default/d and 1 more',
     ]);
   });
 });

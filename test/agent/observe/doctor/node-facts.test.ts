@@ -184,7 +184,7 @@ describe('memory pressure', () => {
 describe('the kernel', () => {
   const machine = { pageSizeBytes: 4096, kernelRelease: '6.1.0', memoryCapacityBytes: 4096n, warnings: [] };
   const unknown = { code: 'page-size-unknown', message: '', cgroup: null, pod: null };
-  it('tells what the machine tells, and swap', () => {
+  it('reports what the machine reports, and swap', () => {
     const files = { 'proc/meminfo': 'MemTotal: 4 kB\nSwapTotal:       2048 kB\n' };
     expect(kernelFacts(root(files, {}), { machine, isPageSizeGiven: false, native: NO_NATIVE })).toEqual({
       release: '6.1.0',
@@ -286,7 +286,7 @@ describe('values of others', () => {
       own: 1,
     });
   });
-  it('are those that were changed since, and of cgroups that were made anew', () => {
+  it('are those that were changed since, and of cgroups that were recreated', () => {
     const records = new Map([record('memory.high', '4096'), record('memory.low', '12288', 2n)]);
     expect(foreignValues(tree, layout, { records })).toEqual({
       found: ['kubepods/memory.min 4096', 'kubepods/podx/memory.high 8192', 'kubepods/podx/memory.low 12288'],

@@ -51,10 +51,10 @@ describe('whether a place may be written', () => {
     expect([writeAccessError(closed, false), writeAccessError(closed, true)]).toEqual(['EACCES', undefined]);
     expect([readAccessError(closed, false), readAccessError(closed, true)]).toEqual(['EACCES', undefined]);
   });
-  it('is told of a state folder that is there', () => {
+  it('is reported a state directory that is there', () => {
     expect(probeStateDirectory(folder, false)).toEqual({ path: folder, state: 'writable' });
   });
-  it('is told of the nearest folder of one that is not, and nothing is made', () => {
+  it('is reported the nearest directory of one that is not, and nothing is made', () => {
     const path = join(folder, 'a/b/c');
     expect(probeStateDirectory(path, false)).toEqual({ path, state: 'to-be-made' });
     expect(readAccessError(join(folder, 'a'), false)).toBe('ENOENT');
@@ -177,7 +177,7 @@ describe('the own user', () => {
   });
 });
 
-describe('whether somebody listens', () => {
+describe('whether the address is in use', () => {
   const HEAD = '  sl  local_address rem_address   st tx_queue\n';
   const tcp = (address: string, state = '0A'): LiteralTree =>
     new LiteralTree({ 'proc/net/tcp': `${HEAD}   0: ${address} 00000000:0000 ${state} 00000000:00000000\n` });

@@ -31,7 +31,7 @@ describe('usage from the tree', () => {
       warnings: [],
     });
   });
-  it('has the page cache in use where memory.stat tells of it', () => {
+  it('has the page cache in use where memory.stat reports it', () => {
     const files = {
       [`${CGROUP}/memory.current`]: '100\n',
       [`${CGROUP}/memory.stat`]: `${STAT}active_file 40\n`,
@@ -45,7 +45,7 @@ describe('usage from the tree', () => {
     const files = { [`${CGROUP}/memory.current`]: '20\n', [`${CGROUP}/memory.stat`]: STAT };
     expect(usageOf(files).usage.get('u1')).toEqual({ memoryWorkingSetBytes: 0n });
   });
-  it('goes by the class that the status reports', () => {
+  it('uses the class that the status reports', () => {
     const pod = { ...POD, reportedQosClass: 'Guaranteed' as const };
     const files = { 'kubepods/podu1/memory.current': '31', 'kubepods/podu1/memory.stat': STAT };
     expect(usageOf(files, [pod]).usage.get('u1')).toEqual({ memoryWorkingSetBytes: 1n });

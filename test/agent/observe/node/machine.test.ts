@@ -76,7 +76,7 @@ describe('a machine', () => {
     expect(observeMachine(root)).toEqual({ memoryRecursiveProt: false, pageSizeBytes: 4096, warnings: [] });
   });
 
-  it('that is this one has the page size that getconf tells', async () => {
+  it('that is this one has the page size that getconf reports', async () => {
     const pageSize = Number(execFileSync('getconf', ['PAGESIZE'], { encoding: 'utf8' }));
     const machine = observeMachine(await openRoot({ root: '/' }));
     expect(machine.pageSizeBytes).toBe(pageSize);

@@ -37,7 +37,7 @@ async function eyesOf(): Promise<NodeReader> {
 }
 
 describe('nodeReader', () => {
-  it('reads the signals, each with the time of the look', async () => {
+  it('reads the signals, each with the time of the tick', async () => {
     const look = (await eyesOf()).signals(5000);
     expect([...look.readings].map(([signal, { available, atMs }]) => [signal, available, atMs])).toEqual([
       ['memory.available', 48n * MI, 5000],
@@ -96,7 +96,7 @@ describe('nodeReader', () => {
     expect([...(await eyesOf()).usage([API, CACHE]).keys()]).toEqual(['uid-cache']);
   });
 
-  it('tells whether anything of a pod runs: its cgroup is there and holds a process', async () => {
+  it('reports whether anything of a pod runs: its cgroup is there and holds a process', async () => {
     node.writeCgroups({
       'kubepods/burstable/poduid-api/cgroup.events': 'populated 0\nfrozen 0\n',
       'kubepods/besteffort/poduid-cache/cgroup.events': 'populated 1\nfrozen 0\n',

@@ -111,7 +111,7 @@ it('names a container that runs again by the next tick', () => {
   expect(node.tick()).toEqual([`1 process of a/web, container app ${INFERRED}`]);
 });
 
-it('counts from 0 in a cgroup that was made anew', () => {
+it('counts from 0 in a cgroup that was recreated', () => {
   const node = watched();
   node.remove('podweb');
   node.inodes.set(`${TIER}/podweb`, 2n);

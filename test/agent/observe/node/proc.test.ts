@@ -6,7 +6,7 @@ const LINE = 'avg10=1.50 avg60=0.20 avg300=0.00 total=12345';
 const AVERAGES = { avg10: 1.5, avg60: 0.2, avg300: 0, totalUs: 12345n };
 
 describe('/proc', () => {
-  it('tells process limits, tasks and pressure', () => {
+  it('reports process limits, tasks and pressure', () => {
     const files = new LiteralTree({
       'proc/loadavg': '0.00 0.01 0.05 3/1414 4711\n',
       'proc/sys/kernel/pid_max': '4194304\n',

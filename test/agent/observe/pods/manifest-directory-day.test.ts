@@ -41,7 +41,7 @@ describe('a folder of manifests, over a day', () => {
       let known: readonly string[] = [];
       let isAway = false;
       let awayLooks = 0;
-      list.look(0);
+      list.read(0);
       for (let minute = 1; minute <= MINUTES_OF_A_DAY; minute += 1) {
         const name = random.pick(NAMES) ?? 'bread';
         if (random.chance(0.05)) {
@@ -54,7 +54,7 @@ describe('a folder of manifests, over a day', () => {
           rmSync(join(folder, `${name}.yaml`), { force: true });
           here.delete(name);
         }
-        const { pods = [], ageMs, lack } = list.look(minute * 60_000);
+        const { pods = [], ageMs, lack } = list.read(minute * 60_000);
         if (!isAway) known = [...here].toSorted();
         awayLooks = isAway ? awayLooks + 1 : 0;
         expect(pods.map((pod) => pod.name).toSorted()).toEqual(known);

@@ -47,16 +47,16 @@ describe('pods that are followed', () => {
   it('are not known before their source has said anything', () => {
     const { pods } = followed();
     pods.start();
-    expect(pods.look(1000)).toEqual({ pods: undefined, ageMs: 0, isAwaited: true });
+    expect(pods.read(1000)).toEqual({ pods: undefined, ageMs: 0, isAwaited: true });
   });
 
-  it('are those that were told last, and of no age while their source is there', () => {
+  it('are those that were reported last, and of no age while their source is there', () => {
     const { pods, list, wakes } = followed();
     pods.start();
     list(WEB);
-    expect(pods.look(5000)).toEqual({ pods: WEB, ageMs: 0, from: 'cri:/x.sock' });
+    expect(pods.read(5000)).toEqual({ pods: WEB, ageMs: 0, from: 'cri:/x.sock' });
     list(DB);
-    expect(pods.look(6000)).toEqual({ pods: DB, ageMs: 0, from: 'cri:/x.sock' });
+    expect(pods.read(6000)).toEqual({ pods: DB, ageMs: 0, from: 'cri:/x.sock' });
     expect(wakes()).toBe(2);
   });
 
@@ -68,14 +68,14 @@ describe('pods that are followed', () => {
     tell({ kind: 'unavailable', failure: AWAY });
     await clock.advance(7000);
     const lack = 'the kubelet is away';
-    expect(pods.look(clock.nowMs())).toEqual({ pods: WEB, ageMs: 7000, lack, from: 'cri:/x.sock' });
+    expect(pods.read(clock.nowMs())).toEqual({ pods: WEB, ageMs: 7000, lack, from: 'cri:/x.sock' });
     expect(pods.failure).toBe(AWAY);
     list(WEB);
-    expect(pods.look(clock.nowMs())).toEqual({ pods: WEB, ageMs: 0, from: 'cri:/x.sock' });
+    expect(pods.read(clock.nowMs())).toEqual({ pods: WEB, ageMs: 0, from: 'cri:/x.sock' });
     expect(pods.failure).toBeUndefined();
   });
 
-  it('stay as they were where what is told cannot be right', async () => {
+  it('stay as they were where what is reported cannot be right', async () => {
     const { pods, clock, list } = followed((named) => {
       if (named === DB) throw new Failure(EXIT.badData, 'two pods have the UID u');
       return named;
@@ -86,7 +86,7 @@ describe('pods that are followed', () => {
     list(DB);
     await clock.advance(3000);
     const lack = 'two pods have the UID u';
-    expect(pods.look(clock.nowMs())).toEqual({ pods: WEB, ageMs: 3000, lack, from: 'cri:/x.sock' });
+    expect(pods.read(clock.nowMs())).toEqual({ pods: WEB, ageMs: 3000, lack, from: 'cri:/x.sock' });
   });
 
   it('are not known any more where nothing says which pods run', () => {
@@ -94,7 +94,7 @@ describe('pods that are followed', () => {
     pods.start();
     list(WEB);
     tell({ kind: 'none' });
-    expect(pods.look(9000)).toEqual({ pods: undefined, ageMs: 0 });
+    expect(pods.read(9000)).toEqual({ pods: undefined, ageMs: 0 });
     expect(pods.lastGood).toBeUndefined();
   });
 
@@ -102,19 +102,19 @@ describe('pods that are followed', () => {
     const { pods, clock, list } = followed();
     pods.adopt({ pods: WEB, atMs: 400 });
     pods.start();
-    expect(pods.look(1000)).toEqual({ pods: WEB, ageMs: 600, isAwaited: true });
+    expect(pods.read(1000)).toEqual({ pods: WEB, ageMs: 600, isAwaited: true });
     list(DB);
     pods.adopt({ pods: WEB, atMs: 400 });
     await clock.advance(100);
-    expect(pods.look(clock.nowMs())).toEqual({ pods: DB, ageMs: 0, from: 'cri:/x.sock' });
+    expect(pods.read(clock.nowMs())).toEqual({ pods: DB, ageMs: 0, from: 'cri:/x.sock' });
     expect(pods.lastGood).toEqual({ pods: DB, atMs: 1100 });
   });
 
-  it('are waited for until they are told, or until the time is over', async () => {
+  it('are waited for until they are reported, or until the time is over', async () => {
     const { pods, clock, list } = followed();
     pods.start();
     let heard = 0;
-    const waiting = [pods.heard(500), pods.heard(90_000)].map((wait) =>
+    const waiting = [pods.firstUpdate(500), pods.firstUpdate(90_000)].map((wait) =>
       wait.then(() => {
         heard += 1;
       }),
@@ -125,7 +125,7 @@ describe('pods that are followed', () => {
     expect(heard).toBe(1);
     list(WEB);
     await Promise.all(waiting);
-    await pods.heard(90_000);
+    await pods.firstUpdate(90_000);
   });
 
   it('are followed no more once they are let go', async () => {
@@ -135,10 +135,10 @@ describe('pods that are followed', () => {
     pods.stop();
     await clock.advance(1);
     list(DB);
-    expect([isFollowing(), wakes(), pods.look(2000).pods]).toEqual([false, 1, WEB]);
+    expect([isFollowing(), wakes(), pods.read(2000).pods]).toEqual([false, 1, WEB]);
   });
 
-  it('have a pod that appears by the second look, and one that went no longer, at the pace of the loop', async () => {
+  it('have a pod that appears by the second tick, and one that went no longer, at the pace of the loop', async () => {
     const clock = new FakeClock();
     let answer: SourcedSnapshot = { pods: WEB, warnings: [], source: 'cri:/x.sock' };
     const polled = {
@@ -162,10 +162,10 @@ describe('pods that are followed', () => {
     await clock.advance(1500);
     answer = { pods: [...WEB, ...DB], warnings: [], source: 'cri:/x.sock' };
     await clock.advance(2000);
-    expect(pods.look(clock.nowMs()).pods?.map(({ name }) => name)).toEqual(['web', 'db']);
+    expect(pods.read(clock.nowMs()).pods?.map(({ name }) => name)).toEqual(['web', 'db']);
     answer = { pods: DB, warnings: [], source: 'cri:/x.sock' };
     await clock.advance(2000);
-    expect(pods.look(clock.nowMs()).pods?.map(({ name }) => name)).toEqual(['db']);
+    expect(pods.read(clock.nowMs()).pods?.map(({ name }) => name)).toEqual(['db']);
     pods.stop();
   });
 });

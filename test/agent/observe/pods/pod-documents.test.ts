@@ -50,11 +50,11 @@ describe('the pods of a file', () => {
       { kind: 'Service' },
       podDocument({ name: 'b' }),
     ];
-    const left = 'pods.yaml: 3 objects that are no pods were left out (ConfigMap, Service)';
+    const left = 'pods.yaml: 3 objects that are not pods were left out (ConfigMap, Service)';
     expect(read(json({ kind: 'List', items }))).toEqual([['default/a', 'default/b'], left]);
     expect(read(json({ kind: 'List', items: items.slice(0, 3) }))).toEqual([
       ['default/a'],
-      'pods.yaml: 1 object that is no pod was left out (Service)',
+      'pods.yaml: 1 object that is not a pod was left out (Service)',
     ]);
     expect(read(json({ kind: 'List', items: items.slice(0, 2) }))).toEqual([['default/a']]);
   });
@@ -64,7 +64,7 @@ describe('the pods of a file', () => {
     expect(reading.ok && reading.value.warnings).toEqual([
       {
         code: 'objects-left-out',
-        message: 'f: 1 object that is no pod was left out (Service)',
+        message: 'f: 1 object that is not a pod was left out (Service)',
         cgroup: null,
         pod: null,
       },
@@ -171,7 +171,7 @@ describe('groups beside pods', () => {
   it('are left out where they are of another API, and need not say theirs', () => {
     expect(
       standings(member, group('PodGroup', 'w', { priority: 7 }, 'scheduling.x-k8s.io/v1alpha1')),
-    ).toEqual([[undefined], 'f: 1 object that is no pod was left out (PodGroup)']);
+    ).toEqual([[undefined], 'f: 1 object that is not a pod was left out (PodGroup)']);
     const { kind, metadata, spec } = group('PodGroup', 'w', { priority: 7 });
     expect(standings(member, { kind, metadata, spec })).toEqual([
       [{ name: 'ml/w', root: 'ml/w', priority: 7 }],

@@ -38,7 +38,7 @@ describe('PodFileCache', () => {
     const file = join(folder, 'pods.json');
     writeFileSync(file, 'one');
     const { list, reads } = listOf([file], WEB, DB);
-    expect([list.look(0), list.look(1000), list.look(2000)]).toEqual([
+    expect([list.read(0), list.read(1000), list.read(2000)]).toEqual([
       { pods: WEB, ageMs: 0 },
       { pods: WEB, ageMs: 0 },
       { pods: WEB, ageMs: 0 },
@@ -70,9 +70,9 @@ describe('PodFileCache', () => {
     const file = join(folder, 'pods.json');
     writeFileSync(file, 'one');
     const { list } = listOf([file], WEB, DB);
-    list.look(0);
+    list.read(0);
     change(file);
-    expect(list.look(10)).toEqual({ pods: DB, ageMs: 0 });
+    expect(list.read(10)).toEqual({ pods: DB, ageMs: 0 });
   });
 
   it.each<{ name: string; change: (manifests: string) => void }>([
@@ -99,37 +99,37 @@ describe('PodFileCache', () => {
     mkdirSync(manifests);
     writeFileSync(join(manifests, 'a.yaml'), 'a');
     const { list } = listOf([manifests], WEB, DB);
-    list.look(0);
+    list.read(0);
     change(manifests);
-    expect(list.look(10).pods).toBe(DB);
+    expect(list.read(10).pods).toBe(DB);
   });
 
   it('reads when a file that was not there comes', () => {
     const file = join(folder, 'pods.json');
     const { list } = listOf([file], undefined, WEB);
-    expect(list.look(0)).toEqual({ pods: undefined, ageMs: 0 });
+    expect(list.read(0)).toEqual({ pods: undefined, ageMs: 0 });
     writeFileSync(file, 'one');
-    expect(list.look(10).pods).toBe(WEB);
+    expect(list.read(10).pods).toBe(WEB);
   });
 
   it('keeps the last good list, lets it grow old, and says why', () => {
     const file = join(folder, 'pods.json');
     writeFileSync(file, 'one');
     const { list } = listOf([file], WEB, 'pods.json:1:1: this is no list', DB);
-    list.look(1000);
+    list.read(1000);
     writeFileSync(file, 'broken');
-    expect([list.look(2000), list.look(7000)]).toEqual([
+    expect([list.read(2000), list.read(7000)]).toEqual([
       { pods: WEB, ageMs: 1000, lack: 'pods.json:1:1: this is no list' },
       { pods: WEB, ageMs: 6000, lack: 'pods.json:1:1: this is no list' },
     ]);
     writeFileSync(file, 'good again');
-    expect(list.look(8000)).toEqual({ pods: DB, ageMs: 0 });
+    expect(list.read(8000)).toEqual({ pods: DB, ageMs: 0 });
   });
 
   it('has no age where no list was ever good', () => {
     const { list } = listOf([join(folder, 'pods.json')], 'it is not there');
-    list.look(0);
-    expect(list.look(9000)).toEqual({ pods: undefined, ageMs: 0, lack: 'it is not there' });
+    list.read(0);
+    expect(list.read(9000)).toEqual({ pods: undefined, ageMs: 0, lack: 'it is not there' });
   });
 
   it('lets a bug through', () => {
@@ -139,6 +139,6 @@ describe('PodFileCache', () => {
         throw new TypeError('a bug');
       },
     });
-    expect(() => list.look(0)).toThrow(TypeError);
+    expect(() => list.read(0)).toThrow(TypeError);
   });
 });

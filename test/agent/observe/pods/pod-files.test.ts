@@ -70,15 +70,15 @@ describe('pods of a file', () => {
     ]);
     expect(failure(() => readPods(folder))).toEqual([
       66,
-      'FOLDER: this is a folder; name a file, or the folder of manifests as dir:FOLDER',
+      'FOLDER: this is a directory; name a file, or the manifest directory as dir:FOLDER',
     ]);
     expect(failure(() => readInputFile(folder))).toEqual([
       66,
-      'FOLDER: this is a folder; a file was expected',
+      'FOLDER: this is a directory; a file was expected',
     ]);
     expect(failure(() => readPods(`${path}/x`))).toEqual([
       66,
-      'FOLDER/pods.yaml/x: there is no such file; a part of the path is not a folder',
+      'FOLDER/pods.yaml/x: there is no such file; a part of the path is not a directory',
     ]);
   });
 
@@ -218,11 +218,11 @@ describe('pods of a manifest folder', () => {
     const path = write('pods.yaml', MANIFEST);
     expect(failure(() => readPods(`dir:${folder}/none`))).toEqual([
       66,
-      'FOLDER/none: there is no such folder; check the path after dir:',
+      'FOLDER/none: there is no such directory; check the path after dir:',
     ]);
     expect(failure(() => readPods(`dir:${path}`))).toEqual([
       66,
-      'FOLDER/pods.yaml: this is not a folder; name a file as file:FOLDER/pods.yaml',
+      'FOLDER/pods.yaml: this is not a directory; name a file as file:FOLDER/pods.yaml',
     ]);
   });
 });

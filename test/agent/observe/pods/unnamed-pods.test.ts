@@ -36,35 +36,35 @@ function remarkOn(
   return remark;
 }
 
-describe('a node whose pods nobody names', () => {
+describe('a node without a pod source', () => {
   it.each(Object.entries(TREES))('has %s: that is said, with the remedy', (_what, file) => {
     expect(remarkOn({ pods: undefined, ageMs: 0 }, file)).toBe(
-      'nothing says which pods run here, while pods run below kubepods: nobody can be evicted, and no limit is written; name whom to ask (api, kubelet:URL or cri:SOCKET), a list that is kept fresh (file:PATH) or a folder of manifests (dir:PATH) in pods.source of nodeqos.yaml',
+      'no pod source was found, while pods run below kubepods: no pod can be evicted, and no limit is written; name a source (api, kubelet:URL or cri:SOCKET), a list that is kept fresh (file:PATH) or a manifest directory (dir:PATH) in pods.source of nodeqos.yaml',
     );
     expect(remarkOn({ pods: [], ageMs: 0 }, file)).toBe(
-      'there is no manifest of a static pod, while pods run below kubepods: none of them can be evicted or given limits; name whom to ask (api, kubelet:URL or cri:SOCKET), a list that is kept fresh (file:PATH) or a folder of manifests (dir:PATH) in pods.source of nodeqos.yaml',
+      'there is no manifest of a static pod, while pods run below kubepods: none of them can be evicted or given limits; name a source (api, kubelet:URL or cri:SOCKET), a list that is kept fresh (file:PATH) or a manifest directory (dir:PATH) in pods.source of nodeqos.yaml',
     );
     expect(remarkOn({ pods: [], ageMs: 0 }, file, 'named')).toBe(
-      'the list of pods names none, while pods run below kubepods: none of them can be evicted or given limits; check that the list is whole and of this node',
+      'the pod list is empty, while pods run below kubepods: none of them can be evicted or given limits; check that the list is complete and from this node',
     );
   });
 
   it('has no pods: that nothing would name them is said all the same', () => {
     for (const file of [NOBODY, 'memory.stat']) {
       expect(remarkOn({ pods: undefined, ageMs: 0 }, file)).toBe(
-        'nothing says which pods run here: nobody can be evicted, and no limit is written; name whom to ask (api, kubelet:URL or cri:SOCKET), a list that is kept fresh (file:PATH) or a folder of manifests (dir:PATH) in pods.source of nodeqos.yaml',
+        'no pod source was found: no pod can be evicted, and no limit is written; name a source (api, kubelet:URL or cri:SOCKET), a list that is kept fresh (file:PATH) or a manifest directory (dir:PATH) in pods.source of nodeqos.yaml',
       );
       expect(remarkOn({ pods: [], ageMs: 0 }, file)).toBeUndefined();
     }
   });
 
-  it('is told of together with what was to be said of the list before', () => {
+  it('is reported together with what was to be said of the list before', () => {
     const look = { pods: [], ageMs: 0, remark: 'no pod is on node shelf-1' };
     const eyes = { ...NO_EYES, pods: () => look };
     const tree = new LiteralTree({ [TREES['a Burstable pod']]: '0\n' });
     const unnamed = { tree, layout: cgroupLayout('cgroupfs', '/'), source: 'named' } as const;
     expect(withMissingListNotice(eyes, unnamed).pods(0).remark).toBe(
-      'no pod is on node shelf-1; the list of pods names none, while pods run below kubepods: none of them can be evicted or given limits; check that the list is whole and of this node',
+      'no pod is on node shelf-1; the pod list is empty, while pods run below kubepods: none of them can be evicted or given limits; check that the list is complete and from this node',
     );
   });
 

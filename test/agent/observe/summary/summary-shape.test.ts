@@ -12,30 +12,28 @@ function doubts(summary: PlainValue, pods: readonly Pod[] = []): readonly string
 
 describe('a summary with something of another type', () => {
   it.each<[string, PlainValue, string]>([
-    ['a text for pods', { node: {}, pods: 'y' }, 'pods is a string and no list'],
+    ['a text for pods', { node: {}, pods: 'y' }, 'pods is a string, not a list'],
     [
       'a text for a number',
       { node: { memory: { availableBytes: 'x', workingSetBytes: 1 } } },
-      'node.memory.availableBytes is a string and no whole number',
+      'node.memory.availableBytes is a string, not an integer',
     ],
-    ['a fraction', { node: { rlimit: { maxpid: 1.5 } } }, 'node.rlimit.maxpid is a number that is not whole'],
-    ['a list for a map', { node: { fs: [] } }, 'node.fs is a list and no map'],
-    ['a number for a time', { node: { memory: { time: 7 } } }, 'node.memory.time is a number and no text'],
-    ['a pod that is none', { node: {}, pods: [{}, 5] }, 'pods[1] is a number and no map'],
+    ['a fraction', { node: { rlimit: { maxpid: 1.5 } } }, 'node.rlimit.maxpid is a fractional number'],
+    ['a list for a map', { node: { fs: [] } }, 'node.fs is a list, not a map'],
+    ['a number for a time', { node: { memory: { time: 7 } } }, 'node.memory.time is a number, not a string'],
+    ['a pod that is none', { node: {}, pods: [{}, 5] }, 'pods[1] is a number, not a map'],
     [
       'a number of a container',
       { node: {}, pods: [{ containers: [{ rootfs: { usedBytes: true } }] }] },
-      'pods[0].containers[0].rootfs.usedBytes is a boolean and no whole number',
+      'pods[0].containers[0].rootfs.usedBytes is a boolean, not an integer',
     ],
-  ])('%s is told', (_what, summary, sentence) => {
-    expect(doubts(summary)).toEqual([
-      `${sentence}, so it is taken for nothing; check who writes this summary`,
-    ]);
+  ])('%s is reported', (_what, summary, sentence) => {
+    expect(doubts(summary)).toEqual([`${sentence}, so it is ignored; check who writes this summary`]);
   });
 
-  it('is told once, with a count of what else there is', () => {
+  it('is reported once, with a count of what else there is', () => {
     expect(doubts({ node: { fs: 1, memory: 2 }, pods: 3 })).toEqual([
-      'node.memory is a number and no map, so it is taken for nothing (and 2 more); check who writes this summary',
+      'node.memory is a number, not a map, so it is ignored (and 2 more); check who writes this summary',
     ]);
   });
 
@@ -49,8 +47,8 @@ describe('a summary without any pod', () => {
   const pod = (uid: string, phase: string): Pod =>
     podOf({ name: uid, metadata: { name: uid, uid }, status: { phase } });
 
-  it('is told where pods are in the list', () => {
-    const rest = 'nobody is measured; check that it is whole and of this node';
+  it('is reported where pods are in the list', () => {
+    const rest = 'no pod is measured; check that it is complete and from this node';
     expect(doubts({ node: {}, pods: [] }, [pod('a', 'Running')])).toEqual([
       `the summary has statistics of no pod, while 1 pod is in the list: ${rest}`,
     ]);

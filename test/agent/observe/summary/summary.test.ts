@@ -268,7 +268,7 @@ describe('what is no summary', () => {
     expect(readSummary(value, [])).toEqual({
       ok: false,
       message:
-        'this is no kubelet /stats/summary: it has no map "node"; save one with kubectl get --raw /api/v1/nodes/NAME/proxy/stats/summary',
+        'this is not a kubelet /stats/summary: it has no map "node"; save one with kubectl get --raw /api/v1/nodes/NAME/proxy/stats/summary',
     });
   });
   it('a summary without pods is one', () => {

@@ -83,12 +83,12 @@ describe('a trace is refused', () => {
 
   it.each<[string, () => string, number, string]>([
     ['that is missing', () => join(folder, 'none'), 66, 'there is no such file; check the path'],
-    ['that is a folder', () => folder, 66, 'this is a folder; give a trace, as nodeqos record writes it'],
+    ['that is a folder', () => folder, 66, 'this is a directory; give a trace, as nodeqos record writes it'],
     [
       'below what is no folder',
       () => '/dev/null/x',
       66,
-      'there is no such file; a part of the path is not a folder',
+      'there is no such file; a part of the path is not a directory',
     ],
   ])('%s', async (_, file, status, message) => {
     expect(await refusal(file())).toMatchObject({ status, message: `${file()}: ${message}` });
@@ -97,7 +97,8 @@ describe('a trace is refused', () => {
   it('whose line does not end', async () => {
     expect(await refusal('/dev/zero')).toMatchObject({
       status: 65,
-      message: '/dev/zero:1: the line is longer than 128 MB, so it is no observation; a trace has one a line',
+      message:
+        '/dev/zero:1: the line is longer than 128 MB, so it cannot be an observation; a trace has one a line',
     });
   });
 });

@@ -185,22 +185,22 @@ describe('pods and usage', () => {
     );
   });
 
-  it('without UID are told of', () => {
+  it('without UID are reported', () => {
     const { warnings } = read([{ atMs: 1, pods: [{ metadata: { name: 'w' } }] }]);
     expect(warnings).toEqual(['pod default/w has no UID: it counts in sums, but its cgroup is not known']);
   });
 });
 
-it('tells of signals that nobody knows, whichever they are, and passes them over', () => {
+it('warns of unknown signals and ignores them', () => {
   const signals = { 'memory.avaliable': { available: 1, capacity: 2 }, 'swap.available': 3 };
   const { observations, warnings } = read([{ atMs: 1, signals }]);
   expect(observations).toEqual([{ atMs: 1, ...NOTHING }]);
   expect(new Set(warnings)).toEqual(
-    new Set(['t.jsonl: has signals that nodeqos does not know; they are passed over']),
+    new Set(['t.jsonl: has signals that nodeqos does not know; they are ignored']),
   );
 });
 
-const NO_JSON = 'is no JSON; a trace has one observation a line, as nodeqos record writes it';
+const NO_JSON = 'is not JSON; a trace has one observation a line, as nodeqos record writes it';
 const SIGNAL = (reading: unknown): object => ({ atMs: 1, signals: { 'pid.available': reading } });
 
 describe('a line is refused', () => {

@@ -131,24 +131,24 @@ describe('memory pressure', () => {
     [
       'the kernel has none',
       new FakeTriggers('ENOENT'),
-      `memory pressure wakes nobody between two ticks: ${PRESSURE} is not there or off, so this kernel has no PSI (boot with psi=1)`,
+      `memory pressure is not noticed between ticks: ${PRESSURE} is not there or off, so this kernel has no PSI (boot with psi=1)`,
     ],
     [
       'the kernel has it off',
       new FakeTriggers('EOPNOTSUPP'),
-      `memory pressure wakes nobody between two ticks: ${PRESSURE} is not there or off, so this kernel has no PSI (boot with psi=1)`,
+      `memory pressure is not noticed between ticks: ${PRESSURE} is not there or off, so this kernel has no PSI (boot with psi=1)`,
     ],
     [
       'the file may not be written',
       new FakeTriggers('EACCES'),
-      `memory pressure wakes nobody between two ticks: ${PRESSURE} may not be written to (EACCES)`,
+      `memory pressure is not noticed between ticks: ${PRESSURE} may not be written to (EACCES)`,
     ],
     [
       'no window is taken',
       new FakeTriggers('EINVAL', 'EINVAL'),
-      `memory pressure wakes nobody between two ticks: the kernel refused a trigger on ${PRESSURE} (EINVAL)`,
+      `memory pressure is not noticed between ticks: the kernel refused a trigger on ${PRESSURE} (EINVAL)`,
     ],
-  ])('wakes nobody where %s, which is said', (_, native, expected) => {
+  ])('does not wake where %s, which is said', (_, native, expected) => {
     expect(new Waker(pressureWake(native, PRESSURE)).lack).toBe(expected);
   });
 });
@@ -202,7 +202,7 @@ describe.each([
     ).toBe(true);
   });
 
-  it('wakes for tiers that are made only later, or made anew', async () => {
+  it('wakes for tiers that are made only later, or recreated', async () => {
     const waker = new Waker(source());
     expect(waker.lack).toBeUndefined();
     expect(
@@ -237,7 +237,7 @@ describe.each([
     ).toBe(true);
   });
 
-  it('wakes nobody after the end, and leaves nothing open', async () => {
+  it('does not wake after the end, and leaves nothing open', async () => {
     make(burstable);
     await pause(QUIET_MS);
     const before = readdirSync('/proc/self/fd').length;

@@ -24,14 +24,14 @@ it.each([
     'does not let nodeqos list pods; allow it the verb "list" on pods in a ClusterRole',
   ],
   [404, {}, 69, 'does not know the pods that it was asked for; check that it is an API server'],
-  [429, {}, 69, 'has too much to do to list pods; it is to be asked again later'],
+  [429, {}, 69, 'is too busy to list pods; retry later'],
   [500, {}, 69, 'failed to list pods (status 500); its log says why'],
   [503, undefined, 69, 'failed to list pods (status 503); its log says why'],
   [
     200,
     undefined,
     69,
-    'answers with something else than JSON; check that an API server listens there, and not something in front of it',
+    'answers with something other than JSON; check that an API server listens there, and not something in front of it',
   ],
   [
     400,

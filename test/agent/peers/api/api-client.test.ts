@@ -36,8 +36,8 @@ function failure(status: number, message: string): unknown {
   return { status, message };
 }
 
-describe('what goes out', () => {
-  it('is one request with the token, to the server and nobody else', async () => {
+describe('the request', () => {
+  it('is one request with the token, to the server only', async () => {
     server.store.put('nodes', { metadata: { name: 'n' } });
     const client = await pod.client();
     const answer = await client.request('GET', '/api/v1/nodes/n', { query: { pretty: 'false' } }, signal);
@@ -153,7 +153,7 @@ describe('what there is no answer to', () => {
     return await failureOf(client.request('GET', '/api/v1/pods', {}, signal));
   };
 
-  it('nobody listens', async () => {
+  it('the connection is refused', async () => {
     await server.stop();
     expect(await asked()).toEqual(
       failure(
@@ -202,7 +202,7 @@ describe('what there is no answer to', () => {
     );
   });
 
-  it('it leads elsewhere, where nobody goes', async () => {
+  it('a redirect is not followed', async () => {
     const other = new ApiServer();
     await other.start();
     server.misbehave({ kind: 'redirect', to: `${other.url}/api/v1/pods` });
@@ -261,7 +261,7 @@ describe('what there is no answer to', () => {
     plain.close();
   });
 
-  it('whoever asked gives up', async () => {
+  it('the caller aborts', async () => {
     server.misbehave({ kind: 'hang' });
     const stop = new AbortController();
     const client = await pod.client();

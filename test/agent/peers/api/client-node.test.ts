@@ -84,7 +84,7 @@ it('the library watches, with bookmarks and an expired version', async () => {
   });
 });
 
-it('the library is refused a token that nobody has', async () => {
+it('the library is refused with an unknown token', async () => {
   const api = library('bad').makeApiClient(CoreV1Api);
   await expect(api.listPodForAllNamespaces()).rejects.toMatchObject({ code: 401 });
 });

@@ -83,7 +83,7 @@ describe('what is refused', () => {
       'to be somebody else',
       user('{token: hush, as: root}'),
       77,
-      ':14:19: users[0].user.as: is somebody else, and nodeqos asks only as itself; give this user what it needs',
+      ':14:19: users[0].user.as: is impersonation, which nodeqos does not support; give this user what it needs',
     ],
     [
       'a certificate that is not checked',
@@ -107,7 +107,7 @@ describe('what is refused', () => {
       'a URL with a password',
       `${CONTEXT}clusters: [{name: c, cluster: {server: 'https://a:hush@b'}}]\n${USERS}`,
       65,
-      ':7:32: clusters[0].cluster.server: is no URL of a server; give https://HOST:PORT',
+      ':7:32: clusters[0].cluster.server: is not a server URL; give https://HOST:PORT',
     ],
     [
       'no server',
@@ -144,7 +144,7 @@ describe('what is refused', () => {
       'data that is no base64',
       cluster('certificate-authority-data: "hush!"'),
       65,
-      ':11:5: clusters[0].cluster.certificate-authority-data: is not base64; write the configuration anew',
+      ':11:5: clusters[0].cluster.certificate-authority-data: is not base64; regenerate the kubeconfig',
     ],
     [
       'a number for a token',
@@ -168,7 +168,7 @@ describe('what is refused', () => {
       'no YAML',
       'token: "hush\n  - {',
       65,
-      ': this is no YAML; name a kubeconfig, as kubectl writes it, as api.kubeconfig',
+      ': this is not YAML; name a kubeconfig, as kubectl writes it, as api.kubeconfig',
     ],
   ])('%s', (_sentence, text, status, message) => {
     const answer = read(text) as [number, string];
@@ -199,12 +199,12 @@ describe('the account of a pod', () => {
     [
       {},
       66,
-      'nothing says where the API server is: KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set, since this is no pod of a cluster; name a kubeconfig as api.kubeconfig',
+      'the address of the API server is unknown: KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set, since nodeqos is not running in a pod; name a kubeconfig as api.kubeconfig',
     ],
     [
       { KUBERNETES_SERVICE_HOST: 'a b', KUBERNETES_SERVICE_PORT: '1' },
       65,
-      'KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are no host and port; name a kubeconfig as api.kubeconfig',
+      'KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not a valid host and port; name a kubeconfig as api.kubeconfig',
     ],
   ])('%j', (env, status, message) => {
     expect(() => inClusterAccount(env)).toThrow(expect.objectContaining({ status, message }) as Error);

@@ -104,7 +104,7 @@ describe('as it should be', () => {
     ]);
   });
 
-  it('a pod that is made anew under its name is another one', async () => {
+  it('a pod that is recreated under its name is another one', async () => {
     put('x');
     const uids: (string | undefined)[] = [];
     following = source().watch((update) => {
@@ -118,7 +118,7 @@ describe('as it should be', () => {
     expect(new Set(uids).size).toBe(2);
   });
 
-  it('a watch that has come to its end goes on where it was', async () => {
+  it('a finished watch resumes from its last version', async () => {
     put('x');
     follow();
     await watched();
@@ -196,7 +196,7 @@ describe('connections that end', () => {
     expect(told.every((names) => names.startsWith('x'))).toBe(true);
   });
 
-  it('without an end: after a silence the watch is begun anew', async () => {
+  it('without an end: the watch is reopened after the idle timeout', async () => {
     put('x');
     follow(100);
     await watched();
@@ -208,7 +208,7 @@ describe('connections that end', () => {
     expect(new Set(watches.map(({ query }) => query['resourceVersion'])).size).toBe(1);
   });
 
-  it('since the server is away: a lack, and the list again when it is back', async () => {
+  it('since the server is unavailable: a failure, and the list again when it is back', async () => {
     put('x');
     follow();
     await watched();
@@ -308,7 +308,7 @@ describe('a node name', () => {
     '',
     'a'.repeat(254),
   ])('that no node can have is refused with 64, before anybody is asked: %s', (nodeName) => {
-    const message = `${JSON.stringify(nodeName)} is no name that a node can have (small letters, digits, "-" and "."); say how this one is called in its cluster, with --node-name or NODE_NAME`;
+    const message = `${JSON.stringify(nodeName)} is not a valid node name (lower-case letters, digits, "-" and "."); give its name in the cluster with --node-name or NODE_NAME`;
     expect(() => apiPods({ client: () => pod.client(), nodeName, clock: hurriedClock(1) })).toThrow(
       new Failure(64, message),
     );
@@ -334,7 +334,7 @@ describe('refusals', () => {
       'too much to do',
       { verb: 'watch' },
       { code: 429, reason: 'TooManyRequests', message: '', retryAfterSeconds: 5 },
-      '69 the API server at URL has too much to do to watch pods; it is to be asked again later',
+      '69 the API server at URL is too busy to watch pods; retry later',
     ],
     [
       'a failure of its own',
@@ -342,7 +342,7 @@ describe('refusals', () => {
       { code: 500, reason: 'InternalError', message: '' },
       '69 the API server at URL failed to list pods (status 500); its log says why',
     ],
-  ])('%s: a lack once, and the list when it is over', async (_sentence, on, status, lack) => {
+  ])('%s: reported once as unavailable, then the list on recovery', async (_sentence, on, status, lack) => {
     put('x');
     server.misbehave({ kind: 'status', ...status }, { ...on, times: 2 });
     follow();
@@ -361,7 +361,7 @@ describe('refusals', () => {
     expect(Date.now() - begun).toBeGreaterThan(490);
   });
 
-  it('a token that nobody knows, and one that is', async () => {
+  it('an unknown token, and a valid one', async () => {
     put('x');
     server.tokens.clear();
     follow();
@@ -405,7 +405,7 @@ describe('refusals', () => {
     [
       'a pod that cannot be read',
       '{"kind":"PodList","items":[{"metadata":{"name":"a"}},{"metadata":{"name":7}}]}',
-      '65 the API server at URL tells of a pod that cannot be read: items[1].metadata.name: expected a string, found a number; the pods that were known before count',
+      '65 the API server at URL returns a pod that cannot be read: items[1].metadata.name: expected a string, found a number; the last valid list stays in use',
     ],
   ])('%s', async (_sentence, text, lack) => {
     server.misbehave({ kind: 'text', text });
@@ -430,7 +430,7 @@ describe('refusals', () => {
     put('y');
     await until('x y');
     expect(told[1]).toBe(
-      '69 the API server at URL sends something else than events; check that an API server listens there, and not something in front of it',
+      '69 the API server at URL sends something other than events; check that an API server listens there, and not something in front of it',
     );
   });
 });

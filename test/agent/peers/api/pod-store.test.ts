@@ -110,7 +110,7 @@ const STEPS = fc.array(fc.tuple(fc.nat(2), fc.nat(3)), { minLength: 1, maxLength
 const EMPTY = storeOf([], '0');
 
 describe('a history of changes', () => {
-  it('comes to the same however often parts of it are told again', () => {
+  it('is unchanged by replayed events', () => {
     fc.assert(
       fc.property(STEPS, fc.array(fc.tuple(fc.nat(60), fc.nat(60))), (steps, repeats) => {
         const changes = history(steps);

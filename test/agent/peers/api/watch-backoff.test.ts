@@ -150,7 +150,7 @@ describe('watches that end', () => {
     ]);
   });
 
-  it('with what was told before, again and again: no news, so that the pods are listed', async () => {
+  it('with replayed events only: no progress, so the pods are relisted', async () => {
     client.onWatch = (listener) => {
       listener.begun();
       listener.event({ type: 'BOOKMARK', object: { metadata: { resourceVersion: '10' } } });
@@ -209,7 +209,7 @@ describe('watches that end', () => {
     expect(told).toEqual(['0 x', '1000 ']);
   });
 
-  it('with nonsense, each of them: told once, and the lists count', async () => {
+  it('with nonsense, each of them: reported once, and the lists count', async () => {
     client.onWatch = (listener) => {
       listener.begun();
       throw new Failure(EXIT.unavailable, 'it sends something else');
@@ -233,7 +233,7 @@ describe('watches that end', () => {
 });
 
 describe('a server that does not answer', () => {
-  it('is told at once, tried every four seconds at most, and the lack stands', async () => {
+  it('is reported at once, retried every four seconds at most, and stays unavailable', async () => {
     client.onList = isAway;
     follow();
     await clock.advance(16_000);
@@ -241,7 +241,7 @@ describe('a server that does not answer', () => {
     expect(told).toEqual(['0 lack it does not listen']);
   });
 
-  it('after several short restarts: told in the very moment in which its watch breaks off', async () => {
+  it('after several short restarts: reported in the very moment in which its watch breaks off', async () => {
     follow();
     client.onWatch = lasts(3500);
     for (let restart = 0; restart < 4; restart += 1) {
@@ -297,7 +297,7 @@ describe('a server that does not answer', () => {
     expect(told).toEqual(['0 x', `0 ${STARTING}`, `15000 ${FORBIDDEN}`]);
   });
 
-  it('says no, then yes, then no: the pauses begin anew', async () => {
+  it('refuses, accepts, then refuses: the backoff is reset', async () => {
     const no = (): WatchEnd => ({ kind: 'refused', answer: status(403) });
     client.onWatch = no;
     follow();

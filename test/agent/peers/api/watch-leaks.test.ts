@@ -11,7 +11,7 @@ import { hurriedClock } from '../../../fakes/clocks/hurried-clock.ts';
 setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;
 
-it('a watch that has ended leaves nothing on the heap while the agent goes on', async () => {
+it('a watch that has ended leaves nothing on the heap while the agent continues', async () => {
   const server = new ApiServer();
   await server.start();
   const pod = new PodOfAgent(server);

@@ -124,7 +124,7 @@ describe('a runtime that does not answer as it should', () => {
       'one that does not let nodeqos ask',
       { code: status.PERMISSION_DENIED, details: 'secret' },
       77,
-      'does not allow nodeqos to call ListPodSandbox; ask whoever set up its permissions',
+      'does not allow nodeqos to call ListPodSandbox; check its permissions',
     ],
     [
       'one whose answer is too large',
@@ -136,13 +136,13 @@ describe('a runtime that does not answer as it should', () => {
       'one that fails',
       { code: status.INTERNAL, details: 'secret' },
       69,
-      'answered ListPodSandbox with an error of its own; its log says which',
+      'answered ListPodSandbox with an internal error; see its log',
     ],
     [
       'one that finds nothing where there is always something',
       { code: status.NOT_FOUND, details: 'secret' },
       69,
-      'answered ListPodSandbox with an error of its own; its log says which',
+      'answered ListPodSandbox with an internal error; see its log',
     ],
   ];
   it.each(failures)('%s is told in one sentence', async (_who, trouble, exit, why) => {
@@ -154,7 +154,7 @@ describe('a runtime that does not answer as it should', () => {
     });
   });
 
-  it('one that hangs is given up at the deadline, and asked anew after that', async () => {
+  it('one that hangs is given up at the deadline, and retried after that', async () => {
     const hasty = clientOf(server.socket, 50);
     server.troubles.set('ListPodSandbox', 'hang');
     await expect(hasty.sandboxes(never)).rejects.toMatchObject({
@@ -198,7 +198,7 @@ describe('a runtime that does not answer as it should', () => {
     mute.close();
   });
 
-  it('a call that nobody waits for any more ends', async () => {
+  it('an aborted call ends', async () => {
     server.troubles.set('ListPodSandbox', 'hang');
     const over = new AbortController();
     const asked = client.sandboxes(over.signal);
@@ -233,7 +233,7 @@ describe("a runtime's socket that leads nowhere", () => {
     await expect(other.version(never)).rejects.toMatchObject({ status: exit, message: sentence(path) });
   });
 
-  it('has nobody behind it', async () => {
+  it('has no listener', async () => {
     const { socket } = server;
     server.stop();
     writeFileSync(`${server.folder}/kept`, '');

@@ -149,13 +149,13 @@ describe('what a runtime cannot know', () => {
     expect((await pods())[0]?.mayBeCritical).toBe(mayBeCritical);
   });
 
-  it('is told once, in the same words for any number of pods', async () => {
+  it('is reported once, in the same words for any number of pods', async () => {
     const feed = source();
     expect((await feed.list(never)).warnings).toEqual([]);
     server.pod({ name: 'till', uid: 'u-1', qosClass: 'Guaranteed' }, { name: 'app' });
     const name = `the container runtime at ${server.socket}`;
-    const priority = `${name} knows no priorities and no controllers: pods that it alone tells of rank with priority 0, and those that a kubelet made or that are in kube-system are not evicted, since they may be critical`;
-    const requests = `${name} knows no memory requests: those of pods that it alone tells of count as 0, unless they are Guaranteed; a kubelet, the API server or a file as pods.source knows them`;
+    const priority = `${name} knows no priorities and no controllers: pods known only from it rank with priority 0, and those that a kubelet made or that are in kube-system are not evicted, since they may be critical`;
+    const requests = `${name} knows no memory requests: those of pods known only from it count as 0, unless they are Guaranteed; a kubelet, the API server or a file as pods.source knows them`;
     expect((await feed.list(never)).warnings.map(({ message }) => message)).toEqual([priority]);
     for (const uid of ['u-2', 'u-3']) {
       server.pod({ name: 'cart', uid, qosClass: 'Burstable' }, { name: 'app' });
@@ -230,16 +230,16 @@ describe('manifests together with a runtime', () => {
     ]);
   });
 
-  it('that cannot be read are told, and what runs is known all the same', async () => {
+  it('that cannot be read are reported, and what runs is known all the same', async () => {
     server.pod({ name: 'etcd-n1', uid: 'f00d', annotations: OF_FILE }, { name: 'etcd' });
     const manifests = (): PodSnapshot => {
-      throw new Failure(EXIT.noInput, 'there is no such folder');
+      throw new Failure(EXIT.noInput, 'there is no such directory');
     };
     const read = await criPods({ client, manifests, everyMs: 20, clock }).list(never);
     expect(read.pods).toMatchObject([{ name: 'etcd-n1', isStatic: true }]);
     expect(read.warnings[0]).toMatchObject({
       code: 'manifests-not-read',
-      message: 'there is no such folder',
+      message: 'there is no such directory',
     });
   });
 });
@@ -306,7 +306,7 @@ describe('looking again', () => {
 });
 
 describe('following', () => {
-  it('tells what appears and disappears, a lack while the runtime is away, and the list when it is back', async () => {
+  it('reports what appears and disappears, a failure while the runtime is unavailable, and the list when it is back', async () => {
     const update: PodUpdate[] = [];
     const end = new AbortController();
     const feed = source();

@@ -3,7 +3,7 @@ import { Failure } from '../../../../agent/exit.ts';
 import { kubeletAddress } from '../../../../agent/peers/kubelet/address.ts';
 
 const WANTED = 'give https://HOST:10250, or http://HOST:10255 for a read-only port';
-const NO_URL = `is no URL of one; ${WANTED}`;
+const NO_URL = `is not valid; ${WANTED}`;
 const USER = `holds a user or a password; ${WANTED}, and name a token as kubelet.tokenFile`;
 const MORE = `holds more than a host and a port; ${WANTED}, without a path or a query`;
 
@@ -75,10 +75,8 @@ describe('the URL of a kubelet', () => {
     ['https://node/?token=secret', MORE],
     ['https://node#secret', MORE],
     ['https://node\\pods', MORE],
-    ['https://node:0', `has the port 0, at which nobody can be asked; ${WANTED}`],
+    ['https://node:0', `has the port 0, which is not a valid port; ${WANTED}`],
   ])('64, and nothing of it is repeated: %s', (url, why) => {
-    expect(() => kubeletAddress(url)).toThrow(
-      new Failure(64, `what is named as the URL of a kubelet ${why}`),
-    );
+    expect(() => kubeletAddress(url)).toThrow(new Failure(64, `the kubelet URL ${why}`));
   });
 });

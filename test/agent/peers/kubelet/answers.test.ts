@@ -44,20 +44,20 @@ describe('an answer that says no', () => {
     expect(server.asked).toHaveLength(1);
   });
 
-  it('77: nobody has said who asks', async () => {
+  it('77: there are no credentials', async () => {
     const client = scene.bareClient(server.url, { caFile: scene.path('ca.crt') });
     expect(await refusalOf(client.get('/pods', never()))).toEqual([
       77,
-      `${who} wants to know who asks for /pods; name a token as kubelet.tokenFile, or a client certificate as kubelet.clientCertificateFile`,
+      `${who} requires authentication for /pods; name a token as kubelet.tokenFile, or a client certificate as kubelet.clientCertificateFile`,
     ]);
   });
 
-  it('77: over http nobody says who asks', async () => {
+  it('77: no credentials are sent over http', async () => {
     const open = await KubeletServer.start({});
     open.instead = (response) => response.writeHead(401).end();
     expect(await refusalOf(scene.client(open.url).get('/pods', never()))).toEqual([
       77,
-      `the kubelet at ${open.url} wants to know who asks for /pods, which is not told over http; name its https port (10250)`,
+      `the kubelet at ${open.url} requires authentication for /pods, which is not sent over http; name its https port (10250)`,
     ]);
     scene.hangUp();
     await open.stop();
@@ -73,7 +73,7 @@ describe('an answer that says no', () => {
 
   it.each([
     [404, 'has no /pods; check that a kubelet listens there'],
-    [429, 'has too much to do to answer /pods; it is to be asked again later'],
+    [429, 'is too busy to answer /pods; retry later'],
     [500, 'failed to answer /pods (status 500); its log says why'],
     [503, 'failed to answer /pods (status 503); its log says why'],
     [204, 'failed to answer /pods (status 204); its log says why'],
@@ -181,12 +181,12 @@ describe('an answer that is none', () => {
   });
 
   it.each([
-    ['something else than JSON', { 'content-type': 'text/html' }],
-    ['something else than JSON', { 'content-type': 'application/jsonlines' }],
-    ['something else than JSON', {}],
+    ['something other than JSON', { 'content-type': 'text/html' }],
+    ['something other than JSON', { 'content-type': 'application/jsonlines' }],
+    ['something other than JSON', {}],
   ])('69: %s', async (_, headers) => {
     server.instead = (response) => response.writeHead(200, headers).end('{}');
-    expect(await ask()).toEqual([69, `${who} answers /pods with something else than JSON; ${CHECK_WHO}`]);
+    expect(await ask()).toEqual([69, `${who} answers /pods with something other than JSON; ${CHECK_WHO}`]);
   });
 
   it('69: an answer that has to be unpacked', async () => {
@@ -194,7 +194,7 @@ describe('an answer that is none', () => {
       response.writeHead(200, { 'content-type': 'application/json', 'content-encoding': 'gzip' }).end('');
     expect(await ask()).toEqual([
       69,
-      `${who} answers /pods packed, although nobody asked for that; ${CHECK_WHO}`,
+      `${who} answers /pods with compression that was not requested; ${CHECK_WHO}`,
     ]);
   });
 
@@ -202,9 +202,9 @@ describe('an answer that is none', () => {
     ['text that is not JSON', 'never mind'],
     ['text that is not JSON', '{"kind":"PodList","items":['],
     ['text that is not JSON', ''],
-    ['JSON that is no list of pods', '[]'],
-    ['JSON that is no list of pods', '{"kind":"NodeList","items":[]}'],
-    ['JSON that is no list of pods', '{"kind":"PodList","items":{}}'],
+    ['JSON that is not a pod list', '[]'],
+    ['JSON that is not a pod list', '{"kind":"NodeList","items":[]}'],
+    ['JSON that is not a pod list', '{"kind":"PodList","items":{}}'],
   ])('65: %s', async (what, text) => {
     server.instead = (response) => {
       sendJson(response, text);
@@ -232,7 +232,7 @@ describe('an answer that is none', () => {
 });
 
 describe('a place where no kubelet answers', () => {
-  it('69: nobody listens', async () => {
+  it('69: the connection is refused', async () => {
     const { url } = server;
     await server.stop();
     expect(await refusalOf(scene.client(url).get('/pods', never()))).toEqual([
@@ -242,7 +242,7 @@ describe('a place where no kubelet answers', () => {
     server = await KubeletServer.start({});
   });
 
-  it('69: a name that nobody knows', async () => {
+  it('69: the host name does not resolve', async () => {
     expect(await refusalOf(scene.client('https://no-such-node.invalid').get('/pods', never()))).toEqual([
       69,
       'the name no-such-node.invalid of the kubelet is not known here; check the URL, or name an address',
@@ -261,13 +261,13 @@ describe('a place where no kubelet answers', () => {
       response.writeHead(400).end('Client sent an HTTP request to an HTTPS server.');
     expect(await refusalOf(scene.client(open.url).get('/pods', never()))).toEqual([
       69,
-      `the kubelet at ${open.url} does not understand the question for /pods; check whether it wants https`,
+      `the kubelet at ${open.url} rejects the request for /pods; check whether it wants https`,
     ]);
     expect(open.asked.map(({ authorization }) => authorization)).toEqual([undefined]);
     await open.stop();
   });
 
-  it('69: somebody speaks something else', async () => {
+  it('69: the peer speaks another protocol', async () => {
     const other: Server = createServer((socket) => socket.end('SSH-2.0-OpenSSH_9.2\r\n'));
     await new Promise<void>((resolve) => {
       other.listen(0, '127.0.0.1', resolve);
@@ -284,7 +284,7 @@ describe('a place where no kubelet answers', () => {
   it.each([
     ['EHOSTUNREACH', 69, 'cannot be reached; check the URL and the network'],
     ['ETIMEDOUT', 69, 'cannot be reached; check the URL and the network'],
-    ['CERT_NOT_YET_VALID', 77, 'has a certificate whose time has not begun; set the clock right'],
+    ['CERT_NOT_YET_VALID', 77, 'has a certificate that is not valid yet; set the clock right'],
     [
       'ERR_SSL_TLSV1_ALERT_UNKNOWN_CA',
       77,
@@ -303,7 +303,7 @@ describe('a place where no kubelet answers', () => {
   });
 });
 
-describe('a question that nobody waits for any more', () => {
+describe('an aborted request', () => {
   it.each(['before it is asked', 'while it is answered'])('ends: %s', async (when) => {
     const stop = new AbortController();
     server.instead = () => {
@@ -331,7 +331,7 @@ it('goes to the kubelet and not to the proxy of the environment', async () => {
 });
 
 describe('a token that is replaced', () => {
-  it('is read anew for each question', async () => {
+  it('is reread for each request', async () => {
     const tokenFile = scene.write('rotating', TOKEN);
     const client = scene.client(server.url, { tokenFile });
     await client.get('/pods', never());

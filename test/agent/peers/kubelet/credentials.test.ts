@@ -113,7 +113,7 @@ describe('credentials that are none', () => {
     );
   });
 
-  it('77: a tree that lets nobody read', () => {
+  it('77: the files are unreadable', () => {
     const failed = { kind: 'failed', code: 'EACCES' } as const;
     const files = { ...scene.files, tree: { ...HOST_PATHS, readFile: () => failed } };
     const path = files.serviceAccountToken;
@@ -148,7 +148,7 @@ describe('credentials that are none', () => {
       scene.authority.certificate.replace(/M[A-Za-z0-9]{9}/, 'AAAAAAAAAA'),
     );
     expect(() => read({ caFile: damaged })).toThrow(
-      new Failure(65, `${damaged} holds a certificate that cannot be read; make the file anew`),
+      new Failure(65, `${damaged} holds a certificate that cannot be read; recreate the file`),
     );
   });
 
@@ -163,12 +163,12 @@ describe('credentials that are none', () => {
     ]);
   });
 
-  it('66: nobody says whom to trust', () => {
+  it('66: no CA is configured', () => {
     const { serviceAccountCa, ownCertificate } = scene.files;
     const why = (address: string, files: string): Failure =>
       new Failure(
         66,
-        `nothing says which certificate the kubelet at ${address} may have: ${files} is there; name the CA that signed it as kubelet.caFile`,
+        `no CA determines which certificate the kubelet at ${address} may have: ${files} is there; name the CA that signed it as kubelet.caFile`,
       );
     expect(() => read({})).toThrow(why(HERE.text, `neither ${serviceAccountCa} nor ${ownCertificate}`));
     expect(() => read({}, ELSEWHERE)).toThrow(why(ELSEWHERE.text, `no file ${serviceAccountCa}`));
@@ -180,7 +180,7 @@ describe('credentials that are none', () => {
     expect(() => read({}, ELSEWHERE, files)).toThrow(
       new Failure(
         66,
-        `nothing says which certificate the kubelet at ${ELSEWHERE.text} may have: no file ${files.serviceAccountCa} holds a certificate; name the CA that signed it as kubelet.caFile`,
+        `no CA determines which certificate the kubelet at ${ELSEWHERE.text} may have: no file ${files.serviceAccountCa} holds a certificate; name the CA that signed it as kubelet.caFile`,
       ),
     );
   });

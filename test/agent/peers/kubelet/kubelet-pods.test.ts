@@ -97,7 +97,7 @@ describe('the pods of a kubelet', () => {
   });
 });
 
-describe('a kubelet that was started anew', () => {
+describe('a kubelet that was restarted', () => {
   const annotations = { 'kubernetes.io/config.source': 'file', 'kubernetes.io/config.hash': 'abc' };
   const proxy = listed('proxy', { uid: 'abc', annotations });
 
@@ -123,7 +123,7 @@ describe('a kubelet that was started anew', () => {
     server.pods = first;
     const lack = [
       69,
-      `the kubelet at ${server.url} does not know the pods of its API server any more, as after its start; it is asked again, and its log says what it waits for`,
+      `the kubelet at ${server.url} does not know the pods of its API server any more, as after its start; retrying, and its log says what it waits for`,
     ];
     expect(await refusalOf(pods.list(never()))).toEqual(lack);
     expect(await refusalOf(pods.list(never()))).toEqual(lack);
@@ -198,7 +198,7 @@ describe('a kubelet that is followed', () => {
     }
   }
 
-  it('tells who has come and who has gone, and nothing while nothing changes', async () => {
+  it('reports who has come and who has gone, and nothing while nothing changes', async () => {
     await toldTimes(1);
     server.pods = podList(listed('a'));
     await toldTimes(2);
@@ -211,7 +211,7 @@ describe('a kubelet that is followed', () => {
     expect(told).toEqual(['', 'a', 'a b', 'b']);
   });
 
-  it('tells that it is away, and the list again when it is back', async () => {
+  it('reports that it is unavailable, and the list again when it is back', async () => {
     await toldTimes(1);
     server.instead = (response) => response.writeHead(503).end();
     await toldTimes(2);
@@ -220,7 +220,7 @@ describe('a kubelet that is followed', () => {
     expect(told).toEqual(['', 'unavailable', '']);
   });
 
-  it('is found again after it was started anew', async () => {
+  it('is found again after it was restarted', async () => {
     await toldTimes(1);
     const { port } = server;
     await server.stop();

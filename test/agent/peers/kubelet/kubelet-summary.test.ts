@@ -29,7 +29,7 @@ class TellingKubelet implements KubeletClient {
 }
 
 const FILE = 'the kubelet at https://127.0.0.1:10250, /stats/summary';
-const UNTOLD = 'the kubelet at https://127.0.0.1:10250 has not told its statistics yet';
+const UNTOLD = 'the kubelet at https://127.0.0.1:10250 has not sent its statistics yet';
 
 function followed() {
   const kubelet = new TellingKubelet();
@@ -95,27 +95,27 @@ describe('a summary that is followed', () => {
     await end();
   });
 
-  it('can be waited for, until it is told or the time is over', async () => {
+  it('can be waited for, until it is reported or the time is over', async () => {
     const { kubelet, clock, summary, end } = followed();
-    await summary.heard(1000);
+    await summary.firstUpdate(1000);
     expect(summary.now().summary?.file).toBe(FILE);
-    await summary.heard(1000);
+    await summary.firstUpdate(1000);
     await end();
 
     const silent = summaryCache(kubelet, { clock });
-    const waited = silent.heard(1000);
+    const waited = silent.firstUpdate(1000);
     await clock.advance(1000);
     await waited;
     expect(silent.now()).toEqual({ summary: undefined, lack: UNTOLD });
   });
 
-  it('can be waited for until it is told that the kubelet is away', async () => {
+  it('can be waited for until it is reported that the kubelet is unavailable', async () => {
     const kubelet = new TellingKubelet();
     kubelet.answer = undefined;
     const stop = new AbortController();
     const summary = summaryCache(kubelet, { clock: kubelet.clock });
     const over = summary.watch(stop.signal);
-    await summary.heard(1000);
+    await summary.firstUpdate(1000);
     expect(summary.now()).toEqual({ summary: undefined, lack: 'it is away' });
     stop.abort();
     await over;

@@ -87,12 +87,12 @@ describe('a kubelet whose certificate is trusted', () => {
     expect((await refusalOf(client.get('/pods', never())))[1]).toContain('has a certificate of another name');
   });
 
-  it('can be the one of the very certificate that is trusted, whoever signed it', async () => {
+  it('can be the trusted certificate itself, regardless of its issuer', async () => {
     const caFile = scene.write('pinned.crt', scene.serving.certificate);
     expect(await answered(scene.client((await kubelet()).url, { caFile }))).toEqual(EMPTY_LIST);
   });
 
-  it('knows a client certificate, and is told no token then', async () => {
+  it('knows a client certificate, and is sent no token then', async () => {
     const server = await kubelet({ serving: scene.serving, clientCa: scene.authority.certificate });
     const pair = scene.authority.issue({ commonName: 'nodeqos', use: 'client' });
     const access = {
@@ -150,7 +150,7 @@ describe('a kubelet whose certificate is not trusted', () => {
     expect(server.asked).toEqual([]);
   });
 
-  it('77: it has signed for itself, and somebody else is trusted', async () => {
+  it('77: it is self-signed, and another CA is trusted', async () => {
     const own = new CertificateAuthority('shelf-1');
     const server = await kubelet({ serving: own });
     const refusal = await refusalOf(scene.client(server.url).get('/pods', never()));
@@ -173,7 +173,7 @@ describe('a kubelet whose certificate is not trusted', () => {
     const server = await kubelet({ serving });
     expect(await refusalOf(scene.client(server.url).get('/pods', never()))).toEqual([
       77,
-      `the kubelet at ${server.url} has a certificate whose time is over; renew it, or set the clock right`,
+      `the kubelet at ${server.url} has an expired certificate; renew it, or set the clock right`,
     ]);
     expect(server.asked).toEqual([]);
   });
@@ -204,13 +204,13 @@ describe('a kubelet whose certificate is not trusted', () => {
   });
 });
 
-describe('a kubelet that lets nobody in without a client certificate', () => {
+describe('a kubelet that requires a client certificate', () => {
   it('77: none is named', async () => {
     const clientCa = scene.authority.certificate;
     const server = await kubelet({ serving: scene.serving, clientCa, requiresClient: true });
     expect(await refusalOf(scene.client(server.url).get('/pods', never()))).toEqual([
       77,
-      `the kubelet at ${server.url} speaks to nobody without a client certificate; name one as kubelet.clientCertificateFile`,
+      `the kubelet at ${server.url} requires a client certificate; name one as kubelet.clientCertificateFile`,
     ]);
   });
 });
