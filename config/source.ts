@@ -41,7 +41,7 @@ export function readSource(
   }
   if (!isRecord(value)) {
     const message = `expected a map, got ${typeName(value)}; write a ${wanted.kind}`;
-    return { errors: [{ file: input.file, ...document.placeOf([]), path: '', message }] };
+    return { errors: [{ file: input.file, ...document.positionOf([]), path: '', message }] };
   }
   const source: Source = { file: input.file, document, record: value };
   const errors = identityFaults(value, wanted, identity).map((fault) => findingIn([source], fault));
@@ -87,7 +87,7 @@ function positionIn(
   path: KeyPath,
 ): (Position & { readonly file: string }) | undefined {
   for (const { file, document } of sources.toReversed()) {
-    const position = document.placeOf(path);
+    const position = document.positionOf(path);
     if (position !== undefined) {
       return { file, ...position };
     }

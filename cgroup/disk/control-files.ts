@@ -104,7 +104,7 @@ class OpenCgroup implements CgroupHandle {
 
   children(): ControlChildren {
     try {
-      return { kind: 'read', names: sortBytewise([...this.#mount.calls.folders(this.#fd)]) };
+      return { kind: 'read', names: sortBytewise([...this.#mount.calls.directories(this.#fd)]) };
     } catch (error) {
       return accessFailure(this.#nameOf(''), error);
     }
@@ -161,7 +161,7 @@ function readWhole(mount: Mount, fd: number): string | undefined {
   const pieces: string[] = [];
   let total = 0;
   for (;;) {
-    const length = mount.calls.readOn(fd, buffer);
+    const length = mount.calls.readNext(fd, buffer);
     total += length;
     if (length === 0 || total > MAX_FILE_BYTES) {
       return length === 0 ? pieces.join('') : undefined;

@@ -27,14 +27,14 @@ export interface SystemCalls {
   /** Reads from offset 0 and returns the number of bytes. */
   read(fd: number, buffer: Uint8Array): number;
   /** Reads from the current offset; returns 0 at EOF. */
-  readOn(fd: number, buffer: Uint8Array): number;
+  readNext(fd: number, buffer: Uint8Array): number;
   /** Writes all bytes at offset 0 in one call. */
   write(fd: number, bytes: Uint8Array): Promise<void>;
   /** The same on the main thread, for a kill: every worker thread may be stuck on a slow disk or in reclaim. */
   writeNow(fd: number, bytes: Uint8Array): void;
   truncate(fd: number, bytes: number): void;
   /** The subdirectories of an open directory, excluding symbolic links. */
-  folders(fd: number): readonly string[];
+  directories(fd: number): readonly string[];
   close(fd: number): void;
 }
 
@@ -48,7 +48,7 @@ export const SYSTEM_CALLS: SystemCalls = {
     return { isFile: stat.isFile(), device: stat.dev, inode: stat.ino, links: stat.nlink };
   },
   read: (fd, buffer) => readSync(fd, buffer, 0, buffer.length, 0),
-  readOn: (fd, buffer) => readSync(fd, buffer, 0, buffer.length, null),
+  readNext: (fd, buffer) => readSync(fd, buffer, 0, buffer.length, null),
   write: async (fd, bytes) => {
     await writeInThread(fd, bytes, 0, bytes.length, 0);
   },
@@ -58,7 +58,7 @@ export const SYSTEM_CALLS: SystemCalls = {
   truncate: (fd, bytes) => {
     ftruncateSync(fd, bytes);
   },
-  folders: (fd) =>
+  directories: (fd) =>
     readdirSync(`/proc/self/fd/${fd}`, { withFileTypes: true })
       .filter((entry) => entry.isDirectory())
       .map(({ name }) => name),

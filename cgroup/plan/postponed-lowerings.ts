@@ -1,6 +1,6 @@
 import type { CgroupLayout } from '../tree/layout.ts';
+import { targetKey } from '../tree/limit-port.ts';
 import { compareLimits, parseLimit } from '../tree/memory-files.ts';
-import { targetKey } from '../write/journal.ts';
 import type { Differences, PlanEntry } from './plan.ts';
 
 /** The `targetKey`s of the files that hold sums over all pods: in kubepods and the Burstable tier. */

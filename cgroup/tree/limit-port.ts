@@ -60,7 +60,7 @@ export interface LimitFiles {
    * The route that `write` will try first, needed in advance for the journal. Absent if there is only one. `systemd` may
    * still fall back to a direct write.
    */
-  wayOf?(target: PinnedLimitTarget): Promise<WriteRoute>;
+  routeOf?(target: PinnedLimitTarget): Promise<WriteRoute>;
 }
 
 /** Whether a path stays below the mount: no component is empty, `.` or `..`. */
@@ -73,4 +73,9 @@ export function isCgroupPath(cgroup: string): boolean {
 /** Runtime check, independent of the types, that a name is one of the three writable files. memory.max must never be one. */
 export function isMemoryFile(name: unknown): name is MemoryFile {
   return MEMORY_FILES.some((file) => file === name);
+}
+
+/** The map key of a limit file; unambiguous because file names contain no slash. */
+export function targetKey(target: { readonly cgroup: string; readonly file: string }): string {
+  return `${target.cgroup}/${target.file}`;
 }

@@ -96,7 +96,7 @@ export async function prepareWrites<W extends LimitWrite>(
     if (read.kind === 'read') {
       const { cgroup, file, desired } = write;
       const target = { cgroup, file, inode: read.inode };
-      const { writer, ...why } = (await ports.files.wayOf?.(target)) ?? {};
+      const { writer, ...why } = (await ports.files.routeOf?.(target)) ?? {};
       records.push({ ...target, before: read.text, written: desired, ...writerIf(writer, 'systemd') });
       const text = `${desired}\n`;
       prepared.push({

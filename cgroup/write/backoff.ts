@@ -1,5 +1,5 @@
+import { targetKey } from '../tree/limit-port.ts';
 import type { JournalFailure, LimitWrite, WriteResult } from './apply.ts';
-import { targetKey } from './journal.ts';
 
 /** The initial backoff, doubled after each failure up to the maximum. */
 const INITIAL_BACKOFF_MS = 5000;
@@ -29,13 +29,13 @@ interface Blocker extends Delay {
 /** Recent write failures, so that they are neither retried nor logged at every tick. */
 export interface WriteBackoff {
   readonly targets: ReadonlyMap<string, FailedTarget>;
-  readonly obstacle: Blocker | undefined;
+  readonly blocker: Blocker | undefined;
   readonly consecutiveRefusals: number;
 }
 
 export const NO_WRITE_BACKOFF: WriteBackoff = {
   targets: new Map(),
-  obstacle: undefined,
+  blocker: undefined,
   consecutiveRefusals: 0,
 };
 
@@ -47,9 +47,9 @@ export interface BatchOutcome<W> {
 }
 
 export interface BackoffUpdate<W> {
-  readonly backOff: WriteBackoff;
+  readonly backoff: WriteBackoff;
   /** The results to report: all except repeated failures and those covered by the blocker. */
-  readonly news: readonly WriteResult<W>[];
+  readonly toReport: readonly WriteResult<W>[];
 }
 
 /** Whether a failure is of the kind that ends a batch, since the next write would likely fail the same way. */
@@ -68,9 +68,9 @@ export function updateBackoff<W extends LimitWrite>(
 ): BackoffUpdate<W> {
   const draft: Draft<W> = {
     targets: new Map([...before.targets].filter(([, { untilMs }]) => nowMs - untilMs < MAX_BACKOFF_MS)),
-    obstacle: afterJournal(before.obstacle, outcome.journal, nowMs),
+    blocker: afterJournal(before.blocker, outcome.journal, nowMs),
     consecutiveRefusals: before.consecutiveRefusals,
-    news: [],
+    toReport: [],
   };
   for (const result of outcome.results) {
     if (result.outcome === 'failed') {
@@ -79,28 +79,28 @@ export function updateBackoff<W extends LimitWrite>(
       recordSuccess(draft, result);
     }
   }
-  const { targets, obstacle, consecutiveRefusals, news } = draft;
-  return { backOff: { targets, obstacle, consecutiveRefusals }, news };
+  const { targets, blocker, consecutiveRefusals, toReport } = draft;
+  return { backoff: { targets, blocker, consecutiveRefusals }, toReport };
 }
 
 interface Draft<W> {
   readonly targets: Map<string, FailedTarget>;
-  readonly news: WriteResult<W>[];
-  obstacle: Blocker | undefined;
+  readonly toReport: WriteResult<W>[];
+  blocker: Blocker | undefined;
   consecutiveRefusals: number;
 }
 
 function afterJournal(
-  obstacle: Blocker | undefined,
+  blocker: Blocker | undefined,
   journal: 'kept' | JournalFailure | undefined,
   nowMs: number,
 ): Blocker | undefined {
   if (journal === undefined) {
-    return obstacle;
+    return blocker;
   }
-  const earlier = obstacle?.part === 'journal' ? obstacle : undefined;
+  const earlier = blocker?.part === 'journal' ? blocker : undefined;
   if (journal === 'kept') {
-    return earlier === undefined ? obstacle : undefined;
+    return earlier === undefined ? blocker : undefined;
   }
   const sentence = `nothing is written, since the old values cannot be journalled: ${journal.message}`;
   return { part: 'journal', sentence, ...nextDelay(earlier, nowMs) };
@@ -109,9 +109,9 @@ function afterJournal(
 /** A vanished cgroup needs no backoff, but does not prove that the tree is writable. */
 function recordSuccess<W extends LimitWrite>(draft: Draft<W>, result: WriteResult<W>): void {
   draft.targets.delete(targetKey(result.write));
-  draft.news.push(result);
+  draft.toReport.push(result);
   if (result.outcome === 'written') {
-    draft.obstacle = undefined;
+    draft.blocker = undefined;
     draft.consecutiveRefusals = 0;
   }
 }
@@ -122,8 +122,8 @@ function recordFailure<W extends LimitWrite>(draft: Draft<W>, result: WriteResul
   const earlier = draft.targets.get(key);
   const isKnown = earlier?.desired === write.desired && earlier.code === code;
   const isRefused = isRefusal(result);
-  if (!isKnown && !(isRefused && draft.obstacle !== undefined)) {
-    draft.news.push(result);
+  if (!isKnown && !(isRefused && draft.blocker !== undefined)) {
+    draft.toReport.push(result);
   }
   draft.targets.set(key, { desired: write.desired, code, ...nextDelay(earlier, nowMs) });
   if (isRefused) {
@@ -132,17 +132,17 @@ function recordFailure<W extends LimitWrite>(draft: Draft<W>, result: WriteResul
 }
 
 function recordRefusal(
-  draft: Pick<Draft<unknown>, 'consecutiveRefusals' | 'obstacle'>,
+  draft: Pick<Draft<unknown>, 'consecutiveRefusals' | 'blocker'>,
   sentence: string,
   nowMs: number,
 ): void {
   draft.consecutiveRefusals += 1;
-  const { obstacle } = draft;
-  const isWaiting = obstacle !== undefined && obstacle.untilMs > nowMs;
+  const { blocker } = draft;
+  const isWaiting = blocker !== undefined && blocker.untilMs > nowMs;
   if (draft.consecutiveRefusals >= REFUSALS_TO_BLOCK && !isWaiting) {
     // The message names one file of many; keep it stable while the blocker lasts.
-    const same = obstacle?.sentence ?? sentence;
-    draft.obstacle = { part: 'cgroups', sentence: same, ...nextDelay(obstacle, nowMs) };
+    const same = blocker?.sentence ?? sentence;
+    draft.blocker = { part: 'cgroups', sentence: same, ...nextDelay(blocker, nowMs) };
   }
 }
 
@@ -152,11 +152,11 @@ function nextDelay(earlier: Delay | undefined, nowMs: number): Delay {
 }
 
 /** How many writes may start now: none while blocked, one as a probe once the backoff expires, otherwise `budget`. */
-export function allowance({ obstacle }: WriteBackoff, budget: number, nowMs: number): number {
-  if (obstacle === undefined) {
+export function allowance({ blocker }: WriteBackoff, budget: number, nowMs: number): number {
+  if (blocker === undefined) {
     return budget;
   }
-  return obstacle.untilMs > nowMs ? 0 : Math.min(budget, 1);
+  return blocker.untilMs > nowMs ? 0 : Math.min(budget, 1);
 }
 
 /** The targets still in backoff, by `targetKey`. */

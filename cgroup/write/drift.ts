@@ -1,8 +1,8 @@
 import type { PlanEntry } from '../plan/plan.ts';
-import type { LimitTarget } from '../tree/limit-port.ts';
+import { type LimitTarget, targetKey } from '../tree/limit-port.ts';
 import { limitText, type MemoryFile } from '../tree/memory-files.ts';
 import type { WriteResult } from './apply.ts';
-import { type Journal, type JournalRecord, targetKey } from './journal.ts';
+import { type Journal, type JournalRecord } from './journal.ts';
 
 /** Drift after this many repairs within the window is a conflict with another writer. */
 const MAX_REPAIRS = 3;
@@ -14,8 +14,8 @@ const MAX_PAUSE_MS = 60 * 60_000;
 /** Drift history carried between ticks, by `targetKey`. */
 export interface DriftState {
   /** Journalled writes that may not have happened: failed ones, and those of a previous process. */
-  readonly unsure: ReadonlySet<string>;
-  readonly disputes: ReadonlyMap<string, DriftHistory>;
+  readonly unconfirmed: ReadonlySet<string>;
+  readonly histories: ReadonlyMap<string, DriftHistory>;
 }
 
 /** The history of one value that another writer changed. */
@@ -63,7 +63,7 @@ export interface DriftResult {
 
 /** At startup no journalled write is known to have happened. */
 export function driftAtStart(journal: Journal): DriftState {
-  return { unsure: new Set(journal.records.keys()), disputes: new Map() };
+  return { unconfirmed: new Set(journal.records.keys()), histories: new Map() };
 }
 
 /**
@@ -73,23 +73,25 @@ export function driftAtStart(journal: Journal): DriftState {
  */
 export function observeDrift(state: DriftState, observation: DriftObservation, nowMs: number): DriftResult {
   const differing = new Map(observation.differing.map((entry) => [keyOf(entry), entry]));
-  const disputes = activeHistories(state.disputes, differing, observation, nowMs);
+  const histories = activeHistories(state.histories, differing, observation, nowMs);
   const drifts: Drift[] = [];
   const leftAlone = new Set<string>();
   for (const [key, entry] of differing) {
-    const history = disputes.get(key);
+    const history = histories.get(key);
     if (history?.pause !== undefined && history.pause.untilMs > nowMs) {
       leftAlone.add(key);
       continue;
     }
     const record = observation.records.get(key);
     const found =
-      record === undefined ? undefined : changedByOther(entry, record, state.unsure.has(key), observation);
+      record === undefined
+        ? undefined
+        : changedByOther(entry, record, state.unconfirmed.has(key), observation);
     if (record === undefined || found === undefined || history?.found === found) {
       continue;
     }
     const { next, pauseMs } = recordDrift(history, { inode: record.inode, found }, nowMs);
-    disputes.set(key, next);
+    histories.set(key, next);
     const { cgroup, file, written: wrote } = record;
     if (pauseMs === undefined) {
       drifts.push({ cgroup, file, wrote, found });
@@ -100,7 +102,7 @@ export function observeDrift(state: DriftState, observation: DriftObservation, n
     }
   }
   return {
-    state: { unsure: stillUnconfirmed(state.unsure, differing, observation), disputes },
+    state: { unconfirmed: stillUnconfirmed(state.unconfirmed, differing, observation), histories },
     drifts,
     leftAlone,
   };
@@ -123,13 +125,13 @@ function changedByOther(
 
 /** Carries histories forward: marks files with the desired value as repaired and drops expired entries. */
 function activeHistories(
-  disputes: ReadonlyMap<string, DriftHistory>,
+  histories: ReadonlyMap<string, DriftHistory>,
   differing: ReadonlyMap<string, PlanEntry>,
   observation: DriftObservation,
   nowMs: number,
 ): Map<string, DriftHistory> {
   const open = new Map<string, DriftHistory>();
-  for (const [key, history] of disputes) {
+  for (const [key, history] of histories) {
     const repairsAtMs = history.repairsAtMs.filter((atMs) => nowMs - atMs < REPAIR_WINDOW_MS);
     const pause = isPauseExpired(history, nowMs) ? undefined : history.pause;
     const entry = differing.get(key);
@@ -169,17 +171,17 @@ function recordDrift(
 
 /** A write is confirmed once the file has its value. Targets no longer in the journal are dropped. */
 function stillUnconfirmed(
-  unsure: ReadonlySet<string>,
+  unconfirmed: ReadonlySet<string>,
   differing: ReadonlyMap<string, PlanEntry>,
   observation: DriftObservation,
 ): ReadonlySet<string> {
-  const left = [...unsure].filter((key) => {
+  const left = [...unconfirmed].filter((key) => {
     const record = observation.records.get(key);
     const entry = differing.get(key);
     const reads = entry === undefined ? observation.desiredAt(key) : entry.current;
     return record !== undefined && (reads !== record.written || observation.inFlight.has(key));
   });
-  return left.length === unsure.size ? unsure : new Set(left);
+  return left.length === unconfirmed.size ? unconfirmed : new Set(left);
 }
 
 /**
@@ -194,21 +196,21 @@ export function updateDrift(
   if (results.length === 0 && notStarted.length === 0) {
     return state;
   }
-  const unsure = new Set([...state.unsure, ...notStarted.map(targetKey)]);
-  const disputes = new Map(state.disputes);
+  const unconfirmed = new Set([...state.unconfirmed, ...notStarted.map(targetKey)]);
+  const histories = new Map(state.histories);
   for (const { write, outcome } of results) {
     const key = targetKey(write);
-    const history = disputes.get(key);
+    const history = histories.get(key);
     if (outcome === 'failed') {
-      unsure.add(key);
+      unconfirmed.add(key);
     } else {
-      unsure.delete(key);
+      unconfirmed.delete(key);
     }
     if (outcome === 'written' && history !== undefined) {
-      disputes.set(key, { ...history, found: undefined });
+      histories.set(key, { ...history, found: undefined });
     }
   }
-  return { unsure, disputes };
+  return { unconfirmed, histories };
 }
 
 function keyOf({ cgroup, file }: PlanEntry): string {

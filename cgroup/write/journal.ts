@@ -1,6 +1,6 @@
 import type { TextFile } from '../../config/finding.ts';
 import { type Parsed, parsed, refused } from '../../config/result.ts';
-import { isCgroupPath, isMemoryFile, type PinnedLimitTarget } from '../tree/limit-port.ts';
+import { isCgroupPath, isMemoryFile, type PinnedLimitTarget, targetKey } from '../tree/limit-port.ts';
 
 /** The journal's format version. A newer file is never touched; there is no older version. */
 const JOURNAL_VERSION = 1;
@@ -40,11 +40,6 @@ const HEADER_KIND = 'NodeQosJournal';
 /** An empty journal for the current boot. */
 export function emptyJournal(bootId: string | null): Journal {
   return { bootId, records: new Map() };
-}
-
-/** The map key of a limit file; unambiguous because file names contain no slash. */
-export function targetKey(target: { readonly cgroup: string; readonly file: string }): string {
-  return `${target.cgroup}/${target.file}`;
 }
 
 /**

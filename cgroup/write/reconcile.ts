@@ -1,12 +1,12 @@
 import type { PlanEntry } from '../plan/plan.ts';
-import { targetKey } from './journal.ts';
+import { targetKey } from '../tree/limit-port.ts';
 
 /** What prevents plan entries from being written now; targets by `targetKey`. */
 export interface ReconcileLimits {
   /** Repairs are paused: another writer keeps changing these. */
   readonly leftAlone: ReadonlySet<string>;
   /** In backoff after a failed write. */
-  readonly putOff: ReadonlySet<string>;
+  readonly inBackoff: ReadonlySet<string>;
   /** Being written, or about to be. */
   readonly inFlight: ReadonlySet<string>;
   /** How many may be written at once. */
@@ -38,7 +38,7 @@ export function writesOfTick(
     const isProtection = entry.file !== 'memory.high';
     if (limits.inFlight.has(key)) {
       isProtecting ||= isProtection;
-    } else if (!limits.leftAlone.has(key) && !limits.putOff.has(key) && !(isProtection && isProtecting)) {
+    } else if (!limits.leftAlone.has(key) && !limits.inBackoff.has(key) && !(isProtection && isProtecting)) {
       writes.push(entry);
     }
   }

@@ -4,10 +4,10 @@ import type { PlanEntry } from '../plan/plan.ts';
 import { type Change, inWriteOrder } from '../plan/write-order.ts';
 import type { FileTree } from '../tree/file-tree.ts';
 import { parsePodCgroup } from '../tree/layout.ts';
-import type { LimitRead } from '../tree/limit-port.ts';
+import { type LimitRead, targetKey } from '../tree/limit-port.ts';
 import { formatLimit, kernelDefault, limitText, MEMORY_FILES, parseLimit } from '../tree/memory-files.ts';
 import type { LimitWrite, Prepared } from './apply.ts';
-import { type Journal, type JournalRecord, targetKey } from './journal.ts';
+import { type Journal, type JournalRecord } from './journal.ts';
 
 /** A value that `reset` writes. */
 export interface ResetWrite extends LimitWrite {

@@ -9,8 +9,8 @@ import {
 /** Reads and sets the memory properties of units. Bus errors are returned, not thrown. */
 export interface UnitManager {
   /** Undefined if systemd answers on the bus, otherwise the failure. */
-  lack(): Promise<UnitFailure | undefined>;
-  look(unit: string): Promise<({ readonly kind: 'unit' } & UnitState) | UnitFailure>;
+  probe(): Promise<UnitFailure | undefined>;
+  read(unit: string): Promise<({ readonly kind: 'unit' } & UnitState) | UnitFailure>;
   /** Sets properties until the next boot (SetUnitProperties with runtime); other properties stay. */
   set(unit: string, properties: readonly UnitProperty[]): Promise<{ readonly kind: 'set' } | UnitFailure>;
   /** Closes the bus connection. */
@@ -21,7 +21,7 @@ export interface UnitManager {
 export interface UnitState {
   /** The unit's cgroup, relative to the mount, without a leading slash. */
   readonly cgroup: string;
-  readonly kept: Kept;
+  readonly kept: StoredProperties;
 }
 
 /** An error from systemd or the bus. */
@@ -89,7 +89,7 @@ export interface DesiredUnitLimit {
 }
 
 /** A unit's stored properties by name; those that this systemd version does not support are absent. */
-export type Kept = ReadonlyMap<string, bigint | string>;
+export type StoredProperties = ReadonlyMap<string, bigint | string>;
 
 /**
  * The properties to set so that only `file` changes, or why that is impossible: systemd would overwrite a file that
@@ -109,7 +109,7 @@ export type UnitChange =
  * cgroup_context_apply), which are stale after direct writes. Any of min, low and high that would change is set to its
  * current value in the same call; the other files must not be set.
  */
-export function unitChange(desired: DesiredUnitLimit, files: UnitFiles, kept: Kept): UnitChange {
+export function unitChange(desired: DesiredUnitLimit, files: UnitFiles, kept: StoredProperties): UnitChange {
   const asRead = (value: bigint): bigint =>
     value === INFINITY ? INFINITY : propertyValue(toKernelLimit(value, desired.pageSizeBytes));
   for (const file of FOREIGN_FILES) {
@@ -134,12 +134,12 @@ export function unitChange(desired: DesiredUnitLimit, files: UnitFiles, kept: Ke
 }
 
 /** Whether systemd already stores the desired value, so that only the file is out of date. */
-export function isKept(desired: DesiredUnitLimit, kept: Kept): boolean {
+export function isKept(desired: DesiredUnitLimit, kept: StoredProperties): boolean {
   return kept.get(PROPERTIES[desired.file]) === propertyValue(desired.limit);
 }
 
 /** systemd has no property for memory.oom.group: it writes 1 for units with OOMPolicy=kill and 0 for all others. */
-function keptOf(file: ForeignFile, kept: Kept): bigint | undefined {
+function keptOf(file: ForeignFile, kept: StoredProperties): bigint | undefined {
   if (file === 'memory.oom.group') {
     return kept.get('OOMPolicy') === 'kill' ? 1n : 0n;
   }

@@ -117,7 +117,7 @@ function jsonDocument(text: string, value: PlainValue): StructuredDocument {
   };
   return {
     value,
-    placeOf: (path) => positionIn(scanOnce()?.root, path, text),
+    positionOf: (path) => positionIn(scanOnce()?.root, path, text),
     get duplicates(): readonly DuplicateKey[] {
       return (scanOnce()?.duplicates ?? []).map(({ path, offset }) => ({
         path,

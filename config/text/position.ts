@@ -23,13 +23,13 @@ export interface DuplicateKey extends Position {
 export interface StructuredDocument {
   readonly value: PlainValue;
   /** The position of the key or list item at a path; undefined if it is missing or the text is too large. */
-  placeOf(path: KeyPath): Position | undefined;
+  positionOf(path: KeyPath): Position | undefined;
   readonly duplicates: readonly DuplicateKey[];
 }
 
 /** A document of a text that is too large to keep positions for. */
 export function withoutPositions(value: PlainValue): StructuredDocument {
-  return { value, placeOf: () => undefined, duplicates: [] };
+  return { value, positionOf: () => undefined, duplicates: [] };
 }
 
 /** The position of an offset, counted in UTF-16 units as editors do. */

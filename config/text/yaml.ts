@@ -152,7 +152,7 @@ function yamlDocument(contents: Node | null, text: string): StructuredDocument |
   }
   return {
     value,
-    placeOf: (path) => {
+    positionOf: (path) => {
       const offset = offsetOf(contents, path, walk);
       return offset === undefined ? undefined : positionAt(text, offset);
     },

@@ -57,7 +57,12 @@ async function reconcile(
     if (differing.length === 0 && inFlight.size === 0) {
       return;
     }
-    const chosen = writesOfTick(differing, { leftAlone: NONE, putOff: NONE, inFlight, budget: pace.budget });
+    const chosen = writesOfTick(differing, {
+      leftAlone: NONE,
+      inBackoff: NONE,
+      inFlight,
+      budget: pace.budget,
+    });
     expect(chosen.length <= pace.budget).toBe(true);
     writes.start(chosen.map((entry) => ({ ...entry, from: entry.current })));
     if (pace.waits[tick % pace.waits.length] === true) {

@@ -22,7 +22,7 @@ function victimInReplay(pods: readonly Pod[]): string | undefined {
   const { text } = traceLine({ atMs: 1, readings, pods, usage, layout: 'single' }, undefined);
   const read = new TraceReader('trace', { warn: () => undefined }).read(text, 1);
   if (!read.ok) throw new Error(read.message);
-  return new Replay(policyOf([hard('memory.available', '100Mi')])).look(read.value).evict?.name;
+  return new Replay(policyOf([hard('memory.available', '100Mi')])).tick(read.value).evict?.name;
 }
 
 describe('a pod from the runtime that may be critical', () => {

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { LimitFiles } from '../../../cgroup/tree/limit-port.ts';
+import { type LimitFiles, targetKey } from '../../../cgroup/tree/limit-port.ts';
 import {
   type JournalFailure,
   type JournalPort,
@@ -10,7 +10,6 @@ import {
   writePrepared,
 } from '../../../cgroup/write/apply.ts';
 import { isRefusal } from '../../../cgroup/write/backoff.ts';
-import { targetKey } from '../../../cgroup/write/journal.ts';
 import type { LimitOwner } from '../../model/agent-event.ts';
 
 /** Lowering memory.high reclaims inside the write, which can take long and blocks a thread of the pool. */

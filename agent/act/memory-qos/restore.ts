@@ -1,8 +1,13 @@
 import type { JournalFile } from '../../../cgroup/disk/journal-file.ts';
 import type { StateFailure } from '../../../cgroup/disk/state-files.ts';
-import type { LimitFiles, LimitRead, LimitTarget } from '../../../cgroup/tree/limit-port.ts';
+import {
+  type LimitFiles,
+  type LimitRead,
+  type LimitTarget,
+  targetKey,
+} from '../../../cgroup/tree/limit-port.ts';
 import { type ApplyPorts, type WriteResult, writeInOrder } from '../../../cgroup/write/apply.ts';
-import { type JournalRecord, targetKey } from '../../../cgroup/write/journal.ts';
+import { type JournalRecord } from '../../../cgroup/write/journal.ts';
 import { type ResetWrite, restorations } from '../../../cgroup/write/reset.ts';
 
 /** The result of restoring the journalled values. */

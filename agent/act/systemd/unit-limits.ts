@@ -63,13 +63,13 @@ export class UnitLimits implements LimitFiles {
     return this.#options.direct.read(target);
   }
 
-  async wayOf(target: PinnedLimitTarget): Promise<WriteRoute> {
+  async routeOf(target: PinnedLimitTarget): Promise<WriteRoute> {
     const through = target.writer ?? this.#options.writer();
     if (through === 'cgroupfs' || unitNameOf(target.cgroup) === undefined) return { writer: 'cgroupfs' };
     if (through === 'systemd') return { writer: 'systemd' };
     const denial = this.#denial();
     if (denial !== undefined) return { writer: 'cgroupfs', because: denial.because };
-    const lack = await this.#options.units.lack();
+    const lack = await this.#options.units.probe();
     if (lack === undefined) return { writer: 'systemd' };
     return { writer: 'cgroupfs', because: this.#refusal(lack).because };
   }
@@ -139,7 +139,7 @@ export class UnitLimits implements LimitFiles {
     if (denial !== undefined) return denial;
     if (this.#isRecreated(target)) return vanished(target);
     const { units, pageSizeBytes } = this.#options;
-    const current = await units.look(unit);
+    const current = await units.read(unit);
     if (current.kind === 'failed') return this.#refusal(current);
     if (current.cgroup !== target.cgroup) return elsewhere(unit, current);
     const desired: DesiredUnitLimit = { file: target.file, limit, pageSizeBytes };

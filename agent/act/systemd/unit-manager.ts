@@ -22,11 +22,11 @@ const DENIED: ReadonlySet<string> = new Set([
 /** systemd over a message bus (org.freedesktop.systemd1). */
 export function unitManager(bus: SystemBus): UnitManager {
   return {
-    lack: async () => {
+    probe: async () => {
       const answer = await systemdVersion(bus);
       return answer.kind === 'failed' ? answer : undefined;
     },
-    look: (unit) => readUnit(bus, unit),
+    read: (unit) => readUnit(bus, unit),
     set: async (unit, properties) => {
       const reply = await bus.call(setProperties(unit, properties));
       return reply.kind === 'reply' ? { kind: 'set' } : failureOf(reply, unit);

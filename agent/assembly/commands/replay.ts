@@ -76,7 +76,7 @@ function replayer(
   }
   const replay = new Replay(evictionPolicy(kubelet, nodeqos, compat));
   return (observation) => {
-    const tick = replay.look(observation);
+    const tick = replay.tick(observation);
     if (isDiskThresholdMet(tick)) io.warn(NO_GARBAGE_COLLECTION);
     return tick;
   };

@@ -65,7 +65,7 @@ export async function chooseLimitWriter(
     return { memoryQosWriter: 'cgroupfs', memoryQosWriterBecause: `${kubepods} is no unit of systemd` };
   }
   const units = unitManager(new SystemBus(SYSTEM_BUS));
-  const lack = await units.lack();
+  const lack = await units.probe();
   units.close();
   if (lack === undefined) return { memoryQosWriter: 'systemd' };
   return {

@@ -1,11 +1,10 @@
 import { limitFiles } from '../../../cgroup/disk/limit-files.ts';
 import { closeMount } from '../../../cgroup/disk/mount.ts';
 import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { type LimitFiles, type LimitTarget } from '../../../cgroup/tree/limit-port.ts';
+import { type LimitFiles, type LimitTarget, targetKey } from '../../../cgroup/tree/limit-port.ts';
 import { MEMORY_FILES } from '../../../cgroup/tree/memory-files.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { applyWrites, type WriteResult } from '../../../cgroup/write/apply.ts';
-import { targetKey } from '../../../cgroup/write/journal.ts';
 import {
   cgroupsAtAndBelow,
   neutralWrites,

@@ -33,15 +33,15 @@ export function snapshotDocuments(input: ListFile, how: 'by-pieces' | 'whole'): 
   if (input.items !== undefined) {
     return [{ document: withoutPositions(parseJson(input.text) ?? null), items: input.items }];
   }
-  const placeOf: StructuredDocument['placeOf'] = (path) => documentsOf(input)[0]?.placeOf(path);
+  const positionOf: StructuredDocument['positionOf'] = (path) => documentsOf(input)[0]?.positionOf(path);
   const list = how === 'whole' || input.text.length < LARGE_TEXT ? undefined : splitJsonList(input.text);
   if (list !== undefined) {
-    return [{ document: { value: list.frame, duplicates: [], placeOf }, items: parsedItems(list.items) }];
+    return [{ document: { value: list.frame, duplicates: [], positionOf }, items: parsedItems(list.items) }];
   }
   const value = /^\s*[[{]/.test(input.text) ? parseJson(input.text) : undefined;
   return value === undefined
     ? documentsOf(input).map((document) => ({ document }))
-    : [{ document: { value, duplicates: [], placeOf } }];
+    : [{ document: { value, duplicates: [], positionOf } }];
 }
 
 function* parsedItems(texts: Iterable<string>): Generator<PlainValue> {

@@ -1,6 +1,7 @@
 import { sortBytewise } from '../../../cgroup/byte-order.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { targetKey } from '../../../cgroup/tree/limit-port.ts';
 import {
   formatLimit,
   kernelDefault,
@@ -8,7 +9,7 @@ import {
   type MemoryFile,
 } from '../../../cgroup/tree/memory-files.ts';
 import { type CgroupReading, readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
-import { type JournalRecord, targetKey } from '../../../cgroup/write/journal.ts';
+import { type JournalRecord } from '../../../cgroup/write/journal.ts';
 import type { ForeignValues, UnitSetting } from '../../decide/doctor/facts.ts';
 import { byText } from '../../text/ordered-by.ts';
 

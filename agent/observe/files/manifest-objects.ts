@@ -84,7 +84,7 @@ function nearestPlace(
   document: StructuredDocument,
   path: KeyPath,
 ): { line: number; column: number } | undefined {
-  const place = document.placeOf(path);
+  const place = document.positionOf(path);
   return place !== undefined || path.length === 0 ? place : nearestPlace(document, path.slice(0, -1));
 }
 

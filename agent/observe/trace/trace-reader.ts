@@ -201,6 +201,6 @@ function shown(value: PlainValue): string {
 /** The fault's column, computed only on error. */
 function columnOf(text: string, { path }: FieldFault): { readonly column?: number } {
   const reading = readDocuments({ file: '', text });
-  const place = 'finding' in reading ? undefined : reading.documents[0]?.placeOf(path);
+  const place = 'finding' in reading ? undefined : reading.documents[0]?.positionOf(path);
   return place === undefined ? {} : { column: place.column };
 }

@@ -63,7 +63,7 @@ function at(file: string, document: StructuredDocument, fault: FieldFault, statu
   );
   return new Failure(
     status,
-    formatFinding({ file, ...document.placeOf(fault.path), path, message: fault.message }),
+    formatFinding({ file, ...document.positionOf(fault.path), path, message: fault.message }),
   );
 }
 

@@ -2,6 +2,7 @@ import type { DesiredValue } from '../../../cgroup/memory-qos/model.ts';
 import { type Differences, readDifferences } from '../../../cgroup/plan/plan.ts';
 import { postponeLowerings } from '../../../cgroup/plan/postponed-lowerings.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { targetKey } from '../../../cgroup/tree/limit-port.ts';
 import { formatLimit } from '../../../cgroup/tree/memory-files.ts';
 import {
   allowance,
@@ -11,7 +12,7 @@ import {
   type WriteBackoff,
 } from '../../../cgroup/write/backoff.ts';
 import { type DriftState, driftAtStart, observeDrift, updateDrift } from '../../../cgroup/write/drift.ts';
-import { type Journal, targetKey } from '../../../cgroup/write/journal.ts';
+import { type Journal } from '../../../cgroup/write/journal.ts';
 import { writesOfTick } from '../../../cgroup/write/reconcile.ts';
 import { type LimitWritePorts, LimitWrites } from '../../act/memory-qos/limit-writes.ts';
 import type { AgentMode } from '../../model/agent-event.ts';
@@ -73,7 +74,7 @@ export class MemoryQosReconciler {
   #rules: MemoryQosRules;
   #limits: WritableLimits | undefined;
   #writes: LimitWrites | undefined;
-  #drift: DriftState = { unsure: new Set(), disputes: new Map() };
+  #drift: DriftState = { unconfirmed: new Set(), histories: new Map() };
   #backoff: WriteBackoff = NO_WRITE_BACKOFF;
   #desired: CachedDesired | undefined;
   readonly #totals = new WriteTotals();
@@ -186,8 +187,8 @@ export class MemoryQosReconciler {
   }
 
   #obstacleOr({ warnings }: Differences): string | undefined {
-    const { obstacle } = this.#backoff;
-    if (obstacle?.part === 'cgroups') return obstacle.sentence;
+    const { blocker } = this.#backoff;
+    if (blocker?.part === 'cgroups') return blocker.sentence;
     const [first, ...others] = warnings;
     const more = others.length === 0 ? '' : ` (and ${others.length} more)`;
     return first === undefined ? undefined : `${first.message}${more}`;
@@ -232,8 +233,8 @@ export class MemoryQosReconciler {
   ): void {
     const { leftAlone, inFlight, atMs } = held;
     const budget = allowance(this.#backoff, this.#rules.maxWritesPerTick, atMs);
-    const putOff = targetsInBackoff(this.#backoff, atMs);
-    const chosen = writesOfTick(differing, { leftAlone, putOff, inFlight, budget });
+    const inBackoff = targetsInBackoff(this.#backoff, atMs);
+    const chosen = writesOfTick(differing, { leftAlone, inBackoff, inFlight, budget });
     const orders = chosen.flatMap((entry) => requestedWrite(entry, this.#deps.tree));
     this.#hasStartedWrites = writes.start(orders) && orders.length > 0;
   }
@@ -245,14 +246,14 @@ export class MemoryQosReconciler {
     const taken = this.#writes.take();
     const { results, notBegun, journal } = taken;
     this.#drift = updateDrift(this.#drift, results, notBegun);
-    const { backOff, news } = updateBackoff(this.#backoff, { results, journal }, atMs);
-    this.#backoff = backOff;
-    const { obstacle } = backOff;
+    const { backoff, toReport } = updateBackoff(this.#backoff, { results, journal }, atMs);
+    this.#backoff = backoff;
+    const { blocker } = backoff;
     if (journal !== undefined) {
-      await reporter.trouble('journal', obstacle?.part === 'journal' ? obstacle.sentence : undefined);
+      await reporter.trouble('journal', blocker?.part === 'journal' ? blocker.sentence : undefined);
     }
     const counts = this.#totals.add(taken);
-    if (news.length === 0) return;
-    await reporter.events([...news.map(writeEvent), { kind: 'plan-applied', ...counts, wanted: 0 }]);
+    if (toReport.length === 0) return;
+    await reporter.events([...toReport.map(writeEvent), { kind: 'plan-applied', ...counts, wanted: 0 }]);
   }
 }

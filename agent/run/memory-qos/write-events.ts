@@ -1,8 +1,8 @@
 import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { targetKey } from '../../../cgroup/tree/limit-port.ts';
 import type { WriteResult } from '../../../cgroup/write/apply.ts';
 import type { Drift } from '../../../cgroup/write/drift.ts';
-import { targetKey } from '../../../cgroup/write/journal.ts';
 import type { LocatedEntry } from '../../../cgroup/write/reconcile.ts';
 import type { FinishedWrites, RequestedWrite } from '../../act/memory-qos/limit-writes.ts';
 import type { AgentEvent, LimitOwner } from '../../model/agent-event.ts';

@@ -48,7 +48,7 @@ export class Replay {
   }
 
   /** Observations must be passed in chronological order. */
-  look(observation: Observation): ReplayedTick {
+  tick(observation: Observation): ReplayedTick {
     const before = withoutUnlisted(this.#state, observation, this.#policy);
     const { state, decision } = decideEviction(before, observation, this.#policy);
     // The kubelet keeps no record of the pods that it evicted.

@@ -98,7 +98,9 @@ describe('a held cgroup', () => {
   it('has a file read to its end, however much the kernel hands out at a time', () => {
     const pids = Array.from({ length: 40_000 }, (_, index) => `${index + 1}\n`).join('');
     writeFileSync(name(`${POD}/cgroup.procs`), pids);
-    const pages = mountWith({ readOn: (fd, buffer) => SYSTEM_CALLS.readOn(fd, buffer.subarray(0, 4096)) });
+    const pages = mountWith({
+      readNext: (fd, buffer) => SYSTEM_CALLS.readNext(fd, buffer.subarray(0, 4096)),
+    });
     for (const held of [hold(), hold(pages)]) {
       expect(held.read('cgroup.procs')).toEqual({ kind: 'read', text: pids });
       held.release();
@@ -257,9 +259,9 @@ describe('a control file is left alone', () => {
 
   it('when the system does not let it be read, written, or listed', async () => {
     const failing = mountWith({
-      readOn: throwing('EIO'),
+      readNext: throwing('EIO'),
       writeNow: throwing('EACCES'),
-      folders: throwing('EACCES'),
+      directories: throwing('EACCES'),
     });
     const held = hold(failing);
     expect(held.read('cgroup.procs')).toEqual({
@@ -281,7 +283,7 @@ describe('a control file is left alone', () => {
   });
 
   it('when it has no end', () => {
-    const held = hold(mountWith({ readOn: (_, buffer) => buffer.length }));
+    const held = hold(mountWith({ readNext: (_, buffer) => buffer.length }));
     expect(held.read('cgroup.procs')).toEqual({
       kind: 'failed',
       code: 'EFBIG',
@@ -292,7 +294,7 @@ describe('a control file is left alone', () => {
 
   it('when the cgroup went away under it', () => {
     const held = hold(
-      mountWith({ readOn: throwing('ENODEV'), stat: (fd) => ({ ...SYSTEM_CALLS.stat(fd), links: 0n }) }),
+      mountWith({ readNext: throwing('ENODEV'), stat: (fd) => ({ ...SYSTEM_CALLS.stat(fd), links: 0n }) }),
     );
     expect(held.read('cgroup.procs')).toEqual({
       kind: 'vanished',

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { readDifferences } from '../../../cgroup/plan/plan.ts';
 import { postponeLowerings, tierSumKeys } from '../../../cgroup/plan/postponed-lowerings.ts';
-import { targetKey } from '../../../cgroup/write/journal.ts';
+import { targetKey } from '../../../cgroup/tree/limit-port.ts';
 import { LiteralTree } from '../../fakes/files/literal-tree.ts';
 import { want } from '../../fakes/memory-qos/harness.ts';
 

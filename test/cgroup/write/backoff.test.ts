@@ -28,17 +28,17 @@ type Step = [nowMs: number, results: readonly WriteResult<LimitWrite>[], journal
 
 /** The state after the steps, and how many results of each were news. */
 function after(...steps: readonly Step[]): {
-  readonly backOff: WriteBackoff;
-  readonly news: readonly number[];
+  readonly backoff: WriteBackoff;
+  readonly toReport: readonly number[];
 } {
-  let backOff = NO_WRITE_BACKOFF;
-  const news: number[] = [];
+  let backoff = NO_WRITE_BACKOFF;
+  const toReport: number[] = [];
   for (const [nowMs, results, journal] of steps) {
-    const noted = updateBackoff(backOff, { results, journal }, nowMs);
-    backOff = noted.backOff;
-    news.push(noted.news.length);
+    const noted = updateBackoff(backoff, { results, journal }, nowMs);
+    backoff = noted.backoff;
+    toReport.push(noted.toReport.length);
   }
-  return { backOff, news };
+  return { backoff, toReport };
 }
 
 const NO_SPACE: JournalFailure = { code: 'ENOSPC', message: 'no space left' };
@@ -47,48 +47,48 @@ const NOT_KEPT = 'nothing is written, since the old values cannot be journalled:
 describe('a place that could not be written', () => {
   it('waits five seconds, then twice as long each time, up to five minutes', () => {
     const waits: number[] = [];
-    let backOff = NO_WRITE_BACKOFF;
+    let backoff = NO_WRITE_BACKOFF;
     let nowMs = 1000;
     for (let failures = 0; failures < 8; failures += 1) {
-      backOff = updateBackoff(backOff, { results: [failed('k', 'EBUSY')], journal: 'kept' }, nowMs).backOff;
-      const { untilMs = 0 } = backOff.targets.get('k/memory.min') ?? {};
+      backoff = updateBackoff(backoff, { results: [failed('k', 'EBUSY')], journal: 'kept' }, nowMs).backoff;
+      const { untilMs = 0 } = backoff.targets.get('k/memory.min') ?? {};
       waits.push(untilMs - nowMs);
-      expect(targetsInBackoff(backOff, untilMs - 1)).toEqual(new Set(['k/memory.min']));
-      expect(targetsInBackoff(backOff, untilMs)).toEqual(new Set());
+      expect(targetsInBackoff(backoff, untilMs - 1)).toEqual(new Set(['k/memory.min']));
+      expect(targetsInBackoff(backoff, untilMs)).toEqual(new Set());
       nowMs = untilMs;
     }
     expect(waits).toEqual([5000, 10_000, 20_000, 40_000, 80_000, 160_000, 300_000, 300_000]);
   });
 
   it('is reported once, and again when it is another failure or another value', () => {
-    const { news } = after(
+    const { toReport } = after(
       [0, [failed('k', 'EBUSY')]],
       [9000, [failed('k', 'EBUSY')]],
       [90_000, [failed('k', 'EINVAL')]],
       [190_000, [failed('k', 'EINVAL', '8192')]],
       [290_000, [failed('k', 'EINVAL', '8192')]],
     );
-    expect(news).toEqual([1, 0, 1, 1, 0]);
+    expect(toReport).toEqual([1, 0, 1, 1, 0]);
   });
 
   it.each(['written', 'vanished'] as const)('waits no more once it is %s, which is news', (outcome) => {
-    const { backOff, news } = after([0, [failed('k', 'EBUSY')]], [9000, [ended('k', outcome)]]);
-    expect(backOff).toEqual(NO_WRITE_BACKOFF);
-    expect(news).toEqual([1, 1]);
+    const { backoff, toReport } = after([0, [failed('k', 'EBUSY')]], [9000, [ended('k', outcome)]]);
+    expect(backoff).toEqual(NO_WRITE_BACKOFF);
+    expect(toReport).toEqual([1, 1]);
   });
 
   it('is forgotten when its wait ended five minutes ago and it was not tried again', () => {
     const start: Step = [0, [failed('k', 'EBUSY')]];
-    expect(after(start, [304_999, []]).backOff.targets.size).toBe(1);
-    expect(after(start, [305_000, []]).backOff.targets.size).toBe(0);
+    expect(after(start, [304_999, []]).backoff.targets.size).toBe(1);
+    expect(after(start, [305_000, []]).backoff.targets.size).toBe(0);
   });
 
   it('does not keep others from being written when the value was what the system did not like', () => {
     const codes = ['EINVAL', 'EBUSY', 'EREADBACK', 'EIO'];
-    const { backOff } = after([0, codes.map((code, index) => failed(`k${index}`, code))]);
-    expect(backOff.obstacle).toBeUndefined();
-    expect(backOff.targets.size).toBe(4);
-    expect(allowance(backOff, 64, 1)).toBe(64);
+    const { backoff } = after([0, codes.map((code, index) => failed(`k${index}`, code))]);
+    expect(backoff.blocker).toBeUndefined();
+    expect(backoff.targets.size).toBe(4);
+    expect(allowance(backoff, 64, 1)).toBe(64);
   });
 });
 
@@ -97,17 +97,17 @@ describe('a tree that cannot be written', () => {
     Array.from({ length: count }, (_, index) => failed(`k${from + index}`, 'EROFS'));
 
   it('is what three refusals in a row mean, in one batch or in several', () => {
-    const obstacle = { part: 'cgroups', sentence: 'k2 says EROFS', untilMs: 5007, forMs: 5000 };
-    expect(after([7, refused(2)]).backOff.obstacle).toBeUndefined();
-    expect(after([7, refused(3)]).backOff.obstacle).toEqual(obstacle);
+    const blocker = { part: 'cgroups', sentence: 'k2 says EROFS', untilMs: 5007, forMs: 5000 };
+    expect(after([7, refused(2)]).backoff.blocker).toBeUndefined();
+    expect(after([7, refused(3)]).backoff.blocker).toEqual(blocker);
     const several = after([1, refused(1)], [2, refused(1, 1)], [7, refused(1, 2)]);
-    expect(several.backOff.obstacle).toEqual(obstacle);
-    expect(several.news).toEqual([1, 1, 1]);
+    expect(several.backoff.blocker).toEqual(blocker);
+    expect(several.toReport).toEqual([1, 1, 1]);
   });
 
   it.each(['EROFS', 'EACCES', 'EPERM'])('counts %s as a refusal', (code) => {
     expect(isRefusal(failed('k', code))).toBe(true);
-    expect(after([0, ['a', 'b', 'c'].map((cgroup) => failed(cgroup, code))]).backOff.obstacle).toBeDefined();
+    expect(after([0, ['a', 'b', 'c'].map((cgroup) => failed(cgroup, code))]).backoff.blocker).toBeDefined();
   });
 
   it('is no refusal that a write went well, or failed otherwise', () => {
@@ -118,22 +118,22 @@ describe('a tree that cannot be written', () => {
   it('does not mean it when one was written in between; a cgroup that is gone says nothing', () => {
     const [first, second, third] = refused(3);
     const rows = (between: WriteResult<LimitWrite>) =>
-      after([0, [first, second, between, third].filter((result) => result !== undefined)]).backOff;
-    expect(rows(ended('x', 'written'))).toMatchObject({ obstacle: undefined, consecutiveRefusals: 1 });
+      after([0, [first, second, between, third].filter((result) => result !== undefined)]).backoff;
+    expect(rows(ended('x', 'written'))).toMatchObject({ blocker: undefined, consecutiveRefusals: 1 });
     expect(rows(ended('x', 'vanished'))).toMatchObject({
-      obstacle: { part: 'cgroups' },
+      blocker: { part: 'cgroups' },
       consecutiveRefusals: 3,
     });
   });
 
   it('is tried with one write after the wait, waits twice as long, and says the same', () => {
     const first = after([0, refused(3)]);
-    expect(allowance(first.backOff, 64, 4999)).toBe(0);
-    expect(allowance(first.backOff, 64, 5000)).toBe(1);
-    expect(allowance(first.backOff, 0, 5000)).toBe(0);
+    expect(allowance(first.backoff, 64, 4999)).toBe(0);
+    expect(allowance(first.backoff, 64, 5000)).toBe(1);
+    expect(allowance(first.backoff, 0, 5000)).toBe(0);
     const second = after([0, refused(3)], [5000, refused(1, 3)]);
-    expect(second.news).toEqual([3, 0]);
-    expect(second.backOff.obstacle).toEqual({
+    expect(second.toReport).toEqual([3, 0]);
+    expect(second.backoff.blocker).toEqual({
       part: 'cgroups',
       sentence: 'k2 says EROFS',
       untilMs: 15_000,
@@ -142,29 +142,29 @@ describe('a tree that cannot be written', () => {
   });
 
   it('does not wait longer for refusals that come while it waits', () => {
-    const { backOff } = after([0, refused(9)], [4999, refused(2, 9)]);
-    expect(backOff.obstacle).toMatchObject({ sentence: 'k2 says EROFS', untilMs: 5000, forMs: 5000 });
+    const { backoff } = after([0, refused(9)], [4999, refused(2, 9)]);
+    expect(backoff.blocker).toMatchObject({ sentence: 'k2 says EROFS', untilMs: 5000, forMs: 5000 });
   });
 
   it('can be written again with the first write that works', () => {
-    const { backOff, news } = after([0, refused(3)], [5000, [ended('k0', 'written')]]);
-    expect(backOff).toMatchObject({ obstacle: undefined, consecutiveRefusals: 0 });
-    expect(allowance(backOff, 64, 5000)).toBe(64);
-    expect(news).toEqual([3, 1]);
+    const { backoff, toReport } = after([0, refused(3)], [5000, [ended('k0', 'written')]]);
+    expect(backoff).toMatchObject({ blocker: undefined, consecutiveRefusals: 0 });
+    expect(allowance(backoff, 64, 5000)).toBe(64);
+    expect(toReport).toEqual([3, 1]);
   });
 });
 
 describe('a journal that cannot be kept', () => {
   it('waits, and says why', () => {
-    const { backOff } = after([0, [], NO_SPACE]);
-    expect(backOff.obstacle).toEqual({ part: 'journal', sentence: NOT_KEPT, untilMs: 5000, forMs: 5000 });
-    expect(allowance(backOff, 64, 4999)).toBe(0);
-    expect(allowance(backOff, 64, 5000)).toBe(1);
+    const { backoff } = after([0, [], NO_SPACE]);
+    expect(backoff.blocker).toEqual({ part: 'journal', sentence: NOT_KEPT, untilMs: 5000, forMs: 5000 });
+    expect(allowance(backoff, 64, 4999)).toBe(0);
+    expect(allowance(backoff, 64, 5000)).toBe(1);
   });
 
   it('waits twice as long the next time, with what it says then', () => {
     const readOnly = { code: 'EROFS', message: 'read-only' };
-    expect(after([0, [], NO_SPACE], [5000, [], readOnly]).backOff.obstacle).toEqual({
+    expect(after([0, [], NO_SPACE], [5000, [], readOnly]).backoff.blocker).toEqual({
       part: 'journal',
       sentence: 'nothing is written, since the old values cannot be journalled: read-only',
       untilMs: 15_000,
@@ -173,14 +173,14 @@ describe('a journal that cannot be kept', () => {
   });
 
   it('is a blocker until it is kept, whatever else is known by then', () => {
-    expect(after([0, [], NO_SPACE], [1, []]).backOff.obstacle).toBeDefined();
-    expect(after([0, [], NO_SPACE], [5000, [failed('k', 'EBUSY')], 'kept']).backOff.obstacle).toBeUndefined();
+    expect(after([0, [], NO_SPACE], [1, []]).backoff.blocker).toBeDefined();
+    expect(after([0, [], NO_SPACE], [5000, [failed('k', 'EBUSY')], 'kept']).backoff.blocker).toBeUndefined();
   });
 
   it('is a different blocker from an unwritable tree, which a journal that is kept does not take away', () => {
     const refusals = ['a', 'b', 'c'].map((cgroup) => failed(cgroup, 'EROFS'));
-    const both = after([0, refusals], [5000, [], NO_SPACE]).backOff.obstacle;
+    const both = after([0, refusals], [5000, [], NO_SPACE]).backoff.blocker;
     expect(both).toEqual({ part: 'journal', sentence: NOT_KEPT, untilMs: 10_000, forMs: 5000 });
-    expect(after([0, refusals], [5000, [], 'kept']).backOff.obstacle).toMatchObject({ part: 'cgroups' });
+    expect(after([0, refusals], [5000, [], 'kept']).backoff.blocker).toMatchObject({ part: 'cgroups' });
   });
 });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
-import type { LimitTarget } from '../../../cgroup/tree/limit-port.ts';
+import { type LimitTarget, targetKey } from '../../../cgroup/tree/limit-port.ts';
 import type { MemoryFile } from '../../../cgroup/tree/memory-files.ts';
 import type { Outcome, WriteResult } from '../../../cgroup/write/apply.ts';
 import {
@@ -11,7 +11,7 @@ import {
   observeDrift,
   updateDrift,
 } from '../../../cgroup/write/drift.ts';
-import { emptyJournal, type JournalRecord, recordWrites, targetKey } from '../../../cgroup/write/journal.ts';
+import { emptyJournal, type JournalRecord, recordWrites } from '../../../cgroup/write/journal.ts';
 
 const MINUTE = 60_000;
 const CGROUP = 'kubepods/pod1';
@@ -38,8 +38,8 @@ function record(changes: Partial<JournalRecord> = {}): JournalRecord {
   return { cgroup: CGROUP, file: 'memory.low', inode: 7n, before: '0\n', written: '4096', ...changes };
 }
 
-const NOTHING: DriftState = { unsure: new Set(), disputes: new Map() };
-const UNSURE: DriftState = { unsure: new Set([KEY]), disputes: new Map() };
+const NOTHING: DriftState = { unconfirmed: new Set(), histories: new Map() };
+const UNSURE: DriftState = { unconfirmed: new Set([KEY]), histories: new Map() };
 
 interface Looked extends Partial<DriftObservation> {
   readonly record?: JournalRecord | undefined;
@@ -150,8 +150,8 @@ describe('writes that may not have happened', () => {
   it('are all of the journal at the start', () => {
     const journal = recordWrites(emptyJournal(null), [record(), record({ file: 'memory.high' })]);
     expect(driftAtStart(journal)).toEqual({
-      unsure: new Set([KEY, `${CGROUP}/memory.high`]),
-      disputes: new Map(),
+      unconfirmed: new Set([KEY, `${CGROUP}/memory.high`]),
+      histories: new Map(),
     });
   });
 
@@ -168,7 +168,7 @@ describe('writes that may not have happened', () => {
     ],
     ['the journal has it no more', tick('0', { records: new Map() }), false],
   ])('stay so or not when %s', (_, seen, stays) => {
-    expect(observeDrift(UNSURE, seen, 0).state.unsure.has(KEY)).toBe(stays);
+    expect(observeDrift(UNSURE, seen, 0).state.unconfirmed.has(KEY)).toBe(stays);
   });
 
   it.each<[Outcome, boolean]>([
@@ -177,12 +177,14 @@ describe('writes that may not have happened', () => {
     ['vanished', false],
   ])('a write that has %s', (outcome, isUnsure) => {
     for (const state of [NOTHING, UNSURE]) {
-      expect(updateDrift(state, [result(outcome)], []).unsure.has(KEY)).toBe(isUnsure);
+      expect(updateDrift(state, [result(outcome)], []).unconfirmed.has(KEY)).toBe(isUnsure);
     }
   });
 
   it('and one that was journalled and not begun', () => {
-    expect(updateDrift(NOTHING, [], [{ cgroup: CGROUP, file: 'memory.low' }]).unsure).toEqual(new Set([KEY]));
+    expect(updateDrift(NOTHING, [], [{ cgroup: CGROUP, file: 'memory.low' }]).unconfirmed).toEqual(
+      new Set([KEY]),
+    );
   });
 
   it('changes nothing when nothing has ended', () => {
@@ -268,10 +270,10 @@ describe('a conflict with another writer', () => {
 
   it('is forgotten, all of it, when it is long over', () => {
     const { state } = fight([0, 1, 2, 3]);
-    expect(observeDrift(state, tick('4096'), 73 * MINUTE - 1).state.disputes.size).toBe(1);
+    expect(observeDrift(state, tick('4096'), 73 * MINUTE - 1).state.histories.size).toBe(1);
     expect(observeDrift(state, tick('4096'), 73 * MINUTE).state).toEqual(NOTHING);
     const one = fight([0]).state;
-    expect(observeDrift(one, tick('4096'), 5 * MINUTE - 1).state.disputes.size).toBe(1);
+    expect(observeDrift(one, tick('4096'), 5 * MINUTE - 1).state.histories.size).toBe(1);
     expect(observeDrift(one, tick('4096'), 5 * MINUTE).state).toEqual(NOTHING);
   });
 

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { targetKey } from '../../../cgroup/tree/limit-port.ts';
 import type { MemoryFile } from '../../../cgroup/tree/memory-files.ts';
 import {
   emptyJournal,
@@ -10,7 +11,6 @@ import {
   pruneJournal,
   recordWrites,
   removeRecords,
-  targetKey,
 } from '../../../cgroup/write/journal.ts';
 
 const BOOT = '7b0d1bd6-0c4e-4f0c-9f5f-5d6f8c7b1a01';

@@ -28,7 +28,7 @@ const NONE: ReadonlySet<string> = new Set();
 function chosen(limits: Partial<ReconcileLimits>): readonly string[] {
   return writesOfTick(DIFFERING, {
     leftAlone: NONE,
-    putOff: NONE,
+    inBackoff: NONE,
     inFlight: NONE,
     budget: 64,
     ...limits,
@@ -50,7 +50,7 @@ describe('what is written in one tick', () => {
     ],
     [
       'not what failed a while ago',
-      { putOff: new Set(['k/b/memory.high']) },
+      { inBackoff: new Set(['k/b/memory.high']) },
       [...ALL.slice(0, 3), 'k/b low', 'k low'],
     ],
     [
@@ -65,7 +65,7 @@ describe('what is written in one tick', () => {
     ],
     [
       'what is passed over does not count as written',
-      { budget: 1, leftAlone: new Set(['k/memory.min']), putOff: new Set(['k/a/memory.min']) },
+      { budget: 1, leftAlone: new Set(['k/memory.min']), inBackoff: new Set(['k/a/memory.min']) },
       ['k/a high'],
     ],
     ['a lowering waits for the one before it', { inFlight: new Set(['k/b/memory.low']) }, ALL.slice(0, 4)],
@@ -74,7 +74,7 @@ describe('what is written in one tick', () => {
   });
 
   it('gives the entries themselves', () => {
-    const [first] = writesOfTick(DIFFERING, { leftAlone: NONE, putOff: NONE, inFlight: NONE, budget: 1 });
+    const [first] = writesOfTick(DIFFERING, { leftAlone: NONE, inBackoff: NONE, inFlight: NONE, budget: 1 });
     expect(first).toBe(DIFFERING[0]);
   });
 });

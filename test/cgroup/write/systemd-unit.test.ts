@@ -1,11 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import { isKept, type Kept, PROPERTIES_OF_INTEREST, unitChange } from '../../../cgroup/write/systemd-unit.ts';
+import {
+  isKept,
+  PROPERTIES_OF_INTEREST,
+  type StoredProperties,
+  unitChange,
+} from '../../../cgroup/write/systemd-unit.ts';
 
 const INFINITY = 18446744073709551615n;
 const MIB = 1_048_576n;
 
 /** What systemd keeps for a unit that nobody has set anything of. */
-const NOTHING_SET: Kept = new Map<string, bigint | string>([
+const NOTHING_SET: StoredProperties = new Map<string, bigint | string>([
   ['MemoryMin', 0n],
   ['MemoryLow', 0n],
   ['MemoryHigh', INFINITY],
@@ -23,7 +28,7 @@ const NEW_CGROUP = {
 const HIGH = { file: 'memory.high', limit: 64n * MIB, pageSizeBytes: 4096 } as const;
 const SET_HIGH = { name: 'MemoryHigh', value: 64n * MIB };
 
-function keeping(...kept: readonly (readonly [string, bigint | string])[]): Kept {
+function keeping(...kept: readonly (readonly [string, bigint | string])[]): StoredProperties {
   return new Map([...NOTHING_SET, ...kept]);
 }
 

@@ -19,7 +19,7 @@ import { FakeJournal, FakeLimitFiles } from '../../fakes/memory-qos/limit-files.
 class TwoWays extends FakeLimitFiles {
   readonly asked: (LimitWriter | undefined)[] = [];
 
-  wayOf({ cgroup }: PinnedLimitTarget): Promise<WriteRoute> {
+  routeOf({ cgroup }: PinnedLimitTarget): Promise<WriteRoute> {
     return Promise.resolve(
       cgroup === 'k.slice' ? { writer: 'systemd' } : { writer: 'cgroupfs', because: 'no unit' },
     );

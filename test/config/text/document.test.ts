@@ -37,15 +37,15 @@ describe('readDocuments of JSON', () => {
 
   it('knows where keys and items stand', () => {
     const document = documentOf('{\n  "a": {"b": [10, {"c": 1}]},\n  "d": 2\n}');
-    expect(document.placeOf([])).toEqual({ line: 1, column: 1 });
-    expect(document.placeOf(['a'])).toEqual({ line: 2, column: 3 });
-    expect(document.placeOf(['a', 'b'])).toEqual({ line: 2, column: 9 });
-    expect(document.placeOf(['a', 'b', 0])).toEqual({ line: 2, column: 15 });
-    expect(document.placeOf(['a', 'b', 1])).toEqual({ line: 2, column: 19 });
-    expect(document.placeOf(['a', 'b', 1, 'c'])).toEqual({ line: 2, column: 20 });
-    expect(document.placeOf(['d'])).toEqual({ line: 3, column: 3 });
-    expect(document.placeOf(['x'])).toBeUndefined();
-    expect(document.placeOf(['a', 'x', 'c'])).toBeUndefined();
+    expect(document.positionOf([])).toEqual({ line: 1, column: 1 });
+    expect(document.positionOf(['a'])).toEqual({ line: 2, column: 3 });
+    expect(document.positionOf(['a', 'b'])).toEqual({ line: 2, column: 9 });
+    expect(document.positionOf(['a', 'b', 0])).toEqual({ line: 2, column: 15 });
+    expect(document.positionOf(['a', 'b', 1])).toEqual({ line: 2, column: 19 });
+    expect(document.positionOf(['a', 'b', 1, 'c'])).toEqual({ line: 2, column: 20 });
+    expect(document.positionOf(['d'])).toEqual({ line: 3, column: 3 });
+    expect(document.positionOf(['x'])).toBeUndefined();
+    expect(document.positionOf(['a', 'x', 'c'])).toBeUndefined();
     expect(document.duplicates).toEqual([]);
   });
 
@@ -57,7 +57,7 @@ describe('readDocuments of JSON', () => {
       { path: ['b', 'c', 0, 'd'], line: 2, column: 30 },
       { path: ['a'], line: 3, column: 2 },
     ]);
-    expect(document.placeOf(['a'])).toEqual({ line: 3, column: 2 });
+    expect(document.positionOf(['a'])).toEqual({ line: 3, column: 2 });
   });
 
   it('keeps __proto__ a key like any other', () => {
@@ -71,7 +71,7 @@ describe('readDocuments of JSON', () => {
   it('reads JSON with a byte order mark, tabs and Windows line ends', () => {
     const document = documentOf('\ufeff{\r\n\t"a": 1\r\n}\r\n');
     expect(document.value).toEqual({ a: 1 });
-    expect(document.placeOf(['a'])).toEqual({ line: 2, column: 2 });
+    expect(document.positionOf(['a'])).toEqual({ line: 2, column: 2 });
   });
 
   it('refuses depth without running out of stack', () => {
@@ -83,7 +83,7 @@ describe('readDocuments of JSON', () => {
 
   it('gives no places of a text that is too large to be read twice', () => {
     const document = documentOf(`{"a": 1, "b": "${'x'.repeat(16 * 1024 * 1024)}"}`);
-    expect(document.placeOf(['a'])).toBeUndefined();
+    expect(document.positionOf(['a'])).toBeUndefined();
     expect(document.duplicates).toEqual([]);
   });
 

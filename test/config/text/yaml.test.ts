@@ -131,17 +131,17 @@ describe('YAML as the kubelet reads it', () => {
 
   it('knows where keys and items stand', () => {
     const document = documentOf('# c\na:\n  b: [10, {c: 1}]\nd: &d\n- e\ng: *d\nh: {"i": 1}');
-    expect(document.placeOf([])).toEqual({ line: 2, column: 1 });
-    expect(document.placeOf(['a', 'b'])).toEqual({ line: 3, column: 3 });
-    expect(document.placeOf(['a', 'b', 0])).toEqual({ line: 3, column: 7 });
-    expect(document.placeOf(['a', 'b', 1, 'c'])).toEqual({ line: 3, column: 12 });
-    expect(document.placeOf(['d', 0])).toEqual({ line: 5, column: 3 });
-    expect(document.placeOf(['g', 0])).toEqual({ line: 5, column: 3 });
-    expect(document.placeOf(['h', 'i'])).toEqual({ line: 7, column: 5 });
-    expect(document.placeOf(['x'])).toBeUndefined();
-    expect(document.placeOf(['d', 7])).toBeUndefined();
-    expect(document.placeOf(['d', 'x'])).toBeUndefined();
-    expect(document.placeOf(['a', 'b', 0, 'c'])).toBeUndefined();
+    expect(document.positionOf([])).toEqual({ line: 2, column: 1 });
+    expect(document.positionOf(['a', 'b'])).toEqual({ line: 3, column: 3 });
+    expect(document.positionOf(['a', 'b', 0])).toEqual({ line: 3, column: 7 });
+    expect(document.positionOf(['a', 'b', 1, 'c'])).toEqual({ line: 3, column: 12 });
+    expect(document.positionOf(['d', 0])).toEqual({ line: 5, column: 3 });
+    expect(document.positionOf(['g', 0])).toEqual({ line: 5, column: 3 });
+    expect(document.positionOf(['h', 'i'])).toEqual({ line: 7, column: 5 });
+    expect(document.positionOf(['x'])).toBeUndefined();
+    expect(document.positionOf(['d', 7])).toBeUndefined();
+    expect(document.positionOf(['d', 'x'])).toBeUndefined();
+    expect(document.positionOf(['a', 'b', 0, 'c'])).toBeUndefined();
   });
 
   it('reads several documents, a leading --- and Windows line ends', () => {

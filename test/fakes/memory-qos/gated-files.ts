@@ -1,11 +1,11 @@
-import type {
-  LimitFiles,
-  LimitRead,
-  LimitTarget,
-  LimitWriteResult,
-  PinnedLimitTarget,
+import {
+  type LimitFiles,
+  type LimitRead,
+  type LimitTarget,
+  type LimitWriteResult,
+  type PinnedLimitTarget,
+  targetKey,
 } from '../../../cgroup/tree/limit-port.ts';
-import { targetKey } from '../../../cgroup/write/journal.ts';
 
 /** Limit files of which some writes block, as lowering memory.high does in a kernel, until they are let through. */
 export class GatedFiles implements LimitFiles {

@@ -1,13 +1,14 @@
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import type {
-  LimitFiles,
-  LimitRead,
-  LimitTarget,
-  LimitWriteResult,
-  PinnedLimitTarget,
+import {
+  type LimitFiles,
+  type LimitRead,
+  type LimitTarget,
+  type LimitWriteResult,
+  type PinnedLimitTarget,
+  targetKey,
 } from '../../../cgroup/tree/limit-port.ts';
 import type { JournalFailure, JournalPort } from '../../../cgroup/write/apply.ts';
-import { type Journal, type JournalRecord, recordWrites, targetKey } from '../../../cgroup/write/journal.ts';
+import { type Journal, type JournalRecord, recordWrites } from '../../../cgroup/write/journal.ts';
 
 interface FakeCgroup {
   readonly inode: bigint;

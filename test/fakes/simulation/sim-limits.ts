@@ -1,19 +1,19 @@
 import type { DirectoryRead, FileRead, FileTree } from '../../../cgroup/tree/file-tree.ts';
-import type {
-  LimitFiles,
-  LimitRead,
-  LimitTarget,
-  LimitWriteResult,
-  PinnedLimitTarget,
+import {
+  isMemoryFile,
+  type LimitFiles,
+  type LimitRead,
+  type LimitTarget,
+  type LimitWriteResult,
+  type PinnedLimitTarget,
+  targetKey,
 } from '../../../cgroup/tree/limit-port.ts';
-import { isMemoryFile } from '../../../cgroup/tree/limit-port.ts';
 import type { JournalFailure } from '../../../cgroup/write/apply.ts';
 import {
   type Journal,
   type JournalRecord,
   pruneJournal,
   recordWrites,
-  targetKey,
 } from '../../../cgroup/write/journal.ts';
 import { keptLimit } from '../kernel/kept-limit.ts';
 import type { LimitGroup, SimNode } from './sim-node.ts';

@@ -42,11 +42,11 @@ export class FakeUnits implements UnitManager {
     return this.#units.get(unit)?.kept.get(property);
   }
 
-  lack(): Promise<UnitFailure | undefined> {
+  probe(): Promise<UnitFailure | undefined> {
     return Promise.resolve(this.failure);
   }
 
-  look(unit: string): Promise<({ readonly kind: 'unit' } & UnitState) | UnitFailure> {
+  read(unit: string): Promise<({ readonly kind: 'unit' } & UnitState) | UnitFailure> {
     const known = this.#units.get(unit);
     if (this.failure !== undefined) return Promise.resolve(this.failure);
     return Promise.resolve(

@@ -136,7 +136,7 @@ describe('what cannot be set through systemd', () => {
       'systemd has no such unit',
       `systemd has no unit ${UNIT}`,
       'ENOENT',
-      () => (units = Object.assign(units, { look: () => new FakeUnits(files).look(UNIT) })),
+      () => (units = Object.assign(units, { look: () => new FakeUnits(files).read(UNIT) })),
     ],
     [
       'the unit has another cgroup',
@@ -208,9 +208,9 @@ describe('what cannot be set through systemd', () => {
     units.setFailure = undefined;
     await clock.advance(59_999);
     expect(await limits.write(HIGH, '8192\n')).toMatchObject({ writer: 'cgroupfs', because: DENIED.error });
-    expect(await limits.wayOf(HIGH)).toEqual({ writer: 'cgroupfs', because: DENIED.error });
+    expect(await limits.routeOf(HIGH)).toEqual({ writer: 'cgroupfs', because: DENIED.error });
     await clock.advance(1);
-    expect(await limits.wayOf(HIGH)).toEqual({ writer: 'systemd' });
+    expect(await limits.routeOf(HIGH)).toEqual({ writer: 'systemd' });
     expect(await limits.write(HIGH, '4096\n')).toEqual({ kind: 'written', writer: 'systemd' });
   });
 });
@@ -218,7 +218,7 @@ describe('what cannot be set through systemd', () => {
 it('writes files alone under cgroupfs, and makes no request', async () => {
   setting = 'cgroupfs';
   expect(await limits.write(HIGH, '4096\n')).toEqual({ kind: 'written', writer: 'cgroupfs' });
-  expect(await limits.wayOf(HIGH)).toEqual({ writer: 'cgroupfs' });
+  expect(await limits.routeOf(HIGH)).toEqual({ writer: 'cgroupfs' });
   expect([units.calls, lacks, texts()['memory.high']]).toEqual([[], [], '4096\n']);
 });
 
@@ -235,7 +235,7 @@ it.each([
 ] as const)('says before a write which way it will go (%s, case %#)', async (writer, lack, place, way) => {
   setting = writer;
   units.failure = lack;
-  expect(await limits.wayOf(place)).toEqual(way);
+  expect(await limits.routeOf(place)).toEqual(way);
   expect(lacks).toEqual('because' in way ? [way.because] : []);
 });
 

@@ -42,8 +42,8 @@ describe.skipIf(!HAS_BUS)('systemd over a message bus', () => {
   it('reports the cgroup of a unit, and what it keeps for its files', async () => {
     await systemd().on(bus);
     const manager = unitManager(systemBus);
-    expect(await manager.lack()).toBeUndefined();
-    expect(await manager.look(POD)).toEqual({
+    expect(await manager.probe()).toBeUndefined();
+    expect(await manager.read(POD)).toEqual({
       kind: 'unit',
       cgroup: 'kubepods.slice/kubepods-pod1.slice',
       kept: new Map([
@@ -51,7 +51,7 @@ describe.skipIf(!HAS_BUS)('systemd over a message bus', () => {
         ['MemoryHigh', INFINITY],
       ]),
     });
-    expect(await manager.look('a.scope')).toEqual({
+    expect(await manager.read('a.scope')).toEqual({
       kind: 'unit',
       cgroup: '',
       kept: new Map([['OOMPolicy', 'continue']]),
@@ -85,7 +85,7 @@ describe.skipIf(!HAS_BUS)('systemd over a message bus', () => {
 
   it('has no such unit', async () => {
     await systemd().on(bus);
-    expect(await unitManager(systemBus).look('b.slice')).toEqual({
+    expect(await unitManager(systemBus).read('b.slice')).toEqual({
       kind: 'failed',
       why: 'no-unit',
       error: 'systemd has no unit b.slice',
@@ -117,7 +117,7 @@ describe.skipIf(!HAS_BUS)('systemd over a message bus', () => {
   });
 
   it('is unreachable if its bus name has no owner', async () => {
-    const lack = await unitManager(systemBus).lack();
+    const lack = await unitManager(systemBus).probe();
     expect(lack).toMatchObject({ kind: 'failed', why: 'away' });
     expect(lack?.error).toMatch(/^systemd is not on the system bus \(.*org\.freedesktop\.systemd1.*\)$/);
   });
@@ -125,7 +125,7 @@ describe.skipIf(!HAS_BUS)('systemd over a message bus', () => {
   it('answers with garbage, which is tolerated', async () => {
     await bus.peer('org.freedesktop.systemd1', (call) => Message.newMethodReturn(call, 's', ['nonsense']));
     const manager = unitManager(systemBus);
-    expect(await manager.look(POD)).toEqual({
+    expect(await manager.read(POD)).toEqual({
       kind: 'failed',
       why: 'away',
       error: 'systemd does not answer on the system bus (Invalid object path: nonsense)',
@@ -139,23 +139,23 @@ describe.skipIf(!HAS_BUS)('systemd over a message bus', () => {
         ? Message.newMethodReturn(call, 'o', ['/unit'])
         : Message.newMethodReturn(call, 's', ['nonsense']),
     );
-    expect(await unitManager(systemBus).look(POD)).toEqual({ kind: 'unit', cgroup: '', kept: new Map() });
+    expect(await unitManager(systemBus).read(POD)).toEqual({ kind: 'unit', cgroup: '', kept: new Map() });
   });
 
   it('is away with its bus, at once, and there again with it', async () => {
     await systemd().on(bus);
     const manager = unitManager(systemBus);
-    expect(await manager.lack()).toBeUndefined();
+    expect(await manager.probe()).toBeUndefined();
     await bus.stop();
-    expect(await manager.look(POD)).toMatchObject({ kind: 'failed', why: 'away' });
-    expect(await manager.look(POD)).toEqual({
+    expect(await manager.read(POD)).toMatchObject({ kind: 'failed', why: 'away' });
+    expect(await manager.read(POD)).toEqual({
       kind: 'failed',
       why: 'away',
       error: `systemd does not answer on the system bus (${bus.socket}: connect ENOENT ${bus.socket})`,
     });
     await bus.start();
     await systemd().on(bus);
-    expect(await manager.look(POD)).toMatchObject({ kind: 'unit' });
+    expect(await manager.read(POD)).toMatchObject({ kind: 'unit' });
   });
 
   it('is away where it takes too long to answer, and then not asked again for a while', async () => {
@@ -163,24 +163,24 @@ describe.skipIf(!HAS_BUS)('systemd over a message bus', () => {
     systemBus.close();
     systemBus = new SystemBus(bus.socket, { answerMs: 500, tryAgainMs: 3_600_000 });
     const manager = unitManager(systemBus);
-    expect(await manager.lack()).toBeUndefined();
+    expect(await manager.probe()).toBeUndefined();
     bus.freeze('SIGSTOP');
     const late: unknown = {
       kind: 'failed',
       why: 'away',
       error: 'systemd does not answer on the system bus (GetUnit had no answer for 0.5 s)',
     };
-    expect(await manager.look(POD)).toEqual(late);
+    expect(await manager.read(POD)).toEqual(late);
     bus.freeze('SIGCONT');
-    expect(await manager.look(POD)).toEqual(late);
+    expect(await manager.read(POD)).toEqual(late);
     manager.close();
-    expect(await manager.look(POD)).toMatchObject({ kind: 'unit' });
+    expect(await manager.read(POD)).toMatchObject({ kind: 'unit' });
   });
 });
 
 it('is away where there is no bus', async () => {
   const manager = unitManager(new SystemBus('/nowhere/socket', TIMES));
-  expect(await manager.lack()).toEqual({
+  expect(await manager.probe()).toEqual({
     kind: 'failed',
     why: 'away',
     error: 'systemd does not answer on the system bus (/nowhere/socket: connect ENOENT /nowhere/socket)',

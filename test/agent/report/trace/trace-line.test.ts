@@ -43,7 +43,7 @@ describe('a line of a trace', () => {
       );
       const read = new TraceReader('t', { warn: () => undefined }).read(text, 1);
       const replay = new Replay(policyOf([hard('memory.available', '100Mi')], { compat }));
-      expect(read.ok && replay.look(read.value).evict?.name).toBe(victim);
+      expect(read.ok && replay.tick(read.value).evict?.name).toBe(victim);
     },
   );
 

@@ -17,14 +17,14 @@ const WEB: ReplayedEviction = {
 };
 const MET = { signal: 'memory.available', type: 'hard', value: { quantity: 5n } } as const;
 
-function look(parts: Partial<ReplayedTick> = {}): ReplayedTick {
+function tick(parts: Partial<ReplayedTick> = {}): ReplayedTick {
   return { atMs: 1, conditions: ['MemoryPressure'], thresholdsMet: [MET], evict: WEB, ...parts };
 }
 
 describe('two ticks', () => {
   it('that lead to the same are the same, at whatever time', () => {
-    expect(isSameTick(look(), look({ atMs: 2, evict: { ...WEB }, thresholdsMet: [{ ...MET }] }))).toBe(true);
-    expect(isSameTick(look({ evict: null }), look({ evict: null }))).toBe(true);
+    expect(isSameTick(tick(), tick({ atMs: 2, evict: { ...WEB }, thresholdsMet: [{ ...MET }] }))).toBe(true);
+    expect(isSameTick(tick({ evict: null }), tick({ evict: null }))).toBe(true);
   });
 
   it.each<[string, Partial<ReplayedTick>]>([
@@ -46,8 +46,8 @@ describe('two ticks', () => {
     ['an eviction of another type', { evict: { ...WEB, type: 'soft' } }],
     ['an eviction with another grace', { evict: { ...WEB, gracePeriodSeconds: 2 } }],
   ])('are not the same with %s', (_, parts) => {
-    expect(isSameTick(look(), look(parts))).toBe(false);
-    expect(isSameTick(look(parts), look())).toBe(false);
+    expect(isSameTick(tick(), tick(parts))).toBe(false);
+    expect(isSameTick(tick(parts), tick())).toBe(false);
   });
 
   it.each([
@@ -55,15 +55,15 @@ describe('two ticks', () => {
     [0.1, 0.2, false],
   ])('with shares %d and %d', (a, b, same) => {
     const of = (percentage: number): ReplayedTick =>
-      look({ thresholdsMet: [{ ...MET, value: { percentage } }] });
+      tick({ thresholdsMet: [{ ...MET, value: { percentage } }] });
     expect(isSameTick(of(a), of(b))).toBe(same);
   });
 });
 
 it('counts observations, where they part, and evictions on both sides', () => {
-  const none = look({ evict: null });
-  const three = look({ alsoEvict: [WEB, WEB] });
-  const summary = [[look(), look()] as const, [none, three] as const, [look(), none] as const].reduce(
+  const none = tick({ evict: null });
+  const three = tick({ alsoEvict: [WEB, WEB] });
+  const summary = [[tick(), tick()] as const, [none, three] as const, [tick(), none] as const].reduce(
     (before, [a, b]) => withComparedTick(before, a, b),
     NOTHING_COMPARED,
   );
@@ -76,5 +76,5 @@ it.each([
   ['nodefs.available', true],
   ['imagefs.inodesFree', true],
 ] as const)('%s is a disk: %s', (signal, isDisk) => {
-  expect(isDiskThresholdMet(look({ thresholdsMet: [MET, { ...MET, signal }] }))).toBe(isDisk);
+  expect(isDiskThresholdMet(tick({ thresholdsMet: [MET, { ...MET, signal }] }))).toBe(isDisk);
 });

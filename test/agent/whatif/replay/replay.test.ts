@@ -13,7 +13,7 @@ const USAGE = new Map<string, PodUsage>([
   ['u2', { memoryWorkingSetBytes: MI }],
 ]);
 
-function look(atMs: number, available: string, parts: Partial<Observation> = {}): Observation {
+function tick(atMs: number, available: string, parts: Partial<Observation> = {}): Observation {
   return {
     atMs,
     readings: readingsOf({ 'memory.available': available }, atMs),
@@ -40,16 +40,16 @@ const evicted = (name: string, uid: string, type: 'hard' | 'soft', gracePeriodSe
 
 function replayed(
   policy: ReturnType<typeof policyOf>,
-  looks: readonly Observation[],
+  ticks: readonly Observation[],
 ): readonly ReplayedTick[] {
   const replay = new Replay(policy);
-  return looks.map((one) => replay.look(one));
+  return ticks.map((one) => replay.tick(one));
 }
 
 it('says of each tick what is short, which thresholds are past their grace, and which pod is evicted', () => {
   const policy = policyOf([SOFT, HARD], { maxPodGracePeriodSeconds: 20 });
   expect(
-    replayed(policy, [look(0, '300Mi'), look(1_000, '150Mi'), look(31_000, '150Mi'), look(32_000, '50Mi')]),
+    replayed(policy, [tick(0, '300Mi'), tick(1_000, '150Mi'), tick(31_000, '150Mi'), tick(32_000, '50Mi')]),
   ).toEqual([
     { atMs: 0, conditions: [], thresholdsMet: [], evict: null },
     { atMs: 1_000, conditions: ['MemoryPressure'], thresholdsMet: [], evict: null },
@@ -65,17 +65,17 @@ it('says of each tick what is short, which thresholds are past their grace, and 
 });
 
 it('takes a pod that the trace lists no more for gone', () => {
-  const looks = replayed(policyOf([HARD]), [
-    look(0, '50Mi'),
-    look(1_000, '50Mi'),
-    look(2_000, '50Mi', { pods: [DATABASE] }),
+  const ticks = replayed(policyOf([HARD]), [
+    tick(0, '50Mi'),
+    tick(1_000, '50Mi'),
+    tick(2_000, '50Mi', { pods: [DATABASE] }),
   ]);
-  expect(looks.map(({ evict }) => evict?.name)).toEqual(['web', undefined, 'db']);
+  expect(ticks.map(({ evict }) => evict?.name)).toEqual(['web', undefined, 'db']);
 });
 
 it('evicts at every tick under the rules of the kubelet, which keeps no eviction history', () => {
-  const looks = replayed(policyOf([HARD], { compat: 'kubelet' }), [look(0, '50Mi'), look(1_000, '50Mi')]);
-  expect(looks.map(({ evict }) => evict)).toEqual([
+  const ticks = replayed(policyOf([HARD], { compat: 'kubelet' }), [tick(0, '50Mi'), tick(1_000, '50Mi')]);
+  expect(ticks.map(({ evict }) => evict)).toEqual([
     evicted('web', 'u1', 'hard', 1),
     evicted('web', 'u1', 'hard', 1),
   ]);
@@ -84,7 +84,7 @@ it('evicts at every tick under the rules of the kubelet, which keeps no eviction
 it('names no UID where the pod has none', () => {
   const manifest = podOf({ name: 'm', metadata: { namespace: 'shop' } });
   const policy = policyOf([HARD], { unmeasured: 'evict' });
-  expect(replayed(policy, [look(0, '50Mi', { pods: [manifest] })])[0]?.evict).toEqual({
+  expect(replayed(policy, [tick(0, '50Mi', { pods: [manifest] })])[0]?.evict).toEqual({
     ...evicted('m', 'x', 'hard', 1),
     uid: null,
   });
@@ -108,15 +108,15 @@ const overLimit = (name: string): object => ({
 });
 
 it('names the limit of local storage that a pod is evicted for, one pod a tick', () => {
-  const looks = replayed(policyOf([]), [look(0, '1Gi', { pods: LIMITED, usage: FULL })]);
-  expect(looks).toEqual([{ atMs: 0, conditions: [], thresholdsMet: [], evict: overLimit('a') }]);
-  expect(looks.map(evictionsOf)).toEqual([[overLimit('a')]]);
+  const ticks = replayed(policyOf([]), [tick(0, '1Gi', { pods: LIMITED, usage: FULL })]);
+  expect(ticks).toEqual([{ atMs: 0, conditions: [], thresholdsMet: [], evict: overLimit('a') }]);
+  expect(ticks.map(evictionsOf)).toEqual([[overLimit('a')]]);
 });
 
 it('has the others beside the first where the kubelet takes several in one tick', () => {
   const policy = policyOf([], { compat: 'kubelet' });
-  const looks = replayed(policy, [look(0, '1Gi', { pods: LIMITED, usage: FULL })]);
-  expect(looks).toEqual([
+  const ticks = replayed(policy, [tick(0, '1Gi', { pods: LIMITED, usage: FULL })]);
+  expect(ticks).toEqual([
     {
       atMs: 0,
       conditions: [],
@@ -125,9 +125,9 @@ it('has the others beside the first where the kubelet takes several in one tick'
       alsoEvict: [overLimit('b')],
     },
   ]);
-  expect(looks.map(evictionsOf)).toEqual([[overLimit('a'), overLimit('b')]]);
+  expect(ticks.map(evictionsOf)).toEqual([[overLimit('a'), overLimit('b')]]);
 });
 
 it('shows no eviction for a tick that leads to nothing', () => {
-  expect(replayed(policyOf([HARD]), [look(0, '1Gi')]).map(evictionsOf)).toEqual([[]]);
+  expect(replayed(policyOf([HARD]), [tick(0, '1Gi')]).map(evictionsOf)).toEqual([[]]);
 });
