@@ -121,6 +121,7 @@ describe('metrics', () => {
     expect([...new Set(names)].filter((name) => !/_(?:bucket|sum|count)$/.test(name))).toEqual([
       'nodeqos_build_info',
       'nodeqos_blind_ticks_total',
+      'nodeqos_evictions_limited_total',
       'nodeqos_memory_qos_writes_total',
       'nodeqos_memory_qos_drifts_total',
       'nodeqos_memory_qos_left_alone_total',
@@ -199,6 +200,7 @@ describe('metrics', () => {
     const zeros = await samples('nodeqos_evictions_total{signal="memory.available"');
     expect(zeros).toEqual({
       'nodeqos_evictions_total{signal="memory.available",outcome="gone"}': '0',
+      'nodeqos_evictions_total{signal="memory.available",outcome="unreachable"}': '0',
       'nodeqos_evictions_total{signal="memory.available",outcome="still-there"}': '0',
       'nodeqos_evictions_total{signal="memory.available",outcome="refused"}': '0',
       'nodeqos_evictions_total{signal="memory.available",outcome="dry-run"}': '0',
