@@ -157,6 +157,7 @@ describe('as it should be', () => {
 
   it('a node without pods may have another name', async () => {
     expect(await source().list(end.signal)).toEqual({
+      source: 'api',
       pods: [],
       warnings: [
         {

@@ -307,13 +307,13 @@ describe('looking again', () => {
 
 describe('following', () => {
   it('reports what appears and disappears, a failure while the runtime is unavailable, and the list when it is back', async () => {
-    const update: PodUpdate[] = [];
+    const updates: PodUpdate[] = [];
     const end = new AbortController();
     const feed = source();
     expect(feed.name).toBe(`cri:${server.socket}`);
-    const following = feed.watch((one) => update.push(one), end.signal);
+    const following = feed.watch((one) => updates.push(one), end.signal);
     const last = (): string => {
-      const one = update.at(-1);
+      const one = updates.at(-1);
       if (one === undefined) return 'nothing';
       return one.kind === 'pods' ? one.snapshot.pods.map(({ name }) => name).join() : one.kind;
     };
@@ -337,7 +337,7 @@ describe('following', () => {
     end.abort();
     await following;
     // A runtime that goes may be told twice: as one that breaks off, and as one whose socket is gone.
-    const turns = update.map(({ kind }) => kind).filter((kind, index, all) => kind !== all[index - 1]);
+    const turns = updates.map(({ kind }) => kind).filter((kind, index, all) => kind !== all[index - 1]);
     expect(turns).toEqual(['pods', 'unavailable', 'pods', 'unavailable', 'pods']);
   });
 });

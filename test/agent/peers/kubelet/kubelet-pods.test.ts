@@ -77,7 +77,7 @@ describe('the pods of a kubelet', () => {
   });
 
   it('are none where the kubelet writes null for its list', async () => {
-    expect(await source().list(never())).toEqual({ pods: [], warnings: [] });
+    expect(await source().list(never())).toEqual({ pods: [], warnings: [], source: `kubelet:${server.url}` });
   });
 
   it('are the very list of the last time as long as they are the same, in whatever order', async () => {
