@@ -193,6 +193,17 @@ describe('a pod within its request', () => {
     expect(shop.log.at(-1)).toMatch(/^no eviction is being refused/);
   });
 
+  it('is spared under one standing refusal, also when the backoff ends between two requests', async () => {
+    const shop = new Shop().add('hog', 14_000);
+    shop.node.policy = { ...shop.node.policy, backOffMs: 1000 };
+    shop.api.budgets.add('hog');
+    await shop.run(1);
+    shop.node.stopFile = '/state/stop-evictions';
+    await shop.run(5);
+    const reports = shop.node.events.filter((event) => event.kind === 'trouble' && event.part === 'refusals');
+    expect(reports).toMatchObject([{ over: false }]);
+  });
+
   it('is not evicted for a culprit that stays terminating', async () => {
     const shop = new Shop().add('hog', 14_000);
     shop.api.terminate = ({ name }) => {

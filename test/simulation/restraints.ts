@@ -14,7 +14,7 @@ export function resourceOf(signal: string): string {
   return signal.replace('allocatableMemory', 'memory');
 }
 
-export function isHardMemory({ cause }: EvictionOrder): boolean {
+function isHardMemory({ cause }: EvictionOrder): boolean {
   return (
     cause.kind === 'threshold' &&
     cause.threshold.type === 'hard' &&

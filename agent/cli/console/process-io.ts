@@ -116,7 +116,7 @@ interface NonBlockingStream {
  * Writes without blocking and with a bounded buffer: a starved journald must neither stall the agent nor make it use up
  * the node's memory. Excess lines are dropped and counted.
  */
-export function neverWait(stream: NodeJS.WriteStream): NonBlockingStream {
+function neverWait(stream: NodeJS.WriteStream): NonBlockingStream {
   let dropped = 0;
   return {
     write: (text) => {

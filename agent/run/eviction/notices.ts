@@ -58,7 +58,7 @@ export class EvictionNotices {
 
   /** Reports what blocks evictions, once when it starts and once when it ends, however often a request is retried. */
   async obstacles(
-    { outage, failures, backOffUntilMs, pending }: EvictionState,
+    { outage, failures, backOffUntilMs, pending, pastGrace }: EvictionState,
     stopFile: string | undefined,
   ): Promise<void> {
     await this.#reporter.trouble('stop-file', stopFile === undefined ? undefined : stoppedBy(stopFile).why);
@@ -67,7 +67,10 @@ export class EvictionNotices {
       outage &&
         `cannot evict ${outage.pod}: ${withoutFullStop(outage.why)}; the request is repeated while the need lasts, and no other pod is evicted in its place`,
     );
-    const refused = [...failures].filter(([key, { kind }]) => kind === 'refused' && backOffUntilMs.has(key));
+    // A refusal outlasts a short backoff while the shortage does: the pod may only be waiting for its next turn.
+    const stands = (key: string): boolean =>
+      backOffUntilMs.has(key) || (key === this.#refused && pastGrace.size > 0);
+    const refused = [...failures].filter(([key, { kind }]) => kind === 'refused' && stands(key));
     const isStillRefused = refused.some(([key]) => key === this.#refused);
     const isRetried = pending.some((one) => podKey(one) === this.#refused && one.goneAtMs === undefined);
     if (isStillRefused || isRetried) return;
