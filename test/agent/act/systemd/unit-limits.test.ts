@@ -136,7 +136,7 @@ describe('what cannot be set through systemd', () => {
       'systemd has no such unit',
       `systemd has no unit ${UNIT}`,
       'ENOENT',
-      () => (units = Object.assign(units, { look: () => new FakeUnits(files).read(UNIT) })),
+      () => (units = Object.assign(units, { read: () => new FakeUnits(files).read(UNIT) })),
     ],
     [
       'the unit has another cgroup',
