@@ -101,9 +101,9 @@ describe.skipIf(!canMount).concurrent('run (needs root and unshare -m)', () => {
       const journal = '"$STATE/journal.jsonl"';
       run.inside(`mount --bind ${journal} ${journal}; mount -o remount,ro,bind ${journal}`);
       run.node.setPolicy(0.5);
-      await run.untilTrouble('the old values cannot be kept');
+      await run.untilTrouble('the old values cannot be journalled');
       await run.evicts();
-      expect(run.lines('the old values cannot be kept')).toBe(1);
+      expect(run.lines('the old values cannot be journalled')).toBe(1);
       expect(run.node.changed().filter((key) => !written.includes(key))).toEqual([]);
       run.expectJournalled();
       run.inside(`umount ${journal}`);
