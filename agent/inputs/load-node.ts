@@ -24,8 +24,8 @@ import { type StatsSource, statsSource } from './stats-source.ts';
 
 /** What a command needs besides the configuration. */
 export interface NodeNeeds {
-  /** `status` shows a node without knowing its pods. */
-  readonly pods: 'required' | 'if-known';
+  /** `if-known`: the node may have no pod source. `optional`: one that only the configuration names may also fail. */
+  readonly pods: 'required' | 'if-known' | 'optional';
   /** Ranking from a summary needs no cgroup tree. */
   readonly cgroups: 'required' | 'unless-summary';
   /** Absent: no summary is read. `optional`: a source that only the configuration names may be unavailable. */
@@ -48,6 +48,8 @@ export interface NodeSetup extends PodSetup {
 export interface LoadedNode extends NodeSetup {
   /** All pods of the source, before filtering by node; undefined if there is no source. */
   readonly podSnapshot: PodSnapshot | undefined;
+  /** Why an optional pod source returned no list. */
+  readonly podsFailure?: Failure;
   /** The active pods of this node. */
   readonly pods: readonly Pod[];
   /** A /stats/summary from a file, a kubelet or the capture; undefined if usage comes from the cgroup tree. */
@@ -79,7 +81,12 @@ export async function loadNode(
   if (root !== undefined && needs.cgroups === 'unless-summary' && setup.stats.kind === 'cgroup')
     requireCgroup2(root);
 
-  const podSnapshot = await listPodsOnce(setup, context);
+  const listed = await listPodsOnce(setup, context).catch((error: unknown) => {
+    if (error instanceof Failure && needs.pods === 'optional' && question.pods.source === undefined)
+      return error;
+    throw error;
+  });
+  const podSnapshot = listed instanceof Failure ? undefined : listed;
   if (podSnapshot === undefined && needs.pods === 'required') throw podsNotKnown();
   const { pods = [], warnings = [] } = podSnapshot === undefined ? {} : countedPods(setup, podSnapshot);
 
@@ -88,6 +95,7 @@ export async function loadNode(
   return {
     ...setup,
     podSnapshot,
+    ...(listed instanceof Failure ? { podsFailure: listed } : {}),
     pods,
     summary,
     warnings: [...setup.machineWarnings, ...warnings, ...setup.driverWarnings],

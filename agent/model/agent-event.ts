@@ -130,6 +130,8 @@ export type AgentEvent =
       readonly graceGrantedMs?: number | undefined;
       /** The agent stopped first: the eviction has not failed, it stays pending for the next run. */
       readonly isHandedOver?: boolean;
+      /** The evictor stood in for the configured one. */
+      readonly isFallback?: boolean;
     }
   | ({ readonly kind: 'no-eviction' } & (Withheld | WithheldForTaint))
   | (OomKill & { readonly kind: 'oom-kill' })

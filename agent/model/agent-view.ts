@@ -18,6 +18,8 @@ export interface AgentView {
   readonly psiTrigger?: boolean;
   /** Current errors, one message each; empty if none is known. */
   readonly troubles?: readonly string[];
+  /** Why the last tick evicted no pod for a threshold that is met; absent if there was no such threshold. */
+  readonly withheld?: readonly { readonly signal: string; readonly why: string }[];
 }
 
 /** A threshold's state as the agent reports it; amounts have double precision. */

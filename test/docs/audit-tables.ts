@@ -34,6 +34,7 @@ const ENDED = {
   tookMs: 0,
   graceGrantedMs: 0,
   isHandedOver: true,
+  isFallback: true,
 } as const;
 
 const KINDS: Kinds = {

@@ -139,6 +139,7 @@ describe('trouble with the API server', () => {
       shop.api.trouble = 'down';
       await shop.run(17);
       expect(shop.ended).toEqual(['hog']);
+      expect(shop.log.join()).toContain('no (evictor cri)');
     },
   );
 

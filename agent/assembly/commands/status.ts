@@ -37,7 +37,7 @@ export async function readNodeStatus(
 ): Promise<NodeStatusReport> {
   const node = await loadNode(
     question,
-    { pods: 'if-known', cgroups: 'unless-summary', statistics: 'required' },
+    { pods: 'optional', cgroups: 'unless-summary', statistics: 'required' },
     context,
   );
   const { readings, usage, warnings } = loadReadings(node);
@@ -45,9 +45,13 @@ export async function readNodeStatus(
   const thresholds = evictionThresholds(node.kubelet, node.nodeqos);
   const observed = nodeStatus(readings, thresholds, nodeMemoryPressure(node));
   const known = await withAgent(observed, node, question.listen);
+  // An outage of the pod source is when the agent's state is needed most.
+  const { podsFailure } = node;
+  if (podsFailure !== undefined && known.status.agent?.pid === undefined) throw podsFailure;
+  const ofSource = podsFailure === undefined ? [] : [warning('pods-unavailable', podsFailure.message)];
   return {
     status: known.status,
-    warnings: [...node.warnings, ...ofList, ...warnings, ...known.warnings],
+    warnings: [...node.warnings, ...ofSource, ...ofList, ...warnings, ...known.warnings],
     root: node.root,
     hugepagesBytes: node.machine.hugepagesBytes,
   };

@@ -187,6 +187,7 @@ function agentLines(agent: AgentView | null | undefined, nowMs: number): readonl
         ]
       : []),
     ...(agent.troubles ?? []).map((trouble) => visible(`Agent: trouble with ${trouble}`)),
+    ...(agent.withheld ?? []).map(({ signal, why }) => visible(`Agent: no eviction for ${signal}: ${why}`)),
   ];
 }
 

@@ -50,7 +50,7 @@ export function coverageWarnings(coverage: ListCoverage): readonly Warning[] {
 /** The message for an incomplete pod list. */
 export function incompleteList(unlistedCount: number): string {
   const pods = counted(BigInt(unlistedCount), 'pod runs here that is', 'pods run here that are');
-  return `${pods} not in the list, and cannot be ranked or evicted; check that the list is complete and for this node (kubectl get pods --all-namespaces)`;
+  return `${pods} not in the list, and cannot be ranked or evicted, so the agent spares all pods within their requests; check that the list is complete and for this node (kubectl get pods --all-namespaces)`;
 }
 
 /**

@@ -139,6 +139,7 @@ const agentStateSchema = z.object({
     psiTrigger: z.boolean(),
   }),
   troubles: z.array(z.string()),
+  withheld: z.array(z.object({ signal: z.string(), why: z.string() })).default([]),
 });
 
 /** The identity and state of the agent that responded. */
@@ -158,8 +159,8 @@ function parseAgentState(text: string): AgentStateResponse | undefined {
   }
   const read = agentStateSchema.safeParse(document);
   if (!read.success) return undefined;
-  const { agent, conditions, thresholds, troubles } = read.data;
+  const { agent, conditions, thresholds, troubles, withheld } = read.data;
   const { stateDir, ...known } = agent;
-  const view = { ...known, troubles };
+  const view = { ...known, troubles, ...(withheld.length === 0 ? {} : { withheld }) };
   return { pid: agent.pid, stateDir, memory: { view, conditions, thresholds } };
 }

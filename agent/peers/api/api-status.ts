@@ -20,7 +20,7 @@ export function isDone({ status }: ApiAnswer): boolean {
 /** The server's error message, for the end of one of ours. */
 export function statusText({ status, body }: ApiAnswer): string {
   const message = asString(asRecord(body)?.['message']) ?? '';
-  return message === '' ? `it answers with status ${status}` : shortened(message);
+  return message === '' ? `the server answers with status ${status}` : shortened(message);
 }
 
 /** Truncates a peer's message and drops its full stop. */

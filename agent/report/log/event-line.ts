@@ -190,6 +190,7 @@ function evictionLine({
   graceGrantedMs,
   tookMs,
   isHandedOver,
+  isFallback,
 }: EventOf<'eviction'>): Line {
   const name = podName(order.pod);
   if (isHandedOver === true) {
@@ -214,7 +215,7 @@ function evictionLine({
     case 'unreachable':
       // The outage has its lines as the trouble `evictor`.
       return {
-        level: 'debug',
+        level: isFallback === true ? 'error' : 'debug',
         text: `cannot evict ${name}: ${withoutFullStop(outcome.why)} (evictor ${evictor})`,
       };
     case 'refused':

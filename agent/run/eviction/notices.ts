@@ -65,7 +65,7 @@ export class EvictionNotices {
     await this.#reporter.trouble(
       'evictor',
       outage &&
-        `cannot evict ${outage.pod}: ${withoutFullStop(outage.why)}; the request is repeated while the need lasts, and no other pod is evicted in its place`,
+        `the request to evict ${outage.pod} failed: ${withoutFullStop(outage.why)}; it is repeated while the pod still has to be evicted, and no other pod is evicted in its place`,
     );
     // A refusal outlasts a short backoff while the shortage does: the pod may only be waiting for its next turn.
     const stands = (key: string): boolean =>

@@ -189,6 +189,7 @@ export class EvictionStep {
         reactionMs: eviction.reactionMs,
         tookMs: endedAtMs - startedAtMs,
         graceGrantedMs: eviction.graceGrantedMs,
+        ...(isFallback ? { isFallback } : {}),
         ...(signal.aborted && outcome.kind === 'still-there' ? { isHandedOver: true } : {}),
       });
     }

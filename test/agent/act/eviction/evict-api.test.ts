@@ -149,7 +149,7 @@ describe('the API evictor', () => {
     [
       'it gets another answer',
       { status: 400, body: 'no' },
-      'the API server rejects it: it answers with status 400',
+      'the API server rejects it: the server answers with status 400',
     ],
   ])('is refused at once where %s', async (_, answer, why) => {
     const { outcome, asked } = await play({ tell: [answer] });
@@ -177,10 +177,10 @@ describe('a server that fails', () => {
       refusal(401),
       'the API server at https://10.0.0.1:443 does not accept a token; give nodeqos a service account, or one that its cluster has issued as api.kubeconfig',
     ],
-    ['a timeout of a proxy', { status: 408, body: undefined }, 'it answers with status 408'],
+    ['a timeout of a proxy', { status: 408, body: undefined }, 'the server answers with status 408'],
     ['an error', refusal(503, { message: 'etcdserver: leader changed' }), 'etcdserver: leader changed'],
     ['too many requests', BUSY, 'too many requests, please try again later'],
-    ['a page of something else', { status: 404, body: undefined }, 'it answers with status 404'],
+    ['a page of something else', { status: 404, body: undefined }, 'the server answers with status 404'],
     [
       'nothing',
       noAnswer('the API server at https://10.0.0.1:443 did not answer within 10 s'),

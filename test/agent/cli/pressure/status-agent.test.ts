@@ -110,12 +110,32 @@ describe('status of a node on which an agent runs', () => {
       configurationValid: true,
       psiTrigger: true,
       troubles: ['pods: the list is old'],
+      withheld: record.decision.withheld,
     });
     expect(seen.conditions).toEqual(['DiskPressure', 'MemoryPressure']);
     expect(seen.thresholds[2]?.metSinceMs).toBe(record.wallMs - record.tookMs - 2500);
     expect(seen.thresholds[0]).not.toHaveProperty('metSinceMs');
     expect(seen.warnings).toEqual([]);
     expect(MEMORY_HARD.value).toEqual({ quantity: 104857600n });
+  });
+
+  it('says why no pod is evicted', async () => {
+    lock();
+    const record = ownRecord();
+    const withheld = [{ signal: 'memory.available', why: 'the limit is reached' }] as const;
+    const text = await table(await serve({ ...record, decision: { ...record.decision, withheld } }));
+    expect(text).toContain('Agent: no eviction for memory.available: the limit is reached');
+  });
+
+  it('shows the agent while the pod source is down, and fails only without an agent', async () => {
+    const head = 'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\n';
+    node.write({ 'etc/nodeqos/nodeqos.yaml': `${head}pods: {source: "cri:${node.root}/none.sock"}\n` });
+    expect(await runProgram(['status', '--root', node.root, '--listen', 'none'], new RecordingIo())).toBe(69);
+    lock();
+    expect(await status(await serve(ownRecord()))).toMatchObject({
+      agent: { pid: process.pid },
+      warnings: [{ code: 'pods-unavailable' }],
+    });
   });
 
   it('says it in the table', async () => {
