@@ -118,7 +118,7 @@ function reduced(summary: TextFile | undefined): TextFile | undefined {
   const reading = readDocuments(summary);
   if ('finding' in reading) throw new Failure(EXIT.badData, formatFinding(reading.finding));
   const known = knownFieldsOf(reading.documents[0]?.value ?? null);
-  return { file: summary.file, text: `${stringify(known, undefined, 2) ?? ''}\n` };
+  return { file: summary.file, text: `${stringify(known, undefined, 2)}\n` };
 }
 
 function overridesOf(
