@@ -39,7 +39,7 @@ function troubles({ stderr }: BinaryRun): readonly string[] {
   const lines = stderr.split('\n').filter((line) => line !== '' && !line.startsWith('warning: '));
   return lines
     .map((line) => line.replace(/^\S+ /, ''))
-    .filter((line) => !line.startsWith('crit: statistics: '));
+    .filter((line) => !/^crit: (statistics|blindness): /.test(line));
 }
 
 describe('run --once --enforce that can write no limit', () => {

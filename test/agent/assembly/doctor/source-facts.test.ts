@@ -95,7 +95,7 @@ describe('the sources of a node', () => {
 
   it('an evictor without an endpoint is the only thing reported missing', async () => {
     expect(await told('evictor', 'eviction: {evictor: cri}')).toMatch(
-      /^69 missing: the evictor cri has nobody/,
+      /^69 missing: the evictor cri is unavailable/,
     );
     expect(await told('evictor', 'eviction: {evictor: api}')).toMatch(
       /^69 missing: the evictor api has nobody/,
