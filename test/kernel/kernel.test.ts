@@ -6,7 +6,7 @@ import { prepare } from './machine/prepare.ts';
 
 const MEMORY_MIB = 1792;
 /** A machine that hangs is switched off; one that is slow because others use the processors is not. */
-const LONGEST_MS = 25 * 60_000;
+const LONGEST_MS = 50 * 60_000;
 
 /** A part of the names of the cases that are to be tried; all of them unless it is set. */
 const WANTED = process.env['NODEQOS_KERNEL_CASES'] ?? '';

@@ -21,7 +21,7 @@ export interface AgentState {
 }
 
 /** An emulated machine needs seconds to start a Node. */
-const LONGEST_WAIT_MS = 90_000;
+const LONGEST_WAIT_MS = 180_000;
 
 /** Where an agent answers and what it writes to, and what it is told besides its options. */
 export interface AgentPlaces {

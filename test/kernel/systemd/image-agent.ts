@@ -17,7 +17,7 @@ const MANIFESTS = '/app/manifests';
 const CONFIGURATION = '/run/nodeqos-configuration';
 const LOGS = '/run/nodeqos-logs';
 const ENTRYPOINT = '/usr/bin/nodeqos';
-const LONGEST_WAIT_MS = 90_000;
+const LONGEST_WAIT_MS = 180_000;
 const EXITED = 2;
 /** Numbers of CRI for namespaces: the pod's own, the container's own, the node's. */
 const OF_NODE = 2;

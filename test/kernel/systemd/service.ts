@@ -17,7 +17,7 @@ const AUDIT = '/var/lib/nodeqos/audit.jsonl';
 const KUBELET = '/var/lib/kubelet/config.yaml';
 const SETTINGS = '/etc/nodeqos/nodeqos.yaml.d/50-case.yaml';
 const PODS = '/run/pods.json';
-const LONGEST_WAIT_MS = 90_000;
+const LONGEST_WAIT_MS = 180_000;
 
 /** A line of the journal, with the fields that a case looks at. */
 export interface JournalLine {

@@ -4,7 +4,7 @@ import type { CaseResult, KernelCase } from '../result.ts';
 
 const RESULTS = '/dev/ttyS1';
 /** A case that hangs must not keep the others from being tried. */
-const LONGEST_CASE_MS = 240_000;
+const LONGEST_CASE_MS = 480_000;
 
 /**
  * Runs those cases that the kernel was started for, one after the other, a line of JSON for each to the host. Gives whether

@@ -15,7 +15,7 @@ const PODS = '/run/pods-of-package.json';
 const ORIGINAL = '/run/limits-of-package.json';
 const ADDED = '\n# The administrator was here.\n';
 const LIMITS = ['memory.min', 'memory.low', 'memory.high'] as const;
-const LONGEST_WAIT_MS = 90_000;
+const LONGEST_WAIT_MS = 180_000;
 /** A look comes once a second. */
 const SOME_LOOKS_MS = 3000;
 
