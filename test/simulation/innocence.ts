@@ -2,7 +2,7 @@ import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts
 import type { EvictionOrder } from '../../agent/model/eviction.ts';
 import type { Seen } from '../fakes/simulation/sim-reader.ts';
 import { isFinished, mayGo, nameOf } from './pod-rules.ts';
-import { overRequest } from './reference.ts';
+import { overRequest } from './reference-order.ts';
 
 /**
  * The ninth promise, in its own words and without any memory, so that no backoff, limit or outage can excuse a breach: while

@@ -14,7 +14,8 @@ import { nothingSeen, type Seen } from '../fakes/simulation/sim-reader.ts';
 import { faultsOfBeginning, faultsOfSeeingThrough } from './beginning.ts';
 import { breachOfInnocence } from './innocence.ts';
 import { nameOf } from './pod-rules.ts';
-import { amountOf, type Expected, fresh, isShort, Reference } from './reference.ts';
+import { type Expected, fresh, isShort, Reference } from './reference.ts';
+import { amountOf } from './reference-order.ts';
 import type { Attempt } from './restraints.ts';
 import type { Witness } from './witness.ts';
 

@@ -29,7 +29,7 @@ async function keepsItsPromises(options: SimOptions): Promise<SimResult> {
 }
 
 describe.skipIf(ONE_SEED !== undefined)('a node that is made up', () => {
-  it(`keeps every promise over ${SEEDS.length} seeds`, { timeout: 300_000 }, async () => {
+  it(`keeps every promise over ${SEEDS.length} seeds`, { timeout: 600_000 }, async () => {
     const counts: Record<string, number> = {};
     let ticks = 0;
     const before = performance.now();

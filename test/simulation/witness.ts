@@ -2,7 +2,8 @@ import type { EvictionOrder, PendingEviction, RecentEviction } from '../../agent
 import { amountIn } from '../../config/numbers/percent.ts';
 import type { Seen } from '../fakes/simulation/sim-reader.ts';
 import { isFinished, nameOf } from './pod-rules.ts';
-import { amountOf, atLeast, isOver } from './reference.ts';
+import { atLeast, isOver } from './reference.ts';
+import { amountOf } from './reference-order.ts';
 
 /** An order as it was recorded, and when. */
 export interface Recorded {

@@ -65,7 +65,8 @@ async function round(node: TestNode, shortage: Shortage, index: number): Promise
   await until(() => availableMib() < thresholdMib, 'a threshold that is crossed');
   const crossedMs = Date.now();
   const since = (time: unknown): number => Math.max(0, Date.parse(String(time)) - crossedMs);
-  await until(() => process.says('asked'), 'a process that is asked to end');
+  // While memory goes on falling, the grace can be cut before the process has answered SIGTERM.
+  await until(() => process.says('asked') || !process.isRunning, 'a process that is signalled');
   const signal = Date.now() - crossedMs;
   const begun = await agent.recorded('evicting', index + 1);
   const ended = await agent.recorded('eviction', index + 1);

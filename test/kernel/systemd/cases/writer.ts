@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
-import { readCgroup, sleep, writeCgroup } from '../../guest/machine.ts';
+import { readCgroup, sleep, until, writeCgroup } from '../../guest/machine.ts';
 import type { TestPod } from '../../guest/pod.ts';
 import type { KernelCase, Notes } from '../../guest/result.ts';
 import type { AuditRecord } from '../../guest/running-agent.ts';
@@ -141,6 +141,9 @@ async function goesOnWithoutBus(node: UnitNode): Promise<void> {
     await agent.state(({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
     return writesOf().at(-1);
   };
+  // A write is recorded a tick after its trouble, and until then /state is that of the tick before.
+  const writtenBy = (writer: string) =>
+    until(() => agent.records('write').at(-1)?.['writer'] === writer, `a write through ${writer}`);
   assert.equal((await repaired())?.['writer'], 'systemd');
   try {
     await systemctl('stop', 'dbus.socket', 'dbus.service');
@@ -149,6 +152,7 @@ async function goesOnWithoutBus(node: UnitNode): Promise<void> {
     agent.child.kill('SIGHUP');
     const [trouble] = await agent.recorded('trouble');
     assert.match(String(trouble?.['sentence']), /system bus.*; limits are written directly/);
+    await writtenBy('cgroupfs');
     await agent.state(({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
     const last = agent.records('write').at(-1);
     assert.equal(last?.['writer'], 'cgroupfs');
@@ -163,6 +167,7 @@ async function goesOnWithoutBus(node: UnitNode): Promise<void> {
   const over = (await agent.recorded('trouble', 2))[1];
   assert.equal(over?.['over'], true);
   assert.equal(troubles().length, 2, 'it was told more than once');
+  await writtenBy('systemd');
   await agent.state(({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
   assert.equal(agent.records('write').at(-1)?.['writer'], 'systemd');
 }
