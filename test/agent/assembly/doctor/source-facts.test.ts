@@ -98,7 +98,7 @@ describe('the sources of a node', () => {
       /^69 missing: the evictor cri is unavailable/,
     );
     expect(await told('evictor', 'eviction: {evictor: api}')).toMatch(
-      /^69 missing: the evictor api has nobody/,
+      /^69 missing: the evictor api is unavailable/,
     );
     expect(await told('evictor', 'eviction: {evictor: cgroup}')).toBe('0 ok: cgroup');
   });
