@@ -52,6 +52,7 @@ export class LastGood<T> {
 
   /** Serves a previous cache's value until this cache's own source has been read. */
   adopt({ value, atMs }: { readonly value: T; readonly atMs: number }): void {
+    if (this.#goodAtMs !== undefined) return;
     this.#value = value;
     this.#goodAtMs = atMs;
   }
