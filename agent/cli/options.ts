@@ -27,6 +27,12 @@ export const CONFIGURATION_OPTIONS = {
     requiresArg: true,
     describe: 'Directory of KubeletConfiguration drop-ins (*.conf)',
   },
+  'kubelet-version': {
+    type: 'string',
+    requiresArg: true,
+    describe:
+      "Kubelet release whose rules apply, 1.33 to 1.37 [default: the Node's, the running kubelet's, the newest]",
+  },
   config: {
     type: 'string',
     requiresArg: true,

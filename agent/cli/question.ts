@@ -1,4 +1,5 @@
 import { type CgroupDriver, type MemoryReservationPolicy } from '../../config/kubelet/settings.ts';
+import { NEWEST_MINOR, OLDEST_MINOR, parseMinor } from '../../config/kubelet/version.ts';
 import { parseDuration } from '../../config/numbers/duration.ts';
 import { parseQuantity, quantityToInteger } from '../../config/numbers/quantity.ts';
 import { type Parsed } from '../../config/result.ts';
@@ -15,6 +16,7 @@ export interface NodeArguments {
   readonly config?: string | undefined;
   readonly kubeletConfig?: string | undefined;
   readonly kubeletConfigDir?: string | undefined;
+  readonly kubeletVersion?: string | undefined;
   readonly node?: string | undefined;
   readonly memoryCapacity?: string | undefined;
   readonly pageSize?: string | undefined;
@@ -35,7 +37,8 @@ export function nodeQuestion(args: NodeArguments): NodeQuestion {
 
 /** `nodeQuestion` for a command that cannot run offline. */
 export function onNodeQuestion(args: NodeArguments): OnNodeQuestion {
-  const { memoryCapacityBytes, pageSizeBytes, throttlingFactor, stats } = parseAll({
+  const { memoryCapacityBytes, pageSizeBytes, throttlingFactor, stats, files } = parseAll({
+    files: () => configurationFiles(args),
     memoryCapacityBytes: () => ifGiven(args.memoryCapacity, capacityOf),
     pageSizeBytes: () => ifGiven(args.pageSize, pageSizeOf),
     throttlingFactor: () => ifGiven(args.throttlingFactor, factorOf),
@@ -44,7 +47,7 @@ export function onNodeQuestion(args: NodeArguments): OnNodeQuestion {
   const cgroupDriver = args.cgroupDriver === 'auto' ? undefined : args.cgroupDriver;
   return {
     location: { root: args.root ?? '/', cgroupRoot: args.cgroupRoot },
-    files: configurationFiles(args),
+    files,
     machine: { nodeFile: args.node, memoryCapacityBytes, pageSizeBytes, cgroupDriver },
     policy: {
       ...present('throttlingFactor', throttlingFactor),
@@ -57,7 +60,21 @@ export function onNodeQuestion(args: NodeArguments): OnNodeQuestion {
 }
 
 export function configurationFiles(args: NodeArguments): ConfigurationFiles {
-  return { nodeqos: args.config, kubelet: args.kubeletConfig, kubeletDropIns: args.kubeletConfigDir };
+  return {
+    nodeqos: args.config,
+    kubelet: args.kubeletConfig,
+    kubeletDropIns: args.kubeletConfigDir,
+    kubeletMinor: ifGiven(args.kubeletVersion, kubeletMinorOf),
+  };
+}
+
+function kubeletMinorOf(text: string): number {
+  const minor = parseMinor(text);
+  if (minor !== undefined && minor >= OLDEST_MINOR && minor <= NEWEST_MINOR) return minor;
+  throw new Failure(
+    EXIT.usage,
+    `--kubelet-version ${text}: give a release from 1.${OLDEST_MINOR} to 1.${NEWEST_MINOR}, such as 1.34 or v1.34.3`,
+  );
 }
 
 /** Runs every parser, even after one has failed, and throws their messages as one Failure 64. */

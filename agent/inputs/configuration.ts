@@ -4,6 +4,7 @@ import { type KubeletSettings } from '../../config/kubelet/settings.ts';
 import { readNodeQosConfiguration } from '../../config/nodeqos/read.ts';
 import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
 import { EXIT, Failure } from '../exit.ts';
+import type { NodeObject } from '../model/node.ts';
 import {
   type ConfigurationFileOptions,
   type ConfigurationTexts,
@@ -11,6 +12,7 @@ import {
   readNodeQosFiles,
 } from '../observe/files/configuration-files.ts';
 import { present } from '../observe/files/present.ts';
+import { kubeletVersionOf } from './kubelet-version.ts';
 import { type ConfigurationFiles, type LoadContext, type OnNodeQuestion } from './question.ts';
 import { type InputRoot } from './root.ts';
 
@@ -31,13 +33,16 @@ export function loadConfiguration(
   files: ConfigurationFiles,
   root: InputRoot | undefined,
   context: LoadContext,
+  node?: NodeObject,
 ): Configuration {
   const nodeqosTexts = nodeqosConfigurationTexts(files, root);
   const nodeqosReading = readNodeQosConfiguration(nodeqosTexts.main, nodeqosTexts.dropIns);
   const nodeqos = validSettings(nodeqosReading.settings, nodeqosReading.errors);
 
   const kubeletTexts = kubeletConfigurationTexts(files, root, nodeqos);
-  const kubeletReading = readKubeletConfiguration(kubeletTexts.main, kubeletTexts.dropIns);
+  const kubeletReading = readKubeletConfiguration(kubeletTexts.main, kubeletTexts.dropIns, {
+    version: kubeletVersionOf(files, node),
+  });
   const kubelet = validSettings(kubeletReading.settings, kubeletReading.errors);
 
   for (const finding of [...nodeqosReading.warnings, ...kubeletReading.warnings])

@@ -77,7 +77,7 @@ export async function loadNode(
 ): Promise<LoadedNode> {
   const root = question.location && (await loadRoot(question.location));
   if (root !== undefined && needs.cgroups === 'required') requireCgroup2(root);
-  const setup = loadSetup(question, root, loadConfiguration(question.files, root, context));
+  const setup = loadSetup(question, root, (node) => loadConfiguration(question.files, root, context, node));
   if (root !== undefined && needs.cgroups === 'unless-summary' && setup.stats.kind === 'cgroup')
     requireCgroup2(root);
 
@@ -106,10 +106,11 @@ export async function loadNode(
 export function loadSetup(
   question: NodeQuestion,
   root: InputRoot | undefined,
-  configuration: Configuration,
+  configurationFor: (node: NodeObject | undefined) => Configuration,
 ): NodeSetup {
-  const { kubelet, nodeqos } = configuration;
   const nodeObject = nodeObjectOf(question.machine, root?.captured);
+  const configuration = configurationFor(nodeObject);
+  const { kubelet, nodeqos } = configuration;
   const machine = machineOf(question.machine, root, nodeObject, root?.captured);
   const { driver, warnings: driverWarnings } = driverOf(question.machine, root, kubelet);
   return {

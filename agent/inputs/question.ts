@@ -36,6 +36,8 @@ export interface ConfigurationFiles {
   readonly nodeqos?: string | undefined;
   readonly kubelet?: string | undefined;
   readonly kubeletDropIns?: string | undefined;
+  /** The kubelet release that the files are for, 34 for 1.34; overrides the detected one. */
+  readonly kubeletMinor?: number | undefined;
 }
 
 /** Each overrides what is detected, and what a capture was made with. */

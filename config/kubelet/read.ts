@@ -9,6 +9,8 @@ import { KUBELET_FIELDS } from './fields.ts';
 import { checkRules, enforcedKeys, readReserved, statedGate } from './rules.ts';
 import type { KubeletSettings } from './settings.ts';
 import { checkShape } from './shape.ts';
+import type { KubeletVersion } from './version.ts';
+import { configzSource } from './wrappers.ts';
 
 const IDENTITY = { apiVersion: 'kubelet.config.k8s.io/v1beta1', kind: 'KubeletConfiguration' };
 
@@ -27,6 +29,7 @@ export interface KubeletReading {
 export function readKubeletConfiguration(
   main: TextFile | undefined,
   dropIns: readonly TextFile[],
+  { version }: { readonly version?: KubeletVersion | undefined } = {},
 ): KubeletReading {
   const errors: Finding[] = [];
   const warnings: Finding[] = [];
@@ -46,7 +49,7 @@ export function readKubeletConfiguration(
     files,
   );
   return allErrors.length === 0
-    ? { errors: [], warnings: allWarnings, settings: read.settings }
+    ? { errors: [], warnings: allWarnings, settings: { ...read.settings, ...(version && { version }) } }
     : { errors: allErrors, warnings: allWarnings };
 }
 
@@ -57,7 +60,8 @@ interface Sink {
 
 /** Parses and validates one file on its own; undefined if it has no usable document. */
 function openSource(input: TextFile, role: 'main' | 'drop-in', sink: Sink): Source | undefined {
-  const reading = readSource(input, IDENTITY, 'needed');
+  const configz = role === 'main' ? configzSource(input) : undefined;
+  const reading = configz ? { source: configz, warnings: [] } : readSource(input, IDENTITY, 'needed');
   if ('errors' in reading) {
     sink.errors.push(...reading.errors);
     return undefined;

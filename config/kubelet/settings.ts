@@ -1,5 +1,6 @@
 import type { Quantity } from '../numbers/quantity.ts';
 import type { Threshold } from '../signal.ts';
+import type { KubeletVersion } from './version.ts';
 
 export type MemoryReservationPolicy = 'None' | 'TieredReservation';
 /** How the kubelet and the runtime name cgroups: as systemd units, or as plain directories. */
@@ -13,6 +14,8 @@ export interface ShutdownGrace {
 
 /** The parts of a KubeletConfiguration that nodeqos uses, with defaults applied. */
 export interface KubeletSettings {
+  /** Absent if unknown; `rulesMinor` gives the release whose rules apply. */
+  readonly version?: KubeletVersion;
   /** With the allocatableMemory.available copies; sorted by signal, hard before soft, amounts before percentages, size. */
   readonly evictionThresholds: readonly Threshold[];
   readonly evictionPressureTransitionPeriodMs: number;

@@ -10,6 +10,7 @@ const VALUE_NAMES: Readonly<Record<string, string>> = {
   root: 'DIR',
   'cgroup-root': 'DIR',
   'kubelet-config-dir': 'DIR',
+  'kubelet-version': 'RELEASE',
   dir: 'DIR',
   pods: 'SOURCE',
   stats: 'SOURCE',

@@ -85,6 +85,7 @@ describe('the command line as data', () => {
       options: [
         { name: 'kubelet-config', value: { kind: 'file' } },
         { name: 'kubelet-config-dir', value: { kind: 'directory' } },
+        { name: 'kubelet-version', value: { kind: 'text' } },
         { name: 'config', value: { kind: 'file' } },
         { name: 'compare', value: { kind: 'file' } },
         { name: 'compat', value: { choices: ['nodeqos', 'kubelet'] }, default: 'nodeqos' },

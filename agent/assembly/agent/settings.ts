@@ -6,6 +6,7 @@ import { type Configuration, loadConfiguration } from '../../inputs/configuratio
 import type { RunQuestion } from '../../inputs/question.ts';
 import type { InputRoot } from '../../inputs/root.ts';
 import type { Io } from '../../io.ts';
+import type { NodeObject } from '../../model/node.ts';
 import { present } from '../../observe/files/present.ts';
 import type { WritablePaths } from '../limits/write-session.ts';
 
@@ -35,9 +36,14 @@ export function withSourceErrors<T>({ pods, stats }: RunQuestion, make: () => T)
 }
 
 /** Loads the configuration. An invalid one fails with the status that services use for it (sysexits: EX_CONFIG). */
-export function loadRunConfiguration(question: RunQuestion, root: InputRoot, io: Io): Configuration {
+export function loadRunConfiguration(
+  question: RunQuestion,
+  root: InputRoot,
+  io: Io,
+  node: NodeObject | undefined,
+): Configuration {
   try {
-    return loadConfiguration(question.files, root, io);
+    return loadConfiguration(question.files, root, io, node);
   } catch (error) {
     if (error instanceof Failure && error.status === EXIT.badData) {
       throw new Failure(EXIT.badConfiguration, error.message);

@@ -99,7 +99,7 @@ const MAX_SAMPLE_AGE_INTERVALS = 3;
  */
 export function readAgentInputs(env: AgentEnvironment): AgentInputs {
   const { question, root, io, clock } = env;
-  const node = loadSetup(question, root, loadRunConfiguration(question, root, io));
+  const node = loadSetup(question, root, (object) => loadRunConfiguration(question, root, io, object));
   const statistics = node.stats;
   const settings = settingsInForce(node.nodeqos, question);
   rejectPathsInCgroupfs(settings, question, writablePaths(root, settings.stateDir), node.files.nodeqos);

@@ -25,6 +25,7 @@ import {
   nodeqosConfigurationTexts,
   warnWithoutKubelet,
 } from '../../inputs/configuration.ts';
+import { kubeletVersionOf } from '../../inputs/kubelet-version.ts';
 import { type LoadContext, type OnNodeQuestion } from '../../inputs/question.ts';
 import { type InputRoot, loadRoot } from '../../inputs/root.ts';
 import { WatchedTaints } from '../../inputs/watched-taints.ts';
@@ -86,7 +87,9 @@ function checkFiles(question: OnNodeQuestion, root: InputRoot, context: LoadCont
   const nodeqos = nodeqosReading.settings ?? defaultSettings();
   const texts = kubeletConfigurationTexts(question.files, root, nodeqos);
   warnWithoutKubelet(texts, context);
-  const kubelet = readKubeletConfiguration(texts.main, texts.dropIns);
+  const kubelet = readKubeletConfiguration(texts.main, texts.dropIns, {
+    version: kubeletVersionOf(question.files, undefined),
+  });
   // The memory of a workstation on which a file is checked says nothing about the node that it is for.
   const isNode =
     root.kind !== 'host' || detectDriver(root.cgroups, kubelet.settings?.cgroupRoot ?? '/') !== undefined;

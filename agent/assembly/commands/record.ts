@@ -91,7 +91,7 @@ function monotonicMs(): number {
 /** Throws Failure if the node, its configurations or its pods cannot be read at the start. */
 async function recorder(question: OnNodeQuestion, io: Io, nowMs: number): Promise<Recorder> {
   const root = await loadRoot(question.location);
-  const setup = loadSetup(question, root, loadConfiguration(question.files, root, io));
+  const setup = loadSetup(question, root, (node) => loadConfiguration(question.files, root, io, node));
   const source = setup.stats;
   if (source.kind === 'cgroup') requireCgroup2(root);
   const clients = createClients(setup, io.env, systemClock);

@@ -41,7 +41,9 @@ export async function replayTrace(question: ReplayQuestion, output: ReplayOutput
   const { trace, files, compare, compat, nodeName } = question;
   const first = replayer(files, question, io);
   const second =
-    compare === undefined ? undefined : replayer({ nodeqos: files.nodeqos, kubelet: compare }, question, io);
+    compare === undefined
+      ? undefined
+      : replayer({ ...files, kubelet: compare, kubeletDropIns: undefined }, question, io);
   const reader = new TraceReader(trace, {
     nodeName,
     warn: (message) => {

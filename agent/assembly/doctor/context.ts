@@ -7,9 +7,11 @@ import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
 import type { ConfigurationFacts } from '../../decide/doctor/facts.ts';
 import { Failure } from '../../exit.ts';
 import { kubeletConfigurationTexts, nodeqosConfigurationTexts } from '../../inputs/configuration.ts';
+import { kubeletVersionOf } from '../../inputs/kubelet-version.ts';
 import { type ConfigurationFiles } from '../../inputs/question.ts';
 import type { InputRoot } from '../../inputs/root.ts';
 import { hostPath } from '../../inputs/root.ts';
+import type { NodeObject } from '../../model/node.ts';
 import type { OwnUser } from '../../observe/doctor/access.ts';
 import type { ProcessList } from '../../observe/doctor/processes.ts';
 import type { ConfigurationTexts } from '../../observe/files/configuration-files.ts';
@@ -35,14 +37,18 @@ export interface LenientConfiguration {
 }
 
 /** Reads both configurations like `check`, but falls back to the defaults if one is invalid or unreadable. */
-export function readConfigurations(files: ConfigurationFiles, root: InputRoot): LenientConfiguration {
+export function readConfigurations(
+  files: ConfigurationFiles,
+  root: InputRoot,
+  node: NodeObject | undefined,
+): LenientConfiguration {
   const own = lenient(() => nodeqosConfigurationTexts(files, root), readNodeQosConfiguration, {
     place: root.files.nameOf('etc/nodeqos/nodeqos.yaml'),
   });
   const { file } = own.settings.kubeletConfiguration;
   const kubelet = lenient(
     () => kubeletConfigurationTexts(files, root, own.settings),
-    readKubeletConfiguration,
+    (main, dropIns) => readKubeletConfiguration(main, dropIns, { version: kubeletVersionOf(files, node) }),
     { place: hostPath(root, file) },
   );
   return {

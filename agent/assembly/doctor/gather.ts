@@ -35,9 +35,9 @@ const BUS_TIMES = { answerMs: 3000, tryAgainMs: 10_000 };
 export async function gatherFacts(question: OnNodeQuestion, env: Io['env']): Promise<DoctorFacts> {
   const root = await loadRoot(question.location);
   const { captured } = root;
-  const configuration = readConfigurations(question.files, root);
-  const { kubelet } = configuration;
   const node = nodeObjectOf(question.machine, captured);
+  const configuration = readConfigurations(question.files, root, node);
+  const { kubelet } = configuration;
   const machine = machineOf(question.machine, root, node, captured);
   const { driver, found } = driverOf(question.machine, root, kubelet);
   const layout = cgroupLayout(driver, kubelet.cgroupRoot);

@@ -69,6 +69,7 @@ async function check(io: Io, options: Options): Promise<ExitStatus> {
     {
       root,
       cgroupRoot: undefined,
+      kubeletVersion: undefined,
       kubeletConfig: undefined,
       kubeletConfigDir: undefined,
       config: undefined,
