@@ -1,29 +1,33 @@
-import yargs from 'yargs';
 import { EXIT, type ExitStatus, Failure } from '../exit.ts';
 import type { Io } from '../io.ts';
 import { visible } from '../text/visible.ts';
 import { VERSION } from '../version.ts';
-import { captureCommand } from './capture.ts';
-import { checkCommand } from './check.ts';
-import type { Command } from './console/command.ts';
-import { lastOfRepeated, rejectEmptyValues, rejectFlagValues, usageMessage } from './console/usage.ts';
-import { demoCommand } from './demo.ts';
-import { doctorCommand } from './doctor.ts';
-import { fakeTreeCommand } from './fake-tree.ts';
-import { applyCommand } from './memory-qos/apply.ts';
-import { planCommand } from './memory-qos/plan.ts';
-import { qosCommand } from './memory-qos/qos.ts';
-import { resetCommand } from './memory-qos/reset.ts';
-import { explainCommand } from './pressure/explain.ts';
-import { rankCommand } from './pressure/rank.ts';
-import { statusCommand } from './pressure/status.ts';
-import { topCommand } from './pressure/top.ts';
-import { runCommand } from './run.ts';
-import { recordCommand } from './trace/record.ts';
-import { replayCommand } from './trace/replay.ts';
-import { admitCommand } from './whatif/admit.ts';
-import { preemptCommand } from './whatif/preempt.ts';
-import { taintsCommand } from './whatif/taints.ts';
+import type { AnyCommand } from './console/command.ts';
+
+/** Every command, in the order of the help. Each is imported on demand, so that it pays for no other's code. */
+const COMMANDS = new Map<string, () => Promise<AnyCommand>>([
+  ['doctor', async () => (await import('./doctor.ts')).doctorCommand],
+  ['check', async () => (await import('./check.ts')).checkCommand],
+  ['qos', async () => (await import('./memory-qos/qos.ts')).qosCommand],
+  ['plan', async () => (await import('./memory-qos/plan.ts')).planCommand],
+  ['apply', async () => (await import('./memory-qos/apply.ts')).applyCommand],
+  ['reset', async () => (await import('./memory-qos/reset.ts')).resetCommand],
+  ['rank', async () => (await import('./pressure/rank.ts')).rankCommand],
+  ['run', async () => (await import('./run.ts')).runCommand],
+  ['status', async () => (await import('./pressure/status.ts')).statusCommand],
+  ['top', async () => (await import('./pressure/top.ts')).topCommand],
+  ['explain', async () => (await import('./pressure/explain.ts')).explainCommand],
+  ['record', async () => (await import('./trace/record.ts')).recordCommand],
+  ['replay', async () => (await import('./trace/replay.ts')).replayCommand],
+  ['preempt', async () => (await import('./whatif/preempt.ts')).preemptCommand],
+  ['taints', async () => (await import('./whatif/taints.ts')).taintsCommand],
+  ['admit', async () => (await import('./whatif/admit.ts')).admitCommand],
+  ['capture', async () => (await import('./capture.ts')).captureCommand],
+  ['fake-tree', async () => (await import('./fake-tree.ts')).fakeTreeCommand],
+  // These two need the other commands, which are passed in to avoid an import cycle.
+  ['demo', async () => (await import('./demo.ts')).demoCommand(runProgram)],
+  ['completion', async () => (await import('./completion/command.ts')).completionCommand(allCommands)],
+]);
 
 /**
  * Runs one command line and returns its exit status (exit.ts). A Failure is printed as one line on stderr; any other
@@ -31,8 +35,7 @@ import { taintsCommand } from './whatif/taints.ts';
  */
 export async function runProgram(argv: readonly string[], io: Io): Promise<ExitStatus> {
   try {
-    const parsing = await parseArguments(argv, io);
-    return parsing === undefined ? EXIT.ok : await parsing();
+    return await dispatch(argv, io);
   } catch (error) {
     if (error instanceof Failure) {
       // The message may quote untrusted data, such as a pod name, which must not move the cursor.
@@ -44,90 +47,26 @@ export async function runProgram(argv: readonly string[], io: Io): Promise<ExitS
   }
 }
 
-/** Returns the command to run, or undefined after printing the help or the version. */
-async function parseArguments(
-  argv: readonly string[],
-  io: Io,
-): Promise<(() => Promise<ExitStatus>) | undefined> {
-  let selected: (() => Promise<ExitStatus>) | undefined;
-  const parser = yargs()
-    .scriptName('nodeqos')
-    .usage(
-      '$0 <command> [options]\n\nMemory QoS and node-pressure eviction for a cgroup v2 node. Dry-run by default.',
-    )
-    .detectLocale(false)
-    .exitProcess(false)
-    .showHelpOnFail(false)
-    .wrap(Math.min(io.columns, 110))
-    .parserConfiguration({
-      'parse-numbers': false,
-      'dot-notation': false,
-    })
-    .version(VERSION)
-    .help()
-    .alias('help', 'h')
-    .strict()
-    .strictCommands()
-    .recommendCommands()
-    .demandCommand(1, 'a command is missing; see nodeqos --help')
-    .fail((message, error) => {
-      throw new Failure(EXIT.usage, usageMessage(message || error.message));
-    });
-
-  const all = commands();
-  rejectFlagValues(argv, all);
-  for (const command of all) {
-    parser.command(
-      command.signature,
-      command.summary,
-      (builder) => {
-        for (const [name, option] of Object.entries(command.positionals)) {
-          builder.positional(name, option as Parameters<typeof builder.positional>[1]);
-        }
-        return builder.options(command.options);
-      },
-      (parsed) => {
-        const args = lastOfRepeated(parsed, command);
-        rejectEmptyValues(args, command as Command);
-        selected = () => command.run(args as never, io);
-      },
-    );
+async function dispatch(argv: readonly string[], io: Io): Promise<ExitStatus> {
+  const [first = ''] = argv;
+  if (first === '--version' && argv.length === 1) {
+    io.out(`${VERSION}\n`);
+    return EXIT.ok;
   }
-  await parser.parseAsync([...argv], {}, (_error, _args, output) => {
-    if (output !== '') io.out(`${output}\n`);
-  });
-  return selected;
+  const { parseArguments } = await import('./parser.ts');
+  // The overview, a mistyped command and options before the command need all commands.
+  const load = COMMANDS.get(first);
+  const invocation = await parseArguments(
+    argv,
+    load === undefined ? await allCommands() : [await load()],
+    io,
+  );
+  return invocation === undefined ? EXIT.ok : await invocation.command.run(invocation.args as never, io);
 }
 
-/** A command whose own options the parser has checked already. */
-export type AnyCommand = Omit<Command, 'run'> & {
-  readonly run: (args: never, io: Io) => Promise<ExitStatus>;
-};
-
-/** Every command, in the order in which the help shows them. */
-export function commands(): readonly AnyCommand[] {
-  return [
-    doctorCommand,
-    checkCommand,
-    qosCommand,
-    planCommand,
-    applyCommand,
-    resetCommand,
-    rankCommand,
-    runCommand,
-    statusCommand,
-    topCommand,
-    explainCommand,
-    recordCommand,
-    replayCommand,
-    preemptCommand,
-    taintsCommand,
-    admitCommand,
-    captureCommand,
-    fakeTreeCommand,
-    // Passed in to avoid an import cycle: the demo runs the other commands.
-    demoCommand(runProgram),
-  ];
+/** Loads every command. */
+export async function allCommands(): Promise<readonly AnyCommand[]> {
+  return await Promise.all([...COMMANDS.values()].map((load) => load()));
 }
 
 function describeBug(error: unknown, io: Io): string {

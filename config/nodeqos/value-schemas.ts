@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { parseDuration } from '../numbers/duration.ts';
 import { percentNumber } from '../numbers/percent.ts';
 import { parseQuantity, quantityToInteger } from '../numbers/quantity.ts';

@@ -1,9 +1,9 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
-import { bashCompletion } from '../completion/bash.ts';
-import { commandTree } from '../completion/command-tree.ts';
-import { fishCompletion } from '../completion/fish.ts';
-import { zshCompletion } from '../completion/zsh.ts';
+import { bashCompletion } from '../../agent/cli/completion/bash.ts';
+import { fishCompletion } from '../../agent/cli/completion/fish.ts';
+import { zshCompletion } from '../../agent/cli/completion/zsh.ts';
+import { COMMAND_TREE } from '../command-tree.ts';
 import { manPages } from '../man/pages.ts';
 import type { Edition } from '../man/roff.ts';
 import type { BundledLibrary } from './bundle.ts';
@@ -44,11 +44,10 @@ export function programFiles(bundle: ReadonlyMap<string, string>): readonly Pack
 
 /** Completions for the shells, each where its shell looks for it. */
 export function completionFiles(): readonly PackagedFile[] {
-  const tree = commandTree();
   return [
-    dataFile('usr/share/bash-completion/completions/nodeqos', bashCompletion(tree)),
-    dataFile('usr/share/zsh/vendor-completions/_nodeqos', zshCompletion(tree)),
-    dataFile('usr/share/fish/vendor_completions.d/nodeqos.fish', fishCompletion(tree)),
+    dataFile('usr/share/bash-completion/completions/nodeqos', bashCompletion(COMMAND_TREE)),
+    dataFile('usr/share/zsh/vendor-completions/_nodeqos', zshCompletion(COMMAND_TREE)),
+    dataFile('usr/share/fish/vendor_completions.d/nodeqos.fish', fishCompletion(COMMAND_TREE)),
   ];
 }
 

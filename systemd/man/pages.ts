@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
-import { COMMON_OPTIONS, type CommandDescription, commandTree } from '../completion/command-tree.ts';
+import { COMMON_OPTIONS, type CommandDescription } from '../../agent/cli/completion/command-tree.ts';
+import { COMMAND_TREE } from '../command-tree.ts';
 import { exitStatusParagraphs } from './exit-statuses.ts';
 import { argumentParagraphs, optionParagraphs, synopsis } from './options-section.ts';
 import { type Edition, roffText, taggedParagraph, titleLine } from './roff.ts';
@@ -19,17 +20,16 @@ export interface ManPage {
  * generated from the program.
  */
 export function manPages(edition: Edition): readonly ManPage[] {
-  const tree = commandTree();
   return [
     {
       name: 'nodeqos',
       section: 8,
       text: filled('nodeqos.8.in', {
         TITLE: titleLine('nodeqos', 8, edition),
-        COMMANDS: tree.map(commandParagraph).join(''),
+        COMMANDS: COMMAND_TREE.map(commandParagraph).join(''),
         OPTIONS: optionParagraphs(COMMON_OPTIONS),
         'EXIT STATUS': exitStatusParagraphs(),
-        'SEE ALSO': seeAlso(['nodeqos.yaml (5)', ...tree.map(({ name }) => `nodeqos-${name} (8)`)]),
+        'SEE ALSO': seeAlso(['nodeqos.yaml (5)', ...COMMAND_TREE.map(({ name }) => `nodeqos-${name} (8)`)]),
       }),
     },
     {
@@ -40,7 +40,7 @@ export function manPages(edition: Edition): readonly ManPage[] {
         KEYS: settingParagraphs(settingKeys()),
       }),
     },
-    ...tree.map((command) => commandPage(command, edition)),
+    ...COMMAND_TREE.map((command) => commandPage(command, edition)),
   ];
 }
 

@@ -1,14 +1,16 @@
 /** Whatever the documentation names must exist. */
+
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { COMMON_OPTIONS, commandTree } from '../../systemd/completion/command-tree.ts';
+import { COMMON_OPTIONS } from '../../agent/cli/completion/command-tree.ts';
+import { COMMAND_TREE } from '../../systemd/command-tree.ts';
 import { settingKeys } from '../../systemd/man/setting-keys.ts';
 import { anchors, captures, codeSnippets, localLinks, type Page, readPages } from './markdown.ts';
 import { registeredMetrics } from './reference-tables.ts';
 
 const PAGES = readPages();
-const COMMANDS = commandTree();
+const COMMANDS = COMMAND_TREE;
 const SETTINGS = settingKeys().map(({ path }) => path);
 const METRICS = (await registeredMetrics()).map(({ name }) => name);
 const { scripts } = JSON.parse(readFileSync('package.json', 'utf8')) as { scripts: object };

@@ -1,13 +1,11 @@
 /** The generated parts of docs/reference, from the program's own tables. */
+
 import { Registry } from 'prom-client';
 import { vi } from 'vitest';
 import { z } from 'zod';
+import { type CommandDescription, type OptionDescription } from '../../agent/cli/completion/command-tree.ts';
 import { createMetrics } from '../../agent/report/metrics/metrics.ts';
-import {
-  type CommandDescription,
-  commandTree,
-  type OptionDescription,
-} from '../../systemd/completion/command-tree.ts';
+import { COMMAND_TREE } from '../../systemd/command-tree.ts';
 import { exitStatuses } from '../../systemd/man/exit-statuses.ts';
 import { settingKeys } from '../../systemd/man/setting-keys.ts';
 import { codeList, escaped, table } from './markdown.ts';
@@ -67,7 +65,7 @@ export async function metricsTable(): Promise<string> {
 }
 
 export function commandTables(): string {
-  const commands = commandTree();
+  const commands = COMMAND_TREE;
   const shared = sharedOptions(commands.flatMap(({ options }) => options));
   return [
     table(

@@ -12,7 +12,7 @@ function transcript(args: readonly string[], root: string): string {
 }
 
 const COMMANDS =
-  'doctor check qos plan apply reset rank status top run explain record replay preempt taints admit capture fake-tree demo'.split(
+  'doctor check qos plan apply reset rank status top run explain record replay preempt taints admit capture fake-tree demo completion'.split(
     ' ',
   );
 

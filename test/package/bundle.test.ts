@@ -54,7 +54,7 @@ describe('the bundle', () => {
       for (const one of meta.outputs[path]?.imports ?? [])
         if (one.kind === 'import-statement' && one.external !== true) read.add(one.path);
     const inputs = [...read].flatMap((path) => Object.keys(meta.outputs[path]?.inputs ?? {}));
-    expect(inputs.length).toBeGreaterThan(300);
+    expect(inputs).toContain('agent/cli/program.ts');
     for (const library of [...LATE, ...LATE_TOO])
       expect(inputs.filter((path) => path.includes(`node_modules/${library}/`))).toEqual([]);
   });

@@ -4,13 +4,11 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { SIGNALS } from '../../config/signal.ts';
-import { bashCompletion } from '../../systemd/completion/bash.ts';
-import { commandTree } from '../../systemd/completion/command-tree.ts';
-import { fishCompletion } from '../../systemd/completion/fish.ts';
-import { zshCompletion } from '../../systemd/completion/zsh.ts';
+import { COMMAND_TREE } from '../../systemd/command-tree.ts';
+import { nodeqos } from '../e2e/support/binary.ts';
 import { lacking } from './tools.ts';
 
-const tree = commandTree();
+const tree = COMMAND_TREE;
 const NAMES = tree.map(({ name }) => name);
 /** Options whose value is neither a place on disk nor one of a few words: a shell cannot know it. */
 const FREE_VALUES = [
@@ -26,6 +24,7 @@ const LINES: Readonly<Record<string, readonly string[]>> = {
   'nodeqos apply --protection ': ['kubelet', 'safe'],
   'nodeqos rank --signal ': [...SIGNALS].sort(),
   'nodeqos rank --compat k': ['kubelet'],
+  'nodeqos completion ': ['bash', 'fish', 'zsh'],
   'nodeqos run --dr': ['--dry-run'],
   'nodeqos reset --neu': ['--neutral'],
   'nodeqos replay no': ['node-a', 'nodes.json'],
@@ -41,9 +40,9 @@ beforeAll(() => {
   mkdirSync(join(folder, 'node-a'));
   writeFileSync(join(folder, 'nodes.json'), '');
   mkdirSync(join(folder, '.functions'));
-  writeFileSync(join(folder, '.functions/nodeqos.bash'), bashCompletion(tree));
-  writeFileSync(join(folder, '.functions/_nodeqos'), zshCompletion(tree));
-  writeFileSync(join(folder, '.functions/nodeqos.fish'), fishCompletion(tree));
+  writeFileSync(join(folder, '.functions/nodeqos.bash'), nodeqos(['completion', 'bash']).stdout);
+  writeFileSync(join(folder, '.functions/_nodeqos'), nodeqos(['completion', 'zsh']).stdout);
+  writeFileSync(join(folder, '.functions/nodeqos.fish'), nodeqos(['completion', 'fish']).stdout);
 });
 afterAll(() => {
   rmSync(folder, { recursive: true, force: true });
@@ -76,7 +75,7 @@ describe('the command line as data', () => {
 
   it('has every command and, for one of them, every option', () => {
     expect(NAMES).toEqual(
-      'doctor check qos plan apply reset rank run status top explain record replay preempt taints admit capture fake-tree demo'.split(
+      'doctor check qos plan apply reset rank run status top explain record replay preempt taints admit capture fake-tree demo completion'.split(
         ' ',
       ),
     );

@@ -6,12 +6,12 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { EXIT } from '../../agent/exit.ts';
 import { readNodeQosConfiguration } from '../../config/nodeqos/read.ts';
-import { commandTree } from '../../systemd/completion/command-tree.ts';
+import { COMMAND_TREE } from '../../systemd/command-tree.ts';
 import { manPages } from '../../systemd/man/pages.ts';
 import { settingKeys } from '../../systemd/man/setting-keys.ts';
 import { lacking } from './tools.ts';
 
-const tree = commandTree();
+const tree = COMMAND_TREE;
 const pages = manPages({ date: '2026-11-30', version: '0.1.0' });
 const file = (name: string, section: number): string => `${name}.${section}`;
 

@@ -24,6 +24,11 @@ export interface Command<O extends OptionTable = OptionTable, P extends OptionTa
   readonly run: (args: Arguments<O & P>, io: Io) => Promise<ExitStatus>;
 }
 
+/** A command whose own options the parser has checked already. */
+export type AnyCommand = Omit<Command, 'run'> & {
+  readonly run: (args: never, io: Io) => Promise<ExitStatus>;
+};
+
 /** Ties the types of a command's options to its `run`. */
 export function defineCommand<const O extends OptionTable, const P extends OptionTable>(
   command: Command<O, P>,

@@ -1,7 +1,6 @@
 import { fstatSync, writeFileSync } from 'node:fs';
 import type { Logger } from 'winston';
 import type { Io } from '../../io.ts';
-import { isJournalStream } from '../../report/log/log.ts';
 import { visible } from '../../text/visible.ts';
 import { StopSignals } from './stop-signals.ts';
 
@@ -69,7 +68,7 @@ export function processIo(owner: NodeJS.Process): ProcessIo {
     warn: (message) => {
       if (logged.has(message)) return;
       logged.add(message);
-      logging ??= import('../../report/log/log.ts').then(({ createLog }) =>
+      logging ??= import('../../report/log/log.ts').then(({ createLog, isJournalStream }) =>
         createLog({ stream: owner.stderr, underJournal: isJournalStream(owner.env, 2), level: 'info' }),
       );
       void logging.then((log) => {

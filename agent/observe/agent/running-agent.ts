@@ -1,5 +1,5 @@
 import { request } from 'node:http';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type LockStatus, lockPath, readLockStatus } from '../../../cgroup/disk/lock-owner.ts';
 import { parseListen } from '../../../config/nodeqos/listen-address.ts';
 import { isSignal, type Signal } from '../../../config/signal.ts';

@@ -18,7 +18,7 @@ ${tree.flatMap(valueCases).join('\n')}
   esac
 }
 
-# The kind of positional argument of command $1.
+# The same for the positional argument of command $1.
 _nodeqos_arguments() {
   case $1 in
 ${tree.flatMap(argumentCases).join('\n')}
@@ -91,5 +91,10 @@ function valueCases(command: CommandDescription): readonly string[] {
 }
 
 function argumentCases(command: CommandDescription): readonly string[] {
-  return command.arguments.slice(0, 1).map(({ kind }) => `    ${command.name}) echo '@${kind}' ;;`);
+  return command.arguments
+    .slice(0, 1)
+    .map(
+      ({ kind, choices }) =>
+        `    ${command.name}) echo '${choices.length > 0 ? choices.join(' ') : `@${kind}`}' ;;`,
+    );
 }

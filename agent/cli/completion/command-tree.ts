@@ -1,5 +1,5 @@
 import type { Options } from 'yargs';
-import { commands } from '../../agent/cli/program.ts';
+import type { AnyCommand } from '../console/command.ts';
 
 /** How a shell completes an option value or positional argument. */
 export type ValueKind = 'file' | 'directory' | 'text';
@@ -21,6 +21,7 @@ export interface ArgumentDescription {
   readonly name: string;
   readonly describe: string;
   readonly kind: ValueKind;
+  readonly choices: readonly string[];
 }
 
 export interface CommandDescription {
@@ -55,14 +56,15 @@ export const COMMON_OPTIONS: readonly OptionDescription[] = [
 ];
 
 /** The whole command line as data: the program's own commands and options, in the order of its help. */
-export function commandTree(): readonly CommandDescription[] {
-  return commands().map(({ signature, summary, positionals, options }) => ({
+export function commandTree(commands: readonly AnyCommand[]): readonly CommandDescription[] {
+  return commands.map(({ signature, summary, positionals, options }) => ({
     name: signature.split(' ', 1)[0] ?? signature,
     summary,
-    arguments: Object.entries(positionals).map(([name, { describe }]) => ({
+    arguments: Object.entries(positionals).map(([name, { describe, choices = [] }]) => ({
       name,
       describe: describe ?? '',
       kind: kindOf(name),
+      choices: choices.map(String),
     })),
     options: Object.entries(options)
       .filter(([, { hidden }]) => hidden !== true)

@@ -36,7 +36,7 @@ function commandCase(command: CommandDescription): string {
   const specs = [
     ...command.options.flatMap(optionSpecs),
     ...COMMON_OPTIONS.flatMap(exclusiveSpecs),
-    ...command.arguments.map(({ name, kind }) => quoted(`:${name}:${ACTIONS[kind]}`)),
+    ...command.arguments.map((argument) => quoted(`:${argument.name}:${action(argument)}`)),
   ];
   return `      ${command.name})
         _arguments \\
@@ -53,15 +53,17 @@ function exclusiveSpecs({ name, letter, describe }: OptionDescription): readonly
 
 function optionSpecs({ name, letter, describe, value }: OptionDescription): readonly string[] {
   const both = letter === undefined ? '' : `(--${name} -${letter})`;
-  const choices = value?.choices ?? [];
-  const action = choices.length > 0 ? `(${choices.join(' ')})` : ACTIONS[value?.kind ?? 'text'];
-  const after = value === undefined ? '' : `:${name}:${action}`;
+  const after = value === undefined ? '' : `:${name}:${action(value)}`;
   return [
     quoted(`${both}--${name}${value === undefined ? '' : '='}[${inBrackets(describe)}]${after}`),
     ...(letter === undefined
       ? []
       : [quoted(`${both}-${letter}${value === undefined ? '' : '+'}[${inBrackets(describe)}]${after}`)]),
   ];
+}
+
+function action({ kind, choices }: NonNullable<OptionDescription['value']>): string {
+  return choices.length > 0 ? `(${choices.join(' ')})` : ACTIONS[kind];
 }
 
 function inBrackets(text: string): string {

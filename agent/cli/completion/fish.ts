@@ -14,9 +14,11 @@ export function fishCompletion(tree: readonly CommandDescription[]): string {
 function commandLines(command: CommandDescription): readonly string[] {
   const within = `complete -c nodeqos -n '__fish_seen_subcommand_from ${command.name}'`;
   const takesFile = command.arguments.some(({ kind }) => kind === 'file');
+  const words = command.arguments.flatMap(({ choices }) => choices);
   return [
     `complete -c nodeqos -n __fish_use_subcommand -a ${command.name} -d ${quoted(command.summary)}`,
     ...(takesFile ? [`${within} -F`] : []),
+    ...(words.length > 0 ? [`${within} -a ${quoted(words.join(' '))}`] : []),
     ...command.options.map((option) => `${within}${optionWords(option)}`),
   ];
 }

@@ -1,0 +1,75 @@
+import yargs from 'yargs';
+import { EXIT, Failure } from '../exit.ts';
+import type { Io } from '../io.ts';
+import { VERSION } from '../version.ts';
+import type { AnyCommand, Command } from './console/command.ts';
+import { lastOfRepeated, rejectEmptyValues, rejectFlagValues, usageMessage } from './console/usage.ts';
+
+/** A command with its validated arguments. */
+interface Invocation {
+  readonly command: AnyCommand;
+  readonly args: Readonly<Record<string, unknown>>;
+}
+
+/** Ends the parsing from a handler. If the handler returned, yargs would lay out the whole help page, just in case. */
+const PARSED = new Error('the command line is parsed');
+
+/** Returns what to run, or undefined after printing the help or the version. Throws Failure 64. */
+export async function parseArguments(
+  argv: readonly string[],
+  commands: readonly AnyCommand[],
+  io: Io,
+): Promise<Invocation | undefined> {
+  let invocation: Invocation | undefined;
+  const parser = yargs()
+    .scriptName('nodeqos')
+    .usage(
+      '$0 <command> [options]\n\nMemory QoS and node-pressure eviction for a cgroup v2 node. Dry-run by default.',
+    )
+    .detectLocale(false)
+    .exitProcess(false)
+    .showHelpOnFail(false)
+    .wrap(Math.min(io.columns, 110))
+    .parserConfiguration({
+      'parse-numbers': false,
+      'dot-notation': false,
+    })
+    .version(VERSION)
+    .help()
+    .alias('help', 'h')
+    .strict()
+    .strictCommands()
+    .recommendCommands()
+    .demandCommand(1, 'a command is missing; see nodeqos --help')
+    .fail((message, error) => {
+      throw new Failure(EXIT.usage, usageMessage(message || error.message));
+    });
+
+  rejectFlagValues(argv, commands);
+  for (const command of commands) {
+    parser.command(
+      command.signature,
+      command.summary,
+      (builder) => {
+        for (const [name, option] of Object.entries(command.positionals)) {
+          builder.positional(name, option as Parameters<typeof builder.positional>[1]);
+        }
+        return builder.options(command.options);
+      },
+      (parsed) => {
+        const args = lastOfRepeated(parsed, command);
+        rejectEmptyValues(args, command as Command);
+        invocation = { command, args };
+        throw PARSED;
+      },
+    );
+  }
+  try {
+    await parser.parseAsync([...argv], {}, (_error, _args, output) => {
+      if (output !== '') io.out(`${output}\n`);
+    });
+  } catch (error) {
+    if (error !== PARSED) throw error;
+  }
+  return invocation;
+}
