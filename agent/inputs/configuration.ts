@@ -103,6 +103,10 @@ export function kubeletConfigurationTexts(
   root: InputRoot | undefined,
   nodeqos: NodeQosSettings,
 ): ConfigurationTexts {
+  if (files.kubeletText !== undefined) {
+    const { dropIns } = readKubeletFiles(fileOptions(files, root), nodeqos.kubeletConfiguration);
+    return { main: files.kubeletText, dropIns };
+  }
   const captured = (files.kubelet ?? files.kubeletDropIns) === undefined ? root?.captured : undefined;
   if (captured === undefined) return readKubeletFiles(fileOptions(files, root), nodeqos.kubeletConfiguration);
   return { ...present('main', captured.kubeletMain), dropIns: captured.kubeletDropIns };

@@ -1,3 +1,4 @@
+import { type TextFile } from '../../config/finding.ts';
 import { type CgroupDriver } from '../../config/kubelet/settings.ts';
 import { type NodeQosSettings } from '../../config/nodeqos/settings.ts';
 import { type WhatIf } from '../../config/policy.ts';
@@ -15,6 +16,15 @@ export interface NodeQuestion {
   readonly pods: PodSelection;
   /** Overrides `stats.source`. */
   readonly stats: StatsSource | undefined;
+  /** Where to fetch the inputs that no option names; there is no `location` then. */
+  readonly cluster?: ClusterTarget;
+}
+
+/** A node that is reached through kubectl. What is undefined is left to kubectl. */
+export interface ClusterTarget {
+  readonly nodeName: string;
+  readonly kubeconfig: string | undefined;
+  readonly context: string | undefined;
 }
 
 /** The question of a command that cannot run offline. */
@@ -35,6 +45,8 @@ export interface RunQuestion extends OnNodeQuestion {
 export interface ConfigurationFiles {
   readonly nodeqos?: string | undefined;
   readonly kubelet?: string | undefined;
+  /** A fetched /configz, in place of `kubelet`. */
+  readonly kubeletText?: TextFile | undefined;
   readonly kubeletDropIns?: string | undefined;
   /** The kubelet release that the files are for, 34 for 1.34; overrides the detected one. */
   readonly kubeletMinor?: number | undefined;
@@ -43,6 +55,10 @@ export interface ConfigurationFiles {
 /** Each overrides what is detected, and what a capture was made with. */
 export interface MachineOverrides {
   readonly nodeFile?: string | undefined;
+  /** A fetched Node, in place of `nodeFile`. */
+  readonly nodeText?: TextFile | undefined;
+  /** Selects one of several Nodes in `nodeFile`. */
+  readonly nodeName?: string | undefined;
   readonly memoryCapacityBytes?: bigint | undefined;
   readonly pageSizeBytes?: number | undefined;
   readonly cgroupDriver?: CgroupDriver | undefined;
@@ -51,8 +67,10 @@ export interface MachineOverrides {
 export interface PodSelection {
   /** Overrides `pods.source` and has its syntax. Kept verbatim, since messages and captures quote it. */
   readonly source: string | undefined;
+  /** A fetched PodList, in place of `source`. */
+  readonly text?: TextFile | undefined;
   readonly nodeName: string | undefined;
 }
 
 /** What loading needs from the process. `warn` is called while loading, so a warning is shown even if a later step fails. */
-export type LoadContext = Pick<Io, 'warn' | 'env' | 'signal'>;
+export type LoadContext = Pick<Io, 'warn' | 'env' | 'signal'> & Partial<Pick<Io, 'err'>>;
