@@ -1,6 +1,12 @@
 import type { KubeletSettings, MemoryReservationPolicy } from './kubelet/settings.ts';
+import { NEWEST_MINOR, rulesMinor } from './kubelet/version.ts';
 import type { NodeQosSettings } from './nodeqos/settings.ts';
 import type { Threshold } from './signal.ts';
+
+/** The first kubelet with memoryReservationPolicy. Earlier ones protect every request by memory.min. */
+export const FIRST_TIERED_MINOR = 36;
+/** The default memoryThrottlingFactor up to kubelet 1.36; later ones have none. */
+const FORMER_DEFAULT_FACTOR = 0.9;
 
 /** Command-line overrides, which take precedence over both configurations. */
 export interface WhatIf {
@@ -17,22 +23,52 @@ export interface MemoryQosPolicy {
   readonly protection: 'kubelet' | 'safe';
   /** A share of the limit that `safe` leaves unprotected. */
   readonly headroom: number;
+  /** The kubelet release whose rules apply, 34 for 1.34; absent for the newest. */
+  readonly kubeletMinor?: number;
+  /** That release protects requests without a memoryReservationPolicy, and nothing has turned it off. */
+  readonly protectsByDefault?: true;
 }
 
-/** The policy in force: the command line, then nodeqos.yaml, then KubeletConfiguration. */
+/** The policy in force: the command line, then nodeqos.yaml, then KubeletConfiguration, then the release's defaults. */
 export function memoryQosPolicy(
   kubelet: KubeletSettings,
   nodeqos: NodeQosSettings,
   whatIf: WhatIf = {},
 ): MemoryQosPolicy {
   const own = nodeqos.memoryQos;
-  return {
+  const ownReservation = whatIf.reservationPolicy ?? own.reservationPolicy;
+  const policy = {
     memoryThrottlingFactor: whatIf.throttlingFactor ?? own.throttlingFactor ?? kubelet.memoryThrottlingFactor,
-    memoryReservationPolicy:
-      whatIf.reservationPolicy ?? own.reservationPolicy ?? kubelet.memoryReservationPolicy,
+    memoryReservationPolicy: ownReservation ?? kubelet.memoryReservationPolicy,
     protection: whatIf.protection ?? own.protection,
     headroom: own.headroom,
   };
+  const kubeletMinor = memoryQosMinor(kubelet);
+  if (kubeletMinor === NEWEST_MINOR) return policy;
+  return {
+    ...policy,
+    memoryThrottlingFactor: policy.memoryThrottlingFactor ?? FORMER_DEFAULT_FACTOR,
+    kubeletMinor,
+    ...(kubeletMinor < FIRST_TIERED_MINOR && ownReservation !== 'None' ? { protectsByDefault: true } : {}),
+  };
+}
+
+/**
+ * An older release's rules apply if they are asked for, or if that kubelet writes the files itself. With its gate off there is
+ * nothing to agree with, and its defaults would turn on throttling and hard protection that nobody configured.
+ */
+function memoryQosMinor({ version, memoryQosGateStatedTrue }: KubeletSettings): number {
+  return version?.source === 'option' || memoryQosGateStatedTrue === true
+    ? rulesMinor(version)
+    : NEWEST_MINOR;
+}
+
+/** The part of a policy that turns protection on. */
+export type Reservation = Pick<MemoryQosPolicy, 'memoryReservationPolicy' | 'protectsByDefault'>;
+
+/** Whether requests get a memory.min or memory.low. */
+export function protectsRequests(policy: Reservation): boolean {
+  return policy.memoryReservationPolicy !== 'None' || policy.protectsByDefault === true;
 }
 
 /**

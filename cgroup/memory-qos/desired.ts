@@ -5,22 +5,27 @@ import type { ExplainedLimit } from './throttling.ts';
 import { containerThrottling, podThrottling } from './throttling.ts';
 
 /**
- * All desired Memory QoS values by the rules of Kubernetes 1.37 (KEP-2570), in whole pages. 0 and `max` are explicit, or
- * stale values would remain. Ordered node, tier, then pods as given; plan/write-order.ts decides the write order.
+ * All desired Memory QoS values (KEP-2570) by the rules of the policy's release, in whole pages. 0 and `max` are explicit,
+ * or stale values would remain. Ordered node, tier, then pods as given; plan/write-order.ts decides the write order.
  */
 export function desiredMemoryQos(pods: readonly QosPod[], inputs: QosInputs): readonly DesiredValue[] {
   const values: DesiredValue[] = [];
-  const { rootMin, burstableLow } = tierProtection(pods, inputs);
-  const { kubepods, burstable } = inputs.layout;
+  const { rootMin, rootLow, burstableMin, burstableLow } = tierProtection(pods, inputs);
+  const { kubepods, burstable, besteffort } = inputs.layout;
   push(values, { ...NO_POD, level: 'node', cgroup: kubepods }, 'memory.min', rootMin);
-  push(values, { ...NO_POD, level: 'node', cgroup: kubepods }, 'memory.low', burstableLow);
+  push(values, { ...NO_POD, level: 'node', cgroup: kubepods }, 'memory.low', rootLow);
   for (const { name, cgroup, bytes } of inputs.node.reserved) {
     const limit = toKernelLimit(bytes, inputs.node.pageSizeBytes);
     const reason = `floor_page(${name} memory ${bytes}) = ${limit}`;
     push(values, { ...NO_POD, level: 'node', cgroup }, 'memory.min', { limit, reason });
   }
   const tier = { ...NO_POD, level: 'qos', qosClass: 'Burstable', cgroup: burstable } as const;
+  if (burstableMin === undefined) pushLeftover(values, tier, 'min', inputs);
+  else push(values, tier, 'memory.min', burstableMin);
   push(values, tier, 'memory.low', burstableLow);
+  const unprotected = { ...tier, qosClass: 'BestEffort', cgroup: besteffort } as const;
+  pushLeftover(values, unprotected, 'min', inputs);
+  pushLeftover(values, unprotected, 'low', inputs);
   for (const pod of pods) {
     pushPod(values, pod, inputs);
   }
@@ -30,6 +35,21 @@ export function desiredMemoryQos(pods: readonly QosPod[], inputs: QosInputs): re
 type Owner = Pick<DesiredValue, 'level' | 'namespace' | 'pod' | 'uid' | 'container' | 'qosClass' | 'cgroup'>;
 
 const NO_POD = { namespace: null, pod: null, uid: null, container: null, qosClass: null } as const;
+
+/**
+ * Clears a tier's file that the rules do not use, if it holds a value. Under memory_recursiveprot that would protect every pod
+ * of the tier, and it lasts until the node reboots.
+ */
+function pushLeftover(
+  values: DesiredValue[],
+  tier: Owner & { readonly cgroup: string },
+  kind: 'min' | 'low',
+  inputs: QosInputs,
+): void {
+  if ((inputs.node.current?.get(tier.cgroup)?.[kind] ?? 0n) === 0n) return;
+  const reason = `0: this tier has no memory.${kind}; an older kubelet or another agent left the value`;
+  push(values, tier, `memory.${kind}`, { limit: 0n, reason });
+}
 
 function pushPod(values: DesiredValue[], pod: QosPod, inputs: QosInputs): void {
   const { namespace, name, uid, qosClass, requestBytes } = pod;

@@ -1,5 +1,7 @@
+import { protectsRequests } from '../../config/policy.ts';
 import { floorToPage, type Limit, toKernelLimit } from '../tree/memory-files.ts';
 import type { QosInputs, QosPod } from './model.ts';
+import { type ReleaseRules, releaseRules } from './releases.ts';
 import type { ExplainedLimit } from './throttling.ts';
 
 const NO_POLICY: ExplainedLimit = { limit: 0n, reason: '0: memoryReservationPolicy is None' };
@@ -26,15 +28,16 @@ export interface Claimant {
 }
 
 /**
- * memory.min of a pod or container: the request of a Guaranteed one under TieredReservation (KEP-2570); with `protection:
- * safe` at most the limit less the headroom, since min equal to max leaves page cache no room and ends in OOM kills.
+ * memory.min of a pod or container: the request of a Guaranteed one, and before 1.36 of a Burstable one too (KEP-2570).
+ * With `protection: safe` at most the limit less the headroom, since min equal to max leaves page cache no room and ends in
+ * OOM kills.
  */
 export function minProtection(pod: QosPod, claimant: Claimant, inputs: QosInputs): ExplainedLimit {
   const without = unprotected(pod, claimant, inputs);
   if (without !== undefined) {
     return without;
   }
-  if (pod.qosClass === 'Burstable') {
+  if (pod.qosClass === 'Burstable' && releaseRules(inputs.policy).isTiered) {
     return MIN_OF_BURSTABLE;
   }
   const { requestBytes, limitBytes, what } = claimant;
@@ -55,13 +58,21 @@ export function lowProtection(pod: QosPod, claimant: Claimant, inputs: QosInputs
   if (without !== undefined) {
     return without;
   }
+  const rules = releaseRules(inputs.policy);
+  if (!rules.isTiered) {
+    return noLow(rules);
+  }
   return pod.qosClass === 'Guaranteed'
     ? LOW_OF_GUARANTEED
     : floored(claimant.what, claimant.requestBytes, inputs);
 }
 
+function noLow({ name }: ReleaseRules): ExplainedLimit {
+  return { limit: 0n, reason: `0: ${name} protects by memory.min only` };
+}
+
 function unprotected(pod: QosPod, claimant: Claimant, inputs: QosInputs): ExplainedLimit | undefined {
-  if (inputs.policy.memoryReservationPolicy === 'None') {
+  if (!protectsRequests(inputs.policy)) {
     return NO_POLICY;
   }
   if (pod.qosClass === 'BestEffort') {
@@ -75,42 +86,54 @@ function floored(what: string, bytes: bigint, inputs: QosInputs): ExplainedLimit
   return { limit, reason: `floor_page(${what} ${bytes}) = ${limit}` };
 }
 
-/** memory.min of kubepods, and memory.low of kubepods and of the Burstable tier. */
+/** The protection of kubepods and of the Burstable tier. */
 export interface TierProtection {
   readonly rootMin: ExplainedLimit;
+  readonly rootLow: ExplainedLimit;
+  /** Absent where the rules do not use that file. */
+  readonly burstableMin?: ExplainedLimit;
   readonly burstableLow: ExplainedLimit;
 }
 
 /**
- * Sums over all pods, so that parents cover their children (kubelet: qos_container_manager_linux.go, rules of 1.37): the
- * root's min is Guaranteed and Burstable together, low is Burstable. With `protection: safe` the root's min is what the
- * Guaranteed pods use of their requests, so that an idle one does not shield others through memory_recursiveprot.
+ * Sums over all pods, so that parents cover their children (kubelet: qos_container_manager_linux.go): the root's min is
+ * Guaranteed and Burstable together, the rest is Burstable. With `protection: safe` the root's min is what the pods with a
+ * memory.min use of their requests, so that an idle one does not shield others through memory_recursiveprot.
  */
 export function tierProtection(pods: readonly QosPod[], inputs: QosInputs): TierProtection {
-  if (inputs.policy.memoryReservationPolicy === 'None') {
-    return { rootMin: NO_POLICY, burstableLow: NO_POLICY };
+  if (!protectsRequests(inputs.policy)) {
+    return { rootMin: NO_POLICY, rootLow: NO_POLICY, burstableLow: NO_POLICY };
   }
-  const guaranteed = pods.filter(({ qosClass }) => qosClass === 'Guaranteed');
-  const burstableBytes = sum(pods.filter(({ qosClass }) => qosClass === 'Burstable').map(requestOf));
-  const burstableLow = floored('Burstable requests', burstableBytes, inputs);
-  if (inputs.policy.protection === 'safe') {
-    return { rootMin: safeRootMin(guaranteed, inputs), burstableLow };
+  const rules = releaseRules(inputs.policy);
+  const burstable = floored('Burstable requests', requestsBytes(pods, 'Burstable'), inputs);
+  const rootMin =
+    inputs.policy.protection === 'safe' ? safeRootMin(pods, inputs) : summedRootMin(pods, inputs);
+  if (!rules.isTiered) {
+    return { rootMin, rootLow: noLow(rules), burstableMin: burstable, burstableLow: noLow(rules) };
   }
-  const guaranteedBytes = sum(guaranteed.map(requestOf));
+  const noRootLow = { limit: 0n, reason: `0: ${rules.name} gives kubepods no memory.low` };
+  return { rootMin, rootLow: rules.hasRootLow ? burstable : noRootLow, burstableLow: burstable };
+}
+
+function summedRootMin(pods: readonly QosPod[], inputs: QosInputs): ExplainedLimit {
+  const guaranteedBytes = requestsBytes(pods, 'Guaranteed');
+  const burstableBytes = requestsBytes(pods, 'Burstable');
   const limit = toKernelLimit(guaranteedBytes + burstableBytes, inputs.node.pageSizeBytes);
   const reason = `floor_page(Guaranteed requests ${guaranteedBytes} + Burstable requests ${burstableBytes}) = ${limit}`;
-  return { rootMin: { limit, reason }, burstableLow };
+  return { limit, reason };
 }
 
 /** An unknown working set counts as the full request, so an unmeasured pod loses no protection. */
-function safeRootMin(guaranteed: readonly QosPod[], inputs: QosInputs): ExplainedLimit {
+function safeRootMin(pods: readonly QosPod[], inputs: QosInputs): ExplainedLimit {
+  const classes = releaseRules(inputs.policy).isTiered ? ['Guaranteed'] : ['Guaranteed', 'Burstable'];
+  const withMin = pods.filter(({ qosClass }) => classes.includes(qosClass));
   const bytes = sum(
-    guaranteed.map(({ workingSetBytes, requestBytes }) =>
+    withMin.map(({ workingSetBytes, requestBytes }) =>
       workingSetBytes !== undefined && workingSetBytes < requestBytes ? workingSetBytes : requestBytes,
     ),
   );
   const target = floorToPage(bytes, inputs.node.pageSizeBytes);
-  const formula = `floor_page(sum of min(working set, request) of Guaranteed pods ${bytes}) = ${target}`;
+  const formula = `floor_page(sum of min(working set, request) of ${classes.join(' and ')} pods ${bytes}) = ${target}`;
   const current = inputs.node.currentRootMin;
   if (isNear(current, target)) {
     return { limit: current, reason: `${formula}; ${current} is within 5% of it and stays` };
@@ -126,8 +149,8 @@ function isNear(current: Limit | undefined, target: bigint): current is bigint {
   return off * ROOT_TOLERANCE_DIVISOR <= target;
 }
 
-function requestOf(pod: QosPod): bigint {
-  return pod.requestBytes;
+function requestsBytes(pods: readonly QosPod[], qosClass: QosPod['qosClass']): bigint {
+  return sum(pods.filter((pod) => pod.qosClass === qosClass).map(({ requestBytes }) => requestBytes));
 }
 
 function sum(values: readonly bigint[]): bigint {

@@ -1,5 +1,6 @@
 import { floorToPage, type Limit, toKernelLimit } from '../tree/memory-files.ts';
 import type { QosContainer, QosInputs, QosPod } from './model.ts';
+import { releaseRules } from './releases.ts';
 
 /** A limit and its explanation. */
 export interface ExplainedLimit {
@@ -25,17 +26,32 @@ export const CAPACITY_NOT_KNOWN = 'max: no limit, and node allocatable is not kn
 const NO_CAPACITY: ExplainedLimit = { limit: 'max', reason: CAPACITY_NOT_KNOWN };
 
 /**
- * memory.high of a container: the formula over its own limit, else the kubelet's absolute allocatable. None in a Guaranteed
- * pod, nor where request and limit are equal and above 0, nor where only the pod has a limit (rules of 1.37).
+ * memory.high of a container: the kubelet's value, but none in a Guaranteed pod. The kubelet looks at the container alone, and
+ * so throttles some in a pod that is Guaranteed by its pod-level resources; the reason then gives its value.
  */
 export function containerThrottling(pod: QosPod, container: QosContainer, inputs: QosInputs): ExplainedLimit {
   const { memoryThrottlingFactor: factor } = inputs.policy;
   if (factor === null) {
     return NO_FACTOR;
   }
-  if (pod.qosClass === 'Guaranteed') {
+  const ofKubelet = kubeletThrottling(pod, container, factor, inputs);
+  if (pod.qosClass !== 'Guaranteed') {
+    return ofKubelet;
+  }
+  if (ofKubelet.limit === 'max') {
     return GUARANTEED;
   }
+  const departure = `a deliberate departure from the kubelet, which writes ${ofKubelet.limit}`;
+  return { limit: 'max', reason: `${GUARANTEED.reason} (${departure})` };
+}
+
+/** The formula over the container's own limit, else over absolute allocatable (kubelet: generateLinuxContainerResources). */
+function kubeletThrottling(
+  pod: QosPod,
+  container: QosContainer,
+  factor: number,
+  inputs: QosInputs,
+): ExplainedLimit {
   const { requestBytes, limitBytes } = container;
   if (limitBytes === requestBytes) {
     return { limit: 'max', reason: `max: request equals limit (${requestBytes})` };
@@ -44,8 +60,12 @@ export function containerThrottling(pod: QosPod, container: QosContainer, inputs
   if (limitBytes !== null) {
     return throttlingLimit(requestBytes, limitBytes, rule, '');
   }
-  if (pod.podLevelLimitBytes !== null) {
+  const { name, throttlesPods, throttlesWithoutResources } = releaseRules(inputs.policy);
+  if (pod.podLevelLimitBytes !== null && throttlesPods) {
     return THROTTLED_BY_POD;
+  }
+  if (requestBytes === 0n && !throttlesWithoutResources) {
+    return { limit: 'max', reason: `max: ${name} does not throttle without a memory request or limit` };
   }
   const { allocatableBytes } = inputs.node;
   return allocatableBytes === undefined
@@ -70,6 +90,10 @@ export function podThrottling(pod: QosPod, inputs: QosInputs): ExplainedLimit {
   }
   if (pod.limitBytes === null) {
     return NO_POD_LIMIT;
+  }
+  const { name, throttlesPods } = releaseRules(inputs.policy);
+  if (!throttlesPods) {
+    return { limit: 'max', reason: `max: ${name} throttles containers only` };
   }
   const rule = { factor, pageSizeBytes: inputs.node.pageSizeBytes };
   return throttlingLimit(pod.requestBytes, pod.limitBytes, rule, '');

@@ -11,6 +11,7 @@ export function tierSumKeys({
   return new Set([
     targetKey({ cgroup: kubepods, file: 'memory.min' }),
     targetKey({ cgroup: kubepods, file: 'memory.low' }),
+    targetKey({ cgroup: burstable, file: 'memory.min' }),
     targetKey({ cgroup: burstable, file: 'memory.low' }),
   ]);
 }

@@ -189,12 +189,12 @@ describe('protection that flows to others', () => {
     expect(leaks(cgroupTree(busy), true)).toEqual([]);
   });
 
-  it('is not what a tier asks for itself', () => {
+  it('includes a tier whose own memory.min the plan clears', () => {
     const asking = {
       ...cgroups,
       'kubepods.slice/kubepods-besteffort.slice': { current: 6000n, min: 4096n },
       'kubepods.slice/kubepods-burstable.slice': { current: 0n },
     };
-    expect(leaks(cgroupTree(asking), true)).toEqual([]);
+    expect(leaks(cgroupTree(asking), true)).toMatchObject([{ code: 'protection-leak' }]);
   });
 });

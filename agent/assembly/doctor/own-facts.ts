@@ -1,5 +1,5 @@
 import { readLockStatus } from '../../../cgroup/disk/lock-owner.ts';
-import { evictionThresholds, memoryQosPolicy } from '../../../config/policy.ts';
+import { evictionThresholds, memoryQosPolicy, protectsRequests } from '../../../config/policy.ts';
 import type { Signal } from '../../../config/signal.ts';
 import type { NodeqosFacts } from '../../decide/doctor/facts.ts';
 import { plausibleReadings } from '../../decide/eviction/signals/plausibility.ts';
@@ -46,7 +46,7 @@ export function ownFacts(context: DoctorContext, { machine, native, ...inputs }:
     ...present('kubeconfigError', inputs.kubeconfigError),
     policy: {
       throttles: policy.memoryThrottlingFactor !== null,
-      protects: policy.memoryReservationPolicy !== 'None',
+      protects: protectsRequests(policy),
     },
     ...present('memoryRoom', hidden && memoryHeadroom(thresholds, hidden)),
     signals: {

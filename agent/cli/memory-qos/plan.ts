@@ -111,8 +111,15 @@ function headLines({ node, policy }: MemoryQosPlan): readonly string[] {
   return [
     `memory capacity ${capacity}, allocatable ${allocatable}, page ${node.pageSizeBytes}, driver ${node.cgroupDriver}`,
     `throttling factor ${factor}, reservation policy ${policy.memoryReservationPolicy}, protection ${policy.protection}`,
+    ...releaseLines(policy),
     '',
   ];
+}
+
+function releaseLines({ kubeletVersion, protectsByDefault }: MemoryQosPlan['policy']): readonly string[] {
+  const note =
+    protectsByDefault === true ? ', which protects every request without a reservation policy' : '';
+  return kubeletVersion === undefined ? [] : [`rules of kubelet ${kubeletVersion}${note}`];
 }
 
 function summaryLine({ summary }: MemoryQosPlan, hidden: number): string {

@@ -44,12 +44,13 @@ function qosTable(pods: readonly PodEntry[], screen: Screen): string {
     className(pod),
     cores(pod.cpuRequestMilli),
     shortBytes(pod.memoryRequestBytes),
-    pod.memoryLimitBytes === null ? '-' : shortBytes(pod.memoryLimitBytes),
+    limitText(pod),
     String(pod.priority),
     pod.critical ? 'yes' : 'no',
     oomScores(pod),
   ]);
-  return `${drawTable(HEAD, rows, { right: RIGHT, fit: { column: 0, screen } })}\n${LEGEND}\n`;
+  const legend = pods.some(sharesPodLimit) ? `${POD_LIMIT_LEGEND}\n${LEGEND}` : LEGEND;
+  return `${drawTable(HEAD, rows, { right: RIGHT, fit: { column: 0, screen } })}\n${legend}\n`;
 }
 
 const HEAD = ['POD', 'CLASS', 'CPU', 'MEMORY', 'LIMIT', 'PRIORITY', 'CRITICAL', 'OOM'];
@@ -59,6 +60,16 @@ const LEGEND = [
   '- if it has none. OOM: oom_score_adj of its containers, lowest to highest; - without a capacity.',
   'Sizes are rounded; exact numbers, and those of each container: -o json',
 ].join('\n');
+const POD_LIMIT_LEGEND = '*: a pod-level limit, which also applies to each container that has none.';
+
+function sharesPodLimit({ containers }: PodEntry): boolean {
+  return containers.some(({ memoryLimitFromPodBytes }) => memoryLimitFromPodBytes !== undefined);
+}
+
+function limitText(pod: PodEntry): string {
+  if (pod.memoryLimitBytes === null) return '-';
+  return `${shortBytes(pod.memoryLimitBytes)}${sharesPodLimit(pod) ? '*' : ''}`;
+}
 
 /** The computed class, and the one in the pod's status if it differs. */
 function className(pod: PodEntry): string {

@@ -47,6 +47,7 @@ export function explanationSentences(facts: PodFacts): readonly string[] {
   return [
     classSentence(facts.pod),
     resourceSentence(facts.pod),
+    ...facts.pod.containers.flatMap(podLimitSentence),
     ...facts.cgroups.map(cgroupSentence),
     ...protectionSentences(facts),
     ...facts.pod.containers.flatMap(oomSentence),
@@ -80,6 +81,13 @@ function resourceSentence(pod: PodEntry): string {
       ? 'has no memory limit as a whole'
       : `may use ${humanBytes(pod.memoryLimitBytes)} at most`;
   return `It requests ${humanBytes(pod.memoryRequestBytes)} of memory and ${pod.cpuRequestMilli}m of cpu, and ${limit}.`;
+}
+
+function podLimitSentence({ name, memoryLimitFromPodBytes: bytes }: ContainerEntry): readonly string[] {
+  if (bytes === undefined) return [];
+  return [
+    `Container ${name} has no memory limit of its own: the pod-level limit of ${humanBytes(bytes)} applies.`,
+  ];
 }
 
 function cgroupSentence(entry: ExplainedCgroup): string {

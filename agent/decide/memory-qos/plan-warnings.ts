@@ -1,11 +1,15 @@
 import type { EffectiveProtection } from '../../../cgroup/memory-qos/effective.ts';
+import { releaseRules } from '../../../cgroup/memory-qos/releases.ts';
 import { tierSumKeys } from '../../../cgroup/plan/postponed-lowerings.ts';
 import { type CgroupLayout, parsePodCgroup } from '../../../cgroup/tree/layout.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
-import type { MemoryQosPolicy } from '../../../config/policy.ts';
+import { rulesMinor } from '../../../config/kubelet/version.ts';
+import { protectsRequests, type Reservation } from '../../../config/policy.ts';
 import type { PlanInputs } from './plan-inputs.ts';
 
 const FIRST_SAFE_KERNEL = { major: 5, minor: 9 } as const;
+/** The first kubelet whose MemoryQoS gate is on by default. */
+const GATE_ON_MINOR = 37;
 
 /** Warnings about the plan as a whole, in a fixed order. */
 export function planWarnings(
@@ -15,6 +19,7 @@ export function planWarnings(
   return [
     ...kernelWarning(inputs.machine.kernelRelease),
     ...gateWarning(inputs),
+    ...releaseWarning(inputs),
     ...safeWarning(inputs),
     ...treeWarnings(inputs),
     ...[unlistedPods(inputs)].filter((found) => found !== undefined),
@@ -36,15 +41,28 @@ function kernelWarning(release: string | undefined): readonly Warning[] {
 }
 
 function gateWarning({ kubelet }: PlanInputs): readonly Warning[] {
-  const message =
-    'the MemoryQoS feature gate is not stated as false: a kubelet of 1.37 may write the same files; set featureGates.MemoryQoS: false where nodeqos is to own them';
-  return kubelet.memoryQosGateStatedFalse ? [] : [warning('memory-qos-gate', message)];
+  const minor = rulesMinor(kubelet.version);
+  const mayWrite =
+    minor < GATE_ON_MINOR ? kubelet.memoryQosGateStatedTrue === true : !kubelet.memoryQosGateStatedFalse;
+  const message = `the MemoryQoS feature gate is not stated as false: a kubelet of 1.${minor} may write the same files; set featureGates.MemoryQoS: false where nodeqos is to own them`;
+  return mayWrite ? [warning('memory-qos-gate', message)] : [];
+}
+
+/** By the rules of older releases, TieredReservation does not give Burstable pods the soft protection that it promises. */
+function releaseWarning({ policy }: PlanInputs): readonly Warning[] {
+  const { name, isTiered, hasRootLow } = releaseRules(policy);
+  if (policy.memoryReservationPolicy === 'None' || hasRootLow) return [];
+  const effect = isTiered
+    ? 'gives kubepods no memory.low, so that of Burstable pods does not hold against node-wide reclaim'
+    : 'has no TieredReservation, so Burstable pods get the hard protection of memory.min';
+  const remedy = 'for the newest rules, turn its MemoryQoS gate off and omit --kubelet-version';
+  return [warning('older-kubelet-rules', `${name} ${effect}; ${remedy}`)];
 }
 
 function safeWarning({ policy }: PlanInputs): readonly Warning[] {
   const message =
     'protection safe: the memory.min of kubepods follows working sets and does not cover the sum of its pods';
-  const isSafe = policy.protection === 'safe' && policy.memoryReservationPolicy === 'TieredReservation';
+  const isSafe = policy.protection === 'safe' && protectsRequests(policy);
   return isSafe ? [warning('protection-safe', message)] : [];
 }
 
@@ -93,7 +111,7 @@ export function unlistedPods({
  * there, BestEffort pods too, and node-wide reclaim then takes from system daemons first.
  */
 function leakWarning(
-  { layout, snapshot }: PlanInputs,
+  { layout, snapshot, policy }: PlanInputs,
   effective: readonly EffectiveProtection[] | undefined,
 ): readonly Warning[] {
   const others = new Set(
@@ -101,6 +119,9 @@ function leakWarning(
       .filter(({ cgroup, min }) => parsePodCgroup(cgroup) === undefined && (min ?? 0n) === 0n)
       .map(({ cgroup }) => cgroup),
   );
+  // For the tiers, what counts is their memory.min once the plan is written.
+  if (protectsRequests(policy)) others.add(layout.besteffort).add(layout.burstable);
+  if (!releaseRules(policy).isTiered) others.delete(layout.burstable);
   const leaks = (effective ?? []).filter(({ cgroup, min }) => min > 0n && others.has(cgroup));
   if (leaks.length === 0) {
     return [];
@@ -124,10 +145,10 @@ export interface UnlistedSums {
  */
 export function unlistedSums(
   unlisted: string | undefined,
-  { memoryReservationPolicy }: Pick<MemoryQosPolicy, 'memoryReservationPolicy'>,
+  policy: Reservation,
   layout: Pick<CgroupLayout, 'kubepods' | 'burstable'>,
 ): UnlistedSums {
-  if (unlisted === undefined || memoryReservationPolicy === 'None') return { unlisted };
+  if (unlisted === undefined || !protectsRequests(policy)) return { unlisted };
   return {
     unlisted: `${unlisted}; meanwhile no memory.min or memory.low of ${layout.kubepods} and its tiers is lowered`,
     notLowered: tierSumKeys(layout),

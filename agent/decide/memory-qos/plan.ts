@@ -30,12 +30,21 @@ interface PlannedNode {
   readonly memoryRecursiveProt?: boolean;
 }
 
+interface PlannedPolicy
+  extends Pick<
+    MemoryQosPolicy,
+    'memoryThrottlingFactor' | 'memoryReservationPolicy' | 'protection' | 'protectsByDefault'
+  > {
+  /** The release whose rules apply, such as `1.34`; absent for the newest. */
+  readonly kubeletVersion?: string;
+}
+
 /** The document of `nodeqos plan` (kind MemoryQosPlan). */
 export interface MemoryQosPlan extends Plan {
   readonly apiVersion: typeof API_VERSION;
   readonly kind: 'MemoryQosPlan';
   readonly node: PlannedNode;
-  readonly policy: Pick<MemoryQosPolicy, 'memoryThrottlingFactor' | 'memoryReservationPolicy' | 'protection'>;
+  readonly policy: PlannedPolicy;
 }
 
 /** Computes the plan. Deterministic, and independent of the order of the pods. */
@@ -53,15 +62,23 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
     apiVersion: API_VERSION,
     kind: 'MemoryQosPlan',
     node,
-    policy: {
-      memoryThrottlingFactor: policy.memoryThrottlingFactor,
-      memoryReservationPolicy: policy.memoryReservationPolicy,
-      protection: policy.protection,
-    },
+    policy: plannedPolicy(policy),
     entries,
     summary: summarize(entries),
     warnings: [...read, ...warnings, ...planWarnings(inputs, effective), ...heldWarnings(held.size)],
     ...(effective === undefined ? {} : { effective }),
+  };
+}
+
+function plannedPolicy(policy: MemoryQosPolicy): PlannedPolicy {
+  const { memoryThrottlingFactor, memoryReservationPolicy, protection, kubeletMinor, protectsByDefault } =
+    policy;
+  return {
+    memoryThrottlingFactor,
+    memoryReservationPolicy,
+    protection,
+    ...(kubeletMinor === undefined ? {} : { kubeletVersion: `1.${kubeletMinor}` }),
+    ...(protectsByDefault === undefined ? {} : { protectsByDefault }),
   };
 }
 
@@ -93,6 +110,7 @@ export function desiredValues(inputs: PlanInputs): {
       pageSizeBytes: machine.pageSizeBytes,
       reserved: reservedCgroups(kubelet, layout),
       ...(currentRootMin === undefined ? {} : { currentRootMin }),
+      ...(snapshot === undefined ? {} : { current: snapshot.byCgroup }),
     },
     policy,
     layout,

@@ -3,13 +3,13 @@ import type { QosContainer, QosPod } from '../../../cgroup/memory-qos/model.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import type { CgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
 import { podWarning, type Warning } from '../../../cgroup/warning.ts';
-import { isPositive, quantityToInteger, ZERO } from '../../../config/numbers/quantity.ts';
 import type { Container, Pod, QosClass } from '../../model/pod.ts';
 import { podName } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 import {
   memoryLimitBytes,
   memoryRequestBytes,
+  podLevelMemoryLimitBytes,
   podMemoryLimitBytes,
   podMemoryRequestBytes,
 } from '../pods/resources.ts';
@@ -54,7 +54,6 @@ function qosPod(pod: Pod, context: Context): QosPod {
   const qosClass = qosClassInForce(pod);
   const cgroup = podCgroup(pod, qosClass, context);
   const reading = cgroup === null ? undefined : context.snapshot?.byCgroup.get(cgroup);
-  const podLevelLimit = pod.podLevel?.limits.get('memory') ?? ZERO;
   const containers = pod.containers.filter(isPlannedFor);
   const planned = containers.map((container) => qosContainer(pod, container, cgroup, context));
   if (context.snapshot !== undefined) {
@@ -71,7 +70,7 @@ function qosPod(pod: Pod, context: Context): QosPod {
     requestBytes: notNegative(podMemoryRequestBytes(pod)),
     limitBytes: podMemoryLimitBytes(pod),
     podLevel: pod.podLevel !== undefined,
-    podLevelLimitBytes: isPositive(podLevelLimit) ? quantityToInteger(podLevelLimit) : null,
+    podLevelLimitBytes: podLevelMemoryLimitBytes(pod),
     cgroup,
     containers: planned,
     ...(reading?.workingSetBytes === undefined ? {} : { workingSetBytes: reading.workingSetBytes }),

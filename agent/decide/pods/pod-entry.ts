@@ -6,6 +6,7 @@ import { computeQosClass } from './qos-class.ts';
 import {
   memoryLimitBytes,
   memoryRequestBytes,
+  podLevelMemoryLimitBytes,
   podMemoryLimitBytes,
   podMemoryRequestBytes,
   podRequest,
@@ -17,6 +18,8 @@ export interface ContainerEntry {
   readonly type: ContainerType;
   readonly memoryRequestBytes: bigint;
   readonly memoryLimitBytes: bigint | null;
+  /** Only for a container without a limit of its own under a pod-level limit, which is then its memory.max. */
+  readonly memoryLimitFromPodBytes?: bigint;
   readonly oomScoreAdj: number | null;
 }
 
@@ -56,11 +59,14 @@ export function podEntry(pod: Pod, capacityBytes: bigint | undefined): PodEntry 
 }
 
 function containerEntry(pod: Pod, container: Container, capacityBytes: bigint | undefined): ContainerEntry {
+  const ownLimit = memoryLimitBytes(container);
+  const fromPod = ownLimit === null ? podLevelMemoryLimitBytes(pod) : null;
   return {
     name: container.name,
     type: container.type,
     memoryRequestBytes: memoryRequestBytes(container),
-    memoryLimitBytes: memoryLimitBytes(container),
+    memoryLimitBytes: ownLimit,
+    ...(fromPod === null ? {} : { memoryLimitFromPodBytes: fromPod }),
     oomScoreAdj: capacityBytes === undefined ? null : oomScoreAdj(pod, container, capacityBytes),
   };
 }

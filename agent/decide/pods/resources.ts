@@ -108,6 +108,12 @@ export function memoryLimitBytes(container: Container): bigint | null {
   return isPositive(limit) ? quantityToInteger(limit) : null;
 }
 
+/** The pod-level memory limit in bytes, without overhead: the memory.max of containers that have no limit. Null if there is none. */
+export function podLevelMemoryLimitBytes(pod: Pod): bigint | null {
+  const limit = pod.podLevel?.limits.get('memory') ?? ZERO;
+  return isPositive(limit) ? quantityToInteger(limit) : null;
+}
+
 function statedRequest(pod: Pod, resource: string): Quantity {
   return pod.podLevel?.requests.get(resource) ?? aggregateResource(pod.containers, 'requests', resource);
 }

@@ -241,7 +241,7 @@ describe('pods and containers, each value with its reason', () => {
     expect(of({ ...given, qosClass: 'Guaranteed' }).filter((line) => line.includes('memory.high '))).toEqual([
       'pod memory.high max: max: a Guaranteed pod is not throttled',
       'pod/a memory.high max: max: a Guaranteed pod is not throttled',
-      'pod/b memory.high max: max: a Guaranteed pod is not throttled',
+      'pod/b memory.high max: max: a Guaranteed pod is not throttled (a deliberate departure from the kubelet, which writes 496603136)',
       'pod/c memory.high max: max: a Guaranteed pod is not throttled',
     ]);
   });

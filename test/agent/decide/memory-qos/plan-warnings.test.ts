@@ -9,7 +9,12 @@ it('holds the sums while pods are not listed, and says so', () => {
   expect(unlistedSums('2 pods are not listed', TIERED, LAYOUT)).toEqual({
     unlisted:
       '2 pods are not listed; meanwhile no memory.min or memory.low of kubepods and its tiers is lowered',
-    notLowered: new Set(['kubepods/memory.min', 'kubepods/memory.low', 'kubepods/burstable/memory.low']),
+    notLowered: new Set([
+      'kubepods/memory.min',
+      'kubepods/memory.low',
+      'kubepods/burstable/memory.min',
+      'kubepods/burstable/memory.low',
+    ]),
   });
 });
 

@@ -1,0 +1,163 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it } from 'vitest';
+import type { MemoryQosPlan } from '../../../../agent/decide/memory-qos/plan.ts';
+import { CommandInputs } from '../../../fakes/program/command-inputs.ts';
+
+const MI = 2 ** 20;
+const TIERED = ['--reservation-policy', 'TieredReservation'];
+const GATE_ON = 'featureGates: {MemoryQoS: true}';
+
+const inputs = new CommandInputs();
+afterAll(() => {
+  inputs.remove();
+});
+
+function pod(name: string, containers: Readonly<Record<string, object>>, resources?: object): object {
+  const listed = Object.entries(containers).map(([key, own]) => ({ name: key, resources: own }));
+  return {
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { name, uid: name },
+    spec: { nodeName: 'n', resources, containers: listed },
+  };
+}
+
+const BURSTING = { requests: { memory: '100Mi' }, limits: { memory: '200Mi' } };
+const PODS = inputs.write('pods.json', {
+  apiVersion: 'v1',
+  kind: 'List',
+  items: [
+    pod('guaranteed', { a: { limits: { memory: '50Mi', cpu: '1' } } }),
+    pod('burstable', { a: BURSTING }),
+    pod('besteffort', { a: {} }),
+    pod('shared', { a: {}, b: { requests: { memory: '20Mi' } } }, BURSTING),
+  ],
+});
+const OFFLINE = ['--offline', '--memory-capacity', '1000Mi', '--pods', PODS];
+
+async function plan(kubelet: string, ...args: readonly string[]): Promise<MemoryQosPlan> {
+  const all = ['plan', ...OFFLINE, '--kubelet-config', inputs.kubelet(kubelet), ...args];
+  return (await inputs.document(all)) as unknown as MemoryQosPlan;
+}
+
+/** Every value but 0 and max, in MiB. */
+function valuesMib({ entries }: MemoryQosPlan): Readonly<Record<string, number>> {
+  return Object.fromEntries(
+    entries
+      .filter(({ desired }) => desired !== '0' && desired !== 'max')
+      .map(({ level, pod: name, container, file, desired }) => [
+        `${name ?? level}${container === null ? '' : `/${container}`} ${file.replace('memory.', '')}`,
+        Number(desired) / MI,
+      ]),
+  );
+}
+
+const codes = ({ warnings }: MemoryQosPlan): readonly string[] => warnings.map(({ code }) => code);
+const burstableBy = (file: string): object => ({
+  [`qos ${file}`]: 200,
+  [`burstable ${file}`]: 100,
+  [`burstable/a ${file}`]: 100,
+  [`shared ${file}`]: 100,
+  [`shared/b ${file}`]: 20,
+});
+const HARD = { 'node min': 250, 'guaranteed min': 50, 'guaranteed/a min': 50 };
+const OLD_HIGH = { 'burstable/a high': 190, 'shared/b high': 902 };
+const UNTIERED = { ...HARD, ...burstableBy('min'), ...OLD_HIGH };
+
+describe('--kubelet-version', () => {
+  it.each([
+    ['1.33', [], UNTIERED],
+    ['1.34', [], UNTIERED],
+    ['1.35', TIERED, UNTIERED],
+    ['1.35', ['--reservation-policy', 'None'], OLD_HIGH],
+    ['1.36', [], OLD_HIGH],
+    ['1.36', TIERED, { ...HARD, ...burstableBy('low'), ...OLD_HIGH }],
+    ['1.36', ['--throttling-factor', '0.5'], { 'burstable/a high': 150, 'shared/b high': 510 }],
+    ['1.37', [], {}],
+    ['1.37', TIERED, { ...HARD, ...burstableBy('low'), 'node low': 200 }],
+    [
+      '1.37',
+      ['--throttling-factor', '0.9'],
+      { 'burstable/a high': 190, 'besteffort/a high': 900, 'shared high': 190 },
+    ],
+  ])('%s with %j plans the values of that release', async (version, args, expected) => {
+    expect(valuesMib(await plan('', '--kubelet-version', version, ...args))).toEqual(expected);
+  });
+
+  it('covers Burstable pods in kubepods under safe protection, where they have a memory.min', async () => {
+    const values = valuesMib(await plan('', '--kubelet-version', '1.34', '--protection', 'safe'));
+    expect(values).toMatchObject({ 'node min': 250, 'qos min': 200, 'guaranteed/a min': 45 });
+  });
+
+  it('names the release', async () => {
+    expect((await plan('', '--kubelet-version', '1.34')).policy).toMatchObject({ kubeletVersion: '1.34' });
+    const { stdout } = await inputs.run(['plan', ...OFFLINE, '--kubelet-version', '1.34']);
+    expect(stdout).toContain('rules of kubelet 1.34, which protects every request');
+  });
+
+  it.each([
+    ['1.35', '', [], []],
+    ['1.35', GATE_ON, [], ['memory-qos-gate']],
+    ['1.35', '', TIERED, ['older-kubelet-rules']],
+    ['1.36', '', TIERED, ['older-kubelet-rules']],
+    ['1.37', '', TIERED, ['memory-qos-gate']],
+  ])('%s with "%s" and %j warns of %j', async (version, kubelet, args, expected) => {
+    expect(codes(await plan(kubelet, '--kubelet-version', version, ...args))).toEqual(expected);
+  });
+});
+
+describe("the version in the Node's status", () => {
+  const status = { nodeInfo: { kubeletVersion: 'v1.34.3' } };
+  const node = inputs.write('node.json', { apiVersion: 'v1', kind: 'Node', metadata: { name: 'n' }, status });
+
+  it('decides the rules where that kubelet writes the files too', async () => {
+    expect(valuesMib(await plan(GATE_ON, '--node', node))).toEqual(UNTIERED);
+  });
+
+  it('turns nothing on, and makes no protection hard, where its gate is off', async () => {
+    expect(valuesMib(await plan('', '--node', node))).toEqual({});
+    expect(valuesMib(await plan('', '--node', node, ...TIERED))).toMatchObject(burstableBy('low'));
+  });
+});
+
+describe.each(['None', 'TieredReservation'])('protection left in the tiers, with policy %s', (policy) => {
+  it.each([['apply'], ['run', '--once', '--enforce', '--listen', 'none']])(
+    'is cleared by %s and restored by reset',
+    async (...command) => {
+      const root = join(inputs.folder, `${policy}-${command.length}`);
+      await inputs.run(['fake-tree', '--pods', PODS, '--dir', root, '--driver', 'cgroupfs']);
+      const files = ['burstable/memory.min', 'besteffort/memory.min', 'besteffort/memory.low'].map((file) =>
+        join(root, 'sys/fs/cgroup/kubepods', file),
+      );
+      const contents = (): readonly string[] => files.map((file) => readFileSync(file, 'utf8').trim());
+      const config = inputs.write(
+        'nodeqos.yaml',
+        `apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\nmemoryQos: {reservationPolicy: ${policy}, onStop: keep}`,
+      );
+      const node = ['--root', root, '--pods', PODS, '--config', config];
+      for (const file of files) writeFileSync(file, '8192\n');
+
+      expect(await inputs.run([...command, ...node])).toMatchObject({ ended: 0 });
+      expect(contents()).toEqual(['0', '0', '0']);
+      const { entries } = (await inputs.document(['plan', '--check', ...node])) as unknown as MemoryQosPlan;
+      expect(entries.filter(({ level }) => level === 'qos')).toHaveLength(1);
+
+      await inputs.document(['reset', '--root', root]);
+      expect(contents()).toEqual(['8192', '8192', '8192']);
+    },
+  );
+});
+
+it('shows a limit that comes from the pod as such', async () => {
+  const { pod: entry, sentences } = await inputs.document(['explain', 'default/shared', ...OFFLINE]);
+  const inherited = { memoryLimitBytes: null, memoryLimitFromPodBytes: 200 * MI };
+  expect(entry).toMatchObject({ containers: [inherited, inherited] });
+  expect(sentences).toContain(
+    'Container a has no memory limit of its own: the pod-level limit of 200Mi applies.',
+  );
+  const { stdout } = await inputs.run(['qos', ...OFFLINE]);
+  expect(stdout.split('\n').filter((line) => line.includes('Mi*'))).toEqual([
+    expect.stringContaining('default/shared'),
+  ]);
+});
