@@ -5,6 +5,7 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync }
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Readable } from 'node:stream';
 import { promisify } from 'node:util';
 import { CertificateAuthority } from '../fakes/peers/certificates.ts';
 import { Api } from './api.ts';
@@ -14,6 +15,15 @@ import { until } from './until.ts';
 
 /** Not the node lifecycle controller: it would evict the pods of nodes that send no heartbeat. */
 const CONTROLLERS = 'deployment,replicaset,daemonset,disruption,serviceaccount,resourcequota,namespace';
+
+/** Admission plugins that would change the objects of a test, or need a controller. */
+const MUTATING_PLUGINS =
+  'ServiceAccount,TaintNodesByCondition,DefaultTolerationSeconds,Priority,StorageObjectInUseProtection';
+
+/** Collecting garbage less often saves much of the CPU time of a start. */
+const GO_ENVIRONMENT = { GOGC: '400' };
+
+type Flags = Readonly<Record<string, string | number | boolean>>;
 
 interface Ports {
   readonly api: number;
@@ -30,11 +40,21 @@ export class ControlPlane {
   readonly #authority = new CertificateAuthority();
   readonly #running = new Map<BinaryName, ChildProcess>();
   readonly #ports: Ports;
+  readonly #isBare: boolean;
 
   /** `admission`: settings for admission plugins, as the `plugins` of an AdmissionConfiguration. */
   static async start(admission: readonly object[] = []): Promise<ControlPlane> {
+    return await ControlPlane.#start(admission, false);
+  }
+
+  /** Only etcd and an API server that stores objects as they are given: no controllers, RBAC or audit log. */
+  static async startBare(): Promise<ControlPlane> {
+    return await ControlPlane.#start([], true);
+  }
+
+  static async #start(admission: readonly object[], isBare: boolean): Promise<ControlPlane> {
     const ports = { api: await freePort(), etcd: await freePort(), etcdPeers: await freePort() };
-    const plane = new ControlPlane(ports, admission);
+    const plane = new ControlPlane(ports, admission, isBare);
     try {
       plane.#startEtcd();
       await plane.#startServers();
@@ -45,7 +65,8 @@ export class ControlPlane {
     }
   }
 
-  private constructor(ports: Ports, plugins: readonly object[]) {
+  private constructor(ports: Ports, plugins: readonly object[], isBare: boolean) {
+    this.#isBare = isBare;
     this.#ports = ports;
     const token = randomUUID();
     const { certificate, key } = this.#authority.issue({ commonName: 'kube-apiserver', use: 'server' });
@@ -107,6 +128,21 @@ export class ControlPlane {
     }
   }
 
+  /** Runs another component for `during`, which has to read its log. Paths in `flags` are relative to `folder`. */
+  async whileRunning<T>(name: BinaryName, flags: Flags, during: (log: Readable) => Promise<T>): Promise<T> {
+    const child = spawn(binary(name), argumentsOf({ ...flags, 'leader-elect': false, 'secure-port': 0 }), {
+      cwd: this.folder,
+      env: GO_ENVIRONMENT,
+      stdio: ['ignore', 'ignore', 'pipe'],
+    });
+    this.#running.set(name, child);
+    try {
+      return await during(child.stderr);
+    } finally {
+      await this.#kill(name);
+    }
+  }
+
   async stop(): Promise<void> {
     this.api.close();
     for (const name of [...this.#running.keys()].reverse()) await this.#kill(name);
@@ -140,13 +176,22 @@ export class ControlPlane {
       'service-account-signing-key-file': 'server.key',
       'service-cluster-ip-range': '10.96.0.0/24',
       'endpoint-reconciler-type': 'none',
-      'authorization-mode': 'RBAC',
       'token-auth-file': 'tokens.csv',
       'admission-control-config-file': 'admission.json',
-      'audit-policy-file': 'audit-policy.json',
-      'audit-log-path': this.audit.file,
+      ...(this.#isBare
+        ? {
+            'anonymous-auth': false,
+            'disable-admission-plugins': MUTATING_PLUGINS,
+            'enable-priority-and-fairness': false,
+          }
+        : {
+            'authorization-mode': 'RBAC',
+            'audit-policy-file': 'audit-policy.json',
+            'audit-log-path': this.audit.file,
+          }),
     });
     await this.#ready();
+    if (this.#isBare) return;
     this.#spawn('kube-controller-manager', {
       kubeconfig: 'kubeconfig',
       controllers: CONTROLLERS,
@@ -168,14 +213,15 @@ export class ControlPlane {
     });
   }
 
-  #spawn(name: BinaryName, options: Readonly<Record<string, string | number | boolean>>): void {
-    const args = Object.entries(options).map(([key, value]) => `--${key}=${String(value)}`);
+  #spawn(name: BinaryName, flags: Flags): void {
     const log = openSync(this.#path(`${name}.log`), 'a');
-    // Collecting garbage less often saves much of the CPU time of a start.
-    const env = { GOGC: '400' };
     this.#running.set(
       name,
-      spawn(binary(name), args, { cwd: this.folder, env, stdio: ['ignore', log, log] }),
+      spawn(binary(name), argumentsOf(flags), {
+        cwd: this.folder,
+        env: GO_ENVIRONMENT,
+        stdio: ['ignore', log, log],
+      }),
     );
     closeSync(log);
   }
@@ -191,6 +237,10 @@ export class ControlPlane {
   #path(name: string): string {
     return join(this.folder, name);
   }
+}
+
+function argumentsOf(flags: Flags): readonly string[] {
+  return Object.entries(flags).map(([key, value]) => `--${key}=${String(value)}`);
 }
 
 function hasEnded(child: ChildProcess): boolean {

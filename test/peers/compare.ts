@@ -1,0 +1,105 @@
+import { podName } from '../../agent/decide/pods/pod.ts';
+import { noExecuteOutcome } from '../../agent/decide/taints/tolerations.ts';
+import type { ClusterSnapshot } from '../../agent/model/cluster.ts';
+import { readSnapshotTexts } from '../../agent/observe/cluster/read-snapshot.ts';
+import { planGroupPreemption } from '../../agent/whatif/group/plan-group.ts';
+import { planPodPreemption } from '../../agent/whatif/preempt/plan-pod.ts';
+import type { PreemptionPlan } from '../../agent/whatif/preempt/preemption-plan.ts';
+import {
+  bestNodes,
+  type Case,
+  type GroupCase,
+  type PodCase,
+  referenceOf,
+  snapshotText,
+  type TaintCase,
+} from './case.ts';
+import { ordersOfEqualPods, preemptionCost } from './ties.ts';
+
+/** The `--compat` for the schedulers that answered. */
+export const RELEASE = { pod: '1.36', group: '1.36' } as const;
+
+/** `tie`: nodeqos gives exactly the scheduler's answer once pods of equal priority and start are in another order. */
+export interface Comparison {
+  readonly verdict: 'same' | 'tie' | 'different';
+  readonly differences: readonly string[];
+}
+
+/** Compares the answer of nodeqos with the recorded one. */
+export function compare(recorded: Case): Comparison {
+  const differences = differencesOf(recorded);
+  if (differences.length === 0) return { verdict: 'same', differences };
+  const orders = 'pod' in recorded ? ordersOfEqualPods(recorded.pods) : [];
+  const isTie = orders.some((pods) => differencesOf({ ...recorded, pods }).length === 0);
+  return { verdict: isTie ? 'tie' : 'different', differences };
+}
+
+function differencesOf(recorded: Case): readonly string[] {
+  const { snapshot } = readSnapshotTexts([{ file: recorded.name, text: snapshotText(recorded) }]);
+  if ('group' in recorded) return groupDifferences(snapshot, recorded);
+  if (!('pod' in recorded)) return taintDifferences(snapshot, recorded);
+  const plan = planPodPreemption(snapshot, referenceOf(recorded.pod), RELEASE.pod);
+  return plan.ok ? planDifferences(plan.value, recorded) : [plan.message];
+}
+
+function differ(what: string, ours: readonly string[], theirs: readonly string[]): readonly string[] {
+  const text = (words: readonly string[]): string => words.toSorted().join(' ') || 'none';
+  return text(ours) === text(theirs) ? [] : [`${what}: nodeqos ${text(ours)}, Kubernetes ${text(theirs)}`];
+}
+
+function planDifferences(plan: PreemptionPlan, recorded: PodCase): readonly string[] {
+  const { outcome, victims } = recorded.expected;
+  if (plan.outcome !== outcome) return [...differ('outcome', [plan.outcome], [outcome]), plan.reason];
+  const onEachNode = recorded.nodes.flatMap(({ name }) => {
+    const ours = plan.candidates.find(({ node }) => node === name)?.victims ?? [];
+    return differ(`victims on ${name}`, ours.map(podName), victims[name] ?? []);
+  });
+  if (onEachNode.length > 0) return onEachNode;
+  return [
+    ...differ('victims', plan.victims.map(podName), victims[plan.nominatedNode ?? ''] ?? []),
+    ...choiceDifferences(plan, recorded),
+  ];
+}
+
+/** nodeqos has to name all the nodes among which the scheduler draws lots, and no other. */
+function choiceDifferences(plan: PreemptionPlan, { pods, expected }: PodCase): readonly string[] {
+  const { outcome, nodes, victims, scores } = expected;
+  const ours = [...new Set([plan.nominatedNode ?? [], plan.tiedNodes].flat())];
+  if (!nodes.every((node) => ours.includes(node))) return differ('node', ours, nodes);
+  if (outcome === 'planned') {
+    // The scheduler does not log its count of budget violations.
+    const costOn = (name = ''): string =>
+      [
+        plan.candidates.find(({ node }) => node === name)?.pdbViolations,
+        ...preemptionCost(pods, victims[name] ?? []),
+      ].join();
+    return differ(
+      'equal nodes',
+      ours,
+      Object.keys(victims).filter((node) => costOn(node) === costOn(nodes[0])),
+    );
+  }
+  return scores === undefined
+    ? []
+    : differ('best nodes', ours, [...new Set([...nodes, ...bestNodes(scores)])]);
+}
+
+function groupDifferences(snapshot: ClusterSnapshot, { group, expected }: GroupCase): readonly string[] {
+  const plan = planGroupPreemption(snapshot, { group: referenceOf(group), release: RELEASE.group });
+  if (!plan.ok) return [plan.message];
+  return [
+    ...differ('outcome', [plan.value.outcome], [expected.outcome]),
+    ...differ('victims', plan.value.victims.map(podName), expected.victims),
+  ];
+}
+
+function taintDifferences({ nodes, pods }: ClusterSnapshot, recorded: TaintCase): readonly string[] {
+  const ours = pods.map((pod) => {
+    const { noExecute, evictAfterSeconds } = noExecuteOutcome(
+      pod,
+      nodes.flatMap(({ taints }) => taints),
+    );
+    return noExecute === 'stay' ? 'never' : String(evictAfterSeconds ?? 0);
+  });
+  return differ('seconds until eviction', ours, [String(recorded.evictedAfterSeconds ?? 'never')]);
+}

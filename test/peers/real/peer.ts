@@ -1,0 +1,11 @@
+import type { Case } from '../case.ts';
+import type { Question } from '../generate/families.ts';
+
+/** A real Kubernetes component. */
+export interface Peer {
+  /**
+   * Sets the cluster up and records what the component does. `settleMs` is time for the objects whose arrival it does not
+   * log: budgets, volumes and services.
+   */
+  readonly ask: (question: Question, settleMs: number) => Promise<Case>;
+}

@@ -1,0 +1,56 @@
+import { once } from 'node:events';
+import { createServer, type Server, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import type { Api } from '../../cluster/api.ts';
+import { podManifest } from '../case.ts';
+import { type ComponentLog, TIMEOUT_MS } from './component-log.ts';
+import { create, remove } from './objects.ts';
+
+const RESOURCE = 'example.com/pause';
+const POD_NAME = 'a/pause';
+const POD = podManifest({
+  name: POD_NAME,
+  spec: {
+    tolerations: [{ operator: 'Exists' }],
+    containers: [{ name: 'c', image: 'x', resources: { limits: { [RESOURCE]: '1' } } }],
+  },
+});
+
+/**
+ * Pauses the scheduling loop while its caches and queue fill, so that it sees a case all at once. This is a scheduler
+ * extender that is asked about one pod only, and withholds its answer.
+ */
+export class SchedulerPause {
+  readonly #server: Server = createServer();
+
+  /** Starts listening, and returns the entry for `extenders` in the scheduler's configuration. */
+  async listen(): Promise<object> {
+    await once(this.#server.listen(0, '127.0.0.1'), 'listening');
+    return {
+      urlPrefix: `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`,
+      filterVerb: 'filter',
+      nodeCacheCapable: true,
+      httpTimeout: '1h',
+      managedResources: [{ name: RESOURCE, ignoredByScheduler: true }],
+    };
+  }
+
+  /** Needs a node with room for a pod. Pending pods that `work` creates are in the queue when the loop resumes. */
+  async during<T>(api: Api, log: ComponentLog, work: () => Promise<T>): Promise<T> {
+    const asked = once(this.#server, 'request', { signal: AbortSignal.timeout(TIMEOUT_MS) });
+    const [request] = await Promise.all([asked, create(api, POD)]);
+    const result = await work();
+    await remove(api, [POD]);
+    await log.find(
+      'the end of the pause',
+      ({ message, fields }) => message === 'Delete event for unscheduled pod' && fields['pod'] === POD_NAME,
+    );
+    log.clear();
+    (request[1] as ServerResponse).setHeader('Connection', 'close').end('{"Error":"resumed"}');
+    return result;
+  }
+
+  close(): void {
+    this.#server.close().closeAllConnections();
+  }
+}

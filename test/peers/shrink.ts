@@ -1,0 +1,38 @@
+import { WANTED } from './generate/draft.ts';
+import type { Question } from './generate/families.ts';
+
+/** Drops nodes, pods, budgets and fields of pod specs for as long as the case still shows a difference. */
+export async function shrink(
+  question: Question,
+  differs: (smaller: Question) => Promise<boolean>,
+): Promise<Question> {
+  let smallest = question;
+  for (let index = 0; ; ) {
+    const smaller = reductionsOf(smallest)[index];
+    if (smaller === undefined) return smallest;
+    if (await differs(smaller)) smallest = smaller;
+    else index += 1;
+  }
+}
+
+function reductionsOf(question: Question): readonly Question[] {
+  const { nodes, pods, objects } = question;
+  const changes = [
+    ...nodes.map(({ name }, index) => ({
+      nodes: nodes.toSpliced(index, 1),
+      pods: pods.filter(({ node }) => node !== name),
+    })),
+    ...pods.flatMap(({ name }, index) => (name === WANTED ? [] : [{ pods: pods.toSpliced(index, 1) }])),
+    ...objects.flatMap(({ kind }, index) =>
+      kind === 'PodDisruptionBudget' ? [{ objects: objects.toSpliced(index, 1) }] : [],
+    ),
+    ...pods.flatMap((pod, index) =>
+      Object.entries(pod.spec ?? {}).map((_, at, fields) => ({
+        pods: pods.with(index, { ...pod, spec: Object.fromEntries(fields.toSpliced(at, 1)) }),
+      })),
+    ),
+  ];
+  return changes
+    .map((change) => ({ ...question, ...change }))
+    .filter((smaller) => smaller.nodes.length > 0 && smaller.pods.length > 0);
+}
