@@ -56,6 +56,7 @@ export const FOREIGN_FILES = [
   'memory.max',
   'memory.swap.max',
   'memory.zswap.max',
+  'memory.zswap.writeback',
   'memory.oom.group',
 ] as const;
 type ForeignFile = (typeof FOREIGN_FILES)[number];
@@ -64,7 +65,11 @@ const FOREIGN_PROPERTIES: Readonly<Record<Exclude<ForeignFile, 'memory.oom.group
   'memory.max': 'MemoryMax',
   'memory.swap.max': 'MemorySwapMax',
   'memory.zswap.max': 'MemoryZSwapMax',
+  'memory.zswap.writeback': 'MemoryZSwapWriteback',
 };
+
+/** These hold 0 or 1, which is not rounded to pages. */
+const FLAG_FILES: ReadonlySet<ForeignFile> = new Set(['memory.zswap.writeback', 'memory.oom.group']);
 
 /** The properties to read before a write. */
 export const PROPERTIES_OF_INTEREST: readonly string[] = [
@@ -88,7 +93,7 @@ export interface DesiredUnitLimit {
   readonly pageSizeBytes: number;
 }
 
-/** A unit's stored properties by name; those that this systemd version does not support are absent. */
+/** A unit's stored properties by name, booleans as 0 or 1; those that this systemd version does not support are absent. */
 export type StoredProperties = ReadonlyMap<string, bigint | string>;
 
 /**
@@ -115,7 +120,7 @@ export function unitChange(desired: DesiredUnitLimit, files: UnitFiles, kept: St
   for (const file of FOREIGN_FILES) {
     const text = files[file];
     const value = keptOf(file, kept);
-    const reads = value === undefined || file === 'memory.oom.group' ? value : asRead(value);
+    const reads = value === undefined || FLAG_FILES.has(file) ? value : asRead(value);
     if (text !== undefined && value !== undefined && valueOf(text) !== reads) {
       return { kind: 'would-change', file, reads: text.trimEnd(), kept: printed(value) };
     }

@@ -29,7 +29,7 @@ const READ_BACK_TIMEOUT_MS = 5000;
 const POLL_MS = 20;
 /** These waits are too short to need cancelling. */
 const NEVER = new AbortController().signal;
-/** The backoff after access was denied: the next call would be denied too. */
+/** The backoff for a unit after access to it was denied. polkit decides for each unit separately. */
 const DENIED_FOR_MS = 60_000;
 
 export interface UnitLimitsOptions {
@@ -41,7 +41,7 @@ export interface UnitLimitsOptions {
   readonly clock: Clock;
   /** The setting that is in force: with `systemd`, what cannot be set through it fails; with `auto`, it is written directly. */
   readonly writer: () => LimitWriter | 'auto';
-  /** Called with the reason when systemd becomes unavailable, and with undefined when it works again. */
+  /** Called with the reason when systemd becomes unavailable or denies a unit, and with undefined when it works again. */
   readonly told?: ((lack: string | undefined) => void) | undefined;
 }
 
@@ -53,7 +53,9 @@ export class UnitLimits implements LimitFiles {
   readonly #options: UnitLimitsOptions;
   /** The last write to each unit. Writes are serialised per unit, since each also sets its other files' current values. */
   readonly #lastWrites = new Map<string, Promise<unknown>>();
-  #denied: { readonly because: string; readonly untilMs: number } | undefined;
+  /** By cgroup. An entry outlives its backoff: it is reported until a call succeeds or the cgroup is removed. */
+  readonly #denials = new Map<string, { readonly because: string; readonly untilMs: number }>();
+  #prunedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: UnitLimitsOptions) {
     this.#options = options;
@@ -67,11 +69,11 @@ export class UnitLimits implements LimitFiles {
     const through = target.writer ?? this.#options.writer();
     if (through === 'cgroupfs' || unitNameOf(target.cgroup) === undefined) return { writer: 'cgroupfs' };
     if (through === 'systemd') return { writer: 'systemd' };
-    const denial = this.#denial();
+    const denial = this.#denial(target);
     if (denial !== undefined) return { writer: 'cgroupfs', because: denial.because };
     const lack = await this.#options.units.probe();
     if (lack === undefined) return { writer: 'systemd' };
-    return { writer: 'cgroupfs', because: this.#refusal(lack).because };
+    return { writer: 'cgroupfs', because: this.#refusal(target, lack).because };
   }
 
   async write(target: PinnedLimitTarget, text: string): Promise<LimitWriteResult> {
@@ -135,12 +137,12 @@ export class UnitLimits implements LimitFiles {
   }
 
   async #attempt(target: PinnedLimitTarget, unit: string, limit: Limit): Promise<Attempt> {
-    const denial = this.#denial();
+    const denial = this.#denial(target);
     if (denial !== undefined) return denial;
     if (this.#isRecreated(target)) return vanished(target);
     const { units, pageSizeBytes } = this.#options;
     const current = await units.read(unit);
-    if (current.kind === 'failed') return this.#refusal(current);
+    if (current.kind === 'failed') return this.#refusal(target, current);
     if (current.cgroup !== target.cgroup) return elsewhere(unit, current);
     const desired: DesiredUnitLimit = { file: target.file, limit, pageSizeBytes };
     if (isKept(desired, current.kept)) return await this.#onlyTheFile(target, limit);
@@ -154,9 +156,10 @@ export class UnitLimits implements LimitFiles {
     const set = await units.set(unit, change.properties);
     if (set.kind === 'failed') {
       await undo?.();
-      return this.#refusal(set);
+      return this.#refusal(target, set);
     }
-    this.#options.told?.(undefined);
+    this.#denials.delete(target.cgroup);
+    this.#reportDenials();
     return await this.#readBack(target, limit);
   }
 
@@ -212,20 +215,43 @@ export class UnitLimits implements LimitFiles {
     return this.#options.tree.inodeOf(cgroup) !== inode;
   }
 
-  #denial(): SystemdRefusal | undefined {
-    const denied = this.#denied;
+  #denial({ cgroup }: LimitTarget): SystemdRefusal | undefined {
+    const denied = this.#denials.get(cgroup);
     return denied === undefined || this.#options.clock.nowMs() >= denied.untilMs
       ? undefined
       : { kind: 'refusal', code: 'EACCES', because: denied.because };
   }
 
-  #refusal(failure: UnitFailure): SystemdRefusal {
+  #refusal({ cgroup }: LimitTarget, failure: UnitFailure): SystemdRefusal {
     const { why, error } = failure;
-    if (why === 'away' || why === 'denied') this.#options.told?.(error);
+    if (why === 'away') this.#options.told?.(error);
     if (why === 'denied') {
-      this.#denied = { because: error, untilMs: this.#options.clock.nowMs() + DENIED_FOR_MS };
+      this.#denials.set(cgroup, { because: error, untilMs: this.#options.clock.nowMs() + DENIED_FOR_MS });
+      this.#reportDenials();
     }
     return refusalOf(failure);
+  }
+
+  /** Names only the first denied unit, so that the message does not change with every pod. */
+  #reportDenials(): void {
+    this.#pruneDenials();
+    const [first] = this.#denials;
+    if (first === undefined) {
+      this.#options.told?.(undefined);
+      return;
+    }
+    const [cgroup, { because }] = first;
+    this.#options.told?.(`${cgroup}${this.#denials.size > 1 ? ' and others' : ''}: ${because}`);
+  }
+
+  /** Drops the denials of removed cgroups, at most once per backoff: without a polkit rule every unit has one. */
+  #pruneDenials(): void {
+    const { clock, tree } = this.#options;
+    if (clock.nowMs() - this.#prunedAtMs < DENIED_FOR_MS) return;
+    this.#prunedAtMs = clock.nowMs();
+    for (const cgroup of this.#denials.keys()) {
+      if (tree.inodeOf(cgroup) === undefined) this.#denials.delete(cgroup);
+    }
   }
 }
 

@@ -6,6 +6,8 @@ const SYSTEMD = 'org.freedesktop.systemd1';
 const MANAGER_PATH = '/org/freedesktop/systemd1';
 const MANAGER = `${SYSTEMD}.Manager`;
 const PROPERTIES = 'org.freedesktop.DBus.Properties';
+const POLKIT = 'org.freedesktop.PolicyKit1';
+const POLKIT_PATH = '/org/freedesktop/PolicyKit1/Authority';
 
 /** D-Bus errors that mean systemd is unreachable. */
 const UNREACHABLE: ReadonlySet<string> = new Set([
@@ -43,10 +45,27 @@ export async function systemdVersion(
 ): Promise<{ readonly kind: 'version'; readonly version: string } | UnitFailure> {
   const reply = await bus.call(get(MANAGER_PATH, MANAGER, 'Version'));
   if (reply.kind !== 'reply') return failureOf(reply, 'systemd');
-  const [variant] = reply.body;
-  const value =
-    typeof variant === 'object' && variant !== null && 'value' in variant ? variant.value : undefined;
+  const value = valueOf(reply.body[0]);
   return { kind: 'version', version: typeof value === 'string' ? value : 'of unknown version' };
+}
+
+/** The `User=` of nodeqos.service with its drop-ins; '' if it has none or is not installed. */
+export async function serviceUser(bus: SystemBus): Promise<string | undefined> {
+  const reply = await bus.call(get(`${MANAGER_PATH}/unit/nodeqos_2eservice`, `${SYSTEMD}.Service`, 'User'));
+  const user = reply.kind === 'reply' ? valueOf(reply.body[0]) : undefined;
+  return typeof user === 'string' ? user : undefined;
+}
+
+/** Whether polkit answers and runs JavaScript rules. Up to 0.105 its backend is `local`, which reads only .pkla files. */
+export async function polkitSupport(bus: SystemBus): Promise<'rules' | 'pkla-only' | 'unavailable'> {
+  const call = get(POLKIT_PATH, `${POLKIT}.Authority`, 'BackendName');
+  const reply = await bus.call({ ...call, destination: POLKIT });
+  if (reply.kind !== 'reply') return 'unavailable';
+  return valueOf(reply.body[0]) === 'local' ? 'pkla-only' : 'rules';
+}
+
+function valueOf(variant: unknown): unknown {
+  return typeof variant === 'object' && variant !== null && 'value' in variant ? variant.value : undefined;
 }
 
 async function readUnit(
@@ -60,8 +79,9 @@ async function readUnit(
   if (reply.kind !== 'reply') return failureOf(reply, unit);
   const properties = valuesOf(reply.body[0]);
   const cgroup = properties.get('ControlGroup');
-  const kept = PROPERTIES_OF_INTEREST.flatMap((name) => {
+  const kept = PROPERTIES_OF_INTEREST.flatMap<readonly [string, bigint | string]>((name) => {
     const value = properties.get(name);
+    if (typeof value === 'boolean') return [[name, BigInt(value)] as const];
     return typeof value === 'bigint' || typeof value === 'string' ? [[name, value] as const] : [];
   });
   return {
@@ -81,10 +101,7 @@ function interfaceOf(unit: string): string {
 function valuesOf(dictionary: unknown): ReadonlyMap<string, unknown> {
   if (typeof dictionary !== 'object' || dictionary === null) return new Map();
   return new Map(
-    Object.entries(dictionary).map(([name, variant]: [string, unknown]) => [
-      name,
-      typeof variant === 'object' && variant !== null && 'value' in variant ? variant.value : undefined,
-    ]),
+    Object.entries(dictionary).map(([name, variant]: [string, unknown]) => [name, valueOf(variant)]),
   );
 }
 
@@ -132,7 +149,7 @@ function failureOf(reply: Exclude<BusReply, { kind: 'reply' }>, subject: string)
     ? {
         kind: 'failed',
         why: 'denied',
-        error: `systemd does not let this user set properties of units (${text}); install the polkit rule of nodeqos, or run it as root`,
+        error: `systemd does not let this user set properties of units (${text}); install the polkit rule of nodeqos, or run it as root (drop-in root.conf), as polkit 0.105 of Ubuntu 22.04 requires`,
       }
     : { kind: 'failed', why: 'refused', error: `systemd refused to set properties of ${subject}: ${text}` };
 }

@@ -40,6 +40,7 @@ it('asks for the properties of the files that systemd writes together', () => {
     'MemoryMax',
     'MemorySwapMax',
     'MemoryZSwapMax',
+    'MemoryZSwapWriteback',
     'OOMPolicy',
   ]);
 });

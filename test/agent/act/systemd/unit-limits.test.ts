@@ -302,3 +302,36 @@ describe('what is put back', () => {
     expect(texts()['memory.high']).toBe('odd \n');
   });
 });
+
+describe('a denial for one unit', () => {
+  const RESERVED: PinnedLimitTarget = { cgroup: 'system.slice', file: 'memory.min', inode: 1n };
+  beforeEach(async () => {
+    files.with('system.slice', 1n, NEW_CGROUP);
+    units.with('system.slice', 'system.slice').setFailure = DENIED;
+    await limits.write(RESERVED, '4096\n');
+    units.setFailure = undefined;
+  });
+
+  it('does not affect other units', async () => {
+    expect(await limits.routeOf(HIGH)).toEqual({ writer: 'systemd' });
+    expect(await limits.write(HIGH, '4096\n')).toEqual({ kind: 'written', writer: 'systemd' });
+    expect(await limits.routeOf(RESERVED)).toMatchObject({ writer: 'cgroupfs' });
+  });
+
+  it('stays reported until that unit is accepted', async () => {
+    await clock.advance(60_000);
+    await limits.write(HIGH, '4096\n');
+    expect(new Set(lacks)).toEqual(new Set([`system.slice: ${DENIED.error}`]));
+    await limits.write(RESERVED, '8192\n');
+    expect(lacks.at(-1)).toBeUndefined();
+  });
+});
+
+it.each([
+  ['1\n', 'systemd'],
+  ['0\n', 'cgroupfs'],
+])('preserves a memory.zswap.writeback of %j by writing through %s', async (text, writer) => {
+  units.with(UNIT, SLICE, { MemoryZSwapWriteback: 1n });
+  files.put(SLICE, { 'memory.zswap.writeback': text });
+  expect(await limits.write(HIGH, '4096\n')).toMatchObject({ kind: 'written', writer });
+});

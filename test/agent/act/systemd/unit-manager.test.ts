@@ -1,7 +1,7 @@
 import { Message, Variant } from '@jellybrick/dbus-next';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { SystemBus } from '../../../../agent/act/systemd/system-bus.ts';
-import { systemdVersion, unitManager } from '../../../../agent/act/systemd/unit-manager.ts';
+import { polkitSupport, systemdVersion, unitManager } from '../../../../agent/act/systemd/unit-manager.ts';
 import { FakeSystemd, HAS_BUS, RunningBus } from '../../../fakes/systemd/message-bus.ts';
 
 if (!HAS_BUS) console.log('skipped: systemd over a message bus; apt-get install dbus to try it');
@@ -19,6 +19,7 @@ function systemd(): FakeSystemd {
       ControlGroup: new Variant('s', '/kubepods.slice/kubepods-pod1.slice'),
       MemoryMin: new Variant('t', 4096n),
       MemoryHigh: new Variant('t', INFINITY),
+      MemoryZSwapWriteback: new Variant('b', true),
       MemoryCurrent: new Variant('t', 1n),
       Slice: new Variant('s', 'kubepods.slice'),
     })
@@ -49,6 +50,7 @@ describe.skipIf(!HAS_BUS)('systemd over a message bus', () => {
       kept: new Map([
         ['MemoryMin', 4096n],
         ['MemoryHigh', INFINITY],
+        ['MemoryZSwapWriteback', 1n],
       ]),
     });
     expect(await manager.read('a.scope')).toEqual({
@@ -83,6 +85,17 @@ describe.skipIf(!HAS_BUS)('systemd over a message bus', () => {
     expect(await systemdVersion(systemBus)).toEqual({ kind: 'version', version: '252' });
   });
 
+  it.each([
+    ['js', 'rules'],
+    ['local', 'pkla-only'],
+  ])('recognises the polkit backend %s', async (backend, support) => {
+    expect(await polkitSupport(systemBus)).toBe('unavailable');
+    await bus.peer('org.freedesktop.PolicyKit1', (call) =>
+      Message.newMethodReturn(call, 'v', [new Variant('s', backend)]),
+    );
+    expect(await polkitSupport(systemBus)).toBe(support);
+  });
+
   it('has no such unit', async () => {
     await systemd().on(bus);
     expect(await unitManager(systemBus).read('b.slice')).toEqual({
@@ -96,12 +109,12 @@ describe.skipIf(!HAS_BUS)('systemd over a message bus', () => {
     [
       'org.freedesktop.DBus.Error.AccessDenied',
       'denied',
-      'systemd does not let this user set properties of units (the reason); install the polkit rule of nodeqos, or run it as root',
+      'systemd does not let this user set properties of units (the reason); install the polkit rule of nodeqos, or run it as root (drop-in root.conf), as polkit 0.105 of Ubuntu 22.04 requires',
     ],
     [
       'org.freedesktop.DBus.Error.InteractiveAuthorizationRequired',
       'denied',
-      'systemd does not let this user set properties of units (the reason); install the polkit rule of nodeqos, or run it as root',
+      'systemd does not let this user set properties of units (the reason); install the polkit rule of nodeqos, or run it as root (drop-in root.conf), as polkit 0.105 of Ubuntu 22.04 requires',
     ],
     [
       'org.freedesktop.DBus.Error.InvalidArgs',
