@@ -11,7 +11,7 @@ export interface ApiAccount {
   readonly server: string;
   /** For messages: the path of the kubeconfig or of the service account. */
   readonly from: string;
-  /** PEM. Absent: the authorities that Node.js trusts. */
+  /** PEM. Absent: the authorities that the system or Node.js trusts. */
   readonly ca?: FileOrText;
   /** The name in the server's certificate, if it is not the host. */
   readonly serverName?: string;

@@ -7,6 +7,7 @@ import { readInputFile } from '../../observe/files/input-file.ts';
 import { PEM_CERTIFICATE, SERVICE_ACCOUNT_FOLDER } from '../https.ts';
 import { type ApiAccount, type FileOrText, inClusterAccount } from './account.ts';
 import { readKubeconfig } from './kubeconfig.ts';
+import { readSystemAuthorities } from './system-authorities.ts';
 
 /** The credentials of a request to the API server. */
 export interface ApiCredentials {
@@ -14,6 +15,8 @@ export interface ApiCredentials {
   readonly headers: Readonly<Record<string, string>>;
   /** Certificates, key and the name that the server's certificate has to bear. */
   readonly tls: Pick<RequestOptions, 'ca' | 'cert' | 'key' | 'servername'>;
+  /** PEM. Set only if the account names no CA. */
+  readonly systemAuthorities?: string;
 }
 
 /** Where the server address and the credentials come from. */
@@ -60,7 +63,8 @@ export async function readApiCredentials(sources: CredentialSources): Promise<Ap
     Object.entries({ ca: trusted, cert, key: own, servername }).filter(([, value]) => value !== undefined),
   ) as ApiCredentials['tls'];
   requireUsable(account, tls);
-  return { account, headers: textHeaders(headers), tls };
+  const system = ca === undefined ? { systemAuthorities: readSystemAuthorities(sources.env) } : {};
+  return { account, headers: textHeaders(headers), tls, ...system };
 }
 
 function accountOf({ access, env, serviceAccountFolder }: CredentialSources): ApiAccount {

@@ -113,8 +113,10 @@ function certificateFault({ credentials }: RequestContext, code: string): string
   }
   const untimely = validityError(code);
   if (untimely !== undefined || !isUntrusted(code)) return untimely;
-  const trusted = ca === undefined ? 'an authority that is known here' : nameOf(ca, account);
-  return `has a certificate that does not come from ${trusted}; name the authority of the cluster there`;
+  if (ca === undefined) {
+    return `has a certificate from an authority that this system does not trust; set certificate-authority in ${account.from}, or add it to the system's store or SSL_CERT_FILE`;
+  }
+  return `has a certificate that does not come from ${nameOf(ca, account)}; name the authority of the cluster there`;
 }
 
 /** TLS alerts for a rejected or missing client certificate. */

@@ -11,9 +11,12 @@ import { afterChange, type PodStore, podsInOrder } from './pod-store.ts';
 import { WatchBackoff, WatchThrottle } from './watch-backoff.ts';
 
 /** The server closes a watch after this long; it is then resumed from its last version. */
-const WATCH_SECONDS = '300';
-/** The server sends a bookmark every minute, so a longer silence means a dead connection. */
-const IDLE_TIMEOUT_MS = 90_000;
+const WATCH_SECONDS = 300;
+/**
+ * Bookmarks are not guaranteed, so silence means nothing until the server should have closed the watch. TCP keep-alive
+ * detects a dead connection sooner.
+ */
+const IDLE_TIMEOUT_MS = (WATCH_SECONDS + 30) * 1000;
 /** Passing a list on costs time for every pod in it, so a burst of events is passed on in batches. */
 const BATCH_MS = 100;
 
@@ -138,7 +141,7 @@ class PodInformer {
       ...podsOn(nodeName),
       resourceVersion: this.#store?.resourceVersion ?? '',
       allowWatchBookmarks: 'true',
-      timeoutSeconds: WATCH_SECONDS,
+      timeoutSeconds: String(WATCH_SECONDS),
     };
     const idle = new IdleTimeout(clock, IDLE_TIMEOUT_MS, signal);
     const before = this.#store;

@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { Agent, type RequestOptions, request } from 'node:https';
 import type { ApiCredentials } from './credentials.ts';
+import { contextTrusting } from './system-authorities.ts';
 
 /** One request, ready to send. */
 export interface Outgoing {
@@ -14,6 +15,8 @@ export interface Outgoing {
 
 /** A page of pods has a few megabytes; anything larger is not from an API server and would not fit the agent's memory. */
 const MAX_BODY_BYTES = 64 * 1024 * 1024;
+/** The idle time before the first TCP keep-alive probe, as in client-go. */
+const KEEP_ALIVE_MS = 30_000;
 
 /** A response or watch line exceeds its size limit. */
 export class TooLong extends Error {
@@ -36,6 +39,7 @@ export function send(outgoing: Outgoing, signal: AbortSignal): Promise<IncomingM
     let isAnswered = false;
     sent.on('response', (response) => {
       isAnswered = true;
+      response.socket.setKeepAlive(true, KEEP_ALIVE_MS);
       // A reader still sees the error; an abandoned response must not crash the process.
       response.on('error', () => undefined);
       resolve(response);
@@ -53,11 +57,12 @@ function optionsOf(
   { method, path, query, credentials, body }: Outgoing,
   signal: AbortSignal,
 ): RequestOptions {
-  const { account, headers, tls } = credentials;
+  const { account, headers, tls, systemAuthorities } = credentials;
   const { hostname, port, pathname } = new URL(account.server);
   const search = new URLSearchParams(query).toString();
   return {
     ...tls,
+    ...(systemAuthorities === undefined ? {} : { secureContext: contextTrusting(systemAuthorities, tls) }),
     method,
     host: hostname.replace(/^\[(.*)\]$/, '$1'),
     port: port === '' ? 443 : Number(port),

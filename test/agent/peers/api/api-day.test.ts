@@ -104,8 +104,8 @@ describe('a day of disconnects', () => {
         if (minute % 60 < 55) node.change();
       }
       if (random.chance(0.1)) node.store.compact();
-      // A silence of a minute and a half and a pause are over, and a watch that was begun in bad weather has ended.
-      if (minute % 60 >= 50) {
+      // The idle timeout and a backoff are over, and a watch that was begun in bad weather has ended.
+      if (minute % 60 >= 52) {
         // The last batch of changes.
         await clock.advance(100);
         expect(listener.shown).toEqual(node.truth);

@@ -164,14 +164,14 @@ describe('watches that end', () => {
   it('after a silence, each of them: with every third one nothing is taken for granted', async () => {
     client.onWatch = lasts(1e9);
     follow();
-    await clock.advance(300_000);
+    await clock.advance(1_000_000);
     expect(client.asked).toEqual([
       '0 list 0',
       '0 watch 10',
-      '90000 watch 10',
-      '180000 watch 10',
-      '270000 list 10',
-      '270000 watch 10',
+      '330000 watch 10',
+      '660000 watch 10',
+      '990000 list 10',
+      '990000 watch 10',
     ]);
     expect(told).toEqual(['0 x']);
   });
