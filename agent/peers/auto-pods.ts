@@ -24,6 +24,8 @@ export interface AutoPodsOptions {
 
 /** How often to probe for a better source than the current one. */
 const BETTER_EVERY_MS = 30_000;
+/** The same after a failover, as long as the lost source is simply down: a failed connection costs nothing. */
+const LOST_EVERY_MS = 3000;
 
 type Answer =
   | { readonly kind: 'taken'; readonly index: number; readonly snapshot: SourcedSnapshot }
@@ -86,7 +88,9 @@ class SourceInUse {
   readonly #options: AutoPodsOptions;
   #index: number | undefined;
   #goodAtMs = Number.NEGATIVE_INFINITY;
-  #probedAtMs = Number.NEGATIVE_INFINITY;
+  /** Of the best source that has ever been in use. */
+  #bestIndex = Number.POSITIVE_INFINITY;
+  #probeAtMs = Number.NEGATIVE_INFINITY;
   /** As last reported, including the warnings about sources that were skipped. */
   #snapshot: SourcedSnapshot | undefined;
 
@@ -99,8 +103,7 @@ class SourceInUse {
     const { patienceMs, sources } = this.#options;
     const current = this.#index === undefined ? undefined : sources[this.#index];
     if (this.#index === undefined || current === undefined) return this.#takeBest(sources.length, signal);
-    if (nowMs - this.#probedAtMs >= BETTER_EVERY_MS && this.#index > 0) {
-      this.#probedAtMs = nowMs;
+    if (nowMs >= this.#probeAtMs && this.#index > 0) {
       const better = await this.#betterThan(this.#index, signal);
       if (better !== undefined) return better;
     }
@@ -121,15 +124,26 @@ class SourceInUse {
   }
 
   async #betterThan(index: number, signal: AbortSignal): Promise<PodUpdate | undefined> {
+    const { clock, everyMs } = this.#options;
+    const startMs = clock.nowMs();
     const answer = await best(this.#options, index, signal);
+    const isRefused = answer instanceof Failure && answer.status !== EXIT.unavailable;
+    // A source that hangs holds up the one in use.
+    const isSlow = clock.nowMs() - startMs > everyMs;
+    this.#probeAtMs = startMs + (isRefused || isSlow ? BETTER_EVERY_MS : this.#probeIntervalMs(index));
     return answer === undefined || answer instanceof Failure ? undefined : this.#take(answer);
+  }
+
+  #probeIntervalMs(index: number): number {
+    return index > this.#bestIndex ? LOST_EVERY_MS : BETTER_EVERY_MS;
   }
 
   #take({ index, snapshot }: Extract<Answer, { kind: 'taken' }>): PodUpdate {
     const nowMs = this.#options.clock.nowMs();
     this.#index = index;
     this.#goodAtMs = nowMs;
-    this.#probedAtMs = nowMs;
+    this.#bestIndex = Math.min(this.#bestIndex, index);
+    this.#probeAtMs = nowMs + this.#probeIntervalMs(index);
     this.#snapshot = snapshot;
     return { kind: 'pods', snapshot };
   }

@@ -195,7 +195,8 @@ class ApiEviction {
     return {
       apiVersion: 'policy/v1',
       kind: 'Eviction',
-      metadata: { name, namespace },
+      // The admission policy that binds an agent to its own pods selects evictions by this label.
+      metadata: { name, namespace, labels: { 'app.kubernetes.io/managed-by': 'nodeqos' } },
       deleteOptions: { gracePeriodSeconds, preconditions },
     };
   }

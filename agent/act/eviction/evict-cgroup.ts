@@ -14,6 +14,8 @@ export interface CgroupEvictorOptions {
   /** undefined on a fake tree: its PIDs are not this machine's, so nothing is signalled. */
   readonly processes: Processes | undefined;
   readonly clock: Clock;
+  /** Tried before SIGTERM, to send each image's own stop signal. Returns whether the containers have exited. */
+  readonly stopContainers?: ((target: EvictionTarget, signal: AbortSignal) => Promise<boolean>) | undefined;
   /** Overrides TERMINATION_TIMEOUT_MS for a run of a single tick. */
   readonly longestDyingMs?: number;
 }
@@ -62,7 +64,7 @@ async function evictOpened(
   target: EvictionTarget,
   signal: AbortSignal,
 ): Promise<EvictionOutcome> {
-  const { clock, processes } = options;
+  const { processes } = options;
   if (isEmpty(podCgroup.whole)) {
     return { kind: 'gone' };
   }
@@ -72,25 +74,35 @@ async function evictOpened(
   if (processesIn(podCgroup.whole).includes(processes.ownPid)) {
     return refused('nodeqos itself runs in this pod');
   }
-  if ((await grantGrace({ clock, processes }, podCgroup, target, signal)) === 'aborted') {
+  if ((await grantGrace({ ...options, processes }, podCgroup, target, signal)) === 'aborted') {
     return stillThere('the agent stopped before the grace period was over; nothing was killed');
   }
   return await killAndWait(options, podCgroup, signal);
 }
 
-/** Sends SIGTERM and waits until the containers have exited, or the grace period is over or cut short. */
+/** Signals the containers and waits until they have exited, or the grace period is over or cut short. */
 async function grantGrace(
-  { clock, processes }: { readonly clock: Clock; readonly processes: Processes },
+  { clock, processes, stopContainers }: CgroupEvictorOptions & { readonly processes: Processes },
   podCgroup: PodCgroup,
-  { gracePeriodSeconds, graceCut = new AbortController().signal }: EvictionTarget,
+  target: EvictionTarget,
   signal: AbortSignal,
 ): Promise<'over' | 'aborted'> {
-  if (gracePeriodSeconds <= 0 || graceCut.aborted) return 'over';
+  const { gracePeriodSeconds, graceCut = new AbortController().signal } = target;
+  let graceMs = gracePeriodSeconds * MS_PER_SECOND;
+  const isOver = (): boolean => graceMs <= 0 || graceCut.aborted;
+  if (stopContainers !== undefined && !isOver()) {
+    const startMs = clock.nowMs();
+    const haveExited = await untilEither(signal, graceCut, (inGrace) => stopContainers(target, inGrace));
+    if (signal.aborted) return 'aborted';
+    if (haveExited) return 'over';
+    graceMs -= clock.nowMs() - startMs;
+  }
+  if (isOver()) return 'over';
   if ((await terminateContainers(podCgroup, processes, clock, graceCut)) === 0) return 'over';
   // The sandbox gets no SIGTERM and stays to the end: once the containers have exited there is nothing to wait for.
   const hasEnded = (): boolean => isEmpty(podCgroup.whole) || endedContainers(podCgroup);
   const waited = await untilEither(signal, graceCut, (inGrace) =>
-    waitUntil(clock, hasEnded, gracePeriodSeconds * MS_PER_SECOND, inGrace),
+    waitUntil(clock, hasEnded, graceMs, inGrace),
   );
   return waited === 'aborted' && signal.aborted ? 'aborted' : 'over';
 }

@@ -1,15 +1,14 @@
 import type { CgroupHandle, ControlFiles } from '../../../cgroup/tree/control-port.ts';
 import { withDeadline } from '../../deadline.ts';
 import { IMMEDIATE_GRACE_SECONDS } from '../../decide/eviction/grace.ts';
-import { podName } from '../../decide/pods/pod.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import type { EvictionOutcome } from '../../model/eviction.ts';
-import type { Pod } from '../../model/pod.ts';
 import type { CriClient } from '../../peers/cri/cri-client.ts';
 import { RuntimeUnreachable } from '../../peers/cri/failures.ts';
 import type { Clock, EvictionTarget, Evictor } from '../../ports.ts';
 import { refused, stillThere, TERMINATION_TIMEOUT_MS } from './outcome.ts';
 import { isCgroupOf, isEmpty, openPodCgroup, processesIn } from './pod-cgroup.ts';
+import { type RuntimeVictim, runtimeVictim } from './runtime-victim.ts';
 import { untilEither, waitUntil } from './wait.ts';
 
 /** The minimum timeout of a call, on top of the grace period. */
@@ -130,7 +129,7 @@ async function stopContainers(
   // A timeout of 0 kills at once, even if an earlier call is still waiting for the container.
   const stopped = isCut() ? await stopAll(0, over) : asked;
   const failure = stopped.find((one) => one instanceof Failure);
-  // A container whose stop call failed still gets its grace period, because stopping the sandbox grants none.
+  // A container whose stop call failed still gets its grace period, because stopping the sandbox may grant none.
   const leftMs = graceEndsMs - options.clock.nowMs();
   if (failure !== undefined && leftMs > 0)
     await waitUntil(options.clock, () => isGone(eviction), leftMs, inGrace);
@@ -212,41 +211,4 @@ async function orFailure<T>(ask: () => Promise<T>): Promise<T | Failure> {
     if (error instanceof Failure) return error;
     throw error;
   }
-}
-
-/** The sandboxes and containers of the pod to evict. */
-interface RuntimeVictim {
-  readonly kind: 'found';
-  readonly sandboxIds: readonly string[];
-  /** Without exited containers. */
-  readonly containerIds: readonly string[];
-}
-
-/** A victim, or why there is none. */
-type RuntimeVictimLookup =
-  | RuntimeVictim
-  | { readonly kind: 'none' }
-  | { readonly kind: 'refused'; readonly why: string };
-
-/**
- * Finds all sandboxes with the pod's UID, including stopped ones, and their containers. IDs are never reused, so a later
- * pod of the same name is not affected. Throws Failure.
- */
-async function runtimeVictim(client: CriClient, pod: Pod, signal: AbortSignal): Promise<RuntimeVictimLookup> {
-  const uid = pod.cgroupUid;
-  if (uid === undefined) {
-    return { kind: 'refused', why: 'it has no UID by which the container runtime could know it' };
-  }
-  const [sandboxes, containers] = await Promise.all([client.sandboxes(signal), client.containers(signal)]);
-  const its = sandboxes.filter((sandbox) => sandbox.uid === uid);
-  const other = its.find((sandbox) => podName(sandbox) !== podName(pod));
-  if (other !== undefined) {
-    const why = `${client.name} has its UID as that of ${podName(other)}; it is left alone`;
-    return { kind: 'refused', why };
-  }
-  const ids = new Set(its.map(({ id }) => id));
-  const left = containers.filter(({ sandboxId, state }) => ids.has(sandboxId) && state !== 'exited');
-  return its.length === 0
-    ? { kind: 'none' }
-    : { kind: 'found', sandboxIds: [...ids], containerIds: left.map(({ id }) => id) };
 }

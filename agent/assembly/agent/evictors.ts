@@ -4,12 +4,15 @@ import { createCgroupEvictor } from '../../act/eviction/evict-cgroup.ts';
 import { createCriEvictor } from '../../act/eviction/evict-cri.ts';
 import { dryEvictor } from '../../act/eviction/evict-dry.ts';
 import type { Processes } from '../../act/eviction/processes.ts';
+import { stopThroughRuntime } from '../../act/eviction/runtime-victim.ts';
 import type { ChosenEvictor } from '../../decide/eviction/mode.ts';
 import { Failure } from '../../exit.ts';
 import type { RemoteClients } from '../../inputs/remote-clients.ts';
 import { liveKubelet } from '../../observe/node/kubelet-process.ts';
 import type { NodeRoot } from '../../observe/node/root.ts';
-import type { Clock, Evictor } from '../../ports.ts';
+import { isSocket } from '../../observe/node/runtime-socket.ts';
+import type { CriClient } from '../../peers/cri/cri-client.ts';
+import type { Clock, EvictionTarget, Evictor } from '../../ports.ts';
 import type { NodeWriteAccess } from './write-access.ts';
 
 /** How long `--once` on a fake node waits for a simulated kernel to end the processes. */
@@ -26,6 +29,8 @@ export interface EvictorDependencies {
   readonly peers: RemoteClients;
   readonly access: NodeWriteAccess;
   readonly budgetRefused: NodeQosSettings['eviction']['budgetRefused'];
+  /** Whether the cgroup evictor leaves the stop signal to the container runtime, if there is one. */
+  readonly signalsThroughRuntime?: boolean;
   /** Whether this is `run --once`. */
   readonly isOnce: boolean;
 }
@@ -53,19 +58,42 @@ export function evictorNamed(name: ChosenEvictor['name'], deps: EvictorDependenc
 }
 
 /** Uses the mount that is open at eviction time: it may have become available after startup. */
-function cgroupEvictor({ isOnce, processes, clock, access }: EvictorDependencies): Evictor {
+function cgroupEvictor(deps: EvictorDependencies): Evictor {
+  const { isOnce, processes, clock, access } = deps;
+  const stopContainers = async (target: EvictionTarget, signal: AbortSignal): Promise<boolean> => {
+    const client = signallingRuntime(deps);
+    return client !== undefined && (await stopThroughRuntime({ client, clock }, target, signal));
+  };
   // On a fake node without a simulated kernel, a single tick should not take half a minute.
   const isQuick = isOnce && processes === undefined;
   const timeout = isQuick ? { longestDyingMs: FAKE_KILL_TIMEOUT_MS } : {};
   return {
     name: 'cgroup',
+    prepare: async (signal) => {
+      await signallingRuntime(deps)
+        ?.version(signal)
+        .catch(() => undefined);
+    },
     evict: async (target, signal) => {
       const { control } = access;
       return control === undefined
         ? { kind: 'unreachable', why: MOUNT_NOT_OPEN }
-        : await createCgroupEvictor({ control, processes, clock, ...timeout }).evict(target, signal);
+        : await createCgroupEvictor({ control, processes, clock, stopContainers, ...timeout }).evict(
+            target,
+            signal,
+          );
     },
   };
+}
+
+function signallingRuntime({
+  signalsThroughRuntime,
+  processes,
+  peers,
+}: EvictorDependencies): CriClient | undefined {
+  if (signalsThroughRuntime !== true || processes === undefined) return undefined;
+  const socket = peers.runtimeSocket;
+  return socket !== undefined && isSocket(socket) ? peers.runtime(socket) : undefined;
 }
 
 function criEvictor({ peers, clock, root, access: { control } }: EvictorDependencies): Evictor | string {

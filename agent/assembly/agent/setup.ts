@@ -235,12 +235,14 @@ export function evictionRules(
 ): EvictionRules {
   const { node, settings, taints } = inputs;
   const forTaints = { ...ofTaints, read: (nowMs: number) => taints.look(nowMs) };
+  const deps = evictorDependencies(inputs, env, access);
+  // Not for a fallback, which is used because the runtime is unreachable.
+  const signalsThroughRuntime = settings.eviction.evictor === 'auto';
   return {
     ...(settings.taints.evict ? { taints: forTaints } : {}),
     policy: evictionPolicy(node.kubelet, settings, 'nodeqos'),
-    evictor:
-      evictions === 'on' ? evictorNamed(evictor, evictorDependencies(inputs, env, access)) : dryEvictor,
-    fallbacks: fallbacks.map((name) => evictorNamed(name, evictorDependencies(inputs, env, access))),
+    evictor: evictions === 'on' ? evictorNamed(evictor, { ...deps, signalsThroughRuntime }) : dryEvictor,
+    fallbacks: fallbacks.map((name) => evictorNamed(name, deps)),
     evictions,
     ...(because === undefined ? {} : { because }),
     isTraced: settings.trace.enabled,

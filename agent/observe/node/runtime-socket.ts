@@ -1,4 +1,4 @@
-import { statSync } from 'node:fs';
+import { lstatSync, statSync } from 'node:fs';
 import type { KubeletSettings } from '../../../config/kubelet/settings.ts';
 import type { RuntimeAccess } from '../../../config/nodeqos/settings.ts';
 import type { NodeRoot } from './root.ts';
@@ -25,14 +25,28 @@ export function runtimeSocket(
   const inRoot = (path: string): string => files.nameOf(path.replace(/^\/+/, ''));
   const named = endpoint ?? containerRuntimeEndpoint;
   if (named === undefined) return DEFAULT_SOCKETS.map(({ path }) => inRoot(path)).find(isSocket);
-  const path = socketPath(named);
-  return path === undefined ? undefined : inRoot(path);
+  return socketPath(named, inRoot);
 }
 
-/** The path in an endpoint such as `unix:///run/crio/crio.sock`; undefined for what is not a path on this machine. */
-export function socketPath(endpoint: string): string | undefined {
-  const path = endpoint.replace(/^unix:(?:\/\/)?/, '').replace(/^\/var\/run\//, '/run/');
-  return path.startsWith('/') ? path : undefined;
+/**
+ * The path in an endpoint such as `unix:///run/crio/crio.sock`; undefined for what is not a path on this machine. /var/run is
+ * usually a link to /run, which would lead out of a root directory. In a container it can be a directory of its own.
+ */
+export function socketPath(endpoint: string, inRoot = (path: string): string => path): string | undefined {
+  const path = endpoint.replace(/^unix:(?:\/\/)?/, '');
+  if (!path.startsWith('/')) return undefined;
+  const written = inRoot(path);
+  if (!path.startsWith('/var/run/')) return written;
+  const inRun = inRoot(path.slice('/var'.length));
+  return isRealDirectory(inRoot('/var/run')) && (isSocket(written) || !isSocket(inRun)) ? written : inRun;
+}
+
+function isRealDirectory(path: string): boolean {
+  try {
+    return lstatSync(path).isDirectory();
+  } catch {
+    return false;
+  }
 }
 
 /** Whether the path is a socket; false if it is inaccessible. */

@@ -38,7 +38,7 @@ export interface CriClient {
   containerDetail(id: string, signal: AbortSignal): Promise<ContainerDetail | 'gone' | 'unknown'>;
   /** Signals the container and kills it after the grace period; resolves when it has exited. A missing one is not an error. */
   stopContainer(id: string, graceSeconds: number, signal: AbortSignal): Promise<void>;
-  /** Kills what is left in a sandbox at once, and tears down its network. */
+  /** Stops what is left in a sandbox and tears down its network. containerd kills at once, CRI-O after a grace period. */
   stopSandbox(id: string, signal: AbortSignal): Promise<void>;
   /** Removes a sandbox, its containers and their files. */
   removeSandbox(id: string, signal: AbortSignal): Promise<void>;
@@ -54,6 +54,11 @@ export interface CriClientOptions {
 }
 
 const MS_PER_SECOND = 1000;
+/**
+ * The grace period that CRI-O grants in StopPodSandbox. Calls deliberately carry no gRPC deadline: CRI-O would use all of it as
+ * the grace period (stopTimeoutFromContext), and kill just as the call expires.
+ */
+const SANDBOX_GRACE_MS = 10_000;
 
 /** A client of CRI runtime.v1. Nothing is loaded and nothing connected before the first call. */
 export function criClient({ socket: endpoint, access, clock }: CriClientOptions): CriClient {
@@ -112,7 +117,7 @@ export function criClient({ socket: endpoint, access, clock }: CriClientOptions)
       done(await called('StopContainer', request, signal, graceSeconds * MS_PER_SECOND));
     },
     stopSandbox: async (id, signal) => {
-      done(await called('StopPodSandbox', { pod_sandbox_id: id }, signal));
+      done(await called('StopPodSandbox', { pod_sandbox_id: id }, signal, SANDBOX_GRACE_MS));
     },
     removeSandbox: async (id, signal) => {
       done(await called('RemovePodSandbox', { pod_sandbox_id: id }, signal));

@@ -1,5 +1,5 @@
-import { accessSync, constants, statSync } from 'node:fs';
-import { errorCode } from '../../../cgroup/disk/system-error.ts';
+import { statSync } from 'node:fs';
+import { errorCode, isPermission } from '../../../cgroup/disk/system-error.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import type { CriCall } from './wire.ts';
 
@@ -42,7 +42,7 @@ export function failedCall(
     case STATUS.notFound:
       return { kind: 'gone' };
     case STATUS.unavailable:
-      return unreachable(unreachableSocket(socket));
+      return unreachable(unreachableSocket(socket, error));
     case STATUS.unimplemented:
       return unreachable(
         new Failure(
@@ -89,28 +89,28 @@ function statusOf(error: unknown): number | undefined {
   return typeof error.code === 'number' ? error.code : undefined;
 }
 
-/** Diagnoses an unreachable socket from the file itself, since gRPC reports the cause only as text. */
-function unreachableSocket(socket: string): Failure {
+/**
+ * Diagnoses an unreachable socket. Permission is judged by the error of connect(2), which gRPC reports only as text:
+ * access(2) ignores capabilities, and would blame the service's user for the stale socket of a killed runtime.
+ */
+function unreachableSocket(socket: string, error: unknown): Failure {
   try {
     if (!statSync(socket).isSocket()) {
       return new Failure(EXIT.unavailable, `${socket} is not a socket; ${SOCKET_HINT}`);
     }
-    accessSync(socket, constants.R_OK | constants.W_OK);
-  } catch (error) {
-    switch (errorCode(error)) {
-      case 'ENOENT':
-        return new Failure(
-          EXIT.unavailable,
-          `there is no socket of a container runtime at ${socket}; start the runtime, or ${SOCKET_HINT}`,
-        );
-      case 'EACCES':
-      case 'EPERM':
-        return new Failure(
-          EXIT.notPermitted,
-          `the container runtime's socket ${socket} may not be used by this user; run nodeqos as root, or give its user the group of the socket`,
-        );
-      default:
+  } catch (statError) {
+    if (errorCode(statError) === 'ENOENT') {
+      return new Failure(
+        EXIT.unavailable,
+        `there is no socket of a container runtime at ${socket}; start the runtime, or ${SOCKET_HINT}`,
+      );
     }
+  }
+  if (isPermission(/\bconnect (E[A-Z]+)/.exec(String(error))?.[1])) {
+    return new Failure(
+      EXIT.notPermitted,
+      `the container runtime's socket ${socket} may not be used by this user; run nodeqos as root, or give its user the group of the socket`,
+    );
   }
   return new Failure(
     EXIT.unavailable,

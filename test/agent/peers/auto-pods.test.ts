@@ -129,6 +129,23 @@ describe('a feed of several sources', () => {
     await following;
   });
 
+  it.each([
+    ['down', false, 20],
+    ['hanging', true, 2],
+  ])('after a failover, probes a lost source that is %s at its own rate', async (_, isSlow, perMinute) => {
+    const runtime = new SaidSource('cri:r', read('web'));
+    const { clock, follow, stop } = feedOf(runtime, new SaidSource('auto', read('static')));
+    const following = follow();
+    await clock.advance(500);
+    Object.assign(runtime, { answer: 'no response', isSlow });
+    await clock.advance(120_000);
+    runtime.asked = 0;
+    await clock.advance(60_000);
+    expect(runtime.asked).toBe(perMinute);
+    stop.abort();
+    await following;
+  });
+
   it('says that the source in use is gone, and that nothing is left', async () => {
     const runtime = new SaidSource('cri:r', read('web'));
     const { clock, told, follow, stop } = feedOf(runtime);

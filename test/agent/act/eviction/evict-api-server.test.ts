@@ -61,7 +61,7 @@ describe('over the wire, the API evictor', () => {
       body: {
         apiVersion: 'policy/v1',
         kind: 'Eviction',
-        metadata: { name: 'cache', namespace: 'shop' },
+        metadata: { name: 'cache', namespace: 'shop', labels: { 'app.kubernetes.io/managed-by': 'nodeqos' } },
         deleteOptions: { gracePeriodSeconds: 30, preconditions: { uid: 'u1' } },
       },
     });

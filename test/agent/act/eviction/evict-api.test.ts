@@ -39,7 +39,7 @@ describe('the API evictor', () => {
       body: {
         apiVersion: 'policy/v1',
         kind: 'Eviction',
-        metadata: { name: 'cache', namespace: 'shop' },
+        metadata: { name: 'cache', namespace: 'shop', labels: { 'app.kubernetes.io/managed-by': 'nodeqos' } },
         deleteOptions: { gracePeriodSeconds: 30, preconditions: { uid: 'u1' } },
       },
     });

@@ -388,3 +388,26 @@ describe('the dry evictor', () => {
     expect(await dryEvictor.evict(target, new AbortController().signal)).toEqual({ kind: 'dry-run' });
   });
 });
+
+describe('with a runtime that sends the stop signals', () => {
+  it.each([
+    ['sends no SIGTERM if the containers exit', true, [`400 kill ${POD}`]],
+    [
+      'sends SIGTERM if that fails, and keeps the deadline',
+      false,
+      ['400 SIGTERM 20', '400 SIGTERM 30', `1000 kill ${POD}`],
+    ],
+  ])('%s', async (_, haveExited, expected) => {
+    const { kernel, place } = scene({}, 'ignores');
+    const evictor = createCgroupEvictor({
+      control: kernel.control,
+      processes: kernel.processes,
+      clock: kernel,
+      stopContainers: (_target, signal) => kernel.sleep(400, signal).then(() => haveExited),
+    });
+    await evictor.evict({ pod: podWith(), place, gracePeriodSeconds: 1 }, new AbortController().signal);
+    expect(kernel.log.filter((line) => line.includes('SIGTERM') || line.endsWith(`kill ${POD}`))).toEqual(
+      expected,
+    );
+  });
+});

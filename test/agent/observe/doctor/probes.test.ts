@@ -100,7 +100,6 @@ describe('sockets of runtimes', () => {
     ['unix:///run/crio/crio.sock', '/run/crio/crio.sock'],
     ['unix:/run/x.sock', '/run/x.sock'],
     ['/run/x.sock', '/run/x.sock'],
-    ['unix:///var/run/crio/crio.sock', '/run/crio/crio.sock'],
     ['tcp://127.0.0.1:1', undefined],
     ['npipe:////./pipe/containerd', undefined],
   ])('%s is a path or is not', (endpoint, path) => {

@@ -3,6 +3,7 @@ import { status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { systemClock } from '../../../../agent/observe/node/system-clock.ts';
 import { type CriClient, criClient } from '../../../../agent/peers/cri/cri-client.ts';
+import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
 import { FakeCriServer, muteSocket, type Trouble } from '../../../fakes/peers/cri-server.ts';
 
 const never = new AbortController().signal;
@@ -187,6 +188,17 @@ describe('a runtime that does not answer as it should', () => {
       message: expect.stringContaining('within 0.15 s') as string,
     });
     hasty.close();
+  });
+
+  it('StopPodSandbox may take the 10 s that CRI-O grants, and the deadline', async () => {
+    const clock = new FakeClock();
+    client = criClient({ socket: server.socket, access: { deadlineMs: 10_000 }, clock });
+    server.troubles.set('StopPodSandbox', 'wait');
+    const stopped = client.stopSandbox(server.pod({ name: 'cart' }, { name: 'app' }), never);
+    await expect.poll(() => server.asked).toHaveLength(1);
+    await clock.advance(19_999);
+    server.answer();
+    await expect(stopped).resolves.toBeUndefined();
   });
 
   it('one that says no word at all is given up too', async () => {
