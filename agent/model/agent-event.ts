@@ -35,6 +35,7 @@ export type AgentComponent =
   | 'pending'
   | 'pods'
   | 'refusals'
+  | 'stale-mount'
   | 'statistics'
   | 'stop-file'
   | 'taints'

@@ -1,9 +1,11 @@
 import { configurationPaths } from '../../inputs/configuration.ts';
 import { podPaths } from '../../inputs/pod-files.ts';
 import type { Native, NativeUnavailable } from '../../native/native.ts';
+import { readConfinement } from '../../observe/doctor/confinement.ts';
 import { cgroupWake } from '../../observe/wake/cgroup-events.ts';
 import { pressureWake } from '../../observe/wake/psi.ts';
 import { filesWake, hangupWake } from '../../observe/wake/reload.ts';
+import { watchReplacedMounts } from '../../observe/wake/replaced-mounts.ts';
 import type { WakeSource } from '../../ports.ts';
 import type { EventReporter } from '../../run/event-reporter.ts';
 import type { Reload } from '../../run/reload.ts';
@@ -44,6 +46,11 @@ export async function startWakeSources(
   filesWake('configuration', configurationPaths(question, node.nodeqos), failed).start(requestReload, signal);
   filesWake('pods', podPaths(node), failed).start(wakeSoon, signal);
   filesWake('taints', taints.paths, failed).start(wake, signal);
+  watchReplacedMounts(
+    [...configurationPaths(question, node.nodeqos), ...podPaths(node), ...taints.paths],
+    (sentence) => void reporter.trouble('stale-mount', sentence),
+    signal,
+  );
   hangupWake.start(requestReload, signal);
   const problems: string[] = [];
   const start = (source: WakeSource): boolean => {
@@ -54,7 +61,9 @@ export async function startWakeSources(
   if (root.cgroupMountPath !== undefined) start(cgroupWake(root.cgroupMountPath, node.layout, wakeSoon));
   // The pressure of this machine says nothing about a fake node.
   const isArmed =
-    root.kind === 'host' && !root.isFake && start(pressureWake(native, '/proc/pressure/memory'));
+    root.kind === 'host' &&
+    !root.isFake &&
+    start(pressureWake(native, '/proc/pressure/memory', readConfinement(root.files)));
   await reporter.trouble('native', problems.length === 0 ? undefined : problems.join('; '));
   return isArmed;
 }

@@ -4,7 +4,9 @@ import { acquireLock, type Lock } from '../../../cgroup/disk/lock-file.ts';
 import { closeMount, type Mount } from '../../../cgroup/disk/mount.ts';
 import { isPermission } from '../../../cgroup/disk/system-error.ts';
 import type { ControlFiles } from '../../../cgroup/tree/control-port.ts';
+import { writeDenial } from '../../decide/doctor/confinement.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
+import { readConfinement } from '../../observe/doctor/confinement.ts';
 import type { NodeRoot } from '../../observe/node/root.ts';
 import type { Clock } from '../../ports.ts';
 import type { EventReporter } from '../../run/event-reporter.ts';
@@ -126,8 +128,15 @@ export class NodeWriteAccess {
     if (lock.kind === 'held') this.#lock = lock;
     this.#isNotPermitted = lock.kind === 'failed' && isPermission(lock.code);
     const sentence =
-      lock.kind === 'held' ? undefined : `${lock.message}; no limit is written without the lock`;
+      lock.kind === 'held'
+        ? undefined
+        : `${lock.message}${this.#denialHint()}; no limit is written without the lock`;
     await this.#deps.reporter.trouble('lock', sentence);
+  }
+
+  #denialHint(): string {
+    const denial = this.#isNotPermitted ? writeDenial(readConfinement(this.#deps.root.files)) : undefined;
+    return denial === undefined ? '' : `; ${denial}`;
   }
 
   async #openMount(): Promise<void> {
@@ -152,7 +161,10 @@ export class NodeWriteAccess {
     } catch (error) {
       if (!(error instanceof Failure)) throw error;
       this.#isNotPermitted = error.status === EXIT.notPermitted;
-      await this.#deps.reporter.trouble('journal', `${error.message}; no limit is written`);
+      await this.#deps.reporter.trouble(
+        'journal',
+        `${error.message}${this.#denialHint()}; no limit is written`,
+      );
     }
   }
 

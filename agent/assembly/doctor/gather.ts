@@ -2,7 +2,7 @@ import { hostname } from 'node:os';
 import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
 import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { SystemBus } from '../../act/systemd/system-bus.ts';
-import { systemdVersion } from '../../act/systemd/unit-manager.ts';
+import { polkitSupport, serviceUser, systemdVersion } from '../../act/systemd/unit-manager.ts';
 import type { DoctorFacts, SystemdFacts } from '../../decide/doctor/facts.ts';
 import { nodeNameOf } from '../../decide/node/node-name.ts';
 import { driverOf, machineOf, nodeObjectOf } from '../../inputs/machine.ts';
@@ -115,10 +115,14 @@ function reservationOf({ kubelet, kubeletFacts }: LenientConfiguration): {
     : {};
 }
 
-async function busOf(root: NodeRoot): Promise<Pick<SystemdFacts, 'bus'>> {
+async function busOf(root: NodeRoot): Promise<Pick<SystemdFacts, 'bus' | 'polkit'>> {
   if (!hasSystemd(root)) return {};
   const bus = new SystemBus(SYSTEM_BUS, BUS_TIMES);
   const answer = await systemdVersion(bus);
+  const polkit = (await serviceUser(bus)) === 'nodeqos' ? await polkitSupport(bus) : undefined;
   bus.close();
-  return { bus: answer.kind === 'version' ? { version: answer.version } : { error: answer.error } };
+  return {
+    bus: answer.kind === 'version' ? { version: answer.version } : { error: answer.error },
+    ...present('polkit', polkit),
+  };
 }

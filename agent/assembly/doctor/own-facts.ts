@@ -7,6 +7,7 @@ import { signalReadings } from '../../decide/eviction/signals/signals.ts';
 import { memoryHeadroom } from '../../decide/eviction/thresholds/memory-headroom.ts';
 import { isNative, type Native, type NativeUnavailable } from '../../native/native.ts';
 import { probeStateDirectory } from '../../observe/doctor/access.ts';
+import { readConfinement } from '../../observe/doctor/confinement.ts';
 import { probeListenAddress } from '../../observe/doctor/listening.ts';
 import { present } from '../../observe/files/present.ts';
 import type { Machine } from '../../observe/node/machine.ts';
@@ -59,6 +60,7 @@ export function ownFacts(context: DoctorContext, { machine, native, ...inputs }:
     ),
     ...present('lock', stateFolder === undefined ? undefined : readLockStatus(stateFolder)),
     ...present('user', isHost ? user : undefined),
+    ...present('confinement', readConfinement(root.files)),
     ...present('nativeError', isNative(native) ? undefined : native.lack),
     node: { version: process.version, isSupported: isSupported(process.versions.node) },
     ...present('listen', isHost ? probeListenAddress(root.files, nodeqos.listen) : undefined),

@@ -2,6 +2,7 @@ import type { CgroupDriver } from '../../../config/kubelet/settings.ts';
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
 import type { Signal } from '../../../config/signal.ts';
 import type { MemoryHeadroom } from '../eviction/thresholds/memory-headroom.ts';
+import type { Confinement } from './confinement.ts';
 
 /** Everything the doctor observed. An absent field could not be inspected; it never means "none". */
 export interface DoctorFacts {
@@ -101,6 +102,8 @@ export interface SystemdFacts {
   };
   /** Whether systemd answers on the system bus. Absent: not asked. */
   readonly bus?: { readonly version: string } | { readonly error: string };
+  /** Absent: not asked, since the packaged service is not installed or runs as root. */
+  readonly polkit?: 'rules' | 'pkla-only' | 'unavailable';
 }
 
 /** The result of loading a configuration file. `message` includes file and line. */
@@ -208,6 +211,7 @@ export interface NodeqosFacts {
     | { readonly kind: 'held'; readonly pid: number; readonly command: string; readonly since: string };
   /** Of the doctor's own process; absent on a node that is not this machine. */
   readonly user?: { readonly uid: number; readonly capabilities: readonly string[] };
+  readonly confinement?: Confinement;
   /** Why the native module is unavailable; absent if it loads. */
   readonly nativeError?: string;
   readonly node: { readonly version: string; readonly isSupported: boolean };

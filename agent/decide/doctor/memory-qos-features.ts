@@ -1,5 +1,6 @@
 import { unitNameOf } from '../../../cgroup/write/systemd-unit.ts';
 import { type DoctorFeature, type Feature, no, partly, yes } from './check.ts';
+import { writeDenial } from './confinement.ts';
 import type { AncestorProtection, DoctorFacts } from './facts.ts';
 import { isAtLeast, kernelVersion, WITHOUT_LIVELOCK } from './kernel-checks.ts';
 import { kubeletMayWrite, kubeletRewrites } from './writer-checks.ts';
@@ -33,7 +34,8 @@ function writesFeature(facts: DoctorFacts, blocker: string | undefined): DoctorF
   if (cgroup.options?.includes('ro') === true) return no(WRITES, `${cgroup.mountPoint} is mounted read-only`);
   const { limitWrite } = cgroup;
   if (typeof limitWrite === 'object') {
-    return no(WRITES, `this user may not write limits (${limitWrite.code}); another one may, such as root`);
+    const remedy = writeDenial(own.confinement) ?? 'another one may, such as root';
+    return no(WRITES, `this user may not write limits (${limitWrite.code}); ${remedy}`);
   }
   const { stateFolder } = own;
   if (typeof stateFolder?.state === 'object') {

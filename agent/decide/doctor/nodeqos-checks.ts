@@ -1,4 +1,5 @@
 import { configurationCheck, type DoctorCheck, ok, problem, type Subject } from './check.ts';
+import { writeDenial } from './confinement.ts';
 import type { DoctorFacts, NodeqosFacts } from './facts.ts';
 import { sourceChecks } from './source-checks.ts';
 
@@ -38,7 +39,7 @@ export function nodeqosChecks(facts: DoctorFacts): readonly DoctorCheck[] {
   ];
 }
 
-function stateCheck({ stateFolder }: NodeqosFacts): DoctorCheck {
+function stateCheck({ stateFolder, confinement }: NodeqosFacts): DoctorCheck {
   const consequence = 'without its journal no limit is written, since nothing could put it back';
   if (stateFolder === undefined) {
     return problem(STATE, 'not-known', 'not part of a capture', {
@@ -68,7 +69,7 @@ function stateCheck({ stateFolder }: NodeqosFacts): DoctorCheck {
     remedy:
       state.code === 'EROFS'
         ? 'mount its filesystem writable, or set stateDir in nodeqos.yaml to a place that is'
-        : 'run nodeqos as root or as the user of its service',
+        : (writeDenial(confinement) ?? 'run nodeqos as root or as the user of its service'),
   });
 }
 

@@ -1,6 +1,7 @@
 import { headroomRemedy, headroomText, type MemoryHeadroom } from '../eviction/thresholds/memory-headroom.ts';
 import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
-import type { DoctorFacts, PressureFacts } from './facts.ts';
+import { triggerDenial } from './confinement.ts';
+import type { DoctorFacts, NodeqosFacts, PressureFacts } from './facts.ts';
 
 const group = 'pressure' as const;
 const PSI: Subject = { id: 'psi', group, title: 'Pressure (PSI)' };
@@ -14,7 +15,7 @@ const NO_WAKEUP =
 export function pressureChecks({ pressure, own, root }: DoctorFacts): readonly DoctorCheck[] {
   return [
     psiCheck(pressure),
-    triggerCheck(pressure, own.nativeError, root.kind === 'host'),
+    triggerCheck(pressure, own, root.kind === 'host'),
     headroomCheck(own.memoryRoom),
   ];
 }
@@ -55,7 +56,7 @@ function whyOff(
 
 function triggerCheck(
   { trigger, memory }: PressureFacts,
-  nativeError: string | undefined,
+  { nativeError, confinement }: NodeqosFacts,
   isHost: boolean,
 ): DoctorCheck {
   if (trigger !== undefined && 'windowSeconds' in trigger) {
@@ -73,7 +74,7 @@ function triggerCheck(
   if (trigger !== undefined) {
     return problem(TRIGGER, 'missing', `the kernel refused one on /proc/pressure/memory (${trigger.code})`, {
       consequence: NO_WAKEUP,
-      remedy: remedyFor(trigger.code),
+      remedy: remedyFor(trigger.code, triggerDenial(confinement)),
     });
   }
   return isHost && nativeError !== undefined
@@ -87,7 +88,8 @@ function triggerCheck(
       });
 }
 
-function remedyFor(code: string): string {
+function remedyFor(code: string, denial: string | undefined): string {
+  if (code === 'EACCES' && denial !== undefined) return denial;
   switch (code) {
     case 'EINVAL':
       return 'run nodeqos with CAP_SYS_RESOURCE, or use kernel 6.5 or newer';

@@ -5,10 +5,30 @@ import type { DoctorFacts, SystemdFacts } from './facts.ts';
 const group = 'systemd' as const;
 const DRIVER: Subject = { id: 'cgroup-driver', group, title: 'Cgroup driver' };
 const BUS: Subject = { id: 'systemd-bus', group, title: 'systemd D-Bus' };
+const POLKIT: Subject = { id: 'polkit', group, title: 'polkit' };
 
 /** Checks the cgroup driver, and whether systemd is reachable for setting limits on its units. */
 export function systemdChecks(facts: DoctorFacts): readonly DoctorCheck[] {
-  return [driverCheck(facts.systemd), busCheck(facts)];
+  return [driverCheck(facts.systemd), busCheck(facts), ...polkitChecks(facts)];
+}
+
+/** Only where the service's own user has to set properties of units. */
+function polkitChecks({ systemd: { polkit }, own, cgroup }: DoctorFacts): readonly DoctorCheck[] {
+  const { writer } = own.settings.memoryQos;
+  if (polkit === undefined || writer === 'cgroupfs' || unitNameOf(cgroup.kubepods) === undefined) return [];
+  if (polkit === 'rules') return [ok(POLKIT, 'runs JavaScript rules, such as that of nodeqos')];
+  const asRoot = 'run the service as root with the drop-in root.conf';
+  const [found, remedy] =
+    polkit === 'pkla-only'
+      ? ['0.105 or older, which ignores the JavaScript rule of nodeqos', asRoot]
+      : ['does not answer', `install polkitd, or ${asRoot}`];
+  return [problem(POLKIT, 'warning', found, { consequence: withoutSystemd(writer), remedy })];
+}
+
+function withoutSystemd(writer: string): string {
+  return writer === 'systemd'
+    ? 'memoryQos.writer is systemd, so no limit of a unit can be written'
+    : 'limits are written to files, and systemd resets them at each daemon-reload';
 }
 
 function driverCheck({ driver }: SystemdFacts): DoctorCheck {
@@ -52,10 +72,7 @@ function busCheck({ systemd, own, cgroup, root }: DoctorFacts): DoctorCheck {
     return ok(BUS, `not needed: ${cgroup.kubepods} is not a systemd unit`);
   }
   return problem(BUS, writer === 'systemd' ? 'missing' : 'warning', bus?.error ?? 'it was not asked', {
-    consequence:
-      writer === 'systemd'
-        ? 'memoryQos.writer is systemd, so no limit of a unit can be written'
-        : 'limits are written to files, and systemd resets them at each daemon-reload',
+    consequence: withoutSystemd(writer),
     remedy: 'let nodeqos reach /run/dbus/system_bus_socket, or set memoryQos.writer: cgroupfs',
   });
 }

@@ -1,14 +1,17 @@
-import { type FSWatcher, watch } from 'node:fs';
+import { closeSync, constants, type FSWatcher, openSync, watch } from 'node:fs';
 import { errorCode } from '../../../cgroup/disk/system-error.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import type { WakeSource } from '../../ports.ts';
 
 /** The only file whose changes matter: it counts limit hits and OOM kills anywhere below. */
 const EVENTS_FILE = 'memory.events';
+/** A write to it creates or removes memory.events in the child cgroups, of which inotify reports nothing. */
+const CONTROLLERS_FILE = 'cgroup.subtree_control';
+const PIN_FLAGS = constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOFOLLOW;
 
 /**
  * Wakes the loop when a pod cgroup is created or removed, or memory.events changes, by inotify on kubepods and its tiers.
- * They need not exist yet: their ancestors are watched too. No file is opened. A failed watch is reported, and the loop
+ * They need not exist yet: their ancestors are watched too. A failed watch is reported, and the loop
  * still polls. Created and removed cgroups call `onChurn` if it is given.
  */
 export function cgroupWake(mountPath: string, layout: CgroupLayout, onChurn?: () => void): WakeSource {
@@ -36,6 +39,8 @@ class DirectoryWatches {
   readonly #watched: Watched;
   readonly #signal: AbortSignal;
   readonly #watchers = new Map<string, FSWatcher>();
+  /** The descriptor of each tier's memory.events. */
+  readonly #pinned = new Map<string, number>();
 
   constructor(watched: Watched, signal: AbortSignal) {
     this.#watched = watched;
@@ -74,6 +79,7 @@ class DirectoryWatches {
         this.#unwatch(directory);
       });
       this.#watchers.set(directory, watcher);
+      if (this.#watched.tiers.includes(directory)) this.#pin(directory);
       return undefined;
     } catch (error) {
       return errorCode(error);
@@ -83,6 +89,26 @@ class DirectoryWatches {
   #unwatch(directory: string): void {
     this.#watchers.get(directory)?.close();
     this.#watchers.delete(directory);
+    this.#unpin(directory);
+  }
+
+  /**
+   * Keeps memory.events open. The kernel notifies of a change only while the file's inode is cached (kernfs_notify_workfn), and
+   * memory pressure is what evicts it.
+   */
+  #pin(tier: string): void {
+    this.#unpin(tier);
+    try {
+      this.#pinned.set(tier, openSync(`${tier}/${EVENTS_FILE}`, PIN_FLAGS));
+    } catch {
+      // The memory controller is not enabled for it yet.
+    }
+  }
+
+  #unpin(tier: string): void {
+    const descriptor = this.#pinned.get(tier);
+    if (descriptor !== undefined) closeSync(descriptor);
+    this.#pinned.delete(tier);
   }
 
   #onEvent(directory: string, event: string, name: string | null): void {
@@ -97,6 +123,8 @@ class DirectoryWatches {
       onChurn();
     } else if (tiers.includes(directory) && name === EVENTS_FILE) {
       wake();
+    } else if (name === CONTROLLERS_FILE) {
+      for (const tier of tiers.filter((one) => this.#watchers.has(one))) this.#pin(tier);
     }
   }
 

@@ -1,3 +1,4 @@
+import { type Confinement, triggerDenial } from '../../decide/doctor/confinement.ts';
 import { isNative, type Native, type NativeUnavailable } from '../../native/native.ts';
 import type { WakeSource } from '../../ports.ts';
 
@@ -11,13 +12,24 @@ export const PRESSURE_TRIGGERS = [
 ] as const;
 
 /** Wakes when tasks stall on memory, by a PSI trigger on `path`, /proc/pressure/memory of the machine that nodeqos runs on. */
-export function pressureWake(native: Native | NativeUnavailable, path: string): WakeSource {
+export function pressureWake(
+  native: Native | NativeUnavailable,
+  path: string,
+  confinement?: Confinement,
+): WakeSource {
   return {
     name: 'psi',
-    start: (wake, signal) => (isNative(native) ? arm(native, path, wake, signal) : native.lack),
+    start: (wake, signal) => {
+      if (!isNative(native)) return native.lack;
+      const code = arm(native, path, wake, signal);
+      if (code === undefined) return undefined;
+      const denial = code === 'EACCES' ? triggerDenial(confinement) : undefined;
+      return `memory pressure is not noticed between ticks: ${whyNot(path, code)}${denial === undefined ? '' : `; ${denial}`}`;
+    },
   };
 }
 
+/** Returns the errno name on failure. */
 function arm(native: Native, path: string, wake: () => void, signal: AbortSignal): string | undefined {
   let code = '';
   for (const { trigger } of PRESSURE_TRIGGERS) {
@@ -37,7 +49,7 @@ function arm(native: Native, path: string, wake: () => void, signal: AbortSignal
       break;
     }
   }
-  return `memory pressure is not noticed between ticks: ${whyNot(path, code)}`;
+  return code;
 }
 
 function whyNot(path: string, code: string): string {

@@ -120,6 +120,11 @@ describe('memory pressure', () => {
     expect(triggers.armed).toEqual([`${PRESSURE} some 150000 1000000`, 'disarmed']);
   });
 
+  it('names the AppArmor profile that denies the trigger', () => {
+    const source = pressureWake(new FakeTriggers('EACCES'), PRESSURE, { module: 'AppArmor', name: 'strict' });
+    expect(new Waker(source).lack).toContain('(EACCES); the AppArmor profile strict confines nodeqos');
+  });
+
   it('is waited for in longer windows by one who may not have short ones', () => {
     const triggers = new FakeTriggers('EINVAL');
     expect(new Waker(pressureWake(triggers, PRESSURE)).lack).toBeUndefined();
@@ -239,6 +244,7 @@ describe.each([
 
   it('does not wake after the end, and leaves nothing open', async () => {
     make(burstable);
+    for (const tier of [kubepods, burstable]) write(`${tier}/memory.events`);
     await pause(QUIET_MS);
     const before = readdirSync('/proc/self/fd').length;
     const waker = new Waker(source());
