@@ -14,7 +14,7 @@ const SUITE = 'bookworm';
 /** Debian's packages of the machine, besides those that every Debian has. */
 const PACKAGES = [
   ...['systemd', 'systemd-sysv', 'dbus', 'polkitd', 'containerd', 'runc', 'busybox-static'],
-  ...['kmod', 'iproute2', 'procps', 'curl', 'apparmor'],
+  ...['kmod', 'iproute2', 'procps', 'curl', 'apparmor', 'crun', 'containernetworking-plugins'],
 ];
 
 /** What no machine of tests needs, and an emulated processor needs long for. */
