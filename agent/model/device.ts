@@ -40,6 +40,12 @@ export interface AllocatedDevice extends DeviceName {
   readonly tolerations: readonly Toleration[];
 }
 
+/** What a claim asks for, as far as taints are concerned. */
+export interface DeviceRequest {
+  readonly name: string;
+  readonly tolerations: readonly Toleration[];
+}
+
 /** A pod that a claim is reserved for. */
 interface ClaimConsumer {
   readonly name: string;
@@ -50,6 +56,7 @@ interface ClaimConsumer {
 export interface ResourceClaim {
   readonly namespace: string;
   readonly name: string;
+  readonly requests: readonly DeviceRequest[];
   /** Empty until the claim is allocated. */
   readonly devices: readonly AllocatedDevice[];
   readonly reservedFor: readonly ClaimConsumer[];

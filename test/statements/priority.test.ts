@@ -44,9 +44,11 @@ describe('priority classes', () => {
     expect(snapshotOf(pending, other).pods[0]?.priority).toBe(2_000_001_000);
   });
 
-  it('P5: a class needs a value', () => {
+  it('P5: a class without a value has 0, as in the API', () => {
     const text = JSON.stringify({ kind: 'PriorityClass', metadata: { name: 'a' } });
-    expect(() => readSnapshotTexts([{ file: 'a.json', text }])).toThrow('value');
+    expect(readSnapshotTexts([{ file: 'a.json', text }]).snapshot.priorityClasses).toMatchObject([
+      { value: 0 },
+    ]);
   });
 
   it('P6: its name is a DNS subdomain that does not begin with system-', () => {

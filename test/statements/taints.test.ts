@@ -233,6 +233,7 @@ describe('taints of devices', () => {
       namespace: 'default',
       name: 'claim',
       devices: [{ ...name, tolerations }],
+      requests: [],
       reservedFor: users.map(({ name: called, uid = '' }) => ({ name: called, uid })),
     });
     const outcomes = (tolerations: readonly Toleration[]) =>

@@ -2,10 +2,12 @@ import { type Warning } from '../../../cgroup/warning.ts';
 import { isFinished, podName } from '../../decide/pods/pod.ts';
 import { unresolvedClassRefusal } from '../../decide/pods/priority.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
+import { type TaintMatch, taintMatch } from '../../decide/taints/tolerations.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { podsOnNode } from '../../inputs/pods.ts';
 import { type ConfigurationFiles, type LoadContext } from '../../inputs/question.ts';
 import { type SchedulingPod } from '../../model/cluster.ts';
+import type { Taint } from '../../model/node.ts';
 import { readNodeFile } from '../../observe/cluster/node-object.ts';
 import { readSnapshot } from '../../observe/cluster/read-snapshot.ts';
 import { nodeWarnings } from '../../whatif/fit/node-fit.ts';
@@ -26,6 +28,8 @@ export interface AdmissionReport extends AdmissionAnswer {
   readonly namespace: string;
   readonly name: string;
   readonly node: string;
+  /** The taints that the pod is rejected for; the kubelet's message names none. */
+  readonly untolerated: readonly TaintMatch[];
   readonly notModelled: readonly string[];
   readonly warnings: readonly Warning[];
 }
@@ -53,9 +57,17 @@ export async function simulateAdmission(
     name: pod.name,
     node: node.name,
     ...answer,
+    untolerated: answer.reason === 'TaintToleration' ? untolerated(pod, node.taints) : [],
     notModelled: notModelled(pod),
     warnings,
   };
+}
+
+function untolerated({ tolerations }: SchedulingPod, taints: readonly Taint[]): readonly TaintMatch[] {
+  return taints
+    .filter(({ effect }) => effect === 'NoExecute')
+    .map((taint) => taintMatch(tolerations, taint))
+    .filter(({ tolerated }) => !tolerated);
 }
 
 const POD_HINT = 'a pod is what this prints: kubectl get pod NAME -o json';
@@ -64,12 +76,13 @@ function incomingPod(question: AdmitQuestion): {
   readonly pod: SchedulingPod;
   readonly warnings: readonly Warning[];
 } {
-  const { snapshot, warnings } = readSnapshot([question.podFile], POD_HINT);
-  const [pod] = snapshot.pods;
-  if (pod === undefined || snapshot.pods.length > 1) {
+  const { snapshot, templates, warnings } = readSnapshot([question.podFile], POD_HINT);
+  const pods = snapshot.pods.length > 0 ? snapshot.pods : templates;
+  const [pod] = pods;
+  if (pod === undefined || pods.length > 1) {
     throw new Failure(
       EXIT.badData,
-      `${question.podFile}: the file holds ${snapshot.pods.length} pods, and one is wanted; give the one that is meant`,
+      `${question.podFile}: the file holds ${pods.length} pods, and one is wanted; give the one that is meant`,
     );
   }
   if (isFinished(pod)) {

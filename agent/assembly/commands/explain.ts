@@ -1,3 +1,4 @@
+import { effectiveProtection } from '../../../cgroup/memory-qos/effective.ts';
 import { type Warning } from '../../../cgroup/warning.ts';
 import { type Signal } from '../../../config/signal.ts';
 import { type RankedPod, rankPods } from '../../decide/eviction/ranking/rank.ts';
@@ -45,7 +46,10 @@ export async function explainPod(
   );
   const pod = podNamed(name, node.pods);
   const usage = loadUsage(node);
-  const { plan } = planOfNode(node);
+  const { plan, snapshot } = planOfNode(node);
+  const { memoryRecursiveProt: recursive, pageSizeBytes } = node.machine;
+  const effectiveNow =
+    snapshot && effectiveProtection(snapshot, { recursive, pageSizeBytes, planned: () => undefined });
   const warnings = [
     ...plan.warnings,
     ...withoutDuplicates(usage.warnings, plan.warnings),
@@ -55,7 +59,7 @@ export async function explainPod(
   const graceSeconds = shutdownGraceSeconds(priorityOf(pod), node.kubelet.shutdownGraceByPriority ?? []);
   const facts: PodFacts = {
     pod: podEntry(pod, node.machine.memoryCapacityBytes),
-    cgroups: cgroupsOfPod(pod, plan.entries, plan.effective),
+    cgroups: cgroupsOfPod(pod, plan.entries, plan.effective, effectiveNow),
     rankings: rankingsOf(pod, node, usage),
     taints: node.nodeObject === undefined ? null : podTaintEntry(pod, node.nodeObject.taints),
     ...(graceSeconds === undefined ? {} : { shutdownGraceSeconds: graceSeconds }),

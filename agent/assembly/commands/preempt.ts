@@ -2,7 +2,7 @@ import { type Warning } from '../../../cgroup/warning.ts';
 import { type Parsed } from '../../../config/result.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { type ClusterSnapshot } from '../../model/cluster.ts';
-import { readSnapshot } from '../../observe/cluster/read-snapshot.ts';
+import { readSnapshot, type SnapshotRead } from '../../observe/cluster/read-snapshot.ts';
 import { type GroupQuestion, planGroupPreemption } from '../../whatif/group/plan-group.ts';
 import { hierarchyWarnings } from '../../whatif/group/warnings.ts';
 import { planKubeletPreemption } from '../../whatif/kubelet/plan-preemption.ts';
@@ -21,13 +21,24 @@ export function simulatePreemption(
   question: PreemptionQuestion,
   snapshotFiles: readonly string[],
 ): PreemptionPlan {
-  const { snapshot, warnings } = readSnapshot(snapshotFiles);
+  const read = readSnapshot(snapshotFiles);
+  const snapshot = question.kind === 'group' ? read.snapshot : withTemplate(read, question.pod);
   const plan = planFor(question, snapshot);
   if (!plan.ok) throw new Failure(EXIT.badData, `${snapshotFiles.join(', ')}: ${plan.message}`);
   return {
     ...plan.value,
-    warnings: [...warnings, ...plan.value.warnings, ...groupWarnings(question, snapshot)],
+    warnings: [...read.warnings, ...plan.value.warnings, ...groupWarnings(question, snapshot)],
   };
+}
+
+/** Adds a new pod of the workload that is asked about, unless a pod has that name. */
+function withTemplate({ snapshot, templates }: SnapshotRead, wanted: PodReference): ClusterSnapshot {
+  const isWanted = ({ namespace, name }: PodReference): boolean =>
+    namespace === wanted.namespace && name === wanted.name;
+  const template = templates.find(isWanted);
+  return template === undefined || snapshot.pods.some(isWanted)
+    ? snapshot
+    : { ...snapshot, pods: [...snapshot.pods, template] };
 }
 
 function planFor(question: PreemptionQuestion, snapshot: ClusterSnapshot): Parsed<PreemptionPlan> {

@@ -1,11 +1,15 @@
 import { type Warning, warning } from '../../../cgroup/warning.ts';
-import { withAutomaticTolerations } from '../../decide/taints/automatic-tolerations.ts';
+import {
+  type AdmissionPlugin,
+  withAdmissionPlugin,
+  withAutomaticTolerations,
+} from '../../decide/taints/automatic-tolerations.ts';
 import { type DeviceReport, deviceReport } from '../../decide/taints/device-report.ts';
 import { isCordonTaint, type TaintEdits } from '../../decide/taints/taint.ts';
 import { type TaintReport, taintReport } from '../../decide/taints/taint-report.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import { type LoadedPods, podsOnNode } from '../../inputs/pods.ts';
+import { podsOnNode } from '../../inputs/pods.ts';
 import { type ConfigurationFiles, type LoadContext } from '../../inputs/question.ts';
 import { type NodeObject } from '../../model/node.ts';
 import { readNodeFile } from '../../observe/cluster/node-object.ts';
@@ -18,6 +22,7 @@ interface TaintsQuestion {
   readonly edits: TaintEdits;
   /** Add the tolerations that a cluster adds to pods. */
   readonly withDefaults: boolean;
+  readonly admissionPlugins: readonly AdmissionPlugin[];
   /** Files with ResourceSlices, ResourceClaims and DeviceTaintRules. */
   readonly deviceFiles: readonly string[] | undefined;
 }
@@ -32,9 +37,14 @@ interface TaintsAnswer {
 export async function simulateTaints(question: TaintsQuestion, context: LoadContext): Promise<TaintsAnswer> {
   const { nodeFile, podSource, files, edits, deviceFiles } = question;
   const node = readNodeFile(nodeFile);
-  const read: LoadedPods =
+  const read =
     podSource === undefined ? { pods: [], warnings: [] } : await podsOnNode(podSource, files, node, context);
-  const pods = question.withDefaults ? read.pods.map(withAutomaticTolerations) : read.pods;
+  const pods = read.pods.map((pod) =>
+    question.admissionPlugins.reduce(
+      withAdmissionPlugin,
+      question.withDefaults ? withAutomaticTolerations(pod) : pod,
+    ),
+  );
   const report = taintReport(node, pods, edits);
   if (!report.ok) throw new Failure(EXIT.badData, `${nodeFile}: ${report.message}`);
   const found = deviceFiles && readDevices(deviceFiles);

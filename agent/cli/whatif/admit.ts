@@ -1,5 +1,7 @@
 import { API_VERSION } from '../../../config/api-version.ts';
 import { type AdmissionReport, simulateAdmission } from '../../assembly/commands/admit.ts';
+import { taintText } from '../../decide/taints/taint.ts';
+import { matchText } from '../../decide/taints/taint-report.ts';
 import { EXIT } from '../../exit.ts';
 import { reportWarnings, type Screen } from '../../io.ts';
 import { visible } from '../../text/visible.ts';
@@ -73,7 +75,10 @@ function admissionText(answer: AdmissionReport, screen: Screen): string {
     answer.notModelled.length === 0
       ? []
       : [`Not modelled, though the pod uses it: ${answer.notModelled.join(', ')}`];
-  return [verdict, ...unseen]
+  const taints = answer.untolerated.map(
+    (match) => `Not tolerated: ${taintText(match.taint)} (${matchText(match)})`,
+  );
+  return [verdict, ...taints, ...unseen]
     .map((text) => `${wrapText(visible(text), screen.columns, 2)}\n`)
     .concat(preempted(answer, screen))
     .join('');

@@ -1,14 +1,21 @@
-import type { DevicePodEntry, DeviceReport, DeviceTaintEntry } from '../../decide/taints/device-report.ts';
+import type {
+  DevicePodEntry,
+  DeviceReport,
+  DeviceTaintEntry,
+  PendingClaimEntry,
+} from '../../decide/taints/device-report.ts';
 import { taintText } from '../../decide/taints/taint.ts';
 import { tolerationText } from '../../decide/taints/taint-report.ts';
 import type { Screen } from '../../io.ts';
 import type { DeviceName } from '../../model/device.ts';
+import { truncatedList } from '../../text/sentences.ts';
 import { drawTable } from '../console/print.ts';
 
 /** Tables of tainted devices, claims and pods. Empty tables are omitted. */
 export function devicesTable(report: DeviceReport, screen: Screen): string {
-  const { devices, claims, devicePods } = report;
-  if (devices.length + claims.length + devicePods.length === 0) return '\nNo device has a taint.\n';
+  const { devices, claims, pendingClaims, devicePods } = report;
+  if (devices.length + claims.length + pendingClaims.length + devicePods.length === 0)
+    return '\nNo device has a taint.\n';
   const fit = { fit: { column: 0, screen } };
   return [
     ...table(['DEVICE', 'ALLOCATABLE', 'TAINTS'], devices, fit, (one) => [
@@ -21,6 +28,12 @@ export function devicesTable(report: DeviceReport, screen: Screen): string {
       firstUntolerated === null ? 'yes' : 'no',
       firstUntolerated === null ? '-' : ofDevice(firstUntolerated),
     ]),
+    ...table(
+      ['PENDING CLAIM', 'REQUEST', 'FREE DEVICES IT TOLERATES', 'NOT TOLERATED'],
+      pendingClaims,
+      fit,
+      pendingRow,
+    ),
     ...table(['POD', 'STAYS', 'DECIDED BY'], devicePods, fit, (pod) => [
       `${pod.namespace}/${pod.name}`,
       stays(pod),
@@ -36,6 +49,21 @@ function table<T>(
   row: (thing: T) => readonly string[],
 ): readonly string[] {
   return things.length === 0 ? [] : [`\n${drawTable(head, things.map(row), form)}`];
+}
+
+function pendingRow({
+  namespace,
+  name,
+  request,
+  tolerated,
+  untolerated,
+}: PendingClaimEntry): readonly string[] {
+  return [
+    `${namespace}/${name}`,
+    request,
+    tolerated.length === 0 ? 'none' : truncatedList(tolerated.map(deviceText)),
+    untolerated.length === 0 ? '-' : truncatedList(untolerated.map(ofDevice)),
+  ];
 }
 
 function deviceText({ driver, pool, device }: DeviceName): string {

@@ -1,9 +1,9 @@
 import { API_VERSION } from '../../../config/api-version.ts';
 import { parseTaintAddition, parseTaintRemoval } from '../../../config/taints/taint-spec.ts';
 import { simulateTaints } from '../../assembly/commands/taints.ts';
+import { ADMISSION_PLUGINS, type AdmissionPlugin } from '../../decide/taints/automatic-tolerations.ts';
 import { addedTwice, type TaintEdits, taintText } from '../../decide/taints/taint.ts';
-import { type TaintReport, tolerationText } from '../../decide/taints/taint-report.ts';
-import type { PodTaintEntry } from '../../decide/taints/tolerations.ts';
+import { matchText, type ReportedPod, type TaintReport } from '../../decide/taints/taint-report.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import { type Io, reportWarnings, type Screen } from '../../io.ts';
 import { type Taint } from '../../model/node.ts';
@@ -20,15 +20,23 @@ interface TaintsArguments extends NodeArguments {
   readonly pods?: string | undefined;
   readonly add?: readonly string[] | undefined;
   readonly remove?: readonly string[] | undefined;
+  readonly taint?: readonly string[] | undefined;
   readonly withDefaults: boolean;
+  readonly enableAdmissionPlugins?: string | undefined;
   readonly snapshot?: readonly string[] | undefined;
   readonly output: OutputFormat;
 }
 
 export const taintsCommand = defineCommand({
-  signature: 'taints',
+  signature: 'taints [taint..]',
   summary: "Show how a node's taints, or changes to them, affect pods",
-  positionals: {},
+  positionals: {
+    taint: {
+      type: 'string',
+      array: true,
+      describe: 'A change as for kubectl taint: key=value:Effect adds, key- removes',
+    },
+  },
   options: {
     node: {
       type: 'string',
@@ -59,6 +67,11 @@ export const taintsCommand = defineCommand({
       default: false,
       describe: 'Add the default tolerations of admission and of the DaemonSet controller',
     },
+    'enable-admission-plugins': {
+      type: 'string',
+      requiresArg: true,
+      describe: `Add the tolerations of these admission plugins, comma-separated: ${ADMISSION_PLUGINS.join(', ')}`,
+    },
     snapshot: {
       type: 'string',
       array: true,
@@ -79,6 +92,7 @@ async function runTaints(args: TaintsArguments, io: Io): Promise<ExitStatus> {
     files: configurationFiles(args),
     edits: editsOf(args),
     withDefaults: args.withDefaults,
+    admissionPlugins: args.enableAdmissionPlugins?.split(',').map(pluginNamed) ?? [],
     deviceFiles: args.snapshot,
   };
   const { report, devices, warnings } = await simulateTaints(question, io);
@@ -93,8 +107,20 @@ async function runTaints(args: TaintsArguments, io: Io): Promise<ExitStatus> {
   return EXIT.ok;
 }
 
+function pluginNamed(name: string): AdmissionPlugin {
+  const plugin = ADMISSION_PLUGINS.find((one) => one === name.trim());
+  if (plugin !== undefined) return plugin;
+  throw new Failure(
+    EXIT.usage,
+    `--enable-admission-plugins: ${JSON.stringify(name)} is not a plugin that adds tolerations; there are ${ADMISSION_PLUGINS.join(', ')}`,
+  );
+}
+
 function editsOf(args: TaintsArguments): TaintEdits {
-  const add = (args.add ?? []).map((text) => optionValue('add', parseTaintAddition(text)));
+  const changes = args.taint ?? [];
+  const additions = [...(args.add ?? []), ...changes.filter((text) => !text.endsWith('-'))];
+  const removals = [...(args.remove ?? []), ...changes.filter((text) => text.endsWith('-'))];
+  const add = additions.map((text) => optionValue('add', parseTaintAddition(text)));
   const twice = addedTwice(add);
   if (twice !== undefined) {
     throw new Failure(
@@ -102,15 +128,15 @@ function editsOf(args: TaintsArguments): TaintEdits {
       `--add: ${taintText({ ...twice, value: '' })} is given twice; a node has a key once with an effect`,
     );
   }
-  return { add, remove: (args.remove ?? []).map((text) => optionValue('remove', parseTaintRemoval(text))) };
+  return { add, remove: removals.map((text) => optionValue('remove', parseTaintRemoval(text))) };
 }
 
-const HEAD = ['POD', 'SCHEDULABLE', 'AVOIDED', 'STAYS', 'DECIDED BY'];
+const HEAD = ['POD', 'SCHEDULABLE', 'AVOIDED', 'STAYS', 'TAINT', 'BECAUSE'];
 const RIGHT = [2];
 
 /** The taints, their drift from the conditions, then each pod. */
 function taintsTable(report: TaintReport, screen: Screen): string {
-  const { node, taints, drift, pods } = report;
+  const { node, taints, drift, pods, notes } = report;
   return [
     taints.length === 0 ? `Node ${visible(node)} has no taints.\n` : `Taints of node ${visible(node)}:\n`,
     ...taints.map((taint) => `  ${visible(taintText(taint))}\n`),
@@ -118,7 +144,8 @@ function taintsTable(report: TaintReport, screen: Screen): string {
     ...driftText('Unexpected, by its conditions', drift.unexpected, screen),
     pods.length === 0
       ? ''
-      : `\n${drawTable(HEAD, pods.map(row), { right: RIGHT, fit: { column: 0, screen } })}`,
+      : `\n${drawTable(HEAD, pods.flatMap(rows), { right: RIGHT, fit: { column: 0, screen } })}`,
+    ...notes.map((note) => `\n${wrapText(visible(note), screen.columns, 0)}\n`),
   ].join('');
 }
 
@@ -127,31 +154,24 @@ function driftText(what: string, taints: readonly Taint[], screen: Screen): read
   return [`${wrapText(visible(`${what}: ${taints.map(taintText).join(', ')}`), screen.columns, 2)}\n`];
 }
 
-function row(pod: PodTaintEntry): readonly string[] {
-  const { firstUntolerated } = pod;
-  return [
+/** A row for each taint; the first has the verdicts. */
+function rows(pod: ReportedPod): readonly (readonly string[])[] {
+  const verdicts = [
     `${pod.namespace}/${pod.name}`,
-    firstUntolerated === null ? 'yes' : `no: ${taintText(firstUntolerated)}`,
+    pod.schedulable ? 'yes' : 'no',
     pod.preferNoScheduleCount === 0 ? '-' : String(pod.preferNoScheduleCount),
     stays(pod),
-    decider(pod),
   ];
+  const [first = ['-', '-'], ...more] = pod.matches.map((match) => [
+    taintText(match.taint),
+    matchText(match),
+  ]);
+  return [[...verdicts, ...first], ...more.map((reason) => [...verdicts.map(() => ''), ...reason])];
 }
 
-function stays({ noExecute, evictAfterSeconds }: PodTaintEntry): string {
-  switch (noExecute) {
-    case 'stay':
-      return 'yes';
-    case 'evict-now':
-      return 'no: evicted at once';
-    case 'evict-after':
-      return `for ${evictAfterSeconds ?? 0n} s`;
-  }
-}
-
-/** The taint that decides how long the pod stays, and the toleration that meets it. */
-function decider({ decidedBy }: PodTaintEntry): string {
-  if (decidedBy === null) return '-';
-  const { taint, toleration } = decidedBy;
-  return toleration === null ? taintText(taint) : `${taintText(taint)}, ${tolerationText(toleration)}`;
+function stays({ onNode, noExecute, evictAfterSeconds }: ReportedPod): string {
+  if (noExecute === 'stay') return onNode ? 'yes' : 'not on the node';
+  const time = `for ${evictAfterSeconds ?? 0n} s`;
+  if (!onNode) return `${time} once scheduled`;
+  return noExecute === 'evict-now' ? 'no: evicted at once' : time;
 }

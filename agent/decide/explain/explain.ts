@@ -8,9 +8,14 @@ import type { ContainerEntry, PodEntry } from '../pods/pod-entry.ts';
 import { taintSentences } from '../taints/taint-report.ts';
 import type { PodTaintEntry } from '../taints/tolerations.ts';
 
+type Protection = Pick<EffectiveProtection, 'min' | 'low'>;
+
 /** A plan entry with its cgroup's effective protection, if the tree was read. */
 export interface ExplainedCgroup extends PlanEntry {
-  readonly effective?: { readonly min: bigint; readonly low: bigint };
+  /** Once the plan is applied. */
+  readonly effective?: Protection;
+  /** With the values that the cgroups have now. */
+  readonly effectiveNow?: Protection;
 }
 
 /** Everything known about one pod; PodExplanation without its envelope. */
@@ -29,16 +34,22 @@ export function cgroupsOfPod(
   pod: Pick<Pod, 'namespace' | 'name'> & { readonly uid?: string },
   entries: readonly PlanEntry[],
   effective: readonly EffectiveProtection[] | undefined,
+  effectiveNow?: readonly EffectiveProtection[],
 ): readonly ExplainedCgroup[] {
-  const protection = new Map((effective ?? []).map((one) => [one.cgroup, one]));
   return entries
     .filter(
       (entry) =>
         entry.namespace === pod.namespace && entry.pod === pod.name && entry.uid === (pod.uid ?? null),
     )
     .map((entry) => {
-      const own = entry.cgroup === null ? undefined : protection.get(entry.cgroup);
-      return own === undefined ? entry : { ...entry, effective: { min: own.min, low: own.low } };
+      const [planned, now] = [effective, effectiveNow].map((all) =>
+        all?.find(({ cgroup }) => cgroup === entry.cgroup),
+      );
+      return {
+        ...entry,
+        ...(planned && { effective: { min: planned.min, low: planned.low } }),
+        ...(now && { effectiveNow: { min: now.min, low: now.low } }),
+      };
     });
 }
 
@@ -61,7 +72,7 @@ function classSentence(pod: PodEntry): string {
   const sentence = `${pod.namespace}/${pod.name} is ${pod.qosClass}: ${classReason(pod.qosClass)}`;
   return pod.reportedQosClass === null || pod.reportedQosClass === pod.qosClass
     ? `${sentence}.`
-    : `${sentence}; its status says ${pod.reportedQosClass}, and plan and ranking use that.`;
+    : `${sentence}; its status says ${pod.reportedQosClass}, and plan and ranking use that: the class is fixed when a pod is created, and the API rejects a resize that would change it.`;
 }
 
 function classReason(qosClass: QosClass): string {
@@ -116,16 +127,21 @@ function limitText(text: string): string {
 /** One sentence for each cgroup, though it has three files. */
 function protectionSentences(facts: PodFacts): readonly string[] {
   const seen = new Map<string, string>();
-  for (const { cgroup, container, effective } of facts.cgroups) {
+  for (const { cgroup, container, effective, effectiveNow } of facts.cgroups) {
     if (cgroup === null || effective === undefined || seen.has(cgroup)) continue;
     const whose = container === null ? 'the pod' : `container ${container}`;
-    seen.set(cgroup, `When the whole node reclaims, ${whose} keeps ${keptText(effective)}.`);
+    const [now, planned] = [keptText(effectiveNow ?? effective), keptText(effective)];
+    const change =
+      now === planned
+        ? ''
+        : ` now, as protection needs its own value and those of the cgroups above it; after nodeqos apply it would keep ${planned}`;
+    seen.set(cgroup, `When the whole node reclaims, ${whose} keeps ${now}${change}.`);
   }
   return [...seen.values()];
 }
 
 /** memory.min is unconditional, so memory.low is mentioned only if it is higher. */
-function keptText({ min, low }: { readonly min: bigint; readonly low: bigint }): string {
+function keptText({ min, low }: Protection): string {
   if (low > min)
     return `${humanBytes(low)} while others can be reclaimed, and ${humanBytes(min)} in any case`;
   return min === 0n ? 'nothing for certain' : `${humanBytes(min)} in any case`;

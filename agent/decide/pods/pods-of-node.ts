@@ -183,7 +183,7 @@ export function podWarnings(pod: Pod): readonly Warning[] {
     warnings.push(podWarning('qos-class-differs', name, message));
   }
   if (hasUnresolvedClass(pod)) {
-    const message = `pod ${name}: no priority is given for its priority class ${pod.priorityClassName ?? ''}, so 0 is assumed, and it is evicted after pods of known priority; add the PriorityClass objects to the pods to have it resolved`;
+    const message = `pod ${name}: no priority is given for its priority class ${pod.priorityClassName ?? ''}, so 0 is assumed, and it is evicted after pods of known priority; add that PriorityClass to the input or correct the name: the API rejects a pod whose class does not exist`;
     warnings.push(podWarning('priority-not-resolved', name, message));
   }
   return warnings;

@@ -1,4 +1,4 @@
-import { type Warning, warning } from '../../../cgroup/warning.ts';
+import { podWarning, type Warning, warning } from '../../../cgroup/warning.ts';
 import type { ShutdownGrace } from '../../../config/kubelet/settings.ts';
 import { type Parsed, parsed, refused } from '../../../config/result.ts';
 import type { PreemptionPolicy, PriorityClass } from '../../model/cluster.ts';
@@ -68,6 +68,15 @@ function globalDefault(classes: readonly PriorityClass[]): PriorityClass | undef
     )[0];
 }
 
+/** Admission allows one global default, but concurrent creation can leave several, so this is no error. */
+export function defaultClassWarnings(classes: readonly PriorityClass[]): readonly Warning[] {
+  const names = classes.filter((one) => one.globalDefault).map(({ name }) => name);
+  const used = globalDefault(classes);
+  if (used === undefined || names.length === 1) return [];
+  const message = `the PriorityClasses ${names.sort().join(', ')} each set globalDefault, which the API allows for only one; as in a cluster, the lowest counts: ${used.name} (${used.value})`;
+  return [warning('several-default-classes', message)];
+}
+
 /** Adds the two system classes, unless the input has no classes at all. */
 export function knownClasses(classes: readonly PriorityClass[]): readonly PriorityClass[] {
   const missing = SYSTEM_CLASSES.filter(({ name }) => !classes.some((one) => one.name === name));
@@ -129,6 +138,25 @@ export function resolvePriority<T extends StatedPriority>(
   return found === undefined
     ? { value: holder, warnings: [notResolved(called(), holder.priorityClassName)] }
     : { value: { preemptionPolicy: policyOf(found), ...holder, priority: found.value }, warnings: [] };
+}
+
+/**
+ * Resolves a pod's priority. An unbound pod counts as new if it has no UID, or neither class nor priority, which admission
+ * never leaves. The global default then applies, with a warning if the pod seems to be admitted. A bound pod keeps its
+ * priority: classes created later do not change it. A static pod never passes through admission.
+ */
+export function resolvedPod<P extends Pod>(pod: P, classes: readonly PriorityClass[]): Resolved<P> {
+  const { nodeName, uid, priority, priorityClassName } = pod;
+  const isUnresolved = priority === undefined && priorityClassName === undefined;
+  const isNew = !pod.isStatic && nodeName === undefined && (uid === undefined || isUnresolved);
+  const resolved = resolvePriority(pod, { called: () => `pod ${podName(pod)}`, isNew }, classes);
+  const given = resolved.value.priorityClassName;
+  if (!isUnresolved || uid === undefined || given === undefined) return resolved;
+  const message = `pod ${podName(pod)}: it states no priority, so that of the global default counts (${resolved.value.priority}, PriorityClass ${given}), as admission gives it`;
+  return {
+    ...resolved,
+    warnings: [...resolved.warnings, podWarning('priority-by-default', podName(pod), message)],
+  };
 }
 
 function notAdmitted(called: string, why: string): Warning {

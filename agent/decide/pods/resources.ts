@@ -117,3 +117,8 @@ export function podLevelMemoryLimitBytes(pod: Pod): bigint | null {
 function statedRequest(pod: Pod, resource: string): Quantity {
   return pod.podLevel?.requests.get(resource) ?? aggregateResource(pod.containers, 'requests', resource);
 }
+
+/** Whether the resource is defined outside Kubernetes, such as nvidia.com/gpu (API: IsExtendedResourceName). */
+export function isExtendedResource(name: string): boolean {
+  return name.includes('/') && !name.includes('kubernetes.io/') && !name.startsWith('requests.');
+}

@@ -1,4 +1,6 @@
 import type { Pod, Toleration } from '../../model/pod.ts';
+import { computeQosClass } from '../pods/qos-class.ts';
+import { isExtendedResource } from '../pods/resources.ts';
 
 const NOT_READY = 'node.kubernetes.io/not-ready';
 const UNREACHABLE = 'node.kubernetes.io/unreachable';
@@ -13,6 +15,42 @@ const DAEMON_NO_SCHEDULE = ['disk-pressure', 'memory-pressure', 'pid-pressure', 
 export function withAutomaticTolerations(pod: Pod): Pod {
   const own = pod.controllerKind === 'DaemonSet' ? withDaemonTolerations(pod) : pod.tolerations;
   return { ...pod, tolerations: withDefaultSeconds(own) };
+}
+
+/** The API server's admission plugins that add tolerations. Only the first is on by default. */
+export const ADMISSION_PLUGINS = [
+  'DefaultTolerationSeconds',
+  'PodTolerationRestriction',
+  'ExtendedResourceToleration',
+] as const;
+
+export type AdmissionPlugin = (typeof ADMISSION_PLUGINS)[number];
+
+/** A pod after one plugin. PodTolerationRestriction is taken without a namespace's default tolerations or whitelist. */
+export function withAdmissionPlugin(pod: Pod, plugin: AdmissionPlugin): Pod {
+  switch (plugin) {
+    case 'DefaultTolerationSeconds':
+      return { ...pod, tolerations: withDefaultSeconds(pod.tolerations) };
+    case 'PodTolerationRestriction':
+      return computeQosClass(pod) === 'BestEffort'
+        ? pod
+        : tolerating(pod, ['node.kubernetes.io/memory-pressure']);
+    case 'ExtendedResourceToleration':
+      return tolerating(pod, extendedResources(pod));
+  }
+}
+
+function tolerating(pod: Pod, keys: readonly string[]): Pod {
+  const added = keys
+    .map((key) => toleration(key, 'NoSchedule'))
+    .filter((one) => !pod.tolerations.some((own) => isSame(own, one)));
+  return { ...pod, tolerations: [...pod.tolerations, ...added] };
+}
+
+function extendedResources({ containers }: Pod): readonly string[] {
+  return [...new Set(containers.flatMap(({ requests }) => [...requests.keys()]))]
+    .filter(isExtendedResource)
+    .sort();
 }
 
 /**

@@ -32,6 +32,15 @@ interface ClaimEntry {
   readonly firstUntolerated: (DeviceName & { readonly taint: DeviceTaintEntry }) | null;
 }
 
+/** A request of a claim that waits for allocation, and the node's devices that taints leave to it or keep from it. */
+export interface PendingClaimEntry {
+  readonly namespace: string;
+  readonly name: string;
+  readonly request: string;
+  readonly tolerated: readonly DeviceName[];
+  readonly untolerated: readonly (DeviceName & { readonly taint: DeviceTaintEntry })[];
+}
+
 /** What the taints of its devices do to a pod. */
 export interface DevicePodEntry {
   readonly namespace: string;
@@ -54,11 +63,12 @@ export interface DevicePodEntry {
 export interface DeviceReport {
   readonly devices: readonly DeviceEntry[];
   readonly claims: readonly ClaimEntry[];
+  readonly pendingClaims: readonly PendingClaimEntry[];
   readonly devicePods: readonly DevicePodEntry[];
 }
 
 /**
- * Reports on a node's tainted devices (shared ones included), every allocated claim, and the given pods that claims are
+ * Reports on a node's tainted devices (shared ones included), every claim, and the given pods that claims are
  * reserved for. Each list is sorted by name.
  */
 export function deviceReport(snapshot: DeviceSnapshot, nodeName: string, pods: readonly Pod[]): DeviceReport {
@@ -69,13 +79,18 @@ export function deviceReport(snapshot: DeviceSnapshot, nodeName: string, pods: r
     taintsOfDevice({ ...name, taints: known.get(keyOf(name))?.taints ?? [] }, rules);
   const isHere = (device: Device): boolean => device.nodeName === undefined || device.nodeName === nodeName;
   const claims = snapshot.claims.filter(({ devices }) => devices.length > 0).toSorted(BY_NAMESPACE_AND_NAME);
+  const devicesHere = snapshot.devices.filter(isHere).toSorted(byText(keyOf));
+  const allocated = new Set(claims.flatMap(({ devices }) => devices.map(keyOf)));
+  const free = devicesHere.filter((device) => !allocated.has(keyOf(device)));
   return {
-    devices: snapshot.devices
-      .filter(isHere)
-      .toSorted(byText(keyOf))
+    devices: devicesHere
       .map((device) => deviceEntry(device, taintsOf(device)))
       .filter(({ taints }) => taints.length > 0),
     claims: claims.map((claim) => claimEntry(claim, taintsOf)),
+    pendingClaims: snapshot.claims
+      .filter(({ devices }) => devices.length === 0)
+      .toSorted(BY_NAMESPACE_AND_NAME)
+      .flatMap((claim) => pendingClaimEntries(claim, free, taintsOf)),
     devicePods: pods
       .toSorted(BY_NAMESPACE_AND_NAME)
       .flatMap((pod) => devicePodEntry(pod, claims, taintsOf) ?? []),
@@ -112,6 +127,28 @@ function claimEntry(claim: ResourceClaim, taintsOf: TaintsOf): ClaimEntry {
   });
   const { namespace, name } = claim;
   return { namespace, name, reservable: first === undefined, firstUntolerated: first ?? null };
+}
+
+function pendingClaimEntries(
+  { namespace, name, requests }: ResourceClaim,
+  free: readonly Device[],
+  taintsOf: TaintsOf,
+): readonly PendingClaimEntry[] {
+  return requests.map(({ name: request, tolerations }) => {
+    const verdicts = free.map((device) => ({
+      device: nameOf(device),
+      taint: untoleratedOfDevice(taintsOf(device), tolerations),
+    }));
+    return {
+      namespace,
+      name,
+      request,
+      tolerated: verdicts.filter(({ taint }) => taint === undefined).map(({ device }) => device),
+      untolerated: verdicts.flatMap(({ device, taint }) =>
+        taint === undefined ? [] : [{ ...device, taint: taintEntry(taint) }],
+      ),
+    };
+  });
 }
 
 /** Undefined for a pod without a reserved claim or without a node: the controller skips it. */

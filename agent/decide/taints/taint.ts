@@ -59,7 +59,7 @@ export function editTaints(taints: readonly Taint[], edits: TaintEdits): Parsed<
       );
 }
 
-function matchesRemoval(removal: TaintRemoval, taint: Taint): boolean {
+export function matchesRemoval(removal: TaintRemoval, taint: Taint): boolean {
   return removal.key === taint.key && (removal.effect === undefined || removal.effect === taint.effect);
 }
 

@@ -1,9 +1,8 @@
 import { podWarning, type Warning } from '../../../cgroup/warning.ts';
-import { TAINT_EFFECTS } from '../../../config/taints/taint.ts';
+import { labelValueFault, qualifiedNameFault, TAINT_EFFECTS } from '../../../config/taints/taint.ts';
 import type { Pod, Toleration } from '../../model/pod.ts';
 import { podName } from '../pods/pod.ts';
-
-const OPERATORS = ['', 'Equal', 'Exists', 'Gt', 'Lt'];
+import { strictInteger, TOLERATION_OPERATORS } from './tolerations.ts';
 
 /**
  * Warns of invalid tolerations and of those that need an alpha gate: at most once each, in order. The API rejects the
@@ -28,12 +27,14 @@ function tolerationFault(toleration: Toleration): Fault | undefined {
     unknownWord(toleration) ??
     misplacedSeconds(toleration) ??
     misplacedValue(toleration) ??
+    malformedKey(toleration) ??
+    malformedValue(toleration) ??
     alphaOperator(toleration)
   );
 }
 
 function unknownWord({ operator, effect }: Toleration): Fault | undefined {
-  if (!OPERATORS.includes(operator)) {
+  if (!TOLERATION_OPERATORS.includes(operator)) {
     return [
       'unknown-toleration-operator',
       `has the operator ${JSON.stringify(operator)}, which matches nothing; there are Exists, Equal, Gt and Lt`,
@@ -74,6 +75,26 @@ function misplacedValue({ key, operator, value }: Toleration): Fault | undefined
         'toleration-without-key',
         'has no key and another operator than Exists, which the API refuses; it is treated as matching every key: write Exists or a key',
       ]
+    : undefined;
+}
+
+function malformedKey({ key }: Toleration): Fault | undefined {
+  const fault = key === '' ? undefined : qualifiedNameFault(key);
+  return fault === undefined
+    ? undefined
+    : ['invalid-toleration-key', `has a key that the API refuses: ${fault}`];
+}
+
+function malformedValue({ operator, value }: Toleration): Fault | undefined {
+  const fault = operator === 'Gt' || operator === 'Lt' ? integerFault(value) : labelValueFault(value);
+  return fault === undefined
+    ? undefined
+    : ['invalid-toleration-value', `has the value ${JSON.stringify(value)}, which the API refuses: ${fault}`];
+}
+
+function integerFault(value: string): string | undefined {
+  return strictInteger(value) === undefined
+    ? 'Gt and Lt compare with a 64-bit integer without a plus sign or leading zeros'
     : undefined;
 }
 

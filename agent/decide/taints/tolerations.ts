@@ -52,6 +52,42 @@ export function tolerates(toleration: Toleration, taint: Taint): boolean {
   }
 }
 
+/** Whether a pod tolerates one taint, and why. */
+export interface TaintMatch {
+  readonly taint: Taint;
+  readonly tolerated: boolean;
+  /** The first toleration that matches, else the one that comes closest; null if the pod has none for the key. */
+  readonly toleration: TolerationEntry | null;
+  /** The fields that keep it from matching. */
+  readonly differs: readonly (keyof Toleration)[];
+}
+
+export function taintMatch(tolerations: readonly Toleration[], taint: Taint): TaintMatch {
+  const [closest] = tolerations
+    .filter(({ key }) => key === '' || key === taint.key)
+    .map((toleration) => ({
+      toleration: tolerationEntry(toleration),
+      differs: differences(toleration, taint),
+    }))
+    .toSorted((a, b) => a.differs.length - b.differs.length);
+  return closest === undefined
+    ? { taint, tolerated: false, toleration: null, differs: ['key'] }
+    : { taint, tolerated: closest.differs.length === 0, ...closest };
+}
+
+/** The empty operator means Equal. */
+export const TOLERATION_OPERATORS: readonly string[] = ['', 'Equal', 'Exists', 'Gt', 'Lt'];
+
+function differences(toleration: Toleration, taint: Taint): TaintMatch['differs'] {
+  const { operator, value, effect } = toleration;
+  const fields: (keyof Toleration)[] = [];
+  if (!TOLERATION_OPERATORS.includes(operator)) fields.push('operator');
+  else if (!tolerates({ key: '', operator, value, effect: '' }, taint)) fields.push('value');
+  if (effect !== '' && effect !== taint.effect) fields.push('effect');
+  if (isMalformed(toleration)) fields.push('tolerationSeconds');
+  return fields;
+}
+
 /** Scheduling and NoExecute outcome of a pod on a node with these taints (scheduler; taint-eviction-controller). */
 export function podTaintEntry(pod: Pod, taints: readonly Taint[]): PodTaintEntry {
   const firstUntolerated = taints.find(
@@ -86,7 +122,7 @@ function compareNumbers(
 }
 
 /** Parses a canonical decimal int64: no leading zero, plus sign or whitespace. */
-function strictInteger(text: string): bigint | undefined {
+export function strictInteger(text: string): bigint | undefined {
   if (!/^(0|-?[1-9][0-9]*)$/.test(text)) return undefined;
   const integer = BigInt(text);
   return integer > INT64_MAX || integer < INT64_MIN ? undefined : integer;

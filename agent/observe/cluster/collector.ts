@@ -1,4 +1,4 @@
-import { priorityClassRefusal } from '../../decide/pods/priority-class.ts';
+import { withAutomaticTolerations } from '../../decide/taints/automatic-tolerations.ts';
 import type {
   ClusterNode,
   CompositePodGroup,
@@ -8,8 +8,10 @@ import type {
   SchedulingPod,
 } from '../../model/cluster.ts';
 import { FieldFault, Fields, SharedAmounts } from '../files/fields.ts';
-import { namespacedName, requiredName } from '../files/manifest-objects.ts';
+import { namespacedName } from '../files/manifest-objects.ts';
 import { readCompositePodGroup, readPodGroup } from '../pods/pod-groups.ts';
+import { readPriorityClass } from '../pods/priority-classes.ts';
+import { templatePod } from '../pods/workloads.ts';
 import { readClusterNode } from './node-object.ts';
 import { readLabelSelector, readSchedulingPod } from './scheduling-pod.ts';
 import type { SnapshotObject } from './snapshot-documents.ts';
@@ -18,6 +20,7 @@ import type { SnapshotObject } from './snapshot-documents.ts';
 export class SnapshotCollector {
   readonly nodes: ClusterNode[] = [];
   readonly pods: SchedulingPod[] = [];
+  readonly templates: SchedulingPod[] = [];
   readonly budgets: PodDisruptionBudget[] = [];
   readonly priorityClasses: PriorityClass[] = [];
   readonly podGroups: PodGroup[] = [];
@@ -31,7 +34,8 @@ export class SnapshotCollector {
   add(object: SnapshotObject): boolean {
     const { kind, apiVersion } = object;
     const group = API_GROUPS.get(kind);
-    if (group === undefined || (apiVersion !== undefined && !isOfGroup(apiVersion, group))) return false;
+    if (group === undefined) return this.#addWorkload(object);
+    if (apiVersion !== undefined && !isOfGroup(apiVersion, group)) return false;
     this.#addKnown(object);
     return true;
   }
@@ -49,7 +53,7 @@ export class SnapshotCollector {
         this.budgets.push(this.#once(kind, readBudget(fields), fields));
         break;
       case 'PriorityClass':
-        this.priorityClasses.push(this.#once(kind, validClass(fields), fields));
+        this.priorityClasses.push(this.#once(kind, readPriorityClass(fields), fields));
         break;
       case 'PodGroup':
         this.podGroups.push(this.#once(kind, readPodGroup(fields), fields));
@@ -58,6 +62,14 @@ export class SnapshotCollector {
         this.compositePodGroups.push(this.#once(kind, readCompositePodGroup(fields), fields));
         break;
     }
+  }
+
+  #addWorkload(object: SnapshotObject): boolean {
+    const template = templatePod(object);
+    if (template === undefined) return false;
+    const pod = readSchedulingPod(template.value, template.path, this.#amounts);
+    this.templates.push({ ...pod, tolerations: withAutomaticTolerations(pod).tolerations });
+    return true;
   }
 
   #addPod(pod: SchedulingPod, fields: Fields): void {
@@ -105,16 +117,6 @@ function isOfGroup(apiVersion: string, group: string): boolean {
   return group === '' ? apiVersion === 'v1' : apiVersion.startsWith(`${group}/`);
 }
 
-function validClass(fields: Fields): PriorityClass {
-  const one = readPriorityClass(fields);
-  const refusal = priorityClassRefusal(one);
-  if (refusal === undefined) return one;
-  throw new FieldFault(
-    [...fields.path, ...refusal.field.split('.')],
-    `the API would reject it: ${refusal.message}`,
-  );
-}
-
 /**
  * Reads a policy/v1 PodDisruptionBudget as the scheduler does: allowed disruptions come from the status, and are 0 without
  * one; an absent or empty selector matches nothing. Throws FieldFault.
@@ -127,21 +129,5 @@ function readBudget(budget: Fields): PodDisruptionBudget {
     ...(selector === undefined ? {} : { selector }),
     disruptionsAllowed: Number(status.integer('disruptionsAllowed', 32) ?? 0n),
     disruptedPods: new Set(status.map('disruptedPods').keys()),
-  };
-}
-
-/**
- * Reads a scheduling.k8s.io PriorityClass; whether the API would accept it is checked in decide/pods/priority-class.ts.
- * Throws FieldFault.
- */
-function readPriorityClass(object: Fields): PriorityClass {
-  const value = object.integer('value', 32);
-  if (value === undefined) throw new FieldFault([...object.path, 'value'], 'a PriorityClass needs a value');
-  const preemptionPolicy = object.text('preemptionPolicy');
-  return {
-    name: requiredName(object, 'PriorityClass'),
-    value: Number(value),
-    globalDefault: object.flag('globalDefault') ?? false,
-    ...(preemptionPolicy === undefined ? {} : { preemptionPolicy }),
   };
 }

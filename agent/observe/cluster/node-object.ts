@@ -146,6 +146,8 @@ function readTaint(fields: Fields): Taint {
     value: fields.text('value') ?? '',
     effect: fields.text('effect') ?? '',
   };
+  // Only validated: the taint-eviction-controller counts from when it sees a taint.
+  fields.timeMs('timeAdded');
   const fault = taintFault(taint);
   if (fault === undefined) return taint;
   throw new FieldFault([...fields.path, fault.field], fault.message);

@@ -1,13 +1,13 @@
-import { podWarning, type Warning, warning } from '../../../cgroup/warning.ts';
+import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { formatFinding } from '../../../config/finding.ts';
 import { scaledUp } from '../../../config/numbers/quantity.ts';
 import type { StructuredDocument } from '../../../config/text/document.ts';
 import { asRecord, asString, valueAt } from '../../../config/text/plain-value.ts';
 import { resolvedGroup } from '../../decide/pods/group-priority.ts';
 import { podName } from '../../decide/pods/pod.ts';
-import { knownClasses, type Resolved, resolvePriority } from '../../decide/pods/priority.ts';
+import { defaultClassWarnings, knownClasses, resolvedPod } from '../../decide/pods/priority.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import type { ClusterNode, ClusterSnapshot, PriorityClass, SchedulingPod } from '../../model/cluster.ts';
+import type { ClusterNode, ClusterSnapshot, SchedulingPod } from '../../model/cluster.ts';
 import type { Pod, Resources } from '../../model/pod.ts';
 import { truncatedList } from '../../text/sentences.ts';
 import { FieldFault } from '../files/fields.ts';
@@ -25,6 +25,8 @@ import {
 /** A snapshot with the warnings from reading it. */
 export interface SnapshotRead {
   readonly snapshot: ClusterSnapshot;
+  /** A new pod of each workload, named after it. They are not in the snapshot: none exists unless it is asked about. */
+  readonly templates: readonly SchedulingPod[];
   readonly warnings: readonly Warning[];
 }
 
@@ -71,9 +73,11 @@ function readAll(inputs: readonly ListFile[], reading: Reading): SnapshotRead {
       podGroups: podGroups.map(({ value }) => value),
       compositePodGroups: compositePodGroups.map(({ value }) => value),
     },
+    templates: collected.templates.map((pod) => resolvedPod(pod, classes).value),
     warnings: [
       ...warnings,
       ...[pods, podGroups, compositePodGroups].flat().flatMap((resolved) => resolved.warnings),
+      ...defaultClassWarnings(classes),
       ...unknownNodes(collected),
       ...saturatedAmounts(collected.nodes, collected.pods),
     ],
@@ -146,25 +150,6 @@ function unknownNodes({ nodes, pods }: SnapshotCollector): readonly Warning[] {
   const count = elsewhere.length === 1 ? '1 pod is' : `${elsewhere.length} pods are`;
   const message = `${count} on nodes that the snapshot does not hold (${shown}): they count in groups and budgets only`;
   return [warning('node-not-in-snapshot', message)];
-}
-
-/**
- * Resolves a pod's priority. An unbound pod counts as new if it has no UID, or neither class nor priority, which admission
- * never leaves. The global default then applies, with a warning if the pod seems to be admitted. A bound pod keeps its
- * priority: classes created later do not change it.
- */
-function resolvedPod(pod: SchedulingPod, classes: readonly PriorityClass[]): Resolved<SchedulingPod> {
-  const { nodeName, uid, priority, priorityClassName } = pod;
-  const isUnresolved = priority === undefined && priorityClassName === undefined;
-  const isNew = nodeName === undefined && (uid === undefined || isUnresolved);
-  const resolved = resolvePriority(pod, { called: () => `pod ${podName(pod)}`, isNew }, classes);
-  const given = resolved.value.priorityClassName;
-  if (!isUnresolved || uid === undefined || given === undefined) return resolved;
-  const message = `pod ${podName(pod)}: it states no priority, so that of the global default counts (${resolved.value.priority}, PriorityClass ${given}), as admission gives it`;
-  return {
-    ...resolved,
-    warnings: [...resolved.warnings, podWarning('priority-by-default', podName(pod), message)],
-  };
 }
 
 /** Warns of amounts beyond int64, which are capped as the API does (Quantity: cap at max size). */

@@ -2,11 +2,13 @@ import { deviceTaintEffect } from '../../decide/taints/device-taints.ts';
 import type {
   AllocatedDevice,
   Device,
+  DeviceRequest,
   DeviceTaint,
   DeviceTaintRule,
   ResourceClaim,
 } from '../../model/device.ts';
 import { FieldFault, type Fields } from '../files/fields.ts';
+import { present } from '../files/present.ts';
 import { readToleration } from '../pods/podspec.ts';
 
 /** The devices of one ResourceSlice, and its pool generation. */
@@ -71,12 +73,27 @@ export function readResourceClaim(object: Fields): ResourceClaim {
   return {
     namespace: metadata.text('namespace') ?? 'default',
     name: required(metadata, 'name'),
+    requests: object.map('spec').map('devices').maps('requests').flatMap(readRequests),
     devices: status.map('allocation').map('devices').maps('results').map(readAllocated),
     reservedFor: status
       .maps('reservedFor')
       .filter((consumer) => consumer.text('resource') === 'pods')
       .map((consumer) => ({ name: required(consumer, 'name'), uid: consumer.text('uid') ?? '' })),
   };
+}
+
+/** A request, or each of its alternatives as `request/alternative`. Up to v1beta1 there is no `exactly`. */
+function readRequests(request: Fields): readonly DeviceRequest[] {
+  const name = request.text('name') ?? '';
+  const tolerationsOf = (body: Fields): DeviceRequest['tolerations'] =>
+    body.maps('tolerations').map(readToleration);
+  const alternatives = request.maps('firstAvailable');
+  return alternatives.length > 0
+    ? alternatives.map((one) => ({
+        name: `${name}/${one.text('name') ?? ''}`,
+        tolerations: tolerationsOf(one),
+      }))
+    : [{ name, tolerations: tolerationsOf(request.has('exactly') ? request.map('exactly') : request) }];
 }
 
 function readAllocated(result: Fields): AllocatedDevice {
@@ -95,19 +112,8 @@ function readDeviceTaint(taint: Fields): DeviceTaint {
     key: required(taint, 'key'),
     value: taint.text('value') ?? '',
     effect: effect.value,
-    ...timeAdded(taint),
+    ...present('timeAddedMs', taint.timeMs('timeAdded')),
   };
-}
-
-function timeAdded(taint: Fields): Pick<DeviceTaint, 'timeAddedMs'> {
-  const text = taint.text('timeAdded');
-  if (text === undefined) return {};
-  const timeAddedMs = Date.parse(text);
-  if (!Number.isNaN(timeAddedMs)) return { timeAddedMs };
-  throw new FieldFault(
-    [...taint.path, 'timeAdded'],
-    `${JSON.stringify(text)} is not a time such as 2026-03-01T10:00:00Z`,
-  );
 }
 
 function required(fields: Fields, key: string): string {

@@ -28,6 +28,8 @@ function pathOf(place: FieldPlace): KeyPath {
   return 'above' in place ? [...pathOf(place.above), place.key] : place;
 }
 
+const RFC_3339 = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)$/;
+
 const NOTHING: ReadonlyMap<string, never> = new Map<string, never>();
 
 /** Interns the resource maps of one input: the pods of a cluster have few distinct requests. */
@@ -115,6 +117,15 @@ export class Fields {
       throw this.#fault(key, `expected a whole number of ${bits} bits, found ${shown(value)}`);
     }
     return integer;
+  }
+
+  /** An RFC 3339 time in Unix milliseconds, or undefined if absent. */
+  timeMs(key: string): number | undefined {
+    const text = this.text(key);
+    if (text === undefined) return undefined;
+    const timeMs = RFC_3339.test(text) ? Date.parse(text) : Number.NaN;
+    if (!Number.isNaN(timeMs)) return timeMs;
+    throw this.#fault(key, `${JSON.stringify(text)} is not a time such as 2026-03-01T10:00:00Z`);
   }
 
   /** The map below a key, empty if it is absent. */

@@ -4,8 +4,12 @@ import { readDocuments, type StructuredDocument } from '../../../config/text/doc
 import { asRecord, asString, type PlainValue, valueAt } from '../../../config/text/plain-value.ts';
 import { withoutPositions } from '../../../config/text/position.ts';
 import { withGroupPriority } from '../../decide/pods/group-priority.ts';
-import { podName } from '../../decide/pods/pod.ts';
-import { knownClasses, resolvePriority } from '../../decide/pods/priority.ts';
+import {
+  defaultClassWarnings,
+  hasUnresolvedClass,
+  knownClasses,
+  resolvedPod,
+} from '../../decide/pods/priority.ts';
 import type { PriorityClass } from '../../model/cluster.ts';
 import type { Pod, PodSnapshot } from '../../model/pod.ts';
 import { FieldFault, Fields } from '../files/fields.ts';
@@ -19,6 +23,8 @@ import {
 } from '../files/manifest-objects.ts';
 import { PodGroupCollector } from './pod-groups.ts';
 import { readPod } from './podspec.ts';
+import { readPriorityClass } from './priority-classes.ts';
+import { isRepresented, templatePod, type Workload, workloadOf } from './workloads.ts';
 
 /** Pods, or the first thing that is wrong: `message` is the finding as a message. Assignable to Parsed<PodSnapshot>. */
 export type PodDocumentsReading =
@@ -27,7 +33,9 @@ export type PodDocumentsReading =
 
 /** The objects collected so far. */
 interface Collected {
+  /** Pods and the templates of workloads, in input order. */
   readonly pods: Pod[];
+  readonly workloads: Workload[];
   readonly priorityClasses: Map<string, PriorityClass>;
   readonly groups: PodGroupCollector;
   readonly others: { readonly document: StructuredDocument; readonly object: ManifestObject }[];
@@ -35,10 +43,9 @@ interface Collected {
 }
 
 /**
- * Reads the pods of a file: a Pod, a PodList, a List, or several such documents. PriorityClasses in it resolve pods that
- * name a class and have no priority (the global default does not: it applies only to pods created later). PodGroups and
- * CompositePodGroups provide group priorities. Nodes are skipped. Other kinds cause a warning, or an error if there are no
- * pods. One malformed pod invalidates the file.
+ * Reads the pods of a file: a Pod, a PodList, a List, or several such documents. A workload counts as one pod, unless its
+ * own pods are there. PriorityClasses resolve priorities, and PodGroups and CompositePodGroups provide those of groups. Nodes
+ * are skipped. Other kinds cause a warning, or an error if there are no pods. One malformed pod invalidates the file.
  */
 export function readPodDocuments(input: ListFile): PodDocumentsReading {
   const reading = readDocuments(input);
@@ -47,6 +54,7 @@ export function readPodDocuments(input: ListFile): PodDocumentsReading {
   }
   const collected: Collected = {
     pods: [],
+    workloads: [],
     priorityClasses: new Map(),
     groups: new PodGroupCollector(),
     others: [],
@@ -65,10 +73,32 @@ export function readPodDocuments(input: ListFile): PodDocumentsReading {
   if (collected.pods.length === 0 && !collected.holdsEmptyList) {
     return refusal(noPods(input.file, collected));
   }
-  const classes = knownClasses([...collected.priorityClasses.values()]);
-  const tree = collected.groups.tree(classes);
-  const pods = collected.pods.map((pod) => withGroupPriority(withPriority(pod, classes), tree.value));
-  return { ok: true, value: { pods, warnings: [...skipped(input.file, collected), ...tree.warnings] } };
+  return { ok: true, value: snapshotOf(input.file, collected) };
+}
+
+function snapshotOf(
+  file: string,
+  { pods, workloads, priorityClasses, groups, others }: Collected,
+): PodSnapshot {
+  const podsWithout = (some: readonly Workload[]): readonly Pod[] => {
+    const templates = new Set(some.map(({ template }) => template));
+    return pods.filter((pod) => !templates.has(pod));
+  };
+  const actual = podsWithout(workloads);
+  const represented = workloads.filter((workload) => isRepresented(workload, actual, workloads));
+  const classes = knownClasses([...priorityClasses.values()]);
+  const tree = groups.tree(classes);
+  const resolved = podsWithout(represented).map((pod) => resolvedPod(pod, classes));
+  return {
+    pods: resolved.map(({ value }) => withGroupPriority(value, tree.value)),
+    warnings: [
+      ...skipped(file, [...others, ...represented]),
+      ...defaultClassWarnings(classes),
+      // An unknown class is warned of later, and only for the pods of the node.
+      ...resolved.flatMap(({ value, warnings }) => (hasUnresolvedClass(value) ? [] : warnings)),
+      ...tree.warnings,
+    ],
+  };
 }
 
 /** Reads a document that must be a single Pod, as the kubelet requires of a manifest. Throws FieldFault. */
@@ -116,7 +146,8 @@ function collectObject(object: ManifestObject, document: StructuredDocument, col
       collectPriorityClass(new Fields(object.value, object.path), collected);
       break;
     default:
-      if (!collected.groups.add(object)) collected.others.push({ document, object });
+      if (!collectWorkload(object, collected) && !collected.groups.add(object))
+        collected.others.push({ document, object });
   }
 }
 
@@ -137,18 +168,25 @@ function displayName(value: PlainValue): string {
   return name === undefined ? '' : `pod ${namespace}/${name}: `;
 }
 
-function collectPriorityClass(object: Fields, collected: Collected): void {
-  const name = object.map('metadata').text('name');
-  const value = object.integer('value', 32);
-  if (name !== undefined && value !== undefined) {
-    collected.priorityClasses.set(name, { name, value: Number(value), globalDefault: false });
-  }
+/** Returns false for an object that is no workload. */
+function collectWorkload(object: ManifestObject, { pods, workloads }: Collected): boolean {
+  const template = templatePod(object);
+  if (template === undefined) return false;
+  const pod = podOf(template);
+  pods.push(pod);
+  workloads.push(workloadOf(object, pod));
+  return true;
 }
 
-/** Only the value is needed here; decide/pods/pods-of-node.ts warns of an unknown class. */
-function withPriority(pod: Pod, classes: readonly PriorityClass[]): Pod {
-  const { priority } = resolvePriority(pod, { called: () => podName(pod), isNew: false }, classes).value;
-  return priority === undefined ? pod : { ...pod, priority };
+function collectPriorityClass(object: Fields, { priorityClasses }: Collected): void {
+  const priorityClass = readPriorityClass(object);
+  if (priorityClasses.has(priorityClass.name)) {
+    throw new FieldFault(
+      [...object.path, 'metadata', 'name'],
+      `PriorityClass ${priorityClass.name} is there twice; remove one`,
+    );
+  }
+  priorityClasses.set(priorityClass.name, priorityClass);
 }
 
 /** The error for a file without pods, positioned at its first other object. */
@@ -165,8 +203,8 @@ function noPods(file: string, collected: Collected): Finding {
 }
 
 /** One warning for all objects of a file that nodeqos has no use for. */
-function skipped(file: string, collected: Collected): readonly Warning[] {
-  const kinds = collected.others.map(({ object }) => object.kind).filter((kind) => kind !== 'Node');
+function skipped(file: string, others: readonly { readonly object: ManifestObject }[]): readonly Warning[] {
+  const kinds = others.map(({ object }) => object.kind).filter((kind) => kind !== 'Node');
   if (kinds.length === 0) {
     return [];
   }

@@ -1,6 +1,6 @@
 import { ZERO } from '../../../config/numbers/quantity.ts';
 import { asAllocated } from '../../decide/pods/allocated.ts';
-import { rankingRequest } from '../../decide/pods/resources.ts';
+import { isExtendedResource, rankingRequest } from '../../decide/pods/resources.ts';
 import type { Pod, Resources } from '../../model/pod.ts';
 import { allocatedRequest, heldAtKubelet, resourcesOf, toAmount } from '../fit/load.ts';
 
@@ -21,7 +21,7 @@ const FIRST = ['pods', 'cpu', 'memory', 'ephemeral-storage'];
  * limit for it. Extended resources unknown to the node are ignored (kubelet: removeMissingExtendedResources).
  */
 export function shortages(pod: Pod, others: readonly Pod[], allocatable: Resources): readonly Shortage[] {
-  const asked = resourcesOf([pod]).filter((name) => allocatable.has(name) || !isExtended(name));
+  const asked = resourcesOf([pod]).filter((name) => allocatable.has(name) || !isExtendedResource(name));
   const counted = allocatable.has('pods') ? ['pods', ...asked] : asked;
   return inKubeletOrder(counted)
     .map((resource) => ({
@@ -60,9 +60,4 @@ function saturated(sum: bigint): bigint {
 
 function inKubeletOrder(names: readonly string[]): readonly string[] {
   return [...FIRST.filter((name) => names.includes(name)), ...names.filter((name) => !FIRST.includes(name))];
-}
-
-/** Whether the resource is defined outside Kubernetes, such as nvidia.com/gpu (API: IsExtendedResourceName). */
-function isExtended(name: string): boolean {
-  return name.includes('/') && !name.includes('kubernetes.io/') && !name.startsWith('requests.');
 }

@@ -83,6 +83,7 @@ describe('admit', () => {
       reason: null,
       message: null,
       preempts: [],
+      untolerated: [],
       notModelled: ['resource claims'],
       warnings: [],
     });
@@ -113,7 +114,7 @@ describe('admit', () => {
     const refused = await admit('small.json', 'tainted.json');
     expect([refused.status, refused.io.stdout]).toEqual([
       1,
-      "Pod shop/new would be rejected on node n1: TaintToleration. Predicate TaintToleration failed:\n  node(s) had taints that the pod didn't tolerate\nNot modelled, though the pod uses it: resource claims\n",
+      "Pod shop/new would be rejected on node n1: TaintToleration. Predicate TaintToleration failed:\n  node(s) had taints that the pod didn't tolerate\nNot tolerated: a:NoExecute (no toleration has the key a)\nNot modelled, though the pod uses it: resource claims\n",
     ]);
     expect((await admit('small.json', 'tainted.json', '--static')).status).toBe(0);
   });

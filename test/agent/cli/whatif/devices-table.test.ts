@@ -28,6 +28,7 @@ describe('taints of devices for people', () => {
     const report = {
       devices: [{ ...name, taints: [taint, { ...taint, effect: 'None', value: '' }], allocatable: true }],
       claims: [{ namespace: 'ns', name: 'c', reservable: true, firstUntolerated: null }],
+      pendingClaims: [],
       devicePods: [calm, pod],
     };
     expect(rows(devicesTable(report, { columns: 200, isTerminal: true }))).toEqual([
@@ -47,7 +48,12 @@ describe('taints of devices for people', () => {
   it('leaves out what there is none of', () => {
     const claims = [{ namespace: 'ns', name: 'c', reservable: true, firstUntolerated: null }];
     expect(
-      rows(devicesTable({ devices: [], claims, devicePods: [] }, { columns: 200, isTerminal: true })).flat(),
+      rows(
+        devicesTable(
+          { devices: [], claims, pendingClaims: [], devicePods: [] },
+          { columns: 200, isTerminal: true },
+        ),
+      ).flat(),
     ).not.toContain('DEVICE');
   });
 });

@@ -88,7 +88,7 @@ describe('a pod in sentences', () => {
     ],
     [
       { qosClass: 'BestEffort', reportedQosClass: 'Burstable' },
-      'shop/web is BestEffort: it neither requests nor limits cpu or memory; its status says Burstable, and plan and ranking use that.',
+      'shop/web is BestEffort: it neither requests nor limits cpu or memory; its status says Burstable, and plan and ranking use that: the class is fixed when a pod is created, and the API rejects a resize that would change it.',
     ],
   ])('%j', (more, sentence) => {
     expect(said({ pod: { ...POD, ...more } })[0]).toBe(sentence);

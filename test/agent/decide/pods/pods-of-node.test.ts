@@ -295,7 +295,7 @@ describe('what a pod is warned of', () => {
       {
         code: 'priority-not-resolved',
         message:
-          'pod kube-system/web: no priority is given for its priority class high, so 0 is assumed, and it is evicted after pods of known priority; add the PriorityClass objects to the pods to have it resolved',
+          'pod kube-system/web: no priority is given for its priority class high, so 0 is assumed, and it is evicted after pods of known priority; add that PriorityClass to the input or correct the name: the API rejects a pod whose class does not exist',
         cgroup: null,
         pod: 'kube-system/web',
       },

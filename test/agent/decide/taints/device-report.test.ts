@@ -44,6 +44,7 @@ const claim = (
   namespace: 'shop',
   name: called,
   devices,
+  requests: [],
   reservedFor: pods.map((pod) => ({ name: pod, uid: `uid-${pod}` })),
 });
 const pod = (called: string, more: Partial<Pod> = {}): Pod => ({

@@ -185,7 +185,7 @@ describe('the earliest of several', () => {
   });
   it('of the devices of a claim', () => {
     const devices = ['gpu-0', 'gpu-1', 'gpu-2'].map((device) => ({ ...GPU, device, tolerations: [] }));
-    const claim = { namespace: 'shop', name: 'c', devices, reservedFor: [] };
+    const claim = { namespace: 'shop', name: 'c', devices, requests: [], reservedFor: [] };
     const times = new Map([
       ['gpu-1', 7000],
       ['gpu-2', 6000],

@@ -63,17 +63,25 @@ describe('what is wrong with tolerations', () => {
     ]),
     ...['Gt', 'Lt'].map((operator): [string, Toleration, string, string] => [
       `vL8: ${operator} depends on a gate, which is off in a cluster as it comes; it would match nothing there`,
-      tol({ operator }),
+      tol({ operator, value: '5' }),
       'alpha-toleration-operator',
       `pod default/web: its toleration of a has the operator ${operator}, which needs the alpha gate TaintTolerationComparisonOperators; it is taken as if that were on`,
     ]),
   ])('%s', (_what, toleration, code, message) => {
     expect(said(toleration)).toEqual([[code, 'default/web', message]]);
   });
+  it.each(['bad key', 'a/b/c', 'Ex.com/b', '-k', 'k'.repeat(64)])('the API refuses the key %s', (key) => {
+    expect(said(tol({ key })).map(([code]) => code)).toEqual(['invalid-toleration-key']);
+  });
+  it.each([
+    ...['bad value', '-5', 'v'.repeat(64)].map((value) => ['Equal', value]),
+    ...['05', '+5', 'x', ''].map((value) => ['Gt', value]),
+  ])('the API refuses %s "%s"', (operator, value) => {
+    expect(said(tol({ operator, value })).map(([code]) => code)).toEqual(['invalid-toleration-value']);
+  });
   it('each is reported, in their order', () => {
-    expect(said(tol({ operator: 'Gt' }), tol({}), tol({ operator: 'x' })).map(([code]) => code)).toEqual([
-      'alpha-toleration-operator',
-      'unknown-toleration-operator',
-    ]);
+    expect(
+      said(tol({ operator: 'Gt', value: '5' }), tol({}), tol({ operator: 'x' })).map(([code]) => code),
+    ).toEqual(['alpha-toleration-operator', 'unknown-toleration-operator']);
   });
 });

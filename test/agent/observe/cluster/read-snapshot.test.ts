@@ -247,9 +247,9 @@ describe('what is refused', () => {
       `${item('value', 3, 1)}: PriorityClass a: the API would reject it: 1000000001 is above 1000000000, the highest that users may give`,
     ],
     [
-      'a class without value',
-      'kind: PriorityClass\nmetadata: {name: a}\n',
-      'f1:1:1: value: PriorityClass a: a PriorityClass needs a value',
+      'a class with an empty preemption policy',
+      'kind: PriorityClass\nmetadata: {name: a}\npreemptionPolicy: ""\n',
+      'f1:3:1: preemptionPolicy: PriorityClass a: the API would reject it: "" is not a preemption policy; write PreemptLowerPriority or Never',
     ],
     [
       'a disruption mode that nobody knows',

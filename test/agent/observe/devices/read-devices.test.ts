@@ -130,6 +130,7 @@ describe('claims of a snapshot', () => {
       {
         namespace: 'default',
         name: 'c',
+        requests: [],
         devices: [
           {
             driver: 'gpu',
@@ -147,7 +148,7 @@ describe('claims of a snapshot', () => {
           { name: 'bare', uid: '' },
         ],
       },
-      { namespace: 'ns', name: 'new', devices: [], reservedFor: [] },
+      { namespace: 'ns', name: 'new', requests: [], devices: [], reservedFor: [] },
     ]);
   });
 });

@@ -99,10 +99,10 @@ describe('priority classes beside pods', () => {
     expect(priorities(`${json(pod)}\n---\n${json(high)}`)).toEqual([1000]);
   });
 
-  it('do not change a priority that is there, nor a pod without a class, nor one of an unknown class', () => {
+  it('do not change a priority that is there, nor a bound pod without a class, nor one of an unknown class', () => {
     const pods = [
       podDocument({ spec: { priorityClassName: 'high', priority: 0 } }),
-      podDocument(),
+      podDocument({ spec: { nodeName: 'n1' } }),
       podDocument({ spec: { priorityClassName: 'low' } }),
     ];
     expect(priorities(list(usual, high, ...pods))).toEqual([0, undefined, undefined]);
@@ -114,11 +114,10 @@ describe('priority classes beside pods', () => {
     expect(priorities(list(pod))).toEqual([2_000_001_000]);
   });
 
-  it('without name or value are passed over, with a broken value refused', () => {
+  it('without a value have 0, and are refused without a name or with a broken value', () => {
     const pod = podDocument({ spec: { priorityClassName: 'high' } });
-    expect(priorities(list({ kind: 'PriorityClass', value: 5 }, { ...high, value: null }, pod))).toEqual([
-      undefined,
-    ]);
+    expect(priorities(list({ ...high, value: null }, pod))).toEqual([0]);
+    expect(priorities(list({ kind: 'PriorityClass', value: 5 }, pod))).toContain('needs a name');
     expect(priorities(list(pod, { ...high, value: 'x' }))).toMatch(
       /^f:1:\d+: items\[1\]\.value: expected a whole number of 32 bits, found a string$/,
     );
