@@ -13,6 +13,7 @@ import { healthInput } from './http.ts';
 import { closeClients } from './setup.ts';
 import { closeCluster, drain, resetsOnStop, restoreLimits, startClusterDeadline } from './shutdown.ts';
 import { loadPendingEvictions, reportStart } from './startup.ts';
+import { tuneV8ForDaemon } from './v8-flags.ts';
 import { startWakeSources } from './wake.ts';
 import { warmUp } from './warm-up.ts';
 
@@ -20,7 +21,9 @@ import { warmUp } from './warm-up.ts';
 export async function runAgent(question: RunQuestion, io: Io): Promise<ExitStatus> {
   // 1. Read the configuration and the pods, build the agent, take the lock.
   io.neverWait?.();
-  const takeHangup = question.once || io.signals === undefined ? undefined : deferHangup();
+  const isDaemon = !question.once && io.signals !== undefined;
+  const takeHangup = isDaemon ? deferHangup() : undefined;
+  if (isDaemon) tuneV8ForDaemon();
   const root = await loadRoot(question.location);
   requireCgroup2(root);
   const assembly = await assemble(question, root, io);

@@ -1,4 +1,3 @@
-import { setFlagsFromString } from 'node:v8';
 import type { CgroupHandle, ControlFiles } from '../../../cgroup/tree/control-port.ts';
 import type { Threshold } from '../../../config/signal.ts';
 import { createCgroupEvictor } from '../../act/eviction/evict-cgroup.ts';
@@ -39,8 +38,6 @@ const PRETEND_PROCESSES: Processes = {
  * Node.js read from disk, which takes longest on a node that is out of memory. The real node is only read.
  */
 export async function warmUp({ reader, eviction }: ActiveConfiguration, clock: Clock): Promise<void> {
-  // V8 discards the bytecode of functions that have not run for a while, and the first eviction may be weeks away.
-  setFlagsFromString('--no-flush-bytecode');
   reader.usage(reader.pods(clock.nowMs()).pods ?? []);
   await rehearseEviction(eviction.policy, clock);
 }
