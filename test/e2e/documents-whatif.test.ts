@@ -19,6 +19,9 @@ const toleration = fields({
 const warnings = z.array(
   fields({ code: text.regex(/^[a-z0-9-]+$/), message: text, cgroup: text.nullable(), pod: text.nullable() }),
 );
+const matches = z.array(
+  fields({ taint, tolerated: z.boolean(), toleration: toleration.nullable(), differs: z.array(text) }),
+);
 const device = { driver: text, pool: text, device: text };
 const deviceTaint = fields({ key: text, value: text, effect: text, timeAdded: text.nullable() });
 
@@ -31,6 +34,8 @@ const TAINT_REPORT = fields({
   pods: z.array(
     fields({
       ...pod,
+      onNode: z.boolean(),
+      matches,
       schedulable: z.boolean(),
       firstUntolerated: taint.nullable(),
       preferNoScheduleCount: z.int(),
@@ -46,6 +51,17 @@ const TAINT_REPORT = fields({
         ...pod,
         reservable: z.boolean(),
         firstUntolerated: fields({ ...device, taint: deviceTaint }).nullable(),
+      }),
+    )
+    .optional(),
+  notes: z.array(text),
+  pendingClaims: z
+    .array(
+      fields({
+        ...pod,
+        request: text,
+        tolerated: z.array(fields(device)),
+        untolerated: z.array(fields({ ...device, taint: deviceTaint })),
       }),
     )
     .optional(),
@@ -101,6 +117,7 @@ const ADMISSION = fields({
   admit: z.boolean(),
   reason: text.nullable(),
   message: text.nullable(),
+  untolerated: matches,
   preempts: z.array(
     fields({
       ...pod,

@@ -134,7 +134,7 @@ function protectionSentences(facts: PodFacts): readonly string[] {
     const change =
       now === planned
         ? ''
-        : ` now, as protection needs its own value and those of the cgroups above it; after nodeqos apply it would keep ${planned}`;
+        : ` with the values that it and its parents have now; after nodeqos apply it would keep ${planned}`;
     seen.set(cgroup, `When the whole node reclaims, ${whose} keeps ${now}${change}.`);
   }
   return [...seen.values()];

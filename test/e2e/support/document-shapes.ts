@@ -202,7 +202,13 @@ const NODE_STATUS = z.looseObject({
 const POD_EXPLANATION = fields({
   ...envelope('PodExplanation'),
   pod: podEntry,
-  cgroups: z.array(fields({ ...planEntry, effective: fields(protection).optional() })),
+  cgroups: z.array(
+    fields({
+      ...planEntry,
+      effective: fields(protection).optional(),
+      effectiveNow: fields(protection).optional(),
+    }),
+  ),
   rankings: z.partialRecord(signal, ranked),
   taints: fields({
     namespace: text,
