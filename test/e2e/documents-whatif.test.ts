@@ -44,6 +44,7 @@ const TAINT_REPORT = fields({
       decidedBy: fields({ taint, toleration: toleration.nullable() }).nullable(),
     }),
   ),
+  notes: z.array(text),
   devices: z.array(fields({ ...device, taints: z.array(deviceTaint), allocatable: z.boolean() })).optional(),
   claims: z
     .array(
@@ -54,7 +55,6 @@ const TAINT_REPORT = fields({
       }),
     )
     .optional(),
-  notes: z.array(text),
   pendingClaims: z
     .array(
       fields({
@@ -117,7 +117,6 @@ const ADMISSION = fields({
   admit: z.boolean(),
   reason: text.nullable(),
   message: text.nullable(),
-  untolerated: matches,
   preempts: z.array(
     fields({
       ...pod,
@@ -126,6 +125,7 @@ const ADMISSION = fields({
       priority: z.int(),
     }),
   ),
+  untolerated: matches,
   notModelled: z.array(text),
   warnings,
 });
