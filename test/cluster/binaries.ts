@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 
 const NAMES = ['etcd', 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'kubectl'] as const;
-export type BinaryName = (typeof NAMES)[number];
+export type BinaryName = (typeof NAMES)[number] | 'kubelet';
 
 const PREFIX = './node_modules/.cache/kubernetes';
 const INSTALL = `micromamba create -y -p ${PREFIX} -c conda-forge etcd kubernetes-server kubernetes-client`;
@@ -15,14 +15,14 @@ function find(name: BinaryName): string | undefined {
 }
 
 /** What is missing and how to install it, in one line; undefined where all is there. */
-export function missingBinaries(): string | undefined {
-  const missing = NAMES.filter((name) => find(name) === undefined);
+export function missingBinaries(others: readonly BinaryName[] = []): string | undefined {
+  const missing = [...new Set([...NAMES, ...others])].filter((name) => find(name) === undefined);
   return missing.length === 0 ? undefined : `${missing.join(', ')} not found; install with: ${INSTALL}`;
 }
 
 /** The path of a binary. Throws where it is missing. */
 export function binary(name: BinaryName): string {
   const path = find(name);
-  if (path === undefined) throw new Error(missingBinaries());
+  if (path === undefined) throw new Error(missingBinaries([name]));
   return path;
 }

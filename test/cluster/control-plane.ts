@@ -69,7 +69,13 @@ export class ControlPlane {
     this.#isBare = isBare;
     this.#ports = ports;
     const token = randomUUID();
-    const { certificate, key } = this.#authority.issue({ commonName: 'kube-apiserver', use: 'server' });
+    // The last is the address of the kubernetes Service, which pods connect to.
+    const names = ['IP:127.0.0.1', 'DNS:localhost', 'IP:10.96.0.1'];
+    const { certificate, key } = this.#authority.issue({
+      commonName: 'kube-apiserver',
+      use: 'server',
+      names,
+    });
     const admission = { apiVersion: 'apiserver.config.k8s.io/v1', kind: 'AdmissionConfiguration', plugins };
     const files = {
       'server.crt': certificate,
