@@ -1,3 +1,5 @@
+const { inlinedDependencies } = require('./package.json');
+
 /** The architecture as rules: imports go one way, and the deciding code cannot touch the machine. */
 module.exports = {
   forbidden: [
@@ -113,7 +115,11 @@ module.exports = {
       name: 'no-dev-dependency-in-the-product',
       severity: 'error',
       from: { path: '^(config|cgroup|agent)/' },
-      to: { dependencyTypes: ['npm-dev'], dependencyTypesNot: ['type-only'] },
+      to: {
+        dependencyTypes: ['npm-dev'],
+        dependencyTypesNot: ['type-only'],
+        pathNot: inlinedDependencies.map((name) => `node_modules/${name}/`),
+      },
     },
     { name: 'nothing-unresolved', severity: 'error', from: {}, to: { couldNotResolve: true } },
   ],

@@ -1,93 +1,205 @@
-// Bundles agent/main.ts and every library, since a node has no node_modules: into one file with what every start needs, and
-// chunks beside it, in FILE-chunks/, with what is imported late, when a command or a setting asks for it.
-// --out FILE, --meta FILE (what went in, for the list of licences) and --version V are for packages.
+// Bundles the program and every library, since a node has no node_modules: a small launcher, and chunks beside it in
+// FILE-chunks/. docs/development/packaging.md gives the reasons.
+//   --out FILE     the launcher
+//   --meta FILE    esbuild's metafile, for the list of licences
+//   --version V    in place of that in package.json
+//   --no-cache     no code cache, for a bundle that another Node.js will run
+//   --prune        removes the chunks of all earlier builds
 import {
   chmodSync,
+  existsSync,
   mkdirSync,
   readdirSync,
   readFileSync,
   renameSync,
   rmSync,
   statSync,
+  utimesSync,
   writeFileSync,
 } from 'node:fs';
+import Module from 'node:module';
 import { basename, dirname, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { build } from 'esbuild';
+import { setFlagsFromString } from 'node:v8';
+import { Script } from 'node:vm';
+import { build, transform } from 'esbuild';
 
 /** Whoever runs a bundle while the next one is built may still ask for its chunks. */
 const KEPT_MS = 3_600_000;
+const MAIN = 'agent/main.ts';
+const TARGET = { platform: 'node', target: 'node20.19', legalComments: 'none', logLevel: 'warning' };
+/** Slow to initialise and often unused. The program's named imports of these are evaluated at their first use. */
+const DEFERRED = /^(?:node:(?:child_process|crypto|https?|tls|zlib)|yaml|tar-stream|chokidar)$/;
 
 const { values } = parseArgs({
   options: {
     out: { type: 'string', default: 'dist/nodeqos.mjs' },
     meta: { type: 'string' },
     version: { type: 'string' },
+    'no-cache': { type: 'boolean', default: false },
+    prune: { type: 'boolean', default: false },
   },
 });
 const { version } = JSON.parse(readFileSync(new URL('package.json', import.meta.url), 'utf8'));
-const entry = resolve(values.out);
-const name = basename(entry, '.mjs');
+const launcher = resolve(values.out);
+const chunkFolder = join(dirname(launcher), `${basename(launcher, '.mjs')}-chunks`);
 
 const { metafile, outputFiles } = await build({
-  entryPoints: { [name]: 'agent/main.ts' },
-  outdir: dirname(entry),
-  outExtension: { '.js': '.mjs' },
+  ...TARGET,
+  entryPoints: [MAIN],
+  outdir: chunkFolder,
+  outExtension: { '.js': '.cjs' },
   // By their content, so that no chunk of another build is ever taken for one of this build.
-  chunkNames: `${name}-chunks/[name]-[hash]`,
+  entryNames: '[name]-[hash]',
+  chunkNames: '[name]-[hash]',
+  // esbuild splits ES modules only, so the chunks become CommonJS in a second step.
+  format: 'esm',
   splitting: true,
   write: false,
   metafile: true,
   bundle: true,
-  platform: 'node',
-  format: 'esm',
-  target: 'node20.19',
   minifySyntax: true,
-  legalComments: 'none',
-  logLevel: 'warning',
   // Native code cannot be bundled; without it the agent says what it lacks and goes on.
   // A library asks for supports-color if it is there, and here it is for tools alone: what those bring is no part of the program.
   external: ['koffi', 'supports-color'],
-  define: { NODEQOS_VERSION: JSON.stringify(values.version ?? version), __dirname: 'nodeqosDirname' },
-  // CommonJS libraries inside an ES module still ask for require and __dirname.
-  banner: {
-    js: [
-      "import { createRequire as nodeqosCreateRequire } from 'node:module';",
-      'const require = nodeqosCreateRequire(import.meta.url);',
-      'const nodeqosDirname = import.meta.dirname;',
-    ].join('\n'),
-  },
+  define: { NODEQOS_VERSION: JSON.stringify(values.version ?? version) },
+  plugins: [{ name: 'deferred', setup: deferImports }],
 });
 
-const chunkFolder = join(dirname(entry), `${name}-chunks`);
 const readable = readableNames();
+const chunks = new Map(
+  await Promise.all(
+    outputFiles.map(async ({ path, text }) => [readable(path), await commonJs(readable(text))]),
+  ),
+);
+const files = new Map([...chunks, ...(values['no-cache'] ? [] : codeCaches())]);
 mkdirSync(chunkFolder, { recursive: true });
-const files = outputFiles.map(({ path, text }) => ({ path: readable(path), text: readable(text) }));
-// The entry last: it is never there without its chunks, and nobody ever finds half a file.
-for (const { path, text } of files.toSorted((a, b) => Number(a.path === entry) - Number(b.path === entry))) {
-  const unfinished = `${path}.${process.pid}`;
-  writeFileSync(unfinished, path === entry ? `#!/usr/bin/env node\n${text}` : text);
-  chmodSync(unfinished, path === entry ? 0o755 : 0o644);
-  renameSync(unfinished, path);
-}
-removeOlder(new Set(files.map(({ path }) => path)));
+for (const [path, content] of files) writeWhole(path, content, 0o644);
+// Last, so that it is never there without its chunks.
+writeWhole(launcher, await launcherText(), 0o755);
+removeOlder();
 if (values.meta !== undefined) writeFileSync(values.meta, JSON.stringify(metafile));
+
+/** Replaces imports with stand-ins that require the real module when it is used. */
+function deferImports(plugin) {
+  const standIn = (namespace, filter, appliesTo, contents) => {
+    plugin.onResolve({ filter, namespace: 'file' }, ({ path, importer, kind, resolveDir }) =>
+      kind === 'import-statement' && appliesTo(importer.replace(process.cwd(), ''))
+        ? { path, namespace, pluginData: resolveDir }
+        : undefined,
+    );
+    plugin.onLoad({ filter, namespace }, ({ path, pluginData }) => ({
+      contents: contents(`require('${path}')`),
+      resolveDir: pluginData,
+    }));
+  };
+  // esbuild copies a CommonJS module's own properties and keeps its prototype, so the proxy has to be the prototype.
+  standIn(
+    'deferred',
+    DEFERRED,
+    (importer) => !importer.includes('node_modules'),
+    (real) => `module.exports = Object.create(new Proxy({}, {
+      get: (_, name, imported) => Object.defineProperty(imported, name, { value: ${real}[name] })[name],
+    }));`,
+  );
+  // yargs needs these for help only, and they load Unicode's segmentation tables.
+  standIn(
+    'deferred-function',
+    /^(?:cliui|string-width)$/,
+    (importer) => /node_modules[\\/]yargs[\\/]/.test(importer),
+    (real) => `export default (...args) => ${real}.default(...args);`,
+  );
+}
 
 /** Puts the name of a library in place of that of its first file, which is `index.js` of `lib` or `dist` in most. */
 function readableNames() {
   const renamed = Object.entries(metafile.outputs).flatMap(([path, { entryPoint = '' }]) => {
     const [, library] = /(?:^|\/)node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(entryPoint) ?? [];
-    const [, hash] = /-([0-9A-Z]{8})\.mjs$/.exec(path) ?? [];
+    const [, hash] = /-([0-9A-Z]{8})\.cjs$/.exec(path) ?? [];
     if (library === undefined || hash === undefined) return [];
-    return [[basename(path), `${library.replace('@', '').replace('/', '-')}-${hash}.mjs`]];
+    return [[basename(path), `${library.replace('@', '').replace('/', '-')}-${hash}.cjs`]];
   });
   return (text) => renamed.reduce((changed, [from, to]) => changed.replaceAll(from, to), text);
 }
 
-/** Chunks of earlier builds go. */
-function removeOlder(built) {
+/** Names are kept for stack traces. Whitespace is not, since a process holds its source text in memory. */
+async function commonJs(text) {
+  const url = text.includes('import.meta')
+    ? "const chunkUrl=require('node:url').pathToFileURL(__filename).href;"
+    : '';
+  const { code } = await transform(text, {
+    ...TARGET,
+    // The first step has warned of our own code.
+    logLevel: 'error',
+    // For `node`, esbuild appends a list of the exports, which strict mode rejects if one is named `interface`.
+    platform: 'neutral',
+    format: 'cjs',
+    supported: { 'dynamic-import': false },
+    define: { 'import.meta.url': 'chunkUrl', 'import.meta.resolve': 'require.resolve' },
+    banner: `'use strict';${url}`,
+    minifyWhitespace: true,
+    lineLimit: 200,
+  });
+  return code;
+}
+
+/** V8's bytecode for each chunk that a command loads at its start, under the name that agent/launcher.ts looks for. */
+function codeCaches() {
+  const atStart = new Set(outputsOf((source) => source === MAIN || source.startsWith('agent/cli/')));
+  for (const output of atStart) {
+    for (const { path, kind, external } of metafile.outputs[output].imports) {
+      if (kind === 'import-statement' && external !== true) atStart.add(path);
+    }
+  }
+  const paths = [...atStart].map((path) => readable(resolve(path)));
+  // A cache holds only what has been compiled, and is valid only under the flags with which it was serialised.
+  setFlagsFromString('--no-lazy');
+  const scripts = paths.map((path) => [
+    path,
+    new Script(Module.wrap(chunks.get(path)), { filename: basename(path) }),
+  ]);
+  setFlagsFromString('--lazy');
+  return scripts.map(([path, script]) => [
+    `${path}.${process.version}-${process.arch}`,
+    script.createCachedData(),
+  ]);
+}
+
+function outputsOf(isWanted) {
+  return Object.keys(metafile.outputs).filter((path) => isWanted(metafile.outputs[path].entryPoint ?? ''));
+}
+
+async function launcherText() {
+  const [main] = outputsOf((source) => source === MAIN);
+  const { code } = await transform(readFileSync('agent/launcher.ts', 'utf8'), {
+    ...TARGET,
+    loader: 'ts',
+    format: 'esm',
+    banner: '#!/usr/bin/env node',
+    define: {
+      NODEQOS_CHUNKS: JSON.stringify(basename(chunkFolder)),
+      NODEQOS_MAIN: JSON.stringify(`./${basename(main)}`),
+    },
+  });
+  return code;
+}
+
+/** Nobody ever finds half a file. An unchanged one is only touched, which spares the disk a flush. */
+function writeWhole(path, content, mode) {
+  if (existsSync(path) && readFileSync(path).equals(Buffer.from(content))) {
+    utimesSync(path, new Date(), new Date());
+    return;
+  }
+  const unfinished = `${path}.${process.pid}`;
+  writeFileSync(unfinished, content);
+  chmodSync(unfinished, mode);
+  renameSync(unfinished, path);
+}
+
+/** Removes the chunks of earlier builds. */
+function removeOlder() {
   for (const path of readdirSync(chunkFolder).map((file) => join(chunkFolder, file))) {
     const { mtimeMs } = statSync(path, { throwIfNoEntry: false }) ?? { mtimeMs: Date.now() };
-    if (!built.has(path) && Date.now() - mtimeMs > KEPT_MS) rmSync(path, { force: true });
+    if (!files.has(path) && (values.prune || Date.now() - mtimeMs > KEPT_MS)) rmSync(path, { force: true });
   }
 }

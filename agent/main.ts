@@ -3,17 +3,19 @@ import { processIo } from './cli/console/process-io.ts';
 import { runProgram } from './cli/program.ts';
 import { EXIT } from './exit.ts';
 
-// Sets exitCode instead of calling exit(), so that stdout is flushed first.
-const io = processIo(process);
-const status = await runProgram(process.argv.slice(2), io);
-// Set early, since the deadline after a signal may expire while output is being flushed.
-process.exitCode = status;
-const { errorCode, isDrained } = await io.close();
-if (errorCode !== undefined) {
-  process.stderr.write(
-    `nodeqos: the output could not be written (${errorCode}); the command ended with ${status}\n`,
-  );
+/** Runs the command line of this process. Sets exitCode instead of calling exit(), so that stdout is flushed first. */
+export async function main(): Promise<void> {
+  const io = processIo(process);
+  const status = await runProgram(process.argv.slice(2), io);
+  // Set early, since the deadline after a signal may expire while output is being flushed.
+  process.exitCode = status;
+  const { errorCode, isDrained } = await io.close();
+  if (errorCode !== undefined) {
+    process.stderr.write(
+      `nodeqos: the output could not be written (${errorCode}); the command ended with ${status}\n`,
+    );
+  }
+  process.exitCode = errorCode === undefined ? status : EXIT.ioError;
+  // A stalled reader would otherwise keep the process alive.
+  if (!isDrained) process.exit();
 }
-process.exitCode = errorCode === undefined ? status : EXIT.ioError;
-// A stalled reader would otherwise keep the process alive.
-if (!isDrained) process.exit();

@@ -15,7 +15,7 @@ export async function loadNative(): Promise<Native | NativeUnavailable> {
 function unavailableMessage(error: unknown): string {
   const code = error instanceof Error && 'code' in error ? error.code : undefined;
   const why =
-    code === 'ERR_MODULE_NOT_FOUND'
+    code === 'MODULE_NOT_FOUND'
       ? 'the library koffi is not installed beside nodeqos'
       : `the library koffi does not load here (${firstLine(error)})`;
   return (

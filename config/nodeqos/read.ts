@@ -83,7 +83,8 @@ interface Derived {
 }
 
 function derive(configuration: PlainRecord): Derived {
-  const result = NODEQOS_SCHEMA.safeParse(configuration);
+  // Generating a parser takes longer than this one parse.
+  const result = NODEQOS_SCHEMA.safeParse(configuration, { jitless: true });
   if (!result.success) {
     return { errors: faultsOf(result.error.issues, configuration), warnings: [] };
   }

@@ -18,9 +18,11 @@ export function builtBundle(version: string): BuiltBundle {
     const out = join(directory, 'program');
     const meta = join(directory, 'meta.json');
     const options = ['--out', join(out, 'nodeqos.mjs'), '--meta', meta, '--version', version];
-    execFileSync(process.execPath, ['build.js', ...options], { stdio: ['ignore', 'ignore', 'inherit'] });
+    execFileSync(process.execPath, ['build.js', '--no-cache', ...options], {
+      stdio: ['ignore', 'ignore', 'inherit'],
+    });
     const names = readdirSync(out, { recursive: true, encoding: 'utf8' }).filter((name) =>
-      name.endsWith('.mjs'),
+      /\.[cm]js$/.test(name),
     );
     const files = new Map(names.toSorted().map((name) => [name, readFileSync(join(out, name), 'utf8')]));
     return { files, meta: readFileSync(meta, 'utf8') };

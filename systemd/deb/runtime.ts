@@ -49,7 +49,7 @@ export function runtimeFiles(architecture: Architecture, node: NodeRuntime): rea
   const modules = `${LIBRARY}/node_modules`;
   return [
     programFile(`${LIBRARY}/node`, { copyOf: node.binary }),
-    ...['package.json', 'index.js', 'src/koffi/index.js', 'src/koffi/src/static.js'].map((path) =>
+    ...['package.json', 'index.cjs', 'src/koffi/index.cjs', 'src/koffi/src/static.cjs'].map((path) =>
       dataFile(`${modules}/koffi/${path}`, readFileSync(`node_modules/koffi/${path}`)),
     ),
     ...['package.json', 'index.js', object].map((path) =>

@@ -107,8 +107,7 @@ describe.skipIf(lackingPackage('the package for arm64', TOOLS, 'arm64'))('the pa
   it(
     'loads its native part, emulated',
     () => {
-      const script =
-        "import('koffi').then((koffi) => console.log(koffi.load(null).func('int getpid()')() > 0))";
+      const script = "console.log(require('koffi').load(null).func('int getpid()')() > 0)";
       expect(emulated('-e', script)).toMatchObject({ status: 0, stdout: 'true\n' });
     },
     LONGEST_MS,

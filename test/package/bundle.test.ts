@@ -3,6 +3,7 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, write
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { inlinedFolders } from './inlined.ts';
 
 /** What esbuild says of what it made, as far as these tests want it. */
 interface Meta {
@@ -34,7 +35,7 @@ describe('the bundle', () => {
   const filesOf = (to: string): ReadonlyMap<string, string> =>
     new Map(
       readdirSync(join(folder, to), { recursive: true, encoding: 'utf8' })
-        .filter((name) => name.endsWith('.mjs'))
+        .filter((name) => /\.[cm]js$/.test(name))
         .map((name) => [name, readFileSync(join(folder, to, name), 'utf8')]),
     );
 
@@ -47,27 +48,64 @@ describe('the bundle', () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  it('reads at every start no library that only some commands need', () => {
-    const entry = Object.entries(meta.outputs).find(([, { entryPoint }]) => entryPoint === 'agent/main.ts');
-    const read = new Set([entry?.[0] ?? '']);
+  /** The sources in the chunks that these modules load at once. */
+  const loadedWith = (...sources: readonly string[]): readonly string[] => {
+    const read = new Set(
+      Object.keys(meta.outputs).filter((path) => sources.includes(meta.outputs[path]?.entryPoint ?? '')),
+    );
+    expect(read.size).toBe(sources.length);
     for (const path of read)
       for (const one of meta.outputs[path]?.imports ?? [])
         if (one.kind === 'import-statement' && one.external !== true) read.add(one.path);
-    const inputs = [...read].flatMap((path) => Object.keys(meta.outputs[path]?.inputs ?? {}));
-    expect(inputs).toContain('agent/cli/program.ts');
+    return [...read].flatMap((path) => Object.keys(meta.outputs[path]?.inputs ?? {}));
+  };
+
+  it('loads no library for --version', () => {
+    expect(loadedWith('agent/main.ts').filter((path) => path.includes('node_modules/'))).toEqual([]);
+  });
+
+  it('loads at the start of no command a library that only some settings need', () => {
+    const entries = Object.values(meta.outputs).map(({ entryPoint = '' }) => entryPoint);
+    const inputs = loadedWith(...entries.filter((source) => source.startsWith('agent/cli/')));
+    expect(inputs.length).toBeGreaterThan(300);
     for (const library of [...LATE, ...LATE_TOO])
       expect(inputs.filter((path) => path.includes(`node_modules/${library}/`))).toEqual([]);
   });
 
+  it.each([
+    ['agent/cli/memory-qos/plan.ts', /^node_modules\/winston\/|^agent\/(?:run|whatif)\//],
+    ['agent/cli/run.ts', /^node_modules\/cli-table3\/|^agent\/whatif\//],
+  ])('loads for %s nothing of %s', (command, unused) => {
+    expect(loadedWith(command).filter((path) => unused.test(path))).toEqual([]);
+  });
+
+  /** Whether V8 rejected the cache of each chunk of `qos --help`. */
+  const rejections = (...flags: readonly string[]): ReadonlySet<unknown> => {
+    const spy = `import vm from 'node:vm';
+      vm.Script = class extends vm.Script {
+        constructor(...args) { super(...args); console.error(String(this.cachedDataRejected)); }
+      };`;
+    const options = [...flags, '--import', `data:text/javascript,${encodeURIComponent(spy)}`];
+    const run = spawnSync(process.execPath, [...options, join(folder, 'one/nodeqos.mjs'), 'qos', '--help'], {
+      encoding: 'utf8',
+      env: {},
+    });
+    expect([run.status, run.stdout]).toEqual([0, expect.stringContaining('--pods')]);
+    return new Set(run.stderr.trim().split('\n'));
+  };
+
+  it('starts from its code cache, and from the source where V8 rejects that', () => {
+    expect(rejections()).toEqual(new Set(['false']));
+    expect(rejections('--no-opt')).toEqual(new Set(['true']));
+  });
+
   it('holds no library that is here for tools alone, so that it is the same without those', () => {
-    const lock = JSON.parse(readFileSync('package-lock.json', 'utf8')) as {
-      readonly packages: Readonly<Record<string, { readonly dev?: boolean } | undefined>>;
-    };
+    const allowed = inlinedFolders();
     const inputs = Object.values(meta.outputs).flatMap(({ inputs: its }) => Object.keys(its));
     const folders = inputs.flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []);
     const libraries = [...new Set(folders)];
     expect(libraries.length).toBeGreaterThan(50);
-    expect(libraries.filter((folder) => lock.packages[folder]?.dev !== undefined)).toEqual([]);
+    expect(libraries.filter((folder) => !allowed.has(folder))).toEqual([]);
   });
 
   it('has no chunk that holds the whole of a large library', () => {
@@ -76,7 +114,7 @@ describe('the bundle', () => {
   });
 
   it('names a chunk after the library that it is, and no other file is executable', () => {
-    const names = [...filesOf('one').keys()].map((name) => basename(name).replace(/-[0-9A-Z]{8}\.mjs$/, ''));
+    const names = [...filesOf('one').keys()].map((name) => basename(name).replace(/-[0-9A-Z]{8}\.cjs$/, ''));
     expect(names).toEqual(expect.arrayContaining(['nodeqos.mjs', 'prom-client', 'systeminformation']));
     for (const name of filesOf('one').keys())
       expect([name, statSync(join(folder, 'one', name)).mode & 0o777]).toEqual([
@@ -96,7 +134,7 @@ describe('the bundle', () => {
       cpSync(join(folder, 'one'), alone, { recursive: true });
       const run = spawnSync(join(alone, 'nodeqos.mjs'), ['--version'], { cwd: '/', encoding: 'utf8' });
       expect([run.status, run.stderr]).toEqual([0, '']);
-      const names = readdirSync(join(alone, 'nodeqos-chunks'));
+      const names = readdirSync(join(alone, 'nodeqos-chunks')).filter((name) => name.endsWith('.cjs'));
       const script = `for (const name of ${JSON.stringify(names)}) await import('./nodeqos-chunks/' + name)`;
       const options = ['--input-type=module', '-e', script];
       const late = spawnSync(process.execPath, options, { cwd: alone, encoding: 'utf8' });
@@ -109,10 +147,10 @@ describe('the bundle', () => {
   it('leaves the chunks of the build before for whoever still runs it, and takes older ones away', () => {
     const chunks = join(folder, 'one', 'nodeqos-chunks');
     const before = readdirSync(chunks).sort();
-    writeFileSync(join(chunks, 'recent-AAAAAAAA.mjs'), '');
-    writeFileSync(join(chunks, 'older-AAAAAAAA.mjs'), '');
-    execFileSync('touch', ['-d', '2 hours ago', join(chunks, 'older-AAAAAAAA.mjs')]);
+    writeFileSync(join(chunks, 'recent-AAAAAAAA.cjs'), '');
+    writeFileSync(join(chunks, 'older-AAAAAAAA.cjs'), '');
+    execFileSync('touch', ['-d', '2 hours ago', join(chunks, 'older-AAAAAAAA.cjs')]);
     build('one');
-    expect(readdirSync(chunks).sort()).toEqual([...before, 'recent-AAAAAAAA.mjs'].sort());
+    expect(readdirSync(chunks).sort()).toEqual([...before, 'recent-AAAAAAAA.cjs'].sort());
   });
 });

@@ -104,7 +104,7 @@ describe.skipIf(lackingPackage('what is in the package'))('the package for amd64
   it('has the native part of this architecture and no other, and it loads', () => {
     const modules = `${root}/usr/lib/nodeqos/node_modules`;
     expect(readdirSync(`${modules}/@koromix`)).toEqual(['koffi-linux-x64']);
-    const script = "import('koffi').then((koffi) => console.log(koffi.load(null).func('int getppid()')()))";
+    const script = "console.log(require('koffi').load(null).func('int getppid()')())";
     const said = spawnSync(`${root}/usr/lib/nodeqos/node`, ['-e', script], {
       encoding: 'utf8',
       cwd: `${root}/usr/lib/nodeqos`,

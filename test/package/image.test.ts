@@ -80,7 +80,7 @@ describe.skipIf(lackingPackage('what is in the image', TOOLS))('the image for am
     expect(inside('/usr/bin/nodeqos', '--version')).toMatchObject({ status: 0, stdout: `${VERSION}\n` });
     expect(inside('/usr/bin/nodeqos', 'check', '-o', 'json')).toMatchObject({ status: 0 });
     const load = 'console.log(koffi.load(null).func("int getppid()")() > 0)';
-    const script = `import("/usr/lib/nodeqos/node_modules/koffi/index.js").then(({ default: koffi }) => ${load})`;
+    const script = `const koffi = require("/usr/lib/nodeqos/node_modules/koffi/index.cjs"); ${load}`;
     expect(inside('/usr/lib/nodeqos/node', '-e', script)).toMatchObject({ status: 0, stdout: 'true\n' });
   });
 

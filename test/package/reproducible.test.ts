@@ -2,9 +2,10 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, relative, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { builtPackage, SOURCES, VERSION } from './built.ts';
+import { inlinedFolders } from './inlined.ts';
 import { lackingPackage } from './tools.ts';
 
 const LONGEST_MS = 10 * 60_000;
@@ -12,10 +13,7 @@ const CACHE = 'node_modules/.cache/nodeqos-package';
 
 /** The folders of all that the program and its build take from node_modules. */
 function librariesOfTheBuild(): readonly string[] {
-  const listed = execFileSync('npm', ['ls', '--all', '--omit=dev', '--parseable'], { encoding: 'utf8' });
-  const folders = listed.split('\n').map((path) => relative('.', path));
-  const tools = ['node_modules/esbuild', 'node_modules/@esbuild'];
-  return [...folders, ...tools].filter((path) => path.startsWith('node_modules/'));
+  return [...inlinedFolders(), 'node_modules/koffi', 'node_modules/esbuild', 'node_modules/@esbuild'];
 }
 
 /** The sources and what they are built with in another folder: files alone, with the times and modes of that copy. */

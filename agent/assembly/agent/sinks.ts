@@ -7,7 +7,8 @@ import type { EventSink } from '../../ports.ts';
 import { type AuditTrouble, openAuditFile } from '../../report/audit/audit-file.ts';
 import { type ClosableSink, clusterEvents } from '../../report/cluster/cluster-events.ts';
 import { nodeStatus } from '../../report/cluster/node-status.ts';
-import { createLogSink, isJournalStream, type LogTarget, syslogLevel } from '../../report/log/log.ts';
+import { isJournalStream } from '../../report/log/journal-stream.ts';
+import { createLogSink, type LogTarget, syslogLevel } from '../../report/log/log.ts';
 import type { AgentEnvironment, AgentInputs } from './setup.ts';
 
 /** The audit log and the log. */

@@ -1,10 +1,10 @@
 import { fstatSync, writeFileSync } from 'node:fs';
-import type { Logger } from 'winston';
 import type { Io } from '../../io.ts';
+import { isJournalStream } from '../../report/log/journal-stream.ts';
 import { visible } from '../../text/visible.ts';
 import { StopSignals } from './stop-signals.ts';
 
-/** An Io that must be closed, which flushes the logger before the process exits. */
+/** An Io that must be closed, which flushes its output before the process exits. */
 export interface ProcessIo extends Io {
   close(): Promise<FlushResult>;
 }
@@ -18,13 +18,12 @@ interface FlushResult {
 }
 
 /**
- * The Io of the real process, with a logger that is loaded at the first warning. A failed stream (`| head`, a full disk)
+ * The Io of the real process. A failed stream (`| head`, a full disk)
  * ends the output, never the command: `apply` must still finish and return its own status.
  */
 export function processIo(owner: NodeJS.Process): ProcessIo {
   const signals = new StopSignals(owner);
   const logged = new Set<string>();
-  let logging: Promise<Logger> | undefined;
 
   const readerGone = new AbortController();
   const failed = new Map<NodeJS.WriteStream, string>();
@@ -53,13 +52,8 @@ export function processIo(owner: NodeJS.Process): ProcessIo {
     out: (text) => {
       write(owner.stdout, text);
     },
-    // Keeps the order of warnings and later output while the logger is still loading.
     err: (text) => {
-      if (logging === undefined) write(owner.stderr, text);
-      else
-        void logging.then(() => {
-          write(owner.stderr, text);
-        });
+      write(owner.stderr, text);
     },
     readerGone: readerGone.signal,
     neverWait: () => {
@@ -68,12 +62,8 @@ export function processIo(owner: NodeJS.Process): ProcessIo {
     warn: (message) => {
       if (logged.has(message)) return;
       logged.add(message);
-      logging ??= import('../../report/log/log.ts').then(({ createLog, isJournalStream }) =>
-        createLog({ stream: owner.stderr, underJournal: isJournalStream(owner.env, 2), level: 'info' }),
-      );
-      void logging.then((log) => {
-        if (!failed.has(owner.stderr)) log.warning(visible(message));
-      });
+      const level = isJournalStream(owner.env, 2) ? '<4>' : 'warning: ';
+      write(owner.stderr, `${level}${visible(message).replaceAll('\n', ' ')}\n`);
     },
     isTerminal: owner.stdout.isTTY,
     isErrTerminal: owner.stderr.isTTY,
@@ -88,7 +78,6 @@ export function processIo(owner: NodeJS.Process): ProcessIo {
     signal: signals.signal,
     signals,
     close: async () => {
-      (await logging)?.end();
       const open = [...nonBlocking].filter(([stream]) => !failed.has(stream));
       const drained = await Promise.all(open.map(([, writer]) => writer.end()));
       // A failure of the last write is reported asynchronously.

@@ -1,4 +1,3 @@
-import { fstatSync } from 'node:fs';
 import winston from 'winston';
 import type { TimedEvent } from '../../model/agent-event.ts';
 import type { EventSink } from '../../ports.ts';
@@ -18,9 +17,9 @@ export interface LogTarget {
 
 /**
  * A logger with syslog's levels, which are also journald's priorities (emerg 0 to debug 7). On a terminal or in a file a
- * line is `level: message`. The agent's lines also get a timestamp, which one-shot commands do not need.
+ * line is `level: message`, after its timestamp.
  */
-export function createLog(target: LogTarget): winston.Logger {
+function createLog(target: LogTarget): winston.Logger {
   const levels = winston.config.syslog.levels;
   const line = winston.format.printf((info) => {
     const { level, message } = info;
@@ -81,20 +80,4 @@ export function createLogSink(targets: LogSinkTargets): EventSink & { close(): v
 /** The least important of syslog's levels for `log.level` of nodeqos.yaml. */
 export function syslogLevel(level: 'error' | 'warn' | 'info' | 'debug'): string {
   return level === 'warn' ? 'warning' : level;
-}
-
-/** Whether a descriptor is the journal's own socket (systemd.exec: JOURNAL_STREAM holds its device and inode). */
-export function isJournalStream(
-  env: Readonly<Record<string, string | undefined>>,
-  descriptor: number,
-): boolean {
-  const stream = env['JOURNAL_STREAM'];
-  if (stream === undefined) return false;
-  try {
-    const { dev, ino } = fstatSync(descriptor, { bigint: true });
-    return stream === `${dev}:${ino}`;
-  } catch {
-    // The descriptor was closed before the process started.
-    return false;
-  }
 }
