@@ -83,7 +83,8 @@ eviction:
   alongsideKubelet: observe
   # api, cri, cgroup, or dry, which only reports. auto: api for pods from the API server or a kubelet, cri for pods from the
   # runtime, cgroup for pods from files. With auto, at a hard memory threshold, a pod is killed through the runtime or its
-  # cgroup once the API server or the runtime has been unreachable for 15 s.
+  # cgroup once the API server or the runtime has been unreachable for 15 s. Only api runs preStop hooks. cgroup, if named
+  # here, sends SIGTERM instead of the image's stop signal.
   evictor: auto
   # Where a PodDisruptionBudget refuses (api): pass-over takes the next pod that exceeds its request, retry asks again until
   # the grace period ends, delete deletes the pod, as the kubelet's own evictions ignore budgets too.
