@@ -180,3 +180,11 @@ export interface WakeSource {
   /** Calls `wake` until the signal aborts. Returns an error message if it cannot, as without the native module. */
   start(wake: () => void, signal: AbortSignal): string | undefined;
 }
+
+/** Notices changes to the limit files of cgroups, so that they need not all be read on every tick. */
+export interface LimitWatch {
+  /** Watches these cgroups from now on, and forgets earlier changes. */
+  restart(cgroups: ReadonlySet<string>): void;
+  /** Whether nothing has changed since then. Never true if watching failed. */
+  readonly isQuiet: boolean;
+}

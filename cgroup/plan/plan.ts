@@ -126,7 +126,10 @@ export interface Differences {
  * Reads only the files of the desired values, which is cheap enough for every tick: no directory is listed, and matching
  * values are only counted. Equivalent to a snapshot followed by planEntries.
  */
-export function readDifferences(tree: FileTree, desired: readonly DesiredValue[]): Differences {
+export function readDifferences(
+  tree: Pick<FileTree, 'readFile' | 'nameOf'>,
+  desired: readonly DesiredValue[],
+): Differences {
   const items: PlannedItem[] = [];
   const warnings: Warning[] = [];
   let keep = 0;
@@ -150,7 +153,7 @@ export function readDifferences(tree: FileTree, desired: readonly DesiredValue[]
 
 /** The file's value; undefined, with a warning, if it is unreadable. */
 function read(
-  tree: FileTree,
+  tree: Pick<FileTree, 'readFile' | 'nameOf'>,
   { cgroup, file }: DesiredValue,
   warnings: Warning[],
 ): Limit | 'missing' | undefined {

@@ -40,7 +40,12 @@ export function subtree(tree: FileTree, directory: string): FileTree {
 }
 
 /** A warning for an unreadable file, or directory if `file` is empty; `code` is the errno name. */
-export function unreadableFile(tree: FileTree, cgroup: string, file: string, code: string): Warning {
+export function unreadableFile(
+  tree: Pick<FileTree, 'nameOf'>,
+  cgroup: string,
+  file: string,
+  code: string,
+): Warning {
   const path = file === '' ? cgroup : `${cgroup}/${file}`;
   const reason = REASONS[code];
   return {
@@ -60,7 +65,12 @@ const REASONS: Readonly<Record<string, string>> = {
 };
 
 /** A warning for a limit file with invalid content. */
-export function invalidLimit(tree: FileTree, cgroup: string, file: string, text: string): Warning {
+export function invalidLimit(
+  tree: Pick<FileTree, 'nameOf'>,
+  cgroup: string,
+  file: string,
+  text: string,
+): Warning {
   const what = text.trim() === '' ? 'is empty' : 'is not a number of bytes';
   const message = `${tree.nameOf(`${cgroup}/${file}`)} ${what}; its value counts as unknown`;
   return { code: 'unreadable-file', message, cgroup, pod: null };

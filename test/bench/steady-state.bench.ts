@@ -11,7 +11,7 @@ const CONTAINERS = 2;
 /** How long the agent is watched once it has written what there was to write. */
 const SECONDS = Number(process.env['NODEQOS_BENCH_SECONDS'] ?? 60);
 /** Start-up, compilation and the first writes are over by then. */
-const SETTLING_MS = 5000;
+const SETTLING_MS = 15_000;
 /** USER_HZ is 100 on every architecture that Node.js runs on (proc_pid_stat(5)). */
 const TICKS_PER_SECOND = 100;
 /** Fields of /proc/PID/stat after the name in parentheses, counted from the state. */

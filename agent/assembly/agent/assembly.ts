@@ -12,6 +12,7 @@ import type { Observation } from '../../model/observation.ts';
 import { loadNative } from '../../native/load-native.ts';
 import type { Native, NativeUnavailable } from '../../native/native.ts';
 import { findStopFile } from '../../observe/agent/stop-file.ts';
+import { InotifyLimitWatch } from '../../observe/node/limit-watch.ts';
 import { readBootId } from '../../observe/node/machine.ts';
 import { OomKills } from '../../observe/node/oom-kills.ts';
 import { systemClock } from '../../observe/node/system-clock.ts';
@@ -149,8 +150,13 @@ async function assembleFrom(
     signal: stopping.signal,
   });
   const limits = () => access.limits;
+  const { cgroupMountPath } = root;
+  const watch =
+    env.question.once || cgroupMountPath === undefined
+      ? undefined
+      : new InotifyLimitWatch(cgroupMountPath, stopping.signal);
   const memoryQos = new MemoryQosReconciler(
-    { tree: root.cgroups, limits, reporter },
+    { tree: root.cgroups, watch, limits, reporter },
     memoryQosRules(first, env),
   );
   const manager = serviceManager(io.env, native);

@@ -1,5 +1,5 @@
 import type { DesiredValue } from '../../../cgroup/memory-qos/model.ts';
-import { type Differences, readDifferences } from '../../../cgroup/plan/plan.ts';
+import type { Differences } from '../../../cgroup/plan/plan.ts';
 import { postponeLowerings } from '../../../cgroup/plan/postponed-lowerings.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { targetKey } from '../../../cgroup/tree/limit-port.ts';
@@ -18,8 +18,10 @@ import { type LimitWritePorts, LimitWrites } from '../../act/memory-qos/limit-wr
 import type { AgentMode } from '../../model/agent-event.ts';
 import type { Pod } from '../../model/pod.ts';
 import type { MemoryQosStats } from '../../model/tick.ts';
+import type { LimitWatch } from '../../ports.ts';
 import type { EventReporter } from '../event-reporter.ts';
 import { UNLISTED_GRACE_MS } from '../unlisted-check.ts';
+import { LimitCache } from './limit-cache.ts';
 import { DryRunWrites, driftEvent, requestedWrite, WriteTotals, writeEvent } from './write-events.ts';
 
 /** What writing limits needs: their files and the journal. */
@@ -50,6 +52,7 @@ export interface MemoryQosRules {
 
 export interface ReconcilerDependencies {
   readonly tree: FileTree;
+  readonly watch?: LimitWatch | undefined;
   /** undefined while the lock, the mount or the journal is unavailable. */
   limits(): WritableLimits | undefined;
   readonly reporter: EventReporter;
@@ -82,10 +85,12 @@ export class MemoryQosReconciler {
   /** From when on pods that are not in the list are reported; at the start, at once. */
   #unlistedDueMs: number | undefined = Number.NEGATIVE_INFINITY;
   readonly #dryRunWrites: DryRunWrites;
+  readonly #cache: LimitCache;
 
   constructor(deps: ReconcilerDependencies, rules: MemoryQosRules) {
     this.#deps = deps;
     this.#rules = rules;
+    this.#cache = new LimitCache(deps.tree, deps.watch);
     this.#dryRunWrites = new DryRunWrites(deps.reporter);
   }
 
@@ -107,7 +112,7 @@ export class MemoryQosReconciler {
     const writes = this.#opened();
     const inFlight = this.#writes?.inFlight() ?? new Set<string>();
     const wanted = this.#desiredFor(pods, atMs);
-    const read = readDifferences(this.#deps.tree, wanted.values);
+    const read = this.#cache.differences(wanted.values, atMs);
     const { differences, held } = postponeLowerings(read, wanted.notLowered);
     this.#desired = wanted;
     await this.#deps.reporter.trouble('cgroups', this.#obstacleOr(differences));
@@ -245,6 +250,7 @@ export class MemoryQosReconciler {
     const { reporter } = this.#deps;
     const taken = this.#writes.take();
     const { results, notBegun, journal } = taken;
+    if (results.length > 0) this.#cache.invalidate();
     this.#drift = updateDrift(this.#drift, results, notBegun);
     const { backoff, toReport } = updateBackoff(this.#backoff, { results, journal }, atMs);
     this.#backoff = backoff;

@@ -1,0 +1,79 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { InotifyLimitWatch } from '../../../../agent/observe/node/limit-watch.ts';
+import { LimitCache } from '../../../../agent/run/memory-qos/limit-cache.ts';
+import { diskTree } from '../../../../cgroup/disk/disk-tree.ts';
+import type { DesiredValue } from '../../../../cgroup/memory-qos/model.ts';
+
+const CGROUPS = Array.from({ length: 16 }, (_, at) => `kubepods/pod${at}`);
+const DESIRED = CGROUPS.map(
+  (cgroup) => ({ level: 'pod', cgroup, file: 'memory.min', desired: 4096n, reason: '' }) as DesiredValue,
+);
+
+let mount: string;
+let stop: AbortController;
+beforeEach(() => {
+  mount = mkdtempSync(`${tmpdir()}/nodeqos-limits-`);
+  stop = new AbortController();
+  for (const cgroup of CGROUPS) set(cgroup, 4096);
+});
+afterEach(() => {
+  stop.abort();
+  rmSync(mount, { recursive: true });
+});
+
+function set(cgroup: string, bytes: number) {
+  mkdirSync(`${mount}/${cgroup}`, { recursive: true });
+  writeFileSync(`${mount}/${cgroup}/memory.min`, `${bytes}\n`);
+}
+
+describe('with a watch that drops its events', () => {
+  const deaf = { restart: () => undefined, isQuiet: true };
+
+  it.each(CGROUPS)('a change to %s is found within eight seconds', (cgroup) => {
+    const cache = new LimitCache(diskTree(mount), deaf);
+    cache.differences(DESIRED, 0);
+    set(cgroup, 0);
+    for (let atMs = 1000; atMs < 8000; atMs += 1000) cache.differences(DESIRED, atMs);
+    expect(cache.differences(DESIRED, 8000).differing).toMatchObject([{ cgroup, current: '0' }]);
+  });
+
+  it('everything is read for new desired values, and after an own write', () => {
+    const cache = new LimitCache(diskTree(mount), deaf);
+    cache.differences(DESIRED, 0);
+    set('kubepods/pod3', 0);
+    cache.invalidate();
+    expect(cache.differences(DESIRED, 0).summary.write).toBe(1);
+    set('kubepods/pod4', 0);
+    expect(cache.differences([...DESIRED], 0).summary.write).toBe(2);
+  });
+});
+
+describe('with inotify', () => {
+  it('an eighth of the files is read a second, and all of them once the watch has ended', () => {
+    const tree = diskTree(mount);
+    const cache = new LimitCache(tree, new InotifyLimitWatch(mount, stop.signal));
+    cache.differences(DESIRED, 0);
+    const reads = vi.spyOn(tree, 'readFile');
+    cache.differences(DESIRED, 1000);
+    expect(reads).toHaveBeenCalledTimes(2);
+    stop.abort();
+    cache.differences(DESIRED, 2000);
+    cache.differences(DESIRED, 3000);
+    expect(reads).toHaveBeenCalledTimes(2 + 2 * 16);
+  });
+
+  it('a write is found though no time passes, also after the cgroups were created again', async () => {
+    const cache = new LimitCache(diskTree(mount), new InotifyLimitWatch(mount, stop.signal));
+    const summary = () => cache.differences(DESIRED, 0).summary;
+    expect(summary()).toEqual({ keep: 16, write: 0, missing: 0 });
+    set('kubepods/pod3', 0);
+    await expect.poll(summary).toEqual({ keep: 15, write: 1, missing: 0 });
+    rmSync(`${mount}/kubepods`, { recursive: true });
+    set('kubepods/pod3', 4096);
+    await expect.poll(summary).toEqual({ keep: 1, write: 0, missing: 15 });
+    set('kubepods/pod3', 0);
+    await expect.poll(summary).toEqual({ keep: 0, write: 1, missing: 15 });
+  });
+});
