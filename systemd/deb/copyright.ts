@@ -22,26 +22,27 @@ export function copyrightText(nodeVersion: string, libraries: readonly BundledLi
     'It holds these libraries, as part of /usr/lib/nodeqos/nodeqos.mjs, of the files in /usr/lib/nodeqos/nodeqos-chunks and',
     'below /usr/lib/nodeqos/node_modules:',
     '',
-    ...libraries.flatMap(section),
+    ...libraryNotices(libraries, APACHE),
   ].join('\n');
 }
 
-function section({ name, version, license, text, author }: BundledLibrary): readonly string[] {
-  return [
+/** The lines with each library's terms. `apacheText` says where the reader finds the Apache License. */
+export function libraryNotices(libraries: readonly BundledLibrary[], apacheText: string): readonly string[] {
+  return libraries.flatMap((library) => [
     '-'.repeat(78),
-    `${name} ${version} (${license})`,
+    `${library.name} ${library.version} (${library.license})`,
     '',
-    ...terms({ name, license, text, author }),
+    ...terms(library, apacheText),
     '',
-  ];
+  ]);
 }
 
-function terms({ name, license, text, author }: Omit<BundledLibrary, 'version'>): readonly string[] {
+function terms({ name, license, text, author }: BundledLibrary, apacheText: string): readonly string[] {
   if (license === 'Apache-2.0') {
     return [
       `Copyright ${author ?? `the authors of ${name}`}`,
       '',
-      `Licensed under the Apache License, Version 2.0; see ${APACHE}.`,
+      `Licensed under the Apache License, Version 2.0; see ${apacheText}.`,
     ];
   }
   if (text === undefined && license === 'MIT') {

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { BURSTABLE, FixtureNode, KUBEPODS, ORDERS_POD, RECIPES_POD } from '../fakes/node/fixture-node.ts';
 import { type BinaryRun, nodeqos } from './support/binary.ts';
+import { runCommand } from './support/command.ts';
 
 const NOBODY = 65534;
 const isRoot = process.getuid?.() === 0;
@@ -163,43 +164,45 @@ function journalled(): readonly string[] {
 }
 
 describe.each(Object.entries(TREES))('a tree with %s', (name, { breaks, options = [], faults = {} }) => {
-  it('is answered for by everything that only looks, and stays as it is', () => {
+  it('is answered for by everything that only looks, and stays as it is', async () => {
     node = new FixtureNode(...options);
     breaks();
     const traces = node.traces();
-    expect(answer(nodeqos(['plan', ...pods()]), faults.plan)['entries']).toHaveLength(40);
-    expect(answer(nodeqos(['apply', '--dry-run', ...pods()]), faults.plan)['entries']).toHaveLength(40);
-    expect(answer(nodeqos(['rank', ...pods()]), faults.rank)['order']).toHaveLength(5);
-    expect(answer(nodeqos(['status', ...pods()]), faults.status)['thresholds']).not.toHaveLength(0);
+    expect(answer(await runCommand(['plan', ...pods()]), faults.plan)['entries']).toHaveLength(40);
+    expect(answer(await runCommand(['apply', '--dry-run', ...pods()]), faults.plan)['entries']).toHaveLength(
+      40,
+    );
+    expect(answer(await runCommand(['rank', ...pods()]), faults.rank)['order']).toHaveLength(5);
+    expect(answer(await runCommand(['status', ...pods()]), faults.status)['thresholds']).not.toHaveLength(0);
     expect(
-      answer(nodeqos(['explain', 'bakery/recipes-0', ...pods()]), faults.explain)['cgroups'],
+      answer(await runCommand(['explain', 'bakery/recipes-0', ...pods()]), faults.explain)['cgroups'],
     ).toHaveLength(9);
     for (const form of ['table', 'diff', 'sh', 'yaml']) {
-      const run = nodeqos(['plan', ...pods().slice(0, 4), '-o', form]);
+      const run = await runCommand(['plan', ...pods().slice(0, 4), '-o', form]);
       expectNoTrace(run);
       expect(run.status).toBe(0);
     }
     for (const more of [[], ['--neutral']]) {
-      answer(nodeqos(['reset', '--dry-run', '--root', node.root, '-o', 'json', ...more]));
+      answer(await runCommand(['reset', '--dry-run', '--root', node.root, '-o', 'json', ...more]));
     }
     expect(node.traces()).toEqual(traces);
   });
 
-  it('is written to as far as it goes, never what is not journalled, and put back', () => {
+  it('is written to as far as it goes, never what is not journalled, and put back', async () => {
     node = new FixtureNode(...options);
     breaks();
     const before = node.cgroups();
-    const result = answer(nodeqos(['apply', ...pods()]), faults.plan, statusOf(name));
+    const result = answer(await runCommand(['apply', ...pods()]), faults.plan, statusOf(name));
     expect(result['entries']).not.toHaveLength(0);
     const applied = node.cgroups();
     const written = changed(before, applied);
     expect(written.length).toBeGreaterThan(0);
     expect(written.filter((path) => !journalled().includes(path))).toEqual([]);
     expect(written.every((path) => /memory\.(min|low|high)$/.test(path))).toBe(true);
-    answer(nodeqos(['reset', '--root', node.root, '-o', 'json']));
+    answer(await runCommand(['reset', '--root', node.root, '-o', 'json']));
     expect(node.cgroups()).toEqual(before);
     answer(
-      nodeqos(['reset', '--neutral', '--root', node.root, '-o', 'json']),
+      await runCommand(['reset', '--neutral', '--root', node.root, '-o', 'json']),
       faults.neutral,
       statusOf(name),
     );

@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { CommandInputs } from '../fakes/program/command-inputs.ts';
 import { nodeqos } from './support/binary.ts';
+import { runCommand } from './support/command.ts';
 import { brokenPromises, type DOCUMENTS, promisedOrder } from './support/document-shapes.ts';
 
 type Command = keyof typeof DOCUMENTS;
@@ -190,9 +191,9 @@ const RUNS: readonly (readonly [string, Run])[] = [
 ];
 
 describe('documents are what is promised', () => {
-  it.each(RUNS)('%s', (_name, { command, more = [], args, status = 0 }) => {
+  it.each(RUNS)('%s', async (_name, { command, more = [], args, status = 0 }) => {
     const all = [command, ...more, ...args()];
-    const json = nodeqos([...all, '-o', 'json']);
+    const json = await runCommand([...all, '-o', 'json']);
     expect([
       json.status,
       json.stderr.split('\n').filter((line) => !/^(warning: |error: |$)/.test(line)),
@@ -203,7 +204,7 @@ describe('documents are what is promised', () => {
     expect(Object.keys(document).filter((name) => order.includes(name))).toEqual(order);
     expect(json.stdout.startsWith('{\n  "apiVersion": "nodeqos.dev/v1alpha1",\n  "kind": "')).toBe(true);
     if (command !== 'apply' && command !== 'reset') {
-      expect(parse(nodeqos([...all, '-o', 'yaml']).stdout)).toEqual(document);
+      expect(parse((await runCommand([...all, '-o', 'yaml'])).stdout)).toEqual(document);
     }
   });
 });

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DEPENDS } from '../../systemd/deb/archive.ts';
 import pinned from '../../systemd/deb/runtime.json' with { type: 'json' };
 import { builtPackage, unpackedPackage, VERSION } from './built.ts';
+import { expectDemoAndPlan } from './first-commands.ts';
 import { lackingPackage } from './tools.ts';
 
 const STARTS = 5;
@@ -19,6 +20,7 @@ describe.skipIf(lackingPackage('what is in the package'))('the package for amd64
   let root = '';
   const nodeqos = (...args: readonly string[]) =>
     spawnSync(`${root}/usr/lib/nodeqos/node`, [`${root}/usr/lib/nodeqos/nodeqos.mjs`, ...args], {
+      cwd: root,
       encoding: 'utf8',
     });
 
@@ -99,6 +101,13 @@ describe.skipIf(lackingPackage('what is in the package'))('the package for amd64
     expect(nodeqos('--version')).toMatchObject({ status: 0, stdout: `${VERSION}\n` });
     const node = spawnSync(`${root}/usr/lib/nodeqos/node`, ['--version'], { encoding: 'utf8' });
     expect(node.stdout).toBe(`v${pinned.version}\n`);
+  });
+
+  it('runs the demo and a plan', ({ onTestFinished }) => {
+    onTestFinished(() => {
+      rmSync(`${root}/pod.yaml`, { force: true });
+    });
+    expectDemoAndPlan(root, nodeqos);
   });
 
   it('has the native part of this architecture and no other, and it loads', () => {

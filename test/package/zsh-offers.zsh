@@ -6,7 +6,7 @@ setup=$(mktemp)
 cat >$setup <<'END'
 fpath=($PWD/.functions $fpath)
 autoload -Uz compinit
-compinit -u -D
+compinit -u -d $PWD/.zcompdump
 compadd() {
   if [[ " ${@[1,(i)(-|--)]} " == *" -"[OAD]" "* ]]; then
     builtin compadd "$@"

@@ -15,6 +15,7 @@ import { preemptionUnits } from '../../agent/whatif/preempt/units.ts';
 import type { PlainRecord } from '../../config/text/plain-value.ts';
 import { compositeNamed, nodeNamed, podGroupNamed, podNamed, snapshotOf } from '../fakes/cluster/cluster.ts';
 import { gang, gangOfGroups } from '../fakes/cluster/group-cluster.ts';
+import { sized } from '../tools/sizes.ts';
 
 // Members of few sizes that stand in runs, on nodes that are nearly full with pods of other sizes: most that is given back moves
 // somebody, some of it makes room for those that are tried later, and much of it does not fit.
@@ -143,7 +144,7 @@ describe('members that may move while pods are given back', () => {
           story(snapshot, recomputedAssignment).told,
         );
       }),
-      { numRuns: 3000 },
+      { numRuns: sized(500, 3000) },
     );
   });
 });

@@ -10,6 +10,7 @@ import { MEMORY_FILES } from '../../cgroup/tree/memory-files.ts';
 import { applyWrites, type LimitWrite } from '../../cgroup/write/apply.ts';
 import { NodeFolder } from '../fakes/node/node-folder.ts';
 import { RecordingIo } from '../fakes/program/recording-io.ts';
+import { sized } from '../tools/sizes.ts';
 
 const POD = 'kubepods.slice/kubepods-burstable.slice/kubepods-burstable-pod1.slice';
 const CGROUPS = [
@@ -118,7 +119,7 @@ describe('reset', () => {
           }
         },
       ),
-      { numRuns: 60 },
+      { numRuns: sized(15, 60) },
     );
   });
 });

@@ -1,11 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { EVICTION_LIMITS } from '../../agent/model/eviction.ts';
 import { API_TROUBLES } from '../fakes/simulation/sim-api.ts';
+import { IS_FULL, sized } from '../tools/sizes.ts';
 import { type SimOptions, type SimResult, simulate } from './simulation.ts';
 
-/** The seeds of every run; together at least 100,000 ticks. */
+/** A full run has at least 100,000 ticks. */
 const SHORT_RUN = numberFrom('NODEQOS_SIM_SEEDS');
-const SEEDS = Array.from({ length: SHORT_RUN ?? 50 }, (_, index) => index + 1);
+const SEEDS = Array.from({ length: SHORT_RUN ?? sized(6, 50) }, (_, index) => index + 1);
+const HAS_ALL_SEEDS = IS_FULL && SHORT_RUN === undefined;
 const TICKS = numberFrom('NODEQOS_SIM_TICKS') ?? 2000;
 const ONE_SEED = numberFrom('NODEQOS_SIM_SEED');
 /** One more each time: what nobody has tried yet. */
@@ -44,7 +46,7 @@ describe.skipIf(ONE_SEED !== undefined)('a node that is made up', () => {
     );
     console.log(JSON.stringify(counts));
     expect(ticks).toBeGreaterThanOrEqual(SEEDS.length * TICKS);
-    for (const what of SHORT_RUN === undefined ? MET : []) expect(counts[what] ?? 0, what).toBeGreaterThan(0);
+    for (const what of HAS_ALL_SEEDS ? MET : []) expect(counts[what] ?? 0, what).toBeGreaterThan(0);
   });
 
   it.skipIf(SHORT_RUN !== undefined)(
@@ -57,7 +59,7 @@ describe.skipIf(ONE_SEED !== undefined)('a node that is made up', () => {
   );
 
   it('leaves the same record for the same seed, byte for byte, in whatever order the pods are listed', async () => {
-    for (const seed of SEEDS.slice(0, SHORT_RUN === undefined ? 3 : 1)) {
+    for (const seed of SEEDS.slice(0, HAS_ALL_SEEDS ? 3 : 1)) {
       const [first, second, reversed] = [
         await simulate({ seed, ticks: TICKS }),
         await simulate({ seed, ticks: TICKS }),
@@ -74,7 +76,7 @@ describe.skipIf(ONE_SEED !== undefined)('a node that is made up', () => {
   });
 
   it('touches nothing in dry-run', async () => {
-    for (const seed of SEEDS.slice(0, 5)) {
+    for (const seed of SEEDS.slice(0, SHORT_RUN === undefined ? sized(2, 5) : 5)) {
       const { counts } = await keepsItsPromises({ seed, ticks: TICKS, isDry: true });
       expect(counts['evicting'] ?? 0).toBe(0);
       expect(counts['touches'] ?? 0).toBe(0);

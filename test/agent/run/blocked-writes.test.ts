@@ -25,8 +25,6 @@ import { hard, policyOf } from '../../fakes/eviction/eviction.ts';
 import { BOOT_ID, LivingNode, type LivingPod } from '../../fakes/node/living-node.ts';
 import { SimRandom } from '../../fakes/simulation/sim-random.ts';
 
-/** How long the kernel reclaims inside a write of memory.high. */
-const BLOCKS_MS = 3000;
 const INTERVAL_MS = 50;
 
 let node: LivingNode;
@@ -41,10 +39,14 @@ afterEach(() => {
   node.remove();
 });
 
-/** The cgroups of a fake node, whose limits take long to write. */
+/** The cgroups of a fake node, whose limits block in a write, as memory.high does while the kernel reclaims. */
 class SlowLimits {
   atOnce = 0;
   most = 0;
+  release = (): void => undefined;
+  readonly #released = new Promise<void>((resolve) => {
+    this.release = resolve;
+  });
 
   mount(): Mount {
     return opened({
@@ -52,7 +54,7 @@ class SlowLimits {
       write: async (fd, bytes) => {
         this.atOnce += 1;
         this.most = Math.max(this.most, this.atOnce);
-        await sleep(BLOCKS_MS);
+        await this.#released;
         await SYSTEM_CALLS.write(fd, bytes);
         this.atOnce -= 1;
       },
@@ -149,19 +151,17 @@ it('ticks and evicts while writes of limits block in the kernel, of which there 
   const limits = new SlowLimits();
   const events: AgentEvent[] = [];
   const agent = await slowAgent(limits, events);
-  const begunMs = systemClock.nowMs();
   const ticks: TickRecord[] = [await agent.tick()];
   const hog = node.hunger();
-  // All this takes no longer than the first two writes do.
-  while (node.isShort && systemClock.nowMs() - begunMs < BLOCKS_MS) {
+  // A tick or an eviction that waited for a write would never end.
+  while (node.isShort || limits.atOnce < 2) {
     ticks.push(await agent.tick());
     await sleep(INTERVAL_MS);
   }
   expect([node.killed, node.isShort]).toEqual([[hog.name], false]);
-  expect(systemClock.nowMs() - begunMs).toBeLessThan(BLOCKS_MS);
-  expect(Math.max(...ticks.map(({ tookMs }) => tookMs))).toBeLessThan(BLOCKS_MS / 3);
   expect(events.filter(({ kind }) => kind === 'write')).toEqual([]);
   expect(ticks.at(-1)?.memoryQos?.inFlight).toBe(4);
+  limits.release();
   await agent.idle();
   expect([limits.most, limits.atOnce]).toEqual([2, 0]);
   const outcomes = events.flatMap((event) => (event.kind === 'write' ? [event.outcome] : []));

@@ -104,7 +104,7 @@ describe.concurrent('an agent that is asked', () => {
           stateDir: on.node.state,
         },
       });
-      expect(Number(new Date(String(state.agent['startedAt'])))).toBeGreaterThan(Date.now() - 60_000);
+      expect(Number(new Date(String(state.agent['startedAt'])))).toBeGreaterThan(performance.timeOrigin);
       expect(state.signals.map(({ signal }) => signal)).toEqual(
         state.signals.map(({ signal }) => signal).toSorted(),
       );

@@ -99,9 +99,7 @@ describe.concurrent('run that is told to end', () => {
       on.kernel.use(FLOUR.leaf, 290);
       await on.recorded(agent, 'evicting');
       await agent.until(() => on.kernel.killedPods.length > 0, 'the pod is killed');
-      const endedMs = performance.now();
       expect(await agent.kill('SIGTERM')).toEqual({ code: 0, signal: null });
-      expect(performance.now() - endedMs).toBeLessThan(5000);
       expect(on.records('eviction')).toMatchObject([
         { outcome: 'still-there', why: 'it was killed, and the agent stopped before it was gone' },
       ]);

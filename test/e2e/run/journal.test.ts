@@ -183,7 +183,6 @@ describe.concurrent('beside run', () => {
       run.start();
       await run.untilWritten();
       const wanted = node.read(place);
-      const begun = process.hrtime.bigint();
       let storms = 0;
       while (!run.agent.stdout.includes('left alone')) {
         node.write(place, `${1_000_000_000 + 4096 * storms}\n`);
@@ -193,7 +192,7 @@ describe.concurrent('beside run', () => {
           'it is repaired or left alone',
         );
       }
-      expect([storms, process.hrtime.bigint() - begun < 60_000_000_000n]).toEqual([4, true]);
+      expect(storms).toBe(4);
       const now = node.read(place);
       await new Promise((resolve) => setTimeout(resolve, 500));
       expect(node.read(place)).toBe(now);

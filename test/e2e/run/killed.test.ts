@@ -8,9 +8,10 @@ import type { JournalRecord } from '../../../cgroup/write/journal.ts';
 import { BOOT_ID, LivingNode, type LivingPod, namesIn } from '../../fakes/node/living-node.ts';
 import { RunningNodeqos } from '../../fakes/program/running-nodeqos.ts';
 import { SimRandom } from '../../fakes/simulation/sim-random.ts';
+import { sized } from '../../tools/sizes.ts';
 
 /** How often `run` is killed in all, and the seed of when. */
-const KILLS = Number(process.env['NODEQOS_KILLS'] ?? 100);
+const KILLS = Number(process.env['NODEQOS_KILLS'] ?? sized(15, 100));
 const SEED = Number(process.env['NODEQOS_SEED'] ?? 1);
 console.warn(`run is killed ${KILLS} times, seed ${SEED} (NODEQOS_KILLS, NODEQOS_SEED)`);
 

@@ -1,5 +1,6 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { cgroupFiles } from '../../../agent/fake/cgroup-files.ts';
 import { NO_USAGE } from '../../../agent/fake/memory-usage.ts';
@@ -72,6 +73,13 @@ function isOfHigh({ cgroup, file }: AuditRecord): boolean {
   return `${String(cgroup)}/${String(file)}` === HIGH;
 }
 
+async function tickCount(on: AgentOnNode): Promise<number> {
+  const { text } = await on.ask('/metrics');
+  const [, count] = /^nodeqos_tick_duration_seconds_count (\d+)$/m.exec(text) ?? [];
+  if (count === undefined) throw new Error(`no tick count in:\n${text}`);
+  return Number(count);
+}
+
 describe.concurrent('run --enforce and the limits of cgroups', () => {
   it(
     'writes as many a tick as it may, and is through after some ticks',
@@ -100,13 +108,15 @@ describe.concurrent('run --enforce and the limits of cgroups', () => {
       setPods(on, [...items, NEWCOMER]);
       const missing = await on.state(agent, ({ pods }) => pods.count === items.length + 1, 'the new pod');
       expect(missing.memoryQos).toMatchObject({ missing: 6 });
-      const madeMs = performance.now();
       makeCgroups(on);
+      // One tick may be under way. The next has to find them.
+      const ticksBefore = await tickCount(on);
+      while ((await tickCount(on)) < ticksBefore + 2) await sleep(50);
+      expect((await on.state(agent, () => true, 'any state')).memoryQos).toMatchObject({ missing: 0 });
       await agent.until(
         () => read(on, `${NEW_LEAF}/memory.high`) !== 'max' && read(on, `${NEW_POD}/memory.low`) !== '0',
         'values of the new pod',
       );
-      expect(performance.now() - madeMs).toBeLessThan(2500);
       expect(read(on, `${NEW_LEAF}/memory.high`)).toBe(String(127_504_384));
       expect(read(on, `${NEW_LEAF}/memory.low`)).toBe(String(64 * 2 ** 20));
       const lowWithIt = read(on, 'kubepods.slice/memory.low');

@@ -1,7 +1,6 @@
 import {
   chmodSync,
   copyFileSync,
-  cpSync,
   lstatSync,
   mkdirSync,
   mkdtempSync,
@@ -12,7 +11,6 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { afterAll } from 'vitest';
 import { nodeqos } from '../../e2e/support/binary.ts';
 
 const FIXTURES = resolve('test/fixtures/node');
@@ -31,7 +29,7 @@ export class FixtureNode {
 
   constructor(...fakeTreeOptions: readonly string[]) {
     chmodSync(this.root, 0o755);
-    if (fakeTreeOptions.length === 0) cpSync(builtOnce(), this.root, { recursive: true });
+    if (fakeTreeOptions.length === 0) buildDefault(this.root);
     else build(this.root, fakeTreeOptions);
     this.copy('nodeqos.yaml', 'etc/nodeqos/nodeqos.yaml');
     this.copy('node.yaml', 'node.yaml');
@@ -89,19 +87,22 @@ export class FixtureNode {
 }
 
 /** To build a node takes a process; most tests want the same one, which is built once and copied. */
-const templates: string[] = [];
+let template: readonly (readonly [path: string, mode: number, content: Buffer | undefined])[] | undefined;
 
-afterAll(() => {
-  for (const folder of templates.splice(0)) rmSync(folder, { recursive: true, force: true });
-});
-
-function builtOnce(): string {
-  const known = templates[0];
-  if (known !== undefined) return known;
-  const folder = mkdtempSync(join(tmpdir(), 'nodeqos-template-'));
-  build(folder, []);
-  templates.push(folder);
-  return folder;
+function buildDefault(folder: string): void {
+  if (template === undefined) {
+    build(folder, []);
+    template = [...below(folder)].map(([path, stats]) => [
+      path,
+      Number(stats.mode) & 0o777,
+      stats.isDirectory() ? undefined : readFileSync(join(folder, path)),
+    ]);
+    return;
+  }
+  for (const [path, mode, content] of template) {
+    if (content === undefined) mkdirSync(join(folder, path), { mode });
+    else writeFileSync(join(folder, path), content, { mode });
+  }
 }
 
 function build(folder: string, options: readonly string[]): void {

@@ -6,6 +6,7 @@ import { ObjectStore } from '../../../fakes/api-server/object-store.ts';
 import { StoreClient } from '../../../fakes/api-server/store-client.ts';
 import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
 import { SimRandom } from '../../../fakes/simulation/sim-random.ts';
+import { sized } from '../../../tools/sizes.ts';
 
 const MINUTE_MS = 60_000;
 const MINUTES_OF_A_DAY = 24 * 60;
@@ -83,7 +84,7 @@ function shownPod({ name, uid, phase }: Pod): string {
 }
 
 describe('a day of disconnects', () => {
-  it.each([1, 2, 3, 4, 5, 6, 7, 8])('never loses or doubles a pod (seed %i)', async (seed) => {
+  it.each(sized([1, 2], [1, 2, 3, 4, 5, 6, 7, 8]))('never loses or doubles a pod (seed %i)', async (seed) => {
     const random = new SimRandom(seed);
     const node = new BusyNode(random);
     const clock = new FakeClock();

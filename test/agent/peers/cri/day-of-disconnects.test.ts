@@ -4,6 +4,7 @@ import { criPods } from '../../../../agent/peers/cri/cri-pods.ts';
 import type { PodUpdate } from '../../../../agent/ports.ts';
 import { FakeRuntime } from '../../../fakes/peers/fake-runtime.ts';
 import { SimRandom } from '../../../fakes/simulation/sim-random.ts';
+import { sized } from '../../../tools/sizes.ts';
 
 const EVERY_MS = 30_000;
 const DAY_MS = 86_400_000;
@@ -115,7 +116,7 @@ function shown({ uid, containers }: Pod): string {
 }
 
 describe('a day with a runtime that is away now and then', () => {
-  it.each([1, 2])(
+  it.each(sized([1], [1, 2]))(
     'loses no pod and doubles none (seed %i)',
     async (seed) => {
       const day = new Day(seed);

@@ -6,6 +6,7 @@ import { kubeletPods } from '../../../../agent/peers/kubelet/kubelet-pods.ts';
 import type { PodUpdate } from '../../../../agent/ports.ts';
 import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
 import { SimRandom } from '../../../fakes/simulation/sim-random.ts';
+import { sized } from '../../../tools/sizes.ts';
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 const EVERY_MS = 5000;
@@ -142,7 +143,7 @@ class Listener {
   }
 }
 
-it.each([1, 2])(
+it.each(sized([1], [1, 2]))(
   'seed %i: a day of disconnects loses no pod and doubles none',
   { timeout: 240_000 },
   async (seed) => {

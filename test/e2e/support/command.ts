@@ -1,0 +1,13 @@
+import { runProgram } from '../../../agent/cli/program.ts';
+import { RecordingIo } from '../../fakes/program/recording-io.ts';
+import { IS_FULL } from '../../tools/sizes.ts';
+import { type BinaryRun, nodeqos } from './binary.ts';
+
+/** For large tables of cases. Runs the bundle in a full run, and otherwise the same program in this process. */
+export async function runCommand(args: readonly string[]): Promise<BinaryRun> {
+  if (IS_FULL) return nodeqos(args);
+  const io = new RecordingIo();
+  const status = await runProgram(args, io);
+  const warnings = [...new Set(io.warnings)].map((warning) => `warning: ${warning}\n`);
+  return { status, stdout: io.stdout, stderr: warnings.join('') + io.stderr };
+}
