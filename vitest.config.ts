@@ -1,7 +1,7 @@
 import { configDefaults, defineConfig } from 'vitest/config';
 
 /** Machines with real kernels need the processors for themselves: they are a run of their own, `npm run test:kernel`. */
-const isKernelRun = process.env['NODEQOS_KERNEL'] === '1';
+const isKernelRun = process.env['NODEQOS_KERNEL'] !== undefined;
 /** So are the tests against a real API server, `npm run test:cluster`. */
 const isClusterRun = process.env['NODEQOS_CLUSTER'] === '1';
 const ownRun = isKernelRun ? 'kernel' : isClusterRun ? 'cluster' : undefined;
@@ -22,7 +22,15 @@ export default defineConfig({
     expect: { poll: { timeout: 30_000 } },
     reporters: [
       'default',
-      ['json', { outputFile: ownRun === undefined ? 'reports/tests.json' : `reports/${ownRun}-tests.json` }],
+      [
+        'json',
+        {
+          outputFile:
+            ownRun === undefined
+              ? 'reports/tests.json'
+              : `reports/${process.env['NODEQOS_KERNEL'] === 'uml' ? 'uml' : ownRun}-tests.json`,
+        },
+      ],
     ],
     coverage: { provider: 'v8', include: ['config/**', 'cgroup/**', 'agent/**'] },
   },

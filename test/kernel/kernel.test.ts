@@ -1,75 +1,57 @@
-import { rmSync } from 'node:fs';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { casesOfKernel, kernelCases } from './guest/cases.ts';
-import { Machine } from './machine/boot.ts';
-import { prepare } from './machine/prepare.ts';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { availableParallelism, tmpdir, totalmem } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, it } from 'vitest';
+import { KERNELS } from './guest/kernels.ts';
+import { lackOf } from './machine/run-tool.ts';
+import { batchesOf } from './runner/batches.ts';
+import { Pool } from './runner/pool.ts';
+import { prepareApp, withSourcePositions } from './runner/prepare.ts';
 
-const MEMORY_MIB = 1792;
-/** A machine that hangs is switched off; one that is slow because others use the processors is not. */
-const LONGEST_MS = 50 * 60_000;
+/** A test waits for its turn in the pool, which has timeouts of its own. */
+const NO_TIMEOUT = 0;
 
-/** A part of the names of the cases that are to be tried; all of them unless it is set. */
-const WANTED = process.env['NODEQOS_KERNEL_CASES'] ?? '';
+const kernels = KERNELS.filter((name) => new RegExp(process.env['NODEQOS_KERNEL'] ?? '').test(name));
+const wanted = batchesOf(kernels, new RegExp(process.env['NODEQOS_KERNEL_CASES'] ?? ''));
+const isEmulated = wanted.some(({ kernel }) => kernel.startsWith('qemu'));
 
-/** A part of the releases of the kernels that are to be booted; all of them unless it is set. */
-const RELEASES = new RegExp(process.env['NODEQOS_KERNEL_RELEASES'] ?? '');
+/** On User-mode Linux, cases spend much of their time waiting for ticks and grace periods. */
+const machinesPerCpu = isEmulated ? 1.5 : 3;
+const fitting = Math.min(availableParallelism() * machinesPerCpu, totalmem() / 2 ** 30 / 1.5, 12);
+const machines = Number(process.env['NODEQOS_KERNEL_MACHINES'] ?? Math.ceil(fitting));
 
-const all = kernelCases(WANTED);
-const prepared = await prepare(WANTED);
-const isHere = !('lack' in prepared);
-const booted = isHere ? prepared.kernels.filter(({ release }) => RELEASES.test(release)) : [];
-const kernels = booted.map((kernel, number) => ({
-  ...kernel,
-  cases: casesOfKernel(all, number, booted.length),
-}));
-if (!isHere && process.env['CI'] !== 'true') console.log(`skipped: cases on real kernels; ${prepared.lack}`);
+const emulator = isEmulated ? (['qemu-system-x86_64'] as const) : [];
+const lacks = { busybox: lackOf([...emulator, 'busybox']), systemd: lackOf([...emulator, 'mmdebstrap']) };
+const batches = wanted.filter(({ system }) => lacks[system] === undefined);
+const maySkip = process.env['CI'] !== 'true';
 
-describe.runIf(!isHere && process.env['CI'] === 'true')('machines with real kernels', () => {
-  it('can be built where nothing may be skipped', () => {
-    expect(prepared).not.toHaveProperty('lack');
+for (const [system, lack] of Object.entries(lacks))
+  if (lack !== undefined && maySkip) console.log(`skipped: the machines with ${system}; ${lack}`);
+
+let folder: string;
+let pool: Pool | undefined;
+
+beforeAll(async () => {
+  folder = mkdtempSync(join(tmpdir(), 'nodeqos-machines-'));
+  if (batches.length === 0) return;
+  await prepareApp(folder, batches);
+  pool = new Pool(batches, machines, folder);
+}, NO_TIMEOUT);
+
+afterAll(async () => {
+  await pool?.close();
+  rmSync(folder, { recursive: true, force: true });
+}, NO_TIMEOUT);
+
+for (const batch of wanted) {
+  const lack = lacks[batch.system];
+  describe.skipIf(lack !== undefined && maySkip)(`${batch.kernel} with ${batch.system}`, () => {
+    for (const [position, { name }] of batch.cases.entries())
+      it(name, { timeout: NO_TIMEOUT }, async () => {
+        if (lack !== undefined || pool === undefined) throw new Error(lack);
+        const { ms, notes, error } = await pool.result(batch, position);
+        console.log([`${(ms / 1000).toFixed(1)} s`, ...notes].map((note) => `  ${note}`).join('\n'));
+        if (error !== undefined) throw new Error(withSourcePositions(error, folder));
+      });
   });
-});
-
-/** One for each kernel, by its release. They run beside each other, whichever is asked first. */
-const machines = new Map<string, Machine>();
-
-beforeAll(() => {
-  if (!isHere) return;
-  const { root, app } = prepared;
-  const parts = { root, app, init: '/init', memoryMib: MEMORY_MIB, longestMs: LONGEST_MS };
-  for (const { image, release, cases } of kernels)
-    if (cases.size > 0) machines.set(release, new Machine({ ...parts, cases, kernel: image }));
-});
-
-afterAll(() => {
-  for (const machine of machines.values()) machine.off();
-  if (isHere) rmSync(prepared.folder, { recursive: true, force: true });
-});
-
-/** Where nothing can be booted, all of them are told as skipped. */
-const nowhere = [{ release: 'a real kernel', image: '', cases: casesOfKernel(all, 0, 1) }];
-
-describe.skipIf(!isHere).each(isHere ? kernels.filter(({ cases }) => cases.size > 0) : nowhere)(
-  'on Linux $release',
-  ({ release, cases }) => {
-    for (const name of cases.keys())
-      it(
-        name,
-        async () => {
-          const machine = machines.get(release);
-          if (machine === undefined) throw new Error('no machine was started for it');
-          await machine.passed(name);
-        },
-        LONGEST_MS,
-      );
-
-    it(
-      'all cases come to an end, and the machine switches itself off',
-      async () => {
-        // 1 is that of a machine in which a case failed, which is told by that case.
-        expect([0, 1]).toContain(await machines.get(release)?.exitStatus());
-      },
-      LONGEST_MS,
-    );
-  },
-);
+}

@@ -1,15 +1,13 @@
 // Plants deliberate faults in a copy of the sources, one at a time, and runs on a real kernel the cases that must notice each
 // (`npm run faults:kernel [WORD]`, WORD being a part of what a fault breaks). A fault that no case notices is a gap in them.
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 const SOURCES = ['agent', 'cgroup', 'config', 'test', 'systemd'];
 const FILES = ['build.js', 'package.json', 'tsconfig.json', 'vitest.config.ts'];
 const REPORT = 'reports/kernel-tests.json';
-/** One kernel is enough to see it; another one may be named. */
-const RELEASES = process.env.NODEQOS_KERNEL_RELEASES ?? '^6\\.1\\.';
 
 const root = process.cwd();
 const word = process.argv[2] ?? '';
@@ -23,8 +21,6 @@ process.on('exit', () => {
 });
 for (const source of [...SOURCES, ...FILES])
   cpSync(join(root, source), join(copy, source), { recursive: true });
-// Kernels and disks that were fetched and built are there as well.
-mkdirSync(join(root, 'node_modules/.cache'), { recursive: true });
 symlinkSync(join(root, 'node_modules'), join(copy, 'node_modules'));
 
 /** Boots a machine for some cases, with the sources as they are in the copy: how each case ended, by its name. */
@@ -36,9 +32,8 @@ function endsOf(cases) {
     encoding: 'utf8',
     env: {
       ...process.env,
-      NODEQOS_KERNEL: '1',
+      NODEQOS_KERNEL: 'uml|qemu',
       NODEQOS_KERNEL_CASES: cases,
-      NODEQOS_KERNEL_RELEASES: RELEASES,
       // A machine that cannot be built is a failure.
       CI: 'true',
     },

@@ -16,57 +16,31 @@ import { PROTECTION_CASES } from './cases/protection.ts';
 import { SECOND_LOOK_CASES } from './cases/recheck.ts';
 import { TREE_CASES } from './cases/tree.ts';
 import { WRITE_ORDER_CASES } from './cases/write-order.ts';
+import { BOTH_FULL_KERNELS, BOTH_LRUS, BOTH_VERSIONS, FULL_KERNEL, type KernelName } from './kernels.ts';
 import type { KernelCase } from './result.ts';
 
-/** Cases that show what nodeqos does, which is the same on each kernel, but for those that say otherwise. */
-function ofOneKernel(cases: readonly KernelCase[]): readonly KernelCase[] {
-  return cases.map((one) => ({ isOfOneKernel: true, ...one }));
+/** Gives these kernels to the cases that name none. */
+function on(kernels: readonly KernelName[], cases: readonly KernelCase[]): readonly KernelCase[] {
+  return cases.map((one) => ({ ...one, kernels: one.kernels ?? kernels }));
 }
 
-/** All that is tried on kernels, in this order: first what kernels do, and what depends on it. */
-const KERNEL_CASES: readonly KernelCase[] = [
-  ...LIMIT_FILE_CASES,
-  ...TREE_CASES,
-  ...FAKE_TREE_CASES,
+/** The cases of the busybox machine, roughly the longest first. None depends on another. */
+export const KERNEL_CASES: readonly KernelCase[] = [
+  ...PROMISE_CASES,
+  ...PRESSURE_CASES,
+  ...DISTURBED_EVICTION_CASES,
+  ...on(FULL_KERNEL, SECOND_LOOK_CASES),
+  ...NEGATIVE_CASES,
+  ...on(BOTH_VERSIONS, EVICTION_CASES),
+  ...PROMISE_EVICTION_CASES,
+  ...on(BOTH_LRUS, [...MEMORY_QOS_CASES, ...LAYOUT_CASES]),
   ...DOCTOR_CASES,
-  ...PROTECTION_CASES,
-  ...MEMORY_QOS_CASES,
-  ...LAYOUT_CASES,
-  ...EVICTION_CASES,
-  ...ofOneKernel([
-    ...APPLY_CASES,
-    ...WRITE_ORDER_CASES,
-    ...ANSWER_CASES,
-    ...PROMISE_CASES,
-    ...DISTURBED_EVICTION_CASES,
-    ...SECOND_LOOK_CASES,
-    ...NEGATIVE_CASES,
-    ...PRESSURE_CASES,
-    ...PROMISE_EVICTION_CASES,
-    ...AGENT_CASES,
-    ...OOM_CASES,
-  ]),
+  ...APPLY_CASES,
+  ...AGENT_CASES,
+  ...OOM_CASES,
+  ...WRITE_ORDER_CASES,
+  ...ANSWER_CASES,
+  ...on(BOTH_LRUS, [...PROTECTION_CASES, ...TREE_CASES]),
+  ...on(BOTH_VERSIONS, LIMIT_FILE_CASES),
+  ...on(BOTH_FULL_KERNELS, FAKE_TREE_CASES),
 ];
-
-/** Those with a text in their names, which is nothing for all of them. */
-export function kernelCases(wanted: string): readonly KernelCase[] {
-  return KERNEL_CASES.filter(({ name }) => new RegExp(wanted).test(name));
-}
-
-/**
- * The cases of one of several kernels, each with its place among all of them: what is of one kernel goes to each in turn, so
- * that the machines, which run beside each other, have the same to do.
- */
-export function casesOfKernel(
-  cases: readonly KernelCase[],
-  kernel: number,
-  kernels: number,
-): ReadonlyMap<string, number> {
-  const ofOne = cases.filter(({ isOfOneKernel }) => isOfOneKernel === true);
-  return new Map(
-    cases.flatMap((one, place) => {
-      const turn = ofOne.indexOf(one);
-      return turn === -1 || turn % kernels === kernel ? [[one.name, place] as const] : [];
-    }),
-  );
-}

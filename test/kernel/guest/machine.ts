@@ -1,7 +1,15 @@
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 
 export const MOUNT = '/sys/fs/cgroup';
 export const MIB = 1024 * 1024;
+
+/** Debian's User-mode Linux has none. */
+export const HAS_PSI = existsSync('/proc/pressure/memory');
+
+/** The agent's complaints, apart from the one that is right on a kernel without PSI. */
+export function unexpected(troubles: readonly string[]): readonly string[] {
+  return troubles.filter((trouble) => HAS_PSI || !trouble.includes('has no PSI'));
+}
 
 /** Where the tests themselves and what they start besides pods run, as on a node. */
 const SYSTEM = `${MOUNT}/system.slice`;
@@ -48,6 +56,6 @@ export async function until(isMet: () => boolean, what: string, longestMs = LONG
   const endMs = performance.now() + longestMs;
   while (!isMet()) {
     if (performance.now() > endMs) throw new Error(`not seen: ${what}`);
-    await sleep(50);
+    await sleep(100);
   }
 }

@@ -1,7 +1,7 @@
+import type { KernelName } from './kernels.ts';
+
 /** What the machine tells of one case, a line of JSON each. */
 export interface CaseResult {
-  readonly case: string;
-  readonly passed: boolean;
   readonly ms: number;
   /** What a person who reads the log may want to know: numbers that were measured, none of which is asserted. */
   readonly notes: readonly string[];
@@ -12,8 +12,8 @@ export interface CaseResult {
 /** One thing that holds on a real kernel, as a sentence, and how it is tried. */
 export interface KernelCase {
   readonly name: string;
-  /** Whether it shows what nodeqos does, which is the same everywhere, and not what a kernel does: one of them is enough. */
-  readonly isOfOneKernel?: boolean;
+  /** The kernels that it runs on; `FASTEST` by default. */
+  readonly kernels?: readonly KernelName[] | undefined;
   run(notes: Notes): Promise<void> | void;
 }
 

@@ -81,12 +81,12 @@ export class RunningAgent {
   async state(isMet: (state: AgentState) => boolean, what: string): Promise<AgentState> {
     const endMs = performance.now() + LONGEST_WAIT_MS;
     for (;;) {
-      const text = await this.#ask().catch(() => undefined);
+      const text = existsSync(this.#socket) ? await this.#ask().catch(() => undefined) : undefined;
       const state = text === undefined ? undefined : (JSON.parse(text) as AgentState);
       if (state !== undefined && isMet(state)) return state;
       if (performance.now() > endMs || !this.isRunning)
         throw new Error(this.#unseen(`${what}; last: ${text ?? 'no answer'}`));
-      await sleep(100);
+      await sleep(300);
     }
   }
 

@@ -13,6 +13,7 @@ import {
 import { MOUNT, readCgroup, until, writeCgroup } from './machine.ts';
 import { type Driver, type TestPod, type TestPodOptions, testPod, tiers } from './pod.ts';
 import { RunningAgent } from './running-agent.ts';
+import { removeFiles } from './workload.ts';
 
 const BUNDLE = '/app/nodeqos.mjs';
 const CHUNKS = '/app/nodeqos-chunks';
@@ -142,8 +143,7 @@ export class TestNode {
     await this.killAgents();
     if (existsSync(`${MOUNT}/${this.kubepods}`)) await removeCgroup(this.kubepods);
     rmSync(this.folder, { recursive: true, force: true });
-    writeFileSync('/proc/sys/vm/drop_caches', '3');
-    for (const file of readdirSync('/data')) rmSync(`/data/${file}`, { recursive: true, force: true });
+    removeFiles();
   }
 
   get #configuration(): readonly string[] {

@@ -1,17 +1,31 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { truncateSync, writeFileSync } from 'node:fs';
+import { readdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { MIB, MOUNT, numberIn, until } from './machine.ts';
 
 /** Joins a cgroup before it becomes what it is to be, so that all of its memory is charged there. */
 const JOIN = 'echo $$ >"$1/cgroup.procs"; echo 500 >/proc/self/oom_score_adj; shift; exec "$@"';
 
-/** Takes as many MiB more as each line says, and says when it has them; one process, without children. */
-const HOG = `BEGIN { mib = "x"; while (length(mib) < ${MIB}) mib = mib mib; print "ready"; fflush() }
-{ for (k = 0; k < $1; k++) held[n++] = mib n; print "has " n; fflush() }`;
+/**
+ * For each line `MIB PAUSE_SECONDS` takes that much more, pausing after each MiB, and says when it has it; one process, without
+ * children. It calls mmap (9) with MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE, which is ten times as fast in these machines as
+ * touching each page. The steps are small because memory.high throttles when a system call returns.
+ */
+const HOG = `$| = 1; print "ready\\n";
+while (<STDIN>) {
+  ($mib, $pause) = split;
+  for (1 .. $mib) {
+    for (1 .. 4) { syscall(9, 0, ${MIB / 4}, 3, 0x8022, -1, 0) != -1 or die "mmap: $!" }
+    select(undef, undef, undef, $pause) if $pause;
+  }
+  $held += $mib; print "has $held\\n";
+}`;
+
+/** Slow enough that the agent does not cut a grace period short for fear that memory runs out. */
+const LEAK_MIB_PER_SECOND = 40;
 
 /** A first process that says that it was asked to end, and ends then with its child. */
-const POLITE = 'trap "echo asked; kill \$!; wait; exit 0" TERM; exec 3<&0; awk "$0" <&3 & wait; wait';
+const POLITE = 'trap "echo asked; kill \$!; wait; exit 0" TERM; exec 3<&0; perl -e "$0" <&3 & wait; wait';
 
 /** Forks for as long as it runs, and goes on where it cannot. */
 const BOMB = 'BEGIN { while (1) system("sleep 1000 &") }';
@@ -46,14 +60,14 @@ export class Workload {
   }
 
   /** Orders memory, and does not wait until it is there. */
-  order(mib: number): void {
+  order(mib: number, mibPerSecond = LEAK_MIB_PER_SECOND): void {
     this.#hasMib += mib;
-    this.child.stdin?.write(`${mib}\n`);
+    this.child.stdin?.write(`${mib} ${1 / mibPerSecond}\n`);
   }
 
   /** Takes memory and waits until it is there. */
   async grow(mib: number): Promise<void> {
-    this.order(mib);
+    this.order(mib, Number.POSITIVE_INFINITY);
     const all = `has ${this.#hasMib}\n`;
     await until(() => this.says(all) || !this.isRunning, `a process that ${all.trim()} MiB`);
     if (!this.isRunning)
@@ -67,12 +81,12 @@ export class Workload {
 
 /** A process that holds memory of its own, and takes more when it is told. */
 export async function hog(cgroup: string, mib: number): Promise<Workload> {
-  return await startedHog(new Workload(cgroup, ['awk', HOG]), mib);
+  return await startedHog(new Workload(cgroup, ['perl', '-e', HOG]), mib);
 }
 
 /** The same, deaf to SIGTERM. */
 export async function deafHog(cgroup: string, mib: number): Promise<Workload> {
-  const command = ['sh', '-c', 'trap "" TERM; exec "$@"', 'sh', 'awk', HOG];
+  const command = ['sh', '-c', 'trap "" TERM; exec "$@"', 'sh', 'perl', '-e', HOG];
   return await startedHog(new Workload(cgroup, command), mib);
 }
 
@@ -101,6 +115,11 @@ function sparseFile(mib: number): string {
   writeFileSync(path, '');
   truncateSync(path, mib * MIB);
   return path;
+}
+
+/** Removes the files that were read, and their page cache with them. */
+export function removeFiles(): void {
+  for (const file of readdirSync('/data')) rmSync(`/data/${file}`, { recursive: true, force: true });
 }
 
 /** A process that fills page cache that is charged to a cgroup. */

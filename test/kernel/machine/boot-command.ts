@@ -5,6 +5,7 @@ import type { BootCommand } from './guest-process.ts';
 
 /** What a machine is made of. */
 export interface Hardware {
+  /** See `kernelFolder`. */
   readonly kernel: string;
   /** The root disk, which is never written: changes last for one boot. */
   readonly root: string;
@@ -29,7 +30,8 @@ export function umlCommand(
   return {
     argv: [
       ...['taskset', '--cpu-list', String(cpus[slot % cpus.length])],
-      ...[kernel, `mem=${memoryMib}M`, `uml_dir=${folder}`, 'umid=uml'],
+      ...['env', `--chdir=${kernel}`, `LD_LIBRARY_PATH=${kernel}/lib`],
+      ...['./linux', `guest.modules=${kernel}/modules`, `mem=${memoryMib}M`, `uml_dir=${folder}`, 'umid=uml'],
       ...[`ubd0=${join(folder, 'root.cow')},${root}`, `ubd1r=${app}`],
       ...['con=null', 'ssl=null', 'ssl0=null,fd:1', 'ssl1=fd:3'],
       ...COMMON_ARGS,
@@ -55,4 +57,32 @@ function canHoldMemory(mountPoint: string, memoryMib: number): boolean {
   if (mount === undefined || mount.includes('noexec')) return false;
   const { bavail, bsize } = statfsSync(mountPoint);
   return bavail * bsize > 2 * memoryMib * 2 ** 20;
+}
+
+/** Without cmpxchg16b: emulated, it loses the guest's flags now and then, and newer kernels use it in their allocator. */
+const EMULATED_CPU = 'qemu64,-cx16';
+
+/** Emulation is much faster without page table isolation, and with programs at fixed addresses, which are translated once. */
+const QEMU_ARGS = ['psi=1', 'panic=-1', 'mitigations=off', 'norandmaps', 'cryptomgr.notests'];
+
+/** Boots a kernel on one emulated CPU. KVM is not used, because /dev/kvm can exist and hang. */
+export function qemuCommand({ kernel, root, app, memoryMib, kernelArgs }: Hardware): BootCommand {
+  const disk = (id: number, file: string, how: string): readonly string[] => [
+    ...['-drive', `file=${file},if=none,id=d${id},format=raw,cache=unsafe,${how}`],
+    ...['-device', `nvme-ns,drive=d${id},bus=n0,nsid=${id}`],
+  ];
+  return {
+    argv: [
+      ...['qemu-system-x86_64', '-accel', 'tcg,tb-size=512', '-cpu', EMULATED_CPU, '-m', String(memoryMib)],
+      ...['-display', 'none', '-nodefaults', '-no-reboot', '-monitor', 'none'],
+      ...['-serial', 'stdio', '-chardev', 'socket,id=host,fd=3', '-serial', 'chardev:host'],
+      ...[
+        '-kernel',
+        join(kernel, 'linux'),
+        '-append',
+        [...COMMON_ARGS, ...QEMU_ARGS, ...kernelArgs].join(' '),
+      ],
+      ...['-device', 'nvme,id=n0,serial=vm', ...disk(1, root, 'snapshot=on'), ...disk(2, app, 'readonly=on')],
+    ],
+  };
 }

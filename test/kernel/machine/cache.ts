@@ -48,9 +48,16 @@ export async function cached(
   return folder;
 }
 
+/** Node.js is 100 MB, and asked for at every boot. */
+const fileHashes = new Map<string, string>();
+
 /** A hash of a file, or of the names and contents of everything in a folder. */
 export function contentHash(path: string): string {
-  if (!statSync(path).isDirectory()) return hashOf(readFileSync(path));
+  if (!statSync(path).isDirectory()) {
+    const hash = fileHashes.get(path) ?? hashOf(readFileSync(path));
+    fileHashes.set(path, hash);
+    return hash;
+  }
   const names = readdirSync(path).sort();
   return hashOf(JSON.stringify(names.map((name) => [name, contentHash(join(path, name))])));
 }

@@ -1,9 +1,9 @@
 import { copyFileSync, cpSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { debianSource } from '../../../systemd/image/mirror.ts';
+import { copyLibraries } from './busybox-root.ts';
 import { cached, contentHash } from './cache.ts';
 import { makeRootDisk } from './disk-image.ts';
-import { copyLibraries } from './root-image.ts';
 import { runTool } from './run-tool.ts';
 
 /** What is put over the installed system, as it is to lie there. */
@@ -17,7 +17,7 @@ const PACKAGES = [
   ...['kmod', 'iproute2', 'procps', 'curl', 'apparmor', 'crun', 'containernetworking-plugins'],
 ];
 
-/** What no machine of tests needs, and an emulated processor needs long for. */
+/** Units that would only slow the boot down. */
 const MASKED_UNITS = [
   ...[
     'apt-daily-upgrade.timer',
@@ -55,6 +55,8 @@ const SPARE_MIB = 3072;
 const LEFT_OUT = [
   ...['var/cache/apt', 'var/lib/apt/lists', 'usr/share/zoneinfo', 'usr/lib/x86_64-linux-gnu/gconv'],
   ...['usr/bin/containerd-shim', 'usr/bin/containerd-shim-runc-v1', 'usr/bin/containerd-stress'],
+  // They would take most of the time of a daemon-reload.
+  'usr/lib/systemd/system-generators',
 ];
 
 /** The root disk with Debian, systemd, D-Bus, polkit, containerd and this Node.js. Building it takes a Debian mirror and root. */
@@ -62,7 +64,6 @@ export async function debianRoot(): Promise<string> {
   const settings = [SUITE, PACKAGES, MASKED_UNITS, LATER_UNITS, LEFT_OUT, SPARE_MIB];
   const inputs = [settings, contentHash(OVERLAY), contentHash(process.execPath)];
   const folder = await cached('debian-root', inputs, async (into) => {
-    if (process.getuid?.() !== 0) throw new Error('the disk with systemd can only be built by root');
     const root = join(into, 'root');
     mkdirSync(root);
     await runTool('tar', ['--extract', '--numeric-owner', '--file', await debianArchive(), '-C', root]);

@@ -1,96 +1,89 @@
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { debianSource } from '../../../systemd/image/mirror.ts';
+import type { KernelName } from '../guest/kernels.ts';
+import { cached } from './cache.ts';
 import { runTool } from './run-tool.ts';
 
-/** A kernel to boot: its image, and the name of the package that it is from. */
-export interface Kernel {
-  readonly image: string;
-  readonly release: string;
+/** Where the kernels come from. They are unpacked, never installed or built. */
+const SOURCES = {
+  'uml-6.1': { suite: 'bookworm', unpack: unpackUml },
+  'uml-6.12': { suite: 'trixie', unpack: unpackUml },
+  'qemu-6.1': { suite: 'bookworm', unpack: unpackCloudKernel },
+  'qemu-6.12': { suite: 'trixie', unpack: unpackCloudKernel },
+} as const;
+
+/** The folder of a kernel, downloaded once. It holds `linux`, and for User-mode Linux also `modules` and `lib`. */
+export async function kernelFolder(name: KernelName): Promise<string> {
+  const { suite, unpack } = SOURCES[name];
+  return await cached(name, suite, async (into) => {
+    const archive = await Archive.open(suite, join(into, 'apt'));
+    await unpack(archive, into);
+    rmSync(join(into, 'apt'), { recursive: true });
+  });
 }
 
-/** A kernel that is wanted, and the suites of Debian that may have it, the best first. */
-export interface WantedKernel {
-  readonly name: string;
-  readonly suites: readonly string[];
+/** Debian's cloud kernels have NVMe and ext4 built in, so they boot without an initrd. */
+async function unpackCloudKernel(archive: Archive, into: string): Promise<void> {
+  const depends = await archive.run('apt-cache', 'depends', 'linux-image-cloud-amd64');
+  const release = /Depends: linux-image-(\S+)/.exec(depends)?.[1];
+  if (release === undefined) throw new Error(`no kernel is among these packages: ${depends}`);
+  const files = await archive.extract(`linux-image-${release}`);
+  renameSync(join(files, `boot/vmlinuz-${release}`), join(into, 'linux'));
 }
+
+const LOADER = 'ld-linux-x86-64.so.2';
 
 /**
- * Debian's kernels for clouds: what a disk on NVMe with ext4 needs is built in, so that they boot without an initrd and
- * without modules. The second one is of backports; where those have gone, that of a later Debian stands in for it.
+ * User-mode Linux is a program, and may need a newer C library than the host has, so it gets that of its own suite. It cannot
+ * be started through the loader, which moves its heap; instead its loader's path is made relative to the working directory.
  */
-export const WANTED_KERNELS: readonly [WantedKernel, ...WantedKernel[]] = [
-  { name: 'the kernel of bookworm', suites: ['bookworm'] },
-  { name: 'the kernel of its backports', suites: ['bookworm-backports', 'trixie', 'forky'] },
-];
-
-const PACKAGE = 'linux-image-cloud-amd64';
-
-/** Gives a kernel from the cache, or fetches and unpacks it there; it is never installed. Rejects where it cannot be had. */
-export async function kernelOf({ suites }: WantedKernel, cache: string): Promise<Kernel> {
-  const cached = suites.map((suite) => cachedKernel(join(cache, `kernel-${suite}`))).find(Boolean);
-  if (cached !== undefined) return cached;
-  const lacks: string[] = [];
-  for (const suite of suites) {
-    try {
-      return await fetchKernel(suite, join(cache, `kernel-${suite}`));
-    } catch (error) {
-      lacks.push(error instanceof Error ? error.message : String(error));
-    }
-  }
-  throw new Error(lacks.join('\n'));
+async function unpackUml(archive: Archive, into: string): Promise<void> {
+  const files = await archive.extract('user-mode-linux', 'libc6');
+  const hasMergedUsr = !readdirSync(files).includes('lib');
+  renameSync(join(files, hasMergedUsr ? 'usr' : '', 'lib/x86_64-linux-gnu'), join(into, 'lib'));
+  renameSync(join(files, 'usr/lib/uml/modules'), join(into, 'modules'));
+  const program = readFileSync(join(files, 'usr/bin/linux.uml'));
+  program.write(`.//lib/${LOADER}`, program.indexOf(`/lib64/${LOADER}`));
+  writeFileSync(join(into, 'linux'), program, { mode: 0o755 });
 }
 
-function cachedKernel(folder: string): Kernel | undefined {
-  const name = existsSync(folder) ? readdirSync(folder).find(isKernel) : undefined;
-  return name === undefined
-    ? undefined
-    : { image: join(folder, name), release: name.slice('vmlinuz-'.length) };
-}
+/** A suite of Debian, with package lists and downloads in a folder of their own: those of the host are left alone. */
+class Archive {
+  readonly #folder: string;
 
-function isKernel(name: string): boolean {
-  return name.startsWith('vmlinuz-');
-}
-
-/** Lists of packages, sources and downloads of apt in a folder of their own: the machine's are left as they are. */
-async function fetchKernel(suite: string, into: string): Promise<Kernel> {
-  const folder = mkdtempSync(join(tmpdir(), 'nodeqos-kernel-'));
-  try {
-    for (const name of ['lists/partial', 'cache/archives/partial', 'unpacked'])
+  static async open(suite: string, folder: string): Promise<Archive> {
+    for (const name of ['lists/partial', 'cache/archives/partial'])
       mkdirSync(join(folder, name), { recursive: true });
     writeFileSync(join(folder, 'sources.list'), `${debianSource(suite)}\n`);
+    const archive = new Archive(folder);
+    await archive.run('apt-get', '-qq', '--error-on=any', 'update');
+    return archive;
+  }
+
+  private constructor(folder: string) {
+    this.#folder = folder;
+  }
+
+  async run(tool: 'apt-get' | 'apt-cache', ...args: readonly string[]): Promise<string> {
     const settings = [
-      `Dir::Etc::SourceList=${folder}/sources.list`,
+      `Dir::Etc::SourceList=${this.#folder}/sources.list`,
       'Dir::Etc::SourceParts=-',
-      `Dir::State::Lists=${folder}/lists`,
-      `Dir::Cache=${folder}/cache`,
+      `Dir::State::Lists=${this.#folder}/lists`,
+      'Dir::State::Status=/dev/null',
+      `Dir::Cache=${this.#folder}/cache`,
       'Acquire::Languages=none',
       'APT::Sandbox::User=root',
     ].flatMap((setting) => ['-o', setting]);
-    await runTool('apt-get', [...settings, '-qq', '--error-on=any', 'update']);
-    const depends = await runTool('apt-cache', [...settings, 'depends', PACKAGE]);
-    const name = /Depends: (linux-image-\S+)/.exec(depends)?.[1];
-    if (name === undefined) throw new Error(`${suite} has no ${PACKAGE}`);
-    await runTool('apt-get', [...settings, '-qq', 'download', name], { cwd: folder });
-    return await unpack(folder, name, into);
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
+    return await runTool(tool, [...settings, ...args], { cwd: this.#folder });
   }
-}
 
-async function unpack(folder: string, name: string, into: string): Promise<Kernel> {
-  const archive = readdirSync(folder).find((file) => file.startsWith(`${name}_`));
-  if (archive === undefined) throw new Error(`apt-get downloaded no ${name}`);
-  await runTool('dpkg-deb', ['--extract', join(folder, archive), join(folder, 'unpacked')]);
-  const boot = join(folder, 'unpacked/boot');
-  const image = readdirSync(boot).find(isKernel);
-  if (image === undefined) throw new Error(`${archive} holds no kernel`);
-  const half = `${into}.half-${process.pid}`;
-  mkdirSync(half, { recursive: true });
-  await runTool('cp', [join(boot, image), half]);
-  // Somebody else may have fetched it meanwhile: theirs is as good.
-  if (existsSync(into)) rmSync(half, { recursive: true });
-  else renameSync(half, into);
-  return { image: join(into, image), release: image.slice('vmlinuz-'.length) };
+  /** Downloads packages, and gives the folder with their files. */
+  async extract(...packages: readonly string[]): Promise<string> {
+    await this.run('apt-get', '-qq', 'download', ...packages);
+    const files = join(this.#folder, 'files');
+    for (const name of readdirSync(this.#folder).filter((one) => one.endsWith('.deb')))
+      await runTool('dpkg-deb', ['--extract', join(this.#folder, name), files]);
+    return files;
+  }
 }

@@ -5,9 +5,12 @@ import { makeAppDisk } from './app-disk.ts';
 import { umlCommand } from './boot-command.ts';
 import { debianRoot } from './debian-root.ts';
 import { GuestProcess, KernelFailure, retryingKernelFailures } from './guest-process.ts';
-import { lackOf } from './prepare.ts';
+import { kernelFolder } from './kernels.ts';
+import { lackOf } from './run-tool.ts';
 
 export interface MachineOptions {
+  /** 6.12 starts processes faster. */
+  readonly linux?: '6.1' | '6.12';
   readonly memoryMib?: number;
   /** Files and folders of the host to copy into /app, beside the bundle. */
   readonly files?: readonly string[];
@@ -37,11 +40,7 @@ export class Machine {
 
   /** What has to be installed before a machine can boot here; undefined if nothing. */
   static lack(): string | undefined {
-    return lackOf([
-      ['linux.uml', 'user-mode-linux'],
-      ['mke2fs', 'e2fsprogs'],
-      ['mmdebstrap', 'mmdebstrap'],
-    ]);
+    return lackOf(['mmdebstrap']);
   }
 
   /** Boots a machine for `act` and stops it afterwards. If its kernel hangs or panics, `act` starts over on a new one. */
@@ -63,24 +62,22 @@ export class Machine {
   }
 
   static async #boot({
+    linux = '6.1',
     memoryMib = 1024,
     files = [],
     mounts = {},
     kernelArgs = [],
   }: MachineOptions): Promise<Machine> {
-    const root = await debianRoot();
+    const [root, kernel] = await Promise.all([debianRoot(), kernelFolder(`uml-${linux}`)]);
     const folder = mkdtempSync(join(tmpdir(), 'nodeqos-machine-'));
     let guest: GuestProcess | undefined;
     try {
       const app = join(folder, 'app.img');
       await makeAppDisk(app, files);
       mkdirSync(join(folder, 'host/.jobs'), { recursive: true });
-      const args = [`guest.shared=${folder}/host`, 'guest.modules=/usr/lib/uml/modules', ...kernelArgs];
+      const args = [`guest.shared=${folder}/host`, ...kernelArgs];
       nextSlot += 1;
-      const command = umlCommand(
-        { kernel: 'linux.uml', root, app, memoryMib, kernelArgs: args, folder },
-        nextSlot,
-      );
+      const command = umlCommand({ kernel, root, app, memoryMib, kernelArgs: args, folder }, nextSlot);
       guest = await GuestProcess.boot(command, join(folder, 'console.log'));
       const machine = new Machine(folder, guest);
       for (const [point, source] of Object.entries(mounts))

@@ -1,6 +1,7 @@
 import { execFile } from 'node:child_process';
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
+import { debianSource } from '../../../systemd/image/mirror.ts';
 
 /** Where tools lie that a plain user's PATH leaves out. */
 const SYSTEM_FOLDERS = ['/usr/sbin', '/sbin'];
@@ -39,4 +40,29 @@ export async function runTool(
       else reject(new Error(`${command} ${args.join(' ')}: ${stderr.trim() || error.message}`));
     });
   });
+}
+
+/** The tools that machines are built and run with, and Debian's packages of them. */
+const PACKAGES = {
+  mke2fs: 'e2fsprogs',
+  busybox: 'busybox-static',
+  mmdebstrap: 'mmdebstrap',
+  'qemu-system-x86_64': 'qemu-system-x86',
+} as const;
+
+/** Why a machine that takes these tools cannot run here; undefined if it can. */
+export function lackOf(tools: readonly (keyof typeof PACKAGES)[]): string | undefined {
+  if (process.platform !== 'linux' || process.arch !== 'x64' || findTool('apt-get') === undefined)
+    return 'they need Debian on x86_64';
+  try {
+    debianSource('stable');
+  } catch (error) {
+    return error instanceof Error ? error.message : String(error);
+  }
+  const missing = (['mke2fs', ...tools] as const).filter((tool) => findTool(tool) === undefined);
+  if (missing.length > 0)
+    return `apt-get install ${missing.map((tool) => PACKAGES[tool]).join(' ')} to run them`;
+  return tools.includes('mmdebstrap') && process.getuid?.() !== 0
+    ? 'only root can build their disk'
+    : undefined;
 }

@@ -184,7 +184,7 @@ export class ImageContainer {
       if (state !== undefined && isMet(state)) return state;
       if (performance.now() > endMs || (await this.exitCode()) !== undefined)
         throw new Error(`not seen: ${what}; last: ${text ?? 'no answer'}\n${this.said}`);
-      await sleep(200);
+      await sleep(1500);
     }
   }
 
@@ -216,7 +216,7 @@ export class ImageContainer {
       const code = await this.exitCode();
       if (code !== undefined) return code;
       if (performance.now() > endMs) throw new Error(`it does not end\n${this.said}`);
-      await sleep(200);
+      await sleep(1500);
     }
   }
 

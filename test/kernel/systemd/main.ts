@@ -1,12 +1,9 @@
-// Runs as a service of the machine with systemd: every case, one after the other, a line of JSON for each to the host.
+// Runs as a service of the machine with systemd.
 
-import { runCases } from '../guest/cases/run.ts';
 import type { KernelCase } from '../guest/result.ts';
-import { systemdCases } from './cases.ts';
+import { serveCases } from '../guest/serve-cases.ts';
+import { SYSTEMD_GROUPS } from './cases.ts';
 import { run } from './commands.ts';
-
-/** Put in when the cases are bundled: a part of their names, or nothing for all of them. */
-declare const WANTED_CASES: string;
 
 const JOURNAL_LINES = '60';
 
@@ -28,4 +25,4 @@ function withJournal(one: KernelCase): KernelCase {
   };
 }
 
-process.exit((await runCases(systemdCases(WANTED_CASES).map(withJournal))) ? 0 : 1);
+await serveCases(SYSTEMD_GROUPS.flat().map(withJournal));

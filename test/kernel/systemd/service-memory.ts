@@ -2,9 +2,10 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { MOUNT } from '../guest/machine.ts';
 import type { Notes } from '../guest/result.ts';
+import { hog } from '../guest/workload.ts';
 import { systemctl } from './commands.ts';
 import { memoryMib, OWN_CGROUP, type Service, SLICE } from './service.ts';
-import { crossThreshold, hogIn, nearThreshold } from './service-shortage.ts';
+import { crossThreshold, nearThreshold } from './service-shortage.ts';
 
 /** More than the machine has. */
 const ALL_MEMORY_MIB = 2048;
@@ -22,8 +23,8 @@ export async function outlivesTheOomKiller(service: Service, notes: Notes): Prom
   const pid = await service.pid();
   const { NRestarts } = await service.show('NRestarts');
   const kills = oomKills();
-  const leaking = await hogIn(leak.container, 1);
-  leaking.order(ALL_MEMORY_MIB);
+  const leaking = await hog(leak.container, 1);
+  leaking.order(ALL_MEMORY_MIB, Number.POSITIVE_INFINITY);
   await leaking.ended();
   assert.equal(leaking.endedBy, 'SIGKILL');
   notes(`killed by the kernel: ${oomKills() - kills}`);
@@ -31,7 +32,7 @@ export async function outlivesTheOomKiller(service: Service, notes: Notes): Prom
   assert.equal(await service.pid(), pid, 'it is another process');
   assert.deepEqual(await service.show('NRestarts'), { NRestarts });
   // It is as good as before: the next shortage it ends itself.
-  const taken = await hogIn(batch.container, 16);
+  const taken = await hog(batch.container, 16);
   await nearThreshold(service, { mode: 'enforce' });
   await crossThreshold(service, taken);
   const [eviction] = await service.recorded('eviction');
@@ -63,7 +64,7 @@ export async function keepsItsPages(service: Service, notes: Notes): Promise<voi
   assert.ok(leftMib < beforeMib * 0.7, 'it would not have been taken anyway, so this shows nothing');
 }
 
-/** Reclaim of the whole machine, which heeds protection as a shortage does (on Linux 6.1). */
+/** Reclaim of the whole machine, which heeds protection as a shortage does (without the multi-generational LRU). */
 function reclaimAll(): void {
   for (let round = 0; round < RECLAIMS; round += 1) {
     try {

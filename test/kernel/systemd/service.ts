@@ -150,7 +150,7 @@ export class Service {
       const { StatusText = '' } = await this.show('StatusText');
       if (wanted.test(StatusText)) return;
       if (performance.now() > endMs) throw new Error(`not said: ${wanted}; last: ${StatusText}`);
-      await sleep(200);
+      await sleep(1000);
     }
   }
 
@@ -165,7 +165,7 @@ export class Service {
       const { MainPID, ActiveState } = await this.show('MainPID', 'ActiveState');
       if (ActiveState === 'active' && MainPID !== '0' && MainPID !== String(before)) return Number(MainPID);
       if (performance.now() > endMs) throw new Error(`not started again: ${ActiveState} ${MainPID}`);
-      await sleep(200);
+      await sleep(1000);
     }
   }
 
@@ -176,7 +176,7 @@ export class Service {
       const state = text === undefined ? undefined : (JSON.parse(text) as ServiceState);
       if (state !== undefined && isMet(state)) return state;
       if (performance.now() > endMs) throw new Error(`not seen: ${what}; last: ${text ?? 'no answer'}`);
-      await sleep(100);
+      await sleep(300);
     }
   }
 
@@ -245,7 +245,7 @@ async function installOnce(): Promise<void> {
   const names = readdirSync('/app').filter((name) => name.startsWith('nodeqos_') && name.endsWith('.deb'));
   const name = names.sort().at(-1);
   assert.ok(name !== undefined, 'no package lies beside the cases');
-  await succeed('dpkg', '--install', `/app/${name}`);
+  await succeed('dpkg', '--force-unsafe-io', '--install', `/app/${name}`);
 }
 
 function auditLines(): readonly string[] {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
-import { MIB, readCgroup, writeCgroup } from '../machine.ts';
+import { BOTH_LRUS } from '../kernels.ts';
+import { HAS_PSI, MIB, readCgroup, writeCgroup } from '../machine.ts';
 import { withoutGenerations } from '../reclaim.ts';
 import type { KernelCase, Notes } from '../result.ts';
 import { makePod, onNode, removeCgroup, type TestNode } from '../test-node.ts';
@@ -24,7 +25,7 @@ async function readerIsNoHog(node: TestNode, notes: Notes): Promise<void> {
   const honestMib = status.memAvailableBytes / MIB;
   notes(`memory.available ${Math.round(available / MIB)} MiB, MemAvailable ${Math.round(honestMib)} MiB`);
   assert.ok(honestMib - available / MIB > 100, 'both numbers are the same');
-  assert.notEqual(status.psi, null);
+  assert.equal(status.psi !== null, HAS_PSI);
 }
 
 interface PlanDocument {
@@ -89,7 +90,7 @@ export const ANSWER_CASES: readonly KernelCase[] = [
   {
     name: "status shows the kubelet's number and the honest one side by side where page cache is read again and again",
     // Newer kernels keep such pages on another list.
-    isOfOneKernel: false,
+    kernels: BOTH_LRUS,
     run: (notes) => withoutGenerations(() => onNode((node) => readerIsNoHog(node, notes))),
   },
   {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { whileHeldAtWrite } from '../held-at-write.ts';
+import { FULL_KERNEL } from '../kernels.ts';
 import { readCgroup, writeCgroup } from '../machine.ts';
 import type { Driver, TestPod } from '../pod.ts';
 import type { KernelCase } from '../result.ts';
@@ -145,6 +146,7 @@ export const APPLY_CASES: readonly KernelCase[] = [
   applied('cgroupfs'),
   {
     name: 'a pod whose cgroup is made anew between the look and the write is not written to',
+    kernels: FULL_KERNEL,
     run: () => onNode(remadeBeforeTheWrite),
   },
   {

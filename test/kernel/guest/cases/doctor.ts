@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { BOTH_FULL_KERNELS } from '../kernels.ts';
 import { writeCgroup } from '../machine.ts';
 import type { KernelCase, Notes } from '../result.ts';
 import { onNode, type TestNode } from '../test-node.ts';
@@ -68,11 +69,11 @@ async function valuesToldApart(node: TestNode): Promise<void> {
 export const DOCTOR_CASES: readonly KernelCase[] = [
   {
     name: 'doctor recognises all that the kernel offers, and writes nothing to find it out',
+    kernels: BOTH_FULL_KERNELS,
     run: (notes) => onNode((node) => offered(node, notes)),
   },
   {
     name: 'doctor tells values of nodeqos from those of others',
-    isOfOneKernel: true,
     run: () => onNode(valuesToldApart),
   },
 ];

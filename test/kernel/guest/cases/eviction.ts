@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync } from 'node:fs';
-import { counter, MIB, MOUNT, numberIn, readCgroup, sleep, until, writeCgroup } from '../machine.ts';
+import { counter, HAS_PSI, MIB, MOUNT, numberIn, readCgroup, sleep, until, writeCgroup } from '../machine.ts';
 import type { KernelCase, Notes } from '../result.ts';
 import { graceOver, populated, Shortage, shop, WATCH_MS } from '../shortage.ts';
 import { makePod, onNode, removeCgroup, type TestNode } from '../test-node.ts';
@@ -12,7 +12,7 @@ async function rightOneDies(node: TestNode, notes: Notes): Promise<void> {
   const shortage = await Shortage.near(node, { isSoft: true });
   const { agent } = shortage;
   const state = await agent.state(() => true, 'a state');
-  assert.equal(state.agent['psiTrigger'], true, `no trigger: ${state.troubles.join('; ')}`);
+  assert.equal(state.agent['psiTrigger'], HAS_PSI, `no trigger: ${state.troubles.join('; ')}`);
   const evicting = await shortage.cross(batchProcess);
   assert.equal(evicting['name'], 'batch');
   const { reactionMs, tookMs } = await shortage.gone();

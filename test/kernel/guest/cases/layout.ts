@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { BOTH_FULL_KERNELS } from '../kernels.ts';
 import { counter, MIB, numberIn, readCgroup, until, writeCgroup } from '../machine.ts';
 import type { TestPod } from '../pod.ts';
 import { reclaimIn, withoutGenerations } from '../reclaim.ts';
@@ -111,7 +112,7 @@ async function highOfNothing(node: TestNode): Promise<void> {
 
 type Test = (node: TestNode, notes: Notes) => Promise<void>;
 
-const CASES: readonly (readonly [name: string, test: Test])[] = [
+const CASES: readonly (readonly [name: string, test: Test, kernels?: KernelCase['kernels']])[] = [
   ['memory.low of root and tier: BestEffort is drained before Burstable gives anything', softTier],
   [
     'protection kubelet: where the container is full before its pod, min == max ends well',
@@ -121,12 +122,18 @@ const CASES: readonly (readonly [name: string, test: Test])[] = [
   [
     'memory.high above a container that is protected whole holds back for ever, and kills nobody',
     highOverMin,
+    BOTH_FULL_KERNELS,
   ],
   ["a cgroup's own min does not keep its own memory.high from being heeded", highOverOwnMin],
-  ['under a memory.high of 0 a process crawls without swap, and goes on when it is raised', highOfNothing],
+  [
+    'under a memory.high of 0 a process crawls without swap, and goes on when it is raised',
+    highOfNothing,
+    BOTH_FULL_KERNELS,
+  ],
 ];
 
-export const LAYOUT_CASES: readonly KernelCase[] = CASES.map(([name, test]) => ({
+export const LAYOUT_CASES: readonly KernelCase[] = CASES.map(([name, test, kernels]) => ({
   name,
+  kernels,
   run: (notes) => onNode((node) => test(node, notes)),
 }));

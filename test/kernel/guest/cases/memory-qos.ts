@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { counter, MIB, numberIn, readCgroup, sleep, until, writeCgroup } from '../machine.ts';
+import { counter, HAS_PSI, MIB, numberIn, readCgroup, sleep, until, writeCgroup } from '../machine.ts';
 import type { TestPod } from '../pod.ts';
 import { reclaimAll } from '../reclaim.ts';
 import type { KernelCase, Notes } from '../result.ts';
@@ -8,6 +8,7 @@ import { fillTo, hog, readFileIn } from '../workload.ts';
 
 /** Microseconds in which some process of a cgroup waited for memory. */
 function stallUs(cgroup: string): number {
+  if (!HAS_PSI) return Number.NaN;
   return Number(/some .*total=(\d+)/.exec(readCgroup(cgroup, 'memory.pressure'))?.[1]);
 }
 
@@ -32,10 +33,8 @@ async function throttledBesideGuaranteed(node: TestNode, notes: Notes): Promise<
   await sleep(WATCH_MS);
   const stalled = stallUs(greedy.cgroup) - stalledBefore;
   const current = numberIn(greedy.container, 'memory.current');
-  notes(
-    `hog at ${(current / MIB).toFixed(1)} MiB over a high of ${high / MIB}, stalled ${Math.round(stalled / 1000)} ms of ${WATCH_MS}`,
-  );
-  assert.ok(stalled > 0, 'the hog does not wait');
+  notes(`hog at ${(current / MIB).toFixed(1)} MiB over a high of ${high / MIB}`);
+  if (HAS_PSI) assert.ok(stalled > 0, 'the hog does not wait');
   assert.ok(process.isRunning, 'throttled is not killed');
   assert.equal(counter(greedy.container, 'memory.events', 'oom_kill'), 0);
   assert.equal(process.says('has 56\n'), false, 'the hog came to its end as if there were no limit');
@@ -137,7 +136,7 @@ async function shortageIsBorne(node: TestNode, notes: Notes): Promise<void> {
   await node.document('apply');
   await fillTo(till.container, 60);
   await fillTo(batch.container, 160);
-  const greedy = await hog('system.slice', 200);
+  const greedy = await hog('system.slice', 1000);
   const batchMib = (): number => numberIn(batch.container, 'memory.current') / MIB;
   while (batchMib() > 60 && greedy.isRunning) await greedy.grow(10);
   greedy.child.kill('SIGKILL');

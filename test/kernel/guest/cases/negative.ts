@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { withGate } from '../gate.ts';
-import { MIB, MOUNT, sleep } from '../machine.ts';
+import { FULL_KERNEL } from '../kernels.ts';
+import { HAS_PSI, MIB, MOUNT, sleep } from '../machine.ts';
 import { Notified } from '../notified.ts';
 import { withoutGenerations } from '../reclaim.ts';
 import type { KernelCase, Notes } from '../result.ts';
@@ -59,7 +60,7 @@ async function readerIsShown(node: TestNode, notes: Notes): Promise<void> {
   // What was taken until the threshold was crossed is what the kernel can take back: only one of the two numbers fell by it.
   const grownMib = (honest - available - (before.memAvailableBytes - seen)) / MIB;
   assert.ok(grownMib > 30, `both numbers fell: they parted by ${Math.round(grownMib)} MiB`);
-  assert.ok(record['psi'] !== null && record['psi'] !== undefined, 'the pressure is not recorded');
+  assert.equal(record['psi'] !== null, HAS_PSI);
   assert.ok(Date.parse(String(record['metSince'])) <= Date.parse(String(record['time'])));
   await agent.says(/would evict shop\/batch.* \(MemAvailable is \d/);
   const { order } = await node.document<RankingDocument>('rank');
@@ -112,7 +113,7 @@ async function slowReadsAreTold(node: TestNode, notes: Notes): Promise<void> {
 
 type Test = (node: TestNode, notes: Notes) => Promise<void>;
 
-const CASES: readonly (readonly [name: string, test: Test])[] = [
+const CASES: readonly (readonly [name: string, test: Test, kernels?: KernelCase['kernels']])[] = [
   [
     'a node that swings around a threshold within its grace evicts nobody, and its condition stays',
     swingsAround,
@@ -120,11 +121,18 @@ const CASES: readonly (readonly [name: string, test: Test])[] = [
   [
     'reads that take seconds: no sign of life while one hangs, one after each look, and evictions go on',
     slowReadsAreTold,
+    FULL_KERNEL,
   ],
 ];
 
 export const NEGATIVE_CASES: readonly KernelCase[] = [
-  ...CASES.map(([name, test]): KernelCase => ({ name, run: (notes) => onNode((node) => test(node, notes)) })),
+  ...CASES.map(
+    ([name, test, kernels]): KernelCase => ({
+      name,
+      kernels,
+      run: (notes) => onNode((node) => test(node, notes)),
+    }),
+  ),
   {
     name: "a pod that only reads is shown with the kubelet's number and the kernel's in record, line, ranking and explanation",
     run: (notes) => withoutGenerations(() => onNode((node) => readerIsShown(node, notes))),

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { mkdirSync } from 'node:fs';
+import { FULL_KERNEL } from '../kernels.ts';
 import { counter, MIB, MOUNT, sleep, until, writeCgroup } from '../machine.ts';
 import type { KernelCase, Notes } from '../result.ts';
 import { availableMib, Shortage } from '../shortage.ts';
@@ -40,9 +41,10 @@ async function pressureWakes(node: TestNode, notes: Notes): Promise<void> {
   assert.deepEqual(agent.records('evicting'), [], 'it looked although nobody woke it');
   const startedMs = performance.now();
   await underPressure(async () => {
-    await agent.recorded('evicting');
+    const [evicting] = await agent.recorded('evicting');
     notes(`evicting ${Math.round(performance.now() - startedMs)} ms after the first stall`);
-    await shortage.gone();
+    for (const record of [evicting, await shortage.gone()])
+      assert.ok(record?.['psi'] instanceof Object, 'the pressure is not recorded');
   });
 }
 
@@ -105,10 +107,12 @@ async function latencies(node: TestNode, isNative: boolean, notes: Notes): Promi
 export const PRESSURE_CASES: readonly KernelCase[] = [
   {
     name: 'a stall on memory ends the sleep of an agent that would look again in an hour, and nothing else does',
+    kernels: FULL_KERNEL,
     run: (notes) => onNode((node) => pressureWakes(node, notes)),
   },
   {
     name: 'round after round with a trigger on memory pressure the pod that takes memory goes',
+    kernels: ['qemu-6.12'],
     run: (notes) => onNode((node) => latencies(node, true, notes)),
   },
   {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
-import { MIB, readCgroup, sleep, until } from '../machine.ts';
+import { existsSync, readFileSync } from 'node:fs';
+import { HAS_PSI, MIB, readCgroup, sleep, unexpected, until } from '../machine.ts';
 import type { TestPodOptions } from '../pod.ts';
 import type { KernelCase, Notes } from '../result.ts';
 import { populated, Shortage, WATCH_MS } from '../shortage.ts';
@@ -77,7 +77,7 @@ const NAMED_BY_ALL = [
   'available',
   'capacity',
 ];
-const INPUTS = ['memAvailableBytes', 'psi', 'metSince', 'gracePeriodSeconds', 'evictor', 'rank', 'message'];
+const INPUTS = ['memAvailableBytes', 'metSince', 'gracePeriodSeconds', 'evictor', 'rank', 'message'];
 
 /** What was seen, who could have gone and by which rule stands in the record, of who goes and of why nobody does. */
 async function everythingIsRecorded(node: TestNode): Promise<void> {
@@ -94,6 +94,7 @@ async function everythingIsRecorded(node: TestNode): Promise<void> {
   for (const record of [evicting, eviction])
     for (const field of [...NAMED_BY_ALL, ...INPUTS])
       assert.ok(record[field] !== undefined && record[field] !== null, `${record.kind} without ${field}`);
+  assert.equal(evicting['psi'] !== null, HAS_PSI);
   assert.deepEqual(evicting['threshold'], {
     signal: 'memory.available',
     type: 'hard',
@@ -145,11 +146,17 @@ async function needsNoNetwork(node: TestNode, notes: Notes): Promise<void> {
     await shortage.gone();
     for (const table of ['tcp', 'tcp6', 'udp', 'udp6']) {
       const file = `/proc/${agent.child.pid ?? 0}/net/${table}`;
+      // IPv6 is a module of User-mode Linux.
+      if (table.endsWith('6') && !existsSync(file)) continue;
       const lines = readFileSync(file, 'utf8').trim().split('\n');
       assert.equal(lines.length, 1, `somebody has a socket of ${table}`);
     }
     await sleep(WATCH_MS / 4);
-    assert.deepEqual(agent.records('trouble'), [], 'it misses something');
+    assert.deepEqual(
+      unexpected(agent.records('trouble').map(({ sentence }) => String(sentence))),
+      [],
+      'it misses something',
+    );
     notes('no link was up');
   } finally {
     execFileSync('/bin/ip', ['link', 'set', 'lo', 'up']);

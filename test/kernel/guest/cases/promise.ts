@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { whileHeldAtWrite } from '../held-at-write.ts';
+import { FULL_KERNEL } from '../kernels.ts';
 import { MOUNT, readCgroup, sleep, writeCgroup } from '../machine.ts';
 import type { KernelCase, Notes } from '../result.ts';
 import { populated, Shortage, shop, WATCH_MS } from '../shortage.ts';
@@ -164,12 +165,13 @@ function turn(pods: string): void {
 
 type Test = (node: TestNode, notes: Notes) => Promise<void>;
 
-const CASES: readonly (readonly [name: string, test: Test])[] = [
+const CASES: readonly (readonly [name: string, test: Test, kernels?: KernelCase['kernels']])[] = [
   ['promise 1: an agent that nobody has allowed to act changes nothing and ends nobody', nothingUnasked],
-  ['promise 2: in dry-run no file below the cgroup mount is opened for writing', nothingOpened],
+  ['promise 2: in dry-run no file below the cgroup mount is opened for writing', nothingOpened, FULL_KERNEL],
   [
     'promise 3: killed between any two writes, it is undone by reset, or taken over by the next one',
     killedAtAnyInstant,
+    FULL_KERNEL,
   ],
   [
     'promise 7: a number that could not be read is not zero: a blind agent says so and evicts nobody',
@@ -178,7 +180,8 @@ const CASES: readonly (readonly [name: string, test: Test])[] = [
   ['promise 8: the same node gives the same answer, in whatever order its pods are listed', sameAnswers],
 ];
 
-export const PROMISE_CASES: readonly KernelCase[] = CASES.map(([name, test]) => ({
+export const PROMISE_CASES: readonly KernelCase[] = CASES.map(([name, test, kernels]) => ({
   name,
+  kernels,
   run: (notes) => onNode((node) => test(node, notes)),
 }));

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import { diskTree } from '../../../../cgroup/disk/disk-tree.ts';
 import { type EffectiveProtection, effectiveProtection } from '../../../../cgroup/memory-qos/effective.ts';
 import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
@@ -9,7 +9,7 @@ import { counter, MIB, MOUNT, numberIn, writeCgroup } from '../machine.ts';
 import { reclaimIn } from '../reclaim.ts';
 import type { KernelCase, Notes } from '../result.ts';
 import { makeParent, removeCgroup } from '../test-node.ts';
-import { fillTo } from '../workload.ts';
+import { fillTo, removeFiles } from '../workload.ts';
 
 /** What may lie between a rule and a kernel that charges in batches and reclaims in batches. */
 const TOLERANCE_MIB = 3;
@@ -191,7 +191,7 @@ async function tried(vector: Vector, recursive: boolean, notes: Notes): Promise<
     near([sum(usage)], [sum(kept(wanted))], 'the kernel leaves in all');
   } finally {
     await removeCgroup(NODE);
-    writeFileSync('/proc/sys/vm/drop_caches', '3');
+    removeFiles();
     mountWith(true);
   }
 }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { FULL_KERNEL } from '../../guest/kernels.ts';
 import { MIB, readCgroup, until } from '../../guest/machine.ts';
 import type { KernelCase, Notes } from '../../guest/result.ts';
 import type { AuditRecord } from '../../guest/running-agent.ts';
@@ -149,6 +150,7 @@ async function putsBack(
 export const IMAGE_CASES: readonly KernelCase[] = [
   {
     name: 'image: run as its DaemonSet says the agent writes limits on the host, evicts, and all is put back in the end',
+    kernels: FULL_KERNEL,
     run: (notes) => onContainerd((node) => asDaemonSet(node, notes)),
   },
 ];

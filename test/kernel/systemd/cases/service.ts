@@ -1,12 +1,14 @@
 import assert from 'node:assert/strict';
 import { readFileSync, statSync } from 'node:fs';
-import { MIB, readCgroup, sleep } from '../../guest/machine.ts';
+import { FASTEST, FULL_KERNEL } from '../../guest/kernels.ts';
+import { HAS_PSI, MIB, readCgroup, sleep, unexpected } from '../../guest/machine.ts';
 import type { KernelCase, Notes } from '../../guest/result.ts';
 import { populated } from '../../guest/shortage.ts';
+import { hog } from '../../guest/workload.ts';
 import { run, succeed, systemctl } from '../commands.ts';
 import { APPLY_UNIT, OWN_CGROUP, Service, UNIT, withService } from '../service.ts';
 import { keepsItsPages, outlivesTheOomKiller } from '../service-memory.ts';
-import { crossThreshold, hogIn, nearThreshold } from '../service-shortage.ts';
+import { crossThreshold, nearThreshold } from '../service-shortage.ts';
 
 const MOST_EXPOSED = 2;
 /** CAP_DAC_OVERRIDE, CAP_KILL and CAP_SYS_RESOURCE (linux/capability.h). */
@@ -58,11 +60,11 @@ async function enforcesAsItsOwnUser(service: Service, notes: Notes): Promise<voi
   const till = service.add({ name: 'till', class: 'Guaranteed', request: '64Mi', limit: '64Mi' });
   const batch = service.add({ name: 'batch', class: 'BestEffort', graceSeconds: 10 });
   const state = await service.enforce();
-  assert.equal(state.agent['psiTrigger'], true, 'the pressure trigger');
-  assert.deepEqual(state.troubles, []);
+  assert.equal(state.agent['psiTrigger'], HAS_PSI, 'the pressure trigger');
+  assert.deepEqual(unexpected(state.troubles), []);
   assert.equal(readCgroup(till.container, 'memory.min'), String(64 * MIB));
-  const kept = await hogIn(till.container, 32);
-  const taken = await hogIn(batch.container, 16);
+  const kept = await hog(till.container, 32);
+  const taken = await hog(batch.container, 16);
   await nearThreshold(service, { mode: 'enforce' });
   await crossThreshold(service, taken);
   const [eviction] = await service.recorded('eviction');
@@ -226,11 +228,14 @@ export const SERVICE_CASES: readonly KernelCase[] = [
     running,
     isReloaded,
   ),
-  serviceCase(
-    'as its own user, writes limits of root, evicts processes of root, is woken by pressure',
-    running,
-    enforcesAsItsOwnUser,
-  ),
+  {
+    ...serviceCase(
+      'as its own user, writes limits of root, evicts processes of root, is woken by pressure',
+      running,
+      enforcesAsItsOwnUser,
+    ),
+    kernels: [...FASTEST, ...FULL_KERNEL],
+  },
   serviceCase('outlives the OOM killer, and evicts afterwards', running, outlivesTheOomKiller),
   serviceCase(
     'is killed by the watchdog when it stands still, and comes back with what it had written',

@@ -1,0 +1,30 @@
+import { KERNEL_CASES } from '../guest/cases.ts';
+import { FASTEST, type KernelName } from '../guest/kernels.ts';
+import type { KernelCase } from '../guest/result.ts';
+import { SYSTEMD_GROUPS } from '../systemd/cases.ts';
+
+export type System = 'systemd' | 'busybox';
+
+/** Cases that run in this order on one machine. */
+export interface Batch {
+  readonly kernel: KernelName;
+  readonly system: System;
+  /** `index` is what the guest knows a case by. */
+  readonly cases: readonly { readonly name: string; readonly index: number }[];
+}
+
+/** The wanted cases on these kernels. The long batches come first, so that the machines finish together. */
+export function batchesOf(kernels: readonly KernelName[], wanted: RegExp): readonly Batch[] {
+  const of = (system: System, groups: readonly (readonly KernelCase[])[]): readonly Batch[] =>
+    kernels.flatMap((kernel) =>
+      groups.map((group) => ({
+        kernel,
+        system,
+        cases: group
+          .filter((one) => (one.kernels ?? FASTEST).includes(kernel) && wanted.test(one.name))
+          .map((one) => ({ name: one.name, index: groups.flat().indexOf(one) })),
+      })),
+    );
+  const single = KERNEL_CASES.map((one) => [one]);
+  return [...of('systemd', SYSTEMD_GROUPS), ...of('busybox', single)].filter(({ cases }) => cases.length > 0);
+}

@@ -1,0 +1,68 @@
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { SourceMap, type SourceMapPayload } from 'node:module';
+import { join, resolve } from 'node:path';
+import { build } from 'esbuild';
+import { builtImage, builtPackage } from '../../package/built.ts';
+import { kustomized } from '../../package/kubectl.ts';
+import { makeAppDisk } from '../machine/app-disk.ts';
+import type { Batch } from './batches.ts';
+
+/** Makes `app.img` in a folder: the cases, and all that these batches test. */
+export async function prepareApp(folder: string, batches: readonly Batch[]): Promise<void> {
+  await bundleCases(folder);
+  const names = batches.flatMap(({ system, cases }) =>
+    system === 'systemd' ? cases.map(({ name }) => name) : [],
+  );
+  const has = (prefix: string): boolean => names.some((name) => name.startsWith(prefix));
+  await makeAppDisk(join(folder, 'app.img'), [
+    ...['busybox.mjs', 'systemd.mjs'].map((name) => join(folder, name)),
+    ...(names.length > 0 ? [builtPackage({ compression: 'none' })] : []),
+    ...(has('package:') ? [builtPackage({ version: '0.0.9', compression: 'none' })] : []),
+    ...(has('image:') ? [builtImage(), renderManifests(folder)] : []),
+  ]);
+}
+
+function renderManifests(folder: string): string {
+  const manifests = join(folder, 'manifests');
+  mkdirSync(manifests);
+  for (const overlay of ['enforce', 'reset']) {
+    const objects = kustomized(`systemd/kustomize/overlays/${overlay}`);
+    writeFileSync(join(manifests, `${overlay}.json`), JSON.stringify(objects));
+  }
+  return manifests;
+}
+
+async function bundleCases(outdir: string): Promise<void> {
+  await build({
+    entryPoints: { busybox: 'test/kernel/guest/main.ts', systemd: 'test/kernel/systemd/main.ts' },
+    outdir,
+    outExtension: { '.js': '.mjs' },
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+    target: 'node20.19',
+    logLevel: 'warning',
+    sourcemap: 'external',
+    // The native module lies beside the bundle.
+    external: ['koffi'],
+    define: { __dirname: 'guestDirname' },
+    // CommonJS libraries inside an ES module still ask for require and __dirname.
+    banner: {
+      js: "import { createRequire as guestRequire } from 'node:module'; const require = guestRequire(import.meta.url), guestDirname = import.meta.dirname;",
+    },
+  });
+}
+
+/** Maps a stack trace of the guest to the sources. The guest would take seconds at every boot to load the source map. */
+export function withSourcePositions(stack: string, folder: string): string {
+  return stack.replaceAll(/file:\/\/\/app\/(?:busybox|systemd)\.mjs:\d+:\d+/g, (position) => {
+    const [file = '', line, column] = position.slice('file:///app/'.length).split(':');
+    const map = new SourceMap(
+      JSON.parse(readFileSync(join(folder, `${file}.map`), 'utf8')) as SourceMapPayload,
+    );
+    const origin = map.findOrigin(Number(line), Number(column));
+    return 'fileName' in origin
+      ? `${resolve(folder, origin.fileName)}:${origin.lineNumber}:${origin.columnNumber}`
+      : position;
+  });
+}
