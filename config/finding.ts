@@ -1,3 +1,4 @@
+import { oddSpaceName, showOddSpaces } from './text/odd-spaces.ts';
 import type { KeyPath } from './text/position.ts';
 
 /**
@@ -23,9 +24,10 @@ export function formatFinding(finding: Finding): string {
   const position = [finding.file, finding.line, finding.column]
     .filter((part) => part !== undefined)
     .join(':');
-  return finding.path === ''
-    ? `${position}: ${finding.message}`
-    : `${position}: ${finding.path}: ${finding.message}`;
+  const text = finding.path === '' ? finding.message : `${finding.path}: ${finding.message}`;
+  // A key or value with one looks right, so the message alone would be a riddle.
+  const odd = oddSpaceName(text);
+  return odd === undefined ? `${position}: ${text}` : `${position}: ${showOddSpaces(text)}; it has ${odd}`;
 }
 
 /** A problem at a configuration path, before it is resolved to a file and line. */

@@ -7,7 +7,7 @@ import { EXIT, Failure } from '../exit.ts';
 import { DEMO_MEMORY, demoFiles } from '../fake/demo-node.ts';
 import type { Io } from '../io.ts';
 import { type Command, defineCommand } from './console/command.ts';
-import { foldedIo } from './console/wrap.ts';
+import { foldedIo, wrapText } from './console/wrap.ts';
 
 /** Runs one nodeqos command line; `argv` is what follows `nodeqos`. */
 export type RunCommand = (argv: readonly string[], io: Io) => Promise<ExitStatus>;
@@ -67,7 +67,7 @@ interface Scene {
 
 /** Each scene is a short introduction and the output of one command. */
 async function playScenes(stage: Stage): Promise<ExitStatus> {
-  stage.io.out(`${BEGINNING}\n\n  $ NODE=${join(stage.directory, 'node')}\n`);
+  stage.io.out(`${wrapText(BEGINNING, stage.io.columns)}\n\n  $ NODE=${join(stage.directory, 'node')}\n`);
   for (const scene of scenes(stage.directory)) {
     // Lets a pending signal be delivered.
     await setImmediate();
@@ -77,7 +77,7 @@ async function playScenes(stage: Stage): Promise<ExitStatus> {
     }
     await play(stage, scene);
   }
-  stage.io.out(`\n${END}\n`);
+  stage.io.out(`\n${wrapText(END, stage.io.columns)}\n\n${NEXT_STEPS}\n`);
   return EXIT.ok;
 }
 
@@ -85,7 +85,7 @@ async function play(
   { runCommand, io, directory }: Stage,
   { title, intro, before, shown }: Scene,
 ): Promise<void> {
-  io.out(`\n${heading(title, io)}\n${intro}\n\n`);
+  io.out(`\n${heading(title, io)}\n${wrapText(intro, io.columns)}\n\n`);
   if (before !== undefined) {
     await expectOk(runCommand, before, quiet(io));
   }
@@ -130,14 +130,14 @@ const SCENES = {
   check: {
     title: '1. A node',
     intro:
-      'This builds a node that does not exist: a tree with the cgroup and /proc files of a Linux 6.1\n' +
-      'machine with 8Gi of memory, running fifteen pods. Nothing on your machine is touched. The kubelet of\n' +
+      'This builds a node that does not exist: a tree with the cgroup and /proc files of a Linux 6.1 ' +
+      'machine with 8Gi of memory, running fifteen pods. Nothing on your machine is touched. The kubelet of ' +
       'that node was given a configuration. Is it valid, and what does it mean?',
   },
   plan: {
     title: '2. What Memory QoS would write',
     intro:
-      'From requests and limits follow memory.min, memory.low and memory.high of each cgroup. Planning\n' +
+      'From requests and limits follow memory.min, memory.low and memory.high of each cgroup. Planning ' +
       'writes nothing; each value comes with the formula that made it.',
   },
   apply: {
@@ -147,7 +147,7 @@ const SCENES = {
   again: {
     title: '4. Plan again',
     intro:
-      'A second plan finds nothing to write: as a diff it is empty, and --check, which would give status 1\n' +
+      'A second plan finds nothing to write: as a diff it is empty, and --check, which would give status 1 ' +
       'otherwise, gives 0.',
   },
   calm: {
@@ -157,13 +157,13 @@ const SCENES = {
   pressed: {
     title: '6. Night: memory runs short',
     intro:
-      'The nightly report has started, somebody left a notebook running, and a Spark executor grows.\n' +
+      'The nightly report has started, somebody left a notebook running, and a Spark executor grows. ' +
       'Available memory falls below the hard threshold.',
   },
   rank: {
     title: '7. Which pods would be evicted',
     intro:
-      'First those that use more than they requested, lowest priority first. Critical and\n' +
+      'First those that use more than they requested, lowest priority first. Critical and ' +
       'static pods are skipped. Each pod has its reason.',
   },
   explain: {
@@ -173,7 +173,7 @@ const SCENES = {
   run: {
     title: '9. The agent runs one tick',
     intro:
-      'What a person typed so far, the agent does by itself, once a second and faster while memory runs\n' +
+      'What a person typed so far, the agent does by itself, once a second and faster while memory runs ' +
       'out. Without --enforce it is in dry-run, so here it only logs what it would do.',
   },
   reset: {
@@ -186,9 +186,11 @@ const BEGINNING =
   'One evening and one night of a node that does not exist, told by the commands that you would type.';
 
 const END =
-  'That was all on a fake node, which is gone now. On a real one the same commands work without --root:\n' +
-  'nodeqos plan --pods pods.yaml, with pods.yaml from kubectl get pods -A -o yaml. Nothing is\n' +
-  'written before you say apply, and the agent (nodeqos run) acts on nothing before you say --enforce.';
+  'That was all on a fake node, which is gone now. On a real one the same commands work without --root. ' +
+  'Nothing is written before you say apply, and the agent acts on nothing before you say --enforce. ' +
+  'To read one of your own nodes, from any machine with kubectl:';
+
+const NEXT_STEPS = '  nodeqos plan --from-cluster NODE\n  nodeqos rank --from-cluster NODE';
 
 /** Prefers a tmpfs: a fake node is thousands of files that need not reach a disk. */
 function temporaryDirectory(io: Io): string {

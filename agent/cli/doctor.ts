@@ -86,19 +86,19 @@ const STATE_WIDTH = 10;
 const TITLE_WIDTH = 30;
 const MIN_TEXT_COLUMNS = 24;
 
-/** The checks by group, with consequence and remedy under each that is not ok, then the features that will work. */
+/** The features that will work, then the checks by group, with consequence and remedy under each that is not ok. */
 export function doctorTable({ checks, works, summary }: DoctorReport, view: DoctorView): string {
   const { ok, warning, missing, notKnown } = summary;
   const groups = CHECK_GROUPS.map((group) => [
     heading(HEADINGS[group], view),
     ...checks.filter((check) => check.group === group).flatMap((check) => checkLines(check, view)),
   ]);
-  const end = [
+  const verdict = [
     heading('What will work', view),
     ...works.flatMap(({ works: how, title, because }) => row(how, title, because, view)),
   ];
   const counts = `${checks.length} checks: ${ok} ok, ${warning} with a warning, ${missing} missing, ${notKnown} not known`;
-  return `${[...groups, end, [counts]].map((lines) => lines.join('\n')).join('\n\n')}\n`;
+  return `${[verdict, ...groups, [counts]].map((lines) => lines.join('\n')).join('\n\n')}\n`;
 }
 
 function checkLines(check: DoctorCheck, view: DoctorView): readonly string[] {
@@ -128,14 +128,8 @@ function row(
 /** Wraps a text after `head` with a hanging indent. */
 function hanging(head: string, text: string, { columns }: DoctorView): readonly string[] {
   const width = Math.max(Math.min(columns, MAX_COLUMNS) - head.length, MIN_TEXT_COLUMNS);
-  const words = visible(text).split(' ');
-  const lines = wrapText(words.map((word) => pieces(word, width).join(' ')).join(' '), width).split('\n');
+  const lines = wrapText(visible(text), width).split('\n');
   return lines.map((line, index) => `${index === 0 ? head : ' '.repeat(head.length)}${line}`);
-}
-
-/** The names of cgroups can be longer than a line. */
-function pieces(word: string, width: number): readonly string[] {
-  return word.length <= width ? [word] : [word.slice(0, width), ...pieces(word.slice(width), width)];
 }
 
 function heading(text: string, view: DoctorView): string {

@@ -61,12 +61,12 @@ export const POD_OPTIONS = {
     type: 'string',
     requiresArg: true,
     describe:
-      'PATH or file:PATH (Pod, PodList, List; YAML or JSON), dir:PATH (a manifest directory), kubelet:URL, api, cri:SOCKET',
+      'PATH or file:PATH (Pod, PodList, List; YAML or JSON; - is stdin), dir:PATH (a manifest directory), kubelet:URL, api, cri:SOCKET',
   },
   'node-name': {
     type: 'string',
     requiresArg: true,
-    describe: 'Node to select if the pods are on several nodes',
+    describe: 'Node to select if --pods or --node holds several',
   },
 } as const satisfies Record<string, Options>;
 
@@ -107,6 +107,26 @@ export const NODE_OPTIONS = {
     default: false,
     describe:
       'Compute from the given files alone; values that depend on the memory capacity need --memory-capacity or --node',
+  },
+} as const satisfies Record<string, Options>;
+
+/** For commands that can fetch their inputs through kubectl. */
+export const CLUSTER_OPTIONS = {
+  'from-cluster': {
+    type: 'string',
+    requiresArg: true,
+    describe:
+      'Name of a node whose Node, pods, configuration and statistics are fetched with kubectl; only reads',
+  },
+  context: {
+    type: 'string',
+    requiresArg: true,
+    describe: "Context for --from-cluster [default: kubectl's current one]",
+  },
+  kubeconfig: {
+    type: 'string',
+    requiresArg: true,
+    describe: "Kubeconfig for --from-cluster [default: kubectl's own]",
   },
 } as const satisfies Record<string, Options>;
 

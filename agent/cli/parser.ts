@@ -1,8 +1,9 @@
-import yargs from 'yargs';
+import yargs, { type Argv } from 'yargs';
 import { EXIT, Failure } from '../exit.ts';
 import type { Io } from '../io.ts';
 import { VERSION } from '../version.ts';
 import type { AnyCommand, Command } from './console/command.ts';
+import { examples, optionGroups, overview } from './console/help.ts';
 import { lastOfRepeated, rejectEmptyValues, rejectFlagValues, usageMessage } from './console/usage.ts';
 
 /** A command with its validated arguments. */
@@ -21,15 +22,14 @@ export async function parseArguments(
   io: Io,
 ): Promise<Invocation | undefined> {
   let invocation: Invocation | undefined;
+  let selected: AnyCommand | undefined;
+  const columns = Math.min(io.columns, 110);
   const parser = yargs()
     .scriptName('nodeqos')
-    .usage(
-      '$0 <command> [options]\n\nMemory QoS and node-pressure eviction for a cgroup v2 node. Dry-run by default.',
-    )
     .detectLocale(false)
     .exitProcess(false)
     .showHelpOnFail(false)
-    .wrap(Math.min(io.columns, 110))
+    .wrap(columns)
     .parserConfiguration({
       'parse-numbers': false,
       'dot-notation': false,
@@ -39,10 +39,9 @@ export async function parseArguments(
     .alias('help', 'h')
     .strict()
     .strictCommands()
-    .recommendCommands()
-    .demandCommand(1, 'a command is missing; see nodeqos --help')
+    .demandCommand(1, 'a command is missing')
     .fail((message, error) => {
-      throw new Failure(EXIT.usage, usageMessage(message || error.message));
+      throw new Failure(EXIT.usage, usageMessage(message || error.message, { argv, commands, selected }));
     });
 
   rejectFlagValues(argv, commands);
@@ -51,10 +50,8 @@ export async function parseArguments(
       command.signature,
       command.summary,
       (builder) => {
-        for (const [name, option] of Object.entries(command.positionals)) {
-          builder.positional(name, option as Parameters<typeof builder.positional>[1]);
-        }
-        return builder.options(command.options);
+        selected = command;
+        return withOptions(builder, command);
       },
       (parsed) => {
         const args = lastOfRepeated(parsed, command);
@@ -66,10 +63,21 @@ export async function parseArguments(
   }
   try {
     await parser.parseAsync([...argv], {}, (_error, _args, output) => {
-      if (output !== '') io.out(`${output}\n`);
+      if (output === '') return;
+      const help =
+        selected === undefined ? overview(commands, columns) : `${output}\n\n${examples(selected)}`;
+      io.out(`${output === VERSION ? output : help}\n`);
     });
   } catch (error) {
     if (error !== PARSED) throw error;
   }
   return invocation;
+}
+
+function withOptions(builder: Argv, command: AnyCommand): Argv {
+  for (const [name, option] of Object.entries(command.positionals)) {
+    builder.positional(name, option as Parameters<typeof builder.positional>[1]);
+  }
+  for (const [title, names] of Object.entries(optionGroups(command))) builder.group([...names], title);
+  return builder.options(command.options);
 }

@@ -1,10 +1,10 @@
 import { EXIT, type ExitStatus, Failure } from '../exit.ts';
 import type { Io } from '../io.ts';
-import { visible } from '../text/visible.ts';
 import { VERSION } from '../version.ts';
-import type { AnyCommand } from './console/command.ts';
+import { type AnyCommand, commandName } from './console/command.ts';
+import { LateWarnings, printDiagnostic } from './console/late-warnings.ts';
 
-/** Every command, in the order of the help. Each is imported on demand, so that it pays for no other's code. */
+/** Every command, in the order of the reference. Each is imported on demand, so that it pays for no other's code. */
 const COMMANDS = new Map<string, () => Promise<AnyCommand>>([
   ['doctor', async () => (await import('./doctor.ts')).doctorCommand],
   ['check', async () => (await import('./check.ts')).checkCommand],
@@ -29,25 +29,30 @@ const COMMANDS = new Map<string, () => Promise<AnyCommand>>([
   ['completion', async () => (await import('./completion/command.ts')).completionCommand(allCommands)],
 ]);
 
+/** These have no single answer for their warnings to follow. */
+const ONGOING: readonly string[] = ['run', 'top', 'record', 'demo'];
+
 /**
  * Runs one command line and returns its exit status (exit.ts). A Failure is printed as one line on stderr; any other
  * exception is a bug and exits with 70.
  */
 export async function runProgram(argv: readonly string[], io: Io): Promise<ExitStatus> {
+  const warnings = new LateWarnings(io);
   try {
-    return await dispatch(argv, io);
+    return await dispatch(argv, io, warnings);
   } catch (error) {
     if (error instanceof Failure) {
-      // The message may quote untrusted data, such as a pod name, which must not move the cursor.
-      io.err(`nodeqos: ${visible(error.message)}\n`);
+      printDiagnostic(io, `nodeqos: ${error.message}`);
       return error.status;
     }
     io.err(`nodeqos: internal error, please report it: ${describeBug(error, io)}\n`);
     return EXIT.bug;
+  } finally {
+    warnings.flush();
   }
 }
 
-async function dispatch(argv: readonly string[], io: Io): Promise<ExitStatus> {
+async function dispatch(argv: readonly string[], io: Io, warnings: LateWarnings): Promise<ExitStatus> {
   const [first = ''] = argv;
   if (first === '--version' && argv.length === 1) {
     io.out(`${VERSION}\n`);
@@ -61,7 +66,10 @@ async function dispatch(argv: readonly string[], io: Io): Promise<ExitStatus> {
     load === undefined ? await allCommands() : [await load()],
     io,
   );
-  return invocation === undefined ? EXIT.ok : await invocation.command.run(invocation.args as never, io);
+  if (invocation === undefined) return EXIT.ok;
+  const { command, args } = invocation;
+  const isOngoing = ONGOING.includes(commandName(command)) || args['watch'] === true;
+  return await command.run(args as never, isOngoing ? io : warnings.holding());
 }
 
 /** Loads every command. */

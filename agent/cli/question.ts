@@ -4,15 +4,24 @@ import { parseDuration } from '../../config/numbers/duration.ts';
 import { parseQuantity, quantityToInteger } from '../../config/numbers/quantity.ts';
 import { type Parsed } from '../../config/result.ts';
 import { EXIT, Failure } from '../exit.ts';
-import { type ConfigurationFiles, type NodeQuestion, type OnNodeQuestion } from '../inputs/question.ts';
+import {
+  type ClusterTarget,
+  type ConfigurationFiles,
+  type NodeQuestion,
+  type OnNodeQuestion,
+} from '../inputs/question.ts';
 import { parseStatsSource } from '../inputs/stats-source.ts';
 import { present } from '../observe/files/present.ts';
+import { isDnsSubdomain } from '../text/dns-subdomain.ts';
 
 /** The parsed values of the shared options. Each command has a subset of them. */
 export interface NodeArguments {
   readonly root?: string;
   readonly cgroupRoot?: string | undefined;
   readonly offline?: boolean;
+  readonly fromCluster?: string | undefined;
+  readonly kubeconfig?: string | undefined;
+  readonly context?: string | undefined;
   readonly config?: string | undefined;
   readonly kubeletConfig?: string | undefined;
   readonly kubeletConfigDir?: string | undefined;
@@ -31,8 +40,38 @@ export interface NodeArguments {
 
 /** Turns options into a question, without reading any file. Throws one Failure 64 that names every invalid option. */
 export function nodeQuestion(args: NodeArguments): NodeQuestion {
+  const cluster = clusterTarget(args);
+  if (cluster !== undefined) {
+    return { ...onNodeQuestion({ ...args, nodeName: cluster.nodeName }), location: undefined, cluster };
+  }
   const question = onNodeQuestion(args);
   return args.offline === true ? { ...question, location: undefined } : question;
+}
+
+function clusterTarget(args: NodeArguments): ClusterTarget | undefined {
+  const { fromCluster, kubeconfig, context, root = '/' } = args;
+  if (fromCluster === undefined) {
+    if ((kubeconfig ?? context) === undefined) return undefined;
+    throw new Failure(EXIT.usage, '--kubeconfig and --context need --from-cluster NODE');
+  }
+  // `kubectl get nodes -o name` prints the prefix.
+  const nodeName = fromCluster.replace(/^nodes?\//, '');
+  if (!isDnsSubdomain(nodeName)) {
+    throw new Failure(
+      EXIT.usage,
+      `--from-cluster ${fromCluster}: give a node's name, as kubectl get nodes lists it`,
+    );
+  }
+  const conflicts = {
+    '--root': root !== '/',
+    '--cgroup-root': args.cgroupRoot !== undefined,
+    '--offline': args.offline === true,
+    '--stats cgroup': args.stats === 'cgroup',
+    'another --node-name': (args.nodeName ?? nodeName) !== nodeName,
+  };
+  const [conflict] = Object.entries(conflicts).find(([, isGiven]) => isGiven) ?? [];
+  if (conflict === undefined) return { nodeName, kubeconfig, context };
+  throw new Failure(EXIT.usage, `--from-cluster cannot be combined with ${conflict}; leave one of them out`);
 }
 
 /** `nodeQuestion` for a command that cannot run offline. */
@@ -48,7 +87,13 @@ export function onNodeQuestion(args: NodeArguments): OnNodeQuestion {
   return {
     location: { root: args.root ?? '/', cgroupRoot: args.cgroupRoot },
     files,
-    machine: { nodeFile: args.node, memoryCapacityBytes, pageSizeBytes, cgroupDriver },
+    machine: {
+      nodeFile: args.node,
+      nodeName: args.nodeName,
+      memoryCapacityBytes,
+      pageSizeBytes,
+      cgroupDriver,
+    },
     policy: {
       ...present('throttlingFactor', throttlingFactor),
       ...present('reservationPolicy', args.reservationPolicy),

@@ -68,7 +68,8 @@ function meminfo(machine: FakeMachine): string {
 function pressure({ memoryCapacityBytes, usage }: FakeMachine): string {
   const left = memoryCapacityBytes - usage.anonBytes - usage.fileBytes + usage.inactiveFileBytes;
   const missing = memoryCapacityBytes / 10n - left;
-  const hundredths = missing <= 0n ? 0n : (missing * 40_000n) / memoryCapacityBytes;
+  const stalled = missing <= 0n ? 0n : (missing * 40_000n) / memoryCapacityBytes;
+  const hundredths = stalled > 10_000n ? 10_000n : stalled;
   const line = (kind: string, value: bigint): string => {
     const percent = `${value / 100n}.${String(value % 100n).padStart(2, '0')}`;
     return `${kind} avg10=${percent} avg60=${percent} avg300=${percent} total=${value * 1000n}\n`;

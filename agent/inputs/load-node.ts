@@ -15,8 +15,8 @@ import { requireCgroup2 } from '../observe/node/root.ts';
 import { podsInTree } from '../observe/pods/pods-in-tree.ts';
 import { kubeletSummaryText } from '../peers/kubelet/kubelet-summary.ts';
 import { type Configuration, loadConfiguration } from './configuration.ts';
-import { driverOf, machineOf, nodeObjectOf } from './machine.ts';
-import { type PodSetup, podOrigin, podsNotKnown } from './pod-files.ts';
+import { driverOf, machineOf, nodeObjectOf, systemWarnings } from './machine.ts';
+import { type PodSetup, podOrigin, podsInText, podsNotKnown } from './pod-files.ts';
 import { countedPods, listPodsOnce, withClients } from './pods.ts';
 import { type LoadContext, type NodeQuestion, type OnNodeQuestion } from './question.ts';
 import { type InputRoot, loadRoot } from './root.ts';
@@ -75,23 +75,32 @@ export async function loadNode(
   needs: NodeNeeds,
   context: LoadContext,
 ): Promise<LoadedNode> {
+  if (question.cluster === undefined) return await readNode(question, needs, context);
+  const { fetchInputs } = await import('./from-cluster.ts');
+  const fetched = await fetchInputs(question, question.cluster, needs.statistics !== undefined, context);
+  const node = await readNode(fetched.question, needs, context, fetched.summary);
+  return { ...node, warnings: [...fetched.warnings, ...node.warnings] };
+}
+
+async function readNode(
+  question: NodeQuestion,
+  needs: NodeNeeds,
+  context: LoadContext,
+  fetchedSummary?: TextFile,
+): Promise<LoadedNode> {
   const root = question.location && (await loadRoot(question.location));
   if (root !== undefined && needs.cgroups === 'required') requireCgroup2(root);
   const setup = loadSetup(question, root, (node) => loadConfiguration(question.files, root, context, node));
   if (root !== undefined && needs.cgroups === 'unless-summary' && setup.stats.kind === 'cgroup')
     requireCgroup2(root);
 
-  const listed = await listPodsOnce(setup, context).catch((error: unknown) => {
-    if (error instanceof Failure && needs.pods === 'optional' && question.pods.source === undefined)
-      return error;
-    throw error;
-  });
+  const listed = await listPods(question.pods, setup, needs, context);
   const podSnapshot = listed instanceof Failure ? undefined : listed;
   if (podSnapshot === undefined && needs.pods === 'required') throw podsNotKnown();
   const { pods = [], warnings = [] } = podSnapshot === undefined ? {} : countedPods(setup, podSnapshot);
 
   const isOptional = needs.statistics === 'optional' && question.stats === undefined;
-  const summary = needs.statistics && (await loadSummary(setup, isOptional, context));
+  const summary = fetchedSummary ?? (needs.statistics && (await loadSummary(setup, isOptional, context)));
   return {
     ...setup,
     podSnapshot,
@@ -100,6 +109,20 @@ export async function loadNode(
     summary,
     warnings: [...setup.machineWarnings, ...warnings, ...setup.driverWarnings],
   };
+}
+
+/** Returns the Failure of a source that may fail, and throws any other. */
+async function listPods(
+  { source, text }: NodeQuestion['pods'],
+  setup: NodeSetup,
+  needs: NodeNeeds,
+  context: LoadContext,
+): Promise<PodSnapshot | Failure | undefined> {
+  if (text !== undefined) return podsInText(text);
+  return await listPodsOnce(setup, context).catch((error: unknown) => {
+    if (error instanceof Failure && needs.pods === 'optional' && source === undefined) return error;
+    throw error;
+  });
 }
 
 /** The part of `loadNode` that `run` and `record` share, which watch pods instead of listing them. Throws Failure. */
@@ -122,7 +145,7 @@ export function loadSetup(
       kubelet.hugepageGateStatedFalse === true ? { ...machine, hugepagesCountAsAvailable: true } : machine,
     layout: cgroupLayout(driver, kubelet.cgroupRoot),
     stats: statsSource(question.stats, { root, nodeqos }),
-    machineWarnings: machine.warnings,
+    machineWarnings: [...machine.warnings, ...systemWarnings(nodeObject)],
     driverWarnings,
   };
 }

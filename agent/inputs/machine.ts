@@ -1,4 +1,5 @@
 import { chooseDriver, type DriverChoice, detectDriver } from '../../cgroup/tree/layout.ts';
+import { type Warning, warning } from '../../cgroup/warning.ts';
 import type { KubeletSettings } from '../../config/kubelet/settings.ts';
 import type { NodeObject } from '../model/node.ts';
 import { type CapturedTexts } from '../observe/captured/captured-inputs.ts';
@@ -14,12 +15,13 @@ import type { NodeRoot } from '../observe/node/root.ts';
 import { type MachineOverrides } from './question.ts';
 import { type InputRoot } from './root.ts';
 
-/** The named Node, else the captured one. Throws Failure 65, 66 and 77. */
+/** The fetched or named Node, else the captured one. Throws Failure 65, 66 and 77. */
 export function nodeObjectOf(
   overrides: MachineOverrides,
   captured: CapturedTexts | undefined,
 ): NodeObject | undefined {
-  if (overrides.nodeFile !== undefined) return readNodeFile(overrides.nodeFile);
+  if (overrides.nodeText !== undefined) return readNodeText(overrides.nodeText);
+  if (overrides.nodeFile !== undefined) return readNodeFile(overrides.nodeFile, overrides.nodeName);
   return captured?.node === undefined ? undefined : readNodeText(captured.node);
 }
 
@@ -72,4 +74,11 @@ export function driverOf(
     configuredIsStated: kubelet.cgroupDriverStated,
   });
   return { ...choice, found };
+}
+
+/** A cluster may have Windows nodes. */
+export function systemWarnings(node: NodeObject | undefined): readonly Warning[] {
+  if (node?.operatingSystem === undefined || node.operatingSystem === 'linux') return [];
+  const message = `node ${node.name} runs ${node.operatingSystem}, which has no cgroups; this answer holds for Linux only`;
+  return [warning('not-linux', message)];
 }

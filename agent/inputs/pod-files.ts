@@ -107,7 +107,8 @@ export function podSourceName({ namedSource, root }: PodOrigin): string {
   return name === undefined ? '' : `${name}: `;
 }
 
-function podsInText(text: TextFile): PodSnapshot {
+/** Throws Failure 65. */
+export function podsInText(text: TextFile): PodSnapshot {
   const read = readPodDocuments(text);
   if (read.ok) return read.value;
   throw new Failure(EXIT.badData, formatFinding(read.finding));

@@ -16,12 +16,16 @@ import { readCgroupUsage } from '../observe/node/cgroup-usage.ts';
 import { readHugepageReservation } from '../observe/node/machine.ts';
 import { readNodeCounters } from '../observe/node/node-counters.ts';
 import { readSummary, type SummaryStatistics } from '../observe/summary/summary.ts';
+import { humanDuration } from '../text/human.ts';
 import type { LoadedNode } from './load-node.ts';
+import type { LoadContext } from './question.ts';
 
 /** Resource usage per pod. */
 export interface UsageStatistics {
   readonly usage: UsageByUid;
   readonly layout: FilesystemLayout;
+  /** The node's numbers from the same source, unchecked. */
+  readonly readings: Readings;
   readonly warnings: readonly Warning[];
 }
 
@@ -30,10 +34,12 @@ export interface UsageStatistics {
  * with a warning; the kubelet has no such guard. Throws Failure.
  */
 export function loadUsage(node: LoadedNode, compat: Compatibility = 'nodeqos'): UsageStatistics {
-  const { readings, capacityBytes, ...read } = readUsage(node);
+  const { capacityBytes, ...read } = readUsage(node);
   if (compat === 'kubelet') return read;
   const { usage, lacks } = plausiblePodUsage(read.usage, node.pods, capacityBytes);
-  const ofNode = plausibleReadings(readings).lacks.map((lack) => `${lack}; the agent evicts no pod for it`);
+  const ofNode = plausibleReadings(read.readings).lacks.map(
+    (lack) => `${lack}; the agent evicts no pod for it`,
+  );
   return { ...read, usage, warnings: [...read.warnings, ...[...ofNode, ...lacks].map(impossible)] };
 }
 
@@ -41,9 +47,8 @@ function impossible(message: string): Warning {
   return warning('impossible-reading', message);
 }
 
-/** Usage as it was read, with the node's numbers from the same source. */
+/** Usage as it was read, with the capacity from the same source. */
 interface UncheckedUsage extends UsageStatistics {
-  readonly readings: Readings;
   readonly capacityBytes?: bigint | undefined;
 }
 
@@ -115,6 +120,23 @@ function readSignals(node: LoadedNode): SignalStatistics {
   }
   const { counters, warnings } = readNodeCounters(root, layout, machine);
   return { readings: signalReadings(counters), warnings };
+}
+
+/** A kubelet samples every 10 to 20 s; the rest allows for clocks that differ. */
+const STALE_AFTER_MS = 120_000;
+const DAY_MS = 86_400_000;
+
+/** Warns of an old summary. The age is logged only, so that the same input keeps giving the same document. */
+export function warnIfStale({ summary }: LoadedNode, readings: Readings, context: LoadContext): void {
+  const timesMs = [...readings.values()].flatMap(({ atMs }) => atMs ?? []);
+  if (summary === undefined || timesMs.length === 0) return;
+  const atMs = readings.get('memory.available')?.atMs ?? Math.max(...timesMs);
+  const ageMs = Date.now() - atMs;
+  if (ageMs <= STALE_AFTER_MS) return;
+  const age = ageMs < 2 * DAY_MS ? humanDuration(ageMs) : `${Math.floor(ageMs / DAY_MS)} days`;
+  context.warn(
+    `${summary.file}: the statistics are ${age} old (${new Date(atMs).toISOString()}), so this is the node as it was then; fetch them again for its present state`,
+  );
 }
 
 function doubtful({ doubts }: SummaryStatistics): readonly Warning[] {

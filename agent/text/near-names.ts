@@ -23,6 +23,19 @@ export function nearNames(wanted: string, names: readonly string[], count = 3): 
     .map(({ name }) => name);
 }
 
+/** The word of a small vocabulary that `typed` most likely stands for: misspelt, with letters swapped, or cut short. */
+export function likelyWord(typed: string, words: readonly string[]): string | undefined {
+  const wanted = typed.toLowerCase();
+  const letters = (text: string): string => Array.from(text).sort().join('');
+  const isLikely = (word: string): boolean =>
+    editDistance(wanted, word) <= Math.max(1, Math.floor(wanted.length / 4)) ||
+    letters(word) === letters(wanted) ||
+    (wanted.length >= 3 && word.includes(wanted));
+  return words
+    .filter((word) => isLikely(word.toLowerCase()))
+    .sort(byNumber((word) => editDistance(wanted, word.toLowerCase())))[0];
+}
+
 /** The Levenshtein distance. */
 export function editDistance(a: string, b: string): number {
   let previous = Array.from({ length: b.length + 1 }, (_, index) => index);

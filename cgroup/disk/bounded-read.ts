@@ -1,5 +1,6 @@
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
 import { MAX_JSON_BYTES, MAX_YAML_BYTES, startsLikeJson } from '../../config/text/limits.ts';
+import { errorCode } from './system-error.ts';
 
 const CHUNK_BYTES = 64 * 1024;
 
@@ -20,36 +21,70 @@ export function readTextFile(
  * The text of an open file, of which `head` has been read already. Throws what the system throws, and EFBIG above the size
  * limit of its format: for a regular file before it is read, for a pipe or a device once that much has arrived.
  */
-export function readToEnd(descriptor: number, head: Buffer = Buffer.alloc(0)): string {
-  let chunk = readChunk(descriptor);
+export function readToEnd(descriptor: number, head: Buffer = Buffer.alloc(0), read: Read = readSome): string {
+  let chunk = readChunk(descriptor, read);
   // Joined as bytes, since a character may span two chunks.
   const start = Buffer.concat([head, chunk]);
-  const text = start.toString('utf8');
+  const text = decode(start);
   if (chunk.length < CHUNK_BYTES) return text;
-  const limitBytes = startsLikeJson(text) && !start.includes(0) ? MAX_JSON_BYTES : MAX_YAML_BYTES;
+  const limitBytes = startsLikeJson(text) && !text.includes('\0') ? MAX_JSON_BYTES : MAX_YAML_BYTES;
   if (fstatSync(descriptor).size > limitBytes) throw tooLarge();
   const chunks: Buffer[] = [start];
   for (let bytes = start.length; chunk.length === CHUNK_BYTES; ) {
-    chunk = readChunk(descriptor);
+    chunk = readChunk(descriptor, read);
     chunks.push(chunk);
     bytes += chunk.length;
     if (bytes > limitBytes) throw tooLarge();
   }
-  return Buffer.concat(chunks).toString('utf8');
+  return decode(Buffer.concat(chunks));
+}
+
+/** Reads standard input as `readToEnd` does. /dev/stdin would not do: it cannot be opened if it is a socket. */
+export function readStandardInput(): string {
+  return readToEnd(0, undefined, readWaiting);
+}
+
+/** UTF-8, or UTF-16 after a byte order mark, which is what `>` of Windows PowerShell writes. */
+function decode(bytes: Buffer): string {
+  const mark = bytes.length < 2 ? undefined : bytes.readUInt16LE(0);
+  if (mark !== 0xfeff && mark !== 0xfffe) return bytes.toString('utf8');
+  const units = bytes.subarray(2, bytes.length - (bytes.length % 2));
+  return (mark === 0xfeff ? units : Buffer.from(units).swap16()).toString('utf16le');
 }
 
 /** Most files that get here are kernel files of a few KiB, read at every tick: only what was read is allocated. */
 const scratch = Buffer.allocUnsafe(CHUNK_BYTES);
 
 /** Short only at the end of the file, however little a pipe hands out at once. */
-function readChunk(descriptor: number): Buffer {
+function readChunk(descriptor: number, read: Read): Buffer {
   let filled = 0;
   while (filled < CHUNK_BYTES) {
-    const length = readSync(descriptor, scratch, filled, CHUNK_BYTES - filled, null);
+    const length = read(descriptor, filled);
     if (length === 0) break;
     filled += length;
   }
   return Buffer.from(scratch.subarray(0, filled));
+}
+
+/** Reads into `scratch` from `offset` on, and returns the number of bytes. */
+type Read = (descriptor: number, offset: number) => number;
+
+function readSome(descriptor: number, offset: number): number {
+  return readSync(descriptor, scratch, offset, CHUNK_BYTES - offset, null);
+}
+
+const RETRY_MS = 10;
+
+/** An inherited descriptor may be non-blocking. */
+function readWaiting(descriptor: number, offset: number): number {
+  for (;;) {
+    try {
+      return readSome(descriptor, offset);
+    } catch (error) {
+      if (errorCode(error) !== 'EAGAIN') throw error;
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, RETRY_MS);
+    }
+  }
 }
 
 function tooLarge(): Error {

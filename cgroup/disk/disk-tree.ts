@@ -74,7 +74,8 @@ function readWhole(name: string, buffer: Buffer, flags: number): FileRead {
   }
   try {
     const length = readSync(descriptor, buffer, 0, BUFFER_BYTES, null);
-    if (length >= WHOLE_IF_SHORTER_BYTES) {
+    // No UTF-8 starts with these two bytes; a byte order mark of UTF-16 does.
+    if (length >= WHOLE_IF_SHORTER_BYTES || (buffer[0] ?? 0) >= 0xfe) {
       return { kind: 'read', text: readToEnd(descriptor, buffer.subarray(0, length)) };
     }
     return defaultIn(buffer, length) ?? { kind: 'read', text: buffer.toString('utf8', 0, length) };

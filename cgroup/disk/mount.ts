@@ -1,4 +1,4 @@
-import { constants, statfsSync } from 'node:fs';
+import { constants, existsSync, statfsSync } from 'node:fs';
 import { type Parsed, parsed, refused } from '../../config/result.ts';
 import type { LimitFailure, LimitVanished } from '../tree/limit-port.ts';
 import { SYSTEM_CALLS, type SystemCalls } from './system-calls.ts';
@@ -35,6 +35,8 @@ export function openMount(path: string, isFake: boolean, calls: SystemCalls = SY
     }
     return parsed({ path, fd, device: calls.stat(fd).device, isCgroup2, calls });
   } catch (error) {
+    if (!existsSync('/proc/self/fd'))
+      return refused(`/proc is not mounted, and ${path} is written through /proc/self/fd; mount it`);
     return refused(systemErrorMessage(path, errorCode(error)));
   }
 }

@@ -6,11 +6,12 @@ import type {
   PinnedLimitTarget,
   WriteRoute,
 } from '../tree/limit-port.ts';
-import type { JournalRecord } from './journal.ts';
+import { type CgroupOwner, type JournalRecord, ownerField } from './journal.ts';
 
 /** One write of a plan. `desired` is the value as the kernel prints it, without a newline: whole pages, or `max`. */
 export interface LimitWrite extends LimitTarget {
   readonly desired: string;
+  readonly owner?: CgroupOwner;
 }
 
 export type Outcome = 'written' | 'failed' | 'vanished';
@@ -97,7 +98,13 @@ export async function prepareWrites<W extends LimitWrite>(
       const { cgroup, file, desired } = write;
       const target = { cgroup, file, inode: read.inode };
       const { writer, ...why } = (await ports.files.routeOf?.(target)) ?? {};
-      records.push({ ...target, before: read.text, written: desired, ...writerIf(writer, 'systemd') });
+      records.push({
+        ...target,
+        before: read.text,
+        written: desired,
+        ...writerIf(writer, 'systemd'),
+        ...ownerField(write.owner),
+      });
       const text = `${desired}\n`;
       prepared.push({
         kind: 'ready',

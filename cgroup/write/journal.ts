@@ -15,6 +15,22 @@ export interface JournalRecord extends PinnedLimitTarget {
   readonly written: string;
   /** The content just before the last write, if not `before`: the file still has it if that write never happened. */
   readonly previous?: string;
+  /** Lets `reset`, which reads no pods, name them. */
+  readonly owner?: CgroupOwner;
+}
+
+/** The pod of a cgroup; `container` is null for the pod's own. */
+export interface CgroupOwner {
+  readonly namespace: string;
+  readonly pod: string;
+  readonly container: string | null;
+}
+
+/** The `owner` field for a value that names a pod, such as a plan entry. It is only shown, so anything else is no error. */
+export function ownerField(value: unknown): Pick<JournalRecord, 'owner'> {
+  const { namespace, pod, container } = (value ?? {}) as Partial<Record<keyof CgroupOwner, unknown>>;
+  if (typeof namespace !== 'string' || typeof pod !== 'string') return {};
+  return { owner: { namespace, pod, container: typeof container === 'string' ? container : null } };
 }
 
 /**
@@ -60,6 +76,7 @@ function writtenAgain(earlier: JournalRecord, write: JournalRecord): JournalReco
   const { before } = earlier;
   const { cgroup, file, inode, written, previous = write.before, writer = earlier.writer } = write;
   const optional = {
+    ...ownerField(write.owner ?? earlier.owner),
     ...(previous === before ? {} : { previous }),
     ...(writer === undefined ? {} : { writer }),
   };
@@ -101,8 +118,8 @@ export function printJournal(journal: Journal): string {
 /** Serialises records for appending. The inode is a string, since it can exceed the precision of JSON numbers. */
 export function printRecords(records: readonly JournalRecord[]): string {
   return records
-    .map(({ cgroup, file, inode, before, written, previous, writer }) =>
-      JSON.stringify({ cgroup, file, inode: inode.toString(), before, written, previous, writer }),
+    .map(({ cgroup, file, inode, before, written, previous, writer, owner }) =>
+      JSON.stringify({ cgroup, file, inode: inode.toString(), before, written, previous, writer, owner }),
     )
     .map((line) => `${line}\n`)
     .join('');
@@ -174,7 +191,7 @@ function parseHeader(line: string): Parsed<string | null> {
 
 function parseRecord(line: string): Parsed<JournalRecord> {
   const record = parseObject(line);
-  const { cgroup, file, inode, before, written } = record ?? {};
+  const { cgroup, file, inode, before, written, owner } = record ?? {};
   const optional = optionalFields(record);
   if (
     typeof cgroup !== 'string' ||
@@ -188,7 +205,7 @@ function parseRecord(line: string): Parsed<JournalRecord> {
   ) {
     return refused(`this line is damaged; ${REMEDY}`);
   }
-  return parsed({ cgroup, file, inode: BigInt(inode), before, written, ...optional });
+  return parsed({ cgroup, file, inode: BigInt(inode), before, written, ...optional, ...ownerField(owner) });
 }
 
 /** The optional fields of a record; undefined if they are invalid. */

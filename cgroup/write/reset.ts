@@ -7,7 +7,7 @@ import { parsePodCgroup } from '../tree/layout.ts';
 import { type LimitRead, targetKey } from '../tree/limit-port.ts';
 import { formatLimit, kernelDefault, limitText, MEMORY_FILES, parseLimit } from '../tree/memory-files.ts';
 import type { LimitWrite, Prepared } from './apply.ts';
-import { type Journal, type JournalRecord } from './journal.ts';
+import { type Journal, type JournalRecord, ownerField } from './journal.ts';
 
 /** A value that `reset` writes. */
 export interface ResetWrite extends LimitWrite {
@@ -65,7 +65,15 @@ export function restorations(journal: Journal, reads: ReadonlyMap<string, LimitR
 function restoration(record: JournalRecord, current: string | null): ResetWrite {
   const { cgroup, file, inode, before } = record;
   const desired = limitText(before) ?? before.trimEnd();
-  return { cgroup, file, inode, current, desired, reason: "the value before nodeqos' first write" };
+  return {
+    cgroup,
+    file,
+    inode,
+    current,
+    desired,
+    reason: "the value before nodeqos' first write",
+    ...ownerField(record.owner),
+  };
 }
 
 function changeOfPrepared(prepared: Prepared<ResetWrite>): Change {
@@ -125,7 +133,7 @@ export function cgroupsAtAndBelow(
   return { cgroups: cgroups.sort(compareBytewise), unlisted: unlisted.sort(compareBytewise) };
 }
 
-/** A `reset` write as a plan entry. Level and class come from the cgroup path; the pod is unknown here, so null. */
+/** A `reset` write as a plan entry. Level and class come from the cgroup path; the pod is null unless the journal names it. */
 export function resetEntry(write: ResetWrite): PlanEntry {
   const { level, qosClass } = levelOf(write.cgroup);
   return {
@@ -134,6 +142,7 @@ export function resetEntry(write: ResetWrite): PlanEntry {
     pod: null,
     uid: null,
     container: null,
+    ...write.owner,
     qosClass,
     cgroup: write.cgroup,
     file: write.file,

@@ -1,7 +1,9 @@
 import type { Finding, TextFile } from '../finding.ts';
-import { isJsonTooDeep } from './json-list.ts';
+import { isJsonTooDeep, jsonMapBounds } from './json-list.ts';
 import { type JsonScan, scanJson } from './json-scan.ts';
 import { MAX_YAML_BYTES, startsLikeJson } from './limits.ts';
+import { codePoint } from './odd-spaces.ts';
+import { explainSyntaxError, oddSpaceInSyntax, strayLine } from './paste-errors.ts';
 import type { PlainValue } from './plain-value.ts';
 import {
   DEEPEST_LEVEL,
@@ -29,7 +31,7 @@ const MAX_LENGTH_WITH_POSITIONS = 16 * 1024 * 1024;
 /** A shorter JSON text is parsed quickly however it is nested. */
 const DEPTH_CHECK_FROM = 1024 * 1024;
 const LARGE_YAML =
-  'is YAML of more than 64 MB, which takes too long and too much memory; give the same as JSON (kubectl get -o json)';
+  'is YAML of more than 64 MB, which takes too long and too much memory; give the same as JSON';
 const BROKEN_LARGE_JSON =
   'is not valid JSON, though it starts like it, and is too large to be YAML (64 MB); it may be truncated or damaged, so recreate it';
 
@@ -38,7 +40,7 @@ const BROKEN_LARGE_JSON =
  * kubelet reads it. A text of blanks and comments has no documents. Integers come exactly; see PlainValue.
  */
 export function readDocuments(input: TextFile): DocumentsReading {
-  const text = input.text.startsWith('\ufeff') ? input.text.slice(1) : input.text;
+  const text = withoutByteOrderMark(input.text);
   const isLikeJson = startsLikeJson(text);
   const json = isLikeJson ? parseJson(text) : undefined;
   if (json !== undefined) {
@@ -54,7 +56,62 @@ export function readDocuments(input: TextFile): DocumentsReading {
   if (control !== undefined) {
     return { finding: { file: input.file, ...control, path: '' } };
   }
-  return readYamlDocuments({ file: input.file, text });
+  const yaml = { file: input.file, text };
+  const reading = readYamlDocuments(yaml);
+  if ('finding' in reading) return { finding: explainSyntaxError(yaml, reading.finding) };
+  // A stray line before compact JSON, or before a document marker, is valid YAML: one string.
+  const finding = typeof reading.documents[0]?.value === 'string' ? strayLine(yaml) : undefined;
+  return finding === undefined ? reading : { finding };
+}
+
+/**
+ * `readDocuments` for Kubernetes objects, which may also be JSON documents one after another (`>>`, `jq '.items[]'`).
+ * Their readers ignore unknown fields, so a key that an odd space has moved to another level is rejected here.
+ */
+export function readObjectDocuments({ file, text: raw }: TextFile): DocumentsReading {
+  const input = { file, text: withoutByteOrderMark(raw) };
+  const stream = readJsonStream(input);
+  if (stream !== undefined) return stream;
+  const reading = readDocuments(input);
+  if ('finding' in reading) return reading;
+  // Valid JSON has odd spaces in strings only, and may be too large for the YAML lexer.
+  const isJson = startsLikeJson(input.text) && !/^ *[^\S \t\r\n]/m.test(input.text);
+  const finding = isJson ? undefined : oddSpaceInSyntax(input, 'keys');
+  return finding === undefined ? reading : { finding };
+}
+
+function withoutByteOrderMark(text: string): string {
+  return text.startsWith('\ufeff') ? text.slice(1) : text;
+}
+
+/** Several times the objects of the largest cluster. */
+const MAX_STREAM_DOCUMENTS = 1_000_000;
+
+/** Undefined unless the text starts with a JSON map that another one follows. */
+function readJsonStream(input: TextFile): DocumentsReading | undefined {
+  const { file, text } = input;
+  // Spares most single documents the bracket matching.
+  if (!/\}\s*\{/.test(text)) return undefined;
+  const [, second] = jsonMapBounds(text);
+  if (second === undefined) return undefined;
+  const documents: StructuredDocument[] = [];
+  let readTo = 0;
+  for (const [start, end] of jsonMapBounds(text)) {
+    if (documents.length === MAX_STREAM_DOCUMENTS) {
+      return { finding: { file, path: '', message: 'holds more than a million documents; split it' } };
+    }
+    const value = parseJson(text.slice(start, end));
+    if (value === undefined) break;
+    if (isDeeperThan(value, DEEPEST_LEVEL)) return { finding: { file, path: '', message: TOO_DEEP } };
+    documents.push(jsonDocument(text, value, start, end));
+    readTo = end;
+  }
+  const rest = text.slice(readTo).search(/\S/);
+  if (rest === -1) return { documents };
+  if (documents.length === 0) return undefined;
+  const message = `document ${documents.length + 1} is not valid JSON; it may be cut off or damaged, so recreate it`;
+  const position = text.length > MAX_LENGTH_WITH_POSITIONS ? {} : positionAt(text, readTo + rest);
+  return { finding: explainSyntaxError(input, { file, ...position, path: '', message }) };
 }
 
 /** The first document of a file, where there is any, and the line at which something follows it. */
@@ -109,30 +166,39 @@ export function parseJson(text: string): PlainValue | undefined {
   return hasLongInteger ? scanJson(text, 'without-positions').value : value;
 }
 
-function jsonDocument(text: string, value: PlainValue): StructuredDocument {
+/** The document between `start` and `end`, with positions in the whole text. */
+function jsonDocument(text: string, value: PlainValue, start = 0, end = text.length): StructuredDocument {
   let scan: JsonScan | undefined;
   const scanOnce = (): JsonScan | undefined => {
-    scan ??= text.length > MAX_LENGTH_WITH_POSITIONS ? undefined : scanJson(text, 'with-positions');
+    scan ??=
+      text.length > MAX_LENGTH_WITH_POSITIONS
+        ? undefined
+        : scanJson(text.slice(start, end), 'with-positions');
     return scan;
   };
   return {
     value,
-    positionOf: (path) => positionIn(scanOnce()?.root, path, text),
+    positionOf: (path) => positionIn(scanOnce()?.root, path, text, start),
     get duplicates(): readonly DuplicateKey[] {
       return (scanOnce()?.duplicates ?? []).map(({ path, offset }) => ({
         path,
-        ...positionAt(text, offset),
+        ...positionAt(text, start + offset),
       }));
     },
   };
 }
 
-function positionIn(root: PositionNode | undefined, path: KeyPath, text: string): Position | undefined {
+function positionIn(
+  root: PositionNode | undefined,
+  path: KeyPath,
+  text: string,
+  start: number,
+): Position | undefined {
   let node = root;
   for (const part of path) {
     node = node?.children.get(part);
   }
-  return node === undefined ? undefined : positionAt(text, node.offset);
+  return node === undefined ? undefined : positionAt(text, start + node.offset);
 }
 
 function controlCharacter(text: string): (Position & { message: string }) | undefined {
@@ -140,9 +206,13 @@ function controlCharacter(text: string): (Position & { message: string }) | unde
   if (offset === -1) {
     return undefined;
   }
-  const code = text.charCodeAt(offset).toString(16).toUpperCase().padStart(4, '0');
-  return {
-    ...positionAt(text, offset),
-    message: `holds the control character U+${code}, so it is neither YAML nor JSON; give a text file`,
-  };
+  return { ...positionAt(text, offset), message: controlMessage(text, offset) };
+}
+
+function controlMessage(text: string, offset: number): string {
+  const next = text.slice(offset, offset + 16);
+  if (/^(?:\u0000[ -~\r\n]){6}/.test(next))
+    return 'looks like UTF-16 without a byte order mark; save it as UTF-8';
+  const remedy = /^\u001b\[[\d;]+m/.test(next) ? 'save the output again without colours' : 'give a text file';
+  return `holds the control character ${codePoint(next)}, so it is neither YAML nor JSON; ${remedy}`;
 }

@@ -28,6 +28,17 @@ export function splitJsonList(text: string): JsonListPieces | undefined {
     : { frame, items: slices(text, bounds.items) };
 }
 
+/** The bounds of the maps that follow each other from the start of a text, by bracket matching only. */
+export function* jsonMapBounds(text: string): Generator<readonly [number, number]> {
+  const opening = /\s*\{/y;
+  while (opening.test(text)) {
+    const start = opening.lastIndex - 1;
+    const end = endOfValue(text, start);
+    yield [start, end];
+    opening.lastIndex = end;
+  }
+}
+
 function* slices(text: string, items: readonly (readonly [number, number])[]): Generator<string> {
   for (const [start, end] of items) yield text.slice(start, end);
 }

@@ -41,10 +41,11 @@ export class ControlPlane {
   readonly #running = new Map<BinaryName, ChildProcess>();
   readonly #ports: Ports;
   readonly #isBare: boolean;
+  #serverFlags: Flags = {};
 
   /** `admission`: settings for admission plugins, as the `plugins` of an AdmissionConfiguration. */
-  static async start(admission: readonly object[] = []): Promise<ControlPlane> {
-    return await ControlPlane.#start(admission, false);
+  static async start(admission: readonly object[] = [], serverFlags: Flags = {}): Promise<ControlPlane> {
+    return await ControlPlane.#start(admission, false, serverFlags);
   }
 
   /** Only etcd and an API server that stores objects as they are given: no controllers, RBAC or audit log. */
@@ -52,9 +53,14 @@ export class ControlPlane {
     return await ControlPlane.#start([], true);
   }
 
-  static async #start(admission: readonly object[], isBare: boolean): Promise<ControlPlane> {
+  static async #start(
+    admission: readonly object[],
+    isBare: boolean,
+    serverFlags: Flags = {},
+  ): Promise<ControlPlane> {
     const ports = { api: await freePort(), etcd: await freePort(), etcdPeers: await freePort() };
     const plane = new ControlPlane(ports, admission, isBare);
+    plane.#serverFlags = serverFlags;
     try {
       plane.#startEtcd();
       await plane.#startServers();
@@ -184,6 +190,7 @@ export class ControlPlane {
       'endpoint-reconciler-type': 'none',
       'token-auth-file': 'tokens.csv',
       'admission-control-config-file': 'admission.json',
+      ...this.#serverFlags,
       ...(this.#isBare
         ? {
             'anonymous-auth': false,

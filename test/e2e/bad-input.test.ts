@@ -45,7 +45,7 @@ const KINDS: readonly (readonly [BadKind, number, RegExp])[] = [
   ['cut-off', 65, /:1:30: is not YAML/],
   ['deployment', 65, /Deployment|apps\/v1|no map "node"/],
   ['scalar', 65, /map|v1 Node/],
-  ['large-yaml', 65, /YAML of more than 64 MB.*give the same as JSON/],
+  ['large-yaml', 65, /the limit is 64 MB for YAML/],
   ['large-junk', 65, /is not valid JSON, though it starts like it/],
   ['folder', 66, /this is a directory/],
   ['missing', 66, /there is no such file/],
@@ -158,7 +158,7 @@ describe('a command line that is no good', () => {
   it.each<[number, readonly string[], RegExp]>([
     [64, [], /a command is missing/],
     [64, ['evict'], /unknown command/],
-    [64, ['plan', '--force'], /unknown argument: force/],
+    [64, ['plan', '--force'], /unknown option --force/],
     [64, ['plan', '-o', 'xml'], /--output xml: give one of/],
     [64, ['rank', '--signal', 'swap.available'], /--signal swap\.available: give one of/],
     [64, ['rank', '--compat', 'docker'], /--compat docker: give one of/],

@@ -12,8 +12,25 @@ const tree = COMMAND_TREE;
 const NAMES = tree.map(({ name }) => name);
 /** Options whose value is neither a place on disk nor one of a few words: a shell cannot know it. */
 const FREE_VALUES = [
-  ...['add', 'count', 'duration', 'group', 'interval', 'kernel', 'kubelet', 'listen', 'memory-capacity'],
-  ...['node-name', 'page-size', 'placement', 'remove', 'stats', 'throttling-factor'],
+  'add',
+  'context',
+  'count',
+  'duration',
+  'enable-admission-plugins',
+  'from-cluster',
+  'group',
+  'interval',
+  'kernel',
+  'kubelet',
+  'kubelet-version',
+  'listen',
+  'memory-capacity',
+  'node-name',
+  'page-size',
+  'placement',
+  'remove',
+  'stats',
+  'throttling-factor',
 ];
 
 /** What each shell offers for a line whose last word is being written, in the order of their bytes. */

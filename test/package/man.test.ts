@@ -76,7 +76,9 @@ describe.skipIf(lacking('reading the man pages', { mandoc: 'mandoc', man: 'man-d
       encoding: 'utf8',
       env: { ...process.env, COLUMNS: '2000' },
     });
-    const inHelp = [...help.stdout.matchAll(/^ +(?:-\w, )?(--[a-z-]+)/gm)].map(([, name]) => name);
+    const inHelp = [...help.stdout.replace(/^Examples:.*/ms, '').matchAll(/^ +(?:-\w, )?(--[a-z-]+)/gm)].map(
+      ([, name]) => name,
+    );
     const options = section(rendered(`nodeqos-${command}.8`), 'OPTIONS');
     const inPage = [...options.matchAll(/^ {7}(?:-\w, )?(--[a-z-]+)/gm)].map(([, name]) => name);
     expect(inHelp.length).toBeGreaterThanOrEqual(2);

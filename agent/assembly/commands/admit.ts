@@ -18,6 +18,8 @@ interface AdmitQuestion {
   readonly podFile: string;
   readonly isStatic: boolean;
   readonly nodeFile: string;
+  /** Selects one of several Nodes in the file. */
+  readonly nodeName?: string | undefined;
   /** The source of the pods that are on the node already. */
   readonly podSource: string;
   readonly files: ConfigurationFiles;
@@ -39,7 +41,7 @@ export async function simulateAdmission(
   question: AdmitQuestion,
   context: LoadContext,
 ): Promise<AdmissionReport> {
-  const node = readNodeFile(question.nodeFile);
+  const node = readNodeFile(question.nodeFile, question.nodeName);
   const incoming = incomingPod(question);
   const read = await podsOnNode(question.podSource, question.files, node, context);
   const { pod } = incoming;

@@ -11,7 +11,7 @@ import { podTaintEntry } from '../../decide/taints/tolerations.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { type LoadedNode, loadNode } from '../../inputs/load-node.ts';
 import { type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
-import { loadUsage, storageWarning, type UsageStatistics } from '../../inputs/usage.ts';
+import { loadUsage, storageWarning, type UsageStatistics, warnIfStale } from '../../inputs/usage.ts';
 import { type Pod } from '../../model/pod.ts';
 import { nearNames } from '../../text/near-names.ts';
 import { visible } from '../../text/visible.ts';
@@ -46,6 +46,7 @@ export async function explainPod(
   );
   const pod = podNamed(name, node.pods);
   const usage = loadUsage(node);
+  warnIfStale(node, usage.readings, context);
   const { plan, snapshot } = planOfNode(node);
   const { memoryRecursiveProt: recursive, pageSizeBytes } = node.machine;
   const effectiveNow =

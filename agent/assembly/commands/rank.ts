@@ -7,7 +7,7 @@ import { coverageWarnings } from '../../decide/pods/list-coverage.ts';
 import { type Compatibility } from '../../decide/pods/resources.ts';
 import { coverageOf, loadNode } from '../../inputs/load-node.ts';
 import { type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
-import { loadUsage, storageWarning } from '../../inputs/usage.ts';
+import { loadUsage, storageWarning, warnIfStale } from '../../inputs/usage.ts';
 
 interface RankQuestion extends NodeQuestion {
   readonly signal: Signal;
@@ -27,7 +27,8 @@ export async function rankNodePods(
     { pods: 'required', cgroups: 'unless-summary', statistics: 'required' },
     context,
   );
-  const { usage, layout, warnings } = loadUsage(node, compat);
+  const { usage, layout, warnings, readings } = loadUsage(node, compat);
+  warnIfStale(node, readings, context);
   const { unmeasured, withinRequests, groups, protected: protectedPods } = node.nodeqos.eviction;
   const rules = {
     signal,

@@ -1,5 +1,6 @@
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { evictionThresholds } from '../../../config/policy.ts';
+import type { GapEvidence } from '../../decide/node/memory-gap.ts';
 import {
   type NodeMemoryPressure,
   type NodeStatus,
@@ -9,10 +10,11 @@ import {
 import { coverageWarnings } from '../../decide/pods/list-coverage.ts';
 import { coverageOf, type LoadedNode, loadNode } from '../../inputs/load-node.ts';
 import { type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
-import { loadReadings } from '../../inputs/usage.ts';
+import { loadReadings, warnIfStale } from '../../inputs/usage.ts';
 import type { HostFacts } from '../../model/host.ts';
 import { addressInLock, findRunningAgent } from '../../observe/agent/running-agent.ts';
 import { hostFactsOf } from '../../observe/node/host.ts';
+import { readMeminfo } from '../../observe/node/machine.ts';
 import { readMemoryPressure } from '../../observe/node/node-counters.ts';
 import type { NodeRoot } from '../../observe/node/root.ts';
 import { writablePaths } from '../limits/write-session.ts';
@@ -28,6 +30,7 @@ export interface NodeStatusReport {
   readonly warnings: readonly Warning[];
   readonly root: NodeRoot | undefined;
   readonly hugepagesBytes: bigint | undefined;
+  readonly gapEvidence: GapEvidence | undefined;
 }
 
 /** Samples the node once and queries its running agent. Throws Failure. */
@@ -41,6 +44,7 @@ export async function readNodeStatus(
     context,
   );
   const { readings, usage, warnings } = loadReadings(node);
+  warnIfStale(node, readings, context);
   const ofList = node.podSnapshot === undefined ? [] : coverageWarnings(coverageOf(node, usage));
   const thresholds = evictionThresholds(node.kubelet, node.nodeqos);
   const observed = nodeStatus(readings, thresholds, nodeMemoryPressure(node));
@@ -54,6 +58,10 @@ export async function readNodeStatus(
     warnings: [...node.warnings, ...ofSource, ...ofList, ...warnings, ...known.warnings],
     root: node.root,
     hugepagesBytes: node.machine.hugepagesBytes,
+    gapEvidence: node.root && {
+      meminfo: readMeminfo(node.root.files),
+      isFromSummary: node.summary !== undefined,
+    },
   };
 }
 

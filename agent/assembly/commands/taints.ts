@@ -17,6 +17,8 @@ import { readDevices } from '../../observe/devices/read-devices.ts';
 
 interface TaintsQuestion {
   readonly nodeFile: string;
+  /** Selects one of several Nodes in the file. */
+  readonly nodeName?: string | undefined;
   readonly podSource: string | undefined;
   readonly files: ConfigurationFiles;
   readonly edits: TaintEdits;
@@ -36,7 +38,7 @@ interface TaintsAnswer {
 /** `nodeqos taints`. Throws Failure: 65 for malformed files and edits that do not fit the node, 66 and 77. */
 export async function simulateTaints(question: TaintsQuestion, context: LoadContext): Promise<TaintsAnswer> {
   const { nodeFile, podSource, files, edits, deviceFiles } = question;
-  const node = readNodeFile(nodeFile);
+  const node = readNodeFile(nodeFile, question.nodeName);
   const read =
     podSource === undefined ? { pods: [], warnings: [] } : await podsOnNode(podSource, files, node, context);
   const pods = read.pods.map((pod) =>

@@ -1,5 +1,6 @@
 import { type PlanEntry } from '../../../cgroup/plan/plan.ts';
 import { applyWrites, type LimitWrite } from '../../../cgroup/write/apply.ts';
+import { ownerField } from '../../../cgroup/write/journal.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { coverageOf, loadNode } from '../../inputs/load-node.ts';
 import { type OnNodeQuestion } from '../../inputs/question.ts';
@@ -58,5 +59,5 @@ function plannedWrite(entry: PlanEntry, root: NodeRoot): readonly PlannedWrite[]
     return [];
   }
   const inode = root.cgroups.inodeOf(cgroup);
-  return [{ entry, cgroup, file, desired, ...(inode === undefined ? {} : { inode }) }];
+  return [{ entry, ...ownerField(entry), cgroup, file, desired, ...(inode === undefined ? {} : { inode }) }];
 }

@@ -14,16 +14,22 @@ export interface PlanOfNode {
   readonly snapshot: CgroupSnapshot | undefined;
 }
 
+/** The first kubelet whose MemoryQoS gate is on by default. */
+const GATE_ON_SINCE_MINOR = 37;
 const DEFAULT_MOUNT = '/sys/fs/cgroup';
 
 /** `nodeqos plan`. `mount` is the cgroup2 mount on the node itself, so a capture keeps its original path. Throws Failure. */
 export async function loadPlan(
   question: NodeQuestion,
   context: LoadContext,
-): Promise<{ readonly plan: MemoryQosPlan; readonly mount: string }> {
+): Promise<{ readonly plan: MemoryQosPlan; readonly mount: string; readonly isOffInKubelet: boolean }> {
   const node = await loadNode(question, { pods: 'required', cgroups: 'required' }, context);
   const mount = node.root?.capture?.cgroupRoot ?? resolve(node.root?.cgroupMountPath ?? DEFAULT_MOUNT);
-  return { plan: planOfNode(node).plan, mount };
+  // Such a kubelet's /configz still shows its default throttling factor, which looks like a setting in force.
+  const { version, memoryQosGateStatedTrue } = node.kubelet;
+  const isOffInKubelet =
+    version !== undefined && version.minor < GATE_ON_SINCE_MINOR && memoryQosGateStatedTrue !== true;
+  return { plan: planOfNode(node).plan, mount, isOffInKubelet };
 }
 
 /**

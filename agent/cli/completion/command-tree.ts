@@ -44,6 +44,7 @@ const FILES: readonly string[] = [
   'trace',
   'archive',
   'snapshot',
+  'kubeconfig',
 ];
 const DIRECTORIES: readonly string[] = ['kubelet-config-dir', 'cgroup-root', 'dir'];
 /** A directory or archive, and a file or pod name depending on the command: both complete as files. */

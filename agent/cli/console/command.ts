@@ -35,3 +35,8 @@ export function defineCommand<const O extends OptionTable, const P extends Optio
 ): Command<O, P> {
   return command;
 }
+
+/** `explain` for `explain <pod>`. */
+export function commandName({ signature }: Pick<Command, 'signature'>): string {
+  return signature.split(' ', 1)[0] ?? signature;
+}

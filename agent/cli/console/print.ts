@@ -4,6 +4,7 @@ import { type Amount, type Signal } from '../../../config/signal.ts';
 import type { Io, Screen } from '../../io.ts';
 import { jsonText } from '../../text/json-text.ts';
 import { visible } from '../../text/visible.ts';
+import { fold } from './wrap.ts';
 import { yamlText } from './yaml-text.ts';
 
 export type OutputFormat = 'table' | 'json' | 'yaml';
@@ -23,15 +24,20 @@ export function printDocument(io: Io, format: OutputFormat, document: object, ta
       io.out(yamlText(document));
       return;
     case 'table':
-      io.out(table());
+      printText(io, table());
   }
+}
+
+/** Prints text for people, folded on a terminal. */
+export function printText(io: Io, text: string): void {
+  io.out(io.isTerminal ? fold(text, io.columns) : text);
 }
 
 /** How a table is laid out. */
 export interface TableLayout {
   /** The columns that are aligned to the right. */
   readonly right?: readonly number[];
-  /** The column whose cells are cut in the middle where the table would be wider than a terminal. Nothing is cut in a pipe. */
+  /** The column of names. If the table is wider than a terminal, each row is broken after it. Nothing is ever cut. */
   readonly fit?: { readonly column: number; readonly screen: Screen };
 }
 
@@ -44,65 +50,45 @@ export function drawTable(
   rows: readonly (readonly string[])[],
   { right = [], fit }: TableLayout = {},
 ): string {
-  const cells = fitted(
-    [head, ...rows].map((row) => row.map(visible)),
-    fit,
+  const cells = [head, ...rows].map((row) => row.map(visible));
+  const lines = alignedLines(cells, right);
+  const isTooWide =
+    fit?.screen.isTerminal === true && lines.some(({ length }) => length > fit.screen.columns);
+  return `${(isTooWide ? brokenLines(cells, right, fit.column) : lines).join('\n')}\n`;
+}
+
+type Cells = readonly (readonly string[])[];
+
+/** Two lines a row, each part aligned on its own. A last column goes to the second line itself. */
+function brokenLines(cells: Cells, right: readonly number[], column: number): readonly string[] {
+  const at = Math.max(1, Math.min(column + 1, (cells[0]?.length ?? 0) - 1));
+  const first = alignedLines(
+    cells.map((row) => row.slice(0, at)),
+    right,
   );
+  const second = alignedLines(
+    cells.map((row) => row.slice(at)),
+    right.map((one) => one - at),
+  );
+  const indent = ' '.repeat(column === 1 ? (first[0] ?? '').lastIndexOf('  ') + 4 : 2);
+  return first
+    .flatMap((line, row) => [line, `${indent}${second[row] ?? ''}`])
+    .filter((line) => line.trim() !== '');
+}
+
+function alignedLines(cells: Cells, right: readonly number[]): readonly string[] {
+  const [head = []] = cells;
   const table = new Table({
-    head: [...(cells[0] ?? [])],
+    head: [...head],
     chars: EMPTY_FRAME,
     style: { 'padding-left': 0, 'padding-right': 2, head: [], border: [] },
     colAligns: head.map((_, column) => (right.includes(column) ? 'right' : 'left')),
   });
   table.push(...cells.slice(1).map((row) => [...row]));
-  return `${table
+  return table
     .toString()
     .split('\n')
-    .map((line) => line.trimEnd())
-    .join('\n')}\n`;
-}
-
-/** Shorter names no longer distinguish pods. */
-const MIN_NAME_COLUMNS = 24;
-const GAP_COLUMNS = 2;
-
-function fitted(
-  lines: readonly (readonly string[])[],
-  fit: TableLayout['fit'],
-): readonly (readonly string[])[] {
-  if (fit?.screen.isTerminal !== true) return lines;
-  const width = (column: number): number =>
-    lines.reduce((widest, line) => Math.max(widest, (line[column] ?? '').length), 0);
-  const others = (lines[0] ?? []).map((_, column) =>
-    column === fit.column ? 0 : width(column) + GAP_COLUMNS,
-  );
-  const left = fit.screen.columns - others.reduce((sum, one) => sum + one, 0);
-  const shorten = nameShortener(
-    lines.map((line) => line[fit.column] ?? ''),
-    Math.max(left, MIN_NAME_COLUMNS),
-  );
-  return lines.map((line) => line.map((cell, column) => (column === fit.column ? shorten(cell) : cell)));
-}
-
-/** Cuts names to `width`. Those that would then look like another of `names` stay whole, and the terminal wraps the line. */
-export function nameShortener(names: readonly string[], width: number): (name: string) => string {
-  const counts = new Map<string, number>();
-  for (const name of new Set(names)) {
-    const short = shortened(name, width);
-    counts.set(short, (counts.get(short) ?? 0) + 1);
-  }
-  return (name) => {
-    const short = shortened(name, width);
-    return counts.get(short) === 1 ? short : name;
-  };
-}
-
-/** A text of at most `width` characters, cut in the middle: most names differ at their ends. */
-function shortened(text: string, width: number): string {
-  const kept = width - 1;
-  return text.length <= width
-    ? text
-    : `${text.slice(0, Math.ceil(kept / 2))}…${text.slice(text.length - Math.floor(kept / 2))}`;
+    .map((line) => line.trimEnd());
 }
 
 const EMPTY_FRAME = {

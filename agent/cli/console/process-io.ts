@@ -67,9 +67,9 @@ export function processIo(owner: NodeJS.Process): ProcessIo {
     },
     isTerminal: owner.stdout.isTTY,
     isErrTerminal: owner.stderr.isTTY,
-    // The terminal can be resized at any time.
+    // The terminal can be resized at any time. A serial console reports a width of 0.
     get columns() {
-      return owner.stdout.isTTY ? owner.stdout.columns : 100;
+      return owner.stdout.isTTY && owner.stdout.columns > 0 ? owner.stdout.columns : 100;
     },
     get rows() {
       return owner.stdout.isTTY ? owner.stdout.rows : 24;

@@ -1,6 +1,6 @@
 import { EXIT, Failure } from '../../exit.ts';
-import { visible } from '../../text/visible.ts';
-import type { Command } from './command.ts';
+import { likelyWord } from '../../text/near-names.ts';
+import { type AnyCommand, type Command, commandName } from './command.ts';
 
 type OptionsOf = Pick<Command, 'options'>;
 
@@ -54,27 +54,85 @@ export function rejectEmptyValues(args: Readonly<Record<string, unknown>>, comma
   }
 }
 
-/** Rewrites a yargs error as one line that names the option, the problem and where to find help. */
-export function usageMessage(message: string): string {
-  const sentence = message.replaceAll(/\s*\n\s*/g, ' ').trim();
-  if (sentence.includes('--help')) return sentence;
-  if (sentence.endsWith('?')) return `unknown command. ${sentence} See nodeqos --help`;
-  return `${rephrased(sentence)}; see nodeqos --help`;
+/** A command line that the parser has rejected. */
+interface RejectedLine {
+  readonly argv: readonly string[];
+  readonly commands: readonly AnyCommand[];
+  /** undefined if the line names no command. */
+  readonly selected: AnyCommand | undefined;
 }
 
-function rephrased(sentence: string): string {
-  const choice = /^Invalid values: Argument: (\S+), Given: "(.*?)", Choices: (.*)$/s.exec(sentence);
+/** Rewrites a yargs error as one line with the problem, the likely word and the help page to read. */
+export function usageMessage(message: string, { argv, commands, selected }: RejectedLine): string {
+  const sentence = message.replaceAll(/\s*\n\s*/g, ' ').trim();
+  // yargs reports what its failure handler throws to that handler again.
+  if (sentence.endsWith(' --help')) return sentence;
+  if (selected === undefined) {
+    const [, word] = /^Unknown commands?: ([^,]*)/.exec(sentence) ?? [];
+    const problem =
+      word === undefined
+        ? 'a command is missing'
+        : `unknown command ${word}${suggestion(word, commands.map(commandName))}`;
+    return `${problem}; see nodeqos --help`;
+  }
+  // A mistyped option comes first: it is also why a required one is missing, or a word is left over.
+  return `${unknownOptions(argv, selected) ?? rephrased(sentence, selected)}; see nodeqos ${commandName(selected)} --help`;
+}
+
+function suggestion(typed: string, words: readonly string[], prefix = ''): string {
+  const word = likelyWord(typed, words);
+  return word === undefined ? '' : ` (did you mean ${prefix}${word}?)`;
+}
+
+/** Each unknown option once, as it was typed. */
+function unknownOptions(argv: readonly string[], { options }: OptionsOf): string | undefined {
+  const names = [...Object.keys(options), 'help', 'version'];
+  const letters = ['h', ...Object.values(options).flatMap(({ alias }) => alias ?? [])];
+  const known = new Set([
+    ...names.flatMap((name) => [`--${name}`, `--no-${name}`, `--${camelCase(name)}`]),
+    ...letters.map((letter) => `-${letter}`),
+  ]);
+  const end = argv.indexOf('--');
+  const typed = (end === -1 ? argv : argv.slice(0, end)).flatMap(
+    (word) => /^(?:--?|[–—])[a-z][^=]*/i.exec(word)?.[0] ?? [],
+  );
+  const offered = names.filter((name) => options[name]?.hidden !== true);
+  const unknown = [...new Set(typed)]
+    .filter((word) => !known.has(word))
+    .map((word) => {
+      const format = word.replace(/^-o|^--/, '');
+      const isFormat = options['output']?.choices?.includes(format) === true;
+      return `${word}${isFormat ? suggestion(format, [format], '-o ') : suggestion(word.replace(/^\W+/, ''), offered, '--')}`;
+    });
+  return unknown.length === 0
+    ? undefined
+    : `unknown option${unknown.length === 1 ? '' : 's'} ${unknown.join(', ')}`;
+}
+
+function rephrased(sentence: string, command: AnyCommand): string {
+  const choice = /^Invalid values: Argument: (\S+), Given: "(.*?)", Choices: (.*?)(?: Argument: |$)/s.exec(
+    sentence,
+  );
   if (choice !== null) {
-    const [, name = '', given = '', choices = ''] = choice;
-    return `--${name} ${visible(given)}: give one of ${choices.replaceAll('"', '')}`;
+    const [, name = '', given = '', quoted = ''] = choice;
+    const choices = quoted.replaceAll('"', '');
+    return `${name in command.positionals ? '' : '--'}${name} ${given}${suggestion(given, choices.split(', '))}: give one of ${choices}`;
   }
   const [, missing] = /^Missing required arguments?: (.*)$/s.exec(sentence) ?? [];
   if (missing !== undefined) return `missing: ${missing.replaceAll(/[^ ,]+/g, '--$&')}`;
   const [, valueless] = /^Not enough arguments following: (.*)$/s.exec(sentence) ?? [];
   if (valueless !== undefined) return `${valueless.length === 1 ? '-' : '--'}${valueless} needs a value`;
   if (sentence.startsWith('Not enough non-option arguments'))
-    return 'an argument is missing after the command';
-  return sentence.replace(/^Unknown (arguments?|commands?): /, 'unknown $1: ');
+    return `an argument is missing: nodeqos ${command.signature}`;
+  const [, extra] = /^Unknown (?:argument|command)s?: ([^,]*)/.exec(sentence) ?? [];
+  return extra === undefined ? sentence : unexpectedArgument(extra, command);
+}
+
+/** `plan worker-3` and `qos pods.json` lack an option's name. */
+function unexpectedArgument(word: string, { options }: OptionsOf): string {
+  const option = /\.(?:json|ya?ml)$/.test(word) ? 'pods' : 'from-cluster';
+  const meant = Object.hasOwn(options, word) ? word : option in options ? `${option} ${word}` : undefined;
+  return `unexpected argument ${word}${meant === undefined ? '' : ` (did you mean --${meant}?)`}`;
 }
 
 /**

@@ -56,7 +56,8 @@ export function fold(text: string, columns: number): string {
 }
 
 function foldLine(line: string, columns: number): string {
-  if (line.length <= columns) {
+  // Colour codes take no room.
+  if (line.replaceAll(/\u001b\[[\d;]*m/g, '').length <= columns) {
     return line;
   }
   const indent = ' '.repeat(hangingIndent(line, columns));

@@ -1,15 +1,15 @@
 import { applyPlan } from '../../assembly/limits/apply.ts';
 import { type ApplyEntry, type ApplyResult } from '../../assembly/limits/apply-result.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import type { Io } from '../../io.ts';
+import type { Io, Screen } from '../../io.ts';
 import { reportWarnings } from '../../io.ts';
 import { visible } from '../../text/visible.ts';
 import { defineCommand } from '../console/command.ts';
 import type { OutputFormat } from '../console/print.ts';
-import { drawTable, nameShortener, printDocument } from '../console/print.ts';
+import { drawTable, printDocument } from '../console/print.ts';
 import { HIDDEN_OFFLINE_OPTION, ON_NODE_OPTIONS, OUTPUT_OPTIONS, WHAT_IF_OPTIONS } from '../options.ts';
 import { onNodeQuestion } from '../question.ts';
-import { planCommand } from './plan.ts';
+import { runPlan } from './plan.ts';
 
 export const applyCommand = defineCommand({
   signature: 'apply',
@@ -23,7 +23,7 @@ export const applyCommand = defineCommand({
     'dry-run': { type: 'boolean', default: false, describe: 'Print the plan, write nothing' },
   },
   run: async (args, io) => {
-    if (args.dryRun) return await planCommand.run({ ...args, check: false }, io);
+    if (args.dryRun) return await runPlan({ ...args, check: false }, io);
     if (args.offline) {
       throw new Failure(EXIT.usage, 'apply writes to a node, so it takes no --offline; use plan --offline');
     }
@@ -42,7 +42,7 @@ export function printApplyResult(io: Io, format: OutputFormat, result: ApplyResu
   }
   const direct = directWrites(result);
   if (direct !== undefined) io.warn(direct);
-  printDocument(io, format, result, () => resultTable(result, io.isTerminal));
+  printDocument(io, format, result, () => resultTable(result, io));
 }
 
 /** How many writes bypassed systemd, and why; undefined if none did. */
@@ -55,18 +55,17 @@ function directWrites({ entries }: ApplyResult): string | undefined {
   return `${reasons.length} of ${entries.length} values were written directly and not through systemd: ${first}${more}`;
 }
 
-/** The longest name that a terminal shows whole, so that a table fits 100 columns; JSON has the paths. */
-const NAME_COLUMNS = 44;
-
-function resultTable(result: ApplyResult, isTerminal: boolean): string {
-  const shorten = nameShortener(result.entries.map(nameOf), isTerminal ? NAME_COLUMNS : Infinity);
+function resultTable(result: ApplyResult, screen: Screen): string {
   const rows = result.entries.map((entry) => [
     entry.outcome ?? 'would write',
-    shorten(nameOf(entry)),
+    nameOf(entry),
     entry.file,
     entry.current === null ? `-> ${entry.desired}` : `${entry.current} -> ${entry.desired}`,
   ]);
-  const table = rows.length === 0 ? '' : drawTable(['OUTCOME', 'WHAT', 'FILE', 'CHANGE'], rows);
+  const table =
+    rows.length === 0
+      ? ''
+      : drawTable(['OUTCOME', 'WHAT', 'FILE', 'CHANGE'], rows, { fit: { column: 1, screen } });
   const errors = new Set(result.entries.flatMap(({ error }) => (typeof error === 'string' ? [error] : [])));
   const sums = Object.entries(result.summary).map(([name, count]) => `${count} ${SUM_WORDS[name] ?? name}`);
   return `${[table, ...[...errors].map((error) => `${visible(error)}\n`)].join('')}${sums.join(', ')}\n`;

@@ -1,14 +1,16 @@
 import { compareBytewise } from '../../../cgroup/byte-order.ts';
 import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
+import { protectsRequests } from '../../../config/policy.ts';
 import { loadPlan } from '../../assembly/limits/plan.ts';
 import type { MemoryQosPlan } from '../../decide/memory-qos/plan.ts';
 import { EXIT, type ExitStatus } from '../../exit.ts';
 import { type Io, reportWarnings } from '../../io.ts';
 import { counted } from '../../text/human.ts';
+import { shellWord } from '../../text/shell-word.ts';
 import { visible } from '../../text/visible.ts';
 import { defineCommand } from '../console/command.ts';
-import { type OutputFormat, printDocument } from '../console/print.ts';
-import { NODE_OPTIONS, WHAT_IF_OPTIONS } from '../options.ts';
+import { type OutputFormat, printDocument, printText } from '../console/print.ts';
+import { CLUSTER_OPTIONS, NODE_OPTIONS, WHAT_IF_OPTIONS } from '../options.ts';
 import { type NodeArguments, nodeQuestion } from '../question.ts';
 
 /** `nodeqos plan`: every intended cgroup write with its formula. Nothing is written. */
@@ -18,6 +20,7 @@ export const planCommand = defineCommand({
   positionals: {},
   options: {
     ...NODE_OPTIONS,
+    ...CLUSTER_OPTIONS,
     ...WHAT_IF_OPTIONS,
     output: {
       alias: 'o',
@@ -36,14 +39,42 @@ interface PlanArguments extends NodeArguments {
   readonly check: boolean;
 }
 
-async function runPlan(args: PlanArguments, io: Io): Promise<ExitStatus> {
+/** Also the dry run of `apply`. */
+export async function runPlan(args: PlanArguments, io: Io): Promise<ExitStatus> {
   const question = nodeQuestion(args);
-  const { plan, mount } = await loadPlan(question, io);
+  const { plan, mount, isOffInKubelet } = await loadPlan(question, io);
   reportWarnings(io, plan.warnings);
   const hasWrites = plan.summary.write > 0;
   if (args.check && args.output === 'table' && !hasWrites) io.out(nothingToWrite(plan));
   else printPlan(io, args.output, plan, mount);
+  const notes = featureNotes(plan, isOffInKubelet);
+  if (args.output === 'table' && notes.length > 0) printText(io, `\n${notes.join('\n')}\n`);
   return args.check && hasWrites ? EXIT.no : EXIT.ok;
+}
+
+/** Which part of Memory QoS is off, and the options that show what it would do. */
+function featureNotes({ policy }: MemoryQosPlan, isOffInKubelet: boolean): readonly string[] {
+  const off = [
+    ...(policy.memoryThrottlingFactor === null
+      ? [{ part: 'Throttling (memory.high)', option: '--throttling-factor 0.9' }]
+      : []),
+    ...(protectsRequests(policy)
+      ? []
+      : [{ part: 'Protection (memory.min, memory.low)', option: '--reservation-policy TieredReservation' }]),
+  ];
+  const [first, second] = off;
+  const gate =
+    isOffInKubelet && second === undefined
+      ? [
+          'Memory QoS is off in the kubelet (feature gate MemoryQoS); these are the values that nodeqos would write.',
+        ]
+      : [];
+  if (first === undefined) return gate;
+  return [
+    ...gate,
+    `${second === undefined ? first.part : 'Memory QoS'} is off in this configuration. To see what it would do, add:`,
+    `  ${off.map(({ option }) => option).join(' ')}`,
+  ];
 }
 
 function printPlan(io: Io, format: OutputFormat | 'diff' | 'sh', plan: MemoryQosPlan, mount: string): void {
@@ -77,9 +108,9 @@ interface Group {
   readonly rows: readonly Row[];
 }
 
-/** The node first, then each pod, every value with its formula. Unchanged defaults are only counted. */
+/** The node first, then each pod, every value with its formula. Defaults are only counted, unless they replace another value. */
 export function planTable(plan: MemoryQosPlan): string {
-  const shown = plan.entries.filter((entry) => !isUnchangedDefault(entry));
+  const shown = plan.entries.filter((entry) => !isUnchangedDefault(entry) && !isOfflineDefault(entry, plan));
   const groups = groupEntries(shown);
   const rows = [HEAD, ...groups.flatMap(({ rows: own }) => own)];
   const widths = {
@@ -89,7 +120,7 @@ export function planTable(plan: MemoryQosPlan): string {
   };
   const line = ({ name, file, change, formula }: Row): string =>
     `  ${name.padEnd(widths.name)}  ${file.padEnd(widths.file)}  ${change.padEnd(widths.change)}  ${formula}`.trimEnd();
-  const lines = [...headLines(plan), line(HEAD)];
+  const lines = groups.length === 0 ? headLines(plan).slice(0, -1) : [...headLines(plan), line(HEAD)];
   for (const group of groups) {
     lines.push(group.title, ...group.rows.map(line));
   }
@@ -122,15 +153,30 @@ function releaseLines({ kubeletVersion, protectsByDefault }: MemoryQosPlan['poli
   return kubeletVersion === undefined ? [] : [`rules of kubelet ${kubeletVersion}${note}`];
 }
 
-function summaryLine({ summary }: MemoryQosPlan, hidden: number): string {
+function summaryLine({ summary, effective }: MemoryQosPlan, hidden: number): string {
   const { write, keep, missing } = summary;
   const defaults = hidden === 0 ? '' : ` (${hidden} of them defaults, not shown)`;
+  if (effective === undefined && keep + missing === 0)
+    return `${write} to write${defaults}; the current values are not known`;
   return `${write} to write, ${keep} to keep${defaults}, ${missing} missing`;
 }
 
 /** Unchanged defaults (0 and max) make up most of a plan and are noise. */
 function isUnchangedDefault({ action, file, current, desired }: PlanEntry): boolean {
   return action === 'keep' && current === desired && desired === (file === 'memory.high' ? 'max' : '0');
+}
+
+/** Only a plan that has read a cgroup tree has `effective`. */
+function isOfflineDefault(
+  { action, file, current, desired }: PlanEntry,
+  { effective }: MemoryQosPlan,
+): boolean {
+  return (
+    effective === undefined &&
+    action === 'write' &&
+    current === null &&
+    desired === (file === 'memory.high' ? 'max' : '0')
+  );
 }
 
 /** Node and tiers first, then pods by namespace and name; within a pod, the pod and then its containers as they come. */
@@ -249,9 +295,4 @@ export function planScript(entries: readonly PlanEntry[], mount: string): string
 function ownerOf({ namespace, pod, container }: PlanEntry): string {
   const name = `${namespace ?? ''}/${pod ?? ''}`;
   return container === null ? name : `${name}/${container}`;
-}
-
-/** Quotes a path for sh unless it is plain: names come from untrusted files. */
-function shellWord(path: string): string {
-  return /^[A-Za-z0-9_./:@%+=,-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;
 }

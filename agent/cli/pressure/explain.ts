@@ -6,7 +6,7 @@ import { visible } from '../../text/visible.ts';
 import { defineCommand } from '../console/command.ts';
 import { printDocument } from '../console/print.ts';
 import { wrapText } from '../console/wrap.ts';
-import { NODE_OPTIONS, OUTPUT_OPTIONS, STATS_OPTIONS, WHAT_IF_OPTIONS } from '../options.ts';
+import { CLUSTER_OPTIONS, NODE_OPTIONS, OUTPUT_OPTIONS, STATS_OPTIONS, WHAT_IF_OPTIONS } from '../options.ts';
 import { nodeQuestion } from '../question.ts';
 
 export const explainCommand = defineCommand({
@@ -17,6 +17,7 @@ export const explainCommand = defineCommand({
   },
   options: {
     ...NODE_OPTIONS,
+    ...CLUSTER_OPTIONS,
     ...WHAT_IF_OPTIONS,
     ...STATS_OPTIONS,
     ...OUTPUT_OPTIONS,

@@ -10,7 +10,7 @@ import { visible } from '../../text/visible.ts';
 import { defineCommand } from '../console/command.ts';
 import { drawTable, printDocument } from '../console/print.ts';
 import { wrapText } from '../console/wrap.ts';
-import { NODE_OPTIONS, OUTPUT_OPTIONS, STATS_OPTIONS } from '../options.ts';
+import { CLUSTER_OPTIONS, NODE_OPTIONS, OUTPUT_OPTIONS, STATS_OPTIONS } from '../options.ts';
 import { nodeQuestion } from '../question.ts';
 
 export const rankCommand = defineCommand({
@@ -19,6 +19,7 @@ export const rankCommand = defineCommand({
   positionals: {},
   options: {
     ...NODE_OPTIONS,
+    ...CLUSTER_OPTIONS,
     ...STATS_OPTIONS,
     ...OUTPUT_OPTIONS,
     signal: {
@@ -55,10 +56,10 @@ export const rankCommand = defineCommand({
   },
 });
 
-const HEAD = ['#', 'POD', 'CLASS', 'PRIORITY', 'USAGE', 'REQUEST', 'OVER', 'EVICT'];
+const HEAD = ['EVICT', 'POD', 'CLASS', 'PRIORITY', 'USAGE', 'REQUEST', 'OVER'];
 const RIGHT = [0, 3, 4, 5, 6];
 /** PIDs cannot be requested, so the request columns would be empty. */
-const HEAD_WITHOUT_REQUESTS = ['#', 'POD', 'CLASS', 'PRIORITY', 'PIDS', 'EVICT'];
+const HEAD_WITHOUT_REQUESTS = ['EVICT', 'POD', 'CLASS', 'PRIORITY', 'PIDS'];
 const RIGHT_WITHOUT_REQUESTS = [0, 3, 4];
 const POD_COLUMN = 1;
 
@@ -69,24 +70,36 @@ function rankingTable(signal: Signal, order: readonly RankedPod[], screen: Scree
   const hasRequests = resource !== 'pids';
   const amount = resource === 'memory' || resource === 'disk' ? humanBytes : String;
   const shown = (value: bigint | null): string => (value === null ? '-' : value === 0n ? '0' : amount(value));
+  const isUnknown = order.every(({ usage }) => usage === null);
   let position = 0;
   const rows = order.map((pod) => {
     if (pod.evictable) position += 1;
     return [
-      String(pod.rank),
+      isUnknown && !pod.critical ? '?' : pod.evictable ? `${position}.` : 'no',
       `${pod.namespace}/${pod.name}`,
       pod.qosClass,
       String(pod.priority),
       shown(pod.usage),
       ...(hasRequests ? [shown(pod.request), shown(pod.overRequest)] : []),
-      pod.evictable ? `${position}.` : 'no',
     ];
   });
   const table = drawTable(hasRequests ? HEAD : HEAD_WITHOUT_REQUESTS, rows, {
     right: hasRequests ? RIGHT : RIGHT_WITHOUT_REQUESTS,
     fit: { column: POD_COLUMN, screen },
   });
-  return `${table}\n${outcome(signal, order, screen)}`;
+  if (isUnknown) return `${table}\n${notMeasured(signal)}`;
+  const keys = hasRequests
+    ? 'pods over their request first, then low PRIORITY, then high OVER'
+    : 'low PRIORITY first, then many PIDS';
+  return `${table}\nOrder: ${keys}. CLASS does not count.\n${outcome(signal, order, screen)}`;
+}
+
+function notMeasured(signal: Signal): string {
+  return [
+    `No pod's usage was measured for ${signal}, so the eviction order is not known.`,
+    "The kubelet's statistics come with --from-cluster NODE, or --stats summary:FILE from:",
+    '  kubectl get --raw /api/v1/nodes/NODE/proxy/stats/summary\n',
+  ].join('\n');
 }
 
 function outcome(signal: Signal, order: readonly RankedPod[], screen: Screen): string {

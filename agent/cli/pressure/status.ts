@@ -2,6 +2,7 @@ import { API_VERSION } from '../../../config/api-version.ts';
 import { readStatusWithHost } from '../../assembly/commands/status.ts';
 import { amountText, valueText } from '../../decide/eviction/signals/usage.ts';
 import { thresholdDistance } from '../../decide/eviction/thresholds/thresholds.ts';
+import { type GapEvidence, memoryGapNote } from '../../decide/node/memory-gap.ts';
 import type { NodeStatus, SignalEntry, ThresholdEntry } from '../../decide/node/node-status.ts';
 import { EXIT } from '../../exit.ts';
 import { reportWarnings } from '../../io.ts';
@@ -12,7 +13,7 @@ import { visible } from '../../text/visible.ts';
 import { defineCommand } from '../console/command.ts';
 import { drawTable, printDocument } from '../console/print.ts';
 import { wrapText } from '../console/wrap.ts';
-import { ASK_OPTIONS, NODE_OPTIONS, OUTPUT_OPTIONS, STATS_OPTIONS } from '../options.ts';
+import { ASK_OPTIONS, CLUSTER_OPTIONS, NODE_OPTIONS, OUTPUT_OPTIONS, STATS_OPTIONS } from '../options.ts';
 import { nodeQuestion } from '../question.ts';
 
 export const statusCommand = defineCommand({
@@ -21,13 +22,14 @@ export const statusCommand = defineCommand({
   positionals: {},
   options: {
     ...NODE_OPTIONS,
+    ...CLUSTER_OPTIONS,
     ...STATS_OPTIONS,
     ...ASK_OPTIONS,
     ...OUTPUT_OPTIONS,
   },
   run: async (args, io) => {
     const question = { ...nodeQuestion(args), listen: args.listen };
-    const { status, warnings, host, hugepagesBytes } = await readStatusWithHost(question, io);
+    const { status, warnings, host, hugepagesBytes, gapEvidence } = await readStatusWithHost(question, io);
     reportWarnings(io, warnings);
     const document = {
       apiVersion: API_VERSION,
@@ -37,7 +39,15 @@ export const statusCommand = defineCommand({
       warnings,
     };
     printDocument(io, args.output, document, () =>
-      statusTable({ columns: io.columns, status, host, hugepagesBytes, nowMs: Date.now() }),
+      statusTable({
+        columns: io.columns,
+        isTerminal: io.isTerminal,
+        status,
+        host,
+        hugepagesBytes,
+        gapEvidence,
+        nowMs: Date.now(),
+      }),
     );
     return EXIT.ok;
   },
@@ -45,9 +55,11 @@ export const statusCommand = defineCommand({
 
 export interface StatusView {
   readonly columns: number;
+  readonly isTerminal?: boolean;
   readonly status: NodeStatus;
   readonly host: HostFacts | undefined;
   readonly hugepagesBytes: bigint | undefined;
+  readonly gapEvidence?: GapEvidence | undefined;
   /** Wall clock, milliseconds. */
   readonly nowMs: number;
 }
@@ -73,15 +85,16 @@ function line(view: StatusView, text: string): string {
   return `${wrapText(text, view.columns, 2)}\n`;
 }
 
-function signalTable({ status, nowMs }: StatusView): string {
+function signalTable({ status, nowMs, columns, isTerminal = false }: StatusView): string {
   const rows = status.signals.flatMap((entry) => {
     const own = status.thresholds.filter((threshold) => threshold.signal === entry.signal);
     return own.length === 0
       ? [signalRow(entry, undefined, nowMs)]
       : own.map((threshold) => signalRow(entry, threshold, nowMs));
   });
+  const fit = { column: 0, screen: { columns, isTerminal } };
   if (rows.length === 0) return 'No signal was observed.\n';
-  return `${drawTable(['SIGNAL', 'AVAILABLE', 'CAPACITY', 'THRESHOLD', 'DISTANCE', 'STATE'], rows, { right: [1, 2, 4] })}\n`;
+  return `${drawTable(['SIGNAL', 'AVAILABLE', 'CAPACITY', 'THRESHOLD', 'DISTANCE', 'STATE'], rows, { right: [1, 2, 4], fit })}\n`;
 }
 
 function signalRow(
@@ -130,8 +143,8 @@ function memoryNotes(view: StatusView): readonly string[] {
     notes.push(
       `Memory available: ${humanBytes(memory.available)} as the kubelet counts, ${humanBytes(kernels)} as the kernel does (MemAvailable)`,
     );
-    const gap = memory.available - kernels;
-    if (isWide(gap, memory.capacity)) notes.push(gap > 0n ? KUBELET_SEES_MORE : KUBELET_SEES_LESS);
+    const gap = memoryGapNote(memory, kernels, view.gapEvidence);
+    if (gap !== undefined) notes.push(gap);
   }
   const hugepages = view.hugepagesBytes ?? 0n;
   if (hugepages > 0n) {
@@ -140,17 +153,6 @@ function memoryNotes(view: StatusView): readonly string[] {
     );
   }
   return notes;
-}
-
-const KUBELET_SEES_MORE =
-  "They are far apart: slab and other kernel memory are not in the kubelet's number, so memory can run out unseen.";
-const KUBELET_SEES_LESS =
-  'They are far apart: active page cache counts as used for the kubelet, so pods may be evicted while memory could be reclaimed.';
-
-/** A twentieth of the capacity. */
-function isWide(gap: bigint, capacity: bigint): boolean {
-  const distance = gap < 0n ? -gap : gap;
-  return distance * 20n > capacity;
 }
 
 function pressureLine(status: NodeStatus): readonly string[] {

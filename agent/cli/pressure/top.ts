@@ -167,10 +167,10 @@ function terminalScreen(io: Io, interval: string): Display {
     io.out(`${HOME}${rows.map((row) => `${row}${CLEAR_LINE}\n`).join('')}${CLEAR_BELOW}`);
   };
   return {
-    show: ({ status, hugepagesBytes }, messages) => {
+    show: ({ status, hugepagesBytes, gapEvidence }, messages) => {
       const nowMs = Date.now();
       const { columns } = io;
-      const table = statusTable({ columns, status, host: undefined, hugepagesBytes, nowMs });
+      const table = statusTable({ columns, status, host: undefined, hugepagesBytes, gapEvidence, nowMs });
       const notes = [...new Set(messages)].map((message) => note(message, columns));
       shown = [table, ...notes].join('');
       draw(`${head(nowMs, interval)}\n${shown}`);

@@ -72,7 +72,7 @@ export class ComparisonTable {
     const ticks = ticksText(observations, this.#rows);
     return differing === 0
       ? `${names}${ticks}: the results are the same.\n${evictions}`
-      : `${names}\n${this.#rows.text(COMPARED_HEAD, screen)}\n${ticks}: they differ at ${differing}.\n${evictions}`;
+      : `${names}\n${this.#rows.text(COMPARED_HEAD, screen)}\n${ticks}: A and B differ in ${differing} of them.\n${evictions}`;
   }
 }
 

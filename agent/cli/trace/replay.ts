@@ -10,6 +10,7 @@ import {
   withComparedTick,
 } from '../../whatif/replay/compare.ts';
 import { defineCommand } from '../console/command.ts';
+import { printText } from '../console/print.ts';
 import { Progress } from '../console/progress.ts';
 import { CONFIGURATION_OPTIONS, POD_OPTIONS } from '../options.ts';
 import { configurationFiles, type NodeArguments } from '../question.ts';
@@ -124,7 +125,7 @@ function tablePrinter(
       else comparison?.add(a, b);
     },
     end: () => {
-      io.out((comparison ?? single).text(io));
+      printText(io, (comparison ?? single).text(io));
     },
   };
 }

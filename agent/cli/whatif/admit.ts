@@ -9,7 +9,7 @@ import { defineCommand } from '../console/command.ts';
 import { drawTable, printDocument } from '../console/print.ts';
 import { singleValue } from '../console/usage.ts';
 import { wrapText } from '../console/wrap.ts';
-import { CLIENT_CONFIGURATION_OPTIONS, OUTPUT_OPTIONS } from '../options.ts';
+import { CLIENT_CONFIGURATION_OPTIONS, OUTPUT_OPTIONS, POD_OPTIONS } from '../options.ts';
 import { configurationFiles } from '../question.ts';
 
 export const admitCommand = defineCommand({
@@ -37,13 +37,14 @@ export const admitCommand = defineCommand({
       requiresArg: true,
       coerce: singleValue<string>('pods'),
       describe:
-        'The pods that are on the node: PATH or file:PATH (Pod, PodList, List; YAML or JSON), dir:PATH (a manifest directory), kubelet:URL, api, cri:SOCKET',
+        'The pods that are on the node: PATH or file:PATH (Pod, PodList, List; YAML or JSON; - is stdin), dir:PATH (a manifest directory), kubelet:URL, api, cri:SOCKET',
     },
     static: {
       type: 'boolean',
       default: false,
       describe: 'Treat the pod as a static pod',
     },
+    'node-name': POD_OPTIONS['node-name'],
     ...CLIENT_CONFIGURATION_OPTIONS,
     ...OUTPUT_OPTIONS,
   },
@@ -52,6 +53,7 @@ export const admitCommand = defineCommand({
       podFile: args.pod,
       isStatic: args.static,
       nodeFile: args.node,
+      nodeName: args.nodeName,
       podSource: args.pods,
       files: configurationFiles(args),
     };

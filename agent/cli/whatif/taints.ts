@@ -11,7 +11,7 @@ import { visible } from '../../text/visible.ts';
 import { defineCommand } from '../console/command.ts';
 import { drawTable, type OutputFormat, printDocument } from '../console/print.ts';
 import { wrapText } from '../console/wrap.ts';
-import { CLIENT_CONFIGURATION_OPTIONS, OUTPUT_OPTIONS } from '../options.ts';
+import { CLIENT_CONFIGURATION_OPTIONS, OUTPUT_OPTIONS, POD_OPTIONS } from '../options.ts';
 import { configurationFiles, type NodeArguments, optionValue } from '../question.ts';
 import { devicesTable } from './devices-table.ts';
 
@@ -48,7 +48,7 @@ export const taintsCommand = defineCommand({
       type: 'string',
       requiresArg: true,
       describe:
-        'PATH or file:PATH (Pod, PodList, List; YAML or JSON), dir:PATH (a manifest directory), kubelet:URL, api, cri:SOCKET',
+        'PATH or file:PATH (Pod, PodList, List; YAML or JSON; - is stdin), dir:PATH (a manifest directory), kubelet:URL, api, cri:SOCKET',
     },
     add: {
       type: 'string',
@@ -78,6 +78,7 @@ export const taintsCommand = defineCommand({
       requiresArg: true,
       describe: 'Files with ResourceSlices, ResourceClaims and DeviceTaintRules, to evaluate device taints',
     },
+    'node-name': POD_OPTIONS['node-name'],
     ...CLIENT_CONFIGURATION_OPTIONS,
     ...OUTPUT_OPTIONS,
   },
@@ -88,6 +89,7 @@ export const taintsCommand = defineCommand({
 async function runTaints(args: TaintsArguments, io: Io): Promise<ExitStatus> {
   const question = {
     nodeFile: args.node,
+    nodeName: args.nodeName,
     podSource: args.pods,
     files: configurationFiles(args),
     edits: editsOf(args),

@@ -147,14 +147,14 @@ function keptText({ min, low }: Protection): string {
   return min === 0n ? 'nothing for certain' : `${humanBytes(min)} in any case`;
 }
 
-/** Signals with the same rank and reason share a sentence. */
+/** Signals with the same reason share a sentence. */
 function rankingSentences(rankings: PodFacts['rankings']): readonly string[] {
   const signals = new Map<string, string[]>();
   for (const [signal, entry] of Object.entries(rankings)) {
-    const place = `it is number ${entry.rank}: ${entry.why}.`;
+    const place = `${entry.why}.`;
     signals.set(place, [...(signals.get(place) ?? []), signal]);
   }
-  return [...signals].map(([place, names]) => `When ${names.join(' or ')} is low ${place}`);
+  return [...signals].map(([place, names]) => `When ${names.join(' or ')} is low: ${place}`);
 }
 
 function shutdownSentence({ shutdownGraceSeconds: seconds, pod }: PodFacts): readonly string[] {

@@ -2,44 +2,50 @@ import { formatFinding, type TextFile } from '../../../config/finding.ts';
 import { type Quantity, quantityToInteger } from '../../../config/numbers/quantity.ts';
 import { type Parsed, parsed, refused } from '../../../config/result.ts';
 import { taintFault } from '../../../config/taints/taint.ts';
-import { readDocuments } from '../../../config/text/document.ts';
+import { readObjectDocuments } from '../../../config/text/document.ts';
 import { asList, asRecord, asString, type PlainValue, valueAt } from '../../../config/text/plain-value.ts';
 import { isCordonTaint, isSameTaint, withCordon } from '../../decide/taints/taint.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import type { ClusterNode } from '../../model/cluster.ts';
 import type { NodeObject, ReportedCondition, Taint } from '../../model/node.ts';
+import { nearNames } from '../../text/near-names.ts';
 import { byText } from '../../text/ordered-by.ts';
+import { truncatedList } from '../../text/sentences.ts';
 import { FieldFault, Fields } from '../files/fields.ts';
 import { readInputFile } from '../files/input-file.ts';
 import { requiredName } from '../files/manifest-objects.ts';
 
 /** Reads a file given as --node. Throws Failure 65, 66 or 77 that names it. */
-export function readNodeFile(path: string): NodeObject {
-  return readNodeText(readInputFile(path));
+export function readNodeFile(path: string, name?: string): NodeObject {
+  return readNodeText(readInputFile(path), name);
 }
 
-/** Reads the text of a Node in JSON or YAML; further documents are ignored. Throws Failure 65 that names the file. */
-export function readNodeText(input: TextFile): NodeObject {
-  const reading = readDocuments(input);
+/** Reads a Node from JSON or YAML; `name` selects one of several. Throws Failure 65 that names the file. */
+export function readNodeText(input: TextFile, name?: string): NodeObject {
+  const reading = readObjectDocuments(input);
   if ('finding' in reading) throw new Failure(EXIT.badData, formatFinding(reading.finding));
-  const [document] = reading.documents;
-  if (document === undefined) {
+  const values = reading.documents.map(({ value }) => value).filter((value) => value !== null);
+  const [first] = values;
+  if (first === undefined) {
     throw new Failure(
       EXIT.badData,
       `${input.file}: the file is empty; give a v1 Node (kubectl get node NAME -o yaml)`,
     );
   }
-  const node = readNodeObject(document.value);
+  const node = readNodeObject(
+    values.length === 1 ? first : { kind: 'List', items: values.flatMap(itemsOf) },
+    name,
+  );
   if (!node.ok) throw new Failure(EXIT.badData, `${input.file}: ${node.message}`);
   return node.value;
 }
 
 /**
- * Reads a v1 Node, or a list that holds exactly one, as far as nodeqos needs it: name, memory, hugepages, what pods may
+ * Reads a v1 Node, or the only or named Node of a list, as far as nodeqos needs it: name, memory, hugepages, what pods may
  * request, taints and conditions. A node that is unschedulable has the taint for it, whether it is listed or not.
  */
-export function readNodeObject(value: PlainValue): Parsed<NodeObject> {
-  const found = onlyNode(value);
+export function readNodeObject(value: PlainValue, name?: string): Parsed<NodeObject> {
+  const found = selectNode(value, name);
   if (!found.ok) return found;
   try {
     return parsed(nodeOf(found.value));
@@ -49,25 +55,44 @@ export function readNodeObject(value: PlainValue): Parsed<NodeObject> {
   }
 }
 
-function onlyNode(value: PlainValue): Parsed<PlainValue> {
-  const record = asRecord(value);
-  const kind = asString(valueAt(record, 'kind'));
-  if (kind === 'Node') return parsed(value);
-  if (kind !== 'List' && kind !== 'NodeList') {
-    return refused(`a v1 Node is wanted here, and this is ${kindText(kind)}`);
-  }
-  const items = asList(valueAt(record, 'items')) ?? [];
-  const [only] = items;
-  if (only === undefined || items.length > 1) {
+function selectNode(value: PlainValue, name: string | undefined): Parsed<PlainValue> {
+  const items = itemsOf(value);
+  const nodes = items.filter((item) => kindOf(item) === 'Node');
+  const [only, second] = nodes;
+  if (only === undefined) {
+    const [item] = items;
+    if (item === undefined) return refused('a v1 Node is wanted here, and the list is empty');
     return refused(
-      `the list holds ${items.length} objects, and one Node is wanted; give the one that is meant`,
+      `a v1 Node is wanted here, and ${item === value ? 'this is' : 'the list holds'} ${kindText(kindOf(item))}`,
     );
   }
-  // Items of a NodeList need not say their kind.
-  const itemKind = asString(valueAt(asRecord(only), 'kind')) ?? (kind === 'NodeList' ? 'Node' : undefined);
-  return itemKind === 'Node'
-    ? parsed(only)
-    : refused(`a v1 Node is wanted here, and the list holds ${kindText(itemKind)}`);
+  if (second === undefined) return parsed(only);
+  const names = nodes.map(nameOf);
+  const holds = `it holds ${nodes.length} Nodes (${truncatedList(names)})`;
+  if (name === undefined) return refused(`${holds}; say which one with --node-name`);
+  const [named, again] = nodes.filter((node) => nameOf(node) === name);
+  if (again !== undefined) return refused(`it holds the Node ${name} more than once; keep one`);
+  if (named !== undefined) return parsed(named);
+  const [near] = nearNames(name, names);
+  return refused(
+    `${holds}, and none is named ${name}; ${near === undefined ? 'check --node-name' : `did you mean ${near}?`}`,
+  );
+}
+
+/** The items of a list, or the value itself. Those of a NodeList need not state their kind. */
+function itemsOf(value: PlainValue): readonly PlainValue[] {
+  const kind = kindOf(value);
+  const items = asList(valueAt(asRecord(value), 'items')) ?? [];
+  if (kind === 'NodeList') return items.map((item) => ({ kind: 'Node', ...asRecord(item) }));
+  return kind === 'List' ? items : [value];
+}
+
+function kindOf(value: PlainValue): string | undefined {
+  return asString(valueAt(asRecord(value), 'kind'));
+}
+
+function nameOf(node: PlainValue): string {
+  return asString(valueAt(asRecord(valueAt(asRecord(node), 'metadata')), 'name')) ?? '(no name)';
 }
 
 function kindText(kind: string | undefined): string {

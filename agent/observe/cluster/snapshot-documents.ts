@@ -2,7 +2,7 @@ import { formatFinding, type TextFile } from '../../../config/finding.ts';
 import {
   type KeyPath,
   parseJson,
-  readDocuments,
+  readObjectDocuments,
   type StructuredDocument,
 } from '../../../config/text/document.ts';
 import { splitJsonList } from '../../../config/text/json-list.ts';
@@ -53,7 +53,7 @@ function* parsedItems(texts: Iterable<string>): Generator<PlainValue> {
 }
 
 function documentsOf(input: TextFile): readonly StructuredDocument[] {
-  const reading = readDocuments(input);
+  const reading = readObjectDocuments(input);
   if ('finding' in reading) throw new Failure(EXIT.badData, formatFinding(reading.finding));
   return reading.documents;
 }

@@ -1,6 +1,6 @@
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { formatFinding, type TextFile } from '../../../config/finding.ts';
-import { readDocuments, type StructuredDocument } from '../../../config/text/document.ts';
+import { readObjectDocuments, type StructuredDocument } from '../../../config/text/document.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import type { DeviceSnapshot, DeviceTaintRule, ResourceClaim } from '../../model/device.ts';
 import { type SnapshotObject, snapshotObjects } from '../cluster/snapshot-documents.ts';
@@ -40,7 +40,7 @@ export function readDevices(paths: readonly string[]): DevicesRead {
 export function readDeviceTexts(inputs: readonly TextFile[]): DevicesRead {
   const collected: Collected = { slices: [], rules: [], claims: [], warnings: [] };
   for (const input of inputs) {
-    const reading = readDocuments(input);
+    const reading = readObjectDocuments(input);
     if ('finding' in reading) throw new Failure(EXIT.badData, formatFinding(reading.finding));
     for (const document of reading.documents) collectDocument(input.file, document, collected);
   }

@@ -1,21 +1,23 @@
 import { constants, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { readTextFile } from '../../../cgroup/disk/bounded-read.ts';
+import { readStandardInput, readTextFile } from '../../../cgroup/disk/bounded-read.ts';
 import type { DirectoryRead, FileRead, FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { Finding, TextFile } from '../../../config/finding.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { aboutToParse, aboutToRead } from './slow-input.ts';
 
-const TOO_LARGE =
-  'is too large or does not end: YAML of more than 64 MB and JSON of more than 512 MB (2 GB for a List in a file) are refused; split it, or if it is YAML give the same as JSON (kubectl get -o json)';
+const TOO_LARGE = 'is too large or does not end: the limit is 64 MB for YAML and 512 MB for JSON';
+
+/** The path that stands for standard input. */
+export const STANDARD_INPUT = '-';
 
 /** A file above its size limit. To `check` that is a finding like any other. */
 export class OversizedInput extends Failure {
   readonly finding: Finding;
 
-  constructor(file: string) {
-    super(EXIT.badData, `${file}: ${TOO_LARGE}`);
-    this.finding = { file, path: '', message: TOO_LARGE };
+  constructor(file: string, remedy = 'check that it is the right file') {
+    super(EXIT.badData, `${file}: ${TOO_LARGE}; ${remedy}`);
+    this.finding = { file, path: '', message: `${TOO_LARGE}; ${remedy}` };
   }
 }
 
@@ -26,7 +28,7 @@ export type InputTree = Pick<FileTree, 'readFile' | 'readDirectory' | 'nameOf'>;
 export const HOST_PATHS: InputTree = {
   readFile: readHostFile,
   readDirectory: readHostDirectory,
-  nameOf: (path) => path,
+  nameOf: (path) => (path === STANDARD_INPUT ? 'standard input' : path),
 };
 
 /**
@@ -71,8 +73,16 @@ export function failedRead(file: string, code: string, instead = 'a file was exp
   }
 }
 
+/** It can be read only once, while several options may name it and `top` and `run` read their inputs again. */
+let standardInput: string | undefined;
+
 function readHostFile(path: string): FileRead {
   try {
+    if (path === STANDARD_INPUT) {
+      aboutToRead(standardInput?.length ?? Infinity);
+      standardInput ??= readStandardInput();
+      return { kind: 'read', text: standardInput };
+    }
     const stats = statSync(path);
     aboutToRead(stats.isFile() || stats.isDirectory() ? stats.size : Infinity);
     // Blocks on a pipe on purpose: --pods <(kubectl get pods -o json).

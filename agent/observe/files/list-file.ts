@@ -7,7 +7,7 @@ import { MAX_JSON_LIST_BYTES, MAX_YAML_BYTES } from '../../../config/text/limits
 import { asList, type PlainValue } from '../../../config/text/plain-value.ts';
 import { TOO_DEEP } from '../../../config/text/position.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import { failedRead, HOST_PATHS, readInputFile } from './input-file.ts';
+import { failedRead, HOST_PATHS, OversizedInput, readInputFile, STANDARD_INPUT } from './input-file.ts';
 import { aboutToRead } from './slow-input.ts';
 
 /** A file of Kubernetes objects. Where there are `items`, `text` is the List without them. */
@@ -26,8 +26,15 @@ const ITEMS_KEY = /^\s*\{.*?"items"\s*:\s*\[/s;
  * more text than one string can hold.
  */
 export function readListFile(path: string, instead?: string): ListFile {
-  const stats = largeFileStats(path);
-  return (stats && openList(path, stats)) ?? readInputFile(path, HOST_PATHS, instead);
+  const stats = path === STANDARD_INPUT ? undefined : largeFileStats(path);
+  try {
+    return (stats && openList(path, stats)) ?? readInputFile(path, HOST_PATHS, instead);
+  } catch (error) {
+    if (!(error instanceof OversizedInput)) throw error;
+    const remedy =
+      'split it, or save it to a file as one JSON List (kubectl get -o json), which may have 2 GB';
+    throw new OversizedInput(error.finding.file, remedy);
+  }
 }
 
 function largeFileStats(path: string): Stats | undefined {

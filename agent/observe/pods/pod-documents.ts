@@ -1,6 +1,6 @@
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { type Finding, formatFinding } from '../../../config/finding.ts';
-import { readDocuments, type StructuredDocument } from '../../../config/text/document.ts';
+import { readObjectDocuments, type StructuredDocument } from '../../../config/text/document.ts';
 import { asRecord, asString, type PlainValue, valueAt } from '../../../config/text/plain-value.ts';
 import { withoutPositions } from '../../../config/text/position.ts';
 import { withGroupPriority } from '../../decide/pods/group-priority.ts';
@@ -48,7 +48,7 @@ interface Collected {
  * are skipped. Other kinds cause a warning, or an error if there are no pods. One malformed pod invalidates the file.
  */
 export function readPodDocuments(input: ListFile): PodDocumentsReading {
-  const reading = readDocuments(input);
+  const reading = readObjectDocuments(input);
   if ('finding' in reading) {
     return refusal(reading.finding);
   }

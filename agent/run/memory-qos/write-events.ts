@@ -3,6 +3,7 @@ import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { targetKey } from '../../../cgroup/tree/limit-port.ts';
 import type { WriteResult } from '../../../cgroup/write/apply.ts';
 import type { Drift } from '../../../cgroup/write/drift.ts';
+import { ownerField } from '../../../cgroup/write/journal.ts';
 import type { LocatedEntry } from '../../../cgroup/write/reconcile.ts';
 import type { FinishedWrites, RequestedWrite } from '../../act/memory-qos/limit-writes.ts';
 import type { AgentEvent, LimitOwner } from '../../model/agent-event.ts';
@@ -54,7 +55,7 @@ export function requestedWrite(entry: LocatedEntry, tree: FileTree): readonly Re
   const inode = tree.inodeOf(cgroup);
   return inode === undefined
     ? []
-    : [{ ...ownerOf(entry), cgroup, file, inode, desired, from: current, reason }];
+    : [{ ...ownerOf(entry), ...ownerField(entry), cgroup, file, inode, desired, from: current, reason }];
 }
 
 /** Reports what dry-run would write: each file once, and again when its current or desired value changes. */

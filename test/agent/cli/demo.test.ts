@@ -34,7 +34,7 @@ describe('the demo', () => {
     expect(io.stdout).toContain('floor_page(268435456 + 0.9 x (1073741824 - 268435456))');
     expect(io.stdout).toMatch(/-o diff --check\n\n\n5\. /);
     expect(io.stdout).toMatch(/^memory\.available .* hard 400Mi .* MET$/m);
-    expect(io.stdout).toMatch(/^ 1 {2}data\/nightly-report-q7d2x /m);
+    expect(io.stdout).toMatch(/^ {3}1\. {2}data\/nightly-report-q7d2x /m);
     expect(io.stdout).toMatch(/993210368 -> max/);
   });
 

@@ -214,13 +214,15 @@ describe('doctor', () => {
 describe('a report for people', () => {
   const sound = doctorReport(doctorFacts());
 
-  it('has at most 100 columns, however wide the terminal and however long a name', () => {
+  it('has at most 100 columns, however wide the terminal, except for a name, which stays whole', () => {
     const found = [`${'long'.repeat(60)}/memory.high 4096`];
     const long = doctorReport(
       doctorFacts({ writers: { values: { found, own: 0 } }, cgroup: { hierarchy: 'v1' } }),
     );
     const lines = doctorTable(long, { columns: 300, inColour: false }).split('\n');
-    expect(Math.max(...lines.map((line) => line.length))).toBe(100);
+    expect(lines.filter((line) => line.length > 100)).toEqual([
+      expect.stringMatching(/ (long){60}\/memory\.high$/),
+    ]);
   });
   it('becomes narrow with the terminal', () => {
     const lines = doctorTable(sound, { columns: 80, inColour: false }).split('\n');
@@ -228,7 +230,8 @@ describe('a report for people', () => {
   });
   it('has nothing to do below what is in order', () => {
     const table = doctorTable(sound, { columns: 100, inColour: false });
-    expect(table.split('\n').slice(0, 2)).toEqual([
+    expect(table).toMatch(/^WHAT WILL WORK\n/);
+    expect(table.split('\n\n')[1]?.split('\n').slice(0, 2)).toEqual([
       'KERNEL AND MACHINE',
       '  ok        Kernel                        6.1.0-25-amd64; memory.high, min and low were tested on',
     ]);

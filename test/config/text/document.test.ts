@@ -141,7 +141,7 @@ describe('readDocuments of what is neither', () => {
 
   it('refuses more than 64 MB of YAML, and at once', () => {
     const message =
-      'f: is YAML of more than 64 MB, which takes too long and too much memory; give the same as JSON (kubectl get -o json)';
+      'f: is YAML of more than 64 MB, which takes too long and too much memory; give the same as JSON';
     const started = performance.now();
     expect(refusalOf('a: b\n'.repeat(14 * 1024 * 1024))).toBe(message);
     expect(performance.now() - started).toBeLessThan(2000);

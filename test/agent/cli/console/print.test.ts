@@ -55,38 +55,18 @@ describe('documents', () => {
   });
 });
 
-describe('names that are too long for a table', () => {
-  const name = `${'a'.repeat(20)}-${'z'.repeat(20)}`;
-  it.each([
-    [46, name],
-    [45, `${'a'.repeat(20)}…${'z'.repeat(19)}`],
-    [35, `${'a'.repeat(15)}…${'z'.repeat(14)}`],
-    [1, `${'a'.repeat(12)}…${'z'.repeat(11)}`],
-  ])('are cut in the middle where %i columns are there', (columns, shown) => {
-    const fit = { column: 1, screen: { columns, isTerminal: true } };
-    const lines = drawTable(['#', 'POD'], [['100', name]], { fit }).split('\n');
-    expect(lines[1]).toBe(`100  ${shown}`);
+describe('a table of 22 columns', () => {
+  const WHOLE = '#  POD           BYTES\n1  shop/catalog      5\n';
+  const drawn = (columns: number, isTerminal: boolean): string =>
+    drawTable(['#', 'POD', 'BYTES'], [['1', 'shop/catalog', '5']], {
+      right: [2],
+      fit: { column: 1, screen: { columns, isTerminal } },
+    });
+  it('has one line a row where it fits, and in any pipe', () => {
+    expect([drawn(22, true), drawn(5, false)]).toEqual([WHOLE, WHOLE]);
   });
-  it('are never cut in a pipe', () => {
-    const fit = { column: 0, screen: { columns: 10, isTerminal: false } };
-    expect(drawTable(['POD'], [[name]], { fit })).toBe(`POD\n${name}\n`);
-  });
-  it('stay whole where two would look the same', () => {
-    const twins = ['blue', 'green'].map(
-      (colour) => `payments/transaction-service-${colour}-production-worker-0`,
-    );
-    const fit = { column: 0, screen: { columns: 25, isTerminal: true } };
-    const rows = [...twins, name, name].map((cell) => [cell]);
-    const cut = `${'a'.repeat(12)}…${'z'.repeat(12)}`;
-    expect(drawTable(['POD'], rows, { fit }).split('\n')).toEqual(['POD', ...twins, cut, cut, '']);
-  });
-  it('are left alone without a width, and no other column is cut', () => {
-    expect(drawTable(['POD'], [[name]])).toContain(name);
-    expect(
-      drawTable(['POD', 'X'], [['a', name]], {
-        fit: { column: 0, screen: { columns: 10, isTerminal: true } },
-      }),
-    ).toContain(name);
+  it('is broken after the name on a narrower terminal', () => {
+    expect(drawn(21, true)).toBe('#  POD\n     BYTES\n1  shop/catalog\n         5\n');
   });
 });
 

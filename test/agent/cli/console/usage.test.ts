@@ -4,29 +4,12 @@ import { run } from '../../../fakes/program/fake-nodes.ts';
 describe('a command line that is invalid', () => {
   it.each<[string, string[], string]>([
     ['no command', [], 'a command is missing; see nodeqos --help'],
-    ['an unknown command', ['xyzzy'], 'unknown command: xyzzy; see nodeqos --help'],
-    ['a misspelt command', ['plna'], 'unknown command. Did you mean plan? See nodeqos --help'],
-    ['an unknown option', ['plan', '--foo'], 'unknown argument: foo; see nodeqos --help'],
-    ['a word too many', ['plan', 'extra'], 'unknown command: extra; see nodeqos --help'],
+    ['an unknown command', ['xyzzy'], 'unknown command xyzzy; see nodeqos --help'],
     [
-      'an option below another',
-      ['plan', '--pods.foo', '1'],
-      'unknown argument: pods.foo; see nodeqos --help',
+      'a misspelt command',
+      ['plna', '--offline'],
+      'unknown command plna (did you mean plan?); see nodeqos --help',
     ],
-    [
-      'a choice that is none',
-      ['plan', '-o', 'xml'],
-      '--output xml: give one of table, json, yaml, diff, sh; see nodeqos --help',
-    ],
-    [
-      'a hostile choice',
-      ['plan', '--protection', '\u001b[31m'],
-      '--protection \\u001b[31m: give one of kubelet, safe; see nodeqos --help',
-    ],
-    ['no value', ['plan', '--output'], '--output needs a value; see nodeqos --help'],
-    ['no value before the end', ['plan', '--pods', '--', 'x'], '--pods needs a value; see nodeqos --help'],
-    ['required options that are not there', ['fake-tree'], 'missing: --pods, --dir; see nodeqos --help'],
-    ['no argument', ['explain'], 'an argument is missing after the command; see nodeqos --help'],
     ['a value for a switch', ['plan', '--check=foo'], '--check takes no value, and "foo" was given'],
     ['an empty value for a switch', ['plan', '--offline='], '--offline takes no value, and "" was given'],
     ['an empty root', ['plan', '--root', ''], '--root is empty; give a value or leave it out'],
@@ -39,6 +22,34 @@ describe('a command line that is invalid', () => {
       stderr: `nodeqos: ${sentence}\n`,
       warnings: [],
     });
+  });
+
+  it.each([
+    ['plan --foo', 'unknown option --foo'],
+    ['plan --pod pods.yaml', 'unknown option --pod (did you mean --pods?)'],
+    ['plan --throtling-factor=0.9', 'unknown option --throtling-factor (did you mean --throttling-factor?)'],
+    ['plan -offline', 'unknown option -offline (did you mean --offline?)'],
+    ['plan —offline', 'unknown option —offline (did you mean --offline?)'],
+    ['rank -ojson -A', 'unknown options -ojson (did you mean -o json?), -A'],
+    ['taints --nod n.json', 'unknown option --nod (did you mean --node?)'],
+    ['plan --pods.foo 1', 'unknown option --pods.foo'],
+    ['plan worker-3', 'unexpected argument worker-3 (did you mean --from-cluster worker-3?)'],
+    ['qos pods.json', 'unexpected argument pods.json (did you mean --pods pods.json?)'],
+    ['demo extra', 'unexpected argument extra'],
+    ['plan -o xml', '--output xml: give one of table, json, yaml, diff, sh'],
+    [
+      'plan --reservation-policy tiered',
+      '--reservation-policy tiered (did you mean TieredReservation?): give one of None, TieredReservation',
+    ],
+    ['plan --protection \u001b[31m', '--protection \\u001b[31m: give one of kubelet, safe'],
+    ['plan --output', '--output needs a value'],
+    ['plan --pods -- x', '--pods needs a value'],
+    ['fake-tree', 'missing: --pods, --dir'],
+    ['explain', 'an argument is missing: nodeqos explain <pod>'],
+  ])("%j: the mistake once, and the command's own help", async (line, problem) => {
+    const [command = '', ...args] = line.split(' ');
+    const { status, stderr } = await run(command, ...args);
+    expect([status, stderr]).toEqual([64, `nodeqos: ${problem}; see nodeqos ${command} --help\n`]);
   });
 
   it('uses the last of an option that is given twice', async () => {

@@ -85,10 +85,10 @@ describe('reset', () => {
     ]);
     expect(entries[0]).toEqual({
       level: 'container',
-      namespace: null,
-      pod: null,
+      namespace: 'shop',
+      pod: 'cart',
       uid: null,
-      container: null,
+      container: 'main',
       qosClass: 'Burstable',
       cgroup: BURSTABLE_CONTAINER,
       file: 'memory.high',

@@ -62,7 +62,7 @@ describe('explain', () => {
     ]);
     expect(rankings['memory.available']).toMatchObject({ rank: 3, name: 'api', evictable: true });
     expect(sentences).toContain(
-      'When memory.available or allocatableMemory.available is low it is number 3: uses 500Mi, 400Mi over its request of 100Mi; priority 0; second to be evicted.',
+      'When memory.available or allocatableMemory.available is low: uses 500Mi, 400Mi over its request of 100Mi; priority 0; second to be evicted.',
     );
   });
   it('leaves out warnings about other pods', async () => {

@@ -153,12 +153,13 @@ describe('rank', () => {
     const { io } = await rank();
     expect(io.stdout).toBe(
       [
-        '#  POD         CLASS         PRIORITY  USAGE  REQUEST   OVER  EVICT',
-        '1  shop/new    BestEffort           0      -        0      -  no',
-        '2  shop/cache  BestEffort          -5   60Mi        0   60Mi  1.',
-        '3  shop/api    Burstable            0  500Mi    100Mi  400Mi  2.',
-        '4  shop/vital  Burstable   2000000000  350Mi     50Mi  300Mi  no',
+        'EVICT  POD         CLASS         PRIORITY  USAGE  REQUEST   OVER',
+        '   no  shop/new    BestEffort           0      -        0      -',
+        '   1.  shop/cache  BestEffort          -5   60Mi        0   60Mi',
+        '   2.  shop/api    Burstable            0  500Mi    100Mi  400Mi',
+        '   no  shop/vital  Burstable   2000000000  350Mi     50Mi  300Mi',
         '',
+        'Order: pods over their request first, then low PRIORITY, then high OVER. CLASS does not count.',
         'When memory.available falls below its threshold, this pod is evicted first:',
         '  shop/cache: uses 60Mi, all of it over, since it requests none; priority -5; first to be evicted',
         'Skipped before it:',
@@ -172,7 +173,7 @@ describe('rank', () => {
     expect(protecting.io.stdout).toContain(
       'When pid.available falls below its threshold, no pod can be evicted:\n  shop/cache: skipped',
     );
-    expect(protecting.io.stdout).toContain('2  shop/new    BestEffort           0     -  no');
+    expect(protecting.io.stdout).toContain('no  shop/new    BestEffort           0     -');
     const io = new RecordingIo();
     node.write({ 'none.json': '{"apiVersion":"v1","kind":"PodList","items":[]}' });
     expect(await runProgram(['rank', '--root', node.root, '--pods', node.path('none.json')], io)).toBe(0);

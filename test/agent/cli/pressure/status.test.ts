@@ -104,8 +104,7 @@ describe('status', () => {
         'Conditions: MemoryPressure',
         'Taint that follows: node.kubernetes.io/memory-pressure:NoSchedule',
         'Memory available: 48Mi as the kubelet counts, 1Gi as the kernel does (MemAvailable)',
-        'They are far apart: active page cache counts as used for the kubelet, so pods may be evicted while',
-        '  memory could be reclaimed.',
+        'They are 976Mi apart: the cause is not known.',
         'Memory pressure (PSI), 10 s, 60 s, 300 s: some tasks 1%, 0.5%, 0%',
         '',
       ].join('\n'),
@@ -152,8 +151,7 @@ describe('the table of a status', () => {
     expect(lines(STATUS, { hugepagesBytes: 32n << 30n })).toEqual([
       'Conditions: none',
       'Memory available: 34Gi as the kubelet counts, 2Gi as the kernel does (MemAvailable)',
-      "They are far apart: slab and other kernel memory are not in the kubelet's number, so memory can run",
-      '  out unseen.',
+      'They are 32Gi apart: the cause is not known.',
       '32Gi are set aside as huge pages; memory.available excludes them unless the feature gate',
       '  HugepageAwareEviction is false.',
       'Memory pressure (PSI): none offered by this kernel',
@@ -164,7 +162,7 @@ describe('the table of a status', () => {
     const gap = (64n << 30n) / 20n;
     const near = { ...STATUS, memAvailableBytes: (34n << 30n) - gap };
     expect(lines(near)).toHaveLength(4);
-    expect(lines({ ...near, memAvailableBytes: near.memAvailableBytes - 1n })).toHaveLength(6);
+    expect(lines({ ...near, memAvailableBytes: near.memAvailableBytes - 1n })).toHaveLength(5);
     const unknown = without(STATUS, 'psi', 'memAvailableBytes');
     expect(lines(unknown, { hugepagesBytes: 0n })).toEqual(['Conditions: none', '']);
   });

@@ -141,7 +141,7 @@ describe('the table of a comparison', () => {
       '5s  A  Memory    memory.available hard 100Mi  -',
       '    B  -         -                            -',
       '',
-      '6 observations over 5s: they differ at 4.',
+      '6 observations over 5s: A and B differ in 4 of them.',
       'A: 0 evictions, B: 1 eviction.',
       '',
     ]);

@@ -136,7 +136,7 @@ describe('admit', () => {
     const { status, stderr } = await admit('small.json', 'node.json', `--${option}`, 'again');
     expect([status, stderr]).toEqual([
       64,
-      `nodeqos: --${option} is given 2 times; give it once, and ask again for the other; see nodeqos --help\n`,
+      `nodeqos: --${option} is given 2 times; give it once, and ask again for the other; see nodeqos admit --help\n`,
     ]);
   });
   it.each<[string, string, string]>([
@@ -162,7 +162,7 @@ describe('admit', () => {
   it('needs a pod, a node and pods: 64', async () => {
     const io = new RecordingIo();
     expect(await runProgram(['admit'], io)).toBe(64);
-    expect(io.stderr).toBe('nodeqos: missing: --pod, --node, --pods; see nodeqos --help\n');
+    expect(io.stderr).toBe('nodeqos: missing: --pod, --node, --pods; see nodeqos admit --help\n');
   });
 });
 

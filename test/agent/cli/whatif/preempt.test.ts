@@ -233,7 +233,7 @@ describe('what preempt refuses', () => {
     ...['pod', 'group', 'kubelet', 'placement'].map((option): [string, readonly string[], string] => [
       `two of --${option}`,
       [`--${option}`, 'a/b', `--${option}`, 'a/c'],
-      `--${option} is given 2 times; give it once, and ask again for the other; see nodeqos --help`,
+      `--${option} is given 2 times; give it once, and ask again for the other; see nodeqos preempt --help`,
     ]),
     [
       'a placement that is none',

@@ -304,7 +304,7 @@ describe('taints', () => {
       'NODE/node.json: the node already has a taint team:NoSchedule; remove it too if its value is to change',
     ],
     ['an empty one', ['--add', ''], 64, '--add is empty; give a value or leave it out'],
-    ['one without a value', ['--add'], 64, '--add needs a value; see nodeqos --help'],
+    ['one without a value', ['--add'], 64, '--add needs a value; see nodeqos taints --help'],
   ])('%s is refused', async (_what, args, status, sentence) => {
     const answer = await taints(...args);
     expect([answer.status, answer.io.stderr.replaceAll(files.root, 'NODE')]).toEqual([
@@ -315,6 +315,6 @@ describe('taints', () => {
   it('needs a node', async () => {
     const io = new RecordingIo();
     expect(await runProgram(['taints'], io)).toBe(64);
-    expect(io.stderr).toBe('nodeqos: missing: --node; see nodeqos --help\n');
+    expect(io.stderr).toBe('nodeqos: missing: --node; see nodeqos taints --help\n');
   });
 });

@@ -149,7 +149,7 @@ describe('a pod in sentences', () => {
     expect(
       said({ pod: withoutContainers, rankings: { 'memory.available': entry }, taints }).slice(2),
     ).toEqual([
-      'When memory.available is low it is number 1: uses 5Mi, all of it over, since it requests none; priority 0; first to be evicted.',
+      'When memory.available is low: uses 5Mi, all of it over, since it requests none; priority 0; first to be evicted.',
       'It tolerates every taint of the node that keeps pods away.',
     ]);
   });

@@ -110,10 +110,10 @@ describe('a v1 Node', () => {
   it.each<[PlainValue, string]>([
     [null, 'a v1 Node is wanted here, and this is something without a kind'],
     [{ kind: 'Pod' }, 'a v1 Node is wanted here, and this is a Pod'],
-    [{ kind: 'List' }, 'the list holds 0 objects, and one Node is wanted; give the one that is meant'],
+    [{ kind: 'List' }, 'a v1 Node is wanted here, and the list is empty'],
     [
       { kind: 'NodeList', items: [node(), node()] },
-      'the list holds 2 objects, and one Node is wanted; give the one that is meant',
+      'it holds 2 Nodes (n1, n1); say which one with --node-name',
     ],
     [{ kind: 'List', items: [{ kind: 'Pod' }] }, 'a v1 Node is wanted here, and the list holds a Pod'],
     [

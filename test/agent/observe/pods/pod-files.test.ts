@@ -110,7 +110,7 @@ describe('the failures of a file that cannot be read', () => {
     [
       'EFBIG',
       65,
-      'f: is too large or does not end: YAML of more than 64 MB and JSON of more than 512 MB (2 GB for a List in a file) are refused; split it, or if it is YAML give the same as JSON (kubectl get -o json)',
+      'f: is too large or does not end: the limit is 64 MB for YAML and 512 MB for JSON; check that it is the right file',
     ],
     ['EIO', 74, 'f: reading it failed (EIO)'],
   ])('%s', (code, status, sentence) => {

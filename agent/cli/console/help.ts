@@ -1,0 +1,117 @@
+/** What the help adds to the commands' own descriptions: groups, examples and where to start. */
+import { type AnyCommand, commandName } from './command.ts';
+import { fold } from './wrap.ts';
+
+type Groups = Readonly<Record<string, readonly string[]>>;
+
+const COMMAND_GROUPS: Groups = {
+  'Inspect a node (read-only):': ['plan', 'rank', 'status', 'explain', 'top', 'qos', 'check', 'doctor'],
+  'Change a node:': ['apply', 'reset', 'run'],
+  'Predict:': ['preempt', 'admit', 'taints', 'replay'],
+  'Save or build a node to study:': ['capture', 'record', 'fake-tree'],
+};
+
+const OPTION_GROUPS: Groups = {
+  'From a cluster, through kubectl:': ['from-cluster', 'context', 'kubeconfig'],
+  'Memory QoS overrides:': ['throttling-factor', 'reservation-policy', 'protection'],
+  'Inputs:': ['pods', 'node', 'node-name', 'stats', 'offline', 'root', 'cgroup-root'],
+  'Configuration:': ['kubelet-config', 'kubelet-config-dir', 'kubelet-version', 'config'],
+  'Machine:': ['memory-capacity', 'page-size', 'cgroup-driver'],
+};
+
+const START = `Start here:
+  nodeqos demo                      A tour on a fake node; needs nothing
+  nodeqos plan --from-cluster NODE  What would Memory QoS write? Needs kubectl
+  nodeqos rank --from-cluster NODE  Which pod would be evicted first?
+  nodeqos doctor                    On a node: what will work there?`;
+
+/** By command: what an example does, and the arguments after the command's name. */
+const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  plan: {
+    'A node of your cluster, with Memory QoS turned on':
+      '--from-cluster worker-3 --throttling-factor 0.9 \\\n      --reservation-policy TieredReservation',
+    'From saved files': '--offline --node node.json --pods pods.json \\\n      --kubelet-config configz.json',
+    'On the node: only what would change': '-o diff',
+  },
+  rank: {
+    'A node of your cluster': '--from-cluster worker-3',
+    'When its disk fills up': '--from-cluster worker-3 --signal nodefs.available',
+    'From saved files': '--offline --pods pods.json --stats summary:summary.json',
+  },
+  status: { 'A node of your cluster': '--from-cluster worker-3', 'On the node, for a script': '-o json' },
+  explain: { 'A pod on a node of your cluster': 'shop/db-0 --from-cluster worker-3' },
+  top: { 'On the node, twice a second': '--interval 500ms' },
+  qos: { 'The output of kubectl get pods -A -o json': '--offline --pods pods.json' },
+  check: {
+    "A kubelet's configuration, before you roll it out":
+      '--kubelet-config config.yaml --kubelet-version 1.34',
+  },
+  doctor: { 'On the node': '', 'A captured node': '--root node.tar.gz' },
+  apply: {
+    'Show the writes first': '--throttling-factor 0.9 --dry-run',
+    'Write them': '--throttling-factor 0.9',
+  },
+  reset: {
+    'Show what would be restored': '--dry-run',
+    "Without a journal: write the kernel's defaults": '--neutral',
+  },
+  run: { 'Log what one tick would do': '--once --dry-run', 'Write limits and evict': '--enforce' },
+  preempt: {
+    'With the output of kubectl get nodes,pods,pdb,priorityclasses -A -o json':
+      '--snapshot cluster.json --pod shop/checkout-7',
+  },
+  admit: { 'Would the node take one more pod?': '--pod new.yaml --node node.json --pods pods.json' },
+  taints: {
+    'Which pods would a new taint evict?': '--node node.json --pods pods.json --add repair:NoExecute',
+  },
+  replay: {
+    'What would other thresholds have done?': 'night.jsonl --kubelet-config now.yaml --compare new.yaml',
+  },
+  capture: { 'On the node; read it anywhere with --root node.tar.gz': 'node.tar.gz' },
+  record: { 'On the node, for replay': '--out night.jsonl --duration 8h' },
+  'fake-tree': {
+    'usage.yaml has lines such as "shop/db-0/postgres: {current: 900Mi}"':
+      '--pods pods.json --usage usage.yaml --dir fake-node',
+  },
+  demo: { 'Page through the tour': '| less' },
+  completion: { 'Install it for bash': 'bash > ~/.local/share/bash-completion/completions/nodeqos' },
+};
+
+/** The page of `nodeqos --help`. */
+export function overview(commands: readonly AnyCommand[], columns: number): string {
+  const width = Math.max(...commands.map(({ signature }) => signature.length));
+  const lines = new Map(
+    commands.map((one) => [commandName(one), `  ${one.signature.padEnd(width)}  ${one.summary}`]),
+  );
+  const grouped = Object.values(COMMAND_GROUPS).flat();
+  const groups = { ...COMMAND_GROUPS, 'Other:': [...lines.keys()].filter((name) => !grouped.includes(name)) };
+  const paragraphs = [
+    'nodeqos <command> [options]',
+    'Memory QoS and node-pressure eviction for a cgroup v2 node. Dry-run by default.',
+    START,
+    ...Object.entries(groups).map(([title, names]) =>
+      [title, ...names.flatMap((name) => lines.get(name) ?? [])].join('\n'),
+    ),
+    'nodeqos <command> --help shows its options and examples, nodeqos --version the version.',
+  ];
+  return fold(paragraphs.join('\n\n'), columns);
+}
+
+/** The names of a command's options by heading. Its own and its required ones come first. */
+export function optionGroups({ options }: AnyCommand): Groups {
+  const isShared = (name: string): boolean => name in options && options[name]?.demandOption !== true;
+  const shared = Object.entries(OPTION_GROUPS).map(
+    ([title, names]) => [title, names.filter(isShared)] as const,
+  );
+  const own = Object.keys(options).filter((name) => !shared.some(([, names]) => names.includes(name)));
+  return { 'Options:': [...own, 'help', 'version'], ...Object.fromEntries(shared) };
+}
+
+/** The last section of a command's page. It is never folded, so that it can be pasted. */
+export function examples(command: AnyCommand): string {
+  const name = commandName(command);
+  const lines = Object.entries(EXAMPLES[name] ?? {}).map(([what, args]) =>
+    `  # ${what}\n  nodeqos ${name} ${args}`.trimEnd(),
+  );
+  return ['Examples:', ...lines].join('\n');
+}

@@ -1,0 +1,49 @@
+import { humanBytes } from '../../text/human.ts';
+
+/** What can account for a gap between memory.available and MemAvailable. */
+export interface GapEvidence {
+  /** The numbers of /proc/meminfo, in bytes. */
+  readonly meminfo: ReadonlyMap<string, bigint>;
+  readonly isFromSummary: boolean;
+}
+
+const KERNEL_MEMORY = ['SUnreclaim', 'KernelStack', 'PageTables', 'Percpu'];
+
+/**
+ * A sentence on a gap of more than a twentieth of the capacity; undefined for a smaller one. It names a cause only if
+ * that was measured and covers at least half of the gap.
+ */
+export function memoryGapNote(
+  { available, capacity }: { readonly available: bigint; readonly capacity: bigint },
+  memAvailableBytes: bigint,
+  evidence: GapEvidence | undefined,
+): string | undefined {
+  const gapBytes = available - memAvailableBytes;
+  if (magnitude(gapBytes) * 20n <= capacity) return undefined;
+  const cause = evidence && causeOf(gapBytes, capacity, evidence);
+  return `They are ${humanBytes(magnitude(gapBytes))} apart: ${cause ?? 'the cause is not known'}.`;
+}
+
+function causeOf(
+  gapBytes: bigint,
+  capacityBytes: bigint,
+  { meminfo, isFromSummary }: GapEvidence,
+): string | undefined {
+  const covers = (bytes: bigint): boolean => bytes * 2n >= magnitude(gapBytes);
+  if (isFromSummary)
+    return "the first is from the kubelet's summary, the second from /proc/meminfo at another time";
+  const totalBytes = meminfo.get('MemTotal') ?? capacityBytes;
+  if (covers(gapBytes > 0n ? capacityBytes - totalBytes : totalBytes - capacityBytes)) {
+    return `the first is of a capacity of ${humanBytes(capacityBytes)}, while MemTotal is ${humanBytes(totalBytes)}`;
+  }
+  const keys = gapBytes > 0n ? KERNEL_MEMORY : ['Active(file)'];
+  const bytes = keys.reduce((sum, key) => sum + (meminfo.get(key) ?? 0n), 0n);
+  if (!covers(bytes)) return undefined;
+  return gapBytes > 0n
+    ? `${humanBytes(bytes)} of slab and other kernel memory are not in the kubelet's number, so memory can run out unseen`
+    : `${humanBytes(bytes)} of active page cache count as used for the kubelet, so pods may be evicted while memory could be reclaimed`;
+}
+
+function magnitude(bytes: bigint): bigint {
+  return bytes < 0n ? -bytes : bytes;
+}

@@ -1,0 +1,126 @@
+import { type Warning, warning } from '../../cgroup/warning.ts';
+import type { TextFile } from '../../config/finding.ts';
+import { EXIT, Failure } from '../exit.ts';
+import { type KubectlError, type KubectlOptions, kubectlGet } from '../peers/kubectl.ts';
+import type { ClusterTarget, LoadContext, NodeQuestion } from './question.ts';
+
+/** A question completed with what was fetched for it. */
+export interface FetchedInputs {
+  readonly question: NodeQuestion;
+  readonly summary: TextFile | undefined;
+  readonly warnings: readonly Warning[];
+}
+
+/** Long enough for a login in a browser. */
+const TIMEOUT_MS = 120_000;
+
+interface Request {
+  readonly what: string;
+  readonly path: string;
+  /** As `kubectl auth can-i` takes it. */
+  readonly permission: string;
+  /** The option that replaces the request. */
+  readonly option: string;
+  /** What to check if it fails for another reason than credentials. */
+  readonly check: string;
+  readonly ifNotFound?: string;
+}
+
+function requestsFor(name: string): Readonly<Record<'node' | 'pods' | 'configz' | 'summary', Request>> {
+  const node = `/api/v1/nodes/${name}`;
+  const check = 'check that kubectl get nodes works, or choose a cluster with --context or --kubeconfig';
+  const permission = 'get nodes --subresource=proxy';
+  return {
+    node: {
+      what: `the Node ${name}`,
+      path: node,
+      permission: 'get nodes',
+      option: '--node FILE',
+      check,
+      ifNotFound: `the cluster has no node ${name}; kubectl get nodes lists them`,
+    },
+    pods: {
+      what: `the pods of ${name}`,
+      path: `/api/v1/pods?fieldSelector=spec.nodeName=${name}`,
+      permission: 'list pods -A',
+      option: '--pods FILE',
+      check,
+    },
+    configz: {
+      what: `the kubelet configuration of ${name}`,
+      path: `${node}/proxy/configz`,
+      permission,
+      option: '--kubelet-config FILE',
+      check:
+        'check that the node is Ready and its kubelet has enableDebuggingHandlers on, or give --kubelet-config FILE',
+    },
+    summary: {
+      what: `the statistics of ${name}`,
+      path: `${node}/proxy/stats/summary`,
+      permission,
+      option: '--stats summary:FILE',
+      check: 'check that the node is Ready and the API server can reach its kubelet',
+    },
+  };
+}
+
+/**
+ * Fetches each input that the question does not name, one after another, so that a credential plugin asks for one login.
+ * Many users may not use the node proxy, so a failure of /configz is only a warning. Throws Failure 65, 66, 69 and 77.
+ */
+export async function fetchInputs(
+  question: NodeQuestion,
+  target: ClusterTarget,
+  needsSummary: boolean,
+  context: LoadContext,
+): Promise<FetchedInputs> {
+  const { files, machine, pods, stats } = question;
+  const requests = requestsFor(target.nodeName);
+  const options = kubectlOptions(target, context);
+  const required = async (request: Request): Promise<TextFile> => {
+    const answer = await send(request, options);
+    if (answer instanceof Failure) throw answer;
+    return answer;
+  };
+  const nodeText = machine.nodeFile === undefined ? await required(requests.node) : undefined;
+  const text = pods.source === undefined ? await required(requests.pods) : undefined;
+  const summary = needsSummary && stats === undefined ? await required(requests.summary) : undefined;
+  const configz = files.kubelet === undefined ? await send(requests.configz, options) : undefined;
+  const isFailed = configz instanceof Failure;
+  return {
+    question: {
+      ...question,
+      files: { ...files, kubeletText: isFailed ? undefined : configz },
+      machine: { ...machine, nodeText },
+      pods: { ...pods, text },
+    },
+    summary,
+    warnings: isFailed ? [warning('configz-unavailable', configz.message)] : [],
+  };
+}
+
+function kubectlOptions({ kubeconfig, context }: ClusterTarget, io: LoadContext): KubectlOptions {
+  const flags = Object.entries({ kubeconfig, context }).flatMap(([name, value]) =>
+    value === undefined ? [] : [`--${name}=${value}`],
+  );
+  return { flags, env: io.env, timeoutMs: TIMEOUT_MS, log: (text) => io.err?.(text) };
+}
+
+async function send(request: Request, options: KubectlOptions): Promise<TextFile | Failure> {
+  const result = await kubectlGet(request.path, options);
+  return 'body' in result ? { file: request.path, text: result.body } : failureOf(request, result.error);
+}
+
+function failureOf({ what, permission, option, check, ifNotFound }: Request, error: KubectlError): Failure {
+  const failed = `kubectl could not read ${what}`;
+  if (error === 'not-found' && ifNotFound !== undefined) return new Failure(EXIT.noInput, ifNotFound);
+  if (error === 'forbidden') {
+    return new Failure(
+      EXIT.notPermitted,
+      `${failed}: permission denied (kubectl auth can-i ${permission}); ask for it, or give ${option}`,
+    );
+  }
+  return error === 'unauthorized'
+    ? new Failure(EXIT.notPermitted, `${failed}: no valid credentials; log in to the cluster again`)
+    : new Failure(EXIT.unavailable, `${failed}; ${check}`);
+}

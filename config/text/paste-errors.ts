@@ -1,0 +1,100 @@
+/** What copying, pasting and redirecting leave in a file. A parser's own message rarely points to it. */
+import { CST, Lexer } from 'yaml';
+import type { Finding, TextFile } from '../finding.ts';
+import { ODD_SPACE, oddSpaceName, showOddSpaces } from './odd-spaces.ts';
+import { positionAt } from './position.ts';
+
+const WITHOUT_STDERR = 'remove it, or save the output again without 2>&1';
+
+/** Each matches at the start of an unindented line. */
+const STRAY_LINES: readonly (readonly [RegExp, string])[] = [
+  [/^[IWEF]\d{4} \d\d:\d\d:\d\d\.\d+ /m, `a log line of kubectl; ${WITHOUT_STDERR}`],
+  [/^Warning: /m, `a warning of kubectl; ${WITHOUT_STDERR}`],
+  [
+    /^(?:Error from server|error: |Unable to connect to the server|The connection to the server)/m,
+    'an error of kubectl; fix that and save the output again',
+  ],
+  [/^(?:```|~~~)/m, 'a Markdown code fence; remove it'],
+  [
+    /^(?:[$%>❯➜] |PS [A-Z/].{0,200}>|\[?[\w.-]{1,64}@[\w.-].{0,200}[$#%]|(?:kubectl|oc) )/m,
+    'a shell prompt; remove it',
+  ],
+];
+
+/** A first line that is no key, item, comment or marker, shortly before the start of a Kubernetes object. */
+const TEXT_BEFORE_DOCUMENT = /^(?![\w./-]+:|[\s"'#%&!{[-]).+\r?\n(?:.*\r?\n){0,5}(?:\{|apiVersion:|kind:)/;
+const HEAD_CHARACTERS = 4096;
+const QUOTE_CHARACTERS = 72;
+
+/** The likely cause of a syntax error; the error itself if there is no better explanation. */
+export function explainSyntaxError(input: TextFile, error: Finding): Finding {
+  if (error.line === undefined) return error;
+  return strayLine(input) ?? oddSpaceInSyntax(input) ?? error;
+}
+
+/** The first line that a terminal or a web page has added. Only for a text that is unusable as it is. */
+export function strayLine({ file, text }: TextFile): Finding | undefined {
+  const found = STRAY_LINES.map(([pattern, what]) => ({ offset: text.search(pattern), what }));
+  const head = text.slice(0, HEAD_CHARACTERS);
+  if (TEXT_BEFORE_DOCUMENT.test(head)) found.push({ offset: 0, what: 'not part of the document; remove it' });
+  const [first] = found.filter(({ offset }) => offset >= 0).sort((a, b) => a.offset - b.offset);
+  if (first === undefined) return undefined;
+  const [line = ''] = text.slice(first.offset, first.offset + HEAD_CHARACTERS).split(/[\r\n]/, 1);
+  const message = `the line "${excerpt(line)}" is ${first.what}`;
+  return { file, ...positionAt(text, first.offset), path: '', message };
+}
+
+/** The start of a line, up to anything that may be a credential. */
+function excerpt(line: string): string {
+  const secretAt = line.search(/(?<=token|password|secret|bearer|:\/\/|=)|[\w+/-]{24}/i);
+  const end = secretAt === -1 ? QUOTE_CHARACTERS : Math.min(secretAt, QUOTE_CHARACTERS);
+  return end < line.length ? `${line.slice(0, end)}…` : line;
+}
+
+/** An odd space before a word, or after a dash, a key or its colon. It matches no value, so it is safe to quote. */
+const IN_SYNTAX = new RegExp(`^(?:-|:|[\\w./-]{1,253}:|[\\w./-]{1,253}(?=.$))?${ODD_SPACE.source}`);
+
+/**
+ * The first odd space that stands for indentation or a separator. YAML reads it as part of a word, so the text may even
+ * parse, with a key at the wrong level. Quoted and block scalars and comments are left alone. With `keys`, so is whatever
+ * does not start its line.
+ */
+export function oddSpaceInSyntax(
+  { file, text }: TextFile,
+  scope: 'all' | 'keys' = 'all',
+): Finding | undefined {
+  if (!ODD_SPACE.test(text)) return undefined;
+  for (const { word, offset, startsLine } of plainScalars(text)) {
+    const match = scope === 'all' || startsLine ? IN_SYNTAX.exec(word)?.[0] : undefined;
+    if (match === undefined) continue;
+    const message = `"${showOddSpaces(match)}" has ${oddSpaceName(match) ?? ''}, which is no space to YAML or JSON; replace each one with a plain space`;
+    return { file, ...positionAt(text, offset + match.length - 1), path: '', message };
+  }
+  return undefined;
+}
+
+interface PlainScalar {
+  readonly word: string;
+  readonly offset: number;
+  readonly startsLine: boolean;
+}
+
+function* plainScalars(text: string): Generator<PlainScalar> {
+  const markers: readonly string[] = [CST.SCALAR, CST.DOCUMENT, CST.FLOW_END];
+  let offset = 0;
+  let previous = '';
+  let isBlock = false;
+  let startsLine = true;
+  for (const word of new Lexer().lex(text)) {
+    if (previous === CST.SCALAR) {
+      if (!isBlock) yield { word, offset, startsLine };
+      isBlock = false;
+    } else {
+      isBlock ||= CST.tokenType(word) === 'block-scalar-header';
+    }
+    previous = word;
+    if (markers.includes(word)) continue;
+    offset += word.length;
+    startsLine = word.endsWith('\n') || (startsLine && /^ *$/.test(word));
+  }
+}

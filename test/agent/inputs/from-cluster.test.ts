@@ -1,0 +1,78 @@
+/** With a script for kubectl; test/cluster has the real one. */
+import { chmodSync } from 'node:fs';
+import { afterAll, describe, expect, it } from 'vitest';
+import { runProgram } from '../../../agent/cli/program.ts';
+import { kubectlGet } from '../../../agent/peers/kubectl.ts';
+import { SECRETIVE_KUBELET, SECRETIVE_PODS, Workplace } from '../../fakes/program/fake-nodes.ts';
+import { RecordingIo } from '../../fakes/program/recording-io.ts';
+
+const place = new Workplace();
+const env = { PATH: place.folder };
+afterAll(() => {
+  place.remove();
+});
+
+function kubectl(script: string): void {
+  chmodSync(place.write('kubectl', `#!/bin/sh\n${script}\n`), 0o755);
+}
+
+async function run(...argv: readonly string[]): Promise<RecordingIo & { readonly status: number }> {
+  const io = Object.assign(new RecordingIo(), { env });
+  return Object.assign(io, { status: await runProgram(argv, io) });
+}
+
+describe('--from-cluster', () => {
+  it('fetches only what no option names, and warns of a Windows node', async () => {
+    kubectl(
+      `[ "$1" = '--context=a b' ] && echo '{kind: Node, metadata: {name: n1}, status: {capacity: {memory: 8G}, nodeInfo: {operatingSystem: windows}}}'`,
+    );
+    const files = [
+      '--pods',
+      place.write('pods', SECRETIVE_PODS),
+      '--kubelet-config',
+      place.write('kubelet', SECRETIVE_KUBELET),
+    ];
+    const { stdout, stderr, warnings } = await run(
+      'plan',
+      '--from-cluster',
+      'node/n1',
+      '--context',
+      'a b',
+      ...files,
+    );
+    expect(stderr).toBe("+ kubectl '--context=a b' get --raw /api/v1/nodes/n1\n");
+    expect(stdout).toContain('memory capacity 8000000000,');
+    expect(warnings).toContainEqual(expect.stringContaining('n1 runs windows'));
+  });
+
+  it.each([
+    [['--from-cluster', 'n1/status'], "give a node's name"],
+    [['--from-cluster', 'n1', '--offline'], 'cannot be combined with --offline'],
+    [['--from-cluster', 'n1', '--root', 'x'], 'cannot be combined with --root'],
+    [['--from-cluster', 'n1', '--stats', 'cgroup'], 'cannot be combined with --stats cgroup'],
+    [['--from-cluster', 'n1', '--node-name', 'n2'], 'cannot be combined with another --node-name'],
+    [['--offline', '--context', 'prod'], 'need --from-cluster NODE'],
+  ])('rejects %j before any request', async (args, message) => {
+    const { status, stderr } = await run('rank', ...args);
+    expect([status, stderr]).toEqual([64, expect.stringMatching(`^nodeqos: .*${message}`)]);
+  });
+
+  it("shows kubectl's own error, without control characters", async () => {
+    kubectl(String.raw`printf 'no \033[2J route\n' >&2; exit 1`);
+    const { status, stderr } = await run('plan', '--from-cluster', 'n1');
+    expect([status, stderr]).toEqual([69, expect.stringContaining('no \\u001b[2J route\nnodeqos: ')]);
+  });
+});
+
+describe('kubectl', () => {
+  it.each([
+    ['is missing', '', { env: { PATH: place.path('none') } }, 'is not on the PATH'],
+    ['hangs', 'exec /bin/sleep 600', { timeoutMs: 20 }, 'no answer for /p within 20 ms'],
+    ['never stops printing', 'exec /bin/cat /dev/zero', {}, 'larger than 64 MB'],
+  ])('%s', async (_what, script, options, message) => {
+    kubectl(script);
+    await expect(
+      kubectlGet('/p', { flags: [], env, timeoutMs: 600_000, log: () => undefined, ...options }),
+    ).rejects.toThrow(message);
+  });
+});

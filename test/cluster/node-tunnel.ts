@@ -1,0 +1,41 @@
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { createServer, type Server } from 'node:http';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { pipeline } from 'node:stream';
+
+/** From a range for documentation. It only names the node to the tunnel, and is never dialled. */
+export const NODE_ADDRESS = '203.0.113.3';
+
+/**
+ * The API server's way to the test's kubelet. A Node with a loopback address is not proxied to, so the server is set up like
+ * that of a managed cluster: its traffic to nodes goes to an egress proxy on a Unix socket. This one leads to `kubeletPort` on
+ * the loopback and nowhere else. The caller closes the server.
+ */
+export async function startNodeTunnel(
+  folder: string,
+  kubeletPort: number,
+): Promise<{ readonly server: Server; readonly serverFlags: Readonly<Record<string, string>> }> {
+  const udsName = join(folder, 'egress.sock');
+  const server = createServer().on('connect', ({ url }, client) => {
+    if (url !== `${NODE_ADDRESS}:${kubeletPort}`) {
+      client.destroy();
+      return;
+    }
+    client.write('HTTP/1.1 200 OK\r\n\r\n');
+    pipeline(client, connect(kubeletPort, '127.0.0.1'), client, () => client.destroy());
+  });
+  await once(server.listen(udsName), 'listening');
+  const file = join(folder, 'egress.json');
+  const connection = { proxyProtocol: 'HTTPConnect', transport: { uds: { udsName } } };
+  writeFileSync(
+    file,
+    JSON.stringify({
+      apiVersion: 'apiserver.k8s.io/v1beta1',
+      kind: 'EgressSelectorConfiguration',
+      egressSelections: [{ name: 'cluster', connection }],
+    }),
+  );
+  return { server, serverFlags: { 'egress-selector-config-file': file } };
+}
