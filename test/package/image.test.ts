@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import pinned from '../../systemd/deb/runtime.json' with { type: 'json' };
 import { builtImage, VERSION } from './built.ts';
+import { expectDemoAndPlan } from './first-commands.ts';
 import { lackingPackage } from './tools.ts';
 import { type UnpackedImage, unpackedImage } from './unpacked-image.ts';
 
@@ -13,6 +14,9 @@ const LONGEST_MS = 10 * 60_000;
 const TOOLS = { 'apt-get': 'apt', 'dpkg-deb': 'dpkg' };
 const isRoot = process.getuid?.() === 0;
 if (!isRoot) console.log('skipped: what takes chroot, since this is not root');
+const NAMESPACES = ['--pid', '--fork', '--mount-proc'];
+const canMountProc = spawnSync('unshare', [...NAMESPACES, 'true']).status === 0;
+if (!canMountProc) console.log('skipped: the demo in the image, since /proc cannot be mounted');
 
 const sumOf = (path: string): string => createHash('sha256').update(readFileSync(path)).digest('hex');
 
@@ -82,6 +86,13 @@ describe.skipIf(lackingPackage('what is in the image', TOOLS))('the image for am
     const load = 'console.log(koffi.load(null).func("int getppid()")() > 0)';
     const script = `const koffi = require("/usr/lib/nodeqos/node_modules/koffi/index.cjs"); ${load}`;
     expect(inside('/usr/lib/nodeqos/node', '-e', script)).toMatchObject({ status: 0, stdout: 'true\n' });
+  });
+
+  it.skipIf(!canMountProc)('runs the demo and a plan, given /proc as in a container', () => {
+    const container = [...NAMESPACES, `--root=${image.root}`, '--wd=/tmp', '/usr/bin/nodeqos'];
+    expectDemoAndPlan(join(image.root, 'tmp'), (...args) =>
+      spawnSync('unshare', [...container, ...args], { encoding: 'utf8', env: { PATH: '/usr/bin' } }),
+    );
   });
 
   it(

@@ -1,4 +1,8 @@
+import { allCommands } from '../../../agent/cli/program.ts';
 import type { Io } from '../../../agent/io.ts';
+
+// Commands are imported on demand. Transforming their sources takes seconds, which no test's timeout should include.
+await allCommands();
 
 /** An Io that keeps what it is given. */
 export class RecordingIo implements Io {

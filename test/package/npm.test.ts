@@ -1,0 +1,93 @@
+import { execFile, spawnSync } from 'node:child_process';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { SOURCES, VERSION } from './built.ts';
+import { expectDemoAndPlan } from './first-commands.ts';
+import { lacking } from './tools.ts';
+
+const LONGEST_MS = 15 * 60_000;
+
+async function output(cwd: string, command: string, ...args: readonly string[]): Promise<string> {
+  const env = { ...process.env, npm_config_prefer_offline: 'true', npm_config_audit: 'false' };
+  return (await promisify(execFile)(command, args, { cwd, env })).stdout.trim();
+}
+
+describe.skipIf(lacking('installing with npm', { git: 'git' }))('npm', { timeout: LONGEST_MS }, () => {
+  let top = '';
+  let checkout = '';
+  let tarball = '';
+
+  beforeAll(async () => {
+    top = mkdtempSync(join(tmpdir(), 'nodeqos-npm-'));
+    checkout = join(top, 'checkout');
+    for (const path of [...SOURCES, '.gitignore', '.npmrc', 'CHANGELOG.md', 'LICENSE', 'README.md'])
+      cpSync(path, join(checkout, path), { recursive: true });
+    const settings = ['user.name=test', 'user.email=test@example.invalid', 'commit.gpgSign=false'];
+    await output(checkout, 'git', 'init');
+    await output(checkout, 'git', 'add', '.');
+    await output(checkout, 'git', ...settings.flatMap((one) => ['-c', one]), 'commit', '-qm', 'Sources');
+    await output(checkout, 'npm', 'ci');
+    writeFileSync(join(checkout, 'dist/nodeqos-chunks/earlier-build.cjs'), '');
+    await output(checkout, 'npm', 'pack');
+    tarball = join(checkout, `nodeqos-${VERSION}.tgz`);
+  }, LONGEST_MS);
+  afterAll(() => {
+    rmSync(top, { recursive: true, force: true });
+  });
+
+  function emptyFolder(name: string): string {
+    mkdirSync(join(top, name));
+    return join(top, name);
+  }
+
+  function expectRuns(cwd: string, program: string): void {
+    expectDemoAndPlan(cwd, (...args) => spawnSync(join(cwd, program), args, { cwd, encoding: 'utf8' }));
+  }
+
+  it.each(['10', '11'])('%s accepts the lock file, and leaves a checkout clean', async (major) => {
+    const npm = (...args: readonly string[]) => output(checkout, 'npx', '--yes', `npm@${major}`, ...args);
+    expect((await npm('--version')).split('.')[0]).toBe(major);
+    await npm('ci', '--dry-run', '--ignore-scripts');
+    await npm('install', '--ignore-scripts');
+    expect(await output(checkout, 'git', 'diff')).toBe('');
+    expect(await output(checkout, 'git', 'status', '--porcelain')).toBe('');
+  });
+
+  it('packs this build and the licences of its libraries, without sources', async () => {
+    const files = (await output(top, 'tar', '-tzf', tarball)).replaceAll(/^package\//gm, '').split('\n');
+    expect(files.filter((path) => !path.startsWith('dist/nodeqos-chunks/')).sort()).toEqual([
+      'CHANGELOG.md',
+      'LICENSE',
+      'README.md',
+      'dist/NOTICES',
+      'dist/nodeqos.mjs',
+      'package.json',
+    ]);
+    expect(files).not.toContain('dist/nodeqos-chunks/earlier-build.cjs');
+    expect(readFileSync(join(checkout, 'dist/NOTICES'), 'utf8')).toMatch(/^yargs [\d.]+ \(MIT\)$/m);
+  });
+
+  it.each([
+    ['tarball', () => tarball],
+    ['repository', () => `git+file://${checkout}`],
+  ])('installs a working program from a %s, with only the native library', async (name, source) => {
+    const folder = emptyFolder(name);
+    await output(folder, 'npm', 'install', '--prefix', folder, source());
+    expectRuns(folder, 'node_modules/.bin/nodeqos');
+    const [, ...packages] = (await output(folder, 'npm', 'ls', '--all', '--parseable')).split('\n');
+    expect(packages.map((path) => basename(path)).sort()).toEqual([
+      'koffi',
+      `koffi-${process.platform}-${process.arch}`,
+      'nodeqos',
+    ]);
+  });
+
+  it('installs a working program globally', async () => {
+    const prefix = emptyFolder('global');
+    await output(prefix, 'npm', 'install', '--global', '--prefix', prefix, tarball);
+    expectRuns(prefix, 'bin/nodeqos');
+  });
+});
