@@ -1,8 +1,10 @@
 import { createHash } from 'node:crypto';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { demoFiles } from '../../agent/fake/demo-node.ts';
 import { CertificateAuthority } from '../fakes/peers/certificates.ts';
 import { KubeletServer, sendJson } from '../fakes/peers/kubelet-server.ts';
-import { Workplace } from '../fakes/program/fake-nodes.ts';
 import type { Api } from './api.ts';
 import { ControlPlane } from './control-plane.ts';
 import { NODE_ADDRESS, startNodeTunnel } from './node-tunnel.ts';
@@ -54,17 +56,17 @@ export interface ProxiedCluster {
 
 /** A control plane with one Node that runs the demo's pods, and whose proxy leads to a fake kubelet. */
 export async function startProxiedCluster(name: string): Promise<ProxiedCluster> {
-  const place = new Workplace();
+  const folder = mkdtempSync(join(tmpdir(), 'nodeqos-tunnel-'));
   const kubelet = await KubeletServer.start({
     serving: new CertificateAuthority().issue({ commonName: name, use: 'server' }),
   });
-  const { server, serverFlags } = await startNodeTunnel(place.folder, kubelet.port);
+  const { server, serverFlags } = await startNodeTunnel(folder, kubelet.port);
   let plane: ControlPlane | undefined;
   const stop = async (): Promise<void> => {
     await plane?.stop();
     await kubelet.stop();
     server.close();
-    place.remove();
+    rmSync(folder, { recursive: true, force: true });
   };
   try {
     plane = await ControlPlane.start([], serverFlags);

@@ -1,0 +1,133 @@
+/** `--from-cluster` with the real kubectl, through the real node proxy. */
+import { execFile } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { BINARY, type BinaryRun } from '../e2e/support/binary.ts';
+import { binary } from './binaries.ts';
+import { type ProxiedCluster, startProxiedCluster } from './proxied-node.ts';
+import { until } from './until.ts';
+
+const NODE = '/api/v1/nodes/worker-3';
+const PODS = '/api/v1/pods?fieldSelector=spec.nodeName=worker-3';
+const FROM = ['--from-cluster', 'worker-3'];
+const RBAC = '/apis/rbac.authorization.k8s.io/v1';
+let cluster: ProxiedCluster;
+
+function saved(name: string, text: string): string {
+  const path = join(cluster.plane.folder, name);
+  writeFileSync(path, text);
+  return path;
+}
+
+/** A kubeconfig whose user may list pods and get `resources`, and logs in through a credential plugin. */
+async function kubeconfigOf(name: string, resources: readonly string[]): Promise<string> {
+  const { api } = cluster.plane;
+  const metadata = { name };
+  const accounts = '/api/v1/namespaces/shop/serviceaccounts';
+  const rules = [
+    { apiGroups: [''], resources, verbs: ['get'] },
+    { apiGroups: [''], resources: ['pods'], verbs: ['list'] },
+  ];
+  await api.send('POST', accounts, { metadata });
+  await api.send('POST', `${RBAC}/clusterroles`, { metadata, rules });
+  await api.send('POST', `${RBAC}/clusterrolebindings`, {
+    metadata,
+    roleRef: { kind: 'ClusterRole', name },
+    subjects: [{ kind: 'ServiceAccount', namespace: 'shop', name }],
+  });
+  const { status } = await api.send<{ status: { token: string } }>('POST', `${accounts}/${name}/token`, {});
+  await until(
+    'the role is in force',
+    async () => (await api.status('/api/v1/pods?limit=1', status.token)) === 200,
+  );
+  const apiVersion = 'client.authentication.k8s.io/v1';
+  const args = [JSON.stringify({ apiVersion, kind: 'ExecCredential', status })];
+  return saved(
+    name,
+    cluster.plane.kubeconfig({ exec: { apiVersion, command: '/bin/echo', args, interactiveMode: 'Never' } }),
+  );
+}
+
+/** Asynchronous, since the kubelet answers from this process. */
+function nodeqos(...args: readonly string[]): Promise<BinaryRun> {
+  const { folder } = cluster.plane;
+  const env = { PATH: dirname(binary('kubectl')), HOME: folder, KUBECONFIG: join(folder, 'reader') };
+  return new Promise((resolve) => {
+    const child = execFile(process.execPath, [BINARY, ...args], { env }, (_error, stdout, stderr) => {
+      resolve({ status: child.exitCode, stdout, stderr });
+    });
+  });
+}
+
+beforeAll(async () => {
+  cluster = await startProxiedCluster('worker-3');
+  await kubeconfigOf('reader', ['nodes', 'nodes/proxy']);
+});
+afterAll(async () => {
+  await cluster.stop();
+});
+
+describe('--from-cluster', () => {
+  it('ranks with the four reads that it prints, and no other request', async () => {
+    const { status, stdout, stderr } = await nodeqos('rank', ...FROM);
+    const paths = [NODE, PODS, `${NODE}/proxy/stats/summary`, `${NODE}/proxy/configz`];
+    expect(stderr.replaceAll("'", '')).toBe(paths.map((path) => `+ kubectl get --raw ${path}\n`).join(''));
+    expect(status).toBe(0);
+    expect(stdout).toContain('evicted first:\n  data/nightly-report-q7d2x: uses 1.2Gi, 890Mi over');
+    const audited = (): readonly string[] =>
+      cluster.plane.audit
+        .requests()
+        .filter(({ uri }) => !uri.endsWith('limit=1'))
+        .map(({ permission }) => permission)
+        .sort();
+    await expect.poll(audited).toEqual(['get nodes', 'get nodes/proxy', 'get nodes/proxy', 'list pods']);
+  });
+
+  it('answers as from the four files that kubectl saves', async () => {
+    const get = async (name: string, ...args: readonly string[]): Promise<string> =>
+      saved(name, (await cluster.plane.kubectl('get', ...args)).stdout);
+    const files = [
+      '--offline',
+      ...['--pods', await get('pods.json', 'pods', '-A', '-o', 'json')],
+      ...['--node', await get('node.json', 'node', 'worker-3', '-o', 'json')],
+      ...['--kubelet-config', await get('configz.json', '--raw', `${NODE}/proxy/configz`)],
+    ];
+    const stats = ['--stats', `summary:${await get('summary.json', '--raw', `${NODE}/proxy/stats/summary`)}`];
+    for (const [command, more, expected] of [
+      [['plan', '--reservation-policy', 'TieredReservation'], [], `allocatable ${(10_240 - 512) * 2 ** 20},`],
+      [['rank'], stats, 'team-lab/notebook-alice'],
+      [['status'], stats, 'hard 500Mi'],
+      [['explain', 'shop/postgres-0'], stats, 'uses 930Mi'],
+    ] as const) {
+      const { stdout, stderr } = await nodeqos(...command, ...FROM);
+      expect(stdout, stderr).toContain(expected);
+      expect(stdout).toBe((await nodeqos(...command, ...files, ...more)).stdout);
+    }
+  });
+
+  it('plans without the node proxy, and names the permission that a ranking needs', async () => {
+    const as = [...FROM, '--kubeconfig', await kubeconfigOf('viewer', ['nodes'])];
+    const plan = await nodeqos('plan', ...as, '-o', 'json');
+    expect([plan.status, plan.stdout]).toEqual([0, expect.stringContaining('"configz-unavailable"')]);
+    const rank = await nodeqos('rank', ...as);
+    expect([rank.status, rank.stderr]).toEqual([
+      77,
+      expect.stringContaining('can-i get nodes --subresource=proxy'),
+    ]);
+  });
+
+  it('tells an unknown node, an unknown context, a rejected token and a kubelet that is down apart', async () => {
+    const expired = saved('expired', cluster.plane.kubeconfig({ token: 'expired' }));
+    await cluster.kubelet.stop();
+    for (const [args, status, message] of [
+      [['--from-cluster', 'node/worker-9'], 66, 'the cluster has no node worker-9'],
+      [[...FROM, '--context', 'other'], 69, 'choose a cluster with --context'],
+      [[...FROM, '--kubeconfig', expired], 77, 'log in to the cluster again'],
+      [FROM, 69, 'the API server can reach its kubelet'],
+    ] as const) {
+      const run = await nodeqos('rank', ...args);
+      expect([run.status, run.stdout, run.stderr]).toEqual([status, '', expect.stringContaining(message)]);
+    }
+  });
+});
