@@ -1,45 +1,48 @@
+import type { ClusterDevices } from './device-allocation.ts';
 import type { ReportedCondition, Taint } from './node.ts';
 import type { Pod, Resources } from './pod.ts';
+import type {
+  LabelSelector,
+  Labels,
+  NodeSelectorTerm,
+  PodAffinity,
+  SpreadConstraint,
+  Weighted,
+} from './selector.ts';
+import type { ClusterStorage } from './storage.ts';
 
 /** Whether a pending pod may preempt others (spec.preemptionPolicy). */
 export type PreemptionPolicy = 'PreemptLowerPriority' | 'Never';
 
-/** One requirement on labels or fields. The operator is kept as written; an unknown one matches nothing. */
-export interface SelectorRequirement {
-  readonly key: string;
-  readonly operator: string;
-  readonly values: readonly string[];
+export const DEFAULT_SCHEDULER = 'default-scheduler';
+
+/** A claim for devices in the pod's namespace, or the template of one that has not been created yet. */
+export interface PodResourceClaim {
+  readonly kind: 'ResourceClaim' | 'ResourceClaimTemplate';
+  readonly name: string;
 }
 
-/** A non-empty label selector; all requirements must match. */
-export interface LabelSelector {
-  readonly matchLabels: ReadonlyMap<string, string>;
-  readonly matchExpressions: readonly SelectorRequirement[];
-}
-
-/** One term of a required node affinity; all requirements must match. An empty term matches no node. */
-export interface NodeSelectorTerm {
-  readonly matchExpressions: readonly SelectorRequirement[];
-  /** Requirements on Node fields; only metadata.name is supported. */
-  readonly matchFields: readonly SelectorRequirement[];
-}
-
-/** Scheduling features that a plan does not model. */
-export type UnmodelledUse =
-  | 'inter-pod affinity'
-  | 'inter-pod anti-affinity'
-  | 'topology spread constraints'
-  | 'volumes'
-  | 'resource claims'
-  | 'scheduling gates'
-  | 'another scheduler';
-
-/** A v1 Pod with what its scheduling and preemption need. */
-export interface SchedulingPod extends Pod {
-  /** spec.preemptionPolicy; absent reads as PreemptLowerPriority. */
-  readonly preemptionPolicy?: PreemptionPolicy;
+/** What is read only of a pod without a node. Lists are absent rather than empty. */
+interface PendingFields {
   /** status.nominatedNodeName: the node where pods are being preempted for it. */
   readonly nominatedNodeName?: string;
+  /** metadata.creationTimestamp in Unix nanoseconds. */
+  readonly createdAt?: bigint;
+  /** Absent for the default scheduler. */
+  readonly schedulerName?: string;
+  readonly schedulingGates?: readonly string[];
+  readonly preferredNodeTerms?: readonly Weighted<NodeSelectorTerm>[];
+  readonly spreadConstraints?: readonly SpreadConstraint[];
+  /** One for each container and image volume, with a tag or digest. */
+  readonly images?: readonly string[];
+}
+
+/** A v1 Pod with what its scheduling and preemption need. */
+export interface SchedulingPod extends Pod, PendingFields {
+  /** spec.preemptionPolicy; absent reads as PreemptLowerPriority. */
+  readonly preemptionPolicy?: PreemptionPolicy;
+  /** `startTime` in Unix nanoseconds. */
+  readonly startedAt?: bigint;
   readonly nodeSelector: ReadonlyMap<string, string>;
   /** Required node affinity, one of which must hold; absent if none is required. An empty list matches no node. */
   readonly requiredNodeTerms?: readonly NodeSelectorTerm[];
@@ -49,8 +52,14 @@ export interface SchedulingPod extends Pod {
   readonly supplementalGroupsPolicy?: string;
   /** Condition DisruptionTarget is True with reason PreemptionByScheduler. */
   readonly isPreemptedByScheduler: boolean;
-  /** Each use once, in the order of the type. */
-  readonly unmodelledUses: readonly UnmodelledUse[];
+  readonly podAffinity?: PodAffinity;
+  /** The names of its PersistentVolumeClaims, including those of ephemeral volumes. */
+  readonly volumeClaims?: readonly string[];
+  /** The sources, such as iscsi, of other volumes that not every node can provide. */
+  readonly inlineStorage?: readonly string[];
+  readonly resourceClaims?: readonly PodResourceClaim[];
+  /** Containers whose status has `resources` without requests, which the scheduler tells from no `resources`. */
+  readonly containersWithEmptyStatus?: readonly string[];
 }
 
 /** A v1 Node with what scheduling needs. */
@@ -59,6 +68,8 @@ export interface ClusterNode {
   readonly labels: ReadonlyMap<string, string>;
   /** In the node's order; spec.unschedulable counts as its taint. */
   readonly taints: readonly Taint[];
+  /** It is cordoned, but spec.taints does not say so yet. */
+  readonly isCordonUnlisted?: boolean;
   /** status.allocatable, or the capacity where it is not stated (API defaulting); without both nothing is known to fit. */
   readonly allocatable?: Resources;
   readonly conditions: readonly ReportedCondition[];
@@ -119,6 +130,20 @@ export interface CompositePodGroup extends SchedulingGroup {
   readonly kind: 'CompositePodGroup';
 }
 
+/** The selector of a Service or a controller, by which pods are spread by default. */
+export interface PodSelector {
+  readonly kind: string;
+  readonly namespace: string;
+  readonly name: string;
+  readonly selector: LabelSelector;
+}
+
+/** A container image, and the nodes that report it. */
+export interface PulledImage {
+  readonly sizeBytes: number;
+  readonly nodeNames: readonly string[];
+}
+
 /** The objects of a cluster at one moment, each name once; priorities of pods and groups are resolved. */
 export interface ClusterSnapshot {
   readonly nodes: readonly ClusterNode[];
@@ -128,4 +153,11 @@ export interface ClusterSnapshot {
   readonly priorityClasses: readonly PriorityClass[];
   readonly podGroups: readonly PodGroup[];
   readonly compositePodGroups: readonly CompositePodGroup[];
+  /** The labels of each Namespace. */
+  readonly namespaces: ReadonlyMap<string, Labels>;
+  readonly podSelectors: readonly PodSelector[];
+  /** By each of their names. */
+  readonly images: ReadonlyMap<string, PulledImage>;
+  readonly storage: ClusterStorage;
+  readonly devices: ClusterDevices;
 }

@@ -13,3 +13,19 @@ export function groupedBy<T>(
   }
   return groups;
 }
+
+/** Adds to the count of a key, which starts at 0, and returns the new count. */
+export function increase<K>(counts: Map<K, number>, key: K, by: number): number {
+  const count = (counts.get(key) ?? 0) + by;
+  counts.set(key, count);
+  return count;
+}
+
+/** Computes the value for each key once. */
+export function memoized<K, V>(compute: (key: K) => V): (key: K) => V {
+  const known = new Map<K, V>();
+  return (key) => {
+    if (!known.has(key)) known.set(key, compute(key));
+    return known.get(key) as V;
+  };
+}

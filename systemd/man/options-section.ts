@@ -19,6 +19,7 @@ const VALUE_NAMES: Readonly<Record<string, string>> = {
   'page-size': 'BYTES',
   'throttling-factor': 'FACTOR',
   'node-name': 'NAME',
+  'scheduler-name': 'NAME',
   'from-cluster': 'NODE',
   interval: 'DURATION',
   duration: 'DURATION',

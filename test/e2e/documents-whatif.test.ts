@@ -83,16 +83,53 @@ const TAINT_REPORT = fields({
     .optional(),
   warnings,
 });
-const victims = z.array(fields({ ...pod, node: text, priority: z.int(), violatesPdb: z.boolean() }));
+const victims = z.array(
+  fields({
+    ...pod,
+    node: text,
+    priority: z.int(),
+    violatesPdb: z.boolean(),
+    budgets: z.array(text).optional(),
+    group: text.nullish(),
+    disruptedAsWhole: z.boolean().optional(),
+    size: z.int().optional(),
+    startTime: text.nullish(),
+    gracePeriodSeconds: z.int().optional(),
+    decidedBy: text.optional(),
+    why: text.optional(),
+  }),
+);
+const obstacles = z.array(fields({ kind: text, resolvable: z.boolean(), message: text }));
+const outcome = z.enum(['not-needed', 'planned', 'no-candidate', 'not-eligible', 'not-known']);
 const PREEMPTION_PLAN = fields({
   ...envelope('PreemptionPlan'),
-  outcome: z.enum(['not-needed', 'planned', 'no-candidate', 'not-eligible']),
+  outcome,
   reason: text.min(1),
   nominatedNode: text.nullable(),
   tiedNodes: z.array(text),
   victims,
+  roomFreeAfterSeconds: z.int().optional(),
+  rejectedNodes: z.array(fields({ node: text, reason: text, obstacles })).optional(),
+  queue: z
+    .array(fields({ ...pod, priority: z.int(), outcome, node: text.nullable(), victims: z.array(text) }))
+    .optional(),
+  advice: z
+    .array(
+      fields({
+        kind: text,
+        change: text,
+        result: text,
+        node: text,
+        victimCount: z.int(),
+        pdbViolations: z.int(),
+      }),
+    )
+    .optional(),
+  featureGates: z.array(fields({ name: text, why: text })).optional(),
+  assumptions: z.array(text).optional(),
   candidates: z.array(
     fields({
+      obstacles: obstacles.optional(),
       node: text,
       feasible: z.boolean(),
       reason: text.min(1),

@@ -29,6 +29,7 @@ const FREE_VALUES = [
   'page-size',
   'placement',
   'remove',
+  'scheduler-name',
   'stats',
   'throttling-factor',
 ];

@@ -139,12 +139,13 @@ describe('pod priority and preemption', () => {
     expect(planFor(snapshotOf(incoming, nodeNamed('n'), higher)).outcome).toBe('no-candidate');
   });
 
-  it('P30: affinity to pods that would go is not looked at, which the plan says', () => {
+  it('P30: nobody is preempted on a node where the pod needs a pod of lower priority', () => {
     const term = { labelSelector: { matchLabels: { app: 'a' } }, topologyKey: 'kubernetes.io/hostname' };
     const affinity = { podAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [term] } };
     const near = podNamed('p', { priority: 'mid', requests: 'L', spec: { affinity } });
     const lower = podNamed('lower', { requests: 'L', node: 'n', labels: { app: 'a' } });
-    expect(planFor(snapshotOf(near, nodeNamed('n'), lower)).notModelled).toEqual(['inter-pod affinity']);
+    const node = nodeNamed('n', { labels: { 'kubernetes.io/hostname': 'n' } });
+    expect(planFor(snapshotOf(near, node, lower)).outcome).toBe('no-candidate');
   });
 
   it('P34: nobody goes for a pod that runs', () => {
@@ -194,8 +195,8 @@ describe('pod priority and preemption', () => {
     expect(planFor(snapshotOf(incoming, nodeNamed('m'), stays, ...high)).nominatedNode).toBe('n');
   });
 
-  it('P21: a pod is tried whatever else waits, whose turn it would be', () => {
-    const first = podNamed('first', { priority: 'vhigh', requests: 'XL' });
+  it('P21: a pod is tried although one ahead of it finds no node', () => {
+    const first = podNamed('first', { priority: 'vhigh', requests: { cpu: '9' } });
     const lower = podNamed('lower', { requests: 'L', node: 'n' });
     expect(planFor(snapshotOf(incoming, first, nodeNamed('n'), lower)).outcome).toBe('planned');
   });

@@ -54,7 +54,9 @@ describe('taints and tolerations', () => {
   it('T2: nodes have taints; a toleration lets a pod on such a node, and takes it nowhere', () => {
     const tolerations = [{ key: 'a', operator: 'Exists' }];
     const free = planFor(snapshotOf(...cluster({ tolerations }, TAINTED), nodeNamed('m')));
-    expect(free.reason).toBe('it fits on m without preemption (on 2 of 2 nodes)');
+    expect(free.reason).toBe(
+      'it fits on m without preemption (on 2 of 2 nodes); m, n are equal, and the scheduler takes any of them',
+    );
   });
 
   it('T3: a node may have several taints, of which each has to be tolerated', () => {

@@ -104,5 +104,8 @@ function incomingPod(question: AdmitQuestion): {
 
 /** Features of the pod that the kubelet would check too. */
 function notModelled(pod: SchedulingPod): readonly string[] {
-  return pod.unmodelledUses.filter((use) => use === 'resource claims' || use === 'volumes');
+  return [
+    ...((pod.volumeClaims ?? pod.inlineStorage) === undefined ? [] : ['volumes']),
+    ...(pod.resourceClaims === undefined ? [] : ['resource claims']),
+  ];
 }

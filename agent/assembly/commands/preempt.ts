@@ -12,7 +12,12 @@ import { type PreemptionPlan, type SchedulerRelease } from '../../whatif/preempt
 
 /** Preemption by the scheduler for a pod or a group, or by the kubelet of one node. */
 export type PreemptionQuestion =
-  | { readonly kind: 'pod'; readonly pod: PodReference; readonly release: SchedulerRelease }
+  | {
+      readonly kind: 'pod';
+      readonly pod: PodReference;
+      readonly release: SchedulerRelease;
+      readonly schedulerName?: string | undefined;
+    }
   | ({ readonly kind: 'group' } & GroupQuestion)
   | { readonly kind: 'kubelet'; readonly pod: PodReference; readonly node: string };
 
@@ -44,7 +49,7 @@ function withTemplate({ snapshot, templates }: SnapshotRead, wanted: PodReferenc
 function planFor(question: PreemptionQuestion, snapshot: ClusterSnapshot): Parsed<PreemptionPlan> {
   switch (question.kind) {
     case 'pod':
-      return planPodPreemption(snapshot, question.pod, question.release);
+      return planPodPreemption(snapshot, question.pod, question.release, question.schedulerName);
     case 'group':
       return planGroupPreemption(snapshot, question);
     case 'kubelet':

@@ -4,17 +4,22 @@ import type {
   CompositePodGroup,
   PodDisruptionBudget,
   PodGroup,
+  PodSelector,
   PriorityClass,
   SchedulingPod,
 } from '../../model/cluster.ts';
-import { FieldFault, Fields, SharedAmounts } from '../files/fields.ts';
-import { namespacedName } from '../files/manifest-objects.ts';
+import { isEmptySelector, type Labels, NAMESPACE_NAME_LABEL } from '../../model/selector.ts';
+import { FieldFault, Fields } from '../files/fields.ts';
+import { namespacedName, requiredName } from '../files/manifest-objects.ts';
 import { readCompositePodGroup, readPodGroup } from '../pods/pod-groups.ts';
 import { readPriorityClass } from '../pods/priority-classes.ts';
 import { templatePod } from '../pods/workloads.ts';
+import { DEVICE_KINDS, DeviceCollector } from './device-collector.ts';
 import { readClusterNode } from './node-object.ts';
-import { readLabelSelector, readSchedulingPod } from './scheduling-pod.ts';
+import { SchedulingPodReader } from './scheduling-pod.ts';
+import { readLabelSelector } from './selectors.ts';
 import type { SnapshotObject } from './snapshot-documents.ts';
+import { STORAGE_KINDS, StorageCollector } from './storage-collector.ts';
 
 /** Collects the objects of a snapshot's files, rejecting duplicate names within a kind. */
 export class SnapshotCollector {
@@ -25,10 +30,15 @@ export class SnapshotCollector {
   readonly priorityClasses: PriorityClass[] = [];
   readonly podGroups: PodGroup[] = [];
   readonly compositePodGroups: CompositePodGroup[] = [];
+  readonly namespaces = new Map<string, Labels>();
+  readonly podSelectors: PodSelector[] = [];
+  readonly images = new Map<string, { readonly sizeBytes: number; readonly nodeNames: string[] }>();
+  readonly storage = new StorageCollector();
+  readonly devices = new DeviceCollector();
   /** Names by kind and namespace. */
   readonly #names = new Map<string, Set<string>>();
   readonly #uids = new Set<string>();
-  readonly #amounts = new SharedAmounts();
+  readonly #podReader = new SchedulingPodReader();
 
   /** Adds an object; returns false for a kind that plans do not use. Throws FieldFault. */
   add(object: SnapshotObject): boolean {
@@ -40,14 +50,16 @@ export class SnapshotCollector {
     return true;
   }
 
-  #addKnown({ kind, value, path }: SnapshotObject): void {
+  #addKnown(object: SnapshotObject): void {
+    const { kind, value, path } = object;
     const fields = new Fields(value, path);
     switch (kind) {
       case 'Pod':
-        this.#addPod(readSchedulingPod(value, path, this.#amounts), fields);
+        this.#addPod(this.#podReader.read(value, path), fields);
         break;
       case 'Node':
         this.nodes.push(this.#once('Node', readClusterNode(fields), fields));
+        this.#addImages(fields);
         break;
       case 'PodDisruptionBudget':
         this.budgets.push(this.#once(kind, readBudget(fields), fields));
@@ -61,13 +73,44 @@ export class SnapshotCollector {
       case 'CompositePodGroup':
         this.compositePodGroups.push(this.#once(kind, readCompositePodGroup(fields), fields));
         break;
+      case 'Namespace': {
+        const { name } = this.#once(kind, { name: requiredName(fields, kind) }, fields);
+        this.namespaces.set(
+          name,
+          new Map(fields.map('metadata').texts('labels')).set(NAMESPACE_NAME_LABEL, name),
+        );
+        break;
+      }
+      default:
+        if (SELECTING_KINDS.has(kind)) {
+          this.podSelectors.push(...readPodSelector(kind, fields));
+          this.#addWorkload(object);
+        } else {
+          this.#once(kind, namespacedName(fields, kind), fields);
+          (STORAGE_KINDS.has(kind) ? this.storage : this.devices).add(kind, fields);
+        }
+    }
+  }
+
+  #addImages(node: Fields): void {
+    const nodeName = requiredName(node, 'Node');
+    for (const image of node.map('status').maps('images')) {
+      for (const name of image.textItems('names')) {
+        const nodeNames = this.images.get(name)?.nodeNames;
+        if (nodeNames === undefined)
+          this.images.set(name, {
+            sizeBytes: Number(image.integer('sizeBytes', 64) ?? 0n),
+            nodeNames: [nodeName],
+          });
+        else if (nodeNames.at(-1) !== nodeName) nodeNames.push(nodeName);
+      }
     }
   }
 
   #addWorkload(object: SnapshotObject): boolean {
     const template = templatePod(object);
     if (template === undefined) return false;
-    const pod = readSchedulingPod(template.value, template.path, this.#amounts);
+    const pod = this.#podReader.read(template.value, template.path);
     this.templates.push({ ...pod, tolerations: withAutomaticTolerations(pod).tolerations });
     return true;
   }
@@ -103,6 +146,15 @@ interface Named {
   readonly name: string;
 }
 
+/** The kinds whose selector spreads pods by default, with their API groups. */
+const SELECTING_KINDS: ReadonlyMap<string, string> = new Map([
+  ['Service', ''],
+  ['ReplicationController', ''],
+  ['Deployment', 'apps'],
+  ['ReplicaSet', 'apps'],
+  ['StatefulSet', 'apps'],
+]);
+
 /** The API group of each kind that counts; other groups have kinds of the same names. */
 const API_GROUPS: ReadonlyMap<string, string> = new Map([
   ['Pod', ''],
@@ -111,6 +163,10 @@ const API_GROUPS: ReadonlyMap<string, string> = new Map([
   ['PriorityClass', 'scheduling.k8s.io'],
   ['PodGroup', 'scheduling.k8s.io'],
   ['CompositePodGroup', 'scheduling.k8s.io'],
+  ['Namespace', ''],
+  ...SELECTING_KINDS,
+  ...STORAGE_KINDS,
+  ...DEVICE_KINDS,
 ]);
 
 function isOfGroup(apiVersion: string, group: string): boolean {
@@ -123,11 +179,23 @@ function isOfGroup(apiVersion: string, group: string): boolean {
  */
 function readBudget(budget: Fields): PodDisruptionBudget {
   const status = budget.map('status');
-  const selector = readLabelSelector(budget.map('spec').map('selector'));
+  const selector = readLabelSelector(budget.map('spec'), 'selector');
   return {
     ...namespacedName(budget, 'PodDisruptionBudget'),
-    ...(selector === undefined ? {} : { selector }),
+    ...(selector === undefined || isEmptySelector(selector) ? {} : { selector }),
     disruptionsAllowed: Number(status.integer('disruptionsAllowed', 32) ?? 0n),
     disruptedPods: new Set(status.map('disruptedPods').keys()),
   };
+}
+
+/** The kinds of the core API group select by a plain map of labels. */
+function readPodSelector(kind: string, object: Fields): readonly PodSelector[] {
+  const spec = object.map('spec');
+  const selector =
+    SELECTING_KINDS.get(kind) === ''
+      ? { matchLabels: spec.texts('selector'), matchExpressions: [] }
+      : readLabelSelector(spec, 'selector');
+  return selector === undefined || isEmptySelector(selector)
+    ? []
+    : [{ kind, ...namespacedName(object, kind), selector }];
 }

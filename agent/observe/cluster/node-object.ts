@@ -200,6 +200,7 @@ export function readClusterNode(node: Fields): ClusterNode {
     name: requiredName(node, 'Node'),
     labels: node.map('metadata').texts('labels'),
     taints: readTaints(node.map('spec')),
+    ...(isCordonUnlisted(node.map('spec')) ? { isCordonUnlisted: true } : {}),
     ...(allocatable === undefined ? {} : { allocatable }),
     conditions: status
       .maps('conditions')

@@ -72,6 +72,11 @@ function readAll(inputs: readonly ListFile[], reading: Reading): SnapshotRead {
       priorityClasses: collected.priorityClasses,
       podGroups: podGroups.map(({ value }) => value),
       compositePodGroups: compositePodGroups.map(({ value }) => value),
+      namespaces: collected.namespaces,
+      podSelectors: collected.podSelectors,
+      images: collected.images,
+      storage: collected.storage,
+      devices: collected.devices.collected(),
     },
     templates: collected.templates.map((pod) => resolvedPod(pod, classes).value),
     warnings: [

@@ -1,50 +1,125 @@
 import type { KeyPath } from '../../../config/text/document.ts';
 import type { PlainValue } from '../../../config/text/plain-value.ts';
-import type {
-  LabelSelector,
-  NodeSelectorTerm,
-  SchedulingPod,
-  SelectorRequirement,
-  UnmodelledUse,
-} from '../../model/cluster.ts';
+import { DEFAULT_SCHEDULER, type PodResourceClaim, type SchedulingPod } from '../../model/cluster.ts';
 import type { Pod } from '../../model/pod.ts';
+import type { Labels } from '../../model/selector.ts';
 import { instantOf } from '../../text/instant.ts';
-import { FieldFault, Fields, type SharedAmounts } from '../files/fields.ts';
+import { jsonText } from '../../text/json-text.ts';
+import { FieldFault, Fields, SharedAmounts } from '../files/fields.ts';
+import { present } from '../files/present.ts';
 import { readPreemptionPolicy } from '../pods/pod-groups.ts';
 import { readPod } from '../pods/podspec.ts';
+import {
+  REQUIRED,
+  readNodeTerms,
+  readPodAffinity,
+  readPreferredNodeTerms,
+  readSpreadConstraint,
+} from './selectors.ts';
 
-/**
- * Reads a v1 Pod with its scheduling fields; `path` is its position in the document. Throws FieldFault with a document path
- * for a wrong type, or an invalid quantity, port or start time.
- */
-export function readSchedulingPod(value: PlainValue, path: KeyPath, amounts: SharedAmounts): SchedulingPod {
-  const reading = readPod(value, amounts);
-  if (!reading.ok) throw new FieldFault([...path, ...reading.path], reading.message);
-  const pod = reading.value;
-  rejectInvalidTime(pod, path);
-  const fields = new Fields(value, path);
-  // Not a copy: the pod is this reader's own, and there may be many thousands.
-  return Object.assign(pod, schedulingOf(fields.map('spec'), fields.map('status')));
+type Affinities = Pick<SchedulingPod, 'requiredNodeTerms' | 'podAffinity'>;
+type SchedulingFields = { -readonly [key in Exclude<keyof SchedulingPod, keyof Pod>]?: SchedulingPod[key] };
+
+/** Reads the pods of one snapshot. Replicas share their requests and affinities, which saves both time and memory. */
+export class SchedulingPodReader {
+  readonly #amounts = new SharedAmounts();
+  readonly #affinities = new Map<string, Affinities>();
+
+  /**
+   * Reads a v1 Pod with its scheduling fields; `path` is its position in the document. Throws FieldFault with a document
+   * path for a wrong type, or an invalid quantity, port or time.
+   */
+  read(value: PlainValue, path: KeyPath): SchedulingPod {
+    const reading = readPod(value, this.#amounts);
+    if (!reading.ok) throw new FieldFault([...path, ...reading.path], reading.message);
+    const pod = reading.value;
+    const fields = new Fields(value, path);
+    const spec = fields.map('spec');
+    const status = fields.map('status');
+    const startedAt = readTime(status, 'startTime');
+    // Not a copy: the pod is this reader's own, and there may be many thousands.
+    return Object.assign(
+      pod,
+      { nodeSelector: spec.texts('nodeSelector'), isPreemptedByScheduler: isPreemptedByScheduler(status) },
+      startedAt === undefined ? undefined : { startedAt },
+      readPreemptionPolicy(spec),
+      this.#affinitiesOf(spec, pod.labels),
+      readRareFields(pod, spec, status),
+      pod.nodeName === undefined ? readPendingFields(fields, pod.labels) : undefined,
+    ) as SchedulingPod;
+  }
+
+  #affinitiesOf(spec: Fields, labels: Labels): Affinities | undefined {
+    const value = spec.plain('affinity');
+    if (value === undefined) return undefined;
+    const text = compactText(value);
+    const key = text.includes('matchLabelKeys"') ? text + JSON.stringify([...labels]) : text;
+    const known = this.#affinities.get(key);
+    if (known !== undefined) return known;
+    const affinity = spec.map('affinity');
+    const read = {
+      ...present('requiredNodeTerms', readNodeTerms(affinity.map('nodeAffinity'), REQUIRED)),
+      ...present('podAffinity', readPodAffinity(affinity, labels)),
+    };
+    this.#affinities.set(key, read);
+    return read;
+  }
 }
 
-type Scheduling = Omit<SchedulingPod, keyof Pod>;
+function compactText(value: PlainValue): string {
+  try {
+    return JSON.stringify(value);
+  } catch {
+    // It holds a bigint.
+    return jsonText({ value }, 0);
+  }
+}
 
-function schedulingOf(spec: Fields, status: Fields): Scheduling {
-  const affinity = spec.map('affinity');
-  const nominatedNodeName = status.text('nominatedNodeName');
-  const requiredNodeTerms = readRequiredNodeTerms(affinity);
+/** The fields that few pods have. */
+function readRareFields(pod: Pod, spec: Fields, status: Fields): SchedulingFields {
+  const read = readVolumes(pod.name, spec);
   const osName = spec.map('os').text('name');
-  const supplementalGroupsPolicy = spec.map('securityContext').text('supplementalGroupsPolicy');
+  if (osName !== undefined) read.osName = osName;
+  const groupsPolicy = spec.map('securityContext').text('supplementalGroupsPolicy');
+  if (groupsPolicy !== undefined) read.supplementalGroupsPolicy = groupsPolicy;
+  if (spec.items('resourceClaims').length > 0) read.resourceClaims = readResourceClaims(spec, status);
+  const emptied = containersWithEmptyStatus(pod, status);
+  if (emptied.length > 0) read.containersWithEmptyStatus = emptied;
+  return read;
+}
+
+/** The fields that matter only until a pod has a node. */
+function readPendingFields(pod: Fields, labels: Labels): SchedulingFields {
+  const spec = pod.map('spec');
+  const schedulerName = spec.text('schedulerName');
+  const images = [
+    ...[...spec.maps('initContainers'), ...spec.maps('containers')].map((one) => one.text('image') ?? ''),
+    ...spec.maps('volumes').flatMap((volume) => volume.map('image').text('reference') ?? []),
+  ];
   return {
-    ...readPreemptionPolicy(spec),
-    ...(nominatedNodeName === undefined ? {} : { nominatedNodeName }),
-    nodeSelector: spec.texts('nodeSelector'),
-    ...(requiredNodeTerms === undefined ? {} : { requiredNodeTerms }),
-    ...(osName === undefined ? {} : { osName }),
-    ...(supplementalGroupsPolicy === undefined ? {} : { supplementalGroupsPolicy }),
-    isPreemptedByScheduler: isPreemptedByScheduler(status),
-    unmodelledUses: unmodelledUses(spec, affinity),
+    ...present('nominatedNodeName', pod.map('status').text('nominatedNodeName')),
+    ...present('createdAt', readTime(pod.map('metadata'), 'creationTimestamp')),
+    ...present('schedulerName', schedulerName === DEFAULT_SCHEDULER ? undefined : schedulerName),
+    ...present(
+      'schedulingGates',
+      nonEmpty(spec.maps('schedulingGates').map((gate) => gate.text('name') ?? '')),
+    ),
+    ...present(
+      'preferredNodeTerms',
+      nonEmpty(readPreferredNodeTerms(spec.map('affinity').map('nodeAffinity'))),
+    ),
+    ...present(
+      'spreadConstraints',
+      nonEmpty(spec.maps('topologySpreadConstraints').map((one) => readSpreadConstraint(one, labels))),
+    ),
+    images: images.map((image) =>
+      image.lastIndexOf(':') > image.lastIndexOf('/') ? image : `${image}:latest`,
+    ),
   };
+}
+
+function nonEmpty<T>(items: readonly T[]): readonly T[] | undefined {
+  return items.length === 0 ? undefined : items;
 }
 
 /** A pod terminating for another reason also frees resources, but a preemptor does not wait for it. */
@@ -59,78 +134,68 @@ function isPreemptedByScheduler(status: Fields): boolean {
     );
 }
 
-function unmodelledUses(spec: Fields, affinity: Fields): readonly UnmodelledUse[] {
-  const uses: UnmodelledUse[] = [];
-  const note = (use: UnmodelledUse, isUsed: boolean): void => {
-    if (isUsed) uses.push(use);
-  };
-  note('inter-pod affinity', affinity.map('podAffinity').items(REQUIRED).length > 0);
-  note('inter-pod anti-affinity', affinity.map('podAntiAffinity').items(REQUIRED).length > 0);
-  note('topology spread constraints', spec.maps('topologySpreadConstraints').some(isHardSpread));
-  note(
-    'volumes',
-    spec.maps('volumes').some((volume) => PLACED_VOLUMES.some((kind) => volume.has(kind))),
-  );
-  note('resource claims', spec.items('resourceClaims').length > 0);
-  note('scheduling gates', spec.items('schedulingGates').length > 0);
-  note('another scheduler', (spec.text('schedulerName') ?? DEFAULT_SCHEDULER) !== DEFAULT_SCHEDULER);
-  return uses.length === 0 ? NO_USES : uses;
-}
-
-const DEFAULT_SCHEDULER = 'default-scheduler';
-const NO_USES: readonly UnmodelledUse[] = [];
-
-function isHardSpread(constraint: Fields): boolean {
-  return (constraint.text('whenUnsatisfiable') ?? 'DoNotSchedule') === 'DoNotSchedule';
-}
-
-/** Volumes that not every node can have, or that a node can have only so many of. */
-const PLACED_VOLUMES = [
-  'persistentVolumeClaim',
-  'ephemeral',
+/** Volume sources other than claims that not every node can provide. */
+const INLINE_STORAGE: ReadonlySet<string> = new Set([
   'csi',
   'awsElasticBlockStore',
   'azureDisk',
   'cinder',
   'gcePersistentDisk',
   'iscsi',
+  'portworxVolume',
   'rbd',
-] as const;
+]);
 
-function rejectInvalidTime(pod: Pod, path: KeyPath): void {
-  if (pod.startTime !== undefined && instantOf(pod.startTime) === undefined) {
-    const message = `${JSON.stringify(pod.startTime)} is not a time such as 2026-03-01T10:00:00Z`;
-    throw new FieldFault([...path, 'status', 'startTime'], message);
+function readVolumes(podName: string, spec: Fields): SchedulingFields {
+  const claims: string[] = [];
+  const inline: string[] = [];
+  for (const volume of spec.maps('volumes')) {
+    for (const source of volume.keys()) {
+      if (!volume.has(source)) continue;
+      if (source === 'persistentVolumeClaim') claims.push(volume.map(source).text('claimName') ?? '');
+      else if (source === 'ephemeral') claims.push(`${podName}-${volume.text('name') ?? ''}`);
+      else if (INLINE_STORAGE.has(source)) inline.push(source);
+    }
   }
+  const read: SchedulingFields = {};
+  if (claims.length > 0) read.volumeClaims = [...new Set(claims)];
+  if (inline.length > 0) read.inlineStorage = inline;
+  return read;
 }
 
-/** A label selector, or undefined if it is absent or says nothing. Throws FieldFault. */
-export function readLabelSelector(selector: Fields): LabelSelector | undefined {
-  const matchLabels = selector.texts('matchLabels');
-  const matchExpressions = readRequirements(selector, 'matchExpressions');
-  return matchLabels.size + matchExpressions.length === 0 ? undefined : { matchLabels, matchExpressions };
+/** The status names the claim that was made from a template, or says that none is needed. */
+function readResourceClaims(spec: Fields, status: Fields): readonly PodResourceClaim[] {
+  const generated = status.maps('resourceClaimStatuses');
+  return spec.maps('resourceClaims').flatMap((claim): readonly PodResourceClaim[] => {
+    const made = generated.find((one) => one.text('name') === claim.text('name'));
+    const name = claim.text('resourceClaimName') ?? made?.text('resourceClaimName');
+    if (name !== undefined) return [{ kind: 'ResourceClaim', name }];
+    return made === undefined
+      ? [{ kind: 'ResourceClaimTemplate', name: claim.text('resourceClaimTemplateName') ?? '' }]
+      : [];
+  });
 }
 
-/** The terms of a required node affinity, or undefined if a pod's spec requires none. Throws FieldFault. */
-function readRequiredNodeTerms(affinity: Fields): readonly NodeSelectorTerm[] | undefined {
-  const nodeAffinity = affinity.map('nodeAffinity');
-  if (!nodeAffinity.has(REQUIRED)) return undefined;
-  return nodeAffinity
-    .map(REQUIRED)
-    .maps('nodeSelectorTerms')
-    .map((term) => ({
-      matchExpressions: readRequirements(term, 'matchExpressions'),
-      matchFields: readRequirements(term, 'matchFields'),
-    }));
+/** Looked for only where `resources: {}` and no `resources` give different results. */
+function containersWithEmptyStatus(pod: Pod, status: Fields): readonly string[] {
+  const inDoubt = pod.containers.filter(
+    ({ requests, allocatedRequests = requests, actualRequests }) =>
+      actualRequests === undefined && (pod.isResizeInfeasible === true || allocatedRequests !== requests),
+  );
+  if (inDoubt.length === 0) return [];
+  const statuses = [...status.maps('containerStatuses'), ...status.maps('initContainerStatuses')];
+  return inDoubt
+    .map(({ name }) => name)
+    .filter((name) => statuses.some((one) => one.text('name') === name && one.has('resources')));
 }
 
-/** Only required terms filter nodes; preferred ones do not. */
-const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution';
-
-function readRequirements(fields: Fields, key: string): readonly SelectorRequirement[] {
-  return fields.maps(key).map((requirement) => ({
-    key: requirement.text('key') ?? '',
-    operator: requirement.text('operator') ?? '',
-    values: requirement.textItems('values'),
-  }));
+function readTime(fields: Fields, key: string): bigint | undefined {
+  const text = fields.text(key);
+  if (text === undefined) return undefined;
+  const instant = instantOf(text);
+  if (instant !== undefined) return instant;
+  throw new FieldFault(
+    [...fields.path, key],
+    `${JSON.stringify(text)} is not a time such as 2026-03-01T10:00:00Z`,
+  );
 }

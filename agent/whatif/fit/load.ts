@@ -1,3 +1,4 @@
+import { type Warning, warning } from '../../../cgroup/warning.ts';
 import {
   addQuantities,
   isPositive,
@@ -8,9 +9,11 @@ import {
   subtractQuantities,
   ZERO,
 } from '../../../config/numbers/quantity.ts';
+import { isFinished } from '../../decide/pods/pod.ts';
 import { aggregateResource, podRequest } from '../../decide/pods/resources.ts';
 import type { SchedulingPod } from '../../model/cluster.ts';
-import type { Container, HostPort, Pod, Resources } from '../../model/pod.ts';
+import type { Container, ContainerType, HostPort, Pod, Resources } from '../../model/pod.ts';
+import { podList } from './filter.ts';
 
 /** The resources that the incoming pods request; no others affect the result. Amounts are indexed in this order. */
 export type ResourceNames = readonly string[];
@@ -35,33 +38,62 @@ export function resourcesOf(pods: readonly Pod[]): ResourceNames {
   return [...names].sort();
 }
 
-/** Computes the load of each pod once and caches it. */
+/** The loads of pods whose containers begin with the same requests. The reader gives equal requests one identity. */
+interface LoadTrie {
+  load?: Load;
+  readonly next: Map<Resources | ContainerType, LoadTrie>;
+}
+
+/** Computes loads, and caches them: once for all replicas, or once per pod where more than its containers' specs counts. */
 export class Loads {
   readonly names: ResourceNames;
+  readonly #requestOf: typeof heldRequest;
   readonly #known = new Map<SchedulingPod, Load>();
+  readonly #shared: LoadTrie = { next: new Map() };
 
-  constructor(names: ResourceNames) {
+  constructor(names: ResourceNames, requestOf = heldRequest) {
     this.names = names;
+    this.#requestOf = requestOf;
   }
 
   of(pod: SchedulingPod): Load {
     const known = this.#known.get(pod);
     if (known !== undefined) return known;
-    const load = loadOf(pod, this.names);
+    const isPlain =
+      pod.hostPorts === undefined &&
+      pod.podLevel === undefined &&
+      pod.overhead.size === 0 &&
+      isAsSpecified(pod);
+    const load = isPlain ? this.#sharedLoad(pod) : this.#compute(pod);
     this.#known.set(pod, load);
     return load;
   }
+
+  #sharedLoad(pod: SchedulingPod): Load {
+    let trie = this.#shared;
+    for (const { type, requests } of pod.containers) trie = branch(branch(trie, type), requests);
+    trie.load ??= this.#compute(pod);
+    return trie.load;
+  }
+
+  /** Rounded up once for the whole pod (scheduler: PodRequests, Resource.Add). */
+  #compute(pod: SchedulingPod): Load {
+    return {
+      amounts: this.names.map((name) => toAmount(name, this.#requestOf(pod, name))),
+      hostPorts: pod.hostPorts ?? NO_PORTS,
+    };
+  }
+}
+
+function branch({ next }: LoadTrie, key: Resources | ContainerType): LoadTrie {
+  const known = next.get(key);
+  if (known !== undefined) return known;
+  const added: LoadTrie = { next: new Map() };
+  next.set(key, added);
+  return added;
 }
 
 const NO_PORTS: readonly HostPort[] = [];
-
-/** Rounded up once for the whole pod (scheduler: PodRequests, Resource.Add). */
-function loadOf(pod: SchedulingPod, names: ResourceNames): Load {
-  return {
-    amounts: names.map((name) => toAmount(name, heldRequest(pod, name))),
-    hostPorts: pod.hostPorts ?? NO_PORTS,
-  };
-}
 
 /** A node's allocatable amounts; a resource that it does not list counts as 0. */
 export function amountsOf(resources: Resources, names: ResourceNames): readonly bigint[] {
@@ -82,12 +114,70 @@ function namedBy(pod: Pod): readonly string[] {
 /** The two status views of in-place resize (KEP-1287): requests allocated by the kubelet, or actuated in the runtime. */
 type StatusView = 'allocatedRequests' | 'actualRequests';
 
+type ResizablePod = Pod & Pick<SchedulingPod, 'containersWithEmptyStatus'>;
+
 /**
- * A pod's request as the scheduler counts it: the maximum of spec, allocated and actuated requests, ignoring the spec of
- * an infeasible resize (upstream: PodRequests with UseStatusResources). For an unscheduled pod only the spec counts.
+ * A pod's request as the scheduler counts it: for each container the maximum of spec, allocated and actuated requests,
+ * then their sum (upstream: PodRequests with UseStatusResources). `ifUnset` stands in for a container without a request.
  */
-export function heldRequest(pod: Pod, resource: string): Quantity {
-  if (pod.nodeName === undefined || isAsSpecified(pod)) return podRequest(pod, resource);
+export function heldRequest(pod: ResizablePod, resource: string, ifUnset?: Quantity): Quantity {
+  const usesStatus = pod.nodeName !== undefined && !isAsSpecified(pod);
+  if (!usesStatus && ifUnset === undefined) return podRequest(pod, resource);
+  if (usesStatus && isSizedAsWhole(pod, resource)) return largestTotal(pod, resource);
+  const containers = pod.containers.map((container): Container => {
+    const views = usesStatus ? viewsOf(container, pod) : [container.requests];
+    const amounts = views.flatMap((view) => view?.get(resource) ?? []);
+    const held = amounts.length === 0 ? (ifUnset ?? ZERO) : amounts.reduce(maxQuantity);
+    return { ...container, requests: new Map([[resource, held]]) };
+  });
+  return podRequest({ ...pod, containers }, resource);
+}
+
+/** A status without `resources` does not count, and beside one with them the spec of an infeasible resize does not. */
+function viewsOf(
+  { name, type, requests, allocatedRequests, actualRequests }: Container,
+  pod: ResizablePod,
+): readonly (Resources | undefined)[] {
+  const hasStatus = actualRequests !== undefined || pod.containersWithEmptyStatus?.includes(name) === true;
+  if (type === 'init' || !hasStatus) return [requests];
+  return [pod.isResizeInfeasible === true ? undefined : requests, allocatedRequests, actualRequests];
+}
+
+/** Whether the request is a pod-level one, or only the pod's own status reports it. */
+function isSizedAsWhole({ podLevel, actualRequests, containers }: Pod, resource: string): boolean {
+  return (
+    podLevel?.requests.has(resource) === true ||
+    (actualRequests?.has(resource) === true && containers.every((one) => one.actualRequests === undefined))
+  );
+}
+
+/** What scoring assumes of a container without a request, so that such pods do not pile up on one node. */
+const SCORING_DEFAULTS: Resources = new Map([
+  ['cpu', { unscaled: 100n, exponent: -3, format: 'DecimalSI' }],
+  ['memory', { unscaled: 200n << 20n, exponent: 0, format: 'BinarySI' }],
+]);
+
+/** A pod's request as scoring counts it (scheduler: NonZeroRequested). */
+export function scoredRequest(pod: ResizablePod, resource: string): Quantity {
+  return heldRequest(pod, resource, SCORING_DEFAULTS.get(resource));
+}
+
+/** Warns of the pods that the scheduler of 1.37 counts differently, since it compares totals instead of containers. */
+export function resizeWarnings(pods: readonly SchedulingPod[]): readonly Warning[] {
+  const differs = (pod: SchedulingPod): boolean =>
+    ['cpu', 'memory'].some(
+      (name) => toAmount(name, heldRequest(pod, name)) !== toAmount(name, largestTotal(pod, name)),
+    );
+  const affected = pods.filter(
+    (pod) => pod.nodeName !== undefined && !isFinished(pod) && !containersAsSpecified(pod) && differs(pod),
+  );
+  if (affected.length === 0) return [];
+  const message = `the resize of ${podList(affected)} is counted container by container; a scheduler of 1.37 compares a pod's totals, and arrives at another amount`;
+  return [warning('resize-counted-per-container', message)];
+}
+
+/** The maximum of a pod's specified, allocated and actuated totals, ignoring the spec of an infeasible resize. */
+function largestTotal(pod: Pod, resource: string): Quantity {
   const actual = requestIn('actualRequests', pod, resource, notInfeasible);
   const allocated = requestIn('allocatedRequests', pod, resource, notInfeasible);
   const inStatus = maxQuantity(actual, allocated);
@@ -151,8 +241,13 @@ const NOTHING: Resources = new Map();
 
 /** Fast path for nearly all pods: the status agrees with the spec. */
 function isAsSpecified(pod: Pod): boolean {
+  return (
+    pod.allocatedRequests === undefined && pod.actualRequests === undefined && containersAsSpecified(pod)
+  );
+}
+
+function containersAsSpecified(pod: Pod): boolean {
   if (pod.isResizeInfeasible === true) return false;
-  if (pod.allocatedRequests !== undefined || pod.actualRequests !== undefined) return false;
   return pod.containers.every(
     ({ requests, allocatedRequests = requests, actualRequests = requests }) =>
       allocatedRequests === requests && actualRequests === requests,

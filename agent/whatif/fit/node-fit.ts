@@ -8,6 +8,7 @@ import type { Taint } from '../../model/node.ts';
 import { byText } from '../../text/ordered-by.ts';
 import { truncatedList } from '../../text/sentences.ts';
 import { groupedBy } from '../grouped-by.ts';
+import { type FilterFailure, unresolvable } from './filter.ts';
 import type { Load, Loads } from './load.ts';
 import { insufficiencyText, NodeResources } from './node-resources.ts';
 import { hasLabels, matchesNodeTerms } from './selectors.ts';
@@ -28,7 +29,7 @@ export interface Placement {
 }
 
 /**
- * Runs the scheduler filters that are modelled here: taints (including cordon), node selector and required affinity,
+ * Runs the filters that depend on one node alone: taints (including cordon), node selector and required affinity,
  * resources, pod count, host ports. `resources` is undefined if the node's allocatable is unknown.
  */
 export function nodeFit(
@@ -36,8 +37,11 @@ export function nodeFit(
   node: ClusterNode,
   resources: NodeResources | undefined,
 ): NodeFit {
-  const unresolvable = [...nodeReasons(pod, node), ...capacityReasons(load, resources)];
-  if (unresolvable.length > 0) return { kind: 'unresolvable', reasons: unresolvable };
+  const reasons = [
+    ...nodeFailures(pod, node).map(({ describe }) => describe()),
+    ...capacityReasons(load, resources),
+  ];
+  if (reasons.length > 0) return { kind: 'unresolvable', reasons };
   const shortages = resources?.shortages(load) ?? [];
   return shortages.length === 0
     ? { kind: 'fits' }
@@ -52,23 +56,44 @@ function capacityReasons(load: Load, resources: NodeResources | undefined): read
 }
 
 /** The filter failures that do not depend on the other pods on the node. */
-function nodeReasons(pod: SchedulingPod, node: ClusterNode): readonly string[] {
-  const reasons: string[] = [];
-  const taint = untolerated(pod, node.taints);
-  if (taint !== undefined) reasons.push(`its taint ${taintText(taint)} is not tolerated`);
-  if (!hasLabels(node.labels, pod.nodeSelector)) reasons.push('its labels do not match the node selector');
-  if (pod.requiredNodeTerms !== undefined && !matchesNodeTerms(pod.requiredNodeTerms, node)) {
-    reasons.push('it does not match the required node affinity');
+export function nodeFailures(pod: SchedulingPod, node: ClusterNode): readonly FilterFailure[] {
+  const failures = untoleratedTaints(pod, node).map((taint) =>
+    unresolvable('taint', () => `its taint ${taintText(taint)} is not tolerated`),
+  );
+  if (!hasLabels(node.labels, pod.nodeSelector)) {
+    failures.push(unresolvable('node-selector', () => 'its labels do not match the node selector'));
   }
-  return reasons;
+  if (!matchesRequiredTerms(pod, node)) {
+    failures.push(unresolvable('node-affinity', () => 'it does not match the required node affinity'));
+  }
+  return failures;
 }
 
-/** The first taint that keeps a pod from being scheduled, in the node's order (scheduler: TaintToleration). */
-function untolerated(pod: SchedulingPod, taints: readonly Taint[]): Taint | undefined {
-  return taints.find(
+/** Whether a node matches both the pod's node selector and its required node affinity. */
+export function matchesNodeAffinity(pod: SchedulingPod, node: ClusterNode): boolean {
+  return hasLabels(node.labels, pod.nodeSelector) && matchesRequiredTerms(pod, node);
+}
+
+function matchesRequiredTerms({ requiredNodeTerms }: SchedulingPod, node: ClusterNode): boolean {
+  return requiredNodeTerms === undefined || matchesNodeTerms(requiredNodeTerms, node);
+}
+
+/** The taints that keep a pod from being scheduled, in the node's order (scheduler: TaintToleration). */
+export function untoleratedTaints(pod: SchedulingPod, { taints }: ClusterNode): readonly Taint[] {
+  return taints.filter(
     (taint) =>
       (taint.effect === 'NoSchedule' || taint.effect === 'NoExecute') &&
       !pod.tolerations.some((toleration) => tolerates(toleration, taint)),
+  );
+}
+
+/** Whether a pod waits in the queue of a scheduler; undefined names the default one. */
+export function isQueued(pod: SchedulingPod, schedulerName: string | undefined): boolean {
+  return (
+    pod.nodeName === undefined &&
+    !isFinished(pod) &&
+    pod.schedulerName === schedulerName &&
+    pod.schedulingGates === undefined
   );
 }
 
@@ -77,16 +102,19 @@ export interface OccupiedNode {
   readonly node: ClusterNode;
   /** Scheduled pods that have not finished. Terminating pods still hold their resources. */
   readonly pods: readonly SchedulingPod[];
-  /** Unscheduled pods nominated to this node. */
+  /** Pods in this scheduler's queue that are nominated to this node. */
   readonly nominated: readonly SchedulingPod[];
 }
 
 /** The nodes of a snapshot, sorted by name, with their pods. Pods on unknown nodes are dropped. */
-export function occupiedNodes({ nodes, pods }: ClusterSnapshot): readonly OccupiedNode[] {
+export function occupiedNodes(
+  { nodes, pods }: ClusterSnapshot,
+  schedulerName?: string,
+): readonly OccupiedNode[] {
   const active = pods.filter((pod) => !isFinished(pod));
   const placed = groupedBy(active, ({ nodeName }) => nodeName);
-  const nominated = groupedBy(active, ({ nodeName, nominatedNodeName }) =>
-    nodeName === undefined ? nominatedNodeName : undefined,
+  const nominated = groupedBy(active, (pod) =>
+    isQueued(pod, schedulerName) ? pod.nominatedNodeName : undefined,
   );
   return nodes.toSorted(byText(({ name }) => name)).map((node) => ({
     node,

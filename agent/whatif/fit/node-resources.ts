@@ -1,4 +1,4 @@
-import { formatQuantity, quantityOf } from '../../../config/numbers/quantity.ts';
+import { formatQuantity, type Quantity, quantityOf } from '../../../config/numbers/quantity.ts';
 import type { HostPort, Resources } from '../../model/pod.ts';
 import { amountsOf, type Load, type ResourceNames } from './load.ts';
 
@@ -13,6 +13,7 @@ export type InsufficientResource =
  * reprieving a pod does not recompute the node.
  */
 export class NodeResources {
+  readonly #stated: Resources;
   readonly #names: ResourceNames;
   readonly #allocatable: readonly bigint[];
   readonly #free: bigint[];
@@ -23,10 +24,25 @@ export class NodeResources {
 
   /** Starts as an empty node with this status.allocatable. */
   constructor(allocatable: Resources, names: ResourceNames) {
+    this.#stated = allocatable;
     this.#names = names;
     this.#allocatable = amountsOf(allocatable, names);
     this.#free = [...this.#allocatable];
     this.#podsAllowed = allocatable.has('pods') ? amountsOf(allocatable, ['pods'])[0] : undefined;
+  }
+
+  clone(): NodeResources {
+    const copy = new NodeResources(this.#stated, this.#names);
+    copy.#free.splice(0, this.#free.length, ...this.#free);
+    copy.#pods = this.#pods;
+    copy.#hostPorts.push(...this.#hostPorts);
+    return copy;
+  }
+
+  totals(resource: string): { readonly allocatable: bigint; readonly requested: bigint } {
+    const at = this.#names.indexOf(resource);
+    const allocatable = this.#allocatable[at] ?? 0n;
+    return { allocatable, requested: allocatable - (this.#free[at] ?? 0n) };
   }
 
   add(load: Load): void {
@@ -76,15 +92,17 @@ export class NodeResources {
   }
 
   #insufficient(load: Load, free: readonly bigint[]): readonly InsufficientResource[] {
-    return this.#names.flatMap((resource, at): readonly InsufficientResource[] => {
+    const shortages: InsufficientResource[] = [];
+    this.#names.forEach((resource, at) => {
       const wanted = load.amounts[at] ?? 0n;
       const left = free[at] ?? 0n;
-      return wanted <= 0n || wanted <= left ? [] : [{ kind: 'resource', resource, wanted, free: left }];
+      if (wanted > 0n && wanted > left) shortages.push({ kind: 'resource', resource, wanted, free: left });
     });
+    return shortages;
   }
 
   #hasPodSlot(): boolean {
-    return this.#podsAllowed === undefined || BigInt(this.#pods) < this.#podsAllowed;
+    return this.#podsAllowed === undefined || this.#pods < this.#podsAllowed;
   }
 
   #isTaken(port: HostPort): boolean {
@@ -92,8 +110,8 @@ export class NodeResources {
   }
 
   #change(load: Load, sign: bigint): void {
-    for (const [at, amount] of load.amounts.entries()) {
-      this.#free[at] = (this.#free[at] ?? 0n) + sign * amount;
+    for (let at = 0; at < load.amounts.length; at += 1) {
+      this.#free[at] = (this.#free[at] ?? 0n) + sign * (load.amounts[at] ?? 0n);
     }
   }
 }
@@ -124,8 +142,12 @@ export function insufficiencyText(shortage: InsufficientResource): string {
 
 /** Formats an amount (millicores for cpu, otherwise whole units) as a quantity. */
 export function amountText(resource: string, amount: bigint): string {
-  if (resource === 'cpu') return formatQuantity({ unscaled: amount, exponent: -3, format: 'DecimalSI' });
-  return formatQuantity(quantityOf(amount, isInBytes(resource) ? 'BinarySI' : 'DecimalSI'));
+  return formatQuantity(fromAmount(resource, amount));
+}
+
+export function fromAmount(resource: string, amount: bigint): Quantity {
+  if (resource === 'cpu') return { unscaled: amount, exponent: -3, format: 'DecimalSI' };
+  return quantityOf(amount, isInBytes(resource) ? 'BinarySI' : 'DecimalSI');
 }
 
 function isInBytes(resource: string): boolean {

@@ -1,15 +1,7 @@
 import { podWarning, type Warning, warning } from '../../../cgroup/warning.ts';
 import { podName } from '../../decide/pods/pod.ts';
-import type {
-  ClusterNode,
-  LabelSelector,
-  NodeSelectorTerm,
-  PodDisruptionBudget,
-  SchedulingPod,
-  SelectorRequirement,
-} from '../../model/cluster.ts';
-
-type Labels = ReadonlyMap<string, string>;
+import type { ClusterNode, PodDisruptionBudget, SchedulingPod } from '../../model/cluster.ts';
+import type { LabelSelector, Labels, NodeSelectorTerm, SelectorRequirement } from '../../model/selector.ts';
 
 /**
  * Whether labels match a selector (apimachinery: LabelSelectorAsSelector). An invalid selector (unknown operator, missing
@@ -52,6 +44,27 @@ export function matchesNodeTerms(terms: readonly NodeSelectorTerm[], node: Clust
   );
 }
 
+/** A selector as kubectl writes it. */
+export function selectorText(selector: LabelSelector | undefined): string {
+  if (selector === undefined) return 'nothing';
+  const parts = [
+    ...[...selector.matchLabels].map(([key, value]) => `${key}=${value}`),
+    ...selector.matchExpressions.map(requirementText),
+  ];
+  return parts.length === 0 ? 'anything' : parts.join(',');
+}
+
+export function nodeTermsText(terms: readonly NodeSelectorTerm[]): string {
+  return terms
+    .map((term) => [...term.matchExpressions, ...term.matchFields].map(requirementText).join(','))
+    .join(' or ');
+}
+
+function requirementText({ key, operator, values }: SelectorRequirement): string {
+  if (operator === 'Exists') return key;
+  return operator === 'DoesNotExist' ? `!${key}` : `${key} ${operator.toLowerCase()} (${values.join(',')})`;
+}
+
 /** `value` is undefined if the label is absent, which matches NotIn and DoesNotExist. */
 function matches({ operator, values }: SelectorRequirement, value: string | undefined): boolean {
   switch (operator) {
@@ -83,8 +96,8 @@ function compares(
 }
 
 /** Why the API would reject a label selector (ValidateLabelSelector), as the end of a sentence; undefined if it is valid. */
-function labelSelectorFault({ matchExpressions }: LabelSelector): string | undefined {
-  return firstFault(matchExpressions, labelRequirementFault);
+export function labelSelectorFault(selector: LabelSelector | undefined): string | undefined {
+  return firstFault(selector?.matchExpressions ?? [], labelRequirementFault);
 }
 
 /** Why the API would reject the terms of a required node affinity (ValidateNodeSelector); undefined if they are valid. */
@@ -163,7 +176,7 @@ export function affinityWarnings(pod: SchedulingPod): readonly Warning[] {
 /** Warns about budgets with an invalid selector: they protect no pod. */
 export function budgetWarnings(budgets: readonly PodDisruptionBudget[]): readonly Warning[] {
   return budgets.flatMap(({ namespace, name, selector }) => {
-    const fault = selector && labelSelectorFault(selector);
+    const fault = labelSelectorFault(selector);
     if (fault === undefined) return [];
     const message = `PodDisruptionBudget ${namespace}/${name}: its selector ${fault}; the API rejects that, and it matches no pod here`;
     return [warning('budget-selector-refused', message)];

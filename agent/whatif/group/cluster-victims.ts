@@ -1,4 +1,5 @@
-import type { Budgets, NodeVictims } from '../preempt/node-victims.ts';
+import type { Budgets } from '../preempt/budgets.ts';
+import type { NodeVictims } from '../preempt/node-victims.ts';
 import { BY_IMPORTANCE, type PreemptionUnit } from '../preempt/units.ts';
 import { attemptGroup } from './attempt.ts';
 import { type GroupBranch, pendingOf } from './hierarchy.ts';

@@ -74,8 +74,8 @@ function isWaiting({ nodeName, phase, terminating }: SchedulingPod): boolean {
   return nodeName === undefined && !terminating && (phase === undefined || phase === 'Pending');
 }
 
-function isGated({ unmodelledUses }: SchedulingPod): boolean {
-  return unmodelledUses.includes('scheduling gates');
+function isGated({ schedulingGates }: SchedulingPod): boolean {
+  return schedulingGates !== undefined;
 }
 
 /** All branches in pre-order. */

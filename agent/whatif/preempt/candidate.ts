@@ -1,6 +1,6 @@
-import type { SchedulingPod } from '../../model/cluster.ts';
 import { instantOf } from '../../text/instant.ts';
-import { byNumber, byText, type Comparator, reversed } from '../../text/ordered-by.ts';
+import { byNumber, byText, type Comparator, orderedBy, reversed } from '../../text/ordered-by.ts';
+import type { ViolatingPods } from './budgets.ts';
 import type { NodeVictims } from './node-victims.ts';
 import type { PlannedVictim, PreemptionCandidate } from './preemption-plan.ts';
 import { byStart, type PreemptionUnit } from './units.ts';
@@ -43,7 +43,7 @@ export function feasible(node: string, { victims, spared, violatingPods }: NodeV
 /** The pods of a unit as a plan lists them. */
 export function plannedVictims(
   { pods: members, priority }: PreemptionUnit,
-  violatingPods: ReadonlySet<SchedulingPod>,
+  violatingPods: ViolatingPods,
 ): readonly PlannedVictim[] {
   return members.map((pod) => ({
     namespace: pod.namespace,
@@ -67,7 +67,7 @@ function violationText(count: number, all: number): string {
 /** The earliest startTime, verbatim. */
 function earliestStart(units: readonly PreemptionUnit[]): string | null {
   const pods = units.flatMap((unit) => unit.pods);
-  const [first] = pods.toSorted(byStart(({ startTime = '' }) => instantOf(startTime)));
+  const [first] = pods.toSorted(byStart(({ startedAt }) => startedAt));
   return first?.startTime ?? null;
 }
 
@@ -100,6 +100,8 @@ const CRITERIA: readonly { readonly because: string; readonly compare: Comparato
     compare: reversed(byStart(startOf)),
   },
 ];
+
+export const CHEAPEST_FIRST = orderedBy(...CRITERIA.map(({ compare }) => compare));
 
 /**
  * Picks the node to nominate among feasible candidates, if any. The scheduler breaks ties arbitrarily; here the first

@@ -1,8 +1,9 @@
-import type { PodDisruptionBudget, SchedulingPod } from '../../model/cluster.ts';
-import type { Load, Loads } from '../fit/load.ts';
-import type { NodeResources } from '../fit/node-resources.ts';
-import { matchesLabelSelector } from '../fit/selectors.ts';
-import { BY_IMPORTANCE, BY_NAME, type PreemptionUnit } from './units.ts';
+import type { ClusterNode } from '../../model/cluster.ts';
+import type { Cluster } from '../fit/cluster.ts';
+import type { Obstacle } from '../fit/filter.ts';
+import type { PodFilters } from '../fit/pod-filters.ts';
+import type { Budgets, ViolatingPods } from './budgets.ts';
+import { BY_IMPORTANCE, type PreemptionUnit } from './units.ts';
 
 /** The victims on one node, and the units that were reprieved. */
 export interface NodeVictims {
@@ -10,97 +11,92 @@ export interface NodeVictims {
   readonly victims: readonly PreemptionUnit[];
   /** In reprieve order: budget violators first. */
   readonly spared: readonly PreemptionUnit[];
-  readonly violatingPods: ReadonlySet<SchedulingPod>;
+  readonly violatingPods: ViolatingPods;
 }
 
-/** The inputs of the victim search on one node. */
-export interface VictimSearch {
-  readonly nodeName: string;
-  /** Mutated by the search and not reusable afterwards. */
-  readonly resources: NodeResources;
-  /** Units with pods on this node and a lower effective priority than the preemptor. */
-  readonly lower: readonly PreemptionUnit[];
-  readonly incoming: Load;
-  readonly loads: Loads;
-}
+/** Tries preemption for one pod, node by node. Every method leaves the filters as it found them. */
+export class VictimSearch {
+  readonly #filters: PodFilters;
+  readonly #cluster: Cluster;
+  readonly #budgets: Budgets;
+  /** Potential victims, indexed by every node that they have pods on. */
+  readonly #lower = new Map<string | undefined, PreemptionUnit[]>();
 
-/**
- * Selects the victims on one node (scheduler: SelectVictimsOnNode). Removes all lower-priority units, then reprieves each
- * unit with which the pod still fits: budget violators first, most important first. A unit is preempted as a whole, but
- * only its pods on this node free resources. Returns undefined if the pod does not fit even with all units removed.
- */
-export function victimsOnNode(search: VictimSearch, budgets: Budgets): NodeVictims | undefined {
-  const { resources, incoming, nodeName } = search;
-  const loads = new Map(search.lower.map((unit) => [unit, loadsOn(nodeName, unit, search.loads)] as const));
-  for (const load of [...loads.values()].flat()) resources.remove(load);
-  if (!resources.fits(incoming)) return undefined;
-  const split: BudgetSplit = budgets.split(search.lower.toSorted(BY_IMPORTANCE));
-  const victims: PreemptionUnit[] = [];
-  const spared: PreemptionUnit[] = [];
-  for (const unit of [...split.violating, ...split.others]) {
-    const own = loads.get(unit) ?? [];
-    for (const load of own) resources.add(load);
-    if (resources.fits(incoming)) {
-      spared.push(unit);
-    } else {
-      for (const load of own) resources.remove(load);
-      victims.push(unit);
+  /** `lower` are the units of a lower effective priority than the preemptor. */
+  constructor(filters: PodFilters, cluster: Cluster, lower: readonly PreemptionUnit[], budgets: Budgets) {
+    this.#filters = filters;
+    this.#cluster = cluster;
+    this.#budgets = budgets;
+    for (const unit of lower) {
+      for (const { nodeName } of unit.pods) {
+        const units = this.#lower.get(nodeName);
+        if (units === undefined) this.#lower.set(nodeName, [unit]);
+        else if (units.at(-1) !== unit) units.push(unit);
+      }
     }
   }
-  return { victims: victims.toSorted(BY_IMPORTANCE), spared, violatingPods: split.violatingPods };
-}
 
-function loadsOn(nodeName: string, unit: PreemptionUnit, loads: Loads): readonly Load[] {
-  return unit.pods.filter((pod) => pod.nodeName === nodeName).map((pod) => loads.of(pod));
-}
-
-/** Units in input order, partitioned by whether preempting them violates a budget, and the violating pods. */
-export interface BudgetSplit {
-  readonly violating: readonly PreemptionUnit[];
-  readonly others: readonly PreemptionUnit[];
-  readonly violatingPods: ReadonlySet<SchedulingPod>;
-}
-
-/** The disruption budgets of a snapshot, by namespace. */
-export class Budgets {
-  readonly #byNamespace = new Map<string, PodDisruptionBudget[]>();
-
-  constructor(budgets: readonly PodDisruptionBudget[]) {
-    for (const budget of budgets.toSorted(BY_NAME)) {
-      const others = this.#byNamespace.get(budget.namespace) ?? [];
-      this.#byNamespace.set(budget.namespace, [...others, budget]);
-    }
+  lowerOn(node: ClusterNode): readonly PreemptionUnit[] {
+    return this.#lower.get(node.name) ?? [];
   }
 
   /**
-   * Partitions units, given most important first, by whether budgets allow their preemption (scheduler:
-   * filterPodsWithPDBViolation). Each pod consumes its matching budgets, even if its unit is reprieved later, unless it
-   * is already in a budget's disruptedPods. The first exhausted budget marks the pod as violating; later budgets, by
-   * name, are not consumed.
+   * Selects the victims on one node (scheduler: SelectVictimsOnNode). Removes all lower-priority units, then reprieves each
+   * unit with which the pod still fits: budget violators first, most important first. Returns undefined if the pod does not
+   * fit even with all units removed.
    */
-  split(units: readonly PreemptionUnit[]): BudgetSplit {
-    const left = new Map<PodDisruptionBudget, number>();
-    const violatingPods = new Set<SchedulingPod>();
-    for (const pod of units.flatMap(({ pods }) => pods)) {
-      if (this.#isViolated(pod, left)) violatingPods.add(pod);
+  victimsOn(node: ClusterNode): NodeVictims | undefined {
+    const lower = this.lowerOn(node);
+    for (const unit of lower) this.#apply('remove', unit);
+    if (!this.#filters.fits(node)) {
+      for (const unit of lower) this.#apply('add', unit);
+      return undefined;
     }
-    const isViolating = ({ pods }: PreemptionUnit): boolean => pods.some((pod) => violatingPods.has(pod));
-    return {
-      violating: units.filter(isViolating),
-      others: units.filter((unit) => !isViolating(unit)),
-      violatingPods,
-    };
+    const { violating, others, violatingPods } = this.#budgets.split(lower.toSorted(BY_IMPORTANCE));
+    const victims: PreemptionUnit[] = [];
+    const spared: PreemptionUnit[] = [];
+    for (const unit of [...violating, ...others]) {
+      this.#apply('add', unit);
+      if (this.#filters.fits(node)) {
+        spared.push(unit);
+      } else {
+        this.#apply('remove', unit);
+        victims.push(unit);
+      }
+    }
+    for (const unit of victims) this.#apply('add', unit);
+    return { victims: victims.sort(BY_IMPORTANCE), spared, violatingPods };
   }
 
-  #isViolated(pod: SchedulingPod, left: Map<PodDisruptionBudget, number>): boolean {
-    if (pod.labels.size === 0) return false;
-    for (const budget of this.#byNamespace.get(pod.namespace) ?? []) {
-      const isMatch = budget.selector !== undefined && matchesLabelSelector(budget.selector, pod.labels);
-      if (!isMatch || budget.disruptedPods.has(pod.name)) continue;
-      const rest = (left.get(budget) ?? budget.disruptionsAllowed) - 1;
-      left.set(budget, rest);
-      if (rest < 0) return true;
+  /** For each victim, what would keep the pod off the node if that one alone stayed. */
+  conflictsOf(
+    node: ClusterNode,
+    victims: readonly PreemptionUnit[],
+  ): ReadonlyMap<PreemptionUnit, readonly Obstacle[]> {
+    return new Map(
+      victims.map((unit) => [
+        unit,
+        this.without(
+          victims.filter((other) => other !== unit),
+          () => this.#filters.obstacles(node),
+        ),
+      ]),
+    );
+  }
+
+  /** Runs `work` with these units removed from the filters. */
+  without<T>(units: readonly PreemptionUnit[], work: () => T): T {
+    for (const unit of units) this.#apply('remove', unit);
+    const result = work();
+    for (const unit of units) this.#apply('add', unit);
+    return result;
+  }
+
+  /** A unit's pods on other nodes free nothing here, but they count for affinity and spread. */
+  #apply(change: 'add' | 'remove', unit: PreemptionUnit): void {
+    for (const pod of unit.pods) {
+      const host = this.#cluster.nodes.get(pod.nodeName ?? '');
+      if (host !== undefined) this.#filters[change](pod, host.node);
     }
-    return false;
   }
 }

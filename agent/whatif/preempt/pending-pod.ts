@@ -1,8 +1,7 @@
 import { type Parsed, parsed, refused } from '../../../config/result.ts';
 import { isFinished, podName } from '../../decide/pods/pod.ts';
 import { unresolvedClassRefusal } from '../../decide/pods/priority.ts';
-import type { ClusterSnapshot, SchedulingPod, UnmodelledUse } from '../../model/cluster.ts';
-import type { NodeFit } from '../fit/node-fit.ts';
+import type { ClusterSnapshot, SchedulingPod } from '../../model/cluster.ts';
 
 /** A pod's namespace and name. */
 export interface PodReference {
@@ -34,32 +33,24 @@ function notPending({ nodeName, phase, terminating }: SchedulingPod): string | u
   return terminating ? 'it is being deleted' : undefined;
 }
 
-/** The node that the pod is already nominated to, if it is in the snapshot. */
-export interface NominatedNode {
-  readonly fit: NodeFit;
-  /** Its pods of lower effective priority than the pending one. */
-  readonly lower: readonly SchedulingPod[];
-}
-
 /** Why the scheduler would not try this pod on its own at all; undefined if it would. */
 export function whyNotAttempted(pod: SchedulingPod): string | undefined {
   if (pod.podGroupName !== undefined) {
     return `it belongs to the PodGroup ${pod.namespace}/${pod.podGroupName}, which preempts as a whole; ask with --group ${pod.namespace}/${pod.podGroupName}`;
   }
-  return pod.unmodelledUses.includes('scheduling gates')
+  return pod.schedulingGates !== undefined
     ? 'its scheduling gates hold it back, and the scheduler does not try it'
     : undefined;
 }
 
 /**
  * Why an unschedulable pod may not preempt (scheduler: PodEligibleToPreemptOthers); undefined if it may. It waits while a
- * preempted pod is still terminating on its nominated node, unless that node became unresolvable. Pods terminating for
+ * preempted pod is still terminating among `awaited`, the lower-priority pods of its nominated node. Pods terminating for
  * other reasons do not block it.
  */
-export function notEligible(pod: SchedulingPod, nominated: NominatedNode | undefined): string | undefined {
+export function notEligible(pod: SchedulingPod, awaited: readonly SchedulingPod[]): string | undefined {
   if (pod.preemptionPolicy === 'Never') return 'its preemption policy is Never';
-  if (nominated === undefined || nominated.fit.kind === 'unresolvable') return undefined;
-  const victim = nominated.lower.find((one) => one.terminating && one.isPreemptedByScheduler);
+  const victim = awaited.find((one) => one.terminating && one.isPreemptedByScheduler);
   return victim === undefined
     ? undefined
     : `${pod.nominatedNodeName ?? 'its node'} is already nominated for it: pod ${podName(victim)} was preempted and is still terminating`;
@@ -73,10 +64,10 @@ export function notModelled(
   incoming: readonly SchedulingPod[],
   others: readonly SchedulingPod[],
 ): readonly string[] {
-  const own = ORDER.filter((use) => incoming.some(({ unmodelledUses }) => unmodelledUses.includes(use)));
+  const own = USES.filter(([, isUsed]) => incoming.some(isUsed)).map(([use]) => use);
   const isForbidden = others.some(
     (pod) =>
-      pod.unmodelledUses.includes('inter-pod anti-affinity') &&
+      (pod.podAffinity?.requiredAnti.length ?? 0) > 0 &&
       pod.nodeName !== undefined &&
       !isFinished(pod) &&
       !incoming.includes(pod),
@@ -84,11 +75,14 @@ export function notModelled(
   return [...own, ...(isForbidden ? ['inter-pod anti-affinity of pods that run'] : [])];
 }
 
-const ORDER: readonly UnmodelledUse[] = [
-  'inter-pod affinity',
-  'inter-pod anti-affinity',
-  'topology spread constraints',
-  'volumes',
-  'resource claims',
-  'another scheduler',
+const USES: readonly (readonly [string, (pod: SchedulingPod) => boolean])[] = [
+  ['inter-pod affinity', (pod) => (pod.podAffinity?.required.length ?? 0) > 0],
+  ['inter-pod anti-affinity', (pod) => (pod.podAffinity?.requiredAnti.length ?? 0) > 0],
+  [
+    'topology spread constraints',
+    (pod) => pod.spreadConstraints?.some(({ isRequired }) => isRequired) === true,
+  ],
+  ['volumes', (pod) => (pod.volumeClaims ?? pod.inlineStorage) !== undefined],
+  ['resource claims', (pod) => pod.resourceClaims !== undefined],
+  ['another scheduler', (pod) => pod.schedulerName !== undefined],
 ];

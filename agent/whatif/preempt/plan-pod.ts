@@ -1,195 +1,161 @@
 import { type Parsed, parsed } from '../../../config/result.ts';
-import { GroupTree } from '../../decide/pods/group-tree.ts';
-import { priorityOf } from '../../decide/pods/priority.ts';
+import { podName } from '../../decide/pods/pod.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
-import type { ClusterSnapshot, SchedulingPod } from '../../model/cluster.ts';
+import { type ClusterSnapshot, DEFAULT_SCHEDULER, type SchedulingPod } from '../../model/cluster.ts';
 import { truncatedList } from '../../text/sentences.ts';
-import { Loads, resourcesOf } from '../fit/load.ts';
-import {
-  type NodeFit,
-  nodeFit,
-  nodeWarnings,
-  type OccupiedNode,
-  occupiedNodes,
-  resourcesLeftFor,
-} from '../fit/node-fit.ts';
-import type { InsufficientResource, NodeResources } from '../fit/node-resources.ts';
+import { type Cluster, clusterOf } from '../fit/cluster.ts';
+import { podList, type Unknown } from '../fit/filter.ts';
+import { resizeWarnings } from '../fit/load.ts';
+import { nodeWarnings } from '../fit/node-fit.ts';
 import { affinityWarnings, budgetWarnings } from '../fit/selectors.ts';
-import { chooseCandidate, feasible, infeasible } from './candidate.ts';
-import { Budgets, victimsOnNode } from './node-victims.ts';
-import {
-  type NominatedNode,
-  notEligible,
-  notModelled,
-  type PodReference,
-  pendingPod,
-  whyNotAttempted,
-} from './pending-pod.ts';
-import type {
-  PreemptionCandidate,
-  PreemptionOutcome,
-  PreemptionPlan,
-  SchedulerRelease,
-} from './preemption-plan.ts';
-import { type PreemptionUnit, preemptionUnits, priorityFor } from './units.ts';
-
-/** A node with its filter result for the pending pod. */
-interface TriedNode {
-  readonly occupied: OccupiedNode;
-  readonly resources: NodeResources | undefined;
-  readonly fit: NodeFit;
-}
+import { adviceFor, gateAdvice } from './advice.ts';
+import { type Cycle, decisiveUnknowns, isPlaced, runCycle, victimsOf } from './cycle.ts';
+import { emptyPlan, explainCycle, type PlanCore, rejectedNodes } from './explain-cycle.ts';
+import { type PodReference, pendingPod, whyNotAttempted } from './pending-pod.ts';
+import type { PreemptionPlan, SchedulerRelease } from './preemption-plan.ts';
+import { type QueueRun, queueOf, runQueue, withCurrentNomination } from './queue.ts';
+import { groupGates, tolerationGates } from './victim-reasons.ts';
 
 /**
- * Plans the scheduler's default preemption for one pending pod: no victims if it fits or may not preempt, otherwise the
- * victims on every feasible node, and the nominated node. All nodes are evaluated, whereas the scheduler samples. Rejects
- * a pod that is missing or not pending, and a snapshot without nodes.
+ * Predicts what the scheduler does with one pending pod, after the pods ahead of it in the queue: the node that it gets,
+ * the victims if it has to preempt, or what would help if it gets none. `schedulerName` names the scheduler that follows
+ * the default rules. Rejects a pod that is missing or not pending, and a snapshot without nodes.
  */
 export function planPodPreemption(
   snapshot: ClusterSnapshot,
   wanted: PodReference,
   release: SchedulerRelease,
+  schedulerName = DEFAULT_SCHEDULER,
 ): Parsed<PreemptionPlan> {
   const found = pendingPod(snapshot, wanted);
-  return found.ok ? parsed(planFor(found.value, snapshot, release)) : found;
+  if (!found.ok) return found;
+  const pod = found.value;
+  const warnings = [
+    ...tolerationWarnings(pod),
+    ...affinityWarnings(pod),
+    ...nodeWarnings(snapshot.nodes),
+    ...budgetWarnings(snapshot.budgets),
+    ...(release === '1.37' ? resizeWarnings(snapshot.pods) : []),
+  ];
+  const start = clusterOf(snapshot, pod.schedulerName);
+  return parsed({ ...planFor({ pod, start, release }, schedulerName), warnings });
 }
 
-function planFor(pod: SchedulingPod, snapshot: ClusterSnapshot, release: SchedulerRelease): PreemptionPlan {
-  const base = {
-    notModelled: notModelled([pod], snapshot.pods),
-    warnings: [
-      ...tolerationWarnings(pod),
-      ...affinityWarnings(pod),
-      ...nodeWarnings(snapshot.nodes),
-      ...budgetWarnings(snapshot.budgets),
-    ],
-  };
+interface Question {
+  readonly pod: SchedulingPod;
+  /** The cluster before any pod has had its turn. */
+  readonly start: Cluster;
+  readonly release: SchedulerRelease;
+}
+
+type Doubt = Pick<Unknown, 'subject' | 'detail'>;
+
+function planFor(question: Question, schedulerName: string): Omit<PreemptionPlan, 'warnings'> {
+  const { pod, start, release } = question;
   const held = whyNotAttempted(pod);
-  if (held !== undefined) return emptyPlan('not-eligible', held, base);
-  const loads = new Loads(resourcesOf([pod]));
-  const tried = occupiedNodes(snapshot).map((occupied): TriedNode => {
-    const resources = resourcesLeftFor([pod], priorityOf(pod), occupied, loads);
-    return { occupied, resources, fit: nodeFit({ pod, load: loads.of(pod) }, occupied.node, resources) };
-  });
-  const fitting = tried.filter(({ fit }) => fit.kind === 'fits');
-  const [first] = fitting;
-  if (first !== undefined) {
-    const reason = `it fits on ${first.occupied.node.name} without preemption (on ${fitting.length} of ${nodes(tried.length)})`;
-    return emptyPlan('not-needed', reason, base);
-  }
-  const tree = new GroupTree(snapshot);
-  const why = notEligible(pod, nominatedNode(pod, tried, tree, release));
-  if (why !== undefined) return emptyPlan('not-eligible', why, base);
-  const lower = lowerUnitsByNode(pod, preemptionUnits(snapshot.pods, tree, release));
-  const budgets = new Budgets(snapshot.budgets);
-  const candidates = tried.map((node) =>
-    candidateOf(pod, node, { lower: lower.get(node.occupied.node.name) ?? [], loads, budgets }),
-  );
-  return chosenPlan(candidates, noneText(tried), base);
-}
-
-/** Why there is no candidate, distinguishing insufficient resources from unresolvable failures. */
-function noneText(tried: readonly TriedNode[]): string {
-  const none = `none of ${nodes(tried.length)} would take it`;
-  const isAnyShort = tried.some(({ fit }) => fit.kind === 'unschedulable');
-  return isAnyShort ? `${none} even without all pods of lower priority` : `${none}, regardless of preemption`;
-}
-
-type PlanBase = Pick<PreemptionPlan, 'notModelled' | 'warnings'>;
-
-function emptyPlan(outcome: PreemptionOutcome, reason: string, base: PlanBase): PreemptionPlan {
-  return { outcome, reason, nominatedNode: null, tiedNodes: [], victims: [], candidates: [], ...base };
-}
-
-function chosenPlan(
-  candidates: readonly PreemptionCandidate[],
-  none: string,
-  base: PlanBase,
-): PreemptionPlan {
-  const choice = chooseCandidate(candidates.filter((candidate) => candidate.feasible));
-  if (choice === undefined) {
-    return { ...emptyPlan('no-candidate', `no candidate node: ${none}`, base), candidates };
-  }
-  const { chosen, tiedNodes, because } = choice;
-  const tie =
-    tiedNodes.length === 0
-      ? ''
-      : `; ${truncatedList(tiedNodes)} are equal, and the scheduler takes any of them`;
+  if (held !== undefined)
+    return { ...emptyPlan('not-eligible', held), advice: gateAdvice(pod, start, release), notModelled: [] };
+  const { ahead, level } = queueOf(pod, start);
+  const queue = runQueue(ahead, start, release);
+  const cycle = cycleAfter(queue, question);
+  const doubts = [
+    ...decisiveUnknowns(cycle),
+    ...queueDoubts(cycle, queue, question),
+    ...schedulerDoubts(pod, schedulerName),
+  ];
+  const bound =
+    release === '1.37' && 'search' in cycle
+      ? start.snapshot.pods.filter(({ nodeName }) => nodeName !== undefined)
+      : [];
   return {
-    outcome: 'planned',
-    reason: `${chosen.node} is nominated: ${because}${tie}`,
-    nominatedNode: chosen.node,
-    tiedNodes,
-    victims: chosen.victims,
-    candidates,
-    ...base,
+    ...(doubts.length > 0 ? unknownPlan(cycle, doubts) : knownPlan(cycle, queue, question)),
+    queue: queue.entries,
+    featureGates: [...groupGates(bound, start.snapshot), ...tolerationGates([pod])],
+    assumptions: [...cycle.filters.caveats.assumptions, ...orderAssumptions(cycle, queue, level)],
+    notModelled: [...new Set([...cycle.filters.caveats.unknowns, ...doubts].map(({ subject }) => subject))],
   };
 }
 
-interface SearchInputs {
-  readonly lower: readonly PreemptionUnit[];
-  readonly loads: Loads;
-  readonly budgets: Budgets;
+function cycleAfter({ cluster }: QueueRun, { pod, release }: Question): Cycle {
+  return runCycle(withCurrentNomination(pod, cluster), cluster, release);
 }
 
-/** Only unschedulable nodes are tried; preemption cannot resolve taints and the like. */
-function candidateOf(
-  pod: SchedulingPod,
-  { occupied, resources, fit }: TriedNode,
-  { lower, loads, budgets }: SearchInputs,
-): PreemptionCandidate {
-  const { name } = occupied.node;
-  const reasons = fit.kind === 'fits' ? [] : fit.reasons;
-  const because = reasons.join('; ');
-  if (resources === undefined || fit.kind !== 'unschedulable') {
-    return infeasible(name, `${because}: preemption would not help`);
+function knownPlan(cycle: Cycle, queue: QueueRun, { pod, start, release }: Question): PlanCore {
+  const plan = { ...explainCycle(cycle, release), advice: adviceFor(cycle, start, release) };
+  if (cycle.outcome === 'not-needed' || queue.cluster === start) return plan;
+  const alone = runCycle(pod, start, release);
+  if (!isPlaced(alone) || alone.outcome === cycle.outcome) return plan;
+  const takers = queue.entries.filter(({ node }) => node !== null).map(podName);
+  const verbs = takers.length === 1 ? 'is ahead in the queue and takes' : 'are ahead in the queue and take';
+  return { ...plan, reason: `${plan.reason}; ${truncatedList(takers)} ${verbs} the room` };
+}
+
+/** Names no node and no victim, since either could be wrong. */
+function unknownPlan(cycle: Cycle, doubts: readonly Doubt[]): PlanCore {
+  const otherwise = {
+    'not-needed': 'nothing is known to be in its way on at least one node',
+    planned: 'it would have to preempt',
+    'no-candidate': 'no node would take it',
+    'not-eligible': 'no node would take it now',
+  }[cycle.outcome];
+  const reason = `${doubts.map(({ detail }) => detail).join('; ')}; apart from that, ${otherwise}`;
+  return { ...emptyPlan('not-known', reason), rejectedNodes: rejectedNodes(cycle) };
+}
+
+function schedulerDoubts(
+  { schedulerName = DEFAULT_SCHEDULER }: SchedulingPod,
+  simulated: string,
+): readonly Doubt[] {
+  if (schedulerName === simulated) return [];
+  const detail = `its scheduler is ${schedulerName} (if that follows the default rules, add --scheduler-name ${schedulerName})`;
+  return [{ subject: 'another scheduler', detail }];
+}
+
+/** Pods ahead whose own fate is open matter only if the outcome or the victims differ without them. */
+function queueDoubts(cycle: Cycle, { untried, uncertain }: QueueRun, question: Question): readonly Doubt[] {
+  const subject = 'pods ahead in the queue';
+  if (untried > 0 && isPlaced(cycle)) {
+    return [
+      { subject, detail: `the queue is too long to simulate, and ${untried} more pods are ahead of it` },
+    ];
   }
-  if (lower.length === 0) return infeasible(name, `${because}, and no pod here is of lower priority`);
-  const search = { nodeName: name, resources, lower, incoming: loads.of(pod), loads };
-  const victims = victimsOnNode(search, budgets);
-  return victims === undefined
-    ? infeasible(name, `${because}, and ${stillMissingText(resources.shortages(search.incoming))}`)
-    : feasible(name, victims);
+  if (uncertain.length === 0) return [];
+  const { pod, start, release } = question;
+  const certain = queueOf(pod, start).ahead.filter(
+    (one) => one.podGroupName === undefined && !uncertain.includes(one),
+  );
+  const other = cycleAfter(runQueue(certain, start, release), question);
+  const summary = (one: Cycle): string => [one.outcome, ...victimsOf(one).map(podName)].join();
+  if (summary(other) === summary(cycle)) return [];
+  return [
+    {
+      subject,
+      detail: `it depends on what becomes of ${podList(uncertain)}, ahead in the queue (ask about those first)`,
+    },
+  ];
 }
 
-/** What is still missing with all lower-priority pods removed: only host ports, or resources. */
-function stillMissingText(shortages: readonly InsufficientResource[]): string {
-  const ports = shortages.filter(({ kind }) => kind === 'port').length;
-  const port = ports === 1 ? 'the port' : 'ports';
-  return ports > 0 && ports === shortages.length
-    ? `${port} would still be taken without all pods of lower priority`
-    : 'still too little without all pods of lower priority';
-}
+/** Above this many nodes that fit, or candidates, the scheduler may stop searching. */
+const SAMPLE_NODES = 100;
 
-/** Potential victims, indexed by every node that they have pods on. */
-function lowerUnitsByNode(
-  pod: SchedulingPod,
-  units: readonly PreemptionUnit[],
-): ReadonlyMap<string, readonly PreemptionUnit[]> {
-  const byNode = new Map<string, PreemptionUnit[]>();
-  for (const unit of units) {
-    if (unit.priority >= priorityOf(pod)) continue;
-    for (const node of new Set(unit.pods.map(({ nodeName }) => nodeName ?? ''))) {
-      const others = byNode.get(node);
-      if (others === undefined) byNode.set(node, [unit]);
-      else others.push(unit);
-    }
+function orderAssumptions(
+  cycle: Cycle,
+  { entries }: QueueRun,
+  level: readonly SchedulingPod[],
+): readonly string[] {
+  const assumptions: string[] = [];
+  if (entries.length > 0) {
+    assumptions.push(
+      'no pod ahead is in backoff: after a failed attempt a pod waits for the cluster to change, and for 1 to 10 s, while later ones overtake it',
+    );
   }
-  return byNode;
-}
-
-function nominatedNode(
-  pod: SchedulingPod,
-  tried: readonly TriedNode[],
-  tree: GroupTree,
-  release: SchedulerRelease,
-): NominatedNode | undefined {
-  const node = tried.find(({ occupied }) => occupied.node.name === pod.nominatedNodeName);
-  if (node === undefined) return undefined;
-  const lower = node.occupied.pods.filter((one) => priorityFor(one, tree, release) < priorityOf(pod));
-  return { fit: node.fit, lower };
-}
-
-function nodes(count: number): string {
-  return count === 1 ? '1 node' : `${count} nodes`;
+  if (!isPlaced(cycle)) return assumptions;
+  if (level.length > 0)
+    assumptions.push(`it is tried before ${podList(level)}, of the same priority and age`);
+  if ((cycle.outcome === 'planned' ? cycle.candidates.size : cycle.scores.length) > SAMPLE_NODES) {
+    assumptions.push(
+      `all nodes are compared; the scheduler takes the best of a sample of ${SAMPLE_NODES} or more`,
+    );
+  }
+  return assumptions;
 }

@@ -2,7 +2,6 @@ import { type AnyGroup, effectivePriority, type GroupTree } from '../../decide/p
 import { isFinished } from '../../decide/pods/pod.ts';
 import { priorityOf } from '../../decide/pods/priority.ts';
 import type { SchedulingPod } from '../../model/cluster.ts';
-import { instantOf } from '../../text/instant.ts';
 import { byNumber, byText, type Comparator, orderedBy, reversed, whereFirst } from '../../text/ordered-by.ts';
 import type { SchedulerRelease } from './preemption-plan.ts';
 
@@ -15,6 +14,8 @@ export interface PreemptionUnit {
   /** The name of the group or pod. */
   readonly name: string;
   readonly rank: UnitRank;
+  /** It is a group that is disrupted as a whole. */
+  readonly isWhole?: true;
   /** The effective priority of its pods. */
   readonly priority: number;
   /** Across all nodes, sorted by namespace and name. */
@@ -72,6 +73,7 @@ function wholeUnit(group: AnyGroup, priority: number, pods: readonly SchedulingP
     namespace: group.namespace,
     name: group.name,
     rank: group.kind === 'CompositePodGroup' ? 3 : 2,
+    isWhole: true,
     priority,
     pods: pods.toSorted(BY_NAME),
     ...earliestStart(pods),
@@ -81,8 +83,7 @@ function wholeUnit(group: AnyGroup, priority: number, pods: readonly SchedulingP
 /** The earliest start among pods in nanoseconds since the epoch, as a part of a unit: empty if none has started. */
 export function earliestStart(pods: readonly SchedulingPod[]): Pick<PreemptionUnit, 'startedAt'> {
   let startedAt: bigint | undefined;
-  for (const { startTime } of pods) {
-    const start = startTime === undefined ? undefined : instantOf(startTime);
+  for (const { startedAt: start } of pods) {
     if (start !== undefined && (startedAt === undefined || start < startedAt)) startedAt = start;
   }
   return startedAt === undefined ? {} : { startedAt };

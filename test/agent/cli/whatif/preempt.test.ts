@@ -61,14 +61,19 @@ describe('preempt for people', () => {
     expect(status).toBe(0);
     expect(stdout).toBe(`\
 Pod default/p preempts: n1 is nominated: its most important victim is of the lowest priority.
+The room is free after at most 30 s, the longest grace period of the pods in its way.
 
 Victims, most important first:
-POD            NODE  PRIORITY  BUDGET
-default/batch  n1           5  -
+POD            NODE  PRIORITY  STARTED               BUDGET
+default/batch  n1           5  ${timeText(120)}  -
+
+Why these:
+  default/batch: its priority 5 is below 1000, and if it stayed: cpu: 1 wanted, 0 free; default/web
+    is kept first, since a disruption budget protects it
 
 Reprieved pods, in the order tried:
-POD          NODE  PRIORITY  WHY
-default/web  n1           0  there is room beside it; its budget put it first
+POD          NODE  PRIORITY  STARTED               WHY
+default/web  n1           0  ${timeText(60)}  there is room beside it; its budget put it first
 
 Candidate nodes:
 NODE  VICTIMS  AGAINST BUDGETS  HIGHEST PRIORITY  SUM  RUN SINCE
@@ -77,7 +82,10 @@ n2          1                0                 7    7  -
 
 Nodes that do not help:
   n3: its taint node.kubernetes.io/unschedulable:NoSchedule is not tolerated: preemption would not
-  help
+    help
+
+This assumes that:
+  it is tried before default/m1, default/m2, of the same priority and age
 `);
   });
 
@@ -105,7 +113,7 @@ n1          2                1                 5    5  ${timeText(120)}
 Nodes that do not help:
   n2: no member is placed there, and its pods may stay
   n3: no member is placed there: its taint node.kubernetes.io/unschedulable:NoSchedule is not
-  tolerated
+    tolerated
 `);
   });
 
@@ -154,7 +162,7 @@ n1          1                0                 0    0  -
     const { status, stdout, warnings } = await preempt('gated.json', '--pod', 'default/p');
     expect(status).toBe(1);
     expect(stdout).toBe(
-      'Pod default/p may not preempt: its scheduling gates hold it back, and the scheduler does not try it.\nNot modelled, though it may matter: volumes\n',
+      'Pod default/p may not preempt: its scheduling gates hold it back, and the scheduler does not try it.\nWhat would help most: remove its scheduling gates (quota); it then gets n1 without preemption,\n  subject to its volumes.\n',
     );
     expect(warnings).toEqual([
       'NODE/gated.json: 1 object was left out, since plans do not use these kinds (Secret)',

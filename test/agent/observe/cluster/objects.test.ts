@@ -46,7 +46,6 @@ describe('a pod of a snapshot', () => {
         ],
         podGroupName: 'job',
         isPreemptedByScheduler: true,
-        unmodelledUses: [],
       },
     ]);
   });
@@ -56,7 +55,6 @@ describe('a pod of a snapshot', () => {
     expect(pod).toMatchObject({
       nodeSelector: new Map(),
       isPreemptedByScheduler: false,
-      unmodelledUses: [],
     });
     const absent = [
       'preemptionPolicy',
@@ -90,6 +88,7 @@ describe('a node of a snapshot', () => {
     });
     expect(nodes).toEqual([
       {
+        isCordonUnlisted: true,
         name: 'n',
         labels: new Map([['zone', 'a']]),
         taints: [

@@ -280,7 +280,7 @@ describe('what about the node keeps a pod away', () => {
 
   it.each<readonly [string, PlainRecord, readonly PlainRecord[], NodeFit]>([
     [
-      'a taint, the first of two',
+      'two taints',
       {
         taints: [
           { key: 'a', effect: 'PreferNoSchedule' },
@@ -289,7 +289,7 @@ describe('what about the node keeps a pod away', () => {
         ],
       },
       [],
-      unresolvable('its taint b=v:NoSchedule is not tolerated'),
+      unresolvable('its taint b=v:NoSchedule is not tolerated', 'its taint c:NoExecute is not tolerated'),
     ],
     [
       'a taint that is tolerated',

@@ -64,10 +64,10 @@ describe('what a pod that is resized in place holds', () => {
       ['300m', '100m', '100m'],
     ],
     [
-      'what was set aside stands for what it was told where only that is known',
+      'an allocation without actuated resources counts only at the kubelet',
       ONE,
       { containerStatuses: [status('c', cpu('400m'))] },
-      ['400m', '400m', '400m'],
+      ['300m', '400m', '400m'],
     ],
     [
       'its spec stands for what was set aside where only what it was told is known',
@@ -85,22 +85,22 @@ describe('what a pod that is resized in place holds', () => {
       ['550m', '550m', '500m'],
     ],
     [
-      'sums are compared, and not the containers one by one',
+      'the scheduler compares container by container, the kubelet compares sums',
       { nodeName: 'n', containers: [container('c', cpu('300m')), container('d', cpu('100m'))] },
       { containerStatuses: [status('c', cpu('100m'), cpu('100m')), status('d', cpu('200m'), cpu('200m'))] },
-      ['400m', '300m', '300m'],
+      ['500m', '300m', '300m'],
     ],
     [
       'one of two containers of which the status says nothing counts by its spec',
       { nodeName: 'n', containers: [container('c', cpu('300m')), container('d', cpu('100m'))] },
-      { containerStatuses: [status('c', cpu('500m'))] },
+      { containerStatuses: [status('c', cpu('500m'), cpu('500m'))] },
       ['600m', '600m', '600m'],
     ],
     [
-      'and not at all where its spec can never be met',
+      'even where the resize is infeasible',
       { nodeName: 'n', containers: [container('c', cpu('300m')), container('d', cpu('100m'))] },
-      { ...INFEASIBLE, containerStatuses: [status('c', cpu('200m'))] },
-      ['200m', '300m', '300m'],
+      { ...INFEASIBLE, containerStatuses: [status('c', cpu('200m'), cpu('200m'))] },
+      ['300m', '300m', '300m'],
     ],
     [
       'its own status for all its containers, the overhead in it',

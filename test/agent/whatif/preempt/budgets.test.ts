@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { GroupTree } from '../../../../agent/decide/pods/group-tree.ts';
-import { Budgets } from '../../../../agent/whatif/preempt/node-victims.ts';
+import { Budgets } from '../../../../agent/whatif/preempt/budgets.ts';
 import { BY_IMPORTANCE, preemptionUnits } from '../../../../agent/whatif/preempt/units.ts';
 import type { PlainRecord } from '../../../../config/text/plain-value.ts';
 import { budgetFor, podGroupNamed, podNamed, snapshotOf } from '../../../fakes/cluster/cluster.ts';
@@ -17,7 +17,7 @@ function split(...objects: readonly PlainRecord[]): readonly (readonly string[])
   const snapshot = snapshotOf(...objects);
   const units = preemptionUnits(snapshot.pods, new GroupTree(snapshot), '1.37').toSorted(BY_IMPORTANCE);
   const { violating, others, violatingPods } = new Budgets(snapshot.budgets).split(units);
-  return [violating, others, [...violatingPods]].map((all) => all.map(({ name }) => name));
+  return [violating, others, [...violatingPods.keys()]].map((all) => all.map(({ name }) => name));
 }
 
 const selectorOnly = (selector: PlainRecord | null): PlainRecord => ({
@@ -57,7 +57,7 @@ describe('budgets', () => {
       [[], ['v1'], []],
     ],
     [
-      'a budget that was used up leaves those after it as they are',
+      'a pod that exceeds one budget still consumes the others',
       [
         numbered(1),
         numbered(2, { labels: { app: 'foo', tier: 'front' } }),
@@ -65,7 +65,7 @@ describe('budgets', () => {
         budgetFor('a', FOO, 1),
         budgetFor('b', { tier: 'front' }, 1),
       ],
-      [['v2'], ['v1', 'v3'], ['v2']],
+      [['v2', 'v3'], ['v1'], ['v2', 'v3']],
     ],
     [
       'one that is negative already is broken by the first',

@@ -62,24 +62,20 @@ describe('the pod that is asked about', () => {
 
 describe('what a plan says beside the victims', () => {
   const required = (more: PlainRecord = {}): PlainRecord => ({
-    requiredDuringSchedulingIgnoredDuringExecution: [{ topologyKey: 'zone', ...more }],
+    requiredDuringSchedulingIgnoredDuringExecution: [more],
   });
   const uses = (spec: PlainRecord): readonly string[] =>
     planFor(snapshotOf(podNamed('p', { spec }), nodeNamed('n'))).notModelled;
 
   it.each<readonly [string, PlainRecord, readonly string[]]>([
-    ['required affinity to pods', { affinity: { podAffinity: required() } }, ['inter-pod affinity']],
-    ['required anti-affinity', { affinity: { podAntiAffinity: required() } }, ['inter-pod anti-affinity']],
+    ['affinity without a topologyKey', { affinity: { podAffinity: required() } }, ['inter-pod affinity']],
+    ['anti-affinity without one', { affinity: { podAntiAffinity: required() } }, ['inter-pod anti-affinity']],
     [
       'preferences are of no account',
       { affinity: { podAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 1 }] } } },
       [],
     ],
-    [
-      'spread, which is hard by default',
-      { topologySpreadConstraints: [{ maxSkew: 1 }] },
-      ['topology spread constraints'],
-    ],
+    ['spread without one', { topologySpreadConstraints: [{ maxSkew: 1 }] }, ['topology spread constraints']],
     ['not soft spread', { topologySpreadConstraints: [{ whenUnsatisfiable: 'ScheduleAnyway' }] }, []],
     [
       'volumes that have a place',
