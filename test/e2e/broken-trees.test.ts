@@ -168,9 +168,11 @@ describe.each(Object.entries(TREES))('a tree with %s', (name, { breaks, options 
     node = new FixtureNode(...options);
     breaks();
     const traces = node.traces();
-    expect(answer(await runCommand(['plan', ...pods()]), faults.plan)['entries']).toHaveLength(40);
+    // Three files of the tiers are planned only where they hold something.
+    const count = name === 'max everywhere' ? 43 : 40;
+    expect(answer(await runCommand(['plan', ...pods()]), faults.plan)['entries']).toHaveLength(count);
     expect(answer(await runCommand(['apply', '--dry-run', ...pods()]), faults.plan)['entries']).toHaveLength(
-      40,
+      count,
     );
     expect(answer(await runCommand(['rank', ...pods()]), faults.rank)['order']).toHaveLength(5);
     expect(answer(await runCommand(['status', ...pods()]), faults.status)['thresholds']).not.toHaveLength(0);
