@@ -11,13 +11,14 @@ import {
   type GroupCase,
   type PodCase,
   referenceOf,
+  type SchedulerAnswer,
   snapshotText,
   type TaintCase,
 } from './case.ts';
 import { ordersOfEqualPods, preemptionCost } from './ties.ts';
 
 /** The `--compat` for the schedulers that answered. */
-export const RELEASE = { pod: '1.36', group: '1.36' } as const;
+export const RELEASE = '1.36';
 
 /** `tie`: nodeqos gives exactly the scheduler's answer once pods of equal priority and start are in another order. */
 export interface Comparison {
@@ -38,7 +39,7 @@ function differencesOf(recorded: Case): readonly string[] {
   const { snapshot } = readSnapshotTexts([{ file: recorded.name, text: snapshotText(recorded) }]);
   if ('group' in recorded) return groupDifferences(snapshot, recorded);
   if (!('pod' in recorded)) return taintDifferences(snapshot, recorded);
-  const plan = planPodPreemption(snapshot, referenceOf(recorded.pod), RELEASE.pod);
+  const plan = planPodPreemption(snapshot, referenceOf(recorded.pod), RELEASE);
   return plan.ok ? planDifferences(plan.value, recorded) : [plan.message];
 }
 
@@ -79,13 +80,36 @@ function choiceDifferences(plan: PreemptionPlan, { pods, expected }: PodCase): r
       Object.keys(victims).filter((node) => costOn(node) === costOn(nodes[0])),
     );
   }
-  return scores === undefined
-    ? []
-    : differ('best nodes', ours, [...new Set([...nodes, ...bestNodes(scores)])]);
+  return scores === undefined ? [] : scoreDifferences(plan, ours, expected);
+}
+
+/**
+ * Every score has to be exact. The schedulers here are older than 1.36, which changed one formula; `--compat 1.36` stands
+ * for both, so it also names the best nodes by the newer one.
+ */
+function scoreDifferences(
+  plan: PreemptionPlan,
+  ours: readonly string[],
+  { nodes, scores = {} }: SchedulerAnswer,
+): readonly string[] {
+  const own = plan.scores ?? [];
+  if (Object.keys(scores).length === 0) {
+    const fitting = plan.reason.includes('its nominated node') ? ours : own.map(({ node }) => node);
+    return differ('nodes that fit', fitting, nodes);
+  }
+  const newer = bestNodes(Object.fromEntries(own.map(({ node, total }) => [node, total])));
+  return [
+    ...differ(
+      'scores',
+      own.map(({ node, legacyTotal }) => `${node}=${legacyTotal}`),
+      Object.entries(scores).map((entry) => entry.join('=')),
+    ),
+    ...differ('best nodes', ours, [...new Set([...bestNodes(scores), ...newer])]),
+  ];
 }
 
 function groupDifferences(snapshot: ClusterSnapshot, { group, expected }: GroupCase): readonly string[] {
-  const plan = planGroupPreemption(snapshot, { group: referenceOf(group), release: RELEASE.group });
+  const plan = planGroupPreemption(snapshot, { group: referenceOf(group), release: RELEASE });
   if (!plan.ok) return [plan.message];
   return [
     ...differ('outcome', [plan.value.outcome], [expected.outcome]),

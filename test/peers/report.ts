@@ -72,7 +72,7 @@ function commandFor(recorded: Case): string {
   }
   const subject =
     'pod' in recorded
-      ? `--pod ${recorded.pod} --compat ${RELEASE.pod}`
-      : `--group ${recorded.group} --compat ${RELEASE.group}`;
+      ? `--pod ${recorded.pod} --compat ${RELEASE}`
+      : `--group ${recorded.group} --compat ${RELEASE}`;
   return `nodeqos preempt --snapshot ${save('', snapshotText(recorded))} ${subject}`;
 }

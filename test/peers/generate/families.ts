@@ -17,6 +17,7 @@ import {
   spread,
   taints,
 } from './constraints.ts';
+import { deviceClaims } from './devices.ts';
 import { Dice, Draft } from './draft.ts';
 import {
   budgets,
@@ -29,7 +30,7 @@ import {
   resizes,
   withoutRequests,
 } from './pod-states.ts';
-import { exclusiveVolume, volumeLimits, zonalVolume } from './volumes.ts';
+import { exclusiveVolume, unboundClaims, volumeLimits, zonalVolume } from './volumes.ts';
 
 type Feature = (draft: Draft) => void;
 
@@ -108,6 +109,17 @@ export const FAMILIES: readonly Family[] = [
           [0.15, antiAffinity],
           [0.15, spread],
         ],
+      ),
+  },
+  {
+    name: 'claims',
+    peer: 'scheduler',
+    fullCount: 150,
+    generate: (dice) =>
+      mix(
+        new Draft(dice, { nodes: [2, 4], podsPerNode: [0, 1], fullShare: 0.25 }),
+        [dice.one([unboundClaims, deviceClaims])],
+        [],
       ),
   },
   {

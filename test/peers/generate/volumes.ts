@@ -81,3 +81,40 @@ export function volumeLimits(draft: Draft): void {
     });
   }
 }
+
+/** Claims that wait for their pod, with a few available volumes and perhaps a provisioner. */
+export function unboundClaims({ dice, objects, wanted }: Draft): void {
+  const size = (): object => ({ storage: dice.one(['1Gi', '1Gi', '5Gi']) });
+  const zones = (): object => ({ key: ZONE, values: dice.some(ZONES, 1, 2) });
+  const common = { storageClassName: 'disk', accessModes: ['ReadWriteOnce'] };
+  const storageClass = {
+    apiVersion: 'storage.k8s.io/v1',
+    kind: 'StorageClass',
+    metadata: { name: 'disk' },
+    provisioner: dice.one([DRIVER, 'kubernetes.io/no-provisioner']),
+    volumeBindingMode: dice.chance(0.9) ? 'WaitForFirstConsumer' : 'Immediate',
+    ...(dice.chance(0.7) && { allowedTopologies: [{ matchLabelExpressions: [zones()] }] }),
+  };
+  const volumes = dice.times(0, 4, (index) => ({
+    apiVersion: 'v1',
+    kind: 'PersistentVolume',
+    metadata: { name: `free-${index}` },
+    spec: {
+      ...common,
+      capacity: size(),
+      csi: { driver: DRIVER, volumeHandle: `free-${index}` },
+      nodeAffinity: {
+        required: { nodeSelectorTerms: [{ matchExpressions: [{ ...zones(), operator: 'In' }] }] },
+      },
+    },
+    status: { phase: dice.chance(0.9) ? 'Available' : 'Released' },
+  }));
+  const claims = dice.times(1, 2, (index) => ({
+    apiVersion: 'v1',
+    kind: 'PersistentVolumeClaim',
+    metadata: { namespace: 'a', name: `new-${index}` },
+    spec: { ...common, resources: { requests: size() } },
+  }));
+  objects.push(storageClass, ...volumes, ...claims);
+  for (const { metadata } of claims) mount(wanted, metadata.name);
+}

@@ -3,7 +3,8 @@ import type { Manifest } from '../case.ts';
 
 function collectionOf({ apiVersion, kind, metadata: { namespace } }: Manifest): string {
   const group = apiVersion === 'v1' ? '/api/v1' : `/apis/${apiVersion}`;
-  return `${group}${namespace === undefined ? '' : `/namespaces/${namespace}`}/${kind.toLowerCase()}s`;
+  const plural = `${kind.toLowerCase()}${kind.endsWith('s') ? 'es' : 's'}`;
+  return `${group}${namespace === undefined ? '' : `/namespaces/${namespace}`}/${plural}`;
 }
 
 export function pathOf(object: Manifest): string {
@@ -24,5 +25,9 @@ export async function create(api: Api, object: Manifest): Promise<Manifest> {
 }
 
 export async function remove(api: Api, objects: readonly Manifest[]): Promise<void> {
+  // The scheduler adds a finalizer to a claim that it allocates, and no controller is here to remove it.
+  for (const claim of objects.filter(({ kind }) => kind === 'ResourceClaim')) {
+    await api.send('PATCH', pathOf(claim), { metadata: { finalizers: null } });
+  }
   await Promise.all(objects.map((object) => api.send('DELETE', `${pathOf(object)}?gracePeriodSeconds=0`)));
 }

@@ -5,7 +5,7 @@ import type { Question } from '../generate/families.ts';
 export interface Peer {
   /**
    * Sets the cluster up and records what the component does. `settleMs` is time for the objects whose arrival it does not
-   * log: budgets, volumes and services.
+   * log: budgets, volumes, devices and services.
    */
   readonly ask: (question: Question, settleMs: number) => Promise<Case>;
 }

@@ -24,13 +24,15 @@ import { SchedulerPause } from './scheduler-pause.ts';
 /** On a node that does not exist, so it has no part in any case. */
 const MARKER = podManifest({ name: 'a/marker', node: 'nowhere' });
 
-/** Runs kube-scheduler with its default profile for `use`. */
+/** Runs kube-scheduler with its default filters and scores for `use`. */
 export async function withScheduler(plane: ControlPlane, use: (peer: Peer) => Promise<void>): Promise<void> {
   const pause = new SchedulerPause();
   const configuration = {
     apiVersion: 'kubescheduler.config.k8s.io/v1',
     kind: 'KubeSchedulerConfiguration',
     clientConnection: { kubeconfig: 'kubeconfig', qps: 5000, burst: 5000 },
+    // Binding would wait for a volume controller, after the node has been chosen.
+    profiles: [{ plugins: { preBind: { disabled: [{ name: 'VolumeBinding' }] } } }],
     extenders: [await pause.listen()],
   };
   const flags = {

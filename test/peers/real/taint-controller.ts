@@ -31,6 +31,11 @@ async function evictionOf(question: Question, api: Api, log: ComponentLog): Prom
   const name = randomUUID();
   log.clear();
   for (const node of question.nodes) await create(api, nodeManifest({ ...node, name }));
+  // Without the node lifecycle controller it cannot look up the pods of a node, so it has to know the taints first.
+  await log.find(
+    'the tainted node',
+    ({ message, fields }) => message === 'Updating known taints on node' && fields['node'] === name,
+  );
   for (const pod of question.pods) await create(api, podManifest({ ...pod, name: `a/${name}`, node: name }));
   const { fields } = await log.find(
     `the decision on ${question.name}`,
