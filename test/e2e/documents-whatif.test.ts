@@ -108,25 +108,6 @@ const PREEMPTION_PLAN = fields({
   nominatedNode: text.nullable(),
   tiedNodes: z.array(text),
   victims,
-  roomFreeAfterSeconds: z.int().optional(),
-  rejectedNodes: z.array(fields({ node: text, reason: text, obstacles })).optional(),
-  queue: z
-    .array(fields({ ...pod, priority: z.int(), outcome, node: text.nullable(), victims: z.array(text) }))
-    .optional(),
-  advice: z
-    .array(
-      fields({
-        kind: text,
-        change: text,
-        result: text,
-        node: text,
-        victimCount: z.int(),
-        pdbViolations: z.int(),
-      }),
-    )
-    .optional(),
-  featureGates: z.array(fields({ name: text, why: text })).optional(),
-  assumptions: z.array(text).optional(),
   candidates: z.array(
     fields({
       obstacles: obstacles.optional(),
@@ -143,6 +124,25 @@ const PREEMPTION_PLAN = fields({
     }),
   ),
   placement: z.array(fields({ ...pod, node: text })).optional(),
+  rejectedNodes: z.array(fields({ node: text, reason: text, obstacles })).optional(),
+  roomFreeAfterSeconds: z.int().optional(),
+  advice: z
+    .array(
+      fields({
+        kind: text,
+        change: text,
+        result: text,
+        node: text,
+        victimCount: z.int(),
+        pdbViolations: z.int(),
+      }),
+    )
+    .optional(),
+  queue: z
+    .array(fields({ ...pod, priority: z.int(), outcome, node: text.nullable(), victims: z.array(text) }))
+    .optional(),
+  featureGates: z.array(fields({ name: text, why: text })).optional(),
+  assumptions: z.array(text).optional(),
   notModelled: z.array(text),
   warnings,
 });
