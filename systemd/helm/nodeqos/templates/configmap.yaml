@@ -1,0 +1,13 @@
+{{- if hasKey .Values.config "mode" }}
+{{- fail "set mode instead of config.mode: it also decides the roles and whether cgroups are writable" }}
+{{- end }}
+{{- if hasKey .Values.config "listen" }}
+{{- fail "remove config.listen: the probes need 0.0.0.0:9477; networkPolicy=true closes that port to other pods" }}
+{{- end }}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "nodeqos.configMapName" . }}
+  namespace: {{ .Release.Namespace | quote }}
+data:
+  {{- include "nodeqos.dropIns" . }}

@@ -1,0 +1,74 @@
+{{- if .Values.monitoring.podMonitor }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: nodeqos
+  namespace: {{ .Release.Namespace | quote }}
+  labels:
+    app.kubernetes.io/name: nodeqos
+    {{- with .Values.monitoring.labels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+spec:
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: nodeqos
+  podMetricsEndpoints:
+    - port: metrics
+      path: /metrics
+      interval: 30s
+      relabelings:
+        - sourceLabels: [__meta_kubernetes_pod_node_name]
+          targetLabel: node
+{{- end }}
+{{- if .Values.monitoring.alerts }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: nodeqos
+  namespace: {{ .Release.Namespace | quote }}
+  labels:
+    app.kubernetes.io/name: nodeqos
+    {{- with .Values.monitoring.labels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+spec:
+  groups:
+    - name: nodeqos
+      rules:
+        - alert: NodeqosBlind
+          expr: nodeqos_trouble{part="blindness"} == 1
+          for: 2m
+          labels:
+            severity: critical
+          annotations:
+            summary: The agent cannot observe its node, which is not protected
+        - alert: NodeqosCannotEvict
+          expr: nodeqos_trouble{part=~"evictor|refusals"} == 1
+          for: 1m
+          labels:
+            severity: critical
+          annotations:
+            summary: A pod should be evicted and cannot be
+        - alert: NodeqosEvictionsLimited
+          expr: increase(nodeqos_evictions_limited_total[10m]) > 0
+          labels:
+            severity: warning
+          annotations:
+            summary: A rate limit or the stop file holds back an eviction
+        - alert: NodeqosConfigurationRejected
+          expr: nodeqos_config_last_reload_successful == 0
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: The configuration on disk is invalid, so the next start will fail
+        - alert: NodeqosOomKills
+          expr: increase(nodeqos_oom_kills_total[10m]) > 0
+          labels:
+            severity: info
+          annotations:
+            summary: The OOM killer killed a process of a pod
+{{- end }}

@@ -1,0 +1,151 @@
+# Every write must be about the node that the token names.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: nodeqos-own-node
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [UPDATE]
+        resources: [nodes, nodes/status]
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [DELETE]
+        resources: [pods]
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [CREATE]
+        resources: [pods/eviction]
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [CREATE, UPDATE]
+        resources: [events]
+  matchConditions:
+    - name: is-agent
+      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:nodeqos$')
+  variables:
+    - name: node
+      expression: request.userInfo.?extra[?'authentication.kubernetes.io/node-name'].orValue([''])[0]
+  validations:
+    - expression: variables.node != ''
+      message: the token names no node; use the token of the agent's own pod
+      reason: Forbidden
+    - expression: request.kind.kind != 'Node' || request.name == variables.node
+      message: an agent may change only its own Node
+      reason: Forbidden
+    - expression: request.kind.kind != 'Pod' || dyn(oldObject).spec.?nodeName.orValue('') == variables.node
+      message: an agent may delete only the pods of its own node
+      reason: Forbidden
+    - expression: >-
+        request.kind.kind != 'Event' ||
+        [dyn(object), dyn(oldObject)].all(event, event == null ||
+        (event.?source.?host.orValue('') == variables.node && event.?source.?component.orValue('') == 'nodeqos'))
+      message: an agent may write only its own Events
+      reason: Forbidden
+    # The label puts it under nodeqos-own-pods.
+    - expression: >-
+        request.kind.kind != 'Eviction' ||
+        object.metadata.?labels[?'app.kubernetes.io/managed-by'].orValue('') == 'nodeqos'
+      message: an agent's evictions must be labelled app.kubernetes.io/managed-by=nodeqos; upgrade its image
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: nodeqos-own-node
+spec:
+  policyName: nodeqos-own-node
+  validationActions: [Deny]
+---
+# An Eviction does not name the pod's node, so the pods of its namespace are the parameters. That costs one evaluation per pod;
+# the selector spares everyone else's evictions.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: nodeqos-own-pods
+spec:
+  failurePolicy: Fail
+  paramKind:
+    apiVersion: v1
+    kind: Pod
+  matchConstraints:
+    objectSelector:
+      matchLabels:
+        app.kubernetes.io/managed-by: nodeqos
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [CREATE]
+        resources: [pods/eviction]
+  matchConditions:
+    - name: is-agent
+      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:nodeqos$')
+  variables:
+    - name: node
+      expression: request.userInfo.?extra[?'authentication.kubernetes.io/node-name'].orValue([''])[0]
+  validations:
+    - expression: params.metadata.name != request.name || params.spec.?nodeName.orValue('') == variables.node
+      message: an agent may evict only the pods of its own node
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: nodeqos-own-pods
+spec:
+  policyName: nodeqos-own-pods
+  validationActions: [Deny]
+  paramRef:
+    selector: {}
+    # A pod that is already gone must yield 404.
+    parameterNotFoundAction: Allow
+---
+# Labels and other taints stay out of reach: they decide which pods are scheduled to the node.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: nodeqos-own-fields
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [UPDATE]
+        resources: [nodes, nodes/status]
+  matchConditions:
+    - name: is-agent
+      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:nodeqos$')
+  variables:
+    # Comparing in both directions catches additions and removals.
+    - name: pairs
+      expression: "[[dyn(object), dyn(oldObject)], [dyn(oldObject), dyn(object)]]"
+  validations:
+    - expression: >-
+        variables.pairs.all(pair, ['metadata', 'spec', 'status'].all(part, pair[0][part].all(field,
+        field in ['managedFields', 'resourceVersion', 'taints', 'conditions'] ||
+        (field in pair[1][part] && pair[0][part][field] == pair[1][part][field]))))
+      message: an agent may change only the taints and conditions of a Node
+      reason: Forbidden
+    - expression: >-
+        variables.pairs.all(pair, pair[0].spec.?taints.orValue([]).all(taint,
+        (taint.key.startsWith('nodeqos.dev/') && taint.effect == 'NoSchedule') ||
+        taint in pair[1].spec.?taints.orValue([])))
+      message: an agent may change only NoSchedule taints under nodeqos.dev/
+      reason: Forbidden
+    - expression: >-
+        variables.pairs.all(pair, pair[0].status.?conditions.orValue([]).all(condition,
+        condition.type.startsWith('nodeqos.dev/') || condition in pair[1].status.?conditions.orValue([])))
+      message: an agent may change only conditions under nodeqos.dev/
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: nodeqos-own-fields
+spec:
+  policyName: nodeqos-own-fields
+  validationActions: [Deny]

@@ -1,0 +1,114 @@
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, relative } from 'node:path';
+import { afterAll, describe, expect, it } from 'vitest';
+import { parse, parseAllDocuments } from 'yaml';
+import type { RenderedObject } from '../package/kubectl.ts';
+import { binary } from './binaries.ts';
+import { CHART, helm, lacksHelm } from './helm.ts';
+
+const KUSTOMIZE = 'systemd/kustomize';
+const folder = mkdtempSync(join(tmpdir(), 'nodeqos-chart-'));
+
+afterAll(() => {
+  rmSync(folder, { recursive: true });
+});
+
+/** Overlays, components, and the values that mean the same. */
+const EQUIVALENTS: readonly (readonly [readonly string[], readonly string[], string])[] = [
+  [['dry-run'], [], ''],
+  [['enforce'], [], 'mode=enforce,ownNode=false'],
+  [['evict'], [], 'mode=enforce,evict.enabled=true,conditions=true,networkPolicy=true'],
+  [['reset'], [], 'reset=true'],
+  [
+    ['dry-run', 'podmonitor'],
+    ['evict', 'kubelet', 'selinux'],
+    'monitoring.podMonitor=true,evict.enabled=true,kubeletStats=true,seLinuxOptions.type=spc_t',
+  ],
+  [
+    ['dry-run', 'alerts'],
+    ['conditions', 'own-node', 'apparmor'],
+    'monitoring.alerts=true,conditions=true,appArmorProfile.type=Unconfined',
+  ],
+  [
+    ['enforce'],
+    ['override-budgets', 'own-node', 'network-policy', 'reset'],
+    'mode=enforce,evict.overrideBudgets=true,networkPolicy=true,reset=true',
+  ],
+];
+
+function kustomize(overlays: readonly string[], components: readonly string[]): string {
+  const shipped = (kind: string) => (name: string) => relative(folder, join(KUSTOMIZE, kind, name));
+  const own = {
+    resources: overlays.map(shipped('overlays')),
+    components: components.map(shipped('components')),
+  };
+  writeFileSync(join(folder, 'kustomization.yaml'), JSON.stringify(own));
+  return execFileSync(binary('kubectl'), ['kustomize', folder], { encoding: 'utf8' });
+}
+
+function template(values: string, ...options: readonly string[]): Promise<string> {
+  return helm(folder, 'template', 'nodeqos', CHART, '-n', 'nodeqos', '--set', values, ...options);
+}
+
+/** Objects by kind and name, without the Namespace, the ConfigMap's hash, comments in drop-ins and the order of mounts. */
+function comparable(text: string): Readonly<Record<string, RenderedObject>> {
+  const reviver = (key: unknown, value: unknown): unknown => {
+    if (String(key).endsWith('.yaml')) return parse(String(value));
+    if (key !== 'volumeMounts') return value;
+    return Object.fromEntries((value as { name: string }[]).map((mount) => [mount.name, mount]));
+  };
+  const objects = (yaml: string) =>
+    parseAllDocuments(yaml).map((one) => one.toJS({ reviver }) as RenderedObject);
+  const hashed = objects(text).find(({ kind }) => kind === 'ConfigMap')?.metadata.name ?? 'nodeqos';
+  return Object.fromEntries(
+    objects(text.replaceAll(hashed, 'nodeqos'))
+      .filter(({ kind }) => kind !== 'Namespace')
+      .map((object) => [`${object.kind} ${object.metadata.name}`, object]),
+  );
+}
+
+describe.skipIf(lacksHelm())('the Helm chart', () => {
+  it.each(EQUIVALENTS)(
+    'renders the same as overlays %j with components %j',
+    async (overlays, components, values) => {
+      expect(comparable(await template(values))).toEqual(comparable(kustomize(overlays, components)));
+    },
+  );
+
+  it('is compared with every overlay and component', () => {
+    const shipped = (kind: string) => new Set(readdirSync(join(KUSTOMIZE, kind)));
+    expect(new Set(EQUIVALENTS.flatMap(([overlays]) => overlays))).toEqual(shipped('overlays'));
+    expect(new Set(EQUIVALENTS.flatMap(([, components]) => components))).toEqual(shipped('components'));
+  });
+
+  it('passes helm lint', async () => {
+    expect(await helm(folder, 'lint', '--strict', CHART)).toContain('0 chart(s) failed');
+  });
+
+  it('takes the documented values, in any namespace', async () => {
+    const [, example = ''] = /```yaml\n(.*?)```/s.exec(readFileSync('docs/helm.md', 'utf8')) ?? [];
+    writeFileSync(join(folder, 'values.yaml'), example);
+    const text = await template('kubeletRoot=/data', '-f', join(folder, 'values.yaml'), '-n', 'tools');
+    expect(new Set(text.match(/ namespace: .*/g))).toEqual(new Set([' namespace: "tools"']));
+    expect(text).toContain('image: "registry.example/nodeqos:');
+    expect(text).toContain('path: "/data/plugins/nodeqos.dev"');
+    expect(comparable(text)['ConfigMap nodeqos']?.['data']).toMatchObject({
+      '70-evict.yaml': { eviction: { thresholds: { hard: { 'memory.available': '1Gi' } } } },
+      '80-own.yaml': { memoryQos: { throttlingFactor: 0.9 } },
+    });
+  });
+
+  it.each([
+    ['mode=enforcing', 'dry-run'],
+    ['evict.enable=true', 'enable'],
+    ['evict.memoryAvailable=300MB', 'memoryAvailable'],
+    ['config.mode=enforce', 'set mode instead'],
+    ['config.listen=none', 'the probes need'],
+    ['mode=enforce', 'ownNode needs Kubernetes 1.30'],
+  ])('rejects %s on Kubernetes 1.29', async (values, message) => {
+    const stderr: unknown = expect.stringContaining(message);
+    await expect(template(values, '--kube-version', '1.29.0')).rejects.toMatchObject({ stderr });
+  });
+});

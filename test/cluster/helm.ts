@@ -1,0 +1,26 @@
+import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { promisify } from 'node:util';
+import { binary } from './binaries.ts';
+
+export const CHART = 'systemd/helm/nodeqos';
+
+const MISSING = 'helm not found; install kubernetes-helm from conda-forge next to kubectl, or on the PATH';
+const HELM = [dirname(binary('kubectl')), ...(process.env['PATH'] ?? '').split(':')]
+  .map((folder) => resolve(folder, 'helm'))
+  .find((path) => existsSync(path));
+
+/** Whether to skip the tests of the chart. With CI=true they fail instead. */
+export function lacksHelm(): boolean {
+  if (HELM !== undefined || process.env['CI'] === 'true') return false;
+  console.log(`skipped: the Helm chart; ${MISSING}`);
+  return true;
+}
+
+/** Runs helm with the kubeconfig in `home` and no other. Throws if it fails. */
+export async function helm(home: string, ...args: readonly string[]): Promise<string> {
+  if (HELM === undefined) throw new Error(MISSING);
+  const env = { HOME: home, KUBECONFIG: join(home, 'kubeconfig') };
+  return (await promisify(execFile)(HELM, args, { env })).stdout;
+}
