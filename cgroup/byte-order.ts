@@ -30,13 +30,7 @@ function codePointOrder(unit: number): number {
 
 const SURROGATE_OR_ABOVE = /[\ud800-\uffff]/;
 
-/**
- * Sorts names bytewise in place. Listings are usually sorted already, which is cheap to check; otherwise the native sort
- * is equivalent and far faster unless a character is in or above the surrogate range.
- */
+/** Sorts names bytewise in place. The native sort is equivalent, and far faster, below the surrogate range. */
 export function sortBytewise(names: string[]): string[] {
-  if (names.every((name, index) => index === 0 || compareBytewise(names[index - 1] ?? '', name) <= 0)) {
-    return names;
-  }
-  return names.some((name) => SURROGATE_OR_ABOVE.test(name)) ? names.sort(compareBytewise) : names.sort();
+  return SURROGATE_OR_ABOVE.test(names.join('')) ? names.sort(compareBytewise) : names.sort();
 }
