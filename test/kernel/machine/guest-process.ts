@@ -32,17 +32,13 @@ export class GuestProcess {
   #end: Error | undefined;
 
   /** Resolves when the guest takes requests. */
-  static async boot(
-    command: BootCommand,
-    consoleFile: string,
-    hungAfterSeconds = HUNG_AFTER_SECONDS,
-  ): Promise<GuestProcess> {
-    const guest = new GuestProcess(command, consoleFile, hungAfterSeconds);
+  static async boot(command: BootCommand, consoleFile: string): Promise<GuestProcess> {
+    const guest = new GuestProcess(command, consoleFile);
     await guest.#answer('ready');
     return guest;
   }
 
-  private constructor({ argv, env }: BootCommand, consoleFile: string, hungAfterSeconds: number) {
+  private constructor({ argv, env }: BootCommand, consoleFile: string) {
     this.#consoleFile = consoleFile;
     const output = openSync(consoleFile, 'a');
     this.#child = spawn('sh', ['-c', WITH_LIFELINE, 'sh', ...argv], {
@@ -71,8 +67,8 @@ export class GuestProcess {
     // Counts ticks instead of reading a clock: the time for which this process was blocked is not the guest's silence.
     this.#watchdog = setInterval(() => {
       this.#silentSeconds += 1;
-      if (this.#silentSeconds > hungAfterSeconds)
-        this.#fail(KernelFailure, `the guest kernel hung: no heartbeat for ${hungAfterSeconds} s`);
+      if (this.#silentSeconds > HUNG_AFTER_SECONDS)
+        this.#fail(KernelFailure, `the guest kernel hung: no heartbeat for ${HUNG_AFTER_SECONDS} s`);
     }, 1000);
   }
 

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
-import { readFileSync, statSync } from 'node:fs';
+import { accessSync, constants, readFileSync, statSync } from 'node:fs';
+import { codeOf } from '../../guest/error-code.ts';
 import { FASTEST, FULL_KERNEL } from '../../guest/kernels.ts';
 import { HAS_PSI, MIB, readCgroup, sleep, unexpected } from '../../guest/machine.ts';
 import type { KernelCase, Notes } from '../../guest/result.ts';
@@ -45,6 +46,14 @@ async function isWhatItsUnitSays(service: Service, notes: Notes): Promise<void> 
   assert.equal(field('NoNewPrivs'), '1');
   assert.equal(field('Seccomp'), '2', 'system calls are filtered');
   assert.equal(readFileSync(`/proc/${MainPID}/oom_score_adj`, 'utf8'), '-900\n');
+  const writing = (path: string): string =>
+    codeOf(() => {
+      accessSync(`/proc/${MainPID}/root${path}`, constants.W_OK);
+    });
+  for (const path of ['/etc/nodeqos', '/usr/lib/nodeqos', '/var/lib/kubelet', '/proc/sys/vm/drop_caches'])
+    assert.equal(writing(path), 'EROFS', path);
+  for (const path of ['/var/lib/nodeqos', '/run/nodeqos', '/sys/fs/cgroup'])
+    assert.equal(writing(path), 'no error', path);
   const said = await succeed('systemd-analyze', 'security', '--no-pager', UNIT);
   const exposure = Number(/exposure level for \S+: ([0-9.]+)/.exec(said)?.[1]);
   notes(`exposure ${exposure}, memory ${memoryText()}`);
@@ -129,11 +138,7 @@ async function isReloaded(service: Service): Promise<void> {
   await systemctl('reload', UNIT);
   await service.state(({ agent }) => agent['mode'] === 'enforce', 'the new mode');
   await service.settled();
-  await sleep(1500);
-  assert.match(
-    (await service.show('StatusText'))['StatusText'] ?? '',
-    /^enforce, evictions off; .*, 0 to write$/,
-  );
+  await service.says(/^enforce, evictions off; .*, 0 to write(?:; trouble: [^;]* has no PSI [^;]*)?$/);
   assert.equal(await service.pid(), pid, 'it is the same process all the time');
 }
 

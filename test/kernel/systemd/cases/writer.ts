@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
-import { readCgroup, sleep, until, writeCgroup } from '../../guest/machine.ts';
+import { MIB, readCgroup, sleep, until, writeCgroup } from '../../guest/machine.ts';
 import type { TestPod } from '../../guest/pod.ts';
 import type { KernelCase, Notes } from '../../guest/result.ts';
 import type { AuditRecord } from '../../guest/running-agent.ts';
@@ -150,7 +150,8 @@ async function goesOnWithoutBus(node: UnitNode): Promise<void> {
     // What systemd keeps already it need not be told; another limit it would have to be.
     node.configureKubelet({ memoryThrottlingFactor: 0.5 });
     agent.child.kill('SIGHUP');
-    const [trouble] = await agent.recorded('trouble');
+    await until(() => troubles().length > 0, 'a complaint about the bus');
+    const [trouble] = troubles();
     assert.match(String(trouble?.['sentence']), /system bus.*; limits are written directly/);
     await writtenBy('cgroupfs');
     await agent.state(({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
@@ -164,7 +165,8 @@ async function goesOnWithoutBus(node: UnitNode): Promise<void> {
   await sleep(11_000);
   node.configureKubelet({ memoryThrottlingFactor: 0.7 });
   agent.child.kill('SIGHUP');
-  const over = (await agent.recorded('trouble', 2))[1];
+  await until(() => troubles().length > 1, 'the end of the complaint');
+  const [, over] = troubles();
   assert.equal(over?.['over'], true);
   assert.equal(troubles().length, 2, 'it was told more than once');
   await writtenBy('systemd');
@@ -205,8 +207,21 @@ async function withTheRule(): Promise<void> {
     () => {
       assert.ok(existsSync(RULE), 'the package has no rule');
     },
-    (service) => {
+    async (service) => {
+      const pid = await service.pid();
+      await systemctl('daemon-reload');
+      assert.equal(readCgroup('kubepods.slice', 'memory.low'), String(32 * MIB));
+      const late = await startPod({ name: 'late', class: 'Guaranteed', request: '16Mi', limit: '16Mi' }, 2);
+      service.list(late);
+      await until(
+        () => readCgroup(late.container, 'memory.min') === String(16 * MIB),
+        'limits of a pod after the reload',
+      );
+      await service.settled();
+      assert.equal(await kept(late.container, 'MemoryMin'), String(16 * MIB));
       assert.deepEqual(new Set(writersOf(service)), new Set(['systemd']));
+      assert.deepEqual(service.records('drift'), []);
+      assert.equal(await service.pid(), pid);
     },
   );
 }
@@ -269,7 +284,7 @@ export const WRITER_CASES: readonly KernelCase[] = [
     run: () => onUnits(goesOnWithoutBus),
   },
   {
-    name: "the service's own user sets limits through systemd by the polkit rule of the package",
+    name: "the service's own user sets limits through systemd by the polkit rule of the package, across a daemon-reload",
     run: withTheRule,
   },
   {
