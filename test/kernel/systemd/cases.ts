@@ -1,10 +1,12 @@
 import type { KernelCase } from '../guest/result.ts';
 import { CONTAINERD_CASES } from './cases/containerd.ts';
 import { CRI_CASES } from './cases/cri.ts';
+import { HOST_CONTRACT_CASES } from './cases/host-contracts.ts';
 import { IMAGE_CASES } from './cases/image.ts';
 import { MACHINE_CASES } from './cases/machine.ts';
 import { PACKAGE_CASES } from './cases/package.ts';
 import { RESET_CASES } from './cases/reset.ts';
+import { RUNTIME_CONTRACT_CASES } from './cases/runtime-contracts.ts';
 import { SERVICE_CASES } from './cases/service.ts';
 import { WRITER_CASES } from './cases/writer.ts';
 
@@ -12,6 +14,7 @@ import { WRITER_CASES } from './cases/writer.ts';
 export const SYSTEMD_GROUPS: readonly (readonly KernelCase[])[] = [
   SERVICE_CASES,
   WRITER_CASES,
-  [...CONTAINERD_CASES, ...CRI_CASES, ...IMAGE_CASES],
+  [...CONTAINERD_CASES, ...CRI_CASES, ...IMAGE_CASES, ...RUNTIME_CONTRACT_CASES],
   [...MACHINE_CASES, ...RESET_CASES, ...PACKAGE_CASES],
+  HOST_CONTRACT_CASES,
 ];

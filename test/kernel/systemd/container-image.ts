@@ -17,7 +17,12 @@ const APPLETS = ['awk', 'cat', 'mkfifo', 'sh', 'sleep'];
  * Makes an image of busybox and nothing else, as an archive of the kind that `docker save` writes, which containerd imports
  * (the Docker Image Specification v1.2).
  */
-export async function makeImage(name: string, command: readonly string[], archive: string): Promise<void> {
+export async function makeImage(
+  name: string,
+  command: readonly string[],
+  archive: string,
+  settings: object = {},
+): Promise<void> {
   const folder = mkdtempSync('/tmp/image-');
   try {
     mkdirSync(`${folder}/layer/bin`, { recursive: true });
@@ -29,7 +34,7 @@ export async function makeImage(name: string, command: readonly string[], archiv
     const digest = createHash('sha256')
       .update(readFileSync(`${folder}/layer.tar`))
       .digest('hex');
-    const config = { Entrypoint: command, Env: ['PATH=/bin'] };
+    const config = { Entrypoint: command, Env: ['PATH=/bin'], ...settings };
     const rootfs = { type: 'layers', diff_ids: [`sha256:${digest}`] };
     const image = { architecture: 'amd64', os: 'linux', config, rootfs };
     writeFileSync(`${folder}/config.json`, JSON.stringify(image));

@@ -122,11 +122,15 @@ export async function startContainerd(): Promise<void> {
 }
 
 /** Makes an image and gives it to containerd, where it does not have it yet. */
-export async function hasImage(image: string, command: readonly string[]): Promise<void> {
+export async function hasImage(
+  image: string,
+  command: readonly string[],
+  settings: object = {},
+): Promise<void> {
   const images = await ctr('images', 'list', '--quiet');
   if (images.split('\n').includes(image)) return;
   const archive = '/tmp/image.tar';
-  await makeImage(image, command, archive);
+  await makeImage(image, command, archive, settings);
   await ctr('images', 'import', '--snapshotter', 'native', archive);
   rmSync(archive);
 }

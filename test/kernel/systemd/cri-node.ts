@@ -23,14 +23,16 @@ const NAMESPACES = { namespace_options: { network: 2, pid: 1, ipc: 0 } };
 /** A node whose pods are made through containerd's CRI, and known to nobody but it. */
 export class CriNode extends UnitNode {
   readonly runtime = new CriRuntime();
+  /** The value of --pods. */
+  podsFrom = `cri:${CRI_SOCKET}`;
   readonly #pods: CriPod[] = [];
 
   protected override get podSource(): string {
-    return `cri:${CRI_SOCKET}`;
+    return this.podsFrom;
   }
 
   /** Makes a pod as a kubelet does, with a limit of memory or without; CRI is told no requests. */
-  async make(wish: TestPodOptions, limitMib = 0): Promise<CriPod> {
+  async make(wish: TestPodOptions, limitMib = 0, image = APP_IMAGE): Promise<CriPod> {
     const named = testPod(wish, 'systemd', this.#pods.length + 1);
     const { uid, cgroup } = named;
     const config = {
@@ -55,7 +57,7 @@ export class CriNode extends UnitNode {
         pod_sandbox_id: sandboxId,
         config: {
           metadata: { name: 'app', attempt: 0 },
-          image: { image: APP_IMAGE },
+          image: { image },
           mounts: [{ container_path: '/case', host_path: shared }],
           annotations: { 'io.kubernetes.pod.terminationGracePeriod': String(wish.graceSeconds ?? 30) },
           linux: { resources: { memory_limit_in_bytes: limitMib * MIB }, security_context: NAMESPACES },
