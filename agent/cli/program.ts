@@ -41,6 +41,8 @@ export async function runProgram(argv: readonly string[], io: Io): Promise<ExitS
   try {
     return await dispatch(argv, io, warnings);
   } catch (error) {
+    // People read from the top; scripts and log viewers take the last line for the error.
+    if (io.isErrTerminal !== true) warnings.flush();
     if (error instanceof Failure) {
       printDiagnostic(io, `nodeqos: ${error.message}`);
       return error.status;
@@ -54,6 +56,7 @@ export async function runProgram(argv: readonly string[], io: Io): Promise<ExitS
 
 async function dispatch(argv: readonly string[], io: Io, warnings: LateWarnings): Promise<ExitStatus> {
   const [first = ''] = argv;
+  if (first === 'help') return await dispatch([...argv.slice(1), '--help'], io, warnings);
   if (first === '--version' && argv.length === 1) {
     io.out(`${VERSION}\n`);
     return EXIT.ok;

@@ -89,10 +89,10 @@ async function readNode(
   fetchedSummary?: TextFile,
 ): Promise<LoadedNode> {
   const root = question.location && (await loadRoot(question.location));
-  if (root !== undefined && needs.cgroups === 'required') requireCgroup2(root);
+  if (root !== undefined && needs.cgroups === 'required') requireCgroups(root, question);
   const setup = loadSetup(question, root, (node) => loadConfiguration(question.files, root, context, node));
   if (root !== undefined && needs.cgroups === 'unless-summary' && setup.stats.kind === 'cgroup')
-    requireCgroup2(root);
+    requireCgroups(root, question);
 
   const listed = await listPods(question.pods, setup, needs, context);
   const podSnapshot = listed instanceof Failure ? undefined : listed;
@@ -109,6 +109,19 @@ async function readNode(
     summary,
     warnings: [...setup.machineWarnings, ...warnings, ...setup.driverWarnings],
   };
+}
+
+/** Where no option names a location, this machine may be a laptop that was never meant. */
+function requireCgroups(root: InputRoot, { location }: NodeQuestion): void {
+  try {
+    requireCgroup2(root);
+  } catch (error) {
+    if (!(error instanceof Failure) || root.kind !== 'host' || location?.cgroupRoot !== undefined)
+      throw error;
+    const hint =
+      'for another node, plan, rank, status and explain take --from-cluster NODE, or its files with --offline';
+    throw new Failure(error.status, `${error.message}; ${hint}`);
+  }
 }
 
 /** Returns the Failure of a source that may fail, and throws any other. */

@@ -97,7 +97,7 @@ function withoutScheme(source: string): string {
 export function podsNotKnown(): Failure {
   return new Failure(
     EXIT.usage,
-    'no pod source was found: give --pods FILE (kubectl get pods -o yaml), dir:PATH, kubelet:URL, cri:SOCKET or api',
+    'no pod source was found: give --pods FILE (kubectl get pods -A -o json), dir:PATH, kubelet:URL, cri:SOCKET or api; plan, rank, status and explain also take --from-cluster NODE',
   );
 }
 

@@ -56,9 +56,11 @@ export function readDocuments(input: TextFile): DocumentsReading {
   if (control !== undefined) {
     return { finding: { file: input.file, ...control, path: '' } };
   }
-  const yaml = { file: input.file, text };
+  // A lone carriage return is a line break to the kubelet's parser, but not to ours.
+  const yaml = { file: input.file, text: text.replaceAll(/\r(?!\n)/g, '\n') };
   const reading = readYamlDocuments(yaml);
-  if ('finding' in reading) return { finding: explainSyntaxError(yaml, reading.finding) };
+  if ('finding' in reading)
+    return { finding: explainSyntaxError(yaml, secondJsonDocument(yaml) ?? reading.finding) };
   // A stray line before compact JSON, or before a document marker, is valid YAML: one string.
   const finding = typeof reading.documents[0]?.value === 'string' ? strayLine(yaml) : undefined;
   return finding === undefined ? reading : { finding };
@@ -78,6 +80,13 @@ export function readObjectDocuments({ file, text: raw }: TextFile): DocumentsRea
   const isJson = startsLikeJson(input.text) && !/^ *[^\S \t\r\n]/m.test(input.text);
   const finding = isJson ? undefined : oddSpaceInSyntax(input, 'keys');
   return finding === undefined ? reading : { finding };
+}
+
+function secondJsonDocument({ file, text }: TextFile): Finding | undefined {
+  const [first, second] = jsonMapBounds(text);
+  if (second === undefined || parseJson(text.slice(0, first?.[1])) === undefined) return undefined;
+  const message = 'a second JSON document starts here; save it again with > instead of >>';
+  return { file, ...positionAt(text, second[0]), path: '', message };
 }
 
 function withoutByteOrderMark(text: string): string {
@@ -108,6 +117,7 @@ function readJsonStream(input: TextFile): DocumentsReading | undefined {
   }
   const rest = text.slice(readTo).search(/\S/);
   if (rest === -1) return { documents };
+  // A single document with a missing quote has brackets in the wrong places too.
   if (documents.length === 0) return undefined;
   const message = `document ${documents.length + 1} is not valid JSON; it may be cut off or damaged, so recreate it`;
   const position = text.length > MAX_LENGTH_WITH_POSITIONS ? {} : positionAt(text, readTo + rest);

@@ -14,6 +14,7 @@ const STRAY_LINES: readonly (readonly [RegExp, string])[] = [
     /^(?:Error from server|error: |Unable to connect to the server|The connection to the server)/m,
     'an error of kubectl; fix that and save the output again',
   ],
+  [/^(?:NAMESPACE +)?NAME {2,}[A-Z]/m, "the head of kubectl's table; save the output again with -o json"],
   [/^(?:```|~~~)/m, 'a Markdown code fence; remove it'],
   [
     /^(?:[$%>❯➜] |PS [A-Z/].{0,200}>|\[?[\w.-]{1,64}@[\w.-].{0,200}[$#%]|(?:kubectl|oc) )/m,

@@ -21,11 +21,11 @@ afterAll(() => {
   rmSync(folder, { recursive: true });
 });
 
-/** The first thing that a command says about a socket, and its status. */
+/** The last thing that a command says about a socket, and its status. */
 function asked(socket: string, uid?: number): readonly [number | null, string | undefined] {
   const options = uid === undefined ? {} : { uid, cwd: '/' };
   const { status, stderr } = nodeqos(['qos', '--pods', `cri:${socket}`], options);
-  return [status, stderr.split('\n')[0]];
+  return [status, stderr.trimEnd().split('\n').at(-1)];
 }
 
 describe('a command that is to ask a container runtime', () => {

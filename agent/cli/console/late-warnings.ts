@@ -30,6 +30,7 @@ export class LateWarnings {
       if (isOnTerminal(io)) printDiagnostic(io, `warning: ${message}`);
       else io.warn(message);
     }
+    this.#messages.clear();
   }
 }
 

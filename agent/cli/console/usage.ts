@@ -69,9 +69,10 @@ export function usageMessage(message: string, { argv, commands, selected }: Reje
   if (sentence.endsWith(' --help')) return sentence;
   if (selected === undefined) {
     const [, word] = /^Unknown commands?: ([^,]*)/.exec(sentence) ?? [];
+    const anyOption = Object.fromEntries(commands.flatMap(({ options }) => Object.entries(options)));
     const problem =
       word === undefined
-        ? 'a command is missing'
+        ? (unknownOptions(argv, { options: anyOption }) ?? 'a command is missing')
         : `unknown command ${word}${suggestion(word, commands.map(commandName))}`;
     return `${problem}; see nodeqos --help`;
   }

@@ -47,7 +47,7 @@ export async function runPlan(args: PlanArguments, io: Io): Promise<ExitStatus> 
   const hasWrites = plan.summary.write > 0;
   if (args.check && args.output === 'table' && !hasWrites) io.out(nothingToWrite(plan));
   else printPlan(io, args.output, plan, mount);
-  const notes = featureNotes(plan, isOffInKubelet);
+  const notes = [...featureNotes(plan, isOffInKubelet), ...wrongMachineNotes(plan)];
   if (args.output === 'table' && notes.length > 0) printText(io, `\n${notes.join('\n')}\n`);
   return args.check && hasWrites ? EXIT.no : EXIT.ok;
 }
@@ -75,6 +75,12 @@ function featureNotes({ policy }: MemoryQosPlan, isOffInKubelet: boolean): reado
     `${second === undefined ? first.part : 'Memory QoS'} is off in this configuration. To see what it would do, add:`,
     `  ${off.map(({ option }) => option).join(' ')}`,
   ];
+}
+
+function wrongMachineNotes({ warnings }: MemoryQosPlan): readonly string[] {
+  const note =
+    'No pod has a cgroup here. To plan for another node, add --offline or use --from-cluster NODE.';
+  return warnings.some(({ code }) => code === 'kubepods-not-found') ? [note] : [];
 }
 
 function printPlan(io: Io, format: OutputFormat | 'diff' | 'sh', plan: MemoryQosPlan, mount: string): void {

@@ -65,7 +65,7 @@ describe('the help', () => {
     const { stdout: overview } = await run('--help');
     for (const command of await allCommands()) {
       expect(overview).toContain(`\n  ${command.signature}  `);
-      const { stdout } = await run(commandName(command), '--help');
+      const { stdout } = await run('help', commandName(command));
       const lines = stdout.replaceAll('\\\n', '').match(/(?<=^ {2}nodeqos )[^|>\n]+/gm) ?? [];
       expect(lines, command.signature).not.toEqual([]);
       for (const line of lines) {
@@ -87,6 +87,11 @@ describe('plan', () => {
     );
     expect(stdout).not.toMatch(/-> (0|max)\b/);
     expect((await run('plan', ...OFFLINE, ...given, ...advice)).stdout).not.toContain('is off');
+  });
+
+  it('points to --offline on a machine without pods', async () => {
+    inputs.write('sys/fs/cgroup/cgroup.controllers', 'memory\n');
+    expect((await run('plan', '--root', inputs.folder, ...FILES)).stdout).toContain('add --offline');
   });
 
   it('says that an older kubelet does not use the factor in its /configz', async () => {

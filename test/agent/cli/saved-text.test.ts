@@ -34,6 +34,7 @@ describe('pods are read from', () => {
   it.each<[string, string | Buffer]>([
     ['UTF-16LE', utf16(list(pod('a'), pod('b')))],
     ['UTF-16BE of several chunks', utf16(list(pod('a', '😀'.repeat(50_000)), pod('b'))).swap16()],
+    ['YAML with carriage returns alone', `${YAML}---\n${pod('b')}`.replaceAll('\n', '\r')],
     ['two Lists', `${list(pod('a'))}\r\n${list(pod('b'))}\r\n`],
     ['documents without a separator', pod('a') + pod('b')],
     ['two concatenated UTF-16 files', Buffer.concat([utf16(pod('a')), utf16(pod('b'))])],
@@ -62,6 +63,7 @@ describe('an error names', () => {
       `$ kubectl --token hunter2 get po\n${YAML}`,
       '"$ kubectl --token…" is a shell prompt',
     ],
+    ['a table', 'NAME   READY\na      1/1\n', 'save the output again with -o json'],
     ['a title', `My pods\n\n${YAML}`, 'f:1:1: the line "My pods" is not part of the document'],
     [
       'a no-break space after a colon',
@@ -89,6 +91,16 @@ describe('an error names', () => {
     ['the place in a later document', `${pod('a')}\n\n{"kind": 5}`, 'f:3:2: kind: '],
   ])('%s', async (_what, content, message) => {
     expect(await read(content)).toContain(message);
+  });
+
+  it('a summary that was saved twice', async () => {
+    const { stderr } = await run(
+      'status',
+      '--offline',
+      '--stats',
+      `summary:${saved('{"node":{}}\n'.repeat(2))}`,
+    );
+    expect(stderr).toContain('f:2:1: a second JSON document starts here');
   });
 
   it('kubectl for an oversized pod list, but not for a configuration', async () => {

@@ -4,6 +4,12 @@ import { run } from '../../../fakes/program/fake-nodes.ts';
 describe('a command line that is invalid', () => {
   it.each<[string, string[], string]>([
     ['no command', [], 'a command is missing; see nodeqos --help'],
+    ['options alone', ['--offline'], 'a command is missing; see nodeqos --help'],
+    [
+      'a misspelt --version',
+      ['--verison'],
+      'unknown option --verison (did you mean --version?); see nodeqos --help',
+    ],
     ['an unknown command', ['xyzzy'], 'unknown command xyzzy; see nodeqos --help'],
     [
       'a misspelt command',
