@@ -4,6 +4,8 @@ export interface BenchCluster {
   readonly pending: { readonly namespace: string; readonly name: string };
 }
 
+const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution';
+const HOSTNAME = 'kubernetes.io/hostname';
 const PODS_PER_NODE = 30;
 const PRIORITIES = [0, 100, 1000, 5000];
 
@@ -14,10 +16,13 @@ export function benchGroup(nodes: number): BenchCluster {
   return { text: textOf(items), pending: { namespace: 'default', name: 'training' } };
 }
 
-/** Nodes with thirty pods each, all full, a budget for every tenth application, and one pod that fits nowhere. */
+/**
+ * Nodes with thirty pods each, all full, a budget for every tenth application, and one pod that fits nowhere. Every pod has
+ * anti-affinity and a spread constraint.
+ */
 export function benchCluster(nodes: number): BenchCluster {
   const items = [...busyNodes(nodes), ...PRIORITIES.map(priorityClass), pending()];
-  return { text: textOf(items), pending: { namespace: 'default', name: 'pending' } };
+  return { text: textOf(items), pending: { namespace: 'team-0', name: 'pending' } };
 }
 
 function busyNodes(nodes: number): readonly object[] {
@@ -94,6 +99,7 @@ function pod(index: number, nodes: number): object {
     },
     spec: {
       containers: [container('main', index), container('proxy', index)],
+      ...constraints(`application-${application}`),
       dnsPolicy: 'ClusterFirst',
       enableServiceLinks: true,
       nodeName: nodeName(index % nodes),
@@ -141,6 +147,16 @@ function pod(index: number, nodes: number): object {
   };
 }
 
+function constraints(app: string): object {
+  const labelSelector = { matchLabels: { app } };
+  return {
+    affinity: { podAntiAffinity: { [REQUIRED]: [{ labelSelector, topologyKey: HOSTNAME }] } },
+    topologySpreadConstraints: [
+      { maxSkew: 1, topologyKey: 'zone', whenUnsatisfiable: 'DoNotSchedule', labelSelector },
+    ],
+  };
+}
+
 function resourcesOf(name: string, index: number): { readonly requests: object; readonly limits: object } {
   const memory = name === 'main' ? 1024 + (index % 5) * 128 : 128;
   return {
@@ -182,8 +198,24 @@ function priorityClass(value: number): object {
   };
 }
 
+/** One more replica of the first application, with an affinity that every pod of the cluster matches. */
 function pending(): object {
-  return waiting('pending', { priority: 4000 });
+  const labels = { app: 'application-0', tier: 'back' };
+  const labelSelector = { matchLabels: { tier: 'back' } };
+  const spec = {
+    priority: 4000,
+    affinity: {
+      podAffinity: { [REQUIRED]: [{ labelSelector, namespaceSelector: {}, topologyKey: 'zone' }] },
+      podAntiAffinity: { [REQUIRED]: [{ labelSelector: { matchLabels: labels }, topologyKey: HOSTNAME }] },
+    },
+    topologySpreadConstraints: ['zone', HOSTNAME].map((topologyKey) => ({
+      maxSkew: 40,
+      topologyKey,
+      whenUnsatisfiable: 'DoNotSchedule',
+      labelSelector,
+    })),
+  };
+  return { ...waiting('pending', spec), metadata: { name: 'pending', namespace: 'team-0', labels } };
 }
 
 function member(index: number): object {

@@ -136,7 +136,7 @@ export class SnapshotCollector {
         'it is there twice; a snapshot of one moment holds each object once',
       );
     }
-    this.#names.set(place, names.add(object.name));
+    if (names.add(object.name).size === 1) this.#names.set(place, names);
     return object;
   }
 }

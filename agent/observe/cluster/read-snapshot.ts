@@ -159,13 +159,23 @@ function unknownNodes({ nodes, pods }: SnapshotCollector): readonly Warning[] {
 
 /** Warns of amounts beyond int64, which are capped as the API does (Quantity: cap at max size). */
 function saturatedAmounts(nodes: readonly ClusterNode[], pods: readonly Pod[]): readonly Warning[] {
+  // Replicas share their maps of amounts, so each is checked once.
+  const checked = new Set<Resources>();
+  const isSaturated = (resources: Resources): boolean => {
+    if (!checked.has(resources) && beyondInt64([resources]).length === 0) checked.add(resources);
+    return !checked.has(resources);
+  };
+  const mayBeSaturated = ({ podLevel, overhead, containers }: Pod): boolean =>
+    podLevel !== undefined ||
+    isSaturated(overhead) ||
+    containers.some(({ requests, limits }) => isSaturated(requests) || isSaturated(limits));
   const found = [
     ...nodes.flatMap(({ name, allocatable = NOTHING }) =>
       beyondInt64([allocatable]).map((resource) => `${resource} of node ${name}`),
     ),
-    ...pods.flatMap((pod) =>
-      beyondInt64(amountsOf(pod)).map((resource) => `${resource} of pod ${podName(pod)}`),
-    ),
+    ...pods
+      .filter(mayBeSaturated)
+      .flatMap((pod) => beyondInt64(amountsOf(pod)).map((resource) => `${resource} of pod ${podName(pod)}`)),
   ];
   if (found.length === 0) return [];
   const message = `amounts beyond 64 bits are capped: ${truncatedList(found)}`;

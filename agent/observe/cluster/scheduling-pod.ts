@@ -38,20 +38,23 @@ export class SchedulingPodReader {
     const status = fields.map('status');
     const startedAt = readTime(status, 'startTime');
     // Not a copy: the pod is this reader's own, and there may be many thousands.
-    return Object.assign(
-      pod,
-      { nodeSelector: spec.texts('nodeSelector'), isPreemptedByScheduler: isPreemptedByScheduler(status) },
-      startedAt === undefined ? undefined : { startedAt },
-      readPreemptionPolicy(spec),
-      this.#affinitiesOf(spec, pod.labels),
-      readRareFields(pod, spec, status),
-      pod.nodeName === undefined ? readPendingFields(fields, pod.labels) : undefined,
-    ) as SchedulingPod;
+    const read: Pod & SchedulingFields = pod;
+    // Common fields are set by name: adding many under computed keys turns an object into a hash table, twice the size.
+    read.nodeSelector = spec.texts('nodeSelector');
+    read.isPreemptedByScheduler = isPreemptedByScheduler(status);
+    if (startedAt !== undefined) read.startedAt = startedAt;
+    const { preemptionPolicy } = readPreemptionPolicy(spec);
+    if (preemptionPolicy !== undefined) read.preemptionPolicy = preemptionPolicy;
+    const { podAffinity, requiredNodeTerms } = this.#affinitiesOf(spec, pod.labels);
+    if (podAffinity !== undefined) read.podAffinity = podAffinity;
+    if (requiredNodeTerms !== undefined) read.requiredNodeTerms = requiredNodeTerms;
+    if (pod.nodeName === undefined) Object.assign(read, readPendingFields(fields, pod.labels));
+    return Object.assign(read, readRareFields(pod, spec, status)) as SchedulingPod;
   }
 
-  #affinitiesOf(spec: Fields, labels: Labels): Affinities | undefined {
+  #affinitiesOf(spec: Fields, labels: Labels): Affinities {
     const value = spec.plain('affinity');
-    if (value === undefined) return undefined;
+    if (value === undefined) return {};
     const text = compactText(value);
     const key = text.includes('matchLabelKeys"') ? text + JSON.stringify([...labels]) : text;
     const known = this.#affinities.get(key);

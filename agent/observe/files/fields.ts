@@ -34,22 +34,35 @@ const NOTHING: ReadonlyMap<string, never> = new Map<string, never>();
 
 /** Interns the resource maps of one input: the pods of a cluster have few distinct requests. */
 export class SharedAmounts {
-  readonly #known = new Map<string, ReadonlyMap<string, Quantity>>();
+  readonly #root: AmountsTrie = {};
 
   /** Returns the cached map for the same strings, else calls `read`. */
   of(record: PlainRecord, read: () => ReadonlyMap<string, Quantity>): ReadonlyMap<string, Quantity> {
-    let text = '';
+    let trie = this.#root;
     for (const name of Object.keys(record)) {
       const value = record[name];
       if (typeof value !== 'string') return read();
-      text += `${name.length} ${value.length} ${name}${value}`;
+      trie = branch(branch(trie, name), value);
     }
-    const known = this.#known.get(text);
-    if (known !== undefined) return known;
-    const amounts = read();
-    this.#known.set(text, amounts);
-    return amounts;
+    trie.amounts ??= read();
+    return trie.amounts;
   }
+}
+
+/** Keyed by names and values in turn, which is cheaper than building one key from them. */
+interface AmountsTrie {
+  amounts?: ReadonlyMap<string, Quantity>;
+  next?: Map<string, AmountsTrie>;
+}
+
+function branch(trie: AmountsTrie, key: string): AmountsTrie {
+  trie.next ??= new Map();
+  let below = trie.next.get(key);
+  if (below === undefined) {
+    below = {};
+    trie.next.set(key, below);
+  }
+  return below;
 }
 
 /**
@@ -162,7 +175,10 @@ export class Fields {
   texts(key: string): ReadonlyMap<string, string> {
     const below = this.map(key);
     const names = below.keys();
-    return names.length === 0 ? NOTHING : new Map(names.map((name) => [name, below.text(name) ?? '']));
+    if (names.length === 0) return NOTHING;
+    const texts = new Map<string, string>();
+    for (const name of names) texts.set(name, below.text(name) ?? '');
+    return texts;
   }
 
   /**
@@ -171,13 +187,14 @@ export class Fields {
    */
   quantities(key: string): ReadonlyMap<string, Quantity> {
     const below = this.map(key);
-    const names = below.keys();
-    if (names.length === 0) return NOTHING;
-    const read = (): ReadonlyMap<string, Quantity> =>
-      new Map(names.map((name) => [name, below.quantity(name) ?? ZERO]));
-    return this.#amounts === undefined || below.#record === undefined
-      ? read()
-      : this.#amounts.of(below.#record, read);
+    if (below.#record === undefined) return NOTHING;
+    const read = (): ReadonlyMap<string, Quantity> => {
+      const names = below.keys();
+      return names.length === 0
+        ? NOTHING
+        : new Map(names.map((name) => [name, below.quantity(name) ?? ZERO]));
+    };
+    return this.#amounts === undefined ? read() : this.#amounts.of(below.#record, read);
   }
 
   /** A quantity that is not negative, or undefined if it is absent or null. */
@@ -200,7 +217,7 @@ export class Fields {
   }
 
   keys(): readonly string[] {
-    return Object.keys(this.#record ?? {});
+    return this.#record === undefined ? [] : Object.keys(this.#record);
   }
 
   #present(key: string): PlainValue | undefined {

@@ -16,15 +16,25 @@ export function readContainers(spec: Fields, status: Fields): readonly Container
   const init = statusesByName(status.maps('initContainerStatuses'));
   const regular = statusesByName(status.maps('containerStatuses'));
   const ephemeral = statusesByName(status.maps('ephemeralContainerStatuses'));
-  return [
-    ...spec.maps('initContainers').map((container) => containerOf(container, initType(container), init)),
-    ...spec.maps('containers').map((container) => containerOf(container, 'regular', regular)),
-    ...spec.maps('ephemeralContainers').map((container) => containerOf(container, 'ephemeral', ephemeral)),
-  ];
+  // Unlike a spread, concat allocates no spare capacity.
+  return spec
+    .maps('initContainers')
+    .map((container) => containerOf(container, initType(container), init))
+    .concat(
+      spec.maps('containers').map((container) => containerOf(container, 'regular', regular)),
+      spec.maps('ephemeralContainers').map((container) => containerOf(container, 'ephemeral', ephemeral)),
+    );
 }
 
 /** What a status says of a container. */
-type ContainerStatus = Pick<Container, 'containerId' | 'terminated'> & StatusRequests;
+interface ContainerStatus {
+  readonly containerId: ContainerId | undefined;
+  readonly terminated: boolean;
+  readonly requests: StatusRequests;
+}
+
+/** Objects are filled in rather than spread together, which would dominate the cost of reading a large cluster. */
+type Unfinished<T> = { -readonly [key in keyof T]: T[key] };
 
 function initType(container: Fields): ContainerType {
   return container.text('restartPolicy') === 'Always' ? 'sidecar' : 'init';
@@ -40,18 +50,32 @@ function containerOf(
   const requests = resources.quantities('requests');
   const limits = resources.quantities('limits');
   const stated = type === 'ephemeral' ? NO_RESOURCES : { requests, limits };
-  return { name, type, ...stated, ...(statuses.get(name) ?? { terminated: false }) };
+  const status = statuses.get(name);
+  const read: Unfinished<Container> = {
+    name,
+    type,
+    requests: stated.requests,
+    limits: stated.limits,
+    terminated: status?.terminated ?? false,
+  };
+  if (status?.containerId !== undefined) read.containerId = status.containerId;
+  return Object.assign(read, status?.requests);
 }
 
+const NO_STATUSES: ReadonlyMap<string, ContainerStatus> = new Map();
+
 function statusesByName(statuses: readonly Fields[]): ReadonlyMap<string, ContainerStatus> {
-  return new Map(statuses.map((status) => [status.text('name') ?? '', statusOf(status)]));
+  if (statuses.length === 0) return NO_STATUSES;
+  const byName = new Map<string, ContainerStatus>();
+  for (const status of statuses) byName.set(status.text('name') ?? '', statusOf(status));
+  return byName;
 }
 
 function statusOf(status: Fields): ContainerStatus {
   const containerId = containerIdOf(status.text('containerID') ?? '');
   const terminated = status.map('state').has('terminated');
   const requests = readStatusRequests(status);
-  return containerId === undefined ? { terminated, ...requests } : { containerId, terminated, ...requests };
+  return { containerId, terminated, requests };
 }
 
 /** `runtime://id` of a status; undefined if it names none or the ID could not be part of a file name. */
@@ -73,15 +97,12 @@ export function readStatusRequests(status: Fields): StatusRequests {
   const resources = status.map('resources');
   const actualRequests = resources.quantities('requests');
   const actualLimits = resources.quantities('limits');
-  if (allocatedRequests.size + actualRequests.size + actualLimits.size === 0) return NO_STATUS_REQUESTS;
-  return {
-    ...(allocatedRequests.size === 0 ? {} : { allocatedRequests }),
-    ...(actualRequests.size === 0 ? {} : { actualRequests }),
-    ...(actualLimits.size === 0 ? {} : { actualLimits }),
-  };
+  const read: Unfinished<StatusRequests> = {};
+  if (allocatedRequests.size > 0) read.allocatedRequests = allocatedRequests;
+  if (actualRequests.size > 0) read.actualRequests = actualRequests;
+  if (actualLimits.size > 0) read.actualLimits = actualLimits;
+  return read;
 }
-
-const NO_STATUS_REQUESTS: StatusRequests = {};
 
 /** Why the kubelet has not granted a resize: Infeasible or Deferred; undefined if none is pending. */
 export function pendingResizeReason(status: Fields): string | undefined {
@@ -105,12 +126,14 @@ export function readHostPorts(spec: Fields): readonly HostPort[] {
 }
 
 function portsOf(container: Fields, isOnHostNetwork: boolean): readonly HostPort[] {
-  return container.maps('ports').flatMap((port) => {
+  const ports: HostPort[] = [];
+  for (const port of container.maps('ports')) {
     const containerPort = numberOf(port, 'containerPort', 1);
     const stated = numberOf(port, 'hostPort', 0) ?? 0;
     const taken = stated === 0 && isOnHostNetwork ? (containerPort ?? 0) : stated;
-    return taken === 0 ? [] : [hostPort(port, taken)];
-  });
+    if (taken !== 0) ports.push(hostPort(port, taken));
+  }
+  return ports;
 }
 
 /** A host port of 0 is none; a container's own port cannot be 0. */

@@ -38,10 +38,13 @@ function podOf(pod: Fields): Pod {
   const hostPorts = readHostPorts(spec);
   const statusRequests = readStatusRequests(status);
   const resize = pendingResizeReason(status);
+  const name = nameOf(metadata);
+  const { uid, cgroupUid, isStatic, isMirror } = identityOf(metadata);
   const read: Unfinished<Pod> = {
     namespace: metadata.text('namespace') ?? 'default',
-    name: nameOf(metadata),
-    ...identityOf(metadata),
+    name,
+    isStatic,
+    isMirror,
     terminating: metadata.has('deletionTimestamp'),
     hostNetwork: spec.flag('hostNetwork') === true,
     containers: readContainers(spec, status),
@@ -50,6 +53,8 @@ function podOf(pod: Fields): Pod {
     volumes: spec.maps('volumes').map(volumeOf),
     labels: metadata.texts('labels'),
   };
+  add(read, 'uid', uid);
+  add(read, 'cgroupUid', cgroupUid);
   add(read, 'nodeName', spec.text('nodeName'));
   add(read, 'phase', status.text('phase'));
   add(read, 'startTime', status.text('startTime'));
@@ -89,15 +94,17 @@ function nameOf(metadata: Fields): string {
 }
 
 /** The UIDs, and whether the pod is a static or a mirror one: facts that the kubelet keeps in annotations. */
-function identityOf(metadata: Fields): Pick<Pod, 'uid' | 'cgroupUid' | 'isStatic' | 'isMirror'> {
+function identityOf(
+  metadata: Fields,
+): Pick<Pod, 'isStatic' | 'isMirror'> & Record<'uid' | 'cgroupUid', string | undefined> {
   const annotations = metadata.map('annotations');
   const uid = uidOf(metadata, 'uid');
   const source = 'kubernetes.io/config.source';
   const isMirror = annotations.has('kubernetes.io/config.mirror');
   const hash = isMirror ? uidOf(annotations, 'kubernetes.io/config.hash') : undefined;
   return {
-    ...present('uid', uid),
-    ...present('cgroupUid', hash ?? uid),
+    uid,
+    cgroupUid: hash ?? uid,
     isStatic: annotations.has(source) && annotations.text(source) !== 'api',
     isMirror,
   };
@@ -118,6 +125,7 @@ function qosClassOf(text: string | undefined): QosClass | undefined {
 
 /** Pod-level resources; absent if no supported resource is set (kubelet 1.36 and later). */
 function podLevelOf(spec: Fields): ResourceRequirements | undefined {
+  if (!spec.has('resources')) return undefined;
   const resources = spec.map('resources');
   const requests = podLevelOnly(resources, 'requests');
   const limits = podLevelOnly(resources, 'limits');
@@ -130,13 +138,14 @@ function podLevelOnly(resources: Fields, key: 'requests' | 'limits'): ResourceRe
 
 /** Reads a toleration of a pod or of a device request. Throws FieldFault. */
 export function readToleration(toleration: Fields): Toleration {
-  return {
-    key: toleration.text('key') ?? '',
-    operator: toleration.text('operator') ?? 'Equal',
-    value: toleration.text('value') ?? '',
-    effect: toleration.text('effect') ?? '',
-    ...present('tolerationSeconds', toleration.integer('tolerationSeconds', 64)),
-  };
+  const key = toleration.text('key') ?? '';
+  const operator = toleration.text('operator') ?? 'Equal';
+  const value = toleration.text('value') ?? '';
+  const effect = toleration.text('effect') ?? '';
+  const tolerationSeconds = toleration.integer('tolerationSeconds', 64);
+  return tolerationSeconds === undefined
+    ? { key, operator, value, effect }
+    : { key, operator, value, effect, tolerationSeconds };
 }
 
 function volumeOf(volume: Fields): PodVolume {

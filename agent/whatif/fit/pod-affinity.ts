@@ -1,5 +1,6 @@
 import type { ClusterNode, SchedulingPod } from '../../model/cluster.ts';
 import {
+  isEmptySelector,
   type LabelSelector,
   type Labels,
   NAMESPACE_NAME_LABEL,
@@ -37,7 +38,8 @@ export function termMatcher({ snapshot }: Cluster, onMissing: () => void): TermM
     }
     return (
       matchesLabelSelector(selector, labels) &&
-      (namespaces.includes(namespace) ||
+      (isEmptySelector(namespaceSelector) ||
+        namespaces.includes(namespace) ||
         matchesLabelSelector(namespaceSelector, labelsOf(namespace, namespaceSelector)))
     );
   };
