@@ -8,6 +8,7 @@ import { isCordonTaint } from '../decide/taints/taint.ts';
 import type { HostFacts } from '../model/host.ts';
 import type { NodeFilesystems, NodeObject, Taint } from '../model/node.ts';
 import type { Pod, Resources } from '../model/pod.ts';
+import type { KubeletStartup } from '../observe/captured/kubelet-startup.ts';
 import {
   type CapturedInput,
   type CapturedInputs,
@@ -19,6 +20,7 @@ import { cgroupMountPoint } from '../observe/node/machine.ts';
 import { FAKE_MARKER, type NodeRoot } from '../observe/node/root.ts';
 import { podListText } from '../report/trace/pod-document.ts';
 import { CapturedFiles, captureCgroups } from './captured-files.ts';
+import { capturedStartup, withoutWrapper } from './kubelet-inputs.ts';
 import { redactedConfiguration } from './redacted-configuration.ts';
 import { type FieldRules, KUBELET_RULES, NODEQOS_RULES } from './secret-fields.ts';
 
@@ -37,7 +39,7 @@ export interface CaptureSource {
   readonly pageSizeBytes: number;
   readonly filesystems: NodeFilesystems;
   readonly host: HostFacts | undefined;
-  readonly kubelet: CapturedConfiguration;
+  readonly kubelet: CapturedConfiguration & KubeletStartup;
   readonly nodeqos: CapturedConfiguration;
   readonly pods?: {
     readonly name: string;
@@ -103,7 +105,9 @@ function cgroupLines(mounts: string): string {
 
 function addInputs(captured: CapturedFiles, source: CaptureSource): Parsed<CapturedInputs> {
   const { pods, node, statsSummary } = source;
-  const kubelet = addConfiguration(captured, source.kubelet, 'var/lib/kubelet/config.yaml', KUBELET_RULES);
+  const { main, dropIns } = source.kubelet;
+  const unwrapped = { ...present('main', main && withoutWrapper(main)), dropIns };
+  const kubelet = addConfiguration(captured, unwrapped, 'var/lib/kubelet/config.yaml', KUBELET_RULES);
   if (!kubelet.ok) {
     return kubelet;
   }
@@ -118,6 +122,7 @@ function addInputs(captured: CapturedFiles, source: CaptureSource): Parsed<Captu
   return parsed({
     ...present('kubeletConfig', kubelet.value.main),
     kubeletDropIns: kubelet.value.dropIns,
+    ...present('kubeletStartup', capturedStartup(source.kubelet)),
     ...present('nodeqosConfig', nodeqos.value.main),
     nodeqosDropIns: nodeqos.value.dropIns,
     ...present('pods', pods && put('nodeqos-capture/pods.json', pods.name, podListText(pods.pods))),

@@ -12,21 +12,36 @@ import { type Io, interruptibly } from '../io.ts';
 import { visible } from '../text/visible.ts';
 import { defineCommand } from './console/command.ts';
 import { drawTable, type OutputFormat, printDocument, thresholdAmountText } from './console/print.ts';
-import { CONFIGURATION_OPTIONS, OUTPUT_OPTIONS, ROOT_OPTIONS } from './options.ts';
+import {
+  CONFIGURATION_OPTIONS,
+  MACHINE_OPTIONS,
+  OUTPUT_OPTIONS,
+  POD_OPTIONS,
+  ROOT_OPTIONS,
+} from './options.ts';
 import { type NodeArguments, onNodeQuestion } from './question.ts';
 
 interface CheckArguments extends NodeArguments {
+  readonly file: string | undefined;
   readonly output: OutputFormat;
   readonly watch: boolean;
 }
 
 export const checkCommand = defineCommand({
-  signature: 'check',
+  signature: 'check [file]',
   summary: 'Validate the configurations and show the effective settings',
-  positionals: {},
+  positionals: {
+    file: {
+      type: 'string',
+      describe:
+        "A kubelet configuration, a directory of its drop-ins, or a nodeqos.yaml [default: this node's]",
+    },
+  },
   options: {
     ...ROOT_OPTIONS,
     ...CONFIGURATION_OPTIONS,
+    node: { ...MACHINE_OPTIONS.node, describe: 'A v1 Node, for its kubelet version' },
+    'node-name': POD_OPTIONS['node-name'],
     ...OUTPUT_OPTIONS,
     watch: {
       type: 'boolean',
@@ -63,7 +78,7 @@ async function checkOnce(
   args: CheckArguments,
   io: Io,
 ): Promise<{ readonly status: ExitStatus; readonly paths: readonly string[] }> {
-  const { report, paths } = await checkConfiguration(onNodeQuestion(args), io);
+  const { report, paths } = await checkConfiguration({ ...onNodeQuestion(args), path: args.file }, io);
   printDocument(io, args.output, report, () => configReportText(report));
   return { status: report.valid ? EXIT.ok : EXIT.no, paths };
 }
@@ -84,12 +99,26 @@ async function checkAgain(args: CheckArguments, io: Io): Promise<ExitStatus> {
 /** The findings, then the effective settings. */
 export function configReportText(report: ConfigReport): string {
   const findings = [
+    ...[...(report.notes ?? []), ...versionNotes(report)].map((note) => `note: ${visible(note)}\n`),
     ...report.errors.map((finding) => `error: ${visible(formatFinding(finding))}\n`),
     ...report.warnings.map((finding) => `warning: ${visible(formatFinding(finding))}\n`),
   ];
   const verdict = report.valid ? 'The configuration is valid.\n' : 'The configuration is not valid.\n';
-  const meaning = report.effective === undefined ? '' : `\n${effectiveText(report.effective)}`;
+  const { effective, kubeletVersion } = report;
+  const shown = effective && {
+    ...effective,
+    memoryQosGate: kubeletVersion?.memoryQosGate ?? effective.memoryQosGate,
+  };
+  const meaning = shown === undefined ? '' : `\n${effectiveText(shown)}`;
   return `${findings.join('')}${findings.length === 0 ? '' : '\n'}${verdict}${meaning}${headroomLines(report)}`;
+}
+
+const VERSION_SOURCES = { option: '--kubelet-version', node: 'the Node', process: 'the running kubelet' };
+
+function versionNotes({ kubeletVersion: version }: ConfigReport): readonly string[] {
+  return version === undefined
+    ? []
+    : [`checked as kubelet ${version.rules} (from ${VERSION_SOURCES[version.source]})`];
 }
 
 function headroomLines({ memoryRoom: headroom }: ConfigReport): string {

@@ -1,18 +1,16 @@
 import { type Finding, formatFinding } from '../../config/finding.ts';
-import { readKubeletConfiguration } from '../../config/kubelet/read.ts';
 import { type KubeletSettings } from '../../config/kubelet/settings.ts';
 import { readNodeQosConfiguration } from '../../config/nodeqos/read.ts';
 import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
 import { EXIT, Failure } from '../exit.ts';
 import type { NodeObject } from '../model/node.ts';
 import {
-  type ConfigurationFileOptions,
   type ConfigurationTexts,
-  readKubeletFiles,
+  type KubeletFilePaths,
   readNodeQosFiles,
 } from '../observe/files/configuration-files.ts';
 import { present } from '../observe/files/present.ts';
-import { kubeletVersionOf } from './kubelet-version.ts';
+import { type KubeletInputs, kubeletInputs, readKubeletInputs } from './kubelet-configuration.ts';
 import { type ConfigurationFiles, type LoadContext, type OnNodeQuestion } from './question.ts';
 import { type InputRoot } from './root.ts';
 
@@ -22,7 +20,7 @@ export interface Configuration {
   /** Display names of the main files; absent if the default file does not exist. */
   readonly files: { readonly kubelet?: string; readonly nodeqos?: string };
   /** The texts that the settings were parsed from. */
-  readonly texts: { readonly kubelet: ConfigurationTexts; readonly nodeqos: ConfigurationTexts };
+  readonly texts: { readonly kubelet: KubeletInputs; readonly nodeqos: ConfigurationTexts };
 }
 
 /**
@@ -39,12 +37,15 @@ export function loadConfiguration(
   const nodeqosReading = readNodeQosConfiguration(nodeqosTexts.main, nodeqosTexts.dropIns);
   const nodeqos = validSettings(nodeqosReading.settings, nodeqosReading.errors);
 
-  const kubeletTexts = kubeletConfigurationTexts(files, root, nodeqos);
-  const kubeletReading = readKubeletConfiguration(kubeletTexts.main, kubeletTexts.dropIns, {
-    version: kubeletVersionOf(files, node),
-  });
+  const kubeletTexts = kubeletInputs(files, root, nodeqos, node);
+  const kubeletReading = readKubeletInputs(kubeletTexts, 'lenient');
   const kubelet = validSettings(kubeletReading.settings, kubeletReading.errors);
 
+  // A fetched /configz has been announced with its request.
+  const announced = files.kubeletText && `${files.kubeletText.file}: `;
+  for (const note of kubeletReading.notes ?? []) {
+    if (announced === undefined || !note.startsWith(announced)) context.warn(note);
+  }
   for (const finding of [...nodeqosReading.warnings, ...kubeletReading.warnings])
     context.warn(formatFinding(finding));
   warnWithoutKubelet(kubeletTexts, context);
@@ -67,8 +68,8 @@ function validSettings<T>(settings: T | undefined, errors: readonly Finding[]): 
 }
 
 /** Warns if no kubelet configuration was found. */
-export function warnWithoutKubelet({ main, dropIns }: ConfigurationTexts, context: LoadContext): void {
-  if (main === undefined && dropIns.length === 0) {
+export function warnWithoutKubelet({ main, dropIns, flags }: KubeletInputs, context: LoadContext): void {
+  if (main === undefined && dropIns.length === 0 && (flags === undefined || flags.config !== undefined)) {
     context.warn(
       "no KubeletConfiguration was found, so the kubelet's defaults are used; give --kubelet-config FILE",
     );
@@ -78,13 +79,13 @@ export function warnWithoutKubelet({ main, dropIns }: ConfigurationTexts, contex
 /** The paths on this machine to watch for a change of either configuration, whether they exist or not. */
 export function configurationPaths(
   { location, files }: OnNodeQuestion,
-  nodeqos: NodeQosSettings,
+  { file, dropInDir }: KubeletFilePaths,
 ): readonly string[] {
   const inRoot = (path: string): string => `${location.root.replace(/\/+$/, '')}${path}`;
-  const { file, dropInDir } = nodeqos.kubeletConfiguration;
   const own = files.nodeqos ?? inRoot('/etc/nodeqos/nodeqos.yaml');
   const dropIns = files.kubeletDropIns ?? (dropInDir === undefined ? undefined : inRoot(dropInDir));
-  return [own, `${own}.d`, files.kubelet ?? inRoot(file), ...(dropIns === undefined ? [] : [dropIns])];
+  const main = files.kubelet ?? files.kubeletText?.file ?? (file === undefined ? undefined : inRoot(file));
+  return [own, `${own}.d`, main, dropIns].filter((path) => path !== undefined);
 }
 
 /** The texts of nodeqos.yaml: the named file, else the captured one, else the root's own. */
@@ -93,30 +94,7 @@ export function nodeqosConfigurationTexts(
   root: InputRoot | undefined,
 ): ConfigurationTexts {
   const captured = files.nodeqos === undefined ? root?.captured : undefined;
-  if (captured === undefined) return readNodeQosFiles(fileOptions(files, root));
+  if (captured === undefined)
+    return readNodeQosFiles({ ...present('root', root?.files), ...present('config', files.nodeqos) });
   return { ...present('main', captured.nodeqosMain), dropIns: captured.nodeqosDropIns };
-}
-
-/** The texts of the KubeletConfiguration, with the same precedence; nodeqos.yaml says where the root's own are. */
-export function kubeletConfigurationTexts(
-  files: ConfigurationFiles,
-  root: InputRoot | undefined,
-  nodeqos: NodeQosSettings,
-): ConfigurationTexts {
-  if (files.kubeletText !== undefined) {
-    const { dropIns } = readKubeletFiles(fileOptions(files, root), nodeqos.kubeletConfiguration);
-    return { main: files.kubeletText, dropIns };
-  }
-  const captured = (files.kubelet ?? files.kubeletDropIns) === undefined ? root?.captured : undefined;
-  if (captured === undefined) return readKubeletFiles(fileOptions(files, root), nodeqos.kubeletConfiguration);
-  return { ...present('main', captured.kubeletMain), dropIns: captured.kubeletDropIns };
-}
-
-function fileOptions(files: ConfigurationFiles, root: InputRoot | undefined): ConfigurationFileOptions {
-  return {
-    ...present('root', root?.files),
-    ...present('kubeletConfig', files.kubelet),
-    ...present('kubeletConfigDir', files.kubeletDropIns),
-    ...present('config', files.nodeqos),
-  };
 }

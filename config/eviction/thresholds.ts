@@ -61,7 +61,25 @@ export function readThresholds(maps: ThresholdMaps, paths: ThresholdPaths): Thre
   const hard = readKind('hard', context);
   const soft = readKind('soft', context);
   warnAboutUnusedEntries(context);
+  for (const map of ['hard', 'soft', 'minimumReclaim'] as const) {
+    warnings.push(
+      ...entriesOf(maps[map]).flatMap(([signal, text]) => milliWarning([...paths[map], signal], text)),
+    );
+  }
   return { thresholds: [...hard, ...soft], errors, warnings };
+}
+
+/** Warns of `500m` where bytes or a count are meant. */
+export function milliWarning(path: KeyPath, text: string): readonly Fault[] {
+  const amount = /^[0-9.]+m$/.test(text) ? Number(text.slice(0, -1)) : 0;
+  return amount > 0
+    ? [
+        {
+          path,
+          message: `${text} is ${amount / 1000}, since m means thousandths; for megabytes write ${amount}Mi or ${amount}M`,
+        },
+      ]
+    : [];
 }
 
 function readMap<T>(

@@ -1,5 +1,6 @@
 import { parseDuration } from '../numbers/duration.ts';
 import { isRecord, type PlainRecord, type PlainValue } from '../text/plain-value.ts';
+import { fieldAt, numberAt } from './values.ts';
 
 /** The kubelet's hard thresholds on Linux where evictionHard is not given (eviction: DefaultEvictionHard). */
 export const DEFAULT_EVICTION_HARD: Readonly<Record<string, string>> = {
@@ -10,45 +11,81 @@ export const DEFAULT_EVICTION_HARD: Readonly<Record<string, string>> = {
   'imagefs.inodesFree': '5%',
 };
 
-const WHERE_ABSENT: Readonly<Record<string, PlainValue>> = {
-  enforceNodeAllocatable: ['pods'],
+/** The default memoryThrottlingFactor until 1.36. */
+export const FORMER_THROTTLING_FACTOR = 0.9;
+
+const WHERE_ABSENT: PlainRecord = {
   cgroupsPerQOS: true,
+  containerLogMaxFiles: 5,
+  containerLogMaxWorkers: 1,
+  containerLogMonitorInterval: '10s',
+  cpuCFSQuotaPeriod: '100ms',
+  enableSystemLogHandler: true,
+  enforceNodeAllocatable: ['pods'],
+  eventRecordQPS: 50,
+  healthzPort: 10248,
   imageGCHighThresholdPercent: 85,
   imageGCLowThresholdPercent: 80,
+  iptablesDropBit: 15,
+  iptablesMasqueradeBit: 14,
+  kubeAPIQPS: 50,
+  nodeStatusMaxImages: 50,
+  oomScoreAdj: -999,
+  registryPullQPS: 5,
 };
 /** Non-pointer fields, whose zero value means unset. */
-const WHERE_ZERO: Readonly<Record<string, PlainValue>> = {
-  evictionPressureTransitionPeriod: '5m0s',
-  imageMinimumGCAge: '2m0s',
+const WHERE_ZERO: PlainRecord = {
   cgroupDriver: 'cgroupfs',
-  memoryReservationPolicy: 'None',
+  configMapAndSecretChangeDetectionStrategy: 'Watch',
+  containerLogMaxSize: '10Mi',
+  cpuManagerPolicy: 'none',
+  eventBurst: 100,
+  evictionPressureTransitionPeriod: '5m0s',
   hairpinMode: 'promiscuous-bridge',
+  imageMaximumGCAge: '0s',
+  imageMinimumGCAge: '2m0s',
+  kubeAPIBurst: 100,
+  maxOpenFiles: 1_000_000,
+  maxPods: 110,
+  memoryManagerPolicy: 'None',
+  memoryReservationPolicy: 'None',
   nodeLeaseDurationSeconds: 40,
+  podLogsDir: '/var/log/pods',
+  registryBurst: 10,
+  shutdownGracePeriod: '0s',
+  shutdownGracePeriodCriticalPods: '0s',
+  syncFrequency: '1m0s',
+  topologyManagerPolicy: 'none',
+  topologyManagerScope: 'container',
 };
 
-/**
- * The configuration before drop-ins: the main file plus the defaults that nodeqos or a rule needs. With drop-ins but no
- * main file evictionHard stays empty (the kubelet defaults it while loading the main file).
- */
-export function withDefaults(main: PlainRecord | undefined, hasDropIns: boolean): PlainRecord {
-  const record: Record<string, PlainValue> = { ...main };
-  for (const [key, value] of Object.entries(WHERE_ABSENT)) {
-    record[key] = record[key] ?? value;
-  }
+/** Fills in the defaults that nodeqos or a rule needs, except evictionHard (SetDefaults_KubeletConfiguration). */
+export function withDefaults(configuration: PlainRecord, isOn: (gate: string) => boolean): PlainRecord {
+  const record: Record<string, PlainValue> = { ...configuration };
+  for (const [key, value] of Object.entries(WHERE_ABSENT)) record[key] ??= value;
   for (const [key, value] of Object.entries(WHERE_ZERO)) {
-    record[key] = isZero(record[key]) ? value : (record[key] ?? value);
+    if (isZero(record[key])) record[key] = value;
   }
-  const hard = record['evictionHard'] ?? null;
-  if (hard === null && (main !== undefined || !hasDropIns)) {
-    record['evictionHard'] = DEFAULT_EVICTION_HARD;
-  } else if (isRecord(hard) && record['mergeDefaultEvictionSettings'] === true) {
-    record['evictionHard'] = { ...DEFAULT_EVICTION_HARD, ...hard };
-  }
+  record['serializeImagePulls'] ??= (numberAt(record, 'maxParallelImagePulls') ?? 1) < 2;
+  if (
+    isOn('KubeletCrashLoopBackOffMax') &&
+    fieldAt(record, 'crashLoopBackOff.maxContainerRestartPeriod') === undefined
+  )
+    record['crashLoopBackOff'] = { maxContainerRestartPeriod: '5m0s' };
+  if (isOn('KubeletEnsureSecretPulledImages') && isZero(record['imagePullCredentialsVerificationPolicy']))
+    record['imagePullCredentialsVerificationPolicy'] = 'NeverVerifyPreloadedImages';
   return record;
 }
 
+/** The kubelet adds these only while it loads the main file, so without one there are no default thresholds. */
+export function withDefaultThresholds(main: PlainRecord): PlainRecord {
+  const hard = main['evictionHard'] ?? DEFAULT_EVICTION_HARD;
+  const merges = isRecord(hard) && main['mergeDefaultEvictionSettings'] === true;
+  return { ...main, evictionHard: merges ? { ...DEFAULT_EVICTION_HARD, ...hard } : hard };
+}
+
 /** Whether a value is the zero value of its type, and so unset: 0, the empty string, a duration of 0. */
-export function isZero(value: PlainValue | undefined): boolean {
+function isZero(value: PlainValue | undefined): boolean {
   if (typeof value === 'string') {
     const duration = parseDuration(value);
     return value === '' || (duration.ok && duration.value === 0);

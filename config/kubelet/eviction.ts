@@ -9,7 +9,7 @@ import type { Fault } from '../finding.ts';
 import type { Amount, Threshold } from '../signal.ts';
 import { isRecord, type PlainRecord } from '../text/plain-value.ts';
 import { DEFAULT_EVICTION_HARD } from './defaults.ts';
-import { enforcedKeys } from './rules.ts';
+import { enforcedKeys } from './rules/node.ts';
 
 const PATHS: ThresholdPaths = {
   hard: ['evictionHard'],

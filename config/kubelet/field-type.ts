@@ -41,3 +41,13 @@ export function mapOf(item: FieldType): FieldType {
 export function struct(fields: Fields): FieldType {
   return { kind: 'struct', fields };
 }
+
+/** The field that a key names if letter case is ignored, as it is in drop-ins. */
+export function fieldInAnyCase(
+  fields: Fields,
+  key: string,
+): { readonly name: string; readonly type: FieldType } | undefined {
+  const lower = key.toLowerCase();
+  const found = Object.entries(fields).find(([name]) => name.toLowerCase() === lower);
+  return found && { name: found[0], type: found[1] };
+}

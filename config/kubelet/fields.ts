@@ -1,3 +1,4 @@
+import type { PlainRecord } from '../text/plain-value.ts';
 import {
   BOOLEAN,
   DURATION,
@@ -57,8 +58,8 @@ export const KUBELET_FIELDS: Fields = {
   tlsCertFile: STRING,
   tlsPrivateKeyFile: STRING,
   tlsCipherSuites: STRINGS,
-  tlsMinVersion: STRING,
   tlsCurvePreferences: listOf(INT32),
+  tlsMinVersion: STRING,
   rotateCertificates: BOOLEAN,
   serverTLSBootstrap: BOOLEAN,
   authentication: AUTHENTICATION,
@@ -144,6 +145,7 @@ export const KUBELET_FIELDS: Fields = {
   kubeReservedCgroup: STRING,
   enforceNodeAllocatable: STRINGS,
   allowedUnsafeSysctls: STRINGS,
+  defaultPodSysctls: STRING_MAP,
   volumePluginDir: STRING,
   providerID: STRING,
   kernelMemcgNotification: BOOLEAN,
@@ -169,3 +171,22 @@ export const KUBELET_FIELDS: Fields = {
   failCgroupV1: BOOLEAN,
   userNamespaces: struct({ idsPerPod: INT64 }),
 };
+
+const ADDED_IN_MINOR = new Map([
+  ['memoryReservationPolicy', 36],
+  ['tlsCurvePreferences', 36],
+  ['defaultPodSysctls', 37],
+]);
+
+/** The release that adds a top-level field, if the kubelet of `minor` does not have it yet. */
+export function addedAfter(field: string, minor: number): number | undefined {
+  const added = ADDED_IN_MINOR.get(field) ?? minor;
+  return added > minor ? added : undefined;
+}
+
+/** A configuration without the fields that the kubelet of `minor` does not have yet. */
+export function withoutLaterFields(record: PlainRecord, minor: number): PlainRecord {
+  return Object.fromEntries(
+    Object.entries(record).filter(([field]) => addedAfter(field, minor) === undefined),
+  );
+}

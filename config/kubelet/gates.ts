@@ -1,64 +1,100 @@
-/** Feature gates that a kubelet of Kubernetes 1.36 or 1.37 knows; it refuses to start with any other. */
-export const KNOWN_GATES: ReadonlySet<string> = new Set(
-  `
-  AllAlpha AllBeta APIResponseCompression APIServerIdentity APIServingWithRoutine AllowDNSOnlyNodeCSR
-  AllowInsecureKubeletCertificateSigningRequests AllowOverwriteTerminationGracePeriodSeconds
-  AllowParsingUserUIDFromCertAuth AllowUnsafeMalformedObjectDeletion AnonymousAuthConfigurableEndpoints
-  AnyVolumeDataSource AtomicFIFO AuthorizeNodeWithSelectors AuthorizeWithSelectors BtreeWatchCache CBORServingAndStorage
-  CPUManagerPolicyAlphaOptions CPUManagerPolicyBetaOptions CPUManagerPolicyOptions CRDValidationRatcheting
-  CSIMigrationPortworx CSIServiceAccountTokenSecrets CSIVolumeHealth ChangeContainerStatusOnKubeletRestart
-  ClearingNominatedNodeNameAfterBinding ClientsAllowCBOR ClientsPreferCBOR CloudControllerManagerWatchBasedRoutesReconciliation
-  CloudControllerManagerWebhook ClusterTrustBundle ClusterTrustBundleProjection ComponentFlagz ComponentStatusz
-  ConcurrentWatchObjectDecode ConsistentListFromCache ConstrainedImpersonation ContainerCheckpoint
-  ContainerRestartRules ContainerStopSignals ContextualLogging CoordinatedLeaderElection CrossNamespaceVolumeDataSource
-  CustomCPUCFSQuotaPeriod CustomResourceFieldSelectors DRAAdminAccess DRAConsumableCapacity DRADeviceBindingConditions
-  DRADeviceTaintRules DRADeviceTaints DRAExtendedResource DRAListTypeAttributes DRANodeAllocatableResources
-  DRAPartitionableDevices DRAPrioritizedList DRAResourceClaimDeviceStatus DRAResourceClaimGranularStatusAuthorization
-  DRASchedulerFilterTimeout DRAWorkloadResourceClaims DeclarativeValidation DeclarativeValidationBeta
-  DeclarativeValidationTakeover DeploymentReplicaSetTerminatingReplicas DetectCacheInconsistency
-  DisableAllocatorDualWrite DisableCPUQuotaWithExclusiveCPUs DisableNodeKubeProxyVersion DynamicResourceAllocation
-  EnvFiles EventedPLEG ExecProbeTimeout ExternalServiceAccountTokenSigner FileKVStore GangScheduling GenericWorkload
-  GitRepoVolumeDriver GracefulNodeShutdown GracefulNodeShutdownBasedOnPodPriority HPAConfigurableTolerance
-  HPAScaleToZero HonorPVReclaimPolicy HostnameOverride HugePageStorageMediumSize HugepageAwareEviction ImageMaximumGCAge ImageVolume
-  ImageVolumeWithDigest ImpersonationRequest InOrderInformers InOrderInformersBatchProcess InPlacePodLevelResourcesVerticalScaling
-  InPlacePodVerticalScaling InPlacePodVerticalScalingAllocatedStatus InPlacePodVerticalScalingExclusiveCPUs
-  InPlacePodVerticalScalingExclusiveMemory InPlacePodVerticalScalingInitContainers InformerResourceVersion
-  JobBackoffLimitPerIndex JobManagedBy JobPodReplacementPolicy JobSuccessPolicy KMSv1 KMSv2 KMSv2KDF
-  KubeletCgroupDriverFromCRI KubeletCrashLoopBackOffMax KubeletEnsureSecretPulledImages KubeletFineGrainedAuthz
-  KubeletInUserNamespace KubeletPSI KubeletPodResourcesDynamicResources KubeletPodResourcesGet KubeletPodResourcesListUseActivePods
-  KubeletSeparateDiskGC KubeletServiceAccountTokenForCredentialProviders KubeletTracing ListFromCacheSnapshot
-  LocalStorageCapacityIsolationFSQuotaMonitoring LogarithmicScaleDown LoggingAlphaOptions LoggingBetaOptions
-  MatchLabelKeysInPodAffinity MatchLabelKeysInPodTopologySpread MatchLabelKeysInPodTopologySpreadSelectorMerge
-  MaxUnavailableStatefulSet MemoryManager MemoryQoS MultiCIDRServiceAllocator MutableCSINodeAllocatableCount
-  MutablePVNodeAffinity MutablePodResourcesForSuspendedJobs MutableSchedulingDirectivesForSuspendedJobs
-  MutatingAdmissionPolicy NFTablesProxyMode NodeDeclaredFeatures NodeInclusionPolicyInPodTopologySpread NodeLogQuery
-  NodeSwap NominatedNodeNameForExpectation OpenAPIEnums OpportunisticBatching OrderedNamespaceDeletion
-  PersistentVolumeClaimUnusedSinceTime PodAndContainerStatsFromCRI PodCertificateRequest PodDeletionCost PodDisruptionConditions
-  PodGroupScheduling PodIndexLabel PodLevelResourceManagers PodLevelResources PodLifecycleSleepAction
-  PodLifecycleSleepActionAllowZero PodLogsQuerySplitStreams PodObservedGenerationTracking PodReadyToStartContainersCondition
-  PodSchedulingReadiness PodTopologyLabelsAdmission PortForwardWebsockets PreferSameTrafficDistribution PreventStaticPodAPIReferences
-  ProbeHostPodSecurityStandards ProcMountType QOSReserved ReduceDefaultCrashLoopBackOffDecay
-  RecoverVolumeExpansionFailure RecursiveReadOnlyMounts RelaxedDNSSearchValidation RelaxedEnvironmentVariableValidation
-  RelaxedServiceNameValidation ReloadKubeletClientCAFile ReloadKubeletServerCertificateFile RemoteRequestHeaderUID
-  ResilientWatchCacheInitialization ResourceHealthStatus RestartAllContainersOnContainerExits RetryGenerateName
-  RotateKubeletServerCertificate RuntimeClassInImageCriApi SELinuxChangePolicy SELinuxMount SELinuxMountReadWriteOncePod
-  SchedulerAsyncAPICalls SchedulerAsyncPreemption SchedulerPopFromBackoffQ SchedulerQueueingHints
-  SeparateCacheWatchRPC SeparateTaintEvictionController ServiceAccountNodeAudienceRestriction ServiceAccountTokenJTI
-  ServiceAccountTokenNodeBinding ServiceAccountTokenNodeBindingValidation ServiceAccountTokenPodNodeInfo ServiceTrafficDistribution
-  SidecarContainers SizeBasedListCostEstimate StatefulSetAutoDeletePVC StatefulSetSemanticRevisionComparison
-  StorageCapacityScoring StorageNamespaceIndex StorageVersionAPI StorageVersionHash StorageVersionMigrator
-  StreamingCollectionEncodingToJSON StreamingCollectionEncodingToProtobuf StrictCostEnforcementForVAP
-  StrictCostEnforcementForWebhooks StrictIPCIDRValidation StructuredAuthenticationConfiguration
-  StructuredAuthenticationConfigurationEgressSelector StructuredAuthenticationConfigurationJWKSMetrics
-  StructuredAuthorizationConfiguration SupplementalGroupsPolicy SystemdWatchdog TaintTolerationComparisonOperators
-  TokenRequestServiceAccountUIDValidation TopologyAwareHints TopologyAwareWorkloadScheduling TopologyManagerPolicyAlphaOptions
-  TopologyManagerPolicyBetaOptions TopologyManagerPolicyOptions TranslateStreamCloseWebsocketRequests
-  UnauthenticatedHTTP2DOSMitigation UnknownVersionInteroperabilityProxy UnlockWhileProcessingFIFO
-  UserNamespacesHostNetworkSupport UserNamespacesPodSecurityStandards UserNamespacesSupport VolumeAttributesClass
-  VolumeLimitScaling WatchCacheInitializationPostStartHook WatchFromStorageWithoutResourceVersion WatchList
-  WatchListClient WinDSR WinOverlay WindowsCPUAndMemoryAffinity WindowsGracefulNodeShutdown WindowsHostNetwork
-  WorkloadAwarePreemption WorkloadWithJob
-  `
-    .trim()
-    .split(/\s+/),
-);
+import type { Fault } from '../finding.ts';
+import { asBoolean, asRecord, type PlainRecord, valueAt } from '../text/plain-value.ts';
+import DEPENDENCIES from './gate-dependencies.json' with { type: 'json' };
+import STAGES from './gate-stages.json' with { type: 'json' };
+import { entriesAt } from './values.ts';
+
+/** For each gate, the minor releases in which its entry changes. test/tools/kubelet-gates.js generates both tables. */
+type Table = Readonly<Record<string, Readonly<Record<string, string>>>>;
+
+interface GateSpec {
+  /** alpha, beta, ga or deprecated. */
+  readonly stage: string;
+  readonly isOn: boolean;
+  readonly isLocked: boolean;
+}
+
+const REMOVED = 'removed';
+const STAGE_SWITCHES: Readonly<Record<string, string>> = { alpha: 'AllAlpha', beta: 'AllBeta' };
+
+function history(table: Table, gate: string): readonly (readonly [string, string])[] {
+  return Object.hasOwn(table, gate) ? Object.entries(table[gate] ?? {}) : [];
+}
+
+function entryAt(table: Table, gate: string, minor: number): string | undefined {
+  return history(table, gate).findLast(([since]) => Number(since) <= minor)?.[1];
+}
+
+/** undefined if the kubelet of this release does not know the gate. */
+export function gateSpec(gate: string, minor: number): GateSpec | undefined {
+  const [stage = REMOVED, value, lock] = entryAt(STAGES, gate, minor)?.split(' ') ?? [];
+  return stage === REMOVED ? undefined : { stage, isOn: value === 'on', isLocked: lock !== undefined };
+}
+
+/** A feature gate's explicit value; null counts as false, as Go decodes it. */
+export function statedGate(configuration: PlainRecord, gate: string): boolean | undefined {
+  const value = valueAt(asRecord(configuration['featureGates']), gate);
+  return value === null ? false : asBoolean(value);
+}
+
+/** The value that a configuration gives a gate, by name or through AllAlpha or AllBeta. */
+export function configuredGate(configuration: PlainRecord, gate: string, minor: number): boolean | undefined {
+  const all = STAGE_SWITCHES[gateSpec(gate, minor)?.stage ?? ''];
+  return statedGate(configuration, gate) ?? (all === undefined ? undefined : statedGate(configuration, all));
+}
+
+/** Whether a feature is on. One whose gate has been removed keeps its last default. */
+export function isGateOn(configuration: PlainRecord, gate: string, minor: number): boolean {
+  if (entryAt(STAGES, gate, minor) === REMOVED) return isGateOn(configuration, gate, minor - 1);
+  return configuredGate(configuration, gate, minor) ?? gateSpec(gate, minor)?.isOn ?? false;
+}
+
+export function unknownGates(configuration: PlainRecord, minor: number): readonly Fault[] {
+  return entriesAt(configuration, 'featureGates')
+    .filter(([gate]) => gateSpec(gate, minor) === undefined)
+    .map(([gate]) => ({
+      path: ['featureGates', gate],
+      message: `unknown feature gate, with which kubelet 1.${minor} does not start; ${unknownGateRemedy(gate, minor)}`,
+    }));
+}
+
+function unknownGateRemedy(gate: string, minor: number): string {
+  const releases = history(STAGES, gate).map(([since]) => Number(since));
+  const added = releases.find((since) => since > minor);
+  if (added !== undefined) return `it is new in 1.${added}: remove it or upgrade the kubelet`;
+  if (releases.length > 0)
+    return `1.${Math.max(...releases) - 1} is the last release that has it: remove it for later ones`;
+  const meant = Object.keys(STAGES).find((name) => name.toLowerCase() === gate.toLowerCase());
+  return meant === undefined ? 'remove it' : `names are case sensitive: write ${meant}`;
+}
+
+/** Gates that are set against their lock, or that are on without one that they depend on. */
+export function gateConflicts(configuration: PlainRecord, minor: number): readonly Fault[] {
+  const stated = entriesAt(configuration, 'featureGates');
+  const locked = stated.flatMap(([gate]): Fault[] => {
+    const spec = gateSpec(gate, minor);
+    return spec?.isLocked === true && statedGate(configuration, gate) === !spec.isOn
+      ? [
+          {
+            path: ['featureGates', gate],
+            message: `is locked to ${String(spec.isOn)} in kubelet 1.${minor}; remove it`,
+          },
+        ]
+      : [];
+  });
+  return locked.length > 0 || stated.length === 0 ? locked : unmetDependencies(configuration, minor);
+}
+
+function unmetDependencies(configuration: PlainRecord, minor: number): readonly Fault[] {
+  const isOn = (gate: string): boolean => isGateOn(configuration, gate, minor);
+  return Object.keys(DEPENDENCIES)
+    .filter(isOn)
+    .flatMap((gate) =>
+      (entryAt(DEPENDENCIES, gate, minor)?.match(/\w+/g) ?? [])
+        .filter((needed) => !isOn(needed))
+        .map((needed) => ({
+          path: ['featureGates', statedGate(configuration, needed) === undefined ? gate : needed],
+          message: `${gate} is on and depends on ${needed} in kubelet 1.${minor}; set both to true or both to false`,
+        })),
+    );
+}

@@ -1,199 +1,123 @@
 import type { Fault, Finding, TextFile } from '../finding.ts';
-import { parseDuration } from '../numbers/duration.ts';
-import { findingIn, mergePatch, readSource, type Source, sortFindings } from '../source.ts';
-import { asInteger, asList, asRecord, asString, type PlainRecord, valueAt } from '../text/plain-value.ts';
+import { findingIn, type Source, sortFindings } from '../source.ts';
 import { formatPath } from '../text/position.ts';
-import { isZero, withDefaults } from './defaults.ts';
-import { readEviction } from './eviction.ts';
+import { deriveSettings } from './derive.ts';
 import { KUBELET_FIELDS } from './fields.ts';
-import { checkRules, enforcedKeys, readReserved, statedGate } from './rules.ts';
+import type { KubeletFlags } from './flags.ts';
+import { type Layers, mergeLayers } from './merge.ts';
 import type { KubeletSettings } from './settings.ts';
 import { checkShape } from './shape.ts';
-import type { KubeletVersion } from './version.ts';
-import { configzSource } from './wrappers.ts';
-
-const IDENTITY = { apiVersion: 'kubelet.config.k8s.io/v1beta1', kind: 'KubeletConfiguration' };
+import { type CheckedFile, checkFile } from './sources.ts';
+import { startupFaults } from './validate.ts';
+import { fieldAt } from './values.ts';
+import { type KubeletVersion, rulesMinor } from './version.ts';
 
 export interface KubeletReading {
   readonly errors: readonly Finding[];
   readonly warnings: readonly Finding[];
+  /** What was taken from a wrapper or from flags. */
+  readonly notes?: readonly string[];
   /** Present if and only if there are no errors. */
   readonly settings?: KubeletSettings;
 }
 
+export interface KubeletReadOptions {
+  readonly version?: KubeletVersion | undefined;
+  /** The command line of the kubelet that runs with these files. */
+  readonly flags?: KubeletFlags | undefined;
+  /** There is a drop-in directory, though it may be empty. */
+  readonly hasDropInDirectory?: boolean;
+  /** For commands that use the settings rather than judge them: see `startupFaults`. */
+  readonly isLenient?: boolean;
+  /** The files come from a capture. */
+  readonly isRedacted?: boolean;
+}
+
 /**
- * Reads a KubeletConfiguration and its drop-ins like a 1.37 kubelet: the main file is defaulted, then drop-ins are
- * applied in order as merge patches. What the kubelet would reject is an error; an evident mistake that it accepts is a
- * warning. Without any file the kubelet's defaults apply.
+ * Reads a KubeletConfiguration, its drop-ins and flags like a kubelet of the given version. What that kubelet would reject
+ * is an error; an evident mistake that it accepts is a warning. Without any input the kubelet's defaults apply.
  */
 export function readKubeletConfiguration(
   main: TextFile | undefined,
   dropIns: readonly TextFile[],
-  { version }: { readonly version?: KubeletVersion | undefined } = {},
+  options: KubeletReadOptions = {},
 ): KubeletReading {
-  const errors: Finding[] = [];
-  const warnings: Finding[] = [];
-  const mainSource = main === undefined ? undefined : openSource(main, 'main', { errors, warnings });
-  const dropInSources = dropIns
-    .map((file) => openSource(file, 'drop-in', { errors, warnings }))
-    .filter((source) => source !== undefined);
-  const sources = [...(mainSource === undefined ? [] : [mainSource]), ...dropInSources];
-  const read = deriveSettings(merged(mainSource?.record, dropInSources), sources);
-  const files = [...(main === undefined ? [] : [main]), ...dropIns].map(({ file }) => file);
-  const allErrors = sortFindings(
-    [...errors, ...read.errors.map((fault) => findingIn(sources, fault))],
-    files,
+  const { version, flags, isLenient = false, isRedacted = false } = options;
+  const minor = rulesMinor(version);
+  const mainFile: CheckedFile =
+    main === undefined ? { errors: [], warnings: [] } : checkFile(main, 'main', minor);
+  const dropInFiles = dropIns.map((file) => checkFile(file, 'drop-in', minor));
+  const files = [mainFile, ...dropInFiles];
+  const sources = files.flatMap(({ source }) => source ?? []);
+
+  const layers = layersOf(mainFile, dropInFiles, options);
+  const stated = [...sources.map(({ record }) => record), layers.flags];
+  const derived = deriveSettings(mergeLayers(layers, minor).configuration, stated, minor);
+  // Files may have been edited since the kubelet started, so `check` does not take its word for them.
+  const isRunning = isLenient && (flags !== undefined || mainFile.wrapper?.holds === 'running');
+  const startup = startupFaults(layers, { version, isLenient, isRunning, isRedacted });
+
+  const order = [main, ...dropIns, flags].flatMap((input) => input?.file ?? []);
+  const findings = (own: readonly Finding[], faults: readonly Fault[]): readonly Finding[] =>
+    sortFindings([...own, ...faults.map((fault) => locate(fault, sources, flags))], order);
+  const typeErrors = files.flatMap((file) => file.errors);
+  // A value of the wrong type breaks its rule too, which need not be said again.
+  const broken = startup.errors.filter(
+    ({ path }) => !typeErrors.some((error) => isWithin(formatPath(path), error.path)),
   );
-  const allWarnings = sortFindings(
-    [...warnings, ...read.warnings.map((fault) => findingIn(sources, fault))],
-    files,
-  );
-  return allErrors.length === 0
-    ? { errors: [], warnings: allWarnings, settings: { ...read.settings, ...(version && { version }) } }
-    : { errors: allErrors, warnings: allWarnings };
+  const errors = findings(typeErrors, [
+    ...checkShape(layers.flags, KUBELET_FIELDS, 'exact').errors,
+    ...derived.errors,
+    ...broken,
+  ]);
+  return {
+    errors,
+    warnings: findings(
+      files.flatMap((file) => file.warnings),
+      [...derived.warnings, ...startup.warnings],
+    ),
+    notes: [...wrapperNotes(mainFile), ...flagNotes(flags)],
+    ...(errors.length === 0 ? { settings: { ...derived.settings, ...(version && { version }) } } : {}),
+  };
 }
 
-interface Sink {
-  readonly errors: Finding[];
-  readonly warnings: Finding[];
+function isWithin(path: string, parent: string): boolean {
+  return `${path}.`.startsWith(`${parent}.`);
 }
 
-/** Parses and validates one file on its own; undefined if it has no usable document. */
-function openSource(input: TextFile, role: 'main' | 'drop-in', sink: Sink): Source | undefined {
-  const configz = role === 'main' ? configzSource(input) : undefined;
-  const reading = configz ? { source: configz, warnings: [] } : readSource(input, IDENTITY, 'needed');
-  if ('errors' in reading) {
-    sink.errors.push(...reading.errors);
-    return undefined;
-  }
-  const { source } = reading;
-  sink.warnings.push(...reading.warnings);
-  // Null in a patch deletes, whatever the type of the field is.
-  const typed = role === 'main' ? source.record : mergePatch({}, source.record);
-  const shape = checkShape(typed, KUBELET_FIELDS);
-  sink.errors.push(...shape.errors.map((fault) => findingIn([source], fault)));
-  sink.warnings.push(...shape.unknown.map((fault) => findingIn([source], fault)));
-  for (const { path, line, column } of source.document.duplicates) {
-    const position = { file: source.file, line, column, path: formatPath(path) };
-    if (role === 'main') {
-      sink.warnings.push({ ...position, message: 'appears twice, and the last one wins; remove one' });
-    } else {
-      sink.errors.push({
-        ...position,
-        message: 'appears twice, which is not allowed in a drop-in; remove one',
-      });
-    }
-  }
-  const roleWarnings = role === 'main' ? mainWarnings(source.record) : dropInWarnings(source.record);
-  sink.warnings.push(...roleWarnings.map((fault) => findingIn([source], fault)));
-  return source;
+function layersOf(
+  main: CheckedFile,
+  dropInFiles: readonly CheckedFile[],
+  { flags, hasDropInDirectory }: KubeletReadOptions,
+): Layers {
+  const dropIns = dropInFiles.flatMap(({ source }) => (source === undefined ? [] : [source.record]));
+  const runsWithoutMain = flags === undefined ? dropIns.length > 0 : flags.config === undefined;
+  return {
+    main: main.source?.record ?? (runsWithoutMain ? undefined : {}),
+    dropIns: dropIns.length > 0 || hasDropInDirectory === true ? dropIns : undefined,
+    flags: flags?.fields ?? {},
+  };
 }
 
-function mainWarnings(record: PlainRecord): readonly Fault[] {
-  const period = record['evictionPressureTransitionPeriod'];
-  return typeof period === 'string' && period !== '' && isZero(period)
-    ? [
-        {
-          path: ['evictionPressureTransitionPeriod'],
-          message: `${period} counts as not given, so it is 5m0s; for no delay set it in a drop-in or in nodeqos.yaml`,
-        },
-      ]
-    : [];
+function locate(fault: Fault, sources: readonly Source[], flags: KubeletFlags | undefined): Finding {
+  const field = formatPath(fault.path.slice(0, fault.path[0] === 'featureGates' ? 2 : 1));
+  return flags !== undefined && (sources.length === 0 || fieldAt(flags.fields, field) !== undefined)
+    ? { file: flags.file, path: formatPath(fault.path), message: fault.message }
+    : findingIn(sources, fault);
 }
 
-function dropInWarnings(record: PlainRecord): readonly Fault[] {
-  return (record['mergeDefaultEvictionSettings'] ?? null) === null
+function wrapperNotes({ source, wrapper }: CheckedFile): readonly string[] {
+  if (source === undefined || wrapper === undefined) return [];
+  const caveat =
+    wrapper.holds === 'patch'
+      ? "; the platform adds settings of its own, which only the node's /configz shows"
+      : '';
+  return [`${source.file}: took ${wrapper.description}${caveat}`];
+}
+
+function flagNotes(flags: KubeletFlags | undefined): readonly string[] {
+  const fields = Object.keys(flags?.fields ?? {}).sort();
+  return flags === undefined || fields.length === 0
     ? []
-    : [
-        {
-          path: ['mergeDefaultEvictionSettings'],
-          message: 'has no effect in a drop-in, which comes after the defaults; move it to the main file',
-        },
-      ];
-}
-
-function merged(main: PlainRecord | undefined, dropIns: readonly Source[]): PlainRecord {
-  return dropIns.reduce<PlainRecord>(
-    (record, dropIn) => mergePatch(record, dropIn.record),
-    withDefaults(main, dropIns.length > 0),
-  );
-}
-
-interface Derived {
-  readonly errors: readonly Fault[];
-  readonly warnings: readonly Fault[];
-  readonly settings: KubeletSettings;
-}
-
-function deriveSettings(configuration: PlainRecord, sources: readonly Source[]): Derived {
-  const eviction = readEviction(configuration);
-  const kubeReserved = readReserved(configuration, 'kubeReserved');
-  const systemReserved = readReserved(configuration, 'systemReserved');
-  const rules = checkRules(configuration);
-  const text = (field: string): string => asString(configuration[field]) ?? '';
-  const number = (field: string): number | undefined =>
-    typeof configuration[field] === 'number' ? configuration[field] : undefined;
-  const period = parseDuration(text('evictionPressureTransitionPeriod'));
-  return {
-    errors: [...eviction.errors, ...kubeReserved.errors, ...systemReserved.errors, ...rules.errors],
-    warnings: [...eviction.warnings, ...rules.warnings],
-    settings: {
-      evictionThresholds: eviction.thresholds,
-      evictionPressureTransitionPeriodMs: period.ok ? period.value : 0,
-      evictionMaxPodGracePeriodSeconds: number('evictionMaxPodGracePeriod') ?? 0,
-      memoryThrottlingFactor: number('memoryThrottlingFactor') ?? null,
-      memoryReservationPolicy:
-        text('memoryReservationPolicy') === 'TieredReservation' ? 'TieredReservation' : 'None',
-      ...gateSettings(configuration),
-      cgroupDriver: text('cgroupDriver') === 'systemd' ? 'systemd' : 'cgroupfs',
-      cgroupDriverStated: sources.some(({ record }) => !isZero(record['cgroupDriver'])),
-      cgroupRoot: text('cgroupRoot') || '/',
-      kubeReserved: kubeReserved.amounts,
-      systemReserved: systemReserved.amounts,
-      ...optional('kubeReservedCgroup', text('kubeReservedCgroup')),
-      ...optional('systemReservedCgroup', text('systemReservedCgroup')),
-      enforceNodeAllocatable: enforcedKeys(configuration),
-      staticPodPath: text('staticPodPath') || null,
-      ...shutdownGrace(configuration),
-      ...optional('containerRuntimeEndpoint', text('containerRuntimeEndpoint')),
-      ...optionalPort('port', number('port')),
-      ...optionalPort('readOnlyPort', number('readOnlyPort')),
-    },
-  };
-}
-
-function optional<K extends string>(key: K, value: string): Partial<Record<K, string>> {
-  return value === '' ? {} : ({ [key]: value } as Partial<Record<K, string>>);
-}
-
-/** 0 means unset. */
-function optionalPort<K extends string>(key: K, value = 0): Partial<Record<K, number>> {
-  return value === 0 ? {} : ({ [key]: value } as Partial<Record<K, number>>);
-}
-
-/** Periods beyond 2^53 seconds lose precision, which is harmless. */
-function shutdownGrace(configuration: PlainRecord): Pick<KubeletSettings, 'shutdownGraceByPriority'> {
-  const stated = asList(configuration['shutdownGracePeriodByPodPriority']) ?? [];
-  const ranges = stated.map(asRecord).map((range) => ({
-    priority: Number(asInteger(valueAt(range, 'priority')) ?? 0n),
-    seconds: Number(asInteger(valueAt(range, 'shutdownGracePeriodSeconds')) ?? 0n),
-  }));
-  return ranges.length === 0 ? {} : { shutdownGraceByPriority: ranges };
-}
-
-function gateSettings(
-  configuration: PlainRecord,
-): Pick<
-  KubeletSettings,
-  'memoryQosGate' | 'memoryQosGateStatedFalse' | 'memoryQosGateStatedTrue' | 'hugepageGateStatedFalse'
-> {
-  const memoryQos = statedGate(configuration, 'MemoryQoS');
-  return {
-    memoryQosGate: memoryQos ?? true,
-    memoryQosGateStatedFalse: memoryQos === false,
-    ...(memoryQos === true ? { memoryQosGateStatedTrue: true } : {}),
-    ...(statedGate(configuration, 'HugepageAwareEviction') === false
-      ? { hugepageGateStatedFalse: true }
-      : {}),
-  };
+    : [`${flags.file}: took ${fields.join(', ')} from the running kubelet's flags, which override its files`];
 }

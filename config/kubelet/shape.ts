@@ -3,26 +3,29 @@ import { parseDuration } from '../numbers/duration.ts';
 import { parseQuantity } from '../numbers/quantity.ts';
 import { isList, isRecord, type PlainValue, typeName } from '../text/plain-value.ts';
 import { formatPath, type KeyPath } from '../text/position.ts';
-import type { Fields, FieldType } from './field-type.ts';
+import { type Fields, type FieldType, fieldInAnyCase } from './field-type.ts';
+import { fieldOfFlag, flagPairs } from './flags.ts';
 
 export interface Shape {
   readonly errors: readonly Fault[];
-  /** Unknown keys, which the kubelet drops. */
+  /** Unknown keys, which the kubelet drops, and keys in the wrong letter case. */
   readonly unknown: readonly Fault[];
 }
 
 /**
- * Checks a value against the kubelet's Go types, as its decoder does: names are case sensitive, a number is not a string,
+ * Checks a value against the kubelet's Go types, as its decoder does: a number is not a string,
  * and null is the zero value except for durations. Reports all errors, not only the first.
  */
-export function checkShape(value: PlainValue, fields: Fields): Shape {
+export function checkShape(value: PlainValue, fields: Fields, names: Sink['names']): Shape {
   const errors: Fault[] = [];
   const unknown: Fault[] = [];
-  checkValue(value, { kind: 'struct', fields }, [], { errors, unknown });
+  checkValue(value, { kind: 'struct', fields }, [], { errors, unknown, names });
   return { errors, unknown };
 }
 
 interface Sink {
+  /** Field names in a drop-in match in any letter case. */
+  readonly names: 'exact' | 'any-case';
   readonly errors: Fault[];
   readonly unknown: Fault[];
 }
@@ -36,7 +39,9 @@ function checkValue(value: PlainValue, type: FieldType, path: KeyPath, sink: Sin
   } else if (type.kind === 'map' || type.kind === 'struct') {
     checkEntries(value, type, path, sink);
   } else {
-    const message = scalarFault(value, type);
+    // Grace periods are declared as strings, but quotes alone would not make a number valid.
+    const isBareGrace = path[0] === 'evictionSoftGracePeriod' && isNumber(value);
+    const message = isBareGrace ? expected('a duration', value) : scalarFault(value, type);
     if (message !== undefined) {
       sink.errors.push({ path, message });
     }
@@ -64,26 +69,30 @@ function checkEntries(
     return;
   }
   for (const [key, child] of Object.entries(value)) {
-    const field = type.kind === 'map' ? type.item : fieldOf(type.fields, key);
-    if (field === undefined) {
-      const fields = type.kind === 'map' ? {} : type.fields;
-      sink.unknown.push({ path: [...path, key], message: unknownField(key, fields, path) });
-    } else {
-      checkValue(child, field, [...path, key], sink);
-    }
+    const field = type.kind === 'map' ? type.item : fieldOf(type.fields, key, path, sink);
+    if (field !== undefined) checkValue(child, field, [...path, key], sink);
   }
 }
 
-function fieldOf(fields: Fields, key: string): FieldType | undefined {
-  return Object.hasOwn(fields, key) ? fields[key] : undefined;
+/** The type of the field that the kubelet decodes a key into. Reports a key that is not a field's exact name. */
+function fieldOf(fields: Fields, key: string, parent: KeyPath, sink: Sink): FieldType | undefined {
+  if (Object.hasOwn(fields, key)) return fields[key];
+  const field = sink.names === 'any-case' ? fieldInAnyCase(fields, key) : undefined;
+  const message =
+    field === undefined
+      ? `unknown field, which the kubelet drops; ${unknownFieldRemedy(key, fields, parent)}`
+      : `is read in a drop-in despite its letter case, but can lose to the main file or a default; write ${field.name}`;
+  sink.unknown.push({ path: [...parent, key], message });
+  return field?.type;
 }
 
-function unknownField(key: string, fields: Fields, path: KeyPath): string {
-  const meant = Object.keys(fields).find((name) => name.toLowerCase() === key.toLowerCase());
-  const where = path.length === 0 ? 'KubeletConfiguration' : formatPath(path);
-  return meant === undefined
-    ? `unknown field, which the kubelet drops; ${where} has no such key: remove it or move it to where it belongs`
-    : `unknown field, which the kubelet drops; names are case sensitive: write ${meant}`;
+function unknownFieldRemedy(key: string, fields: Fields, parent: KeyPath): string {
+  const meant = fieldInAnyCase(fields, key);
+  if (meant !== undefined) return `names are case sensitive: write ${meant.name}`;
+  const isTop = parent.length === 0;
+  const flag = isTop ? fieldOfFlag(key) : fieldInAnyCase(fields, key.replace(/[-_]/g, ''));
+  if (flag !== undefined) return `fields are not named like flags: write ${flag.name}`;
+  return `${isTop ? 'KubeletConfiguration' : formatPath(parent)} has no such key: remove it or move it to where it belongs`;
 }
 
 type ScalarType = Exclude<FieldType, { kind: 'list' | 'map' | 'struct' }>;
@@ -154,7 +163,7 @@ function durationFault(
 
 /** A type error: the expected type, the actual value, and the remedy. */
 function expected(wanted: string, value: PlainValue): string {
-  return `expected ${wanted}, got ${typeName(value)}${shown(value)}; ${remedy(wanted, value)}`;
+  return `expected ${wanted}, got ${typeName(value)}${shown(value)}; ${flagSyntaxRemedy(wanted, value) ?? remedy(wanted, value)}`;
 }
 
 function shown(value: PlainValue): string {
@@ -162,6 +171,17 @@ function shown(value: PlainValue): string {
     return ` ${JSON.stringify(value.slice(0, 60))}`;
   }
   return isNumber(value) || typeof value === 'boolean' ? ` ${String(value)}` : '';
+}
+
+/** Shows a value that is written as for a flag, such as `memory.available<1Gi`, in YAML. */
+function flagSyntaxRemedy(wanted: string, value: PlainValue): string | undefined {
+  if (typeof value !== 'string') return undefined;
+  if (wanted === 'a list' && value.includes(',')) return `write [${value.split(/, */).join(', ')}]`;
+  if (wanted !== 'a map' || !/[<=]/.test(value)) return undefined;
+  const entries = flagPairs(value).map(
+    ([key, text]) => `${key}: ${Number.isNaN(Number(text)) ? text : `"${text}"`}`,
+  );
+  return `write {${entries.join(', ')}}`;
 }
 
 function remedy(wanted: string, value: PlainValue): string {

@@ -1,21 +1,199 @@
-import type { TextFile } from '../finding.ts';
-import type { Source } from '../source.ts';
-import { readFirstDocument } from '../text/document.ts';
-import { asRecord } from '../text/plain-value.ts';
+import type { Finding, TextFile } from '../finding.ts';
+import { findingIn, readSource, type Source } from '../source.ts';
+import { readDocuments } from '../text/document.ts';
+import { isRecord, type PlainRecord, type PlainValue } from '../text/plain-value.ts';
+import { formatPath, type KeyPath, type Position, type StructuredDocument } from '../text/position.ts';
+import { CONFIGZ_REMEDY, flagListPath, holdsConfiguration, nestedSettingsFault } from './nested.ts';
+import { entriesAt, fieldAt, listAt, textAt } from './values.ts';
 
-/** The configuration in a response of the kubelet's /configz; undefined for any other file. */
-export function configzSource(input: TextFile): Source | undefined {
-  const reading = readFirstDocument(input);
-  const outer = 'finding' in reading ? undefined : reading.document;
-  const record = asRecord(asRecord(outer?.value)?.['kubeletconfig']);
-  if (outer === undefined || record === undefined) return undefined;
-  return {
-    file: input.file,
-    record,
-    document: {
-      value: record,
-      positionOf: (path) => outer.positionOf(['kubeletconfig', ...path]),
-      duplicates: [],
-    },
+const IDENTITY = { apiVersion: 'kubelet.config.k8s.io/v1beta1', kind: 'KubeletConfiguration' };
+
+/** What a configuration was taken from. */
+export interface Wrapper {
+  readonly description: string;
+  /** `running`: what a kubelet reports. `patch`: settings that a platform adds to its own. */
+  readonly holds: 'file' | 'running' | 'patch';
+}
+
+/** The fields at which a configuration is embedded as a map. */
+const EMBEDDED: Readonly<Record<string, Wrapper>> = {
+  kubeletconfig: { description: "a kubelet's /configz", holds: 'running' },
+  'spec.kubeletConfig': { description: 'an OpenShift KubeletConfig', holds: 'patch' },
+  'machine.kubelet.extraConfig': { description: 'a Talos machine configuration', holds: 'patch' },
+  'spec.kubelet.config': { description: 'an EKS NodeConfig', holds: 'patch' },
+};
+
+type Opened =
+  | { readonly source: Source; readonly warnings: readonly Finding[]; readonly wrapper?: Wrapper }
+  | { readonly errors: readonly Finding[] };
+
+interface Candidate {
+  readonly source: Source;
+  readonly wrapper: Wrapper;
+}
+
+/**
+ * Opens a KubeletConfiguration. A main file may also be a wrapper that holds exactly one. Settings in any other place are
+ * refused with their key, since adding apiVersion and kind would only hide them.
+ */
+export function openKubeletFile(input: TextFile, role: 'main' | 'drop-in'): Opened {
+  const plain = readSource(input, IDENTITY, 'needed');
+  if ('source' in plain) return nestedError([plain.source]) ?? plain;
+  const reading = readDocuments(input);
+  if ('finding' in reading) return { errors: [reading.finding] };
+  const documents = sourcesOf(input.file, reading.documents);
+  const [taken, ...others] =
+    role === 'main' ? documents.flatMap((source) => candidatesIn(source, input.text)) : [];
+  if (taken === undefined) return nestedError(documents) ?? plain;
+  if (others.length > 0) {
+    return {
+      errors: [taken, ...others].map(({ source, wrapper }) =>
+        findingIn([source], {
+          path: [],
+          message: `${wrapper.description} is one of ${others.length + 1} kubelet configurations in this file; keep only the node's, or ${CONFIGZ_REMEDY}`,
+        }),
+      ),
+    };
+  }
+  return (
+    versionError(taken) ??
+    nestedError([taken.source]) ?? { ...taken, warnings: documents.flatMap(unreadFlags) }
+  );
+}
+
+function sourcesOf(file: string, documents: readonly StructuredDocument[]): readonly Source[] {
+  return documents.flatMap((document) =>
+    isRecord(document.value) ? [{ file, document, record: document.value }] : [],
+  );
+}
+
+function nestedError(sources: readonly Source[]): Opened | undefined {
+  const errors = sources.flatMap((source) => {
+    const fault = nestedSettingsFault(source.record);
+    return fault === undefined ? [] : [findingIn([source], fault)];
+  });
+  return errors.length === 0 ? undefined : { errors };
+}
+
+function versionError({ source, wrapper }: Candidate): Opened | undefined {
+  const version = textAt(source.record, 'apiVersion');
+  if (wrapper.holds !== 'file' || version === IDENTITY.apiVersion) return undefined;
+  const message = `is ${version === '' ? 'missing' : JSON.stringify(version)}; write ${IDENTITY.apiVersion}`;
+  return { errors: [findingIn([source], { path: ['apiVersion'], message })] };
+}
+
+function unreadFlags(source: Source): readonly Finding[] {
+  const path = flagListPath(source.record);
+  const message = `these flags override the configuration and are not read; for the result ${CONFIGZ_REMEDY}`;
+  return path === undefined ? [] : [findingIn([source], { path, message })];
+}
+
+function candidatesIn(source: Source, fileText: string): readonly Candidate[] {
+  const { record } = source;
+  if (record['kind'] === IDENTITY.kind)
+    return [{ source, wrapper: { description: 'the KubeletConfiguration document', holds: 'file' } }];
+  return [
+    ...Object.entries(EMBEDDED).flatMap(([field, { description, holds }]) =>
+      below(source, field.split('.'), fieldAt(record, field)).map((inner) => ({
+        source: holds === 'running' ? { ...inner, record: asRunning(inner.record) } : inner,
+        wrapper: { description: `${field} of ${description}`, holds },
+      })),
+    ),
+    ...listAt(record, 'items')
+      .flatMap((item, index) => below(source, ['items', index], item))
+      .flatMap((item) => candidatesIn(item, fileText)),
+    ...embeddedTexts(record).flatMap(([path, text]) =>
+      parseEmbedded(source, path, text, fileText)
+        .flatMap((inner) => candidatesIn(inner, fileText))
+        .map((found) => ({
+          ...found,
+          wrapper: {
+            ...found.wrapper,
+            description: `${formatPath(path)} of a ${textAt(record, 'kind') || 'document'}`,
+          },
+        })),
+    ),
+  ];
+}
+
+/**
+ * /configz is already defaulted and omits what is empty, so absent thresholds mean none. An excerpt, recognised by the lack
+ * of a field that every kubelet reports, is defaulted like a file.
+ */
+function asRunning(record: PlainRecord): PlainRecord {
+  return 'syncFrequency' in record
+    ? { evictionHard: {}, enforceNodeAllocatable: [], ...record, mergeDefaultEvictionSettings: false }
+    : record;
+}
+
+/** The map at a path as a source of its own. */
+function below({ file, document }: Source, path: KeyPath, value: PlainValue | undefined): readonly Source[] {
+  if (!isRecord(value)) return [];
+  const duplicates = document.duplicates
+    .filter((duplicate) => path.every((key, index) => duplicate.path[index] === key))
+    .map((duplicate) => ({ ...duplicate, path: duplicate.path.slice(path.length) }));
+  return sourcesOf(file, [
+    { value, duplicates, positionOf: (inner) => document.positionOf([...path, ...inner]) },
+  ]);
+}
+
+/** The values of a ConfigMap and the files of a MachineConfig that hold a configuration. */
+function embeddedTexts(record: PlainRecord): readonly (readonly [KeyPath, string])[] {
+  const files = 'spec.config.storage.files';
+  return [
+    ...entriesAt(record, 'data').map(([key, value]): [KeyPath, string] => [
+      ['data', key],
+      typeof value === 'string' ? value : '',
+    ]),
+    ...listAt(record, files).map((file, index): [KeyPath, string] => [
+      [...files.split('.'), index, 'contents', 'source'],
+      dataUrlText(textAt(file, 'contents.source')),
+    ]),
+  ].filter(([, text]) => holdsConfiguration(text));
+}
+
+/** RFC 2397; empty for any other URL and for a malformed one. */
+function dataUrlText(url: string): string {
+  const [, type = '', data = ''] = /^data:([^,]*),(.*)$/s.exec(url) ?? [];
+  try {
+    const text = decodeURIComponent(data);
+    return type.endsWith(';base64')
+      ? new TextDecoder().decode(Uint8Array.from(atob(text), (byte) => byte.charCodeAt(0)))
+      : text;
+  } catch {
+    return '';
+  }
+}
+
+/** Positions in a block scalar map to the file's own lines. In a quoted or encoded string they all point at its key. */
+function parseEmbedded(outer: Source, path: KeyPath, text: string, fileText: string): readonly Source[] {
+  const reading = readDocuments({ file: outer.file, text });
+  if ('finding' in reading) return [];
+  const key = outer.document.positionOf(path) ?? { line: 1, column: 1 };
+  const fileLines = fileText.split(/\r?\n/);
+  const ownLines = text.split('\n');
+  const inFile = ({ line, column }: Position): Position => {
+    const own = ownLines[line - 1] ?? '';
+    const shown = fileLines[key.line + line - 1] ?? '';
+    return shown.trimStart() === own.trimStart()
+      ? { line: key.line + line, column: column + shown.length - own.length }
+      : key;
   };
+  return sourcesOf(
+    outer.file,
+    reading.documents.map((document) => ({
+      value: document.value,
+      duplicates: document.duplicates.map((duplicate) => ({ ...duplicate, ...inFile(duplicate) })),
+      positionOf: (inner) => {
+        const position = document.positionOf(inner);
+        return position && inFile(position);
+      },
+    })),
+  );
+}
+
+/** The configuration inside a wrapper, with apiVersion and kind; undefined if the file is not a wrapper. */
+export function unwrappedConfiguration(input: TextFile): PlainRecord | undefined {
+  const opened = openKubeletFile(input, 'main');
+  return 'wrapper' in opened ? { ...opened.source.record, ...IDENTITY } : undefined;
 }

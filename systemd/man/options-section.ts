@@ -39,7 +39,10 @@ export function synopsis(command: CommandDescription): string {
     `.B nodeqos ${roffText(command.name)}`,
     ...required.map((option) => `\\fB${spelling(option)}\\fR \\fI${valueName(option)}\\fR`),
     '[\\fIoptions\\fR]',
-    ...command.arguments.map(({ name }) => `\\fI${roffText(name.toUpperCase())}\\fR`),
+    ...command.arguments.map(({ name, isOptional }) => {
+      const text = `\\fI${roffText(name.toUpperCase())}\\fR`;
+      return isOptional === true ? `[${text}]` : text;
+    }),
     '',
   ].join('\n');
 }

@@ -43,11 +43,14 @@ export async function startWakeSources(
     void reporter.trouble('native', sentence);
   };
   // Only the files named at startup are watched. Changes to files that a reload adds need a SIGHUP.
-  filesWake('configuration', configurationPaths(question, node.nodeqos), failed).start(requestReload, signal);
+  filesWake('configuration', configurationPaths(question, node.texts.kubelet.paths), failed).start(
+    requestReload,
+    signal,
+  );
   filesWake('pods', podPaths(node), failed).start(wakeSoon, signal);
   filesWake('taints', taints.paths, failed).start(wake, signal);
   watchReplacedMounts(
-    [...configurationPaths(question, node.nodeqos), ...podPaths(node), ...taints.paths],
+    [...configurationPaths(question, node.texts.kubelet.paths), ...podPaths(node), ...taints.paths],
     (sentence) => void reporter.trouble('stale-mount', sentence),
     signal,
   );

@@ -1,8 +1,10 @@
-import { detectDriver } from '../../../cgroup/tree/layout.ts';
+import { cgroupLayout, detectDriver } from '../../../cgroup/tree/layout.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
 import { type Finding } from '../../../config/finding.ts';
-import { type KubeletReading, readKubeletConfiguration } from '../../../config/kubelet/read.ts';
-import { type KubeletSettings } from '../../../config/kubelet/settings.ts';
+import { isGateOn } from '../../../config/kubelet/gates.ts';
+import { type KubeletReading } from '../../../config/kubelet/read.ts';
+import { type CgroupDriver, type KubeletSettings } from '../../../config/kubelet/settings.ts';
+import { type KubeletVersion, rulesMinor } from '../../../config/kubelet/version.ts';
 import { type NodeQosReading, readNodeQosConfiguration } from '../../../config/nodeqos/read.ts';
 import { type NodeQosSettings, type TaintSettings } from '../../../config/nodeqos/settings.ts';
 import { formatQuantity, type Quantity } from '../../../config/numbers/quantity.ts';
@@ -19,20 +21,18 @@ import {
   memoryHeadroom,
 } from '../../decide/eviction/thresholds/memory-headroom.ts';
 import { Failure } from '../../exit.ts';
-import {
-  configurationPaths,
-  kubeletConfigurationTexts,
-  nodeqosConfigurationTexts,
-  warnWithoutKubelet,
-} from '../../inputs/configuration.ts';
-import { kubeletVersionOf } from '../../inputs/kubelet-version.ts';
+import { configurationPaths, warnWithoutKubelet } from '../../inputs/configuration.ts';
+import { kubeletInputs, readKubeletInputs } from '../../inputs/kubelet-configuration.ts';
+import { nodeObjectOf } from '../../inputs/machine.ts';
 import { type LoadContext, type OnNodeQuestion } from '../../inputs/question.ts';
 import { type InputRoot, loadRoot } from '../../inputs/root.ts';
 import { WatchedTaints } from '../../inputs/watched-taints.ts';
 import { type ConfigurationTexts } from '../../observe/files/configuration-files.ts';
 import { OversizedInput } from '../../observe/files/input-file.ts';
+import { present } from '../../observe/files/present.ts';
 import { readHiddenMemory } from '../../observe/node/own-memory.ts';
 import { type NodeRoot } from '../../observe/node/root.ts';
+import { checkInputs } from './check-inputs.ts';
 
 export interface ConfigReport {
   readonly apiVersion: typeof API_VERSION;
@@ -40,6 +40,10 @@ export interface ConfigReport {
   readonly valid: boolean;
   readonly errors: readonly Finding[];
   readonly warnings: readonly Finding[];
+  /** What was taken from a wrapper or from the running kubelet; absent if nothing was. */
+  readonly notes?: readonly string[];
+  /** Absent if the version is unknown, in which case the newest rules apply. */
+  readonly kubeletVersion?: VersionReport;
   readonly effective?: EffectiveConfiguration;
   /** null: there is no hard memory threshold. Absent: not checked on a node. */
   readonly memoryRoom?: MemoryHeadroom | null;
@@ -60,6 +64,18 @@ export interface EffectiveConfiguration {
   readonly staticPodPath: string | null;
 }
 
+interface VersionReport {
+  readonly rules: string;
+  readonly source: KubeletVersion['source'];
+  /** With this release's default; that of `effective` is true unless stated false. */
+  readonly memoryQosGate?: boolean;
+}
+
+interface CheckQuestion extends OnNodeQuestion {
+  /** The argument of `check FILE`. */
+  readonly path: string | undefined;
+}
+
 interface CheckResult {
   readonly report: ConfigReport;
   /** The files to watch for a change. */
@@ -68,7 +84,7 @@ interface CheckResult {
 
 /** `nodeqos check`. Throws Failure 66 and 77 for unreadable files. */
 export async function checkConfiguration(
-  question: OnNodeQuestion,
+  question: CheckQuestion,
   context: LoadContext,
 ): Promise<CheckResult> {
   const root = await loadRoot(question.location);
@@ -77,31 +93,73 @@ export async function checkConfiguration(
   } catch (error) {
     if (!(error instanceof OversizedInput)) throw error;
     const report = configReport({ errors: [error.finding], warnings: [] }, { errors: [], warnings: [] });
-    return { report, paths: configurationPaths(question, defaultSettings()) };
+    return {
+      report,
+      paths: [error.finding.file, ...configurationPaths(question, defaultSettings().kubeletConfiguration)],
+    };
   }
 }
 
-function checkFiles(question: OnNodeQuestion, root: InputRoot, context: LoadContext): CheckResult {
-  const own = nodeqosConfigurationTexts(question.files, root);
+function checkFiles(question: CheckQuestion, root: InputRoot, context: LoadContext): CheckResult {
+  const { files, nodeqos: own } = checkInputs(question.path, question.files, root);
   const nodeqosReading = readNodeQosConfiguration(own.main, own.dropIns);
   const nodeqos = nodeqosReading.settings ?? defaultSettings();
-  const texts = kubeletConfigurationTexts(question.files, root, nodeqos);
-  warnWithoutKubelet(texts, context);
-  const kubelet = readKubeletConfiguration(texts.main, texts.dropIns, {
-    version: kubeletVersionOf(question.files, undefined),
-  });
+  const inputs = kubeletInputs(files, root, nodeqos, nodeObjectOf(question.machine, root.captured));
+  warnWithoutKubelet(inputs, context);
+  const kubelet = readKubeletInputs(inputs, 'strict');
+  const driver = detectDriver(root.cgroups, kubelet.settings?.cgroupRoot ?? '/');
   // The memory of a workstation on which a file is checked says nothing about the node that it is for.
-  const isNode =
-    root.kind !== 'host' || detectDriver(root.cgroups, kubelet.settings?.cgroupRoot ?? '/') !== undefined;
+  const isNode = root.kind !== 'host' || driver !== undefined;
+  const missing =
+    driver === undefined || kubelet.settings === undefined
+      ? []
+      : missingCgroups(kubelet.settings, driver, root);
   const report = configReport(
-    kubelet,
+    { ...kubelet, warnings: [...kubelet.warnings, ...missing] },
     {
       ...nodeqosReading,
       warnings: [...nodeqosReading.warnings, ...taintWarnings(nodeqos.taints, root, own)],
     },
     isNode ? readHiddenMemory(root) : undefined,
   );
-  return { report, paths: configurationPaths(question, nodeqos) };
+  return {
+    report: {
+      ...report,
+      ...present('kubeletVersion', inputs.version && versionReport(inputs.version, kubelet.settings)),
+    },
+    paths: configurationPaths({ ...question, files }, inputs.paths),
+  };
+}
+
+function versionReport(version: KubeletVersion, settings: KubeletSettings | undefined): VersionReport {
+  const minor = rulesMinor(version);
+  const gate =
+    settings &&
+    (settings.memoryQosGateStatedTrue ?? (settings.memoryQosGate && isGateOn({}, 'MemoryQoS', minor)));
+  return { rules: `1.${minor}`, source: version.source, ...present('memoryQosGate', gate) };
+}
+
+/** The kubelet creates no reserved cgroup, and does not start if one that it must enforce is missing. */
+function missingCgroups(
+  kubelet: KubeletSettings,
+  driver: CgroupDriver,
+  { cgroups }: NodeRoot,
+): readonly Finding[] {
+  const layout = cgroupLayout(driver, kubelet.cgroupRoot);
+  return (['kube', 'system'] as const).flatMap((owner) => {
+    const path = `${owner}ReservedCgroup` as const;
+    const cgroup = layout.reservedCgroup(kubelet[path] ?? '');
+    const isEnforced = kubelet.enforceNodeAllocatable.some((key) => key.startsWith(owner));
+    if (!isEnforced || cgroup === undefined || cgroups.readDirectory(cgroup).kind !== 'missing') return [];
+    return [
+      {
+        file: cgroups.nameOf(cgroup),
+        path,
+        message:
+          'this cgroup does not exist, and the kubelet does not start without it; create it or name another',
+      },
+    ];
+  });
 }
 
 /** A configuration can be valid before its Node file exists, but `run` does not start without it: hence a warning. */
@@ -136,9 +194,10 @@ export function configReport(
 ): ConfigReport {
   const errors = [...nodeqos.errors, ...kubelet.errors].map(ordered);
   const warnings = [...nodeqos.warnings, ...kubelet.warnings].map(ordered);
+  const notes = present('notes', kubelet.notes?.length === 0 ? undefined : kubelet.notes);
   const head = { apiVersion: API_VERSION, kind: 'ConfigReport' } as const;
   if (kubelet.settings === undefined || nodeqos.settings === undefined) {
-    return { ...head, valid: false, errors, warnings };
+    return { ...head, valid: false, errors, warnings, ...notes };
   }
   const thresholds = evictionThresholds(kubelet.settings, nodeqos.settings);
   const room = hidden === undefined ? {} : { memoryRoom: memoryHeadroom(thresholds, hidden) };
@@ -147,6 +206,7 @@ export function configReport(
     valid: true,
     errors,
     warnings,
+    ...notes,
     effective: effective(kubelet.settings, nodeqos.settings),
     ...room,
   };

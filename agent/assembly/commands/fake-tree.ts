@@ -90,7 +90,7 @@ function kubeletTextOf(
 }
 
 function settingsOf(text: TextFile | undefined): KubeletSettings {
-  const { settings, errors } = readKubeletConfiguration(text, []);
+  const { settings, errors } = readKubeletConfiguration(text, [], { isLenient: true });
   const [first] = errors;
   if (settings === undefined || first !== undefined) {
     const sentence = first === undefined ? 'the KubeletConfiguration is invalid' : formatFinding(first);

@@ -6,8 +6,8 @@ import { readNodeQosConfiguration } from '../../../config/nodeqos/read.ts';
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
 import type { ConfigurationFacts } from '../../decide/doctor/facts.ts';
 import { Failure } from '../../exit.ts';
-import { kubeletConfigurationTexts, nodeqosConfigurationTexts } from '../../inputs/configuration.ts';
-import { kubeletVersionOf } from '../../inputs/kubelet-version.ts';
+import { nodeqosConfigurationTexts } from '../../inputs/configuration.ts';
+import { type KubeletInputs, kubeletInputs, readKubeletInputs } from '../../inputs/kubelet-configuration.ts';
 import { type ConfigurationFiles } from '../../inputs/question.ts';
 import type { InputRoot } from '../../inputs/root.ts';
 import { hostPath } from '../../inputs/root.ts';
@@ -36,20 +36,27 @@ export interface LenientConfiguration {
   readonly kubeletFacts: ConfigurationFacts;
 }
 
-/** Reads both configurations like `check`, but falls back to the defaults if one is invalid or unreadable. */
+/** Reads both configurations like the other commands, but falls back to the defaults if one is invalid or unreadable. */
 export function readConfigurations(
   files: ConfigurationFiles,
   root: InputRoot,
   node: NodeObject | undefined,
 ): LenientConfiguration {
-  const own = lenient(() => nodeqosConfigurationTexts(files, root), readNodeQosConfiguration, {
-    place: root.files.nameOf('etc/nodeqos/nodeqos.yaml'),
-  });
-  const { file } = own.settings.kubeletConfiguration;
+  const own = lenient(
+    () => nodeqosConfigurationTexts(files, root),
+    ({ main, dropIns }) => readNodeQosConfiguration(main, dropIns),
+    {
+      place: root.files.nameOf('etc/nodeqos/nodeqos.yaml'),
+      defaults: readNodeQosConfiguration,
+    },
+  );
   const kubelet = lenient(
-    () => kubeletConfigurationTexts(files, root, own.settings),
-    (main, dropIns) => readKubeletConfiguration(main, dropIns, { version: kubeletVersionOf(files, node) }),
-    { place: hostPath(root, file) },
+    () => kubeletInputs(files, root, own.settings, node),
+    (inputs) => readKubeletInputs(inputs, 'lenient'),
+    {
+      place: hostPath(root, own.settings.kubeletConfiguration.file),
+      defaults: readKubeletConfiguration,
+    },
   );
   return {
     nodeqos: own.settings,
@@ -67,28 +74,28 @@ interface Reading<S> {
 
 type Reader<S> = (main: ConfigurationTexts['main'], dropIns: ConfigurationTexts['dropIns']) => Reading<S>;
 
-function lenient<S>(
-  texts: () => ConfigurationTexts,
-  read: Reader<S>,
-  { place }: { readonly place: string },
+function lenient<T extends Pick<KubeletInputs, 'main' | 'dropIns' | 'flags'>, S>(
+  texts: () => T,
+  read: (texts: T) => Reading<S>,
+  { place, defaults }: { readonly place: string; readonly defaults: Reader<S> },
 ): { readonly settings: S; readonly facts: ConfigurationFacts } {
-  let found: ConfigurationTexts;
+  let found: T;
   try {
     found = texts();
   } catch (error) {
     if (!(error instanceof Failure)) throw error;
-    return { settings: defaultsOf(read), facts: { kind: 'unreadable', message: error.message } };
+    return { settings: defaultsOf(defaults), facts: { kind: 'unreadable', message: error.message } };
   }
-  const { settings, errors, warnings } = read(found.main, found.dropIns);
+  const { settings, errors, warnings } = read(found);
   const [first] = errors;
   if (settings === undefined || first !== undefined) {
     const message = first === undefined ? `${place} is refused` : formatFinding(first);
     return {
-      settings: defaultsOf(read),
+      settings: defaultsOf(defaults),
       facts: { kind: 'refused', message, more: Math.max(0, errors.length - 1) },
     };
   }
-  const file = found.main?.file ?? found.dropIns[0]?.file;
+  const file = (found.main ?? found.dropIns[0] ?? found.flags)?.file;
   const facts: ConfigurationFacts =
     file === undefined ? { kind: 'absent', place } : { kind: 'valid', file, warnings: warnings.length };
   return { settings, facts };

@@ -22,6 +22,7 @@ export interface ArgumentDescription {
   readonly describe: string;
   readonly kind: ValueKind;
   readonly choices: readonly string[];
+  readonly isOptional?: true;
 }
 
 export interface CommandDescription {
@@ -44,6 +45,7 @@ const FILES: readonly string[] = [
   'trace',
   'archive',
   'snapshot',
+  'file',
   'kubeconfig',
 ];
 const DIRECTORIES: readonly string[] = ['kubelet-config-dir', 'cgroup-root', 'dir'];
@@ -66,6 +68,7 @@ export function commandTree(commands: readonly AnyCommand[]): readonly CommandDe
       describe: describe ?? '',
       kind: kindOf(name),
       choices: choices.map(String),
+      ...(signature.includes(`[${name}]`) ? { isOptional: true } : {}),
     })),
     options: Object.entries(options)
       .filter(([, { hidden }]) => hidden !== true)

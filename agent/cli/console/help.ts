@@ -43,8 +43,7 @@ const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   top: { 'On the node, twice a second': '--interval 500ms' },
   qos: { 'The output of kubectl get pods -A -o json': '--offline --pods pods.json' },
   check: {
-    "A kubelet's configuration, before you roll it out":
-      '--kubelet-config config.yaml --kubelet-version 1.34',
+    "A kubelet's configuration, before you roll it out": 'config.yaml --kubelet-version 1.34',
   },
   doctor: { 'On the node': '', 'A captured node': '--root node.tar.gz' },
   apply: {

@@ -4,6 +4,7 @@ import type { TextFile } from '../../../config/finding.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { present } from '../files/present.ts';
 import { aboutToParse } from '../files/slow-input.ts';
+import type { KubeletStartup } from './kubelet-startup.ts';
 import type { CapturedInput, CaptureManifest } from './manifest.ts';
 
 /** The part of a NodeRoot that is needed here. */
@@ -17,6 +18,7 @@ interface CapturedRoot {
 export interface CapturedTexts {
   readonly kubeletMain?: TextFile;
   readonly kubeletDropIns: readonly TextFile[];
+  readonly kubeletStartup?: KubeletStartup;
   readonly nodeqosMain?: TextFile;
   readonly nodeqosDropIns: readonly TextFile[];
   readonly pods?: TextFile;
@@ -42,6 +44,7 @@ export function capturedTexts(root: CapturedRoot): CapturedTexts | undefined {
   return {
     ...present('kubeletMain', inputs.kubeletConfig && text(inputs.kubeletConfig)),
     kubeletDropIns: inputs.kubeletDropIns.map(text),
+    ...present('kubeletStartup', inputs.kubeletStartup),
     ...present('nodeqosMain', inputs.nodeqosConfig && text(inputs.nodeqosConfig)),
     nodeqosDropIns: inputs.nodeqosDropIns.map(text),
     ...present('pods', inputs.pods && text(inputs.pods)),

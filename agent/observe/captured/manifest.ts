@@ -14,6 +14,7 @@ import {
 import type { HostFacts } from '../../model/host.ts';
 import type { FilesystemStats, NodeFilesystems } from '../../model/node.ts';
 import { present } from '../files/present.ts';
+import { type KubeletStartup, readKubeletStartup } from './kubelet-startup.ts';
 
 /** A file or directory that existed but was unreadable; reading it from the capture fails the same way. */
 export interface CapturedFailure {
@@ -34,6 +35,7 @@ export interface CapturedInput {
 export interface CapturedInputs {
   readonly kubeletConfig?: CapturedInput;
   readonly kubeletDropIns: readonly CapturedInput[];
+  readonly kubeletStartup?: KubeletStartup;
   readonly nodeqosConfig?: CapturedInput;
   readonly nodeqosDropIns: readonly CapturedInput[];
   readonly pods?: CapturedInput;
@@ -89,6 +91,7 @@ export function formatManifest(manifest: CaptureManifest): string {
     inputs: {
       kubeletConfig: inputs.kubeletConfig,
       kubeletDropIns: inputs.kubeletDropIns,
+      kubeletStartup: inputs.kubeletStartup,
       nodeqosConfig: inputs.nodeqosConfig,
       nodeqosDropIns: inputs.nodeqosDropIns,
       pods: inputs.pods,
@@ -158,6 +161,7 @@ function readInputs(record: PlainRecord | undefined): CapturedInputs | undefined
   return {
     ...present('kubeletConfig', single('kubeletConfig')),
     kubeletDropIns,
+    ...present('kubeletStartup', readKubeletStartup(valueAt(record, 'kubeletStartup'))),
     ...present('nodeqosConfig', single('nodeqosConfig')),
     nodeqosDropIns,
     ...present('pods', single('pods')),

@@ -1,10 +1,11 @@
+import { lstatSync } from 'node:fs';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import type { TextFile } from '../../../config/finding.ts';
+import type { Finding, TextFile } from '../../../config/finding.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { failedRead, HOST_PATHS, type InputTree, readInputFile } from './input-file.ts';
 
 /** The configuration files given on the command line, as host paths. */
-export interface ConfigurationFileOptions {
+interface ConfigurationFileOptions {
   /** The node's root; absent with --offline. */
   readonly root?: FileTree;
   readonly kubeletConfig?: string;
@@ -18,10 +19,17 @@ export interface ConfigurationTexts {
   readonly dropIns: readonly TextFile[];
 }
 
-/** Where nodeqos.yaml says that the kubelet's configuration is: paths inside the root. */
+export interface KubeletFiles extends ConfigurationTexts {
+  /** Set for a drop-in directory without drop-ins. */
+  readonly hasDropInDirectory?: boolean;
+  /** Linked directories, which the kubelet does not enter. */
+  readonly skipped?: readonly Finding[];
+}
+
+/** Where the kubelet's configuration is: paths inside the root. */
 export interface KubeletFilePaths {
-  readonly file: string;
-  readonly dropInDir?: string;
+  readonly file: string | undefined;
+  readonly dropInDir?: string | undefined;
 }
 
 const NODEQOS_FILE = 'etc/nodeqos/nodeqos.yaml';
@@ -31,37 +39,35 @@ const NODEQOS_FILE = 'etc/nodeqos/nodeqos.yaml';
  * Failure 66 (missing or a directory) or 77 (not permitted).
  */
 export function readNodeQosFiles(options: ConfigurationFileOptions): ConfigurationTexts {
-  if (options.config !== undefined) {
-    const main = readInputFile(options.config);
-    return { main, dropIns: readDropIns(HOST_PATHS, `${options.config}.d`, '.yaml', 'if-there') };
-  }
+  if (options.config !== undefined) return withNodeQosDropIns(readInputFile(options.config));
   return options.root === undefined
     ? { dropIns: [] }
-    : withMain(
-        readIfThere(options.root, NODEQOS_FILE),
-        readDropIns(options.root, `${NODEQOS_FILE}.d`, '.yaml', 'if-there'),
-      );
+    : withMain(readIfThere(options.root, NODEQOS_FILE), nodeqosDropIns(options.root, `${NODEQOS_FILE}.d`));
+}
+
+/** A nodeqos.yaml on this machine with the drop-ins next to it. */
+export function withNodeQosDropIns(main: TextFile): ConfigurationTexts {
+  return { main, dropIns: nodeqosDropIns(HOST_PATHS, `${main.file}.d`) };
 }
 
 /**
- * The KubeletConfiguration and its drop-ins: what the command line names, else what nodeqos.yaml says of the root. Like the
+ * The KubeletConfiguration and its drop-ins: what the command line names, else `places` in the root. Like the
  * kubelet, it reads every `*.conf` at or below the drop-in directory, sorted by path. Throws Failure 66 and 77 as above.
  */
-export function readKubeletFiles(
-  options: ConfigurationFileOptions,
-  places: KubeletFilePaths,
-): ConfigurationTexts {
-  const { root } = options;
-  const main =
-    options.kubeletConfig === undefined
-      ? root && readIfThere(root, inRoot(places.file))
-      : readInputFile(options.kubeletConfig);
-  if (options.kubeletConfigDir !== undefined) {
-    return withMain(main, readDropIns(HOST_PATHS, options.kubeletConfigDir, '.conf', 'required'));
+export function readKubeletFiles(options: ConfigurationFileOptions, places: KubeletFilePaths): KubeletFiles {
+  const { root, kubeletConfig, kubeletConfigDir } = options;
+  const own = (): TextFile | undefined =>
+    places.file === undefined ? undefined : root && readIfThere(root, inRoot(places.file));
+  const texts = withMain(kubeletConfig === undefined ? own() : readInputFile(kubeletConfig), []);
+  if (kubeletConfigDir !== undefined) {
+    const named = kubeletDropIns(HOST_PATHS, kubeletConfigDir);
+    if (named === undefined)
+      throw new Failure(EXIT.noInput, `${kubeletConfigDir}: there is no such directory; check the path`);
+    return { ...texts, ...named };
   }
   return root === undefined || places.dropInDir === undefined
-    ? withMain(main, [])
-    : withMain(main, readDropIns(root, inRoot(places.dropInDir), '.conf', 'if-there'));
+    ? texts
+    : { ...texts, ...kubeletDropIns(root, inRoot(places.dropInDir)) };
 }
 
 function withMain(main: TextFile | undefined, dropIns: readonly TextFile[]): ConfigurationTexts {
@@ -76,32 +82,53 @@ function readIfThere(tree: InputTree, path: string): TextFile | undefined {
   return tree.readFile(path).kind === 'missing' ? undefined : readInputFile(path, tree);
 }
 
-function readDropIns(
+/** undefined for a missing directory. */
+function list(
   tree: InputTree,
   directory: string,
-  ending: string,
-  need: 'required' | 'if-there',
-): readonly TextFile[] {
+): Readonly<Record<'files' | 'directories', readonly string[]>> | undefined {
   const listing = tree.readDirectory(directory);
   if (listing.kind === 'failed') throw failedRead(tree.nameOf(directory), listing.code);
-  if (listing.kind === 'missing') {
-    if (need === 'if-there') return [];
-    throw new Failure(EXIT.noInput, `${tree.nameOf(directory)}: there is no such directory; check the path`);
-  }
-  const names = [
-    ...listing.files.filter((name) => name.endsWith(ending)),
-    ...nested(listing.directories, ending),
-  ];
-  return names
-    .sort()
-    .flatMap((name) =>
-      listing.directories.includes(name)
-        ? readDropIns(tree, `${directory}/${name}`, ending, 'if-there')
-        : [readInputFile(`${directory}/${name}`, tree)],
-    );
+  return listing.kind === 'read' ? listing : undefined;
 }
 
-/** Only the kubelet walks into subdirectories of its drop-in directory. */
-function nested(directories: readonly string[], ending: string): readonly string[] {
-  return ending === '.conf' ? directories : [];
+function nodeqosDropIns(tree: InputTree, directory: string): readonly TextFile[] {
+  return (list(tree, directory)?.files ?? [])
+    .filter((name) => name.endsWith('.yaml'))
+    .sort()
+    .map((name) => readInputFile(`${directory}/${name}`, tree));
+}
+
+const LINKED_DIRECTORY =
+  'is a symbolic link to a directory, which the kubelet does not enter, so its drop-ins have no effect; use the directory itself';
+
+/** Walks a directory like Go's filepath.WalkDir; undefined if it is missing. */
+function kubeletDropIns(tree: InputTree, top: string): KubeletFiles | undefined {
+  if (list(tree, top) === undefined) return undefined;
+  const skipped: Finding[] = [];
+  const walk = (path: string, isDirectory: boolean): readonly TextFile[] => {
+    if (isLink(tree.nameOf(path)) && tree.readDirectory(path).kind === 'read') {
+      skipped.push({ file: tree.nameOf(path), path: '', message: LINKED_DIRECTORY });
+      return [];
+    }
+    if (!isDirectory) return path.endsWith('.conf') ? [readInputFile(path, tree)] : [];
+    const { files = [], directories = [] } = list(tree, path) ?? {};
+    return [...files, ...directories]
+      .sort()
+      .flatMap((name) => walk(`${path.replace(/\/$/, '')}/${name}`, directories.includes(name)));
+  };
+  const dropIns = walk(top, true);
+  return {
+    dropIns,
+    ...(dropIns.length === 0 ? { hasDropInDirectory: true } : {}),
+    ...(skipped.length === 0 ? {} : { skipped }),
+  };
+}
+
+function isLink(path: string): boolean {
+  try {
+    return lstatSync(path).isSymbolicLink();
+  } catch {
+    return false;
+  }
 }

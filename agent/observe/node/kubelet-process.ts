@@ -23,7 +23,7 @@ export function liveKubelet(root: Pick<NodeRoot, 'kind' | 'files'>): string | un
   if (socket !== undefined) {
     return `a kubelet listens on ${socket}`;
   }
-  const pid = kubeletPid(root.files);
+  const [pid] = kubeletPids(root.files);
   return pid === undefined ? undefined : `process ${pid} is a kubelet`;
 }
 
@@ -47,10 +47,11 @@ function listeningIn(file: string, files: NodeRoot['files']): string | undefined
   return undefined;
 }
 
-function kubeletPid(files: NodeRoot['files']): number | undefined {
+/** The living processes of root that are named kubelet. */
+export function kubeletPids(files: NodeRoot['files']): readonly number[] {
   const listed = files.readDirectory('proc');
   const pids = listed.kind === 'read' ? parseProcs(listed.directories.join('\n')) : [];
-  return pids.find((pid) => {
+  return pids.filter((pid) => {
     const comm = files.readFile(`proc/${pid}/comm`);
     return (
       comm.kind === 'read' &&

@@ -13,7 +13,7 @@ function expectRedactedAlike(text: string): void {
   expect(redacted).not.toMatch(/hunter2|4711/);
   const original = readKubeletConfiguration({ file: 'f', text }, []);
   expect(original.errors).toEqual([]);
-  expect(readKubeletConfiguration({ file: 'f', text: redacted }, [])).toEqual(original);
+  expect(readKubeletConfiguration({ file: 'f', text: redacted }, [], { isRedacted: true })).toEqual(original);
   expect(redactedConfiguration(redacted, KUBELET_RULES)).toBe(redacted);
 }
 
@@ -31,7 +31,7 @@ describe('a redacted KubeletConfiguration', () => {
     ['a merged map', 'x: &x\n  providerID: hunter2\n  cgroupRoot: /a\n<<: [*x]'],
     ['an anchor or a tag', 'password: &hunter2\ntoken: !hunter2'],
     ['a block scalar', 'tlsPrivateKeyFile: | # hunter2\n  # hunter2\n  hunter2'],
-    ['a folded scalar', 'tracing: {endpoint: "hunter2\n  hunter2", typo: 1}'],
+    ['a folded scalar', 'authentication: {x509: {clientCAFile: "hunter2\n  hunter2", typo: 1}}'],
     ['a second document', '# hunter2\n---\npassword: [hunter2'],
     ['what follows an end marker', '... # hunter2\n# hunter2\n---\npassword: hunter2'],
   ])('reads alike without the secret in %s', (_, lines) => {

@@ -69,6 +69,9 @@ async function check(io: Io, options: Options): Promise<ExitStatus> {
     {
       root,
       cgroupRoot: undefined,
+      file: undefined,
+      node: undefined,
+      nodeName: undefined,
       kubeletVersion: undefined,
       kubeletConfig: undefined,
       kubeletConfigDir: undefined,

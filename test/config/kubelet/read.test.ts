@@ -122,7 +122,7 @@ describe('defaults', () => {
       memoryQosGate: false,
       memoryQosGateStatedFalse: true,
     });
-    expect(read('featureGates: {NodeSwap: false}').settings).toMatchObject({ memoryQosGate: true });
+    expect(read('featureGates: {EventedPLEG: false}').settings).toMatchObject({ memoryQosGate: true });
   });
 
   it('1: one key of evictionHard turns the others off, an empty map all of them', () => {
@@ -201,14 +201,46 @@ describe('drop-ins', () => {
     expect(settings?.kubeReservedCgroup).toBeUndefined();
   });
 
-  it('may set a transition period of 0 for real, and delete it', () => {
+  it.each([
+    'evictionPressureTransitionPeriod: 0s',
+    'evictionPressureTransitionPeriod: ~',
+    'enforceNodeAllocatable: ~',
+    'nodeLeaseDurationSeconds: 0',
+  ])('are defaulted again: %s', (text) => {
+    expect(read('', text)).toEqual(read(''));
+  });
+
+  it("lose the main file's empty list, and keep their own", () => {
+    expect(read('enforceNodeAllocatable: []', 'maxPods: 5').settings?.enforceNodeAllocatable).toEqual([
+      'pods',
+    ]);
+    expect(read('', 'enforceNodeAllocatable: []').settings?.enforceNodeAllocatable).toEqual([]);
+    expect(lines(read('cgroupsPerQOS: false\nenforceNodeAllocatable: []', 'maxPods: 5').errors)).toEqual([
+      'main:3:1: enforceNodeAllocatable[0]: needs cgroupsPerQOS: true; set that, or write ["none"] here',
+    ]);
+  });
+
+  it('match field names in any letter case', () => {
+    const { settings, warnings } = read('', 'MemoryThrottlingFactor: 0.7');
+    expect(settings?.memoryThrottlingFactor).toBe(0.7);
+    expect(lines(warnings)).toEqual([
+      expect.stringMatching(/^0.conf:3:1: .*; write memoryThrottlingFactor$/),
+    ]);
     expect(
-      read('', 'evictionPressureTransitionPeriod: 0s').settings?.evictionPressureTransitionPeriodMs,
-    ).toBe(0);
-    const deleted = read('', 'evictionPressureTransitionPeriod: ~');
-    expect(deleted.errors).toEqual([]);
-    expect(deleted.settings?.evictionPressureTransitionPeriodMs).toBe(0);
-    expect(lines(read('', 'evictionPressureTransitionPeriod: 0s').warnings)).toEqual([]);
+      read('memoryThrottlingFactor: 0.8', 'MemoryThrottlingFactor: 0.7').settings?.memoryThrottlingFactor,
+    ).toBe(0.8);
+    expect(read('', 'MemoryThrottlingFactor: 7').errors).toMatchObject([{ file: '0.conf', line: 3 }]);
+  });
+
+  it('cannot repair a locked gate of the main file', () => {
+    expect(read('featureGates: {NodeSwap: false}', 'featureGates: ~').errors).toMatchObject([
+      { file: 'main', path: 'featureGates.NodeSwap' },
+    ]);
+  });
+
+  it('must give an absolute podLogsDir, which the main file need not', () => {
+    expect(read('', 'podLogsDir: logs').errors).toMatchObject([{ path: 'podLogsDir' }]);
+    expect(read('podLogsDir: logs')).toMatchObject({ errors: [], warnings: [{ path: 'podLogsDir' }] });
   });
 
   it('2: come too late for mergeDefaultEvictionSettings', () => {

@@ -236,22 +236,22 @@ export const RULES: Readonly<Record<string, readonly [string, readonly string[],
   'gate off with TieredReservation': [
     'featureGates: {MemoryQoS: false}\nmemoryReservationPolicy: TieredReservation',
     [
-      'f:4:1: memoryReservationPolicy: TieredReservation needs the feature gate MemoryQoS, which is set to false; turn it on or write None',
+      'f:4:1: memoryReservationPolicy: TieredReservation needs the feature gate MemoryQoS, which is set to false; turn it on or write None (accepted by 1.33, 1.34, 1.35: see --kubelet-version)',
     ],
     [],
   ],
   'gate off with a factor': [
     'featureGates: {MemoryQoS: false}\nmemoryThrottlingFactor: 0.8',
     [
-      'f:4:1: memoryThrottlingFactor: a factor other than 0.9 needs the feature gate MemoryQoS, which is set to false; turn it on or remove the factor',
+      'f:4:1: memoryThrottlingFactor: a factor other than 0.9 needs the feature gate MemoryQoS, which is set to false; turn it on or remove the factor (accepted by 1.33, 1.34, 1.35, 1.36: see --kubelet-version)',
     ],
     [],
   ],
   'gate null, which is off, with both': [
     'featureGates: {MemoryQoS: null}\nmemoryReservationPolicy: TieredReservation\nmemoryThrottlingFactor: 0.8',
     [
-      'f:4:1: memoryReservationPolicy: TieredReservation needs the feature gate MemoryQoS, which is set to false; turn it on or write None',
-      'f:5:1: memoryThrottlingFactor: a factor other than 0.9 needs the feature gate MemoryQoS, which is set to false; turn it on or remove the factor',
+      'f:4:1: memoryReservationPolicy: TieredReservation needs the feature gate MemoryQoS, which is set to false; turn it on or write None (accepted by 1.33, 1.34, 1.35: see --kubelet-version)',
+      'f:5:1: memoryThrottlingFactor: a factor other than 0.9 needs the feature gate MemoryQoS, which is set to false; turn it on or remove the factor (accepted by 1.33, 1.34, 1.35: see --kubelet-version)',
     ],
     [],
   ],
@@ -269,7 +269,7 @@ export const RULES: Readonly<Record<string, readonly [string, readonly string[],
     'featureGates: {MemoryQoS: true, SizeMemoryBackedVolumes: true, AllAlpha: false}',
     [],
     [
-      'f:3:33: featureGates.SizeMemoryBackedVolumes: unknown feature gate, with which a kubelet of 1.36 or later does not start; remove it',
+      'f:3:33: featureGates.SizeMemoryBackedVolumes: unknown feature gate, with which kubelet 1.37 does not start; 1.34 is the last release that has it: remove it for later ones',
     ],
   ],
   'a negative grace of soft evictions': [
@@ -345,13 +345,7 @@ export const RULES: Readonly<Record<string, readonly [string, readonly string[],
       'f:4:3: evictionSoft.nodefs.available: never acts, since the hard threshold is at least as high; raise this one or lower that one',
     ],
   ],
-  'a transition period of 0': [
-    'evictionPressureTransitionPeriod: 0s',
-    [],
-    [
-      'f:3:1: evictionPressureTransitionPeriod: 0s counts as not given, so it is 5m0s; for no delay set it in a drop-in or in nodeqos.yaml',
-    ],
-  ],
+  'a transition period of 0, which kubeadm writes': ['evictionPressureTransitionPeriod: 0s', [], []],
   'a transition period of nothing': [
     'evictionPressureTransitionPeriod: ""',
     [

@@ -105,7 +105,7 @@ export const SHAPE: Readonly<Record<string, readonly [string, readonly string[],
     [],
   ],
   'unsigned numbers': [
-    'logging: {verbosity: 4294967295, vmodule: [{filePattern: a, verbosity: -1}, {verbosity: 4294967296}]}',
+    'logging: {verbosity: 2147483647, vmodule: [{filePattern: a, verbosity: -1}, {verbosity: 4294967296, filePattern: b}]}',
     [
       'f:3:61: logging.vmodule[0].verbosity: -1 is out of range; give a number from 0 to 4294967295',
       'f:3:78: logging.vmodule[1].verbosity: 4294967296 is out of range; give a number from 0 to 4294967295',
@@ -113,7 +113,7 @@ export const SHAPE: Readonly<Record<string, readonly [string, readonly string[],
     [],
   ],
   quantities: [
-    'logging: {options: {json: {infoBufferSize: 5, splitStream: true}, text: {infoBufferSize: " 1Gi "}}}\nreservedMemory: [{numaNode: 0, limits: {memory: 1Gi, cpu: x, a: [1]}}]',
+    'logging: {options: {json: {infoBufferSize: 5, splitStream: true}, text: {infoBufferSize: " 1Gi "}}}\nreservedMemory: [{numaNode: 0, limits: {memory: 1Gi, cpu: x, a: [1]}}]\nfeatureGates: {LoggingAlphaOptions: true}',
     [
       'f:4:54: reservedMemory[0].limits.cpu: "x" is not a quantity; write a number such as 512Mi, 1.5Gi, 200m or 1e9',
       'f:4:62: reservedMemory[0].limits.a: expected a quantity, got a list; write a quantity or remove the key',

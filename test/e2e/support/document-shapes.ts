@@ -38,6 +38,12 @@ const CONFIG_REPORT = fields({
   valid: z.boolean(),
   errors: z.array(finding),
   warnings: z.array(finding),
+  notes: z.array(text).optional(),
+  kubeletVersion: fields({
+    rules: text,
+    source: z.enum(['option', 'node', 'process']),
+    memoryQosGate: z.boolean().optional(),
+  }).optional(),
   effective: fields({
     evictionThresholds: z.array(
       fields({

@@ -1,6 +1,6 @@
-import type { Fault } from '../finding.ts';
-import { parseDuration } from '../numbers/duration.ts';
-import type { PlainRecord, PlainValue } from '../text/plain-value.ts';
+import type { Fault } from '../../finding.ts';
+import type { PlainRecord } from '../../text/plain-value.ts';
+import { durationMsAt, numberAt } from '../values.ts';
 
 /** Field, lowest and highest value (ValidateKubeletConfiguration). */
 const RANGES: readonly (readonly [string, number, number])[] = [
@@ -39,7 +39,7 @@ export function numberFaults(configuration: PlainRecord): readonly Fault[] {
 
 function rangeFaults(configuration: PlainRecord): readonly Fault[] {
   return RANGES.flatMap(([field, lowest, highest]): Fault[] => {
-    const value = numberOf(configuration[field]);
+    const value = numberAt(configuration, field);
     if (value === undefined || (value >= lowest && value <= highest)) {
       return [];
     }
@@ -48,19 +48,10 @@ function rangeFaults(configuration: PlainRecord): readonly Fault[] {
   });
 }
 
-function numberOf(value: PlainValue | undefined): number | undefined {
-  return typeof value === 'number' || typeof value === 'bigint' ? Number(value) : undefined;
-}
-
-function durationOf(value: PlainValue | undefined): number | undefined {
-  const duration = typeof value === 'string' ? parseDuration(value) : undefined;
-  return duration?.ok === true ? duration.value : undefined;
-}
-
 function imageFaults(configuration: PlainRecord): readonly Fault[] {
   const faults: Fault[] = [];
-  const low = numberOf(configuration['imageGCLowThresholdPercent']);
-  const high = numberOf(configuration['imageGCHighThresholdPercent']);
+  const low = numberAt(configuration, 'imageGCLowThresholdPercent');
+  const high = numberAt(configuration, 'imageGCHighThresholdPercent');
   if (low !== undefined && high !== undefined && low >= high) {
     const message = `${low} must be below imageGCHighThresholdPercent, which is ${high}; lower this or raise that`;
     faults.push({
@@ -69,9 +60,9 @@ function imageFaults(configuration: PlainRecord): readonly Fault[] {
       cause: ['imageGCHighThresholdPercent'],
     });
   }
-  const oldest = durationOf(configuration['imageMaximumGCAge']) ?? 0;
-  const youngest = durationOf(configuration['imageMinimumGCAge']) ?? 0;
-  if (oldest !== 0 && oldest <= youngest) {
+  const oldest = durationMsAt(configuration, 'imageMaximumGCAge') ?? 0;
+  const youngest = durationMsAt(configuration, 'imageMinimumGCAge') ?? 0;
+  if (oldest !== 0 && oldest <= Math.max(0, youngest)) {
     const message = 'must be longer than imageMinimumGCAge; raise it, or write 0s for no limit';
     faults.push({ path: ['imageMaximumGCAge'], message });
   }
@@ -79,7 +70,7 @@ function imageFaults(configuration: PlainRecord): readonly Fault[] {
 }
 
 function pullFaults(configuration: PlainRecord): readonly Fault[] {
-  const parallel = numberOf(configuration['maxParallelImagePulls']) ?? 1;
+  const parallel = numberAt(configuration, 'maxParallelImagePulls') ?? 1;
   return parallel > 1 && configuration['serializeImagePulls'] === true
     ? [
         {
@@ -91,8 +82,8 @@ function pullFaults(configuration: PlainRecord): readonly Fault[] {
 }
 
 function shutdownFaults(configuration: PlainRecord): readonly Fault[] {
-  const all = durationOf(configuration['shutdownGracePeriod']) ?? 0;
-  const critical = durationOf(configuration['shutdownGracePeriodCriticalPods']) ?? 0;
+  const all = durationMsAt(configuration, 'shutdownGracePeriod') ?? 0;
+  const critical = durationMsAt(configuration, 'shutdownGracePeriodCriticalPods') ?? 0;
   const faults = [...periodFaults('shutdownGracePeriod', all)];
   if (critical > all) {
     const message = 'must not be longer than shutdownGracePeriod; lower this or raise that';
@@ -108,14 +99,14 @@ function periodFaults(field: string, ms: number): readonly Fault[] {
 }
 
 function quotaFaults(configuration: PlainRecord): readonly Fault[] {
-  const period = durationOf(configuration['cpuCFSQuotaPeriod']);
+  const period = durationMsAt(configuration, 'cpuCFSQuotaPeriod');
   return period !== undefined && (period < 1 || period > 1000)
     ? [{ path: ['cpuCFSQuotaPeriod'], message: 'must be from 1ms to 1s; correct it' }]
     : [];
 }
 
 function factorFaults(configuration: PlainRecord): readonly Fault[] {
-  const factor = numberOf(configuration['memoryThrottlingFactor']);
+  const factor = numberAt(configuration, 'memoryThrottlingFactor');
   return factor !== undefined && (factor <= 0 || factor > 1)
     ? [
         {

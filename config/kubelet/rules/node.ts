@@ -1,8 +1,10 @@
-import type { Fault, Faults } from '../finding.ts';
-import { parseQuantity, type Quantity } from '../numbers/quantity.ts';
-import { asList, asRecord, type PlainRecord, type PlainValue, valueAt } from '../text/plain-value.ts';
-import { KNOWN_GATES } from './gates.ts';
-import { numberFaults } from './number-rules.ts';
+import { milliWarning } from '../../eviction/thresholds.ts';
+import type { Fault, Faults } from '../../finding.ts';
+import { parseQuantity, type Quantity } from '../../numbers/quantity.ts';
+import { asList, asRecord, type PlainRecord, type PlainValue } from '../../text/plain-value.ts';
+import { textAt } from '../values.ts';
+import { numberFaults } from './numbers.ts';
+import { choiceFaults, faultIf } from './rule.ts';
 
 /** Enum fields; the empty string means the default. */
 const CHOICES: Readonly<Record<string, readonly string[]>> = {
@@ -14,41 +16,21 @@ const CHOICES: Readonly<Record<string, readonly string[]>> = {
   topologyManagerScope: ['container', 'pod'],
 };
 
-/** The former default factor, which the kubelet still accepts with the MemoryQoS gate off. */
-const FORMER_FACTOR = 0.9;
-
-/** Validates a merged configuration, except for thresholds and reserved amounts. */
+/** The rules for numbers, cgroups and node allocatable, which are the same in every release. */
 export function checkRules(configuration: PlainRecord): Faults {
   return {
     errors: [
       ...numberFaults(configuration),
       ...allocatableFaults(configuration),
-      ...choiceFaults(configuration),
+      ...choiceFaults(configuration, CHOICES),
       ...cgroupFaults(configuration),
-      ...gateFaults(configuration),
     ],
-    warnings: [...unknownGates(configuration), ...graceWarnings(configuration)],
+    warnings: [
+      ...unitWarnings(configuration),
+      ...milliWarnings(configuration),
+      ...graceWarnings(configuration),
+    ],
   };
-}
-
-/** A feature gate's explicit value; null counts as false, as Go decodes it. */
-export function statedGate(configuration: PlainRecord, name: string): boolean | undefined {
-  const value = valueAt(asRecord(configuration['featureGates']), name);
-  return value === null ? false : typeof value === 'boolean' ? value : undefined;
-}
-
-function choiceFaults(configuration: PlainRecord): readonly Fault[] {
-  return Object.entries(CHOICES).flatMap(([field, choices]): Fault[] => {
-    const value = configuration[field];
-    return typeof value === 'string' && value !== '' && !choices.includes(value)
-      ? [
-          {
-            path: [field],
-            message: `${JSON.stringify(value)} is not supported; write ${choices.join(' or ')}`,
-          },
-        ]
-      : [];
-  });
 }
 
 function cgroupFaults(configuration: PlainRecord): readonly Fault[] {
@@ -58,32 +40,27 @@ function cgroupFaults(configuration: PlainRecord): readonly Fault[] {
     : [];
 }
 
-function gateFaults(configuration: PlainRecord): readonly Fault[] {
-  if (statedGate(configuration, 'MemoryQoS') !== false) {
-    return [];
-  }
-  const faults: Fault[] = [];
-  if (configuration['memoryReservationPolicy'] === 'TieredReservation') {
-    const message =
-      'TieredReservation needs the feature gate MemoryQoS, which is set to false; turn it on or write None';
-    faults.push({ path: ['memoryReservationPolicy'], message });
-  }
-  const factor = configuration['memoryThrottlingFactor'] ?? FORMER_FACTOR;
-  if (factor !== FORMER_FACTOR) {
-    const message =
-      'a factor other than 0.9 needs the feature gate MemoryQoS, which is set to false; turn it on or remove the factor';
-    faults.push({ path: ['memoryThrottlingFactor'], message });
-  }
-  return faults;
+/** The systemd driver takes the last part of a reserved cgroup's path as the name of a slice. */
+function unitWarnings(configuration: PlainRecord): readonly Fault[] {
+  return ['kubeReservedCgroup', 'systemReservedCgroup'].flatMap((field) => {
+    const unit =
+      textAt(configuration, field)
+        .split('/')
+        .findLast((part) => part !== '') ?? '';
+    return faultIf(
+      configuration['cgroupDriver'] === 'systemd' && /\.(?:service|scope)$/.test(unit),
+      field,
+      `with the systemd driver the kubelet looks for ${unit}.slice, and cannot enforce the reservation without it; move ${unit} into a slice (Slice=) and name that`,
+    );
+  });
 }
 
-function unknownGates(configuration: PlainRecord): readonly Fault[] {
-  return Object.keys(asRecord(configuration['featureGates']) ?? {})
-    .filter((gate) => !KNOWN_GATES.has(gate))
-    .map((gate) => ({
-      path: ['featureGates', gate],
-      message: 'unknown feature gate, with which a kubelet of 1.36 or later does not start; remove it',
-    }));
+function milliWarnings(configuration: PlainRecord): readonly Fault[] {
+  return ['kubeReserved', 'systemReserved'].flatMap((field) =>
+    ['memory', 'ephemeral-storage'].flatMap((resource) =>
+      milliWarning([field, resource], textAt(configuration, `${field}.${resource}`)),
+    ),
+  );
 }
 
 function graceWarnings(configuration: PlainRecord): readonly Fault[] {

@@ -1,0 +1,51 @@
+import type { TextFile } from '../../../config/finding.ts';
+import { textAt } from '../../../config/kubelet/values.ts';
+import { readFirstDocument } from '../../../config/text/document.ts';
+import { EXIT, Failure } from '../../exit.ts';
+import { nodeqosConfigurationTexts } from '../../inputs/configuration.ts';
+import type { ConfigurationFiles } from '../../inputs/question.ts';
+import type { InputRoot } from '../../inputs/root.ts';
+import { type ConfigurationTexts, withNodeQosDropIns } from '../../observe/files/configuration-files.ts';
+import { HOST_PATHS, readInputFile } from '../../observe/files/input-file.ts';
+
+interface CheckInputs {
+  /** The options, with the argument in the place of the one that it stands for. */
+  readonly files: ConfigurationFiles;
+  readonly nodeqos: ConfigurationTexts;
+}
+
+/**
+ * What `check FILE` stands for: a directory of kubelet drop-ins, a nodeqos.yaml, or else a kubelet configuration. The
+ * node's nodeqos.yaml is left out then, since it would override what the file says. Throws Failure 64, 66 and 77.
+ */
+export function checkInputs(
+  path: string | undefined,
+  files: ConfigurationFiles,
+  root: InputRoot,
+): CheckInputs {
+  if (path === undefined) return { files, nodeqos: nodeqosConfigurationTexts(files, root) };
+  const rejectOption = (option: string, value: string | undefined): void => {
+    if (value !== undefined)
+      throw new Failure(EXIT.usage, `${path} takes the place of ${option} ${value}; give only one of them`);
+  };
+  const nodeqos = nodeqosConfigurationTexts(files, undefined);
+  if (HOST_PATHS.readDirectory(path).kind === 'read') {
+    rejectOption('--kubelet-config-dir', files.kubeletDropIns);
+    return { files: { ...files, kubeletDropIns: path }, nodeqos };
+  }
+  // Read once, since it may be a pipe.
+  const text = readInputFile(path);
+  if (isNodeQosFile(text)) {
+    rejectOption('--config', files.nodeqos);
+    return { files: { ...files, nodeqos: path }, nodeqos: withNodeQosDropIns(text) };
+  }
+  rejectOption('--kubelet-config', files.kubelet);
+  return { files: { ...files, kubeletText: text }, nodeqos };
+}
+
+function isNodeQosFile(input: TextFile): boolean {
+  const reading = readFirstDocument(input);
+  const value = 'finding' in reading ? undefined : reading.document?.value;
+  const identity = textAt(value, 'apiVersion') + textAt(value, 'kind');
+  return identity === '' ? input.file.includes('nodeqos.yaml') : /nodeqos/i.test(identity);
+}

@@ -1,0 +1,151 @@
+import { posix } from 'node:path';
+import type { FileTree } from '../../cgroup/tree/file-tree.ts';
+import { CONFIGZ_REMEDY } from '../../config/kubelet/nested.ts';
+import {
+  type KubeletReading,
+  type KubeletReadOptions,
+  readKubeletConfiguration,
+} from '../../config/kubelet/read.ts';
+import { type KubeletVersion, parseMinor, rulesMinor } from '../../config/kubelet/version.ts';
+import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
+import type { NodeObject } from '../model/node.ts';
+import {
+  type KubeletFilePaths,
+  type KubeletFiles,
+  readKubeletFiles,
+} from '../observe/files/configuration-files.ts';
+import { present } from '../observe/files/present.ts';
+import { type RunningKubelet, runningKubelet } from '../observe/node/running-kubelet.ts';
+import type { ConfigurationFiles } from './question.ts';
+import { type InputRoot, rootRelative } from './root.ts';
+
+/** Everything that a kubelet's settings follow from. */
+export interface KubeletInputs extends KubeletFiles, KubeletReadOptions {
+  /** The paths inside the root that apply where the command line names none. */
+  readonly paths: KubeletFilePaths;
+  /** How the files were found, if not in the usual place. */
+  readonly notes: readonly string[];
+}
+
+type Location = Pick<KubeletInputs, 'paths' | 'notes' | 'flags'>;
+
+const DEFAULT_FILE = '/var/lib/kubelet/config.yaml';
+/** k3s and RKE2 have no main file, and k3s has no kubelet process either. */
+const RANCHER_DROP_INS = ['k3s', 'rke2'].map((name) => `/var/lib/rancher/${name}/agent/etc/kubelet.conf.d`);
+
+/**
+ * Finds the kubelet's files, flags and version. Files are those of the command line, else the capture's, else those that
+ * nodeqos.yaml names, else the running kubelet's, else those in the usual places. Throws Failure 66 and 77.
+ */
+export function kubeletInputs(
+  files: ConfigurationFiles,
+  root: InputRoot | undefined,
+  nodeqos: NodeQosSettings,
+  node: NodeObject | undefined,
+): KubeletInputs {
+  const { captured, files: tree } = root ?? {};
+  const isNamed = (files.kubelet ?? files.kubeletText) !== undefined;
+  const configured = { paths: nodeqos.kubeletConfiguration, notes: [] };
+  const running = tree && runningKubelet(tree);
+  const version = versionOf(files, root, node, running);
+  if (captured !== undefined && !isNamed && files.kubeletDropIns === undefined) {
+    const texts = { ...present('main', captured.kubeletMain), dropIns: captured.kubeletDropIns };
+    return { ...configured, ...texts, ...captured.kubeletStartup, version, isRedacted: true };
+  }
+  const location = tree === undefined || isNamed ? configured : locate(tree, configured.paths, running);
+  const texts = readKubeletFiles(
+    {
+      ...present('root', tree),
+      ...present('kubeletConfig', files.kubelet),
+      ...present('kubeletConfigDir', files.kubeletDropIns),
+    },
+    files.kubeletText === undefined ? location.paths : { ...location.paths, file: undefined },
+  );
+  return {
+    ...location,
+    ...texts,
+    ...present('main', files.kubeletText),
+    version,
+    isRedacted: captured !== undefined && !isNamed,
+  };
+}
+
+function versionOf(
+  { kubeletMinor }: ConfigurationFiles,
+  root: InputRoot | undefined,
+  node: NodeObject | undefined,
+  running: RunningKubelet | undefined,
+): KubeletVersion | undefined {
+  if (kubeletMinor !== undefined) return { minor: kubeletMinor, source: 'option' };
+  const captured = root?.captured?.kubeletStartup?.version;
+  if (captured?.source === 'option') return captured;
+  const minor = parseMinor(node?.kubeletVersion ?? '');
+  if (minor !== undefined) return { minor, source: 'node' };
+  return running?.minor === undefined ? captured : { minor: running.minor, source: 'process' };
+}
+
+function locate(tree: FileTree, configured: KubeletFilePaths, running: RunningKubelet | undefined): Location {
+  if (running !== undefined) return locateByFlags(tree, configured, running);
+  if (configured.file !== DEFAULT_FILE || configured.dropInDir !== undefined || exists(tree, DEFAULT_FILE))
+    return { paths: configured, notes: [] };
+  const dropInDir = RANCHER_DROP_INS.find((path) => tree.readDirectory(rootRelative(path)).kind === 'read');
+  const notes =
+    dropInDir === undefined
+      ? []
+      : [
+          `${tree.nameOf(rootRelative(dropInDir))}: found the kubelet's drop-ins here; kubelet-arg overrides them, which only the node's /configz shows`,
+        ];
+  return { paths: { ...configured, dropInDir }, notes };
+}
+
+function locateByFlags(
+  tree: FileTree,
+  configured: KubeletFilePaths,
+  { pid, flags }: RunningKubelet,
+): Location {
+  const notes: string[] = [];
+  const visible = (flag: string, path: string | undefined): string | undefined => {
+    if (path === undefined) return undefined;
+    // The kubelet may have a mount namespace of its own, as on Talos.
+    const places = path.startsWith('/')
+      ? [posix.normalize(path), posix.join(`/proc/${pid}/root`, path)]
+      : [`/proc/${pid}/cwd/${path}`];
+    const found = places.find((place) => exists(tree, place));
+    if (found === undefined)
+      notes.push(
+        `${flags.file}: the running kubelet's ${flag} ${path} is not visible from here, so it is not read; ${CONFIGZ_REMEDY}`,
+      );
+    else if (found !== DEFAULT_FILE) notes.push(`${flags.file}: the running kubelet has ${flag} ${path}`);
+    return found;
+  };
+  // The usual file stands in for one that is not visible, but not for a kubelet that has none.
+  const file =
+    configured.file === DEFAULT_FILE
+      ? flags.config && (visible('--config', flags.config) ?? DEFAULT_FILE)
+      : configured.file;
+  return {
+    paths: { file, dropInDir: configured.dropInDir ?? visible('--config-dir', flags.configDir) },
+    flags,
+    notes,
+  };
+}
+
+function exists(tree: FileTree, path: string): boolean {
+  return tree.inodeOf(rootRelative(path)) !== undefined;
+}
+
+/** `strict` asks whether the kubelet would start; `lenient` whether nodeqos can work with its settings. */
+export function readKubeletInputs(inputs: KubeletInputs, mode: 'strict' | 'lenient'): KubeletReading {
+  const { main, dropIns, version, skipped = [] } = inputs;
+  const reading = readKubeletConfiguration(main, dropIns, { ...inputs, isLenient: mode === 'lenient' });
+  const minor = rulesMinor(version);
+  const unmodelled =
+    version === undefined || version.minor === minor
+      ? []
+      : [`kubelet 1.${version.minor} is not modelled, so its configuration is read as by 1.${minor}`];
+  return {
+    ...reading,
+    warnings: [...skipped, ...reading.warnings],
+    notes: [...inputs.notes, ...(reading.notes ?? []), ...unmodelled],
+  };
+}

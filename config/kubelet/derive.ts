@@ -1,0 +1,94 @@
+import type { Fault } from '../finding.ts';
+import { parseDuration } from '../numbers/duration.ts';
+import { asInteger, asList, asRecord, asString, type PlainRecord, valueAt } from '../text/plain-value.ts';
+import { readEviction } from './eviction.ts';
+import { withoutLaterFields } from './fields.ts';
+import { configuredGate } from './gates.ts';
+import { checkRules, enforcedKeys, readReserved } from './rules/node.ts';
+import type { KubeletSettings } from './settings.ts';
+import { textAt } from './values.ts';
+
+interface Derived {
+  readonly errors: readonly Fault[];
+  readonly warnings: readonly Fault[];
+  readonly settings: KubeletSettings;
+}
+
+/** The settings of a merged configuration, with the faults that no release accepts. `stated` are its layers before defaults. */
+export function deriveSettings(
+  configuration: PlainRecord,
+  stated: readonly PlainRecord[],
+  minor: number,
+): Derived {
+  const eviction = readEviction(configuration);
+  const kubeReserved = readReserved(configuration, 'kubeReserved');
+  const systemReserved = readReserved(configuration, 'systemReserved');
+  const rules = checkRules(withoutLaterFields(configuration, minor));
+  const text = (field: string): string => asString(configuration[field]) ?? '';
+  const number = (field: string): number | undefined =>
+    typeof configuration[field] === 'number' ? configuration[field] : undefined;
+  const period = parseDuration(text('evictionPressureTransitionPeriod'));
+  return {
+    errors: [...eviction.errors, ...kubeReserved.errors, ...systemReserved.errors, ...rules.errors],
+    warnings: [...eviction.warnings, ...rules.warnings],
+    settings: {
+      evictionThresholds: eviction.thresholds,
+      evictionPressureTransitionPeriodMs: period.ok ? period.value : 0,
+      evictionMaxPodGracePeriodSeconds: number('evictionMaxPodGracePeriod') ?? 0,
+      memoryThrottlingFactor: number('memoryThrottlingFactor') ?? null,
+      memoryReservationPolicy:
+        text('memoryReservationPolicy') === 'TieredReservation' ? 'TieredReservation' : 'None',
+      ...gateSettings(configuration, minor),
+      cgroupDriver: text('cgroupDriver') === 'systemd' ? 'systemd' : 'cgroupfs',
+      cgroupDriverStated: stated.some((record) => textAt(record, 'cgroupDriver') !== ''),
+      cgroupRoot: text('cgroupRoot') || '/',
+      kubeReserved: kubeReserved.amounts,
+      systemReserved: systemReserved.amounts,
+      ...optional('kubeReservedCgroup', text('kubeReservedCgroup')),
+      ...optional('systemReservedCgroup', text('systemReservedCgroup')),
+      enforceNodeAllocatable: enforcedKeys(configuration),
+      staticPodPath: text('staticPodPath') || null,
+      ...shutdownGrace(configuration),
+      ...optional('containerRuntimeEndpoint', text('containerRuntimeEndpoint')),
+      ...optionalPort('port', number('port')),
+      ...optionalPort('readOnlyPort', number('readOnlyPort')),
+    },
+  };
+}
+
+function optional<K extends string>(key: K, value: string): Partial<Record<K, string>> {
+  return value === '' ? {} : ({ [key]: value } as Partial<Record<K, string>>);
+}
+
+/** 0 means unset. */
+function optionalPort<K extends string>(key: K, value = 0): Partial<Record<K, number>> {
+  return value === 0 ? {} : ({ [key]: value } as Partial<Record<K, number>>);
+}
+
+/** Periods beyond 2^53 seconds lose precision, which is harmless. */
+function shutdownGrace(configuration: PlainRecord): Pick<KubeletSettings, 'shutdownGraceByPriority'> {
+  const stated = asList(configuration['shutdownGracePeriodByPodPriority']) ?? [];
+  const ranges = stated.map(asRecord).map((range) => ({
+    priority: Number(asInteger(valueAt(range, 'priority')) ?? 0n),
+    seconds: Number(asInteger(valueAt(range, 'shutdownGracePeriodSeconds')) ?? 0n),
+  }));
+  return ranges.length === 0 ? {} : { shutdownGraceByPriority: ranges };
+}
+
+function gateSettings(
+  configuration: PlainRecord,
+  minor: number,
+): Pick<
+  KubeletSettings,
+  'memoryQosGate' | 'memoryQosGateStatedFalse' | 'memoryQosGateStatedTrue' | 'hugepageGateStatedFalse'
+> {
+  const memoryQos = configuredGate(configuration, 'MemoryQoS', minor);
+  return {
+    memoryQosGate: memoryQos ?? true,
+    memoryQosGateStatedFalse: memoryQos === false,
+    ...(memoryQos === true ? { memoryQosGateStatedTrue: true } : {}),
+    ...(configuredGate(configuration, 'HugepageAwareEviction', minor) === false
+      ? { hugepageGateStatedFalse: true }
+      : {}),
+  };
+}

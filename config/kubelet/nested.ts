@@ -1,0 +1,85 @@
+import { stringify } from 'lossless-json';
+import type { Fault } from '../finding.ts';
+import { isList, isRecord, type PlainRecord, type PlainValue } from '../text/plain-value.ts';
+import { formatPath, type KeyPath } from '../text/position.ts';
+import { KUBELET_FIELDS } from './fields.ts';
+
+export const CONFIGZ_REMEDY = 'give the output of kubectl get --raw /api/v1/nodes/NODE/proxy/configz';
+
+/** Fields that only a kubelet has. Others, such as featureGates, count only below a key that names the kubelet. */
+const DISTINCTIVE =
+  /^(?:eviction|kubeReserved|systemReserved|memory[A-Z]|maxPods|cgroup|enforceNode|staticPod)/;
+/** The keys under which k3s, RKE2, kubeadm, Talos and EKS list kubelet flags. */
+const FLAG_LIST = /(?:^|\.)(?:kubelet-arg\+?|kubeletExtraArgs|kubelet\.(?:extraArgs|flags))$/;
+
+/** Whether a string holds a whole configuration, as a value of a ConfigMap does. */
+export function holdsConfiguration(text: string): boolean {
+  return /\bkind"?: *["']?KubeletConfig|"kubeletconfig" *:/.test(text);
+}
+
+/** The first path in a document at which `matches` holds, outside of metadata and of the kubelet's own fields. */
+function search(
+  record: PlainRecord,
+  matches: (value: PlainValue, path: KeyPath) => boolean,
+): KeyPath | undefined {
+  const queue = Object.entries(record)
+    .filter(([key]) => key !== 'metadata' && !Object.hasOwn(KUBELET_FIELDS, key))
+    .map(([key, value]): readonly [KeyPath, PlainValue] => [[key], value]);
+  for (const [path, value] of queue) {
+    if (matches(value, path)) return path;
+    const children = isList(value) ? value.entries() : Object.entries(isRecord(value) ? value : {});
+    for (const [key, child] of children) queue.push([[...path, key], child]);
+  }
+  return undefined;
+}
+
+function isSettings(value: PlainValue, path: KeyPath): boolean {
+  if (typeof value === 'string') return holdsConfiguration(value);
+  if (!isRecord(value)) return false;
+  const isIgnitionFile =
+    'contents' in value && typeof value['path'] === 'string' && /kubelet\.conf/.test(value['path']);
+  const fields = Object.keys(value).filter((key) => Object.hasOwn(KUBELET_FIELDS, key));
+  return (
+    isIgnitionFile ||
+    value['kind'] === 'KubeletConfiguration' ||
+    fields.some((field) => DISTINCTIVE.test(field) || /kubelet/i.test(formatPath(path)))
+  );
+}
+
+/** Whether the top level repeats a map, as it does with a YAML merge key. */
+function isMergedInto(top: PlainRecord, value: PlainValue): boolean {
+  const settings = Object.entries(isRecord(value) ? value : {}).filter(
+    ([key]) => key !== 'apiVersion' && key !== 'kind',
+  );
+  return (
+    settings.every(([key]) => Object.hasOwn(top, key)) &&
+    settings.some(([key, own]) => stringify(top[key]) === stringify(own))
+  );
+}
+
+/** Where a document lists kubelet flags. */
+export function flagListPath(record: PlainRecord): KeyPath | undefined {
+  return search(record, (value, path) => value !== null && FLAG_LIST.test(formatPath(path)));
+}
+
+/**
+ * An error for kubelet settings below the top level. With the right apiVersion and kind a kubelet starts on such a file
+ * and ignores them, which is never what was meant.
+ */
+export function nestedSettingsFault(record: PlainRecord): Fault | undefined {
+  const path = search(record, (value, at) => isSettings(value, at) && !isMergedInto(record, value));
+  if (path === undefined) {
+    const flags = flagListPath(record);
+    return (
+      flags && {
+        path: flags,
+        message: `holds kubelet flags, not a KubeletConfiguration; run nodeqos on the node, or ${CONFIGZ_REMEDY}`,
+      }
+    );
+  }
+  const message =
+    record['kind'] === 'KubeletConfiguration'
+      ? 'the real settings are under this key, where a kubelet ignores them; move them to the top level, or give the original file with its own apiVersion and kind'
+      : `the kubelet's settings are under this key, in a form that is not read here; write them as a KubeletConfiguration of their own, or ${CONFIGZ_REMEDY}`;
+  return { path, message };
+}

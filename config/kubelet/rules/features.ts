@@ -1,0 +1,63 @@
+import type { Fault } from '../../finding.ts';
+import type { PlainRecord } from '../../text/plain-value.ts';
+import { FORMER_THROTTLING_FACTOR } from '../defaults.ts';
+import { isGateOn, statedGate } from '../gates.ts';
+import { asQuantity, durationMsAt, entriesAt, fieldAt, listAt, textAt } from '../values.ts';
+import { faultIf, needsGate } from './rule.ts';
+
+type IsUsed = (configuration: PlainRecord, field: string) => boolean;
+
+const isPresent: IsUsed = (...at) => fieldAt(...at) !== undefined;
+const isTrue: IsUsed = (...at) => fieldAt(...at) === true;
+const hasText: IsUsed = (...at) => textAt(...at) !== '';
+const hasItems: IsUsed = (...at) => listAt(...at).length + entriesAt(...at).length > 0;
+const hasDuration: IsUsed = (...at) => (durationMsAt(...at) ?? 0) > 0;
+const hasAmount: IsUsed = (...at) => (asQuantity(fieldAt(...at))?.unscaled ?? 0n) !== 0n;
+
+/** A field, the gate that it needs, and when it counts as used. */
+const GATED_FIELDS: readonly (readonly [string, string, IsUsed])[] = [
+  ['cpuCFSQuotaPeriod', 'CustomCPUCFSQuotaPeriod', (...at) => (durationMsAt(...at) ?? 100) !== 100],
+  ['crashLoopBackOff.maxContainerRestartPeriod', 'KubeletCrashLoopBackOffMax', isPresent],
+  ['defaultPodSysctls', 'DefaultPodSysctls', hasItems],
+  ['enableSystemLogQuery', 'NodeLogQuery', isTrue],
+  ['imageMaximumGCAge', 'ImageMaximumGCAge', hasDuration],
+  ['imagePullCredentialsVerificationPolicy', 'KubeletEnsureSecretPulledImages', hasText],
+  ['logging.format', 'LoggingBetaOptions', (...at) => textAt(...at) === 'json'],
+  // splitStream is not here: the default of its flag resets it before the kubelet validates.
+  ['logging.options.json.infoBufferSize', 'LoggingAlphaOptions', hasAmount],
+  ['logging.options.text.infoBufferSize', 'LoggingAlphaOptions', hasAmount],
+  ['memorySwap.swapBehavior', 'NodeSwap', hasText],
+  ['preloadedImagesVerificationAllowlist', 'KubeletEnsureSecretPulledImages', hasItems],
+  ['serverTLSBootstrap', 'RotateKubeletServerCertificate', isTrue],
+  ['shutdownGracePeriod', 'GracefulNodeShutdown', hasDuration],
+  ['shutdownGracePeriodByPodPriority', 'GracefulNodeShutdownBasedOnPodPriority', hasItems],
+  ['topologyManagerPolicyOptions', 'TopologyManagerPolicyOptions', isPresent],
+  ['tracing', 'KubeletTracing', isPresent],
+];
+
+/** Settings whose feature gate is off. */
+export function featureFaults(configuration: PlainRecord, minor: number): readonly Fault[] {
+  return [
+    ...GATED_FIELDS.filter(([field, , isUsed]) => isUsed(configuration, field)).flatMap(([field, gate]) =>
+      needsGate(configuration, minor, field, gate),
+    ),
+    ...(isGateOn(configuration, 'MemoryQoS', minor) ? [] : memoryQosFaults(configuration, minor)),
+  ];
+}
+
+function memoryQosFaults(configuration: PlainRecord, minor: number): readonly Fault[] {
+  const needs = `needs the feature gate MemoryQoS, which is ${statedGate(configuration, 'MemoryQoS') === false ? 'set to false' : `off in kubelet 1.${minor}`}`;
+  const factor = configuration['memoryThrottlingFactor'] ?? FORMER_THROTTLING_FACTOR;
+  return [
+    ...faultIf(
+      minor >= 36 && configuration['memoryReservationPolicy'] === 'TieredReservation',
+      'memoryReservationPolicy',
+      `TieredReservation ${needs}; turn it on or write None`,
+    ),
+    ...faultIf(
+      minor >= 37 && factor !== FORMER_THROTTLING_FACTOR,
+      'memoryThrottlingFactor',
+      `a factor other than 0.9 ${needs}; turn it on or remove the factor`,
+    ),
+  ];
+}

@@ -1,0 +1,128 @@
+import type { Fault } from '../../finding.ts';
+import { asString, type PlainRecord } from '../../text/plain-value.ts';
+import { durationMsAt, listAt, numberAt, textAt } from '../values.ts';
+import { choiceFaults, faultIf } from './rule.ts';
+
+const CHOICES = {
+  'authorization.mode': ['Webhook', 'AlwaysAllow'],
+  'logging.format': ['text', 'json'],
+  tlsMinVersion: ['VersionTLS10', 'VersionTLS11', 'VersionTLS12', 'VersionTLS13'],
+};
+
+/** The suites of Go's crypto/tls, including the insecure ones, and Kubernetes' short names for ChaCha20. */
+const CIPHER_SUITES: readonly RegExp[] = [
+  /^TLS_(?:AES_128_GCM_SHA256|AES_256_GCM_SHA384|CHACHA20_POLY1305_SHA256)$/,
+  /^TLS_(?:RSA|ECDHE_RSA|ECDHE_ECDSA)_WITH_(?:RC4_128_SHA|AES_128_(?:CBC_SHA|CBC_SHA256|GCM_SHA256)|AES_256_(?:CBC_SHA|GCM_SHA384))$/,
+  /^TLS_(?:RSA|ECDHE_RSA)_WITH_3DES_EDE_CBC_SHA$/,
+  /^TLS_ECDHE_(?:RSA|ECDSA)_WITH_CHACHA20_POLY1305(?:_SHA256)?$/,
+];
+/** The IANA numbers of the groups in Go's crypto/tls: P-256, P-384, P-521, X25519 and the ML-KEM hybrids. */
+const CURVES: readonly unknown[] = [23, 24, 25, 29, 4587, 4588, 4589];
+const MAX_VERBOSITY = 2 ** 31 - 1;
+
+/** The rules for the kubelet process itself: its server, logging, tracing and metrics. */
+export function serverFaults(configuration: PlainRecord, minor: number): readonly Fault[] {
+  const previous = `1.${minor - 1}`;
+  return [
+    ...choiceFaults(configuration, CHOICES),
+    ...faultIf(configuration['runOnce'] === true, 'runOnce', 'is no longer supported; remove it'),
+    ...faultIf(
+      (durationMsAt(configuration, 'syncFrequency') ?? 0) < 0,
+      'syncFrequency',
+      'must not be negative; write a period such as 1m',
+    ),
+    ...faultIf(
+      (numberAt(configuration, 'nodeStatusMaxImages') ?? 0) < -1,
+      'nodeStatusMaxImages',
+      'is out of range; give a number of 0 or more, or -1 for all images',
+    ),
+    ...faultIf(
+      configuration['enableSystemLogQuery'] === true && configuration['enableSystemLogHandler'] === false,
+      'enableSystemLogQuery',
+      'needs enableSystemLogHandler; set that to true',
+    ),
+    ...faultIf(
+      !['', previous].includes(textAt(configuration, 'showHiddenMetricsForVersion')),
+      'showHiddenMetricsForVersion',
+      `must be the release before the kubelet's; write "${previous}" or remove it`,
+    ),
+    ...tlsFaults(configuration),
+    ...loggingFaults(configuration),
+    ...tracingFaults(configuration),
+  ];
+}
+
+function tlsFaults(configuration: PlainRecord): readonly Fault[] {
+  return [
+    ...listAt(configuration, 'tlsCipherSuites').flatMap((name, index) =>
+      faultIf(
+        !CIPHER_SUITES.some((suites) => suites.test(asString(name) ?? '')),
+        ['tlsCipherSuites', index],
+        'is not a supported cipher suite; write its IANA name, such as TLS_AES_128_GCM_SHA256',
+      ),
+    ),
+    ...listAt(configuration, 'tlsCurvePreferences').flatMap((curve, index, all) =>
+      faultIf(
+        !CURVES.includes(curve) || all.indexOf(curve) < index,
+        ['tlsCurvePreferences', index],
+        `is unknown or repeated; list each of ${CURVES.join(', ')} at most once`,
+      ),
+    ),
+  ];
+}
+
+function loggingFaults(configuration: PlainRecord): readonly Fault[] {
+  const modules = listAt(configuration, 'logging.vmodule');
+  const flush =
+    durationMsAt(configuration, 'logging.flushFrequency') ??
+    numberAt(configuration, 'logging.flushFrequency') ??
+    0;
+  const tooVerbose = `is out of range; give a number from 0 to ${MAX_VERBOSITY}`;
+  return [
+    // Releases before 1.35 do not validate it, but crash on it.
+    ...faultIf(flush < 0, 'logging.flushFrequency', 'must not be negative; write a period such as 5s'),
+    ...faultIf(
+      (numberAt(configuration, 'logging.verbosity') ?? 0) > MAX_VERBOSITY,
+      'logging.verbosity',
+      tooVerbose,
+    ),
+    ...faultIf(
+      modules.length > 0 && textAt(configuration, 'logging.format') === 'json',
+      'logging.vmodule',
+      'works only with the text format; remove it or write format: text',
+    ),
+    ...modules.flatMap((module, index) => [
+      ...faultIf(
+        !/^[^=,]+$/.test(textAt(module, 'filePattern')),
+        ['logging', 'vmodule', index, 'filePattern'],
+        'must not be empty or contain = or a comma; write one pattern per entry',
+      ),
+      ...faultIf(
+        (numberAt(module, 'verbosity') ?? 0) > MAX_VERBOSITY,
+        ['logging', 'vmodule', index, 'verbosity'],
+        tooVerbose,
+      ),
+    ]),
+  ];
+}
+
+/** A gRPC target: one of three schemes, a host with an optional numeric port, and an optional path. */
+const GRPC_TARGET =
+  /^(?:dns|unix|unix-abstract):\/\/(?:[^/@\s]*@)?(?:\[[^\]]*\]|[^\s/:[]*)(?::[0-9]*)?(?:[/?#].*)?$/i;
+
+function tracingFaults(configuration: PlainRecord): readonly Fault[] {
+  const rate = numberAt(configuration, 'tracing.samplingRatePerMillion') ?? 0;
+  const endpoint = textAt(configuration, 'tracing.endpoint');
+  return [
+    ...faultIf(
+      rate < 0 || rate > 1_000_000,
+      'tracing.samplingRatePerMillion',
+      `${rate} is out of range; give a number from 0 to 1000000`,
+    ),
+    ...faultIf(
+      !GRPC_TARGET.test(endpoint.includes('//') ? endpoint : `dns://${endpoint}`),
+      'tracing.endpoint',
+      'is not a gRPC target; write HOST:PORT, or a dns, unix or unix-abstract URL',
+    ),
+  ];
+}

@@ -1,0 +1,85 @@
+import type { Fault, Finding, TextFile } from '../finding.ts';
+import { findingIn, mergePatch, type Source } from '../source.ts';
+import type { PlainRecord } from '../text/plain-value.ts';
+import { formatPath, type KeyPath } from '../text/position.ts';
+import { addedAfter, KUBELET_FIELDS, withoutLaterFields } from './fields.ts';
+import { faultIf } from './rules/rule.ts';
+import { checkShape } from './shape.ts';
+import { fieldAt } from './values.ts';
+import { openKubeletFile, type Wrapper } from './wrappers.ts';
+
+/** One file and what is wrong with it on its own. */
+export interface CheckedFile {
+  /** Absent if it has no usable document. */
+  readonly source?: Source;
+  readonly wrapper?: Wrapper;
+  readonly errors: readonly Finding[];
+  readonly warnings: readonly Finding[];
+}
+
+/** Parses one file and checks its field names and types. */
+export function checkFile(input: TextFile, role: 'main' | 'drop-in', minor: number): CheckedFile {
+  const opened = openKubeletFile(input, role);
+  if ('errors' in opened) return { errors: opened.errors, warnings: [] };
+  const { source } = opened;
+  const isMain = role === 'main';
+  // Null in a patch deletes, whatever the type of the field is.
+  const typed = isMain ? source.record : mergePatch({}, source.record);
+  const shape = checkShape(withoutLaterFields(typed, minor), KUBELET_FIELDS, isMain ? 'exact' : 'any-case');
+  const locate = (fault: Fault): Finding => findingIn([source], fault);
+  const duplicates = source.document.duplicates.map(({ path, line, column }) => ({
+    file: source.file,
+    line,
+    column,
+    path: formatPath(path),
+    message: `appears twice, ${isMain ? 'and the last one wins' : 'which is not allowed in a drop-in'}; remove one`,
+  }));
+  const lateSwitch = faultIf(
+    !isMain && fieldAt(typed, 'mergeDefaultEvictionSettings') !== undefined,
+    'mergeDefaultEvictionSettings',
+    'has no effect in a drop-in, which comes after the defaults; move it to the main file',
+  );
+  return {
+    ...opened,
+    source: isMain ? source : locatedInAnyCase(source),
+    errors: [...shape.errors.map(locate), ...(isMain ? [] : duplicates)],
+    warnings: [
+      ...opened.warnings,
+      ...[...shape.unknown, ...laterFields(typed, minor), ...lateSwitch].map(locate),
+      ...(isMain ? duplicates : []),
+    ],
+  };
+}
+
+function laterFields(record: PlainRecord, minor: number): readonly Fault[] {
+  return Object.keys(record).flatMap((field) => {
+    const added = addedAfter(field, minor);
+    return added === undefined
+      ? []
+      : [
+          {
+            path: [field],
+            message: `is new in 1.${added}, so kubelet 1.${minor} drops it; remove it or upgrade the kubelet`,
+          },
+        ];
+  });
+}
+
+/** Rules name a field in its proper case, which a drop-in need not use. */
+function locatedInAnyCase(source: Source): Source {
+  const { document, record } = source;
+  const spelled = (path: KeyPath): KeyPath =>
+    path.map((part, depth) =>
+      depth === 0
+        ? (Object.keys(record).find((key) => key.toLowerCase() === String(part).toLowerCase()) ?? part)
+        : part,
+    );
+  return {
+    ...source,
+    document: {
+      value: record,
+      duplicates: document.duplicates,
+      positionOf: (path) => document.positionOf(path) ?? document.positionOf(spelled(path)),
+    },
+  };
+}

@@ -1,0 +1,70 @@
+import type { Fault, Faults } from '../finding.ts';
+import { withoutLaterFields } from './fields.ts';
+import { gateConflicts, unknownGates } from './gates.ts';
+import { type Layers, mergeLayers } from './merge.ts';
+import { featureFaults } from './rules/features.ts';
+import { managerFaults } from './rules/managers.ts';
+import { podFaults } from './rules/pods.ts';
+import { faultIf } from './rules/rule.ts';
+import { serverFaults } from './rules/server.ts';
+import { textAt } from './values.ts';
+import { type KubeletVersion, NEWEST_MINOR, OLDEST_MINOR, rulesMinor } from './version.ts';
+
+interface Circumstances {
+  readonly version: KubeletVersion | undefined;
+  /** Without a known version, accept what any modelled release accepts. */
+  readonly isLenient: boolean;
+  /** A kubelet runs with this configuration, which outweighs the tables: vendors add gates and change defaults. */
+  readonly isRunning: boolean;
+  /** From a capture, which keeps only the texts that nodeqos uses. */
+  readonly isRedacted: boolean;
+}
+
+const MINORS = Array.from({ length: NEWEST_MINOR - OLDEST_MINOR + 1 }, (_, index) => OLDEST_MINOR + index);
+
+/** Whether a kubelet would start, apart from the settings that nodeqos itself depends on. */
+export function startupFaults(layers: Layers, circumstances: Circumstances): Faults {
+  const { version, isLenient, isRunning, isRedacted } = circumstances;
+  const minor = rulesMinor(version);
+  const { unknown, broken } = faultsIn(layers, minor, isRedacted);
+  const warnings = faultIf(
+    !isRedacted && /^[^/]/.test(textAt(layers.main, 'podLogsDir')),
+    'podLogsDir',
+    "is relative, so pod logs go below this file's directory, and in a drop-in it stops the kubelet; write an absolute path",
+  );
+  if ((isRunning || isRedacted) && version?.source !== 'option')
+    return { errors: [], warnings: [...warnings, ...unknown, ...broken] };
+  if (version?.minor === minor) return { errors: [...unknown, ...broken], warnings };
+
+  const accepting = (broken.length === 0 ? [] : MINORS)
+    .map((other) => ({ name: `1.${other}`, ...faultsIn(layers, other, isRedacted) }))
+    .filter((other) => other.broken.length === 0 && other.unknown.length <= unknown.length);
+  if (accepting.length === 0) return { errors: broken, warnings: [...warnings, ...unknown] };
+  const hint = ` (accepted by ${accepting.map(({ name }) => name).join(', ')}: see --kubelet-version)`;
+  const hinted = broken.map((fault) => ({ ...fault, message: fault.message + hint }));
+  // A gate that only those releases know shows that the file was written for one of them.
+  return isLenient || accepting.some((other) => other.unknown.length < unknown.length)
+    ? { errors: [], warnings: [...warnings, ...unknown, ...hinted] }
+    : { errors: hinted, warnings: [...warnings, ...unknown] };
+}
+
+function faultsIn(
+  layers: Layers,
+  minor: number,
+  isRedacted: boolean,
+): Readonly<Record<'unknown' | 'broken', readonly Fault[]>> {
+  const { configuration, steps } = mergeLayers(layers, minor);
+  const known = withoutLaterFields(configuration, minor);
+  const rules = isRedacted ? [featureFaults] : [featureFaults, serverFaults, podFaults, managerFaults];
+  return {
+    unknown: distinct(steps.flatMap((step) => unknownGates(step, minor))),
+    broken: [
+      ...distinct(steps.flatMap((step) => gateConflicts(step, minor))),
+      ...rules.flatMap((rule) => rule(known, minor)),
+    ],
+  };
+}
+
+function distinct(faults: readonly Fault[]): readonly Fault[] {
+  return [...new Map(faults.map((fault) => [JSON.stringify(fault), fault])).values()];
+}

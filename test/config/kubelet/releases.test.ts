@@ -1,0 +1,125 @@
+import { describe, expect, it } from 'vitest';
+import STAGES from '../../../config/kubelet/gate-stages.json' with { type: 'json' };
+import {
+  type KubeletReading,
+  type KubeletReadOptions,
+  readKubeletConfiguration,
+} from '../../../config/kubelet/read.ts';
+import { NEWEST_MINOR, OLDEST_MINOR, parseMinor } from '../../../config/kubelet/version.ts';
+import { lines } from '../text/documents.ts';
+
+function read(fields: string, options: KubeletReadOptions = {}): KubeletReading {
+  const text = `apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n${fields}`;
+  return readKubeletConfiguration({ file: 'f', text }, [], options);
+}
+
+const SYSCTLS = 'featureGates: {DefaultPodSysctls: true}\ndefaultPodSysctls:';
+const STATIC_MEMORY = 'memoryManagerPolicy: Static\nkubeReserved: {memory: 1Gi}\nreservedMemory:';
+
+describe('the releases that accept a configuration', () => {
+  it.each([
+    ['featureGates: {AllAlpha: false}', '33 34 35 36 37'],
+    ['featureGates: {HugepageAwareEviction: false}', '37'],
+    ['featureGates: {CRIListStreaming: true}', '36 37'],
+    ['featureGates: {SizeMemoryBackedVolumes: true}', '33 34'],
+    ['featureGates: {constructor: true}', ''],
+    ['featureGates: {KubeletFineGrainedAuthz: false}', '33 34 35'],
+    ['featureGates: {GracefulNodeShutdown: false}', '33 34'],
+    [
+      'featureGates: {GracefulNodeShutdown: false, GracefulNodeShutdownBasedOnPodPriority: false, WindowsGracefulNodeShutdown: false}',
+      '33 34 35 36 37',
+    ],
+    ['featureGates: {MemoryQoS: false}\nmemoryThrottlingFactor: 0.8', '33 34 35 36'],
+    ['memoryReservationPolicy: TieredReservation', '33 34 35 37'],
+    ['cpuCFSQuotaPeriod: 50ms', '36 37'],
+    ['crashLoopBackOff: {maxContainerRestartPeriod: 10s}', '35 36 37'],
+    ['enableSystemLogQuery: true', '36 37'],
+    ['imageMinimumGCAge: -1m', '33 34 35'],
+    ['showHiddenMetricsForVersion: "1.34"', '35'],
+    ['tlsCurvePreferences: [29, 29]', '33 34 35'],
+    ['allowedUnsafeSysctls: [kernel.domainname]', '37'],
+    ['defaultPodSysctls: {net.a: "1"}', '33 34 35 36'],
+    [`${SYSCTLS} {net.a: "1"}`, '37'],
+    [`${SYSCTLS} {vm.a: "1"}`, ''],
+    [`${SYSCTLS} {net.a: "1", net/a: "1"}`, ''],
+    [
+      'cpuManagerPolicy: static\nreservedSystemCPUs: "0"\ncpuManagerPolicyOptions: {prefer-align-cpus-by-uncorecache: "true"}',
+      '34 35 36 37',
+    ],
+    [`${STATIC_MEMORY} [{limits: {memory: 1Gi}}, {numaNode: 1, limits: {memory: 100Mi}}]`, '33 34 35 36 37'],
+    ['featureGates: {NodeSwap: false}\nmemorySwap: {swapBehavior: LimitedSwap}', ''],
+    ['memorySwap: {swapBehavior: UnlimitedSwap}', ''],
+    ['containerLogMaxFiles: 0', ''],
+    ['containerLogMonitorInterval: 1s', ''],
+    ['crashLoopBackOff: {maxContainerRestartPeriod: 10m}', ''],
+    ['registerWithTaints: [{key: a, effect: NoRun}]', ''],
+    ['reservedSystemCPUs: a-b', ''],
+    ['runOnce: true', ''],
+  ])('%j: %s', (fields, expected) => {
+    const accepting = [33, 34, 35, 36, 37].filter(
+      (minor) => read(fields, { version: { minor, source: 'node' } }).errors.length === 0,
+    );
+    expect(accepting.join(' ')).toBe(expected);
+  });
+
+  it('are those of the gate table', () => {
+    const minors = Object.values(STAGES).flatMap((changes) => Object.keys(changes).map(Number));
+    expect([Math.min(...minors), Math.max(...minors)]).toEqual([OLDEST_MINOR, NEWEST_MINOR]);
+  });
+});
+
+describe('without a version', () => {
+  it('what some release accepts is an error only for check', () => {
+    const fields = 'featureGates: {NodeSwap: false}';
+    const finding =
+      'f:3:16: featureGates.NodeSwap: is locked to true in kubelet 1.37; remove it (accepted by 1.33: see --kubelet-version)';
+    expect(lines(read(fields).errors)).toEqual([finding]);
+    expect(lines(read(fields, { isLenient: true }).warnings)).toEqual([finding]);
+    expect(read('runOnce: true', { isLenient: true }).settings).toBeUndefined();
+  });
+
+  it('a removed gate shows that the file is for an older release', () => {
+    expect(read('featureGates: {NodeSwap: false, SizeMemoryBackedVolumes: true}').errors).toEqual([]);
+  });
+});
+
+it('an unknown gate is a warning for a release that is not modelled', () => {
+  expect(read('featureGates: {New: true}', { version: { minor: 50, source: 'node' } })).toMatchObject({
+    errors: [],
+    warnings: [{ path: 'featureGates.New' }],
+  });
+});
+
+it('reads the versions of distributions', () => {
+  expect(['1.33', 'v1.34.1-eks-113cf36', 'v1.35.2+k3s1', '34', '2.34'].map(parseMinor)).toEqual([
+    33,
+    34,
+    35,
+    undefined,
+    undefined,
+  ]);
+});
+
+describe('remedies', () => {
+  it.each([
+    ['eviction-hard: memory.available<1Gi', 'write evictionHard'],
+    ['pod-manifest-path: /a', 'write staticPodPath'],
+    [
+      'evictionHard: memory.available<900Mi,pid.available<100',
+      'write {memory.available: 900Mi, pid.available: "100"}',
+    ],
+    ['enforceNodeAllocatable: pods,kube-reserved', 'write [pods, kube-reserved]'],
+    ['evictionSoftGracePeriod: {memory.available: 30}', 'such as "30s"'],
+    ['evictionHard: {memory.available: 500m}', 'write 500Mi'],
+    ['kubeReserved: {memory: 500m}', 'write 500Mi'],
+    ['featureGates: {memoryqos: true}', 'write MemoryQoS'],
+    [
+      'cgroupDriver: systemd\nkubeReservedCgroup: /system.slice/kubelet.service',
+      'looks for kubelet.service.slice',
+    ],
+    [`${STATIC_MEMORY} [{limits: {memory: 1Gi}}]`, 'reserve 1124Mi'],
+  ])('%j: %s', (fields, remedy) => {
+    const { errors, warnings } = read(fields);
+    expect(lines([...errors, ...warnings]).join('\n')).toContain(remedy);
+  });
+});

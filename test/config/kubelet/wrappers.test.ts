@@ -1,0 +1,101 @@
+import { gzipSync } from 'node:zlib';
+import { describe, expect, it } from 'vitest';
+import { type KubeletReading, readKubeletConfiguration } from '../../../config/kubelet/read.ts';
+
+const HEAD = 'apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n';
+const SETTING = 'systemReserved: {memory: 2Gi}';
+const PLAIN = `${HEAD}${SETTING}\n`;
+
+function read(text: string): KubeletReading {
+  return readKubeletConfiguration({ file: 'f', text }, []);
+}
+
+function configMap(text: string): string {
+  return `kind: ConfigMap\ndata:\n  kubelet: |\n${text.replace(/^(?=.)/gm, '    ')}`;
+}
+
+function machineConfig(source: string): string {
+  return `kind: MachineConfig\nspec: {config: {storage: {files: [{path: /a}, {path: /etc/kubernetes/kubelet.conf, contents: {source: "${source}"}}]}}}`;
+}
+
+const TAKEN = [
+  ["kubeletconfig of a kubelet's /configz", `kubeletconfig: {${SETTING}}`],
+  ['data.kubelet of a ConfigMap', configMap(PLAIN)],
+  [
+    'data.kubelet of a ConfigMap',
+    `kind: List\nitems: [{kind: ConfigMap, data: {kubelet: ${JSON.stringify(PLAIN)}}}]`,
+  ],
+  ['data.kubelet of a ConfigMap', configMap(`kind: KubeletConfig\nspec: {kubeletConfig: {${SETTING}}}`)],
+  [
+    'spec.kubeletConfig of an OpenShift KubeletConfig; the platform adds',
+    `kind: KubeletConfig\nspec: {kubeletConfig: {${SETTING}}}`,
+  ],
+  ['files[1].contents.source of a MachineConfig', machineConfig(`data:text/plain;base64,${btoa(PLAIN)}`)],
+  ['files[1].contents.source of a MachineConfig', machineConfig(`data:,${encodeURIComponent(PLAIN)}`)],
+  ['machine.kubelet.extraConfig', `machine: {kubelet: {extraConfig: {${SETTING}}}}`],
+  ['spec.kubelet.config', `kind: NodeConfig\nspec: {kubelet: {config: {${SETTING}}}}`],
+] as const;
+
+const REFUSED = [
+  [
+    'spec.kubernetes.kubelet',
+    'kind: Shoot\nspec: {kubernetes: {kubelet: {evictionHard: {memoryAvailable: 1Gi}}}}',
+  ],
+  [
+    'nodeGroups[0].kubeletExtraConfig',
+    `kind: ClusterConfig\nnodeGroups: [{kubeletExtraConfig: {${SETTING}}}]`,
+  ],
+  ['spec', `spec: {${SETTING}}`],
+  ['kubelet-arg', 'kubelet-arg: [max-pods=5]'],
+  ['data.kubelet', configMap(`${HEAD}a: [`)],
+  ['spec.config.storage.files[1]', machineConfig(`data:;base64,${gzipSync(PLAIN).toString('base64')}`)],
+  ['spec.config.storage.files[1]', machineConfig('data:,%zz')],
+] as const;
+
+describe('a wrapped configuration', () => {
+  it.each([
+    ...TAKEN,
+    ['the KubeletConfiguration document', `kind: InitConfiguration\n---\n${PLAIN}---\nkind: Other`],
+  ] as const)('is taken from %s', (note, text) => {
+    expect(read(text)).toEqual({ ...read(PLAIN), notes: [expect.stringContaining(note)] });
+  });
+
+  it.each(REFUSED)('is refused with the key %s', (path, text) => {
+    expect(read(text).errors).toMatchObject([{ path }]);
+  });
+
+  it.each([...TAKEN, ...REFUSED])(
+    "is not valid under the kubelet's apiVersion and kind, nor as a drop-in: %s",
+    (_name, text) => {
+      expect(read(HEAD + text.replace(/^kind:.*\n/, '')).settings).toBeUndefined();
+      expect(readKubeletConfiguration(undefined, [{ file: 'f', text }]).settings).toBeUndefined();
+    },
+  );
+
+  it('is refused if there are two', () => {
+    expect(read(`${configMap(PLAIN)}---\n${PLAIN}`).errors).toMatchObject([{ line: 4 }, { line: 8 }]);
+  });
+
+  it('has its errors at their place in the outer file', () => {
+    expect(read(configMap(`${HEAD}maxPods: -1`)).errors).toMatchObject([
+      { line: 6, column: 5, path: 'maxPods' },
+    ]);
+    expect(read('kubeletconfig:\n  maxPods: -1').errors).toMatchObject([{ line: 2, column: 3 }]);
+    expect(read(configMap(PLAIN.replace('v1beta1', 'v1'))).errors).toMatchObject([
+      { line: 4, path: 'apiVersion' },
+    ]);
+  });
+
+  it('warns of the flags beside it', () => {
+    expect(read(`spec: {kubelet: {config: {${SETTING}}, flags: [--max-pods=5]}}`).warnings).toMatchObject([
+      { path: 'spec.kubelet.flags' },
+    ]);
+  });
+
+  it('gets no thresholds that its kubelet does not report', () => {
+    expect(read('{"kubeletconfig": {"syncFrequency": "1m0s"}}').settings).toMatchObject({
+      evictionThresholds: [],
+      enforceNodeAllocatable: [],
+    });
+  });
+});
