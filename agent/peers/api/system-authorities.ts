@@ -1,6 +1,11 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import tls, { type SecureContext, type SecureContextOptions } from 'node:tls';
+import {
+  createSecureContext,
+  rootCertificates,
+  type SecureContext,
+  type SecureContextOptions,
+} from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 import { PEM_CERTIFICATE } from '../https.ts';
 
@@ -37,9 +42,9 @@ export function contextTrusting(
 ): SecureContext {
   const inputs = [authorities, cert, key];
   if (cached === undefined || !isDeepStrictEqual(cached.inputs, inputs)) {
-    const all = [...tls.rootCertificates, ...(authorities.match(PEM_CERTIFICATE) ?? [])];
+    const all = [...rootCertificates, ...(authorities.match(PEM_CERTIFICATE) ?? [])];
     const distinct = new Map(all.map((pem) => [pem.replace(/\s/g, ''), pem]));
-    cached = { inputs, context: tls.createSecureContext({ ca: [...distinct.values()], cert, key }) };
+    cached = { inputs, context: createSecureContext({ ca: [...distinct.values()], cert, key }) };
   }
   return cached.context;
 }
