@@ -1,8 +1,10 @@
 import { existsSync, renameSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { FixtureNode } from '../fakes/node/fixture-node.ts';
+import { IS_FULL } from '../tools/sizes.ts';
 import { BadFiles, type BadKind } from './support/bad-input.ts';
 import { type BinaryRun, nodeqos } from './support/binary.ts';
+import { runCommand } from './support/command.ts';
 
 const NOBODY = 65534;
 const isRoot = process.getuid?.() === 0;
@@ -87,18 +89,24 @@ describe.each(KINDS)('a file that is %s', (kind, status, words) => {
     rmSync(file, { recursive: true, force: true });
   });
 
-  it.each(Object.keys(PLACES).filter((place) => !isFine(place, kind)))('%s', (place) => {
-    const sentence = expectRefusal(nodeqos(PLACES[place]?.(file) ?? []), status);
-    expect(sentence).toContain(file);
-    expect(sentence).toMatch(words);
-    expect(existsSync(bad.path('out.tar.gz'))).toBe(false);
-    expect(existsSync(bad.path('tree'))).toBe(false);
-  });
+  const places = Object.keys(PLACES).filter((place) => !isFine(place, kind));
+  // A large file takes a second each time, so a quick run tries one command per option.
+  const onePerOption = new Map(places.map((place) => [place.split(' ')[1], place]));
+  it.each(IS_FULL || !/^(?:large|deep)/.test(kind) ? places : [...onePerOption.values()])(
+    '%s',
+    async (place) => {
+      const sentence = expectRefusal(await runCommand(PLACES[place]?.(file) ?? []), status);
+      expect(sentence).toContain(file);
+      expect(sentence).toMatch(words);
+      expect(existsSync(bad.path('out.tar.gz'))).toBe(false);
+      expect(existsSync(bad.path('tree'))).toBe(false);
+    },
+  );
 
   it.each(['--kubelet-config', '--config'])(
     'check %s: the answer is no, or there is no such file',
-    (option) => {
-      const run = nodeqos(['check', '--root', node.root, option, file, '-o', 'json']);
+    async (option) => {
+      const run = await runCommand(['check', '--root', node.root, option, file, '-o', 'json']);
       if (status === 66) {
         expect(expectRefusal(run, 66)).toMatch(words);
         return;

@@ -136,7 +136,7 @@ describe('the bundle', () => {
       expect([run.status, run.stderr]).toEqual([0, '']);
       const names = readdirSync(join(alone, 'nodeqos-chunks')).filter((name) => name.endsWith('.cjs'));
       const script = `for (const name of ${JSON.stringify(names)}) await import('./nodeqos-chunks/' + name)`;
-      const options = ['--input-type=module', '-e', script];
+      const options = ['--pending-deprecation', '--input-type=module', '-e', script];
       const late = spawnSync(process.execPath, options, { cwd: alone, encoding: 'utf8' });
       expect([late.status, late.stderr]).toEqual([0, '']);
     } finally {

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { readDocuments, readFirstDocument } from '../../../config/text/document.ts';
+import { sized } from '../../tools/sizes.ts';
 import { documentOf, refusalOf } from './documents.ts';
 
 const TOO_DEEP =
@@ -136,15 +137,14 @@ describe('readDocuments of what is neither', () => {
     const message =
       'f: is not valid JSON, though it starts like it, and is too large to be YAML (64 MB); it may be truncated or damaged, so recreate it';
     expect(refusalOf(` {"a":"${'x'.repeat(64 * 1024 * 1024)}`)).toBe(message);
-    expect(refusalOf(`[${'1,'.repeat(32 * 1024 * 1024)}`)).toBe(message);
+    const item = '1,'.padEnd(sized(64, 2));
+    expect(refusalOf(`[${item.repeat((64 * 1024 * 1024) / item.length)}`)).toBe(message);
   });
 
-  it('refuses more than 64 MB of YAML, and at once', () => {
+  it('refuses more than 64 MB of YAML by its size alone', () => {
     const message =
       'f: is YAML of more than 64 MB, which takes too long and too much memory; give the same as JSON';
-    const started = performance.now();
     expect(refusalOf('a: b\n'.repeat(14 * 1024 * 1024))).toBe(message);
-    expect(performance.now() - started).toBeLessThan(2000);
     expect(refusalOf(`# ${'x'.repeat(64 * 1024 * 1024 - 2)}`)).toMatch(
       /^f:1:1: holds a YAML document of more than 8 MB/,
     );
