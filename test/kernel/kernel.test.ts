@@ -4,9 +4,10 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { KERNELS } from './guest/kernels.ts';
 import { lackOf } from './machine/run-tool.ts';
-import { batchesOf } from './runner/batches.ts';
+import { type Batch, batchesOf } from './runner/batches.ts';
 import { Pool } from './runner/pool.ts';
 import { prepareApp, withSourcePositions } from './runner/prepare.ts';
+import { hasPreviousRelease } from './runner/previous-release.ts';
 
 /** A test waits for its turn in the pool, which has timeouts of its own. */
 const NO_TIMEOUT = 0;
@@ -22,11 +23,15 @@ const machines = Number(process.env['NODEQOS_KERNEL_MACHINES'] ?? Math.ceil(fitt
 
 const emulator = isEmulated ? (['qemu-system-x86_64'] as const) : [];
 const lacks = { busybox: lackOf([...emulator, 'busybox']), systemd: lackOf([...emulator, 'mmdebstrap']) };
-const batches = wanted.filter(({ system }) => lacks[system] === undefined);
+const hasHistory = await hasPreviousRelease();
+const lacksHistory = ({ cases }: Batch): boolean =>
+  !hasHistory && cases.some(({ name }) => name.startsWith('downgrade:'));
+const batches = wanted.filter((batch) => lacks[batch.system] === undefined && !lacksHistory(batch));
 const maySkip = process.env['CI'] !== 'true';
 
 for (const [system, lack] of Object.entries(lacks))
   if (lack !== undefined && maySkip) console.log(`skipped: the machines with ${system}; ${lack}`);
+if (wanted.some(lacksHistory)) console.log('skipped: the downgrade; git fetch --unshallow to run it');
 
 let folder: string;
 let pool: Pool | undefined;
@@ -45,13 +50,16 @@ afterAll(async () => {
 
 for (const batch of wanted) {
   const lack = lacks[batch.system];
-  describe.skipIf(lack !== undefined && maySkip)(`${batch.kernel} with ${batch.system}`, () => {
-    for (const [position, { name }] of batch.cases.entries())
-      it(name, { timeout: NO_TIMEOUT }, async () => {
-        if (lack !== undefined || pool === undefined) throw new Error(lack);
-        const { ms, notes, error } = await pool.result(batch, position);
-        console.log([`${(ms / 1000).toFixed(1)} s`, ...notes].map((note) => `  ${note}`).join('\n'));
-        if (error !== undefined) throw new Error(withSourcePositions(error, folder));
-      });
-  });
+  describe.skipIf((lack !== undefined && maySkip) || lacksHistory(batch))(
+    `${batch.kernel} with ${batch.system}`,
+    () => {
+      for (const [position, { name }] of batch.cases.entries())
+        it(name, { timeout: NO_TIMEOUT }, async () => {
+          if (lack !== undefined || pool === undefined) throw new Error(lack);
+          const { ms, notes, error } = await pool.result(batch, position);
+          console.log([`${(ms / 1000).toFixed(1)} s`, ...notes].map((note) => `  ${note}`).join('\n'));
+          if (error !== undefined) throw new Error(withSourcePositions(error, folder));
+        });
+    },
+  );
 }

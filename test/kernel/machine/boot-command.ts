@@ -67,8 +67,9 @@ const QEMU_ARGS = ['psi=1', 'panic=-1', 'mitigations=off', 'norandmaps', 'crypto
 
 /** Boots a kernel on one emulated CPU. KVM is not used, because /dev/kvm can exist and hang. */
 export function qemuCommand({ kernel, root, app, memoryMib, kernelArgs }: Hardware): BootCommand {
+  // No machine writes to these files, but qemu would take the read lock of a User-mode Linux for a conflict.
   const disk = (id: number, file: string, how: string): readonly string[] => [
-    ...['-drive', `file=${file},if=none,id=d${id},format=raw,cache=unsafe,${how}`],
+    ...['-drive', `file=${file},if=none,id=d${id},format=raw,cache=unsafe,file.locking=off,${how}`],
     ...['-device', `nvme-ns,drive=d${id},bus=n0,nsid=${id}`],
   ];
   return {

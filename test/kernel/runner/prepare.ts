@@ -6,6 +6,7 @@ import { builtImage, builtPackage } from '../../package/built.ts';
 import { kustomized } from '../../package/kubectl.ts';
 import { makeAppDisk } from '../machine/app-disk.ts';
 import type { Batch } from './batches.ts';
+import { hasPreviousRelease, OLDER_VERSION, previousPackage } from './previous-release.ts';
 
 /** Makes `app.img` in a folder: the cases, and all that these batches test. */
 export async function prepareApp(folder: string, batches: readonly Batch[]): Promise<void> {
@@ -17,9 +18,15 @@ export async function prepareApp(folder: string, batches: readonly Batch[]): Pro
   await makeAppDisk(join(folder, 'app.img'), [
     ...['busybox.mjs', 'systemd.mjs'].map((name) => join(folder, name)),
     ...(names.length > 0 ? [builtPackage({ compression: 'none' })] : []),
-    ...(has('package:') ? [builtPackage({ version: '0.0.9', compression: 'none' })] : []),
+    ...(has('package:') || has('downgrade:') ? [await olderPackage()] : []),
     ...(has('image:') ? [builtImage(), renderManifests(folder)] : []),
   ]);
+}
+
+async function olderPackage(): Promise<string> {
+  if (await hasPreviousRelease()) return await previousPackage();
+  console.log('the previous release is not in this clone, so the upgrade starts from the present sources');
+  return builtPackage({ version: OLDER_VERSION, compression: 'none' });
 }
 
 function renderManifests(folder: string): string {

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { get, type IncomingMessage } from 'node:http';
+import { text as readText } from 'node:stream/consumers';
 import { MIB, MOUNT, readCgroup, sleep, until } from '../guest/machine.ts';
 import { type TestPod, type TestPodOptions, testPod, tiers } from '../guest/pod.ts';
 import type { AuditRecord } from '../guest/running-agent.ts';
@@ -182,9 +184,7 @@ export class Service {
 
   /** What it answers at its own address; undefined for another status than 200. */
   async answer(path: string): Promise<string | undefined> {
-    const answer = await fetch(`http://127.0.0.1:9477${path}`, { signal: AbortSignal.timeout(20_000) });
-    const text = await answer.text();
-    return answer.status === 200 ? text : undefined;
+    return await askService(path);
   }
 
   records(kind: string): readonly AuditRecord[] {
@@ -237,6 +237,18 @@ export class Service {
     const items = this.#pods.map(({ manifest }) => manifest);
     writeFileSync(PODS, JSON.stringify({ apiVersion: 'v1', kind: 'PodList', items }));
   }
+}
+
+/** The body of the service's answer; undefined for another status than 200. `fetch` would take seconds to load here. */
+export async function askService(path: string): Promise<string | undefined> {
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    get(`http://127.0.0.1:9477${path}`, { agent: false, signal: AbortSignal.timeout(20_000) }, resolve).on(
+      'error',
+      reject,
+    );
+  });
+  const body = await readText(response);
+  return response.statusCode === 200 ? body : undefined;
 }
 
 /** The package that lies beside the cases, where it is not installed yet. */

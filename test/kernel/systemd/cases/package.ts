@@ -6,6 +6,7 @@ import type { KernelCase, Notes } from '../../guest/result.ts';
 import type { AgentState } from '../../guest/running-agent.ts';
 import { makeParent, makePod, removeCgroup } from '../../guest/test-node.ts';
 import { run, succeed } from '../commands.ts';
+import { askService } from '../service.ts';
 
 const UNIT = 'nodeqos.service';
 const CONFIGURATION = '/etc/nodeqos/nodeqos.yaml';
@@ -28,11 +29,11 @@ function packageOf(which: 'older' | 'newer'): { readonly path: string; readonly 
   return { path: `/app/${name}`, version: name.split('_')[1] ?? '' };
 }
 
-async function install(which: 'older' | 'newer', notes: Notes): Promise<void> {
+export async function install(which: 'older' | 'newer', notes: Notes): Promise<void> {
   const { path, version } = packageOf(which);
   const startMs = performance.now();
   // Nobody pulls the plug of this machine.
-  await succeed('dpkg', '--force-unsafe-io', '--install', path);
+  await succeed('dpkg', '--force-unsafe-io', '--force-confold', '--install', path);
   notes(`dpkg --install of ${version} took ${((performance.now() - startMs) / 1000).toFixed(1)} s`);
   assert.equal(await succeed('nodeqos', '--version'), `${version}\n`);
 }
@@ -81,10 +82,7 @@ function limits(): Readonly<Record<string, string>> {
 async function state(isMet: (state: AgentState) => boolean, what: string): Promise<AgentState> {
   const endMs = performance.now() + LONGEST_WAIT_MS;
   for (;;) {
-    const answer = await fetch('http://127.0.0.1:9477/state').then(
-      (response) => response.text(),
-      () => undefined,
-    );
+    const answer = await askService('/state').catch(() => undefined);
     const seen = answer === undefined ? undefined : (JSON.parse(answer) as AgentState);
     if (seen !== undefined && isMet(seen)) return seen;
     if (performance.now() > endMs) throw new Error(`not seen: ${what}; last: ${answer ?? 'no answer'}`);
