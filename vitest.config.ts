@@ -2,7 +2,7 @@ import { configDefaults, defineConfig } from 'vitest/config';
 import { IS_FULL } from './test/tools/sizes.ts';
 
 /** Directories of test/ that need real servers or machines. Each is a run of its own, chosen by NODEQOS_<NAME>. */
-const OWN_RUNS = ['kernel', 'cluster'];
+const OWN_RUNS = ['kernel', 'cluster', 'kubelet'];
 const ownRun = OWN_RUNS.find((name) => process.env[`NODEQOS_${name.toUpperCase()}`] !== undefined);
 const reportName = process.env['NODEQOS_KERNEL'] === 'uml' ? 'uml' : ownRun;
 

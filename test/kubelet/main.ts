@@ -1,0 +1,31 @@
+import { spawnSync } from 'node:child_process';
+import { EXIT } from '../../agent/exit.ts';
+import { missingBinaries } from '../cluster/binaries.ts';
+import { Machine } from '../kernel/machine/machine.ts';
+
+function missingNetwork(): string | undefined {
+  const { error } = spawnSync('slirp4netns', ['--version']);
+  return error && 'slirp4netns not found; install with: apt-get install slirp4netns';
+}
+
+/** `npm run test:kubelet -- [--full] [--seed N] [arguments of vitest]`; gives the exit status. */
+export function main(args: readonly string[]): number {
+  const words = args.flatMap((word) => (word.startsWith('--seed=') ? word.split('=') : [word]));
+  const [, seed = ''] = words.includes('--seed') ? words.splice(words.indexOf('--seed'), 2) : ['--seed', '1'];
+  if (!/^[1-9]\d{0,4}$/.test(seed)) {
+    console.error(`--seed ${JSON.stringify(seed)}: give a whole number from 1 to 99999`);
+    return EXIT.usage;
+  }
+  const missing = missingBinaries(['kubelet']) ?? Machine.lack() ?? missingNetwork();
+  if (missing !== undefined) {
+    console.log(`skipped: the tests beside a real kubelet; ${missing}`);
+    return process.env['CI'] === 'true' ? EXIT.unavailable : EXIT.ok;
+  }
+  const env = {
+    ...process.env,
+    NODEQOS_KUBELET: words.includes('--full') ? 'full' : 'short',
+    NODEQOS_SEED: seed,
+  };
+  const vitest = ['node_modules/vitest/vitest.mjs', 'run', ...words.filter((word) => word !== '--full')];
+  return spawnSync(process.execPath, vitest, { stdio: 'inherit', env }).status ?? 1;
+}
