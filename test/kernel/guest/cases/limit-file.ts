@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
 import { closeSync, mkdirSync, openSync, rmdirSync, statSync, writeFileSync, writeSync } from 'node:fs';
+import { InotifyLimitWatch } from '../../../../agent/observe/node/limit-watch.ts';
 import { limitFiles } from '../../../../cgroup/disk/limit-files.ts';
 import { closeMount, openMount } from '../../../../cgroup/disk/mount.ts';
 import { formatLimit, parseLimit, toKernelLimit } from '../../../../cgroup/tree/memory-files.ts';
 import { codeOf } from '../error-code.ts';
-import { MOUNT, readCgroup, writeCgroup } from '../machine.ts';
+import { MOUNT, readCgroup, sleep, until, writeCgroup } from '../machine.ts';
 import type { KernelCase } from '../result.ts';
 import { makeParent, onNode, removeCgroup } from '../test-node.ts';
 
@@ -81,6 +82,34 @@ async function refusesToWrite(cgroup: string): Promise<void> {
 }
 
 export const LIMIT_FILE_CASES: readonly KernelCase[] = [
+  {
+    name: 'inotify reports each write to a limit, also in a cgroup that was created again',
+    run: () =>
+      inCgroup(async (cgroup) => {
+        const stop = new AbortController();
+        const watch = new InotifyLimitWatch(MOUNT, stop.signal);
+        const notices = async (what: string, change: () => void): Promise<void> => {
+          watch.restart(new Set([cgroup]));
+          await sleep(50);
+          assert.ok(watch.isQuiet, `an event came before ${what}`);
+          change();
+          await until(() => !watch.isQuiet, what);
+        };
+        try {
+          for (const file of FILES) {
+            await notices(`a write to ${file}`, () => {
+              writeCgroup(cgroup, file, '8192');
+            });
+            await notices('a new cgroup', () => {
+              rmdirSync(`${MOUNT}/${cgroup}`);
+              mkdirSync(`${MOUNT}/${cgroup}`);
+            });
+          }
+        } finally {
+          stop.abort();
+        }
+      }),
+  },
   {
     name: 'the kernel keeps whole pages of a limit, and nodeqos foretells which',
     run: () =>
