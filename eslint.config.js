@@ -12,6 +12,13 @@ const pureCore = [
 /** The adapters inside those folders: the only files there that may touch the machine. */
 const adapters = ['config/watch.ts', 'cgroup/disk/**/*.ts'];
 
+/** For `npm test`: type information is most of the linter's time, and tests are most of the code. */
+const testsWithoutTypes = {
+  ...tseslint.configs.disableTypeChecked,
+  files: ['test/**/*.ts'],
+  linterOptions: { reportUnusedDisableDirectives: 'off' },
+};
+
 export default tseslint.config(
   {
     ignores: ['dist', 'reports', 'node_modules', 'test/fixtures', 'test/golden', '.stryker-tmp', '**/*.cjs'],
@@ -75,4 +82,5 @@ export default tseslint.config(
     },
   },
   { files: ['**/*.js'], ...tseslint.configs.disableTypeChecked },
+  ...(process.env.NODEQOS_LINT === 'quick' ? [testsWithoutTypes] : []),
 );

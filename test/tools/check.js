@@ -6,7 +6,7 @@ import { once } from 'node:events';
 const isFull = process.env.NODEQOS_FULL === '1';
 const STATIC_CHECKS = [
   'check:types',
-  isFull ? 'check:lint' : 'check:lint:source',
+  isFull ? 'check:lint' : 'check:lint:quick',
   'check:architecture',
   'check:dead-code',
 ];
@@ -47,5 +47,7 @@ for (const { script, passed, seconds } of results)
   console.log(`${passed ? 'ok    ' : 'FAILED'} ${seconds.toFixed(0).padStart(4)} s  npm run ${script}`);
 console.log(`${process.uptime().toFixed(0).padStart(11)} s  in all`);
 if (!isFull)
-  console.log('`npm run check` adds the tests of the packages, longer random runs, and lint of the tests.');
+  console.log(
+    '`npm run check` adds the tests of the packages, longer random runs, and type-aware lint of the tests.',
+  );
 process.exitCode = results.every(({ passed }) => passed) ? 0 : 1;
