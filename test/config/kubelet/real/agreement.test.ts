@@ -74,10 +74,7 @@ function generate(): readonly Case[] {
     dropIns: fc.array(any, { maxLength: 2 }),
     flags: fc.subarray([...FLAGS], { maxLength: 1 }),
   });
-  return [
-    ...singles.map(alone),
-    ...fc.sample(mixed, { seed: SEED, numRuns: COUNT - length, unbiased: true }),
-  ];
+  return [...singles.map(alone), ...fc.sample(fc.noBias(mixed), { seed: SEED, numRuns: COUNT - length })];
 }
 
 /** The error that ended the kubelet, without the dump of its configuration. */

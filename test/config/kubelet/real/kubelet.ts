@@ -13,7 +13,7 @@ const NAMESPACES = '--user --map-root-user --mount --net --pid --ipc --uts --cgr
 /** Logged once every component is constructed, which is the last point at which a configuration is rejected. */
 const STARTED = 'Started kubelet';
 
-export interface KubeletRun {
+interface KubeletRun {
   readonly started: boolean;
   readonly log: string;
 }
