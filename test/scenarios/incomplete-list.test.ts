@@ -88,6 +88,14 @@ describe('an incomplete list', () => {
     expect(records.filter(({ part }) => part === 'unlisted')).toMatchObject([{ over: false }]);
   });
 
+  it('qualifies the victim that rank names', async () => {
+    const node = await protectedNode();
+    expect((await node.run('rank')).stdout).not.toContain('incomplete');
+    expect((await node.run('rank', '--pods', node.list([WEB]))).stdout).toContain(
+      'The pod list is incomplete',
+    );
+  });
+
   it('is reported by record, and by a replay of its trace', async () => {
     const node = await protectedNode();
     const trace = node.path('trace.jsonl');

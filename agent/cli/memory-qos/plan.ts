@@ -1,6 +1,5 @@
 import { compareBytewise } from '../../../cgroup/byte-order.ts';
 import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
-import { protectsRequests } from '../../../config/policy.ts';
 import { loadPlan } from '../../assembly/limits/plan.ts';
 import type { MemoryQosPlan } from '../../decide/memory-qos/plan.ts';
 import { EXIT, type ExitStatus } from '../../exit.ts';
@@ -12,6 +11,7 @@ import { defineCommand } from '../console/command.ts';
 import { type OutputFormat, printDocument, printText } from '../console/print.ts';
 import { CLUSTER_OPTIONS, NODE_OPTIONS, WHAT_IF_OPTIONS } from '../options.ts';
 import { type NodeArguments, nodeQuestion } from '../question.ts';
+import { planNotes } from './plan-notes.ts';
 
 /** `nodeqos plan`: every intended cgroup write with its formula. Nothing is written. */
 export const planCommand = defineCommand({
@@ -47,40 +47,9 @@ export async function runPlan(args: PlanArguments, io: Io): Promise<ExitStatus> 
   const hasWrites = plan.summary.write > 0;
   if (args.check && args.output === 'table' && !hasWrites) io.out(nothingToWrite(plan));
   else printPlan(io, args.output, plan, mount);
-  const notes = [...featureNotes(plan, isOffInKubelet), ...wrongMachineNotes(plan)];
+  const notes = planNotes(plan, isOffInKubelet);
   if (args.output === 'table' && notes.length > 0) printText(io, `\n${notes.join('\n')}\n`);
   return args.check && hasWrites ? EXIT.no : EXIT.ok;
-}
-
-/** Which part of Memory QoS is off, and the options that show what it would do. */
-function featureNotes({ policy }: MemoryQosPlan, isOffInKubelet: boolean): readonly string[] {
-  const off = [
-    ...(policy.memoryThrottlingFactor === null
-      ? [{ part: 'Throttling (memory.high)', option: '--throttling-factor 0.9' }]
-      : []),
-    ...(protectsRequests(policy)
-      ? []
-      : [{ part: 'Protection (memory.min, memory.low)', option: '--reservation-policy TieredReservation' }]),
-  ];
-  const [first, second] = off;
-  const gate =
-    isOffInKubelet && second === undefined
-      ? [
-          'Memory QoS is off in the kubelet (feature gate MemoryQoS); these are the values that nodeqos would write.',
-        ]
-      : [];
-  if (first === undefined) return gate;
-  return [
-    ...gate,
-    `${second === undefined ? first.part : 'Memory QoS'} is off in this configuration. To see what it would do, add:`,
-    `  ${off.map(({ option }) => option).join(' ')}`,
-  ];
-}
-
-function wrongMachineNotes({ warnings }: MemoryQosPlan): readonly string[] {
-  const note =
-    'No pod has a cgroup here. To plan for another node, add --offline or use --from-cluster NODE.';
-  return warnings.some(({ code }) => code === 'kubepods-not-found') ? [note] : [];
 }
 
 function printPlan(io: Io, format: OutputFormat | 'diff' | 'sh', plan: MemoryQosPlan, mount: string): void {

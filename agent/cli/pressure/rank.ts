@@ -51,7 +51,8 @@ export const rankCommand = defineCommand({
     const { order, warnings } = await rankNodePods({ ...nodeQuestion(args), signal, compat, groups }, io);
     reportWarnings(io, warnings);
     const document = { apiVersion: API_VERSION, kind: 'EvictionRanking', signal, order, warnings };
-    printDocument(io, args.output, document, () => rankingTable(signal, order, io));
+    const isIncomplete = warnings.some(({ code }) => code === 'pods-not-listed');
+    printDocument(io, args.output, document, () => rankingTable(signal, order, isIncomplete, io));
     return EXIT.ok;
   },
 });
@@ -62,9 +63,16 @@ const RIGHT = [0, 3, 4, 5, 6];
 const HEAD_WITHOUT_REQUESTS = ['EVICT', 'POD', 'CLASS', 'PRIORITY', 'PIDS'];
 const RIGHT_WITHOUT_REQUESTS = [0, 3, 4];
 const POD_COLUMN = 1;
+const INCOMPLETE = 'The pod list is incomplete: a running pod that it lacks may be evicted first.\n';
 
 /** The numbers of each pod, then the first victim and the pods skipped before it, with reasons. */
-function rankingTable(signal: Signal, order: readonly RankedPod[], screen: Screen): string {
+function rankingTable(
+  signal: Signal,
+  order: readonly RankedPod[],
+  isIncomplete: boolean,
+  screen: Screen,
+): string {
+  const caveat = isIncomplete ? INCOMPLETE : '';
   if (order.length === 0) return 'There is no pod to evict.\n';
   const resource = starvedResource(signal);
   const hasRequests = resource !== 'pids';
@@ -91,7 +99,7 @@ function rankingTable(signal: Signal, order: readonly RankedPod[], screen: Scree
   const keys = hasRequests
     ? 'pods over their request first, then low PRIORITY, then high OVER'
     : 'low PRIORITY first, then many PIDS';
-  return `${table}\nOrder: ${keys}. CLASS does not count.\n${outcome(signal, order, screen)}`;
+  return `${table}\n${caveat}Order: ${keys}. CLASS does not count.\n${outcome(signal, order, screen)}`;
 }
 
 function notMeasured(signal: Signal): string {

@@ -1,0 +1,38 @@
+import { protectsRequests } from '../../../config/policy.ts';
+import type { MemoryQosPlan } from '../../decide/memory-qos/plan.ts';
+
+/** The lines below a plan's table that say what to try next. */
+export function planNotes(plan: MemoryQosPlan, isOffInKubelet: boolean): readonly string[] {
+  return [...featureNotes(plan, isOffInKubelet), ...wrongMachineNotes(plan)];
+}
+
+/** Which part of Memory QoS is off, and the options that show what it would do. */
+function featureNotes({ policy }: MemoryQosPlan, isOffInKubelet: boolean): readonly string[] {
+  const off = [
+    ...(policy.memoryThrottlingFactor === null
+      ? [{ part: 'Throttling (memory.high)', option: '--throttling-factor 0.9' }]
+      : []),
+    ...(protectsRequests(policy)
+      ? []
+      : [{ part: 'Protection (memory.min, memory.low)', option: '--reservation-policy TieredReservation' }]),
+  ];
+  const [first, second] = off;
+  const gate =
+    isOffInKubelet && second === undefined
+      ? [
+          'Memory QoS is off in the kubelet (feature gate MemoryQoS); these are the values that nodeqos would write.',
+        ]
+      : [];
+  if (first === undefined) return gate;
+  return [
+    ...gate,
+    `${second === undefined ? first.part : 'Memory QoS'} is off in this configuration. To see what it would do, add:`,
+    `  ${off.map(({ option }) => option).join(' ')}`,
+  ];
+}
+
+function wrongMachineNotes({ warnings }: MemoryQosPlan): readonly string[] {
+  const note =
+    'No pod has a cgroup here. To plan for another node, add --offline or use --from-cluster NODE.';
+  return warnings.some(({ code }) => code === 'kubepods-not-found') ? [note] : [];
+}
