@@ -116,8 +116,10 @@ interface SchedulingGroup {
   /** Absent reads as 0. */
   readonly priority?: number;
   readonly preemptionPolicy?: PreemptionPolicy;
-  /** Whether spec.schedulingConstraints asks for a topology, which a plan does not model. */
-  readonly hasTopologyConstraint: boolean;
+  /** From spec.schedulingConstraints: all its pods go to nodes with one value of this label. */
+  readonly topologyKey?: string;
+  /** metadata.creationTimestamp in Unix milliseconds. */
+  readonly createdAtMs?: number;
 }
 
 /** A scheduling.k8s.io PodGroup, in the shape of 1.36 (v1alpha2) or 1.37 (v1beta1). */

@@ -10,7 +10,7 @@ export async function shrink(
   for (let index = 0; ; ) {
     const smaller = reductionsOf(smallest)[index];
     if (smaller === undefined) return smallest;
-    if (await differs(smaller)) smallest = smaller;
+    if (smaller.nodes.length > 0 && smaller.pods.length > 0 && (await differs(smaller))) smallest = smaller;
     else index += 1;
   }
 }
@@ -32,7 +32,5 @@ function reductionsOf(question: Question): readonly Question[] {
       })),
     ),
   ];
-  return changes
-    .map((change) => ({ ...question, ...change }))
-    .filter((smaller) => smaller.nodes.length > 0 && smaller.pods.length > 0);
+  return changes.map((change) => ({ ...question, ...change }));
 }

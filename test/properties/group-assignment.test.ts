@@ -1,17 +1,17 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { GroupTree } from '../../agent/decide/pods/group-tree.ts';
 import type { ClusterSnapshot } from '../../agent/model/cluster.ts';
-import { attemptGroup } from '../../agent/whatif/group/attempt.ts';
+import { clusterOf } from '../../agent/whatif/fit/cluster.ts';
+import { Caveats } from '../../agent/whatif/fit/filter.ts';
 import {
-  incrementalAssignment,
   type MemberAssignment,
+  movingAssignment,
   recomputedAssignment,
-} from '../../agent/whatif/group/cluster-victims.ts';
+} from '../../agent/whatif/group/assignment.ts';
+import { tryGroup } from '../../agent/whatif/group/attempt.ts';
 import { groupContext } from '../../agent/whatif/group/context.ts';
 import { hierarchyOf } from '../../agent/whatif/group/hierarchy.ts';
 import { ClusterPlacer, type PlacedMember } from '../../agent/whatif/group/placement.ts';
-import { preemptionUnits } from '../../agent/whatif/preempt/units.ts';
 import type { PlainRecord } from '../../config/text/plain-value.ts';
 import { compositeNamed, nodeNamed, podGroupNamed, podNamed, snapshotOf } from '../fakes/cluster/cluster.ts';
 import { gang, gangOfGroups } from '../fakes/cluster/group-cluster.ts';
@@ -101,26 +101,24 @@ const clusters = fc
 /** What becomes of the members as one pod after the other is given back: whether it may stay, and where they are then. */
 function story(
   snapshot: ClusterSnapshot,
-  seat: (...args: Parameters<typeof incrementalAssignment>) => MemberAssignment,
+  seat: (...args: Parameters<typeof movingAssignment>) => MemberAssignment,
 ): { readonly moves: number; readonly told: readonly unknown[] } {
-  const tree = new GroupTree(snapshot);
   const [group] = [...snapshot.compositePodGroups, ...snapshot.podGroups];
   if (group === undefined) throw new Error('no group');
   const root = hierarchyOf(group, snapshot);
-  const scene = groupContext(root, { snapshot, tree, release: '1.36' });
-  const sites = scene.nodes.flatMap(({ occupied, resources }) =>
-    resources === undefined ? [] : [{ occupied, resources }],
-  );
-  const places = new ClusterPlacer(sites, scene.loads, undefined);
-  const units = preemptionUnits(snapshot.pods, tree, '1.36');
+  const context = groupContext(root, clusterOf(snapshot), '1.37', new Caveats());
+  const places = new ClusterPlacer(context, undefined);
+  const units = context.lower;
   for (const unit of units) places.removeUnit(unit);
-  const { placed } = attemptGroup(root, places);
-  places.free(placed);
-  const seating = seat(root, places, placed);
+  const { placed } = tryGroup(root, places);
+  // In two of three clusters some members may drop out.
+  const required = Math.max(1, placed.length - (units.length % 3));
+  const seating = seat(places, placed, { root, required, maxSteps: Number.POSITIVE_INFINITY });
   const where = (all: readonly PlacedMember[]) => all.map(({ pod, host }) => `${pod.name}=${host.index}`);
   const told: unknown[] = [where(placed)];
   for (const unit of units) {
-    const stays = seating.fitsAfterReprieve(places.reprieve(unit));
+    places.reprieve(unit);
+    const stays = seating.fitsAfterReprieve(unit);
     if (!stays) places.removeUnit(unit);
     told.push([unit.name, stays, where(seating.placed())]);
   }
@@ -140,9 +138,7 @@ describe('members that may move while pods are given back', () => {
   it('are where they would be if all of them were placed anew each time', () => {
     fc.assert(
       fc.property(clusters, (snapshot) => {
-        expect(story(snapshot, incrementalAssignment).told).toEqual(
-          story(snapshot, recomputedAssignment).told,
-        );
+        expect(story(snapshot, movingAssignment).told).toEqual(story(snapshot, recomputedAssignment).told);
       }),
       { numRuns: sized(500, 3000) },
     );

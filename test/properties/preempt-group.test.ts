@@ -2,7 +2,8 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { effectivePriority, GroupTree } from '../../agent/decide/pods/group-tree.ts';
 import type { ClusterSnapshot } from '../../agent/model/cluster.ts';
-import type { GroupPreemptionPlan, GroupQuestion } from '../../agent/whatif/group/plan-group.ts';
+import type { GroupPreemptionPlan } from '../../agent/whatif/group/group-plan.ts';
+import type { GroupQuestion } from '../../agent/whatif/group/plan-group.ts';
 import type { SchedulerRelease } from '../../agent/whatif/preempt/preemption-plan.ts';
 import { type PreemptionUnit, preemptionUnits } from '../../agent/whatif/preempt/units.ts';
 import type { PlainRecord } from '../../config/text/plain-value.ts';
@@ -145,7 +146,7 @@ function unitsThatGo(snapshot: ClusterSnapshot, gone: ReadonlySet<string>): read
 describe('preemption for a group', () => {
   it('is drawn often enough for the rest to say something', () => {
     const planned = fc
-      .sample(plans('1.37'), { numRuns: 300, seed: 1 })
+      .sample(plans('1.37'), { numRuns: 350, seed: 1 })
       .filter(({ plan }) => plan?.outcome === 'planned');
     expect(planned.length).toBeGreaterThan(40);
     expect(

@@ -36,6 +36,7 @@ async function staticChecks() {
 async function suites() {
   // The tests against an API server mostly wait. The machines with real kernels need a processor each.
   await Promise.all([run('check:tests'), run('test:cluster', { background: true })]);
+  await run('test:peers');
   await run('test:uml');
 }
 

@@ -3,7 +3,7 @@ import { podName } from '../../decide/pods/pod.ts';
 import type { Screen } from '../../io.ts';
 import { truncatedList } from '../../text/sentences.ts';
 import { visible } from '../../text/visible.ts';
-import type { GroupPreemptionPlan } from '../../whatif/group/plan-group.ts';
+import type { GroupPreemptionPlan } from '../../whatif/group/group-plan.ts';
 import { groupedBy } from '../../whatif/grouped-by.ts';
 import { CHEAPEST_FIRST } from '../../whatif/preempt/candidate.ts';
 import type {
@@ -15,6 +15,7 @@ import type {
 } from '../../whatif/preempt/preemption-plan.ts';
 import { drawTable } from '../console/print.ts';
 import { wrapText } from '../console/wrap.ts';
+import { groupLists } from './group-text.ts';
 
 /**
  * The outcome and its reason, the victims, the reprieved pods, the placement of a group, and each node with its cost or
@@ -47,10 +48,11 @@ export function preemptionText(
     ),
     podSection('Reprieved pods, in the order tried:', spared, WHY_SPARED, screen),
     section('Placement of the members:', PLACES, placesOf(plan), screen),
+    ...('placement' in plan ? groupLists(plan).map(([title, items]) => list(title, firstOf(items))) : []),
     list('Scores, best first:', firstOf(scoreLines(plan))),
     ...nodeSections(question, plan, screen),
     list(
-      'Nodes that do not help:',
+      placesOf(plan).length > 0 ? 'Nodes that get no member:' : 'Nodes that do not help:',
       folded(plan.candidates.filter(({ feasible }) => !feasible).map(({ node, reason }) => [node, reason])),
     ),
     list(

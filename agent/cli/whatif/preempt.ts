@@ -2,7 +2,7 @@ import { API_VERSION } from '../../../config/api-version.ts';
 import { type PreemptionQuestion, simulatePreemption } from '../../assembly/commands/preempt.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import { type Io, reportWarnings } from '../../io.ts';
-import { parsePlacement } from '../../whatif/group/placement.ts';
+import { parsePlacement } from '../../whatif/group/given-placement.ts';
 import type { PodReference } from '../../whatif/preempt/pending-pod.ts';
 import { defineCommand } from '../console/command.ts';
 import { type OutputFormat, printDocument } from '../console/print.ts';
@@ -64,7 +64,7 @@ export const preemptCommand = defineCommand({
       requiresArg: true,
       coerce: singleValue<string | undefined>('scheduler-name'),
       describe:
-        'The scheduler of --pod, if it has another name but the default rules [default: default-scheduler]',
+        'The scheduler of the pods, if it has another name but the default rules [default: default-scheduler]',
     },
     placement: {
       type: 'string',
@@ -91,19 +91,15 @@ function runPreempt(args: PreemptArguments, io: Io): ExitStatus {
 /** Throws Failure 64 for conflicting options and malformed names. */
 function preemptionQuestion(args: PreemptArguments): PreemptionQuestion {
   rejectConflicts(args);
-  if (args['scheduler-name'] !== undefined && (args.group ?? args.kubelet) !== undefined) {
-    throw new Failure(EXIT.usage, '--scheduler-name cannot be combined with --group or --kubelet');
+  if (args['scheduler-name'] !== undefined && args.kubelet !== undefined) {
+    throw new Failure(EXIT.usage, '--scheduler-name cannot be combined with --kubelet');
   }
   const release = args.compat === '1.36' ? '1.36' : '1.37';
   if (args.group !== undefined) {
     const group = referenceOf('group', args.group);
-    if (args.placement === undefined) return { kind: 'group', group, release };
-    return {
-      kind: 'group',
-      group,
-      release,
-      placement: optionValue('placement', parsePlacement(args.placement)),
-    };
+    const question = { kind: 'group', group, release, schedulerName: args['scheduler-name'] } as const;
+    if (args.placement === undefined) return question;
+    return { ...question, placement: optionValue('placement', parsePlacement(args.placement)) };
   }
   const pod = referenceOf('pod', args.pod ?? '');
   return args.kubelet === undefined

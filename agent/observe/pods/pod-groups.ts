@@ -31,6 +31,7 @@ function commonOf(group: Fields, kind: string, minimum: Minimum): Omit<PodGroup,
   const disruptionMode = disruptionModeOf(spec);
   const priority = spec.integer('priority', 32);
   const priorityClassName = spec.text('priorityClassName');
+  const createdAtMs = group.map('metadata').timeMs('creationTimestamp');
   return {
     ...namespacedName(group, kind),
     ...(parent === undefined ? {} : { parent }),
@@ -39,8 +40,18 @@ function commonOf(group: Fields, kind: string, minimum: Minimum): Omit<PodGroup,
     ...(priorityClassName === undefined ? {} : { priorityClassName }),
     ...(priority === undefined ? {} : { priority: Number(priority) }),
     ...readPreemptionPolicy(spec),
-    hasTopologyConstraint: spec.map('schedulingConstraints').items('topology').length > 0,
+    ...topologyOf(spec.map('schedulingConstraints')),
+    ...(createdAtMs === undefined ? {} : { createdAtMs }),
   };
+}
+
+/** The API allows one constraint, and the scheduler reads no more. */
+function topologyOf(constraints: Fields): Pick<PodGroup, 'topologyKey'> {
+  const [constraint] = constraints.maps('topology');
+  if (constraint === undefined) return {};
+  const topologyKey = constraint.text('key');
+  if (topologyKey !== undefined) return { topologyKey };
+  throw new FieldFault(constraint.path, 'a topology constraint needs a key: the label of a node');
 }
 
 /** undefined without a policy; otherwise exactly one of basic and gang must be set (an API union). */

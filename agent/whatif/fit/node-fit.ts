@@ -1,6 +1,5 @@
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { isFinished } from '../../decide/pods/pod.ts';
-import { priorityOf } from '../../decide/pods/priority.ts';
 import { taintText } from '../../decide/taints/taint.ts';
 import { tolerates } from '../../decide/taints/tolerations.ts';
 import type { ClusterNode, ClusterSnapshot, SchedulingPod } from '../../model/cluster.ts';
@@ -9,51 +8,7 @@ import { byText } from '../../text/ordered-by.ts';
 import { truncatedList } from '../../text/sentences.ts';
 import { groupedBy } from '../grouped-by.ts';
 import { type FilterFailure, unresolvable } from './filter.ts';
-import type { Load, Loads } from './load.ts';
-import { insufficiencyText, NodeResources } from './node-resources.ts';
 import { hasLabels, matchesNodeTerms } from './selectors.ts';
-
-/**
- * The filter result for a pod on a node. `unschedulable`: preemption might help; `unresolvable`: it would not (scheduler:
- * UnschedulableAndUnresolvable).
- */
-export type NodeFit =
-  | { readonly kind: 'fits' }
-  | { readonly kind: 'unschedulable'; readonly reasons: readonly string[] }
-  | { readonly kind: 'unresolvable'; readonly reasons: readonly string[] };
-
-/** A pod to be scheduled, with its load. */
-export interface Placement {
-  readonly pod: SchedulingPod;
-  readonly load: Load;
-}
-
-/**
- * Runs the filters that depend on one node alone: taints (including cordon), node selector and required affinity,
- * resources, pod count, host ports. `resources` is undefined if the node's allocatable is unknown.
- */
-export function nodeFit(
-  { pod, load }: Placement,
-  node: ClusterNode,
-  resources: NodeResources | undefined,
-): NodeFit {
-  const reasons = [
-    ...nodeFailures(pod, node).map(({ describe }) => describe()),
-    ...capacityReasons(load, resources),
-  ];
-  if (reasons.length > 0) return { kind: 'unresolvable', reasons };
-  const shortages = resources?.shortages(load) ?? [];
-  return shortages.length === 0
-    ? { kind: 'fits' }
-    : { kind: 'unschedulable', reasons: shortages.map(insufficiencyText) };
-}
-
-function capacityReasons(load: Load, resources: NodeResources | undefined): readonly string[] {
-  if (resources === undefined) return ['its status reports no allocatable resources'];
-  return resources
-    .shortagesWhenEmpty(load)
-    .map((shortage) => `${insufficiencyText(shortage)} even if it were empty`);
-}
 
 /** The filter failures that do not depend on the other pods on the node. */
 export function nodeFailures(pod: SchedulingPod, node: ClusterNode): readonly FilterFailure[] {
@@ -121,26 +76,6 @@ export function occupiedNodes(
     pods: placed.get(node.name) ?? [],
     nominated: nominated.get(node.name) ?? [],
   }));
-}
-
-/**
- * What a node has left for a pod of this priority, after its own pods and nominated pods of equal or higher priority
- * (scheduler: Filter with nominated pods; without affinity, a pod that fits with them also fits without them). `incoming`
- * is not counted. Undefined if the node's allocatable is unknown.
- */
-export function resourcesLeftFor(
-  incoming: readonly SchedulingPod[],
-  priority: number,
-  occupied: OccupiedNode,
-  loads: Loads,
-): NodeResources | undefined {
-  if (occupied.node.allocatable === undefined) return undefined;
-  const resources = new NodeResources(occupied.node.allocatable, loads.names);
-  for (const pod of occupied.pods) resources.add(loads.of(pod));
-  for (const pod of occupied.nominated) {
-    if (priorityOf(pod) >= priority && !incoming.includes(pod)) resources.add(loads.of(pod));
-  }
-  return resources;
 }
 
 /** `allocatable` is absent if the node does not report it. */

@@ -28,16 +28,7 @@ export class ResourceFilter implements Filter {
   }
 
   check(node: ClusterNode): readonly FilterFailure[] {
-    const resources = this.#resourcesOf(node);
-    if (resources === undefined)
-      return [unresolvable('resource', () => 'its status reports no allocatable resources')];
-    if (resources.fits(this.#load)) return [];
-    const failures = resources
-      .shortages(this.#load)
-      .map((one) => resolvable(one.kind, () => insufficiencyText(one)));
-    const tooLarge = resources.shortagesWhenEmpty(this.#load);
-    if (tooLarge.length === 0) return failures;
-    return [...failures.filter(({ kind }) => kind === 'port'), ...tooLarge.map(beyondCapacity)];
+    return resourceFailures(this.#load, this.#resourcesOf(node));
   }
 
   shortResources(node: ClusterNode): ReadonlyMap<string, bigint> {
@@ -51,6 +42,17 @@ export class ResourceFilter implements Filter {
     const occupied = this.#cluster.nodes.get(node.name);
     return occupied && this.#cluster.usage.of(occupied);
   }
+}
+
+/** `resources` is undefined if the node's allocatable is unknown. */
+export function resourceFailures(load: Load, resources: NodeResources | undefined): readonly FilterFailure[] {
+  if (resources === undefined)
+    return [unresolvable('resource', () => 'its status reports no allocatable resources')];
+  if (resources.fits(load)) return [];
+  const failures = resources.shortages(load).map((one) => resolvable(one.kind, () => insufficiencyText(one)));
+  const tooLarge = resources.shortagesWhenEmpty(load);
+  if (tooLarge.length === 0) return failures;
+  return [...failures.filter(({ kind }) => kind === 'port'), ...tooLarge.map(beyondCapacity)];
 }
 
 function beyondCapacity(shortage: InsufficientResource): FilterFailure {

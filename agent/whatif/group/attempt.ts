@@ -1,5 +1,7 @@
-import { type GroupBranch, minimumOf } from './hierarchy.ts';
-import type { ClusterPlacer, PlacedMember } from './placement.ts';
+import { groupedBy } from '../grouped-by.ts';
+import type { Shortfall } from './group-plan.ts';
+import { type GroupBranch, minimumOf, pendingOf, runningOf } from './hierarchy.ts';
+import type { CandidateNode, ClusterPlacer, PlacedMember } from './placement.ts';
 
 /**
  * The status of a scheduling cycle for a group. Only after `unschedulable` does the scheduler try to preempt for its
@@ -10,50 +12,69 @@ export type GroupVerdict = 'success' | 'wait' | 'unschedulable' | 'unresolvable'
 /** The result of one scheduling cycle for a group. */
 export interface Attempt {
   readonly verdict: GroupVerdict;
-  /** In placement order, with their resources reserved; empty if the group failed. */
+  /** In placement order; empty if the group failed. */
   readonly placed: readonly PlacedMember[];
+  /** Its members, pods or child groups, that run or found a node. */
+  readonly scheduled: number;
+  readonly shortfalls: readonly Shortfall[];
 }
+
+type Nodes = readonly CandidateNode[];
 
 /**
  * Places the pending pods of a group one by one: all that fit, even beyond the minimum. Running members count towards the
- * minimum. A group that misses it releases its reservations, so that a sibling can use them.
+ * minimum. A child group that misses its own gives its room back to its siblings. Leaves the placer as it was.
  */
-export function attemptGroup(branch: GroupBranch, placer: ClusterPlacer): Attempt {
-  return branch.group.kind === 'PodGroup' ? attemptPods(branch, placer) : attemptChildren(branch, placer);
+export function tryGroup(root: GroupBranch, placer: ClusterPlacer): Attempt {
+  const attempt = attemptGroup(root, placer, placer.nodes);
+  placer.free(attempt.placed);
+  return attempt;
 }
 
-/** Every unplaced pod counts as one that preemption might help (scheduler: at the leaves both statuses do). */
-function attemptPods(branch: GroupBranch, placer: ClusterPlacer): Attempt {
-  const placed = branch.pending.flatMap((pod) => placer.take(pod) ?? []);
-  const verdict = groupVerdict({
-    minimum: minimumOf(branch.group),
-    scheduled: branch.running.length + placed.length,
-    remaining: 0,
-    unschedulable: branch.pending.length - placed.length,
-  });
-  return kept(verdict, placed, placer);
+/** With a topology constraint, the first of the domains that take the most pods wins. */
+function attemptGroup(branch: GroupBranch, placer: ClusterPlacer, within: Nodes): Attempt {
+  const [first = [], ...others] = domainsOf(branch, placer, within);
+  const waiting = pendingOf(branch).length;
+  let best = attemptWithin(branch, placer, first);
+  for (const domain of others) {
+    if (best.placed.length === waiting) break;
+    placer.free(best.placed);
+    const attempt = attemptWithin(branch, placer, domain);
+    placer.free(attempt.placed);
+    if ((attempt.placed.length - best.placed.length || attempt.scheduled - best.scheduled) > 0)
+      best = attempt;
+    placer.occupy(best.placed);
+  }
+  return best;
 }
 
-function attemptChildren(branch: GroupBranch, placer: ClusterPlacer): Attempt {
-  const attempts = branch.children.map((child) => attemptGroup(child, placer));
-  const count = (wanted: GroupVerdict): number => attempts.filter(({ verdict }) => verdict === wanted).length;
-  const verdict = groupVerdict({
-    minimum: minimumOf(branch.group),
-    scheduled: count('success'),
-    remaining: 0,
-    unschedulable: count('unschedulable'),
-  });
-  return kept(
-    verdict,
-    attempts.flatMap(({ placed }) => placed),
-    placer,
-  );
+/** The sets of nodes that a group may use. Members that already run fix its domain (scheduler: TopologyPlacement). */
+function domainsOf(branch: GroupBranch, placer: ClusterPlacer, within: Nodes): readonly Nodes[] {
+  const { topologyKey } = branch.group;
+  if (topologyKey === undefined) return [within];
+  const domainOf = ({ occupied }: CandidateNode): string | undefined => occupied.node.labels.get(topologyKey);
+  const inUse = [...placer.hostsOf(runningOf(branch))].map(domainOf);
+  return [...groupedBy(within, domainOf)]
+    .filter(([domain]) => inUse.every((other) => other === domain))
+    .map(([, nodes]) => nodes);
 }
 
-function kept(verdict: GroupVerdict, placed: readonly PlacedMember[], placer: ClusterPlacer): Attempt {
-  if (verdict === 'success') return { verdict, placed };
+/** A group has either pods or children. Every unplaced pod counts as one that preemption might help. */
+function attemptWithin(branch: GroupBranch, placer: ClusterPlacer, within: Nodes): Attempt {
+  const pods = branch.pending.flatMap((pod) => placer.take(pod, within) ?? []);
+  const children = branch.children.map((child) => attemptGroup(child, placer, within));
+  const count = (wanted: GroupVerdict): number => children.filter(({ verdict }) => verdict === wanted).length;
+  const minimum = minimumOf(branch.group);
+  const scheduled = branch.running.length + pods.length + count('success');
+  const unschedulable = branch.pending.length - pods.length + count('unschedulable');
+  const verdict = groupVerdict({ minimum, scheduled, remaining: 0, unschedulable });
+  const placed = [...pods, ...children.flatMap((child) => child.placed)];
+  const shortfalls = children.flatMap((child) => child.shortfalls);
+  if (verdict === 'success') return { verdict, placed, scheduled, shortfalls };
   placer.free(placed);
-  return { verdict, placed: [] };
+  const { kind, namespace, name, topologyKey = null } = branch.group;
+  const own = { kind, namespace, name, minimum, scheduled, topologyKey };
+  return { verdict, placed: [], scheduled, shortfalls: [own, ...shortfalls] };
 }
 
 /** A group's minimum and its members (pods or child groups) by status. Unresolvable members are not counted. */

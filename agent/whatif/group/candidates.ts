@@ -1,97 +1,104 @@
+import { podName } from '../../decide/pods/pod.ts';
 import type { SchedulingPod } from '../../model/cluster.ts';
 import { truncatedList } from '../../text/sentences.ts';
-import type { Loads } from '../fit/load.ts';
-import { type NodeFit, nodeFit } from '../fit/node-fit.ts';
+import { type Obstacle, podList } from '../fit/filter.ts';
 import { groupedBy } from '../grouped-by.ts';
 import { feasible, infeasible } from '../preempt/candidate.ts';
-import type { NodeVictims } from '../preempt/node-victims.ts';
-import type { PreemptionCandidate } from '../preempt/preemption-plan.ts';
+import type { ExplainedPod, PreemptionCandidate } from '../preempt/preemption-plan.ts';
 import type { PreemptionUnit } from '../preempt/units.ts';
+import { explainSpared } from '../preempt/victim-reasons.ts';
+import { tryGroup } from './attempt.ts';
 import type { ClusterVictims } from './cluster-victims.ts';
-import type { GroupNode } from './context.ts';
-import type { PlacedMember } from './placement.ts';
+import type { GivenPlacement } from './given-placement.ts';
+import type { GroupBranch } from './hierarchy.ts';
+import type { CandidateNode, ClusterPlacer } from './placement.ts';
 
-/** The member used to explain why a node gets no placement. */
-export interface Representative {
-  readonly pod: SchedulingPod;
-  readonly loads: Loads;
-}
-
-/** Each node's part in a placement: its members, victims and reprieved pods. */
+/** Each node's part in a placement: its members, victims and reprieved pods. The first member explains the unused nodes. */
 export function placedCandidates(
-  nodes: readonly GroupNode[],
+  placer: ClusterPlacer,
   found: ClusterVictims,
-  representative: Representative,
+  explained: readonly ExplainedPod[],
 ): readonly PreemptionCandidate[] {
   const members = groupedBy(found.placed, ({ host }) => host.occupied.node.name);
-  const victims = unitsByNode(found.victims);
-  const spared = unitsByNode(found.spared);
-  return nodes.map((node) => {
-    const { name } = node.occupied.node;
-    const here = members.get(name) ?? [];
-    const there: NodeVictims = {
-      victims: victims.get(name) ?? [],
-      spared: here.length === 0 ? [] : (spared.get(name) ?? []),
-      violatingPods: found.violatingPods,
-    };
-    const candidate = feasible(name, there);
-    if (here.length > 0) return { ...candidate, reason: `${takes(here)}; ${candidate.reason}` };
-    const reason = unusedNodeReason(node, representative, there.victims.length > 0);
-    return { ...candidate, feasible: false, reason };
+  const units = unitsByNode(found.victims);
+  const victims = groupedBy(explained, ({ node }) => node);
+  const spared = groupedBy(explainSpared(found), ({ node }) => node);
+  const [first] = found.placed;
+  const obstacles = first === undefined ? [] : placer.obstacles(first.pod);
+  return placer.nodes.map(({ index, occupied }) => {
+    const { name } = occupied.node;
+    const cost = feasible(name, { ...found, victims: units.get(name) ?? [], spared: [] });
+    const candidate = { ...cost, victims: victims.get(name) ?? [] };
+    const here = members.get(name)?.map(({ pod }) => pod.name);
+    return here === undefined
+      ? { ...candidate, feasible: false, reason: unusedNodeReason(candidate.victims, obstacles[index] ?? []) }
+      : {
+          ...candidate,
+          spared: spared.get(name) ?? [],
+          reason: `it takes ${truncatedList(here)}; ${cost.reason}`,
+        };
   });
 }
 
-/** Why a group does not fit, and the representative for each node: none if an explicit placement assigns it no member. */
-export interface GroupFailure {
-  readonly shortOf: 'minimum' | 'more-members';
-  readonly representativeOn: (node: string) => Representative | undefined;
+function unusedNodeReason(victims: readonly ExplainedPod[], obstacles: readonly Obstacle[]): string {
+  if (victims.some(({ decidedBy }) => decidedBy !== 'whole-group')) {
+    return 'no member is placed there; its victims are in the way of members on other nodes';
+  }
+  if (victims.length > 0)
+    return 'no member is placed there; its victims belong to groups that are preempted as a whole';
+  const permanent = obstacles.filter(({ resolvable }) => !resolvable);
+  return permanent.length > 0
+    ? `no member is placed there: ${messages(permanent)}`
+    : 'no member is placed there, and its pods may stay';
 }
 
-/** Why each node is infeasible, evaluated with all potential victims removed. */
+/**
+ * What keeps the first member that finds no node off each one, with the members before it placed. `despite` ends the
+ * sentence about obstacles that preemption could remove.
+ */
 export function infeasibleCandidates(
-  nodes: readonly GroupNode[],
-  { shortOf, representativeOn }: GroupFailure,
+  root: GroupBranch,
+  placer: ClusterPlacer,
+  given: GivenPlacement | undefined,
+  despite: string,
 ): readonly PreemptionCandidate[] {
-  const but = shortOf === 'minimum' ? 'too few members find' : 'no more members find';
-  return nodes.map((node) => {
-    const { name } = node.occupied.node;
-    const representative = representativeOn(name);
-    if (representative === undefined) return infeasible(name, 'the placement puts no member there');
-    const fit = fitOf(node, representative);
-    switch (fit.kind) {
-      case 'fits':
-        return infeasible(
-          name,
-          `it would have room for ${representative.pod.name}, but ${but} room in the cluster`,
-        );
-      case 'unschedulable':
-        return infeasible(
-          name,
-          `${fit.reasons.join('; ')} for ${representative.pod.name}, even without all pods of lower priority`,
-        );
-      case 'unresolvable':
-        return infeasible(name, `${fit.reasons.join('; ')}: preemption would not help`);
-    }
-  });
+  let candidates: readonly PreemptionCandidate[] | undefined;
+  placer.onUnplaced = (pod) => {
+    if (candidates !== undefined) return;
+    const all = placer.obstacles(pod);
+    candidates = placer.nodes.map((host) => {
+      const { name } = host.occupied.node;
+      const obstacles = all[host.index] ?? [];
+      const reason =
+        given === undefined || given.get(podName(pod)) === name
+          ? failureReason(pod, host, obstacles, despite)
+          : `the placement does not put ${pod.name} there`;
+      return { ...infeasible(name, reason), obstacles };
+    });
+  };
+  tryGroup(root, placer);
+  placer.onUnplaced = undefined;
+  return candidates ?? [];
 }
 
-function fitOf({ occupied, resources }: GroupNode, { pod, loads }: Representative): NodeFit {
-  return nodeFit({ pod, load: loads.of(pod) }, occupied.node, resources);
+function failureReason(
+  pod: SchedulingPod,
+  { occupied: { nominated } }: CandidateNode,
+  obstacles: readonly Obstacle[],
+  despite: string,
+): string {
+  if (obstacles.length === 0)
+    return `it would have room for ${pod.name}, but no topology domain with it takes enough members`;
+  const permanent = obstacles.filter(({ resolvable }) => !resolvable);
+  // Affinity can fail just because the pod that it needs is among those removed.
+  if (permanent.some(({ kind }) => kind !== 'pod-affinity'))
+    return `${messages(permanent)}: preemption would not help`;
+  const held = nominated.length === 0 ? '' : `; room is reserved for the nominated ${podList(nominated)}`;
+  return `for ${pod.name}, ${messages(obstacles)}${despite}${held}`;
 }
 
-function unusedNodeReason(node: GroupNode, representative: Representative, hasVictims: boolean): string {
-  const fit = fitOf(node, representative);
-  const why =
-    fit.kind === 'unresolvable'
-      ? `no member is placed there: ${fit.reasons.join('; ')}`
-      : 'no member is placed there, and its pods may stay';
-  return hasVictims
-    ? 'no member is placed there; its victims belong to groups that are preempted as a whole'
-    : why;
-}
-
-function takes(members: readonly PlacedMember[]): string {
-  return `it takes ${truncatedList(members.map(({ pod }) => pod.name))}`;
+function messages(obstacles: readonly Obstacle[]): string {
+  return obstacles.map(({ message }) => message).join('; ');
 }
 
 /** Splits units by node, keeping their order. */

@@ -1,17 +1,13 @@
-import { effectivePriority, type GroupTree } from '../../decide/pods/group-tree.ts';
+import { effectivePriority, GroupTree } from '../../decide/pods/group-tree.ts';
 import { podName } from '../../decide/pods/pod.ts';
+import { priorityOf } from '../../decide/pods/priority.ts';
 import type { ClusterSnapshot, SchedulingPod } from '../../model/cluster.ts';
-import { Loads, resourcesOf } from '../fit/load.ts';
-import { type OccupiedNode, occupiedNodes, resourcesLeftFor } from '../fit/node-fit.ts';
-import type { NodeResources } from '../fit/node-resources.ts';
+import type { Cluster } from '../fit/cluster.ts';
+import type { Caveats } from '../fit/filter.ts';
+import { unitsBelow } from '../preempt/cycle.ts';
 import type { SchedulerRelease } from '../preempt/preemption-plan.ts';
-import { branchesOf, type GroupBranch, pendingOf } from './hierarchy.ts';
-
-/** A node and its free resources, which are undefined if its allocatable is unknown. */
-export interface GroupNode {
-  readonly occupied: OccupiedNode;
-  readonly resources: NodeResources | undefined;
-}
+import { BY_IMPORTANCE, type PreemptionUnit } from '../preempt/units.ts';
+import { branchesOf, type GroupBranch, pendingOf, runningOf } from './hierarchy.ts';
 
 /** A root group with pending pods, and the cluster state before preemption. */
 export interface GroupContext {
@@ -20,58 +16,88 @@ export interface GroupContext {
   readonly pending: readonly SchedulingPod[];
   /** The number of pods with scheduling gates. */
   readonly gated: number;
-  /** Sorted by node name. */
-  readonly nodes: readonly GroupNode[];
-  readonly loads: Loads;
+  /** Its nominated pods are only those that hold room against the group. */
+  readonly cluster: Cluster;
   readonly snapshot: ClusterSnapshot;
-  readonly tree: GroupTree;
+  /** The potential victims, most important first. */
+  readonly lower: readonly PreemptionUnit[];
   readonly release: SchedulerRelease;
+  readonly caveats: Caveats;
 }
 
-type Cluster = Pick<GroupContext, 'snapshot' | 'tree' | 'release'>;
-
 /** Builds the context for a root group. A missing priority counts as 0. */
-export function groupContext(root: GroupBranch, cluster: Cluster): GroupContext {
+export function groupContext(
+  root: GroupBranch,
+  cluster: Cluster,
+  release: SchedulerRelease,
+  caveats: Caveats,
+): GroupContext {
   const pending = pendingOf(root);
   const priority = root.group.priority ?? 0;
-  const loads = new Loads(resourcesOf(pending));
-  const nodes = occupiedNodes(cluster.snapshot).map(
-    (occupied): GroupNode => ({ occupied, resources: resourcesLeftFor(pending, priority, occupied, loads) }),
+  const members = new Set(pending);
+  const holdsRoom = (pod: SchedulingPod): boolean => priorityOf(pod) >= priority && !members.has(pod);
+  const nodes = new Map(
+    [...cluster.nodes].map(([name, one]) => [name, { ...one, nominated: one.nominated.filter(holdsRoom) }]),
   );
-  const gated = branchesOf(root).flatMap((branch) => branch.gated).length;
-  return { root, priority, pending, gated, nodes, loads, ...cluster };
+  const constrained = branchesOf(root).filter(({ group }) => group.topologyKey !== undefined);
+  for (const { nodeName = '' } of constrained.flatMap(runningOf)) {
+    if (!nodes.has(nodeName)) caveats.missing('topology constraints of groups', `Node ${nodeName}`, 'nodes');
+  }
+  return {
+    root,
+    priority,
+    pending,
+    gated: branchesOf(root).flatMap((branch) => branch.gated).length,
+    cluster: { ...cluster, nodes },
+    snapshot: cluster.snapshot,
+    lower: potentialVictims(priority, cluster, release).toSorted(BY_IMPORTANCE),
+    release,
+    caveats,
+  };
+}
+
+/** Against a group, 1.36 forms the same units as 1.37, but only those disrupted as a whole have their group's priority. */
+function potentialVictims(
+  priority: number,
+  cluster: Cluster,
+  release: SchedulerRelease,
+): readonly PreemptionUnit[] {
+  if (release === '1.37') return unitsBelow(priority, cluster, release);
+  return unitsBelow(Number.POSITIVE_INFINITY, cluster, '1.37')
+    .map((unit) => (unit.isWhole === true ? unit : { ...unit, priority: priorityOf(unit.pods[0] ?? unit) }))
+    .filter((unit) => unit.priority < priority);
 }
 
 /**
- * Why a group may not preempt; undefined if it may. From 1.37 the group's policy applies (gate PodGroupPreemptionPolicy),
- * in 1.36 that of any pending member. The group waits while a preempted pod is still terminating on a member's nominated
- * node; that pod has the priority of its own group.
+ * Why a group may not preempt; undefined if it may. In 1.36 the policy of any pending member applies. From 1.37 it is the
+ * group's, and the group waits while a preempted pod is still terminating on a member's nominated node.
  */
 export function groupNotEligible(context: GroupContext): string | undefined {
-  return policyNever(context) ?? stillTerminating(context);
-}
-
-function policyNever({ root, pending, release }: GroupContext): string | undefined {
+  const { root, pending, release } = context;
   if (release === '1.37') {
-    return root.group.preemptionPolicy === 'Never' ? 'its preemption policy is Never' : undefined;
+    return root.group.preemptionPolicy === 'Never'
+      ? 'its preemption policy is Never'
+      : stillTerminating(context);
   }
+  if (root.group.topologyKey !== undefined)
+    return 'in 1.36 a group with a topology constraint does not preempt';
   const never = pending.find(({ preemptionPolicy }) => preemptionPolicy === 'Never');
   return never && `the preemption policy of its pod ${podName(never)} is Never`;
 }
 
-function stillTerminating({ pending, nodes, tree, priority }: GroupContext): string | undefined {
-  for (const { occupied } of nodes) {
-    const { name } = occupied.node;
-    const member = pending.find(({ nominatedNodeName }) => nominatedNodeName === name);
-    if (member === undefined) continue;
-    const victim = occupied.pods.find(
-      (pod) =>
-        pod.terminating &&
-        pod.isPreemptedByScheduler &&
-        effectivePriority(pod, tree.groupsOf(pod)) < priority,
-    );
+function stillTerminating({ pending, cluster, snapshot, priority }: GroupContext): string | undefined {
+  const tree = new GroupTree(snapshot);
+  for (const { name, nominatedNodeName = '' } of pending) {
+    const victim = cluster.nodes
+      .get(nominatedNodeName)
+      ?.pods.find(
+        (pod) =>
+          pod.terminating &&
+          pod.isPreemptedByScheduler &&
+          effectivePriority(pod, tree.groupsOf(pod)) < priority,
+      );
     if (victim !== undefined) {
-      return `${name} is already nominated for its pod ${member.name}: pod ${podName(victim)} was preempted and is still terminating`;
+      return `${nominatedNodeName} is already nominated for its pod ${name}: pod ${podName(victim)} was preempted and is still terminating`;
     }
   }
   return undefined;

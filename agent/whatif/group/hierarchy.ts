@@ -6,21 +6,22 @@ import {
   MAX_GROUP_DEPTH,
 } from '../../decide/pods/group-tree.ts';
 import { isFinished, podName } from '../../decide/pods/pod.ts';
+import { priorityOf } from '../../decide/pods/priority.ts';
 import type { ClusterSnapshot, SchedulingPod } from '../../model/cluster.ts';
-import { byText } from '../../text/ordered-by.ts';
+import { byNumber, byText, orderedBy, reversed } from '../../text/ordered-by.ts';
 import { groupedBy } from '../grouped-by.ts';
 import { NO_NODES, type PodReference } from '../preempt/pending-pod.ts';
 import type { SchedulerRelease } from '../preempt/preemption-plan.ts';
-import { BY_NAME } from '../preempt/units.ts';
+import { BY_NAME, byStart } from '../preempt/units.ts';
 
 /** A node of the hierarchy: composite groups have children, the others have pods. */
 export interface GroupBranch {
   readonly group: AnyGroup;
-  /** By name. */
+  /** Oldest first, then by name. */
   readonly children: readonly GroupBranch[];
   /** Scheduled pods that have not finished, including terminating ones. */
   readonly running: readonly SchedulingPod[];
-  /** Unscheduled pods in placement order, which is by name. */
+  /** Unscheduled pods in placement order. */
   readonly pending: readonly SchedulingPod[];
   /** Unscheduled pods with scheduling gates, which the scheduler does not try. */
   readonly gated: readonly SchedulingPod[];
@@ -60,12 +61,23 @@ function branchOf(group: AnyGroup, groups: Groups, members: Members, level: numb
 function childrenOf({ namespace, name }: AnyGroup, groups: Groups): readonly AnyGroup[] {
   return [...groups.podGroups, ...groups.compositePodGroups]
     .filter((one) => one.namespace === namespace && one.parent === name)
-    .toSorted(byText((one) => `${one.name} ${one.kind}`));
+    .toSorted(
+      orderedBy<AnyGroup>(
+        byNumber(({ createdAtMs = Number.MAX_SAFE_INTEGER }) => createdAtMs),
+        byText((one) => `${one.name} ${one.kind}`),
+      ),
+    );
 }
+
+const PLACEMENT_ORDER = orderedBy<SchedulingPod>(
+  reversed(byNumber(priorityOf)),
+  byStart(({ createdAt }) => createdAt),
+  BY_NAME,
+);
 
 function membersByGroup(pods: readonly SchedulingPod[]): Members {
   const present = pods.filter((pod) => pod.podGroupName !== undefined && !isFinished(pod));
-  return groupedBy(present.toSorted(BY_NAME), ({ namespace, podGroupName }) =>
+  return groupedBy(present.toSorted(PLACEMENT_ORDER), ({ namespace, podGroupName }) =>
     podGroupName === undefined ? undefined : podName({ namespace, name: podGroupName }),
   );
 }
@@ -93,10 +105,9 @@ export function minimumOf({ policy }: AnyGroup): number {
   return policy?.kind === 'gang' ? policy.minCount : 1;
 }
 
-/** Whether the members already scheduled meet the minimum. */
-export function hasQuorum(branch: GroupBranch): boolean {
-  const settled = branch.children.filter(hasQuorum).length + branch.running.length;
-  return settled >= minimumOf(branch.group);
+/** The scheduled pods of a hierarchy. */
+export function runningOf(branch: GroupBranch): readonly SchedulingPod[] {
+  return branchesOf(branch).flatMap(({ running }) => running);
 }
 
 /** A group's name in messages: `PodGroup shop/job`. */

@@ -45,19 +45,19 @@ export class IncrementalFirstFit {
     return this.#hasMoved;
   }
 
-  /** Whether as many members still fit after a reprieve on these nodes; if so, the new placement is committed. */
-  fitsAfterReprieve(touched: ReadonlySet<CandidateNode>): boolean {
+  /** Whether `required` members still fit after a reprieve on these nodes; if so, the new placement is committed. */
+  fitsAfterReprieve(touched: ReadonlySet<CandidateNode>, required: number): boolean {
     const dirty = new Set([...touched].map(({ index }) => index));
     if ([...dirty].every((at) => this.#stillFitsOn(at))) return true;
     const updates: RunUpdate[] = [];
-    let gained = 0;
+    let placed = 0;
     for (const run of this.#runs) {
       const next = this.#update(run, { dirty, before: updates, touched });
       updates.push(next);
-      gained += next.placed - run.placed;
+      placed += next.placed;
       for (const at of next.changed.keys()) dirty.add(at);
     }
-    if (gained < 0) return false;
+    if (placed < required) return false;
     this.#commit(updates);
     return true;
   }
@@ -77,7 +77,7 @@ export class IncrementalFirstFit {
   }
 
   #stillFitsOn(at: number): boolean {
-    const resources = this.#placer.nodeAt(at)?.resources;
+    const resources = this.#placer.nodes[at]?.resources;
     const held = this.#runs.flatMap(({ load, counts }) => repeated(load, counts.get(at) ?? 0));
     let added = 0;
     for (; added < held.length; added += 1) {
@@ -110,7 +110,7 @@ export class IncrementalFirstFit {
   #spread(run: Run, changed: Map<number, number>, left: number, change: Change): RunUpdate {
     let tail = run.tail;
     let rest = left;
-    for (let at = run.tail; at < this.#placer.size && rest > 0; at += 1) {
+    for (let at = run.tail; at < this.#placer.nodes.length && rest > 0; at += 1) {
       if (run.exhausted.has(at)) continue;
       const holds = this.#capacity(run, at, rest, change);
       if (holds !== (run.counts.get(at) ?? 0)) changed.set(at, holds);
@@ -123,7 +123,7 @@ export class IncrementalFirstFit {
 
   /** How many members of a run fit on a node after the earlier runs, up to `most`. */
   #capacity({ pod, load, exhausted }: Run, at: number, most: number, { before, touched }: Change): number {
-    const host = this.#placer.nodeAt(at);
+    const host = this.#placer.nodes[at];
     if (host === undefined || exhausted.has(at)) return 0;
     if (!this.#placer.admits(pod, host) || !host.resources.fits(load)) {
       // The unit being reprieved may be removed again, so its nodes are not final.

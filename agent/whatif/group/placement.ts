@@ -1,14 +1,19 @@
-import { type Parsed, parsed, refused } from '../../../config/result.ts';
 import { podName } from '../../decide/pods/pod.ts';
-import type { ClusterSnapshot, SchedulingPod } from '../../model/cluster.ts';
-import type { Load, Loads } from '../fit/load.ts';
-import { nodeFit, type OccupiedNode } from '../fit/node-fit.ts';
+import type { SchedulingPod } from '../../model/cluster.ts';
+import type { Filter, FilterFailure, Obstacle } from '../fit/filter.ts';
+import type { Load } from '../fit/load.ts';
+import { nodeFailures, type OccupiedNode } from '../fit/node-fit.ts';
 import type { NodeResources } from '../fit/node-resources.ts';
+import { resourceFailures } from '../fit/resource-filter.ts';
+import { memoized } from '../grouped-by.ts';
 import type { PreemptionUnit } from '../preempt/units.ts';
+import type { GroupContext } from './context.ts';
+import type { GivenPlacement } from './given-placement.ts';
+import { failuresOn, hasClaims, keyOf, MemberFilters } from './member-filters.ts';
 
-/** A node with known allocatable, and its free resources. */
+/** A node and its free resources. */
 export interface CandidateNode {
-  /** Its index among the candidate nodes, which are sorted by name. */
+  /** Its index among the nodes, which are sorted by name. */
   readonly index: number;
   readonly occupied: OccupiedNode;
   readonly resources: NodeResources;
@@ -17,198 +22,166 @@ export interface CandidateNode {
 /** A member and its assigned node. */
 export interface PlacedMember {
   readonly pod: SchedulingPod;
-  readonly load: Load;
   readonly host: CandidateNode;
 }
 
-/** A placement given by the user: node names by the pod's namespace/name. */
-export type GivenPlacement = ReadonlyMap<string, string>;
-
-/** The load that one pod of a unit puts on a node. */
-interface Share {
-  readonly host: CandidateNode;
-  readonly load: Load;
+/** A placed member that no longer fits, and why. */
+export interface Conflict extends PlacedMember {
+  readonly obstacles: readonly Obstacle[];
 }
 
-/** Places group members on a cluster's nodes, and removes and reprieves other pods. Mutates the nodes' free resources. */
+/** Places group members on a cluster's nodes, and removes and reprieves other pods. It works on a copy of the cluster. */
 export class ClusterPlacer {
-  /** Sorted by node name. */
-  readonly #nodes: readonly CandidateNode[];
-  readonly #loads: Loads;
+  /** Sorted by name. */
+  readonly nodes: readonly CandidateNode[];
+  readonly filters: MemberFilters;
+  /** A measure of the work done so far, roughly in nodes checked. */
+  steps = 0;
+  /** Called for a member that finds no node, while those before it are still placed. */
+  onUnplaced: ((pod: SchedulingPod) => void) | undefined;
+  /** Equal for pods with the same load and the same node constraints. */
+  readonly equivalenceKey = memoized((pod: SchedulingPod) =>
+    keyOf(this.loadOf(pod), pod.tolerations, pod.nodeSelector, pod.requiredNodeTerms),
+  );
+  readonly #context: GroupContext;
   readonly #given: GivenPlacement | undefined;
-  readonly #byNode: ReadonlyMap<string, CandidateNode>;
-  readonly #equivalence: EquivalenceClasses;
-  /** Leading nodes to skip per equivalence class, until resources are freed: a thousand equivalent pods need one scan. */
+  readonly #byName: ReadonlyMap<string | undefined, CandidateNode>;
+  /** Leading nodes without room, per equivalence key, until resources are freed: a thousand equivalent pods need one scan. */
   readonly #skipped = new Map<string, number>();
-  /** Cached results of `admits`, by equivalence class and node index. */
-  readonly #admitted = new Map<string, boolean[]>();
+  /** Cached results of `admits`, by equivalence key and node index. */
+  readonly #admitted = memoized<string, boolean[]>(() => []);
 
-  constructor(
-    candidates: readonly Omit<CandidateNode, 'index'>[],
-    loads: Loads,
-    given: GivenPlacement | undefined,
-  ) {
-    this.#nodes = candidates.map((host, index) => ({ ...host, index }));
-    this.#loads = loads;
+  constructor(context: GroupContext, given: GivenPlacement | undefined) {
+    const { cluster, pending, caveats } = context;
+    this.#context = context;
     this.#given = given;
-    this.#byNode = new Map(this.#nodes.map((host) => [host.occupied.node.name, host]));
-    this.#equivalence = new EquivalenceClasses(loads);
-  }
-
-  get size(): number {
-    return this.#nodes.length;
-  }
-
-  nodeAt(index: number): CandidateNode | undefined {
-    return this.#nodes[index];
+    this.nodes = [...cluster.nodes.values()].map((occupied, index) => {
+      const resources = cluster.usage.of(occupied).clone();
+      for (const pod of occupied.nominated) resources.add(this.loadOf(pod));
+      return { index, occupied, resources };
+    });
+    this.#byName = new Map(this.nodes.map((host) => [host.occupied.node.name, host]));
+    this.filters = new MemberFilters(pending, cluster, caveats);
   }
 
   loadOf(pod: SchedulingPod): Load {
-    return this.#loads.of(pod);
+    return this.#context.cluster.usage.loads.of(pod);
   }
 
-  /** A key shared by exactly the equivalent pods. */
-  equivalenceKey(pod: SchedulingPod): string {
-    return this.#equivalence.of(pod);
+  /** The nodes that these pods are on, as far as the snapshot holds them. */
+  hostsOf(pods: readonly SchedulingPod[]): ReadonlySet<CandidateNode> {
+    return new Set(pods.flatMap(({ nodeName }) => this.#byName.get(nodeName) ?? []));
   }
 
-  /** Whether the pod would fit on the empty node, which never changes. */
-  admits(pod: SchedulingPod, host: CandidateNode): boolean {
-    const key = this.#equivalence.of(pod);
-    const known = this.#admitted.get(key) ?? [];
-    this.#admitted.set(key, known);
-    const load = this.#loads.of(pod);
-    return (known[host.index] ??=
-      nodeFit({ pod, load }, host.occupied.node, host.resources).kind !== 'unresolvable');
+  /** Whether the node's taints and labels allow the pod, which never changes. */
+  admits(pod: SchedulingPod, { index, occupied: { node } }: CandidateNode): boolean {
+    const known = this.#admitted(this.equivalenceKey(pod));
+    return (known[index] ??= node.allocatable !== undefined && nodeFailures(pod, node).length === 0);
   }
 
-  /** Reserves resources for a member on the first node that fits, or on the given one; undefined if it does not fit. */
-  take(pod: SchedulingPod): PlacedMember | undefined {
-    const load = this.#loads.of(pod);
-    const host = this.#given === undefined ? this.#firstFor(pod, load) : this.#givenFor(pod, load);
-    if (host === undefined) return undefined;
-    host.resources.add(load);
-    return { pod, load, host };
-  }
-
-  /** Releases the members' reservations. */
-  free(members: readonly PlacedMember[]): void {
-    this.#skipped.clear();
-    for (const { host, load } of members) host.resources.remove(load);
-  }
-
-  /** Frees the resources of a unit. */
-  removeUnit(unit: PreemptionUnit): void {
-    this.#skipped.clear();
-    for (const { host, load } of this.#sharesOf(unit)) host.resources.remove(load);
-  }
-
-  /** Adds a unit back and returns the nodes that it occupies. */
-  reprieve(unit: PreemptionUnit): ReadonlySet<CandidateNode> {
-    const shares = this.#sharesOf(unit);
-    for (const { host, load } of shares) host.resources.add(load);
-    return new Set(shares.map(({ host }) => host));
-  }
-
-  #sharesOf(unit: PreemptionUnit): readonly Share[] {
-    return unit.pods.flatMap((pod) => {
-      const host = this.#byNode.get(pod.nodeName ?? '');
-      return host === undefined ? [] : [{ host, load: this.#loads.of(pod) }];
-    });
-  }
-
-  #firstFor(pod: SchedulingPod, load: Load): CandidateNode | undefined {
-    const key = this.#equivalence.of(pod);
-    for (let at = this.#skipped.get(key) ?? 0; at < this.#nodes.length; at += 1) {
-      const host = this.#nodes[at];
-      if (host === undefined || !this.#fitsOn(host, pod, load)) continue;
-      this.#skipped.set(key, at);
-      return host;
+  /** Places a member on its given node, or else on its nominated one or the first that fits, all among `within`. */
+  take(pod: SchedulingPod, within: readonly CandidateNode[]): PlacedMember | undefined {
+    const filters = this.#filtersOf(pod);
+    const fits = (host: CandidateNode): boolean =>
+      this.#hasRoom(pod, host) && failuresOn(host.occupied, filters).length === 0;
+    const named = this.#byName.get(
+      this.#given === undefined ? pod.nominatedNodeName : this.#given.get(podName(pod)),
+    );
+    let host = named !== undefined && within.includes(named) && fits(named) ? named : undefined;
+    if (this.#given === undefined) host ??= within.slice(this.#fullNodes(pod, within)).find(fits);
+    if (host === undefined) {
+      this.onUnplaced?.(pod);
+      return undefined;
     }
-    this.#skipped.set(key, this.#nodes.length);
+    this.#update(pod, host, 1);
+    return { pod, host };
+  }
+
+  /** Takes members off their nodes. */
+  free(members: readonly PlacedMember[]): void {
+    for (const { pod, host } of members) this.#update(pod, host, -1);
+  }
+
+  /** Undoes `free`. */
+  occupy(members: readonly PlacedMember[]): void {
+    for (const { pod, host } of members) this.#update(pod, host, 1);
+  }
+
+  removeUnit({ pods }: PreemptionUnit): void {
+    for (const pod of pods) this.#update(pod, this.#byName.get(pod.nodeName), -1);
+  }
+
+  reprieve({ pods }: PreemptionUnit): void {
+    for (const pod of pods) this.#update(pod, this.#byName.get(pod.nodeName), 1);
+  }
+
+  /** Puts freed members back in order, so that each sees only those before it, until one fails. Leaves them freed. */
+  firstConflict(
+    members: readonly PlacedMember[],
+    filtersOf: (pod: SchedulingPod) => readonly Filter[],
+  ): Conflict | undefined {
+    for (const [index, { pod, host }] of members.entries()) {
+      const filters = filtersOf(pod);
+      if (!this.#hasRoom(pod, host) || failuresOn(host.occupied, filters).length > 0) {
+        const obstacles = this.#obstaclesOn(pod, host, filters);
+        this.free(members.slice(0, index));
+        return { pod, host, obstacles };
+      }
+      this.#update(pod, host, 1);
+    }
+    this.free(members);
     return undefined;
   }
 
-  #givenFor(pod: SchedulingPod, load: Load): CandidateNode | undefined {
-    const host = this.#byNode.get(this.#given?.get(podName(pod)) ?? '');
-    return host !== undefined && this.#fitsOn(host, pod, load) ? host : undefined;
+  /** What keeps a member off each node now, by node index. */
+  obstacles(pod: SchedulingPod): readonly (readonly Obstacle[])[] {
+    const filters = this.#filtersOf(pod);
+    return this.nodes.map((host) => this.#obstaclesOn(pod, host, filters));
   }
 
-  #fitsOn(host: CandidateNode, pod: SchedulingPod, load: Load): boolean {
-    return host.resources.fits(load) && this.admits(pod, host);
-  }
-}
-
-/** Whether all these members still fit on their nodes together. Reserves nothing. */
-export function stillFit(members: readonly PlacedMember[]): boolean {
-  const added: PlacedMember[] = [];
-  for (const member of members) {
-    if (!member.host.resources.fits(member.load)) break;
-    member.host.resources.add(member.load);
-    added.push(member);
-  }
-  for (const { host, load } of added) host.resources.remove(load);
-  return added.length === members.length;
-}
-
-/** Pods are equivalent if they have the same load and the same node constraints. Cached per pod. */
-class EquivalenceClasses {
-  readonly #loads: Loads;
-  readonly #known = new Map<SchedulingPod, string>();
-
-  constructor(loads: Loads) {
-    this.#loads = loads;
+  #obstaclesOn(
+    pod: SchedulingPod,
+    { occupied, resources }: CandidateNode,
+    filters: readonly Filter[],
+  ): readonly Obstacle[] {
+    const failures: readonly FilterFailure[] = [
+      ...nodeFailures(pod, occupied.node),
+      ...resourceFailures(this.loadOf(pod), occupied.node.allocatable && resources),
+      ...failuresOn(occupied, filters),
+    ];
+    return failures.map(({ kind, resolvable, describe }) => ({ kind, resolvable, message: describe() }));
   }
 
-  /** A key shared by exactly the equivalent pods. */
-  of(pod: SchedulingPod): string {
-    const known = this.#known.get(pod);
-    if (known !== undefined) return known;
-    const { amounts, hostPorts } = this.#loads.of(pod);
-    const { tolerations, nodeSelector, requiredNodeTerms } = pod;
-    const all = [amounts, hostPorts, tolerations, [...nodeSelector], requiredNodeTerms ?? null];
-    const key = JSON.stringify(all, (_, value: unknown) =>
-      typeof value === 'bigint' ? value.toString() : value,
-    );
-    this.#known.set(pod, key);
-    return key;
+  #filtersOf(pod: SchedulingPod): readonly Filter[] {
+    const { pending, snapshot } = this.#context;
+    if (hasClaims(pod)) this.steps += pending.length + snapshot.devices.devices.length;
+    return [...this.filters.topologyFilters(pod), ...this.filters.claimFilters(pod)];
   }
-}
 
-/** Parses `POD=NODE,POD=NODE…`. POD is NAME or NAMESPACE/NAME and may appear only once. */
-export function parsePlacement(text: string): Parsed<ReadonlyMap<string, string>> {
-  const nodeByPod = new Map<string, string>();
-  for (const part of text.split(',')) {
-    const [pod = '', node = '', ...more] = part.split('=');
-    if (pod === '' || node === '' || more.length > 0) {
-      return refused(`${JSON.stringify(part)} is not a placement; write POD=NODE,POD=NODE`);
+  #hasRoom(pod: SchedulingPod, host: CandidateNode): boolean {
+    this.steps += 1;
+    return host.resources.fits(this.loadOf(pod)) && this.admits(pod, host);
+  }
+
+  /** How many of the leading nodes are known to have no room. */
+  #fullNodes(pod: SchedulingPod, within: readonly CandidateNode[]): number {
+    if (within !== this.nodes) return 0;
+    const key = this.equivalenceKey(pod);
+    let count = this.#skipped.get(key) ?? 0;
+    for (let host = within[count]; host !== undefined && !this.#hasRoom(pod, host); host = within[count])
+      count += 1;
+    this.#skipped.set(key, count);
+    return count;
+  }
+
+  #update(pod: SchedulingPod, host: CandidateNode | undefined, delta: 1 | -1): void {
+    if (host === undefined) return;
+    if (delta > 0) {
+      host.resources.add(this.loadOf(pod));
+    } else {
+      host.resources.remove(this.loadOf(pod));
+      if (this.#skipped.size > 0) this.#skipped.clear();
     }
-    if (nodeByPod.has(pod)) return refused(`pod ${pod} is listed twice; give each pod one node`);
-    nodeByPod.set(pod, node);
+    this.filters.update(pod, host.occupied.node, delta);
   }
-  return parsed(nodeByPod);
-}
-
-/** Keys the placement by namespace/name. Rejects pods that are not pending members, and nodes missing from the snapshot. */
-export function checkPlacement(
-  placement: ReadonlyMap<string, string>,
-  namespace: string,
-  pending: readonly SchedulingPod[],
-  { nodes }: ClusterSnapshot,
-): Parsed<GivenPlacement> {
-  const members = new Set(pending.map(podName));
-  const nodeNames = new Set(nodes.map(({ name }) => name));
-  const given = new Map<string, string>();
-  for (const [name, node] of placement) {
-    const label = name.includes('/') ? name : podName({ namespace, name });
-    if (!members.has(label)) {
-      return refused(`the placement names pod ${label}, which is not a pending member`);
-    }
-    if (!nodeNames.has(node)) {
-      return refused(`the placement puts ${label} on node ${node}, which is not in the snapshot`);
-    }
-    if (given.has(label)) return refused(`the placement names pod ${label} twice; give each pod one node`);
-    given.set(label, node);
-  }
-  return parsed(given);
 }

@@ -3,39 +3,30 @@ import { GroupTree } from '../../decide/pods/group-tree.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import { unresolvedClassRefusal } from '../../decide/pods/priority.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
-import type { ClusterSnapshot } from '../../model/cluster.ts';
+import { type ClusterSnapshot, DEFAULT_SCHEDULER, type SchedulingPod } from '../../model/cluster.ts';
+import { clusterOf } from '../fit/cluster.ts';
+import { Caveats, podList } from '../fit/filter.ts';
 import { nodeWarnings } from '../fit/node-fit.ts';
 import { affinityWarnings, budgetWarnings } from '../fit/selectors.ts';
-import { Budgets } from '../preempt/budgets.ts';
-import { plannedVictims } from '../preempt/candidate.ts';
-import { notModelled, type PodReference } from '../preempt/pending-pod.ts';
-import type { PreemptionOutcome, PreemptionPlan, SchedulerRelease } from '../preempt/preemption-plan.ts';
-import { preemptionUnits } from '../preempt/units.ts';
-import { type Attempt, attemptGroup } from './attempt.ts';
-import { infeasibleCandidates, placedCandidates, type Representative } from './candidates.ts';
-import { type ClusterVictims, victimsInCluster } from './cluster-victims.ts';
-import { type GroupContext, groupContext, groupNotEligible } from './context.ts';
-import { findPreemptorGroup, groupLabel, hasQuorum, hierarchyOf, tooDeepText } from './hierarchy.ts';
-import { ClusterPlacer, checkPlacement, type GivenPlacement, type PlacedMember } from './placement.ts';
-import { groupWarnings, unmodelledOfGroups } from './warnings.ts';
-
-/** The node that a member would be scheduled to. */
-interface MemberPlacement {
-  readonly namespace: string;
-  readonly name: string;
-  readonly node: string;
-}
-
-/**
- * What the scheduler would do for a group. The domain is the cluster: a feasible candidate is a node that gets members,
- * listed with its victims and reprieved pods. Victims elsewhere, from units preempted as a whole, are listed under their
- * own nodes.
- */
-export interface GroupPreemptionPlan extends PreemptionPlan {
-  readonly nominatedNode: null;
-  /** In placement order; empty if the group is not placed. */
-  readonly placement: readonly MemberPlacement[];
-}
+import type { PodReference } from '../preempt/pending-pod.ts';
+import { BACKOFF_ASSUMPTION, schedulerDoubts } from '../preempt/plan-pod.ts';
+import type { SchedulerRelease } from '../preempt/preemption-plan.ts';
+import { queueOf, runQueue } from '../preempt/queue.ts';
+import { groupContext } from './context.ts';
+import { featureGatesOf } from './feature-gates.ts';
+import { checkPlacement, type GivenPlacement } from './given-placement.ts';
+import { runGroupCycle } from './group-cycle.ts';
+import { emptyGroupPlan, type GroupPlanCore, type GroupPreemptionPlan } from './group-plan.ts';
+import {
+  branchesOf,
+  findPreemptorGroup,
+  type GroupBranch,
+  groupLabel,
+  hierarchyOf,
+  pendingOf,
+  tooDeepText,
+} from './hierarchy.ts';
+import { groupWarnings } from './warnings.ts';
 
 /** The group to plan for, and how. */
 export interface GroupQuestion {
@@ -43,37 +34,43 @@ export interface GroupQuestion {
   readonly release: SchedulerRelease;
   /** Node names by member name; absent means first fit. Members not listed are not placed. */
   readonly placement?: ReadonlyMap<string, string>;
+  /** The scheduler that follows the default rules. */
+  readonly schedulerName?: string | undefined;
 }
+
+type Answer = Omit<GroupPreemptionPlan, 'warnings'>;
 
 /**
  * Plans workload-aware preemption for a group with pending pods: no victims if enough members fit or the group may not
- * preempt, otherwise the victims across the cluster. Only the root of a hierarchy preempts. The scheduler's placement
- * cannot be predicted, so it is first fit by node name unless given. Rejects an unknown group, one without pending pods,
- * a placement of other pods, and a snapshot without nodes.
+ * preempt, otherwise the victims across the cluster. Only the root of a hierarchy preempts. The placement is first fit by
+ * node name unless given. Rejects an unknown group, one without pending pods, a placement of other pods, and a snapshot
+ * without nodes.
  */
 export function planGroupPreemption(
-  snapshot: ClusterSnapshot,
+  whole: ClusterSnapshot,
   question: GroupQuestion,
 ): Parsed<GroupPreemptionPlan> {
   const { release } = question;
   // 1.36 has no composite groups, so parent references are ignored.
-  const compositePodGroups = release === '1.36' ? [] : snapshot.compositePodGroups;
-  const tree = new GroupTree({ podGroups: snapshot.podGroups, compositePodGroups });
-  const wanted = findPreemptorGroup(snapshot, question.group, tree, release);
+  const snapshot = release === '1.36' ? { ...whole, compositePodGroups: [] } : whole;
+  const tree = new GroupTree(snapshot);
+  const wanted = findPreemptorGroup(whole, question.group, tree, release);
   if (!wanted.ok) return wanted;
   const top = tree.withAncestors(wanted.value).at(-1) ?? wanted.value;
-  const root = hierarchyOf(top, { ...snapshot, compositePodGroups });
-  const tooDeep = tooDeepText(root);
-  if (tooDeep !== undefined) return refused(tooDeep);
-  const context = groupContext(root, { snapshot, tree, release });
-  const { pending } = context;
-  const [rejection] = pending.flatMap((pod) => unresolvedClassRefusal(pod) ?? []);
+  const root = hierarchyOf(top, snapshot);
+  const pending = pendingOf(root);
+  const rejection = tooDeepText(root) ?? pending.flatMap((pod) => unresolvedClassRefusal(pod) ?? [])[0];
   if (rejection !== undefined) return refused(rejection);
-  const core = top === wanted.value ? planForRoot(context, question) : parsed(referToRoot(context));
-  if (!core.ok) return core;
+  const answer =
+    top === wanted.value
+      ? planForRoot(root, snapshot, question)
+      : notTried(
+          `it belongs to the ${groupLabel(top)}, which preempts as a whole; ask with --group ${podName(top)}`,
+        );
+  if (!answer.ok) return answer;
   return parsed({
-    ...core.value,
-    notModelled: [...notModelled(pending, snapshot.pods), ...unmodelledOfGroups(root)],
+    ...answer.value,
+    featureGates: featureGatesOf(root, snapshot, release),
     warnings: [
       ...pending.flatMap(tolerationWarnings),
       ...pending.flatMap(affinityWarnings),
@@ -84,152 +81,87 @@ export function planGroupPreemption(
   });
 }
 
-type PlanCore = Omit<GroupPreemptionPlan, 'notModelled' | 'warnings'>;
-
-function emptyPlan(outcome: PreemptionOutcome, reason: string): PlanCore {
-  return {
-    outcome,
-    reason,
-    nominatedNode: null,
-    tiedNodes: [],
-    victims: [],
-    candidates: [],
-    placement: [],
-  };
+function notTried(reason: string): Parsed<Answer> {
+  return parsed({ ...emptyGroupPlan('not-eligible', reason), notModelled: [] });
 }
 
-function referToRoot({ root: { group } }: GroupContext): PlanCore {
-  const reason = `it belongs to the ${groupLabel(group)}, which preempts as a whole; ask with --group ${podName(group)}`;
-  return emptyPlan('not-eligible', reason);
-}
-
-function planForRoot(context: GroupContext, { placement }: GroupQuestion): Parsed<PlanCore> {
-  const { root, pending, gated, loads, snapshot } = context;
+function planForRoot(root: GroupBranch, snapshot: ClusterSnapshot, question: GroupQuestion): Parsed<Answer> {
+  const pending = pendingOf(root);
   const [first] = pending;
   if (first === undefined) {
-    return gated > 0
-      ? parsed(emptyPlan('not-eligible', 'the scheduling gates of its pods hold them back'))
+    return branchesOf(root).some(({ gated }) => gated.length > 0)
+      ? notTried('the scheduling gates of its pods hold them back')
       : refused(`no pod of ${groupLabel(root.group)} is pending; name a group that waits for nodes`);
   }
-  if (placement === undefined) {
-    return parsed(planAmong(context, { pod: first, loads }, undefined));
-  }
-  const given = checkPlacement(placement, root.group.namespace, pending, snapshot);
-  return given.ok ? parsed(planAmong(context, { pod: first, loads }, given.value)) : given;
+  const given =
+    question.placement && checkPlacement(question.placement, root.group.namespace, pending, snapshot);
+  if (given?.ok === false) return given;
+  const odd = pending.find(({ schedulerName }) => schedulerName !== first.schedulerName);
+  if (odd !== undefined) return notTried(`its pods ${first.name} and ${odd.name} name different schedulers`);
+  return parsed(planAfterQueue({ root, first, given: given?.value }, snapshot, question));
 }
 
-function planAmong(
-  context: GroupContext,
-  representative: Representative,
-  given: GivenPlacement | undefined,
-): PlanCore {
-  const { root, snapshot, tree, priority } = context;
-  const candidates = context.nodes.flatMap(({ occupied, resources }) =>
-    resources === undefined ? [] : [{ occupied, resources }],
-  );
-  const placer = new ClusterPlacer(candidates, context.loads, given);
-  const assumed = `placement assumed: ${given === undefined ? 'first fit in name order of nodes' : 'as it was given'}`;
-  const attempt = attemptGroup(root, placer);
-  if (attempt.verdict === 'success' && !wantsMore(context, attempt)) {
-    return {
-      ...emptyPlan('not-needed', enoughText(context, attempt, assumed)),
-      ...placementOf(attempt.placed),
-    };
-  }
-  placer.free(attempt.placed);
-  const why =
-    attempt.verdict === 'unresolvable'
-      ? `it has too few members for its minimum, whatever room is made${gatedText(context)}`
-      : groupNotEligible(context);
-  if (why !== undefined) return emptyPlan('not-eligible', why);
-  // 1.36 also honours groups when the preemptor is a group; it ignores them only for single-pod preemption.
-  const units = preemptionUnits(snapshot.pods, tree, '1.37');
-  const lower = units.filter((unit) => unit.priority < priority);
-  if (lower.length === 0) {
-    return emptyPlan('no-candidate', `no pod of the cluster is of lower priority; ${assumed}`);
-  }
-  const mayMove = given === undefined && context.release === '1.36';
-  const search = { root, placer, lower, placedWithout: attempt.placed.length, mayMove };
-  const found = victimsInCluster(search, new Budgets(snapshot.budgets));
-  if (found !== undefined) return planFor(context, found, representative, assumed);
-  return noCandidate(context, placer, given, assumed);
+interface Preemptor {
+  readonly root: GroupBranch;
+  /** The member that gives the group its place in the queue. */
+  readonly first: SchedulingPod;
+  readonly given: GivenPlacement | undefined;
 }
 
-/** Called with all lower-priority pods removed: the group either still misses its minimum or gains no member. */
-function noCandidate(
-  context: GroupContext,
-  placer: ClusterPlacer,
-  given: GivenPlacement | undefined,
-  assumed: string,
-): PlanCore {
-  const { verdict, placed } = attemptGroup(context.root, placer);
-  placer.free(placed);
-  const shortOf = verdict === 'success' ? 'more-members' : 'minimum';
-  const who =
-    shortOf === 'minimum'
-      ? 'too few of its members for its minimum would fit'
-      : 'no more of its members would fit';
-  const representativeOn = (node: string): Representative | undefined => {
-    const pod = context.pending.find((one) => given === undefined || given.get(podName(one)) === node);
-    return pod && { pod, loads: context.loads };
-  };
+const QUEUE = 'pods ahead in the queue';
+
+function planAfterQueue(
+  { root, first, given }: Preemptor,
+  snapshot: ClusterSnapshot,
+  { release, schedulerName = DEFAULT_SCHEDULER }: GroupQuestion,
+): Answer {
+  const caveats = new Caveats();
+  const start = clusterOf(snapshot, first.schedulerName);
+  const members = new Set(pendingOf(root));
+  const queued = release === '1.37' ? { ...first, priority: root.group.priority ?? 0 } : first;
+  const ahead = queueOf(queued, start).ahead.filter((pod) => !members.has(pod));
+  const { cluster, entries, uncertain, untried } = runQueue(ahead, start, release);
+  const plan = runGroupCycle(groupContext(root, cluster, release, caveats), given);
+  if (uncertain.length > 0) {
+    const certain = ahead.filter((pod) => pod.podGroupName === undefined && !uncertain.includes(pod));
+    const without = groupContext(root, runQueue(certain, start, release).cluster, release, caveats);
+    if (summaryOf(runGroupCycle(without, given)) !== summaryOf(plan)) {
+      caveats.unknown(
+        QUEUE,
+        `it depends on what becomes of ${podList(uncertain)}, ahead in the queue (ask about those first)`,
+        'either',
+      );
+    }
+  }
+  if (untried > 0)
+    caveats.unknown(QUEUE, `the queue is too long to simulate, and ${untried} more pods are ahead of it`);
+  if (entries.length > 0) caveats.assumptions.add(BACKOFF_ASSUMPTION);
+  for (const { subject, detail } of schedulerDoubts(first, schedulerName))
+    caveats.unknown(subject, detail, 'either');
+  return { ...withCaveats(plan, caveats), queue: entries };
+}
+
+function summaryOf({ outcome, victims }: GroupPlanCore): string {
+  return [outcome, ...victims.map(podName)].join();
+}
+
+/** The first few unknowns stand for the rest, of which each member may have its own. */
+const MAX_DETAILS = 3;
+
+/** Withholds the placement and the victims if something unknown could change them. */
+function withCaveats(plan: GroupPlanCore, { unknowns, assumptions }: Caveats): Answer {
+  const isPlaced = plan.placement.length > 0;
+  const matters = { either: true, restricts: isPlaced, helps: plan.outcome !== 'not-needed' };
+  const details = unknowns.filter(({ effect }) => matters[effect]).map(({ detail }) => detail);
+  const more = details.length > MAX_DETAILS ? [`and ${details.length - MAX_DETAILS} more`] : [];
+  const ifPlaced =
+    plan.outcome === 'planned' ? 'it would have to preempt' : 'nothing is known to be in its way';
+  const otherwise = `apart from that, ${isPlaced ? ifPlaced : 'it would not be placed'}`;
   return {
-    ...emptyPlan('no-candidate', `${who} even without all pods of lower priority; ${assumed}`),
-    candidates: infeasibleCandidates(context.nodes, { shortOf, representativeOn }),
+    ...(details.length === 0
+      ? plan
+      : emptyGroupPlan('not-known', [...details.slice(0, MAX_DETAILS), ...more, otherwise].join('; '))),
+    assumptions: [...assumptions],
+    notModelled: [...new Set(unknowns.map(({ subject }) => subject))],
   };
-}
-
-/** A group that already met its minimum preempts for its remaining members; one that has just reached it does not. */
-function wantsMore({ root, pending }: GroupContext, { placed }: Attempt): boolean {
-  if (!hasQuorum(root)) return false;
-  return root.group.policy?.kind === 'gang' ? placed.length < pending.length : placed.length === 0;
-}
-
-function planFor(
-  { nodes, root }: GroupContext,
-  found: ClusterVictims,
-  representative: Representative,
-  assumed: string,
-): PlanCore {
-  const { victims, violatingPods, placed } = found;
-  if (victims.length === 0) {
-    const reason = `${members(placed.length)} would fit without preemption, though not by first fit as things are; ${assumed}`;
-    return { ...emptyPlan('not-needed', reason), ...placementOf(placed) };
-  }
-  const planned = victims.flatMap((unit) => plannedVictims(unit, violatingPods));
-  const victimsText = planned.length === 1 ? '1 pod is preempted' : `${planned.length} pods are preempted`;
-  return {
-    ...emptyPlan(
-      'planned',
-      `room is made for ${members(placed.length)} of ${groupLabel(root.group)}, and ${victimsText}; ${assumed}`,
-    ),
-    victims: planned,
-    candidates: placedCandidates(nodes, found, representative),
-    ...placementOf(placed),
-  };
-}
-
-function enoughText({ pending }: GroupContext, { placed }: Attempt, assumed: string): string {
-  const who = `${placed.length} of ${members(pending.length)} that ${pending.length === 1 ? 'waits' : 'wait'}`;
-  return `${who} ${placed.length === 1 ? 'fits' : 'fit'} without preemption, and that is enough; ${assumed}`;
-}
-
-function gatedText({ gated }: GroupContext): string {
-  if (gated === 0) return '';
-  return gated === 1 ? '; a scheduling gate holds one back' : `; scheduling gates hold ${gated} of them back`;
-}
-
-function placementOf(placed: readonly PlacedMember[]): { readonly placement: readonly MemberPlacement[] } {
-  const placement = placed.map(
-    ({ pod: { namespace, name }, host }): MemberPlacement => ({
-      namespace,
-      name,
-      node: host.occupied.node.name,
-    }),
-  );
-  return { placement };
-}
-
-function members(count: number): string {
-  return count === 1 ? '1 member' : `${count} members`;
 }

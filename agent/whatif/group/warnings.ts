@@ -100,7 +100,7 @@ export function groupWarnings(root: GroupBranch, release: SchedulerRelease): rea
       ? [
           warning(
             'member-priority-differs',
-            `${label}: ${some(others)} of another priority than its ${priority}, for which a 1.37 scheduler may fail the group; the plan uses the group priority`,
+            `${label}: ${some(others)} of another priority than its ${priority}, for which a 1.37 scheduler fails the group; the plan uses the group priority`,
           ),
         ]
       : []),
@@ -108,7 +108,7 @@ export function groupWarnings(root: GroupBranch, release: SchedulerRelease): rea
       ? [
           warning(
             'member-policy-ignored',
-            `${label}: ${some(never)} of the preemption policy Never, and that of the group counts; without the gate PodGroupPreemptionPolicy the group would not preempt`,
+            `${label}: ${some(never)} of the preemption policy Never, so a 1.37 scheduler preempts nothing until the policies agree; the plan uses that of the group`,
           ),
         ]
       : []),
@@ -118,11 +118,4 @@ export function groupWarnings(root: GroupBranch, release: SchedulerRelease): rea
 function some(pods: readonly SchedulingPod[]): string {
   const [first] = pods;
   return pods.length === 1 ? `its pod ${first?.name ?? ''} is` : `${pods.length} of its pods are`;
-}
-
-/** Features that the groups use and the plan does not model. */
-export function unmodelledOfGroups(root: GroupBranch): readonly string[] {
-  return branchesOf(root).some(({ group }) => group.hasTopologyConstraint)
-    ? ['topology constraints of groups']
-    : [];
 }

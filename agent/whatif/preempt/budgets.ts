@@ -22,14 +22,17 @@ export interface BudgetSplit {
 /** The disruption budgets of a snapshot, by namespace. */
 export class Budgets {
   readonly #byNamespace: ReadonlyMap<string, readonly PodDisruptionBudget[]>;
+  readonly #stopsAtFirst: boolean;
 
-  constructor(budgets: readonly PodDisruptionBudget[]) {
+  /** `until-exceeded`: a pod consumes its budgets in name order, and none after the first that it exceeds. */
+  constructor(budgets: readonly PodDisruptionBudget[], consumes: 'all' | 'until-exceeded' = 'all') {
+    this.#stopsAtFirst = consumes === 'until-exceeded';
     this.#byNamespace = groupedBy(budgets.toSorted(BY_NAME), ({ namespace }) => namespace);
   }
 
   /**
    * Partitions units, given most important first, by whether budgets allow their preemption (scheduler:
-   * filterPodsWithPDBViolation). A pod consumes every budget that matches it, even if one is already exceeded or the pod
+   * filterPodsWithPDBViolation). By default a pod consumes every budget that matches it, even if one is already exceeded or the pod
    * is reprieved later. After the first violation within a unit, its other pods consume nothing.
    */
   split(units: readonly PreemptionUnit[]): BudgetSplit {
@@ -56,6 +59,7 @@ export class Budgets {
       if (!counts(budget, pod)) continue;
       const needed = increase(consumed, budget, 1);
       if (needed > budget.disruptionsAllowed) violations.push({ budget, needed });
+      if (this.#stopsAtFirst && violations.length > 0) break;
     }
     return violations;
   }

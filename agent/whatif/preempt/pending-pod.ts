@@ -1,5 +1,5 @@
 import { type Parsed, parsed, refused } from '../../../config/result.ts';
-import { isFinished, podName } from '../../decide/pods/pod.ts';
+import { podName } from '../../decide/pods/pod.ts';
 import { unresolvedClassRefusal } from '../../decide/pods/priority.ts';
 import type { ClusterSnapshot, SchedulingPod } from '../../model/cluster.ts';
 
@@ -55,34 +55,3 @@ export function notEligible(pod: SchedulingPod, awaited: readonly SchedulingPod[
     ? undefined
     : `${pod.nominatedNodeName ?? 'its node'} is already nominated for it: pod ${podName(victim)} was preempted and is still terminating`;
 }
-
-/**
- * Constraints on the incoming pods that the plan does not model, each once, in a fixed order. `others` is all pods of the
- * snapshot. Scheduling gates are modelled: a gated pod is not tried.
- */
-export function notModelled(
-  incoming: readonly SchedulingPod[],
-  others: readonly SchedulingPod[],
-): readonly string[] {
-  const own = USES.filter(([, isUsed]) => incoming.some(isUsed)).map(([use]) => use);
-  const isForbidden = others.some(
-    (pod) =>
-      (pod.podAffinity?.requiredAnti.length ?? 0) > 0 &&
-      pod.nodeName !== undefined &&
-      !isFinished(pod) &&
-      !incoming.includes(pod),
-  );
-  return [...own, ...(isForbidden ? ['inter-pod anti-affinity of pods that run'] : [])];
-}
-
-const USES: readonly (readonly [string, (pod: SchedulingPod) => boolean])[] = [
-  ['inter-pod affinity', (pod) => (pod.podAffinity?.required.length ?? 0) > 0],
-  ['inter-pod anti-affinity', (pod) => (pod.podAffinity?.requiredAnti.length ?? 0) > 0],
-  [
-    'topology spread constraints',
-    (pod) => pod.spreadConstraints?.some(({ isRequired }) => isRequired) === true,
-  ],
-  ['volumes', (pod) => (pod.volumeClaims ?? pod.inlineStorage) !== undefined],
-  ['resource claims', (pod) => pod.resourceClaims !== undefined],
-  ['another scheduler', (pod) => pod.schedulerName !== undefined],
-];

@@ -102,7 +102,8 @@ function unknownPlan(cycle: Cycle, doubts: readonly Doubt[]): PlanCore {
   return { ...emptyPlan('not-known', reason), rejectedNodes: rejectedNodes(cycle) };
 }
 
-function schedulerDoubts(
+/** Another scheduler than the simulated one may follow any rules. */
+export function schedulerDoubts(
   { schedulerName = DEFAULT_SCHEDULER }: SchedulingPod,
   simulated: string,
 ): readonly Doubt[] {
@@ -135,6 +136,9 @@ function queueDoubts(cycle: Cycle, { untried, uncertain }: QueueRun, question: Q
   ];
 }
 
+export const BACKOFF_ASSUMPTION =
+  'no pod ahead is in backoff: after a failed attempt a pod waits for the cluster to change, and for 1 to 10 s, while later ones overtake it';
+
 /** Above this many nodes that fit, or candidates, the scheduler may stop searching. */
 const SAMPLE_NODES = 100;
 
@@ -145,9 +149,7 @@ function orderAssumptions(
 ): readonly string[] {
   const assumptions: string[] = [];
   if (entries.length > 0) {
-    assumptions.push(
-      'no pod ahead is in backoff: after a failed attempt a pod waits for the cluster to change, and for 1 to 10 s, while later ones overtake it',
-    );
+    assumptions.push(BACKOFF_ASSUMPTION);
   }
   if (!isPlaced(cycle)) return assumptions;
   if (level.length > 0)

@@ -1,5 +1,5 @@
 import type { ClusterSnapshot } from '../../../agent/model/cluster.ts';
-import type { GroupPreemptionPlan } from '../../../agent/whatif/group/plan-group.ts';
+import type { GroupPreemptionPlan } from '../../../agent/whatif/group/group-plan.ts';
 import { type GroupQuestion, planGroupPreemption } from '../../../agent/whatif/group/plan-group.ts';
 import type { PlainRecord } from '../../../config/text/plain-value.ts';
 import {

@@ -95,25 +95,40 @@ This assumes that:
     expect(stdout).toBe(`\
 Group default/job preempts: room is made for 2 members of PodGroup default/job, and 2 pods are
   preempted; placement assumed: first fit in name order of nodes.
+The room is free after at most 30 s, the longest grace period of the pods in its way.
 
 Victims, most important first:
-POD            NODE  PRIORITY  BUDGET
-default/batch  n1           5  -
-default/web    n1           0  broken
+POD            NODE  PRIORITY  STARTED               BUDGET
+default/batch  n1           5  1970-01-01T00:02:00Z  -
+default/web    n1           0  1970-01-01T00:01:00Z  broken
+
+Why these:
+  default/batch: its priority 5 is below 1000, and if it stayed: cpu: 1 wanted, 0 free (for m2 on
+    n1)
+  default/web: its priority 0 is below 1000, and if it stayed: cpu: 1 wanted, 0 free (for m2 on n1);
+    this breaks the disruption budget default/web
 
 Placement of the members:
 POD         NODE
 default/m1  n1
 default/m2  n1
 
+A cheaper placement exists, but the scheduler does not search for one:
+  --placement m1=n1,m2=n2
+  it preempts default/cache (priority 7), default/batch (priority 5)
+
 Nodes that take members:
 NODE  VICTIMS  AGAINST BUDGETS  HIGHEST PRIORITY  SUM  RUN SINCE
-n1          2                1                 5    5  ${timeText(120)}
+n1          2                1                 5    5  1970-01-01T00:02:00Z
 
-Nodes that do not help:
+Nodes that get no member:
   n2: no member is placed there, and its pods may stay
   n3: no member is placed there: its taint node.kubernetes.io/unschedulable:NoSchedule is not
     tolerated
+
+This assumes that:
+  the feature gate GenericWorkload is on (it is off by default): without it, pods are preempted one
+    by one and by their own priority, whatever their group
 `);
   });
 
@@ -128,7 +143,9 @@ Nodes that do not help:
     expect(status).toBe(0);
     expect(stdout).toContain('\n  preempted; placement assumed: as it was given.\n');
     expect(stdout).toContain('default/m1  n1\ndefault/m2  n2\n');
-    expect(stdout).toContain('default/web  n1           0  there is room beside it; its budget put it first');
+    expect(stdout).toContain(
+      'default/web  n1           0  1970-01-01T00:01:00Z  there is room beside it; its budget put it first',
+    );
   });
 
   it('says why a member of a group does not preempt alone', async () => {
@@ -176,7 +193,7 @@ describe('preempt as a document', () => {
     const { status, stdout } = await preempt('nodes.json', ...args, '-o', 'json');
     expect(status).toBe(0);
     const { candidates, ...plan } = JSON.parse(stdout) as { candidates: { node: string }[] };
-    expect(plan).toEqual({
+    expect(plan).toMatchObject({
       apiVersion: 'nodeqos.dev/v1alpha1',
       kind: 'PreemptionPlan',
       outcome: 'planned',

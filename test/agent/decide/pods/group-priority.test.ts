@@ -16,7 +16,6 @@ const group = (stated: Partial<PodGroup>): PodGroup => ({
   kind: 'PodGroup',
   namespace: 'shop',
   name: 'job',
-  hasTopologyConstraint: false,
   ...stated,
 });
 const CLASSES = [
@@ -82,21 +81,18 @@ const WORKERS: PodGroup = {
   name: 'workers',
   parent: 'job',
   priority: 5,
-  hasTopologyConstraint: false,
 };
 const LONE: PodGroup = { ...WORKERS, name: 'lone', parent: 'gone', priority: 6 };
 const NUMBERLESS: PodGroup = {
   kind: 'PodGroup',
   namespace: 'ml',
   name: 'numberless',
-  hasTopologyConstraint: false,
 };
 const JOB: CompositePodGroup = {
   kind: 'CompositePodGroup',
   namespace: 'ml',
   name: 'job',
   priority: 100,
-  hasTopologyConstraint: false,
 };
 const TREE = new GroupTree({ podGroups: [WORKERS, LONE, NUMBERLESS], compositePodGroups: [JOB] });
 
@@ -225,7 +221,6 @@ describe('hierarchies without a root', () => {
         namespace: 'ml',
         name,
         priority: 10 * (level + 1),
-        hasTopologyConstraint: false,
         ...(parent === undefined ? {} : { parent }),
       };
     };

@@ -102,7 +102,7 @@ describe('a node of a snapshot', () => {
 });
 
 describe('a group of a snapshot', () => {
-  const BARE = { namespace: 'default', hasTopologyConstraint: false };
+  const BARE = { namespace: 'default' };
 
   it.each<readonly [string, PlainRecord, PlainRecord]>([
     ['nothing', {}, {}],
@@ -118,11 +118,7 @@ describe('a group of a snapshot', () => {
       { priority: 7, priorityClassName: 'c', preemptionPolicy: 'Never' },
     ],
     ['a parent', { parentCompositePodGroupName: 'root' }, { parent: 'root' }],
-    [
-      'a topology',
-      { schedulingConstraints: { topology: [{ key: 'zone' }] } },
-      { hasTopologyConstraint: true },
-    ],
+    ['a topology', { schedulingConstraints: { topology: [{ key: 'zone' }] } }, { topologyKey: 'zone' }],
   ])('says %s', (_, spec, expected) => {
     expect(snapshotOf(podGroupNamed('g', spec)).podGroups).toEqual([
       { kind: 'PodGroup', name: 'g', ...BARE, ...expected },

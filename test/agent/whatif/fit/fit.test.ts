@@ -1,23 +1,27 @@
 import { describe, expect, it } from 'vitest';
-import { Loads, resourcesOf } from '../../../../agent/whatif/fit/load.ts';
-import {
-  type NodeFit,
-  nodeFit,
-  nodeWarnings,
-  occupiedNodes,
-  resourcesLeftFor,
-} from '../../../../agent/whatif/fit/node-fit.ts';
+import { clusterOf } from '../../../../agent/whatif/fit/cluster.ts';
+import { nodeWarnings } from '../../../../agent/whatif/fit/node-fit.ts';
+import { PodFilters } from '../../../../agent/whatif/fit/pod-filters.ts';
 import type { PlainRecord, PlainValue } from '../../../../config/text/plain-value.ts';
 import { type ClusterPodParts, nodeNamed, podNamed, snapshotOf } from '../../../fakes/cluster/cluster.ts';
+
+interface NodeFit {
+  readonly kind: string;
+  readonly reasons?: readonly string[];
+}
 
 /** How the pod `p`, of priority 100, fits on the first node of these objects. */
 function fitOf(...objects: readonly PlainRecord[]): NodeFit {
   const snapshot = snapshotOf(...objects);
   const pod = snapshot.pods.find(({ name }) => name === 'p');
-  const [occupied] = occupiedNodes(snapshot);
-  if (pod === undefined || occupied === undefined) throw new Error('a pod p and a node are wanted');
-  const loads = new Loads(resourcesOf([pod]));
-  return nodeFit({ pod, load: loads.of(pod) }, occupied.node, resourcesLeftFor([pod], 100, occupied, loads));
+  const [node] = snapshot.nodes;
+  if (pod === undefined || node === undefined) throw new Error('a pod p and a node are wanted');
+  const filters = new PodFilters(pod, clusterOf(snapshot));
+  const kind = filters.status(node);
+  const obstacles = filters
+    .obstacles(node)
+    .filter(({ resolvable }) => resolvable === (kind === 'unschedulable'));
+  return kind === 'fits' ? { kind } : { kind, reasons: obstacles.map(({ message }) => message) };
 }
 
 const FITS: NodeFit = { kind: 'fits' };

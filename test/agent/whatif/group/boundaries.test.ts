@@ -21,7 +21,7 @@ import {
 } from '../../../fakes/cluster/group-cluster.ts';
 
 describe('the boundaries of preemption for a group', () => {
-  it('in 1.36 no pod is reprieved if fewer members would then fit', () => {
+  it('in 1.36 a pod is reprieved as long as the minimum still fits', () => {
     const snapshot = snapshotOf(
       jobOf(gang(1)),
       wait('m1'),
@@ -30,7 +30,7 @@ describe('the boundaries of preemption for a group', () => {
       run('a', 'n1'),
       run('b', 'n1'),
     );
-    expect(namesOf(groupPlanFor(snapshot, { release: '1.36' }).victims)).toEqual(['a', 'b']);
+    expect(namesOf(groupPlanFor(snapshot, { release: '1.36' }).victims)).toEqual(['b']);
   });
 
   it('in 1.36 too a group preempts others by their groups', () => {

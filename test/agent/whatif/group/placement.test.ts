@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parsePlacement } from '../../../../agent/whatif/group/placement.ts';
+import { parsePlacement } from '../../../../agent/whatif/group/given-placement.ts';
 import type { PlainRecord } from '../../../../config/text/plain-value.ts';
 import { namesOf, podNamed, snapshotOf } from '../../../fakes/cluster/cluster.ts';
 import {
@@ -48,12 +48,24 @@ describe('members of a group and their minimum', () => {
     ).toEqual(['planned', ['m1=n1'], ['low']]);
   });
 
-  it('but no pod is preempted where preemption would place no more of them', () => {
+  it('a cycle that binds a member does not preempt for the others', () => {
+    expect(
+      outline(
+        jobOf(gang(1)),
+        run('r', 'n1', 'job', 1000),
+        wait('m1'),
+        wait('m2'),
+        roomy('n1', 3),
+        run('low', 'n1'),
+      ),
+    ).toEqual(['not-needed', ['m1=n1'], []]);
+  });
+
+  it('no pod is preempted where preemption would place no more of them', () => {
     const plan = groupPlanFor(
       snapshotOf(
         jobOf(gang(1)),
         run('r', 'n1', 'job', 1000),
-        wait('m1'),
         counted('m2', { group: 'job', priority: 1000, cpu: 9 }),
         roomy('n1', 2),
         run('low', 'n1'),
@@ -65,8 +77,8 @@ describe('members of a group and their minimum', () => {
       'no more of its members would fit even without all pods of lower priority; placement assumed: first fit in name order of nodes',
     ]);
     expect(plan.candidates.map(({ node, feasible, reason }) => [node, feasible, reason])).toEqual([
-      ['n1', false, 'it would have room for m1, but no more members find room in the cluster'],
-      ['n2', false, 'it would have room for m1, but no more members find room in the cluster'],
+      ['n1', false, 'cpu: 9 wanted, 2 free even if it were empty: preemption would not help'],
+      ['n2', false, 'cpu: 9 wanted, 1 free even if it were empty: preemption would not help'],
     ]);
   });
 
@@ -231,13 +243,13 @@ describe('the placement', () => {
     ]);
   });
 
-  it('tells which nodes it has no use for where it leaves too few members a place', () => {
+  it('names the member that it leaves out', () => {
     const plan = groupPlanFor(snapshotOf(...job(2, 'high'), ...cluster), {
       placement: placed({ m2: 'n1' }),
     });
     expect(plan.candidates.map(({ node, feasible, reason }) => [node, feasible, reason])).toEqual([
-      ['n1', false, 'it would have room for m2, but too few members find room in the cluster'],
-      ['n2', false, 'the placement puts no member there'],
+      ['n1', false, 'the placement does not put m1 there'],
+      ['n2', false, 'the placement does not put m1 there'],
     ]);
   });
 

@@ -37,7 +37,7 @@ describe('the victims of a group', () => {
         podGroupNamed('pg2'),
       ),
     );
-    expect(plan.victims).toEqual([
+    expect(plan.victims).toMatchObject([
       { namespace: 'default', name: 'p1', node: 'n1', priority: 0, violatesPdb: false },
     ]);
     expect(plan.nominatedNode).toBeNull();
@@ -143,7 +143,7 @@ describe('the victims of a group', () => {
   it('lists the members, victims and reprieved pods of each node', () => {
     expect(
       groupPlanFor(snapshotOf(...job(1, 'mid', { cpu: 4 }), ...two(ALL), roomy('n3', 1))).candidates,
-    ).toEqual([
+    ).toMatchObject([
       {
         node: 'n1',
         feasible: true,
@@ -311,7 +311,7 @@ describe('who may preempt as a group', () => {
     expect(plan.warnings.map(({ code, message }) => [code, message])).toEqual([
       [
         'member-policy-ignored',
-        'PodGroup default/job: its pod m1 is of the preemption policy Never, and that of the group counts; without the gate PodGroupPreemptionPolicy the group would not preempt',
+        'PodGroup default/job: its pod m1 is of the preemption policy Never, so a 1.37 scheduler preempts nothing until the policies agree; the plan uses that of the group',
       ],
     ]);
   });
@@ -344,6 +344,11 @@ describe('who may preempt as a group', () => {
       'not-eligible',
       'n1 is already nominated for its pod m1: pod default/ending was preempted and is still terminating',
     ]);
+  });
+
+  it('1.36 does not wait, and picks that pod again', () => {
+    const snapshot = snapshotOf(...job(1, 'high', nominated), roomy('n1', 1), ending('n1'));
+    expect(namesOf(groupPlanFor(snapshot, { release: '1.36' }).victims)).toEqual(['ending']);
   });
 
   it('vW9: on a node that is not nominated such a pod does not make the group wait', () => {

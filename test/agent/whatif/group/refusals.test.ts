@@ -163,7 +163,7 @@ describe('what a plan for a group says besides', () => {
     expect(codes(...job(count, 'high', { pod: { priority: 1 } }))).toEqual([
       [
         'member-priority-differs',
-        `PodGroup default/job: ${who} of another priority than its 1000, for which a 1.37 scheduler may fail the group; the plan uses the group priority`,
+        `PodGroup default/job: ${who} of another priority than its 1000, for which a 1.37 scheduler fails the group; the plan uses the group priority`,
       ],
     ]);
   });
@@ -175,7 +175,7 @@ describe('what a plan for a group says besides', () => {
     ).toEqual([]);
   });
 
-  it('a topology that a group asks for, and what its pods use', () => {
+  it('a claim of its pods that the snapshot lacks', () => {
     const plan = groupPlanFor(
       snapshotOf(
         podGroupNamed('job', { ...gang(1), schedulingConstraints: { topology: [{ key: 'rack' }] } }),
@@ -183,6 +183,6 @@ describe('what a plan for a group says besides', () => {
         ...full,
       ),
     );
-    expect(plan.notModelled).toEqual(['resource claims', 'topology constraints of groups']);
+    expect(plan.notModelled).toEqual(['resource claims']);
   });
 });

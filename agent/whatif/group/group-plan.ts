@@ -1,0 +1,54 @@
+import type { PlannedVictim, PreemptionOutcome, PreemptionPlan } from '../preempt/preemption-plan.ts';
+import type { PlacedMember } from './placement.ts';
+
+/** The node that a member would be scheduled to. */
+interface MemberPlacement {
+  readonly namespace: string;
+  readonly name: string;
+  readonly node: string;
+}
+
+/** A placement of at least as many members whose victims cost less. */
+export interface CheaperPlacement {
+  readonly placement: readonly MemberPlacement[];
+  readonly victims: readonly PlannedVictim[];
+}
+
+/** A group that misses its minimum. The members of a CompositePodGroup are its child groups. */
+export interface Shortfall {
+  readonly kind: string;
+  readonly namespace: string;
+  readonly name: string;
+  readonly minimum: number;
+  /** Members that run or would find a node. */
+  readonly scheduled: number;
+  /** The label by which all of them have to be in one domain. */
+  readonly topologyKey: string | null;
+}
+
+/**
+ * What the scheduler would do for a group. The domain is the cluster: a feasible candidate is a node that gets members,
+ * listed with its victims and reprieved pods. Victims elsewhere are listed under their own nodes.
+ */
+export interface GroupPreemptionPlan extends PreemptionPlan {
+  readonly nominatedNode: null;
+  /** In placement order; empty if the group is not placed. */
+  readonly placement: readonly MemberPlacement[];
+  readonly cheaperPlacement?: CheaperPlacement;
+  /** Parents come before their children. */
+  readonly shortfalls?: readonly Shortfall[];
+}
+
+export type GroupPlanCore = Omit<GroupPreemptionPlan, 'notModelled' | 'warnings'>;
+
+export function emptyGroupPlan(outcome: PreemptionOutcome, reason: string): GroupPlanCore {
+  return { outcome, reason, nominatedNode: null, tiedNodes: [], victims: [], candidates: [], placement: [] };
+}
+
+export function placementOf(placed: readonly PlacedMember[]): readonly MemberPlacement[] {
+  return placed.map(({ pod: { namespace, name }, host }) => ({
+    namespace,
+    name,
+    node: host.occupied.node.name,
+  }));
+}

@@ -1,0 +1,62 @@
+import { describe, expect, it } from 'vitest';
+import type { CasePod, PodCase, SchedulerAnswer } from './case.ts';
+import { compare } from './compare.ts';
+import { timestamp, WANTED } from './generate/draft.ts';
+import { FAMILIES, questionOf } from './generate/families.ts';
+import { shrink } from './shrink.ts';
+
+function running(name: string, node: string, minute: number, cpu = '1'): CasePod {
+  return { name: `a/${name}`, node, priority: 0, start: timestamp(minute), requests: { cpu } };
+}
+
+function caseOf(pods: readonly CasePod[], expected: Partial<SchedulerAnswer>): PodCase {
+  return {
+    name: 'case',
+    nodes: ['n1', 'n2'].map((name) => ({ name, allocatable: { cpu: '2', memory: '4Gi', pods: '9' } })),
+    pods: [...pods, { name: WANTED, priority: 9, requests: { cpu: '1' } }],
+    objects: [],
+    pod: WANTED,
+    expected: { outcome: 'planned', nodes: ['n1'], victims: {}, ...expected },
+  };
+}
+
+describe('the comparison with a scheduler', () => {
+  const old = running('old', 'n2', 0, '2');
+  const twins = [running('x', 'n1', 5), running('y', 'n1', 5), old];
+  const unequal = [running('x', 'n1', 4), running('y', 'n1', 5), old];
+  const onN1 = (...n1: string[]) => ({ victims: { n1, n2: ['a/old'] } });
+  const fits = (scores: Record<string, number>) => ({ outcome: 'not-needed', scores });
+
+  it.each<[string, string, readonly CasePod[], Partial<SchedulerAnswer>]>([
+    ['the same victims', 'same', twins, onN1('a/y')],
+    ['the other of two equal pods', 'tie', twins, onN1('a/x')],
+    ['both of two equal pods', 'different', twins, onN1('a/x', 'a/y')],
+    ['a pod that started earlier', 'different', unequal, onN1('a/x')],
+    ['other victims on a node that lost', 'different', twins, { victims: { n1: ['a/y'] } }],
+    ['a node of another cost', 'different', twins, { ...onN1('a/y'), nodes: ['n2'] }],
+    [
+      'the other of two equal nodes',
+      'same',
+      [running('x', 'n1', 0, '2'), old],
+      { ...onN1('a/x'), nodes: ['n2'] },
+    ],
+    ['another outcome', 'different', twins, { outcome: 'no-candidate', nodes: [] }],
+    ['the same scores', 'same', [], fits({ n1: 447, n2: 447 })],
+    ['scores that are one point off', 'different', [], fits({ n1: 448, n2: 448 })],
+    ['fewer nodes that fit', 'different', [running('x', 'n2', 0)], fits({})],
+  ])('calls %s "%s"', (_, verdict, pods, expected) => {
+    expect(compare(caseOf(pods, expected)).verdict).toBe(verdict);
+  });
+
+  it('shrinks a case to what the difference needs', async () => {
+    const small = await shrink(caseOf(twins, {}), ({ pods }) =>
+      Promise.resolve(pods.some(({ name }) => name === 'a/y')),
+    );
+    expect([...small.nodes, ...small.pods].map(({ name }) => name)).toEqual(['n1', 'a/y', WANTED]);
+  });
+
+  it.each(FAMILIES)('makes $name cases from the seed alone', (family) => {
+    expect(questionOf(family, 1)).toEqual(questionOf(family, 1));
+    expect(questionOf(family, 1).pods).not.toEqual(questionOf(family, 2).pods);
+  });
+});

@@ -1,0 +1,66 @@
+import { describe, expect, it } from 'vitest';
+import { podName } from '../../agent/decide/pods/pod.ts';
+import type { ClusterSnapshot } from '../../agent/model/cluster.ts';
+import { readSnapshotTexts } from '../../agent/observe/cluster/read-snapshot.ts';
+import { clusterOf, withPodBound } from '../../agent/whatif/fit/cluster.ts';
+import { PodFilters } from '../../agent/whatif/fit/pod-filters.ts';
+import type { CheaperPlacement } from '../../agent/whatif/group/group-plan.ts';
+import { groupPlanFor } from '../fakes/cluster/group-cluster.ts';
+import { snapshotText } from '../peers/case.ts';
+import { WANTED } from '../peers/generate/draft.ts';
+import { FAMILIES, type Question, questionOf } from '../peers/generate/families.ts';
+import { sized } from '../tools/sizes.ts';
+
+const GROUP = { namespace: 'a', name: 'job' };
+
+/** Turns the pending pod into a gang of its replicas. */
+function asGang(question: Question, size: number): ClusterSnapshot {
+  const pods = question.pods.flatMap((pod) => {
+    if (pod.name !== WANTED) return [pod];
+    const spec = { ...pod.spec, schedulingGroup: { podGroupName: GROUP.name } };
+    return Array.from({ length: size }, (_, index) => ({ ...pod, name: `a/m${index}`, spec, status: {} }));
+  });
+  const spec = { priority: pods.at(-1)?.priority, schedulingPolicy: { gang: { minCount: size } } };
+  const objects = [
+    ...question.objects,
+    { apiVersion: 'scheduling.k8s.io/v1beta1', kind: 'PodGroup', metadata: GROUP, spec },
+  ];
+  return readSnapshotTexts([{ file: question.name, text: snapshotText({ ...question, pods, objects }) }])
+    .snapshot;
+}
+
+/** Binds the members one by one with the filters for single pods, which are compared with a real scheduler. */
+function holds(snapshot: ClusterSnapshot, { placement, victims }: CheaperPlacement): boolean {
+  const gone = victims.map(podName);
+  let cluster = clusterOf({ ...snapshot, pods: snapshot.pods.filter((pod) => !gone.includes(podName(pod))) });
+  return placement.every((place) => {
+    const pod = snapshot.pods.find((one) => podName(one) === podName(place));
+    const node = cluster.nodes.get(place.node)?.node;
+    if (pod === undefined || node === undefined || !new PodFilters(pod, cluster).fits(node)) return false;
+    cluster = withPodBound(cluster, pod, place.node);
+    return true;
+  });
+}
+
+describe.each(FAMILIES.filter(({ name }) => ['constraints', 'volumes', 'claims'].includes(name)))(
+  'a gang with random $name',
+  (family) => {
+    it.each(['1.36', '1.37'] as const)('fits where %s places it, once its victims are gone', (release) => {
+      const outcomes = new Set<string>();
+      for (let seed = 1; seed <= sized(90, 600); seed += 1) {
+        const size = 1 + (seed % 3);
+        const snapshot = asGang(questionOf(family, seed), size);
+        const plan = groupPlanFor(snapshot, { group: GROUP, release });
+        outcomes.add(plan.outcome);
+        expect(holds(snapshot, plan), `seed ${seed}`).toBe(true);
+        expect(holds(snapshot, plan.cheaperPlacement ?? plan), `seed ${seed}, cheaper`).toBe(true);
+        if (size > 1) continue;
+        const fitsNow = snapshot.nodes.some(({ name: node }) =>
+          holds(snapshot, { placement: [{ ...GROUP, name: 'm0', node }], victims: [] }),
+        );
+        expect(plan.outcome === 'not-needed', `seed ${seed}, alone`).toBe(fitsNow);
+      }
+      expect([...outcomes]).toEqual(expect.arrayContaining(['not-needed', 'planned', 'no-candidate']));
+    });
+  },
+);
