@@ -99,6 +99,7 @@ const victims = z.array(
     why: text.optional(),
   }),
 );
+const placement = z.array(fields({ ...pod, node: text }));
 const obstacles = z.array(fields({ kind: text, resolvable: z.boolean(), message: text }));
 const outcome = z.enum(['not-needed', 'planned', 'no-candidate', 'not-eligible', 'not-known']);
 const PREEMPTION_PLAN = fields({
@@ -123,9 +124,13 @@ const PREEMPTION_PLAN = fields({
       latestStartTime: text.nullable(),
     }),
   ),
-  placement: z.array(fields({ ...pod, node: text })).optional(),
+  placement: placement.optional(),
+  shortfalls: z
+    .array(fields({ ...pod, kind: text, minimum: z.int(), scheduled: z.int(), topologyKey: text.nullable() }))
+    .optional(),
   rejectedNodes: z.array(fields({ node: text, reason: text, obstacles })).optional(),
   roomFreeAfterSeconds: z.int().optional(),
+  cheaperPlacement: fields({ placement, victims }).optional(),
   advice: z
     .array(
       fields({

@@ -68,9 +68,12 @@ export function planGroupPreemption(
           `it belongs to the ${groupLabel(top)}, which preempts as a whole; ask with --group ${podName(top)}`,
         );
   if (!answer.ok) return answer;
+  const { assumptions = [], notModelled, ...plan } = answer.value;
   return parsed({
-    ...answer.value,
+    ...plan,
     featureGates: featureGatesOf(root, snapshot, release),
+    assumptions,
+    notModelled,
     warnings: [
       ...pending.flatMap(tolerationWarnings),
       ...pending.flatMap(affinityWarnings),
