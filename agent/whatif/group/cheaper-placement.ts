@@ -8,7 +8,7 @@ import type { GroupContext } from './context.ts';
 import { type CheaperPlacement, placementOf } from './group-plan.ts';
 import { ClusterPlacer } from './placement.ts';
 
-/** The search is optional, so it gets about a second. */
+/** The search is optional, so it gets a few seconds at most. */
 const MAX_STEPS = 1_000_000;
 
 /**

@@ -14,7 +14,7 @@ import { groupLabel, minimumOf } from './hierarchy.ts';
 import { ClusterPlacer } from './placement.ts';
 
 /** Bounds the time for a large group of 1.36 that has to be placed anew for thousands of pods. */
-const MAX_STEPS = 20_000_000;
+const MAX_STEPS = 3_000_000;
 
 interface GroupCycle {
   readonly context: GroupContext;
