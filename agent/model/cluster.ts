@@ -33,6 +33,10 @@ interface PendingFields {
   readonly schedulingGates?: readonly string[];
   readonly preferredNodeTerms?: readonly Weighted<NodeSelectorTerm>[];
   readonly spreadConstraints?: readonly SpreadConstraint[];
+  /** What it uses that a node has to declare support for (scheduler: NodeDeclaredFeatures). */
+  readonly nodeFeatures?: readonly string[];
+  /** It is the template of a StatefulSet, which adds volume claims to each replica. */
+  readonly hasClaimTemplates?: boolean;
   /** One for each container and image volume, with a tag or digest. */
   readonly images?: readonly string[];
 }

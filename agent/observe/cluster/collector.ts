@@ -111,7 +111,13 @@ export class SnapshotCollector {
     const template = templatePod(object);
     if (template === undefined) return false;
     const pod = this.#podReader.read(template.value, template.path);
-    this.templates.push({ ...pod, tolerations: withAutomaticTolerations(pod).tolerations });
+    const hasClaimTemplates =
+      new Fields(object.value, object.path).map('spec').items('volumeClaimTemplates').length > 0;
+    this.templates.push({
+      ...pod,
+      hasClaimTemplates,
+      tolerations: withAutomaticTolerations(pod).tolerations,
+    });
     return true;
   }
 

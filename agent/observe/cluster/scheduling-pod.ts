@@ -115,10 +115,24 @@ function readPendingFields(pod: Fields, labels: Labels): SchedulingFields {
       'spreadConstraints',
       nonEmpty(spec.maps('topologySpreadConstraints').map((one) => readSpreadConstraint(one, labels))),
     ),
+    ...present('nodeFeatures', nonEmpty(readNodeFeatures(spec))),
     images: images.map((image) =>
       image.lastIndexOf(':') > image.lastIndexOf('/') ? image : `${image}:latest`,
     ),
   };
+}
+
+function readNodeFeatures(spec: Fields): readonly string[] {
+  const containers = [...spec.maps('initContainers'), ...spec.maps('containers')];
+  const all = (key: string): readonly Fields[] => containers.flatMap((container) => container.maps(key));
+  const uses = {
+    RestartAllContainers: all('restartPolicyRules').some(
+      (rule) => rule.text('action') === 'RestartAllContainers',
+    ),
+    bindMountOptions: all('volumeMounts').some((mount) => mount.items('bindMountOptions').length > 0),
+    'hostNetwork in a user namespace': spec.flag('hostNetwork') === true && spec.flag('hostUsers') === false,
+  };
+  return Object.entries(uses).flatMap(([feature, isUsed]) => (isUsed ? feature : []));
 }
 
 function nonEmpty<T>(items: readonly T[]): readonly T[] | undefined {

@@ -1,7 +1,7 @@
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { isFinished } from '../../decide/pods/pod.ts';
 import { taintText } from '../../decide/taints/taint.ts';
-import { tolerates } from '../../decide/taints/tolerations.ts';
+import { taintMatch, tolerates } from '../../decide/taints/tolerations.ts';
 import type { ClusterNode, ClusterSnapshot, SchedulingPod } from '../../model/cluster.ts';
 import type { Taint } from '../../model/node.ts';
 import { byText } from '../../text/ordered-by.ts';
@@ -13,7 +13,7 @@ import { hasLabels, matchesNodeTerms } from './selectors.ts';
 /** The filter failures that do not depend on the other pods on the node. */
 export function nodeFailures(pod: SchedulingPod, node: ClusterNode): readonly FilterFailure[] {
   const failures = untoleratedTaints(pod, node).map((taint) =>
-    unresolvable('taint', () => `its taint ${taintText(taint)} is not tolerated`),
+    unresolvable('taint', () => `its taint ${taintText(taint)} is not tolerated${nearMissText(pod, taint)}`),
   );
   if (!hasLabels(node.labels, pod.nodeSelector)) {
     failures.push(unresolvable('node-selector', () => 'its labels do not match the node selector'));
@@ -22,6 +22,11 @@ export function nodeFailures(pod: SchedulingPod, node: ClusterNode): readonly Fi
     failures.push(unresolvable('node-affinity', () => 'it does not match the required node affinity'));
   }
   return failures;
+}
+
+function nearMissText({ tolerations }: SchedulingPod, taint: Taint): string {
+  const { toleration, differs } = taintMatch(tolerations, taint);
+  return toleration === null ? '' : ` (the closest toleration differs in ${differs.join(' and ')})`;
 }
 
 /** Whether a node matches both the pod's node selector and its required node affinity. */

@@ -31,6 +31,12 @@ export class PodFilters {
       new PodAffinityFilter(pod, cluster, this.caveats),
       ...deviceFilters(pod, cluster, this.caveats),
     ];
+    for (const feature of pod.nodeFeatures ?? []) {
+      this.caveats.unknown(
+        'declared node features',
+        `it needs a node that declares support for ${feature}, which is not modelled`,
+      );
+    }
     for (const { node, nominated } of cluster.nodes.values()) {
       if (nominated.some(holdsRoom)) this.#nominated.set(node, nominated.filter(holdsRoom));
     }

@@ -13,6 +13,11 @@ export function volumeFilters(pod: SchedulingPod, cluster: Cluster, caveats: Cav
   const disk = pod.inlineStorage?.find((source) => source !== 'csi');
   if (disk !== undefined)
     caveats.unknown('volumes', `conflicts and limits of inline ${disk} volumes are not modelled`);
+  if (pod.hasClaimTemplates === true)
+    caveats.unknown(
+      'volumes',
+      'the claims of its volumeClaimTemplates depend on the replica (ask about one of its pods)',
+    );
   for (const name of pod.volumeClaims ?? []) {
     const key = `${pod.namespace}/${name}`;
     if (!storage.claims.has(key))

@@ -144,13 +144,18 @@ const SAMPLE_NODES = 100;
 
 function orderAssumptions(
   cycle: Cycle,
-  { entries }: QueueRun,
+  { entries, ambiguous, untried }: QueueRun,
   level: readonly SchedulingPod[],
 ): readonly string[] {
   const assumptions: string[] = [];
   if (entries.length > 0) {
     assumptions.push(BACKOFF_ASSUMPTION);
   }
+  if (ambiguous.length > 0)
+    assumptions.push(
+      `pods ahead get the node listed; the scheduler may pick another for ${podList(ambiguous)}`,
+    );
+  if (untried > 0) assumptions.push(`${untried} more pods ahead, too many to simulate, change nothing`);
   if (!isPlaced(cycle)) return assumptions;
   if (level.length > 0)
     assumptions.push(`it is tried before ${podList(level)}, of the same priority and age`);

@@ -4,6 +4,7 @@ import type { SchedulingPod } from '../../model/cluster.ts';
 import { byNumber, orderedBy, reversed } from '../../text/ordered-by.ts';
 import { type Cluster, withNomination, withPodBound, withPreemption } from '../fit/cluster.ts';
 import { isQueued } from '../fit/node-fit.ts';
+import { bestNodes } from '../score/score-nodes.ts';
 import { type Cycle, decisiveUnknowns, isPlaced, runCycle, victimsOf } from './cycle.ts';
 import type { QueuedPod, SchedulerRelease } from './preemption-plan.ts';
 import { BY_NAME, byStart } from './units.ts';
@@ -41,6 +42,8 @@ export interface QueueRun {
   readonly entries: readonly QueuedPod[];
   /** Pods that were given a node but may not get it: members of groups, and pods with unknowns of their own. */
   readonly uncertain: readonly SchedulingPod[];
+  /** Pods that might as well get another node. */
+  readonly ambiguous: readonly SchedulingPod[];
   /** How many pods at the end were not tried, to bound the time. */
   readonly untried: number;
 }
@@ -58,6 +61,7 @@ export function runQueue(
 ): QueueRun {
   const entries: QueuedPod[] = [];
   const uncertain: SchedulingPod[] = [];
+  const ambiguous: SchedulingPod[] = [];
   /** Replicas of a pod that found no node find none either, until the cluster changes. */
   const stuck = new Map<string, QueuedPod>();
   let cluster = start;
@@ -70,7 +74,11 @@ export function runQueue(
       continue;
     }
     if (cyclesLeft <= 0) break;
-    const cycle = runCycle(withCurrentNomination(pod, cluster), cluster, release);
+    const { cycle, alternatives } = withAlternatives(
+      runCycle(withCurrentNomination(pod, cluster), cluster, release),
+      release,
+    );
+    if (alternatives.length > 1) ambiguous.push(pod);
     cyclesLeft -= 'search' in cycle ? PREEMPTION_COST : 1;
     const isUncertain =
       isPlaced(cycle) && (pod.podGroupName !== undefined || decisiveUnknowns(cycle).length > 0);
@@ -81,7 +89,23 @@ export function runQueue(
     if (cluster === cycle.cluster) stuck.set(key, entry);
     else stuck.clear();
   }
-  return { cluster, entries, uncertain, untried: pods.length - entries.length };
+  return { cluster, entries, uncertain, ambiguous, untried: pods.length - entries.length };
+}
+
+/** The nodes that a pod may get. Most releases that `--compat 1.36` stands for have the older scores, so those decide. */
+function withAlternatives(
+  cycle: Cycle,
+  release: SchedulerRelease,
+): { readonly cycle: Cycle; readonly alternatives: readonly string[] } {
+  if (cycle.outcome === 'planned') return { cycle, alternatives: cycle.choice.tiedNodes };
+  if (cycle.outcome !== 'not-needed' || cycle.node.name === cycle.pod.nominatedNodeName)
+    return { cycle, alternatives: [] };
+  const legacy = release === '1.36' ? bestNodes(cycle.scores, 'legacyTotal') : [];
+  const { node } = cycle.cluster.nodes.get(legacy[0] ?? '') ?? cycle;
+  return {
+    cycle: { ...cycle, node },
+    alternatives: [...new Set([...legacy, ...bestNodes(cycle.scores, 'total')])],
+  };
 }
 
 /** The pod without its nomination, if a preemptor of higher priority has taken that node. */

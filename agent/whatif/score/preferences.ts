@@ -1,4 +1,4 @@
-import { tolerates } from '../../decide/taints/tolerations.ts';
+import { avoidanceScores, podTaintEntry } from '../../decide/taints/tolerations.ts';
 import type { ClusterNode, SchedulingPod } from '../../model/cluster.ts';
 import type { PodAffinityTerm } from '../../model/selector.ts';
 import { termMatcher } from '../fit/pod-affinity.ts';
@@ -13,14 +13,9 @@ function relativeToBest(values: readonly number[]): readonly number[] {
 
 /** Fewer untolerated PreferNoSchedule taints score higher. */
 export function taintScores({ pod, nodes }: Scoring): Scores {
-  const counts = nodes.map(
-    ({ node }) =>
-      node.taints.filter(
-        (taint) =>
-          taint.effect === 'PreferNoSchedule' && !pod.tolerations.some((one) => tolerates(one, taint)),
-      ).length,
-  );
-  return relativeToBest(counts).map((score) => MAX_SCORE - score);
+  return avoidanceScores(
+    nodes.map(({ node }) => BigInt(podTaintEntry(pod, node.taints).preferNoScheduleCount)),
+  ).map(Number);
 }
 
 export function nodeAffinityScores({ pod: { preferredNodeTerms }, nodes }: Scoring): Scores {

@@ -57,6 +57,12 @@ describe('the scheduling queue', () => {
     );
   });
 
+  it('says where a pod ahead might get another node', () => {
+    expect(planWith(nodeNamed('m'), waiting('a', created(1))).assumptions?.join()).toContain(
+      'may pick another for default/a',
+    );
+  });
+
   it('answers for another scheduler only when told that it has the default rules', () => {
     const snapshot = snapshotOf(
       nodeNamed('n'),

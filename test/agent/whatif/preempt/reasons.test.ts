@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { readSnapshotTexts } from '../../../../agent/observe/cluster/read-snapshot.ts';
 import type { PreemptionPlan } from '../../../../agent/whatif/preempt/preemption-plan.ts';
 import type { PlainRecord } from '../../../../config/text/plain-value.ts';
 import {
@@ -141,5 +142,43 @@ describe('a resize that 1.37 counts differently', () => {
     expect(planWith(running('v', { status })).warnings).toMatchObject([
       { code: 'resize-counted-per-container' },
     ]);
+  });
+});
+
+describe('a toleration that nearly matches', () => {
+  it('is named with the part that differs', () => {
+    const tainted = nodeNamed('n', {
+      spec: { taints: [{ key: 'team', value: 'red', effect: 'NoSchedule' }] },
+    });
+    const pod = podNamed('p', { spec: { tolerations: [{ key: 'team', value: 'blue' }] } });
+    expect(planFor(snapshotOf(tainted, pod)).candidates[0]?.reason).toContain(
+      '(the closest toleration differs in value)',
+    );
+  });
+});
+
+describe('a pod is not said to fit', () => {
+  it('if it needs a feature that nodes declare', () => {
+    const pod = podNamed('p', { spec: { hostNetwork: true, hostUsers: false } });
+    expect(planFor(snapshotOf(node, pod))).toMatchObject({
+      outcome: 'not-known',
+      notModelled: ['declared node features'],
+    });
+  });
+
+  it('if its StatefulSet will add volume claims', () => {
+    const set = {
+      kind: 'StatefulSet',
+      metadata: { name: 'p' },
+      spec: {
+        template: { spec: { containers: [{ name: 'c' }] } },
+        volumeClaimTemplates: [{ metadata: { name: 'data' } }],
+      },
+    };
+    const { templates } = readSnapshotTexts([{ file: 'set.json', text: JSON.stringify(set) }]);
+    expect(planFor({ ...snapshotOf(node), pods: templates })).toMatchObject({
+      outcome: 'not-known',
+      notModelled: ['volumes'],
+    });
   });
 });
