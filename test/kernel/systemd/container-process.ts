@@ -1,12 +1,19 @@
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
-import { MIB, until } from '../guest/machine.ts';
+import { until } from '../guest/machine.ts';
 
-/** Takes as many MiB more as each line of the FIFO says, and says when it has them. */
-const HOG = `BEGIN { mib = "x"; while (length(mib) < ${MIB}) mib = mib mib; print "ready" >"/case/said"; fflush("/case/said") }
-{ for (k = 0; k < $1; k++) held[n++] = mib n; print "has " n >"/case/said"; fflush("/case/said") }`;
+/**
+ * Takes as many MiB more as each line of the FIFO says, and says when it has them. The memory is the buffer of a dd that
+ * waits on a full pipe: the kernel fills it, which is far cheaper here than a page fault for every page.
+ */
+const HOG = `trap exit TERM; mkfifo /case/orders; exec <>/case/orders >>/case/said; echo ready; held=0
+while :; do
+  read -r mib || continue
+  held=$((held + mib))
+  busybox dd if=/dev/zero bs="$mib"M count=1 | { busybox head -c 1 >/dev/null; echo "has $held"; exec sleep 1000000; } &
+done`;
 
 /** What the image of the cases runs; the folder of the process is its /case. */
-export const HOG_COMMAND = ['/bin/sh', '-c', 'mkfifo /case/orders && exec awk "$0" <>/case/orders', HOG];
+export const HOG_COMMAND = ['/bin/sh', '-c', HOG];
 
 /** A folder of the machine, which is /case in a container. */
 export function sharedFolder(name: string): string {

@@ -4,7 +4,7 @@ import { counter, HAS_PSI, MIB, MOUNT, numberIn, readCgroup, sleep, until, write
 import type { KernelCase, Notes } from '../result.ts';
 import { graceOver, populated, Shortage, shop, WATCH_MS } from '../shortage.ts';
 import { makePod, onNode, removeCgroup, type TestNode } from '../test-node.ts';
-import { deafHog, forkBomb, hog } from '../workload.ts';
+import { deafHog, forkBomb, hog, readFileIn } from '../workload.ts';
 
 async function rightOneDies(node: TestNode, notes: Notes): Promise<void> {
   const { till, cart, batch, batchProcess } = await shop(node);
@@ -183,6 +183,8 @@ async function throttledAgentActs(node: TestNode, notes: Notes): Promise<void> {
     const starting = Shortage.near(node);
     writeCgroup('system.slice', 'cgroup.procs', String(process.pid));
     const shortage = await starting;
+    // On a node its program is charged to it and can be reclaimed; here that is charged to the cases.
+    await readFileIn('agent.slice', 16);
     // No more than it has by now: from here on the kernel holds it back for whatever it takes.
     writeCgroup('agent.slice', 'memory.high', String(numberIn('agent.slice', 'memory.current')));
     const evicting = await shortage.cross(batchProcess);

@@ -57,10 +57,11 @@ async function governed(node: CriNode, notes: Notes): Promise<void> {
 
 async function evicted(node: CriNode, notes: Notes): Promise<void> {
   const cart = await node.make({ name: 'cart', class: 'Burstable' }, LIMIT_MIB);
-  const batch = await node.make({ name: 'batch', class: 'BestEffort' });
+  const batch = await node.make({ name: 'batch', class: 'BestEffort', graceSeconds: 120 });
   await cart.process.grow(24);
   await batch.process.grow(48);
-  const shortage = await Shortage.near(node);
+  // The runtime's deadline follows the grace period, and that of a hard threshold is too short for a busy host.
+  const shortage = await Shortage.near(node, { isSoft: true, eviction: { maxPodGracePeriodSeconds: 120 } });
   batch.process.order(Math.max(await shortage.missingMib(), 1));
   const [evicting] = await shortage.agent.recorded('evicting');
   assert.equal(evicting?.['name'], 'batch');

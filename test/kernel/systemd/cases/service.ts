@@ -19,13 +19,8 @@ const PRIORITY = { error: '3', warning: '4', notice: '5', info: '6' } as const;
 
 /** READY is believed for as long as nothing contradicts it: whenever systemd has it, a look is over. */
 async function readyAfterTheFirstLook(service: Service): Promise<void> {
-  await systemctl('start', '--no-block', UNIT);
-  for (;;) {
-    const { ActiveState } = await service.show('ActiveState');
-    if (ActiveState === 'active') break;
-    assert.ok(ActiveState === 'activating' || ActiveState === 'inactive', ActiveState);
-    await sleep(50);
-  }
+  // Returns when systemd has received READY.
+  await systemctl('start', UNIT);
   assert.notEqual(await service.answer('/state'), undefined, 'READY came before the first look was over');
   assert.equal(await service.answer('/readyz'), 'ok\n');
   const { StatusText } = await service.show('StatusText');
