@@ -50,7 +50,7 @@ function memoryQosFaults(configuration: PlainRecord, minor: number): readonly Fa
   const factor = configuration['memoryThrottlingFactor'] ?? FORMER_THROTTLING_FACTOR;
   return [
     ...faultIf(
-      minor >= 36 && configuration['memoryReservationPolicy'] === 'TieredReservation',
+      minor >= 37 && configuration['memoryReservationPolicy'] === 'TieredReservation',
       'memoryReservationPolicy',
       `TieredReservation ${needs}; turn it on or write None`,
     ),

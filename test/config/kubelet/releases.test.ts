@@ -30,7 +30,7 @@ describe('the releases that accept a configuration', () => {
       '33 34 35 36 37',
     ],
     ['featureGates: {MemoryQoS: false}\nmemoryThrottlingFactor: 0.8', '33 34 35 36'],
-    ['memoryReservationPolicy: TieredReservation', '33 34 35 37'],
+    ['memoryReservationPolicy: TieredReservation', '33 34 35 36 37'],
     ['cpuCFSQuotaPeriod: 50ms', '36 37'],
     ['crashLoopBackOff: {maxContainerRestartPeriod: 10s}', '35 36 37'],
     ['enableSystemLogQuery: true', '36 37'],
