@@ -6,6 +6,7 @@ import type { Api } from '../cluster/api.ts';
 import { binary } from '../cluster/binaries.ts';
 import type { ControlPlane } from '../cluster/control-plane.ts';
 import { until } from '../cluster/until.ts';
+import { KernelFailure } from '../kernel/machine/guest-process.ts';
 import { Machine } from '../kernel/machine/machine.ts';
 import { type Container, isReady, type Pod, type Summary, type Workload } from './objects.ts';
 import type { NodeFacts } from './recording.ts';
@@ -18,6 +19,7 @@ export const PODS = '/api/v1/namespaces/default/pods';
 const PATIENCE_MS = 600_000;
 /** More at once would run into the timeouts of the runtime on a busy host. */
 const PODS_AT_ONCE = 4;
+const STUCK_AFTER_RETRIES = 5;
 
 export interface NodeOptions {
   readonly name: string;
@@ -137,7 +139,9 @@ export class KubeletNode {
       return pods.filter(isReady).length >= count;
     };
     for (const [index, workload] of workloads.entries()) {
-      await this.until('another pod is ready', () => readyAtLeast(index + 1 - PODS_AT_ONCE));
+      // An init container exits, which containerd has to handle in time, so its pod starts alone.
+      const isAlone = [workload, workloads[index - 1]].some((one) => one?.spec.initContainers !== undefined);
+      await this.until('another pod is ready', () => readyAtLeast(index + 1 - (isAlone ? 1 : PODS_AT_ONCE)));
       await this.#create(workload);
     }
     await this.until('all pods are ready', () => readyAtLeast(workloads.length));
@@ -164,10 +168,22 @@ export class KubeletNode {
     for (let polls = 1; performance.now() < endMs; polls += 1) {
       const found = await find();
       if (found !== false && found !== undefined) return found;
-      if (polls % 10 === 0) await this.machine.succeed('test -d /sys/fs/cgroup/system.slice/kubelet.service');
+      if (polls % 10 === 0) await this.#requireHealth();
       await sleep(pauseMs);
     }
     throw new Error(`timed out waiting until ${what}`);
+  }
+
+  /**
+   * On a starved host containerd 1.6 can time out handling a container's exit, and then fail every retry, so that the container
+   * runs forever for the kubelet. Like a hung kernel that says nothing about nodeqos, and the test starts over on a new machine.
+   */
+  async #requireHealth(): Promise<void> {
+    const failedRetries = await this.machine.succeed(`
+      test -d /sys/fs/cgroup/system.slice/kubelet.service
+      grep -c 'Failed to handle backOff event' /run/containerd.log || true`);
+    if (Number(failedRetries) >= STUCK_AFTER_RETRIES)
+      throw new KernelFailure('containerd lost the exit of a container');
   }
 
   get #podsPath(): string {
