@@ -4,7 +4,15 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Api } from '../../cluster/api.ts';
 import type { ControlPlane } from '../../cluster/control-plane.ts';
-import { type CasePod, HOSTNAME, type Manifest, nodeManifest, type PodCase, podManifest } from '../case.ts';
+import {
+  bestNodes,
+  type CasePod,
+  HOSTNAME,
+  type Manifest,
+  nodeManifest,
+  type PodCase,
+  podManifest,
+} from '../case.ts';
 import { WANTED } from '../generate/draft.ts';
 import type { Question } from '../generate/families.ts';
 import { ComponentLog } from './component-log.ts';
@@ -70,7 +78,7 @@ class Scheduler implements Peer {
     });
     const expected = await firstAttempt(this.#log, WANTED);
     const pods = [...running];
-    for (const pod of pending) pods.push(await this.#withChoiceFixed(pod));
+    for (const pod of pending) pods.push(await this.#withTieResolved(pod));
     // Pending pods first, or they would be scheduled into the room of the others.
     await remove(this.#api, pending.map(podManifest));
     await remove(this.#api, [...running.map(podManifest), ...objects]);
@@ -105,15 +113,12 @@ class Scheduler implements Peer {
     );
   }
 
-  /**
-   * Where the scheduler had a choice of nodes for another pod, the case ties that pod to the winner: it may have drawn
-   * lots, and one of its formulas differs between releases.
-   */
-  async #withChoiceFixed(pod: CasePod): Promise<CasePod> {
+  /** Where the scheduler drew lots among the best nodes for another pod, the case ties that pod to the winner. */
+  async #withTieResolved(pod: CasePod): Promise<CasePod> {
     const { spec = {} } = pod;
     if (pod.name === WANTED || 'schedulerName' in spec || 'schedulingGates' in spec) return pod;
     const { scores = {}, nodes } = await firstAttempt(this.#log, pod.name);
-    return Object.keys(scores).length > 1
+    return bestNodes(scores).length > 1
       ? { ...pod, spec: { ...spec, nodeSelector: { [HOSTNAME]: nodes[0] } } }
       : pod;
   }
