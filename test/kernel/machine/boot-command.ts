@@ -34,6 +34,8 @@ export function umlCommand(
       ...['./linux', `guest.modules=${kernel}/modules`, `mem=${memoryMib}M`, `uml_dir=${folder}`, 'umid=uml'],
       ...[`ubd0=${join(folder, 'root.cow')},${root}`, `ubd1r=${app}`],
       ...['con=null', 'ssl=null', 'ssl0=null,fd:1', 'ssl1=fd:3'],
+      // User-mode Linux 6.12 maps its rings wrongly ("Bad page map") and panics later. Node.js does without.
+      'sysctl.kernel.io_uring_disabled=2',
       ...COMMON_ARGS,
       ...kernelArgs,
     ],

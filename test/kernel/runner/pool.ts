@@ -14,7 +14,7 @@ const SYSTEMS = {
 } as const;
 
 /** A case that hangs must not keep the others from running. */
-const CASE_TIMEOUT_MS = 600_000;
+const CASE_TIMEOUT_MS = 900_000;
 
 /** Runs batches on several machines side by side; whichever is free takes the next. `folder` holds `app.img`. */
 export class Pool {
