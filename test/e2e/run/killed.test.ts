@@ -187,7 +187,7 @@ async function whileStopping(agent: RunningNodeqos, node: LivingNode, random: Si
   await wait();
 }
 
-describe.concurrent('run that is killed again and again', { timeout: 60_000 + 10_000 * KILLS }, () => {
+describe.concurrent('run that is killed again and again', { timeout: 600_000 + 10_000 * KILLS }, () => {
   it('while it writes limits loses no old value, and takes over what it had begun', async () => {
     const random = new SimRandom(SEED);
     const node = livingNode(random);

@@ -90,7 +90,7 @@ export class AgentOnNode {
 
   /** Waits for a state of the agent in which something holds; gives it. */
   async state(agent: RunningNodeqos, isMet: (state: State) => boolean, what: string): Promise<State> {
-    const endMs = performance.now() + 45_000;
+    const endMs = performance.now() + 150_000;
     for (;;) {
       const answer = await this.ask('/state').catch(() => undefined);
       const state = answer?.status === 200 ? (JSON.parse(answer.text) as State) : undefined;

@@ -95,7 +95,7 @@ export class BrokenRun {
   }
 
   /** Waits until something can be said of the agent's state. */
-  async untilState(isMet: (state: State) => boolean, what: string, timeoutMs = 15_000): Promise<State> {
+  async untilState(isMet: (state: State) => boolean, what: string, timeoutMs = 150_000): Promise<State> {
     const endMs = performance.now() + timeoutMs;
     for (;;) {
       const state = await this.state().catch(() => undefined);

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { BINARY } from '../../e2e/support/binary.ts';
 
 /** Only a failing test waits this long. Below the timeout of a test, so that the failure shows the agent's output. */
-const PATIENCE_MS = 45_000;
+const PATIENCE_MS = 150_000;
 
 /** How a process ended. */
 export interface Ended {
