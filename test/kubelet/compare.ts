@@ -158,8 +158,9 @@ const UNIT_BYTES: Readonly<Record<string, number>> = {
   Gi: 2 ** 30,
 };
 
-/** A whole quantity in bytes. */
+/** A canonical quantity in bytes, rounded up. */
 export function bytesOf(quantity: string): string {
+  if (quantity.endsWith('m')) return String(Math.ceil(Number.parseInt(quantity, 10) / 1000));
   return String(Number.parseInt(quantity, 10) * (UNIT_BYTES[quantity.replace(/^\d+/, '')] ?? Number.NaN));
 }
 

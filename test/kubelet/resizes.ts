@@ -1,6 +1,6 @@
 import { bytesOf } from './compare.ts';
 import { type KubeletNode, PODS } from './kubelet-node.ts';
-import type { Pod, Resources, Workload } from './objects.ts';
+import { MIB, type Pod, type Resources, type Workload } from './objects.ts';
 import { readValues } from './read-values.ts';
 import type { RecordedValues } from './recording.ts';
 import { specOf } from './seeded-pods.ts';
@@ -19,7 +19,7 @@ interface Resize {
   readonly from: Resources;
   /** The reason of the PodResizePending condition, if the kubelet does not grant it. */
   readonly pending?: string;
-  to(allocatable: string): Resources;
+  to(nearlyAllocatable: string): Resources;
 }
 
 const RESIZES: readonly Resize[] = [
@@ -51,7 +51,7 @@ export const RESIZABLE_PODS: readonly Workload[] = RESIZES.map(({ name, from }) 
 export async function resizePods(node: KubeletNode, before: RecordedValues): Promise<RecordedValues> {
   for (const resize of RESIZES) {
     const path = `${PODS}/${resize.name}`;
-    const resources = resize.to(bytesOf(before.allocatable));
+    const resources = resize.to(String(Number(bytesOf(before.allocatable)) - MIB));
     const { spec } = await node.api.send<Pod>('GET', path);
     await node.api.send('PATCH', `${path}/resize`, {
       spec: { containers: [{ ...spec.containers[0], resources }] },

@@ -12,9 +12,9 @@ export interface Consumer extends Workload {
 const EXCESS_MIB = [-24, -16, -8, 8, 16, 24, 32, 40];
 
 /** Uses the memory last, so that its usage shows when it is ready. The page cache is inactive and must not count. */
-function commandFor(usageMib: number, random: SimRandom): readonly string[] {
+function commandFor(usageMib: number, cacheMib: number): readonly string[] {
   const script = [
-    `dd if=/dev/zero of=/cache bs=1M count=${random.chance(0.3) ? 24 : 0} conv=fsync`,
+    `dd if=/dev/zero of=/cache bs=1M count=${cacheMib} conv=fsync`,
     `fallocate -l ${usageMib}M /dev/shm/held`,
     'exec sleep 1000000',
   ];
@@ -70,7 +70,9 @@ export function seededConsumers(seed: number, count: number, signal: string): re
     .map((excessMib, index) => {
       const requestMib = excessMib > 0 ? (random.pick([0, 12, 20]) ?? 0) : random.whole(36, 60);
       const usageMib = requestMib + excessMib;
-      const spec = specFor(requestMib, excessMib < 0, commandFor(usageMib, random), random);
+      // None where the pod may be Guaranteed: with the kubelet's memory.min at its limit, its own cache gets it OOM-killed.
+      const cacheMib = random.chance(0.3) && excessMib > 0 ? 24 : 0;
+      const spec = specFor(requestMib, excessMib < 0, commandFor(usageMib, cacheMib), random);
       const isStatic = index === 0 && spec.runtimeClassName === undefined && random.chance(0.5);
       const priorityClassName = isStatic ? '' : (classes[index] ?? '');
       return { name: `pod-${index}`, spec: { ...spec, priorityClassName }, isStatic, usageMib };
