@@ -1,6 +1,7 @@
 import type { KernelCase } from '../guest/result.ts';
 import { CONTAINERD_CASES } from './cases/containerd.ts';
 import { CRI_CASES } from './cases/cri.ts';
+import { DOWNGRADE_CASES } from './cases/downgrade.ts';
 import { HOST_CONTRACT_CASES } from './cases/host-contracts.ts';
 import { IMAGE_CASES } from './cases/image.ts';
 import { MACHINE_CASES } from './cases/machine.ts';
@@ -17,4 +18,5 @@ export const SYSTEMD_GROUPS: readonly (readonly KernelCase[])[] = [
   [...CONTAINERD_CASES, ...CRI_CASES, ...IMAGE_CASES, ...RUNTIME_CONTRACT_CASES],
   [...MACHINE_CASES, ...RESET_CASES, ...PACKAGE_CASES],
   HOST_CONTRACT_CASES,
+  DOWNGRADE_CASES,
 ];
