@@ -14,6 +14,7 @@ const CAP_SYS_RESOURCE = '0000000001000000';
 
 const NODE: NodeOptions = {
   name: 'worker',
+  linux: '6.1',
   memoryMib: 2048,
   driver: 'systemd',
   runtime: 'runc',

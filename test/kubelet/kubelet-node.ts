@@ -23,6 +23,7 @@ const STUCK_AFTER_RETRIES = 5;
 
 export interface NodeOptions {
   readonly name: string;
+  readonly linux?: '6.1' | '6.12';
   readonly memoryMib: number;
   readonly driver: 'systemd' | 'cgroupfs';
   readonly runtime: 'runc' | 'crun';
@@ -71,7 +72,7 @@ export class KubeletNode {
   ): Promise<Result> {
     const socket = join(plane.folder, `${options.name}.sock`);
     const hardware = {
-      linux: '6.12' as const,
+      linux: options.linux ?? '6.12',
       memoryMib: options.memoryMib,
       files: ['test/kubelet/guest', ...(options.files ?? [])],
       mounts: { '/k8s': dirname(realpathSync(binary('kubelet'))) },

@@ -1,0 +1,120 @@
+import { afterAll, describe, expect, it } from 'vitest';
+import { CommandInputs } from '../fakes/program/command-inputs.ts';
+import { type Answers, compare, DEPARTURES, offlineArguments } from '../kubelet/compare.ts';
+import { podList } from '../kubelet/objects.ts';
+import { type Cgroup, type RecordedShortage, type RecordedValues, recorded } from '../kubelet/recording.ts';
+
+const VALUES = recorded('values');
+const SHORTAGES = recorded('shortages');
+const WHOLE_NODES = VALUES.filter(([, { tiers }]) => tiers.length > 0);
+
+const inputs = new CommandInputs();
+afterAll(() => {
+  inputs.remove();
+});
+
+function argumentsFor(recording: RecordedValues | RecordedShortage): readonly string[] {
+  return [
+    ...offlineArguments(recording),
+    ...['--kubelet-config', inputs.write('kubelet.json', recording.configuration)],
+    ...['--pods', inputs.write('pods.json', podList(recording.pods.map(({ pod }) => pod)))],
+  ];
+}
+
+async function answersFor(recording: RecordedValues): Promise<Answers> {
+  const args = argumentsFor(recording);
+  return {
+    plan: await inputs.document(['plan', ...args]),
+    qos: await inputs.document(['qos', ...args]),
+  } as unknown as Answers;
+}
+
+/** What 1.36 makes of the same node with TieredReservation: the same amounts, but in memory.low within the Burstable tier. */
+function tiered(recording: RecordedValues): RecordedValues {
+  const moved = ({ path, files }: Cgroup, within = path): Cgroup => ({
+    path,
+    files: within.includes('burstable')
+      ? { ...files, 'memory.min': '0', 'memory.low': files['memory.min'] ?? '' }
+      : files,
+  });
+  return {
+    ...recording,
+    kubeletVersion: '1.36',
+    configuration: { ...recording.configuration, memoryReservationPolicy: 'TieredReservation' },
+    tiers: recording.tiers.map((tier) => moved(tier)),
+    pods: recording.pods.map(({ pod, cgroup, containers }) => ({
+      pod,
+      cgroup: moved(cgroup),
+      containers: Object.fromEntries(
+        Object.entries(containers).map(([name, own]) => [name, moved(own, cgroup.path)]),
+      ),
+    })),
+  };
+}
+
+describe('the cgroups that a real kubelet made', () => {
+  it('have the values of plan and qos, apart from the listed departures, which all occur', async () => {
+    const departures: string[] = [];
+    for (const [name, recording] of VALUES) {
+      const comparison = compare(recording, await answersFor(recording));
+      expect(comparison.differences, name).toEqual([]);
+      departures.push(...comparison.departures);
+    }
+    expect(new Set(departures)).toEqual(new Set(DEPARTURES.map(({ reason }) => reason)));
+  });
+
+  it.each(WHOLE_NODES)('on %s give the amounts of 1.36 too', async (_name, recording) => {
+    const later = tiered(recording);
+    expect(compare(later, await answersFor(later)).differences).toEqual([]);
+  });
+
+  it.each(WHOLE_NODES)(
+    'on %s differ from 1.37 only in what that release changed',
+    async (_name, recording) => {
+      const earlier = tiered(recording);
+      const later = {
+        ...earlier,
+        kubeletVersion: '1.37',
+        configuration: { memoryThrottlingFactor: 0.9, ...earlier.configuration },
+      };
+      const answers = await answersFor(later);
+      const unlimited = answers.qos.pods.flatMap(({ name, containers }) =>
+        containers
+          .filter(({ memoryLimitBytes }) => memoryLimitBytes === null)
+          .map((one) => `${name}/${one.name}`),
+      );
+      const podLevel = later.pods
+        .filter(({ pod }) => pod.spec.resources !== undefined)
+        .map(({ pod }) => pod.metadata.name);
+      const changed = new Set([...unlimited, ...podLevel].map((whose) => `memory.high of ${whose}`));
+      const differing = compare(later, answers).differences.map((text) => text.slice(0, text.indexOf(':')));
+      expect(differing.filter((file) => !changed.has(file))).toEqual([
+        expect.stringMatching(/^memory.low of kubepods(.slice)?$/),
+      ]);
+    },
+  );
+});
+
+describe.each(SHORTAGES)('the shortage on %s', (_name, recording) => {
+  it.each(['nodeqos', 'kubelet'])('is ranked as by the real kubelet, with --compat %s', async (compat) => {
+    const summary = inputs.write('summary.json', {
+      node: recording.stats,
+      pods: recording.pods.map(({ stats }) => stats),
+    });
+    const args = [
+      ...argumentsFor(recording),
+      '--stats',
+      `summary:${summary}`,
+      '--signal',
+      recording.signal,
+      '--compat',
+      compat,
+    ];
+    const order = (await inputs.document(['rank', ...args]))['order'] as readonly {
+      name: string;
+      evictable: boolean;
+    }[];
+    expect(order.map(({ name }) => name)).toEqual(recording.ranking);
+    expect(order.find(({ evictable }) => evictable)?.name).toBe(recording.evicted);
+  });
+});
