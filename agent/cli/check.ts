@@ -1,4 +1,5 @@
 import { formatFinding } from '../../config/finding.ts';
+import { rulesMinor } from '../../config/kubelet/version.ts';
 import { formatDuration } from '../../config/numbers/duration.ts';
 import { watchFiles } from '../../config/watch.ts';
 import {
@@ -109,10 +110,14 @@ export function configReportText(report: ConfigReport): string {
     ...effective,
     memoryQosGate: kubeletVersion?.memoryQosGate ?? effective.memoryQosGate,
   };
-  const meaning = shown === undefined ? '' : `\n${effectiveText(shown)}`;
+  const meaning =
+    shown === undefined
+      ? ''
+      : `\n${effectiveText(shown)}${kubeletVersion === undefined ? ASSUMED_VERSION : ''}`;
   return `${findings.join('')}${findings.length === 0 ? '' : '\n'}${verdict}${meaning}${headroomLines(report)}`;
 }
 
+const ASSUMED_VERSION = `\nDefaults are those of kubelet 1.${rulesMinor(undefined)}; for another, give --kubelet-version or --node.\n`;
 const VERSION_SOURCES = { option: '--kubelet-version', node: 'the Node', process: 'the running kubelet' };
 
 function versionNotes({ kubeletVersion: version }: ConfigReport): readonly string[] {

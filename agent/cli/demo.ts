@@ -183,7 +183,7 @@ const SCENES = {
 } as const;
 
 const BEGINNING =
-  'One evening and one night of a node that does not exist, told by the commands that you would type.';
+  'One evening and one night of a node that does not exist, shown by the commands that you would type.';
 
 const END =
   'That was all on a fake node, which is gone now. On a real one the same commands work without --root. ' +

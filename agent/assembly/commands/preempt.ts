@@ -1,4 +1,4 @@
-import { type Warning } from '../../../cgroup/warning.ts';
+import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { type Parsed } from '../../../config/result.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { type ClusterSnapshot } from '../../model/cluster.ts';
@@ -32,9 +32,19 @@ export function simulatePreemption(
   if (!plan.ok) throw new Failure(EXIT.badData, `${snapshotFiles.join(', ')}: ${plan.message}`);
   return {
     ...plan.value,
-    warnings: [...read.warnings, ...plan.value.warnings, ...groupWarnings(question, snapshot)],
+    warnings: [
+      ...(snapshot === read.snapshot ? [] : [ONE_REPLICA]),
+      ...read.warnings,
+      ...plan.value.warnings,
+      ...groupWarnings(question, snapshot),
+    ],
   };
 }
+
+const ONE_REPLICA = warning(
+  'one-replica',
+  'the answer is for one new pod of this workload; whether further replicas fit was not tried',
+);
 
 /** Adds a new pod of the workload that is asked about, unless a pod has that name. */
 function withTemplate({ snapshot, templates }: SnapshotRead, wanted: PodReference): ClusterSnapshot {

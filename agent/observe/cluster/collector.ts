@@ -27,6 +27,8 @@ export class SnapshotCollector {
   readonly pods: SchedulingPod[] = [];
   readonly templates: SchedulingPod[] = [];
   readonly budgets: PodDisruptionBudget[] = [];
+  /** Each as `namespace/name`. */
+  readonly budgetsWithoutStatus: string[] = [];
   readonly priorityClasses: PriorityClass[] = [];
   readonly podGroups: PodGroup[] = [];
   readonly compositePodGroups: CompositePodGroup[] = [];
@@ -62,7 +64,7 @@ export class SnapshotCollector {
         this.#addImages(fields);
         break;
       case 'PodDisruptionBudget':
-        this.budgets.push(this.#once(kind, readBudget(fields), fields));
+        this.#addBudget(fields);
         break;
       case 'PriorityClass':
         this.priorityClasses.push(this.#once(kind, readPriorityClass(fields), fields));
@@ -119,6 +121,12 @@ export class SnapshotCollector {
       tolerations: withAutomaticTolerations(pod).tolerations,
     });
     return true;
+  }
+
+  #addBudget(fields: Fields): void {
+    const budget = this.#once('PodDisruptionBudget', readBudget(fields), fields);
+    this.budgets.push(budget);
+    if (!fields.has('status')) this.budgetsWithoutStatus.push(`${budget.namespace}/${budget.name}`);
   }
 
   #addPod(pod: SchedulingPod, fields: Fields): void {

@@ -83,6 +83,7 @@ function readAll(inputs: readonly ListFile[], reading: Reading): SnapshotRead {
       ...warnings,
       ...[pods, podGroups, compositePodGroups].flat().flatMap((resolved) => resolved.warnings),
       ...defaultClassWarnings(classes),
+      ...budgetWarnings(collected),
       ...unknownNodes(collected),
       ...saturatedAmounts(collected.nodes, collected.pods),
     ],
@@ -144,6 +145,13 @@ function displayName({ value }: SnapshotObject): string | undefined {
   const namespace = asString(valueAt(metadata, 'namespace'));
   const name = asString(valueAt(metadata, 'name'));
   return namespace === undefined || name === undefined ? name : `${namespace}/${name}`;
+}
+
+/** The scheduler reads only a budget's status, which a manifest does not have. */
+function budgetWarnings({ budgetsWithoutStatus: names }: SnapshotCollector): readonly Warning[] {
+  if (names.length === 0) return [];
+  const message = `a PodDisruptionBudget without a status allows no disruption, whatever its spec says (${truncatedList(names)}); take it from the cluster, or add status.disruptionsAllowed`;
+  return [warning('budget-without-status', message)];
 }
 
 /** Pods on nodes that the snapshot does not hold: they count in groups and budgets, and hold nothing of any node. */

@@ -361,6 +361,8 @@ kube-reserved                     cpu 100m, memory 1Gi
 system-reserved                   none
 enforced allocatable              pods
 static pods                       none
+
+Defaults are those of kubelet 1.37; for another, give --kubelet-version or --node.
 `);
   });
 

@@ -83,6 +83,14 @@ it('gives the global default to a manifest, and not to a pod that is bound alrea
   expect(await ask(COMMANDS.qos, items)).toMatchObject({ pods: [{ priority: 3000 }, { priority: 0 }] });
 });
 
+it('says that one replica was tried, and how a budget without a status counts', async () => {
+  const budget = { kind: 'PodDisruptionBudget', metadata: { name: 'db' }, spec: { minAvailable: 0 } };
+  expect((await ask(COMMANDS.preempt, [workload('Deployment'), budget])).warnings).toEqual([
+    expect.stringContaining('for one new pod'),
+    expect.stringContaining('whatever its spec says (default/db)'),
+  ]);
+});
+
 describe('a workload where a pod is expected', () => {
   it.each(['Deployment', 'StatefulSet', 'DaemonSet', 'Job', 'CronJob'])(
     '%s counts by its template',
