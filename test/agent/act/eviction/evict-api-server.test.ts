@@ -104,7 +104,8 @@ describe('over the wire, the API evictor', () => {
   it('asks a budget again until it allows it, where the operator says so', async () => {
     const budget = { name: 'cache-budget', needed: 2, healthy: 2, pods: ['shop/cache'] };
     evictions.budgets.push(budget);
-    const outcome = evicted({ budgetRefused: 'retry' });
+    // Retries last for the grace period: a minute by this clock.
+    const outcome = evicted({ budgetRefused: 'retry' }, 3000);
     await expect.poll(() => writes().length).toBeGreaterThan(0);
     budget.healthy = 3;
     expect(await outcome).toEqual({ kind: 'gone' });
