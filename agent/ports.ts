@@ -32,7 +32,7 @@ export interface SignalObservation {
   readonly hugepages?: HugepageReservation;
   readonly layout: FilesystemLayout;
   /** What could not be read and what follows from that, one sentence each. */
-  readonly lacks: readonly string[];
+  readonly unavailableReasons: readonly string[];
 }
 
 /** A pod list as one source returned it. The same object while nothing in it changes, so it is never processed twice. */
@@ -79,11 +79,11 @@ export interface CachedPods {
   /** Milliseconds since the source last answered; 0 while it does. */
   readonly ageMs: number;
   /** Why the source is unavailable, or why its list was rejected. */
-  readonly lack?: string;
+  readonly whyUnavailable?: string;
   /** The first request to the source, as after a reload, has neither succeeded nor failed yet. */
   readonly isAwaited?: true;
   /** A notice about the list, or about the absence of a source, that is not a failure. */
-  readonly remark?: string;
+  readonly notice?: string;
   /** The `source` of the snapshot; absent for pods from files. */
   readonly from?: string;
 }
@@ -102,7 +102,7 @@ export interface TaintReading {
   /** Milliseconds since they could last be read; 0 while they can. */
   readonly ageMs: number;
   /** Why they cannot be read. */
-  readonly lack?: string;
+  readonly whyUnavailable?: string;
   /** The Node object that they come from, if any. */
   readonly node?: TaintedNode;
 }
@@ -164,7 +164,7 @@ export interface EventSink {
 /** The service manager, if there is one (sd_notify protocol). */
 export interface ServiceManager {
   /** Why it cannot be notified; undefined if it can, or if it did not ask for notifications. */
-  readonly lack: string | undefined;
+  readonly whyUnavailable: string | undefined;
   /** The watchdog timeout; undefined without a watchdog. */
   readonly watchdogMs: number | undefined;
   ready(status: string): void;

@@ -87,7 +87,7 @@ export class RemoteClients {
   }
 
   /** The evictors that have no endpoint, each with a remedy. */
-  get lacks(): UnavailableEvictors {
+  get unavailableReasons(): UnavailableEvictors {
     const { nodeqos, env } = this.options;
     const hasApi = nodeqos.api.kubeconfig !== undefined || env['KUBERNETES_SERVICE_HOST'] !== undefined;
     const api = 'no API server is known; name a kubeconfig in api.kubeconfig';

@@ -36,11 +36,15 @@ export interface UsageStatistics {
 export function loadUsage(node: LoadedNode, compat: Compatibility = 'nodeqos'): UsageStatistics {
   const { capacityBytes, ...read } = readUsage(node);
   if (compat === 'kubelet') return read;
-  const { usage, lacks } = plausiblePodUsage(read.usage, node.pods, capacityBytes);
-  const ofNode = plausibleReadings(read.readings).lacks.map(
-    (lack) => `${lack}; the agent evicts no pod for it`,
+  const { usage, unavailableReasons } = plausiblePodUsage(read.usage, node.pods, capacityBytes);
+  const ofNode = plausibleReadings(read.readings).unavailableReasons.map(
+    (whyUnavailable) => `${whyUnavailable}; the agent evicts no pod for it`,
   );
-  return { ...read, usage, warnings: [...read.warnings, ...[...ofNode, ...lacks].map(impossible)] };
+  return {
+    ...read,
+    usage,
+    warnings: [...read.warnings, ...[...ofNode, ...unavailableReasons].map(impossible)],
+  };
 }
 
 function impossible(message: string): Warning {
@@ -103,8 +107,8 @@ export interface SignalStatistics {
 /** Reads the signals, from a summary or from /proc, the tree and the disks; impossible ones are left out. Throws Failure. */
 export function loadReadings(node: LoadedNode): SignalStatistics {
   const read = readSignals(node);
-  const { readings, lacks } = plausibleReadings(read.readings);
-  return { ...read, readings, warnings: [...read.warnings, ...lacks.map(impossible)] };
+  const { readings, unavailableReasons } = plausibleReadings(read.readings);
+  return { ...read, readings, warnings: [...read.warnings, ...unavailableReasons.map(impossible)] };
 }
 
 function readSignals(node: LoadedNode): SignalStatistics {

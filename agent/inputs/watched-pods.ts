@@ -35,9 +35,9 @@ export function watchedPods(setup: NodeSetup, clients: RemoteClients, wake: () =
   };
   const warnings = (): readonly Warning[] => last?.warnings ?? [];
   const source = remotePodSource(setup, clients);
-  const remark = (): string | undefined => remarkOf(warnings());
+  const notice = (): string | undefined => noticeOf(warnings());
   if (source !== undefined)
-    return { ...watchRemote(source, { setup, clients, count, remark, wake }), warnings };
+    return { ...watchRemote(source, { setup, clients, count, notice, wake }), warnings };
   const read = (): readonly Pod[] | undefined => {
     const pods = podsInFiles(setup);
     return pods === undefined ? undefined : count(pods);
@@ -59,14 +59,14 @@ interface RemoteWatchOptions {
   readonly setup: NodeSetup;
   readonly clients: RemoteClients;
   count(read: PodSnapshot): readonly Pod[];
-  remark(): string | undefined;
+  notice(): string | undefined;
   wake(): void;
 }
 
 /** Warnings about the whole list, which can appear at any time. Those about single pods are logged only at startup. */
 const LIST_WARNING_CODES: readonly string[] = ['no-pods-of-node', 'pods-source'];
 
-function remarkOf(warnings: readonly Warning[]): string | undefined {
+function noticeOf(warnings: readonly Warning[]): string | undefined {
   const messages = warnings
     .filter(({ code }) => LIST_WARNING_CODES.includes(code))
     .map(({ message }) => message);

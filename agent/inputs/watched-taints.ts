@@ -51,12 +51,12 @@ export class WatchedTaints {
   }
 
   /** The current taints; unknown while the file holds another node. File errors are returned, not thrown. */
-  look(nowMs: number): TaintReading {
+  read(nowMs: number): TaintReading {
     const { value, ...status } = this.#last.read(nowMs);
     this.#known = value;
     const foreign = this.#foreign;
     return {
-      ...(foreign === undefined ? {} : { lack: foreign.message }),
+      ...(foreign === undefined ? {} : { whyUnavailable: foreign.message }),
       taints: foreign === undefined ? value?.taints : undefined,
       ...status,
       ...(value?.node === undefined ? {} : { node: value.node }),
@@ -68,7 +68,7 @@ export class WatchedTaints {
    * is kept, but at startup this is an error.
    */
   first(nowMs: number): void {
-    this.look(nowMs);
+    this.read(nowMs);
     const failure = this.#last.failure ?? this.#foreign;
     if (failure !== undefined) throw failure;
   }

@@ -145,7 +145,7 @@ export interface PodSelector {
 }
 
 /** A container image, and the nodes that report it. */
-export interface PulledImage {
+interface PulledImage {
   readonly sizeBytes: number;
   readonly nodeNames: readonly string[];
 }

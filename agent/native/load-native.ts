@@ -8,7 +8,7 @@ export async function loadNative(): Promise<Native | NativeUnavailable> {
     const koffi = await import('koffi');
     return nativeOver(bindSystem(koffi));
   } catch (error) {
-    return { lack: unavailableMessage(error) };
+    return { whyUnavailable: unavailableMessage(error) };
   }
 }
 

@@ -25,10 +25,10 @@ export interface Native {
 
 /** Why the native module is unavailable, and which features that costs. */
 export interface NativeUnavailable {
-  readonly lack: string;
+  readonly whyUnavailable: string;
 }
 
 /** Whether there is a native module. */
 export function isNative(loaded: Native | NativeUnavailable): loaded is Native {
-  return !('lack' in loaded);
+  return !('whyUnavailable' in loaded);
 }

@@ -22,17 +22,17 @@ export function serviceManager(
     return new Notifier(undefined, undefined, () => true);
   }
   const watchdogMs = watchdogOf(env, ownPid);
-  const lack = unavailableReason(address, native);
+  const whyUnavailable = unavailableReason(address, native);
   return new Notifier(
-    lack,
+    whyUnavailable,
     watchdogMs,
-    (text) => !isNative(native) || lack !== undefined || native.sendDatagram(address, text).ok,
+    (text) => !isNative(native) || whyUnavailable !== undefined || native.sendDatagram(address, text).ok,
   );
 }
 
 function unavailableReason(address: string, native: Native | NativeUnavailable): string | undefined {
   if (!isNative(native)) {
-    return `the service manager expects notifications, which cannot be sent: ${native.lack}`;
+    return `the service manager expects notifications, which cannot be sent: ${native.whyUnavailable}`;
   }
   return address.startsWith('/') || address.startsWith('@')
     ? undefined
@@ -49,13 +49,17 @@ function watchdogOf(env: Environment, ownPid: number): number | undefined {
 
 /** Sends notifications in order. One that a full socket did not accept is retried before the next. */
 class Notifier implements ServiceManager {
-  readonly lack: string | undefined;
+  readonly whyUnavailable: string | undefined;
   readonly watchdogMs: number | undefined;
   readonly #send: (text: string) => boolean;
   #unsent: readonly string[] = [];
 
-  constructor(lack: string | undefined, watchdogMs: number | undefined, send: (text: string) => boolean) {
-    this.lack = lack;
+  constructor(
+    whyUnavailable: string | undefined,
+    watchdogMs: number | undefined,
+    send: (text: string) => boolean,
+  ) {
+    this.whyUnavailable = whyUnavailable;
     this.watchdogMs = watchdogMs;
     this.#send = send;
   }

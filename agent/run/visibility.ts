@@ -19,7 +19,7 @@ export class Visibility {
   readonly #clock: Clock;
   #status = { blindTicks: 0, ownBlindTicks: 0 };
   /** The pod source's latest status: a reload does not end an outage. */
-  #source: Pick<CachedPods, 'lack' | 'remark'> = {};
+  #source: Pick<CachedPods, 'whyUnavailable' | 'notice'> = {};
   /** Kept while it lasts: a source that is always late has another time in every sample. */
   #stale: { readonly signal: Signal; readonly sentence: string } | undefined;
 
@@ -36,25 +36,25 @@ export class Visibility {
   async update(input: TickInput, rules: EvictionRules, isRemote: PerInput): Promise<void> {
     const { atMs, signals, pods } = input;
     if (pods.isAwaited !== true) this.#source = pods;
-    const { lack, remark } = this.#source;
+    const { whyUnavailable, notice } = this.#source;
     const fresh = freshReadings(signals.readings, atMs, rules.maxSampleAgeMs);
-    const problems = [...signals.lacks, ...this.#staleness(input, fresh, rules)];
+    const problems = [...signals.unavailableReasons, ...this.#staleness(input, fresh, rules)];
     const isListUseless = pods.pods === undefined || pods.ageMs > rules.policy.maxPodListAgeMs;
-    const lacks = {
+    const missing = {
       statistics: !fresh.has('memory.available'),
-      pods: lack !== undefined && isListUseless,
+      pods: whyUnavailable !== undefined && isListUseless,
     };
-    this.#count(lacks, isRemote);
+    this.#count(missing, isRemote);
     await this.#reporter.trouble('statistics', problems.length === 0 ? undefined : problems.join('; '));
-    await this.#reporter.trouble('pods', lack ?? remark);
-    await this.#reporter.trouble('blindness', blindnessText(lacks));
+    await this.#reporter.trouble('pods', whyUnavailable ?? notice);
+    await this.#reporter.trouble('blindness', blindnessText(missing));
   }
 
-  #count(lacks: PerInput, isRemote: PerInput): void {
+  #count(missing: PerInput, isRemote: PerInput): void {
     const { blindTicks, ownBlindTicks } = this.#status;
-    const isOwn = (lacks.statistics && !isRemote.statistics) || (lacks.pods && !isRemote.pods);
+    const isOwn = (missing.statistics && !isRemote.statistics) || (missing.pods && !isRemote.pods);
     this.#status = {
-      blindTicks: lacks.statistics || lacks.pods ? blindTicks + 1 : 0,
+      blindTicks: missing.statistics || missing.pods ? blindTicks + 1 : 0,
       ownBlindTicks: isOwn ? ownBlindTicks + 1 : 0,
     };
   }

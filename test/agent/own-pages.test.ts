@@ -34,7 +34,12 @@ function rootOf(cgroups: Files, files: Files = {}): NodeRoot {
 function takenOff(root: NodeRoot, memAvailableMib = 80n): bigint {
   const readings = readingsOf({ 'memory.available': '120Mi' });
   const eyes: NodeReader = {
-    signals: () => ({ readings, memAvailableBytes: memAvailableMib * MI, layout: 'single', lacks: [] }),
+    signals: () => ({
+      readings,
+      memAvailableBytes: memAvailableMib * MI,
+      layout: 'single',
+      unavailableReasons: [],
+    }),
     pods: () => ({ pods: [], ageMs: 0 }),
     usage: () => new Map(),
     isRunning: () => false,

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
-import type { RenderedObject } from '../package/kubectl.ts';
+import type { RenderedObject } from '../package/support/kubectl.ts';
 import { binary } from './binaries.ts';
 import { CHART, helm, lacksHelm } from './helm.ts';
 

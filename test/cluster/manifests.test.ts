@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { DaemonSetObject } from '../package/daemonset.ts';
+import type { DaemonSetObject } from '../package/support/daemonset.ts';
 import { Cluster } from './cluster.ts';
 import { play } from './story.ts';
 import { until } from './until.ts';

@@ -22,15 +22,21 @@ const fitting = Math.min(availableParallelism() * machinesPerCpu, totalmem() / 2
 const machines = Number(process.env['NODEQOS_KERNEL_MACHINES'] ?? Math.ceil(fitting));
 
 const emulator = isEmulated ? (['qemu-system-x86_64'] as const) : [];
-const lacks = { busybox: lackOf([...emulator, 'busybox']), systemd: lackOf([...emulator, 'mmdebstrap']) };
+const unavailableReasons = {
+  busybox: lackOf([...emulator, 'busybox']),
+  systemd: lackOf([...emulator, 'mmdebstrap']),
+};
 const hasHistory = await hasPreviousRelease();
 const lacksHistory = ({ cases }: Batch): boolean =>
   !hasHistory && cases.some(({ name }) => name.startsWith('downgrade:'));
-const batches = wanted.filter((batch) => lacks[batch.system] === undefined && !lacksHistory(batch));
+const batches = wanted.filter(
+  (batch) => unavailableReasons[batch.system] === undefined && !lacksHistory(batch),
+);
 const maySkip = process.env['CI'] !== 'true';
 
-for (const [system, lack] of Object.entries(lacks))
-  if (lack !== undefined && maySkip) console.log(`skipped: the machines with ${system}; ${lack}`);
+for (const [system, whyUnavailable] of Object.entries(unavailableReasons))
+  if (whyUnavailable !== undefined && maySkip)
+    console.log(`skipped: the machines with ${system}; ${whyUnavailable}`);
 if (wanted.some(lacksHistory)) console.log('skipped: the downgrade; git fetch --unshallow to run it');
 
 let folder: string;
@@ -49,13 +55,13 @@ afterAll(async () => {
 }, NO_TIMEOUT);
 
 for (const batch of wanted) {
-  const lack = lacks[batch.system];
-  describe.skipIf((lack !== undefined && maySkip) || lacksHistory(batch))(
+  const whyUnavailable = unavailableReasons[batch.system];
+  describe.skipIf((whyUnavailable !== undefined && maySkip) || lacksHistory(batch))(
     `${batch.kernel} with ${batch.system}`,
     () => {
       for (const [position, { name }] of batch.cases.entries())
         it(name, { timeout: NO_TIMEOUT }, async () => {
-          if (lack !== undefined || pool === undefined) throw new Error(lack);
+          if (whyUnavailable !== undefined || pool === undefined) throw new Error(whyUnavailable);
           const { ms, notes, error } = await pool.result(batch, position);
           console.log([`${(ms / 1000).toFixed(1)} s`, ...notes].map((note) => `  ${note}`).join('\n'));
           if (error !== undefined) throw new Error(withSourcePositions(error, folder));

@@ -2,7 +2,7 @@ import { basename } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { beforeAll, expect, it } from 'vitest';
 import { Cluster } from '../cluster/cluster.ts';
-import { builtImage } from '../package/built.ts';
+import { builtImage } from '../package/support/built.ts';
 import { adminKubeconfig, KubeletNode, type NodeOptions } from './kubelet-node.ts';
 import { isReady, MIB, type Pod, type Resources, type Workload } from './objects.ts';
 import { readValues } from './read-values.ts';

@@ -16,7 +16,7 @@ export function main(args: readonly string[]): number {
     console.error(`--seed ${JSON.stringify(seed)}: give a whole number from 1 to 99999`);
     return EXIT.usage;
   }
-  const missing = missingBinaries(['kubelet']) ?? Machine.lack() ?? missingNetwork();
+  const missing = missingBinaries(['kubelet']) ?? Machine.whyUnavailable() ?? missingNetwork();
   if (missing !== undefined) {
     console.log(`skipped: the tests beside a real kubelet; ${missing}`);
     return process.env['CI'] === 'true' ? EXIT.unavailable : EXIT.ok;

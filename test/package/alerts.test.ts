@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
-import { lacking } from './tools.ts';
+import { lacking } from './support/tools.ts';
 
 const { spec } = parse(readFileSync('systemd/kustomize/overlays/alerts/rules.yaml', 'utf8')) as {
   spec: { groups: { rules: { expr: string }[] }[] };

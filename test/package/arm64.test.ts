@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DEPENDS } from '../../systemd/deb/archive.ts';
-import { builtPackage, unpackedPackage, VERSION } from './built.ts';
-import { lackingPackage } from './tools.ts';
+import { builtPackage, unpackedPackage, VERSION } from './support/built.ts';
+import { lackingPackage } from './support/tools.ts';
 
 /** Where Debian's packages of cross libraries put those of arm64. */
 const LIBRARIES = '/usr/aarch64-linux-gnu';

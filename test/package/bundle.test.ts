@@ -3,7 +3,7 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, write
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { inlinedFolders } from './inlined.ts';
+import { inlinedFolders } from './support/inlined.ts';
 
 /** What esbuild says of what it made, as far as these tests want it. */
 interface Meta {

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { SIGNALS } from '../../config/signal.ts';
 import { COMMAND_TREE } from '../../systemd/command-tree.ts';
 import { nodeqos } from '../e2e/support/binary.ts';
-import { lacking } from './tools.ts';
+import { lacking } from './support/tools.ts';
 
 const tree = COMMAND_TREE;
 const NAMES = tree.map(({ name }) => name);

@@ -5,9 +5,9 @@ import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DEPENDS } from '../../systemd/deb/archive.ts';
 import pinned from '../../systemd/deb/runtime.json' with { type: 'json' };
-import { builtPackage, unpackedPackage, VERSION } from './built.ts';
-import { expectDemoAndPlan } from './first-commands.ts';
-import { lackingPackage } from './tools.ts';
+import { builtPackage, unpackedPackage, VERSION } from './support/built.ts';
+import { expectDemoAndPlan } from './support/first-commands.ts';
+import { lackingPackage } from './support/tools.ts';
 
 const STARTS = 5;
 /** Terms that let a work be handed out with them in it, whatever its own are. */

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DEPENDS } from '../../systemd/deb/archive.ts';
-import { builtPackage, unpackedPackage } from './built.ts';
-import { lackingPackage } from './tools.ts';
+import { builtPackage, unpackedPackage } from './support/built.ts';
+import { lackingPackage } from './support/tools.ts';
 
 const OBJECTS = ['node', 'node_modules/@koromix/koffi-linux-x64/linux_x64/koffi.node'];
 

@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import pinned from '../../systemd/deb/runtime.json' with { type: 'json' };
-import { builtImage, VERSION } from './built.ts';
-import { expectDemoAndPlan } from './first-commands.ts';
-import { lackingPackage } from './tools.ts';
-import { type UnpackedImage, unpackedImage } from './unpacked-image.ts';
+import { builtImage, VERSION } from './support/built.ts';
+import { expectDemoAndPlan } from './support/first-commands.ts';
+import { lackingPackage } from './support/tools.ts';
+import { type UnpackedImage, unpackedImage } from './support/unpacked-image.ts';
 
 const LONGEST_MS = 10 * 60_000;
 const TOOLS = { 'apt-get': 'apt', 'dpkg-deb': 'dpkg' };

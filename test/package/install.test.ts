@@ -14,8 +14,8 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { builtPackage, VERSION } from './built.ts';
-import { lacking, lackingPackage } from './tools.ts';
+import { builtPackage, VERSION } from './support/built.ts';
+import { lacking, lackingPackage } from './support/tools.ts';
 
 const OLDER = '0.0.9';
 const ENABLED = 'etc/systemd/system/multi-user.target.wants/nodeqos.service';

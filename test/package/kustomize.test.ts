@@ -13,11 +13,11 @@ import { ServiceAccount } from 'kubernetes-models/v1/ServiceAccount';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { readNodeQosFiles } from '../../agent/observe/files/configuration-files.ts';
 import { readNodeQosConfiguration } from '../../config/nodeqos/read.ts';
-import { unknownFields } from './api-fields.ts';
-import { VERSION } from './built.ts';
-import { type DaemonSetObject, onlyContainer, templateOf } from './daemonset.ts';
-import { kubectl, kustomized, type RenderedObject } from './kubectl.ts';
-import { lacking } from './tools.ts';
+import { unknownFields } from './support/api-fields.ts';
+import { VERSION } from './support/built.ts';
+import { type DaemonSetObject, onlyContainer, templateOf } from './support/daemonset.ts';
+import { kubectl, kustomized, type RenderedObject } from './support/kubectl.ts';
+import { lacking } from './support/tools.ts';
 
 const KUSTOMIZE = 'systemd/kustomize';
 

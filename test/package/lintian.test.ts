@@ -1,8 +1,8 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { builtPackage } from './built.ts';
-import { lackingPackage } from './tools.ts';
+import { builtPackage } from './support/built.ts';
+import { lackingPackage } from './support/tools.ts';
 
 const LONGEST_MS = 10 * 60_000;
 

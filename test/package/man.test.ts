@@ -9,7 +9,7 @@ import { readNodeQosConfiguration } from '../../config/nodeqos/read.ts';
 import { COMMAND_TREE } from '../../systemd/command-tree.ts';
 import { manPages } from '../../systemd/man/pages.ts';
 import { settingKeys } from '../../systemd/man/setting-keys.ts';
-import { lacking } from './tools.ts';
+import { lacking } from './support/tools.ts';
 
 const tree = COMMAND_TREE;
 const pages = manPages({ date: '2026-11-30', version: '0.1.0' });

@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { SOURCES, VERSION } from './built.ts';
-import { expectDemoAndPlan } from './first-commands.ts';
-import { lacking } from './tools.ts';
+import { SOURCES, VERSION } from './support/built.ts';
+import { expectDemoAndPlan } from './support/first-commands.ts';
+import { lacking } from './support/tools.ts';
 
 const LONGEST_MS = 15 * 60_000;
 

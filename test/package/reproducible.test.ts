@@ -4,9 +4,9 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, 
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { builtPackage, SOURCES, VERSION } from './built.ts';
-import { inlinedFolders } from './inlined.ts';
-import { lackingPackage } from './tools.ts';
+import { builtPackage, SOURCES, VERSION } from './support/built.ts';
+import { inlinedFolders } from './support/inlined.ts';
+import { lackingPackage } from './support/tools.ts';
 
 const LONGEST_MS = 10 * 60_000;
 const CACHE = 'node_modules/.cache/nodeqos-package';

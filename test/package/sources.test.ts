@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { unpackedArchive } from '../../systemd/deb/runtime.ts';
 import { newestEntry } from '../../systemd/deb/version.ts';
-import { VERSION } from './built.ts';
+import { VERSION } from './support/built.ts';
 
 const CACHE = 'node_modules/.cache/nodeqos-package';
 const ENTRY = [

@@ -84,7 +84,7 @@ describe('an agent that does not see all', () => {
     const node = new TaintedNode();
     node.pods = [pod('web'), pod('zoo', [tolerates(1)])];
     node.taints = [GONE];
-    node.lack = 'node.yaml is broken';
+    node.whyUnavailable = 'node.yaml is broken';
     node.taintsAgeMs = 60_000;
     await node.look(0);
     expect(node.evicted).toEqual(['web']);
@@ -104,7 +104,7 @@ describe('an agent that does not see all', () => {
     const node = new TaintedNode();
     node.pods = [pod('web')];
     node.taints = undefined;
-    node.lack = 'node.yaml is broken';
+    node.whyUnavailable = 'node.yaml is broken';
     await node.look(0);
     expect([node.evicted, node.told]).toEqual([
       [],

@@ -19,13 +19,13 @@ describe("a Node's file that cannot be read", () => {
   it('is reported after it was that of another Node, with every new fault, and what is over is the last one', async () => {
     const node = tainted('other', pod('web', [], { nodeName: 'n1' }));
     await node.look(0);
-    node.lack = 'node.json: broken';
+    node.whyUnavailable = 'node.json: broken';
     await node.look(1000);
-    node.lack = 'node.json: gone';
+    node.whyUnavailable = 'node.json: gone';
     await node.look(2000);
     await node.look(3000);
     expect(node.evicted).toEqual([]);
-    node.lack = undefined;
+    node.whyUnavailable = undefined;
     node.taintsOf = { name: 'n1', file: 'node.json' };
     await node.look(4000);
     expect(node.evicted).toEqual(['web']);
@@ -40,7 +40,7 @@ describe("a Node's file that cannot be read", () => {
   it('leaves the last known taints in force for pods.maxAge, and then evicts no pod; each is said once', async () => {
     const node = tainted('n1', pod('web', [tolerates(50)], { nodeName: 'n1' }));
     await node.look(0);
-    node.lack = 'node.json: broken';
+    node.whyUnavailable = 'node.json: broken';
     for (const atMs of [1000, 2000, 50_000]) {
       node.taintsAgeMs = atMs;
       await node.look(atMs);
@@ -57,7 +57,7 @@ describe("a Node's file that cannot be read", () => {
       `trouble node.json: broken; ${TOO_OLD}`,
       'stays late: the taints of the node could not be read for longer than 1m0s',
     ]);
-    node.lack = undefined;
+    node.whyUnavailable = undefined;
     node.taintsAgeMs = 0;
     await node.look(62_000);
     expect(node.evicted).toEqual(['web', 'late']);

@@ -160,13 +160,13 @@ describe('an agent on a node with a NoExecute taint', () => {
     const node = new TaintedNode();
     node.pods = [pod('web', [tolerates(2)])];
     node.taints = [GONE];
-    node.lack = 'unreadable';
+    node.whyUnavailable = 'unreadable';
     await node.look(0);
     node.isAsked = false;
     const { taints, nextInMs } = await node.look(1000);
     expect([taints, nextInMs]).toEqual([undefined, 1000]);
     node.isAsked = true;
-    node.lack = undefined;
+    node.whyUnavailable = undefined;
     await node.look(2000);
     await node.look(3000);
     expect(node.evicted).toEqual([]);
@@ -362,7 +362,7 @@ describe('the recheck right before a taint eviction', () => {
 });
 
 describe('taints of a Node that the pods here are not on', () => {
-  const lack =
+  const whyUnavailable =
     'node.yaml: it is the Node n2, and the pods here are on n1, so no pod is evicted for its taints; taints.node names the file of this node';
 
   it('evict no pod, which is a trouble until the file is that of this node', async () => {
@@ -372,11 +372,11 @@ describe('taints of a Node that the pods here are not on', () => {
     node.taintsOf = { name: 'n2', file: 'node.yaml' };
     await node.look(0);
     await node.look(1000);
-    expect([node.evicted, node.told]).toEqual([[], [`trouble ${lack}`]]);
+    expect([node.evicted, node.told]).toEqual([[], [`trouble ${whyUnavailable}`]]);
     node.taintsOf = { name: 'n1', file: 'node.yaml' };
     await node.look(2000);
     expect(node.evicted).toEqual(['from-a-manifest']);
-    expect(node.told.slice(1)).toEqual([`over ${lack}`]);
+    expect(node.told.slice(1)).toEqual([`over ${whyUnavailable}`]);
   });
 
   it('leave the time of a toleration that runs as it is', async () => {

@@ -213,9 +213,9 @@ export class Promises {
     const { rules } = this.#parts.duties();
     const seen = this.seen();
     const readings = fresh(seen.signals[0]?.look.readings ?? new Map(), seen.atMs ?? 0, rules.maxSampleAgeMs);
-    const { lack, pods, ageMs = 0 } = seen.pods ?? { pods: undefined };
+    const { whyUnavailable, pods, ageMs = 0 } = seen.pods ?? { pods: undefined };
     const isOld = pods === undefined || ageMs > rules.policy.maxPodListAgeMs;
-    return !readings.has('memory.available') || (lack !== undefined && isOld);
+    return !readings.has('memory.available') || (whyUnavailable !== undefined && isOld);
   }
 
   #victimIsRight({ decision }: TickRecord, { victim, needsUsage }: Expected): void {

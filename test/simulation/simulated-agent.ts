@@ -70,7 +70,7 @@ const MIN_INTERVAL_MS = 100;
 const MAX_SAMPLE_AGE_MS = 3 * INTERVAL_MS;
 
 const MANAGER: ServiceManager = {
-  lack: undefined,
+  whyUnavailable: undefined,
   watchdogMs: 10_000,
   ready: () => undefined,
   reloading: () => undefined,

@@ -15,8 +15,8 @@ export interface PendingRead {
 const SCHEMA_VERSION = 1;
 
 /** The file of pending evictions in a state directory. */
-export function pendingPath(stateFolder: string): string {
-  return `${stateFolder}/pending.json`;
+export function pendingPath(stateDirectory: string): string {
+  return `${stateDirectory}/pending.json`;
 }
 
 /**
@@ -30,8 +30,8 @@ export class PendingFile {
   #saved = '';
   #queue: Promise<unknown> = Promise.resolve();
 
-  constructor(stateFolder: string, bootId: string | null) {
-    this.#directory = stateFolder;
+  constructor(stateDirectory: string, bootId: string | null) {
+    this.#directory = stateDirectory;
     this.#bootId = bootId;
   }
 

@@ -42,7 +42,7 @@ export interface UnitLimitsOptions {
   /** The setting that is in force: with `systemd`, what cannot be set through it fails; with `auto`, it is written directly. */
   readonly writer: () => LimitWriter | 'auto';
   /** Called with the reason when systemd becomes unavailable or denies a unit, and with undefined when it works again. */
-  readonly told?: ((lack: string | undefined) => void) | undefined;
+  readonly onAvailability?: ((whyUnavailable: string | undefined) => void) | undefined;
 }
 
 /**
@@ -71,9 +71,9 @@ export class UnitLimits implements LimitFiles {
     if (through === 'systemd') return { writer: 'systemd' };
     const denial = this.#denial(target);
     if (denial !== undefined) return { writer: 'cgroupfs', because: denial.because };
-    const lack = await this.#options.units.probe();
-    if (lack === undefined) return { writer: 'systemd' };
-    return { writer: 'cgroupfs', because: this.#refusal(target, lack).because };
+    const whyUnavailable = await this.#options.units.probe();
+    if (whyUnavailable === undefined) return { writer: 'systemd' };
+    return { writer: 'cgroupfs', because: this.#refusal(target, whyUnavailable).because };
   }
 
   async write(target: PinnedLimitTarget, text: string): Promise<LimitWriteResult> {
@@ -224,7 +224,7 @@ export class UnitLimits implements LimitFiles {
 
   #refusal({ cgroup }: LimitTarget, failure: UnitFailure): SystemdRefusal {
     const { why, error } = failure;
-    if (why === 'away') this.#options.told?.(error);
+    if (why === 'away') this.#options.onAvailability?.(error);
     if (why === 'denied') {
       this.#denials.set(cgroup, { because: error, untilMs: this.#options.clock.nowMs() + DENIED_FOR_MS });
       this.#reportDenials();
@@ -237,11 +237,11 @@ export class UnitLimits implements LimitFiles {
     this.#pruneDenials();
     const [first] = this.#denials;
     if (first === undefined) {
-      this.#options.told?.(undefined);
+      this.#options.onAvailability?.(undefined);
       return;
     }
     const [cgroup, { because }] = first;
-    this.#options.told?.(`${cgroup}${this.#denials.size > 1 ? ' and others' : ''}: ${because}`);
+    this.#options.onAvailability?.(`${cgroup}${this.#denials.size > 1 ? ' and others' : ''}: ${because}`);
   }
 
   /** Drops the denials of removed cgroups, at most once per backoff: without a polkit rule every unit has one. */

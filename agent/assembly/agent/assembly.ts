@@ -117,7 +117,7 @@ async function assembleFrom(
   const paths = writablePaths(root, first.settings.stateDir);
   const startedAtMs = clock.wallMs();
   const httpDeps: HttpDependencies = {
-    stateDir: paths.stateFolder,
+    stateDir: paths.stateDirectory,
     clock,
     startedAtMs: clock.nowMs(),
     agent: () => agent,
@@ -138,7 +138,7 @@ async function assembleFrom(
   const stopping = new AbortController();
   // Every eviction and wake source listens for shutdown, and Node.js warns of a leak above ten listeners.
   setMaxListeners(0, stopping.signal);
-  const pending = new PendingFile(paths.stateFolder, readBootId(root.files) ?? null);
+  const pending = new PendingFile(paths.stateDirectory, readBootId(root.files) ?? null);
   const trace = tracing(env, current, paths);
   const evictions = new EvictionStep({
     clock,
@@ -146,7 +146,7 @@ async function assembleFrom(
     pending,
     trace,
     wake,
-    stopFile: () => findStopFile(paths.stateFolder),
+    stopFile: () => findStopFile(paths.stateDirectory),
     signal: stopping.signal,
   });
   const limits = () => access.limits;
@@ -208,10 +208,10 @@ async function assembleFrom(
 function tracing(
   { question, root }: AgentEnvironment,
   current: Assembly['current'],
-  { stateFolder }: WritablePaths,
+  { stateDirectory }: WritablePaths,
 ): (observation: Observation) => string | undefined {
   const ring = new TraceRing({
-    file: `${stateFolder}/trace.jsonl`,
+    file: `${stateDirectory}/trace.jsonl`,
     maxBytes: current.inputs.settings.trace.maxBytes,
   });
   let traced: Observation | undefined;
@@ -234,8 +234,9 @@ async function initialInputs(env: AgentEnvironment): Promise<AgentInputs> {
   try {
     const [failure] = await Promise.all([read.pods.first(), read.summary?.first()]);
     if (failure !== undefined && (env.question.once || !read.pods.isRemote)) throw failure;
-    const { pods, lack } = read.pods.list.read(env.clock.nowMs());
-    if (env.question.once && pods === undefined && lack !== undefined) throw new Failure(EXIT.badData, lack);
+    const { pods, whyUnavailable } = read.pods.list.read(env.clock.nowMs());
+    if (env.question.once && pods === undefined && whyUnavailable !== undefined)
+      throw new Failure(EXIT.badData, whyUnavailable);
     read.taints.first(env.clock.nowMs());
     const resolvedMode = currentEvictionMode(read, env);
     if (resolvedMode.refusal !== undefined) throw new Failure(EXIT.badConfiguration, resolvedMode.refusal);
@@ -249,12 +250,12 @@ async function initialInputs(env: AgentEnvironment): Promise<AgentInputs> {
 async function openOutputs(
   env: AgentEnvironment,
   current: Assembly['current'],
-  { stateFolder }: WritablePaths,
+  { stateDirectory }: WritablePaths,
   httpDeps: HttpDependencies,
 ): Promise<Outputs> {
   const { clock, io } = env;
   const { settings } = current.inputs;
-  const sinks = openSinks(settings, stateFolder, io, ({ sentence, over }) => {
+  const sinks = openSinks(settings, stateDirectory, io, ({ sentence, over }) => {
     void reporter.trouble('audit', over ? undefined : sentence);
   });
   const http = await prepareHttp(settings.listen, httpDeps, env.question.once);

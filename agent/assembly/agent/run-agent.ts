@@ -42,7 +42,7 @@ export async function runAgent(question: RunQuestion, io: Io): Promise<ExitStatu
     await readChangedFiles(assembly);
     await reportStart(assembly);
     await loadPendingEvictions(assembly);
-    await reporter.trouble('notify', manager.lack);
+    await reporter.trouble('notify', manager.whyUnavailable);
     await http.open(reporter);
 
     // 4. Tick.
@@ -125,7 +125,7 @@ async function readChangedFiles({ env, current, agent }: Assembly): Promise<void
   const { node, pods, taints, settings } = current.inputs;
   await interruptibly(io, () => {
     if (!pods.isRemote) pods.list.read(clock.nowMs());
-    if (settings.taints.evict) taints.look(clock.nowMs());
+    if (settings.taints.evict) taints.read(clock.nowMs());
     if (node.stats.kind === 'summary') agent.config.reader.signals(clock.nowMs());
   });
 }

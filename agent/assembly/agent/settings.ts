@@ -67,10 +67,10 @@ interface CreatedPath {
 export function rejectPathsInCgroupfs(
   settings: NodeQosSettings,
   question: RunQuestion,
-  { cgroupMountPath, stateFolder }: WritablePaths,
+  { cgroupMountPath, stateDirectory }: WritablePaths,
   file: string | undefined,
 ): void {
-  for (const { path, option, key } of createdPaths(settings, question, stateFolder)) {
+  for (const { path, option, key } of createdPaths(settings, question, stateDirectory)) {
     if (!isInCgroupFilesystem(path, cgroupMountPath)) continue;
     const why = `is in the cgroup filesystem (mounted at ${cgroupMountPath}), where a new directory is a new cgroup; choose a path outside the mount`;
     if (option !== undefined) throw new Failure(EXIT.usage, `${option} ${path} ${why}`);
@@ -84,16 +84,16 @@ export function rejectPathsInCgroupfs(
 function createdPaths(
   { audit, listen }: NodeQosSettings,
   question: RunQuestion,
-  stateFolder: string,
+  stateDirectory: string,
 ): readonly CreatedPath[] {
   const address = parseListen(listen);
   const socket = address.ok && address.value.kind === 'unix' ? address.value.path : undefined;
   const ownAudit = audit.file === undefined ? 'audit.jsonl' : undefined;
   return [
-    { path: stateFolder, key: 'stateDir' },
+    { path: stateDirectory, key: 'stateDir' },
     // A file in the state directory may be a symlink to anywhere.
     ...[ownAudit, 'trace.jsonl'].flatMap((name) =>
-      name === undefined ? [] : [{ path: `${stateFolder}/${name}`, key: 'stateDir' }],
+      name === undefined ? [] : [{ path: `${stateDirectory}/${name}`, key: 'stateDir' }],
     ),
     ...(audit.file === undefined
       ? []

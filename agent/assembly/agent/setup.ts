@@ -138,12 +138,16 @@ export function currentEvictionMode(
   const podSource = from ?? named;
   // `auto` has not chosen a source yet.
   const isOpen = pods.isRemote && named === 'auto' && from === undefined;
-  const evictor = chooseEvictor(settings.eviction.evictor, isOpen ? undefined : podSource, peers.lacks);
+  const evictor = chooseEvictor(
+    settings.eviction.evictor,
+    isOpen ? undefined : podSource,
+    peers.unavailableReasons,
+  );
   const { eviction, mode } = settings;
   const resolvedMode = evictionMode({ eviction, mode, kubelet, evictor });
   const taints = taintEvictionMode(resolvedMode, { kubelet, podSource });
   const fallbacks = fallbackEvictors(eviction.evictor, evictor.name, {
-    hasRuntime: peers.lacks.cri === undefined,
+    hasRuntime: peers.unavailableReasons.cri === undefined,
     hasKubelet: kubelet !== undefined,
   });
   return { ...resolvedMode, taints, evictor: evictor.name, fallbacks, kubelet, podSource };
@@ -234,7 +238,7 @@ export function evictionRules(
   { evictions, because, evictor, fallbacks, taints: ofTaints }: AgentEvictionMode,
 ): EvictionRules {
   const { node, settings, taints } = inputs;
-  const forTaints = { ...ofTaints, read: (nowMs: number) => taints.look(nowMs) };
+  const forTaints = { ...ofTaints, read: (nowMs: number) => taints.read(nowMs) };
   const deps = evictorDependencies(inputs, env, access);
   // Not for a fallback, which is used because the runtime is unreachable.
   const signalsThroughRuntime = settings.eviction.evictor === 'auto';

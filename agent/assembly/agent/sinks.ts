@@ -20,15 +20,15 @@ export interface RunSinks {
 /** Opens the audit log and the log, which has decisions on stdout and problems on stderr. */
 export function openSinks(
   { audit, log }: NodeQosSettings,
-  stateFolder: string,
+  stateDirectory: string,
   io: Io,
   onTrouble: (trouble: AuditTrouble) => void,
 ): RunSinks {
-  const file = audit.file ?? `${stateFolder}/audit.jsonl`;
+  const file = audit.file ?? `${stateDirectory}/audit.jsonl`;
   const auditFile = openAuditFile(
     { file, maxBytes: audit.maxBytes, keep: audit.keep },
     onTrouble,
-    `${stateFolder}/unwritten-records`,
+    `${stateDirectory}/unwritten-records`,
   );
   const level = syslogLevel(log.level);
   const lines = createLogSink({ decisions: target(io, 1, level), troubles: target(io, 2, level) });

@@ -75,17 +75,24 @@ function summaryReader(
     },
     signals: (nowMs): SignalObservation => {
       const seen = reader.signals(nowMs);
-      const { summary, lack } = feed.now();
-      const fetchErrors = lack === undefined ? [] : [lack];
-      if (summary === undefined) return { ...seen, readings: new Map(), lacks: fetchErrors };
+      const { summary, whyUnavailable } = feed.now();
+      const fetchErrors = whyUnavailable === undefined ? [] : [whyUnavailable];
+      if (summary === undefined) return { ...seen, readings: new Map(), unavailableReasons: fetchErrors };
       const statistics = read(summary);
       if (statistics instanceof Failure) {
-        return { ...seen, readings: new Map(), lacks: [statistics.message, ...fetchErrors] };
+        return { ...seen, readings: new Map(), unavailableReasons: [statistics.message, ...fetchErrors] };
       }
-      const { readings, lacks } = plausibleReadings(withoutHugepages(statistics.readings, seen.hugepages));
+      const { readings, unavailableReasons } = plausibleReadings(
+        withoutHugepages(statistics.readings, seen.hugepages),
+      );
       const { layout } = statistics;
       const timed = times.onMonotonicClock(readings, nowMs, clock.wallMs());
-      return { ...seen, readings: timed, layout, lacks: [...lacks, ...statistics.doubts, ...fetchErrors] };
+      return {
+        ...seen,
+        readings: timed,
+        layout,
+        unavailableReasons: [...unavailableReasons, ...statistics.doubts, ...fetchErrors],
+      };
     },
     usage: () => {
       const { summary } = feed.now();
@@ -168,7 +175,7 @@ function readFile(path: string): CachedSummary {
   try {
     return { summary: readInputFile(path) };
   } catch (error) {
-    if (error instanceof Failure) return { summary: undefined, lack: error.message };
+    if (error instanceof Failure) return { summary: undefined, whyUnavailable: error.message };
     throw error;
   }
 }

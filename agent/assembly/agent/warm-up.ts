@@ -86,7 +86,11 @@ function pretendNode(): NodeReader {
   });
   const reading = { available: GIB / 3n, capacity: 2n * GIB, source: 'the rehearsal' };
   return {
-    signals: () => ({ readings: new Map([[THRESHOLD.signal, reading]]), layout: 'single', lacks: [] }),
+    signals: () => ({
+      readings: new Map([[THRESHOLD.signal, reading]]),
+      layout: 'single',
+      unavailableReasons: [],
+    }),
     pods: () => ({ pods: [pod], ageMs: 0 }),
     usage: () => new Map([[UID, { memoryWorkingSetBytes: GIB }]]),
     isRunning: () => true,

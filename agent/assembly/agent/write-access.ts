@@ -120,7 +120,7 @@ export class NodeWriteAccess {
 
   #acquireLock(): Lock {
     const { paths, clock, listen } = this.#deps;
-    return acquireLock(paths.stateFolder, 'run', clock.wallMs(), listen);
+    return acquireLock(paths.stateDirectory, 'run', clock.wallMs(), listen);
   }
 
   async #retryLock(): Promise<void> {
@@ -170,12 +170,12 @@ export class NodeWriteAccess {
 
   #limitsOf(mount: Mount): NodeLimits {
     const { root, reporter, limitWriter } = this.#deps;
-    const told = (lack: string | undefined): void => {
+    const onAvailability = (whyUnavailable: string | undefined): void => {
       const how =
         limitWriter() === 'systemd' ? 'no limit of a unit is written' : 'limits are written directly';
-      void reporter.trouble('writer', lack === undefined ? undefined : `${lack}; ${how}`);
+      void reporter.trouble('writer', whyUnavailable === undefined ? undefined : `${whyUnavailable}; ${how}`);
     };
-    return nodeLimits({ root, mount, writer: limitWriter, told });
+    return nodeLimits({ root, mount, writer: limitWriter, onAvailability });
   }
 }
 

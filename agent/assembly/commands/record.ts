@@ -114,8 +114,9 @@ async function recorder(question: OnNodeQuestion, io: Io, nowMs: number): Promis
   return {
     close,
     sample: (nowMs) => {
-      const { pods: list = first, ageMs, lack } = pods.read(nowMs);
-      if (lack !== undefined) io.warn(`${lack}; the pods that were read before are recorded`);
+      const { pods: list = first, ageMs, whyUnavailable } = pods.read(nowMs);
+      if (whyUnavailable !== undefined)
+        io.warn(`${whyUnavailable}; the pods that were read before are recorded`);
       const observed = skipOnFailure(() => sample(list, nowMs), io);
       if (observed === undefined) return undefined;
       if (observed.layout !== 'single') io.warn(OTHER_FILESYSTEMS);
@@ -134,8 +135,12 @@ async function recorder(question: OnNodeQuestion, io: Io, nowMs: number): Promis
 
 async function firstList(watched: WatchedPods, nowMs: number): Promise<readonly Pod[] | Failure> {
   const failure = await watched.first();
-  const { pods, lack } = watched.list.read(nowMs);
-  return failure ?? pods ?? (lack === undefined ? podsNotKnown() : new Failure(EXIT.badData, lack));
+  const { pods, whyUnavailable } = watched.list.read(nowMs);
+  return (
+    failure ??
+    pods ??
+    (whyUnavailable === undefined ? podsNotKnown() : new Failure(EXIT.badData, whyUnavailable))
+  );
 }
 
 const OTHER_FILESYSTEMS =
@@ -164,8 +169,9 @@ function treeSampler(root: NodeRoot, { layout, machine }: NodeSetup, pods: PodCa
 /** Samples a kubelet's summary, or a file that another process rewrites. */
 function summarySampler(setup: NodeSetup, watched: WatchedSummary | undefined): Sampler {
   return (pods) => {
-    const { summary, lack } = watched?.now() ?? {};
-    if (lack !== undefined && summary === undefined) throw new Failure(EXIT.unavailable, lack);
+    const { summary, whyUnavailable } = watched?.now() ?? {};
+    if (whyUnavailable !== undefined && summary === undefined)
+      throw new Failure(EXIT.unavailable, whyUnavailable);
     const text = setup.stats.kind === 'summary' ? readInputFile(setup.stats.path) : summary;
     if (text === undefined)
       throw new Failure(EXIT.unavailable, 'the kubelet has not returned statistics yet');

@@ -110,6 +110,7 @@ function withoutImpossibleReadings(observation: Observation, io: Io): Observatio
   const { readings, usage, pods } = observation;
   const ofNode = plausibleReadings(readings);
   const ofPods = usage && plausiblePodUsage(usage, pods, memoryCapacityIn(readings));
-  for (const message of [...ofNode.lacks, ...(ofPods?.lacks ?? [])]) io.warn(message);
+  for (const message of [...ofNode.unavailableReasons, ...(ofPods?.unavailableReasons ?? [])])
+    io.warn(message);
   return { ...observation, readings: ofNode.readings, usage: ofPods?.usage };
 }

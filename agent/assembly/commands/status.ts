@@ -93,9 +93,12 @@ async function withAgent(
   { root, nodeqos }: LoadedNode,
   listen: string | undefined,
 ): Promise<KnownStatus> {
-  if (root?.stateFolder === undefined || root.capture !== undefined) return { status, warnings: [] };
-  const { stateFolder } = writablePaths(root, nodeqos.stateDir);
-  const found = await findRunningAgent(stateFolder, listen ?? addressInLock(stateFolder) ?? nodeqos.listen);
+  if (root?.stateDirectory === undefined || root.capture !== undefined) return { status, warnings: [] };
+  const { stateDirectory } = writablePaths(root, nodeqos.stateDir);
+  const found = await findRunningAgent(
+    stateDirectory,
+    listen ?? addressInLock(stateDirectory) ?? nodeqos.listen,
+  );
   switch (found.kind) {
     case 'none':
       return { status, warnings: [] };

@@ -32,7 +32,7 @@ export function ownFacts(context: DoctorContext, { machine, native, ...inputs }:
   const policy = memoryQosPolicy(kubelet, nodeqos);
   const { counters } = readNodeCounters(root, layout, machine);
   const { readings } = plausibleReadings(signalReadings(counters));
-  const stateFolder = stateDirectoryOf(context);
+  const stateDirectory = stateDirectoryOf(context);
   const pods = probePodSource(context, inputs);
   const thresholds = evictionThresholds(kubelet, nodeqos);
   const hidden = readHiddenMemory(root);
@@ -55,13 +55,13 @@ export function ownFacts(context: DoctorContext, { machine, native, ...inputs }:
       observed: sorted([...readings.keys()]),
     },
     ...present(
-      'stateFolder',
-      stateFolder === undefined ? undefined : probeStateDirectory(stateFolder, hasDacOverride),
+      'stateDirectory',
+      stateDirectory === undefined ? undefined : probeStateDirectory(stateDirectory, hasDacOverride),
     ),
-    ...present('lock', stateFolder === undefined ? undefined : readLockStatus(stateFolder)),
+    ...present('lock', stateDirectory === undefined ? undefined : readLockStatus(stateDirectory)),
     ...present('user', isHost ? user : undefined),
     ...present('confinement', readConfinement(root.files)),
-    ...present('nativeError', isNative(native) ? undefined : native.lack),
+    ...present('nativeError', isNative(native) ? undefined : native.whyUnavailable),
     node: { version: process.version, isSupported: isSupported(process.versions.node) },
     ...present('listen', isHost ? probeListenAddress(root.files, nodeqos.listen) : undefined),
   };
@@ -69,9 +69,9 @@ export function ownFacts(context: DoctorContext, { machine, native, ...inputs }:
 
 /** The state directory; undefined for a capture, which has no state. */
 export function stateDirectoryOf({ root, configuration }: DoctorContext): string | undefined {
-  return root.stateFolder === undefined || root.capture !== undefined
+  return root.stateDirectory === undefined || root.capture !== undefined
     ? undefined
-    : writablePaths(root, configuration.nodeqos.stateDir).stateFolder;
+    : writablePaths(root, configuration.nodeqos.stateDir).stateDirectory;
 }
 
 function sorted(signals: readonly Signal[]): readonly Signal[] {

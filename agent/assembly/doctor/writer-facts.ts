@@ -36,14 +36,14 @@ function othersOf(list: ProcessList, { lock }: Pick<NodeqosFacts, 'lock'>): read
 
 function journalOf(context: DoctorContext): JournalContents {
   const directory = stateDirectoryOf(context);
-  if (directory === undefined) return { lack: 'a capture has no journal' };
+  if (directory === undefined) return { whyUnavailable: 'a capture has no journal' };
   const read = readJournalFile(directory);
   switch (read.kind) {
     case 'missing':
       return { records: new Map() };
     case 'damaged':
     case 'failed':
-      return { lack: `the journal cannot be read (${read.message})` };
+      return { whyUnavailable: `the journal cannot be read (${read.message})` };
     case 'read': {
       const { files, cgroups } = context.root;
       const bootId = readBootId(files) ?? null;
@@ -60,7 +60,7 @@ const PROPERTIES: Readonly<Record<MemoryFile, string>> = {
 
 /** Whether nodeqos set a property of a unit through systemd, which has kept it in a drop-in. */
 function setBySystemd(journal: JournalContents): (unit: string, key: string) => boolean {
-  const records = 'lack' in journal ? [] : [...journal.records.values()];
+  const records = 'whyUnavailable' in journal ? [] : [...journal.records.values()];
   const own = new Set(
     records
       .filter(({ writer }) => writer === 'systemd')

@@ -25,7 +25,7 @@ export interface NodeLimitsOptions {
   /** The setting that is in force now. */
   readonly writer: () => WriterSetting;
   /** Called with the reason when systemd becomes unavailable, and with undefined when it recovers. */
-  readonly told?: (lack: string | undefined) => void;
+  readonly onAvailability?: (whyUnavailable: string | undefined) => void;
 }
 
 /** The well-known address of the system bus. */
@@ -33,13 +33,21 @@ export const SYSTEM_BUS = '/run/dbus/system_bus_socket';
 const CGROUP_MOUNT = '/sys/fs/cgroup';
 
 /** Only this machine's limits can be set through systemd; a directory, a fake node or another mount is written directly. */
-export function nodeLimits({ root, mount, writer, told }: NodeLimitsOptions): NodeLimits {
+export function nodeLimits({ root, mount, writer, onAvailability }: NodeLimitsOptions): NodeLimits {
   const direct = limitFiles(mount);
   if (!hasSystemd(root)) return { files: direct, close: () => undefined };
   const units = unitManager(new SystemBus(SYSTEM_BUS));
   const { pageSizeBytes } = observeMachine(root);
   const { cgroups: tree } = root;
-  const files = new UnitLimits({ direct, units, tree, pageSizeBytes, clock: systemClock, writer, told });
+  const files = new UnitLimits({
+    direct,
+    units,
+    tree,
+    pageSizeBytes,
+    clock: systemClock,
+    writer,
+    onAvailability,
+  });
   return {
     files,
     close: () => {
@@ -65,12 +73,12 @@ export async function chooseLimitWriter(
     return { memoryQosWriter: 'cgroupfs', memoryQosWriterBecause: `${kubepods} is no unit of systemd` };
   }
   const units = unitManager(new SystemBus(SYSTEM_BUS));
-  const lack = await units.probe();
+  const whyUnavailable = await units.probe();
   units.close();
-  if (lack === undefined) return { memoryQosWriter: 'systemd' };
+  if (whyUnavailable === undefined) return { memoryQosWriter: 'systemd' };
   return {
     memoryQosWriter: writer === 'systemd' ? 'systemd' : 'cgroupfs',
-    memoryQosWriterBecause: lack.error,
+    memoryQosWriterBecause: whyUnavailable.error,
   };
 }
 

@@ -13,7 +13,7 @@ import { nodeLimits, type WriterSetting } from './limit-writer.ts';
 /** The cgroup mount and the state directory of a writable root. */
 export interface WritablePaths {
   readonly cgroupMountPath: string;
-  readonly stateFolder: string;
+  readonly stateDirectory: string;
 }
 
 /** The resources that a command holds while it writes. */
@@ -44,8 +44,8 @@ const DEFAULT_STATE_DIRECTORY = '/var/lib/nodeqos';
  * capture.
  */
 export function writablePaths(root: NodeRoot, stateDir: string): WritablePaths {
-  const { cgroupMountPath, stateFolder } = root;
-  if (cgroupMountPath === undefined || stateFolder === undefined || root.capture !== undefined) {
+  const { cgroupMountPath, stateDirectory } = root;
+  if (cgroupMountPath === undefined || stateDirectory === undefined || root.capture !== undefined) {
     throw new Failure(
       EXIT.usage,
       `${root.name} is a captured node, which cannot be written to; use plan on it`,
@@ -53,13 +53,13 @@ export function writablePaths(root: NodeRoot, stateDir: string): WritablePaths {
   }
   return {
     cgroupMountPath,
-    stateFolder: `${stateFolder.slice(0, -DEFAULT_STATE_DIRECTORY.length)}${stateDir}`,
+    stateDirectory: `${stateDirectory.slice(0, -DEFAULT_STATE_DIRECTORY.length)}${stateDir}`,
   };
 }
 
 /** Opens the journal of a root; changes nothing yet. Throws Failure 65 for one that cannot be trusted, 74, 77. */
 export function openJournal(root: NodeRoot, paths: WritablePaths): JournalFile {
-  const opening = openJournalFile(paths.stateFolder, readBootId(root.files) ?? null, (cgroup) =>
+  const opening = openJournalFile(paths.stateDirectory, readBootId(root.files) ?? null, (cgroup) =>
     root.cgroups.inodeOf(cgroup),
   );
   switch (opening.kind) {
@@ -82,16 +82,16 @@ export async function withWriteSession<T>(
   writer: Writer,
   act: (session: WriteSession) => Promise<T>,
 ): Promise<T> {
-  const { stateFolder, cgroupMountPath } = paths;
-  if (isInCgroupFilesystem(stateFolder, cgroupMountPath)) {
+  const { stateDirectory, cgroupMountPath } = paths;
+  if (isInCgroupFilesystem(stateDirectory, cgroupMountPath)) {
     const reason = `is in the cgroup filesystem (mounted at ${cgroupMountPath}), where a new directory is a new cgroup`;
     throw new Failure(
       EXIT.badData,
-      `stateDir: ${stateFolder} ${reason}; choose a path outside the mount in nodeqos.yaml`,
+      `stateDir: ${stateDirectory} ${reason}; choose a path outside the mount in nodeqos.yaml`,
     );
   }
   writer.io.signals?.catch();
-  const release = lockFor(writer, acquireLock(stateFolder, writer.command, Date.now()));
+  const release = lockFor(writer, acquireLock(stateDirectory, writer.command, Date.now()));
   process.once('exit', release);
   try {
     const mount = mountOf(root, paths);

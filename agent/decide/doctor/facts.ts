@@ -205,7 +205,7 @@ export interface NodeqosFacts {
   /** null: there is no hard memory threshold. Absent: the node's memory is not known. */
   readonly memoryRoom?: MemoryHeadroom | null;
   /** Absent in a capture, which does not include it. */
-  readonly stateFolder?: StateDirectoryFacts;
+  readonly stateDirectory?: StateDirectoryFacts;
   readonly lock?:
     | { readonly kind: 'free' | 'unknown' }
     | { readonly kind: 'held'; readonly pid: number; readonly command: string; readonly since: string };

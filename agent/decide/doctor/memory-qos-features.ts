@@ -37,15 +37,18 @@ function writesFeature(facts: DoctorFacts, blocker: string | undefined): DoctorF
     const remedy = writeDenial(own.confinement) ?? 'another one may, such as root';
     return no(WRITES, `this user may not write limits (${limitWrite.code}); ${remedy}`);
   }
-  const { stateFolder } = own;
-  if (typeof stateFolder?.state === 'object') {
+  const { stateDirectory } = own;
+  if (typeof stateDirectory?.state === 'object') {
     return no(
       WRITES,
-      `${stateFolder.path} may not be written (${stateFolder.state.code}), and nothing is written without its journal`,
+      `${stateDirectory.path} may not be written (${stateDirectory.state.code}), and nothing is written without its journal`,
     );
   }
-  if (stateFolder?.state === 'no-folder') {
-    return no(WRITES, `${stateFolder.path} is not a directory, and nothing is written without its journal`);
+  if (stateDirectory?.state === 'no-folder') {
+    return no(
+      WRITES,
+      `${stateDirectory.path} is not a directory, and nothing is written without its journal`,
+    );
   }
   return limitWrite === undefined
     ? partly(WRITES, `there is no cgroup ${cgroup.kubepods} to write to yet`)

@@ -39,15 +39,15 @@ export function nodeqosChecks(facts: DoctorFacts): readonly DoctorCheck[] {
   ];
 }
 
-function stateCheck({ stateFolder, confinement }: NodeqosFacts): DoctorCheck {
+function stateCheck({ stateDirectory, confinement }: NodeqosFacts): DoctorCheck {
   const consequence = 'without its journal no limit is written, since nothing could put it back';
-  if (stateFolder === undefined) {
+  if (stateDirectory === undefined) {
     return problem(STATE, 'not-known', 'not part of a capture', {
       consequence,
       remedy: 'run the doctor on the node',
     });
   }
-  const { path, state, risk } = stateFolder;
+  const { path, state, risk } = stateDirectory;
   if (state === 'writable' && risk !== undefined) {
     const found =
       risk === 'foreign-links' ? 'belongs to another user and holds links' : 'is writable by other users';

@@ -9,7 +9,7 @@ interface ReadTaints {
   readonly taints: readonly Taint[] | undefined;
   /** The time since the last successful read; 0 while reads succeed. */
   readonly ageMs: number;
-  readonly lack?: string;
+  readonly whyUnavailable?: string;
   readonly node?: TaintedNode;
 }
 
@@ -19,7 +19,7 @@ export interface KnownTaints {
   readonly taints: readonly Taint[] | undefined;
   readonly ageMs: number;
   /** The source's error and its consequence. Changes only when either does, so that it is logged once. */
-  readonly lack: string | undefined;
+  readonly whyUnavailable: string | undefined;
 }
 
 /**
@@ -27,15 +27,15 @@ export interface KnownTaints {
  * may no longer be in the file. Taints of a Node other than the pods' node count as unknown.
  */
 export function knownTaints(
-  { taints: read, ageMs, lack, node }: ReadTaints,
+  { taints: read, ageMs, whyUnavailable, node }: ReadTaints,
   pods: readonly Pick<Pod, 'nodeName'>[],
   maxAgeMs: number,
 ): KnownTaints {
   const foreign = taintsOfAnotherNode(node, pods);
   const taints = foreign === undefined ? read : undefined;
-  if (lack === undefined) return { taints, ageMs, lack: foreign };
+  if (whyUnavailable === undefined) return { taints, ageMs, whyUnavailable: foreign };
   const follows = consequence(taints, ageMs, maxAgeMs);
-  return { taints, ageMs, lack: withClauses(lack, [follows]) };
+  return { taints, ageMs, whyUnavailable: withClauses(whyUnavailable, [follows]) };
 }
 
 /** The consequence of an unreadable source. */

@@ -25,35 +25,35 @@ const LARGEST_ANSWER_BYTES = 4 << 20;
  * response counts without one, but with a warning: any process could be listening there. If an agent holds the lock, only
  * its own response counts.
  */
-export async function findRunningAgent(stateFolder: string, listen: string): Promise<RunningAgent> {
+export async function findRunningAgent(stateDirectory: string, listen: string): Promise<RunningAgent> {
   const answer = await fetchState(listen);
-  const lock = readLockStatus(stateFolder);
+  const lock = readLockStatus(stateDirectory);
   if (lock.kind === 'held' && lock.command === AGENT_COMMAND) {
-    return responseOfOwner(answer, lock, { stateFolder, listen });
+    return responseOfOwner(answer, lock, { stateDirectory, listen });
   }
-  if (typeof answer !== 'string' && answer.stateDir === stateFolder) {
-    const doubt = `the agent that answers at ${listen} (PID ${answer.pid}) does not hold ${lockPath(stateFolder)}; it writes no limit until it does`;
+  if (typeof answer !== 'string' && answer.stateDir === stateDirectory) {
+    const doubt = `the agent that answers at ${listen} (PID ${answer.pid}) does not hold ${lockPath(stateDirectory)}; it writes no limit until it does`;
     return { kind: 'answers', memory: answer.memory, doubt };
   }
   if (lock.kind !== 'unknown') return { kind: 'none' };
   return {
     kind: 'unknown',
-    why: `whether an agent runs is not known: ${lockPath(stateFolder)} cannot be read`,
+    why: `whether an agent runs is not known: ${lockPath(stateDirectory)} cannot be read`,
   };
 }
 
 /** The address that the running agent was started with, as its lock says; undefined if none does. */
-export function addressInLock(stateFolder: string): string | undefined {
-  const lock = readLockStatus(stateFolder);
+export function addressInLock(stateDirectory: string): string | undefined {
+  const lock = readLockStatus(stateDirectory);
   return lock.kind === 'held' ? lock.listen : undefined;
 }
 
 function responseOfOwner(
   answer: AgentStateResponse | string,
   { pid, since }: Extract<LockStatus, { kind: 'held' }>,
-  { stateFolder, listen }: { readonly stateFolder: string; readonly listen: string },
+  { stateDirectory, listen }: { readonly stateDirectory: string; readonly listen: string },
 ): RunningAgent {
-  if (typeof answer !== 'string' && answer.pid === pid && answer.stateDir === stateFolder) {
+  if (typeof answer !== 'string' && answer.pid === pid && answer.stateDir === stateDirectory) {
     return { kind: 'answers', memory: answer.memory };
   }
   const what = typeof answer === 'string' ? answer : 'another agent answers there';

@@ -55,10 +55,10 @@ function riskOf(path: string): Pick<StateDirectoryFacts, 'risk'> {
 }
 
 function stateOf(
-  lack: string | undefined,
+  whyUnavailable: string | undefined,
   otherwise: 'writable' | 'to-be-made',
 ): 'writable' | 'to-be-made' | { readonly code: string } {
-  return lack === undefined ? otherwise : { code: lack };
+  return whyUnavailable === undefined ? otherwise : { code: whyUnavailable };
 }
 
 function kindOf(path: string): 'folder' | 'other' | 'missing' | { readonly code: string } {

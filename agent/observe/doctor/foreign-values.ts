@@ -16,7 +16,7 @@ import { byText } from '../../text/ordered-by.ts';
 /** The records of a node's journal, or why they are unavailable. */
 export type JournalContents =
   | { readonly records: ReadonlyMap<string, JournalRecord> }
-  | { readonly lack: string };
+  | { readonly whyUnavailable: string };
 
 /**
  * The non-default limits in and below kubepods. A limit counts as written by nodeqos if its cgroup's inode and its value
@@ -28,7 +28,8 @@ export function foreignValues(tree: FileTree, layout: CgroupLayout, journal: Jou
     const reading = byCgroup.get(cgroup);
     return reading === undefined ? [] : setLimits(reading);
   });
-  if ('lack' in journal) return { found: set.map(nameOf), own: 0, journalError: journal.lack };
+  if ('whyUnavailable' in journal)
+    return { found: set.map(nameOf), own: 0, journalError: journal.whyUnavailable };
   const found = set.filter((limit) => !isOwn(limit, journal.records.get(targetKey(limit)), tree));
   return { found: found.map(nameOf), own: set.length - found.length };
 }

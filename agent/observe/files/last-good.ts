@@ -15,7 +15,7 @@ export interface CachedValue<T> {
   /** Milliseconds since the source last answered; 0 while it does. */
   readonly ageMs: number;
   /** Why the source is unavailable. */
-  readonly lack?: string;
+  readonly whyUnavailable?: string;
 }
 
 /**
@@ -46,7 +46,7 @@ export class LastGood<T> {
     return {
       value: this.#value,
       ageMs: this.#goodAtMs === undefined ? 0 : nowMs - this.#goodAtMs,
-      ...(this.#failure === undefined ? {} : { lack: this.#failure.message }),
+      ...(this.#failure === undefined ? {} : { whyUnavailable: this.#failure.message }),
     };
   }
 

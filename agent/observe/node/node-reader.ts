@@ -37,7 +37,7 @@ function readSignals(
   nowMs: number,
 ): SignalObservation {
   const { counters, warnings } = readNodeCounters(root, layout, machine);
-  const { readings: credible, lacks } = plausibleReadings(signalReadings(counters));
+  const { readings: credible, unavailableReasons } = plausibleReadings(signalReadings(counters));
   const readings: Readings = new Map(
     [...credible].map(([signal, reading]) => [signal, { ...reading, atMs: nowMs }]),
   );
@@ -48,7 +48,7 @@ function readSignals(
     ...(memAvailableBytes === undefined ? {} : { memAvailableBytes }),
     ...(counters.hugepages === undefined ? {} : { hugepages: counters.hugepages }),
     layout: filesystemLayout(counters.filesystems),
-    lacks: [...warnings.map(({ message }) => message), ...lacks],
+    unavailableReasons: [...warnings.map(({ message }) => message), ...unavailableReasons],
   };
 }
 

@@ -23,7 +23,7 @@ export interface NodeRoot {
   /** The cgroup2 mount as a path of this machine; absent in an archive, which nothing can be written to. */
   readonly cgroupMountPath?: string;
   /** ROOT/var/lib/nodeqos as a path of this machine; absent in an archive. */
-  readonly stateFolder?: string;
+  readonly stateDirectory?: string;
   /** Whether the root or its cgroup root contains `.nodeqos-fake`: its PIDs are then not this machine's. */
   readonly isFake: boolean;
   readonly capture?: CaptureManifest;
@@ -69,7 +69,7 @@ function openHost(options: RootOptions): NodeRoot {
     files: diskTree('/'),
     cgroups,
     cgroupMountPath,
-    stateFolder: '/var/lib/nodeqos',
+    stateDirectory: '/var/lib/nodeqos',
     isFake: hasMarker(cgroups),
   };
 }
@@ -90,7 +90,7 @@ function openDirectory(path: string, options: RootOptions): NodeRoot {
     files,
     cgroups,
     cgroupMountPath,
-    stateFolder: `${path}/var/lib/nodeqos`,
+    stateDirectory: `${path}/var/lib/nodeqos`,
     isFake: hasMarker(onDisk) || hasMarker(cgroups),
     ...(capture === undefined ? {} : { capture }),
   };

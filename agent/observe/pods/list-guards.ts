@@ -27,12 +27,12 @@ export class NodeCheckedPodCache implements PodCache {
 
   read(nowMs: number): CachedPods {
     const cached = this.#inner.read(nowMs);
-    const { pods, ageMs, lack, ...rest } = cached;
+    const { pods, ageMs, whyUnavailable, ...rest } = cached;
     const foreign = pods === undefined ? undefined : this.#check(pods, nowMs - ageMs);
     this.#isForeign = foreign !== undefined;
     if (foreign === undefined) return cached;
     const { pods: good, atMs } = this.#good ?? { pods: undefined, atMs: nowMs };
-    return { ...rest, pods: good, ageMs: nowMs - atMs, lack: lack ?? foreign };
+    return { ...rest, pods: good, ageMs: nowMs - atMs, whyUnavailable: whyUnavailable ?? foreign };
   }
 
   get lastGood(): LastGoodPods | undefined {
@@ -83,13 +83,13 @@ export function withMissingListNotice(reader: NodeReader, context: MissingListCo
     ...reader,
     pods: (nowMs): CachedPods => {
       const cached = reader.pods(nowMs);
-      const remark = cached.lack === undefined ? remarkOn(cached.pods, context) : undefined;
-      return remark === undefined ? cached : { ...cached, remark: joined(cached.remark, remark) };
+      const notice = cached.whyUnavailable === undefined ? noticeFor(cached.pods, context) : undefined;
+      return notice === undefined ? cached : { ...cached, notice: joined(cached.notice, notice) };
     },
   };
 }
 
-function remarkOn(
+function noticeFor(
   pods: CachedPods['pods'],
   { tree, layout, source }: MissingListContext,
 ): string | undefined {

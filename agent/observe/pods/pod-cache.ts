@@ -19,7 +19,7 @@ export interface WatchedPodCacheOptions {
   /** Selects this node's pods. Throws Failure 65 if they conflict. */
   count(read: PodSnapshot): readonly Pod[];
   /** A notice about the latest list. */
-  remark?(): string | undefined;
+  notice?(): string | undefined;
   /** Called after each update, to trigger a tick. */
   wake(): void;
 }
@@ -58,13 +58,13 @@ export class WatchedPodCache implements PodCache {
 
   read(nowMs: number): CachedPods {
     if (this.#pods !== undefined && this.#failure === undefined && this.#hasUpdate) this.#goodAtMs = nowMs;
-    const remark = this.#hasUpdate ? this.#options.remark?.() : undefined;
+    const notice = this.#hasUpdate ? this.#options.notice?.() : undefined;
     return {
       pods: this.#pods,
       ageMs: this.#goodAtMs === undefined ? 0 : nowMs - this.#goodAtMs,
-      ...present('remark', remark),
+      ...present('notice', notice),
       ...(this.#hasUpdate ? {} : { isAwaited: true }),
-      ...(this.#failure === undefined ? {} : { lack: this.#failure.message }),
+      ...(this.#failure === undefined ? {} : { whyUnavailable: this.#failure.message }),
       ...(this.#from === undefined ? {} : { from: this.#from }),
     };
   }

@@ -20,7 +20,7 @@ export function pressureWake(
   return {
     name: 'psi',
     start: (wake, signal) => {
-      if (!isNative(native)) return native.lack;
+      if (!isNative(native)) return native.whyUnavailable;
       const code = arm(native, path, wake, signal);
       if (code === undefined) return undefined;
       const denial = code === 'EACCES' ? triggerDenial(confinement) : undefined;

@@ -24,7 +24,7 @@ export interface CredentialSources {
   readonly access: Pick<ApiAccess, 'kubeconfig'>;
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Overrides the default service account directory. */
-  readonly serviceAccountFolder?: string;
+  readonly serviceAccountDirectory?: string;
 }
 
 /**
@@ -67,10 +67,10 @@ export async function readApiCredentials(sources: CredentialSources): Promise<Ap
   return { account, headers: textHeaders(headers), tls, ...system };
 }
 
-function accountOf({ access, env, serviceAccountFolder }: CredentialSources): ApiAccount {
+function accountOf({ access, env, serviceAccountDirectory }: CredentialSources): ApiAccount {
   const { kubeconfig } = access;
   if (kubeconfig === undefined) {
-    return inClusterAccount(env, serviceAccountFolder ?? SERVICE_ACCOUNT_FOLDER);
+    return inClusterAccount(env, serviceAccountDirectory ?? SERVICE_ACCOUNT_FOLDER);
   }
   return readKubeconfig(readInputFile(kubeconfig));
 }

@@ -35,7 +35,7 @@ export interface CachedSummary {
   /** The same object until the next response; undefined if there is no fresh summary. */
   readonly summary: TextFile | undefined;
   /** Why there is no newer one. */
-  readonly lack?: string;
+  readonly whyUnavailable?: string;
 }
 
 /** A kubelet's statistics, polled in the background. */
@@ -68,9 +68,9 @@ export function summaryCache(client: KubeletClient, { clock }: { readonly clock:
     now: () => {
       const isNew = last !== undefined && clock.nowMs() - last.atMs <= KUBELET_SAMPLE_AGE_MS;
       const summary = isNew ? last?.summary : undefined;
-      if (failure !== undefined) return { summary, lack: failure.message };
+      if (failure !== undefined) return { summary, whyUnavailable: failure.message };
       return summary === undefined
-        ? { summary, lack: `${client.name} has not sent its statistics yet` }
+        ? { summary, whyUnavailable: `${client.name} has not sent its statistics yet` }
         : { summary };
     },
     firstUpdate: async (timeoutMs) => {

@@ -304,7 +304,7 @@ export class EvictionStep {
 }
 
 /** A list that has never been received counts as infinitely old, so that no pod is taken to be gone. */
-function podList({ atMs, pods: { pods, ageMs, lack } }: TickInput): PodListAt {
+function podList({ atMs, pods: { pods, ageMs, whyUnavailable } }: TickInput): PodListAt {
   const list = { atMs, pods: pods ?? [], podsAgeMs: pods === undefined ? Number.POSITIVE_INFINITY : ageMs };
-  return lack === undefined ? list : { ...list, podsError: lack };
+  return whyUnavailable === undefined ? list : { ...list, podsError: whyUnavailable };
 }

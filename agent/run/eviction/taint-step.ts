@@ -76,8 +76,8 @@ export class TaintEvictionStep {
       return undefined;
     }
     const { pods } = input.pods;
-    const { taints, ageMs, lack } = taintsHere(rules.read(input.atMs), pods, input.rules);
-    await this.#deps.reporter.trouble('taints', lack);
+    const { taints, ageMs, whyUnavailable } = taintsHere(rules.read(input.atMs), pods, input.rules);
+    await this.#deps.reporter.trouble('taints', whyUnavailable);
     // While pods or taints are unknown, no pod counts as gone or as tolerating: keep the deadlines.
     if (pods === undefined || taints === undefined) {
       this.#nextAtMs = Number.POSITIVE_INFINITY;
@@ -209,11 +209,12 @@ function statusOf(
 
 /** Why the pod list or the taints are too stale to act on, if they are. */
 function outdated(
-  { ageMs, lack }: TaintStepInput['pods'],
+  { ageMs, whyUnavailable }: TaintStepInput['pods'],
   taintsAgeMs: number,
   maxAgeMs: number,
 ): string | undefined {
-  if (ageMs > maxAgeMs) return outdatedList(maxAgeMs, lack === undefined ? {} : { podsError: lack });
+  if (ageMs > maxAgeMs)
+    return outdatedList(maxAgeMs, whyUnavailable === undefined ? {} : { podsError: whyUnavailable });
   return taintsAgeMs > maxAgeMs ? outdatedTaints(maxAgeMs) : undefined;
 }
 

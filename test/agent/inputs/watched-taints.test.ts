@@ -47,8 +47,8 @@ function refusal(taints: WatchedTaints): unknown {
 describe('the taints of the node', () => {
   it('are those of the file, in its order, then those of the configuration, which win over the same of the file', () => {
     node.write({ [FILE]: nodeText([A, B]) });
-    expect(watched({ extra: [OWN] }).look(5)).toEqual({ taints: [A, B, OWN], ageMs: 0, node: whose() });
-    expect(watched({ extra: [{ ...A, value: '2' }] }).look(5).taints).toEqual([B, { ...A, value: '2' }]);
+    expect(watched({ extra: [OWN] }).read(5)).toEqual({ taints: [A, B, OWN], ageMs: 0, node: whose() });
+    expect(watched({ extra: [{ ...A, value: '2' }] }).read(5).taints).toEqual([B, { ...A, value: '2' }]);
     expect(watched().paths).toEqual([node.path(FILE)]);
   });
 
@@ -71,13 +71,13 @@ describe('the taints of the node', () => {
   it('are those of the configuration where no file is named', () => {
     const taints = new WatchedTaints({ evict: true, extra: [OWN] }, { root, nodeName: undefined });
     taints.first(0);
-    expect([taints.look(5), taints.paths]).toEqual([{ taints: [OWN], ageMs: 0 }, []]);
+    expect([taints.read(5), taints.paths]).toEqual([{ taints: [OWN], ageMs: 0 }, []]);
   });
 
   it('are not read where they do not evict', () => {
     const taints = watched({ evict: false });
     taints.first(0);
-    expect([taints.look(0), taints.paths]).toEqual([{ taints: [], ageMs: 0 }, []]);
+    expect([taints.read(0), taints.paths]).toEqual([{ taints: [], ageMs: 0 }, []]);
   });
 
   it('are read again when the file changed, and the last good ones stay while it is bad', () => {
@@ -85,15 +85,15 @@ describe('the taints of the node', () => {
     const taints = watched();
     taints.first(0);
     node.write({ [FILE]: nodeText([B]) });
-    expect(taints.look(1000)).toEqual({ taints: [B], ageMs: 0, node: whose() });
+    expect(taints.read(1000)).toEqual({ taints: [B], ageMs: 0, node: whose() });
     node.write({ [FILE]: '{"kind": "Pod"}' });
-    const lack = `${node.path(FILE)}: a v1 Node is wanted here, and this is a Pod`;
-    expect(taints.look(3000)).toEqual({ taints: [B], ageMs: 2000, lack, node: whose() });
+    const whyUnavailable = `${node.path(FILE)}: a v1 Node is wanted here, and this is a Pod`;
+    expect(taints.read(3000)).toEqual({ taints: [B], ageMs: 2000, whyUnavailable, node: whose() });
     rmSync(node.path(FILE));
     const gone = `${node.path(FILE)}: there is no such file; check the path`;
-    expect(taints.look(4000)).toEqual({ taints: [B], ageMs: 3000, lack: gone, node: whose() });
+    expect(taints.read(4000)).toEqual({ taints: [B], ageMs: 3000, whyUnavailable: gone, node: whose() });
     node.write({ [FILE]: nodeText([A]) });
-    expect(taints.look(5000)).toEqual({ taints: [A], ageMs: 0, node: whose() });
+    expect(taints.read(5000)).toEqual({ taints: [A], ageMs: 0, node: whose() });
   });
 
   it('that cannot be read at startup are an error', () => {
@@ -116,7 +116,7 @@ describe('the taints of the node', () => {
       65,
       `${node.path(FILE)}: it is the Node n1, and this one is n2; taints.node names the file of this node`,
     ]);
-    expect(watched({}, 'n1').look(0).taints).toEqual([A]);
+    expect(watched({}, 'n1').read(0).taints).toEqual([A]);
   });
 
   it('are not known from when the file has come to be that of another node, broken or not, until it is right', () => {
@@ -124,13 +124,13 @@ describe('the taints of the node', () => {
     const taints = watched({}, 'n1');
     taints.first(0);
     node.write({ [FILE]: nodeText([B], 'other') });
-    const lack = `${node.path(FILE)}: it is the Node other, and this one is n1; taints.node names the file of this node`;
-    expect(taints.look(1000)).toMatchObject({ taints: undefined, ageMs: 0, lack });
+    const whyUnavailable = `${node.path(FILE)}: it is the Node other, and this one is n1; taints.node names the file of this node`;
+    expect(taints.read(1000)).toMatchObject({ taints: undefined, ageMs: 0, whyUnavailable });
     rmSync(node.path(FILE));
     const gone = `${node.path(FILE)}: there is no such file; check the path`;
-    expect(taints.look(2000)).toMatchObject({ taints: undefined, ageMs: 1000, lack: gone });
+    expect(taints.read(2000)).toMatchObject({ taints: undefined, ageMs: 1000, whyUnavailable: gone });
     node.write({ [FILE]: nodeText([B]) });
-    expect(taints.look(3000)).toEqual({ taints: [B], ageMs: 0, node: whose() });
+    expect(taints.read(3000)).toEqual({ taints: [B], ageMs: 0, node: whose() });
   });
 
   it('are taken over from before a reload, of the same file only', () => {
@@ -141,7 +141,7 @@ describe('the taints of the node', () => {
     const [after, other] = [watched(), watched({ node: '/etc/nodeqos/other.json' })];
     after.adopt(before);
     other.adopt(before);
-    expect(after.look(700)).toMatchObject({ taints: [A], ageMs: 700 });
-    expect(other.look(700)).toMatchObject({ taints: undefined, ageMs: 0 });
+    expect(after.read(700)).toMatchObject({ taints: [A], ageMs: 700 });
+    expect(other.read(700)).toMatchObject({ taints: undefined, ageMs: 0 });
   });
 });

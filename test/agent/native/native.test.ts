@@ -21,7 +21,7 @@ const children: ChildProcess[] = [];
 
 beforeAll(async () => {
   const loaded = await loadNative();
-  if (!isNative(loaded)) throw new Error(loaded.lack);
+  if (!isNative(loaded)) throw new Error(loaded.whyUnavailable);
   native = loaded;
   folder = mkdtempSync(join(tmpdir(), 'nodeqos-native-'));
 });
@@ -84,7 +84,7 @@ describe.each([
   ['by PID', false],
 ])('a process that is held %s', (_, isHeldByPidfd) => {
   function processes(): ReturnType<typeof hostProcesses> {
-    return hostProcesses(isHeldByPidfd ? native : { lack: 'not wanted' });
+    return hostProcesses(isHeldByPidfd ? native : { whyUnavailable: 'not wanted' });
   }
 
   it('is signalled once, and gone after that', async () => {
@@ -211,7 +211,7 @@ describe('triggers on pressure', () => {
   });
 
   const usable = usableMount();
-  it.skipIf('lack' in usable)('end by themselves with the cgroup that they are on', async () => {
+  it.skipIf('whyUnavailable' in usable)('end by themselves with the cgroup that they are on', async () => {
     const top = `nodeqos-psi-${process.pid}`;
     const cgroups = new RealCgroups('mount' in usable ? usable.mount : '', top);
     cgroups.make(top);

@@ -9,7 +9,7 @@ import { serviceManager } from '../../../agent/report/sd-notify.ts';
 import { DatagramReceiver } from '../../fakes/systemd/datagram-receiver.ts';
 
 const SOCKET = '/run/systemd/notify';
-const LACK = { lack: 'the library koffi is not installed beside nodeqos' };
+const LACK = { whyUnavailable: 'the library koffi is not installed beside nodeqos' };
 
 /** A native part whose socket takes datagrams until it is told not to. */
 class FakeSocket implements Native {
@@ -48,7 +48,7 @@ describe('the service manager', () => {
     const socket = new FakeSocket();
     const manager = serviceManager({ NOTIFY_SOCKET: SOCKET }, socket);
     sayAll(manager);
-    expect(manager.lack).toBeUndefined();
+    expect(manager.whyUnavailable).toBeUndefined();
     expect(socket.sent).toEqual([
       `${SOCKET} READY=1\nSTATUS=looking after 3 pods`,
       `${SOCKET} RELOADING=1\nMONOTONIC_USEC=123456789`,
@@ -111,7 +111,7 @@ describe('the service manager', () => {
     for (const native of [socket, LACK]) {
       const manager = serviceManager({ ...env, WATCHDOG_USEC: '30000000' }, native);
       sayAll(manager);
-      expect([manager.lack, manager.watchdogMs]).toEqual([undefined, undefined]);
+      expect([manager.whyUnavailable, manager.watchdogMs]).toEqual([undefined, undefined]);
     }
     expect(socket.sent).toEqual([]);
   });
@@ -119,7 +119,7 @@ describe('the service manager', () => {
   it('cannot be notified without the native module, which is reported', () => {
     const manager = serviceManager({ NOTIFY_SOCKET: SOCKET, WATCHDOG_USEC: '30000000' }, LACK);
     sayAll(manager);
-    expect(manager.lack).toBe(
+    expect(manager.whyUnavailable).toBe(
       'the service manager expects notifications, which cannot be sent: the library koffi is not installed beside nodeqos',
     );
     expect(manager.watchdogMs).toBe(30_000);
@@ -129,7 +129,7 @@ describe('the service manager', () => {
     const socket = new FakeSocket();
     const manager = serviceManager({ NOTIFY_SOCKET: 'vsock:2:1234' }, socket);
     sayAll(manager);
-    expect(manager.lack).toBe(
+    expect(manager.whyUnavailable).toBe(
       'NOTIFY_SOCKET is "vsock:2:1234", which is not a Unix socket: the service manager is not notified',
     );
     expect(socket.sent).toEqual([]);

@@ -34,7 +34,11 @@ function leakingNode({ availableMib, ownMib = 0 }: Leak): { kernel: FakeKernel; 
     signals: (ms) => {
       const available = BigInt(Math.round(isRunning() ? availableMib(ms) : 5000)) * MI;
       const reading = { available, ownProtectedBytes: BigInt(ownMib) * MI };
-      return { readings: readingsOf({ 'memory.available': reading }, ms), layout: 'single', lacks: [] };
+      return {
+        readings: readingsOf({ 'memory.available': reading }, ms),
+        layout: 'single',
+        unavailableReasons: [],
+      };
     },
     pods: () => ({ pods: PODS, ageMs: 0 }),
     usage: () => new Map(isRunning() ? [[UID, { memoryWorkingSetBytes: 3000n * MI }]] : []),

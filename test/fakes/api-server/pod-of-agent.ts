@@ -38,7 +38,7 @@ export class PodOfAgent {
 
   async client(deadlineMs = 10_000, clock: Clock = systemClock): Promise<ApiClient> {
     const access = { deadlineMs };
-    return await apiClient({ access, env: this.env, clock, serviceAccountFolder: this.folder });
+    return await apiClient({ access, env: this.env, clock, serviceAccountDirectory: this.folder });
   }
 
   remove(): void {

@@ -85,7 +85,7 @@ export class ShortNode {
           nowMs,
         ),
         layout: 'single',
-        lacks: [],
+        unavailableReasons: [],
       }),
       pods: () => ({ pods: this.pods, ageMs: 0 }),
       usage: () => usage,

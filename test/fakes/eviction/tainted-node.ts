@@ -39,7 +39,7 @@ export class TaintedNode {
   podsAgeMs = 0;
   taints: readonly Taint[] | undefined = [];
   taintsAgeMs = 0;
-  lack: string | undefined;
+  whyUnavailable: string | undefined;
   /** The Node that the taints are of, where a file says them. */
   taintsOf: TaintReading['node'];
   readings: Readings = new Map();
@@ -135,7 +135,7 @@ export class TaintedNode {
       return {
         taints: this.taints,
         ageMs: this.taintsAgeMs,
-        ...(this.lack === undefined ? {} : { lack: this.lack }),
+        ...(this.whyUnavailable === undefined ? {} : { whyUnavailable: this.whyUnavailable }),
         ...(this.taintsOf === undefined ? {} : { node: this.taintsOf }),
       };
     };
@@ -164,7 +164,7 @@ export class TaintedNode {
   #reader(): NodeReader {
     const place = ({ uid }: Pod) => ({ cgroup: `kubepods/pod${uid ?? ''}`, inode: 7n });
     return {
-      signals: () => ({ readings: this.readings, layout: 'single', lacks: [] }),
+      signals: () => ({ readings: this.readings, layout: 'single', unavailableReasons: [] }),
       pods: () => ({ pods: this.pods, ageMs: this.podsAgeMs }),
       usage: () => this.usage,
       isRunning: (one) => !this.ended.has(podKey(one)),

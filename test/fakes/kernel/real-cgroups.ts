@@ -15,7 +15,7 @@ const CGROUP2_MAGIC = 0x63677270;
 const MOUNTS = ['/sys/fs/cgroup', '/sys/fs/cgroup/unified'];
 
 /** A cgroup2 mount of this machine in which a cgroup can be made, or why there is none. */
-export function usableMount(): { readonly mount: string } | { readonly lack: string } {
+export function usableMount(): { readonly mount: string } | { readonly whyUnavailable: string } {
   for (const mount of MOUNTS) {
     try {
       if (statfsSync(mount).type === CGROUP2_MAGIC) {
@@ -28,7 +28,7 @@ export function usableMount(): { readonly mount: string } | { readonly lack: str
       // The next one, or none.
     }
   }
-  return { lack: 'no cgroup can be made on this machine' };
+  return { whyUnavailable: 'no cgroup can be made on this machine' };
 }
 
 /** Cgroups below one folder of a real mount, with processes of this test in them; all of it goes with `remove`. */

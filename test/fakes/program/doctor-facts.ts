@@ -92,7 +92,7 @@ function soundFacts(): DoctorFacts {
       policy: { throttles: true, protects: true },
       signals: { wanted: ['memory.available'], observed: ['memory.available', 'pid.available'] },
       memoryRoom: { thresholdBytes: 100n << 20n, kernelBytes: 20n << 20n, roomBytes: 80n << 20n },
-      stateFolder: { path: '/var/lib/nodeqos', state: 'writable' },
+      stateDirectory: { path: '/var/lib/nodeqos', state: 'writable' },
       lock: { kind: 'free' },
       user: { uid: 0, capabilities: ['CAP_DAC_OVERRIDE', 'CAP_KILL', 'CAP_SYS_RESOURCE'] },
       node: { version: 'v20.19.2', isSupported: true },

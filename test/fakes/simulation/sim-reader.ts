@@ -80,13 +80,13 @@ export class SimReader implements NodeReader {
   signals(nowMs: number): SignalObservation {
     return this.#parts.lifeline.now('reading signals', () => {
       const readings = new Map<Signal, SignalReading>();
-      const lacks: string[] = [];
+      const unavailableReasons: string[] = [];
       for (const signal of SIM_SIGNALS) {
         const reading = this.#reading(signal, nowMs);
-        if (reading === undefined) lacks.push(`${signal} cannot be read`);
+        if (reading === undefined) unavailableReasons.push(`${signal} cannot be read`);
         else readings.set(signal, reading);
       }
-      const look = { readings, layout: LAYOUT, lacks };
+      const look = { readings, layout: LAYOUT, unavailableReasons };
       this.seen.signals.push({ look, atMs: nowMs });
       return look;
     });
@@ -105,7 +105,7 @@ export class SimReader implements NodeReader {
       const look = {
         pods: this.#list,
         ageMs: this.#goodAtMs === undefined ? 0 : nowMs - this.#goodAtMs,
-        ...(listFails ? { lack: 'the source does not answer' } : {}),
+        ...(listFails ? { whyUnavailable: 'the source does not answer' } : {}),
       };
       this.seen.pods = look;
       return look;

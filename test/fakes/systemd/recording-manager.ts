@@ -3,7 +3,7 @@ import type { ServiceManager } from '../../../agent/ports.ts';
 /** A service manager that notes what it is told. */
 export class RecordingManager implements ServiceManager {
   readonly told: string[] = [];
-  readonly lack: string | undefined = undefined;
+  readonly whyUnavailable: string | undefined = undefined;
   readonly watchdogMs: number | undefined;
 
   constructor(watchdogMs?: number) {

@@ -39,7 +39,7 @@ export class Machine {
   #jobs = 0;
 
   /** What has to be installed before a machine can boot here; undefined if nothing. */
-  static lack(): string | undefined {
+  static whyUnavailable(): string | undefined {
     return lackOf(['mmdebstrap']);
   }
 

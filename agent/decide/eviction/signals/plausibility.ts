@@ -7,7 +7,7 @@ import { amountText } from './usage.ts';
 /** The plausible readings, and a message for each rejected one that stays the same from tick to tick. */
 export interface PlausibleReadings {
   readonly readings: Readings;
-  readonly lacks: readonly string[];
+  readonly unavailableReasons: readonly string[];
 }
 
 /**
@@ -16,11 +16,11 @@ export interface PlausibleReadings {
  */
 export function plausibleReadings(readings: Readings): PlausibleReadings {
   const wrong = [...readings].filter(([, { available, capacity }]) => available < -capacity);
-  if (wrong.length === 0) return { readings, lacks: [] };
+  if (wrong.length === 0) return { readings, unavailableReasons: [] };
   const left = new Set(wrong.map(([signal]) => signal));
   return {
     readings: new Map([...readings].filter(([signal]) => !left.has(signal))),
-    lacks: wrong.map(
+    unavailableReasons: wrong.map(
       ([signal, { capacity }]) =>
         `${signal} is not observed: more than twice its capacity of ${amountText(signal, capacity)} would be in use, which cannot be right`,
     ),
@@ -30,7 +30,7 @@ export function plausibleReadings(readings: Readings): PlausibleReadings {
 /** The plausible usage, and a message for each pod whose usage was rejected. */
 export interface PlausiblePodUsage {
   readonly usage: UsageByUid;
-  readonly lacks: readonly string[];
+  readonly unavailableReasons: readonly string[];
 }
 
 /** The same rule for pods: one whose working set is more than twice the node's memory counts as unmeasured. */
@@ -39,12 +39,12 @@ export function plausiblePodUsage(
   pods: readonly Pod[],
   capacityBytes: bigint | undefined,
 ): PlausiblePodUsage {
-  if (capacityBytes === undefined || capacityBytes <= 0n) return { usage, lacks: [] };
+  if (capacityBytes === undefined || capacityBytes <= 0n) return { usage, unavailableReasons: [] };
   const maxBytes = 2n * capacityBytes;
   const wrong = pods.filter(
     ({ cgroupUid = '' }) => (usage.get(cgroupUid)?.memoryWorkingSetBytes ?? 0n) > maxBytes,
   );
-  if (wrong.length === 0) return { usage, lacks: [] };
+  if (wrong.length === 0) return { usage, unavailableReasons: [] };
   const plausible = new Map(usage);
   for (const { cgroupUid = '' } of wrong) {
     const rest = { ...usage.get(cgroupUid) };
@@ -53,7 +53,7 @@ export function plausiblePodUsage(
   }
   return {
     usage: plausible,
-    lacks: wrong.map(
+    unavailableReasons: wrong.map(
       (pod) =>
         `pod ${podName(pod)} is unmeasured: its working set would be more than twice the node's memory of ${humanBytes(capacityBytes)}, which cannot be right`,
     ),

@@ -14,15 +14,15 @@ import { podOf } from '../../../fakes/cluster/pods.ts';
 import { RealCgroups, usableMount } from '../../../fakes/kernel/real-cgroups.ts';
 
 const usable = usableMount();
-if ('lack' in usable) {
-  console.log(`evictions of real pods are not tested: ${usable.lack}`);
+if ('whyUnavailable' in usable) {
+  console.log(`evictions of real pods are not tested: ${usable.whyUnavailable}`);
 }
 
 const UID = '6a4f2e3b-1c9d-4a5e-8f7b-2d3e4f5a6b7c';
 const APP = 'aaaa1111';
 const SANDBOX = 'ffff9999';
 
-describe.skipIf('lack' in usable)('a pod of real processes', () => {
+describe.skipIf('whyUnavailable' in usable)('a pod of real processes', () => {
   let cgroups: RealCgroups;
   let mount: Mount;
   let control: ControlFiles;
@@ -48,7 +48,7 @@ describe.skipIf('lack' in usable)('a pod of real processes', () => {
   });
 
   async function evict(graceS: number, isNative: boolean): Promise<EvictionOutcome> {
-    const native = isNative ? await loadNative() : { lack: 'not wanted' };
+    const native = isNative ? await loadNative() : { whyUnavailable: 'not wanted' };
     return await createCgroupEvictor({ control, processes: hostProcesses(native), clock: systemClock }).evict(
       { pod: thePod(), place: { cgroup: pod, inode }, gracePeriodSeconds: graceS },
       new AbortController().signal,

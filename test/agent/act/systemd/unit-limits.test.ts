@@ -23,7 +23,7 @@ const REMEDY = 'memoryQos.writer: auto writes the file instead';
 let files: FakeLimitFiles;
 let units: FakeUnits;
 let clock: FakeClock;
-let lacks: (string | undefined)[];
+let unavailableReasons: (string | undefined)[];
 let setting: LimitWriter | 'auto';
 let limits: UnitLimits;
 
@@ -31,12 +31,19 @@ beforeEach(() => {
   files = new FakeLimitFiles().with(SLICE, 1n, NEW_CGROUP).with('kubepods/pod1', 1n, NEW_CGROUP);
   units = new FakeUnits(files).with(UNIT, SLICE);
   clock = new FakeClock();
-  lacks = [];
+  unavailableReasons = [];
   setting = 'auto';
-  const told = (lack: string | undefined): void => {
-    lacks.push(lack);
+  const told = (whyUnavailable: string | undefined): void => {
+    unavailableReasons.push(whyUnavailable);
   };
-  const parts = { direct: files, units, tree: files.tree(), pageSizeBytes: 4096, clock, told };
+  const parts = {
+    direct: files,
+    units,
+    tree: files.tree(),
+    pageSizeBytes: 4096,
+    clock,
+    onAvailability: told,
+  };
   limits = new UnitLimits({ ...parts, writer: () => setting });
 });
 
@@ -60,7 +67,7 @@ describe('a limit of a unit', () => {
       });
       expect(units.calls).toEqual([`${UNIT} MemoryMin=8192 MemoryLow=4096`]);
       expect(texts()).toEqual({ ...NEW_CGROUP, 'memory.min': '8192\n', 'memory.low': '4096\n' });
-      expect(lacks).toEqual([undefined]);
+      expect(unavailableReasons).toEqual([undefined]);
     },
   );
 
@@ -199,7 +206,7 @@ describe('what cannot be set through systemd', () => {
     await limits.write(HIGH, '4096\n');
     units.failure = undefined;
     await limits.write(HIGH, '8192\n');
-    expect(lacks).toEqual([AWAY.error, undefined]);
+    expect(unavailableReasons).toEqual([AWAY.error, undefined]);
   });
 
   it('is not asked for again for a minute after this user was refused', async () => {
@@ -219,7 +226,7 @@ it('writes files alone under cgroupfs, and makes no request', async () => {
   setting = 'cgroupfs';
   expect(await limits.write(HIGH, '4096\n')).toEqual({ kind: 'written', writer: 'cgroupfs' });
   expect(await limits.routeOf(HIGH)).toEqual({ writer: 'cgroupfs' });
-  expect([units.calls, lacks, texts()['memory.high']]).toEqual([[], [], '4096\n']);
+  expect([units.calls, unavailableReasons, texts()['memory.high']]).toEqual([[], [], '4096\n']);
 });
 
 it('reads the file', async () => {
@@ -232,12 +239,15 @@ it.each([
   ['systemd', AWAY, HIGH, { writer: 'systemd' }],
   ['auto', undefined, { ...HIGH, cgroup: 'kubepods/pod1' }, { writer: 'cgroupfs' }],
   ['cgroupfs', undefined, { ...HIGH, writer: 'systemd' }, { writer: 'systemd' }],
-] as const)('says before a write which way it will go (%s, case %#)', async (writer, lack, place, way) => {
-  setting = writer;
-  units.failure = lack;
-  expect(await limits.routeOf(place)).toEqual(way);
-  expect(lacks).toEqual('because' in way ? [way.because] : []);
-});
+] as const)(
+  'says before a write which way it will go (%s, case %#)',
+  async (writer, whyUnavailable, place, way) => {
+    setting = writer;
+    units.failure = whyUnavailable;
+    expect(await limits.routeOf(place)).toEqual(way);
+    expect(unavailableReasons).toEqual('because' in way ? [way.because] : []);
+  },
+);
 
 describe('what is put back', () => {
   const THROUGH: PinnedLimitTarget = { ...HIGH, writer: 'systemd' };
@@ -321,9 +331,9 @@ describe('a denial for one unit', () => {
   it('stays reported until that unit is accepted', async () => {
     await clock.advance(60_000);
     await limits.write(HIGH, '4096\n');
-    expect(new Set(lacks)).toEqual(new Set([`system.slice: ${DENIED.error}`]));
+    expect(new Set(unavailableReasons)).toEqual(new Set([`system.slice: ${DENIED.error}`]));
     await limits.write(RESERVED, '8192\n');
-    expect(lacks.at(-1)).toBeUndefined();
+    expect(unavailableReasons.at(-1)).toBeUndefined();
   });
 });
 

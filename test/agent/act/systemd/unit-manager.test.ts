@@ -130,9 +130,11 @@ describe.skipIf(!HAS_BUS)('systemd over a message bus', () => {
   });
 
   it('is unreachable if its bus name has no owner', async () => {
-    const lack = await unitManager(systemBus).probe();
-    expect(lack).toMatchObject({ kind: 'failed', why: 'away' });
-    expect(lack?.error).toMatch(/^systemd is not on the system bus \(.*org\.freedesktop\.systemd1.*\)$/);
+    const whyUnavailable = await unitManager(systemBus).probe();
+    expect(whyUnavailable).toMatchObject({ kind: 'failed', why: 'away' });
+    expect(whyUnavailable?.error).toMatch(
+      /^systemd is not on the system bus \(.*org\.freedesktop\.systemd1.*\)$/,
+    );
   });
 
   it('answers with garbage, which is tolerated', async () => {

@@ -12,7 +12,7 @@ import type { NodeReader } from '../../../../agent/ports.ts';
 import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
 
 const SEEN: NodeReader = {
-  signals: () => ({ readings: new Map(), layout: 'single', lacks: ['what the tree lacks'] }),
+  signals: () => ({ readings: new Map(), layout: 'single', unavailableReasons: ['what the tree lacks'] }),
   pods: () => ({ pods: [], ageMs: 0 }),
   usage: () => new Map(),
   isRunning: () => false,
@@ -37,22 +37,26 @@ function memory(availableBytes: string, workingSetBytes: string) {
     path,
     `{"node": {"memory": {"time": "${time}", "availableBytes": ${availableBytes}, "workingSetBytes": ${workingSetBytes}}}, "pods": []}`,
   );
-  const { readings, lacks } = savedSummaryReader(SEEN, path, here()).signals(0);
+  const { readings, unavailableReasons } = savedSummaryReader(SEEN, path, here()).signals(0);
   const reading = readings.get('memory.available');
-  return { available: reading?.available, capacity: reading?.capacity, lacks };
+  return { available: reading?.available, capacity: reading?.capacity, unavailableReasons };
 }
 
 it('sees the memory of a saved summary', () => {
-  expect(memory('100', '300')).toEqual({ available: 100n, capacity: 400n, lacks: [] });
+  expect(memory('100', '300')).toEqual({ available: 100n, capacity: 400n, unavailableReasons: [] });
 });
 
 it('sees a working set of twice the capacity, and none of more', () => {
   // As the kubelet writes what is below 0: an unsigned number that wrapped.
-  expect(memory('18446744073709551516', '200')).toEqual({ available: -100n, capacity: 100n, lacks: [] });
+  expect(memory('18446744073709551516', '200')).toEqual({
+    available: -100n,
+    capacity: 100n,
+    unavailableReasons: [],
+  });
   expect(memory('18446744073709551515', '200')).toEqual({
     available: undefined,
     capacity: undefined,
-    lacks: [
+    unavailableReasons: [
       'memory.available is not observed: more than twice its capacity of 99 bytes would be in use, which cannot be right',
     ],
   });
@@ -61,16 +65,16 @@ it('sees a working set of twice the capacity, and none of more', () => {
 it('reports why a summary cannot be read, and uses it once it exists', () => {
   const path = join(folder, 'later.json');
   const reader = savedSummaryReader(SEEN, path, here());
-  const lacks = [`${path}: there is no such file; check the path`];
-  expect(reader.signals(0)).toMatchObject({ readings: new Map(), lacks });
+  const unavailableReasons = [`${path}: there is no such file; check the path`];
+  expect(reader.signals(0)).toMatchObject({ readings: new Map(), unavailableReasons });
   expect(reader.usage([])).toEqual(new Map());
   writeFileSync(path, 'node: 7');
-  expect(reader.signals(0).lacks).toEqual([
+  expect(reader.signals(0).unavailableReasons).toEqual([
     `${path}: this is not a kubelet /stats/summary: it has no map "node"; save one with kubectl get --raw /api/v1/nodes/NAME/proxy/stats/summary`,
   ]);
   expect(reader.usage([])).toEqual(new Map());
   writeFileSync(path, summaryText(0));
-  expect(reader.signals(0).lacks).toEqual([]);
+  expect(reader.signals(0).unavailableReasons).toEqual([]);
   expect(reader.usage([]).get('u')).toEqual({ memoryWorkingSetBytes: 7n });
 });
 
@@ -86,32 +90,32 @@ function summaryText(sampleMs: number): string {
 describe('the summary of a kubelet', () => {
   /** A kubelet whose summary is set, seen with a clock of which both hands can be moved. */
   function seen() {
-    let now: CachedSummary = { summary: undefined, lack: 'nothing was told yet' };
+    let now: CachedSummary = { summary: undefined, whyUnavailable: 'nothing was told yet' };
     const hands = { nowMs: 0, wallMs: 0 };
     const clock = Object.assign(new FakeClock(), { wallMs: () => STARTED_MS + hands.wallMs });
     const reader = kubeletSummaryReader(SEEN, { now: () => now }, here(clock));
-    const report = (sampleMs: number, lack?: string): void => {
+    const report = (sampleMs: number, whyUnavailable?: string): void => {
       const summary = { file: 'the kubelet', text: summaryText(sampleMs) };
-      now = { summary, ...(lack === undefined ? {} : { lack }) };
+      now = { summary, ...(whyUnavailable === undefined ? {} : { whyUnavailable }) };
     };
     const look = (nowMs: number, wallMs = nowMs) => {
       hands.wallMs = wallMs;
-      const { readings, lacks } = reader.signals(nowMs);
-      return { atMs: readings.get('memory.available')?.atMs, lacks };
+      const { readings, unavailableReasons } = reader.signals(nowMs);
+      return { atMs: readings.get('memory.available')?.atMs, unavailableReasons };
     };
     return { report, look, reader };
   }
 
   it('is unavailable before the first response', () => {
     const { look, reader } = seen();
-    expect(look(0)).toEqual({ atMs: undefined, lacks: ['nothing was told yet'] });
+    expect(look(0)).toEqual({ atMs: undefined, unavailableReasons: ['nothing was told yet'] });
     expect(reader.usage([])).toEqual(new Map());
   });
 
   it('is still used, with the error, when a newer one cannot be fetched', () => {
     const { report, look, reader } = seen();
     report(0, 'it is away');
-    expect(look(10)).toEqual({ atMs: 0, lacks: ['it is away'] });
+    expect(look(10)).toEqual({ atMs: 0, unavailableReasons: ['it is away'] });
     expect(reader.usage([]).get('u')).toEqual({ memoryWorkingSetBytes: 7n });
   });
 
@@ -147,20 +151,20 @@ it('is blind by the statistics of another node, and takes those of its own', () 
   const reader = savedSummaryReader(SEEN, path, here(new FakeClock(), 'shelf-1'));
   expect(reader.signals(0)).toMatchObject({
     readings: new Map(),
-    lacks: [
+    unavailableReasons: [
       `${path}: these are the statistics of node shelf-10, and this is shelf-1; check stats.source or --stats`,
     ],
   });
   expect(reader.usage([])).toEqual(new Map());
   write('shelf-1');
-  expect(reader.signals(0).lacks).toEqual([]);
+  expect(reader.signals(0).unavailableReasons).toEqual([]);
   expect(reader.usage([]).get('u')).toEqual({ memoryWorkingSetBytes: 7n });
 });
 
 it('reports implausible values in a summary', () => {
   const path = join(folder, 'summary.json');
   writeFileSync(path, '{"node": {}, "pods": "y"}');
-  expect(savedSummaryReader(SEEN, path, here()).signals(0).lacks).toEqual([
+  expect(savedSummaryReader(SEEN, path, here()).signals(0).unavailableReasons).toEqual([
     'pods is a string, not a list, so it is ignored; check who writes this summary',
   ]);
 });

@@ -28,7 +28,7 @@ async function holding() {
     },
   };
   const reporter = new EventReporter([sink], clock, 'enforce');
-  const paths = { cgroupMountPath: node.mount, stateFolder: node.state };
+  const paths = { cgroupMountPath: node.mount, stateDirectory: node.state };
   const held = new NodeWriteAccess({
     root: await openRoot({ root: node.root }),
     paths,

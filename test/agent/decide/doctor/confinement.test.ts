@@ -28,11 +28,11 @@ describe('doctor', () => {
   });
 
   it('blames SELinux for a denied state directory, but not AppArmor', () => {
-    const stateFolder = { path: '/var/lib/nodeqos', state: EACCES };
-    expect(toldOf('state-folder', { own: { stateFolder, confinement: SELINUX } })).toContain(
+    const stateDirectory = { path: '/var/lib/nodeqos', state: EACCES };
+    expect(toldOf('state-folder', { own: { stateDirectory, confinement: SELINUX } })).toContain(
       'components/selinux',
     );
-    expect(toldOf('state-folder', { own: { stateFolder, confinement: APPARMOR } })).toContain('as root');
+    expect(toldOf('state-folder', { own: { stateDirectory, confinement: APPARMOR } })).toContain('as root');
   });
 
   it('warns of a polkit without JavaScript, unless systemd is not used', () => {

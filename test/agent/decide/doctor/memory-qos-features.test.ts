@@ -64,7 +64,7 @@ describe('what of Memory QoS will work', () => {
     [
       'a plan without a state directory',
       'memory-qos-plan',
-      { own: { stateFolder: { path: '/s', state: 'no-folder' } } },
+      { own: { stateDirectory: { path: '/s', state: 'no-folder' } } },
       'yes: cgroup tree, capacity and configuration are available',
     ],
     [
@@ -147,19 +147,19 @@ describe('what of Memory QoS will work', () => {
     [
       'no writes without a state directory',
       'memory-qos-writes',
-      { own: { stateFolder: { path: '/s', state: { code: 'EROFS' } } } },
+      { own: { stateDirectory: { path: '/s', state: { code: 'EROFS' } } } },
       'no: /s may not be written (EROFS), and nothing is written without its journal',
     ],
     [
       'no writes with a file for a state directory',
       'memory-qos-writes',
-      { own: { stateFolder: { path: '/s', state: 'no-folder' } } },
+      { own: { stateDirectory: { path: '/s', state: 'no-folder' } } },
       'no: /s is not a directory, and nothing is written without its journal',
     ],
     [
       'writes with a state directory to be made',
       'memory-qos-writes',
-      { own: { stateFolder: { path: '/s', state: 'to-be-made' } } },
+      { own: { stateDirectory: { path: '/s', state: 'to-be-made' } } },
       'yes: through systemd 252.39, as properties of its units',
     ],
     [

@@ -7,7 +7,7 @@ const API: FactsChange = { own: { podsSource: 'api' } };
 const NO_API =
   'the evictor api for pods from api is unavailable (there are no credentials: no api.kubeconfig and no service account), so evictions are dry-run only; eviction.evictor: cgroup works on cgroups alone';
 
-function lack(change: FactsChange): string | undefined {
+function whyUnavailable(change: FactsChange): string | undefined {
   return firstBlocker(doctorReport(doctorFacts(change)).checks)?.id;
 }
 
@@ -69,11 +69,11 @@ describe('sources and the evictor', () => {
 
   it('are needed', () => {
     expect([
-      lack({}),
-      lack({ own: { podsProbe: { kind: 'none', found: 'auto: nothing' } } }),
-      lack({ own: { podsProbe: LACKING, statsProbe: LACKING } }),
-      lack({ own: { statsProbe: LACKING } }),
-      lack(API),
+      whyUnavailable({}),
+      whyUnavailable({ own: { podsProbe: { kind: 'none', found: 'auto: nothing' } } }),
+      whyUnavailable({ own: { podsProbe: LACKING, statsProbe: LACKING } }),
+      whyUnavailable({ own: { statsProbe: LACKING } }),
+      whyUnavailable(API),
     ]).toEqual([undefined, undefined, 'pods-source', 'stats-source', 'evictor']);
   });
 

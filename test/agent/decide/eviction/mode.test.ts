@@ -161,8 +161,8 @@ describe('the evictor', () => {
     ],
     [['cri', 'auto', { cri: 'no socket' }], { name: 'cri', unavailable: missing('cri', '', 'no socket') }],
     [['api', undefined, { api: 'no server' }], { name: 'api', unavailable: missing('api', '', 'no server') }],
-  ])('of %j', ([setting, source, lacks], expected) => {
-    expect(chooseEvictor(setting, source, lacks)).toEqual(expected);
+  ])('of %j', ([setting, source, unavailableReasons], expected) => {
+    expect(chooseEvictor(setting, source, unavailableReasons)).toEqual(expected);
   });
 
   it('does not assume unlisted pods unless some are reported', () => {

@@ -11,42 +11,48 @@ const READ = { taints: TAINTS, ageMs: 0, node: NODE };
 
 describe('what is known of the taints of this node', () => {
   it.each([
-    ['is what was read, of the Node that the pods are on', READ, HERE, { taints: TAINTS, lack: undefined }],
-    ['is nothing where it is another Node', READ, ELSEWHERE, { taints: undefined, lack: OTHER }],
+    [
+      'is what was read, of the Node that the pods are on',
+      READ,
+      HERE,
+      { taints: TAINTS, whyUnavailable: undefined },
+    ],
+    ['is nothing where it is another Node', READ, ELSEWHERE, { taints: undefined, whyUnavailable: OTHER }],
     [
       'is what was read last while the file cannot be read, up to the limit',
-      { ...READ, ageMs: 60_000, lack: 'node.json: broken.' },
+      { ...READ, ageMs: 60_000, whyUnavailable: 'node.json: broken.' },
       HERE,
       {
         taints: TAINTS,
-        lack: 'node.json: broken; the last known taints stay in force for 1m0s (pods.maxAge)',
+        whyUnavailable: 'node.json: broken; the last known taints stay in force for 1m0s (pods.maxAge)',
       },
     ],
     [
       'is too old after the limit',
-      { ...READ, ageMs: 60_001, lack: 'node.json: broken' },
+      { ...READ, ageMs: 60_001, whyUnavailable: 'node.json: broken' },
       HERE,
       {
         taints: TAINTS,
-        lack: 'node.json: broken; the last known taints are older than 1m0s (pods.maxAge), so no pod is evicted for taints',
+        whyUnavailable:
+          'node.json: broken; the last known taints are older than 1m0s (pods.maxAge), so no pod is evicted for taints',
       },
     ],
     [
       'is nothing where the file cannot be read and was that of another Node: the former is told',
-      { ...READ, ageMs: 5, lack: 'node.json: broken' },
+      { ...READ, ageMs: 5, whyUnavailable: 'node.json: broken' },
       ELSEWHERE,
       {
         taints: undefined,
-        lack: 'node.json: broken; no pod is evicted for taints until those of this node are known',
+        whyUnavailable: 'node.json: broken; no pod is evicted for taints until those of this node are known',
       },
     ],
     [
       'is nothing where the file was never read',
-      { taints: undefined, ageMs: 0, lack: 'node.json: broken' },
+      { taints: undefined, ageMs: 0, whyUnavailable: 'node.json: broken' },
       HERE,
       {
         taints: undefined,
-        lack: 'node.json: broken; no pod is evicted for taints until those of this node are known',
+        whyUnavailable: 'node.json: broken; no pod is evicted for taints until those of this node are known',
       },
     ],
   ])('%s', (_sentence, read, pods, known) => {

@@ -59,7 +59,7 @@ describe('what a snapshot may look like', () => {
     ],
     [
       'a list of another kind',
-      ['{"kind":"PodDisruptionBudgetList","items":[{"metadata":{"name":"b"}}]}'],
+      ['{"kind":"PodDisruptionBudgetList","items":[{"metadata":{"name":"b"},"status":{}}]}'],
       [[], [], ['b']],
     ],
     ['an empty list', ['{"kind":"List","items":[]}'], [[], [], []]],

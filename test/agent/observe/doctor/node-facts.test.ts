@@ -96,7 +96,7 @@ describe('what cgroup v2 is', () => {
   });
 });
 
-const NO_NATIVE = { lack: 'koffi is not there' };
+const NO_NATIVE = { whyUnavailable: 'koffi is not there' };
 
 /** A native part whose triggers and pidfds end as they are told to; what was armed and not disarmed is counted. */
 class ToldNative implements Native {
@@ -294,7 +294,7 @@ describe('values of others', () => {
     });
   });
   it('are all that are set where there is no journal to tell', () => {
-    expect(foreignValues(tree, layout, { lack: 'it stayed there' })).toEqual({
+    expect(foreignValues(tree, layout, { whyUnavailable: 'it stayed there' })).toEqual({
       found: ['kubepods/memory.min 4096', 'kubepods/podx/memory.high 8192', 'kubepods/podx/memory.low 12288'],
       own: 0,
       journalError: 'it stayed there',

@@ -48,7 +48,7 @@ describe('nodeReader', () => {
       psi: { some: { avg10: 1, totalUs: 77n } },
       memAvailableBytes: 1024n * MI,
       layout: 'single',
-      lacks: [],
+      unavailableReasons: [],
     });
   });
 
@@ -56,7 +56,7 @@ describe('nodeReader', () => {
     node.writeCgroups({ 'memory.stat': 'anon nothing\n' });
     const look = (await eyesOf()).signals(5000);
     expect([...look.readings.keys()]).toEqual(['allocatableMemory.available', 'pid.available']);
-    expect(look.lacks).toEqual([expect.stringContaining('memory.available is not observed')]);
+    expect(look.unavailableReasons).toEqual([expect.stringContaining('memory.available is not observed')]);
   });
 
   it('leaves out what cannot be right: a working set of more than twice the capacity', async () => {
@@ -66,11 +66,11 @@ describe('nodeReader', () => {
     node.writeCgroups({ ...twice });
     const known = (await eyesOf()).signals(5000);
     expect(known.readings.get('memory.available')?.available).toBe(-2048n * MI);
-    expect(known.lacks).toEqual([]);
+    expect(known.unavailableReasons).toEqual([]);
     node.writeCgroups({ ...more });
     const look = (await eyesOf()).signals(5000);
     expect([...look.readings.keys()]).toEqual(['allocatableMemory.available', 'pid.available']);
-    expect(look.lacks).toEqual([
+    expect(look.unavailableReasons).toEqual([
       'memory.available is not observed: more than twice its capacity of 2Gi would be in use, which cannot be right',
     ]);
   });

@@ -62,16 +62,21 @@ describe('a list of pods', () => {
   it('with none of the pods that run here is rejected', () => {
     const scene = new Scene('a');
     scene.tells(pod('x'), pod('y', 'Running'));
-    expect(scene.own.read(5)).toEqual({ pods: undefined, ageMs: 0, lack: FOREIGN, from: 'kubelet:here' });
+    expect(scene.own.read(5)).toEqual({
+      pods: undefined,
+      ageMs: 0,
+      whyUnavailable: FOREIGN,
+      from: 'kubelet:here',
+    });
     expect(scene.own.lastGood).toBeUndefined();
     scene.tells(pod('x'));
     scene.runs(treeOf(['a', 'b']));
-    expect(scene.own.read(6).lack).toBe(
+    expect(scene.own.read(6).whyUnavailable).toBe(
       "the list names 1 pod, which does not run here, while 2 others do: it is another node's; check the URL, --node-name or the file",
     );
     // Why its source does not answer says more.
-    scene.answer = { ...scene.answer, lack: 'away' };
-    expect(scene.own.read(6).lack).toBe('away');
+    scene.answer = { ...scene.answer, whyUnavailable: 'away' };
+    expect(scene.own.read(6).whyUnavailable).toBe('away');
   });
 
   it('of which one runs here is this node’s, at any QoS class, with processes or without', () => {
@@ -103,7 +108,7 @@ describe('a list of pods', () => {
     scene.runs(treeOf(['a'], 0));
     expect(scene.own.read(6)).toBe(scene.answer);
     scene.runs(treeOf(['a']));
-    expect(scene.own.read(7)).toMatchObject({ pods: undefined, lack: FOREIGN });
+    expect(scene.own.read(7)).toMatchObject({ pods: undefined, whyUnavailable: FOREIGN });
     scene.runs(treeOf(['a', 'x']));
     expect(scene.own.read(8)).toBe(scene.answer);
   });
@@ -114,7 +119,7 @@ describe('a list of pods', () => {
     scene.answer = { pods: good, ageMs: 0 };
     scene.own.read(100);
     scene.tells(pod('x'), pod('y'));
-    expect(scene.own.read(350)).toMatchObject({ pods: good, ageMs: 250, lack: FOREIGN });
+    expect(scene.own.read(350)).toMatchObject({ pods: good, ageMs: 250, whyUnavailable: FOREIGN });
     expect(scene.own.lastGood).toEqual({ pods: good, atMs: 100 });
   });
 
@@ -136,7 +141,7 @@ describe('a list of pods', () => {
     scene.own.adopt(before);
     expect(scene.adopted).toBe(before);
     scene.tells(pod('x'), pod('y'));
-    expect(scene.own.read(50)).toMatchObject({ pods: before.pods, ageMs: 10, lack: FOREIGN });
+    expect(scene.own.read(50)).toMatchObject({ pods: before.pods, ageMs: 10, whyUnavailable: FOREIGN });
     const other = new Scene('b');
     other.own.adopt(before);
     other.tells(pod('x'), pod('y'));

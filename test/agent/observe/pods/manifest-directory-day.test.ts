@@ -54,11 +54,11 @@ describe('a folder of manifests, over a day', () => {
           rmSync(join(folder, `${name}.yaml`), { force: true });
           here.delete(name);
         }
-        const { pods = [], ageMs, lack } = list.read(minute * 60_000);
+        const { pods = [], ageMs, whyUnavailable } = list.read(minute * 60_000);
         if (!isAway) known = [...here].toSorted();
         awayLooks = isAway ? awayLooks + 1 : 0;
         expect(pods.map((pod) => pod.name).toSorted()).toEqual(known);
-        expect([lack !== undefined, ageMs]).toEqual([isAway, awayLooks * 60_000]);
+        expect([whyUnavailable !== undefined, ageMs]).toEqual([isAway, awayLooks * 60_000]);
       }
     },
   );

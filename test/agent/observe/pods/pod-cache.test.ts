@@ -67,8 +67,8 @@ describe('pods that are followed', () => {
     await clock.advance(4000);
     tell({ kind: 'unavailable', failure: AWAY });
     await clock.advance(7000);
-    const lack = 'the kubelet is away';
-    expect(pods.read(clock.nowMs())).toEqual({ pods: WEB, ageMs: 7000, lack, from: 'cri:/x.sock' });
+    const whyUnavailable = 'the kubelet is away';
+    expect(pods.read(clock.nowMs())).toEqual({ pods: WEB, ageMs: 7000, whyUnavailable, from: 'cri:/x.sock' });
     expect(pods.failure).toBe(AWAY);
     list(WEB);
     expect(pods.read(clock.nowMs())).toEqual({ pods: WEB, ageMs: 0, from: 'cri:/x.sock' });
@@ -85,8 +85,8 @@ describe('pods that are followed', () => {
     await clock.advance(2000);
     list(DB);
     await clock.advance(3000);
-    const lack = 'two pods have the UID u';
-    expect(pods.read(clock.nowMs())).toEqual({ pods: WEB, ageMs: 3000, lack, from: 'cri:/x.sock' });
+    const whyUnavailable = 'two pods have the UID u';
+    expect(pods.read(clock.nowMs())).toEqual({ pods: WEB, ageMs: 3000, whyUnavailable, from: 'cri:/x.sock' });
   });
 
   it('are not known any more where nothing says which pods run', () => {

@@ -119,8 +119,8 @@ describe('PodFileCache', () => {
     list.read(1000);
     writeFileSync(file, 'broken');
     expect([list.read(2000), list.read(7000)]).toEqual([
-      { pods: WEB, ageMs: 1000, lack: 'pods.json:1:1: this is no list' },
-      { pods: WEB, ageMs: 6000, lack: 'pods.json:1:1: this is no list' },
+      { pods: WEB, ageMs: 1000, whyUnavailable: 'pods.json:1:1: this is no list' },
+      { pods: WEB, ageMs: 6000, whyUnavailable: 'pods.json:1:1: this is no list' },
     ]);
     writeFileSync(file, 'good again');
     expect(list.read(8000)).toEqual({ pods: DB, ageMs: 0 });
@@ -129,7 +129,7 @@ describe('PodFileCache', () => {
   it('has no age where no list was ever good', () => {
     const { list } = listOf([join(folder, 'pods.json')], 'it is not there');
     list.read(0);
-    expect(list.read(9000)).toEqual({ pods: undefined, ageMs: 0, lack: 'it is not there' });
+    expect(list.read(9000)).toEqual({ pods: undefined, ageMs: 0, whyUnavailable: 'it is not there' });
   });
 
   it('lets a bug through', () => {

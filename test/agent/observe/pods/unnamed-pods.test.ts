@@ -16,14 +16,14 @@ const TREES = {
 const NOBODY = 'kubepods/burstable/memory.min';
 
 const NO_EYES: Omit<NodeReader, 'pods'> = {
-  signals: () => ({ readings: new Map(), layout: 'single', lacks: [] }),
+  signals: () => ({ readings: new Map(), layout: 'single', unavailableReasons: [] }),
   usage: () => new Map(),
   placeOf: () => undefined,
   isRunning: () => false,
 };
 
 /** What is said of a look at a node whose tree has this file. */
-function remarkOn(
+function noticeFor(
   look: CachedPods,
   file: string,
   source: MissingListContext['source'] = 'auto',
@@ -31,47 +31,47 @@ function remarkOn(
   const eyes: NodeReader = { ...NO_EYES, pods: () => look };
   const tree = new LiteralTree({ [file]: '0\n' });
   const seen = withMissingListNotice(eyes, { tree, layout: cgroupLayout('cgroupfs', '/'), source }).pods(0);
-  const { remark, ...rest } = seen;
+  const { notice, ...rest } = seen;
   expect(rest).toEqual(look);
-  return remark;
+  return notice;
 }
 
 describe('a node without a pod source', () => {
   it.each(Object.entries(TREES))('has %s: that is said, with the remedy', (_what, file) => {
-    expect(remarkOn({ pods: undefined, ageMs: 0 }, file)).toBe(
+    expect(noticeFor({ pods: undefined, ageMs: 0 }, file)).toBe(
       'no pod source was found, while pods run below kubepods: no pod can be evicted, and no limit is written; name a source (api, kubelet:URL or cri:SOCKET), a list that is kept fresh (file:PATH) or a manifest directory (dir:PATH) in pods.source of nodeqos.yaml',
     );
-    expect(remarkOn({ pods: [], ageMs: 0 }, file)).toBe(
+    expect(noticeFor({ pods: [], ageMs: 0 }, file)).toBe(
       'there is no manifest of a static pod, while pods run below kubepods: none of them can be evicted or given limits; name a source (api, kubelet:URL or cri:SOCKET), a list that is kept fresh (file:PATH) or a manifest directory (dir:PATH) in pods.source of nodeqos.yaml',
     );
-    expect(remarkOn({ pods: [], ageMs: 0 }, file, 'named')).toBe(
+    expect(noticeFor({ pods: [], ageMs: 0 }, file, 'named')).toBe(
       'the pod list is empty, while pods run below kubepods: none of them can be evicted or given limits; check that the list is complete and from this node',
     );
   });
 
   it('has no pods: that nothing would name them is said all the same', () => {
     for (const file of [NOBODY, 'memory.stat']) {
-      expect(remarkOn({ pods: undefined, ageMs: 0 }, file)).toBe(
+      expect(noticeFor({ pods: undefined, ageMs: 0 }, file)).toBe(
         'no pod source was found: no pod can be evicted, and no limit is written; name a source (api, kubelet:URL or cri:SOCKET), a list that is kept fresh (file:PATH) or a manifest directory (dir:PATH) in pods.source of nodeqos.yaml',
       );
-      expect(remarkOn({ pods: [], ageMs: 0 }, file)).toBeUndefined();
+      expect(noticeFor({ pods: [], ageMs: 0 }, file)).toBeUndefined();
     }
   });
 
   it('is reported together with what was to be said of the list before', () => {
-    const look = { pods: [], ageMs: 0, remark: 'no pod is on node shelf-1' };
+    const look = { pods: [], ageMs: 0, notice: 'no pod is on node shelf-1' };
     const eyes = { ...NO_EYES, pods: () => look };
     const tree = new LiteralTree({ [TREES['a Burstable pod']]: '0\n' });
     const unnamed = { tree, layout: cgroupLayout('cgroupfs', '/'), source: 'named' } as const;
-    expect(withMissingListNotice(eyes, unnamed).pods(0).remark).toBe(
+    expect(withMissingListNotice(eyes, unnamed).pods(0).notice).toBe(
       'no pod is on node shelf-1; the pod list is empty, while pods run below kubepods: none of them can be evicted or given limits; check that the list is complete and from this node',
     );
   });
 
   it('has a list with pods, or one that does not answer: nothing more is said', () => {
     const file = TREES['a Burstable pod'];
-    expect(remarkOn({ pods: [podOf()], ageMs: 0 }, file)).toBeUndefined();
-    expect(remarkOn({ pods: undefined, ageMs: 5, lack: 'gone' }, file)).toBeUndefined();
-    expect(remarkOn({ pods: [], ageMs: 5, lack: 'gone' }, file)).toBeUndefined();
+    expect(noticeFor({ pods: [podOf()], ageMs: 0 }, file)).toBeUndefined();
+    expect(noticeFor({ pods: undefined, ageMs: 5, whyUnavailable: 'gone' }, file)).toBeUndefined();
+    expect(noticeFor({ pods: [], ageMs: 5, whyUnavailable: 'gone' }, file)).toBeUndefined();
   });
 });

@@ -29,10 +29,10 @@ afterEach(() => {
 /** Counts how often a source wakes. */
 class Waker {
   wakes = 0;
-  readonly lack: string | undefined;
+  readonly whyUnavailable: string | undefined;
 
   constructor(source: WakeSource, signal: AbortSignal = end.signal) {
-    this.lack = source.start(() => {
+    this.whyUnavailable = source.start(() => {
       this.wakes += 1;
     }, signal);
   }
@@ -115,24 +115,26 @@ describe('memory pressure', () => {
     const waker = new Waker(pressureWake(triggers, PRESSURE));
     triggers.fire?.();
     triggers.fire?.();
-    expect([waker.lack, waker.wakes]).toEqual([undefined, 2]);
+    expect([waker.whyUnavailable, waker.wakes]).toEqual([undefined, 2]);
     end.abort();
     expect(triggers.armed).toEqual([`${PRESSURE} some 150000 1000000`, 'disarmed']);
   });
 
   it('names the AppArmor profile that denies the trigger', () => {
     const source = pressureWake(new FakeTriggers('EACCES'), PRESSURE, { module: 'AppArmor', name: 'strict' });
-    expect(new Waker(source).lack).toContain('(EACCES); the AppArmor profile strict confines nodeqos');
+    expect(new Waker(source).whyUnavailable).toContain(
+      '(EACCES); the AppArmor profile strict confines nodeqos',
+    );
   });
 
   it('is waited for in longer windows by one who may not have short ones', () => {
     const triggers = new FakeTriggers('EINVAL');
-    expect(new Waker(pressureWake(triggers, PRESSURE)).lack).toBeUndefined();
+    expect(new Waker(pressureWake(triggers, PRESSURE)).whyUnavailable).toBeUndefined();
     expect(triggers.armed).toEqual([`${PRESSURE} some 150000 1000000`, `${PRESSURE} some 150000 2000000`]);
   });
 
   it.each([
-    ['the native part is not there', { lack: 'no koffi' }, 'no koffi'],
+    ['the native part is not there', { whyUnavailable: 'no koffi' }, 'no koffi'],
     [
       'the kernel has none',
       new FakeTriggers('ENOENT'),
@@ -154,7 +156,7 @@ describe('memory pressure', () => {
       `memory pressure is not noticed between ticks: the kernel refused a trigger on ${PRESSURE} (EINVAL)`,
     ],
   ])('does not wake where %s, which is said', (_, native, expected) => {
-    expect(new Waker(pressureWake(native, PRESSURE)).lack).toBe(expected);
+    expect(new Waker(pressureWake(native, PRESSURE)).whyUnavailable).toBe(expected);
   });
 });
 
@@ -169,7 +171,7 @@ describe.each([
     make(burstable);
     write(`${kubepods}/memory.events`);
     const waker = new Waker(source());
-    expect(waker.lack).toBeUndefined();
+    expect(waker.whyUnavailable).toBeUndefined();
     expect(
       await waker.wakesAfter(() => {
         make(`${burstable}/podb`);
@@ -209,7 +211,7 @@ describe.each([
 
   it('wakes for tiers that are made only later, or recreated', async () => {
     const waker = new Waker(source());
-    expect(waker.lack).toBeUndefined();
+    expect(waker.whyUnavailable).toBeUndefined();
     expect(
       await waker.wakesAfter(() => {
         make(kubepods);
@@ -255,7 +257,7 @@ describe.each([
       }),
     ).toBe(true);
     expect(readdirSync('/proc/self/fd').length).toBeLessThanOrEqual(before + 1);
-    expect(new Waker(source()).lack).toBeUndefined();
+    expect(new Waker(source()).whyUnavailable).toBeUndefined();
   });
 });
 
@@ -265,7 +267,7 @@ describe('files', () => {
     const path = join(folder, 'nodeqos.yaml');
     const source = filesWake('configuration', [path], (sentence) => failures.push(sentence));
     const waker = new Waker(source);
-    expect([source.name, waker.lack]).toEqual(['configuration', undefined]);
+    expect([source.name, waker.whyUnavailable]).toEqual(['configuration', undefined]);
     await pause(QUIET_MS);
     expect(
       await waker.wakesAfter(() => {
@@ -282,7 +284,9 @@ describe('files', () => {
 
   it('are not watched where there are none', () => {
     const failures: string[] = [];
-    expect(new Waker(filesWake('manifests', [], (sentence) => failures.push(sentence))).lack).toBeUndefined();
+    expect(
+      new Waker(filesWake('manifests', [], (sentence) => failures.push(sentence))).whyUnavailable,
+    ).toBeUndefined();
     expect(failures).toEqual([]);
   });
 });

@@ -254,7 +254,7 @@ describe('what there is no answer to', () => {
       access: { deadlineMs: 10_000 },
       env: { KUBERNETES_SERVICE_HOST: '127.0.0.1', KUBERNETES_SERVICE_PORT: String(port) },
       clock: systemClock,
-      serviceAccountFolder: pod.folder,
+      serviceAccountDirectory: pod.folder,
     });
     const message = `the API server at https://127.0.0.1:${port} does not speak TLS; check the URL`;
     expect(await failureOf(client.request('GET', '/api/v1/pods', {}, signal))).toEqual(failure(69, message));

@@ -50,7 +50,7 @@ class BusyNode {
 /** One who is told, and who notices what must never be. */
 class Listener {
   shown: readonly string[] | undefined;
-  lacks = 0;
+  unavailableReasons = 0;
   isLacking = false;
   /** The UIDs of the last list, and of those that had gone by then. */
   #here: ReadonlySet<string> = new Set();
@@ -59,7 +59,7 @@ class Listener {
   told(update: PodUpdate): void {
     if (update.kind === 'none') throw new Error('only auto may report that there is no source');
     if (update.kind === 'unavailable') {
-      this.lacks += 1;
+      this.unavailableReasons += 1;
       this.isLacking = true;
       return;
     }
@@ -117,7 +117,7 @@ describe('a day of disconnects', () => {
     await following;
     // The day was a bad one.
     expect(client.asked.failed).toBeGreaterThan(100);
-    expect(listener.lacks).toBeGreaterThan(50);
+    expect(listener.unavailableReasons).toBeGreaterThan(50);
     expect(client.asked.watch).toBeGreaterThan(300);
   });
 });

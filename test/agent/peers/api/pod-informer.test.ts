@@ -343,14 +343,17 @@ describe('refusals', () => {
       { code: 500, reason: 'InternalError', message: '' },
       '69 the API server at URL failed to list pods (status 500); its log says why',
     ],
-  ])('%s: reported once as unavailable, then the list on recovery', async (_sentence, on, status, lack) => {
-    put('x');
-    server.misbehave({ kind: 'status', ...status }, { ...on, times: 2 });
-    follow();
-    await until(lack);
-    await until('x');
-    expect(told.filter((text) => text === lack)).toHaveLength(1);
-  });
+  ])(
+    '%s: reported once as unavailable, then the list on recovery',
+    async (_sentence, on, status, whyUnavailable) => {
+      put('x');
+      server.misbehave({ kind: 'status', ...status }, { ...on, times: 2 });
+      follow();
+      await until(whyUnavailable);
+      await until('x');
+      expect(told.filter((text) => text === whyUnavailable)).toHaveLength(1);
+    },
+  );
 
   it('is left alone for as long as it wants', async () => {
     put('x');
@@ -408,9 +411,11 @@ describe('refusals', () => {
       '{"kind":"PodList","items":[{"metadata":{"name":"a"}},{"metadata":{"name":7}}]}',
       '65 the API server at URL returns a pod that cannot be read: items[1].metadata.name: expected a string, found a number; the last valid list stays in use',
     ],
-  ])('%s', async (_sentence, text, lack) => {
+  ])('%s', async (_sentence, text, whyUnavailable) => {
     server.misbehave({ kind: 'text', text });
-    await expect(source().list(end.signal)).rejects.toThrow(lack.slice(3).replaceAll('URL', server.url));
+    await expect(source().list(end.signal)).rejects.toThrow(
+      whyUnavailable.slice(3).replaceAll('URL', server.url),
+    );
   });
 
   it('an event that cannot be read leads to a list, which shows what is true', async () => {

@@ -17,7 +17,7 @@ const CALLS = ['sandboxes', 'containers', 'sandboxDetail', 'containerDetail'] as
 /** A runtime whose pods come, go and restart, and that is away now and then: what is told has to be what is there. */
 class Day {
   readonly runtime = new FakeRuntime();
-  lacks = 0;
+  unavailableReasons = 0;
   #last: PodUpdate | undefined;
   #told: readonly string[] = [];
   readonly #random: SimRandom;
@@ -39,7 +39,7 @@ class Day {
     const following = source.watch((one) => {
       this.#last = one;
       if (one.kind === 'pods') this.#told = one.snapshot.pods.map(shown);
-      else this.lacks += 1;
+      else this.unavailableReasons += 1;
     }, end.signal);
     for (let look = 0; look < DAY_MS / EVERY_MS; look += 1) {
       this.#happen();
@@ -122,7 +122,7 @@ describe('a day with a runtime that is away now and then', () => {
       const day = new Day(seed);
       await day.live();
       expect(day.lookedAway).toBeGreaterThan(100);
-      expect(day.lacks).toBeGreaterThan(20);
+      expect(day.unavailableReasons).toBeGreaterThan(20);
     },
     120_000,
   );

@@ -121,24 +121,24 @@ function listOf(items: readonly unknown[]): Buffer {
 /** What was told, as the agent keeps it. */
 class Listener {
   pods: readonly string[] | undefined;
-  lack: string | undefined;
+  whyUnavailable: string | undefined;
   lists = 0;
-  lacks = 0;
+  unavailableReasons = 0;
 
   hear(update: PodUpdate): void {
     if (update.kind === 'none') throw new Error('only auto may report that there is no source');
     if (update.kind === 'unavailable') {
-      expect(update.failure.message).not.toBe(this.lack);
-      this.lack = update.failure.message;
-      this.lacks += 1;
+      expect(update.failure.message).not.toBe(this.whyUnavailable);
+      this.whyUnavailable = update.failure.message;
+      this.unavailableReasons += 1;
       return;
     }
     const told = update.snapshot.pods.map(({ name, uid }) => `${name} ${uid ?? ''}`);
     expect(new Set(told).size).toBe(told.length);
     // The same list is told again only where a lack was told in between.
-    if (this.lack === undefined) expect(told).not.toEqual(this.pods);
+    if (this.whyUnavailable === undefined) expect(told).not.toEqual(this.pods);
     this.pods = told.toSorted();
-    this.lack = undefined;
+    this.whyUnavailable = undefined;
     this.lists += 1;
   }
 }
@@ -165,14 +165,14 @@ it.each(sized([1], [1, 2]))(
       expect(listener.pods).toEqual(good?.pods);
       const isBack = outage === undefined && clock.nowMs() - upSinceMs > PATIENCE_MS + DEADLINE_MS;
       if (isBack) {
-        expect(listener.lack).toBeUndefined();
+        expect(listener.whyUnavailable).toBeUndefined();
         expect(clock.nowMs() - (good?.atMs ?? 0)).toBeLessThanOrEqual(EVERY_MS);
       }
     }
     stop.abort();
     await over;
     expect(kubelet.outages).toBeGreaterThan(200);
-    expect(listener.lacks).toBeGreaterThan(200);
+    expect(listener.unavailableReasons).toBeGreaterThan(200);
     expect(listener.lists).toBeGreaterThan(800);
     expect(kubelet.questions).toBeLessThanOrEqual(DAY_MS / EVERY_MS + 1);
   },

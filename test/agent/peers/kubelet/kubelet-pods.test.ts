@@ -121,12 +121,12 @@ describe('a kubelet that was restarted', () => {
   ])('is believed when it knows more than %s', async (_, first) => {
     const { pods, before } = await wasAway();
     server.pods = first;
-    const lack = [
+    const whyUnavailable = [
       69,
       `the kubelet at ${server.url} does not know the pods of its API server any more, as after its start; retrying, and its log says what it waits for`,
     ];
-    expect(await refusalOf(pods.list(never()))).toEqual(lack);
-    expect(await refusalOf(pods.list(never()))).toEqual(lack);
+    expect(await refusalOf(pods.list(never()))).toEqual(whyUnavailable);
+    expect(await refusalOf(pods.list(never()))).toEqual(whyUnavailable);
     server.pods = podList(proxy, listed('a'));
     expect(await pods.list(never())).toBe(before);
     // It was not away since: they have gone.

@@ -65,7 +65,7 @@ describe('one answer', () => {
 describe('a summary that is followed', () => {
   it('is asked for every five seconds, and is the same as long as no other one has come', async () => {
     const { kubelet, clock, summary, end } = followed();
-    expect(summary.now()).toEqual({ summary: undefined, lack: UNTOLD });
+    expect(summary.now()).toEqual({ summary: undefined, whyUnavailable: UNTOLD });
     await clock.advance(0);
     const first = summary.now();
     expect(first).toEqual({ summary: { file: FILE, text: '{"node":{}}' } });
@@ -84,11 +84,11 @@ describe('a summary that is followed', () => {
     const { summary: last } = summary.now();
     kubelet.answer = undefined;
     await clock.advance(5000);
-    expect(summary.now()).toEqual({ summary: last, lack: 'it is away' });
+    expect(summary.now()).toEqual({ summary: last, whyUnavailable: 'it is away' });
     await clock.advance(25_000);
     expect(summary.now().summary).toBe(last);
     await clock.advance(1);
-    expect(summary.now()).toEqual({ summary: undefined, lack: 'it is away' });
+    expect(summary.now()).toEqual({ summary: undefined, whyUnavailable: 'it is away' });
     kubelet.answer = '{"node":{},"pods":[]}';
     await clock.advance(5000);
     expect(summary.now()).toEqual({ summary: { file: FILE, text: '{"node":{},"pods":[]}' } });
@@ -106,7 +106,7 @@ describe('a summary that is followed', () => {
     const waited = silent.firstUpdate(1000);
     await clock.advance(1000);
     await waited;
-    expect(silent.now()).toEqual({ summary: undefined, lack: UNTOLD });
+    expect(silent.now()).toEqual({ summary: undefined, whyUnavailable: UNTOLD });
   });
 
   it('can be waited for until it is reported that the kubelet is unavailable', async () => {
@@ -116,7 +116,7 @@ describe('a summary that is followed', () => {
     const summary = summaryCache(kubelet, { clock: kubelet.clock });
     const over = summary.watch(stop.signal);
     await summary.firstUpdate(1000);
-    expect(summary.now()).toEqual({ summary: undefined, lack: 'it is away' });
+    expect(summary.now()).toEqual({ summary: undefined, whyUnavailable: 'it is away' });
     stop.abort();
     await over;
   });

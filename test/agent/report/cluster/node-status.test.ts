@@ -333,8 +333,8 @@ describe('a Node that cannot be kept', () => {
     expect(server.requests).toHaveLength(2);
     await clock.advance(1);
     await tick(['MemoryPressure']);
-    const lack = `${client.name} failed to get nodes (status 500); its log says why`;
-    expect(troubles).toEqual([lack, lack, undefined]);
+    const whyUnavailable = `${client.name} failed to get nodes (status 500); its log says why`;
+    expect(troubles).toEqual([whyUnavailable, whyUnavailable, undefined]);
   });
 
   it('does not hold up the end of the agent', async () => {

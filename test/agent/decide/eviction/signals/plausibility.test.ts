@@ -17,7 +17,7 @@ describe('readings that can be right', () => {
     ['just twice the capacity is in use', -2n * GI],
   ])('are all of them where %s', (_, available) => {
     const seen = readings(['memory.available', available, 2n * GI]);
-    expect(plausibleReadings(seen)).toEqual({ readings: seen, lacks: [] });
+    expect(plausibleReadings(seen)).toEqual({ readings: seen, unavailableReasons: [] });
   });
 
   it('are not those by which more than twice the capacity is in use', () => {
@@ -26,9 +26,9 @@ describe('readings that can be right', () => {
       ['nodefs.available', GI, 2n * GI],
       ['pid.available', -101n, 100n],
     );
-    const { readings: left, lacks } = plausibleReadings(seen);
+    const { readings: left, unavailableReasons } = plausibleReadings(seen);
     expect([...left]).toEqual([...readings(['nodefs.available', GI, 2n * GI])]);
-    expect(lacks).toEqual([
+    expect(unavailableReasons).toEqual([
       'memory.available is not observed: more than twice its capacity of 2Gi would be in use, which cannot be right',
       'pid.available is not observed: more than twice its capacity of 100 would be in use, which cannot be right',
     ]);
