@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { FULL_KERNEL } from '../../guest/kernels.ts';
 import type { KernelCase } from '../../guest/result.ts';
-import { type CommandRun, run, systemctl } from '../commands.ts';
-import { hasImage, startContainerd } from '../container-node.ts';
+import { type CommandRun, run, succeed, systemctl } from '../commands.ts';
+import { APP_IMAGE, hasImage, startContainerd } from '../container-node.ts';
 import { sharedFolder } from '../container-process.ts';
 import { type CriNode, onCri } from '../cri-node.ts';
 import { CRI_SOCKET } from '../cri-runtime.ts';
@@ -51,7 +52,23 @@ async function staleSocketIsAnOutage(): Promise<void> {
   assert.match(stderr, /no response from/);
 }
 
+/** Running a container makes containerd load its default profile. */
+async function appArmorIsNamed(): Promise<void> {
+  await startContainerd();
+  const options = ['--rm', '--null-io', '--snapshotter=native', '--apparmor-default-profile=runtime-default'];
+  await succeed('ctr', '--namespace=k8s.io', 'run', ...options, APP_IMAGE, 'confined', '/bin/sleep', '0');
+  const doctor = [process.execPath, '/app/nodeqos.mjs', 'doctor', '-o', 'json'];
+  const { stdout, stderr } = await run('aa-exec', '--profile=runtime-default', '--', ...doctor);
+  assert.match(stdout + stderr, /refused one on \/proc\/pressure\/memory \(EACCES\)/);
+  assert.match(stdout, /the AppArmor profile runtime-default confines nodeqos: add components\/apparmor/);
+}
+
 export const RUNTIME_CONTRACT_CASES: readonly KernelCase[] = [
+  {
+    name: "containerd's default AppArmor profile denies the PSI trigger, and doctor names it",
+    kernels: FULL_KERNEL,
+    run: appArmorIsNamed,
+  },
   { name: "a pod from a file is evicted with its image's stop signal", run: () => onCri(stopSignalIsSent) },
   { name: 'a runtime socket is found in a /var/run that is a directory', run: socketInVarRun },
   {
