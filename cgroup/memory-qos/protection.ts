@@ -37,8 +37,8 @@ export function minProtection(pod: QosPod, claimant: Claimant, inputs: QosInputs
   if (without !== undefined) {
     return without;
   }
-  if (pod.qosClass === 'Burstable' && releaseRules(inputs.policy).isTiered) {
-    return MIN_OF_BURSTABLE;
+  if (pod.qosClass !== 'Guaranteed' && releaseRules(inputs.policy).isTiered) {
+    return pod.qosClass === 'Burstable' ? MIN_OF_BURSTABLE : BEST_EFFORT;
   }
   const { requestBytes, limitBytes, what } = claimant;
   if (inputs.policy.protection !== 'safe' || limitBytes === null) {
@@ -75,7 +75,10 @@ function unprotected(pod: QosPod, claimant: Claimant, inputs: QosInputs): Explai
   if (!protectsRequests(inputs.policy)) {
     return NO_POLICY;
   }
-  if (pod.qosClass === 'BestEffort') {
+  // The kubelet writes a BestEffort pod's overhead as its protection. That has no effect under an unprotected tier, so it is
+  // only planned to match an older release.
+  const matchesOverhead = claimant.requestBytes > 0n && inputs.policy.kubeletMinor !== undefined;
+  if (pod.qosClass === 'BestEffort' && !matchesOverhead) {
     return BEST_EFFORT;
   }
   return claimant.requestBytes === 0n ? NO_REQUEST : undefined;

@@ -29,11 +29,11 @@ async function answersFor(recording: RecordedValues): Promise<Answers> {
   } as unknown as Answers;
 }
 
-/** What 1.36 makes of the same node with TieredReservation: the same amounts, but in memory.low within the Burstable tier. */
+/** What 1.36 makes of the same node with TieredReservation: the same amounts, but in memory.low within the two tiers. */
 function tiered(recording: RecordedValues): RecordedValues {
   const moved = ({ path, files }: Cgroup, within = path): Cgroup => ({
     path,
-    files: within.includes('burstable')
+    files: /burstable|besteffort/.test(within)
       ? { ...files, 'memory.min': '0', 'memory.low': files['memory.min'] ?? '' }
       : files,
   });
@@ -87,6 +87,11 @@ describe('the cgroups that a real kubelet made', () => {
         .filter(({ pod }) => pod.spec.resources !== undefined)
         .map(({ pod }) => pod.metadata.name);
       const changed = new Set([...unlimited, ...podLevel].map((whose) => `memory.high of ${whose}`));
+      // By the newest rules, the overhead of a BestEffort pod is not protected.
+      for (const { pod } of later.pods) {
+        if (pod.status.qosClass === 'BestEffort' && pod.spec.overhead !== undefined)
+          changed.add(`memory.low of ${pod.metadata.name}`);
+      }
       const differing = compare(later, answers).differences.map((text) => text.slice(0, text.indexOf(':')));
       expect(differing.filter((file) => !changed.has(file))).toEqual([
         expect.stringMatching(/^memory.low of kubepods(.slice)?$/),
