@@ -251,7 +251,7 @@ export const RULES: Readonly<Record<string, readonly [string, readonly string[],
     'featureGates: {MemoryQoS: null}\nmemoryReservationPolicy: TieredReservation\nmemoryThrottlingFactor: 0.8',
     [
       'f:4:1: memoryReservationPolicy: TieredReservation needs the feature gate MemoryQoS, which is set to false; turn it on or write None (accepted by 1.33, 1.34, 1.35, 1.36: see --kubelet-version)',
-      'f:5:1: memoryThrottlingFactor: a factor other than 0.9 needs the feature gate MemoryQoS, which is set to false; turn it on or remove the factor (accepted by 1.33, 1.34, 1.35: see --kubelet-version)',
+      'f:5:1: memoryThrottlingFactor: a factor other than 0.9 needs the feature gate MemoryQoS, which is set to false; turn it on or remove the factor (accepted by 1.33, 1.34, 1.35, 1.36: see --kubelet-version)',
     ],
     [],
   ],

@@ -3,7 +3,7 @@ import { FASTEST, type KernelName } from '../guest/kernels.ts';
 import type { KernelCase } from '../guest/result.ts';
 import { SYSTEMD_GROUPS } from '../systemd/cases.ts';
 
-export type System = 'systemd' | 'busybox';
+type System = 'systemd' | 'busybox';
 
 /** Cases that run in this order on one machine. */
 export interface Batch {
