@@ -1,6 +1,6 @@
 import { setFlagsFromString } from 'node:v8';
 
-/** NODE_OPTIONS accepts none of these, so the service and the DaemonSet cannot set them. */
+/** NODE_OPTIONS rejects most of these, so the service and the DaemonSet cannot set them. */
 const FLAGS = [
   // The compilers' own pages and their output cost about 30 MiB, and grow for hours as more functions become hot.
   '--no-opt',
@@ -10,6 +10,8 @@ const FLAGS = [
   '--semi-space-growth-factor=1',
   // V8 discards the bytecode of functions that have not run for a while, and the first eviction may be weeks away.
   '--no-flush-bytecode',
+  // For the HTTP thread, which is started afterwards.
+  '--expose-gc',
 ];
 
 /** Trades speed for a small footprint that stays the same, for the rest of this process. */

@@ -36,6 +36,8 @@ export interface ServerThread {
 
 /** How long a request for /metrics or /state waits for the main thread. */
 const DOCUMENT_TIMEOUT_MS = 9000;
+/** V8 would let 8 MiB of garbage pile up first, which takes this thread hours and looks like a leak. */
+const GC_INTERVAL_MS = 60_000;
 
 /**
  * Serves from a thread, so that /healthz and /readyz wait for no tick, not even one that is blocked in the kernel. Rejects
@@ -141,6 +143,7 @@ async function serve(port: MessagePort, data: ThreadData): Promise<void> {
     port.postMessage(server satisfies FromThread);
     return;
   }
+  setInterval(() => globalThis.gc?.(), GC_INTERVAL_MS).unref();
   port.on('message', (message: ToThread) => {
     if (message.kind === 'heartbeat') ({ heartbeat } = message);
     if (message.kind === 'close')
