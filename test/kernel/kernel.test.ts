@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { availableParallelism, tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, it } from 'vitest';
+import { IS_FULL } from '../tools/sizes.ts';
 import { KERNELS } from './guest/kernels.ts';
 import { lackOf } from './machine/run-tool.ts';
 import { type Batch, batchesOf } from './runner/batches.ts';
@@ -13,7 +14,9 @@ import { hasPreviousRelease } from './runner/previous-release.ts';
 const NO_TIMEOUT = 0;
 
 const kernels = KERNELS.filter((name) => new RegExp(process.env['NODEQOS_KERNEL'] ?? '').test(name));
-const wanted = batchesOf(kernels, new RegExp(process.env['NODEQOS_KERNEL_CASES'] ?? ''));
+/** Upgrades and downgrades have to build the previous release first. */
+const defaultCases = IS_FULL ? '' : '^(?!package:|downgrade:)';
+const wanted = batchesOf(kernels, new RegExp(process.env['NODEQOS_KERNEL_CASES'] ?? defaultCases));
 const isEmulated = wanted.some(({ kernel }) => kernel.startsWith('qemu'));
 
 /** On User-mode Linux, cases spend much of their time waiting for ticks and grace periods. */

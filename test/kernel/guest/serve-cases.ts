@@ -1,6 +1,7 @@
 import { openSync, writeFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { CaseResult, KernelCase } from './result.ts';
+import { cacheHogProgram } from './workload.ts';
 
 /** Answers each `case INDEX` of the host with `INDEX RESULT`, until the machine is stopped. */
 export async function serveCases(cases: readonly KernelCase[]): Promise<void> {
@@ -19,6 +20,7 @@ async function resultOf(one: KernelCase): Promise<CaseResult> {
   const notes: string[] = [];
   const startMs = performance.now();
   try {
+    cacheHogProgram();
     await one.run((note) => notes.push(note));
     return { ms: performance.now() - startMs, notes };
   } catch (thrown) {

@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { MIB, MOUNT, numberIn, until } from './machine.ts';
@@ -77,6 +77,11 @@ export class Workload {
   async ended(): Promise<void> {
     if (this.isRunning) await once(this.child, 'exit');
   }
+}
+
+/** Page cache is charged to its first reader. Without this, a pod's usage would depend on which cases ran before. */
+export function cacheHogProgram(): void {
+  spawnSync('perl', ['-e', HOG], { stdio: 'ignore' });
 }
 
 /** A process that holds memory of its own, and takes more when it is told. */

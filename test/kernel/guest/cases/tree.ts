@@ -81,10 +81,9 @@ async function maxBelowUsage(): Promise<void> {
 
 async function highBelowUsage(): Promise<void> {
   const process = await hog(LEAF, 24);
-  const before = numberIn(LEAF, 'memory.current');
   writeCgroup(LEAF, 'memory.high', String(8 * MIB));
   assert.equal(readCgroup(LEAF, 'memory.high'), String(8 * MIB));
-  assert.ok(numberIn(LEAF, 'memory.current') > before - 2 * MIB, 'without swap nothing of it can go');
+  assert.ok(numberIn(LEAF, 'memory.current') >= 24 * MIB, 'without swap nothing of it can go');
   assert.equal(process.isRunning, true);
   assert.equal(counter(LEAF, 'memory.events', 'oom'), 0);
 }
