@@ -247,12 +247,11 @@ describe.concurrent('run on a node of which something goes away', () => {
       const log = join(run.node.state, 'audit.jsonl');
       renameSync(log, `${log}.aside`);
       await run.evicts();
-      await run.agent.says('evicted shop/');
-      expect(run.audit()).toContain('evicting');
+      await expect.poll(() => run.audit()).toEqual(expect.arrayContaining(['evicting', 'eviction']));
       rmSync(log);
       await run.evicts();
       await run.agent.until(() => run.lines('evicted shop/') === 2, 'two are gone');
-      expect(run.audit()).toContain('evicting');
+      await expect.poll(() => run.audit()).toContain('evicting');
       expect(run.audit(`${log}.aside`)[0]).toBe('start');
       await run.stop();
     }),

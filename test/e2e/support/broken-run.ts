@@ -148,7 +148,7 @@ export class BrokenRun {
 
   /** The kinds of the audit log's records, or of another one that the agent sees. */
   audit(path = join(this.node.state, 'audit.jsonl')): readonly string[] {
-    const lines = readFileSync(this.seen(path), 'utf8').trimEnd().split('\n');
+    const lines = readFileSync(this.seen(path), 'utf8').split('\n').slice(0, -1);
     return lines.map((line) => (JSON.parse(line) as { readonly kind: string }).kind);
   }
 
