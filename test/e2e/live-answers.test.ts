@@ -99,9 +99,10 @@ describe('an agent that runs', () => {
     ).toEqual([]);
   });
 
-  it('gives the name back as it was in its audit log, a record a line', () => {
+  it('gives the name back as it was in its audit log, a record a line', async () => {
     const file = join(folder, 'node/var/lib/nodeqos/audit.jsonl');
     expect(existsSync(file)).toBe(true);
+    await expect.poll(() => readFileSync(file, 'utf8')).toMatch(/"kind": ?"eviction".*\n/);
     const records = readFileSync(file, 'utf8')
       .trimEnd()
       .split('\n')

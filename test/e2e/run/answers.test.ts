@@ -83,7 +83,11 @@ describe.concurrent('an agent that is asked', () => {
     'tells its state with the fields of the contract, and who it is',
     onCalmNode(async (on) => {
       const agent = await on.started(['--enforce']);
-      await on.state(agent, ({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
+      await on.state(
+        agent,
+        ({ memoryQos }) => memoryQos?.write === 0 && memoryQos.inFlight === 0,
+        'nothing left to write',
+      );
       const state = JSON.parse((await on.ask('/state')).text) as State & Record<string, unknown>;
       expect(state).toMatchObject({
         apiVersion: 'nodeqos.dev/v1alpha1',

@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { RunningNodeqos } from '../../fakes/program/running-nodeqos.ts';
@@ -247,11 +247,13 @@ describe.concurrent('run on a node of which something goes away', () => {
       const log = join(run.node.state, 'audit.jsonl');
       renameSync(log, `${log}.aside`);
       await run.evicts();
-      await expect.poll(() => run.audit()).toEqual(expect.arrayContaining(['evicting', 'eviction']));
+      const has = (kind: string) => () => existsSync(log) && run.audit().includes(kind);
+      await run.agent.until(has('eviction'), 'the eviction is on record');
+      expect(run.audit()).toContain('evicting');
       rmSync(log);
       await run.evicts();
       await run.agent.until(() => run.lines('evicted shop/') === 2, 'two are gone');
-      await expect.poll(() => run.audit()).toContain('evicting');
+      await run.agent.until(has('evicting'), 'the second is on record');
       expect(run.audit(`${log}.aside`)[0]).toBe('start');
       await run.stop();
     }),

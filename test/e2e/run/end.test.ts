@@ -22,7 +22,11 @@ describe.concurrent('run that is told to end', () => {
     async (signal) => {
       await onCalmNode(async (on) => {
         const agent = await on.started(['--enforce']);
-        await on.state(agent, ({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
+        await on.state(
+          agent,
+          ({ memoryQos }) => memoryQos?.write === 0 && memoryQos.inFlight === 0,
+          'nothing left to write',
+        );
         const written = limits(on);
         expect(await agent.kill(signal)).toEqual({ code: 0, signal: null });
         expect(limits(on)).toEqual(written);
@@ -44,7 +48,11 @@ describe.concurrent('run that is told to end', () => {
       const before = limits(on);
       on.configure(`memoryQos: {${QOS}, onStop: reset}`);
       const agent = await on.started(['--enforce']);
-      await on.state(agent, ({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
+      await on.state(
+        agent,
+        ({ memoryQos }) => memoryQos?.write === 0 && memoryQos.inFlight === 0,
+        'nothing left to write',
+      );
       expect(limits(on)).not.toEqual(before);
       expect(await agent.kill('SIGTERM')).toEqual({ code: 0, signal: null });
       expect(limits(on)).toEqual(before);
@@ -68,7 +76,11 @@ describe.concurrent('run that is told to end', () => {
       on.configure(`memoryQos: {${QOS}, onStop: keep}`);
       const before = limits(on);
       const agent = await on.started(['--enforce']);
-      await on.state(agent, ({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
+      await on.state(
+        agent,
+        ({ memoryQos }) => memoryQos?.write === 0 && memoryQos.inFlight === 0,
+        'nothing left to write',
+      );
       expect(limits(on)).not.toEqual(before);
       on.configure(`memoryQos: {${QOS}, onStop: reset}`);
       const [reload] = await on.recorded(agent, 'reload');

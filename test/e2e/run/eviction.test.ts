@@ -196,7 +196,7 @@ describe.concurrent('run --enforce with a soft threshold', () => {
         on.kernel.use(FLOUR.leaf, CALM_MIB);
         await on.state(agent, ({ conditions }) => conditions.length === 0, 'no condition');
       }
-      expect(on.records('condition').map(({ status }) => status)).toEqual([
+      expect((await on.recorded(agent, 'condition', 6)).map(({ status }) => status)).toEqual([
         true,
         false,
         true,
@@ -243,7 +243,7 @@ describe.concurrent('run --enforce that must not evict', () => {
       });
       expect(on.records('evicting')).toEqual([]);
       expect(on.kernel.killed).toEqual([]);
-      expect(on.records('write').length).toBeGreaterThan(0);
+      await on.recorded(agent, 'write');
     }),
   );
 });

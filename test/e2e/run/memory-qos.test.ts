@@ -88,7 +88,11 @@ describe.concurrent('run --enforce and the limits of cgroups', () => {
         'memoryQos: {throttlingFactor: 0.9, reservationPolicy: TieredReservation, maxWritesPerTick: 2}',
       );
       const agent = await on.started(['--enforce']);
-      await on.state(agent, ({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
+      await on.state(
+        agent,
+        ({ memoryQos }) => memoryQos?.write === 0 && memoryQos.inFlight === 0,
+        'nothing left to write',
+      );
       const steps = on.records('plan-applied').map(({ written }) => Number(written));
       // What two ticks have begun may end together; a single tick would have begun all of it.
       expect(steps.length).toBeGreaterThan(1);
@@ -102,7 +106,11 @@ describe.concurrent('run --enforce and the limits of cgroups', () => {
     'plans a new pod at once when its cgroups come, and forgets one that goes',
     onCalmNode(async (on) => {
       const agent = await on.started(['--enforce', '--interval', '1s']);
-      await on.state(agent, ({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
+      await on.state(
+        agent,
+        ({ memoryQos }) => memoryQos?.write === 0 && memoryQos.inFlight === 0,
+        'nothing left to write',
+      );
       const { items } = podsFile(on);
       // The API tells of a pod before its cgroups are there.
       setPods(on, [...items, NEWCOMER]);
@@ -144,7 +152,11 @@ describe.concurrent('run --enforce and the limits of cgroups', () => {
     'repairs what somebody else changed, and counts it',
     onCalmNode(async (on) => {
       const agent = await on.started(['--enforce']);
-      await on.state(agent, ({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
+      await on.state(
+        agent,
+        ({ memoryQos }) => memoryQos?.write === 0 && memoryQos.inFlight === 0,
+        'nothing left to write',
+      );
       expect(read(on, HIGH)).toBe(PLANNED_HIGH);
       somebodyWrites(on, '104857600');
       const [drift] = await on.recorded(agent, 'drift');
@@ -166,7 +178,11 @@ describe.concurrent('run --enforce and the limits of cgroups', () => {
     'leaves alone for a while what somebody keeps changing, and says who it may be',
     onCalmNode(async (on) => {
       const agent = await on.started(['--enforce']);
-      await on.state(agent, ({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
+      await on.state(
+        agent,
+        ({ memoryQos }) => memoryQos?.write === 0 && memoryQos.inFlight === 0,
+        'nothing left to write',
+      );
       const repaired = (): number => on.records('write').filter(isOfHigh).length;
       for (let round = 1; round <= 4; round += 1) {
         const before = repaired();

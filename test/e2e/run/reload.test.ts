@@ -182,7 +182,11 @@ describe.concurrent('run that is told to read its configuration again', () => {
     onCalmNode(async (on) => {
       on.configure(NO_SOFT, 'mode: enforce', 'memoryQos: {throttlingFactor: 0.9}');
       const agent = await on.started([]);
-      await on.state(agent, ({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
+      await on.state(
+        agent,
+        ({ memoryQos }) => memoryQos?.write === 0 && memoryQos.inFlight === 0,
+        'nothing left to write',
+      );
       on.configure(NO_SOFT, 'mode: dry-run', 'memoryQos: {throttlingFactor: 0.5}');
       await reloaded(on, agent, 1);
       const cgroups = on.node.cgroups();
