@@ -83,10 +83,13 @@ export class LiveKernel {
   }
 
   #watch(): void {
-    for (const cgroup of [...this.#leaves.keys(), ...this.#parents()]) {
-      const path = join(this.#mount, cgroup, 'cgroup.kill');
-      if (!existsSync(path) || !readFileSync(path, 'latin1').startsWith('1')) continue;
-      replace(path, '');
+    const pathOf = (cgroup: string): string => join(this.#mount, cgroup, 'cgroup.kill');
+    const isKilled = (cgroup: string): boolean =>
+      existsSync(pathOf(cgroup)) && readFileSync(pathOf(cgroup), 'latin1').startsWith('1');
+    // Pods are read first, so that a container that was killed before its pod is never seen after it.
+    const pods = [...this.#parents()].filter(isKilled);
+    for (const cgroup of [...[...this.#leaves.keys()].filter(isKilled), ...pods]) {
+      replace(pathOf(cgroup), '');
       this.killed.push(cgroup);
       const dying = this.#dying.get(cgroup) ?? this.#dying.get(parentOf(cgroup)) ?? 0;
       if (dying === 0) this.#end(cgroup);
