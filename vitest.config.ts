@@ -1,15 +1,12 @@
 import { configDefaults, defineConfig } from 'vitest/config';
+import { OWN_RUN, OWN_RUNS, REPORT } from './test/tools/reports.js';
 import { IS_FULL } from './test/tools/sizes.ts';
 
-/** Directories of test/ that need real servers or machines. Each is a run of its own, chosen by NODEQOS_<NAME>. */
-const OWN_RUNS = ['kernel', 'cluster', 'kubelet'];
-const ownRun = OWN_RUNS.find((name) => process.env[`NODEQOS_${name.toUpperCase()}`] !== undefined);
-const reportName = process.env['NODEQOS_KERNEL'] === 'uml' ? 'uml' : ownRun;
-
-/** These download other versions of Node.js, and build and install packages and images. */
+/** These download other versions of Node.js, build and install packages and images, or drive a browser or a terminal. */
 const FULL_RUN_ONLY = [
   'test/package/{arm64,contents,dependencies,image,install,lintian,npm,reproducible}.test.ts',
   'test/e2e/node-versions.test.ts',
+  'test/{browser,terminal}/**',
 ];
 
 const ordinaryRun = {
@@ -27,19 +24,13 @@ const ordinaryRun = {
 
 export default defineConfig({
   test: {
-    ...(ownRun === undefined ? ordinaryRun : { include: [`test/${ownRun}/**/*.test.ts`], maxWorkers: 2 }),
+    ...(OWN_RUN === undefined ? ordinaryRun : { include: [`test/${OWN_RUN}/**/*.test.ts`], maxWorkers: 2 }),
     globalSetup: ['test/tools/build-bundle.ts'],
     // Timeouts end a test that hangs. Shorter ones would be assertions about time, which a busy machine fails.
-    testTimeout: ownRun === 'cluster' ? 900_000 : 180_000,
+    testTimeout: OWN_RUN === 'cluster' ? 900_000 : 180_000,
     hookTimeout: 600_000,
     expect: { poll: { timeout: 30_000 } },
-    reporters: [
-      'default',
-      [
-        'json',
-        { outputFile: reportName === undefined ? 'reports/tests.json' : `reports/${reportName}-tests.json` },
-      ],
-    ],
+    reporters: ['default', ['json', { outputFile: REPORT }]],
     coverage: { provider: 'v8', include: ['config/**', 'cgroup/**', 'agent/**'] },
   },
 });

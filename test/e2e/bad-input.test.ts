@@ -80,48 +80,52 @@ function onNode(): readonly string[] {
   return ['--root', node.root, '--pods', node.path('given-pods.json')];
 }
 
-describe.each(KINDS)('a file that is %s', (kind, status, words) => {
-  let file: string;
-  beforeAll(() => {
-    file = bad.make(kind);
-  });
-  afterAll(() => {
-    rmSync(file, { recursive: true, force: true });
-  });
+// Refusing 100 MB of broken JSON takes seconds each time.
+describe.each(KINDS.filter(([kind]) => IS_FULL || kind !== 'large-junk'))(
+  'a file that is %s',
+  (kind, status, words) => {
+    let file: string;
+    beforeAll(() => {
+      file = bad.make(kind);
+    });
+    afterAll(() => {
+      rmSync(file, { recursive: true, force: true });
+    });
 
-  const places = Object.keys(PLACES).filter((place) => !isFine(place, kind));
-  // A large file takes a second each time, so a quick run tries one command per option.
-  const onePerOption = new Map(places.map((place) => [place.split(' ')[1], place]));
-  it.each(IS_FULL || !/^(?:large|deep)/.test(kind) ? places : [...onePerOption.values()])(
-    '%s',
-    async (place) => {
-      const sentence = expectRefusal(await runCommand(PLACES[place]?.(file) ?? []), status);
-      expect(sentence).toContain(file);
-      expect(sentence).toMatch(words);
-      expect(existsSync(bad.path('out.tar.gz'))).toBe(false);
-      expect(existsSync(bad.path('tree'))).toBe(false);
-    },
-  );
+    const places = Object.keys(PLACES).filter((place) => !isFine(place, kind));
+    // A large file takes a second each time, so a quick run tries one command per option.
+    const onePerOption = new Map(places.map((place) => [place.split(' ')[1], place]));
+    it.each(IS_FULL || !/^(?:large|deep)/.test(kind) ? places : [...onePerOption.values()])(
+      '%s',
+      async (place) => {
+        const sentence = expectRefusal(await runCommand(PLACES[place]?.(file) ?? []), status);
+        expect(sentence).toContain(file);
+        expect(sentence).toMatch(words);
+        expect(existsSync(bad.path('out.tar.gz'))).toBe(false);
+        expect(existsSync(bad.path('tree'))).toBe(false);
+      },
+    );
 
-  it.each(['--kubelet-config', '--config'])(
-    'check %s: the answer is no, or there is no such file',
-    async (option) => {
-      const run = await runCommand(['check', '--root', node.root, option, file, '-o', 'json']);
-      if (status === 66) {
-        expect(expectRefusal(run, 66)).toMatch(words);
-        return;
-      }
-      const report = JSON.parse(run.stdout) as {
-        valid: boolean;
-        errors: { file: string; message: string }[];
-      };
-      expect([run.status, report.valid, run.stderr]).toEqual([1, false, '']);
-      expect(report.errors[0]?.file).toBe(file);
-      expect(report.errors[0]?.message).not.toBe('');
-      expect(node.traces()).toEqual(traces);
-    },
-  );
-});
+    it.each(['--kubelet-config', '--config'])(
+      'check %s: the answer is no, or there is no such file',
+      async (option) => {
+        const run = await runCommand(['check', '--root', node.root, option, file, '-o', 'json']);
+        if (status === 66) {
+          expect(expectRefusal(run, 66)).toMatch(words);
+          return;
+        }
+        const report = JSON.parse(run.stdout) as {
+          valid: boolean;
+          errors: { file: string; message: string }[];
+        };
+        expect([run.status, report.valid, run.stderr]).toEqual([1, false, '']);
+        expect(report.errors[0]?.file).toBe(file);
+        expect(report.errors[0]?.message).not.toBe('');
+        expect(node.traces()).toEqual(traces);
+      },
+    );
+  },
+);
 
 /** Nothing is said of what pods use: that is what an empty file of usage says. */
 function isFine(place: string, kind: BadKind): boolean {

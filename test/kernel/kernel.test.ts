@@ -14,9 +14,8 @@ import { hasPreviousRelease } from './runner/previous-release.ts';
 const NO_TIMEOUT = 0;
 
 const kernels = KERNELS.filter((name) => new RegExp(process.env['NODEQOS_KERNEL'] ?? '').test(name));
-/** Upgrades and downgrades have to build the previous release first. */
-const defaultCases = IS_FULL ? '' : '^(?!package:|downgrade:)';
-const wanted = batchesOf(kernels, new RegExp(process.env['NODEQOS_KERNEL_CASES'] ?? defaultCases));
+const pattern = process.env['NODEQOS_KERNEL_CASES'];
+const wanted = batchesOf(kernels, pattern === undefined && !IS_FULL ? 'quick' : new RegExp(pattern ?? ''));
 const isEmulated = wanted.some(({ kernel }) => kernel.startsWith('qemu'));
 
 /** On User-mode Linux, cases spend much of their time waiting for ticks and grace periods. */

@@ -7,7 +7,7 @@ const FOLDER = 'reports/peers';
 /** Counts verdicts and outcomes by family. */
 export class Tally {
   differences = 0;
-  #agreements = 0;
+  readonly #assertionResults: object[] = [];
   readonly #counts = new Map<string, Record<string, number>>();
 
   add(recorded: Case, verdict: Comparison['verdict'], wasRepeated = false): void {
@@ -18,20 +18,16 @@ export class Tally {
     }
     this.#counts.set(family, counts);
     if (verdict === 'different') this.differences += 1;
-    else this.#agreements += 1;
+    const failureMessages = verdict === 'different' ? ['differs from the real peer'] : [];
+    const status = failureMessages.length > 0 ? 'failed' : 'passed';
+    this.#assertionResults.push({ fullName: recorded.name, status, failureMessages });
   }
 
-  /** Saves the totals in the shape of a vitest report, so that they are counted with the other tests. */
+  /** Saves the verdicts in the shape of a vitest report, so that they are counted with the other tests. */
   save(): void {
-    const totals = {
-      numPassedTests: this.#agreements,
-      numFailedTests: this.differences,
-      numPendingTests: 0,
-      numTodoTests: 0,
-      testResults: [],
-    };
+    const testResults = [{ assertionResults: this.#assertionResults }];
     mkdirSync('reports', { recursive: true });
-    writeFileSync('reports/peers-tests.json', JSON.stringify(totals));
+    writeFileSync('reports/peers-tests.json', JSON.stringify({ testResults }));
   }
 
   print(): void {

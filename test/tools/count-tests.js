@@ -1,23 +1,21 @@
-// Prints `tests: N passed, N failed, N skipped` over the runner's JSON reports; a report that is missing is a failure.
+// Names the flaky and the failed tests of these JSON reports, then prints `tests: N passed, N failed, N skipped`.
 import { existsSync, readFileSync } from 'node:fs';
+import { failuresOf } from './reports.js';
 
-const paths = process.argv.slice(2);
-const sum = { passed: 0, failed: 0, skipped: 0 };
-for (const path of paths) {
-  if (!existsSync(path)) {
-    sum.failed += 1;
-    continue;
-  }
-  const report = JSON.parse(readFileSync(path, 'utf8'));
-  // A file that could not even be loaded holds no test, yet it has failed.
-  const broken = report.testResults.filter(
-    (file) => file.status === 'failed' && file.assertionResults.length === 0,
+const files = process.argv
+  .slice(2)
+  .flatMap((path) =>
+    existsSync(path)
+      ? JSON.parse(readFileSync(path, 'utf8')).testResults
+      : [{ name: path, status: 'failed', message: 'this report is missing', assertionResults: [] }],
   );
-  sum.passed += report.numPassedTests;
-  sum.failed += report.numFailedTests + broken.length;
-  sum.skipped += report.numPendingTests + report.numTodoTests;
-}
-const { passed, failed, skipped } = sum;
-console.log(`tests: ${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`);
+const failures = files.flatMap(failuresOf);
+for (const { status, earlierFailures = [] } of files)
+  if (status !== 'failed') for (const line of earlierFailures) console.log(`FLAKY ${line}`);
+for (const line of failures) console.log(`FAILED ${line}`);
 
-if (!paths.every((path) => existsSync(path))) process.exitCode = 1;
+const others = files.flatMap((file) => file.assertionResults).filter(({ status }) => status !== 'failed');
+const passed = others.filter(({ status }) => status === 'passed').length;
+const skipped = others.length - passed;
+console.log(`tests: ${passed} passed, ${failures.length} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`);
+process.exitCode = failures.length > 0 ? 1 : 0;

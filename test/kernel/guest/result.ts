@@ -14,6 +14,8 @@ export interface KernelCase {
   readonly name: string;
   /** The kernels that it runs on; `FASTEST` by default. */
   readonly kernels?: readonly KernelName[] | undefined;
+  /** Leaves it out of `npm test`, unless it is asked for by name. */
+  readonly fullRunOnly?: boolean;
   run(notes: Notes): Promise<void> | void;
 }
 

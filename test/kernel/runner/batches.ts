@@ -13,15 +13,23 @@ export interface Batch {
   readonly cases: readonly { readonly name: string; readonly index: number }[];
 }
 
-/** The wanted cases on these kernels. The long batches come first, so that the machines finish together. */
-export function batchesOf(kernels: readonly KernelName[], wanted: RegExp): readonly Batch[] {
+/**
+ * The wanted cases on these kernels; a quick run has each case on one kernel only. The long batches come first, so that the
+ * machines finish together.
+ */
+export function batchesOf(kernels: readonly KernelName[], wanted: RegExp | 'quick'): readonly Batch[] {
+  const runsOn = (one: KernelCase): readonly KernelName[] => {
+    const possible = (one.kernels ?? FASTEST).filter((kernel) => kernels.includes(kernel));
+    if (wanted !== 'quick') return wanted.test(one.name) ? possible : [];
+    return one.fullRunOnly === true ? [] : possible.slice(-1);
+  };
   const of = (system: System, groups: readonly (readonly KernelCase[])[]): readonly Batch[] =>
     kernels.flatMap((kernel) =>
       groups.map((group) => ({
         kernel,
         system,
         cases: group
-          .filter((one) => (one.kernels ?? FASTEST).includes(kernel) && wanted.test(one.name))
+          .filter((one) => runsOn(one).includes(kernel))
           .map((one) => ({ name: one.name, index: groups.flat().indexOf(one) })),
       })),
     );

@@ -52,13 +52,13 @@ function built({ builder, name, architecture, version, compression }: Wanted): s
   const path = join(out, name);
   const options = ['--arch', architecture, '--version', version, '--compression', compression, '--out', out];
   mkdirSync(FOLDER, { recursive: true });
+  removeOlder();
   const unlessThere = ['sh', '-c', 'test -e "$0" || exec "$@"', path];
   execFileSync(
     'flock',
     [`${FOLDER}/lock`, ...unlessThere, process.execPath, 'build-tool.js', builder, ...options],
     { stdio: ['ignore', 'ignore', 'inherit'] },
   );
-  removeOlder();
   return path;
 }
 
