@@ -25,7 +25,12 @@ export interface State {
     readonly metSinceMs: number | null;
   }[];
   readonly agent: Readonly<Record<string, unknown>>;
-  readonly memoryQos: { readonly write: number; readonly keep: number; readonly missing: number } | null;
+  readonly memoryQos: {
+    readonly write: number;
+    readonly keep: number;
+    readonly missing: number;
+    readonly inFlight: number;
+  } | null;
   readonly pods: { readonly count: number };
   readonly troubles: readonly string[];
   readonly pending: readonly unknown[];

@@ -16,7 +16,12 @@ export interface AgentState {
   readonly signals: readonly { readonly signal: string; readonly available: number }[];
   readonly memAvailableBytes: number;
   readonly agent: Readonly<Record<string, unknown>>;
-  readonly memoryQos: { readonly write: number; readonly keep: number; readonly missing: number } | null;
+  readonly memoryQos: {
+    readonly write: number;
+    readonly keep: number;
+    readonly missing: number;
+    readonly inFlight: number;
+  } | null;
   readonly troubles: readonly string[];
 }
 
