@@ -4,12 +4,28 @@ import type { Resources } from './pod.ts';
 
 export type { Taint };
 
+/** What is measured of a memory signal besides the kubelet's number. An absent field is not known, or is none. */
+export interface MemoryDetails {
+  /** The part of `available` that is the agent's own protected page cache, taken off before deciding. */
+  readonly ownProtectedBytes?: bigint;
+  /** Free and reclaimable memory, less the page cache that memory.min and memory.low protect. */
+  readonly honestBytes?: bigint;
+  /** The page cache that only memory.low protects. */
+  readonly lowProtectedBytes?: bigint;
+  /** Memory of pods that could still be swapped out; absent without swap. */
+  readonly swappableBytes?: bigint;
+  /** The node's total of full memory stalls; absent without PSI. */
+  readonly stallUs?: bigint;
+}
+
 /** One sample of a signal. `available` can be negative (working set above capacity). */
-export interface SignalReading {
+export interface SignalReading extends MemoryDetails {
   readonly available: bigint;
   readonly capacity: bigint;
-  /** The part of `available` that is the agent's own protected page cache, taken off before deciding; absent: none. */
-  readonly ownProtectedBytes?: bigint;
+  /** Set by the policy: thresholds are compared with `honestBytes`. */
+  readonly isHonest?: true;
+  /** Set by the policy: what the kernel can still take at a price, from memory.low or by swapping, before it has to kill. */
+  readonly reserveBytes?: bigint;
   /** The sample's time, monotonic or wall clock depending on its source; absent if the source has none. */
   readonly atMs?: number;
   /** Describes where the value comes from: "root memory.stat and /proc/meminfo". */

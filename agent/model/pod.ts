@@ -144,6 +144,8 @@ export interface PodUsage {
   readonly memoryWorkingSetBytes?: bigint;
   /** active_file of the pod's cgroup: reclaimable page cache within its working set. */
   readonly activeFileBytes?: bigint;
+  /** Memory that is in swap only; absent on a node without swap. */
+  readonly swapBytes?: bigint;
   readonly processCount?: bigint;
   /** pids.current: processes and their threads, each of which takes a process ID. Only the cgroup tree has it. */
   readonly taskCount?: bigint;
@@ -171,6 +173,7 @@ export type UsageByUid = ReadonlyMap<string, PodUsage>;
 export const USAGE_NUMBERS = [
   'memoryWorkingSetBytes',
   'activeFileBytes',
+  'swapBytes',
   'processCount',
   'taskCount',
   'ephemeralStorageBytes',

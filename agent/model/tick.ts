@@ -1,5 +1,6 @@
 import type { AgentMode } from './agent-event.ts';
 import type { EvictionDecision, PendingEviction } from './eviction.ts';
+import type { Forecast } from './forecast.ts';
 import type { Pressure, Readings, Taint } from './node.ts';
 import type { QosClass } from './pod.ts';
 
@@ -81,6 +82,8 @@ export interface TickRecord {
   readonly podsAgeMs?: number;
   readonly tiers: readonly TierStats[];
   readonly decision: EvictionDecision;
+  /** Soonest first; absent if no threshold is being approached. */
+  readonly forecasts?: readonly Forecast[];
   /** Evictions whose resources are not freed yet. */
   readonly pending: readonly PendingEviction[];
   /** absent: taints do not evict. */

@@ -29,10 +29,13 @@ export function summaryUsage(entries: readonly PlainValue[], pods: readonly Pod[
 }
 
 function podUsage(entry: PlainRecord, volumes: readonly PodVolume[]): PodUsage {
+  const swapBytes = partOf(entry, 'swap', 'swapUsageBytes');
   return withoutUnknown({
     memoryWorkingSetBytes: partOf(entry, 'memory', 'workingSetBytes'),
     // A summary does not report the active page cache separately.
     activeFileBytes: undefined,
+    // A kubelet reports 0 on a node without swap too.
+    swapBytes: swapBytes === 0n ? undefined : swapBytes,
     processCount: partOf(entry, 'process_stats', 'process_count'),
     taskCount: undefined,
     ephemeralStorageBytes: partOf(entry, 'ephemeral-storage', 'usedBytes'),

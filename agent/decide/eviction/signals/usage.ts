@@ -4,6 +4,7 @@ import type { FilesystemLayout } from '../../../model/node.ts';
 import type { Pod, PodUsage } from '../../../model/pod.ts';
 import { humanBytes } from '../../../text/human.ts';
 import { type Compatibility, rankingRequest } from '../../pods/resources.ts';
+import { countedMemoryBytes, type MemoryAccounting } from './accounting.ts';
 
 /** What runs out when a signal falls. */
 export type StarvedResource = 'memory' | 'pids' | 'disk' | 'inodes';
@@ -32,6 +33,7 @@ export interface MeasureRules {
   readonly signal: Signal;
   readonly layout: FilesystemLayout;
   readonly compat: Compatibility;
+  readonly accounting?: MemoryAccounting | undefined;
 }
 
 /**
@@ -47,7 +49,7 @@ export function measuredUsage(usage: PodUsage | undefined, rules: MeasureRules):
 function measuredPart(usage: PodUsage, rules: MeasureRules): bigint | undefined {
   switch (starvedResource(rules.signal)) {
     case 'memory':
-      return usage.memoryWorkingSetBytes;
+      return countedMemoryBytes(usage, rules.accounting);
     case 'pids':
       // Threads use up process IDs too, which the kubelet's ranking overlooks.
       return rules.compat === 'kubelet' ? usage.processCount : (usage.taskCount ?? usage.processCount);

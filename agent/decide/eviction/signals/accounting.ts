@@ -1,0 +1,33 @@
+import type { Readings, SignalReading } from '../../../model/node.ts';
+import type { PodUsage } from '../../../model/pod.ts';
+
+/** How memory is counted: `eviction.availability` and `eviction.swap`. Where it is absent, as the kubelet does. */
+export interface MemoryAccounting {
+  readonly availability: 'kubelet' | 'honest';
+  readonly swap: 'ignore' | 'count';
+}
+
+/** Marks what counts of each reading. One that lacks the numbers, as in an old trace, counts as the kubelet has it. */
+export function countedReadings(readings: Readings, accounting: MemoryAccounting | undefined): Readings {
+  if (accounting === undefined) return readings;
+  return new Map([...readings].map(([signal, reading]) => [signal, counted(reading, accounting)]));
+}
+
+function counted(reading: SignalReading, { availability, swap }: MemoryAccounting): SignalReading {
+  const { honestBytes, lowProtectedBytes = 0n, swappableBytes = 0n } = reading;
+  if (honestBytes === undefined) return reading;
+  const swapBytes = swap === 'count' ? swappableBytes : 0n;
+  return availability === 'honest'
+    ? { ...reading, isHonest: true, reserveBytes: lowProtectedBytes + swapBytes }
+    : { ...reading, reserveBytes: swapBytes };
+}
+
+/** What evicting a pod would free. Honest availability includes its page cache already. */
+export function countedMemoryBytes(
+  { memoryWorkingSetBytes, activeFileBytes = 0n, swapBytes = 0n }: PodUsage,
+  accounting: MemoryAccounting | undefined,
+): bigint | undefined {
+  if (memoryWorkingSetBytes === undefined || accounting === undefined) return memoryWorkingSetBytes;
+  const resident = memoryWorkingSetBytes - (accounting.availability === 'honest' ? activeFileBytes : 0n);
+  return (resident > 0n ? resident : 0n) + (accounting.swap === 'count' ? swapBytes : 0n);
+}

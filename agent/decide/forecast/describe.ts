@@ -1,0 +1,35 @@
+import type { Signal } from '../../../config/signal.ts';
+import type { Forecast, ForecastEntry } from '../../model/forecast.ts';
+import { humanDuration } from '../../text/human.ts';
+import { amountText, valueText } from '../eviction/signals/usage.ts';
+
+export function forecastEntry({ threshold: { signal, type, value }, ...rest }: Forecast): ForecastEntry {
+  return { signal, type, value, ...rest };
+}
+
+/** The time left, the rate, and the pods that grow. */
+export function forecastText({
+  signal,
+  type,
+  value,
+  timeLeftMs,
+  fallPerSecond,
+  growing,
+}: ForecastEntry): string {
+  const when = timeLeftMs < 1000 ? 'at any moment' : `in about ${humanDuration(timeLeftMs)}`;
+  const text = `${signal} will reach its ${type} threshold of ${valueText(signal, value)} ${when}, falling by ${rateText(signal, fallPerSecond)}`;
+  if (growing === undefined) return text;
+  const pods = growing.map(
+    (pod) => `${pod.namespace}/${pod.name} grows by ${rateText(signal, pod.growthPerSecond)}`,
+  );
+  return `${text}; ${pods.length === 0 ? 'no single pod accounts for it' : pods.join(', ')}`;
+}
+
+export function withdrawalText({ signal, type, value }: ForecastEntry): string {
+  return `${signal} is no longer expected to reach its ${type} threshold of ${valueText(signal, value)} soon`;
+}
+
+function rateText(signal: Signal, perSecond: number): string {
+  const [seconds, unit] = perSecond * 60 < 10 ? [3600, 'h'] : [60, 'min'];
+  return `${amountText(signal, BigInt(Math.round(perSecond * seconds)))}/${unit}`;
+}

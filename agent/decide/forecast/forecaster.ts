@@ -1,0 +1,108 @@
+import { amountIn } from '../../../config/numbers/percent.ts';
+import type { Signal, Threshold } from '../../../config/signal.ts';
+import type { Forecast } from '../../model/forecast.ts';
+import type { Observation } from '../../model/observation.ts';
+import type { UsageByUid } from '../../model/pod.ts';
+import type { MemoryAccounting } from '../eviction/signals/accounting.ts';
+import { NOISE_BYTES } from '../eviction/signals/memory-trend.ts';
+import { usable } from '../eviction/signals/own-pages.ts';
+import { isInBytes } from '../eviction/signals/usage.ts';
+import { isMet } from '../eviction/thresholds/thresholds.ts';
+import { GROWTH_SEGMENTS, PodGrowth } from './pod-growth.ts';
+import { BUCKETS, SEGMENTS, Trend } from './trend.ts';
+
+export interface ForecastRules {
+  /** How long a signal has to fall steadily. */
+  readonly windowMs: number;
+  /** Pods are measured from twice this time before a threshold. */
+  readonly horizonMs: number;
+  readonly accounting?: MemoryAccounting | undefined;
+}
+
+export interface ForecastInput extends Pick<Observation, 'atMs' | 'readings' | 'pods' | 'layout'> {
+  /** Called only while a threshold is approaching, since reading every pod is expensive. */
+  readonly usage: () => UsageByUid | undefined;
+}
+
+/** The counterpart of NOISE_BYTES for inodes and process IDs. */
+const NOISE_COUNT = 16;
+
+/** Predicts when thresholds will be met, and which pods cause it. The same observations give the same forecasts. */
+export class Forecaster {
+  readonly #rules: ForecastRules;
+  readonly #trends = new Map<Signal, Trend>();
+  readonly #watched = new Map<Signal, { readonly growth: PodGrowth; readonly untilMs: number }>();
+  #bucket: number | undefined;
+  #forecasts: readonly Forecast[] = [];
+
+  constructor(rules: ForecastRules) {
+    this.#rules = rules;
+  }
+
+  /** Takes the next observation. Returns the thresholds that are being approached, soonest first; recomputed once per bucket. */
+  update(input: ForecastInput, thresholds: readonly Threshold[]): readonly Forecast[] {
+    const { atMs, readings } = input;
+    const { windowMs } = this.#rules;
+    for (const [signal, reading] of readings) {
+      const trend = this.#trends.get(signal) ?? new Trend(windowMs);
+      this.#trends.set(signal, trend);
+      trend.add(atMs, Number(usable(reading)));
+    }
+    const bucket = Math.floor(atMs / (windowMs / BUCKETS));
+    if (bucket !== this.#bucket) {
+      this.#bucket = bucket;
+      const forecasts = thresholds.flatMap((one) => this.#forecast(one, input, SEGMENTS) ?? []);
+      // Pods are measured from the first sign of a decline, so that their growth is known once it is confirmed.
+      const suspected = thresholds.flatMap((one) => this.#forecast(one, input, GROWTH_SEGMENTS) ?? []);
+      this.#measurePods([...forecasts, ...suspected], input);
+      this.#forecasts = forecasts
+        .map((one) => this.#withPods(one))
+        .sort((a, b) => a.timeLeftMs - b.timeLeftMs);
+    }
+    return this.#forecasts.filter(({ threshold }) => {
+      const reading = readings.get(threshold.signal);
+      return (
+        reading !== undefined &&
+        !isMet(threshold, reading) &&
+        thresholds.some(({ id }) => id === threshold.id)
+      );
+    });
+  }
+
+  #forecast(threshold: Threshold, { readings }: ForecastInput, segments: number): Forecast | undefined {
+    const { signal, value } = threshold;
+    const reading = readings.get(signal);
+    if (reading === undefined || isMet(threshold, reading)) return undefined;
+    const decline = this.#trends
+      .get(signal)
+      ?.decline(isInBytes(signal) ? Number(NOISE_BYTES) : NOISE_COUNT, segments);
+    if (decline === undefined) return undefined;
+    const headroom = Math.max(0, decline.level - Number(amountIn(value, reading.capacity)));
+    return {
+      threshold,
+      timeLeftMs: Math.round(headroom / decline.perMs),
+      fallPerSecond: decline.perMs * 1000,
+    };
+  }
+
+  #measurePods(forecasts: readonly Forecast[], input: ForecastInput): void {
+    const { windowMs, horizonMs, accounting } = this.#rules;
+    const { atMs, pods, layout } = input;
+    for (const { threshold, timeLeftMs } of forecasts) {
+      if (timeLeftMs > 2 * horizonMs) continue;
+      const growth = this.#watched.get(threshold.signal)?.growth ?? new PodGrowth(windowMs);
+      this.#watched.set(threshold.signal, { growth, untilMs: atMs + windowMs });
+    }
+    for (const [signal, { untilMs }] of this.#watched) if (atMs > untilMs) this.#watched.delete(signal);
+    const usage = this.#watched.size === 0 ? undefined : input.usage();
+    if (usage === undefined) return;
+    for (const [signal, { growth }] of this.#watched) {
+      growth.add(atMs, pods, usage, { signal, layout, compat: 'nodeqos', accounting });
+    }
+  }
+
+  #withPods(forecast: Forecast): Forecast {
+    const growing = this.#watched.get(forecast.threshold.signal)?.growth.fastest(forecast.fallPerSecond);
+    return growing === undefined ? forecast : { ...forecast, growing };
+  }
+}

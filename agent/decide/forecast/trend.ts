@@ -1,0 +1,113 @@
+/** A window is judged in this many segments. */
+export const SEGMENTS = 6;
+/** It slides by a bucket at a time. */
+const BUCKETS_PER_SEGMENT = 5;
+export const BUCKETS = SEGMENTS * BUCKETS_PER_SEGMENT;
+/** Multiples of the window. The longer ones find a leak that noise hides in the shortest. */
+const SCALES = [1, 6, 36];
+/** A segment that falls by less than this share of the typical fall is a pause. */
+const STEADY_SHARE = 0.25;
+
+interface Sample {
+  readonly atMs: number;
+  readonly value: number;
+}
+
+interface Extremes {
+  high: Sample;
+  low: Sample;
+}
+
+/** The extremes of the recent buckets, by their number since time 0. */
+interface Scale {
+  readonly bucketMs: number;
+  readonly buckets: Map<number, Extremes>;
+}
+
+export interface Decline {
+  /** Above 0. */
+  readonly perMs: number;
+  /** Where the recurring dips are by now: they reach a threshold first. */
+  readonly level: number;
+}
+
+/**
+ * Finds a steady decline in a series, in constant memory. It follows the peaks: garbage collection and short jobs give back
+ * what they took, a leak does not. Every segment must peak below the one before, which rules out a step and a sawtooth.
+ */
+export class Trend {
+  readonly #scales: readonly Scale[];
+  #last: Sample | undefined;
+
+  constructor(windowMs: number) {
+    this.#scales = SCALES.map((scale) => ({ bucketMs: (windowMs * scale) / BUCKETS, buckets: new Map() }));
+  }
+
+  /** Samples come in chronological order, at any intervals. */
+  add(atMs: number, value: number): void {
+    const sample = { atMs, value };
+    this.#last = sample;
+    for (const { bucketMs, buckets } of this.#scales) {
+      const index = Math.floor(atMs / bucketMs);
+      const bucket = buckets.get(index);
+      if (bucket !== undefined) {
+        widen(bucket, sample);
+        continue;
+      }
+      buckets.set(index, { high: sample, low: sample });
+      for (const old of buckets.keys()) if (old <= index - BUCKETS) buckets.delete(old);
+    }
+  }
+
+  /** The decline over the last `segments` of the shortest window in which there is one of more than `noise`. */
+  decline(noise: number, segments = SEGMENTS): Decline | undefined {
+    const last = this.#last;
+    if (last === undefined) return undefined;
+    for (const scale of this.#scales) {
+      const decline = declineOf(lastSegments(scale, last.atMs, segments), last, noise);
+      if (decline !== undefined) return decline;
+    }
+    return undefined;
+  }
+}
+
+function widen(extremes: Extremes, sample: Sample): void {
+  if (sample.value > extremes.high.value) extremes.high = sample;
+  if (sample.value < extremes.low.value) extremes.low = sample;
+}
+
+/** Newest first; empty unless each of them has a sample. */
+function lastSegments({ bucketMs, buckets }: Scale, nowMs: number, count: number): readonly Extremes[] {
+  const newest = Math.floor(nowMs / bucketMs);
+  const segments = new Map<number, Extremes>();
+  for (const [index, { high, low }] of buckets) {
+    const age = Math.floor((newest - index) / BUCKETS_PER_SEGMENT);
+    if (age >= count) continue;
+    const segment = segments.get(age) ?? { high, low };
+    widen(segment, high);
+    widen(segment, low);
+    segments.set(age, segment);
+  }
+  return segments.size < count ? [] : [...segments.values()].reverse();
+}
+
+/** Medians keep a step or a spike during a leak out of its rate. */
+function declineOf(segments: readonly Extremes[], last: Sample, noise: number): Decline | undefined {
+  const drops = segments.flatMap(({ high }, age) => {
+    const before = segments[age + 1]?.high;
+    return before === undefined ? [] : [{ by: before.value - high.value, inMs: high.atMs - before.atMs }];
+  });
+  const typical = median(drops.map(({ by }) => by));
+  if (typical * (SEGMENTS - 1) <= noise || drops.some(({ by }) => by < typical * STEADY_SHARE))
+    return undefined;
+  const perMs = median(drops.map(({ by, inMs }) => by / inMs));
+  const byNow = ({ atMs, value }: Sample): number => value - perMs * (last.atMs - atMs);
+  const dips = median(segments.map(({ low }) => byNow(low)));
+  // After a step down, the newest peak is below the earlier dips.
+  return { perMs, level: Math.min(dips, byNow(segments[0]?.high ?? last)) };
+}
+
+/** The lower one of two; 0 of none. */
+function median(values: readonly number[]): number {
+  return values.toSorted((a, b) => a - b)[(values.length - 1) >> 1] ?? 0;
+}
