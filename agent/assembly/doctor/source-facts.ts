@@ -173,12 +173,13 @@ function probeSocket({ hasDacOverride }: DoctorContext, named: string): SourceFa
 function probeApi(context: DoctorContext, { env, nodeName, kubeconfigError }: SourceInputs): SourceFacts {
   const { api } = context.configuration.nodeqos;
   const remedy = 'name a kubeconfig that can be read in api.kubeconfig of nodeqos.yaml';
+  const untried = `not queried for the pods of node ${nodeName} (\`nodeqos status\` does that)`;
   if (api.kubeconfig !== undefined) {
     const file = context.root.files.nameOf(rootRelative(api.kubeconfig));
     const code = readAccessError(file, context.hasDacOverride);
     if (code !== undefined) return unavailable(`api: ${file} cannot be read (${code})`, remedy);
     return kubeconfigError === undefined
-      ? available(`api, by ${file}; not queried for the pods of node ${nodeName}`)
+      ? available(`api, by ${file}; ${untried}`)
       : unavailable(
           kubeconfigError,
           'correct the kubeconfig, or name another in api.kubeconfig of nodeqos.yaml',
@@ -189,7 +190,7 @@ function probeApi(context: DoctorContext, { env, nodeName, kubeconfigError }: So
   if (!isInside)
     return unavailable('api: no kubeconfig is named, and nodeqos is not running in a pod', remedy);
   return readAccessError(token, context.hasDacOverride) === undefined
-    ? available(`api, by the pod's service account; not queried for the pods of node ${nodeName}`)
+    ? available(`api, by the pod's service account; ${untried}`)
     : unavailable(`api: ${token} cannot be read`, remedy);
 }
 

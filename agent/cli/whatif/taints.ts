@@ -42,7 +42,7 @@ export const taintsCommand = defineCommand({
       type: 'string',
       demandOption: true,
       requiresArg: true,
-      describe: 'A v1 Node: taints, conditions',
+      describe: 'A file with the Node: kubectl get node NAME -o json',
     },
     pods: {
       type: 'string',
@@ -135,10 +135,12 @@ function editsOf(args: TaintsArguments): TaintEdits {
 
 const HEAD = ['POD', 'SCHEDULABLE', 'AVOIDED', 'STAYS', 'TAINT', 'BECAUSE'];
 const RIGHT = [2];
+const AVOIDED = 'AVOIDED counts the PreferNoSchedule taints that a pod does not tolerate.';
 
 /** The taints, their drift from the conditions, then each pod. */
 function taintsTable(report: TaintReport, screen: Screen): string {
   const { node, taints, drift, pods, notes } = report;
+  const legend = pods.some(({ preferNoScheduleCount }) => preferNoScheduleCount > 0) ? [AVOIDED] : [];
   return [
     taints.length === 0 ? `Node ${visible(node)} has no taints.\n` : `Taints of node ${visible(node)}:\n`,
     ...taints.map((taint) => `  ${visible(taintText(taint))}\n`),
@@ -147,7 +149,7 @@ function taintsTable(report: TaintReport, screen: Screen): string {
     pods.length === 0
       ? ''
       : `\n${drawTable(HEAD, pods.flatMap(rows), { right: RIGHT, fit: { column: 0, screen } })}`,
-    ...notes.map((note) => `\n${wrapText(visible(note), screen.columns, 0)}\n`),
+    ...[...legend, ...notes].map((note) => `\n${wrapText(visible(note), screen.columns, 0)}\n`),
   ].join('');
 }
 

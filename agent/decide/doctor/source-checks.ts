@@ -52,7 +52,7 @@ function evictorCheck(facts: DoctorFacts): DoctorCheck {
     consequence: 'no pod is evicted, however low memory is',
     remedy:
       evictor.name === 'api'
-        ? 'name a kubeconfig that can be read in api.kubeconfig, or set eviction.evictor: cgroup'
+        ? 'name a valid kubeconfig in api.kubeconfig, or set eviction.evictor: cgroup'
         : 'name the socket of the runtime in runtime.endpoint, or set eviction.evictor: cgroup',
   });
 }

@@ -108,8 +108,7 @@ class Kubeconfig {
 
   #named(list: string, key: string, name: string): Fields {
     const found = this.#root.maps(list).find((item) => item.text('name') === name);
-    if (found === undefined)
-      throw new FieldFault([list], `there is none of the name ${JSON.stringify(name)}`);
+    if (found === undefined) throw new FieldFault([list], `no entry is named ${JSON.stringify(name)}`);
     return found.map(key);
   }
 

@@ -63,7 +63,7 @@ describe('the sources of a node', () => {
     ],
     [
       'pods: {source: api}\napi: {kubeconfig: /srv/config}',
-      '0 ok: api, by NODE/srv/config; not queried for the pods of node mill-1',
+      '0 ok: api, by NODE/srv/config; not queried for the pods of node mill-1 (`nodeqos status` does that)',
     ],
     [
       'pods: {source: api}\napi: {kubeconfig: /srv/none}',

@@ -44,7 +44,7 @@ describe('sources and the evictor', () => {
       'an API that nobody can ask',
       'evictor',
       API,
-      `missing: ${NO_API} | no pod is evicted, however low memory is | name a kubeconfig that can be read in api.kubeconfig, or set eviction.evictor: cgroup`,
+      `missing: ${NO_API} | no pod is evicted, however low memory is | name a valid kubeconfig in api.kubeconfig, or set eviction.evictor: cgroup`,
     ],
     [
       'the same beside a kubelet that evicts',

@@ -125,9 +125,9 @@ describe('what is refused', () => {
       'a context that is not there',
       'current-context: a\ncontexts: []\n',
       65,
-      ':2:1: contexts: there is none of the name "a"',
+      ':2:1: contexts: no entry is named "a"',
     ],
-    ['a cluster that is not there', `${CONTEXT}${USERS}`, 65, ': clusters: there is none of the name "c"'],
+    ['a cluster that is not there', `${CONTEXT}${USERS}`, 65, ': clusters: no entry is named "c"'],
     [
       'a user without anything',
       user('{}'),
