@@ -108,10 +108,7 @@ async function withLimitFile<T>(
 ): Promise<T | LimitVanished | LimitFailure> {
   const name = nameOf(mount, target);
   if (!isCgroupPath(target.cgroup) || !isMemoryFile(target.file)) {
-    return failed(
-      'EXDEV',
-      `${name} is not memory.min, memory.low or memory.high of a cgroup: it is left alone`,
-    );
+    return failed('EXDEV', `${name} is not a cgroup file that nodeqos writes: it is left alone`);
   }
   try {
     const { fd: directory, inode } = openCgroup(mount, target.cgroup);

@@ -101,6 +101,9 @@ function limitOf(reading: CgroupReading, file: MemoryFile): Limit | undefined {
       return reading.low;
     case 'memory.high':
       return reading.high;
+    case 'memory.swap.max':
+    case 'memory.oom.group':
+      return undefined;
   }
 }
 
@@ -149,6 +152,21 @@ export function readDifferences(
     summary: { write: items.length, keep, missing },
     warnings,
   };
+}
+
+/** As planEntries, for optional files, which no snapshot has. They follow all other entries. `tree` is undefined offline. */
+export function planOptionalEntries(
+  desired: readonly DesiredValue[],
+  tree: FileTree | undefined,
+): Pick<Plan, 'entries' | 'warnings'> {
+  const warnings: Warning[] = [];
+  const items = desired.map((value) => {
+    const found = tree && read(tree, value, warnings);
+    return found === 'missing'
+      ? plannedItem(value, undefined, 'missing')
+      : plannedItem(value, found, found === value.desired ? 'keep' : 'write');
+  });
+  return { entries: entriesInOrder(items), warnings };
 }
 
 /** The file's value; undefined, with a warning, if it is unreadable. */

@@ -1,6 +1,6 @@
 import type { CgroupLayout } from '../tree/layout.ts';
 import { targetKey } from '../tree/limit-port.ts';
-import { compareLimits, parseLimit } from '../tree/memory-files.ts';
+import { compareLimits, isProtectionFile, parseLimit } from '../tree/memory-files.ts';
 import type { Differences, PlanEntry } from './plan.ts';
 
 /** The `targetKey`s of the files that hold sums over all pods: in kubepods and the Burstable tier. */
@@ -51,7 +51,7 @@ export function postponeLowerings(
 /** The entries of a plan with every write that may lower a memory.min or memory.low turned into `keep`. */
 export function raisesOnly(entries: readonly PlanEntry[]): readonly PlanEntry[] {
   return entries.map((entry) =>
-    entry.action === 'write' && entry.file !== 'memory.high' && mayLower(entry)
+    entry.action === 'write' && isProtectionFile(entry.file) && mayLower(entry)
       ? { ...entry, action: 'keep', reason: `${entry.reason}; not lowered by an incomplete pod list` }
       : entry,
   );

@@ -1,5 +1,11 @@
 import { sortBytewise } from '../byte-order.ts';
-import { compareLimits, type Limit, MEMORY_FILES, type MemoryFile } from '../tree/memory-files.ts';
+import {
+  compareLimits,
+  isOptionalFile,
+  type Limit,
+  type MemoryFile,
+  WRITABLE_FILES,
+} from '../tree/memory-files.ts';
 
 /** One change of one file. */
 export interface Change {
@@ -11,7 +17,7 @@ export interface Change {
   readonly to: Limit;
 }
 
-const PHASES = { protect: 0, throttle: 1, release: 2 } as const;
+const PHASES = { protect: 0, throttle: 1, release: 2, optional: 3 } as const;
 /** Exceeds any real cgroup depth, given the kernel's default bound and the maximum path length. */
 const MAX_DEPTH = 4096;
 
@@ -19,7 +25,7 @@ const MAX_DEPTH = 4096;
  * The order in which changes are safe to write: first raises of min and low, parents before children; then memory.high;
  * then lowerings of min and low, children before parents. Within that by cgroup path bytewise, then min, low, high. A
  * parent then never stops covering children that it covered before. What does not change sorts as if it were raised.
- * Items that are equal in all of that keep their order.
+ * Optional files come last. Items that are equal in all of that keep their order.
  */
 export function inWriteOrder<T>(items: readonly T[], changeOf: (item: T) => Change): readonly T[] {
   const changes = items.map(changeOf);
@@ -53,10 +59,13 @@ function sortKey(change: Change | undefined, ranks: ReadonlyMap<string | null, n
   const phase = phaseOf(change);
   const rank = ranks.get(change.cgroup) ?? 0;
   const place = (phase * MAX_DEPTH + depthKey(phase, change.cgroup)) * ranks.size + rank;
-  return place * MEMORY_FILES.length + MEMORY_FILES.indexOf(change.file);
+  return place * WRITABLE_FILES.length + WRITABLE_FILES.indexOf(change.file);
 }
 
 function phaseOf(change: Change): number {
+  if (isOptionalFile(change.file)) {
+    return PHASES.optional;
+  }
   if (change.file === 'memory.high') {
     return PHASES.throttle;
   }

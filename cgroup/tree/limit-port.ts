@@ -1,4 +1,4 @@
-import { MEMORY_FILES, type MemoryFile } from './memory-files.ts';
+import { type MemoryFile, WRITABLE_FILES } from './memory-files.ts';
 
 /**
  * One limit file of one cgroup. `cgroup` is relative to the mount, without a leading slash. If `inode` is given, a cgroup
@@ -70,9 +70,9 @@ export function isCgroupPath(cgroup: string): boolean {
     .every((part) => part !== '' && part !== '.' && part !== '..' && !part.includes('\0'));
 }
 
-/** Runtime check, independent of the types, that a name is one of the three writable files. memory.max must never be one. */
+/** Runtime check, independent of the types, that a name is one of the writable files. memory.max must never be one. */
 export function isMemoryFile(name: unknown): name is MemoryFile {
-  return MEMORY_FILES.some((file) => file === name);
+  return WRITABLE_FILES.some((file) => file === name);
 }
 
 /** The map key of a limit file; unambiguous because file names contain no slash. */

@@ -1,10 +1,25 @@
-/** The memory files that Memory QoS owns. memory.max is never among them: nodeqos does not write it. */
-export type MemoryFile = 'memory.min' | 'memory.low' | 'memory.high';
+/** The files that Memory QoS owns, and that every plan states. */
+export const MEMORY_FILES = ['memory.min', 'memory.low', 'memory.high'] as const;
 
-/** In display order, which is also the write order within a cgroup. */
-export const MEMORY_FILES: readonly MemoryFile[] = ['memory.min', 'memory.low', 'memory.high'];
+/** Files of a container that the runtime sets. nodeqos reads and writes them only where that is configured. */
+const OPTIONAL_FILES = ['memory.swap.max', 'memory.oom.group'] as const;
 
-/** The content of a limit file: bytes, or no limit. There is no -1 and no 0 that means unset. */
+/** In display order, which is also the write order within a cgroup. memory.max is never among them. */
+export const WRITABLE_FILES = [...MEMORY_FILES, ...OPTIONAL_FILES] as const;
+
+export type MemoryFile = (typeof WRITABLE_FILES)[number];
+
+/** Whether it is one of OPTIONAL_FILES. */
+export function isOptionalFile(file: MemoryFile): file is (typeof OPTIONAL_FILES)[number] {
+  return file === 'memory.swap.max' || file === 'memory.oom.group';
+}
+
+/** Whether a parent's value has to cover those of its children. */
+export function isProtectionFile(file: MemoryFile): file is 'memory.min' | 'memory.low' {
+  return file === 'memory.min' || file === 'memory.low';
+}
+
+/** The content of a limit file: bytes (0 or 1 in memory.oom.group), or no limit. There is no -1 and no 0 that means unset. */
 export type Limit = bigint | 'max';
 
 const LONG_MAX = 9223372036854775807n;
@@ -13,7 +28,7 @@ const DIGIT_ZERO = 48;
 
 /** The value in a new cgroup (kernel, cgroup-v2: no protection, no limit). */
 export function kernelDefault(file: MemoryFile): Limit {
-  return file === 'memory.high' ? 'max' : 0n;
+  return file === 'memory.high' || file === 'memory.swap.max' ? 'max' : 0n;
 }
 
 /**

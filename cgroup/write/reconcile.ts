@@ -1,5 +1,6 @@
 import type { PlanEntry } from '../plan/plan.ts';
 import { targetKey } from '../tree/limit-port.ts';
+import { isProtectionFile } from '../tree/memory-files.ts';
 
 /** What prevents plan entries from being written now; targets by `targetKey`. */
 export interface ReconcileLimits {
@@ -35,7 +36,7 @@ export function writesOfTick(
       continue;
     }
     const key = targetKey(entry);
-    const isProtection = entry.file !== 'memory.high';
+    const isProtection = isProtectionFile(entry.file);
     if (limits.inFlight.has(key)) {
       isProtecting ||= isProtection;
     } else if (!limits.leftAlone.has(key) && !limits.inBackoff.has(key) && !(isProtection && isProtecting)) {

@@ -42,15 +42,19 @@ export interface UnitProperty {
 /** systemd's value for no limit (CGROUP_LIMIT_MAX). */
 const INFINITY = 18_446_744_073_709_551_615n;
 
-const PROPERTIES: Readonly<Record<MemoryFile, string>> = {
+/** memory.oom.group has no property that can be set on a running unit. */
+type PropertyFile = Exclude<MemoryFile, 'memory.oom.group'>;
+
+const PROPERTIES: Readonly<Record<PropertyFile, string>> = {
   'memory.min': 'MemoryMin',
   'memory.low': 'MemoryLow',
   'memory.high': 'MemoryHigh',
+  'memory.swap.max': 'MemorySwapMax',
 };
 
 /**
- * Other files that systemd rewrites from its stored properties whenever any memory property is set. nodeqos owns none of
- * them.
+ * Other files that systemd rewrites from its stored properties whenever any memory property is set. None of them may change as
+ * a side effect.
  */
 export const FOREIGN_FILES = [
   'memory.max',
@@ -73,7 +77,7 @@ const FLAG_FILES: ReadonlySet<ForeignFile> = new Set(['memory.zswap.writeback', 
 
 /** The properties to read before a write. */
 export const PROPERTIES_OF_INTEREST: readonly string[] = [
-  ...Object.values(PROPERTIES),
+  ...MEMORY_FILES.map((file) => PROPERTIES[file]),
   ...Object.values(FOREIGN_PROPERTIES),
   'OOMPolicy',
 ];
@@ -88,7 +92,7 @@ export type UnitFiles = Readonly<Partial<Record<MemoryFile | ForeignFile, string
 
 /** The desired value of one file of a unit's cgroup. */
 export interface DesiredUnitLimit {
-  readonly file: MemoryFile;
+  readonly file: PropertyFile;
   readonly limit: Limit;
   readonly pageSizeBytes: number;
 }
@@ -117,7 +121,7 @@ export type UnitChange =
 export function unitChange(desired: DesiredUnitLimit, files: UnitFiles, kept: StoredProperties): UnitChange {
   const asRead = (value: bigint): bigint =>
     value === INFINITY ? INFINITY : propertyValue(toKernelLimit(value, desired.pageSizeBytes));
-  for (const file of FOREIGN_FILES) {
+  for (const file of FOREIGN_FILES.filter((other) => other !== desired.file)) {
     const text = files[file];
     const value = keptOf(file, kept);
     const reads = value === undefined || FLAG_FILES.has(file) ? value : asRead(value);
@@ -125,7 +129,7 @@ export function unitChange(desired: DesiredUnitLimit, files: UnitFiles, kept: St
       return { kind: 'would-change', file, reads: text.trimEnd(), kept: printed(value) };
     }
   }
-  const properties = MEMORY_FILES.flatMap((file): UnitProperty[] => {
+  const properties = [...new Set([...MEMORY_FILES, desired.file])].flatMap((file): UnitProperty[] => {
     const name = PROPERTIES[file];
     if (file === desired.file) {
       return [{ name, value: propertyValue(desired.limit) }];

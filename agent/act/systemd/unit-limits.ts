@@ -137,6 +137,7 @@ export class UnitLimits implements LimitFiles {
   }
 
   async #attempt(target: PinnedLimitTarget, unit: string, limit: Limit): Promise<Attempt> {
+    if (target.file === 'memory.oom.group') return NO_PROPERTY;
     const denial = this.#denial(target);
     if (denial !== undefined) return denial;
     if (this.#isRecreated(target)) return vanished(target);
@@ -261,6 +262,12 @@ interface SystemdRefusal {
   readonly code: string;
   readonly because: string;
 }
+
+const NO_PROPERTY: SystemdRefusal = {
+  kind: 'refusal',
+  code: 'ENOTSUP',
+  because: 'systemd cannot change memory.oom.group of a running unit',
+};
 
 /** The result of setting a value through systemd. */
 type Attempt = { readonly kind: 'written' } | LimitVanished | LimitFailure | SystemdRefusal;

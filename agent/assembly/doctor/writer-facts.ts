@@ -52,7 +52,7 @@ function journalOf(context: DoctorContext): JournalContents {
   }
 }
 
-const PROPERTIES: Readonly<Record<MemoryFile, string>> = {
+const PROPERTIES: Readonly<Partial<Record<MemoryFile, string>>> = {
   'memory.high': 'MemoryHigh',
   'memory.low': 'MemoryLow',
   'memory.min': 'MemoryMin',
@@ -64,7 +64,7 @@ function setBySystemd(journal: JournalContents): (unit: string, key: string) => 
   const own = new Set(
     records
       .filter(({ writer }) => writer === 'systemd')
-      .map(({ cgroup, file }) => `${unitNameOf(cgroup) ?? ''} ${PROPERTIES[file]}`),
+      .map(({ cgroup, file }) => `${unitNameOf(cgroup) ?? ''} ${PROPERTIES[file] ?? ''}`),
   );
   return (unit, key) => own.has(`${unit} ${key}`);
 }

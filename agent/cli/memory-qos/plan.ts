@@ -1,5 +1,6 @@
 import { compareBytewise } from '../../../cgroup/byte-order.ts';
 import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
+import { isOptionalFile, WRITABLE_FILES } from '../../../cgroup/tree/memory-files.ts';
 import { loadPlan } from '../../assembly/limits/plan.ts';
 import type { MemoryQosPlan } from '../../decide/memory-qos/plan.ts';
 import { EXIT, type ExitStatus } from '../../exit.ts';
@@ -85,7 +86,9 @@ interface Group {
 
 /** The node first, then each pod, every value with its formula. Defaults are only counted, unless they replace another value. */
 export function planTable(plan: MemoryQosPlan): string {
-  const shown = plan.entries.filter((entry) => !isUnchangedDefault(entry) && !isOfflineDefault(entry, plan));
+  const shown = plan.entries.filter(
+    (entry) => isOptionalFile(entry.file) || !(isUnchangedDefault(entry) || isOfflineDefault(entry, plan)),
+  );
   const groups = groupEntries(shown);
   const rows = [HEAD, ...groups.flatMap(({ rows: own }) => own)];
   const widths = {
@@ -188,12 +191,10 @@ function groupTitle(entry: PlanEntry | undefined): string {
     : `${visible(`${namespace ?? ''}/${pod}`)}  ${qosClass ?? ''}`;
 }
 
-const FILE_ORDER = ['memory.min', 'memory.low', 'memory.high'];
-
 function compareWithin(a: PlanEntry, b: PlanEntry): number {
   return (
     compareBytewise(a.container ?? '', b.container ?? '') ||
-    FILE_ORDER.indexOf(a.file) - FILE_ORDER.indexOf(b.file)
+    WRITABLE_FILES.indexOf(a.file) - WRITABLE_FILES.indexOf(b.file)
   );
 }
 

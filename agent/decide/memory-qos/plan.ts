@@ -8,7 +8,7 @@ import { type EffectiveProtection, effectiveProtection } from '../../../cgroup/m
 import type { DesiredValue } from '../../../cgroup/memory-qos/model.ts';
 import { type Plan, planEntries, summarize } from '../../../cgroup/plan/plan.ts';
 import { isHeld, raisesOnly } from '../../../cgroup/plan/postponed-lowerings.ts';
-import type { Limit } from '../../../cgroup/tree/memory-files.ts';
+import { isProtectionFile, type Limit } from '../../../cgroup/tree/memory-files.ts';
 import type { CgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
@@ -169,7 +169,7 @@ function effectiveAfter(
     'memory.low': new Map<string, Limit>(),
   };
   for (const { cgroup, file, desired: limit } of desired) {
-    if (cgroup !== null && file !== 'memory.high') {
+    if (cgroup !== null && isProtectionFile(file)) {
       planned[file].set(cgroup, limit);
     }
   }

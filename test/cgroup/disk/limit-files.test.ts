@@ -236,7 +236,7 @@ describe('what is left alone', () => {
     expect(await writeLimit(mountWith(), at, '4096\n')).toEqual({
       kind: 'failed',
       code: 'EXDEV',
-      error: `${mountPath}/kubepods/memory.max is not memory.min, memory.low or memory.high of a cgroup: it is left alone`,
+      error: `${mountPath}/kubepods/memory.max is not a cgroup file that nodeqos writes: it is left alone`,
     });
     expect(text('kubepods', 'memory.max')).toBe('max\n');
   });

@@ -16,11 +16,14 @@ describe('what may be written', () => {
     },
   );
 
-  it.each(['memory.min', 'memory.low', 'memory.high'])('is its file %s', (file) => {
-    expect(isMemoryFile(file)).toBe(true);
-  });
+  it.each(['memory.min', 'memory.low', 'memory.high', 'memory.swap.max', 'memory.oom.group'])(
+    'is its file %s',
+    (file) => {
+      expect(isMemoryFile(file)).toBe(true);
+    },
+  );
 
-  it.each(['memory.max', 'memory.swap.max', 'cgroup.procs', 'memory.min\n', '', undefined, null, 1])(
+  it.each(['memory.max', 'memory.swap.high', 'cgroup.procs', 'memory.min\n', '', undefined, null, 1])(
     'is no other file: %j',
     (file) => {
       expect(isMemoryFile(file)).toBe(false);

@@ -23,7 +23,16 @@ export interface LimitGroup {
 }
 
 function newLimits(inode: bigint): LimitGroup {
-  return { inode, files: { 'memory.min': '0\n', 'memory.low': '0\n', 'memory.high': 'max\n' } };
+  return {
+    inode,
+    files: {
+      'memory.min': '0\n',
+      'memory.low': '0\n',
+      'memory.high': 'max\n',
+      'memory.swap.max': 'max\n',
+      'memory.oom.group': '0\n',
+    },
+  };
 }
 
 /** A pod's cgroup and what runs in it. One that is made again under its name is another object with another inode. */
