@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { counter, MIB, MOUNT, readCgroup, sleep } from './machine.ts';
 import type { TestPod } from './pod.ts';
-import type { AuditRecord, RunningAgent } from './running-agent.ts';
+import type { AgentState, AuditRecord, RunningAgent } from './running-agent.ts';
 import type { TestAgentOptions, TestNode } from './test-node.ts';
 import { hog, type Workload } from './workload.ts';
 
@@ -64,7 +64,10 @@ export class Shortage {
 
   /** How much the agent sees above the threshold. */
   async marginMib(): Promise<number> {
-    const { signals } = await this.agent.state(() => true, 'a state');
+    return this.marginMibOf(await this.agent.state(() => true, 'a state'));
+  }
+
+  marginMibOf({ signals }: AgentState): number {
     const available = signals.find(({ signal }) => signal === SIGNAL)?.available ?? Number.NaN;
     return Math.ceil(available / MIB - this.thresholdMib);
   }

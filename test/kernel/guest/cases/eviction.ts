@@ -52,7 +52,7 @@ async function deafOneIsKilled(node: TestNode): Promise<void> {
   await shortage.gone();
   await process.ended();
   assert.equal(process.endedBy, 'SIGKILL');
-  assert.equal(sandbox.isRunning, false);
+  await sandbox.ended();
   await shortage.onlyOne();
 }
 
@@ -67,7 +67,8 @@ async function forkBombDies(node: TestNode, notes: Notes): Promise<void> {
   await shortage.cross(process);
   const { tookMs } = await shortage.gone();
   assert.equal(populated(batch), false);
-  assert.equal(numberIn(batch.cgroup, 'pids.current'), 0);
+  // A zombie counts until init has reaped it.
+  await until(() => numberIn(batch.cgroup, 'pids.current') === 0, 'no process of the bomb');
   notes(`gone after ${Number(tookMs)} ms`);
 }
 

@@ -9,12 +9,13 @@ import { populated, Shortage, shop, WATCH_MS } from '../shortage.ts';
 import { onNode, type TestNode } from '../test-node.ts';
 import { hog, readFileAgain } from '../workload.ts';
 
-/** Somebody outside of all pods who takes memory, and gives it back at once. */
-async function visit(mib: number): Promise<void> {
-  const visitor = await hog('system.slice', mib);
-  await sleep(500);
+/** A process outside of all pods takes memory until the agent has seen the threshold crossed, and gives it back. */
+async function visit(shortage: Shortage): Promise<void> {
+  const visitor = await hog('system.slice', await shortage.missingMib());
+  await shortage.agent.state((state) => shortage.marginMibOf(state) <= 0, 'a threshold that is met');
   visitor.child.kill('SIGKILL');
   await visitor.ended();
+  await shortage.agent.state((state) => shortage.marginMibOf(state) > 0, 'a threshold that is not met');
 }
 
 /** Above and below the threshold by turns, while it waits for its grace and after it. */
@@ -24,9 +25,9 @@ async function swingsAround(node: TestNode): Promise<void> {
   const shortage = await Shortage.near(node, { isSoft: true, softGracePeriod: '5m', eviction });
   const { agent } = shortage;
   await batchProcess.grow(Math.max((await shortage.marginMib()) - 20, 1));
-  for (let round = 0; round < 3; round += 1) await visit(50);
+  for (let round = 0; round < 3; round += 1) await visit(shortage);
   await agent.recorded('condition');
-  await visit(50);
+  await visit(shortage);
   await sleep(WATCH_MS);
   const conditions = agent.records('condition').map(({ type, status }) => [type, status]);
   assert.deepEqual(conditions, [['MemoryPressure', true]], 'the condition flaps');

@@ -64,7 +64,8 @@ async function round(node: TestNode, shortage: Shortage, index: number): Promise
   const batch = node.add({ name: `batch-${index}`, class: 'BestEffort' });
   const process = await politeHog(batch.container, 8);
   take(process, shortage);
-  await until(() => availableMib() < thresholdMib, 'a threshold that is crossed');
+  // The agent may evict between two polls.
+  await until(() => availableMib() < thresholdMib || !process.isRunning, 'a threshold that is crossed');
   const crossedMs = Date.now();
   const since = (time: unknown): number => Math.max(0, Date.parse(String(time)) - crossedMs);
   // While memory goes on falling, the grace can be cut before the process has answered SIGTERM.
