@@ -72,23 +72,26 @@ export function rankingEntries(ranking: readonly Candidate[], rules: RankingRule
   });
 }
 
+/** What the order depends on. An audit record has all of it, so a past ranking can be tried with other values. */
+export type RankKeys = Omit<Candidate, 'pod'> & { readonly pod: Pick<Pod, 'namespace' | 'name' | 'uid'> };
+
 /** The order of candidates for a signal: memory and disk by excess, priority and amount, process IDs by priority and count. */
-export function evictionOrder(signal: Signal): Comparator<Candidate> {
+export function evictionOrder(signal: Signal): Comparator<RankKeys> {
   const amount = orderedBy(unmeasuredFirst, mostFirst);
   return starvedResource(signal) === 'pids'
     ? orderedBy(lowPriorityFirst, amount, byIdentity)
     : orderedBy(unmeasuredFirst, exceedingFirst, lowPriorityFirst, amount, byIdentity);
 }
 
-const unmeasuredFirst = whereFirst<Candidate>((candidate) => candidate.usage === undefined);
-const exceedingFirst = whereFirst<Candidate>((candidate) => candidate.exceeds);
+const unmeasuredFirst = whereFirst<RankKeys>((candidate) => candidate.usage === undefined);
+const exceedingFirst = whereFirst<RankKeys>((candidate) => candidate.exceeds);
 /** An unknown priority may be the highest one. */
-const lowPriorityFirst = orderedBy<Candidate>(
+const lowPriorityFirst = orderedBy<RankKeys>(
   whereFirst((candidate) => candidate.isPriorityUnknown !== true),
   byNumber((candidate) => candidate.priority),
 );
-const mostFirst = reversed(byNumber<Candidate>((candidate) => candidate.over));
-const byIdentity = orderedBy<Candidate>(
+const mostFirst = reversed(byNumber<RankKeys>((candidate) => candidate.over));
+const byIdentity = orderedBy<RankKeys>(
   byText((candidate) => candidate.pod.namespace),
   byText((candidate) => candidate.pod.name),
   byText((candidate) => candidate.pod.uid ?? ''),

@@ -1,0 +1,189 @@
+import type { Signal } from '../../../config/signal.ts';
+import type { EvictionCandidate, StorageLimit } from '../../model/eviction.ts';
+import type { Taint } from '../../model/node.ts';
+import type { RecordedEviction, RecordedShortage } from '../../model/recorded-eviction.ts';
+import { humanBytes } from '../../text/human.ts';
+import { evictionOrder, type RankKeys } from '../eviction/ranking/rank.ts';
+import { isInBytes, type StarvedResource, starvedResource } from '../eviction/signals/usage.ts';
+import { podName } from '../pods/pod.ts';
+
+/** Something that would keep an eviction from happening again. */
+export interface Advice {
+  readonly change: 'request' | 'limit' | 'priority' | 'usage' | 'toleration' | 'node';
+  readonly title: string;
+  readonly detail: string;
+  /** The suggested request or limit as a quantity, the priority, or the toleration in YAML. */
+  readonly value?: string;
+  /** The pod that ranks first with this change; null if no recorded one does. Absent if the change is not about the ranking. */
+  readonly firstInstead?: string | null;
+}
+
+const MIB = 1n << 20n;
+const HEADROOM_PERCENT = 20n;
+/** Higher values are reserved for system classes. */
+const HIGHEST_USER_PRIORITY = 1_000_000_000;
+
+/** The evicted pod's own entry of the recorded ranking. */
+export function victimOf(eviction: RecordedEviction): EvictionCandidate | undefined {
+  return eviction.rank.find((one) => podName(one) === podName(eviction) && one.uid === eviction.uid);
+}
+
+/** What to change, most effective first. A request or priority is tried on the recorded ranking before it is suggested. */
+export function evictionAdvice(eviction: RecordedEviction): readonly Advice[] {
+  const { cause, rank } = eviction;
+  if ('taint' in cause) return [tolerationAdvice(cause.taint)];
+  if ('signal' in cause) return [STORAGE_LIMIT_ADVICE[cause.signal], USAGE_ADVICE.disk];
+  const { signal } = cause.threshold;
+  const usageAdvice = USAGE_ADVICE[starvedResource(signal)];
+  const victim = victimOf(eviction);
+  if (victim === undefined) return [usageAdvice];
+  if (victim.usage === null) return [UNMEASURED_ADVICE];
+  const contest = { signal, victim, others: rank.filter((one) => one.evictable && one !== victim) };
+  if (victim.request !== null && victim.usage <= victim.request)
+    return [WITHIN_REQUEST_ADVICE, ...priorityAdvice(contest)];
+  const resources = isInBytes(signal) ? resourceAdvice(contest, victim.usage, cause) : [];
+  return [...resources, usageAdvice, ...priorityAdvice(contest)];
+}
+
+/** The victim and the other recorded pods that could have been evicted, in the order of the ranking. */
+interface Contest {
+  readonly signal: Signal;
+  readonly victim: EvictionCandidate;
+  readonly others: readonly EvictionCandidate[];
+}
+
+/** The pod that ranks first once the victim has been changed; null if that is still the victim. */
+function firstInstead({ signal, others: [next] }: Contest, changed: RankKeys): string | null {
+  return next !== undefined && evictionOrder(signal)(keysOf(next), changed) < 0 ? podName(next) : null;
+}
+
+function keysOf({ namespace, name, priority, usage, request, why }: EvictionCandidate): RankKeys {
+  return {
+    pod: { namespace, name },
+    priority,
+    // Records have this in words only.
+    ...(why.includes('; priority unknown (') ? { isPriorityUnknown: true } : {}),
+    usage: usage ?? undefined,
+    request: request ?? undefined,
+    exceeds: usage !== null && request !== null && usage > request,
+    over: usage === null ? 0n : usage - (request ?? 0n),
+  };
+}
+
+function resourceAdvice(contest: Contest, usage: bigint, { capacity }: RecordedShortage): readonly Advice[] {
+  const isMemory = starvedResource(contest.signal) === 'memory';
+  const resource = isMemory ? 'memory' : 'ephemeral-storage';
+  const mib = ((usage * (100n + HEADROOM_PERCENT)) / 100n + MIB - 1n) / MIB;
+  const value = `${mib}Mi`;
+  const first = firstInstead(contest, keysOf({ ...contest.victim, request: mib * MIB }));
+  const effect =
+    first === null
+      ? 'It would still have ranked first of the recorded pods, but the scheduler would have placed it only where that much is unclaimed.'
+      : `With that request, ${first} would have ranked first instead.`;
+  const fit = mib * MIB > capacity ? ' The pod then needs a larger node than this one.' : '';
+  const atLimit = isMemory
+    ? 'the kernel kills the container that reaches it'
+    : 'the pod is evicted when it exceeds it';
+  return [
+    {
+      change: 'request',
+      title: `Request ${value} of ${resource}`,
+      detail: `That is the ${humanBytes(usage)} that it used plus ${HEADROOM_PERCENT}%, for all containers together (resources.requests.${resource}). ${effect}${fit}`,
+      value,
+      firstInstead: first,
+    },
+    {
+      change: 'limit',
+      title: `Set the ${resource} limit to ${value} too`,
+      detail: `A limit equal to the request (resources.limits.${resource}) keeps the pod from outgrowing it. The price is that ${atLimit}, even while the node has room.`,
+      value,
+    },
+  ];
+}
+
+/** Empty where no priority helps, as for the only pod over its request. */
+function priorityAdvice(contest: Contest): readonly Advice[] {
+  const { victim, others } = contest;
+  const priority = Math.max(victim.priority, others[0]?.priority ?? 0) + 1;
+  const first = firstInstead(contest, keysOf({ ...victim, priority }));
+  if (first === null || priority > HIGHEST_USER_PRIORITY) return [];
+  const whose = victim.group === undefined ? 'the pod' : `its group ${victim.group}`;
+  return [
+    {
+      change: 'priority',
+      title: `Raise the priority from ${victim.priority} to at least ${priority}`,
+      detail: `With such a priorityClassName on ${whose}, ${first} would have ranked first instead. This only moves the eviction, and the pod may be next if the shortage lasts.`,
+      value: String(priority),
+      firstInstead: first,
+    },
+  ];
+}
+
+function tolerationAdvice({ key }: Taint): Advice {
+  const value = `{key: ${JSON.stringify(key)}, operator: Exists, effect: NoExecute}`;
+  return {
+    change: 'toleration',
+    title: 'Tolerate the taint, if the pod has to stay on such a node',
+    detail: `Put ${value} first in spec.tolerations. Ask the node's operator before you do: the taint is there to empty the node. Requests and limits make no difference.`,
+    value,
+  };
+}
+
+const WITHIN_REQUEST_ADVICE: Advice = {
+  change: 'node',
+  title: "Tell the node's operator",
+  detail:
+    'The pod stayed within its request, so the shortage came from the system or from pods that may not be evicted. The operator can raise systemReserved and kubeReserved, or set eviction.withinRequests: never.',
+};
+
+const UNMEASURED_ADVICE: Advice = {
+  change: 'node',
+  title: "Tell the node's operator",
+  detail:
+    'There were no statistics for the pod, and this node evicts such pods first. nodeqos doctor shows why statistics are missing, and eviction.unmeasured: skip spares such pods.',
+};
+
+const USAGE_ADVICE: Readonly<Record<StarvedResource, Advice>> = {
+  memory: {
+    change: 'usage',
+    title: 'Check whether its memory keeps growing',
+    detail:
+      'A leak or an unbounded cache outgrows every request. Files in an emptyDir with medium: Memory count too.',
+  },
+  disk: {
+    change: 'usage',
+    title: "Write less to the node's disk",
+    detail: "Logs, emptyDir volumes and the containers' writable layers count. A PersistentVolume does not.",
+  },
+  inodes: {
+    change: 'usage',
+    title: "Keep fewer files on the node's disk",
+    detail: 'Inodes cannot be requested. Delete small files, or move them to a PersistentVolume.',
+  },
+  pids: {
+    change: 'usage',
+    title: 'Run fewer processes and threads',
+    detail:
+      "Process IDs cannot be requested. Bound thread pools and reap child processes. The node's operator can cap every pod with podPidsLimit.",
+  },
+};
+
+const OWN_LIMIT = 'The limit applies even while the node has room, and a higher request makes no difference.';
+
+const STORAGE_LIMIT_ADVICE: Readonly<Record<StorageLimit, Advice>> = {
+  'emptydirfs.limit': {
+    change: 'limit',
+    title: 'Raise emptyDir.sizeLimit of that volume',
+    detail: OWN_LIMIT,
+  },
+  'ephemeralcontainerfs.limit': {
+    change: 'limit',
+    title: 'Raise resources.limits.ephemeral-storage of that container',
+    detail: OWN_LIMIT,
+  },
+  'ephemeralpodfs.limit': {
+    change: 'limit',
+    title: 'Raise resources.limits.ephemeral-storage of its containers',
+    detail: `The pod's limit is their sum, to which a container without one adds nothing. ${OWN_LIMIT}`,
+  },
+};

@@ -1,0 +1,147 @@
+import { amountIn } from '../../../config/numbers/percent.ts';
+import type { Signal } from '../../../config/signal.ts';
+import type { RecordedEviction, RecordedShortage } from '../../model/recorded-eviction.ts';
+import { humanBytes, humanDuration } from '../../text/human.ts';
+import { withoutFullStop } from '../../text/sentences.ts';
+import { amountText, type StarvedResource, starvedResource, valueText } from '../eviction/signals/usage.ts';
+import { podName } from '../pods/pod.ts';
+import { type Advice, evictionAdvice, victimOf } from './eviction-advice.ts';
+
+/** One eviction, for the owner of the pod. The texts are raw: whoever prints them escapes them. */
+export interface EvictionReport {
+  readonly title: string;
+  readonly happened: readonly string[];
+  readonly advice: readonly Advice[];
+  readonly numbers: readonly { readonly label: string; readonly value: string }[];
+  /** How the pods were ordered, or why there is no ranking. */
+  readonly rankingRule: string;
+  readonly considered: readonly { readonly pod: string; readonly isVictim: boolean; readonly why: string }[];
+}
+
+type Row = readonly [label: string, value: string | undefined];
+
+const RESOURCES: Readonly<Record<StarvedResource, string>> = {
+  memory: 'memory',
+  disk: 'disk space',
+  inodes: 'inodes',
+  pids: 'process IDs',
+};
+
+export function evictionReport(eviction: RecordedEviction, nodeName?: string): EvictionReport {
+  const { cause, rank } = eviction;
+  const victim = victimOf(eviction);
+  const rows: readonly Row[] = [
+    ['Time', eviction.time],
+    ['Node', nodeName],
+    ['Pod UID', eviction.uid ?? undefined],
+    ...('threshold' in cause ? [...podRows(eviction, cause.threshold.signal), ...nodeRows(cause)] : []),
+    ['Grace period', `${eviction.gracePeriodSeconds} s`],
+    ['Evictor', eviction.evictor],
+    ['Attempt', eviction.attempt?.toString()],
+  ];
+  return {
+    title: `${podName(eviction)} ${verdict(eviction)}`,
+    happened: [...causeSentences(eviction), outcomeSentence(eviction)],
+    advice: evictionAdvice(eviction),
+    numbers: rows.flatMap(([label, value]) => (value === undefined ? [] : [{ label, value }])),
+    rankingRule: rankingRule(eviction),
+    considered: rank.map((one) => ({ pod: podName(one), isVictim: one === victim, why: one.why })),
+  };
+}
+
+function verdict({ outcome }: RecordedEviction): string {
+  if (outcome === 'gone') return 'was evicted';
+  return outcome === 'dry-run' ? 'would have been evicted' : 'was chosen for eviction';
+}
+
+function causeSentences(eviction: RecordedEviction): readonly string[] {
+  const { cause } = eviction;
+  const message = `The eviction message: ${withoutFullStop(eviction.message)}.`;
+  if ('taint' in cause) return [`The node had the NoExecute taint ${cause.taint.key}.`, message];
+  if ('signal' in cause) return ['The pod exceeded one of its own local storage limits.', message];
+  const { signal, type, value } = cause.threshold;
+  const victim = victimOf(eviction);
+  return [
+    `The node ran low on ${RESOURCES[starvedResource(signal)]}: ${signal} met its ${type} threshold of ${valueText(signal, value)}.`,
+    ...(victim === undefined ? [] : [`Why this pod: ${victim.why}.`]),
+    message,
+  ];
+}
+
+function outcomeSentence(eviction: RecordedEviction): string {
+  const reason = eviction.why ?? eviction.because;
+  const ending = reason === undefined ? '.' : `: ${withoutFullStop(reason)}.`;
+  switch (eviction.outcome) {
+    case 'gone':
+      return `${graceSentence(eviction)}${replacementSentence(eviction)}`;
+    case 'dry-run':
+      return `This was a dry run, so nodeqos left the pod alone${ending}`;
+    case 'refused':
+      return `The eviction was refused, and may be tried again${ending}`;
+    case 'unreachable':
+      return `The API server or the container runtime failed, so the eviction was not confirmed${ending}`;
+    case 'still-there':
+      return eviction.handedOver === true
+        ? 'The agent stopped before the pod had terminated. Its next run continues the eviction.'
+        : `The pod had not terminated when the agent stopped waiting${ending}`;
+    case undefined:
+      return 'The eviction began, but no outcome is recorded: it is still under way, or the agent was killed.';
+  }
+}
+
+function graceSentence({ gracePeriodSeconds, graceGrantedMs }: RecordedEviction): string {
+  if (graceGrantedMs === undefined || graceGrantedMs >= gracePeriodSeconds * 1000)
+    return `The pod was given ${gracePeriodSeconds} s to shut down, and has terminated.`;
+  return graceGrantedMs === 0
+    ? 'The pod was killed at once, since there was no time left for its grace period.'
+    : `The pod has terminated. Its grace period was cut to ${humanDuration(graceGrantedMs)}.`;
+}
+
+/** Only the API evictor deletes the Pod object, which is what a controller reacts to. */
+function replacementSentence({ evictor, controller }: RecordedEviction): string {
+  if (evictor !== 'api') return ' The Pod object was not deleted, so a kubelet may restart its containers.';
+  if (controller === undefined) return '';
+  return controller === null
+    ? ' It has no controller, so nothing replaces it.'
+    : ` Replacing it is up to its ${controller}.`;
+}
+
+function podRows(eviction: RecordedEviction, signal: Signal): readonly Row[] {
+  const victim = victimOf(eviction);
+  if (victim === undefined) return [];
+  const { usage, request, priority } = victim;
+  return [
+    ['Usage of the pod', usage === null ? 'not measured' : amountText(signal, usage)],
+    ['Request of the pod', request === null || request === 0n ? 'none' : amountText(signal, request)],
+    ['Priority', String(priority)],
+  ];
+}
+
+function nodeRows(shortage: RecordedShortage): readonly Row[] {
+  const { threshold, available, capacity, psi } = shortage;
+  const { signal } = threshold;
+  const bytes = (amount: bigint | undefined): string | undefined =>
+    amount === undefined ? undefined : humanBytes(amount);
+  const memoryRows: readonly Row[] = [
+    ['Of that, held by nodeqos', bytes(shortage.ownProtectedBytes)],
+    ['MemAvailable', bytes(shortage.memAvailableBytes)],
+    ['Stalled on memory', psi ? `${psi.some.avg10}% of the last 10 s` : undefined],
+  ];
+  return [
+    [signal, `${amountText(signal, available)} of ${amountText(signal, capacity)}`],
+    ...(starvedResource(signal) === 'memory' ? memoryRows : []),
+    ['Threshold', `${amountText(signal, amountIn(threshold.value, capacity))} (${threshold.type})`],
+    ['Threshold met since', shortage.metSince],
+  ];
+}
+
+function rankingRule({ cause, rank }: RecordedEviction): string {
+  if (!('threshold' in cause)) return 'No other pod: this kind of eviction does not compare pods.';
+  if (rank.length === 0) return 'The ranking is not known: an earlier run of the agent began this eviction.';
+  const resource = starvedResource(cause.threshold.signal);
+  const order =
+    resource === 'pids' || resource === 'inodes'
+      ? `Pods are ranked by lowest priority, then by most ${RESOURCES[resource]}.`
+      : 'Pods over their requests rank first; among them the lowest priority, then the largest excess.';
+  return `${order} The top of the ranking was:`;
+}

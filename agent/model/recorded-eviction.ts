@@ -1,0 +1,36 @@
+import type { Threshold } from '../../config/signal.ts';
+import type { EvictionCandidate, EvictionOutcome, StorageLimit } from './eviction.ts';
+import type { Taint } from './node.ts';
+
+/** The threshold of an eviction record, with the readings of that moment. */
+export interface RecordedShortage {
+  readonly threshold: Pick<Threshold, 'signal' | 'type' | 'value'>;
+  readonly available: bigint;
+  readonly capacity: bigint;
+  readonly ownProtectedBytes?: bigint | undefined;
+  readonly memAvailableBytes?: bigint | undefined;
+  readonly psi?: { readonly some: { readonly avg10: number } } | null | undefined;
+  readonly metSince?: string | undefined;
+}
+
+/** An eviction as the audit log has it. Fields are named as there. */
+export interface RecordedEviction {
+  readonly time: string;
+  readonly namespace: string;
+  readonly name: string;
+  readonly uid: string | null;
+  /** The kind of its controller; null if it has none. */
+  readonly controller?: string | null | undefined;
+  readonly cause: RecordedShortage | { readonly signal: StorageLimit } | { readonly taint: Taint };
+  readonly message: string;
+  readonly rank: readonly EvictionCandidate[];
+  readonly evictor: string;
+  readonly attempt?: number | undefined;
+  readonly gracePeriodSeconds: number;
+  readonly graceGrantedMs?: number | undefined;
+  /** Absent if only the start of the eviction was recorded. */
+  readonly outcome?: EvictionOutcome['kind'] | undefined;
+  readonly why?: string | undefined;
+  readonly because?: string | undefined;
+  readonly handedOver?: boolean | undefined;
+}

@@ -1,0 +1,64 @@
+import * as z from 'zod';
+import { SIGNALS } from '../../../config/signal.ts';
+import type { RecordedEviction } from '../../model/recorded-eviction.ts';
+
+const integer = z.union([
+  z.bigint(),
+  z
+    .number()
+    .refine(Number.isInteger)
+    .transform((value) => BigInt(value)),
+]);
+const identity = { namespace: z.string(), name: z.string(), uid: z.string().nullable() };
+
+const candidate = z.object({
+  ...identity,
+  priority: z.number(),
+  group: z.string().exactOptional(),
+  usage: integer.nullable(),
+  request: integer.nullable(),
+  overRequest: integer.nullable(),
+  evictable: z.boolean(),
+  why: z.string(),
+});
+
+const CAUSE = z.union([
+  z.object({
+    threshold: z.object({
+      signal: z.enum(SIGNALS),
+      type: z.enum(['hard', 'soft']),
+      value: z.union([z.object({ quantity: integer }), z.object({ percentage: z.number().min(0).max(1) })]),
+    }),
+    available: integer,
+    capacity: integer,
+    ownProtectedBytes: integer.optional(),
+    memAvailableBytes: integer.optional(),
+    psi: z.object({ some: z.object({ avg10: z.number() }) }).nullish(),
+    metSince: z.string().optional(),
+  }),
+  z.object({ signal: z.enum(['emptydirfs.limit', 'ephemeralpodfs.limit', 'ephemeralcontainerfs.limit']) }),
+  z.object({ taint: z.object({ key: z.string(), value: z.string(), effect: z.string() }) }),
+]);
+
+const EVICTION = z.object({
+  time: z.string(),
+  ...identity,
+  controller: z.string().nullish(),
+  message: z.string(),
+  rank: z.array(candidate),
+  evictor: z.string(),
+  attempt: z.number().optional(),
+  gracePeriodSeconds: z.number(),
+  graceGrantedMs: z.number().optional(),
+  outcome: z.enum(['gone', 'still-there', 'refused', 'unreachable', 'dry-run']).optional(),
+  why: z.string().optional(),
+  because: z.string().optional(),
+  handedOver: z.boolean().optional(),
+});
+
+/** Reads an audit record of the kind `evicting` or `eviction`, parsed from JSON or still in memory. Undefined for anything else. */
+export function recordedEviction(record: unknown): RecordedEviction | undefined {
+  const eviction = EVICTION.safeParse(record).data;
+  const cause = CAUSE.safeParse(record).data;
+  return eviction && cause && { ...eviction, cause };
+}
