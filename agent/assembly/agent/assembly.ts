@@ -28,7 +28,7 @@ import { Wakeup } from '../../run/wakeup.ts';
 import { VERSION } from '../../version.ts';
 import { type WritablePaths, writablePaths } from '../limits/write-session.ts';
 import { EvictionModeReporter } from './eviction-mode.ts';
-import { type HttpDependencies, type HttpEndpoint, prepareHttp } from './http.ts';
+import { type HttpDependencies, type HttpEndpoint, lazyOverviews, prepareHttp } from './http.ts';
 import { comparable, reloadConfiguration } from './reload.ts';
 import {
   type AgentEnvironment,
@@ -121,6 +121,14 @@ async function assembleFrom(
     clock,
     startedAtMs: clock.nowMs(),
     agent: () => agent,
+    overview: lazyOverviews(() => ({
+      ...outputs,
+      agent,
+      evictions,
+      current,
+      clock,
+      signal: stopping.signal,
+    })),
   };
   const outputs = await openOutputs(env, current, paths, httpDeps);
   const { reporter } = outputs;

@@ -1,3 +1,4 @@
+import { API_VERSION } from '../../../config/api-version.ts';
 import type { Clock, EventSink } from '../../ports.ts';
 import { type HealthInput, health, readiness } from '../../report/http/health.ts';
 import { type RouteHandlers, type Server, startServer } from '../../report/http/server.ts';
@@ -7,7 +8,9 @@ import { createMetrics } from '../../report/metrics/metrics.ts';
 import type { Agent } from '../../run/agent.ts';
 import type { EventReporter } from '../../run/event-reporter.ts';
 import { jsonText } from '../../text/json-text.ts';
+import { visibleJson } from '../../text/visible.ts';
 import { VERSION } from '../../version.ts';
+import type { AgentParts, OverviewReader } from '../overview/agent-view.ts';
 
 /** What HTTP responses are built from. */
 export interface HttpDependencies {
@@ -16,6 +19,7 @@ export interface HttpDependencies {
   readonly clock: Clock;
   readonly startedAtMs: number;
   readonly agent: () => Agent;
+  readonly overview: OverviewReader;
 }
 
 /** The agent's HTTP endpoint, and the sinks that feed it. */
@@ -31,6 +35,16 @@ export function healthInput({ clock, startedAtMs, agent }: HttpDependencies): He
   return { record: last, startedAtMs, nowMs: clock.nowMs(), intervalMs: config.intervals.intervalMs };
 }
 
+/** The overview's code is loaded for its first viewer. */
+export function lazyOverviews(parts: () => AgentParts): OverviewReader {
+  let read: OverviewReader | undefined;
+  return async () => {
+    const { agentOverviews } = await import('../overview/agent-view.ts');
+    read ??= agentOverviews(parts());
+    return await read();
+  };
+}
+
 /** Prepares the endpoint at `listen` without opening it. With `none`, metrics are not even collected. */
 export async function prepareHttp(
   listen: string,
@@ -41,11 +55,22 @@ export async function prepareHttp(
     return { sinks: [], open: () => Promise.resolve(), close: () => Promise.resolve() };
   }
   const metrics = await createMetrics(VERSION);
+  const overviewTexts = new WeakMap<object, string>();
   const handlers: RouteHandlers = {
     metrics: async () => ({ text: await metrics.text(), contentType: metrics.contentType }),
     state: () => {
       const { last } = deps.agent();
       return Promise.resolve(last && jsonText(stateDocument(last, { stateDir: deps.stateDir }), 0));
+    },
+    overview: async () => {
+      const overview = await deps.overview();
+      if (overview === undefined) return undefined;
+      // It has no bigint, so it does without the slow replacer of jsonText.
+      const text =
+        overviewTexts.get(overview) ??
+        visibleJson(JSON.stringify({ apiVersion: API_VERSION, kind: 'NodeOverview', ...overview }));
+      overviewTexts.set(overview, text);
+      return text;
     },
     health: () => health(healthInput(deps)),
     ready: () => readiness(healthInput(deps)),

@@ -13,6 +13,7 @@ import type { AgentEnvironment, AgentInputs } from './setup.ts';
 
 /** The audit log and the log. */
 export interface RunSinks {
+  readonly auditFile: string;
   readonly sinks: readonly EventSink[];
   close(): Promise<void>;
 }
@@ -33,6 +34,7 @@ export function openSinks(
   const level = syslogLevel(log.level);
   const lines = createLogSink({ decisions: target(io, 1, level), troubles: target(io, 2, level) });
   return {
+    auditFile: file,
     sinks: [auditFile, lines],
     close: async () => {
       // The audit log first: what it has lost is logged.

@@ -1,9 +1,11 @@
-import { request } from 'node:http';
+import { type RequestOptions, request } from 'node:http';
 import * as z from 'zod';
 import { type LockStatus, lockPath, readLockStatus } from '../../../cgroup/disk/lock-owner.ts';
 import { parseListen } from '../../../config/nodeqos/listen-address.ts';
 import { isSignal, type Signal } from '../../../config/signal.ts';
+import { withDeadline } from '../../deadline.ts';
 import type { AgentView, ReportedAgentState } from '../../model/agent-view.ts';
+import { systemClock } from '../node/system-clock.ts';
 
 /** Whether an agent runs on a node, and the state that it reports. */
 export type RunningAgent =
@@ -66,6 +68,23 @@ function responseOfOwner(
 
 /** The agent's answer, or why there is none. */
 async function fetchState(listen: string): Promise<AgentStateResponse | string> {
+  const answer = await askAgent(listen, '/state', DEADLINE_MS);
+  if (typeof answer === 'string') return answer;
+  return parseAgentState(answer.text) ?? 'the response is not from an agent, or it has had no tick yet';
+}
+
+interface HttpAnswer {
+  readonly status: number | undefined;
+  readonly text: string;
+}
+
+/** The response to a GET of `path`, or why there is none. */
+export async function askAgent(
+  listen: string,
+  path: string,
+  timeoutMs: number,
+  stop = new AbortController().signal,
+): Promise<HttpAnswer | string> {
   const address = parseListen(listen);
   if (!address.ok) return address.message;
   const where = address.value;
@@ -74,23 +93,17 @@ async function fetchState(listen: string): Promise<AgentStateResponse | string> 
     where.kind === 'unix'
       ? { socketPath: where.path }
       : { host: where.host ?? '127.0.0.1', port: where.port };
-  try {
-    return (
-      parseAgentState(await getState(target)) ??
-      'the response is not from an agent, or it has had no tick yet'
-    );
-  } catch (error) {
-    return error instanceof Error ? error.message : String(error);
-  }
+  return await withDeadline({ clock: systemClock, ms: timeoutMs, parent: stop }, (signal) =>
+    get({ ...target, path, signal }).catch((error: unknown) => {
+      if (signal.aborted) return `nothing came within ${timeoutMs} ms`;
+      return error instanceof Error ? error.message : String(error);
+    }),
+  );
 }
 
-function getState(
-  target: { readonly socketPath: string } | { readonly host: string; readonly port: number },
-): Promise<string> {
+function get(options: RequestOptions): Promise<HttpAnswer> {
   return new Promise((resolve, reject) => {
-    const signal = AbortSignal.timeout(DEADLINE_MS);
-    const headers = { Host: 'localhost' };
-    const asking = request({ ...target, path: '/state', headers, signal, agent: false }, (response) => {
+    const asking = request({ ...options, headers: { Host: 'localhost' }, agent: false }, (response) => {
       const parts: Buffer[] = [];
       let size = 0;
       response.on('data', (part: Buffer) => {
@@ -99,13 +112,11 @@ function getState(
         if (size > LARGEST_ANSWER_BYTES) asking.destroy(new Error('the answer is too long'));
       });
       response.on('end', () => {
-        resolve(Buffer.concat(parts).toString('utf8'));
+        resolve({ status: response.statusCode, text: Buffer.concat(parts).toString('utf8') });
       });
       response.on('error', reject);
     });
-    asking.on('error', (error) => {
-      reject(signal.aborted ? new Error(`nothing came within ${DEADLINE_MS} ms`) : error);
-    });
+    asking.on('error', reject);
     asking.end();
   });
 }

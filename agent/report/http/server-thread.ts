@@ -9,7 +9,7 @@ import { type RouteHandlers, type Server, startServer } from './server.ts';
 export type Heartbeat = Omit<HealthInput, 'nowMs'>;
 
 /** What only the main thread can answer. */
-type Documents = Pick<RouteHandlers, 'metrics' | 'state'>;
+type Documents = Pick<RouteHandlers, 'metrics' | 'state' | 'overview'>;
 type DocumentName = keyof Documents;
 
 interface ThreadData {
@@ -34,7 +34,7 @@ export interface ServerThread {
   beat(heartbeat: Heartbeat): void;
 }
 
-/** How long a request for /metrics or /state waits for the main thread. */
+/** How long a request for a document waits for the main thread. */
 const DOCUMENT_TIMEOUT_MS = 9000;
 /** V8 would let 8 MiB of garbage pile up first, which takes this thread hours and looks like a leak. */
 const GC_INTERVAL_MS = 60_000;
@@ -133,9 +133,11 @@ async function serve(port: MessagePort, data: ThreadData): Promise<void> {
   let { heartbeat } = data;
   const metrics = new RemoteDocument(port, 'metrics');
   const state = new RemoteDocument(port, 'state');
+  const overview = new RemoteDocument(port, 'overview');
   const server = await startServer(data.listen, {
     metrics: () => metrics.get(),
     state: () => state.get(),
+    overview: () => overview.get(),
     health: () => health({ ...heartbeat, nowMs: systemClock.nowMs() }),
     ready: () => readiness({ ...heartbeat, nowMs: systemClock.nowMs() }),
   });

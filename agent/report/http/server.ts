@@ -5,7 +5,7 @@ import {
   type IncomingMessage,
   type ServerResponse,
 } from 'node:http';
-import { isIP } from 'node:net';
+import { isIP, type Socket } from 'node:net';
 import { hostname } from 'node:os';
 import { errorCode } from '../../../cgroup/disk/system-error.ts';
 import { type ListenAddress, parseListen } from '../../../config/nodeqos/listen-address.ts';
@@ -19,6 +19,7 @@ export interface RouteHandlers {
   metrics(): Promise<{ readonly text: string; readonly contentType: string }>;
   /** JSON; undefined: before the first tick. */
   state(): Promise<string | undefined>;
+  overview(): Promise<string | undefined>;
   health(): Health;
   ready(): Health;
 }
@@ -41,8 +42,8 @@ const IDLE_MS = 10_000;
 const MAX_CONNECTIONS = 128;
 
 /**
- * Serves GET and HEAD of /metrics, /healthz, /readyz and /state at `listen`: ADDR:PORT, unix:PATH or none. All routes are
- * read-only. A failure to listen is returned and not thrown, so that the agent keeps running.
+ * Serves GET and HEAD of /metrics, /healthz, /readyz, /state and /overview at `listen`: ADDR:PORT, unix:PATH or none. All
+ * routes are read-only. A failure to listen is returned and not thrown, so that the agent keeps running.
  */
 export async function startServer(listen: string, handlers: RouteHandlers): Promise<Server> {
   const address = parseListen(listen);
@@ -168,6 +169,8 @@ async function replyTo(request: IncomingMessage, handlers: RouteHandlers): Promi
       return healthReply(handlers.ready());
     case '/state':
       return stateReply(await handlers.state());
+    case '/overview':
+      return await overviewReply(socket, handlers);
     case '/':
       return { status: 200, text: 'nodeqos: /metrics /healthz /readyz /state\n' };
     default:
@@ -183,6 +186,24 @@ function stateReply(state: string | undefined): Reply {
   return state === undefined
     ? { status: 503, text: 'no tick has finished yet\n' }
     : { status: 200, text: `${state}\n`, contentType: 'application/json' };
+}
+
+/** It names every pod, and in a cluster any other pod can reach the port. So it is for clients on this machine only. */
+async function overviewReply(socket: Socket, handlers: RouteHandlers): Promise<Reply> {
+  return isLocalClient(socket)
+    ? stateReply(await handlers.overview())
+    : { status: 403, text: '/overview is served only to clients on the same machine\n' };
+}
+
+/** A unix socket has neither address. */
+export function isLocalClient({
+  localAddress,
+  remoteAddress,
+}: {
+  readonly localAddress?: string | undefined;
+  readonly remoteAddress?: string | undefined;
+}): boolean {
+  return remoteAddress === localAddress || (remoteAddress !== undefined && isLoopback(remoteAddress));
 }
 
 function cannotListen(listen: string, code: string): string {

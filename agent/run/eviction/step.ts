@@ -56,6 +56,7 @@ const SAVE_TIMEOUT_MS = 1000;
 /** The part of a tick that evicts. It starts at most one new eviction and never waits for it to end. See `run`. */
 export class EvictionStep {
   #state: EvictionState = INITIAL_EVICTION_STATE;
+  #observation: Observation | undefined;
   #trend: MemoryTrend = new Map();
   readonly #trace: DeferredTrace;
   readonly #deps: EvictionDependencies;
@@ -71,6 +72,15 @@ export class EvictionStep {
     this.#notices = new EvictionNotices(deps.reporter);
     this.#running = new RunningEvictions(deps);
     this.taints = new TaintEvictionStep(deps);
+  }
+
+  get state(): EvictionState {
+    return this.#state;
+  }
+
+  /** What the last decision was made from. */
+  get observation(): Observation | undefined {
+    return this.#observation;
   }
 
   /** Evictions that have started and not ended. */
@@ -105,6 +115,7 @@ export class EvictionStep {
     // 4. Decide, and report overdue pods and changed conditions.
     const { state, decision, failed } = decideEviction(this.#state, observation, policy);
     this.#state = state;
+    this.#observation = observation;
     await this.#notices.overdue(this.#withoutRunning(failed), state);
     if (failed.length > 0) await this.#save();
     await this.#notices.conditions(decision);

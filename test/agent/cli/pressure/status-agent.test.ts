@@ -55,6 +55,7 @@ function ownRecord(): TickRecord {
 async function serve(record: TickRecord | undefined, dir = stateDir): Promise<string> {
   const server = await startServer('127.0.0.1:0', {
     metrics: () => Promise.resolve({ text: '', contentType: 'text/plain' }),
+    overview: () => Promise.resolve(undefined),
     state: () => Promise.resolve(record && jsonText(stateDocument(record, { stateDir: dir }), 0)),
     health: () => ({ ok: true }),
     ready: () => ({ ok: true }),

@@ -12,6 +12,7 @@ import { jsonText } from '../../../../agent/text/json-text.ts';
 
 const ANSWERS: RouteHandlers = {
   metrics: () => Promise.resolve({ text: 'a 1\n', contentType: 'text/plain; version=0.0.4' }),
+  overview: () => Promise.resolve(undefined),
   state: () =>
     Promise.resolve(jsonText({ kind: 'AgentState', bytes: 18446744073709551615n, name: '\u001b[31m' }, 0)),
   health: () => ({ ok: true }),

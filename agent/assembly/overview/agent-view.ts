@@ -1,0 +1,90 @@
+import type { NodeSetup } from '../../inputs/load-node.ts';
+import type { NodeOverview } from '../../model/overview.ts';
+import type { Pod, PodUsage, UsageByUid } from '../../model/pod.ts';
+import type { Clock, NodeReader } from '../../ports.ts';
+import type { Agent } from '../../run/agent.ts';
+import type { EvictionStep } from '../../run/eviction/step.ts';
+import { OverviewSeries } from './series.ts';
+import { inSpareTime } from './spare-time.ts';
+
+/** The parts of a running agent that its overview is read from. */
+export interface AgentParts {
+  readonly agent: Agent;
+  readonly evictions: EvictionStep;
+  readonly current: { readonly inputs: { readonly node: NodeSetup } };
+  readonly sinks: { readonly auditFile: string };
+  readonly clock: Clock;
+  /** Aborted on shutdown. */
+  readonly signal: AbortSignal;
+}
+
+/** undefined: before the first tick. */
+export type OverviewReader = () => Promise<NodeOverview | undefined>;
+
+/** Recording and starting an eviction takes many turns of the event loop, none of which a viewer may lengthen. */
+const EVICTION_START_MS = 250;
+/** After this long without a viewer, the samples and the last overview are dropped. */
+const FORGET_AFTER_MS = 120_000;
+
+/** The agent's view of its node: the last tick, and the pods' usage, which a quiet tick does not read. */
+export function agentOverviews(parts: AgentParts): OverviewReader {
+  const { evictions, clock, signal } = parts;
+  const isBusy = (): boolean =>
+    evictions.pending.some(({ evictedAtMs }) => Math.abs(clock.nowMs() - evictedAtMs) < EVICTION_START_MS);
+  let read: OverviewReader | undefined;
+  const forget = setTimeout(() => {
+    read = undefined;
+  }, FORGET_AFTER_MS).unref();
+  return () => {
+    forget.refresh();
+    if (parts.agent.last === undefined) return Promise.resolve(undefined);
+    if (read === undefined) {
+      const series = new OverviewSeries();
+      read = inSpareTime((pause) => gather(parts, series, pause), { clock, isBusy, signal });
+    }
+    return read();
+  };
+}
+
+async function gather(
+  parts: AgentParts,
+  series: OverviewSeries,
+  pause: () => Promise<void>,
+): Promise<NodeOverview | undefined> {
+  const { last, config } = parts.agent;
+  const { state, observation } = parts.evictions;
+  if (last === undefined || observation === undefined) return undefined;
+  const { reader } = config;
+  const { pods } = observation;
+  const { node } = parts.current.inputs;
+  const usage = node.stats.kind === 'cgroup' ? await usageInSteps(reader, pods, pause) : reader.usage(pods);
+  const { pid, mode, evictions, evictionsBecause = null, troubles, configurationError } = last.agent;
+  const rejected =
+    configurationError === undefined
+      ? []
+      : [`configuration rejected, the previous one stays in force: ${configurationError}`];
+  const inputs = {
+    observation: { ...observation, usage, unlistedPods: reader.unlistedPods?.(pods) ?? 0 },
+    policy: config.eviction.policy,
+    wallMs: last.wallMs,
+    state,
+    withheld: last.decision.withheld,
+    agent: { pid, mode, evictions, evictionsBecause },
+    psi: last.psi,
+    warnings: [...troubles, ...rejected],
+  };
+  return await series.next(inputs, { node, auditFile: parts.sinks.auditFile }, pause);
+}
+
+async function usageInSteps(
+  reader: NodeReader,
+  pods: readonly Pod[],
+  pause: () => Promise<void>,
+): Promise<UsageByUid> {
+  const usage = new Map<string, PodUsage>();
+  for (const pod of pods) {
+    for (const [uid, ofPod] of reader.usage([pod])) usage.set(uid, ofPod);
+    await pause();
+  }
+  return usage;
+}

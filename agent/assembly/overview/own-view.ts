@@ -1,0 +1,60 @@
+import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
+import { coverageWarnings } from '../../decide/pods/list-coverage.ts';
+import { coverageOf, type LoadedNode, loadNode } from '../../inputs/load-node.ts';
+import { podsNotKnown } from '../../inputs/pod-files.ts';
+import type { LoadContext, NodeQuestion } from '../../inputs/question.ts';
+import { loadReadings, loadUsage, warnIfStale } from '../../inputs/usage.ts';
+import type { NodeOverview } from '../../model/overview.ts';
+import { readMemoryPressure } from '../../observe/node/node-counters.ts';
+import { systemClock } from '../../observe/node/system-clock.ts';
+import { writablePaths } from '../limits/write-session.ts';
+import { OverviewSeries } from './series.ts';
+
+/** The overview of a node from its own files, without asking an agent. Throws Failure. */
+export async function readOverview(question: NodeQuestion, context: LoadContext): Promise<NodeOverview> {
+  return await ownOverview(await loadForOverview(question, context), new OverviewSeries(), context);
+}
+
+/** Throws Failure. */
+export function loadForOverview(question: NodeQuestion, context: LoadContext): Promise<LoadedNode> {
+  return loadNode(question, { pods: 'optional', cgroups: 'unless-summary', statistics: 'required' }, context);
+}
+
+/** The next overview of a series. Throws Failure. */
+export async function ownOverview(
+  node: LoadedNode,
+  series: OverviewSeries,
+  context: LoadContext,
+): Promise<NodeOverview> {
+  const { root, pods, nodeqos } = node;
+  const { readings, warnings: ofSignals } = loadReadings(node);
+  const { usage, layout, warnings: ofUsage } = loadUsage(node);
+  warnIfStale(node, readings, context);
+  const coverage = coverageOf(node, usage);
+  const ofList =
+    node.podSnapshot === undefined ? [node.podsFailure ?? podsNotKnown()] : coverageWarnings(coverage);
+  const inputs = {
+    observation: {
+      atMs: systemClock.nowMs(),
+      readings,
+      pods,
+      usage,
+      layout,
+      unlistedPods: coverage.unlisted.length,
+    },
+    policy: evictionPolicy(node.kubelet, nodeqos, 'nodeqos'),
+    wallMs: systemClock.wallMs(),
+    psi: root && readMemoryPressure(root.files),
+    warnings: [...ofList, ...ofSignals, ...ofUsage, ...node.warnings].map(({ message }) => message),
+  };
+  const stateDirectory = stateDirectoryOf(node);
+  const auditFile = stateDirectory && (nodeqos.audit.file ?? `${stateDirectory}/audit.jsonl`);
+  return await series.next(inputs, { node, auditFile });
+}
+
+/** undefined on a captured node and offline, where no agent runs. */
+export function stateDirectoryOf({ root, nodeqos }: LoadedNode): string | undefined {
+  return root?.stateDirectory === undefined || root.capture !== undefined
+    ? undefined
+    : writablePaths(root, nodeqos.stateDir).stateDirectory;
+}

@@ -1,0 +1,30 @@
+import { nodeOverview, type OverviewInputs, overviewSample } from '../../decide/overview/overview.ts';
+import { type Sample, withSample } from '../../decide/overview/rates.ts';
+import type { NodeSetup } from '../../inputs/load-node.ts';
+import type { NodeOverview } from '../../model/overview.ts';
+import { AuditTail } from '../../observe/overview/audit-tail.ts';
+import { readMemoryTree } from '../../observe/overview/memory-tree.ts';
+
+interface OverviewFiles {
+  readonly node: NodeSetup;
+  readonly auditFile: string | undefined;
+}
+
+/** Successive overviews of one node. It adds the cgroup tree, the audit log, and what has changed since the earlier ones. */
+export class OverviewSeries {
+  readonly #audit = new AuditTail();
+  #samples: readonly Sample[] = [];
+
+  /** `pause` is awaited between small steps. */
+  async next(
+    inputs: OverviewInputs,
+    { node, auditFile }: OverviewFiles,
+    pause = (): Promise<void> => Promise.resolve(),
+  ): Promise<NodeOverview> {
+    const tree = node.root && (await readMemoryTree(node.root.cgroups, node, pause));
+    const recent = auditFile === undefined ? undefined : await this.#audit.read(auditFile, pause);
+    this.#samples = withSample(this.#samples, overviewSample(inputs.observation, tree));
+    await pause();
+    return nodeOverview({ ...inputs, nodeName: node.nodeName, tree, recent, samples: this.#samples });
+  }
+}

@@ -1,0 +1,73 @@
+import type { LoadContext, NodeQuestion } from '../../inputs/question.ts';
+import type { NodeOverview } from '../../model/overview.ts';
+import { addressInLock, findRunningAgent } from '../../observe/agent/running-agent.ts';
+import { fetchOverview } from '../../observe/overview/agent-overview.ts';
+import type { StatusQuestion } from '../commands/status.ts';
+import { loadForOverview, ownOverview, stateDirectoryOf } from './own-view.ts';
+import { OverviewSeries } from './series.ts';
+
+const NO_AGENT = 'no agent runs here, so nodeqos evicts no pod';
+
+/** The overviews of `top`: the agent's while one answers, else its own, with the reason as their caveat. */
+export class OverviewWatch {
+  readonly #question: StatusQuestion;
+  readonly #series = new OverviewSeries();
+  /** Known once the node has been loaded. It is not loaded again while the agent answers. */
+  #agentPlace: { readonly stateDirectory: string; readonly listen: string } | undefined;
+
+  constructor(question: StatusQuestion) {
+    this.#question = question;
+  }
+
+  /** Throws Failure. */
+  async next(context: LoadContext): Promise<NodeOverview> {
+    let answer = await this.#askAgent(context);
+    if (typeof answer === 'object') return answer;
+    const messages: string[] = [];
+    const collecting = { ...context, warn: (message: string) => void messages.push(message) };
+    const node = await loadForOverview(this.#question, collecting);
+    const stateDirectory = stateDirectoryOf(node);
+    this.#agentPlace =
+      stateDirectory === undefined ? undefined : { stateDirectory, listen: node.nodeqos.listen };
+    answer ??= await this.#askAgent(context);
+    if (typeof answer === 'object') return answer;
+    const own = await ownOverview(node, this.#series, collecting);
+    return {
+      ...own,
+      next: { ...own.next, caveat: answer ?? null },
+      warnings: [...new Set([...own.warnings, ...messages])],
+    };
+  }
+
+  /** The agent's overview, or why there is none; undefined if there is no place to ask. */
+  async #askAgent(context: LoadContext): Promise<NodeOverview | string | undefined> {
+    if (this.#agentPlace === undefined) return undefined;
+    const { stateDirectory } = this.#agentPlace;
+    const listen = this.#question.listen ?? addressInLock(stateDirectory) ?? this.#agentPlace.listen;
+    const found = await findRunningAgent(stateDirectory, listen);
+    if (found.kind === 'none') return NO_AGENT;
+    if (found.kind !== 'answers') return found.why;
+    const agent = `the agent (PID ${found.memory.view.pid})`;
+    if (replacesInputs(this.#question)) return `this follows your options; ${agent} may decide otherwise`;
+    const overview = await fetchOverview(listen, context.signal);
+    if (typeof overview === 'string') return `${agent} gives no overview: ${overview}`;
+    return found.doubt === undefined
+      ? overview
+      : { ...overview, warnings: [...overview.warnings, found.doubt] };
+  }
+}
+
+/** Whether an option asks for other inputs than the agent's. `--config` does not count: it is how the agent is found. */
+function replacesInputs({ files, machine, pods, stats }: NodeQuestion): boolean {
+  const given = [
+    files.kubelet,
+    files.kubeletDropIns,
+    files.kubeletMinor,
+    machine.nodeFile,
+    machine.memoryCapacityBytes,
+    machine.cgroupDriver,
+    pods.source,
+    stats,
+  ];
+  return given.some((value) => value !== undefined);
+}

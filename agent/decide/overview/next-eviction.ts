@@ -1,0 +1,124 @@
+import type { Signal } from '../../../config/signal.ts';
+import type { Pod } from '../../model/pod.ts';
+import { humanDuration } from '../../text/human.ts';
+import { blockedBecause, type ChoiceContext, chooseVictim } from '../eviction/innocence.ts';
+import { eligibilityRules } from '../eviction/pending/pending.ts';
+import type { Candidate, RankingRules } from '../eviction/ranking/candidate.ts';
+import { candidateExclusion } from '../eviction/ranking/eligibility.ts';
+import { rankCandidates, rankingEntries } from '../eviction/ranking/rank.ts';
+import { amountText, isInBytes } from '../eviction/signals/usage.ts';
+import { exclusionSummary } from '../eviction/withheld.ts';
+import type { ThresholdOutlook } from './signals.ts';
+
+/** The pods in the order in which the agent would take them for one signal. */
+export interface EvictionQueue {
+  /** undefined: no observed signal has a threshold. */
+  readonly outlook: ThresholdOutlook | undefined;
+  readonly rules: RankingRules;
+  readonly victim: Candidate | undefined;
+  /** The victim first. */
+  readonly evictable: readonly Candidate[];
+  readonly exempt: readonly Candidate[];
+  /** Why the victim is first, or why there is none. */
+  readonly why: string;
+}
+
+/** The queue of the most urgent threshold. Like the agent, it goes on to the next one if that can evict no pod. */
+export function evictionQueue(outlooks: readonly ThresholdOutlook[], context: ChoiceContext): EvictionQueue {
+  const [mostUrgent] = outlooks;
+  const first = queueFor(mostUrgent, context);
+  if (first.victim !== undefined) return first;
+  const tried = new Set([first.rules.signal]);
+  for (const outlook of outlooks) {
+    const { signal } = outlook.threshold;
+    if (tried.has(signal) || (outlook.severity === 'ok' && signal !== 'memory.available')) continue;
+    tried.add(signal);
+    const queue = queueFor(outlook, context);
+    if (queue.victim !== undefined) return queue;
+  }
+  return first;
+}
+
+function queueFor(outlook: ThresholdOutlook | undefined, context: ChoiceContext): EvictionQueue {
+  const { state, observation, policy } = context;
+  const signal = outlook?.threshold.signal ?? 'memory.available';
+  const general = { ...eligibilityRules(policy, state), signal, layout: observation.layout };
+  const ranking = rankCandidates(observation.pods, observation.usage ?? new Map(), general);
+  const { victim, held, blockedBy } = chooseVictim(ranking, general, context);
+  const limited = new Map(
+    held.flatMap(({ candidate, by }) => (typeof by === 'object' ? [[candidate.pod, by.why]] : [])),
+  );
+  // A pod whose eviction was refused can be the victim again during its backoff.
+  const heldBack = (pod: Pod): string | undefined =>
+    pod === victim?.pod ? undefined : (limited.get(pod) ?? general.heldBack?.(pod));
+  const rules = { ...general, heldBack };
+  const exempt = new Set(ranking.filter((one) => candidateExclusion(one, rules) !== undefined));
+  const others = ranking.filter((one) => one !== victim && !exempt.has(one));
+  const queue = { outlook, rules, victim, exempt: [...exempt] };
+  if (victim !== undefined)
+    return { ...queue, evictable: [victim, ...others], why: whyFirst(victim, others, rules) };
+  if (blockedBy === undefined)
+    return { ...queue, evictable: others, why: exclusionSummary(ranking, rules, observation) };
+  const limit = blockedBy === 'unlisted' ? undefined : limited.get(blockedBy.candidate.pod);
+  return { ...queue, evictable: others, why: limit ?? blockedBecause(blockedBy, state) };
+}
+
+/** Names what sets the victim apart from the other evictable pods. Where no single number does, it is the sentence of `rank`. */
+function whyFirst(victim: Candidate, others: readonly Candidate[], rules: RankingRules): string {
+  const { usage, request = 0n } = victim;
+  const distinction = distinctionOf(victim, others);
+  if (usage === undefined || !isInBytes(rules.signal) || distinction === undefined)
+    return rankingEntries([victim], rules)[0]?.why ?? '';
+  const text = (amount: bigint): string => amountText(rules.signal, amount);
+  if (request === 0n) return `uses ${text(usage)} without a request; ${distinction}`;
+  const excess = victim.exceeds ? `${text(usage - request)} over` : 'within';
+  return `uses ${text(usage)}, ${excess} its request of ${text(request)}; ${distinction}`;
+}
+
+function distinctionOf(
+  { exceeds, priority, over }: Candidate,
+  others: readonly Candidate[],
+): string | undefined {
+  if (others.length === 0) return 'no other pod can be evicted';
+  if (!exceeds && others.some((one) => one.exceeds)) return undefined;
+  const rivals = others.filter((one) => one.exceeds === exceeds);
+  if (rivals.length === 0) return 'no other evictable pod is over its request';
+  const among = exceeds
+    ? `of the ${rivals.length + 1} evictable pods over their requests,`
+    : 'no evictable pod is over its request, and';
+  const peers = rivals.filter((one) => one.priority <= priority);
+  if (peers.length === 0) return `${among} it has the lowest priority (${priority})`;
+  if (peers.some((one) => one.priority < priority || one.over > over)) return undefined;
+  return `${among} it is ${exceeds ? 'furthest over' : 'closest to it'} at the lowest priority (${priority})`;
+}
+
+/** When a threshold evicts. Only an agent knows how much of a grace period has passed. */
+export function whenText(outlook: ThresholdOutlook | undefined, knowsGrace: boolean): string {
+  if (outlook === undefined) return 'never: no observed signal has a threshold';
+  const { threshold, type, amount, distance, severity, evictsInMs } = outlook;
+  const { signal, gracePeriodMs } = threshold;
+  const limit = signalAmountText(signal, amount);
+  if (evictsInMs === null) {
+    const grace = gracePeriodMs === 0 ? '' : ` for ${humanDuration(gracePeriodMs)}`;
+    return `if ${signal} falls another ${signalAmountText(signal, distance)}, below ${limit}${grace}`;
+  }
+  if (evictsInMs === 0) {
+    return distance < 0
+      ? `now: ${signal} is below its ${type} threshold of ${limit}`
+      : `now: ${signal} fell below ${limit}, and its minimum reclaim is not reached`;
+  }
+  const left = timeLeftText(evictsInMs);
+  if (severity === 'met')
+    return `${knowsGrace ? 'in' : 'within'} ${left}, unless ${signal} rises above ${limit}`;
+  const then = gracePeriodMs === 0 ? 'when' : `${humanDuration(gracePeriodMs)} after`;
+  return `in about ${left}, ${then} ${signal} falls below ${limit}`;
+}
+
+/** A forecast is not exact to a fraction of a second. */
+export function timeLeftText(ms: number): string {
+  return humanDuration(Math.ceil(ms / 1000) * 1000);
+}
+
+function signalAmountText(signal: Signal, amount: number): string {
+  return amountText(signal, BigInt(amount));
+}

@@ -1,0 +1,163 @@
+import type { Withheld } from '../../model/eviction.ts';
+import type { Pressure } from '../../model/node.ts';
+import type { Observation } from '../../model/observation.ts';
+import type {
+  NodeOverview,
+  OverviewAgent,
+  OverviewCgroup,
+  OverviewPod,
+  RecentActions,
+} from '../../model/overview.ts';
+import type { Pod } from '../../model/pod.ts';
+import { nodeLimit } from '../eviction/pending/limits.ts';
+import { candidateOf } from '../eviction/ranking/candidate.ts';
+import { candidateExclusion } from '../eviction/ranking/eligibility.ts';
+import { rankingEntries } from '../eviction/ranking/rank.ts';
+import { usable } from '../eviction/signals/own-pages.ts';
+import { starvedResource } from '../eviction/signals/usage.ts';
+import type { EvictionPolicy } from '../eviction/state/policy.ts';
+import { type EvictionState, INITIAL_EVICTION_STATE } from '../eviction/state/state.ts';
+import { evaluateThresholds } from '../eviction/thresholds/evaluate.ts';
+import { podName } from '../pods/pod.ts';
+import { qosClassInForce } from '../pods/qos-class.ts';
+import { type MemoryTree, numberOrNull, overviewCgroups, overviewTiers } from './cgroups.ts';
+import { type EvictionQueue, evictionQueue, whenText } from './next-eviction.ts';
+import { changePerMinute, type Sample } from './rates.ts';
+import { overviewSignals, type SignalRates, thresholdOutlooks } from './signals.ts';
+
+/** What an overview is made from. One line of a trace is enough; what is left out is shown as unknown. */
+export interface OverviewInputs {
+  readonly observation: Observation;
+  readonly policy: EvictionPolicy;
+  readonly wallMs: number;
+  readonly nodeName?: string | undefined;
+  /** The state after the tick of this observation, and the evictions that the tick withheld. */
+  readonly state?: EvictionState;
+  readonly withheld?: readonly Withheld[];
+  readonly agent?: OverviewAgent;
+  readonly honestAvailableBytes?: bigint | undefined;
+  readonly psi?: Pressure | null | undefined;
+  readonly tree?: MemoryTree | undefined;
+  /** Made by `overviewSample`, the last one from this observation. */
+  readonly samples?: readonly Sample[];
+  readonly recent?: RecentActions | undefined;
+  readonly warnings?: readonly string[];
+}
+
+/** A node at a glance. The next victim is chosen by the code that evicts. */
+export function nodeOverview(inputs: OverviewInputs): NodeOverview {
+  const { observation, policy, state = INITIAL_EVICTION_STATE, tree, samples = [] } = inputs;
+  const { statuses, conditions } = evaluateThresholds(state, observation, policy);
+  const rateOf: SignalRates = (signal) => changePerMinute(samples, signal);
+  const outlooks = thresholdOutlooks(statuses, observation, rateOf);
+  const queue = evictionQueue(outlooks, { state, observation, policy });
+  const cgroups = tree === undefined ? new Map<string, OverviewCgroup>() : overviewCgroups(tree);
+  const pods = overviewPods(queue, cgroups, inputs);
+  return {
+    ...givenFields(inputs),
+    signals: overviewSignals(observation.readings, outlooks, rateOf),
+    conditions,
+    next: {
+      signal: queue.rules.signal,
+      severity: queue.outlook?.severity ?? 'ok',
+      pod: queue.victim === undefined ? null : podName(queue.victim.pod),
+      why: queue.why,
+      when: whenText(queue.outlook, inputs.state !== undefined),
+      caveat: caveatOf(queue, inputs),
+    },
+    pods,
+    tiers: tree === undefined ? [] : overviewTiers(pods, cgroups, tree.layout),
+  };
+}
+
+function givenFields(
+  inputs: OverviewInputs,
+): Omit<NodeOverview, 'signals' | 'conditions' | 'next' | 'pods' | 'tiers'> {
+  return {
+    atMs: inputs.wallMs,
+    nodeName:
+      inputs.nodeName ??
+      inputs.observation.pods.find(({ nodeName }) => nodeName !== undefined)?.nodeName ??
+      null,
+    agent: inputs.agent ?? null,
+    honestAvailableBytes: numberOrNull(inputs.honestAvailableBytes),
+    stallPercent: inputs.psi?.some.avg10 ?? null,
+    recent: inputs.recent ?? null,
+    warnings: [...new Set(inputs.warnings)],
+  };
+}
+
+function caveatOf({ rules, why }: EvictionQueue, inputs: OverviewInputs): string | null {
+  const { agent, state = INITIAL_EVICTION_STATE, observation, policy, withheld = [] } = inputs;
+  if (agent !== undefined && agent.evictions !== 'on') {
+    const mode = agent.evictions === 'dry' ? 'nodeqos only logs it' : 'nodeqos evicts no pod';
+    return agent.evictionsBecause === null ? mode : `${mode}: ${agent.evictionsBecause}`;
+  }
+  const obstacle =
+    nodeLimit(state.recent, observation, policy) ??
+    withheld.find((one) => one.signal === rules.signal && one.pod === undefined && one.waitsFor !== 'sample');
+  return obstacle === undefined || obstacle.why === why ? null : obstacle.why;
+}
+
+function overviewPods(
+  { evictable, exempt, rules }: EvictionQueue,
+  cgroups: ReadonlyMap<string, OverviewCgroup>,
+  { observation: { usage = new Map() }, tree, samples = [] }: OverviewInputs,
+): readonly OverviewPod[] {
+  const ranking = [...evictable, ...exempt];
+  const reasons = rankingEntries(ranking, rules).map(({ why }) => why);
+  const memoryRules =
+    starvedResource(rules.signal) === 'memory'
+      ? undefined
+      : ({ ...rules, signal: 'memory.available' } as const);
+  return ranking.map((candidate, index) => {
+    const { pod, priority } = candidate;
+    const memory = memoryRules === undefined ? candidate : candidateOf(pod, usage, memoryRules);
+    return {
+      namespace: pod.namespace,
+      name: pod.name,
+      uid: pod.uid ?? null,
+      qosClass: qosClassInForce(pod),
+      priority,
+      turn: index < evictable.length ? index + 1 : null,
+      exemption: candidateExclusion(candidate, rules)?.kind ?? null,
+      why: reasons[index] ?? '',
+      workingSetBytes: numberOrNull(memory.usage),
+      requestBytes: Number(memory.request ?? 0n),
+      overRequestBytes: memory.usage === undefined ? null : Number(memory.over),
+      changeBytesPerMinute: pod.cgroupUid === undefined ? null : changePerMinute(samples, pod.cgroupUid),
+      ...cgroupFields(pod, tree, cgroups, samples),
+    };
+  });
+}
+
+function cgroupFields(
+  pod: Pod,
+  tree: MemoryTree | undefined,
+  cgroups: ReadonlyMap<string, OverviewCgroup>,
+  samples: readonly Sample[],
+): Pick<OverviewPod, 'cgroup' | 'highHits' | 'highHitsPerMinute'> {
+  const path =
+    pod.cgroupUid === undefined ? undefined : tree?.layout.podCgroup(qosClassInForce(pod), pod.cgroupUid);
+  if (path === undefined) return { cgroup: null, highHits: null, highHitsPerMinute: null };
+  const rate = changePerMinute(samples, path);
+  return {
+    cgroup: cgroups.get(path) ?? null,
+    highHits: numberOrNull(tree?.byCgroup.get(path)?.highHits),
+    // The counter starts again when a cgroup is recreated.
+    highHitsPerMinute: rate !== null && rate < 0 ? null : rate,
+  };
+}
+
+/** The values whose change is shown: signals by name, working sets by UID, and memory.high hits by cgroup. */
+export function overviewSample({ atMs, readings, usage }: Observation, tree: MemoryTree | undefined): Sample {
+  const values = new Map<string, bigint>();
+  for (const [signal, reading] of readings) values.set(signal, usable(reading));
+  for (const [uid, { memoryWorkingSetBytes }] of usage ?? []) {
+    if (memoryWorkingSetBytes !== undefined) values.set(uid, memoryWorkingSetBytes);
+  }
+  for (const [cgroup, { highHits }] of tree?.byCgroup ?? []) {
+    if (highHits !== undefined) values.set(cgroup, highHits);
+  }
+  return { atMs, values };
+}

@@ -1,0 +1,27 @@
+const MINUTE_MS = 60_000;
+/** Over a shorter time, noise would be blown up to a minute. */
+const MIN_SPAN_MS = 2000;
+const KEEP_EVERY_MS = 5000;
+
+/** Named values at one moment. */
+export interface Sample {
+  readonly atMs: number;
+  readonly values: ReadonlyMap<string, bigint>;
+}
+
+/** Adds a sample to those of about the last minute, oldest first. The one before it stays however old it is. */
+export function withSample(samples: readonly Sample[], sample: Sample): readonly Sample[] {
+  const [before, last] = [samples.at(-2), samples.at(-1)];
+  const isDense = before !== undefined && last !== undefined && last.atMs - before.atMs < KEEP_EVERY_MS;
+  const kept = isDense ? samples.slice(0, -1) : samples;
+  return [...kept.filter((one) => sample.atMs - one.atMs <= MINUTE_MS || one === kept.at(-1)), sample];
+}
+
+/** How much a value changes in a minute; null until it has been seen for long enough. */
+export function changePerMinute(samples: readonly Sample[], name: string): number | null {
+  const [first, last] = [samples.find(({ values }) => values.has(name)), samples.at(-1)];
+  if (first === undefined || last === undefined || last.atMs - first.atMs < MIN_SPAN_MS) return null;
+  const [from, to] = [first.values.get(name), last.values.get(name)];
+  if (from === undefined || to === undefined) return null;
+  return Math.round((Number(to - from) * MINUTE_MS) / (last.atMs - first.atMs));
+}

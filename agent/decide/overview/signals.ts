@@ -1,0 +1,109 @@
+import { amountIn } from '../../../config/numbers/percent.ts';
+import type { Signal, Threshold } from '../../../config/signal.ts';
+import type { ThresholdStatus } from '../../model/eviction.ts';
+import type { Readings } from '../../model/node.ts';
+import type { OverviewSignal, OverviewThreshold, Severity } from '../../model/overview.ts';
+import { byNumber, byText, orderedBy, whereFirst } from '../../text/ordered-by.ts';
+import { usable } from '../eviction/signals/own-pages.ts';
+import { starvedResource } from '../eviction/signals/usage.ts';
+import type { TimedReadings } from '../eviction/thresholds/evaluate.ts';
+import { servingOrder } from '../eviction/thresholds/thresholds.ts';
+
+/** A threshold is near within this share of the capacity, or within this time at the present rate. */
+const NEAR_SHARE = 0.05;
+const NEAR_MS = 10 * 60_000;
+/** The trend of the last minutes says nothing about tomorrow. */
+const HORIZON_MS = 6 * 3_600_000;
+
+const SEVERITIES: readonly Severity[] = ['met', 'near', 'ok'];
+
+/** How much a signal changes in a minute; null if that is unknown. */
+export type SignalRates = (signal: Signal) => number | null;
+
+/** Where a threshold stands and where it is heading. */
+export interface ThresholdOutlook extends OverviewThreshold {
+  readonly threshold: Threshold;
+  /** How far the signal is above it. */
+  readonly distance: number;
+}
+
+/** The thresholds of observed signals, the one that will evict first at the front. */
+export function thresholdOutlooks(
+  statuses: readonly ThresholdStatus[],
+  { readings, atMs }: TimedReadings,
+  rateOf: SignalRates,
+): readonly ThresholdOutlook[] {
+  return statuses
+    .flatMap(({ threshold, metSinceMs }): readonly ThresholdOutlook[] => {
+      const { signal, type, value, gracePeriodMs } = threshold;
+      const reading = readings.get(signal);
+      if (reading === undefined) return [];
+      const amount = Number(amountIn(value, reading.capacity));
+      const distance = Number(usable(reading)) - amount;
+      const known = { threshold, type, amount, distance };
+      if (metSinceMs !== undefined) {
+        const evictsInMs = Math.max(0, Math.ceil(metSinceMs + gracePeriodMs - atMs));
+        return [{ ...known, severity: 'met', crossedInMs: null, evictsInMs }];
+      }
+      const crossedInMs = timeToFall(distance, rateOf(signal));
+      const isNear = distance < Number(reading.capacity) * NEAR_SHARE || (crossedInMs ?? Infinity) < NEAR_MS;
+      const evictsInMs = crossedInMs === null ? null : crossedInMs + gracePeriodMs;
+      return [{ ...known, severity: isNear ? 'near' : 'ok', crossedInMs, evictsInMs }];
+    })
+    .toSorted(byUrgency);
+}
+
+function timeToFall(distance: number, changePerMinute: number | null): number | null {
+  if (changePerMinute === null || changePerMinute >= 0) return null;
+  const ms = Math.max(1, Math.round((distance / -changePerMinute) * 60_000));
+  return ms > HORIZON_MS ? null : ms;
+}
+
+const isMemory = ({ threshold }: ThresholdOutlook): boolean => starvedResource(threshold.signal) === 'memory';
+
+/** On a calm node memory comes first, so that a disk that is written to now and then does not reorder the pods. */
+const byUrgency = orderedBy<ThresholdOutlook>(
+  whereFirst(({ severity }) => severity !== 'ok'),
+  whereFirst((outlook) => outlook.severity !== 'ok' || isMemory(outlook)),
+  byNumber(({ evictsInMs }) => evictsInMs ?? Number.MAX_VALUE),
+  byNumber((outlook) =>
+    outlook.evictsInMs === null && isMemory(outlook) ? outlook.distance : Number.MAX_VALUE,
+  ),
+  (a, b) => servingOrder(a.threshold, b.threshold),
+);
+
+/** Every observed signal with its thresholds. */
+export function overviewSignals(
+  readings: Readings,
+  outlooks: readonly ThresholdOutlook[],
+  rateOf: SignalRates,
+): readonly OverviewSignal[] {
+  return [...readings]
+    .map(([signal, reading]): OverviewSignal => {
+      const own = outlooks.filter(({ threshold }) => threshold.signal === signal);
+      return {
+        signal,
+        available: Number(usable(reading)),
+        capacity: Number(reading.capacity),
+        changePerMinute: rateOf(signal),
+        severity: SEVERITIES.find((one) => own.some(({ severity }) => severity === one)) ?? 'ok',
+        thresholds: own
+          .map(({ type, amount, severity, crossedInMs, evictsInMs }) => ({
+            type,
+            amount,
+            severity,
+            crossedInMs,
+            evictsInMs,
+          }))
+          .toSorted(byNumber(({ amount }) => -amount)),
+      };
+    })
+    .toSorted(
+      orderedBy(
+        whereFirst(({ signal }) => signal === 'memory.available'),
+        byNumber(({ severity }) => SEVERITIES.indexOf(severity)),
+        whereFirst(({ thresholds }) => thresholds.length > 0),
+        byText(({ signal }) => signal),
+      ),
+    );
+}

@@ -1,0 +1,111 @@
+import { constants } from 'node:fs';
+import { type FileHandle, open, stat } from 'node:fs/promises';
+import { parseLimit } from '../../../cgroup/tree/memory-files.ts';
+import { parseJson } from '../../../config/text/document.ts';
+import { asRecord, asString, valueAt } from '../../../config/text/plain-value.ts';
+import { overviewLimit } from '../../decide/overview/cgroups.ts';
+import type { OverviewEviction, OverviewWrite, RecentActions } from '../../model/overview.ts';
+
+/** How many evictions and how many writes are kept. */
+const KEPT = 20;
+const MAX_TAIL_BYTES = 4 << 20;
+/** Several times the largest record. */
+const CHUNK_BYTES = 64 << 10;
+const KIND = /^\{"time":"[^"]*","kind":"(write|evicting|eviction)"/;
+
+/** Follows the end of the audit log, which outlasts the agent. Each call reads only what was appended since the last. */
+export class AuditTail {
+  #inode: number | undefined;
+  #offset = 0;
+  #evictions: readonly OverviewEviction[] = [];
+  #writes: readonly OverviewWrite[] = [];
+
+  /** undefined if the log has never been a regular file that can be read. */
+  async read(file: string, pause: () => Promise<void>): Promise<RecentActions | undefined> {
+    let handle: FileHandle | undefined;
+    try {
+      const stats = await stat(file);
+      // Reading a pipe would take records away from its reader.
+      if (!stats.isFile()) return undefined;
+      handle = await open(file, constants.O_RDONLY | constants.O_NONBLOCK);
+      const isRotated = stats.ino !== this.#inode || stats.size < this.#offset;
+      this.#inode = stats.ino;
+      this.#offset = Math.max(isRotated ? 0 : this.#offset, stats.size - MAX_TAIL_BYTES);
+      await this.#readUpTo(handle, stats.size, pause);
+    } catch {
+      if (this.#inode === undefined) return undefined;
+    } finally {
+      await handle?.close();
+    }
+    return { evictions: this.#evictions, writes: this.#writes };
+  }
+
+  async #readUpTo(handle: FileHandle, size: number, pause: () => Promise<void>): Promise<void> {
+    let buffer: Buffer | undefined;
+    while (this.#offset < size) {
+      buffer ??= Buffer.alloc(CHUNK_BYTES);
+      const { bytesRead } = await handle.read(buffer, 0, CHUNK_BYTES, this.#offset);
+      const end = buffer.subarray(0, bytesRead).lastIndexOf('\n') + 1;
+      // The last line is still being written. One that fills the chunk is no record, and is skipped.
+      if (end === 0 && bytesRead < CHUNK_BYTES) return;
+      this.#offset += end === 0 ? bytesRead : end;
+      await pause();
+      this.#add(buffer.toString('utf8', 0, end).split('\n'));
+    }
+  }
+
+  #add(lines: readonly string[]): void {
+    const writes: string[] = [];
+    for (const line of lines) {
+      const kind = KIND.exec(line)?.[1];
+      if (kind === 'write') writes.push(line);
+      const eviction = kind === undefined || kind === 'write' ? undefined : evictionOf(line);
+      if (eviction === undefined) continue;
+      // The outcome replaces the start, and a retry the attempt before it.
+      const others = this.#evictions.filter(({ pod, uid }) => pod !== eviction.pod || uid !== eviction.uid);
+      this.#evictions = [eviction, ...others].slice(0, KEPT);
+    }
+    const latest = writes.slice(-KEPT).flatMap((line) => writeOf(line) ?? []);
+    this.#writes = [...latest.toReversed(), ...this.#writes].slice(0, KEPT);
+  }
+}
+
+interface AuditFields {
+  readonly atMs: number;
+  readonly text: (...path: readonly string[]) => string | undefined;
+}
+
+function fieldsOf(line: string): AuditFields | undefined {
+  const record = parseJson(line);
+  const text: AuditFields['text'] = (...path) =>
+    asString(path.reduce((value, key) => valueAt(asRecord(value), key), record));
+  const atMs = Date.parse(text('time') ?? '');
+  return Number.isNaN(atMs) ? undefined : { atMs, text };
+}
+
+function evictionOf(line: string): OverviewEviction | undefined {
+  const fields = fieldsOf(line);
+  if (fields === undefined) return undefined;
+  const { atMs, text } = fields;
+  return {
+    atMs,
+    pod: [text('namespace'), text('name')].join('/'),
+    uid: text('uid') ?? null,
+    cause: text('signal') ?? ['taint', text('taint', 'key')].join(' '),
+    outcome: text('outcome') ?? 'evicting',
+  };
+}
+
+function writeOf(line: string): OverviewWrite | undefined {
+  const fields = fieldsOf(line);
+  if (fields === undefined) return undefined;
+  const { atMs, text } = fields;
+  return {
+    atMs,
+    target: [text('pod') ?? text('cgroup'), text('container')].filter((part) => part !== undefined).join('/'),
+    file: text('file') ?? '',
+    from: overviewLimit(parseLimit(text('from') ?? '')),
+    to: overviewLimit(parseLimit(text('to') ?? '')),
+    outcome: text('outcome') ?? '',
+  };
+}
