@@ -183,8 +183,8 @@ export interface WakeSource {
 
 /** Notices changes to the limit files of cgroups, so that they need not all be read on every tick. */
 export interface LimitWatch {
-  /** Watches these cgroups from now on, and forgets earlier changes. */
-  restart(cgroups: ReadonlySet<string>): void;
-  /** Whether nothing has changed since then. Never true if watching failed. */
-  readonly isQuiet: boolean;
+  /** Watches these cgroups from now on, and no others. */
+  watch(cgroups: ReadonlySet<string>): void;
+  /** The cgroups whose limits may have changed since the previous call; undefined once watching has failed. */
+  takeChanged(): ReadonlySet<string> | undefined;
 }

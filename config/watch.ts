@@ -51,7 +51,9 @@ export async function watchFiles(
  */
 export function pathSignature(path: string): string {
   return orCode(path, () => {
-    const stat = statSync(path, { bigint: true });
+    // Optional files are usually missing, and an exception costs ten times as much as the call.
+    const stat = statSync(path, { bigint: true, throwIfNoEntry: false });
+    if (stat === undefined) return `${path} ENOENT`;
     const own = statSignature(path, stat);
     const names = stat.isDirectory() ? readdirSync(path).sort() : [];
     return [own, ...names.map((name) => entrySignature(join(path, name)))].join('\n');

@@ -9,23 +9,35 @@ import type { Container, ContainerId, Pod } from '../model/pod.ts';
  * without a status counts as completed, since its pod is running.
  */
 export function withIdentities(pods: readonly Pod[]): readonly Pod[] {
-  const runtime = pods.flatMap(({ containers }) => containers).find(({ containerId }) => containerId)
-    ?.containerId?.runtime;
-  return pods.map((pod) => {
-    const key = `${pod.namespace}/${pod.name}`;
-    const uid = pod.uid ?? uuidOf(key);
-    return {
-      ...pod,
-      uid,
-      cgroupUid: pod.cgroupUid ?? uid,
-      phase: pod.phase === undefined || isWaiting(pod) ? 'Running' : pod.phase,
-      containers: pod.containers.map((container) =>
-        container.containerId === undefined
-          ? started(container, { runtime: runtime ?? 'containerd', id: digest(`${key}/${container.name}`) })
-          : container,
-      ),
-    };
-  });
+  const runtime = runtimeOf(pods);
+  return pods.map((pod) => withIdentity(pod, runtime));
+}
+
+function runtimeOf(pods: readonly Pod[]): ContainerId['runtime'] {
+  return (
+    pods.find(({ containers }) => containers.some(hasId))?.containers.find(hasId)?.containerId?.runtime ??
+    'containerd'
+  );
+}
+
+function hasId({ containerId }: Container): boolean {
+  return containerId !== undefined;
+}
+
+function withIdentity(pod: Pod, runtime: ContainerId['runtime']): Pod {
+  const key = `${pod.namespace}/${pod.name}`;
+  const uid = pod.uid ?? uuidOf(key);
+  return {
+    ...pod,
+    uid,
+    cgroupUid: pod.cgroupUid ?? uid,
+    phase: pod.phase === undefined || isWaiting(pod) ? 'Running' : pod.phase,
+    containers: pod.containers.map((container) =>
+      container.containerId === undefined
+        ? started(container, { runtime, id: digest(`${key}/${container.name}`) })
+        : container,
+    ),
+  };
 }
 
 /** A manifest that never passed through the API server may say Pending; the fake node runs it. */
@@ -68,10 +80,11 @@ function digest(text: string): string {
  * built from works with it unchanged. Missing pod UIDs are not filled in.
  */
 export function identitiesInTree(pods: readonly Pod[], layout: CgroupLayout, tree: FileTree): readonly Pod[] {
-  const generated = withIdentities(pods);
-  return pods.map((pod, index) => {
+  const runtime = runtimeOf(pods);
+  return pods.map((pod) => {
+    if (pod.containers.every(hasId)) return pod;
     const directory = pod.cgroupUid && layout.podCgroup(qosClassInForce(pod), pod.cgroupUid);
-    const candidates = generated[index]?.containers ?? [];
+    const candidates = withIdentity(pod, runtime).containers;
     if (directory === undefined || directory === '') return pod;
     return {
       ...pod,

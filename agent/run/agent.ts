@@ -144,8 +144,8 @@ export class Agent {
   }
 
   /**
-   * Reconciles once per interval, and at once when the pods change. Faster ticks only watch the signals: reading every
-   * limit ten times a second would burden a starving node. After a slow pass it pauses for as long as the pass took, so
+   * Reconciles once per interval, and at once when the pods change or a value drifts. Faster ticks only watch the signals,
+   * to spare a starving node. After a slow pass it pauses for as long as the pass took, so
    * that the ticks in between are quick, unless there are more writes than one tick may start.
    */
   async #reconcile({ pods }: CachedPods, atMs: number): Promise<void> {
@@ -158,7 +158,9 @@ export class Agent {
     const isDue =
       this.#reconciledAtMs === undefined ||
       (atMs >= this.#reconcilePausedUntilMs &&
-        (atMs - this.#reconciledAtMs >= intervals.intervalMs * 0.9 || pods !== this.#reconciledPods));
+        (atMs - this.#reconciledAtMs >= intervals.intervalMs * 0.9 ||
+          pods !== this.#reconciledPods ||
+          memoryQos.hasDrift()));
     if (!isDue) return;
     this.#reconciledAtMs = atMs;
     this.#reconciledPods = pods;

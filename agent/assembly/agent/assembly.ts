@@ -162,8 +162,10 @@ async function assembleFrom(
   const watch =
     env.question.once || cgroupMountPath === undefined
       ? undefined
-      : new InotifyLimitWatch(cgroupMountPath, stopping.signal);
-  const memoryQos = new MemoryQosReconciler(
+      : new InotifyLimitWatch(cgroupMountPath, stopping.signal, () => {
+          if (memoryQos.hasDrift()) env.wake();
+        });
+  const memoryQos: MemoryQosReconciler = new MemoryQosReconciler(
     { tree: root.cgroups, watch, limits, reporter },
     memoryQosRules(first, env),
   );

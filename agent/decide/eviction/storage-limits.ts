@@ -13,6 +13,7 @@ import type { FilesystemLayout } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { ContainerStorage, Pod, PodUsage, UsageByUid } from '../../model/pod.ts';
 import { byText, orderedBy } from '../../text/ordered-by.ts';
+import { oncePerPod } from '../pods/per-pod.ts';
 import { isFinished } from '../pods/pod.ts';
 import { aggregateResource, type Compatibility } from '../pods/resources.ts';
 import { IMMEDIATE_GRACE_SECONDS } from './grace.ts';
@@ -29,7 +30,7 @@ import {
 
 /** Refreshes the cached local storage limits for this tick. */
 export function updateStorageHistory(history: StorageHistory, { pods, usage }: Observation): StorageHistory {
-  const limited = history.listed === pods ? history.limited : limitedPods(pods);
+  const limited = history.listed === pods ? history.limited : pods.flatMap(ifLimited);
   const isMeasured =
     usage === undefined ? history.isMeasured : limited.some(({ pod }) => isStorageMeasured(pod, usage));
   return { listed: pods, limited, isMeasured };
@@ -103,17 +104,14 @@ interface StorageBreach {
 
 const STORAGE = 'ephemeral-storage';
 
-/** The pods that have a local storage limit, in the order of the list, with their limits. */
-function limitedPods(pods: readonly Pod[]): readonly LimitedPod[] {
-  return pods
-    .map((pod) => ({
-      pod,
-      emptyDirs: emptyDirLimits(pod),
-      total: totalLimit(pod),
-      containers: containerLimits(pod),
-    }))
-    .filter(({ emptyDirs, total }) => emptyDirs.length > 0 || total !== undefined);
-}
+/** The pod with its local storage limits; nothing if it has none. */
+const ifLimited = oncePerPod((pod): readonly LimitedPod[] => {
+  const emptyDirs = emptyDirLimits(pod);
+  const total = totalLimit(pod);
+  return emptyDirs.length === 0 && total === undefined
+    ? []
+    : [{ pod, emptyDirs, total, containers: containerLimits(pod) }];
+});
 
 /**
  * The first local storage limit that a pod exceeds: of an emptyDir, of the pod, of a container (kubelet eviction:

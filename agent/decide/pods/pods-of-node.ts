@@ -3,6 +3,7 @@ import { type Parsed, parsed, refused } from '../../../config/result.ts';
 import type { Pod, PodSnapshot } from '../../model/pod.ts';
 import { truncatedList } from '../../text/sentences.ts';
 import { asAllocated } from './allocated.ts';
+import { oncePerPod } from './per-pod.ts';
 import { isFinished, isStaticOrMirror, podName } from './pod.ts';
 import { hasUnresolvedClass } from './priority.ts';
 import { computeQosClass } from './qos-class.ts';
@@ -12,6 +13,9 @@ export interface CountedPods {
   readonly pods: readonly Pod[];
   readonly warnings: readonly Warning[];
 }
+
+const allocatedOf = oncePerPod(asAllocated);
+const warningsOf = oncePerPod((pod) => [...podWarnings(pod), ...missingUid(pod)]);
 
 /**
  * The pods that hold resources on one node: those scheduled to it, and those from files that name no node. Terminating
@@ -27,13 +31,13 @@ export function podsOfNode(pods: readonly Pod[], nodeName: string | undefined): 
   if (!distinct.ok) {
     return distinct;
   }
-  const counted = distinct.value.filter((pod) => !isFinished(pod) && !isUnscheduled(pod)).map(asAllocated);
+  const counted = distinct.value.filter((pod) => !isFinished(pod) && !isUnscheduled(pod)).map(allocatedOf);
   return parsed({
     pods: counted,
     warnings: [
       ...otherNodeWarning(pods, selected.value, nodeName),
       ...distinct.value.filter(isUnscheduled).map(unscheduledWarning),
-      ...counted.flatMap((pod) => [...podWarnings(pod), ...missingUid(pod)]),
+      ...counted.flatMap(warningsOf),
     ],
   });
 }
@@ -61,10 +65,9 @@ export function otherNodeWarning(
   selected: readonly Pod[],
   nodeName: string | undefined,
 ): readonly Warning[] {
+  if (nodeName === undefined || selected.some((pod) => pod.nodeName !== undefined)) return [];
   const nodes = nodeNames(pods);
-  if (nodeName === undefined || nodes.length === 0 || selected.some((pod) => pod.nodeName !== undefined)) {
-    return [];
-  }
+  if (nodes.length === 0) return [];
   const message = `no pod is on node ${nodeName}; the pods are on ${truncatedList(nodes)}`;
   return [warning('no-pods-of-node', message)];
 }
@@ -135,6 +138,7 @@ function sharing(
   pods: readonly Pod[],
   uidOf: (pod: Pod) => string | undefined,
 ): readonly (readonly [string, readonly Pod[]])[] {
+  if (new Set(pods.map(uidOf)).size === pods.length) return [];
   return [...groupedBy(pods, uidOf)].flatMap(([uid, group]) =>
     byNode(group)
       .filter((ofNode) => ofNode.length > 1)

@@ -1,5 +1,6 @@
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { parseCounter } from '../../../cgroup/tree/parse.ts';
+import { oncePerPod } from '../../decide/pods/per-pod.ts';
 import { isFinished } from '../../decide/pods/pod.ts';
 import { qosClassInForce } from '../../decide/pods/qos-class.ts';
 import { podMemoryRequestBytes } from '../../decide/pods/resources.ts';
@@ -28,9 +29,11 @@ export function tierReader(
 
 const TIERS = ['Guaranteed', 'Burstable', 'BestEffort'] as const satisfies readonly QosClass[];
 
+const requestBytesOf = oncePerPod(podMemoryRequestBytes);
+
 function requestsOf(qosClass: QosClass, pods: readonly Pod[]): TierStats {
   const ofClass = pods.filter((pod) => !isFinished(pod) && qosClassInForce(pod) === qosClass);
-  const requestBytes = ofClass.reduce((sum, pod) => sum + podMemoryRequestBytes(pod), 0n);
+  const requestBytes = ofClass.reduce((sum, pod) => sum + requestBytesOf(pod), 0n);
   return { qosClass, pods: ofClass.length, requestBytes };
 }
 

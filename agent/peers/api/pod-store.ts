@@ -45,14 +45,24 @@ function podsAfter({ pods, resourceVersion }: PodStore, change: PodChange): PodS
   const key = keyOf(pod);
   if (change.kind === 'gone') {
     if (!pods.has(key)) return pods;
-    return new Map([...pods].filter(([other]) => other !== key));
+    return copyWithout(pods, key);
   }
   const isSeen = isLaterOrSame(resourceVersion, change.resourceVersion);
   if (isSeen || isDeepStrictEqual(pods.get(key), pod)) return pods;
-  const others = [...pods].filter(([other, { namespace, name }]) => {
-    return other === key || namespace !== pod.namespace || name !== pod.name;
+  if (pods.has(key)) return copyWithout(pods, undefined).set(key, pod);
+  const namesake = [...pods.values()].find(
+    ({ namespace, name }) => name === pod.name && namespace === pod.namespace,
+  );
+  return copyWithout(pods, namesake && keyOf(namesake)).set(key, pod);
+}
+
+/** This runs for every event, and `forEach` allocates no pair for each entry. */
+function copyWithout(pods: PodStore['pods'], omitted: string | undefined): Map<string, Pod> {
+  const copy = new Map<string, Pod>();
+  pods.forEach((pod, key) => {
+    if (key !== omitted) copy.set(key, pod);
   });
-  return new Map([...others, [key, pod]]);
+  return copy;
 }
 
 /** The pods in an order that does not depend on how they came: by namespace, name and UID. */

@@ -1,4 +1,5 @@
 import type { PlainRecord } from '../../../config/text/plain-value.ts';
+import { oncePerPod } from '../../decide/pods/per-pod.ts';
 import type { Readings, SignalReading } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod, PodUsage, UsageByUid } from '../../model/pod.ts';
@@ -36,11 +37,13 @@ export function traceLine(observation: Observation, before: TraceLine | undefine
   return { text: `${parts.join(',')}}\n`, pods, usage };
 }
 
+const podText = oncePerPod((pod) => jsonText(podDocument(pod), 0));
+
 function podsOf({ pods }: Observation, before: TraceLine | undefined): TraceLine['pods'] {
   if (pods === before?.pods.list) return before.pods;
   const groups = groupDocuments(pods);
   const beside = groups.length === 0 ? '' : `,"podGroups":${jsonText(groups, 0)}`;
-  return { list: pods, text: `"pods":${jsonText(pods.map(podDocument), 0)}${beside}` };
+  return { list: pods, text: `"pods":[${pods.map(podText).join(',')}]${beside}` };
 }
 
 /** Readers carry the last usage forward: a trace cannot express that it has become unknown. */

@@ -1,72 +1,135 @@
 import type { DesiredValue } from '../../../cgroup/memory-qos/model.ts';
 import { type Differences, readDifferences } from '../../../cgroup/plan/plan.ts';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import type { FileRead, FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { targetKey } from '../../../cgroup/tree/limit-port.ts';
+import { type Limit, parseLimit } from '../../../cgroup/tree/memory-files.ts';
 import type { LimitWatch } from '../../ports.ts';
 
 /** Every file is reread within this time, since inotify can drop events. With a tick to repair it, that makes ten seconds. */
 const RESYNC_MS = 8000;
+const SLICES = 8;
 
-interface FullRead {
-  readonly desired: readonly DesiredValue[];
-  readonly differences: Differences;
-  /** `text` is undefined for a file that could not be read. */
-  readonly files: readonly { readonly path: string; readonly text: string | undefined }[];
+/** The file of a desired value, as it was last read. */
+interface LimitFile {
+  readonly value: DesiredValue;
+  readonly cgroup: string;
+  readonly path: string;
+  read: FileRead;
+  isAsDesired: boolean;
+  resyncAtMs: number;
 }
 
-/** Compares the limit files with their desired values, reading only a slice of them while the watch reports no change. */
+/**
+ * Compares the limit files with their desired values. It reads the files of values that it has not seen (by identity), those
+ * of cgroups that have changed, and a slice of the rest.
+ */
 export class LimitCache {
   readonly #tree: FileTree;
   readonly #watch: LimitWatch | undefined;
-  #last: FullRead | undefined;
-  #readAtMs = 0;
-  #nextFile = 0;
+  readonly #staleCgroups = new Set<string>();
+  #desired: readonly DesiredValue[] = [];
+  #files: readonly LimitFile[] = [];
+  #differences: Differences | undefined;
 
-  /** Without a watch, every file is read every time. */
+  /** Without a working watch, every file is read every time. */
   constructor(tree: FileTree, watch: LimitWatch | undefined) {
     this.#tree = tree;
     this.#watch = watch;
   }
 
+  /** The same object while nothing changes. */
   differences(desired: readonly DesiredValue[], atMs: number): Differences {
-    const watch = this.#watch;
-    if (watch === undefined) return readDifferences(this.#tree, desired);
-    const share = Math.min(1, (atMs - this.#readAtMs) / RESYNC_MS);
-    this.#readAtMs = atMs;
-    if (this.#last?.desired !== desired || !watch.isQuiet || !this.#isSliceUnchanged(this.#last, share)) {
-      // Before reading, so that no change falls between the two.
-      watch.restart(new Set(desired.flatMap(({ cgroup }) => cgroup ?? [])));
-      this.#last = this.#readAll(desired);
-    }
-    return this.#last.differences;
+    if (!this.#takeChanges()) return readDifferences(this.#tree, desired);
+    const known = desired === this.#desired ? this.#files : this.#adopt(desired, atMs);
+    const stale = this.#staleCgroups;
+    const hasStale = stale.size > 0;
+    const due = known.filter((file) => file.resyncAtMs <= atMs || (hasStale && stale.has(file.cgroup)));
+    for (const file of due) this.#reread(file, atMs);
+    stale.clear();
+    this.#differences ??= this.#compare();
+    // No event announces that a file has become readable again.
+    for (const { cgroup } of this.#differences.warnings) if (cgroup !== null) stale.add(cgroup);
+    return this.#differences;
   }
 
   /** For nodeqos' own writes, whose results may arrive before their events. */
-  invalidate(): void {
-    this.#last = undefined;
+  invalidate(cgroup: string): void {
+    this.#staleCgroups.add(cgroup);
   }
 
-  #readAll(desired: readonly DesiredValue[]): FullRead {
-    const files: FullRead['files'][number][] = [];
-    const readFile: FileTree['readFile'] = (path) => {
+  /** Whether a file that had its desired value is known to have another one now. */
+  hasDrift(): boolean {
+    if (!this.#takeChanges() || this.#staleCgroups.size === 0) return false;
+    return this.#files.some(
+      ({ value: { desired }, cgroup, path, isAsDesired }) =>
+        isAsDesired &&
+        this.#staleCgroups.has(cgroup) &&
+        (limitOf(this.#tree.readFile(path)) ?? desired) !== desired,
+    );
+  }
+
+  /** Returns whether the watch works. */
+  #takeChanges(): boolean {
+    const changed = this.#watch?.takeChanged();
+    if (changed === undefined) this.#staleCgroups.clear();
+    else for (const cgroup of changed) this.#staleCgroups.add(cgroup);
+    return changed !== undefined;
+  }
+
+  /** Reads the files of new values, and returns the other files. */
+  #adopt(desired: readonly DesiredValue[], atMs: number): readonly LimitFile[] {
+    const unseen = new Set(desired);
+    const known = this.#files.filter(({ value }) => unseen.delete(value));
+    // Before reading, so that no change falls between the two.
+    this.#watch?.watch(new Set(desired.map(({ cgroup }) => cgroup ?? '')));
+    const added = [...unseen].flatMap((value, index): readonly LimitFile[] => {
+      const { cgroup, file } = value;
+      if (cgroup === null) return [];
+      const path = targetKey({ cgroup, file });
       const read = this.#tree.readFile(path);
-      files.push({ path, text: textOf(read) });
-      return read;
-    };
-    const differences = readDifferences({ readFile, nameOf: (path) => this.#tree.nameOf(path) }, desired);
-    return { desired, differences, files };
+      const resyncAtMs = atMs + (RESYNC_MS / SLICES) * (1 + Math.floor((index * SLICES) / unseen.size));
+      return [{ value, cgroup, path, read, isAsDesired: limitOf(read) === value.desired, resyncAtMs }];
+    });
+    this.#desired = desired;
+    this.#files = known.concat(added);
+    this.#differences = undefined;
+    return known;
   }
 
-  #isSliceUnchanged({ files, differences }: FullRead, share: number): boolean {
-    if (differences.warnings.length > 0) return false;
-    for (let left = Math.ceil(files.length * share); left > 0; left -= 1) {
-      this.#nextFile = (this.#nextFile + 1) % files.length;
-      const file = files[this.#nextFile];
-      if (file !== undefined && textOf(this.#tree.readFile(file.path)) !== file.text) return false;
-    }
-    return true;
+  #reread(file: LimitFile, atMs: number): void {
+    // Keeps the file in its slice, however late this tick is.
+    if (file.resyncAtMs <= atMs) file.resyncAtMs = atMs + RESYNC_MS - ((atMs - file.resyncAtMs) % RESYNC_MS);
+    const read = this.#tree.readFile(file.path);
+    if (isSame(read, file.read)) return;
+    file.read = read;
+    file.isAsDesired = limitOf(read) === file.value.desired;
+    this.#differences = undefined;
+  }
+
+  #compare(): Differences {
+    const others = this.#files.filter(({ isAsDesired }) => !isAsDesired);
+    const reads = new Map(others.map(({ path, read }) => [path, read]));
+    const { summary, ...found } = readDifferences(
+      {
+        readFile: (path) => reads.get(path) ?? this.#tree.readFile(path),
+        nameOf: (path) => this.#tree.nameOf(path),
+      },
+      others.map(({ value }) => value),
+    );
+    const keep = summary.keep + this.#files.length - others.length;
+    return {
+      ...found,
+      summary: { write: summary.write, keep, missing: this.#desired.length - summary.write - keep },
+    };
   }
 }
 
-function textOf(read: ReturnType<FileTree['readFile']>): string | undefined {
-  return read.kind === 'read' ? read.text : undefined;
+function limitOf(read: FileRead): Limit | undefined {
+  return read.kind === 'read' ? parseLimit(read.text) : undefined;
+}
+
+function isSame(a: FileRead, b: FileRead): boolean {
+  return a.kind === 'read'
+    ? b.kind === 'read' && a.text === b.text
+    : a.kind === 'missing' && b.kind === 'missing';
 }

@@ -65,7 +65,8 @@ interface CachedDesired extends Desired {
   readonly pods: readonly Pod[];
   readonly rules: MemoryQosRules;
   readonly atMs: number;
-  readonly byTarget: ReadonlyMap<string, string>;
+  /** The desired value by `targetKey`. */
+  valueAt(key: string): string | undefined;
 }
 
 /**
@@ -132,6 +133,11 @@ export class MemoryQosReconciler {
     };
   }
 
+  /** Whether another writer has changed a value since the last pass. */
+  hasDrift(): boolean {
+    return this.#cache.hasDrift();
+  }
+
   /** Whether the last pass started writes: only then can another pass find more to do. */
   get hasStartedWrites(): boolean {
     return this.#hasStartedWrites;
@@ -183,12 +189,13 @@ export class MemoryQosReconciler {
       atMs - known.atMs < DESIRED_TTL_MS;
     if (isValid) return known;
     const desired = this.#rules.desired(pods);
-    const byTarget = new Map(
-      desired.values.flatMap(({ cgroup, file, desired }) =>
-        cgroup === null ? [] : [[targetKey({ cgroup, file }), formatLimit(desired)] as const],
-      ),
-    );
-    return { ...desired, pods, rules: this.#rules, atMs, byTarget };
+    // Only unconfirmed writes need the index, as after a restart.
+    let byTarget: ReadonlyMap<string, string> | undefined;
+    const valueAt = (key: string): string | undefined => {
+      byTarget ??= indexByTarget(desired.values);
+      return byTarget.get(key);
+    };
+    return { ...desired, pods, rules: this.#rules, atMs, valueAt };
   }
 
   #obstacleOr({ warnings }: Differences): string | undefined {
@@ -216,7 +223,7 @@ export class MemoryQosReconciler {
         records,
         inFlight,
         // A file whose lowering is postponed differs from its desired value anyway, so that is no sign of drift.
-        desiredAt: (key) => (held.has(key) ? undefined : wanted.byTarget.get(key)),
+        desiredAt: (key) => (held.has(key) ? undefined : wanted.valueAt(key)),
         inodeOf: (cgroup) => this.#deps.tree.inodeOf(cgroup),
         likelyWriter: (cgroup) => this.#rules.likelyWriter(cgroup),
       },
@@ -250,7 +257,7 @@ export class MemoryQosReconciler {
     const { reporter } = this.#deps;
     const taken = this.#writes.take();
     const { results, notBegun, journal } = taken;
-    if (results.length > 0) this.#cache.invalidate();
+    for (const { write } of results) this.#cache.invalidate(write.cgroup);
     this.#drift = updateDrift(this.#drift, results, notBegun);
     const { backoff, toReport } = updateBackoff(this.#backoff, { results, journal }, atMs);
     this.#backoff = backoff;
@@ -262,4 +269,12 @@ export class MemoryQosReconciler {
     if (toReport.length === 0) return;
     await reporter.events([...toReport.map(writeEvent), { kind: 'plan-applied', ...counts, wanted: 0 }]);
   }
+}
+
+function indexByTarget(values: readonly DesiredValue[]): ReadonlyMap<string, string> {
+  return new Map(
+    values.flatMap(({ cgroup, file, desired }) =>
+      cgroup === null ? [] : [[targetKey({ cgroup, file }), formatLimit(desired)] as const],
+    ),
+  );
 }

@@ -62,12 +62,15 @@ export function requestedWrite(entry: LocatedEntry, tree: FileTree): readonly Re
 export class DryRunWrites {
   readonly #reporter: EventReporter;
   #reported = new Map<string, string>();
+  #differing: readonly PlanEntry[] | undefined;
 
   constructor(reporter: EventReporter) {
     this.#reporter = reporter;
   }
 
   async report(differing: readonly PlanEntry[]): Promise<void> {
+    if (differing === this.#differing) return;
+    this.#differing = differing;
     const before = this.#reported;
     this.#reported = new Map();
     const events: AgentEvent[] = [];

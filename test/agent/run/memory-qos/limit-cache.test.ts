@@ -5,6 +5,8 @@ import { InotifyLimitWatch } from '../../../../agent/observe/node/limit-watch.ts
 import { LimitCache } from '../../../../agent/run/memory-qos/limit-cache.ts';
 import { diskTree } from '../../../../cgroup/disk/disk-tree.ts';
 import type { DesiredValue } from '../../../../cgroup/memory-qos/model.ts';
+import { readDifferences } from '../../../../cgroup/plan/plan.ts';
+import { want } from '../../../fakes/memory-qos/harness.ts';
 
 const CGROUPS = Array.from({ length: 16 }, (_, at) => `kubepods/pod${at}`);
 const DESIRED = CGROUPS.map(
@@ -29,7 +31,7 @@ function set(cgroup: string, bytes: number) {
 }
 
 describe('with a watch that drops its events', () => {
-  const deaf = { restart: () => undefined, isQuiet: true };
+  const deaf = { watch: () => undefined, takeChanged: () => new Set<string>() };
 
   it.each(CGROUPS)('a change to %s is found within eight seconds', (cgroup) => {
     const cache = new LimitCache(diskTree(mount), deaf);
@@ -39,21 +41,45 @@ describe('with a watch that drops its events', () => {
     expect(cache.differences(DESIRED, 8000).differing).toMatchObject([{ cgroup, current: '0' }]);
   });
 
-  it('everything is read for new desired values, and after an own write', () => {
+  it('it is found as soon while the other values keep changing', () => {
     const cache = new LimitCache(diskTree(mount), deaf);
+    const churned = () => DESIRED.map((value, at) => (at < 15 ? { ...value } : value));
+    cache.differences(churned(), 0);
+    set('kubepods/pod15', 0);
+    for (let atMs = 1000; atMs < 8000; atMs += 1000) cache.differences(churned(), atMs);
+    expect(cache.differences(churned(), 8000).summary.write).toBe(1);
+  });
+
+  it('only the files of new values and of own writes are read, each once', () => {
+    const tree = diskTree(mount);
+    const cache = new LimitCache(tree, deaf);
     cache.differences(DESIRED, 0);
+    const reads = vi.spyOn(tree, 'readFile');
     set('kubepods/pod3', 0);
-    cache.invalidate();
-    expect(cache.differences(DESIRED, 0).summary.write).toBe(1);
-    set('kubepods/pod4', 0);
-    expect(cache.differences([...DESIRED], 0).summary.write).toBe(2);
+    cache.invalidate('kubepods/pod3');
+    const next = [
+      ...DESIRED.slice(2),
+      want('kubepods/pod0', 'memory.min', 8192n),
+      want('kubepods/new', 'memory.min', 0n),
+      want(null, 'memory.min', 0n),
+    ];
+    expect(cache.differences(next, 0)).toEqual(readDifferences(diskTree(mount), next));
+    expect(reads.mock.calls.map(([path]) => path.split('/')[1]).sort()).toEqual(['new', 'pod0', 'pod3']);
+  });
+
+  it('an unreadable file is read again on every pass', () => {
+    const cache = new LimitCache(diskTree(mount), deaf);
+    set('kubepods/pod3', Number.NaN);
+    expect(cache.differences(DESIRED, 0).warnings).toHaveLength(1);
+    set('kubepods/pod3', 4096);
+    expect(cache.differences(DESIRED, 0).warnings).toEqual([]);
   });
 });
 
 describe('with inotify', () => {
   it('an eighth of the files is read a second, and all of them once the watch has ended', () => {
     const tree = diskTree(mount);
-    const cache = new LimitCache(tree, new InotifyLimitWatch(mount, stop.signal));
+    const cache = new LimitCache(tree, new InotifyLimitWatch(mount, stop.signal, vi.fn()));
     cache.differences(DESIRED, 0);
     const reads = vi.spyOn(tree, 'readFile');
     cache.differences(DESIRED, 1000);
@@ -64,8 +90,20 @@ describe('with inotify', () => {
     expect(reads).toHaveBeenCalledTimes(2 + 2 * 16);
   });
 
+  it('a changed value is announced as drift, and its repair is not', async () => {
+    const drifts: boolean[] = [];
+    const watch = new InotifyLimitWatch(mount, stop.signal, () => drifts.push(cache.hasDrift()));
+    const cache: LimitCache = new LimitCache(diskTree(mount), watch);
+    cache.differences(DESIRED, 0);
+    set('kubepods/pod3', 0);
+    await expect.poll(() => drifts).toEqual([true]);
+    cache.differences(DESIRED, 0);
+    set('kubepods/pod3', 4096);
+    await expect.poll(() => drifts).toEqual([true, false]);
+  });
+
   it('a write is found though no time passes, also after the cgroups were created again', async () => {
-    const cache = new LimitCache(diskTree(mount), new InotifyLimitWatch(mount, stop.signal));
+    const cache = new LimitCache(diskTree(mount), new InotifyLimitWatch(mount, stop.signal, vi.fn()));
     const summary = () => cache.differences(DESIRED, 0).summary;
     expect(summary()).toEqual({ keep: 16, write: 0, missing: 0 });
     set('kubepods/pod3', 0);

@@ -87,13 +87,15 @@ export const LIMIT_FILE_CASES: readonly KernelCase[] = [
     run: () =>
       inCgroup(async (cgroup) => {
         const stop = new AbortController();
-        const watch = new InotifyLimitWatch(MOUNT, stop.signal);
+        const watch = new InotifyLimitWatch(MOUNT, stop.signal, () => undefined);
+        watch.watch(new Set([cgroup]));
         const notices = async (what: string, change: () => void): Promise<void> => {
-          watch.restart(new Set([cgroup]));
           await sleep(50);
-          assert.ok(watch.isQuiet, `an event came before ${what}`);
+          watch.takeChanged();
+          await sleep(50);
+          assert.equal(watch.takeChanged()?.size, 0, `an event came before ${what}`);
           change();
-          await until(() => !watch.isQuiet, what);
+          await until(() => watch.takeChanged()?.has(cgroup) === true, what);
         };
         try {
           for (const file of FILES) {

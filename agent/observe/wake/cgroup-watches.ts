@@ -1,0 +1,97 @@
+import { type FSWatcher, watch } from 'node:fs';
+import { errorCode } from '../../../cgroup/disk/system-error.ts';
+
+/** A write to it creates or removes files in the child cgroups, of which inotify reports nothing. */
+const CONTROLLERS_FILE = 'cgroup.subtree_control';
+
+/** Cgroups are relative to the mount, whose root is ''. */
+export interface CgroupListener {
+  /** An entry of the cgroup was written (`change`), or created or removed (`rename`). */
+  onEntry(cgroup: string, event: 'change' | 'rename', name: string): void;
+  /** Any of its files may have changed: it was created or removed, or its controllers were set. */
+  onReplaced(cgroup: string): void;
+  /** A cgroup exists and cannot be watched; `code` is the errno name. */
+  onFailure(code: string): void;
+}
+
+interface Watched {
+  readonly cgroup: string;
+  readonly parent: Watched | undefined;
+  readonly children: Set<Watched>;
+  /** undefined while the cgroup does not exist. */
+  watcher: FSWatcher | undefined;
+}
+
+/**
+ * inotify watches on cgroups, which need not exist. A watch follows the inode, so their ancestors are watched too, and a cgroup
+ * that is created again gets a new one.
+ */
+export class CgroupWatches {
+  readonly #mountPath: string;
+  readonly #listener: CgroupListener;
+  readonly #watched = new Map<string, Watched>();
+
+  constructor(mountPath: string, listener: CgroupListener) {
+    this.#mountPath = mountPath;
+    this.#listener = listener;
+  }
+
+  /** Watches these cgroups from now on, and no others. */
+  watch(cgroups: ReadonlySet<string>): void {
+    for (const cgroup of cgroups) this.#add(cgroup);
+    // Children were added after their parents.
+    for (const one of [...this.#watched.values()].reverse()) {
+      if (one.children.size > 0 || cgroups.has(one.cgroup)) continue;
+      one.watcher?.close();
+      one.parent?.children.delete(one);
+      this.#watched.delete(one.cgroup);
+    }
+  }
+
+  close(): void {
+    this.watch(new Set());
+  }
+
+  #add(cgroup: string): Watched {
+    const known = this.#watched.get(cgroup);
+    if (known !== undefined) return known;
+    const parent =
+      cgroup === '' ? undefined : this.#add(cgroup.slice(0, Math.max(0, cgroup.lastIndexOf('/'))));
+    const added: Watched = { cgroup, parent, children: new Set(), watcher: undefined };
+    parent?.children.add(added);
+    this.#watched.set(cgroup, added);
+    this.#open(added);
+    return added;
+  }
+
+  #open(one: Watched): void {
+    one.watcher?.close();
+    one.watcher = undefined;
+    try {
+      one.watcher = watch(`${this.#mountPath}/${one.cgroup}`, { persistent: false }, (event, name) => {
+        if (name !== null) this.#onEvent(one, event, name);
+      }).on('error', this.#onError);
+    } catch (error) {
+      this.#onError(error);
+    }
+  }
+
+  readonly #onError = (error: unknown): void => {
+    const code = errorCode(error);
+    if (code !== 'ENOENT') this.#listener.onFailure(code);
+  };
+
+  #onEvent({ cgroup, children }: Watched, event: 'change' | 'rename', name: string): void {
+    const child =
+      event === 'rename' ? this.#watched.get(cgroup === '' ? name : `${cgroup}/${name}`) : undefined;
+    if (child !== undefined) this.#renew(child);
+    if (name === CONTROLLERS_FILE) for (const one of children) this.#listener.onReplaced(one.cgroup);
+    this.#listener.onEntry(cgroup, event, name);
+  }
+
+  #renew(one: Watched): void {
+    this.#open(one);
+    this.#listener.onReplaced(one.cgroup);
+    for (const child of one.children) this.#renew(child);
+  }
+}
