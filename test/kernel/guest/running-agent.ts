@@ -23,6 +23,16 @@ export interface AgentState {
     readonly inFlight: number;
   } | null;
   readonly troubles: readonly string[];
+  readonly tick: { readonly tookMs: number };
+}
+
+/**
+ * Whether a tick that began after `sinceMs` found nothing to write and no write in flight. An earlier tick may not have seen
+ * the latest change, and a write is recorded only when it is no longer in flight.
+ */
+export function isSettled({ agent, tick, memoryQos }: AgentState, sinceMs: number): boolean {
+  const beganMs = Date.parse(String(agent['lastTickAt'])) - tick.tookMs;
+  return beganMs >= sinceMs && memoryQos?.write === 0 && memoryQos.inFlight === 0;
 }
 
 /** An emulated machine needs seconds to start a Node. */
@@ -93,6 +103,11 @@ export class RunningAgent {
         throw new Error(this.#unseen(`${what}; last: ${text ?? 'no answer'}`));
       await sleep(300);
     }
+  }
+
+  async settled(): Promise<void> {
+    const sinceMs = Date.now();
+    await this.state((state) => isSettled(state, sinceMs), 'nothing left to write');
   }
 
   async kill(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {

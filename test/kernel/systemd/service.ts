@@ -4,7 +4,7 @@ import { get, type IncomingMessage } from 'node:http';
 import { text as readText } from 'node:stream/consumers';
 import { MIB, MOUNT, readCgroup, sleep, until } from '../guest/machine.ts';
 import { type TestPod, type TestPodOptions, testPod, tiers } from '../guest/pod.ts';
-import type { AuditRecord } from '../guest/running-agent.ts';
+import { type AgentState, type AuditRecord, isSettled } from '../guest/running-agent.ts';
 import { makeParent, makePod, removeCgroup } from '../guest/test-node.ts';
 import { run, succeed, systemctl } from './commands.ts';
 
@@ -31,17 +31,14 @@ export interface JournalLine {
 }
 
 /** What a case looks at in /state. */
-export interface ServiceState {
+export interface ServiceState extends AgentState {
   readonly signals: readonly {
     readonly signal: string;
     readonly available: number;
     readonly ownProtectedBytes?: number;
   }[];
   readonly thresholds: readonly object[];
-  readonly agent: Readonly<Record<string, unknown>>;
-  readonly memoryQos: { readonly write: number } | null;
   readonly pods: { readonly count: number };
-  readonly troubles: readonly string[];
 }
 
 /** The service as it is installed, and pods beside it. */
@@ -129,9 +126,12 @@ export class Service {
   }
 
   async settled(): Promise<ServiceState> {
+    const sinceMs = Date.now();
     return await this.state(
-      ({ agent, pods, memoryQos }) =>
-        agent['mode'] === 'enforce' && pods.count === this.#pods.length && memoryQos?.write === 0,
+      (state) =>
+        state.agent['mode'] === 'enforce' &&
+        state.pods.count === this.#pods.length &&
+        isSettled(state, sinceMs),
       'nothing left to write',
     );
   }

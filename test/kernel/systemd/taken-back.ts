@@ -23,7 +23,7 @@ export interface Held {
 export async function held(node: UnitNode, pod: TestPod): Promise<Held> {
   node.configure({ eviction: { enabled: false }, memoryQos: { writer: 'cgroupfs' } });
   const agent = await node.startAgent('--enforce');
-  await agent.state(({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
+  await agent.settled();
   const wanted = node.limits(pod);
   const places = [`${pod.container}/memory.high`, `${pod.cgroup}/memory.low`, `${node.kubepods}/memory.low`];
   for (const place of places) assert.ok(place in wanted, `${place} was not written`);
@@ -50,7 +50,7 @@ export async function takenBack(
   await until(() => isDeepStrictEqual(node.limits(pod), wanted), 'everything is as it was').catch(() => {
     assert.deepEqual(node.limits(pod), wanted);
   });
-  await agent.state(({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
+  await agent.settled();
   const drifts = agent.records('drift').slice(before);
   const writes = agent.records('write').length;
   for (const drift of drifts) {

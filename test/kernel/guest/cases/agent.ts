@@ -10,7 +10,7 @@ async function driftIsRepaired(node: TestNode): Promise<void> {
   node.configure(NO_EVICTIONS);
   const agent = await node.startAgent('--enforce');
   await until(() => readCgroup(odd.container, 'memory.low') === '99999744', 'a first write');
-  await agent.state(({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
+  await agent.settled();
   const high = readCgroup(odd.container, 'memory.high');
   assert.notEqual(high, 'max');
   // What the kernel has rounded is what was meant: a look later nothing is written again.
@@ -31,11 +31,11 @@ async function killedAndAdopted(node: TestNode): Promise<void> {
   node.configure(NO_EVICTIONS);
   const first = await node.startAgent('--enforce');
   await until(() => readCgroup(cart.container, 'memory.low') === String(32 * MIB), 'a first write');
-  await first.state(({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
+  await first.settled();
   await first.kill('SIGKILL');
   const writes = first.records('write').length;
   const second = await node.startAgent('--enforce');
-  await second.state(({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
+  await second.settled();
   assert.equal(second.records('write').length, writes, 'what was written already was written again');
   await second.kill('SIGKILL');
   const reset = await node.nodeqos('reset');

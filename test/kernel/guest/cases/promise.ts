@@ -103,7 +103,7 @@ async function killedAtAnyInstant(node: TestNode, notes: Notes): Promise<void> {
 /** The next one finishes what was begun, takes none of it for somebody else's, and is killed as well. */
 async function takesOver(node: TestNode): Promise<void> {
   const agent = await node.startAgent('--enforce');
-  await agent.state(({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
+  await agent.settled();
   assert.equal(agent.records('drift').length, 0, 'it takes its own values for those of somebody else');
   await agent.kill('SIGKILL');
 }

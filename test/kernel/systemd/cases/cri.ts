@@ -33,7 +33,7 @@ async function governed(node: CriNode, notes: Notes): Promise<void> {
   node.configure({ eviction: { enabled: false }, memoryQos: { writer: 'cgroupfs' } });
   const agent = await node.startAgent('--enforce');
   await until(() => readCgroup(cart.pod.container, 'memory.high') === HIGH, 'the container is throttled');
-  await agent.state(({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
+  await agent.settled();
   const { pod } = cart;
   const places = await takenBack({ node, pod, agent, wanted: node.limits(pod) }, async () => {
     const linux = { memory_limit_in_bytes: RAISED_MIB * MIB };

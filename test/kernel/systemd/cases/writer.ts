@@ -46,7 +46,7 @@ async function outlives(node: UnitNode, notes: Notes): Promise<void> {
   const pod = await cart(node);
   configure(node, 'auto');
   const agent = await node.startAgent('--enforce');
-  await agent.state(({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
+  await agent.settled();
   const [start] = agent.records('start');
   assert.equal((start?.['host'] as Record<string, unknown>)['memoryQosWriter'], 'systemd');
   const writes = agent.records('write');
@@ -129,7 +129,7 @@ async function goesOnWithoutBus(node: UnitNode): Promise<void> {
   const place = `${pod.cgroup}/memory.low`;
   configure(node, 'auto');
   const agent = await node.startAgent('--enforce');
-  await agent.state(({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
+  await agent.settled();
   const writesOf = (): readonly AuditRecord[] =>
     agent.records('write').filter((one) => placeOf(one) === place);
   const troubles = (): readonly AuditRecord[] =>
@@ -138,7 +138,7 @@ async function goesOnWithoutBus(node: UnitNode): Promise<void> {
     const before = agent.records('drift').length;
     writeCgroup(pod.cgroup, 'memory.low', '4096');
     await agent.recorded('drift', before + 1);
-    await agent.state(({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
+    await agent.settled();
     return writesOf().at(-1);
   };
   // A write is recorded a tick after its trouble, and until then /state is that of the tick before.
@@ -154,7 +154,7 @@ async function goesOnWithoutBus(node: UnitNode): Promise<void> {
     const [trouble] = troubles();
     assert.match(String(trouble?.['sentence']), /system bus.*; limits are written directly/);
     await writtenBy('cgroupfs');
-    await agent.state(({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
+    await agent.settled();
     const last = agent.records('write').at(-1);
     assert.equal(last?.['writer'], 'cgroupfs');
     assert.match(String(last['because']), /system bus/);
@@ -170,7 +170,7 @@ async function goesOnWithoutBus(node: UnitNode): Promise<void> {
   assert.equal(over?.['over'], true);
   assert.equal(troubles().length, 2, 'it was told more than once');
   await writtenBy('systemd');
-  await agent.state(({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
+  await agent.settled();
   assert.equal(agent.records('write').at(-1)?.['writer'], 'systemd');
 }
 
