@@ -1,6 +1,7 @@
 import type { KubeletSettings, MemoryReservationPolicy } from './kubelet/settings.ts';
 import { NEWEST_MINOR, rulesMinor } from './kubelet/version.ts';
-import type { NodeQosSettings } from './nodeqos/settings.ts';
+import type { OverrideSettings } from './nodeqos/overrides.ts';
+import type { NodeQosSettings, SwapBehavior } from './nodeqos/settings.ts';
 import type { Threshold } from './signal.ts';
 
 /** The first kubelet with memoryReservationPolicy. Earlier ones protect every request by memory.min. */
@@ -23,6 +24,9 @@ export interface MemoryQosPolicy {
   readonly protection: 'kubelet' | 'safe';
   /** A share of the limit that `safe` leaves unprotected. */
   readonly headroom: number;
+  /** Absent: memory.swap.max is left to the runtime. */
+  readonly swap?: SwapBehavior;
+  readonly overrides?: OverrideSettings;
   /** The kubelet release whose rules apply, 34 for 1.34; absent for the newest. */
   readonly kubeletMinor?: number;
   /** That release protects requests without a memoryReservationPolicy, and nothing has turned it off. */
@@ -42,6 +46,8 @@ export function memoryQosPolicy(
     memoryReservationPolicy: ownReservation ?? kubelet.memoryReservationPolicy,
     protection: whatIf.protection ?? own.protection,
     headroom: own.headroom,
+    ...(own.swap === undefined ? {} : { swap: own.swap }),
+    ...(nodeqos.overrides === undefined ? {} : { overrides: nodeqos.overrides }),
   };
   const kubeletMinor = memoryQosMinor(kubelet);
   if (kubeletMinor === NEWEST_MINOR) return policy;

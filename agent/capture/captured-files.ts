@@ -65,6 +65,7 @@ export const CAPTURED_CGROUP_FILES = [
   'memory.low',
   'memory.max',
   'memory.min',
+  'memory.oom.group',
   'memory.pressure',
   'memory.stat',
   'memory.swap.current',

@@ -1,5 +1,6 @@
 import { type FieldType, struct } from '../../config/kubelet/field-type.ts';
 import { KUBELET_FIELDS } from '../../config/kubelet/fields.ts';
+import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
 import type { KeyPath } from '../../config/text/position.ts';
 import type { Pod } from '../model/pod.ts';
 
@@ -88,13 +89,23 @@ export function withoutUrlSecrets(text: string): string {
 const SECRET_LABEL = /token|secret|passw|pwd|credential|auth|key$/i;
 
 /**
- * Keeps labels, so that other protection rules can be tried on a capture. Redacts the value of a label that is named like
- * a credential, unless it protects the pod.
+ * Keeps labels and our own annotations, so that other settings can be tried on a capture. Redacts the value of one that is
+ * named like a credential, unless the configuration selects pods by it.
  */
-export function withoutSecretLabels(pod: Pod, protectedLabels: ReadonlyMap<string, string>): Pod {
-  const labels = [...pod.labels].map(([key, value]): [string, string] => {
-    if (protectedLabels.get(key) === value) return [key, value];
-    return [key, SECRET_LABEL.test(key) ? 'redacted' : withoutUrlSecrets(value)];
-  });
-  return { ...pod, labels: new Map(labels) };
+export function withoutSecretMetadata(pod: Pod, { eviction, overrides }: NodeQosSettings): Pod {
+  const isSelector = (key: string, value: string): boolean =>
+    eviction.protected.labels.get(key) === value ||
+    overrides?.rules.some(({ labels }) => labels[key] === value) === true;
+  const redacted = (texts: ReadonlyMap<string, string>): ReadonlyMap<string, string> =>
+    new Map(
+      [...texts].map(([key, value]) => {
+        if (isSelector(key, value)) return [key, value];
+        return [key, SECRET_LABEL.test(key) ? 'redacted' : withoutUrlSecrets(value)];
+      }),
+    );
+  return {
+    ...pod,
+    labels: redacted(pod.labels),
+    ...(pod.annotations && { annotations: redacted(pod.annotations) }),
+  };
 }

@@ -4,6 +4,7 @@ import type { Warning } from '../../cgroup/warning.ts';
 import type { TextFile } from '../../config/finding.ts';
 import type { MemoryQosPolicy } from '../../config/policy.ts';
 import { memoryQosPolicy } from '../../config/policy.ts';
+import { annotationWarnings } from '../decide/overrides/warnings.ts';
 import { type ListCoverage, listCoverage } from '../decide/pods/list-coverage.ts';
 import { isFinished } from '../decide/pods/pod.ts';
 import { EXIT, Failure } from '../exit.ts';
@@ -107,7 +108,12 @@ async function readNode(
     ...(listed instanceof Failure ? { podsFailure: listed } : {}),
     pods,
     summary,
-    warnings: [...setup.machineWarnings, ...warnings, ...setup.driverWarnings],
+    warnings: [
+      ...setup.machineWarnings,
+      ...warnings,
+      ...annotationWarnings(pods, setup.policy),
+      ...setup.driverWarnings,
+    ],
   };
 }
 

@@ -1,4 +1,5 @@
 import type { Warning } from '../../cgroup/warning.ts';
+import { annotationWarnings } from '../decide/overrides/warnings.ts';
 import type { Failure } from '../exit.ts';
 import type { Pod, PodSnapshot } from '../model/pod.ts';
 import { NodeCheckedPodCache } from '../observe/pods/list-guards.ts';
@@ -26,11 +27,25 @@ export interface WatchedPods {
   stop(): void;
 }
 
-/** Nothing is read or requested before `first`. `wake` is called when a remote source reports a change. */
-export function watchedPods(setup: NodeSetup, clients: RemoteClients, wake: () => void): WatchedPods {
+/**
+ * Nothing is read or requested before `first`. `wake` is called when a remote source reports a change, and `warn` once for
+ * each ignored annotation, if overrides are configured.
+ */
+export function watchedPods(
+  setup: NodeSetup,
+  clients: RemoteClients,
+  wake: () => void,
+  warn?: (message: string) => void,
+): WatchedPods {
+  let logged = new Set<string>();
   let last: LoadedPods | undefined;
   const count = (read: PodSnapshot): readonly Pod[] => {
     last = countedPods(setup, read);
+    if (setup.policy.overrides !== undefined) {
+      const messages = annotationWarnings(last.pods, setup.policy).map(({ message }) => message);
+      for (const message of messages) if (!logged.has(message)) warn?.(message);
+      logged = new Set(messages);
+    }
     return last.pods;
   };
   const warnings = (): readonly Warning[] => last?.warnings ?? [];

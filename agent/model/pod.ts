@@ -118,7 +118,12 @@ export interface Pod extends StatusRequests {
   readonly volumes: readonly PodVolume[];
   readonly terminationGracePeriodSeconds?: number;
   readonly labels: ReadonlyMap<string, string>;
+  /** Only those under ANNOTATION_PREFIX, not validated; absent if there are none. */
+  readonly annotations?: ReadonlyMap<string, string>;
 }
+
+/** The annotations by which a pod asks for overrides. */
+export const ANNOTATION_PREFIX = 'nodeqos.dev/';
 
 /** A pod's group, and the priority it inherits. */
 export interface GroupPriority {

@@ -1,8 +1,9 @@
 import { type MemoryFile, toKernelLimit } from '../tree/memory-files.ts';
 import type { DesiredValue, QosInputs, QosPod } from './model.ts';
+import { oomGroup, swapMax } from './optional-files.ts';
 import { type Claimant, lowProtection, minProtection, tierProtection } from './protection.ts';
 import type { ExplainedLimit } from './throttling.ts';
-import { containerThrottling, podThrottling } from './throttling.ts';
+import { containerHigh, podHigh } from './throttling-overrides.ts';
 
 /**
  * All desired Memory QoS values (KEP-2570) by the rules of the policy's release, in whole pages. 0 and `max` are explicit,
@@ -65,7 +66,7 @@ function pushPod(values: DesiredValue[], pod: QosPod, inputs: QosInputs): void {
   const claimant: Claimant = { what: 'pod request', requestBytes, limitBytes: pod.limitBytes };
   push(values, owner, 'memory.min', minProtection(pod, claimant, inputs));
   push(values, owner, 'memory.low', lowProtection(pod, claimant, inputs));
-  push(values, owner, 'memory.high', podThrottling(pod, inputs));
+  push(values, owner, 'memory.high', podHigh(pod, inputs));
   for (const container of pod.containers) {
     const inside: Owner = {
       level: 'container',
@@ -80,11 +81,19 @@ function pushPod(values: DesiredValue[], pod: QosPod, inputs: QosInputs): void {
     const own: Claimant = { what: 'request', requestBytes: container.requestBytes, limitBytes };
     push(values, inside, 'memory.min', minProtection(pod, own, inputs));
     push(values, inside, 'memory.low', lowProtection(pod, own, inputs));
-    push(values, inside, 'memory.high', containerThrottling(pod, container, inputs));
+    push(values, inside, 'memory.high', containerHigh(pod, container, inputs));
+    push(values, inside, 'memory.swap.max', swapMax(pod, container, inputs));
+    push(values, inside, 'memory.oom.group', oomGroup(pod));
   }
 }
 
-function push(values: DesiredValue[], owner: Owner, file: MemoryFile, value: ExplainedLimit): void {
+function push(
+  values: DesiredValue[],
+  owner: Owner,
+  file: MemoryFile,
+  value: ExplainedLimit | undefined,
+): void {
+  if (value === undefined) return;
   const { level, namespace, pod, uid, container, qosClass, cgroup } = owner;
   const { limit: desired, reason } = value;
   values.push({ level, namespace, pod, uid, container, qosClass, cgroup, file, desired, reason });

@@ -1,3 +1,4 @@
+import type { PodOverrides } from '../../config/nodeqos/overrides.ts';
 import type { MemoryQosPolicy } from '../../config/policy.ts';
 import type { CgroupLayout, QosClass } from '../tree/layout.ts';
 import type { Limit, MemoryFile } from '../tree/memory-files.ts';
@@ -30,6 +31,9 @@ export interface QosPod {
   readonly cgroup: string | null;
   readonly containers: readonly QosContainer[];
   readonly workingSetBytes?: bigint;
+  /** Static, mirror or of a system priority. */
+  readonly isCritical?: true;
+  readonly overrides?: PodOverrides;
 }
 
 /** A cgroup with a reservation that the kubelet enforces (kube-reserved, system-reserved). */
@@ -42,6 +46,9 @@ export interface ReservedCgroup {
 interface QosNode {
   /** The kubelet's absolute allocatable; undefined if the capacity is unknown. */
   readonly allocatableBytes: bigint | undefined;
+  /** The two inputs of LimitedSwap; undefined if unknown. */
+  readonly capacityBytes?: bigint | undefined;
+  readonly swapTotalBytes?: bigint | undefined;
   readonly pageSizeBytes: number;
   readonly reserved: readonly ReservedCgroup[];
   /** The current memory.min of kubepods; `protection: safe` keeps it while it is within tolerance. */

@@ -40,8 +40,19 @@ export function minProtection(pod: QosPod, claimant: Claimant, inputs: QosInputs
   if (pod.qosClass !== 'Guaranteed' && releaseRules(inputs.policy).isTiered) {
     return pod.qosClass === 'Burstable' ? MIN_OF_BURSTABLE : BEST_EFFORT;
   }
-  const { requestBytes, limitBytes, what } = claimant;
-  if (inputs.policy.protection !== 'safe' || limitBytes === null) {
+  const override = pod.overrides?.protection;
+  const value = hardProtection(claimant, (override?.value ?? inputs.policy.protection) === 'safe', inputs);
+  return override === undefined
+    ? value
+    : { ...value, reason: `${value.reason}; ${override.source} says ${override.value}` };
+}
+
+function hardProtection(
+  { requestBytes, limitBytes, what }: Claimant,
+  isSafe: boolean,
+  inputs: QosInputs,
+): ExplainedLimit {
+  if (!isSafe || limitBytes === null) {
     return floored(what, requestBytes, inputs);
   }
   const { headroom } = inputs.policy;
@@ -75,6 +86,9 @@ function unprotected(pod: QosPod, claimant: Claimant, inputs: QosInputs): Explai
   if (!protectsRequests(inputs.policy)) {
     return NO_POLICY;
   }
+  if (pod.overrides?.protection?.value === 'none') {
+    return { limit: 0n, reason: `0: ${pod.overrides.protection.source} says none` };
+  }
   // The kubelet writes a BestEffort pod's overhead as its protection. That has no effect under an unprotected tier, so it is
   // only planned to match an older release.
   const matchesOverhead = claimant.requestBytes > 0n && inputs.policy.kubeletMinor !== undefined;
@@ -103,11 +117,12 @@ export interface TierProtection {
  * Guaranteed and Burstable together, the rest is Burstable. With `protection: safe` the root's min is what the pods with a
  * memory.min use of their requests, so that an idle one does not shield others through memory_recursiveprot.
  */
-export function tierProtection(pods: readonly QosPod[], inputs: QosInputs): TierProtection {
+export function tierProtection(all: readonly QosPod[], inputs: QosInputs): TierProtection {
   if (!protectsRequests(inputs.policy)) {
     return { rootMin: NO_POLICY, rootLow: NO_POLICY, burstableLow: NO_POLICY };
   }
   const rules = releaseRules(inputs.policy);
+  const pods = all.filter(({ overrides }) => overrides?.protection?.value !== 'none');
   const burstable = floored('Burstable requests', requestsBytes(pods, 'Burstable'), inputs);
   const rootMin =
     inputs.policy.protection === 'safe' ? safeRootMin(pods, inputs) : summedRootMin(pods, inputs);

@@ -5,7 +5,14 @@ import { type Change, inWriteOrder } from '../plan/write-order.ts';
 import type { FileTree } from '../tree/file-tree.ts';
 import { parsePodCgroup } from '../tree/layout.ts';
 import { type LimitRead, targetKey } from '../tree/limit-port.ts';
-import { formatLimit, kernelDefault, limitText, MEMORY_FILES, parseLimit } from '../tree/memory-files.ts';
+import {
+  formatLimit,
+  isOptionalFile,
+  kernelDefault,
+  limitText,
+  MEMORY_FILES,
+  parseLimit,
+} from '../tree/memory-files.ts';
 import type { LimitWrite, Prepared } from './apply.ts';
 import { type Journal, type JournalRecord, ownerField } from './journal.ts';
 
@@ -109,6 +116,14 @@ export function neutralWrites(
     }),
   );
   return inWriteOrder(writes, changeOf);
+}
+
+/**
+ * The records that `reset --neutral` restores. Optional files have no neutral value: the kernel's defaults would give every
+ * container unlimited swap and turn off its group OOM kill.
+ */
+export function optionalRecords({ bootId, records }: Journal): Journal {
+  return { bootId, records: new Map([...records].filter(([, { file }]) => isOptionalFile(file))) };
 }
 
 /** The cgroups at and below `top`, in bytewise order, and the directories among them that could not be listed. */

@@ -62,6 +62,8 @@ memoryQos:
   protection: kubelet
   # What safe leaves unprotected of a Guaranteed container's limit.
   headroom: 10%
+  # If set, memory.swap.max of every container is what the kubelet computes for NoSwap or LimitedSwap.
+  # swap: LimitedSwap
   # cgroupfs: limits are written to their files; systemd: as runtime properties of units, which outlive daemon-reload;
   # auto: through systemd where the cgroup is a unit, systemd answers, and nothing else of the unit would change.
   writer: auto
@@ -109,6 +111,21 @@ eviction:
     # priorityAtLeast: 1000000
   # How long a pod is skipped after its eviction failed or was refused.
   backOff: 60s
+
+# Values for single pods.
+overrides:
+  annotations:
+    # The nodeqos.dev/ annotations that count: memory-high, throttling-factor, protection, oom-group, swap-max, evict-first,
+    # evict-never. Anyone who can edit a pod can set them.
+    allow: []
+    # Empty: in all namespaces.
+    namespaces: []
+    # Bounds on what an annotation gives each container.
+    minMemoryHigh: 32Mi
+    maxThrottlingFactor: 1
+    maxSwap: 1Gi
+  # Such as {namespaces: [ci], labels: {app: runner}, set: {evict: first, oom-group: false}}. Rules win over annotations.
+  rules: []
 
 taints:
   # For a node without a cluster: evict pods that do not tolerate its NoExecute taints, after their tolerationSeconds.

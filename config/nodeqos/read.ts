@@ -18,6 +18,7 @@ import {
   valueAt,
 } from '../text/plain-value.ts';
 import { formatPath, type KeyPath } from '../text/position.ts';
+import { overrideSettings } from './overrides-schema.ts';
 import { KIND, NODEQOS_SCHEMA, type NodeQosDocument } from './schema.ts';
 import type { NodeQosSettings } from './settings.ts';
 
@@ -206,6 +207,7 @@ function settingsOf(document: NodeQosDocument, reading: ThresholdReading | undef
       },
       backOffMs: eviction.backOff,
     },
+    ...defined({ overrides: overrideSettings(document.overrides) }),
     taints: defined(document.taints),
     loop: { intervalMs: document.loop.interval, minIntervalMs: document.loop.minInterval },
     listen: document.listen,

@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { API_VERSION } from '../api-version.ts';
+import { OVERRIDES_SCHEMA } from './overrides-schema.ts';
 import { duration, noExecuteTaint, shareBelowOne, size, textOf } from './value-schemas.ts';
 
 export const KIND = 'NodeQosConfiguration';
@@ -100,6 +101,12 @@ const memoryQos = z.strictObject({
   headroom: shareBelowOne()
     .prefault('10%')
     .describe('Share of a limit that safe protection leaves unprotected'),
+  swap: z
+    .enum(['NoSwap', 'LimitedSwap'])
+    .optional()
+    .describe(
+      "Sets memory.swap.max of every container as the kubelet's swapBehavior of that name does; unset by default, since the kubelet and the runtime own that file",
+    ),
   writer: z
     .enum(['cgroupfs', 'systemd', 'auto'])
     .default('auto')
@@ -240,6 +247,7 @@ export const NODEQOS_SCHEMA = z
     runtime: runtime.prefault({}),
     memoryQos: memoryQos.prefault({}),
     eviction: eviction.prefault({}),
+    overrides: OVERRIDES_SCHEMA.prefault({}),
     taints: taints.prefault({}),
     loop: loop.prefault({}),
     listen: textOf(

@@ -1,6 +1,7 @@
 import type { MemoryReservationPolicy } from '../kubelet/settings.ts';
 import type { Threshold } from '../signal.ts';
 import type { Taint } from '../taints/taint.ts';
+import type { OverrideSettings } from './overrides.ts';
 
 /** nodeqos' own configuration with defaults applied. Durations in milliseconds, sizes in bytes. */
 export interface NodeQosSettings {
@@ -18,6 +19,7 @@ export interface NodeQosSettings {
     readonly protection: 'kubelet' | 'safe';
     /** A share of the limit, 0 to below 1: 0.1 is 10%. */
     readonly headroom: number;
+    readonly swap?: SwapBehavior;
     readonly writer: 'cgroupfs' | 'systemd' | 'auto';
     readonly maxWritesPerTick: number;
     readonly onStop: 'keep' | 'reset';
@@ -47,6 +49,8 @@ export interface NodeQosSettings {
     };
     readonly backOffMs: number;
   };
+  /** Absent if no annotation is allowed and there is no rule. */
+  readonly overrides?: OverrideSettings;
   readonly taints: TaintSettings;
   readonly loop: { readonly intervalMs: number; readonly minIntervalMs: number };
   readonly listen: string;
@@ -56,6 +60,9 @@ export interface NodeQosSettings {
   readonly trace: { readonly enabled: boolean; readonly maxBytes: bigint };
   readonly log: { readonly level: 'error' | 'warn' | 'info' | 'debug' };
 }
+
+/** As memorySwap.swapBehavior of KubeletConfiguration. */
+export type SwapBehavior = 'NoSwap' | 'LimitedSwap';
 
 /** Kubelet client settings; files are local paths. */
 export interface KubeletAccess {

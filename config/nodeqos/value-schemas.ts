@@ -4,6 +4,7 @@ import { percentNumber } from '../numbers/percent.ts';
 import { parseQuantity, quantityToInteger } from '../numbers/quantity.ts';
 import type { Taint } from '../taints/taint.ts';
 import { parseTaintAddition } from '../taints/taint-spec.ts';
+import { parseSizeOrMax } from './overrides.ts';
 
 /** A Go duration, in milliseconds. `longest` is inclusive; its `text` is for messages. */
 export function duration(
@@ -40,6 +41,17 @@ export function size(): z.ZodType<bigint, string | number> {
       ? bytes
       : refuse(context, `${value} is not a valid size; write one above 0, such as 64Mi`);
   });
+}
+
+/** A size in bytes of 0 or more, or `max`. */
+export function sizeOrMax(): z.ZodType<bigint | 'max', string | number> {
+  return z
+    .union([z.string(), z.int()])
+    .transform(
+      (value, context) =>
+        parseSizeOrMax(String(value)) ??
+        refuse(context, `${value} is not a valid size; write one such as 512Mi, or max`),
+    );
 }
 
 /** A percentage from 0% to below 100%, as a share: 0.1 is 10%. */

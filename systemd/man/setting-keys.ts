@@ -10,6 +10,7 @@ interface SchemaNode {
   readonly enum?: readonly string[];
   readonly properties?: Readonly<Record<string, SchemaNode>>;
   readonly additionalProperties?: boolean | SchemaNode;
+  readonly items?: SchemaNode;
   readonly anyOf?: readonly SchemaNode[];
   readonly minimum?: number;
   readonly maximum?: number;
@@ -68,7 +69,7 @@ function valuesOf(node: SchemaNode): string {
   if (node.const !== undefined) return node.const;
   if (node.enum !== undefined) return node.enum.join(', ');
   if (node.anyOf !== undefined) return 'quantity';
-  if (node.type === 'array') return 'list of strings';
+  if (node.type === 'array') return node.items?.type === 'object' ? 'list of maps' : 'list of strings';
   if (typeof node.additionalProperties === 'object') return 'map of strings';
   return `${node.type ?? 'value'}${atLeast(node)}`;
 }

@@ -6,8 +6,9 @@ import {
   type LimitTarget,
   targetKey,
 } from '../../../cgroup/tree/limit-port.ts';
+import { isOptionalFile } from '../../../cgroup/tree/memory-files.ts';
 import { type ApplyPorts, type WriteResult, writeInOrder } from '../../../cgroup/write/apply.ts';
-import { type JournalRecord } from '../../../cgroup/write/journal.ts';
+import { type Journal, type JournalRecord } from '../../../cgroup/write/journal.ts';
 import { type ResetWrite, restorations } from '../../../cgroup/write/reset.ts';
 
 /** The result of restoring the journalled values. */
@@ -28,15 +29,26 @@ interface RestorePorts extends Pick<ApplyPorts, 'files' | 'interrupted'> {
 }
 
 /** Restores the journalled values and removes their records; failed ones stay for the next attempt. */
-export async function restoreJournal(ports: RestorePorts): Promise<Restored> {
+export async function restoreJournal(
+  ports: RestorePorts,
+  records: Journal = ports.journal.journal,
+): Promise<Restored> {
   const { files, journal } = ports;
-  const records = journal.journal;
   const found = restorations(records, await readLimits([...records.records.values()], files));
   const results: Restored['results'][number][] = [];
   ports.onProgress?.(0, found.writes.length);
   for (const write of found.writes) {
     results.push(...(await writeInOrder([write], ports)));
     ports.onProgress?.(results.length, found.writes.length);
+  }
+  // systemd cannot be used for a unit while one of its optional files differs, and those are restored last.
+  const unblocked = new Set(
+    results.filter(({ write }) => isOptionalFile(write.file)).map(({ write }) => write.cgroup),
+  );
+  for (const [index, write] of found.writes.entries()) {
+    const result = results[index];
+    if (result?.code === 'EBUSY' && unblocked.has(result.write.cgroup))
+      results.splice(index, 1, ...(await writeInOrder([write], ports)));
   }
   const done = results.filter(({ outcome }) => outcome !== 'failed').map(({ write }) => targetKey(write));
   const notForgotten = await journal.forget(new Set([...found.done.map(targetKey), ...done]));

@@ -105,9 +105,14 @@ export function readAgentInputs(env: AgentEnvironment): AgentInputs {
   rejectPathsInCgroupfs(settings, question, writablePaths(root, settings.stateDir), node.files.nodeqos);
   const peers = createClients(node, io.env, clock);
   const { pods, summary } = withSourceErrors(question, () => ({
-    pods: watchedPods(node, peers, () => {
-      env.wake();
-    }),
+    pods: watchedPods(
+      node,
+      peers,
+      () => {
+        env.wake();
+      },
+      io.warn.bind(io),
+    ),
     summary: watchedSummary(statistics, peers),
   }));
   const resolvedMode = currentEvictionMode({ node, settings, peers, pods }, env);

@@ -5,7 +5,7 @@ import { formatFinding, type TextFile } from '../../../config/finding.ts';
 import { readDocuments } from '../../../config/text/document.ts';
 import { archiveBytes, writeAtomically } from '../../capture/archive-file.ts';
 import { type CaptureSource, captureNode } from '../../capture/capture-node.ts';
-import { withoutSecretLabels, withoutUrlSecrets } from '../../capture/secret-fields.ts';
+import { withoutSecretMetadata, withoutUrlSecrets } from '../../capture/secret-fields.ts';
 import { outputFailure } from '../../capture/write-failure.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { type LoadedNode, loadNode, type WithRoot } from '../../inputs/load-node.ts';
@@ -93,7 +93,7 @@ function podsAndNode(
       podSnapshot && {
         name: withoutUrlSecrets(podsName),
         ...podSnapshot,
-        pods: podSnapshot.pods.map((pod) => withoutSecretLabels(pod, node.nodeqos.eviction.protected.labels)),
+        pods: podSnapshot.pods.map((pod) => withoutSecretMetadata(pod, node.nodeqos)),
       },
     ),
     ...present('node', nodeObject && { name: nodeName, node: nodeObject }),

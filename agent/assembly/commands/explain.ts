@@ -108,6 +108,7 @@ function rankingsOf(pod: Pod, node: LoadedNode, usage: UsageStatistics): PodFact
       withinRequests,
       groups,
       protected: protectedPods,
+      overrides: node.nodeqos.overrides,
     });
     const own = order.find((entry) => isSamePod(entry, pod));
     if (own !== undefined) rankings[signal] = own;

@@ -38,6 +38,7 @@ export async function rankNodePods(
     withinRequests,
     groups: question.groups ?? groups,
     protected: protectedPods,
+    overrides: node.nodeqos.overrides,
   };
   const resource = starvedResource(signal);
   return {

@@ -7,6 +7,7 @@ import { type MemoryQosPlan, memoryQosPlan } from '../../decide/memory-qos/plan.
 import { foreignListWarnings } from '../../decide/pods/list-coverage.ts';
 import { coverageOf, type LoadedNode, loadNode, requireCapacity } from '../../inputs/load-node.ts';
 import { type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
+import { journalForPlan } from './plan-journal.ts';
 
 /** A plan, and what it was made from; the snapshot is undefined offline. */
 export interface PlanOfNode {
@@ -47,6 +48,7 @@ export function planOfNode(node: LoadedNode): PlanOfNode {
           workingSets: policy.protection === 'safe',
         });
   const coverage = coverageOf(node);
+  const { journal, warnings = [] } = journalForPlan(node);
   const plan = memoryQosPlan({
     pods: node.pods,
     kubelet,
@@ -56,8 +58,10 @@ export function planOfNode(node: LoadedNode): PlanOfNode {
     nodeObject: node.nodeObject,
     layout,
     snapshot,
+    tree: root?.cgroups,
+    journal,
     isListIncomplete: coverage.unlisted.length > 0,
-    warnings: [...node.warnings, ...foreignListWarnings(coverage)],
+    warnings: [...node.warnings, ...foreignListWarnings(coverage), ...warnings],
   });
   // Without a capacity memory.high would be `max`, which would pass for a real plan.
   if (plan.entries.some(({ reason }) => reason === CAPACITY_NOT_KNOWN)) {

@@ -5,9 +5,11 @@ import { type LimitFiles, type LimitTarget, targetKey } from '../../../cgroup/tr
 import { MEMORY_FILES } from '../../../cgroup/tree/memory-files.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { applyWrites, type WriteResult } from '../../../cgroup/write/apply.ts';
+import { emptyJournal, type Journal } from '../../../cgroup/write/journal.ts';
 import {
   cgroupsAtAndBelow,
   neutralWrites,
+  optionalRecords,
   type ResetWrite,
   resetEntry,
   restorations,
@@ -98,18 +100,37 @@ async function planReset(
     const files = limitFiles(mount);
     if (neutralTop !== undefined) {
       const { writes, warnings } = await planNeutral(root, neutralTop, files);
-      return { writes, others: {}, warnings };
+      const optional = await planRestore(optionalRecords(journalOrNone(root, paths)), files);
+      return {
+        writes: [...optional.writes, ...writes],
+        others: {},
+        warnings: [...warnings, ...optional.warnings],
+      };
     }
     const { journal, stale } = openJournal(root, paths);
-    const found = restorations(journal, await readLimits([...journal.records.values()], files));
-    const writes = found.writes.map((one) => (one.kind === 'ready' ? one.write : one.result.write));
-    return {
-      writes,
-      others: { unchanged: found.unchanged, stale },
-      warnings: found.changedByOthers.map(changedByOther),
-    };
+    const plan = await planRestore(journal, files);
+    return { ...plan, others: { ...plan.others, stale } };
   } finally {
     closeMount(mount);
+  }
+}
+
+async function planRestore(journal: Journal, files: LimitFiles): Promise<ResetPlan> {
+  const found = restorations(journal, await readLimits([...journal.records.values()], files));
+  return {
+    writes: found.writes.map((one) => (one.kind === 'ready' ? one.write : one.result.write)),
+    others: { unchanged: found.unchanged },
+    warnings: found.changedByOthers.map(changedByOther),
+  };
+}
+
+/** The dry run of `--neutral` also works for a user who cannot read the journal. */
+function journalOrNone(root: NodeRoot, paths: WritablePaths): Journal {
+  try {
+    return openJournal(root, paths).journal;
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error;
+    return emptyJournal(null);
   }
 }
 
@@ -129,7 +150,7 @@ async function restore(session: WriteSession, io: Io): Promise<ResetOutcome> {
   };
 }
 
-/** Sets every kubepods cgroup to the kernel's defaults and drops its journal records. */
+/** Restores the optional files, sets every kubepods cgroup to the kernel's defaults, and drops its journal records. */
 async function makeNeutral(
   root: NodeRoot,
   top: string,
@@ -137,12 +158,13 @@ async function makeNeutral(
   io: Io,
 ): Promise<ResetOutcome> {
   const { files, journal } = session;
+  const optional = await restoreJournal(session, optionalRecords(journal.journal));
   const { writes, warnings, cgroups } = await planNeutral(root, top, files);
   const applied = await applyWrites(writes, session);
   if (applied.kind === 'not-journalled') {
     throw new Failure(
       statusOf(applied.code),
-      `nothing was written, since the old values cannot be journalled: ${applied.message}`,
+      `${optional.results.length === 0 ? 'nothing was' : 'only memory.swap.max and memory.oom.group were'} written, since the old values cannot be journalled: ${applied.message}`,
     );
   }
   const failed = new Set(
@@ -150,15 +172,16 @@ async function makeNeutral(
   );
   const keys = cgroups.flatMap((cgroup) => MEMORY_FILES.map((file) => targetKey({ cgroup, file })));
   const neutral = new Set(keys.filter((key) => !failed.has(key)));
-  const failure = await journal.forget(neutral);
+  const failure = (await journal.forget(neutral)) ?? optional.notForgotten;
+  const results = [...optional.results, ...applied.results];
   if (failure !== undefined) {
     io.warn(`the cgroups are neutral, but the journal still holds their old values: ${failure.message}`);
   }
   return {
-    results: applied.results,
+    results,
     others: {},
-    warnings,
-    status: failure === undefined ? statusOfResults(applied.results) : statusOf(failure.code),
+    warnings: [...warnings, ...optional.changedByOthers.map(changedByOther)],
+    status: failure === undefined ? statusOfResults(results) : statusOf(failure.code),
   };
 }
 

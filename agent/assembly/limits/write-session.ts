@@ -9,6 +9,7 @@ import type { Io } from '../../io.ts';
 import { readBootId } from '../../observe/node/machine.ts';
 import type { NodeRoot } from '../../observe/node/root.ts';
 import { nodeLimits, type WriterSetting } from './limit-writer.ts';
+import { stateDirectoryIn } from './state-directory.ts';
 
 /** The cgroup mount and the state directory of a writable root. */
 export interface WritablePaths {
@@ -37,24 +38,20 @@ export interface Writer {
   readonly withoutLock?: (reason: string) => void;
 }
 
-const DEFAULT_STATE_DIRECTORY = '/var/lib/nodeqos';
-
 /**
  * Resolves `stateDir` inside the root. Throws Failure 64 for a capture: writing to it would change no node and falsify the
  * capture.
  */
 export function writablePaths(root: NodeRoot, stateDir: string): WritablePaths {
-  const { cgroupMountPath, stateDirectory } = root;
-  if (cgroupMountPath === undefined || stateDirectory === undefined || root.capture !== undefined) {
+  const { cgroupMountPath } = root;
+  const stateDirectory = stateDirectoryIn(root, stateDir);
+  if (cgroupMountPath === undefined || stateDirectory === undefined) {
     throw new Failure(
       EXIT.usage,
       `${root.name} is a captured node, which cannot be written to; use plan on it`,
     );
   }
-  return {
-    cgroupMountPath,
-    stateDirectory: `${stateDirectory.slice(0, -DEFAULT_STATE_DIRECTORY.length)}${stateDir}`,
-  };
+  return { cgroupMountPath, stateDirectory };
 }
 
 /** Opens the journal of a root; changes nothing yet. Throws Failure 65 for one that cannot be trusted, 74, 77. */

@@ -4,6 +4,9 @@ import { isJournalStream } from '../../report/log/journal-stream.ts';
 import { visible } from '../../text/visible.ts';
 import { StopSignals } from './stop-signals.ts';
 
+/** Warnings name pods, and an agent sees new pods for months. */
+const MAX_REMEMBERED_WARNINGS = 4096;
+
 /** An Io that must be closed, which flushes its output before the process exits. */
 export interface ProcessIo extends Io {
   close(): Promise<FlushResult>;
@@ -61,6 +64,7 @@ export function processIo(owner: NodeJS.Process): ProcessIo {
     },
     warn: (message) => {
       if (logged.has(message)) return;
+      if (logged.size >= MAX_REMEMBERED_WARNINGS) logged.clear();
       logged.add(message);
       const level = isJournalStream(owner.env, 2) ? '<4>' : 'warning: ';
       write(owner.stderr, `${level}${visible(message).replaceAll('\n', ' ')}\n`);

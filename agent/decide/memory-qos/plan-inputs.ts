@@ -1,6 +1,8 @@
+import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import type { CgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
 import type { Warning } from '../../../cgroup/warning.ts';
+import type { Journal } from '../../../cgroup/write/journal.ts';
 import type { KubeletSettings } from '../../../config/kubelet/settings.ts';
 import type { MemoryQosPolicy } from '../../../config/policy.ts';
 import type { Threshold } from '../../../config/signal.ts';
@@ -10,6 +12,7 @@ import type { Pod } from '../../model/pod.ts';
 /** What the plan needs of the machine; a field that is absent is not known. */
 export interface PlannedMachine {
   readonly memoryCapacityBytes?: bigint;
+  readonly swapTotalBytes?: bigint;
   readonly hugepagesBytes?: bigint;
   readonly pageSizeBytes: number;
   readonly kernelRelease?: string;
@@ -28,6 +31,9 @@ export interface PlanInputs {
   readonly layout: CgroupLayout;
   /** Undefined: offline. */
   readonly snapshot: CgroupSnapshot | undefined;
+  /** For the current and the original values of optional files, which the snapshot does not have. */
+  readonly tree?: FileTree | undefined;
+  readonly journal?: Journal | undefined;
   /** `pods` is missing some running pods, so the plan lowers no protection. */
   readonly isListIncomplete?: boolean;
   /** Warnings from loading the inputs; the plan lists them first. */

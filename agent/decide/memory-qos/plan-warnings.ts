@@ -21,6 +21,7 @@ export function planWarnings(
     ...gateWarning(inputs),
     ...releaseWarning(inputs),
     ...safeWarning(inputs),
+    ...swapWarning(inputs),
     ...treeWarnings(inputs),
     ...[unlistedPods(inputs)].filter((found) => found !== undefined),
     ...leakWarning(inputs, effective),
@@ -64,6 +65,13 @@ function safeWarning({ policy }: PlanInputs): readonly Warning[] {
     'protection safe: the memory.min of kubepods follows working sets and does not cover the sum of its pods';
   const isSafe = policy.protection === 'safe' && protectsRequests(policy);
   return isSafe ? [warning('protection-safe', message)] : [];
+}
+
+function swapWarning({ policy, machine }: PlanInputs): readonly Warning[] {
+  const isKnown = machine.swapTotalBytes !== undefined && machine.memoryCapacityBytes !== undefined;
+  const message =
+    'LimitedSwap needs MemTotal and SwapTotal of /proc/meminfo, so containers that may swap get no memory.swap.max; plan on the node or on a capture';
+  return policy.swap === 'LimitedSwap' && !isKnown ? [warning('swap-not-known', message)] : [];
 }
 
 function treeWarnings({ snapshot, layout, machine }: PlanInputs): readonly Warning[] {

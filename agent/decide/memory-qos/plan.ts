@@ -6,11 +6,12 @@ import {
 import { desiredMemoryQos } from '../../../cgroup/memory-qos/desired.ts';
 import { type EffectiveProtection, effectiveProtection } from '../../../cgroup/memory-qos/effective.ts';
 import type { DesiredValue } from '../../../cgroup/memory-qos/model.ts';
-import { type Plan, planEntries, summarize } from '../../../cgroup/plan/plan.ts';
+import { type Plan, planEntries, planOptionalEntries, summarize } from '../../../cgroup/plan/plan.ts';
 import { isHeld, raisesOnly } from '../../../cgroup/plan/postponed-lowerings.ts';
-import { isProtectionFile, type Limit } from '../../../cgroup/tree/memory-files.ts';
+import { isOptionalFile, isProtectionFile, type Limit } from '../../../cgroup/tree/memory-files.ts';
 import type { CgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
+import { withRestoredValues } from '../../../cgroup/write/restored-values.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
 import type { CgroupDriver } from '../../../config/kubelet/settings.ts';
 import type { MemoryQosPolicy } from '../../../config/policy.ts';
@@ -52,12 +53,19 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
   const { machine, policy, snapshot } = inputs;
   const node = plannedNode(inputs);
   const { desired, warnings } = desiredValues(inputs);
-  const wanted = planEntries(desired, snapshot);
+  const optional = planOptionalEntries(
+    withRestoredValues(desired, inputs.journal, inputs.tree).filter(({ file }) => isOptionalFile(file)),
+    inputs.tree,
+  );
+  const wanted = planEntries(
+    desired.filter(({ file }) => !isOptionalFile(file)),
+    snapshot,
+  ).concat(optional.entries);
   const entries = inputs.isListIncomplete === true ? raisesOnly(wanted) : wanted;
   const held = new Set(entries.filter(isHeld).map(fileKey));
   const written = held.size === 0 ? desired : desired.filter((value) => !held.has(fileKey(value)));
   const effective = snapshot === undefined ? undefined : effectiveAfter(written, snapshot, machine);
-  const read = [...inputs.warnings, ...(snapshot?.warnings ?? [])];
+  const read = [...inputs.warnings, ...(snapshot?.warnings ?? []), ...optional.warnings];
   return {
     apiVersion: API_VERSION,
     kind: 'MemoryQosPlan',
@@ -102,12 +110,14 @@ export function desiredValues(inputs: PlanInputs): {
   readonly warnings: readonly Warning[];
 } {
   const { kubelet, layout, machine, policy, snapshot } = inputs;
-  const { pods, warnings } = qosPods(inputs.pods, layout, snapshot);
+  const { pods, warnings } = qosPods(inputs.pods, layout, snapshot, policy.overrides);
   const currentRootMin = snapshot?.kubepods?.min;
   const desired = desiredMemoryQos(pods, {
     node: {
       allocatableBytes: plannedNode(inputs).memoryAllocatableBytes,
       pageSizeBytes: machine.pageSizeBytes,
+      capacityBytes: machine.memoryCapacityBytes,
+      swapTotalBytes: machine.swapTotalBytes,
       reserved: reservedCgroups(kubelet, layout),
       ...(currentRootMin === undefined ? {} : { currentRootMin }),
       ...(snapshot === undefined ? {} : { current: snapshot.byCgroup }),

@@ -3,8 +3,10 @@ import type { QosContainer, QosPod } from '../../../cgroup/memory-qos/model.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import type { CgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
 import { podWarning, type Warning } from '../../../cgroup/warning.ts';
+import type { OverrideSettings } from '../../../config/nodeqos/overrides.ts';
 import type { Container, Pod, QosClass } from '../../model/pod.ts';
-import { podName } from '../pods/pod.ts';
+import { limitOverrides } from '../overrides/resolve.ts';
+import { isCritical, podName } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 import {
   memoryLimitBytes,
@@ -30,15 +32,17 @@ export function qosPods(
   pods: readonly Pod[],
   layout: CgroupLayout,
   snapshot: CgroupSnapshot | undefined,
+  overrides?: OverrideSettings,
 ): QosPods {
   const warnings: Warning[] = [];
-  const context: Context = { layout, snapshot, warnings };
+  const context: Context = { layout, snapshot, overrides, warnings };
   return { pods: [...pods].sort(comparePods).map((pod) => qosPod(pod, context)), warnings };
 }
 
 interface Context {
   readonly layout: CgroupLayout;
   readonly snapshot: CgroupSnapshot | undefined;
+  readonly overrides: OverrideSettings | undefined;
   readonly warnings: Warning[];
 }
 
@@ -73,6 +77,8 @@ function qosPod(pod: Pod, context: Context): QosPod {
     podLevelLimitBytes: podLevelMemoryLimitBytes(pod),
     cgroup,
     containers: planned,
+    ...(isCritical(pod) ? { isCritical: true } : {}),
+    ...(context.overrides && { overrides: limitOverrides(pod, context.overrides) }),
     ...(reading?.workingSetBytes === undefined ? {} : { workingSetBytes: reading.workingSetBytes }),
   };
 }

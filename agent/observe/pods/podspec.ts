@@ -3,6 +3,7 @@ import type { PlainValue } from '../../../config/text/plain-value.ts';
 import { withDefaults } from '../../decide/pods/pod-defaults.ts';
 import { isPodLevelResource } from '../../decide/pods/resources.ts';
 import type { Pod, PodVolume, QosClass, ResourceRequirements, Toleration } from '../../model/pod.ts';
+import { ANNOTATION_PREFIX } from '../../model/pod.ts';
 import { FieldFault, Fields, type SharedAmounts } from '../files/fields.ts';
 import { present } from '../files/present.ts';
 import { pendingResizeReason, readContainers, readHostPorts, readStatusRequests } from './container-spec.ts';
@@ -55,6 +56,7 @@ function podOf(pod: Fields): Pod {
   };
   add(read, 'uid', uid);
   add(read, 'cgroupUid', cgroupUid);
+  add(read, 'annotations', ownAnnotations(metadata.map('annotations')));
   add(read, 'nodeName', spec.text('nodeName'));
   add(read, 'phase', status.text('phase'));
   add(read, 'startTime', status.text('startTime'));
@@ -108,6 +110,22 @@ function identityOf(
     isStatic: annotations.has(source) && annotations.text(source) !== 'api',
     isMirror,
   };
+}
+
+/** No valid value is this long, and the API allows 256 KiB. */
+const MAX_ANNOTATION_LENGTH = 64;
+
+/** Takes any type, such as an unquoted number in a manifest: a bad annotation must not make the pod unreadable. */
+function ownAnnotations(annotations: Fields): Pod['annotations'] {
+  const keys = annotations.keys().filter((key) => key.startsWith(ANNOTATION_PREFIX));
+  if (keys.length === 0) return undefined;
+  return new Map(
+    keys.sort().map((key) => {
+      const value = annotations.plain(key) ?? '';
+      const text = typeof value === 'object' ? '' : String(value);
+      return [key, text.length > MAX_ANNOTATION_LENGTH ? `${text.slice(0, MAX_ANNOTATION_LENGTH)}...` : text];
+    }),
+  );
 }
 
 /** A UID is part of a cgroup's path, so that one with a slash or a control character would lead somewhere else. */

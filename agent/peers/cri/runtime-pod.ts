@@ -1,6 +1,7 @@
 import { compareBytewise } from '../../../cgroup/byte-order.ts';
 import { parsePodCgroup, type QosClass } from '../../../cgroup/tree/layout.ts';
 import type { PlainRecord } from '../../../config/text/plain-value.ts';
+import { ANNOTATION_PREFIX } from '../../model/pod.ts';
 import type { ContainerDetail, RuntimeContainer, Sandbox, SandboxDetail } from './messages.ts';
 
 /** A pod as a runtime has it: its sandbox, and the containers in it that run. */
@@ -75,7 +76,7 @@ function groupedBy<T>(all: readonly T[], keyOf: (one: T) => string): ReadonlyMap
 
 /** The kubelet's annotation for a pod's origin (kubelet: types/pod_update.go). */
 export const CONFIG_SOURCE = 'kubernetes.io/config.source';
-const ORIGIN = [CONFIG_SOURCE, 'kubernetes.io/config.hash', 'kubernetes.io/config.mirror'] as const;
+const ORIGIN = [CONFIG_SOURCE, 'kubernetes.io/config.hash', 'kubernetes.io/config.mirror'];
 
 /** The kubelet's annotation on each container (kubelet: kuberuntime/labels.go). */
 const GRACE = 'io.kubernetes.pod.terminationGracePeriod';
@@ -97,10 +98,7 @@ export function podDocument(pod: KnownPod): PlainRecord {
       uid: sandbox.uid,
       labels: Object.fromEntries(sandbox.labels),
       annotations: Object.fromEntries(
-        ORIGIN.flatMap((key) => {
-          const value = sandbox.annotations.get(key);
-          return value === undefined ? [] : [[key, value]];
-        }),
+        [...sandbox.annotations].filter(([key]) => ORIGIN.includes(key) || key.startsWith(ANNOTATION_PREFIX)),
       ),
     },
     spec: {

@@ -54,7 +54,7 @@ function nameOf(name: string): string {
 
 /**
  * A v1 Pod that parses back to the same pod. It is built only from nodeqos' own model, so that no environment, argument,
- * command, image, volume source or unknown annotation can leak.
+ * command, image, volume source or foreign annotation can leak.
  */
 export function podDocument(pod: Pod): PlainRecord {
   return {
@@ -113,13 +113,14 @@ export function podDocument(pod: Pod): PlainRecord {
   };
 }
 
-/** The three that say where a pod is from; the UID of a mirror pod's cgroup is only in its annotation. */
+/** Our own, and the three that say where a pod is from; the UID of a mirror pod's cgroup is only in its annotation. */
 function annotations(pod: Pod): PlainRecord {
   const hash = pod.cgroupUid === undefined || pod.cgroupUid === pod.uid ? undefined : pod.cgroupUid;
   return withoutAbsent({
     'kubernetes.io/config.source': pod.isStatic ? 'file' : undefined,
     'kubernetes.io/config.mirror': pod.isMirror ? (hash ?? pod.uid ?? '') : undefined,
     'kubernetes.io/config.hash': hash,
+    ...Object.fromEntries(pod.annotations ?? []),
   });
 }
 

@@ -215,6 +215,6 @@ export function eligibilityRules(
       ? 'it is in backoff after an eviction (eviction.backOff)'
       : undefined;
   };
-  const { compat, unmeasured, withinRequests, protected: guarded, groups } = policy;
-  return { compat, unmeasured, withinRequests, protected: guarded, groups, heldBack };
+  const { compat, unmeasured, withinRequests, protected: guarded, overrides, groups } = policy;
+  return { compat, unmeasured, withinRequests, protected: guarded, overrides, groups, heldBack };
 }

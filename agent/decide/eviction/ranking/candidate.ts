@@ -1,6 +1,7 @@
 import type { Signal } from '../../../../config/signal.ts';
 import type { FilesystemLayout } from '../../../model/node.ts';
 import type { GroupPriority, Pod, PodUsage, UsageByUid } from '../../../model/pod.ts';
+import { overrideOf } from '../../overrides/resolve.ts';
 import { effectiveGroup, rankingPriority } from '../../pods/group-priority.ts';
 import { hasUnresolvedClass } from '../../pods/priority.ts';
 import type { Compatibility } from '../../pods/resources.ts';
@@ -26,6 +27,8 @@ export interface Candidate extends PodConsumption {
   readonly pageCache?: bigint;
   /** How many processes the process IDs of `usage` belong to, where those include threads; null: not known. */
   readonly processCount?: bigint | null;
+  /** Why it ranks before the other pods that exceed their requests; absent unless it exceeds its own. */
+  readonly firstBecause?: string;
   /** Usage above the request, the last comparator's key; 0 if unmeasured. */
   readonly over: bigint;
 }
@@ -36,6 +39,7 @@ export function candidateOf(pod: Pod, usageByUid: UsageByUid, rules: RankingRule
   const usage = measuredUsage(podUsage, rules);
   const request = requestFor(pod, rules.signal, rules.compat);
   const group = effectiveGroup(pod, rules);
+  const exceeds = usage !== undefined && request !== undefined && usage > request;
   return {
     pod,
     ...priorityFields(pod, rules),
@@ -44,9 +48,15 @@ export function candidateOf(pod: Pod, usageByUid: UsageByUid, rules: RankingRule
     ...pageCacheOf(podUsage, rules),
     ...processesOf(podUsage, rules),
     request,
-    exceeds: usage !== undefined && request !== undefined && usage > request,
+    exceeds,
+    ...(exceeds ? promotionOf(pod, rules) : {}),
     over: usage === undefined ? 0n : usage - (subtracted(pod, rules) ?? request ?? 0n),
   };
+}
+
+function promotionOf(pod: Pod, { compat, overrides }: RankingRules): Pick<Candidate, 'firstBecause'> {
+  const evict = compat === 'kubelet' ? undefined : overrideOf(pod, 'evict', overrides);
+  return evict?.value === 'first' ? { firstBecause: `${evict.source} says first` } : {};
 }
 
 /** A priority that the pod has from its group is known, whatever class the pod names. */

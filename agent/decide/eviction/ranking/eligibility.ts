@@ -1,4 +1,6 @@
+import type { OverrideSettings } from '../../../../config/nodeqos/overrides.ts';
 import type { Pod } from '../../../model/pod.ts';
+import { overrideOf } from '../../overrides/resolve.ts';
 import { effectiveGroup, type GroupRules, rankingPriority } from '../../pods/group-priority.ts';
 import { isCritical, isCriticalPriority } from '../../pods/pod.ts';
 import { priorityOf } from '../../pods/priority.ts';
@@ -16,6 +18,7 @@ export interface EligibilityRules extends GroupRules {
   /** Default: `last`. */
   readonly withinRequests?: 'last' | 'never';
   readonly protected: ProtectedPods;
+  readonly overrides?: OverrideSettings | undefined;
   /** Why a pod is skipped for now, such as a pending eviction or a backoff; undefined if it is not. */
   readonly heldBack?: (pod: Pod) => string | undefined;
 }
@@ -97,6 +100,8 @@ function criticalReason(pod: Pod): string {
 }
 
 function protectionReason(pod: Pod, all: EligibilityRules): string | undefined {
+  const evict = overrideOf(pod, 'evict', all.overrides);
+  if (evict?.value === 'never') return `${evict.source} says never`;
   const rules = all.protected;
   if (rules.namespaces.includes(pod.namespace)) {
     return `the configuration protects the namespace ${pod.namespace}`;

@@ -80,11 +80,12 @@ export function evictionOrder(signal: Signal): Comparator<RankKeys> {
   const amount = orderedBy(unmeasuredFirst, mostFirst);
   return starvedResource(signal) === 'pids'
     ? orderedBy(lowPriorityFirst, amount, byIdentity)
-    : orderedBy(unmeasuredFirst, exceedingFirst, lowPriorityFirst, amount, byIdentity);
+    : orderedBy(unmeasuredFirst, exceedingFirst, promotedFirst, lowPriorityFirst, amount, byIdentity);
 }
 
 const unmeasuredFirst = whereFirst<RankKeys>((candidate) => candidate.usage === undefined);
 const exceedingFirst = whereFirst<RankKeys>((candidate) => candidate.exceeds);
+const promotedFirst = whereFirst<RankKeys>((candidate) => candidate.firstBecause !== undefined);
 /** An unknown priority may be the highest one. */
 const lowPriorityFirst = orderedBy<RankKeys>(
   whereFirst((candidate) => candidate.isPriorityUnknown !== true),
@@ -124,7 +125,8 @@ function groupFields({ pod, group }: Candidate): Pick<RankedPod, 'group' | 'ownP
 
 /** Explains an evictable pod's rank. `turn` is its 1-based position among the evictable pods. */
 function rankReason(candidate: Candidate, rules: RankingRules, turn: number): string {
-  return `${consumption(candidate, rules)}; ${priorityText(candidate)}; ${ordinal(turn)} to be evicted`;
+  const promotion = candidate.firstBecause === undefined ? '' : `; ${candidate.firstBecause}`;
+  return `${consumption(candidate, rules)}${promotion}; ${priorityText(candidate)}; ${ordinal(turn)} to be evicted`;
 }
 
 /** Explains why a pod is skipped, with its usage. "unmeasured" is not repeated when it is the reason itself. */
@@ -188,10 +190,11 @@ function comparison(usage: bigint, request: bigint): string {
 }
 
 /** Flags usage that is mostly page cache: such a pod only looks like a memory hog. */
-function cacheText(usage: bigint, { pageCache = 0n }: Candidate): string {
+function cacheText(usage: bigint, { pod, pageCache = 0n }: Candidate): string {
+  const unless = qosClassInForce(pod) === 'Guaranteed' ? ' unless memory.min protects it' : '';
   const cache = pageCache < usage ? pageCache : usage;
   return cache > 0n && cache * 2n >= usage
-    ? ` (${humanBytes(cache)} of it active page cache, which the kernel can reclaim)`
+    ? ` (${humanBytes(cache)} of it active page cache, which the kernel can reclaim${unless})`
     : '';
 }
 

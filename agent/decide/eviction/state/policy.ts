@@ -20,6 +20,7 @@ export interface EvictionPolicy {
   readonly withinRequests: NodeQosSettings['eviction']['withinRequests'];
   readonly limits: NodeQosSettings['eviction']['limits'];
   readonly protected: EligibilityRules['protected'];
+  readonly overrides?: EligibilityRules['overrides'];
   /** Whether a pod in a group counts with the priority of its group. */
   readonly groups: EligibilityRules['groups'];
   /** How long a pod is skipped after an attempt to evict it has ended. */
@@ -44,6 +45,7 @@ export function evictionPolicy(
     withinRequests: nodeqos.eviction.withinRequests,
     limits: nodeqos.eviction.limits,
     protected: nodeqos.eviction.protected,
+    overrides: nodeqos.overrides,
     groups: nodeqos.eviction.groups,
     backOffMs: nodeqos.eviction.backOffMs,
     maxPodListAgeMs: nodeqos.pods.maxAgeMs,

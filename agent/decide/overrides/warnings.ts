@@ -1,0 +1,64 @@
+import { whyUnusableHigh } from '../../../cgroup/memory-qos/throttling-overrides.ts';
+import { podWarning, type Warning } from '../../../cgroup/warning.ts';
+import type { OverrideName } from '../../../config/nodeqos/overrides.ts';
+import { type MemoryQosPolicy, protectsRequests } from '../../../config/policy.ts';
+import { ANNOTATION_PREFIX, type Pod } from '../../model/pod.ts';
+import { truncatedList } from '../../text/sentences.ts';
+import { visible } from '../../text/visible.ts';
+import { podName } from '../pods/pod.ts';
+import { qosClassInForce } from '../pods/qos-class.ts';
+import { memoryLimitBytes, memoryRequestBytes } from '../pods/resources.ts';
+import { OVERRIDE_NAMES, readAnnotation } from './annotations.ts';
+import { overrideOf } from './resolve.ts';
+
+const KEYS = OVERRIDE_NAMES.map((name) => ANNOTATION_PREFIX + name);
+
+/** A warning for each annotation that has no effect. */
+export function annotationWarnings(pods: readonly Pod[], policy: MemoryQosPolicy): readonly Warning[] {
+  return pods
+    .filter(({ annotations }) => annotations !== undefined)
+    .flatMap((pod) =>
+      problemsOf(pod, policy).map((problem) =>
+        podWarning('annotation-ignored', podName(pod), visible(`pod ${podName(pod)}: ${problem}`)),
+      ),
+    );
+}
+
+function problemsOf(pod: Pod, policy: MemoryQosPolicy): readonly string[] {
+  const problems = OVERRIDE_NAMES.flatMap((name) => {
+    const annotation = readAnnotation(pod, name, policy.overrides);
+    const why = annotation?.ok === true ? whyIneffective(pod, name, policy) : annotation?.message;
+    return why === undefined ? [] : [`annotation ${ANNOTATION_PREFIX}${name} is ignored: ${why}`];
+  });
+  const unknown = [...(pod.annotations?.keys() ?? [])].filter((key) => !KEYS.includes(key));
+  return unknown.length === 0
+    ? problems
+    : [
+        ...problems,
+        `unknown annotation ${truncatedList(unknown)}; the names are ${OVERRIDE_NAMES.join(', ')}`,
+      ];
+}
+
+/** For an annotation that is valid and allowed. */
+function whyIneffective(pod: Pod, name: OverrideName, policy: MemoryQosPolicy): string | undefined {
+  if (policy.overrides === undefined) return undefined;
+  if (overrideOf(pod, name, policy.overrides)?.bounds === undefined)
+    return 'overrides.rules of this node takes precedence';
+  if (name === 'protection' && !protectsRequests(policy)) return 'memoryReservationPolicy is None';
+  if (name !== 'memory-high' && name !== 'throttling-factor') return undefined;
+  if (qosClassInForce(pod) === 'Guaranteed') return 'a Guaranteed pod is not throttled';
+  return name === 'memory-high' ? whyNoContainerFits(pod, policy) : undefined;
+}
+
+/** A size that is meant for the main container rarely suits its sidecars, so one container is enough. */
+function whyNoContainerFits(pod: Pod, { overrides }: MemoryQosPolicy): string | undefined {
+  const high = overrideOf(pod, 'memory-high', overrides)?.value ?? 'max';
+  const fits = pod.containers.some(
+    (container) =>
+      whyUnusableHigh(high, {
+        requestBytes: memoryRequestBytes(container),
+        limitBytes: memoryLimitBytes(container),
+      }) === undefined,
+  );
+  return fits ? undefined : 'it is not between the request and the limit of any container';
+}

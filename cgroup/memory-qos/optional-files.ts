@@ -1,0 +1,51 @@
+import { compareLimits, toKernelLimit } from '../tree/memory-files.ts';
+import type { QosContainer, QosInputs, QosPod } from './model.ts';
+import type { ExplainedLimit } from './throttling.ts';
+import { statedLimit } from './throttling-overrides.ts';
+
+/** memory.oom.group of a pod's containers; undefined leaves it to the runtime. */
+export function oomGroup({ overrides }: QosPod): ExplainedLimit | undefined {
+  const group = overrides?.['oom-group'];
+  if (group === undefined) return undefined;
+  return group.value
+    ? { limit: 1n, reason: `1: an OOM kill ends the whole container (${group.source})` }
+    : { limit: 0n, reason: `0: an OOM kill ends one process (${group.source})` };
+}
+
+/** memory.swap.max of a container; undefined leaves it to the runtime. */
+export function swapMax(pod: QosPod, container: QosContainer, inputs: QosInputs): ExplainedLimit | undefined {
+  const stated = pod.overrides?.['swap-max'];
+  if (stated !== undefined) {
+    const ceiling = stated.bounds?.maxSwapBytes ?? 'max';
+    const capped = { value: ceiling, source: `${stated.source}, capped by overrides.annotations.maxSwap` };
+    return statedLimit(compareLimits(stated.value, ceiling) > 0 ? capped : stated, inputs);
+  }
+  const { swap } = inputs.policy;
+  if (swap === undefined) return undefined;
+  return swap === 'NoSwap' ? noSwap('memoryQos.swap is NoSwap') : limitedSwap(pod, container, inputs);
+}
+
+/** The share of swap that the request has of memory, in float64 like the kubelet (KEP-2400); undefined if a total is unknown. */
+function limitedSwap(
+  pod: QosPod,
+  { requestBytes, limitBytes }: QosContainer,
+  { node }: QosInputs,
+): ExplainedLimit | undefined {
+  if (pod.qosClass !== 'Burstable') return noSwap(`a ${pod.qosClass} pod does not swap`);
+  if (pod.isCritical === true) return noSwap('a critical pod does not swap');
+  if (requestBytes === 0n) return noSwap('no memory request');
+  if (requestBytes === limitBytes) return noSwap(`request equals limit (${requestBytes})`);
+  const { capacityBytes, swapTotalBytes, pageSizeBytes } = node;
+  if (capacityBytes === undefined || swapTotalBytes === undefined) return undefined;
+  if (requestBytes > capacityBytes) return noSwap("the request exceeds the node's memory");
+  const bytes = Math.trunc((Number(requestBytes) / Number(capacityBytes)) * Number(swapTotalBytes));
+  const limit = toKernelLimit(BigInt(bytes), pageSizeBytes);
+  return {
+    limit,
+    reason: `floor_page(request ${requestBytes} / capacity ${capacityBytes} x swap ${swapTotalBytes}) = ${limit}`,
+  };
+}
+
+function noSwap(why: string): ExplainedLimit {
+  return { limit: 0n, reason: `0: ${why}` };
+}

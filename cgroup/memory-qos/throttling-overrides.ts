@@ -1,0 +1,84 @@
+import type { Override } from '../../config/nodeqos/overrides.ts';
+import { compareLimits, type Limit, toKernelLimit } from '../tree/memory-files.ts';
+import type { QosContainer, QosInputs, QosPod } from './model.ts';
+import { CAPACITY_NOT_KNOWN, containerThrottling, type ExplainedLimit, podThrottling } from './throttling.ts';
+
+/** memory.high of one cgroup by the formula. */
+type Formula = (inputs: QosInputs) => ExplainedLimit;
+
+/** memory.high of a container with its pod's overrides. Where a size does not suit it, the formula applies. */
+export function containerHigh(pod: QosPod, container: QosContainer, inputs: QosInputs): ExplainedLimit {
+  if (pod.overrides === undefined || pod.qosClass === 'Guaranteed')
+    return containerThrottling(pod, container, inputs);
+  const formula: Formula = (changed) => containerThrottling(pod, container, changed);
+  const high = pod.overrides['memory-high'];
+  if (high === undefined) return byFactor(pod, formula, inputs);
+  const stated = statedLimit(high, inputs);
+  const why = whyUnusableHigh(stated.limit, container);
+  return why === undefined
+    ? withinBounds(stated, high, formula, inputs)
+    : withNote(byFactor(pod, formula, inputs), `${stated.limit} of ${high.source} is ${why}`);
+}
+
+/** memory.high of a pod's own cgroup with its overrides. A size is for containers, but `max` lifts this value too. */
+export function podHigh(pod: QosPod, inputs: QosInputs): ExplainedLimit {
+  if (pod.overrides === undefined || pod.qosClass === 'Guaranteed' || !pod.podLevel)
+    return podThrottling(pod, inputs);
+  const formula: Formula = (changed) => podThrottling(pod, changed);
+  const high = pod.overrides['memory-high'];
+  return high?.value === 'max'
+    ? withinBounds(statedLimit(high, inputs), high, formula, inputs)
+    : byFactor(pod, formula, inputs);
+}
+
+/** A container must get its request unthrottled, and never gets beyond its limit. */
+export function whyUnusableHigh(
+  high: Limit,
+  { requestBytes, limitBytes }: Pick<QosContainer, 'requestBytes' | 'limitBytes'>,
+): string | undefined {
+  if (high === 'max') return undefined;
+  if (high <= requestBytes) return 'not above the request';
+  return limitBytes !== null && high > limitBytes ? 'above the limit' : undefined;
+}
+
+/** The size that an override states, in whole pages. */
+export function statedLimit({ value, source }: Override<Limit>, { node }: QosInputs): ExplainedLimit {
+  const limit = value === 'max' ? value : toKernelLimit(value, node.pageSizeBytes);
+  return { limit, reason: `${limit}: ${source}` };
+}
+
+function byFactor(pod: QosPod, formula: Formula, inputs: QosInputs): ExplainedLimit {
+  const factor = pod.overrides?.['throttling-factor'];
+  if (factor === undefined) return formula(inputs);
+  const value = withNote(formula(withFactor(inputs, factor.value)), `factor from ${factor.source}`);
+  return withinBounds(value, factor, formula, inputs);
+}
+
+/** Bounds the result and not the annotation: a factor so small that it gives `max` must not escape the upper bound. */
+function withinBounds(
+  value: ExplainedLimit,
+  { bounds, source }: Override<unknown>,
+  formula: Formula,
+  inputs: QosInputs,
+): ExplainedLimit {
+  if (bounds === undefined) return value;
+  const floor = statedLimit(
+    { value: bounds.minMemoryHighBytes, source: `${source}, raised to overrides.annotations.minMemoryHigh` },
+    inputs,
+  );
+  const raised = compareLimits(value.limit, floor.limit) < 0 ? floor : value;
+  if (bounds.maxThrottlingFactor === 1) return raised;
+  const ceiling = formula(withFactor(inputs, bounds.maxThrottlingFactor));
+  return ceiling.reason === CAPACITY_NOT_KNOWN || compareLimits(raised.limit, ceiling.limit) > 0
+    ? withNote(ceiling, `${source}, capped by overrides.annotations.maxThrottlingFactor`)
+    : raised;
+}
+
+function withFactor(inputs: QosInputs, memoryThrottlingFactor: number): QosInputs {
+  return { ...inputs, policy: { ...inputs.policy, memoryThrottlingFactor } };
+}
+
+/** Callers recognise an unknown value by its reason, so that one stays as it is. */
+function withNote(value: ExplainedLimit, note: string): ExplainedLimit {
+  return value.reason === CAPACITY_NOT_KNOWN ? value : { ...value, reason: `${value.reason}; ${note}` };
+}

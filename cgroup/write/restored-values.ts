@@ -1,0 +1,40 @@
+import type { DesiredValue } from '../memory-qos/model.ts';
+import type { FileTree } from '../tree/file-tree.ts';
+import { targetKey } from '../tree/limit-port.ts';
+import { type Limit, parseLimit } from '../tree/memory-files.ts';
+import type { Journal, JournalRecord } from './journal.ts';
+import { optionalRecords } from './reset.ts';
+
+/**
+ * Adds the original value of each optional file that nodeqos wrote and no longer manages, as after an annotation was removed.
+ * A container that `desired` does not name is left alone: the pod list may be incomplete. Returns `desired` itself if there
+ * is nothing to add.
+ */
+export function withRestoredValues(
+  desired: readonly DesiredValue[],
+  journal: Journal | undefined,
+  tree: FileTree | undefined,
+): readonly DesiredValue[] {
+  if (journal === undefined || tree === undefined) return desired;
+  const records = [...optionalRecords(journal).records.values()];
+  if (records.length === 0) return desired;
+  const owners = new Map(desired.map((value) => [value.cgroup, value]));
+  const managed = new Set(desired.map(({ cgroup, file }) => targetKey({ cgroup: cgroup ?? '', file })));
+  const restored = records.flatMap((record): readonly DesiredValue[] => {
+    const owner = owners.get(record.cgroup);
+    if (owner === undefined || managed.has(targetKey(record))) return [];
+    const original = valueToRestore(record, tree);
+    if (original === undefined) return [];
+    const reason = `${original}: no longer configured, so the value before nodeqos' first write`;
+    return [{ ...owner, file: record.file, desired: original, reason }];
+  });
+  return restored.length === 0 ? desired : [...desired, ...restored];
+}
+
+/** Only while the file holds nodeqos' value, which is `previous` if the last write never happened. Any other is the runtime's. */
+function valueToRestore(record: JournalRecord, tree: FileTree): Limit | undefined {
+  const read = tree.readFile(targetKey(record));
+  if (read.kind !== 'read' || tree.inodeOf(record.cgroup) !== record.inode) return undefined;
+  const isOurs = read.text.trimEnd() === record.written || read.text === record.previous;
+  return isOurs && read.text !== record.before ? parseLimit(record.before) : undefined;
+}

@@ -1,0 +1,62 @@
+import * as z from 'zod';
+import { EVICT_VALUES, type OverrideSettings, PERMISSIONS, PROTECTIONS } from './overrides.ts';
+import { size, sizeOrMax } from './value-schemas.ts';
+
+const NAMESPACES = z.array(z.string().min(1, { error: 'is empty; write a namespace or remove it' }));
+const FACTOR = z.number().gt(0).lte(1);
+
+const annotations = z.strictObject({
+  allow: z
+    .array(z.enum(PERMISSIONS))
+    .default([])
+    .describe(
+      `The nodeqos.dev/ annotations that pods may use, of ${PERMISSIONS.join(', ')}; none by default, since anyone who can edit a pod can set them`,
+    ),
+  namespaces: NAMESPACES.default([]).describe('The namespaces whose pods may use them; empty is all'),
+  minMemoryHigh: size()
+    .prefault('32Mi')
+    .describe(
+      'Lowest memory.high that an annotation can cause; far below its needs, a container stalls and keeps the disk busy',
+    ),
+  maxThrottlingFactor: FACTOR.default(1).describe(
+    'Highest memory.high that an annotation can cause, as a throttling factor; 1 lets a pod opt out of throttling, since its limit still holds',
+  ),
+  maxSwap: sizeOrMax()
+    .prefault('1Gi')
+    .describe(
+      "Most swap that an annotation can give each container, or max; bounded because no quota covers the node's swap",
+    ),
+});
+
+const rule = z.strictObject({
+  namespaces: NAMESPACES.default([]).describe('Pods in any of these namespaces; empty is all'),
+  labels: z.record(z.string(), z.string()).default({}).describe('Pods that have all of these labels'),
+  set: z
+    .strictObject({
+      'memory-high': sizeOrMax().optional(),
+      'throttling-factor': FACTOR.optional(),
+      protection: z.enum(PROTECTIONS).optional(),
+      'oom-group': z.boolean().optional(),
+      'swap-max': sizeOrMax().optional(),
+      evict: z.enum(EVICT_VALUES).optional(),
+    })
+    .describe('The values, named like the annotations'),
+});
+
+/** `overrides` of nodeqos.yaml. */
+export const OVERRIDES_SCHEMA = z.strictObject({
+  annotations: annotations.prefault({}),
+  rules: z
+    .array(rule)
+    .prefault([])
+    .describe(
+      'Overrides for pods that you cannot change, each with namespaces, labels and set; a rule wins over an annotation, and a later rule over an earlier one',
+    ),
+});
+
+/** Undefined if no pod can have an override. */
+export function overrideSettings(document: z.output<typeof OVERRIDES_SCHEMA>): OverrideSettings | undefined {
+  const { minMemoryHigh: minMemoryHighBytes, maxSwap: maxSwapBytes, ...rest } = document.annotations;
+  if (rest.allow.length === 0 && document.rules.length === 0) return undefined;
+  return { annotations: { ...rest, minMemoryHighBytes, maxSwapBytes }, rules: document.rules };
+}
