@@ -1,3 +1,4 @@
+import type { OverviewInputs } from '../../decide/overview/overview.ts';
 import type { NodeSetup } from '../../inputs/load-node.ts';
 import type { NodeOverview } from '../../model/overview.ts';
 import type { Pod, PodUsage, UsageByUid } from '../../model/pod.ts';
@@ -28,9 +29,6 @@ const FORGET_AFTER_MS = 120_000;
 
 /** The agent's view of its node: the last tick, and the pods' usage, which a quiet tick does not read. */
 export function agentOverviews(parts: AgentParts): OverviewReader {
-  const { evictions, clock, signal } = parts;
-  const isBusy = (): boolean =>
-    evictions.pending.some(({ evictedAtMs }) => Math.abs(clock.nowMs() - evictedAtMs) < EVICTION_START_MS);
   let read: OverviewReader | undefined;
   const forget = setTimeout(() => {
     read = undefined;
@@ -40,17 +38,32 @@ export function agentOverviews(parts: AgentParts): OverviewReader {
     if (parts.agent.last === undefined) return Promise.resolve(undefined);
     if (read === undefined) {
       const series = new OverviewSeries();
-      read = inSpareTime((pause) => gather(parts, series, pause), { clock, isBusy, signal });
+      read = inAgentSpareTime(parts, async (pause) => {
+        const inputs = await measuredInputs(parts, pause);
+        const files = { node: parts.current.inputs.node, auditFile: parts.sinks.auditFile };
+        return inputs && (await series.next(inputs, files, pause));
+      });
     }
     return read();
   };
 }
 
-async function gather(
+/** `inSpareTime`, standing back while an eviction starts. */
+export function inAgentSpareTime<T>(
   parts: AgentParts,
-  series: OverviewSeries,
+  work: (pause: () => Promise<void>) => Promise<T>,
+): () => Promise<T> {
+  const { evictions, clock, signal } = parts;
+  const isBusy = (): boolean =>
+    evictions.pending.some(({ evictedAtMs }) => Math.abs(clock.nowMs() - evictedAtMs) < EVICTION_START_MS);
+  return inSpareTime(work, { clock, isBusy, signal });
+}
+
+/** The last tick with the present usage of all pods; undefined before the first tick. */
+export async function measuredInputs(
+  parts: AgentParts,
   pause: () => Promise<void>,
-): Promise<NodeOverview | undefined> {
+): Promise<OverviewInputs | undefined> {
   const { last, config } = parts.agent;
   const { state, observation } = parts.evictions;
   if (last === undefined || observation === undefined) return undefined;
@@ -63,7 +76,7 @@ async function gather(
     configurationError === undefined
       ? []
       : [`configuration rejected, the previous one stays in force: ${configurationError}`];
-  const inputs = {
+  return {
     observation: { ...observation, usage, unlistedPods: reader.unlistedPods?.(pods) ?? 0 },
     policy: config.eviction.policy,
     wallMs: last.wallMs,
@@ -73,7 +86,6 @@ async function gather(
     psi: last.psi,
     warnings: [...troubles, ...rejected],
   };
-  return await series.next(inputs, { node, auditFile: parts.sinks.auditFile }, pause);
 }
 
 async function usageInSteps(

@@ -1,4 +1,5 @@
 import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
+import type { OverviewInputs } from '../../decide/overview/overview.ts';
 import { coverageWarnings } from '../../decide/pods/list-coverage.ts';
 import { coverageOf, type LoadedNode, loadNode } from '../../inputs/load-node.ts';
 import { podsNotKnown } from '../../inputs/pod-files.ts';
@@ -26,6 +27,13 @@ export async function ownOverview(
   series: OverviewSeries,
   context: LoadContext,
 ): Promise<NodeOverview> {
+  const stateDirectory = stateDirectoryOf(node);
+  const auditFile = stateDirectory && (node.nodeqos.audit.file ?? `${stateDirectory}/audit.jsonl`);
+  return await series.next(ownInputs(node, context), { node, auditFile });
+}
+
+/** Samples the signals and the pods' usage. Throws Failure. */
+export function ownInputs(node: LoadedNode, context: LoadContext): OverviewInputs {
   const { root, pods, nodeqos } = node;
   const { readings, warnings: ofSignals } = loadReadings(node);
   const { usage, layout, warnings: ofUsage } = loadUsage(node);
@@ -33,7 +41,7 @@ export async function ownOverview(
   const coverage = coverageOf(node, usage);
   const ofList =
     node.podSnapshot === undefined ? [node.podsFailure ?? podsNotKnown()] : coverageWarnings(coverage);
-  const inputs = {
+  return {
     observation: {
       atMs: systemClock.nowMs(),
       readings,
@@ -47,9 +55,6 @@ export async function ownOverview(
     psi: root && readMemoryPressure(root.files),
     warnings: [...ofList, ...ofSignals, ...ofUsage, ...node.warnings].map(({ message }) => message),
   };
-  const stateDirectory = stateDirectoryOf(node);
-  const auditFile = stateDirectory && (nodeqos.audit.file ?? `${stateDirectory}/audit.jsonl`);
-  return await series.next(inputs, { node, auditFile });
 }
 
 /** undefined on a captured node and offline, where no agent runs. */

@@ -3,6 +3,7 @@ import {
   createServer,
   type Server as HttpServer,
   type IncomingMessage,
+  type RequestListener,
   type ServerResponse,
 } from 'node:http';
 import { isIP, type Socket } from 'node:net';
@@ -46,12 +47,21 @@ const MAX_CONNECTIONS = 128;
  * routes are read-only. A failure to listen is returned and not thrown, so that the agent keeps running.
  */
 export async function startServer(listen: string, handlers: RouteHandlers): Promise<Server> {
+  return await startListener(listen, 'listen or --listen', (request, response) => {
+    void answer({ request, response, handlers });
+  });
+}
+
+/** An HTTP listener with the bounds above. `setting` says in error messages where its address is given. */
+export async function startListener(
+  listen: string,
+  setting: string,
+  onRequest: RequestListener,
+): Promise<Server> {
   const address = parseListen(listen);
   if (!address.ok) return { kind: 'failed', sentence: address.message };
   if (address.value.kind === 'none') return { kind: 'none' };
-  const server = createServer(LIMITS, (request, response) => {
-    void answer({ request, response, handlers });
-  });
+  const server = createServer(LIMITS, onRequest);
   limitConnections(server, MAX_CONNECTIONS);
   // Else a client that closes its side after the request, as netcat does, gets no answer that takes a moment.
   Object.assign(server, { httpAllowHalfOpen: true });
@@ -60,7 +70,7 @@ export async function startServer(listen: string, handlers: RouteHandlers): Prom
     const blocked = await open(server, address.value);
     if (blocked !== undefined) return { kind: 'failed', sentence: blocked };
   } catch (error) {
-    return { kind: 'failed', sentence: cannotListen(listen, errorCode(error)) };
+    return { kind: 'failed', sentence: cannotListen(listen, setting, errorCode(error)) };
   }
   // Once it listens, an error such as EMFILE ends one connection and not the agent.
   server.on('error', () => undefined);
@@ -206,10 +216,10 @@ export function isLocalClient({
   return remoteAddress === localAddress || (remoteAddress !== undefined && isLoopback(remoteAddress));
 }
 
-function cannotListen(listen: string, code: string): string {
+function cannotListen(listen: string, setting: string, code: string): string {
   switch (code) {
     case 'EADDRINUSE':
-      return `${listen} is in use by another program; give another address as listen or --listen`;
+      return `${listen} is in use by another program; give another address as ${setting}`;
     case 'EACCES':
     case 'EPERM':
       return `${listen}: this user may not listen there`;

@@ -81,6 +81,7 @@ export class MemoryQosReconciler {
   #drift: DriftState = { unconfirmed: new Set(), histories: new Map() };
   #backoff: WriteBackoff = NO_WRITE_BACKOFF;
   #desired: CachedDesired | undefined;
+  #differences: Differences | undefined;
   readonly #totals = new WriteTotals();
   #hasStartedWrites = false;
   /** From when on pods that are not in the list are reported; at the start, at once. */
@@ -106,6 +107,11 @@ export class MemoryQosReconciler {
     return this.#totals;
   }
 
+  /** What the last pass found. */
+  get differences(): Differences | undefined {
+    return this.#differences;
+  }
+
   /** One pass over all managed files. Resolves once the writes have been started. */
   async reconcile(pods: readonly Pod[], atMs: number): Promise<MemoryQosStats> {
     this.#hasStartedWrites = false;
@@ -116,6 +122,7 @@ export class MemoryQosReconciler {
     const read = this.#cache.differences(wanted.values, atMs);
     const { differences, held } = postponeLowerings(read, wanted.notLowered);
     this.#desired = wanted;
+    this.#differences = differences;
     await this.#deps.reporter.trouble('cgroups', this.#obstacleOr(differences));
     await this.#reportUnlisted(wanted, atMs);
     this.#totals.isBlocked =
