@@ -1,24 +1,64 @@
-/** Milliseconds that each of several ways takes, as medians over rounds in which they take turns: noise hits all alike. */
-export function medians(
+import { spawnSync } from 'node:child_process';
+
+/** The median of each way's figures, over rounds in which the ways take turns: noise hits all alike. */
+export function interleaved<Name extends string>(
   rounds: number,
-  ways: Readonly<Record<string, () => void>>,
-): Readonly<Record<string, number>> {
-  const names = Object.keys(ways);
-  const times = new Map(names.map((name) => [name, [] as number[]]));
-  for (let round = -2; round < rounds; round++) {
-    for (const name of names) {
-      globalThis.gc?.();
-      const start = process.hrtime.bigint();
-      ways[name]?.();
-      const tookMs = Number(process.hrtime.bigint() - start) / 1e6;
-      // The first two rounds are for the compiler.
-      if (round >= 0) times.get(name)?.push(tookMs);
-    }
-  }
-  return Object.fromEntries([...times].map(([name, all]) => [name, medianOf(all)]));
+  ways: Readonly<Record<Name, () => number>>,
+): Readonly<Record<Name, number>> {
+  const runs = Object.entries<() => number>(ways).map(([name, run]) => ({ name, run, all: [] as number[] }));
+  for (let round = 0; round < rounds; round++) for (const { run, all } of runs) all.push(run());
+  return Object.fromEntries(runs.map(({ name, all }) => [name, medianOf(all)])) as Record<Name, number>;
 }
 
-function medianOf(values: readonly number[]): number {
+/** Milliseconds of CPU that each way takes in this process, V8's helper threads included, as `interleaved` medians. */
+export function medians<Name extends string>(
+  rounds: number,
+  ways: Readonly<Record<Name, () => void>>,
+): Readonly<Record<Name, number>> {
+  const timed = Object.fromEntries(
+    Object.entries<() => void>(ways).map(([name, run]) => [name, () => cpuMsOf(run)]),
+  ) as Record<Name, () => number>;
+  // For the compiler.
+  interleaved(2, timed);
+  return interleaved(rounds, timed);
+}
+
+function cpuMsOf(run: () => void): number {
+  globalThis.gc?.();
+  const start = process.cpuUsage();
+  run();
+  const { user, system } = process.cpuUsage(start);
+  return (user + system) / 1000;
+}
+
+/** Milliseconds of CPU that a Node.js process takes from start to exit. Node.js cannot tell that of a child; bash can. */
+export function processCpuMs(args: readonly string[], env: NodeJS.ProcessEnv): number {
+  const script = 'LC_NUMERIC=C TIMEFORMAT="%3U %3S"; time "$@" >/dev/null';
+  const run = spawnSync('bash', ['--norc', '-c', script, 'bash', process.execPath, ...args], {
+    env,
+    encoding: 'utf8',
+  });
+  const times = /([\d.]+) ([\d.]+)\n$/.exec(run.stderr);
+  if (run.status !== 0 || times === null) throw new Error(run.stderr);
+  return (Number(times[1]) + Number(times[2])) * 1000;
+}
+
+/** Runs the built program, and returns what it has used by its exit, as the system accounts it. */
+export function commandUsage(args: readonly string[]): { readonly cpuMs: number; readonly peakMb: number } {
+  const report =
+    'process.on("exit",()=>process.stderr.write("USAGE "+JSON.stringify(process.resourceUsage())))';
+  const run = spawnSync(
+    process.execPath,
+    ['--import', `data:text/javascript,${encodeURIComponent(report)}`, 'dist/nodeqos.mjs', ...args],
+    { encoding: 'utf8', maxBuffer: 1 << 30 },
+  );
+  const usage = /USAGE (.*)/.exec(run.stderr)?.[1];
+  if (run.status !== 0 || usage === undefined) throw new Error(run.stderr);
+  const { userCPUTime, systemCPUTime, maxRSS } = JSON.parse(usage) as NodeJS.ResourceUsage;
+  return { cpuMs: (userCPUTime + systemCPUTime) / 1000, peakMb: (maxRSS * 1024) / 1e6 };
+}
+
+export function medianOf(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b);
   return sorted[Math.floor(sorted.length / 2)] ?? Number.NaN;
 }

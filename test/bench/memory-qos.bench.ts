@@ -1,4 +1,3 @@
-import { spawnSync } from 'node:child_process';
 import { closeSync, openSync, readdirSync, readSync, rmSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { planOfNode } from '../../agent/assembly/limits/plan.ts';
@@ -9,7 +8,7 @@ import { diskTree } from '../../cgroup/disk/disk-tree.ts';
 import type { FileTree } from '../../cgroup/tree/file-tree.ts';
 import { type CgroupSnapshot, readCgroupSnapshot } from '../../cgroup/tree/snapshot.ts';
 import { type BenchNode, benchNode } from './fake-node.ts';
-import { medians, ratioLine } from './measure.ts';
+import { commandUsage, medians, ratioLine } from './measure.ts';
 
 const SILENT: Io = {
   out: () => undefined,
@@ -68,30 +67,6 @@ function listAndLook({ listed, looked }: Calls): void {
   for (const folder of looked) statSync(folder);
 }
 
-/** Peak memory of a whole `plan -o json` process, as the system accounts it, in MB. */
-function planPeakMb(node: BenchNode): number {
-  const report = 'process.on("exit",()=>process.stderr.write("PEAK "+process.resourceUsage().maxRSS))';
-  const run = spawnSync(
-    process.execPath,
-    [
-      '--import',
-      `data:text/javascript,${encodeURIComponent(report)}`,
-      'dist/nodeqos.mjs',
-      'plan',
-      '--root',
-      node.root,
-      '--pods',
-      node.pods,
-      '-o',
-      'json',
-    ],
-    { encoding: 'utf8', maxBuffer: 1 << 30 },
-  );
-  const peak = /PEAK (\d+)/.exec(run.stderr)?.[1];
-  if (run.status !== 0 || peak === undefined) throw new Error(run.stderr);
-  return (Number(peak) * 1024) / 1e6;
-}
-
 const small = benchNode(500);
 const large = benchNode(5000);
 try {
@@ -113,15 +88,14 @@ try {
     read: () => void fullRead(tree),
     plan: () => void planOfNode(inputs),
   });
-  const took = (name: string): number => times[name] ?? Number.NaN;
   const what = `${calls.opened.length} files opened, ${calls.listed.length} folders listed, ${calls.looked.length} looked at`;
-  console.log(`  500 pods of 3 containers: ${what}; bare loop ${took('bare').toFixed(1)} ms`);
-  console.log(ratioLine('full read / bare loop of the same calls', took('read') / took('bare'), 1.3));
+  console.log(`  500 pods of 3 containers: ${what}; bare loop ${times.bare.toFixed(1)} ms`);
+  console.log(ratioLine('full read / bare loop of the same calls', times.read / times.bare, 1.15));
   console.log(
-    ratioLine('read and plan with reasons / bare loop of the same calls', took('plan') / took('bare'), 2),
+    ratioLine('read and plan with reasons / bare loop of the same calls', times.plan / times.bare, 1.5),
   );
   console.log(
-    `  (against opening, reading and closing alone: ${(took('read') / took('files')).toFixed(2)} and ${(took('plan') / took('files')).toFixed(2)})`,
+    `  (against opening, reading and closing alone: ${(times.read / times.files).toFixed(2)} and ${(times.plan / times.files).toFixed(2)})`,
   );
 
   const largeInputs = await inputsOf(large);
@@ -129,14 +103,9 @@ try {
     small: () => void planOfNode(inputs),
     large: () => void planOfNode(largeInputs),
   });
-  console.log(
-    ratioLine(
-      '5,000 pods / 500 pods, read and plan',
-      (growth['large'] ?? Number.NaN) / (growth['small'] ?? Number.NaN),
-      12,
-    ),
-  );
-  console.log(ratioLine('peak memory of plan for 500 pods, MB', planPeakMb(small), 120));
+  console.log(ratioLine('5,000 pods / 500 pods, read and plan', growth.large / growth.small, 12));
+  const { peakMb } = commandUsage(['plan', '--root', small.root, '--pods', small.pods, '-o', 'json']);
+  console.log(ratioLine('peak memory of plan for 500 pods, MB', peakMb, 120));
 } finally {
   for (const node of [small, large]) rmSync(dirname(node.root), { recursive: true, force: true });
 }

@@ -33,7 +33,7 @@ function measure(nodes: number, folder: string): Measured {
       mustBePlanned(planPodPreemption(snapshot, pending, '1.37'));
     },
   });
-  return { parseMs: times['parse'] ?? 0, allMs: times['all'] ?? 0, planMs: times['plan'] ?? 0 };
+  return { parseMs: times.parse, allMs: times.all, planMs: times.plan };
 }
 
 /** In a function of its own, so that the text is not held while others are measured. */
@@ -69,7 +69,7 @@ try {
     console.log(`    file to plan / reading and JSON.parse: ${(allMs / parseMs).toFixed(2)}`);
   }
   console.log(
-    ratioLine('file to plan / reading and JSON.parse, 1,000 nodes', large.allMs / large.parseMs, 2),
+    ratioLine('file to plan / reading and JSON.parse, 1,000 nodes', large.allMs / large.parseMs, 1.5),
   );
   console.log(ratioLine('plan at 1,000 nodes / at 100 nodes', large.planMs / small.planMs, 20));
   const [few, many] = [measureGroup(50), measureGroup(500)];

@@ -37,8 +37,8 @@ try {
     wanted: () => void desiredValues(planned),
     differences: () => void readDifferences(root.cgroups, desired),
   });
-  const line = (what: string, name: string): void => {
-    console.log(`  ${what.padEnd(66)} ${(tookMs[name] ?? Number.NaN).toFixed(2).padStart(7)} ms`);
+  const line = (what: string, name: keyof typeof tookMs): void => {
+    console.log(`  ${what.padEnd(66)} ${tookMs[name].toFixed(2).padStart(7)} ms`);
   };
   console.log(`  110 pods of 2 containers, ${desired.length} governed values; one tick of Memory QoS:`);
   line('a whole plan: snapshot, values, order, effective protection', 'whole');

@@ -1,27 +1,21 @@
-import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { benchNode } from './fake-node.ts';
-import { medians, ratioLine } from './measure.ts';
+import { interleaved, processCpuMs, ratioLine } from './measure.ts';
 
 const { root, pods } = benchNode(110, 2);
 
 function compare(title: string, env: NodeJS.ProcessEnv): void {
   const node =
     (...args: readonly string[]) =>
-    (): void => {
-      execFileSync(process.execPath, args, { env, stdio: 'ignore' });
-    };
-  const {
-    empty = Number.NaN,
-    version = Number.NaN,
-    plan = Number.NaN,
-  } = medians(15, {
+    (): number =>
+      processCpuMs(args, env);
+  const { empty, version, plan } = interleaved(15, {
     empty: node('-e', '0'),
     version: node('dist/nodeqos.mjs', '--version'),
     plan: node('dist/nodeqos.mjs', 'plan', '--root', root, '--pods', pods),
   });
-  console.log(`  ${title}: node -e 0 takes ${empty.toFixed(0)} ms`);
+  console.log(`  ${title}: node -e 0 takes ${empty.toFixed(0)} ms of CPU, plan ${plan.toFixed(0)} ms`);
   console.log(ratioLine('--version / node -e 0', version / empty, 1.5));
   console.log(ratioLine('plan of 110 pods / node -e 0', plan / empty, 3));
 }
