@@ -75,8 +75,11 @@ function readWhole(name: string, buffer: Buffer, flags: number): FileRead {
   try {
     const length = readSync(descriptor, buffer, 0, BUFFER_BYTES, null);
     // No UTF-8 starts with these two bytes; a byte order mark of UTF-16 does.
-    if (length >= WHOLE_IF_SHORTER_BYTES || (buffer[0] ?? 0) >= 0xfe) {
-      return { kind: 'read', text: readToEnd(descriptor, buffer.subarray(0, length)) };
+    const mayBeUtf16 = (buffer[0] ?? 0) >= 0xfe;
+    const more =
+      length < WHOLE_IF_SHORTER_BYTES ? 0 : readSync(descriptor, buffer, length, BUFFER_BYTES - length, null);
+    if (mayBeUtf16 || more > 0 || length === BUFFER_BYTES) {
+      return { kind: 'read', text: readToEnd(descriptor, buffer.subarray(0, length + more)) };
     }
     return defaultIn(buffer, length) ?? { kind: 'read', text: buffer.toString('utf8', 0, length) };
   } catch (error) {

@@ -44,6 +44,12 @@ export function cgroupLayout(driver: CgroupDriver, cgroupRoot: string): CgroupLa
     Burstable: toPath(tiers.Burstable),
     BestEffort: toPath(tiers.BestEffort),
   };
+  const podPrefixes = {
+    Guaranteed: withoutSlice(toPath([...tiers.Guaranteed, 'pod'])),
+    Burstable: withoutSlice(toPath([...tiers.Burstable, 'pod'])),
+    BestEffort: withoutSlice(toPath([...tiers.BestEffort, 'pod'])),
+  };
+  const podSuffix = (uid: string): string => (driver === 'systemd' ? uid.replaceAll('-', '_') + SLICE : uid);
   return {
     driver,
     kubepods: directories.Guaranteed,
@@ -51,7 +57,7 @@ export function cgroupLayout(driver: CgroupDriver, cgroupRoot: string): CgroupLa
     besteffort: directories.BestEffort,
     ancestors: base.map((_, index) => toPath(base.slice(0, index + 1))),
     podCgroup: (qosClass, cgroupUid) =>
-      isNamePart(cgroupUid) ? toPath([...tiers[qosClass], `pod${cgroupUid}`]) : undefined,
+      isNamePart(cgroupUid) ? podPrefixes[qosClass] + podSuffix(cgroupUid) : undefined,
     containerLeafNames: (runtime, id) => (isNamePart(id) ? leafNames(driver, runtime, id) : []),
     reservedCgroup: (name) => reservedCgroup(driver, name),
   };
@@ -120,7 +126,7 @@ export function parsePodCgroup(cgroup: string): PodCgroupName | undefined {
     const parts = last.slice(0, -SLICE.length).split('-');
     return podOf(parts.slice(0, -1), (parts.at(-1) ?? '').replaceAll('_', '-'));
   }
-  return podOf(cgroup.split('/').slice(0, -1), last);
+  return last.startsWith('pod') ? podOf(cgroup.split('/').slice(0, -1), last) : undefined;
 }
 
 function podOf(above: readonly string[], name: string): PodCgroupName | undefined {

@@ -2,6 +2,7 @@ import { EXIT, type ExitStatus } from '../../exit.ts';
 import type { RunQuestion } from '../../inputs/question.ts';
 import { loadRoot } from '../../inputs/root.ts';
 import { type Io, interruptibly } from '../../io.ts';
+import { polledRoot } from '../../observe/node/polled-root.ts';
 import { requireCgroup2 } from '../../observe/node/root.ts';
 import type { Evictor } from '../../ports.ts';
 import { health } from '../../report/http/health.ts';
@@ -24,7 +25,7 @@ export async function runAgent(question: RunQuestion, io: Io): Promise<ExitStatu
   const isDaemon = !question.once && io.signals !== undefined;
   const takeHangup = isDaemon ? deferHangup() : undefined;
   if (isDaemon) tuneV8ForDaemon();
-  const root = await loadRoot(question.location);
+  const root = polledRoot(await loadRoot(question.location));
   requireCgroup2(root);
   const assembly = await assemble(question, root, io);
   const { reporter, manager, http, sinks, memoryQos, access, current, stopping } = assembly;

@@ -3,7 +3,7 @@ import { humanBytes } from '../../text/human.ts';
 /** What can account for a gap between memory.available and MemAvailable. */
 export interface GapEvidence {
   /** The numbers of /proc/meminfo, in bytes. */
-  readonly meminfo: ReadonlyMap<string, bigint>;
+  readonly meminfo: Pick<ReadonlyMap<string, bigint>, 'get'>;
   readonly isFromSummary: boolean;
 }
 

@@ -28,11 +28,12 @@ export function observeHostFilesystems(
   runtimeDirectories: readonly string[] = RUNTIME_DIRECTORIES,
 ): NodeFilesystems {
   const filesystems = new Map<string, FilesystemStats>();
-  const nodefs = statsOf(kubeletDirectory);
+  const kubeletDevice = deviceOf(kubeletDirectory);
+  const nodefs = kubeletDevice === undefined ? undefined : statsOf(kubeletDirectory);
   if (nodefs !== undefined) filesystems.set('nodefs', nodefs);
   const runtimeDirectory = runtimeDirectories.find((directory) => deviceOf(directory) !== undefined);
   if (runtimeDirectory === undefined) return filesystems;
-  const isShared = nodefs !== undefined && deviceOf(runtimeDirectory) === deviceOf(kubeletDirectory);
+  const isShared = nodefs !== undefined && deviceOf(runtimeDirectory) === kubeletDevice;
   const imagefs = isShared ? nodefs : statsOf(runtimeDirectory);
   if (imagefs !== undefined) {
     filesystems.set('imagefs', imagefs);
@@ -57,7 +58,7 @@ function statsOf(directory: string): FilesystemStats | undefined {
 
 function deviceOf(directory: string): bigint | undefined {
   try {
-    return statSync(directory, { bigint: true }).dev;
+    return statSync(directory, { bigint: true, throwIfNoEntry: false })?.dev;
   } catch {
     return undefined;
   }

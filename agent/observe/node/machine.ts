@@ -58,23 +58,27 @@ export function observeMachine(root: NodeRoot): MachineObservation {
 }
 
 /** Numbers of /proc/meminfo by key; those in kB as bytes, plain counts as they are. */
-export function readMeminfo(files: FileTree): ReadonlyMap<string, bigint> {
-  const numbers = new Map<string, bigint>();
+type Meminfo = Pick<ReadonlyMap<string, bigint>, 'get' | 'has'>;
+
+const MEMINFO_VALUE = /[ \t]+(\d+)( kB)?[ \t\r]*$/my;
+
+/** Reads the file once, and parses a line when it is asked for: a tick needs a few of about fifty. */
+export function readMeminfo(files: FileTree): Meminfo {
   const read = files.readFile('proc/meminfo');
-  if (read.kind !== 'read') {
-    return numbers;
-  }
-  for (const line of read.text.split('\n')) {
-    const [, key, digits, unit] = /^([^:\s]+):\s+(\d+)(?: (kB))?\s*$/.exec(line) ?? [];
-    if (key !== undefined && digits !== undefined) {
-      numbers.set(key, BigInt(digits) * (unit === 'kB' ? 1024n : 1n));
-    }
-  }
-  return numbers;
+  const text = read.kind === 'read' ? `\n${read.text}` : '';
+  const get = (key: string): bigint | undefined => {
+    const label = `\n${key}:`;
+    const start = text.indexOf(label);
+    if (start < 0) return undefined;
+    MEMINFO_VALUE.lastIndex = start + label.length;
+    const match = MEMINFO_VALUE.exec(text);
+    return match?.[1] === undefined ? undefined : BigInt(match[1]) * (match[2] === undefined ? 1n : 1024n);
+  };
+  return { get, has: (key) => get(key) !== undefined };
 }
 
 /** `Hugetlb` (Linux 4.16) covers all page sizes, the older lines only the default one. */
-function hugepagesIn(meminfo: ReadonlyMap<string, bigint>): bigint | undefined {
+function hugepagesIn(meminfo: Meminfo): bigint | undefined {
   const pages = meminfo.get('HugePages_Total');
   const pageBytes = meminfo.get('Hugepagesize');
   return larger(

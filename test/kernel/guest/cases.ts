@@ -9,6 +9,7 @@ import { LIMIT_FILE_CASES } from './cases/limit-file.ts';
 import { MEMORY_QOS_CASES } from './cases/memory-qos.ts';
 import { NEGATIVE_CASES } from './cases/negative.ts';
 import { OOM_CASES } from './cases/oom.ts';
+import { OPEN_FILE_CASES } from './cases/open-files.ts';
 import { PRESSURE_CASES } from './cases/pressure.ts';
 import { PROMISE_CASES } from './cases/promise.ts';
 import { PROMISE_EVICTION_CASES } from './cases/promise-eviction.ts';
@@ -41,6 +42,6 @@ export const KERNEL_CASES: readonly KernelCase[] = [
   ...WRITE_ORDER_CASES,
   ...ANSWER_CASES,
   ...on(BOTH_LRUS, [...PROTECTION_CASES, ...TREE_CASES]),
-  ...on(BOTH_VERSIONS, LIMIT_FILE_CASES),
+  ...on(BOTH_VERSIONS, [...LIMIT_FILE_CASES, ...OPEN_FILE_CASES]),
   ...on(BOTH_FULL_KERNELS, FAKE_TREE_CASES),
 ];

@@ -9,6 +9,7 @@ const FAN_NONBLOCK = 0x2;
 const FAN_CLOEXEC = 0x1;
 const FAN_MARK_ADD = 0x1;
 const FAN_OPEN_PERM = 0x10000;
+const FAN_ACCESS_PERM = 0x20000;
 const FAN_ONDIR = 0x40000000;
 const FAN_ALLOW = 1;
 const AT_FDCWD = -100;
@@ -17,6 +18,9 @@ const EVENT_BYTES = 24;
 const FD_OFFSET = 16;
 const PID_OFFSET = 20;
 const POLL_MS = 5;
+
+/** The call that is held: `read` for a file that the agent keeps open. */
+type HeldCall = 'open' | 'read';
 
 /** Somebody who is about to open a file, and waits in the kernel. */
 export interface Opener {
@@ -35,14 +39,15 @@ export class Gate {
   readonly #fd: number;
   #isOpen = true;
 
-  constructor(path: string) {
+  constructor(path: string, call: HeldCall = 'open') {
+    const mask = call === 'open' ? FAN_OPEN_PERM | FAN_ONDIR : FAN_ACCESS_PERM;
     const library = koffi.load(null);
     const start = library.func('int fanotify_init(unsigned int flags, unsigned int eventFlags)');
     const mark = library.func(
       'int fanotify_mark(int fd, unsigned int flags, uint64_t mask, int folder, const char *path)',
     );
     this.#fd = Number(start(FAN_CLASS_CONTENT | FAN_NONBLOCK | FAN_CLOEXEC, 0));
-    if (this.#fd < 0 || mark(this.#fd, FAN_MARK_ADD, FAN_OPEN_PERM | FAN_ONDIR, AT_FDCWD, path) !== 0)
+    if (this.#fd < 0 || mark(this.#fd, FAN_MARK_ADD, mask, AT_FDCWD, path) !== 0)
       throw new Error(`no gate before ${path}: error ${koffi.errno()}`);
   }
 
@@ -102,8 +107,12 @@ export class Gate {
 }
 
 /** Does something while a gate stands before a path of the cgroup tree, and takes it away in any case. */
-export async function withGate(path: string, act: (gate: Gate) => Promise<void>): Promise<void> {
-  const gate = new Gate(path);
+export async function withGate(
+  path: string,
+  act: (gate: Gate) => Promise<void>,
+  call?: HeldCall,
+): Promise<void> {
+  const gate = new Gate(path, call);
   try {
     await act(gate);
   } finally {

@@ -88,21 +88,25 @@ async function slowReadsAreTold(node: TestNode, notes: Notes): Promise<void> {
     const shortage = await Shortage.near(node, { agent: { env: manager.env(60_000) } });
     const missingMib = await shortage.missingMib();
     await manager.says('WATCHDOG=1');
-    await withGate(`${MOUNT}/memory.stat`, async (gate) => {
-      const opener = await gate.held('an agent that reads how much memory is used');
-      manager.news();
-      await sleep(HANGING_MS);
-      assert.deepEqual(manager.news(), [], 'something was said while nothing was looked at');
-      opener.allow();
-      const slow = gate.slow(SLOW_MS);
-      await manager.says('slow: the last tick took ');
-      await manager.says('WATCHDOG=1');
-      batchProcess.order(missingMib);
-      await shortage.gone();
-      await manager.says('WATCHDOG=1');
-      gate.remove();
-      notes(`${await slow} reads of ${SLOW_MS} ms`);
-    });
+    await withGate(
+      `${MOUNT}/memory.stat`,
+      async (gate) => {
+        const opener = await gate.held('an agent that reads how much memory is used');
+        manager.news();
+        await sleep(HANGING_MS);
+        assert.deepEqual(manager.news(), [], 'something was said while nothing was looked at');
+        opener.allow();
+        const slow = gate.slow(SLOW_MS);
+        await manager.says('slow: the last tick took ');
+        await manager.says('WATCHDOG=1');
+        batchProcess.order(missingMib);
+        await shortage.gone();
+        await manager.says('WATCHDOG=1');
+        gate.remove();
+        notes(`${await slow} reads of ${SLOW_MS} ms`);
+      },
+      'read',
+    );
     assert.equal(populated(batch), false);
     assert.equal(populated(till), true, 'a neighbour died');
     manager.news();
