@@ -22,6 +22,7 @@ import type { LimitWatch } from '../../ports.ts';
 import type { EventReporter } from '../event-reporter.ts';
 import { UNLISTED_GRACE_MS } from '../unlisted-check.ts';
 import { LimitCache } from './limit-cache.ts';
+import { RemovedOverrides } from './removed-overrides.ts';
 import { DryRunWrites, driftEvent, requestedWrite, WriteTotals, writeEvent } from './write-events.ts';
 
 /** What writing limits needs: their files and the journal. */
@@ -83,6 +84,7 @@ export class MemoryQosReconciler {
   #desired: CachedDesired | undefined;
   #differences: Differences | undefined;
   readonly #totals = new WriteTotals();
+  readonly #removed = new RemovedOverrides();
   #hasStartedWrites = false;
   /** From when on pods that are not in the list are reported; at the start, at once. */
   #unlistedDueMs: number | undefined = Number.NEGATIVE_INFINITY;
@@ -119,7 +121,8 @@ export class MemoryQosReconciler {
     const writes = this.#opened();
     const inFlight = this.#writes?.inFlight() ?? new Set<string>();
     const wanted = this.#desiredFor(pods, atMs);
-    const read = this.#cache.differences(wanted.values, atMs);
+    const values = this.#removed.addTo(wanted.values, this.#limits?.journal.journal, this.#deps.tree);
+    const read = this.#cache.differences(values, atMs);
     const { differences, held } = postponeLowerings(read, wanted.notLowered);
     this.#desired = wanted;
     this.#differences = differences;
@@ -265,6 +268,7 @@ export class MemoryQosReconciler {
     const taken = this.#writes.take();
     const { results, notBegun, journal } = taken;
     for (const { write } of results) this.#cache.invalidate(write.cgroup);
+    if (results.length > 0) this.#removed.invalidate();
     this.#drift = updateDrift(this.#drift, results, notBegun);
     const { backoff, toReport } = updateBackoff(this.#backoff, { results, journal }, atMs);
     this.#backoff = backoff;

@@ -1,6 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { restoreJournal } from '../../../../agent/act/memory-qos/restore.ts';
 import { UnitLimits } from '../../../../agent/act/systemd/unit-limits.ts';
 import type { LimitWriter, PinnedLimitTarget } from '../../../../cgroup/tree/limit-port.ts';
+import { applyWrites } from '../../../../cgroup/write/apply.ts';
+import { emptyJournal, type JournalRecord, recordWrites } from '../../../../cgroup/write/journal.ts';
 import type { UnitFailure } from '../../../../cgroup/write/systemd-unit.ts';
 import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
 import { FakeLimitFiles } from '../../../fakes/memory-qos/limit-files.ts';
@@ -344,4 +347,53 @@ it.each([
   units.with(UNIT, SLICE, { MemoryZSwapWriteback: 1n });
   files.put(SLICE, { 'memory.zswap.writeback': text });
   expect(await limits.write(HIGH, '4096\n')).toMatchObject({ kind: 'written', writer });
+});
+
+describe('an optional file of a unit', () => {
+  const GROUP = { ...HIGH, file: 'memory.oom.group' } as const;
+
+  it('memory.swap.max is a property, whatever systemd had stored for it', async () => {
+    units.with(UNIT, SLICE, { MemorySwapMax: 8192n });
+    files.put(SLICE, { 'memory.swap.max': '0\n' });
+    expect(await limits.write({ ...HIGH, file: 'memory.swap.max' }, '4096\n')).toEqual({
+      kind: 'written',
+      writer: 'systemd',
+    });
+    expect(units.calls).toEqual([`${UNIT} MemorySwapMax=4096`]);
+  });
+
+  it.each([
+    ['auto', { kind: 'written', writer: 'cgroupfs' }],
+    ['systemd', { kind: 'failed', code: 'ENOTSUP' }],
+  ] as const)('memory.oom.group is not a property (%s)', async (writer, result) => {
+    setting = writer;
+    expect(await limits.write(GROUP, '1\n')).toMatchObject(result);
+    expect(units.calls).toEqual([]);
+  });
+
+  it('does not keep reset from restoring the other properties', async () => {
+    const journal = {
+      journal: emptyJournal(null),
+      stale: 0,
+      forget: () => Promise.resolve(undefined),
+      record: (records: readonly JournalRecord[]) => {
+        journal.journal = recordWrites(journal.journal, records);
+        return Promise.resolve(undefined);
+      },
+    };
+    const ports = { files: limits, journal, interrupted: () => false };
+    await applyWrites(
+      [
+        { ...HIGH, file: 'memory.low', desired: '4096' },
+        { ...GROUP, desired: '1' },
+      ],
+      ports,
+    );
+    expect((await restoreJournal(ports)).results).toMatchObject([
+      { outcome: 'written' },
+      { outcome: 'written' },
+    ]);
+    expect(units.calls).toEqual([`${UNIT} MemoryLow=4096`, `${UNIT} MemoryLow=0`]);
+    expect(texts()).toEqual(NEW_CGROUP);
+  });
 });

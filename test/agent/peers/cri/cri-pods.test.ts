@@ -68,6 +68,12 @@ describe('a pod that a runtime runs', () => {
     expect(pod).not.toHaveProperty('mayBeCritical');
   });
 
+  it('keeps the nodeqos.dev/ annotations of its sandbox, and no others', async () => {
+    const annotations = { 'nodeqos.dev/evict': 'first', 'example.com/note': 'private' };
+    server.pod({ name: 'cart', uid: '7a-1', qosClass: 'Burstable', annotations });
+    expect((await pods())[0]?.annotations).toEqual(new Map([['nodeqos.dev/evict', 'first']]));
+  });
+
   it('requests its limits where it is Guaranteed', async () => {
     server.pod(
       { name: 'till', uid: '7a-2', qosClass: 'Guaranteed' },

@@ -1,0 +1,25 @@
+import type { DesiredValue } from '../../../cgroup/memory-qos/model.ts';
+import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import type { Journal } from '../../../cgroup/write/journal.ts';
+import { withRestoredValues } from '../../../cgroup/write/restored-values.ts';
+
+type Values = readonly DesiredValue[];
+
+/** Caches `withRestoredValues`, so that an idle tick neither scans the journal nor reads a file for it. */
+export class RemovedOverrides {
+  #last:
+    | { readonly desired: Values; readonly journal: Journal | undefined; readonly all: Values }
+    | undefined;
+
+  addTo(desired: Values, journal: Journal | undefined, tree: FileTree): Values {
+    if (this.#last?.desired !== desired || this.#last.journal !== journal) {
+      this.#last = { desired, journal, all: withRestoredValues(desired, journal, tree) };
+    }
+    return this.#last.all;
+  }
+
+  /** After a write, which may have set a value that is no longer wanted, or restored one. */
+  invalidate(): void {
+    this.#last = undefined;
+  }
+}
