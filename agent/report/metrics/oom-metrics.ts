@@ -1,5 +1,6 @@
 import type { Counter, Gauge, Registry } from 'prom-client';
 import type { OomKill } from '../../model/agent-event.ts';
+import { visible } from '../../text/visible.ts';
 import type { MetricKinds } from './metric-kinds.ts';
 
 /** Pod names are unbounded, so only the latest victims have a series. */
@@ -34,7 +35,12 @@ export class OomMetrics {
   count({ qosClass, processes, pod, container = '' }: OomKill, wallMs: number): void {
     this.#kills.inc({ qos_class: qosClass }, processes);
     if (pod === undefined) return;
-    const labels = { namespace: pod.namespace, pod: pod.name, container };
+    // The exposition format escapes no control character but the line feed, and people read it with curl.
+    const labels = {
+      namespace: visible(pod.namespace),
+      pod: visible(pod.name),
+      container: visible(container),
+    };
     const key = JSON.stringify(labels);
     this.#lastKill.set(labels, wallMs / 1000);
     this.#victims.delete(key);
