@@ -15,6 +15,8 @@ export interface Finding {
 
 /** A file's display name and content. */
 export interface TextFile {
+  /** Called while a large file is parsed, with the share that is done. */
+  readonly onProgress?: ((done: number) => void) | undefined;
   readonly file: string;
   readonly text: string;
 }

@@ -57,7 +57,7 @@ export function readDocuments(input: TextFile): DocumentsReading {
     return { finding: { file: input.file, ...control, path: '' } };
   }
   // A lone carriage return is a line break to the kubelet's parser, but not to ours.
-  const yaml = { file: input.file, text: text.replaceAll(/\r(?!\n)/g, '\n') };
+  const yaml = { ...input, text: text.replaceAll(/\r(?!\n)/g, '\n') };
   const reading = readYamlDocuments(yaml);
   if ('finding' in reading)
     return { finding: explainSyntaxError(yaml, secondJsonDocument(yaml) ?? reading.finding) };
@@ -70,8 +70,8 @@ export function readDocuments(input: TextFile): DocumentsReading {
  * `readDocuments` for Kubernetes objects, which may also be JSON documents one after another (`>>`, `jq '.items[]'`).
  * Their readers ignore unknown fields, so a key that an odd space has moved to another level is rejected here.
  */
-export function readObjectDocuments({ file, text: raw }: TextFile): DocumentsReading {
-  const input = { file, text: withoutByteOrderMark(raw) };
+export function readObjectDocuments(raw: TextFile): DocumentsReading {
+  const input = { ...raw, text: withoutByteOrderMark(raw.text) };
   const stream = readJsonStream(input);
   if (stream !== undefined) return stream;
   const reading = readDocuments(input);

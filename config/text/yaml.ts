@@ -44,9 +44,16 @@ export function readYamlDocuments(input: TextFile): Reading {
     return readPiece(input.file, { text: input.text, linesBefore: 0 });
   }
   const documents: StructuredDocument[] = [];
+  let parsed = 0;
+  const read = (piece: Piece): Reading => {
+    const reading = readPiece(input.file, piece);
+    parsed += piece.text.length;
+    input.onProgress?.(parsed / input.text.length);
+    return reading;
+  };
   for (const piece of splitDocuments(input.text)) {
     const list = piece.text.length > LARGEST_WHOLE ? splitItems(piece) : undefined;
-    const reading = list === undefined ? readPiece(input.file, piece) : readList(input.file, list);
+    const reading = list === undefined ? read(piece) : readList(list, read);
     if ('finding' in reading) {
       return reading;
     }
@@ -55,14 +62,14 @@ export function readYamlDocuments(input: TextFile): Reading {
   return { documents };
 }
 
-function readList(file: string, { frame, groups }: ListPieces): Reading {
-  const around = readPiece(file, frame);
+function readList({ frame, groups }: ListPieces, read: (piece: Piece) => Reading): Reading {
+  const around = read(frame);
   if ('finding' in around) {
     return around;
   }
   const items: PlainValue[] = [];
   for (const group of groups) {
-    const reading = readPiece(file, group);
+    const reading = read(group);
     if ('finding' in reading) {
       return reading;
     }

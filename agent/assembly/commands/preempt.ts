@@ -25,8 +25,9 @@ export type PreemptionQuestion =
 export function simulatePreemption(
   question: PreemptionQuestion,
   snapshotFiles: readonly string[],
+  onProgress?: (done: number) => void,
 ): PreemptionPlan {
-  const read = readSnapshot(snapshotFiles);
+  const read = readSnapshot(snapshotFiles, undefined, onProgress);
   const snapshot = question.kind === 'group' ? read.snapshot : withTemplate(read, question.pod);
   const plan = planFor(question, snapshot);
   if (!plan.ok) throw new Failure(EXIT.badData, `${snapshotFiles.join(', ')}: ${plan.message}`);

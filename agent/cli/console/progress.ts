@@ -5,6 +5,21 @@ const QUIET_MS = 500;
 const STEP_MS = 100;
 const BAR_WIDTH = 30;
 
+/** Runs work that reports the share that is done, and erases its bar afterwards. Without a terminal there is no `show`. */
+export function withProgress<T>(io: Io, label: string, work: (show?: (done: number) => void) => T): T {
+  if (!canRedraw(io)) return work();
+  const progress = new Progress(io, label, () => performance.now());
+  try {
+    return work(progress.show.bind(progress));
+  } finally {
+    progress.clear();
+  }
+}
+
+function canRedraw(io: Io): boolean {
+  return io.isErrTerminal === true && io.env['TERM'] !== 'dumb';
+}
+
 /** A progress bar on stderr, shown only on a terminal and only for a slow command. */
 export class Progress {
   readonly #io: Io;
@@ -23,13 +38,19 @@ export class Progress {
   /** `done` is the share that is done, from 0 to 1. */
   show(done: number): void {
     const nowMs = this.#nowMs();
-    if (this.#io.isErrTerminal !== true || nowMs - this.#startMs < QUIET_MS) return;
+    if (!canRedraw(this.#io) || nowMs - this.#startMs < QUIET_MS) return;
     if (this.#shownMs !== undefined && nowMs - this.#shownMs < STEP_MS) return;
     this.#shownMs = nowMs;
     const full = Math.round(Math.min(1, done) * BAR_WIDTH);
     const bar = '#'.repeat(full).padEnd(BAR_WIDTH, '.');
     const percent = `${Math.floor(Math.min(1, done) * 100)}%`.padStart(4);
-    this.#io.err(`\r${this.#label} [${bar}] ${percent}${this.#left(done, nowMs)}\u001b[K`);
+    const left = this.#left(done, nowMs);
+    const line = `${this.#label} [${bar}] ${percent}${left}`;
+    // A line that wraps cannot be drawn over.
+    const room = this.#io.columns - 1;
+    this.#io.err(
+      `\r${line.length <= room ? line : `${this.#label} ${percent}${left}`.slice(0, room)}\u001b[K`,
+    );
   }
 
   /** Erases the bar, so that the next message starts on a clean line. */

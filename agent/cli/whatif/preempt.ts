@@ -6,6 +6,7 @@ import { parsePlacement } from '../../whatif/group/given-placement.ts';
 import type { PodReference } from '../../whatif/preempt/pending-pod.ts';
 import { defineCommand } from '../console/command.ts';
 import { type OutputFormat, printDocument } from '../console/print.ts';
+import { withProgress } from '../console/progress.ts';
 import { singleValue } from '../console/usage.ts';
 import { OUTPUT_OPTIONS } from '../options.ts';
 import { optionValue } from '../question.ts';
@@ -81,7 +82,9 @@ export const preemptCommand = defineCommand({
 /** Prints a PreemptionPlan; status 1 where there is none. Throws Failure 64, 65, 66 and 77. */
 function runPreempt(args: PreemptArguments, io: Io): ExitStatus {
   const question = preemptionQuestion(args);
-  const plan = simulatePreemption(question, args.snapshot);
+  const plan = withProgress(io, 'Reading the snapshot', (show) =>
+    simulatePreemption(question, args.snapshot, show),
+  );
   reportWarnings(io, plan.warnings);
   const document = { apiVersion: API_VERSION, kind: 'PreemptionPlan', ...plan };
   printDocument(io, args.output, document, () => preemptionText(question, plan, io));

@@ -13,6 +13,7 @@ import { truncatedList } from '../../text/sentences.ts';
 import { FieldFault } from '../files/fields.ts';
 import { type ListFile, readListFile } from '../files/list-file.ts';
 import { findingOf } from '../files/manifest-objects.ts';
+import { progressOfFiles } from '../files/progress.ts';
 import { SnapshotCollector } from './collector.ts';
 import {
   InvalidListItem,
@@ -34,9 +35,14 @@ export interface SnapshotRead {
  * Reads the files of a snapshot: objects, Lists or multiple documents, in JSON or YAML. Unused kinds are skipped with a
  * warning. Throws Failure: 66 and 77 for unreadable files, 65 for malformed objects and duplicate names or UIDs.
  */
-export function readSnapshot(paths: readonly string[], wanted = SNAPSHOT_HINT): SnapshotRead {
+export function readSnapshot(
+  paths: readonly string[],
+  wanted = SNAPSHOT_HINT,
+  onProgress?: (done: number) => void,
+): SnapshotRead {
+  const progress = onProgress && progressOfFiles(paths, onProgress);
   return readSnapshotTexts(
-    paths.map((path) => readListFile(path)),
+    paths.map((path, index) => readListFile(path, undefined, progress?.[index])),
     wanted,
   );
 }

@@ -36,7 +36,9 @@ export function snapshotDocuments(input: ListFile, how: 'by-pieces' | 'whole'): 
   const positionOf: StructuredDocument['positionOf'] = (path) => documentsOf(input)[0]?.positionOf(path);
   const list = how === 'whole' || input.text.length < LARGE_TEXT ? undefined : splitJsonList(input.text);
   if (list !== undefined) {
-    return [{ document: { value: list.frame, duplicates: [], positionOf }, items: parsedItems(list.items) }];
+    return [
+      { document: { value: list.frame, duplicates: [], positionOf }, items: parsedItems(list.items, input) },
+    ];
   }
   const value = /^\s*[[{]/.test(input.text) ? parseJson(input.text) : undefined;
   return value === undefined
@@ -44,11 +46,14 @@ export function snapshotDocuments(input: ListFile, how: 'by-pieces' | 'whole'): 
     : [{ document: { value, duplicates: [], positionOf } }];
 }
 
-function* parsedItems(texts: Iterable<string>): Generator<PlainValue> {
+function* parsedItems(texts: Iterable<string>, whole: TextFile): Generator<PlainValue> {
+  let parsed = 0;
   for (const text of texts) {
     const value = parseJson(text);
     if (value === undefined) throw new InvalidListItem();
     yield value;
+    parsed += text.length;
+    whole.onProgress?.(parsed / whole.text.length);
   }
 }
 

@@ -19,16 +19,23 @@ export interface ListFile extends TextFile {
 const CHUNK_BYTES = 1024 * 1024;
 /** What a List may have before its items, and after them: apiVersion, kind, metadata. */
 const MAX_FRAME_BYTES = 64 * 1024;
+/** Finding the items takes about this share of the time, and parsing them the rest. */
+const SCAN_SHARE = 0.2;
 const ITEMS_KEY = /^\s*\{.*?"items"\s*:\s*\[/s;
 
 /**
  * Reads a file as `readInputFile` does, but leaves the items of a large JSON List on disk: the pods of a large cluster are
  * more text than one string can hold.
  */
-export function readListFile(path: string, instead?: string): ListFile {
+export function readListFile(path: string, instead?: string, onProgress?: TextFile['onProgress']): ListFile {
   const stats = path === STANDARD_INPUT ? undefined : largeFileStats(path);
   try {
-    return (stats && openList(path, stats)) ?? readInputFile(path, HOST_PATHS, instead);
+    return (
+      (stats && openList(path, stats, onProgress)) ?? {
+        ...readInputFile(path, HOST_PATHS, instead),
+        onProgress,
+      }
+    );
   } catch (error) {
     if (!(error instanceof OversizedInput)) throw error;
     const remedy =
@@ -50,14 +57,14 @@ function largeFileStats(path: string): Stats | undefined {
 }
 
 /** Undefined if the file is not a JSON List. */
-function openList(path: string, stats: Stats): ListFile | undefined {
+function openList(path: string, stats: Stats, onProgress: TextFile['onProgress']): ListFile | undefined {
   aboutToRead(stats.size);
   const read = (start: number, end: number): Buffer => readRange(path, stats, start, end);
   const headBytes = ITEMS_KEY.exec(read(0, MAX_FRAME_BYTES).toString('latin1'))?.[0].length ?? 0;
   const head = read(0, headBytes).toString('utf8');
   // Parses only if the key is at the top level.
   if (parseJson(`${head}]}`) === undefined) return undefined;
-  const cuts = findCuts(path, stats, headBytes);
+  const cuts = findCuts(path, stats, headBytes, onProgress);
   const end = cuts.at(-1) ?? 0;
   if (stats.size - end > MAX_FRAME_BYTES) return undefined;
   const tail = read(end, stats.size).toString('utf8');
@@ -77,16 +84,23 @@ function openList(path: string, stats: Stats): ListFile | undefined {
       if (batch.length === 0) throw damaged(path, start);
       yield* batch;
       start = cut + 1;
+      onProgress?.(SCAN_SHARE + ((1 - SCAN_SHARE) * cut) / end);
     }
   }
   return { file: path, text: head + tail, items: { [Symbol.iterator]: items } };
 }
 
-function findCuts(path: string, stats: Stats, start: number): readonly number[] {
+function findCuts(
+  path: string,
+  stats: Stats,
+  start: number,
+  onProgress: TextFile['onProgress'],
+): readonly number[] {
   const scanner = new JsonListScanner(start);
   for (let at = start; at < stats.size; at += CHUNK_BYTES) {
     const chunk = readRange(path, stats, at, at + CHUNK_BYTES);
     if (chunk.includes(0)) throw damaged(path, at + chunk.indexOf(0));
+    onProgress?.((SCAN_SHARE * at) / stats.size);
     const state = scanner.scan(chunk);
     if (state === 'closed') return scanner.cuts;
     if (state === 'too-deep') throw new Failure(EXIT.badData, `${path}: ${TOO_DEEP}`);

@@ -51,3 +51,13 @@ it.each<[string, readonly (readonly [number, number])[], string]>([
 it('is not drawn without a terminal', () => {
   expect(shown(new RecordingIo(), [[1000, 0.5]])).toBe('');
 });
+
+it('is not drawn on a dumb terminal', () => {
+  expect(shown(Object.assign(new TerminalIo(), { env: { TERM: 'dumb' } }), [[1000, 0.5]])).toBe('');
+});
+
+it('leaves out the bar where the line would wrap', () => {
+  const io = new TerminalIo();
+  Object.assign(io, { columns: 40 });
+  expect(shown(io, [[1000, 0.5]])).toBe(`${bar(' 50%, 1 s left')}${GONE}`);
+});
