@@ -4,6 +4,7 @@ import type { EvictionOutcome } from './model/eviction.ts';
 import type {
   FilesystemLayout,
   HugepageReservation,
+  MemoryTotals,
   Pressure,
   Readings,
   Taint,
@@ -23,7 +24,7 @@ export interface Clock {
 }
 
 /** The signals at one moment, each reading with the time of its sample on the monotonic clock. */
-export interface SignalObservation {
+export interface SignalObservation extends MemoryTotals {
   readonly readings: Readings;
   /** null: the kernel has no PSI. Absent: not read. */
   readonly psi?: Pressure | null;

@@ -1,6 +1,8 @@
 import { type Warning, warning } from '../../cgroup/warning.ts';
 import { formatFinding, type TextFile } from '../../config/finding.ts';
 import { readDocuments } from '../../config/text/document.ts';
+import { accountingRules, countedReadings } from '../decide/eviction/signals/accounting.ts';
+import { withMemoryDetails } from '../decide/eviction/signals/honest.ts';
 import {
   memoryCapacityIn,
   plausiblePodUsage,
@@ -13,6 +15,7 @@ import { EXIT, Failure } from '../exit.ts';
 import type { FilesystemLayout, Readings } from '../model/node.ts';
 import type { UsageByUid } from '../model/pod.ts';
 import { readCgroupUsage } from '../observe/node/cgroup-usage.ts';
+import { surveyMemory } from '../observe/node/honest-memory.ts';
 import { readHugepageReservation } from '../observe/node/machine.ts';
 import { readNodeCounters } from '../observe/node/node-counters.ts';
 import { readSummary, type SummaryStatistics } from '../observe/summary/summary.ts';
@@ -78,8 +81,8 @@ function readUsage(node: LoadedNode): UncheckedUsage {
       warnings: [warning('no-usage', message)],
     };
   }
-  const read = readCgroupUsage(root.cgroups, layout, pods);
   const { counters } = readNodeCounters(root, layout, machine);
+  const read = readCgroupUsage(root.cgroups, layout, pods, { hasSwap: counters.swapFreeBytes !== undefined });
   return {
     ...read,
     layout: filesystemLayout(counters.filesystems),
@@ -108,7 +111,19 @@ export interface SignalStatistics {
 export function loadReadings(node: LoadedNode): SignalStatistics {
   const read = readSignals(node);
   const { readings, unavailableReasons } = plausibleReadings(read.readings);
-  return { ...read, readings, warnings: [...read.warnings, ...unavailableReasons.map(impossible)] };
+  return {
+    ...read,
+    readings: withHonest(readings, node),
+    warnings: [...read.warnings, ...unavailableReasons.map(impossible)],
+  };
+}
+
+function withHonest(readings: Readings, { root, layout, machine, nodeqos }: LoadedNode): Readings {
+  if (root === undefined) return readings;
+  const { counters } = readNodeCounters(root, layout, machine);
+  const totals = { ...counters, psi: counters.memoryPressure };
+  const detailed = withMemoryDetails(readings, totals, surveyMemory({ root, layout, machine }, totals));
+  return countedReadings(detailed, accountingRules(nodeqos.eviction, 'nodeqos').accounting);
 }
 
 function readSignals(node: LoadedNode): SignalStatistics {

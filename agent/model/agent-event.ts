@@ -2,6 +2,7 @@ import type { LimitWriter } from '../../cgroup/tree/limit-port.ts';
 import type { MemoryFile } from '../../cgroup/tree/memory-files.ts';
 import type { NodeCondition } from '../../config/signal.ts';
 import type { EvictionOrder, EvictionOutcome, Withheld, WithheldForTaint } from './eviction.ts';
+import type { ForecastNotice } from './forecast.ts';
 import type { Pod, QosClass } from './pod.ts';
 
 export type AgentMode = 'dry-run' | 'enforce';
@@ -135,6 +136,7 @@ export type AgentEvent =
       readonly isFallback?: boolean;
     }
   | ({ readonly kind: 'no-eviction' } & (Withheld | WithheldForTaint))
+  | (ForecastNotice & { readonly kind: 'forecast' })
   | (OomKill & { readonly kind: 'oom-kill' })
   /** A component failed, reported once per change of `sentence`; `over` marks its recovery. */
   | {

@@ -1,5 +1,6 @@
 import type { NodeCondition, Signal } from '../../config/signal.ts';
 import type { AgentMode } from './agent-event.ts';
+import type { ForecastEntry } from './forecast.ts';
 
 /** The running agent as `status` shows it. Optional fields are absent if it does not respond. */
 export interface AgentView {
@@ -38,4 +39,5 @@ export interface ReportedAgentState {
   /** With their transition period. */
   readonly conditions: readonly NodeCondition[];
   readonly thresholds: readonly ReportedThreshold[];
+  readonly forecasts?: readonly ForecastEntry[] | undefined;
 }

@@ -1,5 +1,5 @@
 import type { NodeCondition, Signal, Threshold } from '../../config/signal.ts';
-import type { Pressure, Taint } from './node.ts';
+import type { Pressure, SignalAmounts, Taint } from './node.ts';
 import type { Pod, PodUsage, UsageByUid } from './pod.ts';
 
 /** The local storage limits that a pod can exceed, by the names of the kubelet's metric label. */
@@ -7,14 +7,7 @@ export type StorageLimit = 'emptydirfs.limit' | 'ephemeralpodfs.limit' | 'epheme
 
 /** Node pressure, or the pod exceeding its own limit. */
 type PressureCause =
-  | {
-      readonly kind: 'threshold';
-      readonly threshold: Threshold;
-      readonly available: bigint;
-      readonly capacity: bigint;
-      /** What was taken off `available` before it was compared with the threshold; absent: nothing. */
-      readonly ownProtectedBytes?: bigint;
-    }
+  | (SignalAmounts & { readonly kind: 'threshold'; readonly threshold: Threshold })
   /** `message` names the limit and the usage, in the kubelet's words. */
   | { readonly kind: 'storage-limit'; readonly limit: StorageLimit; readonly message: string };
 
@@ -52,6 +45,7 @@ export interface EvictionEvidence {
   readonly psi?: Pressure | null;
   /** Since when the threshold has been met, wall clock; absent for a limit of the pod's own. */
   readonly metSinceMs?: number;
+  readonly confirmedBy?: Confirmation;
 }
 
 /** A pod to evict, with everything its audit record needs. */
@@ -132,6 +126,9 @@ export type EvictionOutcome =
   /** Nothing was done, by configuration; `because` names the cause, if known. */
   | { readonly kind: 'dry-run'; readonly because?: string };
 
+/** Why a hard memory threshold counts as met under honest availability or counted swap. */
+export type Confirmation = 'stall' | 'running-out' | 'floor' | 'no-psi' | 'no-swap';
+
 /** A threshold's state after a tick. */
 export interface ThresholdStatus {
   readonly threshold: Threshold;
@@ -141,6 +138,9 @@ export interface ThresholdStatus {
   readonly metSinceMs: number | undefined;
   /** Met, but still in its grace period. */
   readonly inGrace: boolean;
+  readonly confirmedBy?: Confirmation;
+  /** Not met although the signal is below it, since nothing confirms a shortage. */
+  readonly isDeferred?: true;
 }
 
 /** The safety limits: those of `eviction.limits`, and the stop file. */

@@ -18,6 +18,14 @@ export interface MemoryDetails {
   readonly stallUs?: bigint;
 }
 
+export const MEMORY_DETAILS = [
+  'ownProtectedBytes',
+  'honestBytes',
+  'lowProtectedBytes',
+  'swappableBytes',
+  'stallUs',
+] as const satisfies readonly (keyof MemoryDetails)[];
+
 /** One sample of a signal. `available` can be negative (working set above capacity). */
 export interface SignalReading extends MemoryDetails {
   readonly available: bigint;
@@ -31,6 +39,9 @@ export interface SignalReading extends MemoryDetails {
   /** Describes where the value comes from: "root memory.stat and /proc/meminfo". */
   readonly source: string;
 }
+
+/** The numbers of a reading that records and status documents keep. */
+export type SignalAmounts = Omit<SignalReading, 'atMs' | 'source' | 'reserveBytes'>;
 
 /** A signal that is absent was not observed: its thresholds are neither met nor forgotten. */
 export type Readings = ReadonlyMap<Signal, SignalReading>;
@@ -109,4 +120,14 @@ interface PressureAverages {
 export interface Pressure {
   readonly some: PressureAverages;
   readonly full?: PressureAverages;
+}
+
+/** The numbers behind honest availability that every tick reads anyway. */
+export interface MemoryTotals {
+  readonly memAvailableBytes?: bigint | undefined;
+  /** The counterpart of MemAvailable under the memory.max of the pods' cgroup. */
+  readonly podsFreeableBytes?: bigint | undefined;
+  /** Absent on a node without swap. */
+  readonly swapFreeBytes?: bigint | undefined;
+  readonly psi?: Pressure | null | undefined;
 }

@@ -1,3 +1,4 @@
+import type { ForecastSettings } from '../../config/nodeqos/settings.ts';
 import {
   type LastTwoSamples,
   nextTickInMs,
@@ -5,12 +6,14 @@ import {
 } from '../decide/eviction/thresholds/tick-interval.ts';
 import type { AgentMode, OomKill } from '../model/agent-event.ts';
 import type { EvictionDecision } from '../model/eviction.ts';
+import type { Forecast } from '../model/forecast.ts';
 import type { Pod } from '../model/pod.ts';
 import type { AgentStatus, MemoryQosStats, TickRecord, TierStats } from '../model/tick.ts';
 import type { CachedPods, Clock, NodeReader, SignalObservation } from '../ports.ts';
 import type { EventReporter } from './event-reporter.ts';
 import type { EvictionRules } from './eviction/rules.ts';
 import type { EvictionStep } from './eviction/step.ts';
+import { ForecastStep } from './forecast-step.ts';
 import type { MemoryQosReconciler } from './memory-qos/reconciler.ts';
 import { UnlistedCheck } from './unlisted-check.ts';
 import { type PerInput, Visibility } from './visibility.ts';
@@ -23,6 +26,8 @@ export interface ActiveConfiguration {
   /** Why evictions are dry-run only or disabled; undefined when they are enabled. */
   readonly evictionsBecause: string | undefined;
   readonly intervals: TickIntervals;
+  /** Absent: no forecasts are made. */
+  readonly forecast?: ForecastSettings;
   /** Which inputs come over a connection. If one is missing, that is the peer's outage and not the agent's. */
   readonly remoteInputs: PerInput;
   /** undefined: not enabled. */
@@ -61,6 +66,7 @@ export class Agent {
   #config: ActiveConfiguration;
   #before: LastTwoSamples['before'];
   readonly #visibility: Visibility;
+  readonly #forecasts: ForecastStep;
   readonly #unlisted = new UnlistedCheck();
   #reconciledAtMs: number | undefined;
   #reconcilePausedUntilMs = 0;
@@ -72,6 +78,7 @@ export class Agent {
 
   constructor(deps: AgentDependencies, config: ActiveConfiguration) {
     this.#deps = deps;
+    this.#forecasts = new ForecastStep(deps.reporter);
     this.#visibility = new Visibility(deps.reporter, deps.clock);
     this.#config = config;
   }
@@ -109,6 +116,7 @@ export class Agent {
     await reporter.events(kills.map((kill) => ({ kind: 'oom-kill', ...kill })));
     await this.#reconcile(pods, atMs);
     if (this.#config.memoryQos === undefined) await this.#reportUnlisted(pods, atMs);
+    const forecasts = await this.#forecasts.run({ atMs, signals, pods }, decision, this.#config);
     const now = { readings: signals.readings, memAvailableBytes: signals.memAvailableBytes, atMs };
     const samples = this.#before === undefined ? { now } : { before: this.#before, now };
     this.#before = now;
@@ -118,7 +126,7 @@ export class Agent {
       untilTaintMs,
       this.#untilReconcileMs(pods, atMs),
     );
-    const record = this.#record({ atMs, signals, pods, decision, nextInMs });
+    const record = this.#record({ atMs, signals, pods, decision, forecasts, nextInMs });
     this.#last = record;
     reporter.tick(record);
     return record;
@@ -193,6 +201,7 @@ export class Agent {
     readonly signals: SignalObservation;
     readonly pods: CachedPods;
     readonly decision: EvictionDecision;
+    readonly forecasts: readonly Forecast[];
     readonly nextInMs: number;
   }): TickRecord {
     const { clock, reporter, evictions } = this.#deps;
@@ -212,6 +221,7 @@ export class Agent {
       ...(pods.pods === undefined ? {} : { podsAgeMs: pods.ageMs }),
       tiers: pods.pods === undefined ? [] : this.#config.tiers(pods.pods),
       decision: tick.decision,
+      ...(tick.forecasts.length === 0 ? {} : { forecasts: tick.forecasts }),
       ...(this.#memoryQos === undefined ? {} : { memoryQos: this.#memoryQos }),
       agent: {
         ...this.#deps.processStatus(),

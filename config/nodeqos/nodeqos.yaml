@@ -81,6 +81,15 @@ eviction:
   #   minimumReclaim: {memory.available: 100Mi}
   # pressureTransitionPeriod: 5m
   # maxPodGracePeriodSeconds: 60
+  # kubelet: active page cache counts as used. honest: memory thresholds are compared with what could really be freed,
+  # and a hard one evicts once the node stalls or is running out.
+  availability: kubelet
+  # count: swapped memory is part of a pod's usage, and a hard threshold waits while pods can swap without a stall.
+  swap: ignore
+  # That stall: all tasks wait for memory for this share of each second (PSI full), for this long.
+  stall:
+    share: 10%
+    duration: 5s
   # With a live kubelet on the node: observe keeps evictions dry-run only, act evicts.
   alongsideKubelet: observe
   # api, cri, cgroup, or dry, which only reports. auto: api for pods from the API server or a kubelet, cri for pods from the
@@ -126,6 +135,14 @@ overrides:
     maxSwap: 1Gi
   # Such as {namespaces: [ci], labels: {app: runner}, set: {evict: first, oom-group: false}}. Rules win over annotations.
   rules: []
+
+# The time until each threshold, which status, top and the metrics always show.
+forecast:
+  # Also warn in the log, the audit log and an Event, this long before a threshold.
+  announce: false
+  horizon: 15m
+  # How long a signal has to fall steadily. Keep it longer than the cycles of periodic jobs.
+  window: 5m
 
 taints:
   # For a node without a cluster: evict pods that do not tolerate its NoExecute taints, after their tolerationSeconds.

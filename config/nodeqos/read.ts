@@ -117,7 +117,7 @@ function thresholdsOf({ eviction: { thresholds } }: NodeQosDocument): ThresholdR
       );
 }
 
-function crossFaults({ eviction, loop, kubelet }: NodeQosDocument): readonly Fault[] {
+function crossFaults({ eviction, forecast, loop, kubelet }: NodeQosDocument): readonly Fault[] {
   const faults: Fault[] = [];
   const path = ['eviction', 'alongsideKubelet'];
   if (eviction.alongsideKubelet === 'act' && eviction.thresholds === undefined) {
@@ -137,6 +137,10 @@ function crossFaults({ eviction, loop, kubelet }: NodeQosDocument): readonly Fau
       path: ['kubelet', has],
       message: `is of no use without kubelet.${missing}; give both or none`,
     });
+  }
+  if (forecast.announce && forecast.window < 6 * loop.interval) {
+    const message = 'a trend needs six ticks within forecast.window; raise that or lower loop.interval';
+    faults.push({ path: ['forecast', 'announce'], message });
   }
   if (loop.minInterval > loop.interval) {
     const message = 'must not be longer than loop.interval; lower this or raise that';
@@ -166,7 +170,7 @@ function taintFaults({ eviction, taints }: NodeQosDocument): readonly Fault[] {
 }
 
 function settingsOf(document: NodeQosDocument, reading: ThresholdReading | undefined): NodeQosSettings {
-  const { kubeletConfiguration, memoryQos, eviction, audit } = document;
+  const { kubeletConfiguration, memoryQos, eviction, forecast, audit } = document;
   const { protected: guarded } = eviction;
   const thresholds =
     reading === undefined
@@ -188,6 +192,9 @@ function settingsOf(document: NodeQosDocument, reading: ThresholdReading | undef
         pressureTransitionPeriodMs: eviction.pressureTransitionPeriod,
         maxPodGracePeriodSeconds: eviction.maxPodGracePeriodSeconds,
       }),
+      availability: eviction.availability,
+      swap: eviction.swap,
+      stall: { share: eviction.stall.share, durationMs: eviction.stall.duration },
       alongsideKubelet: eviction.alongsideKubelet,
       evictor: eviction.evictor,
       budgetRefused: eviction.budgetRefused,
@@ -208,6 +215,7 @@ function settingsOf(document: NodeQosDocument, reading: ThresholdReading | undef
       backOffMs: eviction.backOff,
     },
     ...defined({ overrides: overrideSettings(document.overrides) }),
+    forecast: { announce: forecast.announce, horizonMs: forecast.horizon, windowMs: forecast.window },
     taints: defined(document.taints),
     loop: { intervalMs: document.loop.interval, minIntervalMs: document.loop.minInterval },
     listen: document.listen,

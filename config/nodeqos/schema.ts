@@ -148,9 +148,50 @@ const limits = z.strictObject({
   ownerWindow: duration('above-zero').prefault('10m').describe('The period of perOwner'),
 });
 
+const stall = z.strictObject({
+  share: shareBelowOne()
+    .prefault('10%')
+    .describe('Share of each second that all tasks wait for memory (PSI full)'),
+  duration: duration('above-zero')
+    .prefault('5s')
+    .describe('How long that has to last; a burst of reclaim is shorter'),
+});
+
+const forecast = z.strictObject({
+  announce: z
+    .boolean()
+    .default(false)
+    .describe(
+      'Whether an approaching threshold is announced in the log, the audit log and an Event; status and metrics always show it',
+    ),
+  horizon: duration('above-zero')
+    .prefault('15m')
+    .describe('How long before a threshold it is announced, so that a person can act'),
+  window: duration('above-zero')
+    .prefault('5m')
+    .describe(
+      'How long a signal has to fall steadily; longer than the cycles of garbage collectors and periodic jobs',
+    ),
+});
+
 const eviction = z.strictObject({
   enabled: z.boolean().default(true).describe('Whether thresholds are watched and, in enforce, pods evicted'),
   thresholds: thresholds.optional(),
+  availability: z
+    .enum(['kubelet', 'honest'])
+    .default('kubelet')
+    .describe(
+      "What memory thresholds are compared with: the kubelet's number, in which active page cache is used, or what could really be freed",
+    ),
+  swap: z
+    .enum(['ignore', 'count'])
+    .default('ignore')
+    .describe(
+      "ignore, as the kubelet does; count: swapped memory is part of a pod's usage, and a hard threshold waits while pods can swap without a stall",
+    ),
+  stall: stall
+    .prefault({})
+    .describe('The stall that confirms a hard memory threshold under honest availability or counted swap'),
   pressureTransitionPeriod: duration('zero-allowed')
     .optional()
     .describe("Overrides the kubelet's evictionPressureTransitionPeriod; 0s is none"),
@@ -248,6 +289,7 @@ export const NODEQOS_SCHEMA = z
     memoryQos: memoryQos.prefault({}),
     eviction: eviction.prefault({}),
     overrides: OVERRIDES_SCHEMA.prefault({}),
+    forecast: forecast.prefault({}),
     taints: taints.prefault({}),
     loop: loop.prefault({}),
     listen: textOf(

@@ -28,6 +28,9 @@ export interface NodeQosSettings {
     readonly enabled: boolean;
     /** If set, replaces all of the kubelet's thresholds. */
     readonly thresholds?: readonly Threshold[];
+    readonly availability: 'kubelet' | 'honest';
+    readonly swap: 'ignore' | 'count';
+    readonly stall: { readonly share: number; readonly durationMs: number };
     readonly pressureTransitionPeriodMs?: number;
     readonly maxPodGracePeriodSeconds?: number;
     readonly alongsideKubelet: 'observe' | 'act';
@@ -51,6 +54,7 @@ export interface NodeQosSettings {
   };
   /** Absent if no annotation is allowed and there is no rule. */
   readonly overrides?: OverrideSettings;
+  readonly forecast: ForecastSettings;
   readonly taints: TaintSettings;
   readonly loop: { readonly intervalMs: number; readonly minIntervalMs: number };
   readonly listen: string;
@@ -63,6 +67,12 @@ export interface NodeQosSettings {
 
 /** As memorySwap.swapBehavior of KubeletConfiguration. */
 export type SwapBehavior = 'NoSwap' | 'LimitedSwap';
+
+export interface ForecastSettings {
+  readonly announce: boolean;
+  readonly horizonMs: number;
+  readonly windowMs: number;
+}
 
 /** Kubelet client settings; files are local paths. */
 export interface KubeletAccess {

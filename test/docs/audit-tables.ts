@@ -22,8 +22,19 @@ const LIMIT = { pod: null, container: null, cgroup: '', file: 'memory.min' } as 
 const TAINT = { key: 'maintenance', value: 'now', effect: 'NoExecute' } as const;
 const FOR_PRESSURE: EvictionOrder = {
   ...evictionOrder(),
-  cause: { kind: 'threshold', threshold: MEMORY_HARD, available: 0n, capacity: 1n, ownProtectedBytes: 1n },
-  evidence: { memAvailableBytes: 0n, psi: null, metSinceMs: 0 },
+  cause: {
+    kind: 'threshold',
+    threshold: MEMORY_HARD,
+    available: 0n,
+    capacity: 1n,
+    ownProtectedBytes: 1n,
+    honestBytes: 0n,
+    lowProtectedBytes: 1n,
+    swappableBytes: 0n,
+    stallUs: 0n,
+    isHonest: true,
+  },
+  evidence: { memAvailableBytes: 0n, psi: null, metSinceMs: 0, confirmedBy: 'stall' },
   retry: { attempt: 2, lastError: '' },
 };
 const FOR_TAINT: EvictionOrder = { ...FOR_PRESSURE, cause: { kind: 'taint', taint: TAINT, message: '' } };
@@ -106,6 +117,16 @@ const KINDS: Kinds = {
         waitsFor: 'peer',
       },
       { kind: 'no-eviction', pod: FOR_TAINT.pod, taint: TAINT, why: '', limit: 'stopFile' },
+    ],
+  },
+  forecast: {
+    when: 'A threshold is approaching, or no longer is (`over`)',
+    events: [
+      {
+        kind: 'forecast',
+        forecast: { threshold: MEMORY_HARD, timeLeftMs: 0, fallPerSecond: 1, growing: [] },
+        over: false,
+      },
     ],
   },
   'oom-kill': {

@@ -26,6 +26,7 @@ import { type WatchedSummary, watchedSummary } from '../../inputs/stats-source.t
 import { type WatchedPods, watchedPods } from '../../inputs/watched-pods.ts';
 import { WatchedTaints } from '../../inputs/watched-taints.ts';
 import type { Io } from '../../io.ts';
+import { withHonestMemory } from '../../observe/node/honest-memory.ts';
 import { liveKubelet } from '../../observe/node/kubelet-process.ts';
 import { nodeReader } from '../../observe/node/node-reader.ts';
 import { countingOwnPages } from '../../observe/node/own-memory.ts';
@@ -205,10 +206,13 @@ export function activeConfiguration(
 ): ActiveConfiguration {
   const { node, settings, resolvedMode } = inputs;
   const { root } = env;
+  const eviction = evictionRules(inputs, env, access, resolvedMode);
+  const reader = countingOwnPages(createReader(inputs, env), root);
   return {
     mode: settings.mode,
-    reader: countingOwnPages(createReader(inputs, env), root),
-    eviction: evictionRules(inputs, env, access, resolvedMode),
+    reader: withHonestMemory(reader, { ...node, root }, { ...eviction.policy, isTraced: eviction.isTraced }),
+    eviction,
+    forecast: settings.forecast,
     evictionsBecause: resolvedMode.because,
     intervals: settings.loop,
     remoteInputs: { pods: inputs.pods.isRemote, statistics: inputs.summary !== undefined },

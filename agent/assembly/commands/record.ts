@@ -1,4 +1,5 @@
 import { TraceFileWriter } from '../../capture/trace-file-writer.ts';
+import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
 import { incompleteList } from '../../decide/pods/list-coverage.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { loadConfiguration } from '../../inputs/configuration.ts';
@@ -16,6 +17,7 @@ import { interruptibly, reportWarnings } from '../../io.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod } from '../../model/pod.ts';
 import { readInputFile } from '../../observe/files/input-file.ts';
+import { withHonestMemory } from '../../observe/node/honest-memory.ts';
 import { nodeReader } from '../../observe/node/node-reader.ts';
 import { countingOwnPages } from '../../observe/node/own-memory.ts';
 import { type NodeRoot, requireCgroup2 } from '../../observe/node/root.ts';
@@ -152,8 +154,14 @@ type Sampler = (
 ) => Pick<Observation, 'readings' | 'usage' | 'layout' | 'unlistedPods'>;
 
 /** Samples the same way as the agent. */
-function treeSampler(root: NodeRoot, { layout, machine }: NodeSetup, pods: PodCache): Sampler {
-  const reader = countingOwnPages(nodeReader({ root, layout, machine, pods }), root);
+function treeSampler(
+  root: NodeRoot,
+  { layout, machine, kubelet, nodeqos }: NodeSetup,
+  pods: PodCache,
+): Sampler {
+  const node = { root, layout, machine };
+  const rules = { ...evictionPolicy(kubelet, nodeqos, 'nodeqos'), isTraced: true };
+  const reader = withHonestMemory(countingOwnPages(nodeReader({ ...node, pods }), root), node, rules);
   return (list, nowMs) => {
     const { readings, layout: filesystems } = reader.signals(nowMs);
     const unlistedPods = reader.unlistedPods?.(list) ?? 0;

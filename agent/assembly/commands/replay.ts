@@ -36,6 +36,9 @@ export interface ReplayOutput {
 const NO_GARBAGE_COLLECTION =
   'nodeqos collects no garbage: a kubelet under the same disk threshold first removes dead containers and unused images, and may then evict no pod';
 
+const NO_HONEST_NUMBERS =
+  "the trace lacks the numbers for eviction.availability and eviction.swap, so thresholds use the kubelet's; record a new one on the node";
+
 /** `nodeqos replay`. Stops early when stdout is closed. A truncated last line is skipped. Throws Failure. */
 export async function replayTrace(question: ReplayQuestion, output: ReplayOutput, io: Io): Promise<void> {
   const { trace, files, compare, compat, nodeName } = question;
@@ -76,9 +79,12 @@ function replayer(
       `${files.nodeqos ?? 'nodeqos.yaml'}: its eviction.thresholds override those of both KubeletConfigurations`,
     );
   }
-  const replay = new Replay(evictionPolicy(kubelet, nodeqos, compat));
+  const policy = evictionPolicy(kubelet, nodeqos, compat);
+  const replay = new Replay(policy, nodeqos.forecast);
   return (observation) => {
     const tick = replay.tick(observation);
+    const memory = policy.accounting && observation.readings.get('memory.available');
+    if (memory !== undefined && memory.honestBytes === undefined) io.warn(NO_HONEST_NUMBERS);
     if (isDiskThresholdMet(tick)) io.warn(NO_GARBAGE_COLLECTION);
     return tick;
   };

@@ -1,7 +1,9 @@
 import { API_VERSION } from '../../../config/api-version.ts';
 import { readStatusWithHost } from '../../assembly/commands/status.ts';
+import { availableInForce } from '../../decide/eviction/signals/own-pages.ts';
 import { amountText, valueText } from '../../decide/eviction/signals/usage.ts';
 import { thresholdDistance } from '../../decide/eviction/thresholds/thresholds.ts';
+import { forecastText } from '../../decide/forecast/describe.ts';
 import { type GapEvidence, memoryGapNote } from '../../decide/node/memory-gap.ts';
 import type { NodeStatus, SignalEntry, ThresholdEntry } from '../../decide/node/node-status.ts';
 import { EXIT } from '../../exit.ts';
@@ -72,6 +74,7 @@ export function statusTable(view: StatusView): string {
     ...unobserved(status).map((text) => line(view, text)),
     `Conditions: ${status.conditions.length === 0 ? 'none' : status.conditions.join(', ')}\n`,
     ...status.taints.map((taint) => `Taint that follows: ${taint.key}:${taint.effect}\n`),
+    ...(status.forecasts ?? []).map((forecast) => line(view, visible(`Forecast: ${forecastText(forecast)}`))),
     ...memoryNotes(view).map((text) => line(view, text)),
     ...pressureLine(status).map((text) => line(view, text)),
     ...agentLines(status.agent, view.nowMs).map((text) => line(view, text)),
@@ -104,7 +107,7 @@ function signalRow(
 ): readonly string[] {
   const numbers = [
     entry.signal,
-    amountText(entry.signal, entry.available),
+    amountText(entry.signal, availableInForce(entry)),
     amountText(entry.signal, entry.capacity),
   ];
   if (threshold === undefined) return [...numbers, 'none', '', ''];
@@ -117,8 +120,8 @@ function signalRow(
   ];
 }
 
-function stateText({ met, metSinceMs, inGrace }: ThresholdEntry, nowMs: number): string {
-  if (!met) return 'ok';
+function stateText({ met, metSinceMs, inGrace, deferred }: ThresholdEntry, nowMs: number): string {
+  if (!met) return deferred === true ? 'low, but no stall' : 'ok';
   const since =
     typeof metSinceMs === 'number' ? ` for ${humanDuration(Math.max(0, nowMs - metSinceMs))}` : '';
   return inGrace ? `met${since}, in its grace period` : `MET${since}`;
@@ -144,7 +147,8 @@ function memoryNotes(view: StatusView): readonly string[] {
       `Memory available: ${humanBytes(memory.available)} as the kubelet counts, ${humanBytes(kernels)} as the kernel does (MemAvailable)`,
     );
     const gap = memoryGapNote(memory, kernels, view.gapEvidence);
-    if (gap !== undefined) notes.push(gap);
+    if (gap !== undefined && memory.isHonest !== true) notes.push(gap);
+    notes.push(...honestNotes(memory));
   }
   const hugepages = view.hugepagesBytes ?? 0n;
   if (hugepages > 0n) {
@@ -153,6 +157,15 @@ function memoryNotes(view: StatusView): readonly string[] {
     );
   }
   return notes;
+}
+
+function honestNotes({ honestBytes, swappableBytes, isHonest }: SignalEntry): readonly string[] {
+  if (honestBytes === undefined) return [];
+  const use = isHonest === true ? '; thresholds use this' : '';
+  return [
+    `Honest availability: ${humanBytes(honestBytes)} (MemAvailable less protected page cache)${use}`,
+    ...(swappableBytes === undefined ? [] : [`Swap: pods could swap out ${humanBytes(swappableBytes)} more`]),
+  ];
 }
 
 function pressureLine(status: NodeStatus): readonly string[] {

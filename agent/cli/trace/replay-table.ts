@@ -1,7 +1,9 @@
 import { formatDuration } from '../../../config/numbers/duration.ts';
 import { isSignal } from '../../../config/signal.ts';
+import { forecastText } from '../../decide/forecast/describe.ts';
 import type { Screen } from '../../io.ts';
 import { counted } from '../../text/human.ts';
+import { visible } from '../../text/visible.ts';
 import {
   type ComparisonSummary,
   isSameTick,
@@ -10,6 +12,7 @@ import {
 } from '../../whatif/replay/compare.ts';
 import { evictionsOf, type ReplayedEviction, type ReplayedTick } from '../../whatif/replay/replay.ts';
 import { drawTable, thresholdAmountText } from '../console/print.ts';
+import { wrapText } from '../console/wrap.ts';
 
 /** More rows than a person reads; -o jsonl has them all. */
 const MAX_ROWS = 500;
@@ -22,17 +25,24 @@ export class ReplayTable {
   #last: ReplayedTick | undefined;
   #ticks = 0;
   #evictions = 0;
+  readonly #forecasts: string[] = [];
 
   add(tick: ReplayedTick): void {
     this.#rows.at(tick.atMs);
     if (!isSameTick(this.#last ?? NOTHING, tick)) this.#rows.add(tick.atMs, [cellsOf(tick)]);
+    for (const forecast of tick.forecasts ?? []) {
+      this.#forecasts.push(
+        visible(`Forecast at ${formatDuration(this.#rows.spanMs)}: ${forecastText(forecast)}`),
+      );
+    }
     this.#last = tick;
     this.#ticks += 1;
     this.#evictions += evictionsOf(tick).length;
   }
 
   text(screen: Screen): string {
-    const sum = `${ticksText(this.#ticks, this.#rows)}: ${evictionsText(this.#evictions)}.\n`;
+    const forecasts = this.#forecasts.map((text) => `${wrapText(text, screen.columns, 2)}\n`).join('');
+    const sum = `${forecasts}${ticksText(this.#ticks, this.#rows)}: ${evictionsText(this.#evictions)}.\n`;
     return this.#rows.isEmpty
       ? `No threshold was past its grace period at any time.\n${sum}`
       : `${this.#rows.text(HEAD, screen)}\n${sum}`;

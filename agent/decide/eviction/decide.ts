@@ -5,6 +5,7 @@ import type { Observation } from '../../model/observation.ts';
 import { updatePending } from './pending/pending.ts';
 import { currentFailures } from './pending/retry.ts';
 import { serve } from './serve.ts';
+import { countedReadings } from './signals/accounting.ts';
 import { withOwnProtected } from './signals/own-pages.ts';
 import type { EvictionPolicy } from './state/policy.ts';
 import type { EvictionState } from './state/state.ts';
@@ -33,7 +34,7 @@ export function decideEviction(
   const observation =
     policy.compat === 'kubelet'
       ? { ...observed, readings: withOwnProtected(observed.readings, 0n) }
-      : observed;
+      : { ...observed, readings: countedReadings(observed.readings, policy.accounting) };
   const pending = updatePending(state, observation, policy);
   const { statuses, past, conditions, ...seen } = evaluateThresholds(state, observation, policy);
   const storage = updateStorageHistory(state.storage, observation);

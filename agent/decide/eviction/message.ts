@@ -10,6 +10,7 @@ import type { Signal, Threshold } from '../../../config/signal.ts';
 import type { SignalReading } from '../../model/node.ts';
 import type { Container, Pod, PodUsage } from '../../model/pod.ts';
 import { type Compatibility, rankingRequest } from '../pods/resources.ts';
+import { availableInForce } from './signals/own-pages.ts';
 import { type StarvedResource, starvedResource } from './signals/usage.ts';
 
 /** The victim of a threshold, as the message needs it. */
@@ -31,11 +32,11 @@ export function evictionMessage(
 ): string {
   const resource = starvedResource(threshold.signal);
   const quantity = printed(amountIn(threshold.value, reading.capacity), threshold.signal);
-  const available = printed(reading.available, threshold.signal);
+  const available = printed(availableInForce(reading), threshold.signal);
   return [
     `The node was low on resource: ${RESOURCE_NAMES[resource]}. `,
     `Threshold quantity: ${quantity}, available: ${available}. `,
-    ...(reading.ownProtectedBytes === undefined
+    ...(reading.ownProtectedBytes === undefined || reading.isHonest === true
       ? []
       : [`Of that, nodeqos itself holds ${printed(reading.ownProtectedBytes, threshold.signal)}. `]),
     ...(resource === 'memory' ? podConsumption(victim, compat) : []),

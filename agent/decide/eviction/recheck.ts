@@ -32,7 +32,7 @@ export function recheckEviction(
   }
   const stillPending =
     policy.compat === 'kubelet' ? [] : pending.filter((one) => !isOverdue(one, fresh.atMs));
-  return isCovered(threshold, { reading, pending: stillPending, layout })
+  return isCovered(threshold, { reading, pending: stillPending, layout, accounting: policy.accounting })
     ? cancelled(coveredBy(stillPending))
     : { isWarranted: true };
 }

@@ -13,6 +13,7 @@ import { waitingForPeer } from './pending/retry.ts';
 import type { Candidate, RankingRules } from './ranking/candidate.ts';
 import { candidateExclusion } from './ranking/eligibility.ts';
 import { type RankedPod, rankCandidates, rankingEntries } from './ranking/rank.ts';
+import { amountsOf } from './signals/accounting.ts';
 import type { EvictionPolicy } from './state/policy.ts';
 import { usageOf } from './state/state.ts';
 import { isNewSample } from './thresholds/evaluate.ts';
@@ -135,7 +136,7 @@ function nodeWideBlocker(
   const { layout } = observation;
   const waiting = waitingForPeer(state, observation);
   if (waiting !== undefined) return waiting;
-  if (isCovered(threshold, { reading, pending, layout }))
+  if (isCovered(threshold, { reading, pending, layout, accounting: policy.accounting }))
     return { why: coveredBy(pending), waitsFor: 'release' };
   if ((observation.podsAgeMs ?? 0) > policy.maxPodListAgeMs)
     return { why: outdatedList(policy.maxPodListAgeMs, observation) };
@@ -185,11 +186,9 @@ function thresholdOrder(
   rules: RankingRules,
   policy: EvictionPolicy,
 ): PressureOrder {
-  const { available, capacity, ownProtectedBytes } = reading;
-  const own = ownProtectedBytes === undefined ? {} : { ownProtectedBytes };
   return {
     pod,
-    cause: { kind: 'threshold', threshold, available, capacity, ...own },
+    cause: { kind: 'threshold', threshold, ...amountsOf(reading) },
     gracePeriodSeconds: graceSeconds(threshold, pod, policy.maxPodGracePeriodSeconds),
     usage,
     candidates: recordedRanking(ranking, pod, rules).map(evictionCandidate),

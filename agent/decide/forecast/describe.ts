@@ -1,5 +1,5 @@
 import type { Signal } from '../../../config/signal.ts';
-import type { Forecast, ForecastEntry } from '../../model/forecast.ts';
+import type { Forecast, ForecastEntry, ForecastNotice } from '../../model/forecast.ts';
 import { humanDuration } from '../../text/human.ts';
 import { amountText, valueText } from '../eviction/signals/usage.ts';
 
@@ -25,7 +25,9 @@ export function forecastText({
   return `${text}; ${pods.length === 0 ? 'no single pod accounts for it' : pods.join(', ')}`;
 }
 
-export function withdrawalText({ signal, type, value }: ForecastEntry): string {
+export function noticeText({ forecast, over }: ForecastNotice): string {
+  if (!over) return forecastText(forecastEntry(forecast));
+  const { signal, type, value } = forecast.threshold;
   return `${signal} is no longer expected to reach its ${type} threshold of ${valueText(signal, value)} soon`;
 }
 

@@ -48,8 +48,9 @@ export class PodGrowth {
     );
     if (known.length === 0) return undefined;
     return known
-      .map(({ pod: { namespace, name, uid = null }, trend, sinceMs }) => {
-        const perMs = trend.decline(0, this.#segmentsSince(sinceMs))?.perMs ?? 0;
+      .map(({ pod: { namespace, name, uid = null }, trend }) => {
+        // Noise can confirm the fall of a signal one segment before the growth behind it.
+        const perMs = trend.decline(0, SEGMENTS - 1, GROWTH_SEGMENTS)?.perMs ?? 0;
         return { namespace, name, uid, growthPerSecond: perMs * 1000 };
       })
       .filter(({ growthPerSecond }) => growthPerSecond >= fallPerSecond * MIN_SHARE)
@@ -58,6 +59,6 @@ export class PodGrowth {
   }
 
   #segmentsSince(sinceMs: number): number {
-    return Math.min(SEGMENTS, Math.round(((this.#atMs - sinceMs) * SEGMENTS) / this.#windowMs));
+    return Math.round(((this.#atMs - sinceMs) * SEGMENTS) / this.#windowMs);
   }
 }

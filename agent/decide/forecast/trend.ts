@@ -4,7 +4,7 @@ export const SEGMENTS = 6;
 const BUCKETS_PER_SEGMENT = 5;
 export const BUCKETS = SEGMENTS * BUCKETS_PER_SEGMENT;
 /** Multiples of the window. The longer ones find a leak that noise hides in the shortest. */
-const SCALES = [1, 6, 36];
+const SCALES = [1, 3, 9, 27];
 /** A segment that falls by less than this share of the typical fall is a pause. */
 const STEADY_SHARE = 0.25;
 
@@ -59,12 +59,16 @@ export class Trend {
     }
   }
 
-  /** The decline over the last `segments` of the shortest window in which there is one of more than `noise`. */
-  decline(noise: number, segments = SEGMENTS): Decline | undefined {
+  /**
+   * The decline of more than `noise` in the shortest window that has one. It is judged over the last `count` segments, or as
+   * few as `fewest` while the series is younger.
+   */
+  decline(noise: number, count: number, fewest = count): Decline | undefined {
     const last = this.#last;
     if (last === undefined) return undefined;
     for (const scale of this.#scales) {
-      const decline = declineOf(lastSegments(scale, last.atMs, segments), last, noise);
+      const segments = lastSegments(scale, last.atMs, count);
+      const decline = segments.length < fewest ? undefined : declineOf(segments, last, noise);
       if (decline !== undefined) return decline;
     }
     return undefined;
@@ -76,7 +80,7 @@ function widen(extremes: Extremes, sample: Sample): void {
   if (sample.value < extremes.low.value) extremes.low = sample;
 }
 
-/** Newest first; empty unless each of them has a sample. */
+/** Newest first, without those that have no sample. */
 function lastSegments({ bucketMs, buckets }: Scale, nowMs: number, count: number): readonly Extremes[] {
   const newest = Math.floor(nowMs / bucketMs);
   const segments = new Map<number, Extremes>();
@@ -88,7 +92,7 @@ function lastSegments({ bucketMs, buckets }: Scale, nowMs: number, count: number
     widen(segment, low);
     segments.set(age, segment);
   }
-  return segments.size < count ? [] : [...segments.values()].reverse();
+  return [...segments.values()].reverse();
 }
 
 /** Medians keep a step or a spike during a leak out of its rate. */
@@ -98,7 +102,12 @@ function declineOf(segments: readonly Extremes[], last: Sample, noise: number): 
     return before === undefined ? [] : [{ by: before.value - high.value, inMs: high.atMs - before.atMs }];
   });
   const typical = median(drops.map(({ by }) => by));
-  if (typical * (SEGMENTS - 1) <= noise || drops.some(({ by }) => by < typical * STEADY_SHARE))
+  // The peaks of noise line up by chance now and then, but not by as much as it swings.
+  const swing = median(segments.map(({ high, low }) => high.value - low.value));
+  if (
+    typical * (SEGMENTS - 1) <= Math.max(noise, swing) ||
+    drops.some(({ by }) => by < typical * STEADY_SHARE)
+  )
     return undefined;
   const perMs = median(drops.map(({ by, inMs }) => by / inMs));
   const byNow = ({ atMs, value }: Sample): number => value - perMs * (last.atMs - atMs);

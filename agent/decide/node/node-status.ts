@@ -6,17 +6,16 @@ import {
   type Threshold,
 } from '../../../config/signal.ts';
 import type { AgentView, ReportedAgentState, ReportedThreshold } from '../../model/agent-view.ts';
-import type { Pressure, Readings, Taint } from '../../model/node.ts';
+import type { ForecastEntry } from '../../model/forecast.ts';
+import type { Pressure, Readings, SignalAmounts, Taint } from '../../model/node.ts';
 import { byText } from '../../text/ordered-by.ts';
+import { amountsOf } from '../eviction/signals/accounting.ts';
+import { confirmation, NO_MEMORY_HISTORY, needsConfirmation } from '../eviction/thresholds/confirmation.ts';
 import { isMet, thresholdsMet } from '../eviction/thresholds/thresholds.ts';
 
 /** One observed signal. Bytes, or a count. */
-export interface SignalEntry {
+export interface SignalEntry extends SignalAmounts {
   readonly signal: Signal;
-  readonly available: bigint;
-  readonly capacity: bigint;
-  /** What the running agent takes off `available` before it decides; only in its own answers. */
-  readonly ownProtectedBytes?: bigint;
   readonly source: string;
 }
 
@@ -30,6 +29,8 @@ export interface ThresholdEntry {
   readonly metSinceMs?: number | null;
   /** Met, but still in its grace period. */
   readonly inGrace: boolean;
+  /** Not met although the signal is below it, since nothing confirms a shortage. */
+  readonly deferred?: true;
 }
 
 /** NodeStatus without its envelope, in output order. */
@@ -43,6 +44,8 @@ export interface NodeStatus {
   readonly memAvailableBytes?: bigint;
   /** null: none runs here. Absent: not known. */
   readonly agent?: AgentView | null;
+  /** From the running agent; absent if no threshold is being approached. */
+  readonly forecasts?: readonly ForecastEntry[];
 }
 
 /** Memory indicators other than the eviction signals. */
@@ -60,10 +63,12 @@ export function nodeStatus(
   thresholds: readonly Threshold[],
   pressure: NodeMemoryPressure,
 ): NodeStatus {
-  const conditions = conditionsOf(thresholdsMet(thresholds, readings));
+  const conditions = conditionsOf(
+    thresholdsMet(thresholds, readings).filter((one) => thresholdEntry(one, readings).met),
+  );
   return {
     signals: [...readings]
-      .map(([signal, { available, capacity, source }]) => ({ signal, available, capacity, source }))
+      .map(([signal, reading]) => ({ signal, ...amountsOf(reading), source: reading.source }))
       .toSorted(byText((entry) => entry.signal)),
     thresholds: thresholds.map((threshold) => thresholdEntry(threshold, readings)),
     conditions,
@@ -76,9 +81,12 @@ export function nodeStatus(
 function thresholdEntry(threshold: Threshold, readings: Readings): ThresholdEntry {
   const { signal, type, value } = threshold;
   const reading = readings.get(signal);
-  return reading !== undefined && isMet(threshold, reading)
-    ? { signal, type, value, met: true, inGrace: type === 'soft' }
-    : { signal, type, value, met: false, metSinceMs: null, inGrace: false };
+  const notMet = { signal, type, value, met: false, metSinceMs: null, inGrace: false };
+  if (reading === undefined || !isMet(threshold, reading)) return notMet;
+  return needsConfirmation(threshold, reading) &&
+    confirmation(threshold, reading, NO_MEMORY_HISTORY) === undefined
+    ? { ...notMet, deferred: true }
+    : { signal, type, value, met: true, inGrace: type === 'soft' };
 }
 
 /**
@@ -92,11 +100,14 @@ export function withAgentState(status: NodeStatus, memory: ReportedAgentState): 
     conditions: memory.conditions,
     taints: pressureTaints(memory.conditions),
     agent: memory.view,
+    ...(memory.forecasts === undefined ? {} : { forecasts: memory.forecasts }),
   };
 }
 
 function withReportedState(entry: ThresholdEntry, memory: readonly ReportedThreshold[]): ThresholdEntry {
-  const { signal, type, value, met } = entry;
+  const { signal, type, value } = entry;
+  // Only the agent can see that a stall lasts.
+  const met = entry.met || entry.deferred === true;
   const own = memory.find(
     (other) => other.signal === signal && other.type === type && isSameValue(value, other.value),
   );

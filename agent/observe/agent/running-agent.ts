@@ -124,6 +124,26 @@ function get(options: RequestOptions): Promise<HttpAnswer> {
 const signalSchema = z.custom<Signal>((value) => typeof value === 'string' && isSignal(value));
 const value = z.union([z.object({ quantity: z.number() }), z.object({ percentage: z.number() })]);
 
+const forecastSchema = z.object({
+  signal: signalSchema,
+  type: z.enum(['hard', 'soft']),
+  value: value.transform((amount) =>
+    'quantity' in amount ? { quantity: BigInt(Math.round(amount.quantity)) } : amount,
+  ),
+  timeLeftMs: z.number(),
+  fallPerSecond: z.number(),
+  growing: z
+    .array(
+      z.object({
+        namespace: z.string(),
+        name: z.string(),
+        uid: z.string().nullable(),
+        growthPerSecond: z.number(),
+      }),
+    )
+    .exactOptional(),
+});
+
 const agentStateSchema = z.object({
   kind: z.literal('AgentState'),
   conditions: z.array(z.enum(['MemoryPressure', 'DiskPressure', 'PIDPressure'])),
@@ -149,6 +169,7 @@ const agentStateSchema = z.object({
     configurationError: z.string().exactOptional(),
     psiTrigger: z.boolean(),
   }),
+  forecasts: z.array(forecastSchema).optional(),
   troubles: z.array(z.string()),
   withheld: z.array(z.object({ signal: z.string(), why: z.string() })).default([]),
 });
@@ -170,8 +191,8 @@ function parseAgentState(text: string): AgentStateResponse | undefined {
   }
   const read = agentStateSchema.safeParse(document);
   if (!read.success) return undefined;
-  const { agent, conditions, thresholds, troubles, withheld } = read.data;
+  const { agent, conditions, thresholds, forecasts, troubles, withheld } = read.data;
   const { stateDir, ...known } = agent;
   const view = { ...known, troubles, ...(withheld.length === 0 ? {} : { withheld }) };
-  return { pid: agent.pid, stateDir, memory: { view, conditions, thresholds } };
+  return { pid: agent.pid, stateDir, memory: { view, conditions, thresholds, forecasts } };
 }

@@ -1,6 +1,12 @@
 import type { DirectoryRead, FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { parseCounter, parseProcs, workingSetBytes, workingSetInText } from '../../../cgroup/tree/parse.ts';
+import {
+  flatKeyedValue,
+  parseCounter,
+  parseProcs,
+  workingSetBytes,
+  workingSetInText,
+} from '../../../cgroup/tree/parse.ts';
 import { podWarning, type Warning } from '../../../cgroup/warning.ts';
 import { isFinished } from '../../decide/pods/pod.ts';
 import { qosClassInForce } from '../../decide/pods/qos-class.ts';
@@ -22,7 +28,12 @@ export interface CgroupUsage {
  * The memory and process usage of pods, from their cgroups, which do not account for local storage. A pod without a cgroup
  * has no usage and causes a warning. Throws nothing.
  */
-export function readCgroupUsage(cgroups: FileTree, layout: CgroupLayout, pods: readonly Pod[]): CgroupUsage {
+export function readCgroupUsage(
+  cgroups: FileTree,
+  layout: CgroupLayout,
+  pods: readonly Pod[],
+  { hasSwap = false } = {},
+): CgroupUsage {
   const usage = new Map<string, PodUsage>();
   const warnings: Warning[] = [];
   const reader = new CgroupReader(cgroups);
@@ -36,6 +47,7 @@ export function readCgroupUsage(cgroups: FileTree, layout: CgroupLayout, pods: r
     }
     usage.set(pod.cgroupUid, {
       ...readPodUsage(cgroups, reader, pod, cgroup),
+      ...present('swapBytes', hasSwap ? swappedBytes(cgroups, cgroup) : undefined),
       ...present('processCount', countProcesses(cgroups, cgroup, listing)),
       ...present('containerMemoryBytes', containerWorkingSets(cgroups, layout, pod, cgroup)),
     });
@@ -89,6 +101,14 @@ function containerWorkingSets(
 function workingSetOf(cgroups: FileTree, cgroup: string): bigint | undefined {
   const current = parseCounter(textOf(cgroups, `${cgroup}/memory.current`) ?? '');
   return workingSetInText(current, textOf(cgroups, `${cgroup}/memory.stat`));
+}
+
+/** Pages in the swap cache are in memory too, and so in the working set. */
+function swappedBytes(cgroups: FileTree, cgroup: string): bigint | undefined {
+  const bytes = parseCounter(textOf(cgroups, `${cgroup}/memory.swap.current`) ?? '');
+  if (bytes === undefined || bytes === 0n) return bytes;
+  const cached = flatKeyedValue(textOf(cgroups, `${cgroup}/memory.stat`) ?? '', 'swapcached') ?? 0n;
+  return bytes > cached ? bytes - cached : 0n;
 }
 
 function textOf(cgroups: FileTree, path: string): string | undefined {

@@ -116,11 +116,6 @@ export function readHugepageReservation(
     : { reservedBytes, memoryCapacityBytes };
 }
 
-/** MemAvailable of a root's /proc/meminfo in bytes; undefined if it is missing. */
-export function readMemAvailable(files: FileTree): bigint | undefined {
-  return readMeminfo(files).get('MemAvailable');
-}
-
 /** The root's boot ID; undefined if it has none, like most fake trees. */
 export function readBootId(files: FileTree): string | undefined {
   return readWord(files, 'proc/sys/kernel/random/boot_id');

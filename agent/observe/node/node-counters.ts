@@ -4,15 +4,15 @@ import { parseLimit } from '../../../cgroup/tree/memory-files.ts';
 import { parseCounter, parsePressure } from '../../../cgroup/tree/parse.ts';
 import type { Warning } from '../../../cgroup/warning.ts';
 import type { KubepodsMemory, NodeCounters } from '../../decide/eviction/signals/signals.ts';
-import type { NodeFilesystems, Pressure } from '../../model/node.ts';
+import type { MemoryTotals, NodeFilesystems, Pressure } from '../../model/node.ts';
 import { CgroupReader } from './cgroup-reader.ts';
 import { filesystemsOf } from './disk.ts';
-import { type Machine, readHugepageReservation } from './machine.ts';
+import { type Machine, readHugepageReservation, readMeminfo } from './machine.ts';
 import type { NodeRoot } from './root.ts';
 
 /** The numbers behind the signals of a node, and what could not be read for them. */
 export interface CountersRead {
-  readonly counters: NodeCounters & ProcNumbers & { readonly filesystems: NodeFilesystems };
+  readonly counters: NodeCounters & ProcNumbers & MemoryTotals & { readonly filesystems: NodeFilesystems };
   readonly warnings: readonly Warning[];
 }
 
@@ -25,18 +25,25 @@ export function readNodeCounters(root: NodeRoot, layout: CgroupLayout, machine: 
     null,
     'memory.available is not observed',
   );
+  const meminfo = readMeminfo(root.files);
   const counters = {
+    memAvailableBytes: meminfo.get('MemAvailable'),
+    swapFreeBytes: swapFreeIn(meminfo),
     memTotalBytes: machine.memoryCapacityBytes,
     hugepages: readHugepageReservation(root.files, machine),
     root: { anonBytes: stat.anon, fileBytes: stat.file, inactiveFileBytes: stat.inactive_file },
-    kubepods: readKubepods(root, layout.kubepods, reader),
+    ...readKubepods(root, layout.kubepods, reader),
     ...readProc(root.files),
     filesystems: filesystemsOf(root),
   };
   return { counters, warnings: reader.warnings };
 }
 
-function readKubepods(root: NodeRoot, cgroup: string, reader: CgroupReader): KubepodsMemory | undefined {
+function readKubepods(
+  root: NodeRoot,
+  cgroup: string,
+  reader: CgroupReader,
+): { readonly kubepods?: KubepodsMemory; readonly podsFreeableBytes?: bigint } {
   if (root.cgroups.readDirectory(cgroup).kind === 'missing') {
     const name = root.cgroups.nameOf(cgroup);
     reader.warnings.push({
@@ -45,16 +52,25 @@ function readKubepods(root: NodeRoot, cgroup: string, reader: CgroupReader): Kub
       cgroup,
       pod: null,
     });
-    return undefined;
+    return {};
   }
   const consequence = 'allocatableMemory.available is not observed';
-  const max = reader.text(cgroup, 'memory.max', null, consequence);
-  return {
-    max: max === undefined ? undefined : parseLimit(max),
-    currentBytes: reader.counter(cgroup, 'memory.current', null, consequence),
-    inactiveFileBytes: reader.memoryStat(cgroup, { needed: ['inactive_file'] }, null, consequence)
-      .inactive_file,
-  };
+  const maxText = reader.text(cgroup, 'memory.max', null, consequence);
+  const max = maxText === undefined ? undefined : parseLimit(maxText);
+  const currentBytes = reader.counter(cgroup, 'memory.current', null, consequence);
+  const keys = { needed: ['inactive_file'], wanted: ['active_file', 'slab_reclaimable'] } as const;
+  const stat = reader.memoryStat(cgroup, keys, null, consequence);
+  const { inactive_file: inactive, active_file: active, slab_reclaimable: slab = 0n } = stat;
+  const kubepods = { max, currentBytes, inactiveFileBytes: inactive };
+  if (typeof max !== 'bigint' || currentBytes === undefined || inactive === undefined || active === undefined)
+    return { kubepods };
+  // Part of the reclaimable slab is in use; MemAvailable discounts up to half of it too.
+  return { kubepods, podsFreeableBytes: max - currentBytes + inactive + active + slab / 2n };
+}
+
+/** SwapFree; undefined on a node without swap. */
+export function swapFreeIn(meminfo: Pick<ReadonlyMap<string, bigint>, 'get'>): bigint | undefined {
+  return (meminfo.get('SwapTotal') ?? 0n) > 0n ? meminfo.get('SwapFree') : undefined;
 }
 
 /** Task counts and pressure from /proc; an unreadable number is absent. */

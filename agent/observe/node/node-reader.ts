@@ -8,8 +8,8 @@ import type { Pod, UsageByUid } from '../../model/pod.ts';
 import type { CachedPods, CgroupIdentity, NodeReader, PodCache, SignalObservation } from '../../ports.ts';
 import { unlistedPodCount } from '../pods/pods-in-tree.ts';
 import { readCgroupUsage } from './cgroup-usage.ts';
-import { type Machine, readMemAvailable } from './machine.ts';
-import { readNodeCounters } from './node-counters.ts';
+import { type Machine, readMeminfo } from './machine.ts';
+import { readNodeCounters, swapFreeIn } from './node-counters.ts';
 import type { NodeRoot } from './root.ts';
 
 export interface NodeReaderOptions {
@@ -41,11 +41,13 @@ function readSignals(
   const readings: Readings = new Map(
     [...credible].map(([signal, reading]) => [signal, { ...reading, atMs: nowMs }]),
   );
-  const memAvailableBytes = readMemAvailable(root.files);
+  const { memAvailableBytes, podsFreeableBytes, swapFreeBytes } = counters;
   return {
     readings,
     psi: counters.memoryPressure ?? null,
     ...(memAvailableBytes === undefined ? {} : { memAvailableBytes }),
+    podsFreeableBytes,
+    swapFreeBytes,
     ...(counters.hugepages === undefined ? {} : { hugepages: counters.hugepages }),
     layout: filesystemLayout(counters.filesystems),
     unavailableReasons: [...warnings.map(({ message }) => message), ...unavailableReasons],
@@ -58,7 +60,8 @@ function readSignals(
  */
 function populatedUsage(root: NodeRoot, layout: CgroupLayout, pods: readonly Pod[]): UsageByUid {
   const populated = pods.filter((pod) => !isFinished(pod) && isPopulated(root, layout, pod));
-  return readCgroupUsage(root.cgroups, layout, populated).usage;
+  const hasSwap = swapFreeIn(readMeminfo(root.files)) !== undefined;
+  return readCgroupUsage(root.cgroups, layout, populated, { hasSwap }).usage;
 }
 
 /** An unreadable cgroup counts as populated; a pod without UID has no cgroup. */

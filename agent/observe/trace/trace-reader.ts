@@ -8,7 +8,7 @@ import { asAllocated } from '../../decide/pods/allocated.ts';
 import { withGroupPriority } from '../../decide/pods/group-priority.ts';
 import type { GroupTree } from '../../decide/pods/group-tree.ts';
 import { podsOfNode } from '../../decide/pods/pods-of-node.ts';
-import type { Readings, SignalReading } from '../../model/node.ts';
+import { MEMORY_DETAILS, type MemoryDetails, type Readings, type SignalReading } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod, UsageByUid } from '../../model/pod.ts';
 import { FieldFault, Fields } from '../files/fields.ts';
@@ -167,7 +167,7 @@ function isSameList(a: readonly Pod[], b: readonly Pod[]): boolean {
 
 /** Numbers that wrapped around 2^64 are the negative ones that they stand for, as the kubelet's are. */
 function readingOf(record: ReturnType<typeof asRecord>, path: FieldFault['path']): SignalReading {
-  const amount = (key: 'available' | 'capacity' | 'ownProtectedBytes'): bigint => {
+  const amount = (key: 'available' | 'capacity' | keyof MemoryDetails): bigint => {
     const value = valueAt(record, key) ?? null;
     const integer = signedInteger(value);
     if (integer !== undefined) return integer;
@@ -175,12 +175,12 @@ function readingOf(record: ReturnType<typeof asRecord>, path: FieldFault['path']
     throw new FieldFault([...path, key], `expected a whole number of bytes or counts, ${found}`);
   };
   const atMs = timeOf(valueAt(record, 'atMs'), [...path, 'atMs']);
+  const details: { -readonly [K in keyof MemoryDetails]: bigint } = {};
+  for (const key of MEMORY_DETAILS) if (valueAt(record, key) !== undefined) details[key] = amount(key);
   return {
     available: amount('available'),
     capacity: amount('capacity'),
-    ...(valueAt(record, 'ownProtectedBytes') === undefined
-      ? {}
-      : { ownProtectedBytes: amount('ownProtectedBytes') }),
+    ...details,
     ...(atMs === undefined ? {} : { atMs }),
     source: 'the trace',
   };

@@ -1,3 +1,5 @@
+import { amountsOf } from '../../decide/eviction/signals/accounting.ts';
+import { forecastEntry } from '../../decide/forecast/describe.ts';
 import type { AgentEvent, ReportedEvictionMode, TimedEvent } from '../../model/agent-event.ts';
 import type { EvictionEvidence, EvictionOrder, EvictionOutcome } from '../../model/eviction.ts';
 import type { Pod } from '../../model/pod.ts';
@@ -24,6 +26,8 @@ function fieldsOf(event: AgentEvent): object {
       return { written: event.written, failed: event.failed, wanted: event.wanted };
     case 'write':
       return writeFields(event);
+    case 'forecast':
+      return { ...forecastEntry(event.forecast), over: event.over };
     case 'oom-kill':
       return oomFields(event);
     case 'drift':
@@ -161,15 +165,12 @@ function orderFields(order: EvictionOrder): object {
     const limit = { ...name, ...what, threshold: null, available: null };
     return { ...limit, ...evidenceFields(evidence), gracePeriodSeconds, rank: candidates, message };
   }
-  const { threshold, available, capacity, ownProtectedBytes } = cause;
-  const { signal, type, value } = threshold;
+  const { signal, type, value } = cause.threshold;
   return {
     ...name,
     signal,
     threshold: { signal, type, value },
-    available,
-    capacity,
-    ...(ownProtectedBytes === undefined ? {} : { ownProtectedBytes }),
+    ...amountsOf(cause),
     ...evidenceFields(evidence),
     gracePeriodSeconds,
     rank: candidates,
@@ -179,10 +180,11 @@ function orderFields(order: EvictionOrder): object {
 
 /** Field names follow NodeStatus, except for the time, which is formatted like the record's other times. */
 function evidenceFields(evidence: EvictionEvidence = {}): object {
-  const { memAvailableBytes, psi, metSinceMs } = evidence;
+  const { memAvailableBytes, psi, metSinceMs, confirmedBy } = evidence;
   return {
     ...(memAvailableBytes === undefined ? {} : { memAvailableBytes }),
     ...(psi === undefined ? {} : { psi }),
+    ...(confirmedBy === undefined ? {} : { confirmedBy }),
     ...(metSinceMs === undefined ? {} : { metSince: new Date(metSinceMs).toISOString() }),
   };
 }

@@ -16,6 +16,7 @@ import type { Clock, EventSink } from '../../ports.ts';
 import {
   CONTAINER_ANNOTATION,
   evictionEvent,
+  forecastEvents,
   type KubernetesEvent,
   oomKillEvent,
   thresholdEvents,
@@ -80,6 +81,7 @@ class ClusterEvents implements ClosableSink {
   event(event: TimedEvent): void {
     const content = evictionEvent(event) ?? oomKillEvent(event, this.#deps.nodeName);
     if (content !== undefined) this.#add(content);
+    for (const warning of forecastEvents(event, this.#deps.nodeName)) this.#add(warning);
   }
 
   tick(record: TickRecord): void {

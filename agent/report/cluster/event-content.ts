@@ -1,5 +1,6 @@
 import { resourceName } from '../../decide/eviction/message.ts';
 import { amountText, valueText } from '../../decide/eviction/signals/usage.ts';
+import { noticeText } from '../../decide/forecast/describe.ts';
 import type { AgentEvent, TimedEvent } from '../../model/agent-event.ts';
 import type { EvictionOrder, EvictionOutcome } from '../../model/eviction.ts';
 import type { Pod } from '../../model/pod.ts';
@@ -67,6 +68,30 @@ export function oomKillEvent(
     annotations: container === undefined ? {} : { [CONTAINER_ANNOTATION]: container },
     wallMs,
   };
+}
+
+/** The Events of a forecast: one about the Node, and one about the fastest-growing pod for its owner. None in dry-run. */
+export function forecastEvents(
+  { event, mode, wallMs }: TimedEvent,
+  nodeName: string,
+): readonly KubernetesEvent[] {
+  if (mode !== 'enforce' || event.kind !== 'forecast' || event.over) return [];
+  const { threshold, growing = [] } = event.forecast;
+  const pods = growing
+    .slice(0, 1)
+    .map(({ uid, ...pod }) => involvedPod(uid === null ? pod : { ...pod, uid }));
+  return [{ kind: 'Node', name: nodeName, uid: nodeName } as const, ...pods].map((involved) => {
+    // A namespace is not shown the pods of others.
+    const forecast =
+      involved.kind === 'Pod' ? { ...event.forecast, growing: growing.slice(0, 1) } : event.forecast;
+    return {
+      involved,
+      reason: 'EvictionThresholdApproaching',
+      message: boundedMessage(visible(noticeText({ forecast, over: false }))),
+      annotations: { 'nodeqos.dev/signal': threshold.signal },
+      wallMs,
+    };
+  });
 }
 
 /**
@@ -146,12 +171,13 @@ function annotationsOf({ order, evictor }: Eviction): Readonly<Record<string, st
 
 function thresholdOf({ cause }: EvictionOrder): Readonly<Record<string, string>> {
   if (cause.kind !== 'threshold') return {};
-  const { threshold, available } = cause;
+  const { threshold, available, honestBytes } = cause;
   const { signal, type, value } = threshold;
   return {
     'nodeqos.dev/signal': signal,
     'nodeqos.dev/threshold': `${type} ${valueText(signal, value)}`,
     'nodeqos.dev/available': amountText(signal, available),
+    ...(honestBytes === undefined ? {} : { 'nodeqos.dev/honest-available': amountText(signal, honestBytes) }),
     starved_resource: resourceName(signal),
   };
 }

@@ -1,4 +1,6 @@
 import { API_VERSION } from '../../../config/api-version.ts';
+import { amountsOf } from '../../decide/eviction/signals/accounting.ts';
+import { forecastEntry } from '../../decide/forecast/describe.ts';
 import type { SignalEntry, ThresholdEntry } from '../../decide/node/node-status.ts';
 import { pressureTaints } from '../../decide/node/node-status.ts';
 import type { AgentView } from '../../model/agent-view.ts';
@@ -23,6 +25,7 @@ export function stateDocument(record: TickRecord, { stateDir }: StatePaths): obj
     kind: 'AgentState',
     signals: signalEntries(record),
     thresholds: decision.thresholds.map((status) => thresholdEntry(status, record)),
+    ...(record.forecasts === undefined ? {} : { forecasts: record.forecasts.map(forecastEntry) }),
     conditions: decision.conditions,
     taints: pressureTaints(decision.conditions),
     ...(record.psi === undefined ? {} : { psi: record.psi }),
@@ -42,13 +45,7 @@ export function stateDocument(record: TickRecord, { stateDir }: StatePaths): obj
 
 function signalEntries({ readings }: TickRecord): readonly SignalEntry[] {
   return [...readings]
-    .map(([signal, { available, capacity, ownProtectedBytes, source }]) => ({
-      signal,
-      available,
-      capacity,
-      ...(ownProtectedBytes === undefined ? {} : { ownProtectedBytes }),
-      source,
-    }))
+    .map(([signal, reading]) => ({ signal, ...amountsOf(reading), source: reading.source }))
     .toSorted((a, b) => (a.signal < b.signal ? -1 : 1));
 }
 
@@ -56,7 +53,15 @@ function thresholdEntry(status: ThresholdStatus, record: TickRecord): ThresholdE
   const { signal, type, value } = status.threshold;
   const met = status.met === true;
   const since = met && status.metSinceMs !== undefined ? rounded(record, status.metSinceMs) : null;
-  return { signal, type, value, met, metSinceMs: since, inGrace: status.inGrace };
+  return {
+    signal,
+    type,
+    value,
+    met,
+    metSinceMs: since,
+    inGrace: status.inGrace,
+    ...(status.isDeferred && { deferred: true }),
+  };
 }
 
 function agentView(record: TickRecord): AgentView {

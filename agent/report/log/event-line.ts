@@ -1,6 +1,7 @@
 import { amountIn } from '../../../config/numbers/percent.ts';
 import { usable } from '../../decide/eviction/signals/own-pages.ts';
 import { amountText, valueText } from '../../decide/eviction/signals/usage.ts';
+import { noticeText } from '../../decide/forecast/describe.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import { taintText } from '../../decide/taints/taint.ts';
 import type {
@@ -11,7 +12,7 @@ import type {
   ReportedEvictionMode,
   TimedEvent,
 } from '../../model/agent-event.ts';
-import type { EvictionCause, EvictionOrder } from '../../model/eviction.ts';
+import type { Confirmation, EvictionCause, EvictionOrder } from '../../model/eviction.ts';
 import { humanDuration } from '../../text/human.ts';
 import { withClauses, withoutFullStop } from '../../text/sentences.ts';
 import { visible } from '../../text/visible.ts';
@@ -49,6 +50,8 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
       return appliedLine(event);
     case 'write':
       return writeLine(event);
+    case 'forecast':
+      return { level: event.over ? 'notice' : 'warning', text: noticeText(event) };
     case 'oom-kill':
       return { level: 'warning', text: oomText(event) };
     case 'drift':
@@ -244,7 +247,7 @@ function orderText(order: EvictionOrder): string {
   );
   const rule = own === undefined ? [] : [`the pod ${own.why}`];
   const what = `${podName(order.pod)}, grace ${order.gracePeriodSeconds} s`;
-  const cause = `${causeText(order.cause)}${memAvailableText(order)}`;
+  const cause = `${causeText(order.cause)}${memAvailableText(order)}${confirmationText(order)}`;
   return `${what}: ${withClauses(cause, [...rule, ...barePodNote(order)])}`;
 }
 
@@ -261,6 +264,18 @@ function memAvailableText({ cause, evidence }: EvictionOrder): string {
   return ` (MemAvailable is ${amountText('memory.available', bytes)})`;
 }
 
+const CONFIRMATIONS: Readonly<Record<Confirmation, string>> = {
+  stall: 'the node keeps stalling',
+  'running-out': 'memory is running out',
+  floor: 'less than half of the threshold is left',
+  'no-psi': 'this kernel reports no stalls to wait for',
+  'no-swap': 'swap cannot make up for it',
+};
+
+function confirmationText({ evidence }: EvictionOrder): string {
+  return evidence?.confirmedBy === undefined ? '' : `, and ${CONFIRMATIONS[evidence.confirmedBy]}`;
+}
+
 function causeText(cause: EvictionCause): string {
   if (cause.kind !== 'threshold') return cause.message;
   const { threshold, available, capacity, ownProtectedBytes } = cause;
@@ -269,6 +284,9 @@ function causeText(cause: EvictionCause): string {
     usable(cause) < amountIn(value, capacity)
       ? `below its ${type} threshold of ${valueText(signal, value)}`
       : `not yet above its ${type} threshold of ${valueText(signal, value)} by the minimum reclaim`;
+  if (cause.isHonest === true) {
+    return `honest ${signal} is ${amountText(signal, usable(cause))} (${amountText(signal, available)} as the kubelet counts), ${where}`;
+  }
   const own =
     ownProtectedBytes === undefined
       ? ''

@@ -27,6 +27,22 @@ const signalGauges: readonly TickGauge[] = [
     inBytes: true,
     value: ({ available }) => available,
   }),
+  ofSignals(
+    'nodeqos_signal_honest_available_bytes',
+    'Free and reclaimable memory less protected page cache, in bytes.',
+    {
+      inBytes: true,
+      value: ({ honestBytes }) => honestBytes,
+    },
+  ),
+  ofSignals(
+    'nodeqos_signal_swappable_bytes',
+    'What pods could still swap out, in bytes; no series without swap.',
+    {
+      inBytes: true,
+      value: ({ swappableBytes }) => swappableBytes,
+    },
+  ),
   ofSignals('nodeqos_signal_capacity_bytes', 'The capacity of a signal, in bytes.', {
     inBytes: true,
     value: ({ capacity }) => capacity,
@@ -66,6 +82,29 @@ const thresholdGauges: readonly TickGauge[] = [
     ({ met, metSinceMs }, record) =>
       met !== true || metSinceMs === undefined ? undefined : wallClockMs(record, metSinceMs) / 1000,
   ),
+];
+
+const forecastGauges: readonly TickGauge[] = [
+  ofThresholds(
+    'nodeqos_threshold_time_left_seconds',
+    'The time until a threshold is reached, in seconds; no series unless its signal falls steadily.',
+    ({ threshold }, { forecasts }) => {
+      const forecast = forecasts?.find((one) => one.threshold.id === threshold.id);
+      return forecast && forecast.timeLeftMs / 1000;
+    },
+  ),
+  {
+    name: 'nodeqos_pod_growth_ratio',
+    help: "A pod's growth as a share of a signal's fall; for up to three pods while a threshold is approaching.",
+    labelNames: ['signal', 'namespace', 'pod'],
+    valuesOf: ({ forecasts = [] }) =>
+      forecasts.flatMap(({ threshold: { signal }, fallPerSecond, growing = [] }) =>
+        growing.map(({ namespace, name, growthPerSecond }) => ({
+          labels: { signal, namespace, pod: name },
+          value: growthPerSecond / fallPerSecond,
+        })),
+      ),
+  },
 ];
 
 const pressureGauges: readonly TickGauge[] = [
@@ -176,6 +215,7 @@ export const TICK_GAUGES: readonly TickGauge[] = [
   ...agentGauges,
   ...signalGauges,
   ...thresholdGauges,
+  ...forecastGauges,
   ...pressureGauges,
   ...podGauges,
 ];
@@ -212,7 +252,10 @@ function single(
 function ofSignals(
   name: string,
   help: string,
-  { inBytes, value }: { readonly inBytes: boolean; readonly value: (reading: SignalReading) => bigint },
+  {
+    inBytes,
+    value,
+  }: { readonly inBytes: boolean; readonly value: (reading: SignalReading) => bigint | undefined },
 ): TickGauge {
   return {
     name,

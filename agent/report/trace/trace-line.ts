@@ -1,4 +1,5 @@
 import type { PlainRecord } from '../../../config/text/plain-value.ts';
+import { memoryDetails } from '../../decide/eviction/signals/accounting.ts';
 import { oncePerPod } from '../../decide/pods/per-pod.ts';
 import type { Readings, SignalReading } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
@@ -53,10 +54,10 @@ function usageOf({ usage }: Observation, before: TraceLine | undefined): TraceLi
 }
 
 function signalsDocument(readings: Readings): Readonly<Record<string, Omit<SignalReading, 'source'>>> {
-  return mapped(readings, ({ available, capacity, ownProtectedBytes, atMs }) => ({
+  return mapped(readings, ({ available, capacity, atMs, ...details }) => ({
     available,
     capacity,
-    ...(ownProtectedBytes === undefined ? {} : { ownProtectedBytes }),
+    ...memoryDetails(details),
     ...(atMs === undefined ? {} : { atMs }),
   }));
 }

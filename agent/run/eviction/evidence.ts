@@ -35,6 +35,7 @@ function evidenceOf(
   return {
     ...(memAvailableBytes === undefined ? {} : { memAvailableBytes }),
     ...(psi === undefined ? {} : { psi }),
+    ...(status?.confirmedBy === undefined ? {} : { confirmedBy: status.confirmedBy }),
     ...(status?.metSinceMs === undefined
       ? {}
       : { metSinceMs: Math.round(clock.wallMs() - (clock.nowMs() - status.metSinceMs)) }),

@@ -1,11 +1,17 @@
+import type { ForecastSettings } from '../../../config/nodeqos/settings.ts';
 import type { Amount, NodeCondition, Signal } from '../../../config/signal.ts';
 import { decideEviction } from '../../decide/eviction/decide.ts';
 import { evictionStarted } from '../../decide/eviction/pending/lifecycle.ts';
 import { evictionCounted } from '../../decide/eviction/pending/limits.ts';
 import { withoutUnlisted } from '../../decide/eviction/pending/pending.ts';
+import { countedReadings } from '../../decide/eviction/signals/accounting.ts';
 import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
 import { type EvictionState, INITIAL_EVICTION_STATE } from '../../decide/eviction/state/state.ts';
+import { Announcer } from '../../decide/forecast/announcer.ts';
+import { forecastEntry } from '../../decide/forecast/describe.ts';
+import { Forecaster } from '../../decide/forecast/forecaster.ts';
 import type { EvictionDecision, PressureOrder, StorageLimit } from '../../model/eviction.ts';
+import type { ForecastEntry } from '../../model/forecast.ts';
 import type { Observation } from '../../model/observation.ts';
 
 /** A simulated eviction in the output of `replay`. */
@@ -33,6 +39,8 @@ export interface ReplayedTick {
    * Further evictions in the same tick: only kubelet compatibility evicts several pods at once, for local storage limits.
    */
   readonly alsoEvict?: readonly ReplayedEviction[];
+  /** The warnings of `forecast.announce` at this tick. */
+  readonly forecasts?: readonly ForecastEntry[];
 }
 
 /**
@@ -42,8 +50,11 @@ export interface ReplayedTick {
 export class Replay {
   readonly #policy: EvictionPolicy;
   #state: EvictionState = INITIAL_EVICTION_STATE;
+  readonly #warnings: Warnings | undefined;
 
-  constructor(policy: EvictionPolicy) {
+  constructor(policy: EvictionPolicy, forecast?: ForecastSettings) {
+    if (forecast?.announce === true && policy.compat === 'nodeqos')
+      this.#warnings = warnings(policy, forecast);
     this.#policy = policy;
   }
 
@@ -56,8 +67,27 @@ export class Replay {
       this.#policy.compat === 'kubelet'
         ? state
         : withReleases(state, decision.evictions, observation, this.#policy);
-    return replayed(observation.atMs, decision);
+    const tick = replayed(observation.atMs, decision);
+    const forecasts = this.#warnings?.(observation, decision) ?? [];
+    return forecasts.length === 0 ? tick : { ...tick, forecasts };
   }
+}
+
+type Warnings = (observation: Observation, decision: EvictionDecision) => readonly ForecastEntry[];
+
+function warnings({ accounting, thresholds }: EvictionPolicy, settings: ForecastSettings): Warnings {
+  const forecaster = new Forecaster({ ...settings, accounting });
+  const announcer = new Announcer();
+  return (observation, decision) => {
+    const readings = countedReadings(observation.readings, accounting);
+    const forecasts = forecaster.update(
+      { ...observation, readings, usage: () => observation.usage },
+      thresholds,
+    );
+    return announcer
+      .update(observation.atMs, forecasts, decision.thresholds, settings)
+      .flatMap(({ forecast, over }) => (over ? [] : [forecastEntry(forecast)]));
+  };
 }
 
 function withReleases(

@@ -5,6 +5,7 @@ import type {
   UnfinishedEviction,
 } from '../../../model/eviction.ts';
 import type { Observation } from '../../../model/observation.ts';
+import { availableInForce } from '../signals/own-pages.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { type EvictionState, podKey } from '../state/state.ts';
 import { uncounted } from './limits.ts';
@@ -27,7 +28,7 @@ function pendingEviction(
     cause.kind === 'threshold'
       ? {
           signal: cause.threshold.signal,
-          available: cause.available,
+          available: availableInForce(cause),
           back: 0n,
           ...(podUsage && { podUsage }),
         }

@@ -6,7 +6,8 @@ import type { Observation } from '../../../model/observation.ts';
 import { type Pod, type PodUsage, USAGE_NUMBERS, type UsageByUid } from '../../../model/pod.ts';
 import { isFinished } from '../../pods/pod.ts';
 import type { EligibilityRules } from '../ranking/eligibility.ts';
-import { usable } from '../signals/own-pages.ts';
+import { countedMemoryBytes, type MemoryAccounting } from '../signals/accounting.ts';
+import { availableInForce, usable, usableWithReserve } from '../signals/own-pages.ts';
 import { measuredUsage, starvedResource } from '../signals/usage.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { type EvictionState, podKey } from '../state/state.ts';
@@ -45,14 +46,14 @@ export function updatePending(
     .map((eviction) =>
       withRecovery(isListed(podKey(eviction)) ? eviction : gone(eviction, atMs), observation),
     )
-    .filter((eviction) => eviction.goneAtMs === undefined || !hasSettled(eviction, observation));
+    .filter((eviction) => eviction.goneAtMs === undefined || !hasSettled(eviction, observation, policy));
   const failed = unsettled.filter((eviction) => isOverdue(eviction, atMs));
   const held = [...state.backOffUntilMs].filter(([key, untilMs]) => atMs < untilMs && isListed(key));
   const failedUntil = failed.map((eviction) => [podKey(eviction), atMs + policy.backOffMs] as const);
   return {
     pending: unsettled
       .filter((eviction) => !isOverdue(eviction, atMs))
-      .map((eviction) => withExpected(withLatestUsage(eviction, usage), usage)),
+      .map((eviction) => withExpected(withLatestUsage(eviction, usage), usage, policy)),
     backOffUntilMs: new Map([...held, ...failedUntil]),
     failed,
   };
@@ -97,14 +98,18 @@ function withRecovery(eviction: PendingEviction, { readings }: Observation): Pen
   const { shortage } = eviction;
   const reading = shortage === undefined ? undefined : readings.get(shortage.signal);
   if (shortage === undefined || reading === undefined) return eviction;
-  const back = reading.available - shortage.available;
+  const back = availableInForce(reading) - shortage.available;
   return back <= shortage.back ? eviction : { ...eviction, shortage: { ...shortage, back } };
 }
 
 /** Whether the signal has recovered by the usage of a pod that is gone, or the wait for that has timed out. */
-function hasSettled({ usage, shortage, goneAtMs }: PendingEviction, { atMs, layout }: Observation): boolean {
+function hasSettled(
+  { usage, shortage, goneAtMs }: PendingEviction,
+  { atMs, layout }: Observation,
+  { accounting }: EvictionPolicy,
+): boolean {
   if (shortage === undefined || goneAtMs === undefined || atMs - goneAtMs >= SETTLING_MS) return true;
-  const used = measuredUsage(usage, { signal: shortage.signal, layout, compat: 'nodeqos' }) ?? 0n;
+  const used = measuredUsage(usage, { signal: shortage.signal, layout, compat: 'nodeqos', accounting }) ?? 0n;
   return shortage.back >= used;
 }
 
@@ -123,22 +128,25 @@ export interface Shortage {
   readonly reading: SignalReading;
   readonly pending: readonly PendingEviction[];
   readonly layout: FilesystemLayout;
+  readonly accounting?: MemoryAccounting | undefined;
 }
 
 /**
  * Whether the pending evictions will lift the signal to the threshold, ignoring minimum reclaim. False if none is
  * pending. An unmeasured pod counts as 0.
  */
-export function isCovered(threshold: Threshold, { reading, pending, layout }: Shortage): boolean {
+export function isCovered(threshold: Threshold, { reading, pending, layout, accounting }: Shortage): boolean {
   if (pending.length === 0) return false;
-  const rules = { signal: threshold.signal, layout, compat: 'nodeqos' } as const;
+  const rules = { signal: threshold.signal, layout, compat: 'nodeqos', accounting } as const;
   const pendingAmount = pending.reduce((sum, eviction) => {
     const owed = unfreedUsage(eviction, measuredUsage(eviction.usage, rules) ?? 0n, rules.signal);
     const expected = eviction.shortage?.signal === rules.signal ? eviction.shortage.expected : undefined;
-    const lagging = expected === undefined ? owed : expected - reading.available;
+    const lagging = expected === undefined ? owed : expected - availableInForce(reading);
     return lagging <= 0n ? sum : sum + (lagging < owed ? lagging : owed);
   }, 0n);
-  return usable(reading) + pendingAmount >= amountIn(threshold.value, reading.capacity);
+  // With a reserve there is time to see what one eviction does before the next.
+  const left = threshold.type === 'hard' ? usableWithReserve(reading) : usable(reading);
+  return left + pendingAmount >= amountIn(threshold.value, reading.capacity);
 }
 
 /**
@@ -146,20 +154,22 @@ export function isCovered(threshold: Threshold, { reading, pending, layout }: Sh
  * but per-pod counters do not lag. Only pods measured at the eviction count, and one that is no longer measured counts
  * as freed, so that a gap in the statistics errs on the side of waiting.
  */
-function withExpected(eviction: PendingEviction, usage: UsageByUid | undefined): PendingEviction {
+function withExpected(
+  eviction: PendingEviction,
+  usage: UsageByUid | undefined,
+  { accounting }: EvictionPolicy,
+): PendingEviction {
   const { shortage, cgroupUid } = eviction;
   if (shortage?.podUsage === undefined || starvedResource(shortage.signal) !== 'memory') return eviction;
   const isEmpty =
     eviction.goneAtMs !== undefined || (cgroupUid !== undefined && usage?.has(cgroupUid) === false);
   let expected = shortage.available;
-  for (const [uid, { memoryWorkingSetBytes: before }] of shortage.podUsage) {
-    if (before !== undefined) expected += before - (uid === cgroupUid ? 0n : workingSetOf(uid, usage));
+  for (const [uid, atEviction] of shortage.podUsage) {
+    const before = countedMemoryBytes(atEviction, accounting);
+    const now = uid === cgroupUid ? undefined : countedMemoryBytes(usage?.get(uid) ?? {}, accounting);
+    if (before !== undefined) expected += before - (now ?? 0n);
   }
   return { ...eviction, shortage: { ...shortage, expected: isEmpty ? expected : undefined } };
-}
-
-function workingSetOf(uid: string, usage: UsageByUid | undefined): bigint {
-  return usage?.get(uid)?.memoryWorkingSetBytes ?? 0n;
 }
 
 /** A pod's usage, minus what has been freed once it is gone. */
@@ -215,6 +225,6 @@ export function eligibilityRules(
       ? 'it is in backoff after an eviction (eviction.backOff)'
       : undefined;
   };
-  const { compat, unmeasured, withinRequests, protected: guarded, overrides, groups } = policy;
-  return { compat, unmeasured, withinRequests, protected: guarded, overrides, groups, heldBack };
+  const { compat, unmeasured, withinRequests, protected: guarded, overrides, groups, accounting } = policy;
+  return { compat, unmeasured, withinRequests, protected: guarded, overrides, groups, accounting, heldBack };
 }

@@ -23,8 +23,10 @@ export interface Candidate extends PodConsumption {
   readonly isPriorityUnknown?: true;
   /** Absent if groups do not count, or it is in none. */
   readonly group?: GroupPriority;
-  /** The reclaimable page cache within a memory usage; undefined if not measured or not a memory signal. */
+  /** The reclaimable page cache in its working set; undefined if not measured or not a memory signal. */
   readonly pageCache?: bigint;
+  /** Its memory in swap; undefined if not measured. */
+  readonly swapBytes?: bigint | undefined;
   /** How many processes the process IDs of `usage` belong to, where those include threads; null: not known. */
   readonly processCount?: bigint | null;
   /** Why it ranks before the other pods that exceed their requests; absent unless it exceeds its own. */
@@ -46,6 +48,7 @@ export function candidateOf(pod: Pod, usageByUid: UsageByUid, rules: RankingRule
     ...(group === undefined ? {} : { group }),
     usage,
     ...pageCacheOf(podUsage, rules),
+    swapBytes: podUsage?.swapBytes,
     ...processesOf(podUsage, rules),
     request,
     exceeds,

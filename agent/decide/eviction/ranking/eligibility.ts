@@ -4,6 +4,7 @@ import { overrideOf } from '../../overrides/resolve.ts';
 import { effectiveGroup, type GroupRules, rankingPriority } from '../../pods/group-priority.ts';
 import { isCritical, isCriticalPriority } from '../../pods/pod.ts';
 import { priorityOf } from '../../pods/priority.ts';
+import type { MemoryAccounting } from '../signals/accounting.ts';
 
 /** Pods that the operator never wants evicted (nodeqos.yaml eviction.protected): any of the three protects. */
 interface ProtectedPods {
@@ -18,6 +19,7 @@ export interface EligibilityRules extends GroupRules {
   /** Default: `last`. */
   readonly withinRequests?: 'last' | 'never';
   readonly protected: ProtectedPods;
+  readonly accounting?: MemoryAccounting | undefined;
   readonly overrides?: OverrideSettings | undefined;
   /** Why a pod is skipped for now, such as a pending eviction or a backoff; undefined if it is not. */
   readonly heldBack?: (pod: Pod) => string | undefined;

@@ -157,7 +157,7 @@ function consumption(candidate: Candidate, rules: RankingRules): string {
     case 'inodes':
       return `uses ${counted(usage, 'inode', 'inodes')}${inodeBugText(candidate)}`;
     case 'memory':
-      return `uses ${humanBytes(usage)}${cacheText(usage, candidate)}${comparison(usage, request ?? 0n)}`;
+      return `uses ${humanBytes(usage)}${cacheText(usage, candidate, rules)}${swapText(candidate, rules)}${comparison(usage, request ?? 0n)}`;
     case 'disk':
       return `uses ${humanBytes(usage)} of disk${comparison(usage, request ?? 0n)}`;
   }
@@ -190,12 +190,21 @@ function comparison(usage: bigint, request: bigint): string {
 }
 
 /** Flags usage that is mostly page cache: such a pod only looks like a memory hog. */
-function cacheText(usage: bigint, { pod, pageCache = 0n }: Candidate): string {
+function cacheText(usage: bigint, { pod, pageCache = 0n }: Candidate, { accounting }: RankingRules): string {
+  if (accounting?.availability === 'honest') {
+    return pageCache > usage ? ` (not counting ${humanBytes(pageCache)} of active page cache)` : '';
+  }
   const unless = qosClassInForce(pod) === 'Guaranteed' ? ' unless memory.min protects it' : '';
   const cache = pageCache < usage ? pageCache : usage;
   return cache > 0n && cache * 2n >= usage
     ? ` (${humanBytes(cache)} of it active page cache, which the kernel can reclaim${unless})`
     : '';
+}
+
+function swapText({ swapBytes = 0n }: Candidate, { accounting }: RankingRules): string {
+  if (swapBytes === 0n) return '';
+  const swap = humanBytes(swapBytes);
+  return accounting?.swap === 'count' ? ` (${swap} of it in swap)` : ` (not counting ${swap} in swap)`;
 }
 
 function inodeBugText(candidate: Candidate): string {

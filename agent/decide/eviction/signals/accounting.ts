@@ -1,10 +1,37 @@
-import type { Readings, SignalReading } from '../../../model/node.ts';
+import type { NodeQosSettings } from '../../../../config/nodeqos/settings.ts';
+import {
+  MEMORY_DETAILS,
+  type MemoryDetails,
+  type Readings,
+  type SignalAmounts,
+  type SignalReading,
+} from '../../../model/node.ts';
 import type { PodUsage } from '../../../model/pod.ts';
+import type { Compatibility } from '../../pods/resources.ts';
 
 /** How memory is counted: `eviction.availability` and `eviction.swap`. Where it is absent, as the kubelet does. */
-export interface MemoryAccounting {
-  readonly availability: 'kubelet' | 'honest';
-  readonly swap: 'ignore' | 'count';
+export type MemoryAccounting = Pick<NodeQosSettings['eviction'], 'availability' | 'swap' | 'stall'>;
+
+/** The `accounting` of a policy or of ranking rules. */
+export function accountingRules(
+  { availability, swap, stall }: MemoryAccounting,
+  compat: Compatibility,
+): { readonly accounting?: MemoryAccounting } {
+  const isKubelets = compat === 'kubelet' || (availability === 'kubelet' && swap === 'ignore');
+  return isKubelets ? {} : { accounting: { availability, swap, stall } };
+}
+
+/** The measured details of a reading, for documents. */
+export function memoryDetails(reading: MemoryDetails): MemoryDetails {
+  return Object.fromEntries(
+    MEMORY_DETAILS.flatMap((key) => (reading[key] === undefined ? [] : [[key, reading[key]]])),
+  );
+}
+
+/** A reading without its time and source. */
+export function amountsOf(reading: SignalAmounts): SignalAmounts {
+  const { available, capacity, isHonest } = reading;
+  return { available, capacity, ...memoryDetails(reading), ...(isHonest && { isHonest }) };
 }
 
 /** Marks what counts of each reading. One that lacks the numbers, as in an old trace, counts as the kubelet has it. */

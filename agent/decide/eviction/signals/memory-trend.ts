@@ -1,6 +1,6 @@
 import type { Signal, Threshold } from '../../../../config/signal.ts';
 import type { Readings } from '../../../model/node.ts';
-import { usable } from './own-pages.ts';
+import { usableWithReserve } from './own-pages.ts';
 
 /** A smaller fall is noise: the kernel counts pages in batches per CPU, and a process that shuts down allocates a little. */
 export const NOISE_BYTES = 8n << 20n;
@@ -18,16 +18,21 @@ interface Sample {
 /** Recent samples of the usable amount of each memory signal, oldest first. */
 export type MemoryTrend = ReadonlyMap<Signal, readonly Sample[]>;
 
-/** Adds a tick's readings. Keeps the last second, and always the sample before the newest; forgets an absent signal. */
-export function withSamples(trend: MemoryTrend, readings: Readings, nowMs: number): MemoryTrend {
+/** Adds a tick's readings. Keeps the window, and always the sample before the newest; forgets an absent signal. */
+export function withSamples(
+  trend: MemoryTrend,
+  readings: Readings,
+  nowMs: number,
+  windowMs = WINDOW_MS,
+): MemoryTrend {
   const next = new Map<Signal, readonly Sample[]>();
   for (const signal of MEMORY_SIGNALS) {
     const reading = readings.get(signal);
     if (reading === undefined) continue;
     const { atMs = nowMs } = reading;
     const earlier = (trend.get(signal) ?? []).filter((sample) => sample.atMs < atMs);
-    const recent = earlier.filter((sample) => atMs - sample.atMs <= WINDOW_MS || sample === earlier.at(-1));
-    next.set(signal, [...recent, { atMs, bytes: usable(reading) }]);
+    const recent = earlier.filter((sample) => atMs - sample.atMs <= windowMs || sample === earlier.at(-1));
+    next.set(signal, [...recent, { atMs, bytes: usableWithReserve(reading) }]);
   }
   return next;
 }

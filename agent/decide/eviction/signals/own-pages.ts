@@ -1,4 +1,5 @@
-import type { Readings, SignalReading } from '../../../model/node.ts';
+import { within } from '../../../../cgroup/tree/reclaimable.ts';
+import type { Readings, SignalAmounts, SignalReading } from '../../../model/node.ts';
 
 /** The memory of the cgroup that the agent runs in. */
 export interface OwnMemory {
@@ -9,14 +10,26 @@ export interface OwnMemory {
   readonly activeFileBytes: bigint;
 }
 
-/** What thresholds are compared with: the reported value minus the agent's own unreclaimable pages. */
-export function usable(reading: Pick<SignalReading, 'available' | 'ownProtectedBytes'>): bigint {
-  return reading.available - (reading.ownProtectedBytes ?? 0n);
+type Availability = Omit<SignalAmounts, 'capacity'>;
+
+/** The kubelet's number or the honest one, whichever is in force. */
+export function availableInForce({ available, honestBytes, isHonest }: Availability): bigint {
+  return isHonest === true ? (honestBytes ?? available) : available;
+}
+
+/** What thresholds are compared with: that number minus the agent's own unreclaimable pages, which the honest one lacks already. */
+export function usable(reading: Availability): bigint {
+  return availableInForce(reading) - (reading.isHonest === true ? 0n : (reading.ownProtectedBytes ?? 0n));
+}
+
+/** What is left before the OOM killer. */
+export function usableWithReserve(reading: SignalReading): bigint {
+  return usable(reading) + (reading.reserveBytes ?? 0n);
 }
 
 /** The agent's inactive page cache under memory.min. Usage above memory.min can be reclaimed, inactive pages first. */
 export function protectedCacheBytes({ minBytes, currentBytes, inactiveFileBytes }: OwnMemory): bigint {
-  return inactiveFileBytes - clamp(currentBytes - minBytes, inactiveFileBytes);
+  return inactiveFileBytes - within(currentBytes - minBytes, inactiveFileBytes);
 }
 
 /**
@@ -32,7 +45,7 @@ export function ownProtectedBytes(
   const protectedBytes = protectedCacheBytes(own);
   if (memAvailableBytes === undefined) return protectedBytes;
   const obtainable = memAvailableBytes - protectedBytes - own.activeFileBytes;
-  return clamp(available - obtainable, protectedBytes);
+  return within(available - obtainable, protectedBytes);
 }
 
 /** The readings with `bytes` of memory.available marked as the agent's own; 0 takes the mark off. */
@@ -45,9 +58,4 @@ export function withOwnProtected(readings: Readings, bytes: bigint): Readings {
     'memory.available',
     bytes === 0n ? reported : { ...reported, ownProtectedBytes: bytes },
   );
-}
-
-function clamp(bytes: bigint, most: bigint): bigint {
-  if (bytes < 0n) return 0n;
-  return bytes > most ? most : bytes;
 }

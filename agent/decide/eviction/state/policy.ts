@@ -8,10 +8,12 @@ import {
 import type { Threshold } from '../../../../config/signal.ts';
 import type { Compatibility } from '../../pods/resources.ts';
 import type { EligibilityRules } from '../ranking/eligibility.ts';
+import { accountingRules, type MemoryAccounting } from '../signals/accounting.ts';
 
 /** The settings that govern evictions; constant between reloads. */
 export interface EvictionPolicy {
   readonly thresholds: readonly Threshold[];
+  readonly accounting?: MemoryAccounting;
   /** How long a node condition outlives its cause. */
   readonly pressureTransitionPeriodMs: number;
   /** The maximum grace period of a soft eviction; negative: the pod's own. */
@@ -39,6 +41,7 @@ export function evictionPolicy(
 ): EvictionPolicy {
   return {
     thresholds: evictionThresholds(kubelet, nodeqos),
+    ...accountingRules(nodeqos.eviction, compat),
     pressureTransitionPeriodMs: pressureTransitionPeriodMs(kubelet, nodeqos),
     maxPodGracePeriodSeconds: maxPodGracePeriodSeconds(kubelet, nodeqos),
     unmeasured: nodeqos.eviction.unmeasured,

@@ -4,6 +4,7 @@ import type { PendingEviction, RecentEviction } from '../../../model/eviction.ts
 import type { FilesystemLayout } from '../../../model/node.ts';
 import type { Pod, PodUsage, UsageByUid } from '../../../model/pod.ts';
 import type { StarvedResource } from '../signals/usage.ts';
+import { type MemoryHistory, NO_MEMORY_HISTORY } from '../thresholds/confirmation.ts';
 
 /** A limit as specified, and the largest byte count within it. */
 export interface ByteLimit {
@@ -80,6 +81,7 @@ export interface EvictionState {
   /** The filesystem layout at the last tick. */
   readonly layout: FilesystemLayout;
   readonly storage: StorageHistory;
+  readonly memory: MemoryHistory;
 }
 
 /** The state before the first tick. */
@@ -95,6 +97,7 @@ export const INITIAL_EVICTION_STATE: EvictionState = {
   recent: [],
   layout: 'single',
   storage: { listed: [], limited: [], isMeasured: true },
+  memory: NO_MEMORY_HISTORY,
 };
 
 /** Identifies a pod by UID, so that a replacement with the same name is a different pod; by name if it has no UID. */

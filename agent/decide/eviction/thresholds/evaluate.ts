@@ -1,8 +1,10 @@
+import { amountIn } from '../../../../config/numbers/percent.ts';
 import { conditionOf, type NodeCondition, type Signal, type Threshold } from '../../../../config/signal.ts';
 import type { EvictionOrder, ThresholdStatus } from '../../../model/eviction.ts';
 import type { Readings, SignalReading } from '../../../model/node.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import type { EvictionState } from '../state/state.ts';
+import { confirmation, type MemoryHistory, needsConfirmation, withMemorySample } from './confirmation.ts';
 import { isMet } from './thresholds.ts';
 
 /** One tick's evaluation of all thresholds, and the state to carry forward. */
@@ -15,6 +17,7 @@ export interface ThresholdEvaluation {
   readonly firstSeenMs: ReadonlyMap<string, number>;
   readonly pastGrace: ReadonlySet<string>;
   readonly conditionSeenMs: ReadonlyMap<NodeCondition, number>;
+  readonly memory: MemoryHistory;
 }
 
 /** The part of an observation that thresholds are evaluated against. */
@@ -37,8 +40,10 @@ export function evaluateThresholds(
   const pastGrace = new Set<string>();
   const met = new Set<NodeCondition>();
   const past: Threshold[] = [];
+  const memory = withMemorySample(state.memory, sample, policy.accounting);
+  const current = { ...state, memory };
   const statuses = policy.thresholds.map((threshold): ThresholdStatus => {
-    const status = statusOf(threshold, state, sample, policy);
+    const status = statusOf(threshold, current, sample, policy);
     if (status.metSinceMs !== undefined) firstSeenMs.set(threshold.id, status.metSinceMs);
     if (status.met === true) met.add(conditionOf(threshold.signal));
     if (status.met === true && !status.inGrace) past.push(threshold);
@@ -50,6 +55,7 @@ export function evaluateThresholds(
     past,
     firstSeenMs,
     pastGrace,
+    memory,
     ...evaluateConditions(state.conditionSeenMs, met, sample.atMs, policy),
   };
 }
@@ -92,7 +98,22 @@ function statusOf(
     return { threshold, met: false, metSinceMs: undefined, inGrace: false };
   }
   const metSinceMs = firstSeenMs ?? sample.atMs;
+  if (needsConfirmation(threshold, reading)) {
+    const confirmedBy = confirmation(threshold, reading, state.memory);
+    if (confirmedBy !== undefined) return { threshold, met: true, metSinceMs, inGrace: false, confirmedBy };
+    if (!isReclaiming(threshold, reading, state))
+      return { threshold, met: false, metSinceMs: undefined, inGrace: false, isDeferred: true };
+  }
   return { threshold, met: true, metSinceMs, inGrace: sample.atMs - metSinceMs < threshold.gracePeriodMs };
+}
+
+/** A minimum reclaim is pursued to its end, although the first eviction may have ended the stall. */
+function isReclaiming(
+  { id, minReclaim }: Threshold,
+  { capacity }: SignalReading,
+  state: EvictionState,
+): boolean {
+  return state.pastGrace.has(id) && minReclaim !== null && amountIn(minReclaim, capacity) > 0n;
 }
 
 function isPastGrace(

@@ -1,20 +1,16 @@
 import { type Warning, warning } from '../../../../cgroup/warning.ts';
 import { amountIn } from '../../../../config/numbers/percent.ts';
 import { type Amount, conditionOf, type Signal, type Threshold } from '../../../../config/signal.ts';
-import type { Readings, SignalReading } from '../../../model/node.ts';
+import type { Readings, SignalAmounts } from '../../../model/node.ts';
 import { byNumber, byText, type Comparator, orderedBy, whereFirst } from '../../../text/ordered-by.ts';
-import { usable } from '../signals/own-pages.ts';
+import { availableInForce, usable } from '../signals/own-pages.ts';
 import { amountText } from '../signals/usage.ts';
 
 /**
  * Whether the usable amount is strictly below the threshold. `withMinReclaim` adds the minimum reclaim, which keeps a
  * triggered threshold met until enough is freed (kubelet: thresholdsMet, enforceMinReclaim).
  */
-export function isMet(
-  threshold: Threshold,
-  reading: Pick<SignalReading, 'available' | 'capacity' | 'ownProtectedBytes'>,
-  withMinReclaim = false,
-): boolean {
+export function isMet(threshold: Threshold, reading: SignalAmounts, withMinReclaim = false): boolean {
   const quantity = amountIn(threshold.value, reading.capacity);
   const reclaim =
     withMinReclaim && threshold.minReclaim !== null ? amountIn(threshold.minReclaim, reading.capacity) : 0n;
@@ -36,11 +32,8 @@ export function thresholdsMet(
 }
 
 /** How far available is above a threshold, in bytes or counts; below 0 once it is met, and 0 just before. */
-export function thresholdDistance(
-  value: Amount,
-  reading: Pick<SignalReading, 'available' | 'capacity'>,
-): bigint {
-  return reading.available - amountIn(value, reading.capacity);
+export function thresholdDistance(value: Amount, reading: SignalAmounts): bigint {
+  return availableInForce(reading) - amountIn(value, reading.capacity);
 }
 
 /**

@@ -2,7 +2,7 @@ import { amountIn } from '../../../../config/numbers/percent.ts';
 import type { Threshold } from '../../../../config/signal.ts';
 import type { ThresholdStatus } from '../../../model/eviction.ts';
 import type { Readings, SignalReading } from '../../../model/node.ts';
-import { usable } from '../signals/own-pages.ts';
+import { usable, usableWithReserve } from '../signals/own-pages.ts';
 
 /** The bounds of the time between ticks. */
 export interface TickIntervals {
@@ -50,7 +50,9 @@ function waitFor(status: ThresholdStatus, samples: LastTwoSamples, rules: TickIn
       metSinceMs === undefined ? 0 : metSinceMs + threshold.gracePeriodMs - samples.now.atMs;
     return graceLeftMs;
   }
-  const headroom = headroomOf(threshold, reading);
+  // A node can live on its reserve for days.
+  const reserveBytes = status.isDeferred === true ? (reading.reserveBytes ?? 0n) : 0n;
+  const headroom = headroomOf(threshold, reading) + Number(reserveBytes);
   const narrow = headroom < NARROW_SHARE * Number(reading.capacity) ? rules.intervalMs / 4 : rules.intervalMs;
   return Math.min(narrow, timeToCrossMs(threshold, headroom, samples) / TICKS_BEFORE_CROSSING);
 }
@@ -66,7 +68,7 @@ function timeToCrossMs(threshold: Threshold, headroom: number, { before, now }: 
   const current = now.readings.get(threshold.signal);
   if (before === undefined || earlier === undefined || current === undefined) return Infinity;
   const hiddenFall = threshold.signal === 'memory.available' ? memAvailableFall(before, now) : 0;
-  const fell = Math.max(Number(usable(earlier) - usable(current)), hiddenFall);
+  const fell = Math.max(Number(usableWithReserve(earlier) - usableWithReserve(current)), hiddenFall);
   const tookMs = now.atMs - before.atMs;
   return fell > 0 && tookMs > 0 ? (headroom * tookMs) / fell : Infinity;
 }

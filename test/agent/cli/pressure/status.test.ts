@@ -44,6 +44,7 @@ describe('status', () => {
           signal: 'memory.available',
           available: 48 * MI,
           capacity: 2048 * MI,
+          honestBytes: 1073741824,
           source: 'MemTotal - (anon + file - inactive_file) of the root cgroup',
         },
         {
@@ -105,6 +106,7 @@ describe('status', () => {
         'Taint that follows: node.kubernetes.io/memory-pressure:NoSchedule',
         'Memory available: 48Mi as the kubelet counts, 1Gi as the kernel does (MemAvailable)',
         'They are 976Mi apart: the cause is not known.',
+        'Honest availability: 1Gi (MemAvailable less protected page cache)',
         'Memory pressure (PSI), 10 s, 60 s, 300 s: some tasks 1%, 0.5%, 0%',
         '',
       ].join('\n'),

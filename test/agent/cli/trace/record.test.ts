@@ -54,6 +54,7 @@ describe('record', () => {
     expect(seen?.readings.get('memory.available')).toEqual({
       available: 48n * MI,
       capacity: 2048n * MI,
+      honestBytes: 1024n * MI,
       atMs: seen?.atMs,
       source: 'the trace',
     });

@@ -1,0 +1,70 @@
+import { type ProtectedCache, within } from '../../../../cgroup/tree/reclaimable.ts';
+import { amountIn } from '../../../../config/numbers/percent.ts';
+import type { Signal, Threshold } from '../../../../config/signal.ts';
+import type { MemoryDetails, MemoryTotals, Readings } from '../../../model/node.ts';
+import { usable } from './own-pages.ts';
+
+/** What takes a walk through the cgroup tree, for one memory signal. */
+export interface Surveyed extends ProtectedCache {
+  /** What pods could swap out, and SwapFree at that time. */
+  readonly swap?: { readonly roomBytes: bigint; readonly freeBytes: bigint } | undefined;
+}
+
+export type Survey = ReadonlyMap<Signal, Surveyed>;
+
+/** Adds honest availability, swap and stalls to the surveyed signals. */
+export function withMemoryDetails(readings: Readings, totals: MemoryTotals, survey: Survey): Readings {
+  const detailed = new Map(readings);
+  for (const [signal, surveyed] of survey) {
+    const reading = readings.get(signal);
+    const freeable = signal === 'memory.available' ? totals.memAvailableBytes : totals.podsFreeableBytes;
+    if (reading === undefined || freeable === undefined) continue;
+    detailed.set(signal, { ...reading, ...detailsOf(freeable, totals, surveyed) });
+  }
+  return detailed;
+}
+
+function detailsOf(
+  freeable: bigint,
+  { swapFreeBytes, psi }: MemoryTotals,
+  { minBytes, lowBytes, swap }: Surveyed,
+): MemoryDetails {
+  const obtainable = within(freeable - minBytes, freeable);
+  const lowProtectedBytes = within(lowBytes, obtainable);
+  const details = {
+    honestBytes: obtainable - lowProtectedBytes,
+    ...(lowProtectedBytes === 0n ? {} : { lowProtectedBytes }),
+    ...(psi?.full === undefined ? {} : { stallUs: psi.full.totalUs }),
+  };
+  if (swap === undefined || swapFreeBytes === undefined) return details;
+  const swappedSince = within(swap.freeBytes - swapFreeBytes, swap.roomBytes);
+  return { ...details, swappableBytes: within(swap.roomBytes - swappedSince, swapFreeBytes) };
+}
+
+const MIN_SURVEY_AGE_MS = 1000;
+/** Protected cache can displace other cache without moving any total. This is the rate that is assumed: 50 MB/s. */
+const DISPLACED_BYTES_PER_MS = 50_000;
+/** A signal that has moved by this share of its headroom is surveyed again. */
+const MOVED_SHARE = 1 / 16;
+
+/**
+ * Whether a survey is too old to decide on a threshold with; `then` are the readings when it was made. No threshold is crossed
+ * on an old one.
+ */
+export function isSurveyStale(
+  { signal, value }: Threshold,
+  then: Readings,
+  now: Readings,
+  ageMs: number,
+): boolean {
+  const [before, reading] = [then.get(signal), now.get(signal)];
+  if (reading?.honestBytes === undefined) return false;
+  if (before === undefined) return true;
+  const headroom = Number(usable(reading) - amountIn(value, reading.capacity));
+  const fell = Number(usable(before) - usable(reading));
+  if (headroom < 0 && headroom + fell >= 0) return true;
+  return (
+    ageMs >= MIN_SURVEY_AGE_MS &&
+    (ageMs * DISPLACED_BYTES_PER_MS > headroom || Math.abs(fell) > headroom * MOVED_SHARE)
+  );
+}

@@ -1,0 +1,73 @@
+import { amountIn } from '../../../../config/numbers/percent.ts';
+import type { Threshold } from '../../../../config/signal.ts';
+import type { Confirmation } from '../../../model/eviction.ts';
+import type { Readings, SignalReading } from '../../../model/node.ts';
+import type { MemoryAccounting } from '../signals/accounting.ts';
+import { type MemoryTrend, timeLeftMs, withSamples } from '../signals/memory-trend.ts';
+import { usableWithReserve } from '../signals/own-pages.ts';
+
+/** What confirming a shortage needs of earlier ticks. */
+export interface MemoryHistory {
+  readonly trend: MemoryTrend;
+  /** The PSI total at the end of the last slice, and how long the node had been stalling by then. */
+  readonly stall?: { readonly atMs: number; readonly totalUs: bigint; readonly lastedMs: number } | undefined;
+  readonly isStalled: boolean;
+}
+
+export const NO_MEMORY_HISTORY: MemoryHistory = { trend: new Map(), isStalled: false };
+
+/** Stalls come in bursts, so they are judged in slices. The kernel's avg10 would outlast a stall by many seconds. */
+const SLICE_MS = 900;
+/** Long enough to tell a leak of 2 MB/s from noise. */
+const TREND_WINDOW_MS = 5000;
+/** Memory that runs out sooner is not left to a stall: without swap, there is none until just before the OOM kill. */
+const RUNNING_OUT_MS = 30_000;
+
+export function withMemorySample(
+  history: MemoryHistory,
+  { readings, atMs }: { readonly readings: Readings; readonly atMs: number },
+  accounting: MemoryAccounting | undefined,
+): MemoryHistory {
+  if (accounting === undefined) return NO_MEMORY_HISTORY;
+  const totalUs = [...readings.values()].find(({ stallUs }) => stallUs !== undefined)?.stallUs;
+  const stall =
+    totalUs === undefined ? undefined : nextStall(history.stall, { atMs, totalUs }, accounting.stall.share);
+  return {
+    trend: withSamples(history.trend, readings, atMs, TREND_WINDOW_MS),
+    stall,
+    isStalled: stall !== undefined && stall.lastedMs >= accounting.stall.durationMs,
+  };
+}
+
+function nextStall(
+  before: MemoryHistory['stall'],
+  now: { readonly atMs: number; readonly totalUs: bigint },
+  share: number,
+): MemoryHistory['stall'] {
+  if (before === undefined) return { ...now, lastedMs: 0 };
+  const sliceMs = now.atMs - before.atMs;
+  if (sliceMs < SLICE_MS) return before;
+  const isStalling = Number(now.totalUs - before.totalUs) / 1000 > sliceMs * share;
+  return { ...now, lastedMs: isStalling ? before.lastedMs + sliceMs : 0 };
+}
+
+/** Whether being below the threshold is not enough. A soft threshold has its grace period instead. */
+export function needsConfirmation({ type }: Threshold, { reserveBytes }: SignalReading): boolean {
+  return type === 'hard' && reserveBytes !== undefined;
+}
+
+/** What shows that a signal below its threshold is a real shortage; undefined while the node copes. */
+export function confirmation(
+  threshold: Threshold,
+  reading: SignalReading,
+  { trend, isStalled }: MemoryHistory,
+): Confirmation | undefined {
+  if (isStalled) return 'stall';
+  const leftBytes = usableWithReserve(reading);
+  const thresholdBytes = amountIn(threshold.value, reading.capacity);
+  if (leftBytes >= thresholdBytes) return undefined;
+  if (reading.isHonest !== true) return 'no-swap';
+  if (reading.stallUs === undefined) return 'no-psi';
+  if (timeLeftMs(trend, threshold.signal) < RUNNING_OUT_MS) return 'running-out';
+  return leftBytes * 2n < thresholdBytes ? 'floor' : undefined;
+}

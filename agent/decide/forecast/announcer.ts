@@ -1,0 +1,57 @@
+import type { ThresholdStatus } from '../../model/eviction.ts';
+import type { Forecast, ForecastNotice } from '../../model/forecast.ts';
+import type { ForecastRules } from './forecaster.ts';
+
+/** A warning stands until the threshold is this many horizons away, so that it does not flap. */
+const WITHDRAWN_AT_HORIZONS = 1.5;
+/** For this long after a false alarm, the next warning waits for half the horizon: the load may be periodic. */
+const HOLD_OFF_MS = 3_600_000;
+
+interface Announced {
+  readonly forecast: Forecast;
+  /** When the threshold was last near or met. */
+  nearAtMs: number;
+  wasMet: boolean;
+}
+
+/** Turns the forecasts of every tick into one warning per approach, and a withdrawal if it does not come true. */
+export class Announcer {
+  readonly #announced = new Map<string, Announced>();
+  readonly #withdrawnAtMs = new Map<string, number>();
+
+  update(
+    atMs: number,
+    forecasts: readonly Forecast[],
+    statuses: readonly ThresholdStatus[],
+    { horizonMs, windowMs }: ForecastRules,
+  ): readonly ForecastNotice[] {
+    const due = forecasts.filter((forecast) => this.#isDue(forecast, atMs, horizonMs));
+    for (const forecast of due)
+      this.#announced.set(forecast.threshold.id, { forecast, nearAtMs: atMs, wasMet: false });
+    const notices = due.map((forecast) => ({ forecast, over: false }));
+    for (const [id, announced] of this.#announced) {
+      const isMet = statuses.some(
+        (one) => one.threshold.id === id && (one.met === true || one.isDeferred === true),
+      );
+      const isNear = forecasts.some(
+        (one) => one.threshold.id === id && one.timeLeftMs <= horizonMs * WITHDRAWN_AT_HORIZONS,
+      );
+      announced.wasMet ||= isMet;
+      if (isMet || isNear) announced.nearAtMs = atMs;
+      if (atMs - announced.nearAtMs < windowMs) continue;
+      this.#announced.delete(id);
+      if (announced.wasMet) continue;
+      this.#withdrawnAtMs.set(id, atMs);
+      notices.push({ forecast: announced.forecast, over: true });
+    }
+    return notices;
+  }
+
+  /** A warning waits for a pod to name while there is time. One that named no pod is repeated once it can. */
+  #isDue({ threshold: { id }, timeLeftMs, growing }: Forecast, atMs: number, horizonMs: number): boolean {
+    const before = this.#announced.get(id)?.forecast;
+    if (before !== undefined) return before.growing?.[0] === undefined && growing?.[0] !== undefined;
+    const isHeldOff = atMs - (this.#withdrawnAtMs.get(id) ?? -Infinity) < HOLD_OFF_MS;
+    return timeLeftMs <= (isHeldOff || growing?.[0] === undefined ? horizonMs / 2 : horizonMs);
+  }
+}

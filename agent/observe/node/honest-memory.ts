@@ -1,0 +1,84 @@
+import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { ReclaimSurvey } from '../../../cgroup/tree/reclaimable.ts';
+import type { Threshold } from '../../../config/signal.ts';
+import { countedReadings, type MemoryAccounting } from '../../decide/eviction/signals/accounting.ts';
+import {
+  isSurveyStale,
+  type Survey,
+  type Surveyed,
+  withMemoryDetails,
+} from '../../decide/eviction/signals/honest.ts';
+import type { MemoryTotals, Readings } from '../../model/node.ts';
+import type { NodeReader } from '../../ports.ts';
+import type { Machine } from './machine.ts';
+import type { NodeRoot } from './root.ts';
+
+interface SurveyedNode {
+  readonly root: NodeRoot;
+  readonly layout: CgroupLayout;
+  readonly machine: Machine;
+}
+
+interface SurveyRules {
+  readonly accounting?: MemoryAccounting | undefined;
+  readonly thresholds: readonly Threshold[];
+  /** A trace may be replayed under any accounting. */
+  readonly isTraced: boolean;
+}
+
+const MAX_SURVEY_AGE_MS = 300_000;
+/** The first survey comes before the agent has written its limits. */
+const FIRST_SURVEY_AGE_MS = 5000;
+
+/** Walks the cgroup tree for protected page cache, and for swap if the node has any. Throws nothing. */
+export function surveyMemory(
+  { root, layout, machine }: SurveyedNode,
+  { swapFreeBytes }: MemoryTotals,
+): Survey {
+  const survey = new ReclaimSurvey(root.cgroups, machine.memoryRecursiveProt === true);
+  const of = (target: string): Surveyed => {
+    const cache = survey.protectedCache(target);
+    if (swapFreeBytes === undefined) return cache;
+    const maySwap = target === '' || swapsAtLimits(root);
+    const roomBytes = maySwap ? survey.swappableBytes(layout.kubepods, target) : 0n;
+    return { ...cache, swap: { roomBytes, freeBytes: swapFreeBytes } };
+  };
+  return new Map([
+    ['memory.available', of('')],
+    ['allocatableMemory.available', of(layout.kubepods)],
+  ]);
+}
+
+/** With a swappiness of 0 the kernel swaps only when the whole node is out of memory. */
+function swapsAtLimits({ files }: NodeRoot): boolean {
+  const read = files.readFile('proc/sys/vm/swappiness');
+  return read.kind !== 'read' || read.text.trim() !== '0';
+}
+
+/** Adds honest availability to a reader's signals, and marks what counts. Surveys are rare unless a decision depends on them. */
+export function withHonestMemory(
+  reader: NodeReader,
+  node: SurveyedNode,
+  { accounting, thresholds, isTraced }: SurveyRules,
+): NodeReader {
+  const watched = accounting !== undefined || isTraced ? thresholds : [];
+  let last: { survey: Survey; readings: Readings; atMs: number; maxAgeMs: number } | undefined;
+  return {
+    ...reader,
+    signals: (nowMs) => {
+      const signals = reader.signals(nowMs);
+      const readingsBy = (survey: Survey): Readings =>
+        countedReadings(withMemoryDetails(signals.readings, signals, survey), accounting);
+      if (last !== undefined) {
+        const [then, readings, ageMs] = [last.readings, readingsBy(last.survey), nowMs - last.atMs];
+        const isStale =
+          ageMs >= last.maxAgeMs || watched.some((one) => isSurveyStale(one, then, readings, ageMs));
+        if (!isStale) return { ...signals, readings };
+      }
+      const survey = surveyMemory(node, signals);
+      const maxAgeMs = last === undefined ? FIRST_SURVEY_AGE_MS : MAX_SURVEY_AGE_MS;
+      last = { survey, readings: readingsBy(survey), atMs: nowMs, maxAgeMs };
+      return { ...signals, readings: last.readings };
+    },
+  };
+}

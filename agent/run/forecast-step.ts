@@ -1,0 +1,46 @@
+import type { ForecastSettings } from '../../config/nodeqos/settings.ts';
+import { freshReadings } from '../decide/eviction/signals/plausibility.ts';
+import { Announcer } from '../decide/forecast/announcer.ts';
+import { Forecaster } from '../decide/forecast/forecaster.ts';
+import type { EvictionDecision } from '../model/eviction.ts';
+import type { Forecast } from '../model/forecast.ts';
+import type { NodeReader } from '../ports.ts';
+import type { EventReporter } from './event-reporter.ts';
+import type { EvictionRules, TickInput } from './eviction/rules.ts';
+
+interface ForecastConfiguration {
+  readonly reader: NodeReader;
+  readonly eviction: EvictionRules;
+  readonly forecast?: ForecastSettings;
+}
+
+/** The part of a tick that looks ahead. Its history outlives a reload, unless that changes how it is measured. */
+export class ForecastStep {
+  readonly #reporter: EventReporter;
+  readonly #announcer = new Announcer();
+  #current: { readonly key: string; readonly forecaster: Forecaster } | undefined;
+
+  constructor(reporter: EventReporter) {
+    this.#reporter = reporter;
+  }
+
+  async run(
+    { atMs, signals, pods: { pods = [] } }: TickInput,
+    decision: EvictionDecision,
+    { reader, eviction, forecast }: ForecastConfiguration,
+  ): Promise<readonly Forecast[]> {
+    if (forecast === undefined) return [];
+    const { accounting, thresholds } = eviction.policy;
+    const key = [forecast.windowMs, forecast.horizonMs, accounting?.availability, accounting?.swap].join();
+    if (this.#current?.key !== key)
+      this.#current = { key, forecaster: new Forecaster({ ...forecast, accounting }) };
+    const readings = freshReadings(signals.readings, atMs, eviction.maxSampleAgeMs);
+    const input = { atMs, readings, pods, layout: signals.layout, usage: () => reader.usage(pods) };
+    const forecasts = this.#current.forecaster.update(input, thresholds);
+    if (forecast.announce) {
+      const notices = this.#announcer.update(atMs, forecasts, decision.thresholds, forecast);
+      await this.#reporter.events(notices.map((notice) => ({ kind: 'forecast', ...notice })));
+    }
+    return forecasts;
+  }
+}

@@ -1,0 +1,142 @@
+import { effectiveOfChildren } from '../memory-qos/effective.ts';
+import type { FileTree } from './file-tree.ts';
+import { parseLimit } from './memory-files.ts';
+import { flatKeyedValue, parseCounter } from './parse.ts';
+
+/** Page cache that reclaim spares. */
+export interface ProtectedCache {
+  /** Under memory.min: it is never reclaimed. */
+  readonly minBytes: bigint;
+  /** Under memory.low only: it is reclaimed last. */
+  readonly lowBytes: bigint;
+}
+
+interface Protection {
+  readonly cgroup: string;
+  readonly min: bigint;
+  readonly low: bigint;
+}
+
+const UNLIMITED = 1n << 63n;
+/** Below this many levels a cgroup is taken as a whole, since a workload can nest without limit. */
+const MAX_DEPTH = 8;
+
+/**
+ * One survey of what reclaim can take from a cgroup tree. Reads each file once, and only where something is protected or may
+ * swap. A cgroup that cannot be read, usually because it was just removed, adds nothing.
+ */
+export class ReclaimSurvey {
+  readonly #tree: FileTree;
+  readonly #isRecursive: boolean;
+  readonly #texts = new Map<string, string>();
+  readonly #listings = new Map<string, readonly string[]>();
+
+  /** `isRecursive`: the mount has memory_recursiveprot. */
+  constructor(tree: FileTree, isRecursive: boolean) {
+    this.#tree = tree;
+    this.#isRecursive = isRecursive;
+  }
+
+  /** The cache that is spared when `target` runs out of memory; '' is the node. */
+  protectedCache(target: string): ProtectedCache {
+    let [minBytes, lowBytes] = [0n, 0n];
+    for (const { cgroup, min, low } of this.#protectedLeaves(target)) {
+      const cache = this.#onLists(cgroup, 'file');
+      const spared = (protection: bigint): bigint => cache - within(this.#usage(cgroup) - protection, cache);
+      minBytes += spared(min);
+      if (low > min) lowBytes += spared(low) - spared(min);
+    }
+    return { minBytes, lowBytes };
+  }
+
+  /** The memory below `top` that memory.swap.max and memory.min allow to be swapped out when `target` runs out. */
+  swappableBytes(top: string, target: string): bigint {
+    const mins = new Map(this.#protectedLeaves(target).map(({ cgroup, min }) => [cgroup, min]));
+    const below = (cgroup: string): bigint => {
+      const room = this.#limit(cgroup, 'memory.swap.max') - this.#counter(cgroup, 'memory.swap.current');
+      if (room <= 0n) return 0n;
+      const children = this.#children(cgroup);
+      if (children.length > 0)
+        return within(
+          children.reduce((sum, child) => sum + below(child), 0n),
+          room,
+        );
+      const unprotected = this.#usage(cgroup) - (mins.get(cgroup) ?? 0n);
+      return within(within(unprotected, this.#onLists(cgroup, 'anon')), room);
+    };
+    return below(top);
+  }
+
+  /** The children of a reclaim's target count with their own values. */
+  #protectedLeaves(target: string): readonly Protection[] {
+    return this.#children(target).flatMap((child) => this.#leavesOf(this.#configured(child)));
+  }
+
+  #leavesOf(parent: Protection): readonly Protection[] {
+    if (parent.min === 0n && parent.low === 0n) return [];
+    const children = this.#children(parent.cgroup).map((child) => this.#configured(child));
+    if (children.length === 0) return [parent];
+    const shares = (knob: 'min' | 'low'): readonly bigint[] =>
+      effectiveOfChildren(
+        { usage: this.#usage(parent.cgroup), effective: parent[knob] },
+        children.map((child) => ({ usage: this.#usage(child.cgroup), value: child[knob] })),
+        this.#isRecursive,
+      );
+    const [mins, lows] = [shares('min'), shares('low')];
+    return children.flatMap(({ cgroup }, at) =>
+      this.#leavesOf({ cgroup, min: mins[at] ?? 0n, low: lows[at] ?? 0n }),
+    );
+  }
+
+  #configured(cgroup: string): Protection {
+    return { cgroup, min: this.#limit(cgroup, 'memory.min'), low: this.#limit(cgroup, 'memory.low') };
+  }
+
+  /** Children without the memory controller are charged to their parent, which is then a leaf. */
+  #children(cgroup: string): readonly string[] {
+    const known = this.#listings.get(cgroup);
+    if (known !== undefined) return known;
+    const isLeaf = cgroup.split('/').length >= MAX_DEPTH || this.#tree.isLeaf?.(cgroup) === true;
+    const listing = isLeaf ? undefined : this.#tree.readDirectory(cgroup);
+    const children = (listing?.kind === 'read' ? listing.directories : [])
+      .map((name) => (cgroup === '' ? name : `${cgroup}/${name}`))
+      .filter((child) => this.#text(child, 'memory.min') !== '');
+    this.#listings.set(cgroup, children);
+    return children;
+  }
+
+  /** By the LRU lists, which have tmpfs as anonymous memory and leave out locked pages. */
+  #onLists(cgroup: string, kind: 'anon' | 'file'): bigint {
+    const stat = this.#text(cgroup, 'memory.stat');
+    return (flatKeyedValue(stat, `active_${kind}`) ?? 0n) + (flatKeyedValue(stat, `inactive_${kind}`) ?? 0n);
+  }
+
+  #usage(cgroup: string): bigint {
+    return this.#counter(cgroup, 'memory.current');
+  }
+
+  #counter(cgroup: string, file: string): bigint {
+    return parseCounter(this.#text(cgroup, file)) ?? 0n;
+  }
+
+  #limit(cgroup: string, file: string): bigint {
+    const limit = parseLimit(this.#text(cgroup, file)) ?? 0n;
+    return limit === 'max' ? UNLIMITED : limit;
+  }
+
+  #text(cgroup: string, file: string): string {
+    const path = `${cgroup}/${file}`;
+    const known = this.#texts.get(path);
+    if (known !== undefined) return known;
+    const read = this.#tree.readFile(path);
+    const text = read.kind === 'read' ? read.text : '';
+    this.#texts.set(path, text);
+    return text;
+  }
+}
+
+/** `bytes`, but no less than 0 and no more than `most`. */
+export function within(bytes: bigint, most: bigint): bigint {
+  if (bytes < 0n) return 0n;
+  return bytes > most ? most : bytes;
+}

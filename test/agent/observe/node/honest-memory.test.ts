@@ -1,0 +1,171 @@
+import { afterEach, describe, expect, it } from 'vitest';
+import type { MemoryAccounting } from '../../../../agent/decide/eviction/signals/accounting.ts';
+import { withHonestMemory } from '../../../../agent/observe/node/honest-memory.ts';
+import { nodeReader } from '../../../../agent/observe/node/node-reader.ts';
+import { diskTree } from '../../../../cgroup/disk/disk-tree.ts';
+import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
+import { hard } from '../../../fakes/eviction/eviction.ts';
+import { MI, used } from '../../../fakes/eviction/ranking.ts';
+import { type Files, NodeFolder } from '../../../fakes/node/node-folder.ts';
+import { run } from '../../../fakes/program/fake-nodes.ts';
+
+const HONEST: MemoryAccounting = {
+  availability: 'honest',
+  swap: 'count',
+  stall: { share: 0.1, durationMs: 5000 },
+};
+const POD = 'kubepods/besteffort/poduid-app';
+const bytes = (mib: number): string => String(mib * 2 ** 20);
+
+/** Amounts are MiB; the cache is active. */
+function cgroup(path: string, { anon = 0, cache = 0, min = 0, low = 0, swapMax = 9999, swapped = 0 }): Files {
+  return {
+    [`${path}/memory.current`]: bytes(anon + cache),
+    [`${path}/memory.stat`]: `inactive_anon ${bytes(anon)}\nactive_file ${bytes(cache)}\ninactive_file 0\nswapcached ${bytes(swapped / 10)}\n`,
+    [`${path}/memory.min`]: bytes(min),
+    [`${path}/memory.low`]: bytes(low),
+    [`${path}/memory.swap.max`]: bytes(swapMax),
+    [`${path}/memory.swap.current`]: bytes(swapped),
+  };
+}
+
+function meminfo(available: number, swapFree?: number): Files {
+  const swap = swapFree === undefined ? '' : `SwapTotal: 9999999 kB\nSwapFree: ${swapFree * 1024} kB\n`;
+  return { 'proc/meminfo': `MemTotal: 2048000 kB\nMemAvailable: ${available * 1024} kB\n${swap}` };
+}
+
+/** One pod with 300Mi of its own and 600Mi of cache, and the same settings on its ancestors. */
+function pods(settings: object, ofPod = settings): Files {
+  const usage = { anon: 300, cache: 600 };
+  return {
+    ...cgroup('kubepods', { ...usage, ...settings }),
+    ...cgroup('kubepods/besteffort', { ...usage, ...settings }),
+    ...cgroup(POD, { ...usage, ...ofPod }),
+  };
+}
+
+let folder: NodeFolder;
+afterEach(() => {
+  folder.remove();
+});
+
+function nodeWith(cgroups: Files, accounting?: MemoryAccounting, memoryRecursiveProt = false) {
+  const top = {
+    'memory.stat': `anon ${bytes(950)}\nfile ${bytes(1000)}\ninactive_file 0\n`,
+    'kubepods/memory.max': bytes(950),
+  };
+  folder = new NodeFolder({ ...top, ...cgroups }, meminfo(1000));
+  const node = {
+    root: {
+      kind: 'folder',
+      name: '',
+      files: diskTree(folder.root),
+      cgroups: diskTree(folder.mount),
+      isFake: true,
+    } as const,
+    layout: cgroupLayout('cgroupfs', '/'),
+    machine: { memoryCapacityBytes: 2000n * MI, pageSizeBytes: 4096, memoryRecursiveProt },
+  };
+  const rules = { accounting, thresholds: [hard('memory.available', '100Mi')], isTraced: false };
+  const reader = withHonestMemory(
+    nodeReader({ ...node, pods: { read: () => ({ pods: [], ageMs: 0 }) } }),
+    node,
+    rules,
+  );
+  /** Of the node and of the pods' cgroup, in MiB. */
+  const read = (key: 'honestBytes' | 'reserveBytes' | 'swappableBytes', atMs = 0) =>
+    [...reader.signals(atMs).readings.values()].map((reading) => Number(reading[key]) / 2 ** 20);
+  return { reader, read };
+}
+
+describe('honest availability of a tree', () => {
+  it.each<[string, Files, number[], number[]]>([
+    ['no protection', pods({}), [1000, 650], [0, 0]],
+    ['a memory.min that anonymous memory fills', pods({ min: 300 }), [1000, 650], [0, 0]],
+    ['cache under memory.min', pods({ min: 500 }), [800, 450], [0, 0]],
+    ['cache under memory.min and memory.low', pods({ min: 500, low: 5000 }), [400, 50], [400, 400]],
+    ['a memory.min that no ancestor backs', pods({}, { min: 500 }), [1000, 650], [0, 0]],
+    ['a memory.min that no pod claims', pods({ min: 500 }, {}), [1000, 650], [0, 0]],
+    [
+      'a protected service',
+      { ...pods({}), ...cgroup('nodeqos.slice', { cache: 50, min: 128 }) },
+      [950, 650],
+      [0, 0],
+    ],
+  ])('with %s', (_name, files, honest, reserve) => {
+    const { read } = nodeWith(files, HONEST);
+    expect([read('honestBytes'), read('reserveBytes')]).toEqual([honest, reserve]);
+  });
+
+  it('follows unclaimed protection down under memory_recursiveprot', () => {
+    expect(nodeWith(pods({ min: 500 }, {}), HONEST, true).read('honestBytes')).toEqual([800, 450]);
+  });
+
+  it('is surveyed rarely by default, however low it is', () => {
+    const { read } = nodeWith(pods({ min: 500 }));
+    for (const atMs of [0, 5000]) read('honestBytes', atMs);
+    folder.writeCgroups(pods({}));
+    folder.write(meminfo(250));
+    expect([304_000, 305_000].map((atMs) => read('honestBytes', atMs)[0])).toEqual([50, 250]);
+  });
+
+  it('crosses no threshold on an old survey', () => {
+    const { read } = nodeWith(pods({ min: 500 }), HONEST);
+    read('honestBytes');
+    folder.writeCgroups(pods({}));
+    expect(read('honestBytes', 100)[0]).toBe(800);
+    folder.write(meminfo(250));
+    expect(read('honestBytes', 200)[0]).toBe(250);
+  });
+
+  it('decides in status, and in the replay of a trace that was recorded without it', async () => {
+    nodeWith(pods({ min: 500 }));
+    folder.write({
+      'pods.yaml':
+        '{apiVersion: v1, kind: Pod, metadata: {name: app, uid: uid-app}, spec: {nodeName: node, containers: [{name: main}]}}',
+      'honest.yaml':
+        '{apiVersion: nodeqos.dev/v1alpha1, kind: NodeQosConfiguration, listen: none, eviction: {availability: honest}}',
+    });
+    const node = ['--root', folder.root, '--pods', folder.path('pods.yaml')];
+    const honest = ['--config', folder.path('honest.yaml')];
+    expect((await run('status', ...node, ...honest)).stdout).toMatch(
+      /^memory.available +800Mi .* 700Mi +ok$/m,
+    );
+    const trace = folder.path('trace.jsonl');
+    await run('record', ...node, '--out', trace, '--duration', '1s');
+    expect((await run('replay', trace)).stdout).toContain(': 1 eviction.');
+    expect((await run('replay', trace, ...honest)).stdout).toContain(': 0 evictions.');
+    folder.write({ 'trace.jsonl': folder.read('trace.jsonl').replaceAll('honestBytes', 'unknown') });
+    expect((await run('replay', trace, ...honest)).warnings.join()).toContain('the trace lacks the numbers');
+  });
+});
+
+describe('swap in a tree', () => {
+  it.each<[string, Files, number, number]>([
+    ['anonymous memory', pods({}), 5000, 300],
+    ['free swap', pods({}), 70, 70],
+    ['memory.swap.max', pods({}, { swapMax: 100, swapped: 60 }), 5000, 40],
+    ["an ancestor's memory.swap.max", pods({ swapMax: 0 }, {}), 5000, 0],
+    ['memory.min', pods({ min: 800 }), 5000, 100],
+  ])('is bounded by %s', (_name, files, swapFree, expected) => {
+    const { read } = nodeWith(files);
+    folder.write(meminfo(1000, swapFree));
+    expect(read('swappableBytes')).toEqual([expected, expected]);
+  });
+
+  it('shrinks between surveys, and does not help at a limit with a swappiness of 0', () => {
+    const { read } = nodeWith(pods({}));
+    folder.write({ ...meminfo(1000, 5000), 'proc/sys/vm/swappiness': '0\n' });
+    read('swappableBytes');
+    folder.write(meminfo(1000, 4900));
+    expect(read('swappableBytes', 100)).toEqual([200, 0]);
+  });
+
+  it('is measured per pod without the swap cache, once the node has swap', () => {
+    const { reader } = nodeWith(pods({ swapped: 100 }));
+    const swapBytes = () => reader.usage([used('app').pod]).get('uid-app')?.swapBytes;
+    expect(swapBytes()).toBeUndefined();
+    folder.write(meminfo(1000, 0));
+    expect(swapBytes()).toBe(90n * MI);
+  });
+});

@@ -1,0 +1,164 @@
+import { describe, expect, it } from 'vitest';
+import {
+  accountingRules,
+  countedReadings,
+  type MemoryAccounting,
+} from '../../agent/decide/eviction/signals/accounting.ts';
+import { nodeStatus, withAgentState } from '../../agent/decide/node/node-status.ts';
+import type { SignalReading } from '../../agent/model/node.ts';
+import { hard, policyOf, readingsOf, Story, soft } from '../fakes/eviction/eviction.ts';
+import { MI, memoryPod, namesOf, rankOf, used } from '../fakes/eviction/ranking.ts';
+
+const SIGNAL = 'memory.available';
+const HARD = hard(SIGNAL, '200Mi');
+const HONEST: MemoryAccounting = {
+  availability: 'honest',
+  swap: 'ignore',
+  stall: { share: 0.1, durationMs: 5000 },
+};
+const SWAP: MemoryAccounting = { ...HONEST, availability: 'kubelet', swap: 'count' };
+const reader = used('reader', { usage: { memoryWorkingSetBytes: 900n * MI, activeFileBytes: 890n * MI } });
+const leaker = memoryPod('leaker', 500);
+const pods = [reader, leaker];
+
+type Node = (second: number) => Partial<SignalReading>;
+const mi = (count: number): bigint => BigInt(Math.round(count)) * MI;
+/** The PSI total after stalling for 30% of this many seconds. */
+const stalled = (seconds: number): bigint => BigInt(Math.round(seconds * 300_000));
+
+/** The first eviction within ten minutes. The kubelet's number is below the threshold unless `node` sets it. */
+function firstEviction(node: Node, accounting = HONEST, threshold = HARD): string {
+  const story = new Story(policyOf([threshold], { accounting }));
+  for (let second = 0; second < 600; second += second < 20 ? 0.25 : 5) {
+    const { conditions } = story.look(second, { [SIGNAL]: { available: mi(20), ...node(second) } }, { pods });
+    if (story.orders[0] !== undefined) return `${story.orders[0].pod.name} at ${second} s`;
+    if (threshold.type === 'hard' && conditions.length > 0) return 'pressure without an eviction';
+  }
+  return 'nobody';
+}
+
+describe('honest availability', () => {
+  it.each<[string, string, Node]>([
+    ['a hot cache', 'nobody', () => ({ honestBytes: mi(900), stallUs: 0n })],
+    ['a hot cache without PSI', 'nobody', () => ({ honestBytes: mi(900) })],
+    ['a thrashing cache', 'nobody', (s) => ({ honestBytes: mi(900), stallUs: stalled(s) })],
+    [
+      'a hot cache under memory.low without PSI',
+      'nobody',
+      () => ({ honestBytes: 0n, lowProtectedBytes: mi(900) }),
+    ],
+    [
+      'a cache that warms up under memory.low',
+      'nobody',
+      (s) => ({
+        honestBytes: mi(Math.max(0, 900 - 100 * s)),
+        lowProtectedBytes: mi(Math.min(900, 100 * s)),
+        stallUs: 0n,
+      }),
+    ],
+    ['a full node at rest', 'nobody', (s) => ({ honestBytes: mi(150 + (s % 3)), stallUs: 0n })],
+    [
+      'stalls of 4 s in every 10',
+      'nobody',
+      (s) => ({ honestBytes: mi(150), stallUs: stalled(Math.min(s, 4) + Math.min(Math.max(s - 10, 0), 4)) }),
+    ],
+    ['a stall that lasts', 'leaker at 5 s', (s) => ({ honestBytes: mi(150), stallUs: stalled(s) })],
+    [
+      'a stall while memory.low is breached',
+      'leaker at 5 s',
+      (s) => ({ honestBytes: 0n, lowProtectedBytes: mi(900), stallUs: stalled(s) }),
+    ],
+    [
+      'a fast leak without a stall',
+      'leaker at 2.25 s',
+      (s) => ({ honestBytes: mi(400 - 100 * s), stallUs: 0n }),
+    ],
+    [
+      'a leak of 10 MiB/s without a stall',
+      'leaker at 10.25 s',
+      (s) => ({ honestBytes: mi(300 - 10 * s), stallUs: 0n }),
+    ],
+    [
+      'a creeping leak without a stall',
+      'leaker at 205 s',
+      (s) => ({ honestBytes: mi(300 - s), stallUs: 0n }),
+    ],
+    ['a creeping leak without PSI', 'leaker at 105 s', (s) => ({ honestBytes: mi(300 - s) })],
+    [
+      'a shortage that the kubelet cannot see',
+      'leaker at 0 s',
+      () => ({ available: mi(900), honestBytes: mi(50), stallUs: 0n }),
+    ],
+    ["only the kubelet's number", 'leaker at 0 s', () => ({})],
+  ])('with %s evicts %s', (_name, expected, node) => {
+    expect(firstEviction(node)).toBe(expected);
+  });
+
+  it('gives a soft threshold its grace period and asks for no stall', () => {
+    expect(
+      firstEviction(() => ({ honestBytes: mi(150), stallUs: 0n }), HONEST, soft(SIGNAL, '200Mi', 10)),
+    ).toBe('leaker at 10 s');
+  });
+
+  it('waits for the memory of an evicted pod to show in the honest number', () => {
+    const story = new Story(policyOf([HARD], { accounting: HONEST }));
+    story.look(0, { [SIGNAL]: { available: mi(20), honestBytes: mi(50) } }, { pods });
+    story.end(0.5, { kind: 'gone' });
+    const later = (second: number, honest: number) =>
+      story.look(second, { [SIGNAL]: { available: mi(700), honestBytes: mi(honest) } }, { pods: [reader] });
+    expect(later(1, 50).evict).toEqual([]);
+    later(2, 550);
+    expect(story.state.pending).toEqual([]);
+  });
+
+  it('pursues a minimum reclaim without further confirmation', () => {
+    const story = new Story(policyOf([hard(SIGNAL, '200Mi', '100Mi')], { accounting: HONEST }));
+    const met = [150, 50, 150, 250, 300].map(
+      (honest, at) => story.look(at * 60, { [SIGNAL]: { honestBytes: mi(honest), stallUs: 0n } }).met.length,
+    );
+    expect(met).toEqual([0, 1, 1, 1, 0]);
+  });
+
+  it("is off by default and in the kubelet's mode", () => {
+    expect(accountingRules({ ...HONEST, availability: 'kubelet' }, 'nodeqos')).toEqual({});
+    expect(accountingRules(HONEST, 'kubelet')).toEqual({});
+    const reading = { available: mi(20), honestBytes: mi(900), swappableBytes: mi(900) };
+    expect(new Story(policyOf([HARD])).look(0, { [SIGNAL]: reading }, { pods }).evict).toEqual([
+      'reader memory.available hard 1',
+    ]);
+  });
+
+  it('is deferred in status until the agent has seen a stall', () => {
+    const readings = countedReadings(readingsOf({ [SIGNAL]: { honestBytes: mi(150), stallUs: 0n } }), HONEST);
+    const status = nodeStatus(readings, [HARD], {});
+    expect(status).toMatchObject({ conditions: [], thresholds: [{ met: false, deferred: true }] });
+    const thresholds = [{ ...HARD, value: { quantity: Number(mi(200)) }, metSinceMs: 7, inGrace: false }];
+    expect(withAgentState(status, { view: { pid: 1 }, conditions: [], thresholds }).thresholds).toMatchObject(
+      [{ met: true, metSinceMs: 7 }],
+    );
+  });
+});
+
+describe('counted swap', () => {
+  it.each<[string, string, Node]>([
+    ['room to swap', 'nobody', () => ({ swappableBytes: mi(900), stallUs: 0n })],
+    ['thrashing', 'reader at 5 s', (s) => ({ swappableBytes: mi(900), stallUs: stalled(s) })],
+    ['swap that fills up', 'reader at 7.25 s', (s) => ({ swappableBytes: mi(900 - 100 * s) })],
+    ['no swap', 'reader at 0 s', () => ({ stallUs: 0n })],
+  ])('with %s evicts %s', (_name, expected, node) => {
+    expect(firstEviction((second) => ({ honestBytes: mi(20), ...node(second) }), SWAP)).toBe(expected);
+  });
+
+  it('finds a leak that hides in swap', () => {
+    const hidden = used('hidden', {
+      memory: '200Mi',
+      usage: { memoryWorkingSetBytes: mi(100), swapBytes: mi(900) },
+    });
+    const ignored = rankOf([hidden, leaker], SIGNAL);
+    expect(namesOf(ignored)).toEqual(['leaker', 'hidden']);
+    expect(ignored[1]?.why).toContain('uses 100Mi (not counting 900Mi in swap), within');
+    expect(rankOf([hidden, leaker], SIGNAL, { accounting: SWAP })[0]?.why).toContain(
+      'uses 1000Mi (900Mi of it in swap), 800Mi over',
+    );
+  });
+});
