@@ -176,7 +176,7 @@ describe('protection that flows to others', () => {
       {
         code: 'protection-leak',
         message:
-          'memory.min of kubepods.slice that Guaranteed pods do not use protects others from node-wide reclaim through memory_recursiveprot: kubepods.slice/kubepods-besteffort.slice (3596 bytes), kubepods.slice/kubepods-burstable.slice (3596 bytes)',
+          'memory.min of kubepods.slice that Guaranteed pods do not use protects others from node-wide reclaim through memory_recursiveprot: kubepods.slice/kubepods-besteffort.slice (3596 bytes), kubepods.slice/kubepods-burstable.slice (3596 bytes); memoryQos.protection: safe sizes it by what they use',
         cgroup: 'kubepods.slice',
         pod: null,
       },

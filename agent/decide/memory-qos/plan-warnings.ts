@@ -135,7 +135,8 @@ function leakWarning(
     return [];
   }
   const listed = leaks.map(({ cgroup, min }) => `${cgroup} (${min} bytes)`).join(', ');
-  const message = `memory.min of ${layout.kubepods} that Guaranteed pods do not use protects others from node-wide reclaim through memory_recursiveprot: ${listed}`;
+  const remedy = policy.protection === 'safe' ? '' : '; memoryQos.protection: safe sizes it by what they use';
+  const message = `memory.min of ${layout.kubepods} that Guaranteed pods do not use protects others from node-wide reclaim through memory_recursiveprot: ${listed}${remedy}`;
   return [{ code: 'protection-leak', message, cgroup: layout.kubepods, pod: null }];
 }
 

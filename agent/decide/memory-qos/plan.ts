@@ -16,6 +16,7 @@ import { API_VERSION } from '../../../config/api-version.ts';
 import type { CgroupDriver } from '../../../config/kubelet/settings.ts';
 import type { MemoryQosPolicy } from '../../../config/policy.ts';
 import { counted } from '../../text/human.ts';
+import { oomRiskWarnings } from './oom-risk.ts';
 import type { PlanInputs, PlannedMachine } from './plan-inputs.ts';
 import { planWarnings } from './plan-warnings.ts';
 import { qosPods } from './qos-pods.ts';
@@ -73,7 +74,13 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
     policy: plannedPolicy(policy),
     entries,
     summary: summarize(entries),
-    warnings: [...read, ...warnings, ...planWarnings(inputs, effective), ...heldWarnings(held.size)],
+    warnings: [
+      ...read,
+      ...warnings,
+      ...planWarnings(inputs, effective),
+      ...oomRiskWarnings(desired, inputs),
+      ...heldWarnings(held.size),
+    ],
     ...(effective === undefined ? {} : { effective }),
   };
 }
