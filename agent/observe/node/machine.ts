@@ -14,6 +14,8 @@ export interface Machine {
   readonly memoryCapacityBytes?: bigint;
   /** MemAvailable of /proc/meminfo in bytes. */
   readonly memAvailableBytes?: bigint;
+  /** SwapTotal of /proc/meminfo in bytes. */
+  readonly swapTotalBytes?: bigint;
   /** Memory set aside for huge pages of all sizes, in bytes. */
   readonly hugepagesBytes?: bigint;
   /** The sum of `hugepages-*` in the capacity of its Node, where one is given and has any. */
@@ -48,6 +50,7 @@ export function observeMachine(root: NodeRoot): MachineObservation {
   return {
     ...present('memoryCapacityBytes', meminfo.get('MemTotal')),
     ...present('memAvailableBytes', meminfo.get('MemAvailable')),
+    ...present('swapTotalBytes', meminfo.get('SwapTotal')),
     ...present('hugepagesBytes', hugepagesIn(meminfo)),
     ...present('kernelRelease', readWord(root.files, 'proc/sys/kernel/osrelease')),
     ...present('memoryRecursiveProt', mount?.options.includes('memory_recursiveprot')),

@@ -33,6 +33,8 @@ export interface RankedPod {
   readonly request: bigint | null;
   readonly exceedsRequest: boolean | null;
   readonly overRequest: bigint | null;
+  /** Why it ranks before the other pods that exceed their requests, whatever its priority. */
+  readonly firstBecause?: string;
   readonly critical: boolean;
   readonly evictable: boolean;
   readonly why: string;
@@ -113,6 +115,7 @@ function rankedPod(candidate: Candidate, rank: number, evictable: boolean, why: 
     request: request ?? null,
     exceedsRequest: hasExcess ? candidate.exceeds : null,
     overRequest: hasExcess ? candidate.over : null,
+    ...(candidate.firstBecause === undefined ? {} : { firstBecause: candidate.firstBecause }),
     critical: isCritical(pod),
     evictable,
     why,
