@@ -210,7 +210,20 @@ function recordedRanking(
 
 function evictionCandidate(entry: RankedPod): EvictionCandidate {
   const { namespace, name, uid, priority, usage, request, overRequest, evictable, why } = entry;
-  const { group, ownPriority } = entry;
+  const { group, ownPriority, firstBecause } = entry;
+  const promotion = firstBecause === undefined ? {} : { firstBecause };
   const ofGroup = group === undefined || ownPriority === undefined ? {} : { group, ownPriority };
-  return { namespace, name, uid, priority, ...ofGroup, usage, request, overRequest, evictable, why };
+  return {
+    namespace,
+    name,
+    uid,
+    priority,
+    ...ofGroup,
+    usage,
+    request,
+    overRequest,
+    ...promotion,
+    evictable,
+    why,
+  };
 }
