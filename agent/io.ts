@@ -25,6 +25,24 @@ export interface Io {
   readonly readerGone?: AbortSignal;
   /** Makes all further output non-blocking: lines that the reader does not consume in time are dropped. */
   neverWait?(): void;
+  /** For a command that fills the screen; absent where the command does not own the process. */
+  openKeyboard?(listener: TerminalListener): Promise<Keyboard>;
+}
+
+export interface TerminalListener {
+  /** A printable ASCII character, or a name such as `up`, `enter` or `ctrl-c`. */
+  readonly key: (name: string) => void;
+  readonly resize: () => void;
+  readonly hangUp: () => void;
+}
+
+export interface Keyboard {
+  /** Takes keys one by one and without echo, Ctrl-C too. Does nothing if stdin is no terminal, or in a background job. */
+  capture(): void;
+  release(): void;
+  /** Releases the keyboard and stops the process, as Ctrl-Z does. Returns when it is continued. */
+  suspend(): void;
+  close(): void;
 }
 
 /** Controls how SIGINT and SIGTERM end the process. */

@@ -15,7 +15,7 @@ const COMMANDS = new Map<string, () => Promise<AnyCommand>>([
   ['rank', async () => (await import('./pressure/rank.ts')).rankCommand],
   ['run', async () => (await import('./run.ts')).runCommand],
   ['status', async () => (await import('./pressure/status.ts')).statusCommand],
-  ['top', async () => (await import('./pressure/top.ts')).topCommand],
+  ['top', async () => (await import('./top/command.ts')).topCommand],
   ['explain', async () => (await import('./pressure/explain.ts')).explainCommand],
   ['record', async () => (await import('./trace/record.ts')).recordCommand],
   ['replay', async () => (await import('./trace/replay.ts')).replayCommand],

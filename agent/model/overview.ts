@@ -13,7 +13,8 @@ export interface NodeOverview {
   readonly agent: OverviewAgent | null;
   /** The observed signals: memory.available first, then the most urgent. */
   readonly signals: readonly OverviewSignal[];
-  /** The memory that could really be freed, beside the kubelet's memory.available. */
+  /** memory.available as the kubelet counts it, and what is really free or reclaimable. */
+  readonly kubeletAvailableBytes: number | null;
   readonly honestAvailableBytes: number | null;
   /** The share of the last ten seconds in which some task waited for memory (PSI). */
   readonly stallPercent: number | null;
@@ -57,7 +58,7 @@ export interface OverviewThreshold {
   /** In the signal's unit, also if it is configured as a percentage. */
   readonly amount: number;
   readonly severity: Severity;
-  /** null: it is met, or the signal is not known to be falling. */
+  /** null: it is met, or the signal is not known to be falling steadily. */
   readonly crossedInMs: number | null;
   /** Until it evicts, grace period included; 0: it is due. null: there is no forecast. */
   readonly evictsInMs: number | null;
@@ -104,6 +105,7 @@ export interface OverviewPod {
   readonly exemption: string | null;
   /** One sentence, as `rank` gives it. */
   readonly why: string;
+  /** As the ranking counts it, under `eviction.availability` and `eviction.swap`. */
   readonly workingSetBytes: number | null;
   readonly requestBytes: number;
   /** Negative within its request. */

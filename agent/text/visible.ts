@@ -6,6 +6,11 @@ export function visible(text: string): string {
   return visibleJson(text.replace(/[\u0000-\u001f]/g, escaped));
 }
 
+/** Escapes all but printable ASCII, so that the length of the result is its width on any terminal. */
+export function visibleAscii(text: string): string {
+  return text.replace(/[^ -~]/g, escaped);
+}
+
 /** The same JSON, with the characters escaped that `visible` escapes and JSON.stringify leaves raw. */
 export function visibleJson(json: string): string {
   return json.replace(/[\u007f-\u009f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/g, escaped);

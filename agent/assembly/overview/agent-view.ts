@@ -84,6 +84,7 @@ export async function measuredInputs(
     withheld: last.decision.withheld,
     agent: { pid, mode, evictions, evictionsBecause },
     psi: last.psi,
+    forecasts: last.forecasts ?? [],
     warnings: [...troubles, ...rejected],
   };
 }

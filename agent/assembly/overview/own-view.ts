@@ -9,19 +9,14 @@ import type { NodeOverview } from '../../model/overview.ts';
 import { readMemoryPressure } from '../../observe/node/node-counters.ts';
 import { systemClock } from '../../observe/node/system-clock.ts';
 import { writablePaths } from '../limits/write-session.ts';
-import { OverviewSeries } from './series.ts';
-
-/** The overview of a node from its own files, without asking an agent. Throws Failure. */
-export async function readOverview(question: NodeQuestion, context: LoadContext): Promise<NodeOverview> {
-  return await ownOverview(await loadForOverview(question, context), new OverviewSeries(), context);
-}
+import type { OverviewSeries } from './series.ts';
 
 /** Throws Failure. */
 export function loadForOverview(question: NodeQuestion, context: LoadContext): Promise<LoadedNode> {
   return loadNode(question, { pods: 'optional', cgroups: 'unless-summary', statistics: 'required' }, context);
 }
 
-/** The next overview of a series. Throws Failure. */
+/** The next overview of a node from its own files, without asking an agent. Throws Failure. */
 export async function ownOverview(
   node: LoadedNode,
   series: OverviewSeries,

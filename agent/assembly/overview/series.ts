@@ -1,9 +1,18 @@
-import { nodeOverview, type OverviewInputs, overviewSample } from '../../decide/overview/overview.ts';
+import { Forecaster } from '../../decide/forecast/forecaster.ts';
+import {
+  countedObservation,
+  nodeOverview,
+  type OverviewInputs,
+  overviewSample,
+} from '../../decide/overview/overview.ts';
 import { type Sample, withSample } from '../../decide/overview/rates.ts';
 import type { NodeSetup } from '../../inputs/load-node.ts';
 import type { NodeOverview } from '../../model/overview.ts';
 import { AuditTail } from '../../observe/overview/audit-tail.ts';
 import { readMemoryTree } from '../../observe/overview/memory-tree.ts';
+
+/** Shorter than the agent's window: somebody is waiting, and a wrong forecast here raises no alarm. */
+const FORECAST_WINDOW_MS = 12_000;
 
 interface OverviewFiles {
   readonly node: NodeSetup;
@@ -13,6 +22,7 @@ interface OverviewFiles {
 /** Successive overviews of one node. It adds the cgroup tree, the audit log, and what has changed since the earlier ones. */
 export class OverviewSeries {
   readonly #audit = new AuditTail();
+  readonly #forecaster = new Forecaster({ windowMs: FORECAST_WINDOW_MS, horizonMs: 0 });
   #samples: readonly Sample[] = [];
 
   /** `pause` is awaited between small steps. */
@@ -23,8 +33,18 @@ export class OverviewSeries {
   ): Promise<NodeOverview> {
     const tree = node.root && (await readMemoryTree(node.root.cgroups, node, pause));
     const recent = auditFile === undefined ? undefined : await this.#audit.read(auditFile, pause);
-    this.#samples = withSample(this.#samples, overviewSample(inputs.observation, tree));
+    const observation = countedObservation(inputs);
+    this.#samples = withSample(this.#samples, overviewSample(observation, tree));
+    const own = this.#forecaster.update({ ...observation, usage: () => undefined }, inputs.policy.thresholds);
+    const forecasts = [...(inputs.forecasts ?? []), ...own];
     await pause();
-    return nodeOverview({ ...inputs, nodeName: node.nodeName, tree, recent, samples: this.#samples });
+    return nodeOverview({
+      ...inputs,
+      nodeName: node.nodeName,
+      tree,
+      recent,
+      forecasts,
+      samples: this.#samples,
+    });
   }
 }

@@ -20,8 +20,8 @@ export class OverviewWatch {
   }
 
   /** Throws Failure. */
-  async next(context: LoadContext): Promise<NodeOverview> {
-    let answer = await this.#askAgent(context);
+  async next(context: Omit<LoadContext, 'warn'>): Promise<NodeOverview> {
+    let answer = await this.#askAgent(context.signal);
     if (typeof answer === 'object') return answer;
     const messages: string[] = [];
     const collecting = { ...context, warn: (message: string) => void messages.push(message) };
@@ -29,7 +29,7 @@ export class OverviewWatch {
     const stateDirectory = stateDirectoryOf(node);
     this.#agentPlace =
       stateDirectory === undefined ? undefined : { stateDirectory, listen: node.nodeqos.listen };
-    answer ??= await this.#askAgent(context);
+    answer ??= await this.#askAgent(context.signal);
     if (typeof answer === 'object') return answer;
     const own = await ownOverview(node, this.#series, collecting);
     return {
@@ -40,7 +40,7 @@ export class OverviewWatch {
   }
 
   /** The agent's overview, or why there is none; undefined if there is no place to ask. */
-  async #askAgent(context: LoadContext): Promise<NodeOverview | string | undefined> {
+  async #askAgent(signal: AbortSignal): Promise<NodeOverview | string | undefined> {
     if (this.#agentPlace === undefined) return undefined;
     const { stateDirectory } = this.#agentPlace;
     const listen = this.#question.listen ?? addressInLock(stateDirectory) ?? this.#agentPlace.listen;
@@ -49,7 +49,7 @@ export class OverviewWatch {
     if (found.kind !== 'answers') return found.why;
     const agent = `the agent (PID ${found.memory.view.pid})`;
     if (replacesInputs(this.#question)) return `this follows your options; ${agent} may decide otherwise`;
-    const overview = await fetchOverview(listen, context.signal);
+    const overview = await fetchOverview(listen, signal);
     if (typeof overview === 'string') return `${agent} gives no overview: ${overview}`;
     return found.doubt === undefined
       ? overview

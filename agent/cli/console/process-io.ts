@@ -69,6 +69,7 @@ export function processIo(owner: NodeJS.Process): ProcessIo {
       const level = isJournalStream(owner.env, 2) ? '<4>' : 'warning: ';
       write(owner.stderr, `${level}${visible(message).replaceAll('\n', ' ')}\n`);
     },
+    openKeyboard: async (listener) => (await import('./keyboard.ts')).openKeyboard(owner, listener),
     isTerminal: owner.stdout.isTTY,
     isErrTerminal: owner.stderr.isTTY,
     // The terminal can be resized at any time. A serial console reports a width of 0.

@@ -66,7 +66,7 @@ function queueFor(outlook: ThresholdOutlook | undefined, context: ChoiceContext)
 /** Names what sets the victim apart from the other evictable pods. Where no single number does, it is the sentence of `rank`. */
 function whyFirst(victim: Candidate, others: readonly Candidate[], rules: RankingRules): string {
   const { usage, request = 0n } = victim;
-  const distinction = distinctionOf(victim, others);
+  const distinction = victim.firstBecause ?? distinctionOf(victim, others);
   if (usage === undefined || !isInBytes(rules.signal) || distinction === undefined)
     return rankingEntries([victim], rules)[0]?.why ?? '';
   const text = (amount: bigint): string => amountText(rules.signal, amount);
@@ -98,6 +98,8 @@ export function whenText(outlook: ThresholdOutlook | undefined, knowsGrace: bool
   const { threshold, type, amount, distance, severity, evictsInMs } = outlook;
   const { signal, gracePeriodMs } = threshold;
   const limit = signalAmountText(signal, amount);
+  if (severity !== 'met' && distance < 0)
+    return `once the node stalls or runs out: ${signal} is below ${limit}`;
   if (evictsInMs === null) {
     const grace = gracePeriodMs === 0 ? '' : ` for ${humanDuration(gracePeriodMs)}`;
     return `if ${signal} falls another ${signalAmountText(signal, distance)}, below ${limit}${grace}`;
@@ -116,7 +118,7 @@ export function whenText(outlook: ThresholdOutlook | undefined, knowsGrace: bool
 
 /** A forecast is not exact to a fraction of a second. */
 export function timeLeftText(ms: number): string {
-  return humanDuration(Math.ceil(ms / 1000) * 1000);
+  return humanDuration(Math.max(1, Math.ceil(ms / 1000)) * 1000);
 }
 
 function signalAmountText(signal: Signal, amount: number): string {

@@ -13,6 +13,7 @@ import { nodeLimit } from '../eviction/pending/limits.ts';
 import { candidateOf } from '../eviction/ranking/candidate.ts';
 import { candidateExclusion } from '../eviction/ranking/eligibility.ts';
 import { rankingEntries } from '../eviction/ranking/rank.ts';
+import { countedReadings } from '../eviction/signals/accounting.ts';
 import { usable } from '../eviction/signals/own-pages.ts';
 import { starvedResource } from '../eviction/signals/usage.ts';
 import type { EvictionPolicy } from '../eviction/state/policy.ts';
@@ -23,10 +24,10 @@ import { qosClassInForce } from '../pods/qos-class.ts';
 import { type MemoryTree, numberOrNull, overviewCgroups, overviewTiers } from './cgroups.ts';
 import { type EvictionQueue, evictionQueue, whenText } from './next-eviction.ts';
 import { changePerMinute, type Sample } from './rates.ts';
-import { overviewSignals, type SignalRates, thresholdOutlooks } from './signals.ts';
+import { overviewSignals, type Trends, thresholdOutlooks } from './signals.ts';
 
 /** What an overview is made from. One line of a trace is enough; what is left out is shown as unknown. */
-export interface OverviewInputs {
+export interface OverviewInputs extends Trends {
   readonly observation: Observation;
   readonly policy: EvictionPolicy;
   readonly wallMs: number;
@@ -35,27 +36,24 @@ export interface OverviewInputs {
   readonly state?: EvictionState;
   readonly withheld?: readonly Withheld[];
   readonly agent?: OverviewAgent;
-  readonly honestAvailableBytes?: bigint | undefined;
   readonly psi?: Pressure | null | undefined;
   readonly tree?: MemoryTree | undefined;
-  /** Made by `overviewSample`, the last one from this observation. */
-  readonly samples?: readonly Sample[];
   readonly recent?: RecentActions | undefined;
   readonly warnings?: readonly string[];
 }
 
 /** A node at a glance. The next victim is chosen by the code that evicts. */
 export function nodeOverview(inputs: OverviewInputs): NodeOverview {
-  const { observation, policy, state = INITIAL_EVICTION_STATE, tree, samples = [] } = inputs;
+  const { policy, state = INITIAL_EVICTION_STATE, tree } = inputs;
+  const observation = countedObservation(inputs);
   const { statuses, conditions } = evaluateThresholds(state, observation, policy);
-  const rateOf: SignalRates = (signal) => changePerMinute(samples, signal);
-  const outlooks = thresholdOutlooks(statuses, observation, rateOf);
+  const outlooks = thresholdOutlooks(statuses, observation, inputs);
   const queue = evictionQueue(outlooks, { state, observation, policy });
   const cgroups = tree === undefined ? new Map<string, OverviewCgroup>() : overviewCgroups(tree);
   const pods = overviewPods(queue, cgroups, inputs);
   return {
     ...givenFields(inputs),
-    signals: overviewSignals(observation.readings, outlooks, rateOf),
+    signals: overviewSignals(observation.readings, outlooks, inputs),
     conditions,
     next: {
       signal: queue.rules.signal,
@@ -70,9 +68,15 @@ export function nodeOverview(inputs: OverviewInputs): NodeOverview {
   };
 }
 
+/** The observation with its memory counted as the policy says. */
+export function countedObservation({ observation, policy }: OverviewInputs): Observation {
+  return { ...observation, readings: countedReadings(observation.readings, policy.accounting) };
+}
+
 function givenFields(
   inputs: OverviewInputs,
 ): Omit<NodeOverview, 'signals' | 'conditions' | 'next' | 'pods' | 'tiers'> {
+  const memory = inputs.observation.readings.get('memory.available');
   return {
     atMs: inputs.wallMs,
     nodeName:
@@ -80,7 +84,8 @@ function givenFields(
       inputs.observation.pods.find(({ nodeName }) => nodeName !== undefined)?.nodeName ??
       null,
     agent: inputs.agent ?? null,
-    honestAvailableBytes: numberOrNull(inputs.honestAvailableBytes),
+    kubeletAvailableBytes: numberOrNull(memory?.available),
+    honestAvailableBytes: numberOrNull(memory?.honestBytes),
     stallPercent: inputs.psi?.some.avg10 ?? null,
     recent: inputs.recent ?? null,
     warnings: [...new Set(inputs.warnings)],

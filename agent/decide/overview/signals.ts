@@ -1,6 +1,7 @@
 import { amountIn } from '../../../config/numbers/percent.ts';
 import type { Signal, Threshold } from '../../../config/signal.ts';
 import type { ThresholdStatus } from '../../model/eviction.ts';
+import type { Forecast } from '../../model/forecast.ts';
 import type { Readings } from '../../model/node.ts';
 import type { OverviewSignal, OverviewThreshold, Severity } from '../../model/overview.ts';
 import { byNumber, byText, orderedBy, whereFirst } from '../../text/ordered-by.ts';
@@ -8,17 +9,20 @@ import { usable } from '../eviction/signals/own-pages.ts';
 import { starvedResource } from '../eviction/signals/usage.ts';
 import type { TimedReadings } from '../eviction/thresholds/evaluate.ts';
 import { servingOrder } from '../eviction/thresholds/thresholds.ts';
+import { changePerMinute, type Sample } from './rates.ts';
 
 /** A threshold is near within this share of the capacity, or within this time at the present rate. */
 const NEAR_SHARE = 0.05;
 const NEAR_MS = 10 * 60_000;
-/** The trend of the last minutes says nothing about tomorrow. */
-const HORIZON_MS = 6 * 3_600_000;
 
 const SEVERITIES: readonly Severity[] = ['met', 'near', 'ok'];
 
-/** How much a signal changes in a minute; null if that is unknown. */
-export type SignalRates = (signal: Signal) => number | null;
+export interface Trends {
+  /** Only a steady fall has one. Of several for a threshold, the first counts. */
+  readonly forecasts?: readonly Forecast[];
+  /** Made by `overviewSample`, the last one from the present observation. */
+  readonly samples?: readonly Sample[];
+}
 
 /** Where a threshold stands and where it is heading. */
 export interface ThresholdOutlook extends OverviewThreshold {
@@ -31,7 +35,7 @@ export interface ThresholdOutlook extends OverviewThreshold {
 export function thresholdOutlooks(
   statuses: readonly ThresholdStatus[],
   { readings, atMs }: TimedReadings,
-  rateOf: SignalRates,
+  { forecasts = [] }: Trends,
 ): readonly ThresholdOutlook[] {
   return statuses
     .flatMap(({ threshold, metSinceMs }): readonly ThresholdOutlook[] => {
@@ -45,18 +49,12 @@ export function thresholdOutlooks(
         const evictsInMs = Math.max(0, Math.ceil(metSinceMs + gracePeriodMs - atMs));
         return [{ ...known, severity: 'met', crossedInMs: null, evictsInMs }];
       }
-      const crossedInMs = timeToFall(distance, rateOf(signal));
+      const crossedInMs = forecasts.find((one) => one.threshold.id === threshold.id)?.timeLeftMs ?? null;
       const isNear = distance < Number(reading.capacity) * NEAR_SHARE || (crossedInMs ?? Infinity) < NEAR_MS;
-      const evictsInMs = crossedInMs === null ? null : crossedInMs + gracePeriodMs;
+      const evictsInMs = crossedInMs === null ? null : Math.max(1, crossedInMs + gracePeriodMs);
       return [{ ...known, severity: isNear ? 'near' : 'ok', crossedInMs, evictsInMs }];
     })
     .toSorted(byUrgency);
-}
-
-function timeToFall(distance: number, changePerMinute: number | null): number | null {
-  if (changePerMinute === null || changePerMinute >= 0) return null;
-  const ms = Math.max(1, Math.round((distance / -changePerMinute) * 60_000));
-  return ms > HORIZON_MS ? null : ms;
 }
 
 const isMemory = ({ threshold }: ThresholdOutlook): boolean => starvedResource(threshold.signal) === 'memory';
@@ -76,8 +74,14 @@ const byUrgency = orderedBy<ThresholdOutlook>(
 export function overviewSignals(
   readings: Readings,
   outlooks: readonly ThresholdOutlook[],
-  rateOf: SignalRates,
+  { forecasts = [], samples = [] }: Trends,
 ): readonly OverviewSignal[] {
+  const rateOf = (signal: Signal): number | null => {
+    const forecast = forecasts.find(({ threshold }) => threshold.signal === signal);
+    return forecast === undefined
+      ? changePerMinute(samples, signal)
+      : Math.round(-60 * forecast.fallPerSecond);
+  };
   return [...readings]
     .map(([signal, reading]): OverviewSignal => {
       const own = outlooks.filter(({ threshold }) => threshold.signal === signal);

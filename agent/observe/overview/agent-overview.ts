@@ -84,6 +84,7 @@ const overviewSchema = z.object({
       thresholds: z.array(threshold),
     }),
   ),
+  kubeletAvailableBytes: known,
   honestAvailableBytes: known,
   stallPercent: known,
   conditions: z.array(z.enum(['MemoryPressure', 'DiskPressure', 'PIDPressure'])),

@@ -42,7 +42,7 @@ function terminal(rows: number, term: string): Terminal {
 }
 
 async function top(io: Io, ...args: readonly string[]): Promise<number> {
-  return runProgram(['top', '--root', node.root, '--interval', '100ms', ...args], io);
+  return runProgram(['top', '--root', node.root, '--listen', 'none', '--interval', '100ms', ...args], io);
 }
 
 describe('top', () => {
@@ -64,19 +64,21 @@ describe('top', () => {
   it('draws on a screen of its own on a terminal, and leaves it at the end', async () => {
     const io = terminal(50, 'xterm');
     expect(await top(io, '--count', '2')).toBe(0);
-    const frames = io.recording.stdout.split('\u001b[H');
-    expect(frames).toHaveLength(3);
-    expect(frames[0]).toBe('\u001b[?1049h\u001b[?25l\u001b[2J');
-    expect(frames[1]).toMatch(/^nodeqos top, .*Z, every 100ms; Ctrl-C quits\u001b\[K\n\u001b\[K\nSIGNAL /);
-    expect(frames[1]).toContain('Conditions: MemoryPressure\u001b[K\n');
-    expect(frames[2]?.endsWith('\u001b[J\u001b[?25h\u001b[?1049l')).toBe(true);
+    const { stdout } = io.recording;
+    expect(stdout.startsWith('\u001b[?1049h\u001b[?25l\u001b[2J')).toBe(true);
+    // The second refresh sends no row that is unchanged.
+    expect(stdout.match(/EVICTED NEXT .{0,30}shop\/cache/g)).toHaveLength(1);
+    expect(stdout.endsWith('\u001b[?25h\u001b[?1049l')).toBe(true);
     expect(io.recording.warnings).toEqual([]);
   });
 
-  it('leaves out the lines that do not fit', async () => {
-    const io = terminal(4, 'xterm');
+  it.each([
+    [4, 4],
+    [0, 24],
+  ])('draws a terminal that reports %i rows with %i', async (reported, drawn) => {
+    const io = terminal(reported, 'xterm');
     expect(await top(io, '--count', '1')).toBe(0);
-    expect(io.recording.stdout.split('\n').slice(0, -1)).toHaveLength(3);
+    expect(io.recording.stdout.match(/\[\d+;1H/g)).toHaveLength(drawn);
   });
 
   it.each([
@@ -91,10 +93,10 @@ describe('top', () => {
 
   it('exits cleanly on a signal', async () => {
     const io = terminal(50, 'xterm');
-    setTimeout(() => {
-      io.recording.stop.abort();
-    }, 150);
-    expect(await top(io)).toBe(0);
+    const status = top(io);
+    await expect.poll(() => io.recording.stdout).toContain('EVICTED NEXT');
+    io.recording.stop.abort();
+    expect(await status).toBe(0);
     expect(io.recording.stdout.endsWith('\u001b[?25h\u001b[?1049l')).toBe(true);
   });
 
@@ -102,7 +104,10 @@ describe('top', () => {
     const broken = nodeUnderPressure();
     try {
       const io = new RecordingIo();
-      const looks = runProgram(['top', '--root', broken.root, '--interval', '400ms', '--count', '2'], io);
+      const looks = runProgram(
+        ['top', '--root', broken.root, '--listen', 'none', '--interval', '400ms', '--count', '2'],
+        io,
+      );
       while (io.stdout === '') await new Promise((resolve) => setTimeout(resolve, 10));
       broken.write({ 'var/lib/kubelet/config.yaml': 'kind: [\n' });
       expect(await looks).toBe(0);

@@ -1,0 +1,74 @@
+import type { NodeOverview, OverviewTier } from '../../model/overview.ts';
+import { humanDuration } from '../../text/human.ts';
+import { bytesText } from './amounts.ts';
+import { aligned, cut, type Line, type Style, text, widthOf } from './lines.ts';
+
+/** The outcomes of audit records as verbs. */
+const OUTCOMES: ReadonlyMap<string, readonly [string, Style]> = new Map([
+  ['evicting', ['evicting', 'red']],
+  ['gone', ['evicted', 'red']],
+  ['dry-run', ['would evict', 'cyan']],
+  ['refused', ['eviction refused', 'yellow']],
+  ['still-there', ['eviction overdue', 'yellow']],
+  ['unreachable', ['eviction failed', 'yellow']],
+  ['written', ['wrote', 'green']],
+  ['wanted', ['would write', 'cyan']],
+  ['failed', ['write failed', 'red']],
+  ['vanished', ['cgroup gone', 'dim']],
+]);
+
+/** At most `count` lines: the last evictions, then the last writes. Evictions come first, but leave a line for a write. */
+export function recentLines(
+  { recent, atMs: nowMs }: NodeOverview,
+  count: number,
+  width: number,
+): readonly Line[] {
+  if (recent === null) return [text(' unknown: there is no audit log that can be read', 'dim')];
+  const evictions = recent.evictions.slice(0, Math.max(1, count - Math.min(1, recent.writes.length)));
+  const actions = [
+    ...evictions.map((one) => ({ ...one, target: one.pod, detail: `for ${one.cause}` })),
+    ...recent.writes.map((one) => ({
+      ...one,
+      detail: `${one.file} ${bytesText(one.from)} -> ${bytesText(one.to)}`,
+    })),
+  ].slice(0, count);
+  if (actions.length === 0) return [text(' none', 'dim')];
+  const table = (targetWidth: number): readonly Line[] =>
+    aligned(
+      actions.map(({ atMs, outcome, target, detail }) => {
+        const [verb, style] = OUTCOMES.get(outcome) ?? [outcome, 'dim'];
+        const age = humanDuration(Math.max(1, Math.round((nowMs - atMs) / 1000)) * 1000);
+        return [
+          text(` ${age} ago`, 'dim'),
+          text(verb, style),
+          cut(text(target), targetWidth, 12),
+          text(detail),
+        ];
+      }),
+      [0],
+    );
+  return table(Math.max(20, width - Math.max(...table(1).map(widthOf)) + 1));
+}
+
+/** The memory files of kubepods and the three classes. */
+export function tierLines(tiers: readonly OverviewTier[]): readonly Line[] {
+  if (tiers.length === 0) return [text(' unknown: kubepods is not in a cgroup tree that can be read', 'dim')];
+  const head = [' TIER', 'PODS', 'USAGE', 'REQUEST', 'MIN', 'EFFECT', 'LOW', 'EFFECT', 'MAX'];
+  const rows = tiers.map((one) => [
+    one.tier === 'kubepods' ? ' kubepods' : `  ${one.tier}`,
+    String(one.pods),
+    ...[
+      one.currentBytes,
+      one.requestBytes,
+      one.minBytes,
+      one.effectiveMinBytes,
+      one.lowBytes,
+      one.effectiveLowBytes,
+      one.maxBytes,
+    ].map(bytesText),
+  ]);
+  return aligned(
+    [head.map((cell) => text(cell, 'dim')), ...rows.map((row) => row.map((cell) => text(cell)))],
+    [...head.keys()].slice(1),
+  );
+}

@@ -1,0 +1,52 @@
+import type { OverviewCgroup, OverviewLimit, Severity } from '../../model/overview.ts';
+import { humanBytes } from '../../text/human.ts';
+import type { Style } from './lines.ts';
+
+export const UNKNOWN = '-';
+
+export const SEVERITY_COLOURS: Readonly<Record<Severity, Style>> = {
+  ok: 'green',
+  near: 'yellow',
+  met: 'red',
+};
+
+/** Short enough for a column: 853Mi, 22.1Mi, 1.1Gi, 512B, 0. */
+export function bytesText(amount: OverviewLimit): string {
+  if (typeof amount !== 'number') return amount ?? UNKNOWN;
+  if (amount === 0) return '0';
+  return humanBytes(BigInt(Math.round(amount)))
+    .replace(/ bytes?/, 'B')
+    .replace(/\d{3,}\.\d/, (digits) => String(Math.round(Number(digits))));
+}
+
+/** 9999, 12k, 34M. */
+export function countText(count: number | null): string {
+  if (count === null) return UNKNOWN;
+  if (Math.abs(count) < 1e4) return String(count);
+  return Math.abs(count) < 1e7 ? `${Math.round(count / 1e3)}k` : `${Math.round(count / 1e6)}M`;
+}
+
+export function signedBytesText(amount: number | null): string {
+  return amount !== null && amount > 0 ? `+${bytesText(amount)}` : bytesText(amount);
+}
+
+/** The greater of memory.min and memory.low, as configured and as it counts in reclaim. */
+export function protectionOf(cgroup: OverviewCgroup | null): {
+  readonly configured: OverviewLimit;
+  readonly effective: OverviewLimit;
+} {
+  return {
+    configured: cgroup && greater(cgroup.minBytes, cgroup.lowBytes),
+    effective: cgroup && greater(cgroup.effectiveMinBytes, cgroup.effectiveLowBytes),
+  };
+}
+
+function greater(a: OverviewLimit, b: OverviewLimit): OverviewLimit {
+  if (a === 'max' || b === 'max') return 'max';
+  return a === null || b === null ? null : Math.max(a, b);
+}
+
+/** In UTC, like the log. */
+export function timeText(wallMs: number): string {
+  return new Date(wallMs).toISOString().slice(-13, -5);
+}

@@ -1,0 +1,141 @@
+import { podName } from '../../decide/pods/pod.ts';
+import type { NodeOverview, OverviewPod } from '../../model/overview.ts';
+import { truncatedList } from '../../text/sentences.ts';
+import { shellWord } from '../../text/shell-word.ts';
+import { recentLines, tierLines } from './activity.ts';
+import { bytesText, signedBytesText } from './amounts.ts';
+import { type Line, labelled, padded, rule, text } from './lines.ts';
+import { kernelLine, signalLines } from './summary.ts';
+
+/** A label and its text; one without a text is left out. */
+type Fact = readonly [string, string | null];
+
+function factLines(facts: readonly Fact[], width: number): readonly Line[] {
+  return facts.flatMap(([label, content]) =>
+    content === null ? [] : labelled(padded(text(` ${label}`, 'bold'), 15), text(content), width),
+  );
+}
+
+/** Everything about one pod, with nothing cut short. */
+export function podPage(
+  overview: NodeOverview,
+  pod: OverviewPod | undefined,
+  width: number,
+): readonly Line[] {
+  if (pod === undefined) return [[], text(' This pod is no longer on the node.')];
+  const identity: readonly Fact[] = [
+    ['Name', podName(pod)],
+    ['Class', `${pod.qosClass}, priority ${pod.priority}`],
+    ['More', `nodeqos explain ${shellWord(podName(pod))}`],
+  ];
+  return [
+    rule('Pod', width),
+    ...factLines(identity, width),
+    [],
+    rule(`Eviction for ${overview.next.signal}`, width),
+    ...factLines(evictionFacts(overview, pod), width),
+    [],
+    rule('Memory', width),
+    ...factLines(memoryFacts(pod), width),
+  ];
+}
+
+function evictionFacts({ pods, next }: NodeOverview, { turn, exemption, why }: OverviewPod): readonly Fact[] {
+  if (turn === null)
+    return [
+      ['Turn', `none: ${exemption ?? ''}`],
+      ['Why', why],
+    ];
+  const place: Fact = ['Turn', `${turn} of ${pods.filter((pod) => pod.turn !== null).length}`];
+  if (next.pod === null) return [place, ['Why', why], ['But', next.why]];
+  if (turn === 1) return [place, ['Why', next.why], ['When', next.when], ['But', next.caveat]];
+  return [place, ['Why', why], ['After', truncatedList(pods.slice(0, turn - 1).map(podName))]];
+}
+
+function memoryFacts(pod: OverviewPod): readonly Fact[] {
+  const { workingSetBytes, changeBytesPerMinute: change, highHits, highHitsPerMinute: hitRate, cgroup } = pod;
+  const growth =
+    change === null ? '' : `, ${change === 0 ? 'steady' : `${signedBytesText(change)} a minute`}`;
+  const lately = hitRate === null ? '' : `, now ${hitRate} a minute`;
+  return [
+    ['Working set', workingSetBytes === null ? 'not measured' : `${bytesText(workingSetBytes)}${growth}`],
+    ['Request', bytesText(pod.requestBytes)],
+    [
+      'memory.min',
+      cgroup && `${bytesText(cgroup.minBytes)}, effective ${bytesText(cgroup.effectiveMinBytes)}`,
+    ],
+    [
+      'memory.low',
+      cgroup && `${bytesText(cgroup.lowBytes)}, effective ${bytesText(cgroup.effectiveLowBytes)}`,
+    ],
+    ['memory.max', cgroup && bytesText(cgroup.maxBytes)],
+    ['memory.high', highHits === null ? null : `hits of the pod and its containers: ${highHits}${lately}`],
+  ];
+}
+
+/** All that the list of pods leaves little room for. */
+export function nodePage(
+  overview: NodeOverview,
+  warnings: readonly string[],
+  width: number,
+): readonly Line[] {
+  const warningLines = warnings.flatMap((warning) => labelled(text(' ! ', 'yellow'), text(warning), width));
+  const { pod, why, when, caveat } = overview.next;
+  return [
+    ...(warnings.length === 0 ? [] : [rule('Warnings', width), ...warningLines, []]),
+    rule('Signals', width),
+    ...signalLines(overview.signals, width),
+    kernelLine(overview, []),
+    [],
+    rule('Tiers', width),
+    ...tierLines(overview.tiers),
+    [],
+    rule('Evicted next', width),
+    ...factLines(
+      [
+        ['Pod', pod ?? 'none'],
+        ['Why', why],
+        ['When', when],
+        ['But', caveat],
+      ],
+      width,
+    ),
+    [],
+    rule('Last evictions and writes', width),
+    ...recentLines(overview, Infinity, width),
+  ];
+}
+
+const KEYS: readonly Fact[] = [
+  ['Up, Down', 'select a pod, or scroll; also k, j, PgUp, PgDn, Home, End'],
+  ['Enter', 'explain the selected pod'],
+  ['s, S', 'sort by the next or the previous column'],
+  ['/', 'filter by namespace, name or class'],
+  ['n', 'the node: warnings, all signals, tiers, evictions and writes'],
+  ['Esc', 'go back; in the list, undo filter, sorting and selection'],
+  ['q, Ctrl-C', 'quit'],
+];
+
+const COLUMNS: readonly Fact[] = [
+  [
+    '#',
+    'its turn: pods over their requests first, then by lowest priority, then by furthest over; "no" if it is exempt',
+  ],
+  ['USAGE', 'its working set; the bar is solid beyond the request'],
+  ['OVER REQ', 'usage less request'],
+  ['PER MIN', 'the change of usage over the last minute'],
+  ['HIGH', 'how often it was throttled at memory.high'],
+  ['PROT', 'its protection: the greater of memory.min and memory.low'],
+  ['EFFECT', 'the protection that counts when the kernel reclaims memory'],
+  ['-', 'unknown'],
+];
+
+export function helpPage(width: number): readonly Line[] {
+  return [
+    rule('Keys', width),
+    ...factLines(KEYS, width),
+    [],
+    rule('Columns', width),
+    ...factLines(COLUMNS, width),
+  ];
+}

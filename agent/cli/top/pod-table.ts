@@ -1,0 +1,124 @@
+import { podName } from '../../decide/pods/pod.ts';
+import type { NodeOverview, OverviewPod } from '../../model/overview.ts';
+import { bytesText, countText, protectionOf, SEVERITY_COLOURS, signedBytesText, UNKNOWN } from './amounts.ts';
+import { cut, glyph, joined, type Line, padded, type Style, styled, text, widthOf } from './lines.ts';
+
+const BAR_WIDTH = 12;
+const MAX_NAME_WIDTH = 52;
+/** From this width on, each pod has its reason beside it. */
+const REASON_COLUMNS = 170;
+const MIN_REASON_WIDTH = 40;
+/** The random end of a name is what tells replicas apart. */
+const NAME_END = 6;
+const NOTABLE_GROWTH_BYTES = 1 << 20;
+
+interface Column {
+  readonly head: string;
+  readonly width: number;
+  /** The narrowest screen that has it. */
+  readonly fromColumns: number;
+  readonly side?: 'left';
+  cell(pod: OverviewPod, largestBytes: number): Line;
+}
+
+const COLUMNS: readonly Column[] = [
+  { head: ' CLASS', width: 11, fromColumns: 110, side: 'left', cell: ({ qosClass }) => text(` ${qosClass}`) },
+  { head: 'PRIO', width: 5, fromColumns: 50, cell: ({ priority }) => text(countText(priority)) },
+  { head: 'USAGE', width: 6, fromColumns: 0, cell: (pod) => text(bytesText(pod.workingSetBytes)) },
+  { head: '', width: BAR_WIDTH, fromColumns: 125, side: 'left', cell: usageBar },
+  { head: 'REQUEST', width: 7, fromColumns: 95, cell: (pod) => quietIfNone(bytesText(pod.requestBytes)) },
+  {
+    head: 'OVER REQ',
+    width: 8,
+    fromColumns: 0,
+    cell: ({ overRequestBytes: over }) => text(signedBytesText(over), (over ?? 0) > 0 ? 'bold' : 'dim'),
+  },
+  {
+    head: 'PER MIN',
+    width: 8,
+    fromColumns: 60,
+    cell: ({ changeBytesPerMinute: change }) =>
+      quietIfNone(signedBytesText(change), (change ?? 0) >= NOTABLE_GROWTH_BYTES),
+  },
+  {
+    head: 'HIGH',
+    width: 5,
+    fromColumns: 66,
+    cell: (pod) => quietIfNone(countText(pod.highHits), (pod.highHitsPerMinute ?? 0) > 0),
+  },
+  {
+    head: 'PROT',
+    width: 6,
+    fromColumns: 80,
+    cell: ({ cgroup }) => quietIfNone(bytesText(protectionOf(cgroup).configured)),
+  },
+  {
+    head: 'EFFECT',
+    width: 6,
+    fromColumns: 80,
+    cell: ({ cgroup }) => quietIfNone(bytesText(protectionOf(cgroup).effective)),
+  },
+];
+
+function quietIfNone(content: string, isRising = false): Line {
+  if (isRising) return text(content, 'yellow');
+  return content === '0' || content === UNKNOWN ? text(content, 'dim') : text(content);
+}
+
+/** Shaded up to the request, solid beyond it. */
+function usageBar({ workingSetBytes, requestBytes }: OverviewPod, largestBytes: number): Line {
+  const cells = (bytes: number): number => Math.round((bytes / largestBytes) * BAR_WIDTH);
+  const used = cells(workingSetBytes ?? 0);
+  const requested = Math.min(used, cells(requestBytes));
+  return [...glyph('░', requested, 'cyan'), ...glyph('█', used - requested, 'cyan')];
+}
+
+/** The head, and a line for each of `pods`. The widths depend on all pods, so that they stay while the list scrolls. */
+export function podTable(
+  overview: NodeOverview,
+  pods: readonly OverviewPod[],
+  selected: OverviewPod | undefined,
+  width: number,
+): readonly Line[] {
+  const columns = COLUMNS.filter(({ fromColumns }) => width >= fromColumns);
+  const turnWidth = Math.max(2, String(overview.pods.length).length);
+  const hasReason = width >= REASON_COLUMNS;
+  const room = columns.reduce((rest, column) => rest - column.width - 1, width - turnWidth - 2);
+  const longest = Math.max(3, ...overview.pods.map((pod) => widthOf(text(podName(pod)))));
+  const nameWidth = Math.max(
+    3,
+    hasReason ? Math.min(longest, MAX_NAME_WIDTH, room - MIN_REASON_WIDTH) : room,
+  );
+  const largestBytes = Math.max(1, ...overview.pods.map((pod) => pod.workingSetBytes ?? 0));
+  const row = (turn: Line, name: Line, cell: (column: Column) => Line, reason: string): Line =>
+    joined(
+      [
+        padded(turn, turnWidth, 'right'),
+        padded(cut(name, nameWidth, NAME_END), nameWidth),
+        ...columns.map((column) => padded(cell(column), column.width, column.side ?? 'right')),
+        hasReason ? text(` ${reason}`) : [],
+      ],
+      ' ',
+    );
+  const head = styled(
+    [...text(' '), ...row(text('#'), text('POD'), (column) => text(column.head), 'WHY')],
+    'dim',
+  );
+  const rows = pods.map((pod) => {
+    const isNext = pod.turn === 1 && overview.next.pod !== null;
+    const styles: readonly Style[] = isNext ? ['bold', SEVERITY_COLOURS[overview.next.severity]] : [];
+    const name = text(podName(pod), ...styles);
+    const line = row(
+      text(String(pod.turn ?? 'no'), ...styles),
+      pod === selected ? styled(name, 'inverse') : name,
+      (column) => column.cell(pod, largestBytes),
+      // The turn has a column of its own.
+      pod.why.replace(/; \w+ to be evicted$/, ''),
+    );
+    return [
+      ...text(pod === selected ? '>' : ' ', 'bold'),
+      ...(pod.turn === null ? styled(line, 'dim') : line),
+    ];
+  });
+  return [head, ...rows];
+}

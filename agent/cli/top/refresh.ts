@@ -1,0 +1,50 @@
+import { childController } from '../../deadline.ts';
+import { Failure } from '../../exit.ts';
+import { type Io, interruptibly } from '../../io.ts';
+import { systemClock } from '../../observe/node/system-clock.ts';
+
+export interface Schedule {
+  readonly intervalMs: number;
+  readonly count: number;
+}
+
+/** What is read at each refresh, and where it is shown. */
+export interface Display<T> {
+  read(signal: AbortSignal): Promise<T>;
+  show(content: T): void;
+  /** A refresh failed after an earlier one succeeded: the error may be transient. */
+  showError(message: string): void;
+  /** The inputs are slow to read, and a signal meanwhile ends the process without any cleanup. */
+  beforeSlowRead?(): void;
+}
+
+/** Refreshes until `stop` aborts or stdout is closed. Throws Failure if the first refresh fails. */
+export async function keepRefreshing<T>(
+  display: Display<T>,
+  { intervalMs, count }: Schedule,
+  io: Io,
+  stop = childController(io.signal),
+): Promise<void> {
+  io.signals?.catch();
+  io.readerGone?.addEventListener('abort', () => {
+    stop.abort();
+  });
+  const isStopped = (): boolean => stop.signal.aborted;
+  for (let refreshes = 0; refreshes < count; refreshes += 1) {
+    if (refreshes > 0) await systemClock.sleep(intervalMs, stop.signal);
+    if (isStopped()) return;
+    try {
+      const content = await interruptibly(
+        io,
+        () => display.read(stop.signal),
+        () => display.beforeSlowRead?.(),
+      );
+      io.signals?.catch();
+      if (!isStopped()) display.show(content);
+    } catch (error) {
+      if (refreshes > 0 && isStopped()) return;
+      if (refreshes === 0 || !(error instanceof Failure)) throw error;
+      display.showError(error.message);
+    }
+  }
+}

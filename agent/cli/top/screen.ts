@@ -1,0 +1,147 @@
+import type { NodeOverview, OverviewPod } from '../../model/overview.ts';
+import { recentLines, tierLines } from './activity.ts';
+import { timeText } from './amounts.ts';
+import { asManyAsFit, cut, glyph, joined, type Line, padded, rule, text, widthOf } from './lines.ts';
+import { helpPage, nodePage, podPage } from './pages.ts';
+import { podTable } from './pod-table.ts';
+import { kernelLine, nextEvictionLines, signalLines, titleLine } from './summary.ts';
+import { type Extent, listedPods, selectedIndex, type View } from './view.ts';
+
+/** The heights from which the list has the last evictions below it, and the tiers too. */
+const RECENT_ROWS = 20;
+const TALL_ROWS = 36;
+const SIDE_BY_SIDE_COLUMNS = 160;
+
+export interface Size {
+  readonly columns: number;
+  readonly rows: number;
+}
+
+/** The last overview, and why there is no newer one. */
+export interface Content {
+  readonly overview: NodeOverview;
+  readonly error?: string;
+}
+
+export interface Frame extends Extent {
+  readonly lines: readonly Line[];
+}
+
+/** Lays out the whole screen: one line for each row, none wider than it. */
+export function frameOf(content: Content, view: View, { columns, rows }: Size): Frame {
+  const { overview, error } = content;
+  const stale =
+    error === undefined
+      ? []
+      : [text(` Not updated since ${timeText(overview.atMs)}: ${error}`, 'bold', 'red')];
+  const head = [titleLine(overview, columns), ...stale];
+  const room = { columns, rows: Math.max(0, rows - head.length - 1) };
+  const body = view.page === 'list' ? listBody(overview, view, room) : pageBody(content, view, room);
+  const lines = [...head, ...filled(body.lines, room.rows), keyLine(view, body, columns)];
+  return { ...body, lines: lines.slice(0, rows).map((line) => cut(line, columns)) };
+}
+
+function filled(lines: readonly Line[], length: number): readonly Line[] {
+  return Array.from({ length }, (_, row) => lines[row] ?? []);
+}
+
+function pageBody(content: Content, view: View, { columns, rows }: Size): Frame {
+  const lines = pageLines(content, view, columns);
+  const maxScroll = Math.max(0, lines.length - rows);
+  return { lines: lines.slice(Math.min(view.scroll, maxScroll)), pods: [], pageRows: rows, maxScroll };
+}
+
+function pageLines({ overview, error }: Content, view: View, columns: number): readonly Line[] {
+  const { pods, warnings } = overview;
+  if (view.page === 'pod') return podPage(overview, pods[selectedIndex(pods, view)], columns);
+  if (view.page === 'help') return helpPage(columns);
+  return nodePage(overview, error === undefined ? warnings : [error, ...warnings], columns);
+}
+
+function listBody(overview: NodeOverview, view: View, size: Size): Frame {
+  const { columns, rows } = size;
+  const above = linesAbove(overview, size);
+  const below = [
+    ...(rows < RECENT_ROWS ? [] : activityLines(overview, size)),
+    ...warningLines(overview.warnings, columns),
+  ];
+  const pageRows = Math.max(1, rows - above.length - below.length - 2);
+  const pods = listedPods(overview.pods, view);
+  const index = Math.max(0, selectedIndex(pods, view));
+  const first = Math.max(0, Math.min(index - Math.floor(pageRows / 2), pods.length - pageRows));
+  const shown = pods.slice(first, first + pageRows);
+  const table =
+    pods.length === 0
+      ? [text(view.filter === '' ? ' No pod is listed.' : ' No pod matches; Esc shows all.', 'dim')]
+      : podTable(overview, shown, pods[index], columns);
+  const title = rule(`${listTitle(overview, view)}: ${rangeText(first, shown, pods)}`, columns);
+  return { lines: [...above, title, ...filled(table, pageRows + 1), ...below], pods, pageRows, maxScroll: 0 };
+}
+
+function linesAbove(overview: NodeOverview, { columns, rows }: Size): readonly Line[] {
+  const { signals, next } = overview;
+  const shown = signals.filter(
+    ({ thresholds }, index) => index < 2 || (rows >= TALL_ROWS && index < 6 && thresholds.length > 0),
+  );
+  const gap = rows < RECENT_ROWS ? [] : [[]];
+  return [
+    ...signalLines(shown, columns),
+    kernelLine(overview, signals.slice(shown.length)),
+    ...gap,
+    ...nextEvictionLines(next, columns),
+    ...(rows < TALL_ROWS ? [] : gap),
+  ];
+}
+
+function listTitle({ next }: NodeOverview, { order, filter }: View): string {
+  const matching = filter === '' ? '' : ` matching "${filter}"`;
+  return `Pods${matching} ${order}${order === 'in eviction order' ? ` for ${next.signal}` : ''}`;
+}
+
+function rangeText(first: number, shown: readonly OverviewPod[], pods: readonly OverviewPod[]): string {
+  return shown.length === pods.length
+    ? String(pods.length)
+    : `${first + 1}-${first + shown.length} of ${pods.length}`;
+}
+
+function activityLines(overview: NodeOverview, { columns, rows }: Size): readonly Line[] {
+  const recent = (count: number, width: number): readonly Line[] => [
+    rule('Last evictions and writes', width),
+    ...recentLines(overview, count, width),
+  ];
+  if (rows < TALL_ROWS) return overview.recent === null ? [] : recent(2, columns);
+  const tiers = tierLines(overview.tiers);
+  if (columns < SIDE_BY_SIDE_COLUMNS) return [rule('Tiers', columns), ...tiers, ...recent(3, columns)];
+  const tierWidth = Math.max(...tiers.map(widthOf)) + 1;
+  const left = [rule('Tiers', tierWidth), ...tiers];
+  return [
+    [],
+    ...filled(recent(5, columns - tierWidth - 2), 6).map((right, row) =>
+      joined([padded(left[row] ?? [], tierWidth), right]),
+    ),
+  ];
+}
+
+/** One line, however many there are and however long. */
+function warningLines(warnings: readonly string[], columns: number): readonly Line[] {
+  const [first] = warnings;
+  if (first === undefined) return [];
+  const line = text(` ! ${first}`, 'yellow');
+  if (warnings.length === 1 && widthOf(line) <= columns) return [line];
+  const more = text(warnings.length === 1 ? ' (n: more)' : ` (n: all ${warnings.length})`, 'dim');
+  return [[...cut(line, columns - widthOf(more)), ...more]];
+}
+
+function keyLine({ page, isTyping, filter }: View, { maxScroll }: Extent, columns: number): Line {
+  const hints = (keys: Readonly<Record<string, string>>): readonly Line[] =>
+    Object.entries(keys).map(([key, action]) => [...text(` ${key}`, 'bold', 'cyan'), ...text(` ${action}`)]);
+  if (isTyping) {
+    const prompt = [...text(' Filter: ', 'bold'), ...text(filter), ...glyph('█', 1)];
+    return asManyAsFit([prompt, ...hints({ Enter: 'keep', Esc: 'clear' })], columns);
+  }
+  const own =
+    page === 'list'
+      ? { 'Up/Down': 'select', Enter: 'explain', s: 'sort', '/': 'filter', n: 'node' }
+      : { Esc: 'back', ...(maxScroll > 0 ? { 'Up/Down': 'scroll' } : {}) };
+  return asManyAsFit(hints({ q: 'quit', '?': 'help', ...own }), columns, ' ');
+}

@@ -1,0 +1,139 @@
+import { isInBytes } from '../../decide/eviction/signals/usage.ts';
+import { timeLeftText } from '../../decide/overview/next-eviction.ts';
+import type {
+  NextEviction,
+  NodeOverview,
+  OverviewAgent,
+  OverviewSignal,
+  OverviewThreshold,
+} from '../../model/overview.ts';
+import { bytesText, countText, SEVERITY_COLOURS, timeText } from './amounts.ts';
+import {
+  aligned,
+  asManyAsFit,
+  cut,
+  glyph,
+  joined,
+  type Line,
+  labelled,
+  padded,
+  styled,
+  text,
+  widthOf,
+} from './lines.ts';
+
+/** From this width on, signals have their full names and their capacities. */
+const WIDE_COLUMNS = 130;
+
+/** The node, whose view this is, the node's conditions and the time. */
+export function titleLine({ nodeName, agent, conditions, atMs }: NodeOverview, width: number): Line {
+  const time = text(` ${timeText(atMs)} UTC `);
+  const title = joined([
+    text(' nodeqos top', 'bold'),
+    cut(text(nodeName ?? '', 'bold'), Math.floor(width / 4), 6),
+    text(viewText(agent)),
+    text(conditions.join(' '), 'bold', 'red'),
+  ]);
+  return styled([...padded(title, Math.max(0, width - widthOf(time))), ...time], 'inverse');
+}
+
+function viewText(agent: OverviewAgent | null): string {
+  return agent === null ? 'own view' : `agent: ${agent.mode}`;
+}
+
+/** The answer that the screen is opened for. */
+export function nextEvictionLines(
+  { pod, why, when, caveat, severity }: NextEviction,
+  width: number,
+): readonly Line[] {
+  const colour = SEVERITY_COLOURS[severity];
+  const badge = [...text(' EVICTED NEXT ', 'bold', 'inverse', colour), ...text(' ')];
+  const label = (word: string): Line => padded(text(`${word}  `, 'dim'), widthOf(badge), 'right');
+  return [
+    [...badge, ...cut(text(pod ?? 'no pod', 'bold', colour), width - widthOf(badge), 6)],
+    ...labelled(label('why'), text(why), width, 3),
+    ...labelled(
+      label(pod === null ? 'due' : 'when'),
+      severity === 'ok' ? text(when) : text(when, colour),
+      width,
+      2,
+    ),
+    ...(caveat === null ? [] : labelled(label('but'), text(caveat, 'cyan'), width, 2)),
+  ];
+}
+
+/** A line for each signal: how full it is, what is left, its trend and its thresholds. */
+export function signalLines(signals: readonly OverviewSignal[], width: number): readonly Line[] {
+  if (signals.length === 0) return [text(' No signal is observed.', 'red')];
+  const isWide = width >= WIDE_COLUMNS;
+  const rows = signals.map((entry) => {
+    const { signal, available, capacity, severity } = entry;
+    const colour = SEVERITY_COLOURS[severity];
+    return [
+      text(` ${isWide ? signal : signal.replace(/(Memory)?\.available$|Free$/, '')}`, 'bold'),
+      gauge(entry, Math.floor(isWide ? (width - 80) / 3 : (width - 60) / 2)),
+      [...text(amountOf(entry, available), 'bold'), ...text(' left')],
+      isWide ? text(`of ${amountOf(entry, capacity)}`, 'dim') : [],
+      trend(entry),
+      padded(severity === 'ok' ? text('ok', colour) : text(severity.toUpperCase(), 'bold', colour), 4),
+    ];
+  });
+  const starts = aligned(rows, [2]);
+  return signals.map((entry, index) => {
+    const start = starts[index] ?? [];
+    return joined([start, thresholdsText(entry, width - widthOf(start) - 1)], ' ');
+  });
+}
+
+function amountOf({ signal }: OverviewSignal, amount: number): string {
+  return isInBytes(signal) ? bytesText(amount) : countText(amount);
+}
+
+/** What is used, with a mark for each threshold that it has not reached. */
+function gauge({ available, capacity, severity, thresholds }: OverviewSignal, width: number): Line {
+  const cellAt = (left: number): number => Math.floor((1 - left / capacity) * width);
+  const marks = thresholds.filter((one) => one.severity !== 'met').map(({ amount }) => cellAt(amount));
+  return Array.from({ length: Math.max(0, width) }, (_, cell) => {
+    if (cell < cellAt(available)) return glyph('█', 1, SEVERITY_COLOURS[severity]);
+    return marks.includes(cell) ? glyph('│', 1, 'red') : glyph('░', 1, 'dim');
+  }).flat();
+}
+
+function trend(entry: OverviewSignal): Line {
+  const change = entry.changePerMinute;
+  if (change === null) return text('no trend', 'dim');
+  if (change === 0) return text('steady', 'dim');
+  return [...glyph(change < 0 ? '▼' : '▲', 1), ...text(` ${amountOf(entry, Math.abs(change))}/min`)];
+}
+
+/** The one that evicts first leads, since there may be room for no other. */
+function thresholdsText(entry: OverviewSignal, width: number): Line {
+  if (entry.thresholds.length === 0) return text('no threshold', 'dim');
+  const dueMs = ({ evictsInMs }: OverviewThreshold): number => evictsInMs ?? Number.MAX_VALUE;
+  const parts = entry.thresholds
+    .toSorted((a, b) => Number(b.severity === 'met') - Number(a.severity === 'met') || dueMs(a) - dueMs(b))
+    .map(({ type, amount, severity, crossedInMs }) => {
+      const words = `${type} ${amountOf(entry, amount)}${crossedInMs === null ? '' : ` in ${timeLeftText(crossedInMs)}`}`;
+      return severity === 'ok' ? text(words) : text(words, SEVERITY_COLOURS[severity]);
+    });
+  return asManyAsFit(parts, width, ', ');
+}
+
+/** What the kernel says about memory, and the state of the signals that have no line of their own. */
+export function kernelLine(
+  { kubeletAvailableBytes: kubelet, honestAvailableBytes: honest, stallPercent }: NodeOverview,
+  hidden: readonly OverviewSignal[],
+): Line {
+  const urgent = hidden
+    .filter(({ severity }) => severity !== 'ok')
+    .map(({ signal, severity }) => text(`${signal} ${severity.toUpperCase()}`, SEVERITY_COLOURS[severity]));
+  const facts = [
+    honest === null ? '' : `available: ${bytesText(kubelet)} to the kubelet, ${bytesText(honest)} honestly`,
+    stallPercent === null ? '' : `stall ${Math.round(stallPercent)}%`,
+    hidden.length > urgent.length ? 'other signals ok' : '',
+  ];
+  return [
+    ...text(' '),
+    ...joined([...urgent, text(facts.filter((fact) => fact !== '').join('; '), 'dim')], '; '),
+  ];
+}

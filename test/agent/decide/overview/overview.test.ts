@@ -1,0 +1,145 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { decideEviction } from '../../../../agent/decide/eviction/decide.ts';
+import { INITIAL_EVICTION_STATE } from '../../../../agent/decide/eviction/state/state.ts';
+import { nodeOverview, overviewSample } from '../../../../agent/decide/overview/overview.ts';
+import { changePerMinute, type Sample, withSample } from '../../../../agent/decide/overview/rates.ts';
+import { podName } from '../../../../agent/decide/pods/pod.ts';
+import { hard, policyOf, Story } from '../../../fakes/eviction/eviction.ts';
+import { ENFORCING, HARD, overviewInputs, SOFT } from '../../../fakes/eviction/overview.ts';
+import { MI, memoryPod, type UsedPod } from '../../../fakes/eviction/ranking.ts';
+
+const pod = (name: string, usageMi: number, priority = 0): UsedPod =>
+  memoryPod(name, usageMi, { memory: '100Mi', priority });
+const CRITICAL = pod('vital', 900, 2e9);
+const PODS = [CRITICAL, pod('small', 50), pod('hog', 400)];
+
+describe('the next eviction', () => {
+  it.each([
+    [[pod('a', 150), CRITICAL], 'uses 150Mi, 50Mi over its request of 100Mi; no other pod can be evicted'],
+    [[pod('a', 150, 9), pod('b', 90)], 'no other evictable pod is over its request'],
+    [
+      [pod('a', 150, -1), pod('b', 900)],
+      'of the 2 evictable pods over their requests, it has the lowest priority (-1)',
+    ],
+    [[pod('a', 150), pod('b', 120), pod('c', 900, 1)], 'it is furthest over at the lowest priority (0)'],
+    [[pod('a', 90), pod('b', 80)], 'no evictable pod is over its request, and it is closest to it'],
+    [[memoryPod('a', 5), pod('b', 80)], 'uses 5Mi without a request'],
+  ])('says what sets the pod apart: %#', (pods, why) => {
+    const { next } = nodeOverview(overviewInputs(pods, '8Gi'));
+    expect(next.pod).toBe('default/a');
+    expect(next.why).toContain(why);
+  });
+
+  it('names the pod that the agent then evicts', () => {
+    const specs = fc.array(fc.tuple(fc.nat(200), fc.constantFrom(0, 5, 2e9)), { maxLength: 6 });
+    fc.assert(
+      fc.property(specs, fc.nat(1), (all, unlistedPods) => {
+        const pods = all.map(([usageMi, priority], index) => pod(`p${index}`, usageMi, priority));
+        const [calm, short] = [overviewInputs(pods, '8Gi'), overviewInputs(pods, '1Mi')];
+        const { decision } = decideEviction(
+          INITIAL_EVICTION_STATE,
+          { ...short.observation, unlistedPods },
+          short.policy,
+        );
+        const { next } = nodeOverview({ ...calm, observation: { ...calm.observation, unlistedPods } });
+        expect(next.pod).toBe(decision.evictions.map((order) => podName(order.pod))[0] ?? null);
+      }),
+    );
+  });
+
+  it('names no innocent pod while the one over its request is terminating', () => {
+    const inputs = overviewInputs(PODS, '1Mi');
+    const story = new Story(inputs.policy);
+    story.look(0, { 'memory.available': '1Mi' }, { pods: PODS });
+    const { next } = nodeOverview({ ...inputs, state: story.state });
+    expect(next.pod).toBeNull();
+    expect(next.why).toMatch(/^default\/hog was evicted/);
+  });
+
+  it.each([
+    ['8Gi', 'ok', 'if memory.available falls another 7Gi, below 1Gi for 90 s'],
+    ['1100Mi', 'near', 'if memory.available falls another 76Mi, below 1Gi for 90 s'],
+    ['900Mi', 'met', 'within 90 s, unless memory.available rises above 1Gi'],
+    ['400Mi', 'met', 'now: memory.available is below its hard threshold of 500Mi'],
+  ])('with %s left is %s', (available, severity, when) => {
+    expect(nodeOverview(overviewInputs(PODS, available)).next).toMatchObject({ severity, when });
+  });
+
+  it("counts down the agent's grace period", () => {
+    const state = { ...INITIAL_EVICTION_STATE, firstSeenMs: new Map([[SOFT.id, -60_000]]) };
+    expect(nodeOverview({ ...overviewInputs(PODS, '900Mi'), state }).next.when).toMatch(/^in 30 s, unless/);
+  });
+
+  it.each([
+    [80_000, 'in about 80 s, when memory.available falls below 500Mi'],
+    [400_000, 'in about 110 s, 90 s after memory.available falls below 1Gi'],
+  ])('is for the threshold that evicts first, with %i ms to the hard one', (timeLeftMs, when) => {
+    const forecasts = [
+      { threshold: SOFT, timeLeftMs: 20_000, fallPerSecond: 10 },
+      { threshold: HARD, timeLeftMs, fallPerSecond: 10 },
+    ];
+    const { next, signals } = nodeOverview({ ...overviewInputs(PODS, '8Gi'), forecasts });
+    expect(next).toMatchObject({ severity: 'near', when });
+    expect(signals[0]?.changePerMinute).toBe(-600);
+  });
+
+  it('is for memory while a full disk can evict no pod', () => {
+    const policy = policyOf([HARD, hard('nodefs.available', '10%')]);
+    const { next, signals } = nodeOverview({
+      ...overviewInputs(PODS, '8Gi', { 'nodefs.available': '1Mi' }),
+      policy,
+    });
+    expect(next).toMatchObject({ signal: 'memory.available', pod: 'default/hog', severity: 'ok' });
+    expect(signals[1]).toMatchObject({ signal: 'nodefs.available', severity: 'met' });
+  });
+
+  it('waits for a stall under honest availability, and shows both numbers', () => {
+    const accounting = {
+      availability: 'honest',
+      swap: 'ignore',
+      stall: { share: 0.1, durationMs: 1000 },
+    } as const;
+    const inputs = overviewInputs(PODS, { available: 900n * MI, honestBytes: 400n * MI, stallUs: 0n });
+    expect(nodeOverview({ ...inputs, policy: policyOf([HARD], { accounting }) })).toMatchObject({
+      kubeletAvailableBytes: 900 << 20,
+      honestAvailableBytes: 400 << 20,
+      next: { severity: 'near', when: 'once the node stalls or runs out: memory.available is below 500Mi' },
+    });
+  });
+
+  it('names the stop file before any threshold is met', () => {
+    const inputs = { ...overviewInputs(PODS, '8Gi'), agent: ENFORCING };
+    expect(nodeOverview(inputs).next.caveat).toBeNull();
+    const { next } = nodeOverview({ ...inputs, observation: { ...inputs.observation, stopFile: '/stop' } });
+    expect(next.caveat).toMatch(/^\/stop exists/);
+  });
+});
+
+it('lists exempt pods last, with changes but no forecast from a single step', () => {
+  const before = overviewSample(
+    { ...overviewInputs([pod('hog', 390)], '9Gi').observation, atMs: -30_000 },
+    undefined,
+  );
+  const inputs = overviewInputs(PODS, '8Gi');
+  const overview = nodeOverview({
+    ...inputs,
+    samples: [before, overviewSample(inputs.observation, undefined)],
+  });
+  expect(overview.pods).toMatchObject([
+    { name: 'hog', turn: 1, overRequestBytes: 300 << 20, changeBytesPerMinute: 20 << 20, highHits: null },
+    { name: 'small', turn: 2, changeBytesPerMinute: null },
+    { name: 'vital', turn: null, exemption: 'critical' },
+  ]);
+  expect(overview.signals).toMatchObject([{ changePerMinute: -(2 ** 31), severity: 'ok' }]);
+  expect(JSON.parse(JSON.stringify(overview))).toEqual(overview);
+});
+
+it.each([100, 1000, 100_000])('measures the last minute with few samples, every %i ms', (stepMs) => {
+  let samples: readonly Sample[] = [];
+  for (let atMs = 0; atMs <= 200_000; atMs += stepMs) {
+    samples = withSample(samples, { atMs, values: new Map([['x', BigInt(Math.max(atMs, 100_000))]]) });
+  }
+  expect(changePerMinute(samples, 'x')).toBe(60_000);
+  expect(samples.length).toBeLessThan(15);
+});

@@ -1,0 +1,61 @@
+import { appendFileSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import type { AgentEvent } from '../../../../agent/model/agent-event.ts';
+import { AuditTail } from '../../../../agent/observe/overview/audit-tail.ts';
+import { auditRecord } from '../../../../agent/report/audit/audit-record.ts';
+import { jsonText } from '../../../../agent/text/json-text.ts';
+import { evictionOrder } from '../../../fakes/program/tick-records.ts';
+
+const directory = mkdtempSync(join(tmpdir(), 'nodeqos-tail-'));
+const pause = (): Promise<void> => Promise.resolve();
+const line = (event: AgentEvent): string =>
+  `${jsonText(auditRecord({ event, wallMs: 5, mode: 'enforce' }), 0)}\n`;
+const write = (to: number): string =>
+  line({
+    kind: 'write',
+    pod: 'shop/api',
+    container: 'c',
+    cgroup: 'x',
+    file: 'memory.high',
+    from: 'max',
+    to: `${to}`,
+    reason: '',
+    outcome: 'written',
+  });
+const started = { order: evictionOrder(), evictor: 'api' };
+
+afterAll(() => {
+  rmSync(directory, { recursive: true });
+});
+
+it('follows the log through junk, many writes, a half-written line and a rotation', async () => {
+  const file = join(directory, 'audit.jsonl');
+  const tail = new AuditTail();
+  const after = (...texts: readonly string[]): ReturnType<AuditTail['read']> => {
+    appendFileSync(file, texts.join(''));
+    return tail.read(file, pause);
+  };
+  const gone = line({ kind: 'eviction', ...started, outcome: { kind: 'gone' }, reactionMs: 1, tookMs: 1 });
+  const junk = `${'x'.repeat(200_000)}\n${gone.slice(0, 90)}\n`;
+  const first = await after(
+    junk,
+    line({ kind: 'evicting', ...started }),
+    write(1).repeat(900),
+    write(2),
+    gone.slice(0, 90),
+  );
+  expect(first?.evictions).toEqual([
+    { atMs: 5, pod: 'shop/cache', uid: 'uid-cache', cause: 'memory.available', outcome: 'evicting' },
+  ]);
+  expect(first?.writes).toHaveLength(20);
+  expect(first?.writes[0]).toMatchObject({ target: 'shop/api/c', from: 'max', to: 2 });
+  expect((await after(gone.slice(90)))?.evictions).toMatchObject([{ outcome: 'gone' }]);
+  renameSync(file, `${file}.1`);
+  expect((await after(write(3)))?.writes.slice(0, 3).map(({ to }) => to)).toEqual([3, 2, 1]);
+});
+
+it.each(['missing', '.'])('knows nothing of a log that is no regular file: %s', async (name) => {
+  expect(await new AuditTail().read(join(directory, name), pause)).toBeUndefined();
+});
