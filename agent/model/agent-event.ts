@@ -4,6 +4,7 @@ import type { NodeCondition } from '../../config/signal.ts';
 import type { EvictionOrder, EvictionOutcome, Withheld, WithheldForTaint } from './eviction.ts';
 import type { ForecastNotice } from './forecast.ts';
 import type { Pod, QosClass } from './pod.ts';
+import type { ReliefEvent } from './relief.ts';
 
 export type AgentMode = 'dry-run' | 'enforce';
 
@@ -35,6 +36,7 @@ export type AgentComponent =
   | 'notify'
   | 'pending'
   | 'pods'
+  | 'reclaim'
   | 'refusals'
   | 'stale-mount'
   | 'statistics'
@@ -137,6 +139,7 @@ export type AgentEvent =
     }
   | ({ readonly kind: 'no-eviction' } & (Withheld | WithheldForTaint))
   | (ForecastNotice & { readonly kind: 'forecast' })
+  | ReliefEvent
   | (OomKill & { readonly kind: 'oom-kill' })
   /** A component failed, reported once per change of `sentence`; `over` marks its recovery. */
   | {

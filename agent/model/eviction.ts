@@ -168,8 +168,8 @@ export interface Withheld {
   readonly limit?: EvictionLimit;
   /** `namespace/name`, where the limit holds back this pod only. */
   readonly pod?: string;
-  /** Set for routine waiting: for a new sample, for what evicted pods release, or for a peer's answer. */
-  readonly waitsFor?: 'sample' | 'release' | 'peer';
+  /** Set for routine waiting: for a new sample, for what evicted pods release, for a peer's answer, or for the ladder. */
+  readonly waitsFor?: 'sample' | 'release' | 'peer' | 'reclaim';
 }
 
 /** Why a pod is not evicted despite a NoExecute taint. */

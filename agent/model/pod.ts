@@ -149,6 +149,8 @@ export interface PodUsage {
   readonly memoryWorkingSetBytes?: bigint;
   /** active_file of the pod's cgroup: reclaimable page cache within its working set. */
   readonly activeFileBytes?: bigint;
+  /** It is stuck at memory.high on a node without room, and `stuckContainers.withoutRoom` is `evict-first`. */
+  readonly isStuck?: true;
   /** Memory that is in swap only; absent on a node without swap. */
   readonly swapBytes?: bigint;
   readonly processCount?: bigint;

@@ -65,6 +65,8 @@ export interface JournalFile extends JournalPort {
   readonly stale: number;
   /** Removes records, durably, and the stale ones with them. */
   forget(keys: ReadonlySet<string>): Promise<StateFailure | undefined>;
+  /** Records that a temporary value is over, unless a later write has ended it already. */
+  endTemporary(key: string): Promise<StateFailure | undefined>;
 }
 
 export type JournalOpening =
@@ -151,6 +153,15 @@ export function journalFile(
     return isSame && onDisk !== 'outdated' ? undefined : await replace(next);
   }
 
+  async function endTemporary(key: string): Promise<StateFailure | undefined> {
+    const open = journal.records.get(key);
+    if (open?.restoreTo === undefined) return undefined;
+    const { restoreTo: written, ...rest } = open;
+    // A file that is back at its first value leaves the journal, so that `reset` does not undo its owner's later changes.
+    const isUntouched = rest.writer === undefined && rest.before.trimEnd() === written;
+    return await (isUntouched ? forget(new Set([key])) : record([{ ...rest, written }]));
+  }
+
   return {
     get journal() {
       return journal;
@@ -158,5 +169,6 @@ export function journalFile(
     stale,
     record: (records) => serialized(() => record(records)),
     forget: (keys) => serialized(() => forget(keys)),
+    endTemporary: (key) => serialized(() => endTemporary(key)),
   };
 }

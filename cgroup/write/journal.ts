@@ -15,6 +15,8 @@ export interface JournalRecord extends PinnedLimitTarget {
   readonly written: string;
   /** The content just before the last write, if not `before`: the file still has it if that write never happened. */
   readonly previous?: string;
+  /** Set while `written` is temporary: the limit to put back. Any later record without it ends that. */
+  readonly restoreTo?: string;
   /** Lets `reset`, which reads no pods, name them. */
   readonly owner?: CgroupOwner;
 }
@@ -77,10 +79,15 @@ function writtenAgain(earlier: JournalRecord, write: JournalRecord): JournalReco
   const { cgroup, file, inode, written, previous = write.before, writer = earlier.writer } = write;
   const optional = {
     ...ownerField(write.owner ?? earlier.owner),
+    ...restoreField(write.restoreTo),
     ...(previous === before ? {} : { previous }),
     ...(writer === undefined ? {} : { writer }),
   };
   return { cgroup, file, inode, before, written, ...optional };
+}
+
+function restoreField(restoreTo: unknown): Pick<JournalRecord, 'restoreTo'> {
+  return typeof restoreTo === 'string' ? { restoreTo } : {};
 }
 
 /** The journal without the records of these targets. */
@@ -118,8 +125,18 @@ export function printJournal(journal: Journal): string {
 /** Serialises records for appending. The inode is a string, since it can exceed the precision of JSON numbers. */
 export function printRecords(records: readonly JournalRecord[]): string {
   return records
-    .map(({ cgroup, file, inode, before, written, previous, writer, owner }) =>
-      JSON.stringify({ cgroup, file, inode: inode.toString(), before, written, previous, writer, owner }),
+    .map(({ cgroup, file, inode, before, written, previous, writer, owner, restoreTo }) =>
+      JSON.stringify({
+        cgroup,
+        file,
+        inode: inode.toString(),
+        before,
+        written,
+        previous,
+        writer,
+        owner,
+        restoreTo,
+      }),
     )
     .map((line) => `${line}\n`)
     .join('');
@@ -191,7 +208,7 @@ function parseHeader(line: string): Parsed<string | null> {
 
 function parseRecord(line: string): Parsed<JournalRecord> {
   const record = parseObject(line);
-  const { cgroup, file, inode, before, written, owner } = record ?? {};
+  const { cgroup, file, inode, before, written, owner, restoreTo } = record ?? {};
   const optional = optionalFields(record);
   if (
     typeof cgroup !== 'string' ||
@@ -205,7 +222,16 @@ function parseRecord(line: string): Parsed<JournalRecord> {
   ) {
     return refused(`this line is damaged; ${REMEDY}`);
   }
-  return parsed({ cgroup, file, inode: BigInt(inode), before, written, ...optional, ...ownerField(owner) });
+  return parsed({
+    cgroup,
+    file,
+    inode: BigInt(inode),
+    before,
+    written,
+    ...optional,
+    ...ownerField(owner),
+    ...restoreField(restoreTo),
+  });
 }
 
 /** The optional fields of a record; undefined if they are invalid. */

@@ -144,6 +144,29 @@ forecast:
   # How long a signal has to fall steadily. Keep it longer than the cycles of periodic jobs.
   window: 5m
 
+# What is tried before a pod is evicted for memory, in this order. Each step is disabled, dry-run or enforce.
+reclaim:
+  # memory.reclaim on the page cache of BestEffort pods, then of Burstable pods over their requests.
+  bestEffort: disabled
+  burstable: disabled
+  # A lower memory.high for the pod that would be evicted, restored afterwards.
+  throttle: disabled
+  # In any minute. Cache that keeps coming back is in use, and then a pod has to go.
+  maxBytes: 1Gi
+  # The longest delay of an eviction. There is none while memory runs out fast.
+  maxDuration: 2s
+
+# Containers that make no progress under their memory.high.
+stuckContainers:
+  # disabled, dry-run, or enforce: raise memory.high in steps while the node has room, up to memory.max.
+  mode: disabled
+  after: 10s
+  step: 25%
+  # How long the working set has to fit under the original value before that is restored.
+  restoreAfter: 5m
+  # report, or evict-first: the pod ranks first among those over their requests.
+  withoutRoom: report
+
 taints:
   # For a node without a cluster: evict pods that do not tolerate its NoExecute taints, after their tolerationSeconds.
   # Alongside a live kubelet this is dry-run only, since a cluster has a controller for it.

@@ -19,6 +19,7 @@ import {
 } from '../text/plain-value.ts';
 import { formatPath, type KeyPath } from '../text/position.ts';
 import { overrideSettings } from './overrides-schema.ts';
+import { reliefSettings } from './relief.ts';
 import { KIND, NODEQOS_SCHEMA, type NodeQosDocument } from './schema.ts';
 import type { NodeQosSettings } from './settings.ts';
 
@@ -216,6 +217,7 @@ function settingsOf(document: NodeQosDocument, reading: ThresholdReading | undef
     },
     ...defined({ overrides: overrideSettings(document.overrides) }),
     forecast: { announce: forecast.announce, horizonMs: forecast.horizon, windowMs: forecast.window },
+    ...reliefSettings(document),
     taints: defined(document.taints),
     loop: { intervalMs: document.loop.interval, minIntervalMs: document.loop.minInterval },
     listen: document.listen,

@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { API_VERSION } from '../api-version.ts';
 import { OVERRIDES_SCHEMA } from './overrides-schema.ts';
+import { RELIEF_SECTIONS } from './relief.ts';
 import { duration, noExecuteTaint, shareBelowOne, size, textOf } from './value-schemas.ts';
 
 export const KIND = 'NodeQosConfiguration';
@@ -290,6 +291,7 @@ export const NODEQOS_SCHEMA = z
     eviction: eviction.prefault({}),
     overrides: OVERRIDES_SCHEMA.prefault({}),
     forecast: forecast.prefault({}),
+    ...RELIEF_SECTIONS,
     taints: taints.prefault({}),
     loop: loop.prefault({}),
     listen: textOf(

@@ -2,9 +2,10 @@ import type { MemoryReservationPolicy } from '../kubelet/settings.ts';
 import type { Threshold } from '../signal.ts';
 import type { Taint } from '../taints/taint.ts';
 import type { OverrideSettings } from './overrides.ts';
+import type { ReliefSettings } from './relief.ts';
 
 /** nodeqos' own configuration with defaults applied. Durations in milliseconds, sizes in bytes. */
-export interface NodeQosSettings {
+export interface NodeQosSettings extends ReliefSettings {
   readonly mode: 'dry-run' | 'enforce';
   readonly kubeletConfiguration: { readonly file: string; readonly dropInDir?: string };
   readonly pods: { readonly source: string; readonly maxAgeMs: number };

@@ -129,6 +129,49 @@ const KINDS: Kinds = {
       },
     ],
   },
+  reclaim: {
+    when: 'A step of the [reclaim ladder](../reclaim.md) takes memory from a pod, or would',
+    events: [
+      {
+        kind: 'reclaim',
+        step: 'bestEffort',
+        pod: '',
+        requestedBytes: 0n,
+        freedBytes: 0n,
+        outcome: 'failed',
+        error: '',
+      },
+    ],
+  },
+  ladder: {
+    when: 'The ladder ends',
+    events: [
+      {
+        kind: 'ladder',
+        outcome: 'cleared',
+        signal: 'memory.available',
+        pod: '',
+        requestedBytes: 0n,
+        gainedBytes: 0n,
+        tookMs: 0,
+      },
+    ],
+  },
+  stuck: {
+    when: 'A container is [stuck](../stuck-containers.md) at `memory.high`',
+    events: [
+      {
+        kind: 'stuck',
+        pod: '',
+        container: '',
+        cgroup: '',
+        highBytes: 0n,
+        currentBytes: 0n,
+        stalledMs: 0,
+        action: 'relax',
+      },
+    ],
+  },
   'oom-kill': {
     when: "The kernel's OOM killer killed processes of a pod",
     events: [

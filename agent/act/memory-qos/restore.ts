@@ -23,7 +23,7 @@ export interface Restored {
 }
 
 interface RestorePorts extends Pick<ApplyPorts, 'files' | 'interrupted'> {
-  readonly journal: JournalFile;
+  readonly journal: Omit<JournalFile, 'endTemporary'>;
   /** Called before the first write and after each. */
   readonly onProgress?: (done: number, total: number) => void;
 }

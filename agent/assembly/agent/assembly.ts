@@ -29,6 +29,7 @@ import { VERSION } from '../../version.ts';
 import { type WritablePaths, writablePaths } from '../limits/write-session.ts';
 import { EvictionModeReporter } from './eviction-mode.ts';
 import { type HttpDependencies, type HttpEndpoint, lazyOverviews, prepareHttp } from './http.ts';
+import { ReliefLoader } from './relief-loader.ts';
 import { comparable, reloadConfiguration } from './reload.ts';
 import {
   type AgentEnvironment,
@@ -71,6 +72,7 @@ export interface Assembly extends Outputs {
   readonly stopping: AbortController;
   readonly evictions: EvictionStep;
   readonly memoryQos: MemoryQosReconciler;
+  readonly relief: ReliefLoader;
   readonly reload: Reload;
   readonly agent: Agent;
   readonly pressureTrigger: { isArmed: boolean };
@@ -148,7 +150,9 @@ async function assembleFrom(
   setMaxListeners(0, stopping.signal);
   const pending = new PendingFile(paths.stateDirectory, readBootId(root.files) ?? null);
   const trace = tracing(env, current, paths);
+  const relief = new ReliefLoader({ env, current, access, reporter });
   const evictions = new EvictionStep({
+    relief,
     clock,
     reporter,
     pending,
@@ -208,6 +212,7 @@ async function assembleFrom(
     stopping,
     evictions,
     memoryQos,
+    relief,
     reload,
     agent,
     pressureTrigger,

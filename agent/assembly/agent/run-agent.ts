@@ -70,8 +70,9 @@ export async function runAgent(question: RunQuestion, io: Io): Promise<ExitStatu
 }
 
 /** Runs one tick, writes every limit that can be written, and waits for all that it started. */
-async function runOnce({ access, agent }: Assembly): Promise<void> {
+async function runOnce({ access, agent, relief }: Assembly): Promise<void> {
   await access.ensure(agent.config.mode);
+  await relief.update();
   await agent.tick();
   await agent.writeAll();
   await agent.idle();
@@ -102,6 +103,7 @@ async function runUntilStopped(assembly: Assembly, takeHangup: (() => boolean) |
       prepared = evictor;
       await assembly.modeReporter.report(agent.config);
       await access.ensure(agent.config.mode);
+      await assembly.relief.update();
       return isReloaded;
     },
   });

@@ -18,12 +18,13 @@ export function resetsOnStop({ current }: Assembly): boolean {
   return mode === 'enforce' && memoryQos.onStop === 'reset';
 }
 
-/** Waits a limited time for writes in flight, and for the outcomes of interrupted evictions. */
+/** Waits a limited time for writes in flight, for temporary limits to be restored, and for the outcomes of interrupted evictions. */
 export async function drain(assembly: Assembly): Promise<void> {
   const { io, clock } = assembly.env;
   if (resetsOnStop(assembly))
     io.err('onStop is reset: restoring limits; a second signal ends nodeqos at once\n');
-  const drained = Promise.race([assembly.agent.idle(), afterSignal(io, WRITES_AFTER_SIGNAL_MS)]);
+  const finished = Promise.all([assembly.agent.idle(), assembly.relief.loaded?.stop()]);
+  const drained = Promise.race([finished, afterSignal(io, WRITES_AFTER_SIGNAL_MS)]);
   await finishesWithin(drained, LAST_WRITES_MS, clock);
 }
 

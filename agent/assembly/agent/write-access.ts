@@ -58,6 +58,11 @@ export class NodeWriteAccess {
     return this.#control;
   }
 
+  /** undefined in dry-run, and where it cannot be opened. */
+  get mount(): Mount | undefined {
+    return this.#mount;
+  }
+
   /** undefined while the lock or the journal is unavailable. */
   get limits(): HeldLimits | undefined {
     return this.#limits;

@@ -1,3 +1,4 @@
+import { hasLadder } from '../../../config/nodeqos/relief.ts';
 import {
   memoryCapacityIn,
   plausiblePodUsage,
@@ -33,6 +34,8 @@ export interface ReplayOutput {
   flush(done: number | undefined): void;
 }
 
+const NO_RELIEF =
+  'reclaim and stuckContainers are not replayed: the agent may avoid an eviction that is shown here, or choose a stuck pod';
 const NO_GARBAGE_COLLECTION =
   'nodeqos collects no garbage: a kubelet under the same disk threshold first removes dead containers and unused images, and may then evict no pod';
 
@@ -80,6 +83,8 @@ function replayer(
     );
   }
   const policy = evictionPolicy(kubelet, nodeqos, compat);
+  const hasRelief = hasLadder(nodeqos.reclaim) || nodeqos.stuckContainers.withoutRoom === 'evict-first';
+  if (hasRelief && compat === 'nodeqos') io.warn(NO_RELIEF);
   const replay = new Replay(policy, nodeqos.forecast);
   return (observation) => {
     const tick = replay.tick(observation);

@@ -34,6 +34,7 @@ function podUsage(entry: PlainRecord, volumes: readonly PodVolume[]): PodUsage {
     memoryWorkingSetBytes: partOf(entry, 'memory', 'workingSetBytes'),
     // A summary does not report the active page cache separately.
     activeFileBytes: undefined,
+    isStuck: undefined,
     // A kubelet reports 0 on a node without swap too.
     swapBytes: swapBytes === 0n ? undefined : swapBytes,
     processCount: partOf(entry, 'process_stats', 'process_count'),

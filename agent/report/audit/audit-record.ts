@@ -30,6 +30,10 @@ function fieldsOf(event: AgentEvent): object {
       return { ...forecastEntry(event.forecast), over: event.over };
     case 'oom-kill':
       return oomFields(event);
+    case 'reclaim':
+    case 'ladder':
+    case 'stuck':
+      return event;
     case 'drift':
       return driftFields(event);
     case 'evicting':

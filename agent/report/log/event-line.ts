@@ -17,6 +17,7 @@ import { humanDuration } from '../../text/human.ts';
 import { withClauses, withoutFullStop } from '../../text/sentences.ts';
 import { visible } from '../../text/visible.ts';
 import { oomText } from '../oom-text.ts';
+import { reliefLine } from './relief-line.ts';
 
 /** Syslog's levels, as far as an agent's lines need them. */
 type LineLevel = 'crit' | 'error' | 'warning' | 'notice' | 'info' | 'debug';
@@ -54,6 +55,10 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
       return { level: event.over ? 'notice' : 'warning', text: noticeText(event) };
     case 'oom-kill':
       return { level: 'warning', text: oomText(event) };
+    case 'reclaim':
+    case 'ladder':
+    case 'stuck':
+      return reliefLine(event);
     case 'drift':
       return { level: 'warning', text: driftText(event) };
     case 'evicting':

@@ -27,6 +27,7 @@ import type {
 import type { Observation } from '../../model/observation.ts';
 import type { NodeReader } from '../../ports.ts';
 import type { EventReporter } from '../event-reporter.ts';
+import type { Relief } from '../relief/relief.ts';
 import { DeferredTrace } from './deferred-trace.ts';
 import { withEvidence } from './evidence.ts';
 import { EvictionNotices } from './notices.ts';
@@ -44,6 +45,8 @@ interface PendingStore {
 export interface EvictionDependencies extends RunningDependencies {
   readonly reporter: EventReporter;
   readonly pending: PendingStore;
+  /** The reclaim ladder and the stuck detector, if they are in use. */
+  readonly relief?: { readonly loaded: Relief | undefined };
   /** The path of the operator's stop file while it exists. */
   stopFile?(): string | undefined;
   /** Appends an observation to the trace; returns an error message on failure. */
@@ -109,7 +112,9 @@ export class EvictionStep {
     this.#state = syncRunningEvictions(this.#state, this.#running.started, podList(input), policy);
 
     // 3. Observe.
-    const observation = { ...this.#observe(input, reader, rules), stopFile };
+    const relief = this.#deps.relief?.loaded;
+    const observed = { ...this.#observe(input, reader, rules), stopFile };
+    const observation = relief?.observe(observed) ?? observed;
     if (rules.isTraced) await reporter.trouble('trace', this.#trace.add(observation, isUrgent));
 
     // 4. Decide, and report overdue pods and changed conditions.
@@ -120,13 +125,14 @@ export class EvictionStep {
     if (failed.length > 0) await this.#save();
     await this.#notices.conditions(decision);
 
-    // 5. Recheck and evict.
+    // 5. Recheck and evict, unless the ladder reclaims first.
     const result = await this.#recheckAndEvict(
       withEvidence(decision, input, clock),
       observation,
       reader,
       rules,
     );
+    relief?.review(result, observation, policy);
 
     // 6. Report what was not evicted, and why.
     await this.#notices.decided(result, rules);
@@ -252,6 +258,17 @@ export class EvictionStep {
       if (!recheck.isWarranted) {
         if (order.cause.kind === 'threshold')
           withheld.push({ signal: order.cause.threshold.signal, why: recheck.why });
+        continue;
+      }
+      const waiting = this.#deps.relief?.loaded?.holdBack(order, {
+        decision,
+        observation: { ...observation, ...fresh },
+        state: this.#state,
+        policy: rules.policy,
+        reader,
+      });
+      if (waiting !== undefined) {
+        withheld.push(waiting);
         continue;
       }
       confirmed.push(order);

@@ -14,6 +14,7 @@ import {
 import { type DriftState, driftAtStart, observeDrift, updateDrift } from '../../../cgroup/write/drift.ts';
 import { type Journal } from '../../../cgroup/write/journal.ts';
 import { writesOfTick } from '../../../cgroup/write/reconcile.ts';
+import { keepTemporaryValues } from '../../../cgroup/write/temporary.ts';
 import { type LimitWritePorts, LimitWrites } from '../../act/memory-qos/limit-writes.ts';
 import type { AgentMode } from '../../model/agent-event.ts';
 import type { Pod } from '../../model/pod.ts';
@@ -123,7 +124,8 @@ export class MemoryQosReconciler {
     const wanted = this.#desiredFor(pods, atMs);
     const values = this.#removed.addTo(wanted.values, this.#limits?.journal.journal, this.#deps.tree);
     const read = this.#cache.differences(values, atMs);
-    const { differences, held } = postponeLowerings(read, wanted.notLowered);
+    const lasting = keepTemporaryValues(read, this.#limits?.journal.journal, this.#deps.tree);
+    const { differences, held } = postponeLowerings(lasting, wanted.notLowered);
     this.#desired = wanted;
     this.#differences = differences;
     await this.#deps.reporter.trouble('cgroups', this.#obstacleOr(differences));

@@ -52,12 +52,18 @@ export function candidateOf(pod: Pod, usageByUid: UsageByUid, rules: RankingRule
     ...processesOf(podUsage, rules),
     request,
     exceeds,
-    ...(exceeds ? promotionOf(pod, rules) : {}),
+    ...(exceeds ? promotionOf(pod, podUsage, rules) : {}),
     over: usage === undefined ? 0n : usage - (subtracted(pod, rules) ?? request ?? 0n),
   };
 }
 
-function promotionOf(pod: Pod, { compat, overrides }: RankingRules): Pick<Candidate, 'firstBecause'> {
+function promotionOf(
+  pod: Pod,
+  usage: PodUsage | undefined,
+  { compat, overrides, signal }: RankingRules,
+): Pick<Candidate, 'firstBecause'> {
+  if (usage?.isStuck === true && starvedResource(signal) === 'memory')
+    return { firstBecause: 'it is stuck at memory.high' };
   const evict = compat === 'kubelet' ? undefined : overrideOf(pod, 'evict', overrides);
   return evict?.value === 'first' ? { firstBecause: `${evict.source} says first` } : {};
 }

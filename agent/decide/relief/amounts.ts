@@ -1,0 +1,32 @@
+import { amountIn } from '../../../config/numbers/percent.ts';
+import { conditionOf, type Threshold } from '../../../config/signal.ts';
+import type { Readings } from '../../model/node.ts';
+import { usable } from '../eviction/signals/own-pages.ts';
+
+export const MIB = 1n << 20n;
+
+export function least(first: bigint, ...others: readonly bigint[]): bigint {
+  return others.reduce((a, b) => (b < a ? b : a), first);
+}
+
+export function greatest(first: bigint, ...others: readonly bigint[]): bigint {
+  return others.reduce((a, b) => (b > a ? b : a), first);
+}
+
+export function totalBytes(items: readonly { readonly bytes: bigint }[]): bigint {
+  return items.reduce((sum, { bytes }) => sum + bytes, 0n);
+}
+
+export function isForMemory({ signal }: Threshold): boolean {
+  return conditionOf(signal) === 'MemoryPressure';
+}
+
+/** For each observed memory threshold, how far its signal is above it and its minimum reclaim; negative if below. */
+export function marginsBytes(thresholds: readonly Threshold[], readings: Readings): readonly bigint[] {
+  return thresholds.filter(isForMemory).flatMap(({ signal, value, minReclaim }) => {
+    const reading = readings.get(signal);
+    if (reading === undefined) return [];
+    const reclaimBytes = minReclaim === null ? 0n : amountIn(minReclaim, reading.capacity);
+    return [usable(reading) - amountIn(value, reading.capacity) - reclaimBytes];
+  });
+}

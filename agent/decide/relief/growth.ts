@@ -1,0 +1,31 @@
+import { NOISE_BYTES } from '../eviction/signals/memory-trend.ts';
+
+/** Memory that reclaim cannot take back, at one tick. */
+export interface GrowthSample {
+  readonly atMs: number;
+  readonly bytes: bigint;
+}
+
+/** A leak shows in steps: one flat tick does not mean that it has stopped. */
+const WINDOW_MS = 1000;
+
+/** Adds a sample. Keeps the last second, and always the sample before the newest. */
+export function withGrowthSample(
+  samples: readonly GrowthSample[],
+  now: GrowthSample,
+): readonly GrowthSample[] {
+  return [...samples.filter((one) => now.atMs - one.atMs <= WINDOW_MS || one === samples.at(-1)), now];
+}
+
+/**
+ * The fastest recent growth; undefined before the second sample. memory.available cannot tell this: it plunges when a file
+ * is merely read twice, and stands still while a leak displaces page cache.
+ */
+export function growthBytesPerMs(samples: readonly GrowthSample[]): number | undefined {
+  const now = samples.at(-1);
+  if (now === undefined || samples.length < 2) return undefined;
+  const rates = samples
+    .filter(({ bytes }) => now.bytes - bytes > NOISE_BYTES)
+    .map(({ atMs, bytes }) => Number(now.bytes - bytes) / (now.atMs - atMs));
+  return Math.max(0, ...rates);
+}

@@ -1,0 +1,68 @@
+import type {
+  LadderEvent,
+  LadderOutcome,
+  ReclaimEvent,
+  ReliefEvent,
+  StuckAction,
+  StuckEvent,
+} from '../../model/relief.ts';
+import { humanBytes, humanDuration } from '../../text/human.ts';
+
+interface Line {
+  readonly level: 'error' | 'warning' | 'notice' | 'info' | 'debug';
+  readonly text: string;
+  readonly isTrouble?: boolean;
+}
+
+const GIVEN_UP: Readonly<Record<Exclude<LadderOutcome, 'cleared'>, string>> = {
+  insufficient: 'too little can be reclaimed',
+  urgent: 'there is no time for it',
+  'max-bytes': 'it would exceed reclaim.maxBytes in this minute',
+  'max-duration': 'reclaim.maxDuration has passed',
+  cancelled: 'it was cancelled by a reload or a shutdown',
+  'dry-run': 'it is dry-run only',
+};
+
+const STUCK: Readonly<Record<StuckAction, string>> = {
+  relax: 'the node has room for more',
+  'no-room': 'the node has no room for more',
+  'evict-first': 'the node has no room for more, so its pod moves up the eviction ranking',
+  'at-limit': 'memory.max allows no more; raise its memory limit',
+};
+
+/** The log line for an event of the ladder or the stuck detector. */
+export function reliefLine(event: ReliefEvent): Line {
+  if (event.kind === 'reclaim') return reclaimLine(event);
+  return event.kind === 'ladder' ? ladderLine(event) : stuckLine(event);
+}
+
+function reclaimLine({ step, pod, requestedBytes, freedBytes, outcome, error }: ReclaimEvent): Line {
+  const from = `from ${pod} (reclaim.${step})`;
+  const requested = humanBytes(requestedBytes);
+  if (outcome === 'wanted') return { level: 'info', text: `would reclaim ${requested} ${from}` };
+  if (outcome === 'vanished') return { level: 'debug', text: `cannot reclaim ${from}: the cgroup is gone` };
+  if (outcome === 'failed')
+    return { level: 'error', isTrouble: true, text: `cannot reclaim ${from}: ${error ?? 'unknown error'}` };
+  const freed = freedBytes === undefined ? 'an unknown amount' : humanBytes(freedBytes);
+  return { level: 'info', text: `reclaimed ${freed} ${from}, ${requested} requested` };
+}
+
+function ladderLine({ outcome, signal, pod, requestedBytes, gainedBytes, tookMs }: LadderEvent): Line {
+  const verdict =
+    outcome === 'cleared'
+      ? `reclaim avoided the eviction of ${pod}`
+      : `reclaim does not avoid the eviction of ${pod}: ${GIVEN_UP[outcome]}`;
+  if (requestedBytes === 0n || gainedBytes === null) return { level: 'notice', text: verdict };
+  const change =
+    gainedBytes < 0n ? `fell by ${humanBytes(-gainedBytes)}` : `rose by ${humanBytes(gainedBytes)}`;
+  return { level: 'notice', text: `${verdict}; ${signal} ${change} in ${humanDuration(tookMs)}` };
+}
+
+function stuckLine({ pod, container, highBytes, currentBytes, stalledMs, action }: StuckEvent): Line {
+  const name = container === null ? pod : `${pod}, container ${container},`;
+  const usage = `using ${humanBytes(currentBytes)} with a memory.high of ${humanBytes(highBytes)}`;
+  return {
+    level: 'warning',
+    text: `${name} has been stuck for ${humanDuration(stalledMs)}, ${usage}: ${STUCK[action]}`,
+  };
+}

@@ -1,0 +1,204 @@
+import { LADDER_STEPS, type ReclaimSettings } from '../../../config/nodeqos/relief.ts';
+import type { Signal } from '../../../config/signal.ts';
+import { podKey } from '../../decide/eviction/state/state.ts';
+import { podName } from '../../decide/pods/pod.ts';
+import { greatest, isForMemory, least, MIB, totalBytes } from '../../decide/relief/amounts.ts';
+import {
+  BUDGET_WINDOW_MS,
+  decideLadder,
+  dryRunActions,
+  type LadderAction,
+  type LadderObservation,
+  type LadderProgress,
+  throttledHigh,
+} from '../../decide/relief/ladder.ts';
+import type { EvictionDecision } from '../../model/eviction.ts';
+import type { Readings } from '../../model/node.ts';
+import type { LadderOutcome, ReclaimEvent } from '../../model/relief.ts';
+import type { CgroupIdentity, NodeReader } from '../../ports.ts';
+import type { ReliefDependencies } from './dependencies.ts';
+
+/** One write to memory.reclaim. It cannot be interrupted, so this is all that goes on after the ladder has ended. */
+const CHUNK_BYTES = 16n * MIB;
+
+/** The ladder's one attempt at a shortage. */
+interface Attempt {
+  readonly startedAtMs: number;
+  readonly signal: Signal;
+  readonly victim: string;
+  readonly availableAtStart: bigint;
+  readonly exhausted: Set<string>;
+  requestedBytes: bigint;
+  throttle: LadderProgress['throttle'];
+  throttledCgroup?: string;
+  hasEnded: boolean;
+}
+
+type StepResult = Pick<ReclaimEvent, 'outcome' | 'requestedBytes' | 'error'>;
+
+/** Carries out the ladder's decisions in the background, and keeps track of its bounds. */
+export class Ladder {
+  readonly #deps: ReliefDependencies;
+  /** Kept until no memory threshold is met, so that further evictions in the same shortage do not wait. */
+  #attempt: Attempt | undefined;
+  #requests: { readonly atMs: number; readonly bytes: bigint }[] = [];
+  #readings: Readings = new Map();
+
+  constructor(deps: ReliefDependencies) {
+    this.#deps = deps;
+  }
+
+  get isRunning(): boolean {
+    return this.#attempt?.hasEnded === false;
+  }
+
+  /** Whether it has given up on the present shortage. */
+  get isSpent(): boolean {
+    return this.#attempt?.hasEnded === true;
+  }
+
+  /** One round, in place of an eviction for `signal`. Returns whether that has to wait. */
+  round(node: LadderObservation, signal: Signal, settings: ReclaimSettings, reader: NodeReader): boolean {
+    this.#readings = node.readings;
+    const attempt = this.#attempt ?? this.#begin(node, signal, settings);
+    if (attempt.hasEnded) return false;
+    const decision = decideLadder(node, this.#progress(attempt, settings), settings);
+    if (decision.kind === 'evict') {
+      this.#end(decision.outcome);
+      return false;
+    }
+    for (const action of decision.actions)
+      this.#deps.queue.add(() => this.#take(attempt, action, reader.placeOf(action.pod)));
+    return true;
+  }
+
+  /** Call after every decision, with or without an eviction: ends the ladder once the shortage or its time is over. */
+  review({ thresholdsMet }: EvictionDecision, readings: Readings, settings: ReclaimSettings): void {
+    const attempt = this.#attempt;
+    if (attempt === undefined) return;
+    this.#readings = readings;
+    if (readings.has(attempt.signal) && !thresholdsMet.some(isForMemory)) {
+      this.#end('cleared');
+      this.#attempt = undefined;
+    } else if (this.#deps.clock.nowMs() - attempt.startedAtMs >= settings.maxDurationMs) {
+      this.#end('max-duration');
+    }
+  }
+
+  /** Ends it for a change of the settings, under which the same shortage gets a new attempt, or for a shutdown. */
+  cancel(): void {
+    this.#end('cancelled');
+    this.#attempt = undefined;
+  }
+
+  /** Starts no further write, restores memory.high, and reports what was gained. */
+  #end(outcome: LadderOutcome): void {
+    const attempt = this.#attempt;
+    if (attempt === undefined || attempt.hasEnded) return;
+    attempt.hasEnded = true;
+    const { clock, reporter, overrides } = this.#deps;
+    const { signal, victim: pod, requestedBytes, throttledCgroup } = attempt;
+    if (throttledCgroup !== undefined) overrides.release(throttledCgroup, 'the ladder has ended');
+    const tookMs = Math.round(clock.nowMs() - attempt.startedAtMs);
+    const gainedBytes = this.#gainedBytes(attempt);
+    void reporter.event({ kind: 'ladder', outcome, signal, pod, requestedBytes, gainedBytes, tookMs });
+  }
+
+  #begin(node: LadderObservation, signal: Signal, settings: ReclaimSettings): Attempt {
+    const attempt: Attempt = {
+      startedAtMs: this.#deps.clock.nowMs(),
+      signal,
+      victim: podName(node.victim),
+      availableAtStart: node.readings.get(signal)?.available ?? 0n,
+      exhausted: new Set(),
+      requestedBytes: 0n,
+      throttle: 'untried',
+      hasEnded: false,
+    };
+    this.#attempt = attempt;
+    const progress = { ...this.#progress(attempt, settings), isWriting: false };
+    for (const action of dryRunActions(node, progress, settings))
+      this.#report(action, { outcome: 'wanted', requestedBytes: action.bytes });
+    if (!LADDER_STEPS.some((step) => settings[step] === 'enforce')) this.#end('dry-run');
+    return attempt;
+  }
+
+  #progress(attempt: Attempt, { maxBytes }: ReclaimSettings): LadderProgress {
+    const nowMs = this.#deps.clock.nowMs();
+    this.#requests = this.#requests.filter(({ atMs }) => nowMs - atMs < BUDGET_WINDOW_MS);
+    return {
+      ...attempt,
+      elapsedMs: nowMs - attempt.startedAtMs,
+      gainedBytes: this.#gainedBytes(attempt) ?? 0n,
+      budgetBytes: maxBytes - totalBytes(this.#requests),
+      isWriting: this.#deps.queue.isBusy,
+    };
+  }
+
+  #gainedBytes({ signal, availableAtStart }: Attempt): bigint | null {
+    const reading = this.#readings.get(signal);
+    return reading === undefined ? null : reading.available - availableAtStart;
+  }
+
+  async #take(attempt: Attempt, action: LadderAction, place: CgroupIdentity | undefined): Promise<void> {
+    if (attempt.hasEnded) return;
+    const usage = (): bigint | undefined => place && this.#deps.reader.currentBytes(place.cgroup);
+    const before = usage();
+    const isThrottle = action.step === 'throttle';
+    let result: StepResult = { outcome: 'vanished', requestedBytes: 0n };
+    if (place !== undefined)
+      result = await (isThrottle
+        ? this.#throttle(attempt, action, place)
+        : this.#reclaim(attempt, action, place));
+    if (isThrottle) attempt.throttle = result.requestedBytes > 0n ? 'applied' : 'failed';
+    else if (result.outcome !== 'reclaimed') attempt.exhausted.add(podKey(action.pod));
+    const after = usage();
+    const freed =
+      before === undefined || after === undefined ? {} : { freedBytes: greatest(0n, before - after) };
+    this.#report(action, { ...result, ...freed });
+  }
+
+  async #reclaim(attempt: Attempt, { bytes }: LadderAction, place: CgroupIdentity): Promise<StepResult> {
+    let requestedBytes = 0n;
+    while (requestedBytes < bytes && !attempt.hasEnded) {
+      const chunkBytes = least(CHUNK_BYTES, bytes - requestedBytes);
+      requestedBytes += chunkBytes;
+      this.#charge(attempt, chunkBytes);
+      const result = await this.#deps.reclaim(place, chunkBytes);
+      if (result.kind === 'failed') return { outcome: 'failed', requestedBytes, error: result.error };
+      if (result.kind !== 'reclaimed') return { outcome: result.kind, requestedBytes };
+    }
+    return { outcome: 'reclaimed', requestedBytes };
+  }
+
+  async #throttle(
+    attempt: Attempt,
+    { pod, bytes }: LadderAction,
+    place: CgroupIdentity,
+  ): Promise<StepResult> {
+    const { reader, overrides, pageSizeBytes } = this.#deps;
+    const currentBytes = reader.currentBytes(place.cgroup);
+    const high = reader.limit(place.cgroup, 'memory.high');
+    const failure = (error: string): StepResult => ({ outcome: 'failed', requestedBytes: 0n, error });
+    if (currentBytes === undefined || high === undefined) return failure(`${place.cgroup} cannot be read`);
+    const toBytes = throttledHigh({ currentBytes, high }, bytes, pageSizeBytes);
+    if (toBytes === undefined) return { outcome: 'partial', requestedBytes: 0n };
+    attempt.throttledCgroup = place.cgroup;
+    this.#charge(attempt, bytes);
+    const reason = `temporary: the last step before an eviction for ${attempt.signal}`;
+    const override = { ...place, pod, container: null, from: high, toBytes, reason };
+    if (!(await overrides.set(override, () => !attempt.hasEnded)))
+      return failure('memory.high was not lowered');
+    const isReached = (reader.currentBytes(place.cgroup) ?? currentBytes) <= toBytes;
+    return { outcome: isReached ? 'reclaimed' : 'partial', requestedBytes: bytes };
+  }
+
+  #charge(attempt: Attempt, bytes: bigint): void {
+    attempt.requestedBytes += bytes;
+    this.#requests.push({ atMs: this.#deps.clock.nowMs(), bytes });
+  }
+
+  #report({ step, pod }: LadderAction, result: StepResult & Pick<ReclaimEvent, 'freedBytes'>): void {
+    void this.#deps.reporter.event({ kind: 'reclaim', step, pod: podName(pod), ...result });
+  }
+}

@@ -1,0 +1,39 @@
+import { Buffer } from 'node:buffer';
+import { constants } from 'node:fs';
+import { isCgroupPath, type LimitFailure, type LimitVanished } from '../tree/limit-port.ts';
+import { accessFailure, failed, type Mount, openCgroup, openFileIn } from './mount.ts';
+import { errorCode } from './system-error.ts';
+
+/** `partial`: the kernel found less than was requested, and keeps what it has reclaimed. */
+export type ReclaimResult = { readonly kind: 'reclaimed' | 'partial' } | LimitVanished | LimitFailure;
+
+/**
+ * Asks the kernel to reclaim from a cgroup that still has this inode. The write blocks a thread of the pool, and the
+ * removal of the cgroup, until the kernel is done, so `bytes` should be small. Returns system errors.
+ */
+export async function writeReclaim(
+  mount: Mount,
+  { cgroup, inode }: { readonly cgroup: string; readonly inode: bigint },
+  bytes: bigint,
+): Promise<ReclaimResult> {
+  const name = `${mount.path}/${cgroup}/memory.reclaim`;
+  if (!isCgroupPath(cgroup)) return failed('EXDEV', `${name} is not below the mount: it is left alone`);
+  const open: number[] = [];
+  try {
+    const directory = openCgroup(mount, cgroup);
+    open.push(directory.fd);
+    if (directory.inode !== inode)
+      return { kind: 'vanished', error: `${mount.path}/${cgroup} was removed and recreated` };
+    const file = openFileIn(mount, directory.fd, 'memory.reclaim', constants.O_WRONLY);
+    open.push(file);
+    await mount.calls.write(file, Buffer.from(`${bytes}\n`, 'latin1'));
+    return { kind: 'reclaimed' };
+  } catch (error) {
+    const failure = accessFailure(name, error);
+    if (failure.kind === 'failed') return failure.code === 'EAGAIN' ? { kind: 'partial' } : failure;
+    const lacksFile = open.length === 1 && errorCode(error) === 'ENOENT';
+    return lacksFile ? failed('ENOENT', `${name} does not exist; it needs Linux 5.19 or newer`) : failure;
+  } finally {
+    for (const fd of open) mount.calls.close(fd);
+  }
+}

@@ -1,0 +1,29 @@
+import type { Differences, PlanEntry } from '../plan/plan.ts';
+import type { FileTree } from '../tree/file-tree.ts';
+import { targetKey } from '../tree/limit-port.ts';
+import type { Journal, JournalRecord } from './journal.ts';
+
+/** The records of values that were written for a while and have not been restored. */
+export function temporaryRecords(journal: Journal): readonly JournalRecord[] {
+  return [...journal.records.values()].filter(({ restoreTo }) => restoreTo !== undefined);
+}
+
+/**
+ * Counts a temporary value as kept while it stands in for the desired one, so that it is neither drift nor repaired. Once
+ * the plan wants something else, as after a resize, the plan wins, and the record of that write ends the temporary value.
+ */
+export function keepTemporaryValues(
+  differences: Differences,
+  journal: Journal | undefined,
+  tree: Pick<FileTree, 'inodeOf'>,
+): Differences {
+  if (journal === undefined || differences.differing.length === 0) return differences;
+  const isTemporary = ({ cgroup, file, desired }: PlanEntry): boolean => {
+    const record = cgroup === null ? undefined : journal.records.get(targetKey({ cgroup, file }));
+    return record?.restoreTo === desired && tree.inodeOf(record.cgroup) === record.inode;
+  };
+  const differing = differences.differing.filter((entry) => !isTemporary(entry));
+  const kept = differences.differing.length - differing.length;
+  const { write, keep, missing } = differences.summary;
+  return { ...differences, differing, summary: { write: write - kept, keep: keep + kept, missing } };
+}

@@ -1,0 +1,86 @@
+// The settings of the reclaim ladder and of the stuck detector.
+import * as z from 'zod';
+import { duration, shareBelowOne, size } from './value-schemas.ts';
+
+/** Not `off` and `on`, which are booleans in YAML 1.1. */
+const MODES = ['disabled', 'dry-run', 'enforce'] as const;
+export type ReliefMode = (typeof MODES)[number];
+
+/** The steps of the ladder, in the order in which they are tried. */
+export const LADDER_STEPS = ['bestEffort', 'burstable', 'throttle'] as const;
+export type LadderStep = (typeof LADDER_STEPS)[number];
+
+export interface ReclaimSettings extends Readonly<Record<LadderStep, ReliefMode>> {
+  /** In any minute, over all steps. */
+  readonly maxBytes: bigint;
+  readonly maxDurationMs: number;
+}
+
+export interface StuckSettings {
+  readonly mode: ReliefMode;
+  readonly afterMs: number;
+  /** A share of the container's usage: 0.25 is 25%. */
+  readonly step: number;
+  readonly restoreAfterMs: number;
+  readonly withoutRoom: 'report' | 'evict-first';
+}
+
+export interface ReliefSettings {
+  readonly reclaim: ReclaimSettings;
+  readonly stuckContainers: StuckSettings;
+}
+
+const mode = (description: string) => z.enum(MODES).default('disabled').describe(description);
+
+const reclaim = z.strictObject({
+  bestEffort: mode('First step before an eviction for memory: reclaim the page cache of BestEffort pods'),
+  burstable: mode('Second step: reclaim the page cache of Burstable pods, down to their requests'),
+  throttle: mode('Third step: lower memory.high of the pod that would be evicted, until the ladder ends'),
+  maxBytes: size()
+    .prefault('1Gi')
+    .describe(
+      'Most memory requested from the kernel in any minute, since cache that keeps coming back is in use',
+    ),
+  maxDuration: duration('above-zero', { ms: 30_000, text: '30s' })
+    .prefault('2s')
+    .describe('Longest time that the steps may delay an eviction, at most 30s'),
+});
+
+const stuckContainers = z.strictObject({
+  mode: mode('Whether memory.high is raised for a container that makes no progress under it'),
+  after: duration('above-zero')
+    .prefault('10s')
+    .describe('How long a container has to be stalled; short stalls are what memory.high is for'),
+  step: shareBelowOne()
+    .prefault('25%')
+    .describe("Share of the container's usage that one step adds, at least 8Mi and never beyond memory.max"),
+  restoreAfter: duration('above-zero')
+    .prefault('5m')
+    .describe('How long the working set has to fit under the original memory.high before that is restored'),
+  withoutRoom: z
+    .enum(['report', 'evict-first'])
+    .default('report')
+    .describe(
+      'If the node has no memory to spare: only report it, or rank its pod first among those over their requests',
+    ),
+});
+
+/** The two sections of nodeqos.yaml. */
+export const RELIEF_SECTIONS = {
+  reclaim: reclaim.prefault({}),
+  stuckContainers: stuckContainers.prefault({}),
+};
+
+export function reliefSettings(document: z.output<z.ZodObject<typeof RELIEF_SECTIONS>>): ReliefSettings {
+  const { maxDuration, ...ladder } = document.reclaim;
+  const { after, restoreAfter, ...stuck } = document.stuckContainers;
+  return {
+    reclaim: { ...ladder, maxDurationMs: maxDuration },
+    stuckContainers: { ...stuck, afterMs: after, restoreAfterMs: restoreAfter },
+  };
+}
+
+/** Whether any step of the ladder is enabled, if only as a dry-run. */
+export function hasLadder(steps: Readonly<Record<LadderStep, ReliefMode>>): boolean {
+  return LADDER_STEPS.some((step) => steps[step] !== 'disabled');
+}

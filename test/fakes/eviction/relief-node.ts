@@ -1,0 +1,250 @@
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { onTestFinished } from 'vitest';
+import { WriteQueue } from '../../../agent/act/relief/write-queue.ts';
+import { qosClassInForce } from '../../../agent/decide/pods/qos-class.ts';
+import type { AgentEvent, TimedEvent } from '../../../agent/model/agent-event.ts';
+import type { Pod } from '../../../agent/model/pod.ts';
+import { readCgroupUsage } from '../../../agent/observe/node/cgroup-usage.ts';
+import { ReliefReader } from '../../../agent/observe/relief/relief-reader.ts';
+import type { Evictor, NodeReader } from '../../../agent/ports.ts';
+import { eventLine } from '../../../agent/report/log/event-line.ts';
+import { EventReporter } from '../../../agent/run/event-reporter.ts';
+import { EvictionStep } from '../../../agent/run/eviction/step.ts';
+import { Relief } from '../../../agent/run/relief/relief.ts';
+import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
+import { openJournalFile } from '../../../cgroup/disk/journal-file.ts';
+import { limitFiles } from '../../../cgroup/disk/limit-files.ts';
+import { closeMount, openMount } from '../../../cgroup/disk/mount.ts';
+import type { ReclaimResult } from '../../../cgroup/disk/reclaim-file.ts';
+import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { RELIEF_SECTIONS, type ReliefSettings, reliefSettings } from '../../../config/nodeqos/relief.ts';
+import { FakeClock, settled } from '../clocks/fake-clock.ts';
+import { hard, policyOf, readingsOf } from './eviction.ts';
+import { type RankedParts, used } from './ranking.ts';
+
+export const MIB = 2 ** 20;
+const LAYOUT = cgroupLayout('cgroupfs', '/');
+const CONTAINER_ID = 'c'.repeat(64);
+const EVICTOR: Evictor = { name: 'cgroup', evict: () => Promise.resolve({ kind: 'gone' }) };
+
+/** A pod of one container. A test changes its amounts, which are in MiB, and its counters. */
+export interface ReliefPod {
+  readonly pod: Pod;
+  readonly cgroup: string;
+  readonly container: string;
+  anon: number;
+  active: number;
+  inactive: number;
+  highEvents: number;
+  reclaimed: number;
+}
+
+/** The two sections of nodeqos.yaml, with their defaults. */
+export function settingsOf(sections: { reclaim?: object; stuckContainers?: object }): ReliefSettings {
+  return reliefSettings({
+    reclaim: RELIEF_SECTIONS.reclaim.parse(sections.reclaim),
+    stuckContainers: RELIEF_SECTIONS.stuckContainers.parse(sections.stuckContainers),
+  });
+}
+
+/** A node of 2000 MiB with a threshold of 500 MiB, in a directory: real files and journal, a modelled memory.reclaim. */
+export class ReliefNode {
+  readonly root = mkdtempSync(join(tmpdir(), 'nodeqos-relief-'));
+  readonly tree = diskTree(this.root);
+  readonly clock = new FakeClock();
+  readonly #events: TimedEvent[] = [];
+  readonly reporter = new EventReporter(
+    [{ name: 'test', event: (one) => void this.#events.push(one) }],
+    this.clock,
+    'enforce',
+  );
+  readonly #pods: ReliefPod[] = [];
+  readonly #queue = new WriteQueue();
+  readonly #written = new Map<string, string>();
+  readonly #step = new EvictionStep({
+    clock: this.clock,
+    reporter: this.reporter,
+    relief: this,
+    pending: { save: () => Promise.resolve(undefined) },
+    stopFile: () => this.stopFile,
+    trace: () => undefined,
+    wake: () => undefined,
+    signal: new AbortController().signal,
+  });
+  limits = this.#openLimits();
+  loaded: Relief;
+  policy = policyOf([hard('memory.available', '500Mi')]);
+  stopFile: string | undefined;
+  /** Replaces the kernel's answer to memory.reclaim. */
+  answer: Promise<ReclaimResult> | undefined;
+  reclaimWrites = 0;
+
+  constructor(sections: Parameters<typeof settingsOf>[0]) {
+    this.loaded = this.#relief(settingsOf(sections));
+    onTestFinished(() => {
+      rmSync(this.root, { recursive: true });
+    });
+  }
+
+  add(name: string, amounts: Partial<ReliefPod>, parts: RankedParts = {}): ReliefPod {
+    const status = { containerStatuses: [{ name: 'main', containerID: `containerd://${CONTAINER_ID}` }] };
+    const { pod } = used(name, { ...parts, status });
+    const cgroup = LAYOUT.podCgroup(qosClassInForce(pod), pod.uid ?? '') ?? '';
+    const container = `${cgroup}/${CONTAINER_ID}`;
+    for (const one of [cgroup, container])
+      for (const file of ['high', 'max']) this.write(`${one}/memory.${file}`, 'max');
+    const added = {
+      pod,
+      cgroup,
+      container,
+      anon: 0,
+      active: 0,
+      inactive: 0,
+      highEvents: 0,
+      reclaimed: 0,
+      ...amounts,
+    };
+    this.#pods.push(added);
+    return added;
+  }
+
+  /** As after SIGKILL: only the files are left. */
+  restart(): void {
+    this.limits = this.#openLimits();
+    this.loaded = this.#relief(settingsOf({}));
+  }
+
+  /** Ticks that are `everyMs` apart. Each is followed by the end of its writes, unless the test answers them. */
+  async ticks(count: number, everyMs = 100, before?: () => void): Promise<void> {
+    const rules = {
+      policy: this.policy,
+      evictor: EVICTOR,
+      evictions: 'on',
+      maxSampleAgeMs: 3000,
+      isTraced: false,
+    } as const;
+    for (let done = 0; done < count; done += 1) {
+      before?.();
+      this.#publish();
+      await this.clock.advance(everyMs);
+      const atMs = this.clock.nowMs();
+      const reader = this.#reader();
+      await this.#step.run({ atMs, signals: reader.signals(atMs), pods: reader.pods(atMs) }, reader, rules);
+      await (this.answer === undefined ? this.#queue.idle() : settled());
+    }
+  }
+
+  events<K extends AgentEvent['kind']>(kind: K): readonly Extract<AgentEvent, { kind: K }>[] {
+    return this.#events
+      .map(({ event }) => event)
+      .filter((one): one is Extract<AgentEvent, { kind: K }> => one.kind === kind);
+  }
+
+  lines(...kinds: readonly AgentEvent['kind'][]): readonly string[] {
+    return this.#events.filter(({ event }) => kinds.includes(event.kind)).map((one) => eventLine(one).line);
+  }
+
+  get evicted(): readonly string[] {
+    return this.events('evicting').map(({ order }) => order.pod.name);
+  }
+
+  highMib(cgroup: string): number | 'max' {
+    const text = readFileSync(`${this.root}/${cgroup}/memory.high`, 'utf8').trim();
+    return text === 'max' ? text : Number(text) / MIB;
+  }
+
+  write(path: string, value: string | number): void {
+    mkdirSync(dirname(`${this.root}/${path}`), { recursive: true });
+    writeFileSync(`${this.root}/${path}`, `${value}\n`);
+  }
+
+  #sum(key: 'anon' | 'active' | 'highEvents'): number {
+    return this.#pods.reduce((sum, pod) => sum + pod[key], 0);
+  }
+
+  #publish(): void {
+    const put = (path: string, text: string): void => {
+      if (this.#written.get(path) !== text) this.write(path, text);
+      this.#written.set(path, text);
+    };
+    put('proc/meminfo', `AnonPages:   ${this.#sum('anon') * 1024} kB`);
+    put('kubepods/memory.events', `high ${this.#sum('highEvents')}`);
+    for (const { cgroup, container, anon, active, inactive, highEvents, reclaimed } of this.#pods) {
+      put(`${cgroup}/memory.events`, `high ${highEvents}`);
+      put(`${container}/memory.events.local`, `high ${highEvents}`);
+      for (const one of [cgroup, container]) {
+        put(`${one}/memory.current`, `${(anon + active + inactive) * MIB}`);
+        put(
+          `${one}/memory.stat`,
+          `inactive_file ${inactive * MIB}\nactive_file ${active * MIB}\npgsteal ${reclaimed * 256}`,
+        );
+      }
+    }
+  }
+
+  #reader(): NodeReader {
+    const available = {
+      'memory.available': `${2000 - this.#sum('anon') - this.#sum('active')}Mi`,
+      'pid.available': '100',
+    };
+    const memAvailableBytes = BigInt((2000 - this.#sum('anon')) * MIB);
+    return {
+      signals: (atMs) => ({
+        readings: readingsOf(available, atMs),
+        memAvailableBytes,
+        layout: 'single',
+        unavailableReasons: [],
+      }),
+      pods: () => ({ pods: this.#pods.map(({ pod }) => pod), ageMs: 0 }),
+      usage: (pods) => readCgroupUsage(this.tree, LAYOUT, pods).usage,
+      isRunning: () => true,
+      placeOf: (pod) => {
+        const cgroup = this.#pods.find((one) => one.pod === pod)?.cgroup ?? '';
+        return { cgroup, inode: this.tree.inodeOf(cgroup) ?? 0n };
+      },
+    };
+  }
+
+  /** Inactive cache goes first. */
+  #reclaim(cgroup: string, mib: number): ReclaimResult {
+    const pod = this.#pods.find((one) => one.cgroup === cgroup);
+    if (pod === undefined) return { kind: 'vanished', error: '' };
+    const inactive = Math.min(pod.inactive, mib);
+    const active = Math.min(pod.active, mib - inactive);
+    pod.inactive -= inactive;
+    pod.active -= active;
+    this.#publish();
+    return { kind: inactive + active < mib ? 'partial' : 'reclaimed' };
+  }
+
+  #relief(settings: ReliefSettings): Relief {
+    return new Relief(
+      {
+        clock: this.clock,
+        reporter: this.reporter,
+        reader: new ReliefReader({ files: this.tree, cgroups: this.tree }, () => LAYOUT),
+        pageSizeBytes: 4096,
+        queue: this.#queue,
+        limits: () => this.limits,
+        reclaim: async ({ cgroup }, bytes) => {
+          this.reclaimWrites += 1;
+          await settled();
+          return await (this.answer ?? this.#reclaim(cgroup, Number(bytes) / MIB));
+        },
+      },
+      settings,
+    );
+  }
+
+  #openLimits() {
+    const mount = openMount(this.root, true);
+    const opening = openJournalFile(`${this.root}/state`, 'boot', (cgroup) => this.tree.inodeOf(cgroup));
+    if (!mount.ok || opening.kind !== 'open') throw new Error(`${this.root} cannot be opened`);
+    onTestFinished(() => {
+      closeMount(mount.value);
+    });
+    return { files: limitFiles(mount.value), journal: opening.journal };
+  }
+}
