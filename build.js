@@ -129,7 +129,7 @@ async function commonJs(text) {
   const url = text.includes('import.meta')
     ? "const chunkUrl=require('node:url').pathToFileURL(__filename).href;"
     : '';
-  const { code } = await transform(text, {
+  const { code } = await transform(linkedByValue(text), {
     ...TARGET,
     // The first step has warned of our own code.
     logLevel: 'error',
@@ -143,6 +143,24 @@ async function commonJs(text) {
     lineLimit: 200,
   });
   return code;
+}
+
+/**
+ * Turns the imports and exports between chunks into plain constants. esbuild would keep them live with two getters each,
+ * which V8 cannot inline: every use of another chunk's function would pay for them.
+ */
+function linkedByValue(text) {
+  return text
+    .replace(
+      /^import \{([\w$,\s]+)\} from ("\.\/[^"]+\.cjs");$/gm,
+      (_, names, chunk) => `const {${names.replaceAll(' as ', ': ')}} = require(${chunk});`,
+    )
+    .replace(/^export \{([\w$,\s]+)\};$/m, (_, names) => {
+      // The variables of an ES module that is loaded with require() are assigned later, by its init function.
+      const [late] = /\binit_\w+/.exec(names) ?? [];
+      if (late !== undefined) throw new Error(`${late}: a deferred ES module must be used by one chunk only`);
+      return `module.exports = { __esModule: true, ${names.replace(/(\S+) as ([\w$]+)/g, '$2: $1')} };`;
+    });
 }
 
 /** V8's bytecode for each chunk that a command loads at its start, under the name that agent/launcher.ts looks for. */
