@@ -67,8 +67,8 @@ const EMULATED_CPU = 'qemu64,-cx16';
 /** Emulation is much faster without page table isolation, and with programs at fixed addresses, which are translated once. */
 const QEMU_ARGS = ['psi=1', 'panic=-1', 'mitigations=off', 'norandmaps', 'cryptomgr.notests'];
 
-/** Boots a kernel on one emulated CPU. KVM is not used, because /dev/kvm can exist and hang. */
-export function qemuCommand({ kernel, root, app, memoryMib, kernelArgs }: Hardware): BootCommand {
+/** Boots a kernel on emulated CPUs. KVM is not used, because /dev/kvm can exist and hang. */
+export function qemuCommand({ kernel, root, app, memoryMib, kernelArgs }: Hardware, cpus = 1): BootCommand {
   // No machine writes to these files, but qemu would take the read lock of a User-mode Linux for a conflict.
   const disk = (id: number, file: string, how: string): readonly string[] => [
     ...['-drive', `file=${file},if=none,id=d${id},format=raw,cache=unsafe,file.locking=off,${how}`],
@@ -77,7 +77,7 @@ export function qemuCommand({ kernel, root, app, memoryMib, kernelArgs }: Hardwa
   return {
     argv: [
       ...['qemu-system-x86_64', '-accel', 'tcg,tb-size=512', '-cpu', EMULATED_CPU, '-m', String(memoryMib)],
-      ...['-display', 'none', '-nodefaults', '-no-reboot', '-monitor', 'none'],
+      ...['-smp', String(cpus), '-display', 'none', '-nodefaults', '-no-reboot', '-monitor', 'none'],
       ...['-serial', 'stdio', '-chardev', 'socket,id=host,fd=3', '-serial', 'chardev:host'],
       ...[
         '-kernel',

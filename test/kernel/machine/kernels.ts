@@ -23,6 +23,16 @@ export async function kernelFolder(name: KernelName): Promise<string> {
   });
 }
 
+/** A folder with the files of Debian packages, downloaded once. */
+export async function packageFiles(suite: string, packages: readonly string[]): Promise<string> {
+  const folder = await cached('packages', [suite, packages], async (into) => {
+    const archive = await Archive.open(suite, join(into, 'apt'));
+    renameSync(await archive.extract(...packages), join(into, 'packages'));
+    rmSync(join(into, 'apt'), { recursive: true });
+  });
+  return join(folder, 'packages');
+}
+
 /** Debian's cloud kernels have NVMe and ext4 built in, so they boot without an initrd. */
 async function unpackCloudKernel(archive: Archive, into: string): Promise<void> {
   const depends = await archive.run('apt-cache', 'depends', 'linux-image-cloud-amd64');

@@ -46,6 +46,7 @@ export async function runTool(
 const PACKAGES = {
   mke2fs: 'e2fsprogs',
   busybox: 'busybox-static',
+  gcc: 'gcc',
   mmdebstrap: 'mmdebstrap',
   'qemu-system-x86_64': 'qemu-system-x86',
 } as const;

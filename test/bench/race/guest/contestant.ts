@@ -1,0 +1,125 @@
+import { existsSync, mkdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { counter, MIB, numberIn, readCgroup, sleep, until } from '../../../kernel/guest/machine.ts';
+import { succeed, systemctl } from '../../../kernel/systemd/commands.ts';
+import type { ContestantName } from '../entries.ts';
+import { THRESHOLD_MIB, THROTTLING_FACTOR } from '../stories.ts';
+import { POD_LIST } from './pods.ts';
+
+const AUDIT_LOG = '/var/lib/nodeqos/audit.jsonl';
+const OOMD = 'systemd-oomd.service';
+
+interface Service {
+  readonly slice: string;
+  readonly unit: string;
+  readonly files: Readonly<Record<string, string>>;
+}
+
+function nodeqos(settings: string): Service {
+  const files = {
+    '/var/lib/kubelet/config.yaml': JSON.stringify({
+      apiVersion: 'kubelet.config.k8s.io/v1beta1',
+      kind: 'KubeletConfiguration',
+      cgroupDriver: 'systemd',
+      memoryThrottlingFactor: THROTTLING_FACTOR,
+      evictionHard: { 'memory.available': `${THRESHOLD_MIB}Mi` },
+    }),
+    '/etc/nodeqos/nodeqos.yaml.d/10-race.yaml': settings,
+    // The pods' cgroups are not units of systemd.
+    '/etc/nodeqos/nodeqos.yaml.d/20-node.yaml': JSON.stringify({
+      mode: 'enforce',
+      pods: { source: `file:${POD_LIST}` },
+      memoryQos: { writer: 'cgroupfs' },
+    }),
+  };
+  return { slice: 'nodeqos.slice', unit: 'nodeqos.service', files };
+}
+
+function oomd(settings: string): Service {
+  return { slice: 'system.slice', unit: OOMD, files: { '/etc/systemd/oomd.conf': `[OOM]\n${settings}\n` } };
+}
+
+const SERVICES: Partial<Record<ContestantName, Service>> = {
+  nodeqos: nodeqos(readFileSync('/app/race.yaml', 'utf8')),
+  'nodeqos-default': nodeqos('{}'),
+  earlyoom: {
+    slice: 'system.slice',
+    unit: 'earlyoom.service',
+    // Like the others, it is not to wait until swap is full.
+    files: { '/etc/default/earlyoom': `EARLYOOM_ARGS="-r 0 -M ${THRESHOLD_MIB * 1024} -s 100,100"\n` },
+  },
+  oomd: oomd(''),
+  'oomd-quick': oomd('DefaultMemoryPressureLimit=10%\nDefaultMemoryPressureDurationSec=1s'),
+};
+
+/** A contestant that runs as the service that its package ships. */
+export class Contestant {
+  readonly #unit: string;
+  readonly #cgroup: string;
+
+  /** Undefined for the kernel and the model of the kubelet, which are no services. */
+  static async start(name: ContestantName): Promise<Contestant | undefined> {
+    const service = SERVICES[name];
+    // Page cache is charged to its first reader, and protected only there.
+    writeFileSync('/proc/sys/vm/drop_caches', '1');
+    if (service === undefined) return undefined;
+    for (const [path, text] of Object.entries(service.files)) {
+      mkdirSync(dirname(path), { recursive: true });
+      writeFileSync(path, text);
+    }
+    await systemctl('start', service.unit);
+    return new Contestant(service);
+  }
+
+  private constructor({ slice, unit }: Service) {
+    this.#unit = unit;
+    this.#cgroup = `${slice}/${unit}`;
+  }
+
+  async stop(): Promise<void> {
+    await systemctl('stop', this.#unit);
+    rmSync(dirname(AUDIT_LOG), { recursive: true, force: true });
+  }
+
+  /** systemd-oomd goes by the pressure of the last ten seconds and rests after a kill, so one story would decide the next. */
+  async prepare(): Promise<void> {
+    if (this.#unit !== OOMD) return;
+    await systemctl('stop', OOMD);
+    await until(
+      () => /full avg10=[0-4]\./.test(readCgroup('kubepods.slice', 'memory.pressure')),
+      'low pressure',
+    );
+    await systemctl('start', OOMD);
+    while (!(await succeed('oomctl')).includes('/kubepods.slice')) await sleep(200);
+  }
+
+  get cpuMs(): number {
+    return counter(this.#cgroup, 'cpu.stat', 'usage_usec') / 1000;
+  }
+
+  /** Throws if it no longer runs. */
+  get residentMib(): number {
+    const status = readFileSync(`/proc/${numberIn(this.#cgroup, 'cgroup.procs')}/status`, 'utf8');
+    return Number(/VmRSS:\s+(\d+)/.exec(status)?.[1]) / 1024;
+  }
+
+  /** Its page cache under memory.min, which MemAvailable counts although no pod can have it. */
+  get protectedCacheMib(): number {
+    const stat = (key: string): number => counter(this.#cgroup, 'memory.stat', key);
+    const minBytes = Math.min(
+      ...[this.#cgroup, dirname(this.#cgroup)].map((one) => numberIn(one, 'memory.min')),
+    );
+    const excessBytes = Math.max(0, numberIn(this.#cgroup, 'memory.current') - minBytes);
+    return Math.max(0, stat('active_file') + stat('inactive_file') - excessBytes) / MIB;
+  }
+}
+
+/** The beginnings of nodeqos' audit records since the last call, without those of routine writes. */
+export function takeAuditRecords(): readonly string[] {
+  if (!existsSync(AUDIT_LOG)) return [];
+  const lines = readFileSync(AUDIT_LOG, 'utf8').split('\n');
+  truncateSync(AUDIT_LOG);
+  return lines
+    .filter((line) => /"kind":"(?!write|plan-applied|start)/.test(line))
+    .map((line) => line.replace(/"rank":.*(?="evictor")/, '').slice(0, 700));
+}

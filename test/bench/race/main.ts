@@ -1,0 +1,88 @@
+import { appendFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { loadavg, tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import yargs from 'yargs';
+import { EXIT } from '../../../agent/exit.ts';
+import { lackOf } from '../../kernel/machine/run-tool.ts';
+import { CONTESTANTS, type Entry, MACHINES, type MachineName, type Result } from './entries.ts';
+import { RaceMachine } from './race-machine.ts';
+import { remainingEntries, resultTables, verdict } from './results.ts';
+import { STORIES, type StoryName } from './stories.ts';
+
+const MACHINE_NAMES = Object.keys(MACHINES) as MachineName[];
+const STORY_NAMES = Object.keys(STORIES) as StoryName[];
+
+const OPTIONS = {
+  machines: { array: true, choices: MACHINE_NAMES, describe: '[default: all]' },
+  stories: { array: true, choices: STORY_NAMES, describe: '[default: all]' },
+  contestants: { array: true, choices: CONTESTANTS, describe: '[default: all]' },
+  runs: {
+    type: 'number',
+    describe: 'Runs of each story; 0 only prints the tables [default: 20 on uml, else 3]',
+  },
+  config: {
+    type: 'string',
+    default: 'test/bench/race/nodeqos.yaml',
+    describe: 'Settings of the contestant nodeqos',
+  },
+  results: {
+    type: 'string',
+    default: 'reports/race.jsonl',
+    describe: 'Results are appended here, and not run again',
+  },
+} as const;
+
+/** `npm run bench:race -- [options]`; gives the exit status. */
+export async function main(args: readonly string[]): Promise<number> {
+  const options = yargs([...args])
+    .scriptName('npm run bench:race --')
+    .version(false)
+    .options(OPTIONS)
+    .check(({ runs = 0 }) => (Number.isInteger(runs) && runs >= 0) || '--runs takes a whole number')
+    .check(({ config }) => existsSync(config) || `--config ${config}: no such file`)
+    .strict()
+    .parseSync();
+  const { machines = MACHINE_NAMES, stories = STORY_NAMES, contestants = CONTESTANTS } = options;
+  const entries = machines.flatMap((machine) => {
+    const able = contestants.filter((name) => machine !== 'uml' || !name.startsWith('oomd'));
+    if (able.length < contestants.length) console.error('systemd-oomd needs PSI, so it runs in qemu only');
+    const runs = options.runs ?? MACHINES[machine].runs;
+    return remainingEntries({ machine, runs, stories, contestants: able }, readResults(options.results));
+  });
+  if (entries.length > 0) {
+    const needsQemu = entries.some(({ machine }) => machine !== 'uml');
+    const lack = lackOf(['mmdebstrap', 'gcc', ...(needsQemu ? (['qemu-system-x86_64'] as const) : [])]);
+    if (lack !== undefined) {
+      console.error(`the races cannot run here: ${lack}`);
+      return EXIT.unavailable;
+    }
+    await race(entries, options);
+  }
+  console.log(resultTables(readResults(options.results)));
+  return EXIT.ok;
+}
+
+function readResults(file: string): readonly Result[] {
+  const lines = existsSync(file) ? readFileSync(file, 'utf8').split('\n') : [];
+  return lines.filter((line) => line !== '').map((line) => JSON.parse(line) as Result);
+}
+
+async function race(
+  entries: readonly Entry[],
+  files: { readonly config: string; readonly results: string },
+): Promise<void> {
+  const folder = mkdtempSync(join(tmpdir(), 'nodeqos-race-'));
+  // A race is often interrupted, and its disks are large. The machine ends with this process.
+  process.once('exit', () => {
+    rmSync(folder, { recursive: true, force: true });
+  });
+  for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
+  mkdirSync(dirname(files.results), { recursive: true });
+  const machine = await RaceMachine.prepare(folder, files.config);
+  for (const [index, entry] of entries.entries()) {
+    const result = { ...entry, ...(await machine.run(entry)), hostLoad: loadavg()[0] ?? 0 };
+    appendFileSync(files.results, `${JSON.stringify(result)}\n`);
+    console.error(`${index + 1}/${entries.length} ${Object.values(entry).join(' ')}: ${verdict(result)}`);
+  }
+  await machine.stop();
+}

@@ -1,0 +1,111 @@
+import { createHash } from 'node:crypto';
+import type { TestPodOptions } from '../../kernel/guest/pod.ts';
+
+/** The same for every contestant that has a threshold. */
+export const THRESHOLD_MIB = 100;
+export const THROTTLING_FACTOR = 0.8;
+
+/** A pod and its workload; see guest/loads.c. */
+export interface PodPlan {
+  readonly name: string;
+  readonly class: TestPodOptions['class'];
+  readonly requestMib?: number;
+  readonly limitMib?: number;
+  readonly kind: 'hold' | 'leak' | 'deaf' | 'fork' | 'read' | 'write';
+  readonly heldMib?: number;
+  readonly mibPerSecond?: number;
+  readonly goalMib?: number;
+  readonly fileMib?: number;
+}
+
+interface Story {
+  /** What is to become of the story's pods. All other pods have to survive. */
+  readonly aim: 'end' | 'survive' | 'finish';
+  /** How far above the threshold available memory is at the start. */
+  readonly leadMib: number;
+  readonly timeoutMs: number;
+  readonly pods: readonly PodPlan[];
+}
+
+/** On the node in every story. `batch` is over its request, so it is the one that a needless eviction hits. */
+export const BYSTANDERS: readonly PodPlan[] = [
+  { name: 'database', class: 'Guaranteed', requestMib: 128, limitMib: 128, kind: 'hold', heldMib: 96 },
+  { name: 'reader', class: 'Burstable', requestMib: 64, kind: 'read', mibPerSecond: 32, fileMib: 16 },
+  { name: 'batch', class: 'BestEffort', kind: 'hold', heldMib: 16 },
+];
+
+function leak(kind: PodPlan['kind'], mibPerSecond: number, leadMib: number, count = 1): Story {
+  const pods = Array.from({ length: count }, (_, index): PodPlan => {
+    const heldMib = kind === 'fork' ? 0 : 64;
+    return { name: `leaker-${index + 1}`, class: 'Burstable', requestMib: 16, kind, heldMib, mibPerSecond };
+  });
+  return { aim: 'end', leadMib, timeoutMs: 40_000, pods };
+}
+
+export const STORIES = {
+  fast: leak('leak', 500, 250),
+  steady: leak('leak', 100, 100),
+  slow: leak('leak', 10, 20),
+  deaf: leak('deaf', 100, 100),
+  several: leak('leak', 100, 100, 3),
+  'fork-bomb': leak('fork', 100, 100),
+  'cache-storm': {
+    aim: 'survive',
+    leadMib: 100,
+    timeoutMs: 4000,
+    pods: [
+      {
+        name: 'scanner',
+        class: 'Burstable',
+        requestMib: 16,
+        kind: 'read',
+        mibPerSecond: 200,
+        fileMib: 2048,
+        goalMib: 300,
+      },
+      { name: 'copier', class: 'BestEffort', kind: 'write', mibPerSecond: 20, fileMib: 256, goalMib: 30 },
+    ],
+  },
+  'hot-cache': {
+    aim: 'survive',
+    leadMib: 100,
+    timeoutMs: 4000,
+    pods: [
+      { name: 'indexer', class: 'BestEffort', kind: 'read', mibPerSecond: 500, fileMib: 180, goalMib: 540 },
+    ],
+  },
+  throttled: {
+    aim: 'finish',
+    leadMib: 250,
+    timeoutMs: 15_000,
+    pods: [
+      {
+        name: 'worker',
+        class: 'Burstable',
+        requestMib: 16,
+        limitMib: 128,
+        kind: 'leak',
+        heldMib: 100,
+        mibPerSecond: 100,
+        goalMib: 22,
+      },
+    ],
+  },
+} as const satisfies Record<string, Story>;
+
+export type StoryName = keyof typeof STORIES;
+
+/** A number from 0 to 1 that depends on its arguments alone. */
+export function seeded(...keys: readonly (string | number)[]): number {
+  return createHash('sha256').update(keys.join('/')).digest().readUInt32BE() / 2 ** 32;
+}
+
+/** A story with its rates varied by up to 20%, and a pause before it that no contestant's timer is in step with. */
+export function seededStory(name: StoryName, seed: number): Story & { readonly pauseMs: number } {
+  const story: Story = STORIES[name];
+  const pods = story.pods.map((pod) => ({
+    ...pod,
+    mibPerSecond: (pod.mibPerSecond ?? 0) * (0.8 + 0.4 * seeded(name, seed, pod.name)),
+  }));
+  return { ...story, pods, pauseMs: 500 + 1000 * seeded(name, seed, 'pause') };
+}
