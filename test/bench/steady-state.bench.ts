@@ -1,77 +1,153 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+// What the agent takes from a node at rest, and whether its memory grows while pods come and go.
+import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { cgroupLayout, type QosClass } from '../../cgroup/tree/layout.ts';
+import { BenchAgent, startNode, type Usage, usageOf } from './bench-agent.ts';
 import { type BenchNode, benchNode } from './fake-node.ts';
-import { ratioLine } from './measure.ts';
+import { medianOf, ratioLine } from './measure.ts';
 
 const PODS = 110;
+const MANY_PODS = 500;
 const CONTAINERS = 2;
-/** How long the agent is watched once it has written what there was to write. */
+/** Agents of each size, which run side by side. */
+const RUNS = Number(process.env['NODEQOS_BENCH_RUNS'] ?? 3);
 const SECONDS = Number(process.env['NODEQOS_BENCH_SECONDS'] ?? 60);
-/** Start-up, compilation and the first writes are over by then. */
+/** A day in which a pod is replaced every 30 s. */
+const REPLACEMENTS = Number(process.env['NODEQOS_BENCH_REPLACEMENTS'] ?? 2880);
+const REPLACED_AT_ONCE = 10;
+/** V8 has collected the garbage of the start by then. */
 const SETTLING_MS = 15_000;
-/** USER_HZ is 100 on every architecture that Node.js runs on (proc_pid_stat(5)). */
-const TICKS_PER_SECOND = 100;
-/** Fields of /proc/PID/stat after the name in parentheses, counted from the state. */
-const UTIME = 11;
-const STIME = 12;
 
-interface Figures {
-  readonly cpuSeconds: number;
-  readonly descriptors: number;
-  readonly peakMb: number;
+interface Rest extends Usage {
+  readonly cpuPercent: number;
+  readonly newDescriptors: number;
 }
 
-function figuresOf(pid: number): Figures {
-  const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  const peakKb = /^VmHWM:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1];
-  return {
-    cpuSeconds: (Number(fields[UTIME]) + Number(fields[STIME])) / TICKS_PER_SECOND,
-    descriptors: readdirSync(`/proc/${pid}/fd`).length,
-    peakMb: (Number(peakKb) * 1024) / 1e6,
+async function atRest(node: BenchNode, podCount: number): Promise<Rest> {
+  const agent = new BenchAgent(node, '1s');
+  try {
+    await agent.reconciled(podCount, 3000);
+    await agent.scrape();
+    await sleep(SETTLING_MS);
+    const before = agent.usage();
+    const startedMs = performance.now();
+    await sleep(SECONDS * 1000);
+    const after = agent.usage();
+    const cpuPercent = ((after.cpuMs - before.cpuMs) / (performance.now() - startedMs)) * 100;
+    return { ...after, cpuPercent, newDescriptors: after.descriptors - before.descriptors };
+  } finally {
+    await agent.stop();
+  }
+}
+
+/** Returns the median of a figure by its name. */
+async function runsAtRest(podCount: number): Promise<(figure: keyof Rest) => number> {
+  const runs = await Promise.all(
+    Array.from({ length: RUNS }, () => atRest(benchNode(podCount, CONTAINERS), podCount)),
+  );
+  return (figure) => medianOf(runs.map((run) => run[figure]));
+}
+
+async function emptyNode(): Promise<Usage> {
+  const empty = startNode(['-e', 'setInterval(() => {}, 1000)']);
+  await sleep(SETTLING_MS);
+  const usage = usageOf(empty);
+  empty.kill();
+  return usage;
+}
+
+async function reportRest(): Promise<void> {
+  const [few, many, empty] = await Promise.all([runsAtRest(PODS), runsAtRest(MANY_PODS), emptyNode()]);
+  const memory = (of: (figure: keyof Usage) => number): string =>
+    `${of('residentMb').toFixed(1)} MB resident, ${of('anonymousMb').toFixed(1)} of them anonymous, ${of('peakMb').toFixed(1)} at the peak`;
+  const addedMb = (of: typeof few): number => of('residentMb') - empty.residentMb;
+  console.log(
+    [
+      `  medians of ${RUNS} agents over ${SECONDS} s, ${CONTAINERS} containers a pod, interval 1 s; load ${loadavg()[0]?.toFixed(1)}`,
+      `  an empty Node.js ${process.version}: ${memory((figure) => empty[figure])}`,
+      `  ${PODS} pods: ${memory(few)}`,
+      `  ${MANY_PODS} pods: ${memory(many)}; ${many('cpuPercent').toFixed(2)}% of a core`,
+      ratioLine(`CPU at rest, ${PODS} pods, percent of one core`, few('cpuPercent'), 0.5),
+      ratioLine('MB above an empty Node.js, at rest (VmRSS)', addedMb(few), 25),
+      ratioLine('MB above an empty Node.js, at the peak (VmHWM)', few('peakMb') - empty.peakMb, 25),
+      ratioLine(`CPU, ${MANY_PODS} pods / ${PODS}`, many('cpuPercent') / few('cpuPercent'), 5),
+      ratioLine(
+        `memory above an empty Node.js, ${MANY_PODS} pods / ${PODS}`,
+        addedMb(many) / addedMb(few),
+        5,
+      ),
+      ratioLine('descriptors gained at rest', few('newDescriptors'), 0),
+    ].join('\n'),
+  );
+}
+
+interface ListedPod {
+  readonly metadata: { name: string; uid: string };
+  readonly status: { readonly qosClass: QosClass };
+}
+
+/** Returns a function that replaces the oldest pods with new ones, whose cgroups have no limits yet. */
+function podReplacer({ root, pods }: BenchNode): () => void {
+  const list = JSON.parse(readFileSync(pods, 'utf8')) as { readonly items: readonly ListedPod[] };
+  const layout = cgroupLayout('systemd', '/');
+  const directoryOf = ({ metadata, status }: ListedPod): string =>
+    `${root}/sys/fs/cgroup/${layout.podCgroup(status.qosClass, metadata.uid) ?? ''}`;
+  const queue = list.items.map((pod, index) => ({ pod, template: `${root}-templates/${index}` }));
+  for (const { pod, template } of queue) cpSync(directoryOf(pod), template, { recursive: true });
+  return () => {
+    for (const { pod, template } of queue.splice(0, REPLACED_AT_ONCE)) {
+      // As in the kernel, a cgroup appears and disappears with all its files.
+      renameSync(directoryOf(pod), `${root}-staged`);
+      rmSync(`${root}-staged`, { recursive: true });
+      pod.metadata.uid = crypto.randomUUID();
+      pod.metadata.name = `pod-${pod.metadata.uid}`;
+      cpSync(template, `${root}-staged`, { recursive: true });
+      renameSync(`${root}-staged`, directoryOf(pod));
+      queue.push({ pod, template });
+    }
+    writeFileSync(`${pods}.new`, JSON.stringify(list));
+    renameSync(`${pods}.new`, pods);
   };
 }
 
-/** More of Node's options, such as --cpu-prof to see where the time goes. */
-const NODE_OPTIONS = (process.env['NODEQOS_BENCH_NODE_OPTIONS'] ?? '')
-  .split(' ')
-  .filter((word) => word !== '');
-
-function startAgent({ root, pods }: BenchNode): ChildProcess {
-  const options = ['--enforce', '--interval', '1s', '--listen', `unix:${join(root, 'agent.sock')}`];
-  const args = ['dist/nodeqos.mjs', 'run', '--root', root, '--pods', pods, ...options];
-  return spawn(process.execPath, [...NODE_OPTIONS, ...args], { stdio: ['ignore', 'ignore', 'inherit'] });
-}
-
-const node = benchNode(PODS, CONTAINERS);
-try {
-  const agent = startAgent(node);
-  const ended = once(agent, 'exit');
-  const { pid } = agent;
-  if (pid === undefined) throw new Error('run did not start');
-  await sleep(SETTLING_MS);
-  const before = figuresOf(pid);
-  const startedMs = performance.now();
-  await sleep(SECONDS * 1000);
-  const after = figuresOf(pid);
-  const seconds = (performance.now() - startedMs) / 1000;
-  agent.kill('SIGTERM');
-  await ended;
-  const share = ((after.cpuSeconds - before.cpuSeconds) / seconds) * 100;
-  const start = `${before.cpuSeconds.toFixed(2)} s of CPU until then`;
-  console.log(`  ${PODS} pods of ${CONTAINERS} containers, interval 1 s, ${seconds.toFixed(0)} s; ${start}`);
-  console.log(ratioLine('CPU of run, percent of one core', share, 2));
-  console.log(ratioLine('peak memory of run (VmHWM), MB', after.peakMb, 110));
+async function reportChurn(): Promise<void> {
+  const node = benchNode(PODS, CONTAINERS);
+  const replace = podReplacer(node);
+  const agent = new BenchAgent(node, '50ms');
+  const samples: Usage[] = [];
+  try {
+    for (let replaced = 0; replaced < REPLACEMENTS; replaced += REPLACED_AT_ONCE) {
+      replace();
+      await agent.reconciled(PODS, 200);
+      await agent.scrape();
+      samples.push(agent.usage());
+    }
+  } finally {
+    await agent.stop();
+  }
+  const quarter = (index: number, figure: keyof Usage): number =>
+    medianOf(
+      samples
+        .slice((index * samples.length) / 4, ((index + 1) * samples.length) / 4)
+        .map((one) => one[figure]),
+    );
+  const quarters = [0, 1, 2, 3].map((index) => quarter(index, 'residentMb').toFixed(1)).join(', ');
+  const cpuSeconds = (samples.at(-1)?.cpuMs ?? Number.NaN) / 1000;
+  console.log(
+    `  ${REPLACEMENTS} pods replaced in ${cpuSeconds.toFixed(1)} s of CPU; MB resident by quarter: ${quarters}`,
+  );
   console.log(
     ratioLine(
-      `descriptors at the end (${before.descriptors} at the start)`,
-      after.descriptors,
-      before.descriptors,
+      'resident memory under churn, last quarter / second',
+      quarter(3, 'residentMb') / quarter(1, 'residentMb'),
+      1.02,
     ),
   );
-} finally {
-  rmSync(dirname(node.root), { recursive: true, force: true });
+  console.log(
+    ratioLine('descriptors gained under churn', quarter(3, 'descriptors') - quarter(1, 'descriptors'), 0),
+  );
 }
+
+if (RUNS > 0) await reportRest();
+if (REPLACEMENTS > 0) await reportChurn();

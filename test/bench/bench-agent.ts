@@ -1,0 +1,97 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { State } from '../e2e/support/agent-on-node.ts';
+import { answerOf } from '../e2e/support/http-answer.ts';
+import type { BenchNode } from './fake-node.ts';
+
+/** What a process has used so far, all its threads together. */
+export interface Usage {
+  readonly cpuMs: number;
+  readonly residentMb: number;
+  readonly anonymousMb: number;
+  readonly peakMb: number;
+  readonly descriptors: number;
+}
+
+export function usageOf({ pid = Number.NaN }: ChildProcess): Usage {
+  const read = (file: string): string => readFileSync(`/proc/${pid}/${file}`, 'latin1');
+  const status = read('status');
+  const mb = (key: string): number =>
+    (Number(new RegExp(`^${key}:\\s+(\\d+)`, 'm').exec(status)?.[1]) * 1024) / 1e6;
+  return {
+    cpuMs: readdirSync(`/proc/${pid}/task`).reduce(
+      (sum, task) => sum + Number.parseFloat(read(`task/${task}/schedstat`)) / 1e6,
+      0,
+    ),
+    residentMb: mb('VmRSS'),
+    anonymousMb: mb('RssAnon'),
+    peakMb: mb('VmHWM'),
+    descriptors: readdirSync(`/proc/${pid}/fd`).length,
+  };
+}
+
+/** Node.js in the environment of the service. NODE_EXTRA_CA_CERTS, for one, would make an empty process larger. */
+export function startNode(args: readonly string[]): ChildProcess {
+  const env = { NODE_OPTIONS: '--max-old-space-size=128' };
+  return spawn(process.execPath, args, { env, stdio: ['ignore', 'ignore', 'inherit'] });
+}
+
+/** More of Node's options, such as --cpu-prof to see where the time goes. */
+const NODE_OPTIONS = (process.env['NODEQOS_BENCH_NODE_OPTIONS'] ?? '')
+  .split(' ')
+  .filter((word) => word !== '');
+
+/** The built agent, enforcing on a fake node and serving its routes. */
+export class BenchAgent {
+  readonly #node: BenchNode;
+  readonly #socketPath: string;
+  readonly #process: ChildProcess;
+  readonly #exited: Promise<unknown>;
+
+  constructor(node: BenchNode, interval: string) {
+    this.#node = node;
+    this.#socketPath = join(node.root, 'agent.sock');
+    const options = ['--enforce', '--interval', interval, '--listen', `unix:${this.#socketPath}`];
+    this.#process = startNode([
+      ...NODE_OPTIONS,
+      'dist/nodeqos.mjs',
+      'run',
+      '--root',
+      node.root,
+      '--pods',
+      node.pods,
+      ...options,
+    ]);
+    this.#exited = once(this.#process, 'exit');
+  }
+
+  usage(): Usage {
+    return usageOf(this.#process);
+  }
+
+  async scrape(): Promise<void> {
+    await answerOf({ socketPath: this.#socketPath }, '/metrics');
+  }
+
+  /** Resolves when the agent has found all cgroups of this many pods, and written their limits. */
+  async reconciled(podCount: number, pollMs: number): Promise<void> {
+    while (this.#process.exitCode === null && this.#process.signalCode === null) {
+      await sleep(pollMs);
+      const answer = await answerOf({ socketPath: this.#socketPath }, '/state').catch(() => undefined);
+      if (answer?.status !== 200) continue;
+      const { pods, memoryQos } = JSON.parse(answer.text) as State;
+      if (pods.count === podCount && memoryQos?.write === 0 && memoryQos.missing === 0) return;
+    }
+    throw new Error('the agent has exited');
+  }
+
+  /** Also removes its node. */
+  async stop(): Promise<void> {
+    this.#process.kill('SIGTERM');
+    await this.#exited;
+    rmSync(dirname(this.#node.root), { recursive: true, force: true });
+  }
+}
