@@ -10,6 +10,22 @@ import { containerHigh, podHigh } from './throttling-overrides.ts';
  * or stale values would remain. Ordered node, tier, then pods as given; plan/write-order.ts decides the write order.
  */
 export function desiredMemoryQos(pods: readonly QosPod[], inputs: QosInputs): readonly DesiredValue[] {
+  const values = [...nodeValues(pods, inputs)];
+  for (const pod of pods) {
+    pushPod(values, pod, inputs);
+  }
+  return values;
+}
+
+/** The values of one pod and its containers. They depend on no other pod, and on nothing that was read from the tree. */
+export function podValues(pod: QosPod, inputs: QosInputs): readonly DesiredValue[] {
+  const values: DesiredValue[] = [];
+  pushPod(values, pod, inputs);
+  return values;
+}
+
+/** The values of kubepods, the reserved cgroups and the tiers. */
+export function nodeValues(pods: readonly QosPod[], inputs: QosInputs): readonly DesiredValue[] {
   const values: DesiredValue[] = [];
   const { rootMin, rootLow, burstableMin, burstableLow } = tierProtection(pods, inputs);
   const { kubepods, burstable, besteffort } = inputs.layout;
@@ -27,9 +43,6 @@ export function desiredMemoryQos(pods: readonly QosPod[], inputs: QosInputs): re
   const unprotected = { ...tier, qosClass: 'BestEffort', cgroup: besteffort } as const;
   pushLeftover(values, unprotected, 'min', inputs);
   pushLeftover(values, unprotected, 'low', inputs);
-  for (const pod of pods) {
-    pushPod(values, pod, inputs);
-  }
   return values;
 }
 

@@ -1,5 +1,3 @@
-import { CAPACITY_NOT_KNOWN } from '../../../cgroup/memory-qos/throttling.ts';
-import { readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
 import { evictionThresholds } from '../../../config/policy.ts';
 import { dryEvictor } from '../../act/eviction/evict-dry.ts';
@@ -13,8 +11,6 @@ import {
 } from '../../decide/eviction/mode.ts';
 import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
 import { likelyWriter } from '../../decide/memory-qos/likely-writer.ts';
-import { desiredValues } from '../../decide/memory-qos/plan.ts';
-import { unlistedPods, unlistedSums } from '../../decide/memory-qos/plan-warnings.ts';
 import { type TaintEvictionMode, taintEvictionMode } from '../../decide/taints/mode.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { loadSetup, type NodeSetup } from '../../inputs/load-node.ts';
@@ -38,6 +34,7 @@ import type { ActiveConfiguration } from '../../run/agent.ts';
 import type { EvictionRules } from '../../run/eviction/rules.ts';
 import type { MemoryQosReconciler, MemoryQosRules } from '../../run/memory-qos/reconciler.ts';
 import { writablePaths } from '../limits/write-session.ts';
+import { desiredLimits } from './desired-limits.ts';
 import { type EvictorDependencies, evictorNamed } from './evictors.ts';
 import {
   loadRunConfiguration,
@@ -170,24 +167,7 @@ export function memoryQosRules(
     mode: settings.mode,
     // A single tick does all that there is to do.
     maxWritesPerTick: question.once ? Number.POSITIVE_INFINITY : settings.memoryQos.maxWritesPerTick,
-    desired: (pods) => {
-      const workingSets = policy.protection === 'safe';
-      const snapshot = readCgroupSnapshot(root.cgroups, { layout, reserved: [], workingSets });
-      const inputs = {
-        pods,
-        kubelet,
-        policy,
-        thresholds,
-        machine,
-        nodeObject,
-        layout,
-        snapshot,
-        warnings: [],
-      };
-      // Without the capacity such a value would be `max`, which means unlimited and not unknown.
-      const values = desiredValues(inputs).desired.filter(({ reason }) => reason !== CAPACITY_NOT_KNOWN);
-      return { values, ...unlistedSums(unlistedPods(inputs)?.message, policy, layout) };
-    },
+    desired: desiredLimits({ kubelet, policy, thresholds, machine, nodeObject, layout }, root.cgroups),
     isStable: policy.protection !== 'safe',
     likelyWriter: (cgroup) =>
       likelyWriter(cgroup, {

@@ -5,7 +5,7 @@ import {
 } from '../../../cgroup/memory-qos/allocatable.ts';
 import { desiredMemoryQos } from '../../../cgroup/memory-qos/desired.ts';
 import { type EffectiveProtection, effectiveProtection } from '../../../cgroup/memory-qos/effective.ts';
-import type { DesiredValue } from '../../../cgroup/memory-qos/model.ts';
+import type { DesiredValue, QosInputs } from '../../../cgroup/memory-qos/model.ts';
 import { type Plan, planEntries, planOptionalEntries, summarize } from '../../../cgroup/plan/plan.ts';
 import { isHeld, raisesOnly } from '../../../cgroup/plan/postponed-lowerings.ts';
 import { isOptionalFile, isProtectionFile, type Limit } from '../../../cgroup/tree/memory-files.ts';
@@ -116,10 +116,22 @@ export function desiredValues(inputs: PlanInputs): {
   readonly desired: readonly DesiredValue[];
   readonly warnings: readonly Warning[];
 } {
-  const { kubelet, layout, machine, policy, snapshot } = inputs;
+  const { layout, machine, policy, snapshot } = inputs;
   const { pods, warnings } = qosPods(inputs.pods, layout, snapshot, policy.overrides);
+  const desired = desiredMemoryQos(pods, qosInputs(inputs));
+  const own = machine.ownNamespaceRoot;
+  const writable = desired.filter(({ cgroup }) => own === undefined || cgroup !== own);
+  return {
+    desired: writable,
+    warnings: writable.length === desired.length ? warnings : [...warnings, ownLeftOut(own ?? '')],
+  };
+}
+
+/** What the formulas need besides the pods. */
+export function qosInputs(inputs: PlanInputs): QosInputs {
+  const { kubelet, layout, machine, policy, snapshot } = inputs;
   const currentRootMin = snapshot?.kubepods?.min;
-  const desired = desiredMemoryQos(pods, {
+  return {
     node: {
       allocatableBytes: plannedNode(inputs).memoryAllocatableBytes,
       pageSizeBytes: machine.pageSizeBytes,
@@ -131,12 +143,6 @@ export function desiredValues(inputs: PlanInputs): {
     },
     policy,
     layout,
-  });
-  const own = machine.ownNamespaceRoot;
-  const writable = desired.filter(({ cgroup }) => own === undefined || cgroup !== own);
-  return {
-    desired: writable,
-    warnings: writable.length === desired.length ? warnings : [...warnings, ownLeftOut(own ?? '')],
   };
 }
 

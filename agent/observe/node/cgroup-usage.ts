@@ -98,7 +98,8 @@ function containerWorkingSets(
   return workingSets.size === 0 ? undefined : workingSets;
 }
 
-function workingSetOf(cgroups: FileTree, cgroup: string): bigint | undefined {
+/** undefined if a number cannot be read. */
+export function workingSetOf(cgroups: FileTree, cgroup: string): bigint | undefined {
   const current = parseCounter(textOf(cgroups, `${cgroup}/memory.current`) ?? '');
   return workingSetInText(current, textOf(cgroups, `${cgroup}/memory.stat`));
 }
