@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto';
 import {
   closeSync,
   constants,
@@ -52,7 +51,7 @@ function acquireOnDisk(path: string, command: string, nowMs: number, listen?: st
     ...ownIdentity(),
     command,
     since: new Date(nowMs).toISOString(),
-    token: randomUUID(),
+    token: newToken(),
     ...(listen === undefined ? {} : { listen }),
   };
   const own = `${path}.${owner.token}`;
@@ -146,6 +145,11 @@ function takeOver(contender: Contender, dead: LockOwner, depth: number): Lock | 
 
 /** The temporary owner files of contenders; `.over` marks a takeover in progress. */
 const OWN_FILE = /^lock\.[0-9a-f-]{36}(?:\.over)?$/;
+
+/** Matches OWN_FILE. It has to be unique but is no secret, so it is not worth the memory that node:crypto takes. */
+function newToken(): string {
+  return Array.from({ length: 36 }, () => Math.floor(Math.random() * 16).toString(16)).join('');
+}
 
 /** Removes the files of contenders killed while acquiring the lock, but none of a process that may be alive. */
 function removeLeftovers(path: string): void {

@@ -17,7 +17,8 @@ const STRAY_LINES: readonly (readonly [RegExp, string])[] = [
   [/^(?:NAMESPACE +)?NAME {2,}[A-Z]/m, "the head of kubectl's table; save the output again with -o json"],
   [/^(?:```|~~~)/m, 'a Markdown code fence; remove it'],
   [
-    /^(?:[$%>❯➜] |PS [A-Z/].{0,200}>|\[?[\w.-]{1,64}@[\w.-].{0,200}[$#%]|(?:kubectl|oc) )/m,
+    // ❯ and ➜ are escaped: one such character doubles the memory that the text of a bundle chunk takes.
+    /^(?:[$%>\u276f\u279c] |PS [A-Z/].{0,200}>|\[?[\w.-]{1,64}@[\w.-].{0,200}[$#%]|(?:kubectl|oc) )/m,
     'a shell prompt; remove it',
   ],
 ];

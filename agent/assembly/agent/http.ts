@@ -110,7 +110,7 @@ export async function prepareHttp(
   };
 }
 
-/** Copied to another thread at every tick, so without the pods of the record. */
+/** Copied to another thread, so without the pods of the record. */
 function heartbeat(deps: HttpDependencies): Heartbeat {
   const { record, startedAtMs, intervalMs } = healthInput(deps);
   return {

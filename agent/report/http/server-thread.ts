@@ -17,6 +17,11 @@ interface ThreadData {
   readonly heartbeat: Heartbeat;
 }
 
+interface SharedData extends ThreadData {
+  /** When the last tick ended. It is shared memory, so that a tick without other news does not wake the thread. */
+  readonly tickEndMs: BigInt64Array;
+}
+
 type ToThread =
   | { readonly kind: 'heartbeat'; readonly heartbeat: Heartbeat }
   | { readonly kind: 'document'; readonly name: DocumentName; readonly content: unknown }
@@ -49,8 +54,10 @@ export function startServerThread(
   onCrash: (error: unknown) => void,
 ): Promise<ServerThread> {
   return new Promise((resolve, reject) => {
+    const tickEndMs = new BigInt64Array(new SharedArrayBuffer(BigInt64Array.BYTES_PER_ELEMENT));
+    let sentNews: string | undefined;
     const worker = new Worker(new URL(import.meta.url), {
-      workerData: { serverThread: data },
+      workerData: { serverThread: { ...data, tickEndMs } satisfies SharedData },
       // By default the young generation alone grows to 48 MiB.
       resourceLimits: { maxYoungGenerationSizeMb: 1 },
       // Not piped into the streams of the agent.
@@ -82,7 +89,13 @@ export function startServerThread(
       resolve({
         server: message.kind === 'listening' ? { ...message, close } : message,
         beat: (heartbeat) => {
-          send({ kind: 'heartbeat', heartbeat });
+          const { record, intervalMs } = heartbeat;
+          if (record === undefined) return;
+          Atomics.store(tickEndMs, 0, BigInt(Math.floor(record.atMs + record.tookMs)));
+          const { blindTicks, ownBlindTicks, troubles } = record.agent;
+          const news = [intervalMs, blindTicks, ownBlindTicks, ...troubles].join('\n');
+          if (news !== sentNews) send({ kind: 'heartbeat', heartbeat });
+          sentNews = news;
         },
       });
     });
@@ -129,8 +142,17 @@ class RemoteDocument<Name extends DocumentName> {
   }
 }
 
-async function serve(port: MessagePort, data: ThreadData): Promise<void> {
+async function serve(port: MessagePort, data: SharedData): Promise<void> {
   let { heartbeat } = data;
+  const healthInput = (): HealthInput => ({
+    ...heartbeat,
+    record: heartbeat.record && {
+      ...heartbeat.record,
+      atMs: Number(Atomics.load(data.tickEndMs, 0)),
+      tookMs: 0,
+    },
+    nowMs: systemClock.nowMs(),
+  });
   const metrics = new RemoteDocument(port, 'metrics');
   const state = new RemoteDocument(port, 'state');
   const overview = new RemoteDocument(port, 'overview');
@@ -138,8 +160,8 @@ async function serve(port: MessagePort, data: ThreadData): Promise<void> {
     metrics: () => metrics.get(),
     state: () => state.get(),
     overview: () => overview.get(),
-    health: () => health({ ...heartbeat, nowMs: systemClock.nowMs() }),
-    ready: () => readiness({ ...heartbeat, nowMs: systemClock.nowMs() }),
+    health: () => health(healthInput()),
+    ready: () => readiness(healthInput()),
   });
   if (server.kind !== 'listening') {
     port.postMessage(server satisfies FromThread);
@@ -156,5 +178,5 @@ async function serve(port: MessagePort, data: ThreadData): Promise<void> {
   port.postMessage({ kind: 'listening', address: server.address } satisfies FromThread);
 }
 
-const given = (workerData as { readonly serverThread?: ThreadData } | null | undefined)?.serverThread;
+const given = (workerData as { readonly serverThread?: SharedData } | null | undefined)?.serverThread;
 if (parentPort !== null && given !== undefined) void serve(parentPort, given);

@@ -34,6 +34,7 @@ export class EventMetrics {
   readonly #reloads: Counter<'outcome'>;
   readonly #troubles: Counter<'part'>;
   readonly #trouble: Gauge<'part'>;
+  readonly #expected = new Set<Signal>();
 
   constructor({ Counter, Gauge, Histogram }: MetricKinds, registers: Registry[]) {
     this.#evictions = new Counter({
@@ -119,6 +120,8 @@ export class EventMetrics {
   /** Signals that have thresholds: their evictions are counted from 0. */
   expect(signals: readonly Signal[]): void {
     for (const signal of signals) {
+      if (this.#expected.has(signal)) continue;
+      this.#expected.add(signal);
       for (const outcome of EVICTION_OUTCOMES) this.#evictions.inc({ signal, outcome }, 0);
       this.#withheld.inc({ signal }, 0);
     }

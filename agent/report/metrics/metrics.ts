@@ -22,9 +22,7 @@ export async function createMetrics(
   version: string,
   stats: () => ProcessUsage = processUsage,
 ): Promise<Metrics> {
-  // In the bundle, a dynamically imported CommonJS library has only a default export.
-  const { default: client } = await import('prom-client');
-  const { Counter, Gauge, Histogram, Registry } = client;
+  const { Counter, Gauge, Histogram, Registry } = await import('./prom-client.ts');
   const kinds: MetricKinds = { Counter, Gauge, Histogram };
   const registry = new Registry();
   const registers = [registry];
