@@ -33,6 +33,8 @@ export interface EvictionCandidate {
   readonly usage: bigint | null;
   readonly request: bigint | null;
   readonly overRequest: bigint | null;
+  /** Why it ranks before the other pods that exceed their requests, whatever its priority. */
+  readonly firstBecause?: string;
   readonly evictable: boolean;
   readonly why: string;
 }
