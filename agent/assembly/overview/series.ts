@@ -7,12 +7,15 @@ import {
 } from '../../decide/overview/overview.ts';
 import { type Sample, withSample } from '../../decide/overview/rates.ts';
 import type { NodeSetup } from '../../inputs/load-node.ts';
+import type { Forecast } from '../../model/forecast.ts';
 import type { NodeOverview } from '../../model/overview.ts';
 import { AuditTail } from '../../observe/overview/audit-tail.ts';
 import { readMemoryTree } from '../../observe/overview/memory-tree.ts';
 
 /** Shorter than the agent's window: somebody is waiting, and a wrong forecast here raises no alarm. */
-const FORECAST_WINDOW_MS = 12_000;
+const FORECAST_WINDOW_MS = 18_000;
+/** One late sample breaks a steady fall, and the screen should not flicker for that. */
+const FORECAST_HOLD_MS = 5000;
 
 interface OverviewFiles {
   readonly node: NodeSetup;
@@ -23,6 +26,7 @@ interface OverviewFiles {
 export class OverviewSeries {
   readonly #audit = new AuditTail();
   readonly #forecaster = new Forecaster({ windowMs: FORECAST_WINDOW_MS, horizonMs: 0 });
+  #lastForecast: { readonly own: readonly Forecast[]; readonly atMs: number } = { own: [], atMs: 0 };
   #samples: readonly Sample[] = [];
 
   /** `pause` is awaited between small steps. */
@@ -36,7 +40,9 @@ export class OverviewSeries {
     const observation = countedObservation(inputs);
     this.#samples = withSample(this.#samples, overviewSample(observation, tree));
     const own = this.#forecaster.update({ ...observation, usage: () => undefined }, inputs.policy.thresholds);
-    const forecasts = [...(inputs.forecasts ?? []), ...own];
+    if (own.length > 0) this.#lastForecast = { own, atMs: observation.atMs };
+    const held = observation.atMs - this.#lastForecast.atMs < FORECAST_HOLD_MS ? this.#lastForecast.own : [];
+    const forecasts = [...(inputs.forecasts ?? []), ...held];
     await pause();
     return nodeOverview({
       ...inputs,

@@ -1,4 +1,4 @@
-import type { OverviewCgroup, OverviewLimit, Severity } from '../../model/overview.ts';
+import type { OverviewCgroup, OverviewLimit, OverviewPod, Severity } from '../../model/overview.ts';
 import { humanBytes } from '../../text/human.ts';
 import type { Style } from './lines.ts';
 
@@ -19,15 +19,20 @@ export function bytesText(amount: OverviewLimit): string {
     .replace(/\d{3,}\.\d/, (digits) => String(Math.round(Number(digits))));
 }
 
-/** 9999, 12k, 34M. */
+/** 99999, 120k, 34M. */
 export function countText(count: number | null): string {
   if (count === null) return UNKNOWN;
-  if (Math.abs(count) < 1e4) return String(count);
+  if (String(count).length <= 5) return String(count);
   return Math.abs(count) < 1e7 ? `${Math.round(count / 1e3)}k` : `${Math.round(count / 1e6)}M`;
 }
 
 export function signedBytesText(amount: number | null): string {
   return amount !== null && amount > 0 ? `+${bytesText(amount)}` : bytesText(amount);
+}
+
+/** Less than a mebibyte a minute is not worth pointing out. */
+export function isGrowing({ changeBytesPerMinute }: OverviewPod): boolean {
+  return (changeBytesPerMinute ?? 0) >= 1 << 20;
 }
 
 /** The greater of memory.min and memory.low, as configured and as it counts in reclaim. */

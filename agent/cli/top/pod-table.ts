@@ -1,6 +1,14 @@
 import { podName } from '../../decide/pods/pod.ts';
 import type { NodeOverview, OverviewPod } from '../../model/overview.ts';
-import { bytesText, countText, protectionOf, SEVERITY_COLOURS, signedBytesText, UNKNOWN } from './amounts.ts';
+import {
+  bytesText,
+  countText,
+  isGrowing,
+  protectionOf,
+  SEVERITY_COLOURS,
+  signedBytesText,
+  UNKNOWN,
+} from './amounts.ts';
 import { cut, glyph, joined, type Line, padded, type Style, styled, text, widthOf } from './lines.ts';
 
 const BAR_WIDTH = 12;
@@ -10,7 +18,6 @@ const REASON_COLUMNS = 170;
 const MIN_REASON_WIDTH = 40;
 /** The random end of a name is what tells replicas apart. */
 const NAME_END = 6;
-const NOTABLE_GROWTH_BYTES = 1 << 20;
 
 interface Column {
   readonly head: string;
@@ -37,8 +44,7 @@ const COLUMNS: readonly Column[] = [
     head: 'PER MIN',
     width: 8,
     fromColumns: 60,
-    cell: ({ changeBytesPerMinute: change }) =>
-      quietIfNone(signedBytesText(change), (change ?? 0) >= NOTABLE_GROWTH_BYTES),
+    cell: (pod) => quietIfNone(signedBytesText(pod.changeBytesPerMinute), isGrowing(pod)),
   },
   {
     head: 'HIGH',

@@ -79,7 +79,7 @@ function listBody(overview: NodeOverview, view: View, size: Size): Frame {
 }
 
 function linesAbove(overview: NodeOverview, { columns, rows }: Size): readonly Line[] {
-  const { signals, next } = overview;
+  const { signals } = overview;
   const shown = signals.filter(
     ({ thresholds }, index) => index < 2 || (rows >= TALL_ROWS && index < 6 && thresholds.length > 0),
   );
@@ -88,7 +88,7 @@ function linesAbove(overview: NodeOverview, { columns, rows }: Size): readonly L
     ...signalLines(shown, columns),
     kernelLine(overview, signals.slice(shown.length)),
     ...gap,
-    ...nextEvictionLines(next, columns),
+    ...nextEvictionLines(overview, columns),
     ...(rows < TALL_ROWS ? [] : gap),
   ];
 }

@@ -1,13 +1,16 @@
-import { isInBytes } from '../../decide/eviction/signals/usage.ts';
+import { isInBytes, starvedResource } from '../../decide/eviction/signals/usage.ts';
 import { timeLeftText } from '../../decide/overview/next-eviction.ts';
+import { podName } from '../../decide/pods/pod.ts';
 import type {
-  NextEviction,
   NodeOverview,
   OverviewAgent,
+  OverviewPod,
   OverviewSignal,
   OverviewThreshold,
 } from '../../model/overview.ts';
-import { bytesText, countText, SEVERITY_COLOURS, timeText } from './amounts.ts';
+import { counted } from '../../text/human.ts';
+import { byNumber } from '../../text/ordered-by.ts';
+import { bytesText, countText, isGrowing, SEVERITY_COLOURS, signedBytesText, timeText } from './amounts.ts';
 import {
   aligned,
   asManyAsFit,
@@ -42,10 +45,9 @@ function viewText(agent: OverviewAgent | null): string {
 }
 
 /** The answer that the screen is opened for. */
-export function nextEvictionLines(
-  { pod, why, when, caveat, severity }: NextEviction,
-  width: number,
-): readonly Line[] {
+export function nextEvictionLines({ next, pods }: NodeOverview, width: number): readonly Line[] {
+  const { pod, why, when, caveat, severity, signal } = next;
+  const growing = severity !== 'ok' && starvedResource(signal) === 'memory' ? growingPods(pods) : [];
   const colour = SEVERITY_COLOURS[severity];
   const badge = [...text(' EVICTED NEXT ', 'bold', 'inverse', colour), ...text(' ')];
   const label = (word: string): Line => padded(text(`${word}  `, 'dim'), widthOf(badge), 'right');
@@ -59,7 +61,22 @@ export function nextEvictionLines(
       2,
     ),
     ...(caveat === null ? [] : labelled(label('but'), text(caveat, 'cyan'), width, 2)),
+    ...(growing.length === 0
+      ? []
+      : [[...label('growing'), ...asManyAsFit(growing, width - widthOf(badge), ', ')]]),
   ];
+}
+
+/** The three fastest. The pod that causes a shortage is often not the one that is evicted for it. */
+function growingPods(pods: readonly OverviewPod[]): readonly Line[] {
+  return pods
+    .filter(isGrowing)
+    .toSorted(byNumber((pod) => -(pod.changeBytesPerMinute ?? 0)))
+    .slice(0, 3)
+    .map((pod) => [
+      ...cut(text(podName(pod)), 50, 6),
+      ...text(` ${signedBytesText(pod.changeBytesPerMinute)}/min`, 'yellow'),
+    ]);
 }
 
 /** A line for each signal: how full it is, what is left, its trend and its thresholds. */
@@ -128,9 +145,11 @@ export function kernelLine(
     .filter(({ severity }) => severity !== 'ok')
     .map(({ signal, severity }) => text(`${signal} ${severity.toUpperCase()}`, SEVERITY_COLOURS[severity]));
   const facts = [
-    honest === null ? '' : `available: ${bytesText(kubelet)} to the kubelet, ${bytesText(honest)} honestly`,
+    honest === null ? '' : `honest availability ${bytesText(honest)}, the kubelet's ${bytesText(kubelet)}`,
     stallPercent === null ? '' : `stall ${Math.round(stallPercent)}%`,
-    hidden.length > urgent.length ? 'other signals ok' : '',
+    hidden.length > urgent.length
+      ? `${counted(BigInt(hidden.length - urgent.length), 'more signal', 'more signals')} ok`
+      : '',
   ];
   return [
     ...text(' '),

@@ -71,8 +71,8 @@ function whyFirst(victim: Candidate, others: readonly Candidate[], rules: Rankin
     return rankingEntries([victim], rules)[0]?.why ?? '';
   const text = (amount: bigint): string => amountText(rules.signal, amount);
   if (request === 0n) return `uses ${text(usage)} without a request; ${distinction}`;
-  const excess = victim.exceeds ? `${text(usage - request)} over` : 'within';
-  return `uses ${text(usage)}, ${excess} its request of ${text(request)}; ${distinction}`;
+  const excess = victim.exceeds ? `${text(usage - request)} over` : `${text(usage)}, within`;
+  return `uses ${excess} its request of ${text(request)}; ${distinction}`;
 }
 
 function distinctionOf(
@@ -84,12 +84,12 @@ function distinctionOf(
   const rivals = others.filter((one) => one.exceeds === exceeds);
   if (rivals.length === 0) return 'no other evictable pod is over its request';
   const among = exceeds
-    ? `of the ${rivals.length + 1} evictable pods over their requests,`
-    : 'no evictable pod is over its request, and';
+    ? ` of the ${rivals.length + 1} evictable pods over their requests`
+    : ', and no evictable pod is over its request';
   const peers = rivals.filter((one) => one.priority <= priority);
-  if (peers.length === 0) return `${among} it has the lowest priority (${priority})`;
+  if (peers.length === 0) return `has the lowest priority (${priority})${among}`;
   if (peers.some((one) => one.priority < priority || one.over > over)) return undefined;
-  return `${among} it is ${exceeds ? 'furthest over' : 'closest to it'} at the lowest priority (${priority})`;
+  return `is ${exceeds ? 'furthest over' : 'closest to it'} at the lowest priority (${priority})${among}`;
 }
 
 /** When a threshold evicts. Only an agent knows how much of a grace period has passed. */

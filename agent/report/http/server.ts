@@ -206,13 +206,7 @@ async function overviewReply(socket: Socket, handlers: RouteHandlers): Promise<R
 }
 
 /** A unix socket has neither address. */
-export function isLocalClient({
-  localAddress,
-  remoteAddress,
-}: {
-  readonly localAddress?: string | undefined;
-  readonly remoteAddress?: string | undefined;
-}): boolean {
+function isLocalClient({ localAddress, remoteAddress }: Socket): boolean {
   return remoteAddress === localAddress || (remoteAddress !== undefined && isLoopback(remoteAddress));
 }
 

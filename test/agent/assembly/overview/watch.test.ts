@@ -1,10 +1,14 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { StatusQuestion } from '../../../../agent/assembly/commands/status.ts';
+import { loadForOverview } from '../../../../agent/assembly/overview/own-view.ts';
+import { OverviewSeries } from '../../../../agent/assembly/overview/series.ts';
 import { OverviewWatch } from '../../../../agent/assembly/overview/watch.ts';
 import { nodeOverview } from '../../../../agent/decide/overview/overview.ts';
-import { isLocalClient, type Server, startServer } from '../../../../agent/report/http/server.ts';
+import { type Server, startServer } from '../../../../agent/report/http/server.ts';
 import { stateDocument } from '../../../../agent/report/http/state-document.ts';
 import { jsonText } from '../../../../agent/text/json-text.ts';
+import { answerOf } from '../../../e2e/support/http-answer.ts';
 import { ENFORCING, overviewInputs } from '../../../fakes/eviction/overview.ts';
 import { memoryPod } from '../../../fakes/eviction/ranking.ts';
 import type { NodeFolder } from '../../../fakes/node/node-folder.ts';
@@ -26,8 +30,8 @@ afterEach(async () => {
   node.remove();
 });
 
-function watch(more: Partial<StatusQuestion> = {}): OverviewWatch {
-  return new OverviewWatch({
+function question(): StatusQuestion {
+  return {
     location: { root: node.root },
     files: {},
     machine: {},
@@ -35,8 +39,11 @@ function watch(more: Partial<StatusQuestion> = {}): OverviewWatch {
     pods: { source: undefined, nodeName: undefined },
     stats: undefined,
     listen: `unix:${node.path('socket')}`,
-    ...more,
-  });
+  };
+}
+
+function watch(more: Partial<StatusQuestion> = {}): OverviewWatch {
+  return new OverviewWatch({ ...question(), ...more });
 }
 
 async function serve(overview: object): Promise<void> {
@@ -102,6 +109,43 @@ it.each([
   ['::ffff:192.0.2.1', '::ffff:192.0.2.127', false],
   ['127.0.0.1', '192.0.2.2', false],
   ['192.0.2.1', undefined, false],
-])('at %s, a client from %s is local: %s', (localAddress, remoteAddress, isLocal) => {
-  expect(isLocalClient({ localAddress, remoteAddress })).toBe(isLocal);
+])('at %s, the overview is served to a client from %s: %s', async (localAddress, remoteAddress, isServed) => {
+  await serve(OF_AGENT);
+  const disguise = (message: unknown): void => {
+    Object.defineProperties((message as { socket: object }).socket, {
+      localAddress: { value: localAddress },
+      remoteAddress: { value: remoteAddress },
+    });
+  };
+  subscribe('net.server.socket', disguise);
+  try {
+    const where = { socketPath: node.path('socket') };
+    expect((await answerOf(where, '/overview')).status).toBe(isServed ? 200 : 403);
+    expect((await answerOf(where, '/state')).status).toBe(200);
+  } finally {
+    unsubscribe('net.server.socket', disguise);
+  }
+});
+
+it('forecasts a steady fall by itself, and keeps the forecast only briefly once it stops', async () => {
+  const files = {
+    node: await loadForOverview(question(), { ...CONTEXT, warn: () => undefined }),
+    auditFile: undefined,
+  };
+  const series = new OverviewSeries();
+  const whens: string[] = [];
+  for (let second = 0; second <= 40; second += 1) {
+    const inputs = overviewInputs([], `${1644 - Math.min(second, 20)}Mi`);
+    const { next } = await series.next(
+      { ...inputs, observation: { ...inputs.observation, atMs: second * 1000 } },
+      files,
+    );
+    whens.push(next.when);
+  }
+  expect([5, 20, 26, 40].map((second) => whens[second]?.startsWith('in about 11 min'))).toEqual([
+    false,
+    true,
+    true,
+    false,
+  ]);
 });

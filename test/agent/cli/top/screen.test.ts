@@ -1,0 +1,107 @@
+import { expect, it } from 'vitest';
+import { ansiText } from '../../../../agent/cli/top/lines.ts';
+import { type Content, frameOf, type Size } from '../../../../agent/cli/top/screen.ts';
+import { afterKey, INITIAL_VIEW, type View } from '../../../../agent/cli/top/view.ts';
+import { nodeOverview } from '../../../../agent/decide/overview/overview.ts';
+import { overviewInputs } from '../../../fakes/eviction/overview.ts';
+import { memoryPod } from '../../../fakes/eviction/ranking.ts';
+import { HOSTILE_NAMES } from '../../../fakes/program/hostile-names.ts';
+
+const SMALL = { columns: 80, rows: 24 };
+const MANY = Array.from({ length: 60 }, (_, index) => `p${index + 1}`);
+
+/** The pods are evicted in the order of their names here. */
+function contentOf(names: readonly string[], available = '8Gi'): Content {
+  const pods = names.map((name, index) =>
+    memoryPod(name, 10 + index, { priority: index, uid: encodeURIComponent(name) }),
+  );
+  return { overview: nodeOverview(overviewInputs(pods, available)) };
+}
+
+function screenOf(content: Content, view: View, size: Size = SMALL): string {
+  return frameOf(content, view, size)
+    .lines.map((line) => line.map(({ text }) => text).join(''))
+    .join('\n');
+}
+
+function pressed(content: Content, keys: string): View {
+  return keys.split(' ').reduce((view, key) => {
+    const next = afterKey(view, key, frameOf(content, view, SMALL));
+    if (next === 'quit') throw new Error(`${key} quits`);
+    return next;
+  }, INITIAL_VIEW);
+}
+
+it.each(Object.entries(HOSTILE_NAMES))(
+  'keeps every page within the screen, and a name as text: %s',
+  (_, name) => {
+    const recent = {
+      evictions: [{ atMs: 0, pod: name, uid: null, cause: name, outcome: name }],
+      writes: [{ atMs: 0, target: name, file: name, from: null, to: 1, outcome: name }],
+    };
+    const content = {
+      overview: { ...contentOf([name, 'b']).overview, nodeName: name, warnings: [name], recent },
+      error: name,
+    };
+    for (const view of ['escape', 'enter', 'down enter', 'n', '?'].map((keys) => pressed(content, keys))) {
+      for (const size of [
+        { columns: 1, rows: 1 },
+        { columns: 14, rows: 9 },
+        SMALL,
+        { columns: 200, rows: 50 },
+      ]) {
+        const rows = screenOf(content, view, size).split('\n');
+        expect(rows).toHaveLength(size.rows);
+        expect(rows.filter((row) => row.length > size.columns || /[^ -~█░│─…]/.test(row))).toEqual([]);
+      }
+    }
+  },
+);
+
+it('shortens a long name in the middle, and has all of it in the explanation', () => {
+  const content = contentOf([HOSTILE_NAMES.long]);
+  expect(screenOf(content, INITIAL_VIEW)).toMatch(/^> 1 default\/long-\S*…ng-end +0 +10Mi/m);
+  expect(screenOf(content, pressed(content, 'enter')).replaceAll(/\s/g, '')).toContain(HOSTILE_NAMES.long);
+});
+
+it.each([
+  ['end', /-60 of 60 (?:.*\n)+>60 default\/p60 /],
+  ['end down home up', /^> 1 /m],
+  ['s', /EVICTED NEXT {2}default\/p1\n(?:.*\n)+.*by usage.*\n.*\n>60 /],
+  ['/ P 4 q backspace 2 enter enter', /Turn +42 of 60/],
+  ['/ x enter enter', /No pod matches/],
+  ['/ x escape', /^> 1 /m],
+])('follows the keys %s', (keys, expected) => {
+  const content = contentOf(MANY);
+  expect(screenOf(content, pressed(content, keys))).toMatch(expected);
+});
+
+it('keeps the selection on its pod, and explains no other in its place', () => {
+  const content = contentOf(['a', 'b', 'c']);
+  expect(screenOf(contentOf(['a', 'c', 'b']), pressed(content, 'down'))).toMatch(/^> 3 default\/b/m);
+  expect(screenOf(contentOf(['b']), pressed(content, 'enter'))).toContain('no longer on the node');
+});
+
+it.each([
+  ['1100Mi', '33', 'NEAR'],
+  ['400Mi', '31', 'MET'],
+])('marks a signal at %s by a colour and by a word', (available, colour, word) => {
+  const [, line = []] = frameOf(contentOf(['a'], available), INITIAL_VIEW, SMALL).lines;
+  expect(ansiText(line, { hasColour: true, hasUtf8: true })).toContain(`[0;1;${colour}m${word}`);
+  expect(ansiText(line, { hasColour: false, hasUtf8: true })).toContain(`[0;1m${word}`);
+});
+
+it('names the pods that grow once memory is near a threshold', () => {
+  const screens = ['8Gi', '1100Mi'].map((available) => {
+    const { overview } = contentOf(['a', 'b', 'c'], available);
+    const pods = overview.pods.map((pod, index) => ({ ...pod, changeBytesPerMinute: index << 20 }));
+    return /growing +(.*)/.exec(screenOf({ overview: { ...overview, pods } }, INITIAL_VIEW))?.[1];
+  });
+  expect(screens).toEqual([undefined, 'default/c +2Mi/min, default/b +1Mi/min']);
+});
+
+it('says since when and why the screen is not updated', () => {
+  expect(screenOf({ ...contentOf(['a']), error: 'bad file' }, INITIAL_VIEW)).toContain(
+    'Not updated since 03:00:00: bad file',
+  );
+});
