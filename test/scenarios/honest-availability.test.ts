@@ -1,9 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import { decideEviction } from '../../agent/decide/eviction/decide.ts';
 import {
   accountingRules,
   countedReadings,
   type MemoryAccounting,
 } from '../../agent/decide/eviction/signals/accounting.ts';
+import { INITIAL_EVICTION_STATE } from '../../agent/decide/eviction/state/state.ts';
 import { nodeStatus, withAgentState } from '../../agent/decide/node/node-status.ts';
 import type { SignalReading } from '../../agent/model/node.ts';
 import { hard, policyOf, readingsOf, Story, soft } from '../fakes/eviction/eviction.ts';
@@ -109,6 +111,29 @@ describe('honest availability', () => {
     expect(later(1, 50).evict).toEqual([]);
     later(2, 550);
     expect(story.state.pending).toEqual([]);
+  });
+
+  it('does not take page cache for the memory of unlisted pods during an outage', () => {
+    const readings = readingsOf({
+      [SIGNAL]: { honestBytes: mi(50) },
+      'allocatableMemory.available': { capacity: mi(1410) },
+    });
+    const usage = new Map(pods.map((one) => [one.pod.uid ?? '', one.usage ?? {}]));
+    const observation = {
+      atMs: 0,
+      readings,
+      pods: [reader.pod, leaker.pod],
+      usage,
+      layout: 'single',
+      podsAgeMs: 1,
+      unlistedPods: 1,
+    } as const;
+    const { decision } = decideEviction(
+      INITIAL_EVICTION_STATE,
+      observation,
+      policyOf([HARD], { accounting: HONEST }),
+    );
+    expect(decision.evictions.map(({ pod }) => pod.name)).toEqual(['leaker']);
   });
 
   it('pursues a minimum reclaim without further confirmation', () => {

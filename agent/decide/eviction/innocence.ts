@@ -7,7 +7,7 @@ import type { Candidate, RankingRules } from './ranking/candidate.ts';
 import { candidateExclusion, isWithinRequest } from './ranking/eligibility.ts';
 import { starvedResource } from './signals/usage.ts';
 import type { EvictionPolicy } from './state/policy.ts';
-import { type EvictionFailure, type EvictionState, podKey } from './state/state.ts';
+import { type EvictionFailure, type EvictionState, podKey, usageOf } from './state/state.ts';
 
 /** The inputs for choosing a victim; pending evictions and failures in `state` are current as of this tick. */
 export interface ChoiceContext {
@@ -79,7 +79,12 @@ function unlistedDuringOutage(
   const isOutage = podsAgeMs > 0 || state.outage !== undefined;
   if (!isOutage || unlistedPods === 0 || kubepods === undefined || starvedResource(signal) !== 'memory')
     return 0n;
-  return ranking.reduce((rest, { usage = 0n }) => rest - usage, kubepods.capacity - kubepods.available);
+  // Working sets, like the signal, whatever the ranking counts.
+  const { usage = new Map<string, never>() } = observation;
+  return ranking.reduce(
+    (rest, { pod }) => rest - (usageOf(pod, usage)?.memoryWorkingSetBytes ?? 0n),
+    kubepods.capacity - kubepods.available,
+  );
 }
 
 /** A requested pod loses its turn only to a far worse one, so that two similar pods do not take turns. */

@@ -49,8 +49,7 @@ export class PodGrowth {
     if (known.length === 0) return undefined;
     return known
       .map(({ pod: { namespace, name, uid = null }, trend }) => {
-        // Noise can confirm the fall of a signal one segment before the growth behind it.
-        const perMs = trend.decline(0, SEGMENTS - 1, GROWTH_SEGMENTS)?.perMs ?? 0;
+        const perMs = trend.decline(0, SEGMENTS, GROWTH_SEGMENTS)?.perMs ?? 0;
         return { namespace, name, uid, growthPerSecond: perMs * 1000 };
       })
       .filter(({ growthPerSecond }) => growthPerSecond >= fallPerSecond * MIN_SHARE)

@@ -68,7 +68,9 @@ export class Trend {
     if (last === undefined) return undefined;
     for (const scale of this.#scales) {
       const segments = lastSegments(scale, last.atMs, count);
-      const decline = segments.length < fewest ? undefined : declineOf(segments, last, noise);
+      if (segments.length < fewest) continue;
+      // The oldest segment may be incomplete, or from before the decline.
+      const decline = declineOf(segments.slice(0, Math.max(fewest, segments.length - 1)), last, noise);
       if (decline !== undefined) return decline;
     }
     return undefined;
@@ -80,19 +82,29 @@ function widen(extremes: Extremes, sample: Sample): void {
   if (sample.value < extremes.low.value) extremes.low = sample;
 }
 
-/** Newest first, without those that have no sample. */
-function lastSegments({ bucketMs, buckets }: Scale, nowMs: number, count: number): readonly Extremes[] {
-  const newest = Math.floor(nowMs / bucketMs);
-  const segments = new Map<number, Extremes>();
-  for (const [index, { high, low }] of buckets) {
-    const age = Math.floor((newest - index) / BUCKETS_PER_SEGMENT);
-    if (age >= count) continue;
-    const segment = segments.get(age) ?? { high, low };
-    widen(segment, high);
-    widen(segment, low);
-    segments.set(age, segment);
+/** Newest first, back to the first without a sample. Empty unless the newest has fallen, which keeps a quiet series cheap. */
+function lastSegments(scale: Scale, nowMs: number, count: number): readonly Extremes[] {
+  const newest = Math.floor(nowMs / scale.bucketMs);
+  const segments: Extremes[] = [];
+  for (let age = 0; age < count; age += 1) {
+    const segment = segmentUpTo(scale, newest - age * BUCKETS_PER_SEGMENT);
+    if (segment === undefined) break;
+    if (age === 1 && segments.some(({ high }) => high.value >= segment.high.value)) return [];
+    segments.push(segment);
   }
-  return [...segments.values()].reverse();
+  return segments;
+}
+
+function segmentUpTo({ buckets }: Scale, lastIndex: number): Extremes | undefined {
+  let segment: Extremes | undefined;
+  for (let index = lastIndex - BUCKETS_PER_SEGMENT + 1; index <= lastIndex; index += 1) {
+    const bucket = buckets.get(index);
+    if (bucket === undefined) continue;
+    segment ??= { high: bucket.high, low: bucket.low };
+    widen(segment, bucket.high);
+    widen(segment, bucket.low);
+  }
+  return segment;
 }
 
 /** Medians keep a step or a spike during a leak out of its rate. */

@@ -3,6 +3,7 @@ import { ReclaimSurvey } from '../../../cgroup/tree/reclaimable.ts';
 import type { Threshold } from '../../../config/signal.ts';
 import { countedReadings, type MemoryAccounting } from '../../decide/eviction/signals/accounting.ts';
 import {
+  isSurveyOutdated,
   isSurveyStale,
   type Survey,
   type Surveyed,
@@ -26,7 +27,7 @@ interface SurveyRules {
   readonly isTraced: boolean;
 }
 
-const MAX_SURVEY_AGE_MS = 300_000;
+const MAX_SURVEY_AGE_MS = 900_000;
 /** The first survey comes before the agent has written its limits. */
 const FIRST_SURVEY_AGE_MS = 5000;
 
@@ -72,7 +73,9 @@ export function withHonestMemory(
       if (last !== undefined) {
         const [then, readings, ageMs] = [last.readings, readingsBy(last.survey), nowMs - last.atMs];
         const isStale =
-          ageMs >= last.maxAgeMs || watched.some((one) => isSurveyStale(one, then, readings, ageMs));
+          ageMs >= last.maxAgeMs ||
+          isSurveyOutdated(then, readings, ageMs) ||
+          watched.some((one) => isSurveyStale(one, then, readings, ageMs));
         if (!isStale) return { ...signals, readings };
       }
       const survey = surveyMemory(node, signals);

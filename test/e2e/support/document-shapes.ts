@@ -187,7 +187,18 @@ const pressure = fields({ avg10: z.number(), avg60: z.number(), avg300: z.number
 
 const NODE_STATUS = z.looseObject({
   ...envelope('NodeStatus'),
-  signals: z.array(fields({ signal, available: bytes, capacity: bytes, source: text })),
+  signals: z.array(
+    fields({
+      signal,
+      available: bytes,
+      capacity: bytes,
+      honestBytes: bytes.optional(),
+      lowProtectedBytes: bytes.optional(),
+      swappableBytes: bytes.optional(),
+      stallUs: bytes.optional(),
+      source: text,
+    }),
+  ),
   thresholds: z.array(
     fields({
       signal,

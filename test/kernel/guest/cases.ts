@@ -4,6 +4,7 @@ import { APPLY_CASES } from './cases/apply.ts';
 import { DOCTOR_CASES } from './cases/doctor.ts';
 import { DISTURBED_EVICTION_CASES, EVICTION_CASES } from './cases/eviction.ts';
 import { FAKE_TREE_CASES } from './cases/fake-tree.ts';
+import { HONEST_CASES } from './cases/honest.ts';
 import { LAYOUT_CASES } from './cases/layout.ts';
 import { LIMIT_FILE_CASES } from './cases/limit-file.ts';
 import { MEMORY_QOS_CASES } from './cases/memory-qos.ts';
@@ -31,6 +32,7 @@ export const KERNEL_CASES: readonly KernelCase[] = [
   ...PRESSURE_CASES,
   ...DISTURBED_EVICTION_CASES,
   ...on(FULL_KERNEL, SECOND_LOOK_CASES),
+  ...HONEST_CASES,
   ...NEGATIVE_CASES,
   ...on(BOTH_VERSIONS, EVICTION_CASES),
   ...PROMISE_EVICTION_CASES,

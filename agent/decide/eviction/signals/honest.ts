@@ -68,3 +68,13 @@ export function isSurveyStale(
     (ageMs * DISPLACED_BYTES_PER_MS > headroom || Math.abs(fell) > headroom * MOVED_SHARE)
   );
 }
+
+const REPORTED_SURVEY_AGE_MS = 60_000;
+
+/** Whether a survey is too old even to report: the node's memory has changed a lot since. */
+export function isSurveyOutdated(then: Readings, now: Readings, ageMs: number): boolean {
+  const before = then.get('memory.available')?.honestBytes;
+  const current = now.get('memory.available')?.honestBytes;
+  if (ageMs < REPORTED_SURVEY_AGE_MS || before === undefined || current === undefined) return false;
+  return Math.abs(Number(current - before)) >= Number(before) * MOVED_SHARE;
+}

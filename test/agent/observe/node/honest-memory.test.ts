@@ -106,7 +106,9 @@ describe('honest availability of a tree', () => {
     for (const atMs of [0, 5000]) read('honestBytes', atMs);
     folder.writeCgroups(pods({}));
     folder.write(meminfo(250));
-    expect([304_000, 305_000].map((atMs) => read('honestBytes', atMs)[0])).toEqual([50, 250]);
+    expect([64_000, 65_000].map((atMs) => read('honestBytes', atMs)[0])).toEqual([50, 250]);
+    folder.writeCgroups(pods({ min: 500 }));
+    expect([964_000, 965_000].map((atMs) => read('honestBytes', atMs)[0])).toEqual([250, 50]);
   });
 
   it('crosses no threshold on an old survey', () => {
