@@ -65,6 +65,40 @@ spec:
             severity: warning
           annotations:
             summary: The configuration on disk is invalid, so the next start will fail
+        - alert: NodeqosDown
+          expr: up{job=~"(.+/)?nodeqos"} == 0
+          for: 5m
+          labels:
+            severity: critical
+          annotations:
+            summary: The agent does not answer, so its other alerts cannot fire
+        - alert: NodeqosEvictionsRefused
+          expr: increase(nodeqos_evictions_total{outcome=~"refused|still-there"}[10m]) > 0
+          labels:
+            severity: warning
+          annotations:
+            summary: An eviction was refused, or the pod did not terminate
+        - alert: NodeqosDrift
+          expr: increase(nodeqos_memory_qos_drifts_total[15m]) > 0
+          for: 1h
+          labels:
+            severity: warning
+          annotations:
+            summary: Another writer keeps changing limits that the agent repairs
+        - alert: NodeqosDriftNotRepaired
+          expr: max_over_time(nodeqos_memory_qos_values{state="left_alone"}[5m]) > 0
+          for: 30m
+          labels:
+            severity: warning
+          annotations:
+            summary: The agent has paused repairs of a limit that another writer keeps changing
+        - alert: NodeqosThresholdAhead
+          expr: nodeqos_threshold_time_left_seconds < 900
+          for: 2m
+          labels:
+            severity: warning
+          annotations:
+            summary: A threshold will be reached within 15 minutes
         - alert: NodeqosOomKills
           expr: increase(nodeqos_oom_kills_total[10m]) > 0
           labels:

@@ -1,0 +1,131 @@
+import { spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { afterAll, describe, expect, it } from 'vitest';
+import { parse } from 'yaml';
+import { captures } from '../docs/markdown.ts';
+import { registeredMetrics } from '../docs/reference-tables.ts';
+import { Workplace } from '../fakes/program/fake-nodes.ts';
+import { lacking } from './support/tools.ts';
+
+const shipped = (path: string): string => readFileSync(`systemd/kustomize/overlays/${path}`, 'utf8');
+const { spec } = parse(shipped('alerts/rules.yaml')) as {
+  spec: { groups: { rules: { alert: string; expr: string }[] }[] };
+};
+const { panels } = JSON.parse(shipped('dashboard/nodeqos.json')) as {
+  panels: { targets: { expr: string; legendFormat?: string }[] }[];
+};
+const RULES = spec.groups.flatMap(({ rules }) => rules);
+const QUERIES = panels.flatMap(({ targets }) => targets);
+const METRICS = await registeredMetrics();
+
+/** For each alert: a series, a value a minute that fires it by the 90th minute, and a near miss. */
+const SERIES: Readonly<Record<string, readonly [series: string, firing: string, silent: string]>> = {
+  NodeqosBlind: ['nodeqos_trouble{part="blindness"}', '0x86 1x3', '0x88 1x1'],
+  NodeqosCannotEvict: ['nodeqos_trouble{part="refusals"}', '0x87 1x2', '1x88 0x1'],
+  NodeqosEvictionsLimited: ['nodeqos_evictions_limited_total{limit="perHour"}', '0x85 1x4', '0x70 1x19'],
+  NodeqosConfigurationRejected: ['nodeqos_config_last_reload_successful', '1x75 0x14', '1x85 0x4'],
+  NodeqosDown: ['up{job="nodeqos/nodeqos"}', '1x80 0x9', '1x87 0x2'],
+  NodeqosEvictionsRefused: ['nodeqos_evictions_total{outcome="refused"}', '0x85 1x4', '3x90'],
+  NodeqosDrift: ['nodeqos_memory_qos_drifts_total{file="memory.low"}', '0+1x90', '0x80 300x9'],
+  NodeqosDriftNotRepaired: [
+    'nodeqos_memory_qos_values{state="left_alone"}',
+    '0x55 1x9 0 1x19 0 1x2',
+    '0x79 1x10',
+  ],
+  NodeqosThresholdAhead: ['nodeqos_threshold_time_left_seconds', '6000-60x90', '9000-60x90'],
+  NodeqosOomKills: ['nodeqos_oom_kills_total{qos_class="Burstable"}', '0x85 2x4', '2x90'],
+};
+
+const place = new Workplace();
+afterAll(() => {
+  place.remove();
+});
+
+function promtool(command: 'check' | 'test', document: object): void {
+  const file = place.write(`${command}.yaml`, JSON.stringify(document));
+  const { status, stdout, stderr } = spawnSync('promtool', [command, 'rules', file], { encoding: 'utf8' });
+  expect(status, stdout + stderr).toBe(0);
+}
+
+/** The metrics and labels of a query and its legend that the agent does not export. Prometheus adds `node` and `job`. */
+function unknownNames(query: string): readonly string[] {
+  const labels = [/(\w+)=~?"/g, /by \(([^)]*)\)/g, /{{(\w+)}}/g]
+    .flatMap((pattern) => captures(query, pattern))
+    .flatMap((list) => list.split(', '));
+  return captures(query, /\b(nodeqos_\w+)/g).flatMap((name) => {
+    const metric = METRICS.find((one) => one.name === name.replace(/_bucket$/, ''));
+    if (metric === undefined) return [name];
+    const known = ['node', 'job', ...metric.labelNames, ...(metric.name === name ? [] : ['le'])];
+    return labels.filter((label) => !known.includes(label));
+  });
+}
+
+describe('the shipped alerts and dashboard', () => {
+  it('use only metrics and labels that exist', () => {
+    const queries = [
+      ...RULES.map(({ expr }) => expr),
+      ...QUERIES.map(({ expr, legendFormat = '' }) => `${expr} ${legendFormat}`),
+    ];
+    expect(queries.flatMap(unknownNames)).toEqual([]);
+    expect(unknownNames('sum by (b) (nodeqos_pods{a="1"}) + nodeqos_none {{c}}')).toEqual([
+      'a',
+      'b',
+      'c',
+      'nodeqos_none',
+    ]);
+    expect(shipped('podmonitor/podmonitor.yaml')).toContain('targetLabel: node');
+  });
+
+  it('has every alert documented', () => {
+    const page = readFileSync('docs/monitoring.md', 'utf8').replaceAll('\\|', '|');
+    for (const { expr } of RULES) expect(page).toContain(`\`${expr}\``);
+  });
+});
+
+describe.skipIf(lacking('the alerts and the dashboard', { promtool: 'prometheus' }))('promtool', () => {
+  it('accepts the alerts', () => {
+    promtool('check', spec);
+  });
+
+  it('fires each alert for its cause, and no other', () => {
+    expect(Object.keys(SERIES)).toEqual(RULES.map(({ alert }) => alert));
+    const test = (series: string, values: string, alerts: readonly string[]): object => ({
+      interval: '1m',
+      input_series: [{ series, values }],
+      promql_expr_test: [
+        {
+          expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
+          eval_time: '90m',
+          exp_samples: alerts.map((alert) => ({ labels: `{alertname="${alert}"}`, value: 1 })),
+        },
+      ],
+    });
+    promtool('test', {
+      rule_files: [place.write('rules.yaml', JSON.stringify(spec))],
+      tests: Object.entries(SERIES).flatMap(([alert, [series, firing, silent]]) => [
+        test(series, firing, [alert]),
+        test(series, silent, []),
+      ]),
+    });
+  });
+
+  it("finds data for every panel in the agent's metrics", () => {
+    const exported = captures(readFileSync('test/golden/metrics.txt', 'utf8'), /^(nodeqos_.*) \S+$/gm);
+    // A forecast has a series only while a signal falls.
+    const series = new Set([...exported, 'nodeqos_threshold_time_left_seconds']);
+    const queries = QUERIES.map(({ expr }) => expr.replaceAll('$node', '.*').replaceAll(/\$__\w+/g, '5m'));
+    promtool('test', {
+      tests: [
+        {
+          interval: '1m',
+          input_series: [...series].map((one) => ({ series: one, values: '1+1x5' })),
+          promql_expr_test: queries.map((expr) => ({
+            expr: `absent(${expr})`,
+            eval_time: '5m',
+            exp_samples: [],
+          })),
+        },
+      ],
+    });
+  });
+});
