@@ -57,6 +57,13 @@ export function loadConfiguration(
   };
 }
 
+/** nodeqos.yaml alone, without its warnings. Throws Failure 65, 66 and 77. */
+export function loadNodeqosSettings(files: ConfigurationFiles, root: InputRoot): NodeQosSettings {
+  const { main, dropIns } = nodeqosConfigurationTexts(files, root);
+  const { settings, errors } = readNodeQosConfiguration(main, dropIns);
+  return validSettings(settings, errors);
+}
+
 function validSettings<T>(settings: T | undefined, errors: readonly Finding[]): T {
   const [first, ...others] = errors;
   if (settings !== undefined && first === undefined) return settings;

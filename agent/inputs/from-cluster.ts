@@ -2,7 +2,7 @@ import { type Warning, warning } from '../../cgroup/warning.ts';
 import type { TextFile } from '../../config/finding.ts';
 import { EXIT, Failure } from '../exit.ts';
 import { type KubectlError, type KubectlOptions, kubectlGet } from '../peers/kubectl.ts';
-import type { ClusterTarget, LoadContext, NodeQuestion } from './question.ts';
+import type { ClusterAccess, ClusterTarget, LoadContext, NodeQuestion } from './question.ts';
 
 /** A question completed with what was fetched for it. */
 export interface FetchedInputs {
@@ -13,6 +13,8 @@ export interface FetchedInputs {
 
 /** Long enough for a login in a browser. */
 const TIMEOUT_MS = 120_000;
+const CHECK_CLUSTER =
+  'check that kubectl get nodes works, or choose a cluster with --context or --kubeconfig';
 
 interface Request {
   readonly what: string;
@@ -28,7 +30,6 @@ interface Request {
 
 function requestsFor(name: string): Readonly<Record<'node' | 'pods' | 'configz' | 'summary', Request>> {
   const node = `/api/v1/nodes/${name}`;
-  const check = 'check that kubectl get nodes works, or choose a cluster with --context or --kubeconfig';
   const permission = 'get nodes --subresource=proxy';
   return {
     node: {
@@ -36,7 +37,7 @@ function requestsFor(name: string): Readonly<Record<'node' | 'pods' | 'configz' 
       path: node,
       permission: 'get nodes',
       option: '--node FILE',
-      check,
+      check: CHECK_CLUSTER,
       ifNotFound: `the cluster has no node ${name}; kubectl get nodes lists them`,
     },
     pods: {
@@ -44,7 +45,7 @@ function requestsFor(name: string): Readonly<Record<'node' | 'pods' | 'configz' 
       path: `/api/v1/pods?fieldSelector=spec.nodeName=${name}`,
       permission: 'list pods -A',
       option: '--pods FILE',
-      check,
+      check: CHECK_CLUSTER,
     },
     configz: {
       what: `the kubelet configuration of ${name}`,
@@ -82,7 +83,8 @@ export async function fetchInputs(
     if (answer instanceof Failure) throw answer;
     return answer;
   };
-  const nodeText = machine.nodeFile === undefined ? await required(requests.node) : undefined;
+  const nodeText =
+    machine.nodeFile === undefined ? (machine.nodeText ?? (await required(requests.node))) : undefined;
   const text = pods.source === undefined ? await required(requests.pods) : undefined;
   const summary = needsSummary && stats === undefined ? await required(requests.summary) : undefined;
   const configz = files.kubelet === undefined ? await send(requests.configz, options) : undefined;
@@ -99,11 +101,35 @@ export async function fetchInputs(
   };
 }
 
-function kubectlOptions({ kubeconfig, context }: ClusterTarget, io: LoadContext): KubectlOptions {
+/** One page of the cluster's Nodes. Throws Failure 65, 69 and 77. */
+export async function fetchNodeList(
+  query: URLSearchParams,
+  access: ClusterAccess,
+  context: LoadContext,
+): Promise<TextFile> {
+  const check = query.has('labelSelector')
+    ? 'check that kubectl get nodes works with this selector'
+    : CHECK_CLUSTER;
+  const request = {
+    what: 'the list of nodes',
+    path: `/api/v1/nodes?${query.toString()}`,
+    permission: 'list nodes',
+    option: 'captures',
+    check,
+  };
+  const answer = await send(request, kubectlOptions(access, context));
+  if (answer instanceof Failure) throw answer;
+  return answer;
+}
+
+function kubectlOptions(
+  { kubeconfig, context, timeoutMs = TIMEOUT_MS }: ClusterAccess,
+  io: LoadContext,
+): KubectlOptions {
   const flags = Object.entries({ kubeconfig, context }).flatMap(([name, value]) =>
     value === undefined ? [] : [`--${name}=${value}`],
   );
-  return { flags, env: io.env, timeoutMs: TIMEOUT_MS, log: (text) => io.err?.(text) };
+  return { flags, env: io.env, timeoutMs, log: (text) => io.err?.(text) };
 }
 
 async function send(request: Request, options: KubectlOptions): Promise<TextFile | Failure> {

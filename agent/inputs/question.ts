@@ -20,11 +20,17 @@ export interface NodeQuestion {
   readonly cluster?: ClusterTarget;
 }
 
-/** A node that is reached through kubectl. What is undefined is left to kubectl. */
-export interface ClusterTarget {
+/** A node that is reached through kubectl. */
+export interface ClusterTarget extends ClusterAccess {
   readonly nodeName: string;
+}
+
+/** How kubectl reaches a cluster. An undefined kubeconfig or context is left to kubectl. */
+export interface ClusterAccess {
   readonly kubeconfig: string | undefined;
   readonly context: string | undefined;
+  /** For each request; by default long enough for a login. */
+  readonly timeoutMs?: number;
 }
 
 /** The question of a command that cannot run offline. */

@@ -8,6 +8,8 @@ export interface RecordedShortage {
   readonly available: bigint;
   readonly capacity: bigint;
   readonly ownProtectedBytes?: bigint | undefined;
+  readonly honestBytes?: bigint | undefined;
+  readonly isHonest?: boolean | undefined;
   readonly memAvailableBytes?: bigint | undefined;
   readonly psi?: { readonly some: { readonly avg10: number } } | null | undefined;
   readonly metSince?: string | undefined;

@@ -77,7 +77,7 @@ function notStarted(code: string): Failure {
   const why = code === 'ENOENT' ? 'is not on the PATH' : `cannot be started (${code})`;
   return new Failure(
     EXIT.unavailable,
-    `--from-cluster needs kubectl, which ${why}; install it, or give saved files with --offline`,
+    `reading a cluster needs kubectl, which ${why}; install it, or work from saved files or captures`,
   );
 }
 

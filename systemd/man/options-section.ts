@@ -23,6 +23,8 @@ const VALUE_NAMES: Readonly<Record<string, string>> = {
   'from-cluster': 'NODE',
   interval: 'DURATION',
   duration: 'DURATION',
+  timeout: 'DURATION',
+  at: 'TIME',
   count: 'N',
   kernel: 'RELEASE',
   'cgroup-driver': 'DRIVER',
@@ -39,8 +41,8 @@ export function synopsis(command: CommandDescription): string {
     `.B nodeqos ${roffText(command.name)}`,
     ...required.map((option) => `\\fB${spelling(option)}\\fR \\fI${valueName(option)}\\fR`),
     '[\\fIoptions\\fR]',
-    ...command.arguments.map(({ name, isOptional }) => {
-      const text = `\\fI${roffText(name.toUpperCase())}\\fR`;
+    ...command.arguments.map(({ name, isOptional, isRepeated }) => {
+      const text = `\\fI${roffText(name.toUpperCase())}\\fR${isRepeated === true ? '...' : ''}`;
       return isOptional === true ? `[${text}]` : text;
     }),
     '',

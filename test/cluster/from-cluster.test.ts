@@ -20,14 +20,14 @@ function saved(name: string, text: string): string {
   return path;
 }
 
-/** A kubeconfig whose user may list pods and get `resources`, and logs in through a credential plugin. */
+/** A kubeconfig whose user may list pods and nodes and get `resources`, and logs in through a credential plugin. */
 async function kubeconfigOf(name: string, resources: readonly string[]): Promise<string> {
   const { api } = cluster.plane;
   const metadata = { name };
   const accounts = '/api/v1/namespaces/shop/serviceaccounts';
   const rules = [
     { apiGroups: [''], resources, verbs: ['get'] },
-    { apiGroups: [''], resources: ['pods'], verbs: ['list'] },
+    { apiGroups: [''], resources: ['pods', 'nodes'], verbs: ['list'] },
   ];
   await api.send('POST', accounts, { metadata });
   await api.send('POST', `${RBAC}/clusterroles`, { metadata, rules });
@@ -115,6 +115,18 @@ describe('--from-cluster', () => {
       77,
       expect.stringContaining('can-i get nodes --subresource=proxy'),
     ]);
+  });
+
+  it('surveys a fleet, in which a node without a kubelet is a row', async () => {
+    await cluster.plane.api.send('POST', '/api/v1/nodes', {
+      metadata: { name: 'worker-4' },
+      status: { capacity: { memory: '8Gi' } },
+    });
+    const { status, stdout, stderr } = await nodeqos('fleet', '--cluster');
+    expect(status, stderr).toBe(0);
+    expect(stdout).toMatch(/^worker-3 .*emory.available .* data\/nightly-report-q7d2x$/m);
+    expect(stdout).toMatch(/^worker-4 +not read/m);
+    expect(stdout).toMatch(/^worker-4: kubectl could not read the statistics .*\(Error from server/m);
   });
 
   it('tells an unknown node, an unknown context, a rejected token and a kubelet that is down apart', async () => {

@@ -13,6 +13,7 @@ const NAMES = tree.map(({ name }) => name);
 /** Options whose value is neither a place on disk nor one of a few words: a shell cannot know it. */
 const FREE_VALUES = [
   'add',
+  'at',
   'context',
   'count',
   'duration',
@@ -30,8 +31,10 @@ const FREE_VALUES = [
   'placement',
   'remove',
   'scheduler-name',
+  'selector',
   'stats',
   'throttling-factor',
+  'timeout',
 ];
 
 /** What each shell offers for a line whose last word is being written, in the order of their bytes. */
@@ -93,7 +96,7 @@ describe('the command line as data', () => {
 
   it('has every command and, for one of them, every option', () => {
     expect(NAMES).toEqual(
-      'doctor check qos plan apply reset rank run status top explain record replay preempt taints admit capture fake-tree demo completion'.split(
+      'doctor check qos plan apply reset rank run status top explain fleet record replay preempt taints admit capture fake-tree demo completion'.split(
         ' ',
       ),
     );

@@ -80,9 +80,8 @@ function withoutDuplicates(warnings: readonly Warning[], others: readonly Warnin
   );
 }
 
-/** Finds a pod; the namespace defaults to `default`. Throws Failure 65, suggesting similar names. */
-function podNamed(text: string, pods: readonly Pod[]): Pod {
-  const wanted = text.includes('/') ? text : `default/${text}`;
+/** Finds a pod by `namespace/name`. Throws Failure 65, suggesting similar names. */
+function podNamed(wanted: string, pods: readonly Pod[]): Pod {
   const pod = pods.find((one) => podName(one) === wanted);
   if (pod !== undefined) return pod;
   const near = nearNames(wanted, pods.map(podName));
@@ -92,7 +91,7 @@ function podNamed(text: string, pods: readonly Pod[]): Pod {
       : `perhaps ${near.join(' or ')} is meant`;
   throw new Failure(
     EXIT.badData,
-    `no pod ${visible(wanted)} is active on this node (finished pods are ignored); ${visible(hint)}`,
+    `no pod ${visible(wanted)} is active on this node (finished pods are ignored; --evicted explains an evicted one); ${visible(hint)}`,
   );
 }
 

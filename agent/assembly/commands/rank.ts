@@ -5,28 +5,38 @@ import { starvedResource } from '../../decide/eviction/signals/usage.ts';
 import { podGroupWarnings } from '../../decide/pods/group-priority.ts';
 import { coverageWarnings } from '../../decide/pods/list-coverage.ts';
 import { type Compatibility } from '../../decide/pods/resources.ts';
-import { coverageOf, loadNode } from '../../inputs/load-node.ts';
+import { coverageOf, type LoadedNode, loadNode } from '../../inputs/load-node.ts';
 import { type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
 import { loadUsage, storageWarning, warnIfStale } from '../../inputs/usage.ts';
 
-interface RankQuestion extends NodeQuestion {
+interface RankQuestion {
   readonly signal: Signal;
   readonly compat: Compatibility;
   /** Overrides `eviction.groups`. */
   readonly groups: 'ignore' | 'count' | undefined;
 }
 
+interface Ranking {
+  readonly order: readonly RankedPod[];
+  readonly warnings: readonly Warning[];
+}
+
 /** `nodeqos rank`: the node's pods in eviction order for one signal. Throws Failure. */
 export async function rankNodePods(
-  question: RankQuestion,
+  question: NodeQuestion & RankQuestion,
   context: LoadContext,
-): Promise<{ readonly order: readonly RankedPod[]; readonly warnings: readonly Warning[] }> {
-  const { signal, compat } = question;
+): Promise<Ranking> {
   const node = await loadNode(
     question,
     { pods: 'required', cgroups: 'unless-summary', statistics: 'required' },
     context,
   );
+  return rankLoadedNode(node, question, context);
+}
+
+/** Throws Failure. */
+export function rankLoadedNode(node: LoadedNode, question: RankQuestion, context: LoadContext): Ranking {
+  const { signal, compat } = question;
   const { usage, layout, warnings, readings } = loadUsage(node, compat);
   warnIfStale(node, readings, context);
   const { unmeasured, withinRequests, groups, protected: protectedPods } = node.nodeqos.eviction;

@@ -23,6 +23,7 @@ export interface ArgumentDescription {
   readonly kind: ValueKind;
   readonly choices: readonly string[];
   readonly isOptional?: true;
+  readonly isRepeated?: true;
 }
 
 export interface CommandDescription {
@@ -44,6 +45,7 @@ const FILES: readonly string[] = [
   'usage',
   'trace',
   'archive',
+  'captures',
   'snapshot',
   'file',
   'kubeconfig',
@@ -69,6 +71,7 @@ export function commandTree(commands: readonly AnyCommand[]): readonly CommandDe
       kind: kindOf(name),
       choices: choices.map(String),
       ...(signature.includes(`[${name}]`) ? { isOptional: true } : {}),
+      ...(signature.includes(`[${name}..]`) ? { isOptional: true, isRepeated: true } : {}),
     })),
     options: Object.entries(options)
       .filter(([, { hidden }]) => hidden !== true)

@@ -36,7 +36,9 @@ function commandCase(command: CommandDescription): string {
   const specs = [
     ...command.options.flatMap(optionSpecs),
     ...COMMON_OPTIONS.flatMap(exclusiveSpecs),
-    ...command.arguments.map((argument) => quoted(`:${argument.name}:${action(argument)}`)),
+    ...command.arguments.map((argument) =>
+      quoted(`${argument.isRepeated === true ? '*' : ''}:${argument.name}:${action(argument)}`),
+    ),
   ];
   return `      ${command.name})
         _arguments \\

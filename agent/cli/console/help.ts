@@ -5,14 +5,31 @@ import { fold } from './wrap.ts';
 type Groups = Readonly<Record<string, readonly string[]>>;
 
 const COMMAND_GROUPS: Groups = {
-  'Inspect a node (read-only):': ['plan', 'rank', 'status', 'explain', 'top', 'qos', 'check', 'doctor'],
+  'Inspect a node (read-only):': [
+    'plan',
+    'rank',
+    'status',
+    'explain',
+    'top',
+    'qos',
+    'check',
+    'doctor',
+    'fleet',
+  ],
   'Change a node:': ['apply', 'reset', 'run'],
   'Predict:': ['preempt', 'admit', 'taints', 'replay'],
   'Save or build a node to study:': ['capture', 'record', 'fake-tree'],
 };
 
 const OPTION_GROUPS: Groups = {
-  'From a cluster, through kubectl:': ['from-cluster', 'context', 'kubeconfig'],
+  'From a cluster, through kubectl:': [
+    'from-cluster',
+    'cluster',
+    'context',
+    'kubeconfig',
+    'selector',
+    'timeout',
+  ],
   'Memory QoS overrides:': ['throttling-factor', 'reservation-policy', 'protection'],
   'Inputs:': ['pods', 'node', 'node-name', 'stats', 'offline', 'root', 'cgroup-root'],
   'Configuration:': ['kubelet-config', 'kubelet-config-dir', 'kubelet-version', 'config'],
@@ -39,7 +56,17 @@ const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     'From saved files': '--offline --pods pods.json --stats summary:summary.json',
   },
   status: { 'A node of your cluster': '--from-cluster worker-3', 'On the node, for a script': '-o json' },
-  explain: { 'A pod on a node of your cluster': 'shop/db-0 --from-cluster worker-3' },
+  explain: {
+    'A pod on a node of your cluster': 'shop/db-0 --from-cluster worker-3',
+    'On the node: why was it evicted, and what should its owner change?': 'shop/db-0 --evicted',
+    'The same as a page, from a copy of the audit log':
+      'shop/db-0 --audit-log audit.jsonl -o html > db-0.html',
+  },
+  fleet: {
+    'Every node of your cluster': '--cluster',
+    'One pool, with every value that would be written': '--selector pool=batch --writes',
+    'Captured nodes': 'worker-1.tar.gz worker-2.tar.gz',
+  },
   top: { 'On the node, twice a second': '--interval 500ms' },
   qos: { 'The output of kubectl get pods -A -o json': '--offline --pods pods.json' },
   check: {

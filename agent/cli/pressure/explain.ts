@@ -11,19 +11,40 @@ import { nodeQuestion } from '../question.ts';
 
 export const explainCommand = defineCommand({
   signature: 'explain <pod>',
-  summary: 'Explain the QoS class, limits and eviction rank of one pod',
+  summary: "Explain one pod's class, limits and rank, or its eviction",
   positionals: {
     pod: { type: 'string', demandOption: true, describe: 'NAMESPACE/NAME' },
   },
   options: {
+    evicted: {
+      type: 'boolean',
+      default: false,
+      describe: "Report the pod's last eviction for its owner; implied by --audit-log, --at and -o html",
+    },
+    'audit-log': {
+      type: 'string',
+      requiresArg: true,
+      describe: "Audit log with that eviction; - is stdin [default: the agent's own]",
+    },
+    at: {
+      type: 'string',
+      requiresArg: true,
+      describe: 'Report the last eviction up to this time (RFC 3339)',
+    },
     ...NODE_OPTIONS,
     ...CLUSTER_OPTIONS,
     ...WHAT_IF_OPTIONS,
     ...STATS_OPTIONS,
-    ...OUTPUT_OPTIONS,
+    output: { ...OUTPUT_OPTIONS.output, choices: [...OUTPUT_OPTIONS.output.choices, 'html'] },
   },
   run: async (args, io) => {
-    const explanation = await explainPod(nodeQuestion(args), args.pod, io);
+    const pod = args.pod.includes('/') ? args.pod : `default/${args.pod}`;
+    if (args.evicted || (args.auditLog ?? args.at) !== undefined || args.output === 'html') {
+      const { printEvictionReport } = await import('./explain-eviction.ts');
+      await printEvictionReport(pod, args, io);
+      return EXIT.ok;
+    }
+    const explanation = await explainPod(nodeQuestion(args), pod, io);
     const { sentences, warnings } = explanation;
     reportWarnings(io, warnings);
     const document = { apiVersion: API_VERSION, kind: 'PodExplanation', ...explanation };

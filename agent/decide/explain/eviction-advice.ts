@@ -9,7 +9,7 @@ import { podName } from '../pods/pod.ts';
 
 /** Something that would keep an eviction from happening again. */
 export interface Advice {
-  readonly change: 'request' | 'limit' | 'priority' | 'usage' | 'toleration' | 'node';
+  readonly change: 'request' | 'limit' | 'priority' | 'usage' | 'promotion' | 'toleration' | 'node';
   readonly title: string;
   readonly detail: string;
   /** The suggested request or limit as a quantity, the priority, or the toleration in YAML. */
@@ -42,7 +42,7 @@ export function evictionAdvice(eviction: RecordedEviction): readonly Advice[] {
   if (victim.request !== null && victim.usage <= victim.request)
     return [WITHIN_REQUEST_ADVICE, ...priorityAdvice(contest)];
   const resources = isInBytes(signal) ? resourceAdvice(contest, victim.usage, cause) : [];
-  return [...resources, usageAdvice, ...priorityAdvice(contest)];
+  return [...resources, ...promotionAdvice(contest), usageAdvice, ...priorityAdvice(contest)];
 }
 
 /** The victim and the other recorded pods that could have been evicted, in the order of the ranking. */
@@ -57,7 +57,16 @@ function firstInstead({ signal, others: [next] }: Contest, changed: RankKeys): s
   return next !== undefined && evictionOrder(signal)(keysOf(next), changed) < 0 ? podName(next) : null;
 }
 
-function keysOf({ namespace, name, priority, usage, request, why }: EvictionCandidate): RankKeys {
+function keysOf({
+  namespace,
+  name,
+  priority,
+  usage,
+  request,
+  firstBecause,
+  why,
+}: EvictionCandidate): RankKeys {
+  const exceeds = usage !== null && request !== null && usage > request;
   return {
     pod: { namespace, name },
     priority,
@@ -65,7 +74,8 @@ function keysOf({ namespace, name, priority, usage, request, why }: EvictionCand
     ...(why.includes('; priority unknown (') ? { isPriorityUnknown: true } : {}),
     usage: usage ?? undefined,
     request: request ?? undefined,
-    exceeds: usage !== null && request !== null && usage > request,
+    exceeds,
+    ...(exceeds && firstBecause !== undefined ? { firstBecause } : {}),
     over: usage === null ? 0n : usage - (request ?? 0n),
   };
 }
@@ -101,9 +111,20 @@ function resourceAdvice(contest: Contest, usage: bigint, { capacity }: RecordedS
   ];
 }
 
-/** Empty where no priority helps, as for the only pod over its request. */
+function promotionAdvice(contest: Contest): readonly Advice[] {
+  const { firstBecause, ...plain } = contest.victim;
+  const first = firstInstead(contest, keysOf(plain));
+  if (firstBecause === undefined || first === null) return [];
+  const detail = `The reason was: ${firstBecause}. Without that, ${first} would have ranked first instead.`;
+  return [
+    { change: 'promotion', title: 'Remove what moved the pod up the ranking', detail, firstInstead: first },
+  ];
+}
+
+/** Empty where no priority helps, as for the only pod over its request, or where the pod's own is not known. */
 function priorityAdvice(contest: Contest): readonly Advice[] {
   const { victim, others } = contest;
+  if (keysOf(victim).isPriorityUnknown === true) return [];
   const priority = Math.max(victim.priority, others[0]?.priority ?? 0) + 1;
   const first = firstInstead(contest, keysOf({ ...victim, priority }));
   if (first === null || priority > HIGHEST_USER_PRIORITY) return [];
@@ -111,7 +132,7 @@ function priorityAdvice(contest: Contest): readonly Advice[] {
   return [
     {
       change: 'priority',
-      title: `Raise the priority from ${victim.priority} to at least ${priority}`,
+      title: `Raise the priority from ${victim.priority} to ${priority}`,
       detail: `With such a priorityClassName on ${whose}, ${first} would have ranked first instead. This only moves the eviction, and the pod may be next if the shortage lasts.`,
       value: String(priority),
       firstInstead: first,

@@ -60,9 +60,10 @@ function causeSentences(eviction: RecordedEviction): readonly string[] {
   if ('taint' in cause) return [`The node had the NoExecute taint ${cause.taint.key}.`, message];
   if ('signal' in cause) return ['The pod exceeded one of its own local storage limits.', message];
   const { signal, type, value } = cause.threshold;
+  const counted = cause.isHonest === true ? ', counted as free or reclaimable memory,' : '';
   const victim = victimOf(eviction);
   return [
-    `The node ran low on ${RESOURCES[starvedResource(signal)]}: ${signal} met its ${type} threshold of ${valueText(signal, value)}.`,
+    `The node ran low on ${RESOURCES[starvedResource(signal)]}: ${signal}${counted} met its ${type} threshold of ${valueText(signal, value)}.`,
     ...(victim === undefined ? [] : [`Why this pod: ${victim.why}.`]),
     message,
   ];
@@ -124,6 +125,7 @@ function nodeRows(shortage: RecordedShortage): readonly Row[] {
     amount === undefined ? undefined : humanBytes(amount);
   const memoryRows: readonly Row[] = [
     ['Of that, held by nodeqos', bytes(shortage.ownProtectedBytes)],
+    ['Free or reclaimable', bytes(shortage.honestBytes)],
     ['MemAvailable', bytes(shortage.memAvailableBytes)],
     ['Stalled on memory', psi ? `${psi.some.avg10}% of the last 10 s` : undefined],
   ];

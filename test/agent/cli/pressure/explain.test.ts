@@ -130,7 +130,7 @@ describe('explain', () => {
     const wanted = name.includes('/') ? name : `default/${name}`;
     expect(status).toBe(65);
     expect(io.stderr).toBe(
-      `nodeqos: no pod ${wanted} is active on this node (finished pods are ignored); ${hint}\n`,
+      `nodeqos: no pod ${wanted} is active on this node (finished pods are ignored; --evicted explains an evicted one); ${hint}\n`,
     );
     expect(io.stdout).toBe('');
   });

@@ -1,0 +1,132 @@
+import { type Warning, warning } from '../../../cgroup/warning.ts';
+import { evictionThresholds } from '../../../config/policy.ts';
+import { thresholdsMet } from '../../decide/eviction/thresholds/thresholds.ts';
+import {
+  closestThreshold,
+  type FleetNode,
+  memoryQosEffect,
+  type ReadNode,
+  worstFirst,
+} from '../../decide/node/fleet.ts';
+import { conditionsOf } from '../../decide/node/node-status.ts';
+import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
+import { listClusterNodes } from '../../inputs/cluster-nodes.ts';
+import { loadNode } from '../../inputs/load-node.ts';
+import type { ClusterAccess, LoadContext, NodeQuestion } from '../../inputs/question.ts';
+import { loadReadings } from '../../inputs/usage.ts';
+import { planOfNode } from '../limits/plan.ts';
+import { rankLoadedNode } from './rank.ts';
+
+export interface FleetQuestion {
+  /** What is asked of every node, wherever it is. */
+  readonly each: NodeQuestion;
+  readonly from:
+    | { readonly captures: readonly string[] }
+    | { readonly cluster: ClusterAccess; readonly selector: string | undefined; readonly timeoutMs: number };
+}
+
+interface Member {
+  readonly name: string;
+  readonly question: NodeQuestion;
+}
+
+/** Nodes that are fetched at once. Captures are read one by one, since each is held in memory. */
+const CONCURRENT_NODES = 8;
+/** For a node that has none configured; the kubelet's default up to 1.36. */
+const THROTTLING_FACTOR = 0.9;
+
+/** `nodeqos fleet`: all nodes, worst first. `status` is a failure's only if no node could be read. Throws Failure. */
+export async function surveyFleet(
+  question: FleetQuestion,
+  context: LoadContext,
+  onProgress: (done: number) => void,
+): Promise<{ readonly nodes: readonly FleetNode[]; readonly status: ExitStatus }> {
+  const members = await membersOf(question, context);
+  const queue = members.values();
+  const answers: Answer[] = [];
+  const workers = Array.from({ length: 'cluster' in question.from ? CONCURRENT_NODES : 1 }, async () => {
+    for (const member of queue) {
+      answers.push(await answerOf(member, context));
+      onProgress(answers.length / members.length);
+    }
+  });
+  await Promise.all(workers);
+  answers.sort((a, b) => worstFirst(a.node, b.node));
+  const deciding = answers.find(({ status }) => status === EXIT.ok) ?? answers[0];
+  return { nodes: answers.map(({ node }) => node), status: deciding?.status ?? EXIT.ok };
+}
+
+async function membersOf({ each, from }: FleetQuestion, context: LoadContext): Promise<readonly Member[]> {
+  if ('captures' in from)
+    return [...new Set(from.captures)].map((root) => ({
+      name: root,
+      question: { ...each, location: { root } },
+    }));
+  const nodes = await listClusterNodes(from.cluster, from.selector, context);
+  return [...nodes].map(([nodeName, nodeText]) => ({
+    name: nodeName,
+    question: {
+      ...each,
+      location: undefined,
+      cluster: { ...from.cluster, nodeName, timeoutMs: from.timeoutMs },
+      machine: { ...each.machine, nodeName, nodeText },
+      pods: { ...each.pods, nodeName },
+    },
+  }));
+}
+
+interface Answer {
+  readonly node: FleetNode;
+  readonly status: ExitStatus;
+}
+
+/** Warnings and kubectl's messages stay with their node: on stderr those of many nodes would be mixed up. */
+async function answerOf(member: Member, { env, signal }: LoadContext): Promise<Answer> {
+  const capture = member.question.location?.root ?? null;
+  const logged: Warning[] = [];
+  let stderr = '';
+  try {
+    const node = await readNode(member, {
+      env,
+      signal,
+      warn: (message) => logged.push(warning('input', message)),
+      err: (text) => {
+        stderr += text;
+      },
+    });
+    const warnings = new Map([...logged, ...node.warnings].map((one) => [one.message, one]));
+    return { node: { ...node, capture, warnings: [...warnings.values()] }, status: EXIT.ok };
+  } catch (failure) {
+    if (!(failure instanceof Failure)) throw failure;
+    const lastLine = stderr.trimEnd().split('\n').at(-1) ?? '';
+    const error = /^error/i.test(lastLine) ? `${failure.message} (${lastLine})` : failure.message;
+    return { node: { name: member.name, capture, error }, status: failure.status };
+  }
+}
+
+async function readNode(
+  { name, question }: Member,
+  context: LoadContext,
+): Promise<Omit<ReadNode, 'capture'>> {
+  const node = await loadNode(
+    question,
+    { pods: 'required', cgroups: 'required', statistics: 'required' },
+    context,
+  );
+  const { readings, warnings } = loadReadings(node);
+  const thresholds = evictionThresholds(node.kubelet, node.nodeqos);
+  const closest = closestThreshold(thresholds, readings);
+  const signal = closest?.signal ?? 'memory.available';
+  const ranking = rankLoadedNode(node, { signal, compat: 'nodeqos', groups: undefined }, context);
+  const memoryThrottlingFactor = node.policy.memoryThrottlingFactor ?? THROTTLING_FACTOR;
+  const { plan } = planOfNode({ ...node, policy: { ...node.policy, memoryThrottlingFactor } });
+  return {
+    name: node.nodeName ?? node.pods.find(({ nodeName }) => nodeName !== undefined)?.nodeName ?? name,
+    conditions: conditionsOf(thresholdsMet(thresholds, readings)),
+    closest,
+    pods: node.pods.length,
+    evictedFirst: ranking.order.find(({ evictable }) => evictable) ?? null,
+    memoryQos: memoryQosEffect(plan),
+    warnings: [...warnings, ...ranking.warnings, ...plan.warnings],
+  };
+}

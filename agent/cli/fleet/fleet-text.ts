@@ -1,0 +1,119 @@
+import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
+import { amountText } from '../../decide/eviction/signals/usage.ts';
+import type { FleetNode, ReadNode } from '../../decide/node/fleet.ts';
+import { podName } from '../../decide/pods/pod.ts';
+import type { Screen } from '../../io.ts';
+import { humanBytes } from '../../text/human.ts';
+import { truncatedList } from '../../text/sentences.ts';
+import { visible } from '../../text/visible.ts';
+import { groupedBy } from '../../whatif/grouped-by.ts';
+import { drawTable } from '../console/print.ts';
+
+const HEAD = [
+  'NODE',
+  'STATE',
+  'CLOSEST SIGNAL',
+  'HEADROOM',
+  'PODS',
+  'WRITES',
+  'MIN',
+  'LOW',
+  'HIGH',
+  'EVICTED FIRST',
+];
+const WRITES_HEAD = ['NODE', 'OF', 'FILE', 'CURRENT', 'DESIRED'];
+
+/** The table of all nodes, why some could not be read, and on request every write. */
+export function fleetText(all: readonly FleetNode[], showsWrites: boolean, screen: Screen): string {
+  const nodes = distinctlyNamed(all);
+  const read = nodes.flatMap((node) => ('error' in node ? [] : [node]));
+  const rows = nodes.map((node) =>
+    'error' in node ? [node.name, 'not read', ...HEAD.slice(2).map(() => '-')] : row(node),
+  );
+  const writes = showsWrites
+    ? read.flatMap(({ name, memoryQos }) => memoryQos.writes.map((one) => [name, ...writeCells(one)]))
+    : [];
+  const failures = nodes.flatMap((node) =>
+    'error' in node ? [node.error.startsWith(node.name) ? node.error : `${node.name}: ${node.error}`] : [],
+  );
+  return [
+    drawTable(HEAD, rows, { right: [3, 4, 5, 6, 7, 8], fit: { column: 3, screen } }),
+    read.length === 0 ? '' : legend(read),
+    writes.length === 0 ? '' : drawTable(WRITES_HEAD, writes, { right: [3, 4], fit: { column: 1, screen } }),
+    failures.map((line) => `${visible(line)}\n`).join(''),
+  ]
+    .filter((part) => part !== '')
+    .join('\n');
+}
+
+/** Several captures of one node are told apart by their paths. */
+function distinctlyNamed(nodes: readonly FleetNode[]): readonly FleetNode[] {
+  const byName = groupedBy(nodes, ({ name }) => name);
+  return nodes.map((node) =>
+    byName.get(node.name)?.length === 1 ? node : { ...node, name: node.capture ?? node.name },
+  );
+}
+
+function row({ name, conditions, closest, pods, memoryQos, evictedFirst }: ReadNode): readonly string[] {
+  const pressure =
+    closest === null
+      ? ['unknown', '-', '-']
+      : [
+          conditions.length === 0 ? 'ok' : `${conditions.join(',')} (${closest.type})`,
+          closest.signal,
+          `${amountText(closest.signal, closest.available - closest.threshold)} (${(closest.headroom * 100).toFixed(1)}%)`,
+        ];
+  return [
+    name,
+    ...pressure,
+    String(pods),
+    String(memoryQos.writes.length),
+    bytesText(memoryQos.minBytes),
+    bytesText(memoryQos.lowBytes),
+    String(memoryQos.throttled),
+    evictedFirst === null ? '-' : podName(evictedFirst),
+  ];
+}
+
+function bytesText(bytes: bigint): string {
+  return bytes === 0n ? '0' : humanBytes(bytes);
+}
+
+function legend(nodes: readonly ReadNode[]): string {
+  const policies = nodes.map(
+    ({ memoryQos: { policy } }) =>
+      `${policy.memoryReservationPolicy}, throttling factor ${String(policy.memoryThrottlingFactor)}`,
+  );
+  return `With Memory QoS on (${[...new Set(policies)].join('; ')}):
+  WRITES    cgroup files that would change; --writes lists them
+  MIN, LOW  memory of pods that memory.min and memory.low would protect
+  HIGH      containers and pods that would have a memory.high
+`;
+}
+
+function writeCells({
+  namespace,
+  pod,
+  container,
+  cgroup,
+  file,
+  current,
+  desired,
+}: PlanEntry): readonly string[] {
+  const owner = pod === null ? cgroup : [namespace, pod, container].filter((part) => part !== null).join('/');
+  return [owner ?? '-', file, current ?? '-', desired];
+}
+
+/** One line for each kind of warning, however many nodes and pods have it. */
+export function fleetWarnings(nodes: readonly FleetNode[]): readonly string[] {
+  const all = distinctlyNamed(nodes).flatMap((node) =>
+    'error' in node ? [] : node.warnings.map((one) => ({ ...one, node: node.name })),
+  );
+  return [...groupedBy(all, ({ code }) => code).values()].map((alike) => {
+    const message = alike[0]?.message ?? '';
+    const same = alike.filter((one) => one.message === message).map(({ node }) => node);
+    const more =
+      alike.length === same.length ? '' : ` (and ${alike.length - same.length} more; -o json has them all)`;
+    return `${truncatedList(same)}: ${message}${more}`;
+  });
+}

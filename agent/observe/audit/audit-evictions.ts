@@ -1,0 +1,85 @@
+import { createReadStream, existsSync } from 'node:fs';
+import { errorCode } from '../../../cgroup/disk/system-error.ts';
+import { podName } from '../../decide/pods/pod.ts';
+import { EXIT, Failure } from '../../exit.ts';
+import type { RecordedEviction } from '../../model/recorded-eviction.ts';
+import { failedRead, HOST_PATHS, STANDARD_INPUT } from '../files/input-file.ts';
+import { recordedEviction } from './eviction-record.ts';
+
+/** What an audit log has about the evictions of one pod name. */
+export interface AuditEvictions {
+  /** Oldest first. */
+  readonly evictions: readonly RecordedEviction[];
+  /** The other pods with an eviction, latest first. */
+  readonly otherPods: readonly string[];
+  /** `FILE:LINE` of each eviction record that cannot be read, such as one that a crash cut off. */
+  readonly unreadable: readonly string[];
+}
+
+/** A hundred times the largest eviction record. */
+const MAX_LINE_LENGTH = 1 << 20;
+const IS_EVICTION = /"kind":\s*"evict(?:ing|ion)"/;
+
+/** Reads a log and its rotated files as streams, since this may run within the agent's memory limit. Throws Failure. */
+export async function readAuditEvictions(log: string, pod: string): Promise<AuditEvictions> {
+  const files = [log];
+  while (existsSync(`${log}.${files.length}`)) files.unshift(`${log}.${files.length}`);
+  const evictions: RecordedEviction[] = [];
+  const otherPods = new Set<string>();
+  const unreadable: string[] = [];
+  for (const file of files) {
+    await forEachLine(file, (line, number) => {
+      if (!IS_EVICTION.test(line)) return;
+      const record = recordedEviction(parsedOrUndefined(line));
+      if (record === undefined) unreadable.push(`${HOST_PATHS.nameOf(file)}:${number}`);
+      else if (podName(record) === pod) addRecord(evictions, record);
+      else {
+        otherPods.delete(podName(record));
+        otherPods.add(podName(record));
+      }
+    });
+  }
+  return { evictions, otherPods: [...otherPods].reverse(), unreadable };
+}
+
+/** An outcome completes the record of its start, which alone has the ranking if the agent was restarted in between. */
+function addRecord(evictions: RecordedEviction[], record: RecordedEviction): void {
+  const last = evictions.at(-1);
+  const isOpen = last?.uid === record.uid && (last.outcome === undefined || last.handedOver === true);
+  const { outcome, why, handedOver, graceGrantedMs } = record;
+  if (!isOpen || outcome === undefined || outcome === 'dry-run') evictions.push(record);
+  else evictions[evictions.length - 1] = { ...last, outcome, why, handedOver, graceGrantedMs };
+}
+
+function parsedOrUndefined(line: string): unknown {
+  try {
+    return JSON.parse(line);
+  } catch {
+    return undefined;
+  }
+}
+
+async function forEachLine(file: string, take: (line: string, number: number) => void): Promise<void> {
+  const name = HOST_PATHS.nameOf(file);
+  const stream = file === STANDARD_INPUT ? process.stdin : createReadStream(file);
+  const remedy = "give the agent's audit.jsonl as --audit-log FILE";
+  let rest = '';
+  let count = 0;
+  try {
+    for await (const chunk of stream.setEncoding('utf8') as AsyncIterable<string>) {
+      const lines = (rest + chunk).split('\n');
+      rest = lines.pop() ?? '';
+      for (const [index, line] of lines.entries()) take(line, count + index + 1);
+      count += lines.length;
+      if (rest.length > MAX_LINE_LENGTH) break;
+    }
+  } catch (error) {
+    const code = errorCode(error);
+    throw code === 'ENOENT'
+      ? new Failure(EXIT.noInput, `${name}: there is no such file; ${remedy}`)
+      : failedRead(name, code, remedy);
+  }
+  if (rest.length > MAX_LINE_LENGTH)
+    throw new Failure(EXIT.badData, `${name}:${count + 1}: the line is too long for a record; ${remedy}`);
+  take(rest, count + 1);
+}

@@ -1,0 +1,160 @@
+import { chmodSync } from 'node:fs';
+import { afterAll, describe, expect, it } from 'vitest';
+import { runProgram } from '../../../agent/cli/program.ts';
+import type { PlainRecord } from '../../../config/text/plain-value.ts';
+import { BuiltNode, GI, runningPod } from '../../fakes/node/built-node.ts';
+import { run, Workplace } from '../../fakes/program/fake-nodes.ts';
+import { RecordingIo } from '../../fakes/program/recording-io.ts';
+
+const place = new Workplace();
+afterAll(() => {
+  place.remove();
+});
+
+function nodeOf(
+  nodeName: string,
+  used: string,
+  kubelet: PlainRecord = { evictionHard: { 'memory.available': '4Gi' } },
+): Promise<BuiltNode> {
+  return BuiltNode.of({
+    pods: [runningPod('web', '1Gi', { spec: { nodeName } })],
+    usage: { 'web/app': used },
+    kubelet,
+  });
+}
+
+/** The cells of the first table. */
+function rowsOf(text: string): readonly (readonly string[])[] {
+  return text
+    .slice(0, text.indexOf('\n\n'))
+    .split('\n')
+    .slice(1)
+    .map((line) => line.split(/ {2,}/));
+}
+
+describe('fleet over captures', () => {
+  it('lists the worst node first, and one that cannot be read as a row', async () => {
+    const soft = {
+      evictionSoft: { 'memory.available': '15Gi' },
+      evictionSoftGracePeriod: { 'memory.available': '1m' },
+    };
+    const nodes = [
+      await nodeOf('calm', '1Gi'),
+      await nodeOf('tight', '9Gi'),
+      await nodeOf('soft', '12Gi', soft),
+    ];
+    const archive = place.path('hard.tar.gz');
+    await (await nodeOf('hard', '13Gi')).run('capture', archive);
+    const { status, stdout } = await run(
+      'fleet',
+      ...nodes.map(({ root }) => root),
+      'gone\u001b[2J\u202e',
+      archive,
+    );
+    expect(status).toBe(0);
+    expect(rowsOf(stdout).map((row) => [row[0], row[1], row.at(-1)])).toEqual([
+      ['hard', 'MemoryPressure (hard)', 'default/web'],
+      ['soft', 'MemoryPressure (soft)', 'default/web'],
+      [String.raw`gone\u001b[2J\u202e`, 'not read', '-'],
+      ['tight', 'ok', 'default/web'],
+      ['calm', 'ok', 'default/web'],
+    ]);
+    expect(stdout).not.toContain('\u001b');
+  });
+
+  it('has the writes of plan with Memory QoS on, and none once they are applied', async () => {
+    const node = await nodeOf('n1', '1Gi');
+    const on = ['--throttling-factor', '0.9', '--reservation-policy', 'TieredReservation'];
+    const { entries } = JSON.parse((await node.run('plan', ...on, '-o', 'json')).stdout) as {
+      entries: { action: string }[];
+    };
+    const writes = entries.filter(({ action }) => action === 'write');
+    const fleet = async (): Promise<unknown> =>
+      JSON.parse((await run('fleet', node.root, '-o', 'json')).stdout);
+    expect(await fleet()).toMatchObject({
+      kind: 'FleetReport',
+      nodes: [{ memoryQos: { writes, minBytes: 0, lowBytes: GI, throttled: 1 } }],
+    });
+    expect((await run('fleet', node.root, '--writes')).stdout).toMatch(
+      /^n1 +default\/web\/app +memory.low +0 +1073741824$/m,
+    );
+    await node.run('apply', ...on);
+    expect(await fleet()).toMatchObject({ nodes: [{ memoryQos: { writes: [], lowBytes: GI } }] });
+  });
+});
+
+describe('fleet over a cluster', () => {
+  /** With a script for kubectl, which answers by the end of the path; test/cluster has the real one. */
+  async function fleet(
+    answers: Readonly<Record<string, object | string>>,
+    ...args: readonly string[]
+  ): Promise<RecordingIo & { status: number }> {
+    const cases = Object.entries(answers).map(
+      ([end, answer]) =>
+        `*'${end}') ${typeof answer === 'string' ? answer : `echo '${JSON.stringify(answer)}'`} ;;`,
+    );
+    chmodSync(
+      place.write(
+        'kubectl',
+        `#!/bin/sh\ncase "$*" in\n${cases.join('\n')}\n*) echo 'Error from server: down' >&2; exit 1\nesac\n`,
+      ),
+      0o755,
+    );
+    const io = Object.assign(new RecordingIo(), { env: { PATH: place.folder } });
+    return Object.assign(io, { status: await runProgram(['fleet', ...args], io) });
+  }
+  const listOf = (name: string): object => ({
+    items: [{ metadata: { name }, status: { capacity: { memory: '8Gi' } } }],
+  });
+
+  it('reads every page of the selected nodes, and counts only values that differ from the defaults', async () => {
+    const { status, stdout, warnings } = await fleet(
+      {
+        'labelSelector=pool%3Da': { ...listOf('n1'), metadata: { continue: 'more' } },
+        'labelSelector=pool%3Da&continue=more': listOf('n2'),
+        'nodeName=n1': { kind: 'PodList', items: [runningPod('web', '1Gi')] },
+        'n1/proxy/stats/summary': {
+          node: { nodeName: 'n1', memory: { availableBytes: GI, workingSetBytes: 7 * GI } },
+          pods: [],
+        },
+      },
+      ...['-l', 'pool=a'],
+    );
+    expect(status).toBe(0);
+    expect(rowsOf(stdout)[1]).toEqual([
+      'n1',
+      'ok',
+      'memory.available',
+      '924Mi (11.3%)',
+      '1',
+      '6',
+      '0',
+      '1Gi',
+      '1',
+      '-',
+    ]);
+    expect(stdout).toMatch(/^n2: kubectl could not read the pods of n2.*\(Error from server: down\)$/m);
+    expect(warnings).toContainEqual(
+      expect.stringMatching(/^n1: kubectl could not read the kubelet configuration/),
+    );
+  });
+
+  it.each([
+    [
+      { '250': listOf('n1'), n1: 'exec /bin/sleep 600' },
+      ['--cluster', '--timeout', '20ms'],
+      69,
+      'within 20 ms',
+    ],
+    [{ '250': listOf('../secrets') }, ['--cluster'], 65, 'not a list of Nodes'],
+    [{ '250': { items: [] } }, ['--context', 'a'], 66, 'has no nodes'],
+    [{ '250': 'echo "(Forbidden)" >&2; exit 1' }, ['--cluster'], 77, 'can-i list nodes'],
+    [{}, [], 64, 'give either captures, or --cluster'],
+    [{}, ['a', '--cluster'], 64, 'give either captures, or --cluster'],
+    [{}, ['--cluster', '--timeout', '0s'], 64, 'above 0'],
+    [{}, ['none.tar.gz'], 66, 'no node could be read'],
+  ])('fails for %j %j', async (answers, args, expected, message) => {
+    const { status, stdout, stderr } = await fleet(answers, ...args);
+    expect([status, stdout + stderr]).toEqual([expected, expect.stringContaining(message)]);
+  });
+});

@@ -1,0 +1,90 @@
+import { readFileSync } from 'node:fs';
+import { afterAll, describe, expect, it } from 'vitest';
+import { BuiltNode, runningPod } from '../../../fakes/node/built-node.ts';
+import { run, Workplace } from '../../../fakes/program/fake-nodes.ts';
+
+const RELEASED = 'test/fixtures/audit/eviction-0.1.0.jsonl';
+const [BEGAN = {}, ENDED = {}] = readFileSync(RELEASED, 'utf8')
+  .trim()
+  .split('\n')
+  .map((line) => JSON.parse(line) as object);
+const POD = 'bakery/flour-report-28841760-kk8dp';
+const place = new Workplace();
+afterAll(() => {
+  place.remove();
+});
+
+function log(name: string, ...records: readonly object[]): string {
+  return place.write(name, records.map((record) => `${JSON.stringify(record)}\n`).join(''));
+}
+
+describe('explain --evicted', () => {
+  it("finds the agent's log, and knows that priority cannot save a pod that is marked to go first", async () => {
+    const metadata = { name: 'eager', uid: 'eager', annotations: { 'nodeqos.dev/evict': 'first' } };
+    const node = await BuiltNode.of({
+      pods: [runningPod('hog', '1Gi'), { ...runningPod('eager', '1Gi'), metadata }],
+      usage: { 'hog/app': '8Gi', 'eager/app': '2Gi' },
+      kubelet: { evictionHard: { 'memory.available': '8Gi' } },
+    });
+    const config = node.json('nodeqos.yaml', {
+      apiVersion: 'nodeqos.dev/v1alpha1',
+      kind: 'NodeQosConfiguration',
+      stateDir: '/state',
+      overrides: { annotations: { allow: ['evict-first'] } },
+    });
+    await node.run('run', '--once', '--listen', 'none', '--config', config);
+    expect(await node.ask('explain', 'eager', '--evicted', '--config', config)).toMatchObject({
+      kind: 'EvictionReport',
+      title: 'default/eager would have been evicted',
+      advice: [
+        { change: 'request', value: '2458Mi', firstInstead: 'default/hog' },
+        { change: 'limit' },
+        { change: 'promotion', firstInstead: 'default/hog' },
+        { change: 'usage' },
+      ],
+    });
+  });
+
+  it('reads the records of release 0.1.0', async () => {
+    const { stdout, warnings } = await run('explain', POD, '--audit-log', RELEASED, '--node-name', 'n1');
+    expect(stdout).toMatch(/was evicted\n.*- Request \d+Mi of memory.*Node +n1\n.*\(this pod\)/s);
+    expect(warnings).toEqual([]);
+    expect((await run('explain', POD, '--audit-log', RELEASED, '-o', 'html')).stdout).toContain(
+      `<h1>${POD} was evicted</h1>`,
+    );
+  });
+
+  it('joins an eviction across rotated files and a restart of the agent', async () => {
+    log('rotated.2', BEGAN);
+    log('rotated.1', { ...ENDED, outcome: 'still-there', handedOver: true });
+    const rotated = log('rotated', { ...ENDED, rank: [], message: 'resumed' });
+    expect(await run('explain', POD, '--audit-log', rotated)).toEqual(
+      await run('explain', POD, '--audit-log', RELEASED),
+    );
+  });
+
+  it('takes the last eviction, or that of --at, and warns of the others and of damage', async () => {
+    const time = '2020-01-01T00:00:00.500Z';
+    const file = log('several', { ...ENDED, time, outcome: 'dry-run' }, BEGAN, { kind: 'eviction' });
+    const { stdout, warnings } = await run('explain', POD, '--audit-log', file);
+    expect(stdout).toContain('no outcome is recorded');
+    expect(warnings).toEqual([expect.stringContaining(`${file}:3`), expect.stringContaining(time)]);
+    expect((await run('explain', POD, '--audit-log', file, '--at', '2020-01-01T00:00:00Z')).stdout).toContain(
+      'would have been evicted',
+    );
+  });
+
+  it.each([
+    [[`${POD}x`, '--audit-log', RELEASED], 65, `perhaps ${POD} is meant`],
+    [[POD, '--audit-log', RELEASED, '--at', '2020-01-01T00:00:00Z'], 65, 'by that time, only at'],
+    [[POD, '--audit-log', 'package.json'], 65, 'it has none at all'],
+    [[POD, '--audit-log', '/dev/zero'], 65, 'the line is too long'],
+    [[POD, '--audit-log', 'none.jsonl'], 66, 'there is no such file'],
+    [[POD, '--audit-log', 'test'], 66, 'this is a directory'],
+    [[POD, '--audit-log', RELEASED, '--at', 'noon'], 64, 'give a time such as'],
+    [[POD, '--evicted', '--offline'], 64, 'recorded only on their node'],
+  ])('rejects %j', async (args, status, message) => {
+    const answer = await run('explain', ...args);
+    expect([answer.status, answer.stderr]).toEqual([status, expect.stringContaining(message)]);
+  });
+});
