@@ -27,6 +27,8 @@ import {
 
 /** From this width on, signals have their full names and their capacities. */
 const WIDE_COLUMNS = 130;
+/** Fixed, so that the thresholds do not move at every refresh. */
+const TREND_WIDTH = 12;
 
 /** The node, whose view this is, the node's conditions and the time. */
 export function titleLine({ nodeName, agent, conditions, atMs }: NodeOverview, width: number): Line {
@@ -91,7 +93,7 @@ export function signalLines(signals: readonly OverviewSignal[], width: number): 
       gauge(entry, Math.floor(isWide ? (width - 80) / 3 : (width - 60) / 2)),
       [...text(amountOf(entry, available), 'bold'), ...text(' left')],
       isWide ? text(`of ${amountOf(entry, capacity)}`, 'dim') : [],
-      trend(entry),
+      padded(trend(entry), TREND_WIDTH),
       padded(severity === 'ok' ? text('ok', colour) : text(severity.toUpperCase(), 'bold', colour), 4),
     ];
   });
