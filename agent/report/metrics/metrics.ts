@@ -4,6 +4,7 @@ import { EventMetrics } from './event-metrics.ts';
 import type { MetricKinds } from './metric-kinds.ts';
 import { OomMetrics } from './oom-metrics.ts';
 import { ProcessMetrics, type ProcessUsage, processUsage } from './process-metrics.ts';
+import { ReliefMetrics } from './relief-metrics.ts';
 import { TickMetrics } from './tick-metrics.ts';
 
 /** Metrics of the agent, for Prometheus. */
@@ -35,12 +36,14 @@ export async function createMetrics(
   const ticks = new TickMetrics(kinds, registers);
   const events = new EventMetrics(kinds, registers);
   const oomKills = new OomMetrics(kinds, registers);
+  const relief = new ReliefMetrics(kinds, registers);
   const process = new ProcessMetrics(kinds, registers);
   let last: TickRecord | undefined;
   return {
     name: 'metrics',
     event: (timed) => {
       events.count(timed.event);
+      relief.count(timed.event);
       if (timed.event.kind === 'oom-kill') oomKills.count(timed.event, timed.wallMs);
     },
     tick: (record) => {

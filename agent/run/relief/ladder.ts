@@ -1,5 +1,6 @@
 import { LADDER_STEPS, type ReclaimSettings } from '../../../config/nodeqos/relief.ts';
 import type { Signal } from '../../../config/signal.ts';
+import { availableInForce } from '../../decide/eviction/signals/own-pages.ts';
 import { podKey } from '../../decide/eviction/state/state.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import { greatest, isForMemory, least, MIB, totalBytes } from '../../decide/relief/amounts.ts';
@@ -109,7 +110,7 @@ export class Ladder {
       startedAtMs: this.#deps.clock.nowMs(),
       signal,
       victim: podName(node.victim),
-      availableAtStart: node.readings.get(signal)?.available ?? 0n,
+      availableAtStart: this.#availableBytes(signal) ?? 0n,
       exhausted: new Set(),
       requestedBytes: 0n,
       throttle: 'untried',
@@ -136,8 +137,13 @@ export class Ladder {
   }
 
   #gainedBytes({ signal, availableAtStart }: Attempt): bigint | null {
+    const available = this.#availableBytes(signal);
+    return available === undefined ? null : available - availableAtStart;
+  }
+
+  #availableBytes(signal: Signal): bigint | undefined {
     const reading = this.#readings.get(signal);
-    return reading === undefined ? null : reading.available - availableAtStart;
+    return reading && availableInForce(reading);
   }
 
   async #take(attempt: Attempt, action: LadderAction, place: CgroupIdentity | undefined): Promise<void> {

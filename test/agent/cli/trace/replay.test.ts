@@ -164,6 +164,15 @@ describe('replay', () => {
     expect((await replay(trace(), '--config', config)).io.warnings).toEqual([]);
   });
 
+  it('warns that the reclaim ladder is not replayed', async () => {
+    const config = write(
+      'ladder.yaml',
+      'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\nreclaim: {bestEffort: enforce}\n',
+    );
+    const { io } = await replay(trace(), '--config', config);
+    expect(io.warnings).toEqual([expect.stringContaining('are not replayed')]);
+  });
+
   it('says that nodeqos collects no garbage where a disk is short', async () => {
     const disk = { 'nodefs.available': { available: 5, capacity: 100 } };
     const lines = [line(1, 1000, { signals: disk }), line(2, 1000, { signals: disk })];

@@ -59,6 +59,33 @@ const EVENTS: readonly AgentEvent[] = [
   },
   { kind: 'no-eviction', signal: 'memory.available', why: 'nobody may go' },
   { kind: 'no-eviction', pod: ORDER.pod, taint: TAINT, why: 'it is static' },
+  {
+    kind: 'reclaim',
+    step: 'burstable',
+    pod: 'a/b',
+    requestedBytes: 8192n,
+    freedBytes: 4096n,
+    outcome: 'partial',
+  },
+  {
+    kind: 'ladder',
+    outcome: 'cleared',
+    signal: 'memory.available',
+    pod: 'a/b',
+    requestedBytes: 8192n,
+    gainedBytes: 4096n,
+    tookMs: 100,
+  },
+  {
+    kind: 'stuck',
+    pod: 'a/b',
+    container: 'c',
+    cgroup: 'd',
+    highBytes: 1n,
+    currentBytes: 2n,
+    stalledMs: 1,
+    action: 'relax',
+  },
   { kind: 'reload', ok: true, changes: [] },
   { kind: 'reload', ok: false, changes: [], error: 'bad' },
   { kind: 'trouble', part: 'audit', sentence: 'no space left', over: false },
@@ -127,6 +154,9 @@ describe('metrics', () => {
       'nodeqos_memory_qos_left_alone_total',
       'nodeqos_config_reloads_total',
       'nodeqos_oom_kills_total',
+      'nodeqos_reclaim_attempts_total',
+      'nodeqos_reclaim_freed_bytes_total',
+      'nodeqos_stuck_containers_total',
     ]);
   });
 

@@ -1,6 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { restoreJournal } from '../../../../agent/act/memory-qos/restore.ts';
-import { hard, policyOf } from '../../../fakes/eviction/eviction.ts';
+import { decideLadder } from '../../../../agent/decide/relief/ladder.ts';
+import type { SignalReading } from '../../../../agent/model/node.ts';
+import { hard, policyOf, readingsOf } from '../../../fakes/eviction/eviction.ts';
+import { MI, used } from '../../../fakes/eviction/ranking.ts';
 import { ReliefNode, settingsOf } from '../../../fakes/eviction/relief-node.ts';
 
 const CACHE = { bestEffort: 'enforce', burstable: 'enforce' };
@@ -131,6 +134,41 @@ describe('the reclaim ladder', () => {
       'would reclaim 20Mi from default/batch (reclaim.bestEffort)',
       'would reclaim 30Mi from default/batch (reclaim.throttle)',
     ]);
+  });
+
+  it('takes no cache that honest availability counts as free already', () => {
+    const { pod } = used('batch');
+    const cacheBytes = 400n * MI;
+    const node = (reading: Partial<SignalReading>) => ({
+      readings: readingsOf({ 'memory.available': { available: 450n * MI, ...reading } }),
+      thresholdsMet: [hard('memory.available', '500Mi')],
+      memAvailableBytes: undefined,
+      growthBytesPerMs: 0,
+      candidates: [
+        {
+          pod,
+          priority: 0,
+          usage: cacheBytes,
+          request: 0n,
+          exceeds: true,
+          over: cacheBytes,
+          pageCache: cacheBytes,
+        },
+      ],
+      victim: pod,
+    });
+    const start = {
+      elapsedMs: 0,
+      requestedBytes: 0n,
+      gainedBytes: 0n,
+      budgetBytes: cacheBytes,
+      exhausted: new Set<string>(),
+      throttle: 'untried',
+      isWriting: false,
+    } as const;
+    const { reclaim } = settingsOf({ reclaim: CACHE });
+    expect(decideLadder(node({}), start, reclaim).kind).toBe('wait');
+    expect(decideLadder(node({ isHonest: true }), start, reclaim).kind).toBe('evict');
   });
 
   it('starts nothing while the stop file exists', async () => {

@@ -1,0 +1,64 @@
+import assert from 'node:assert/strict';
+import { readCgroup, until } from '../../guest/machine.ts';
+import type { TestPod } from '../../guest/pod.ts';
+import type { KernelCase } from '../../guest/result.ts';
+import { hog, readFileAgain, removeFiles } from '../../guest/workload.ts';
+import { systemctl } from '../commands.ts';
+import { onService, type Service } from '../service.ts';
+import { nearThreshold } from '../service-shortage.ts';
+import { startPod, startTiers, stopTiers } from '../unit-node.ts';
+
+async function reclaims(service: Service, pod: TestPod): Promise<void> {
+  await nearThreshold(service, { mode: 'enforce', reclaim: { bestEffort: 'enforce', maxDuration: '10s' } });
+  await readFileAgain(pod.container, 120);
+  const [attempt] = await service.recorded('ladder');
+  const [step] = await service.recorded('reclaim');
+  assert.deepEqual([step?.['outcome'], attempt?.['outcome']], ['reclaimed', 'cleared']);
+}
+
+async function relaxes(service: Service, pod: TestPod): Promise<void> {
+  const high = (): string => readCgroup(pod.container, 'memory.high');
+  const planned = high();
+  const raises = () =>
+    service.records('write').filter(({ reason }) => String(reason).startsWith('temporary'));
+  (await hog(pod.container, 0)).order(36, 1000);
+  await until(() => raises().length > 0, 'a raised memory.high');
+  const [raise] = raises();
+  assert.equal(raise?.['writer'], 'systemd');
+  await systemctl('daemon-reload');
+  assert.equal(high(), raise['to']);
+  await service.enforce();
+  await until(
+    () => service.records('write').some(({ reason }) => String(reason).startsWith('restored')),
+    'a restored memory.high',
+  );
+  await systemctl('daemon-reload');
+  assert.equal(high(), planned);
+  assert.deepEqual(service.records('drift'), []);
+}
+
+async function asInstalled(): Promise<void> {
+  await startTiers();
+  await onService(async (service) => {
+    try {
+      const web = await startPod({ name: 'web', class: 'Burstable', request: '16Mi', limit: '32Mi' }, 1);
+      const batch = await startPod({ name: 'batch', class: 'BestEffort' }, 2);
+      service.list(web);
+      service.list(batch);
+      await service.enforce({ stuckContainers: { mode: 'enforce', after: '1s', step: '90%' } });
+      await relaxes(service, web);
+      await reclaims(service, batch);
+    } finally {
+      await stopTiers();
+      removeFiles();
+    }
+  });
+}
+
+export const RELIEF_CASES: readonly KernelCase[] = [
+  {
+    name: "relief: the service's own user relaxes and restores memory.high through systemd, and writes memory.reclaim",
+    fullRunOnly: true,
+    run: asInstalled,
+  },
+];
