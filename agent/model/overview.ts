@@ -65,7 +65,7 @@ export interface OverviewThreshold {
 }
 
 /** Who is evicted next, why and when. */
-export interface NextEviction {
+interface NextEviction {
   /** The most urgent signal, which the pods are ranked for. */
   readonly signal: Signal;
   readonly severity: Severity;
