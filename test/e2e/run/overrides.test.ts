@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { FLOUR, ORDERS, onCalmNode } from '../support/agent-on-node.ts';
 
@@ -31,13 +31,15 @@ it(
     annotate({ 'nodeqos.dev/oom-group': 'false', 'nodeqos.dev/swap-max': 'lots' });
     await written('0', 1);
     await agent.until(() => agent.stderr.includes('"lots" is not valid'), 'the warning');
-    on.node.writeCgroup(file, '1\n');
+    writeFileSync(`${on.node.mount}/${file}`, '1\n', { flag: 'r+' });
     await written('0', 2);
     annotate({});
     await written('1', 1);
     expect(readFileSync(`${on.node.mount}/${file}`, 'utf8')).toBe('1\n');
 
     on.kernel.use(FLOUR.leaf, 200);
-    expect(JSON.stringify(await on.recorded(agent, 'eviction'))).toContain('overrides.rules[0] says first');
+    expect(JSON.stringify(await on.recorded(agent, 'eviction'))).toContain(
+      '"firstBecause":"overrides.rules[0] says first"',
+    );
   }),
 );

@@ -11,6 +11,7 @@ import { MEMORY_QOS_CASES } from './cases/memory-qos.ts';
 import { NEGATIVE_CASES } from './cases/negative.ts';
 import { OOM_CASES } from './cases/oom.ts';
 import { OPEN_FILE_CASES } from './cases/open-files.ts';
+import { OVERRIDE_CASES } from './cases/overrides.ts';
 import { PRESSURE_CASES } from './cases/pressure.ts';
 import { PROMISE_CASES } from './cases/promise.ts';
 import { PROMISE_EVICTION_CASES } from './cases/promise-eviction.ts';
@@ -41,6 +42,7 @@ export const KERNEL_CASES: readonly KernelCase[] = [
   ...APPLY_CASES,
   ...AGENT_CASES,
   ...OOM_CASES,
+  ...OVERRIDE_CASES,
   ...WRITE_ORDER_CASES,
   ...ANSWER_CASES,
   ...on(BOTH_LRUS, [...PROTECTION_CASES, ...TREE_CASES]),
