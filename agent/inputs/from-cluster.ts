@@ -79,7 +79,9 @@ export async function fetchInputs(
   const requests = requestsFor(target.nodeName);
   const options = kubectlOptions(target, context);
   const required = async (request: Request): Promise<TextFile> => {
-    const answer = await send(request, options);
+    // Only `fleet` has fetched the Node already, and it takes no files for a single node.
+    const option = machine.nodeText === undefined ? request.option : 'captures';
+    const answer = await send({ ...request, option }, options);
     if (answer instanceof Failure) throw answer;
     return answer;
   };

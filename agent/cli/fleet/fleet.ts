@@ -19,7 +19,7 @@ export const fleetCommand = defineCommand({
     cluster: {
       type: 'boolean',
       default: false,
-      describe: 'Read every node of the cluster; implied by --context, --kubeconfig and --selector',
+      describe: 'Read every node; implied by a context, kubeconfig or selector',
     },
     context: {
       ...CLUSTER_OPTIONS.context,

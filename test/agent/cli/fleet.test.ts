@@ -149,6 +149,7 @@ describe('fleet over a cluster', () => {
     [{ '250': listOf('../secrets') }, ['--cluster'], 65, 'not a list of Nodes'],
     [{ '250': { items: [] } }, ['--context', 'a'], 66, 'has no nodes'],
     [{ '250': 'echo "(Forbidden)" >&2; exit 1' }, ['--cluster'], 77, 'can-i list nodes'],
+    [{ '250': listOf('n1'), n1: 'echo "(Forbidden)" >&2; exit 1' }, ['--cluster'], 77, 'or give captures'],
     [{}, [], 64, 'give either captures, or --cluster'],
     [{}, ['a', '--cluster'], 64, 'give either captures, or --cluster'],
     [{}, ['--cluster', '--timeout', '0s'], 64, 'above 0'],
