@@ -100,6 +100,21 @@ module.exports = {
       to: { path: 'node_modules/(@kubernetes|@grpc)/', dependencyTypesNot: ['type-only'], dynamic: false },
     },
     {
+      name: 'the-browser-only-shows',
+      comment: 'It gets plain data from the server, and shares the formatting of amounts.',
+      severity: 'error',
+      from: { path: '^agent/browser/' },
+      to: {
+        pathNot: '^agent/(browser|model|text)/|^agent/decide/eviction/signals/usage|node_modules/uplot/',
+      },
+    },
+    {
+      name: 'browser-code-stays-in-the-browser',
+      severity: 'error',
+      from: { pathNot: '^agent/browser/' },
+      to: { path: '^agent/browser/' },
+    },
+    {
       name: 'no-tests-in-the-product',
       severity: 'error',
       from: { pathNot: '^test/' },

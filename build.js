@@ -44,6 +44,7 @@ const { version } = JSON.parse(readFileSync(new URL('package.json', import.meta.
 const launcher = resolve(values.out);
 const chunkFolder = join(dirname(launcher), `${basename(launcher, '.mjs')}-chunks`);
 
+const page = await bundlePage();
 const { metafile, outputFiles } = await build({
   ...TARGET,
   entryPoints: [MAIN],
@@ -64,7 +65,7 @@ const { metafile, outputFiles } = await build({
   external: ['koffi', 'supports-color'],
   // node-fetch's fallback for a Node.js without URL. It would load punycode, which prints a deprecation warning.
   alias: { 'whatwg-url': 'node:url' },
-  define: { NODEQOS_VERSION: JSON.stringify(values.version ?? version) },
+  define: { NODEQOS_VERSION: JSON.stringify(values.version ?? version), ...page.constants },
   plugins: [{ name: 'deferred', setup: deferImports }],
 });
 
@@ -80,7 +81,31 @@ for (const [path, content] of files) writeWhole(path, content, 0o644);
 // Last, so that it is never there without its chunks.
 writeWhole(launcher, await launcherText(), 0o755);
 removeOlder();
-if (values.meta !== undefined) writeFileSync(values.meta, JSON.stringify(metafile));
+if (values.meta !== undefined)
+  writeFileSync(values.meta, JSON.stringify({ ...metafile, inputs: { ...metafile.inputs, ...page.inputs } }));
+
+/** The web page's files as the constants of agent/report/page/assets.ts, and what went into them. */
+async function bundlePage() {
+  const built = await build({
+    entryPoints: ['agent/browser/page.ts', 'agent/browser/page.css'],
+    outdir: chunkFolder,
+    format: 'esm',
+    target: 'es2023',
+    bundle: true,
+    minify: true,
+    write: false,
+    metafile: true,
+    logLevel: 'warning',
+    banner: { js: `/* Contains uPlot.\n${readFileSync('node_modules/uplot/LICENSE', 'utf8')} */` },
+  });
+  const text = (name) => JSON.stringify(built.outputFiles.find(({ path }) => basename(path) === name).text);
+  const constants = {
+    NODEQOS_PAGE_HTML: JSON.stringify(readFileSync('agent/browser/index.html', 'utf8')),
+    NODEQOS_PAGE_JS: text('page.js'),
+    NODEQOS_PAGE_CSS: text('page.css'),
+  };
+  return { constants, inputs: built.metafile.inputs };
+}
 
 /** Replaces imports with stand-ins that require the real module when it is used. */
 function deferImports(plugin) {

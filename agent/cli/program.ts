@@ -20,6 +20,7 @@ const COMMANDS = new Map<string, () => Promise<AnyCommand>>([
   ['fleet', async () => (await import('./fleet/fleet.ts')).fleetCommand],
   ['record', async () => (await import('./trace/record.ts')).recordCommand],
   ['replay', async () => (await import('./trace/replay.ts')).replayCommand],
+  ['view', async () => (await import('./view.ts')).viewCommand],
   ['preempt', async () => (await import('./whatif/preempt.ts')).preemptCommand],
   ['taints', async () => (await import('./whatif/taints.ts')).taintsCommand],
   ['admit', async () => (await import('./whatif/admit.ts')).admitCommand],
@@ -31,7 +32,7 @@ const COMMANDS = new Map<string, () => Promise<AnyCommand>>([
 ]);
 
 /** These have no single answer for their warnings to follow. */
-const ONGOING: readonly string[] = ['run', 'top', 'record', 'demo'];
+const ONGOING: readonly string[] = ['run', 'top', 'record', 'view', 'demo'];
 
 /**
  * Runs one command line and returns its exit status (exit.ts). A Failure is printed as one line on stderr; any other

@@ -1,10 +1,17 @@
-import { parseListen } from '../../config/nodeqos/listen-address.ts';
+import { checkPageAddress, parseListen } from '../../config/nodeqos/listen-address.ts';
 import { runAgent } from '../assembly/agent/run-agent.ts';
 import { EXIT, Failure } from '../exit.ts';
 import { type RunQuestion } from '../inputs/question.ts';
 import { defineCommand } from './console/command.ts';
 import { HIDDEN_OFFLINE_OPTION, ON_NODE_OPTIONS, WHAT_IF_OPTIONS } from './options.ts';
-import { ifGiven, intervalOf, type NodeArguments, onNodeQuestion, parseAll } from './question.ts';
+import {
+  ifGiven,
+  intervalOf,
+  type NodeArguments,
+  onNodeQuestion,
+  optionValue,
+  parseAll,
+} from './question.ts';
 
 export const runCommand = defineCommand({
   signature: 'run',
@@ -50,6 +57,11 @@ export const runCommand = defineCommand({
       requiresArg: true,
       describe: 'ADDR:PORT, unix:PATH or none: where to serve /metrics, /healthz, /readyz and /state',
     },
+    page: {
+      type: 'string',
+      requiresArg: true,
+      describe: 'Loopback ADDR:PORT, unix:PATH or none: where to serve the web page',
+    },
   },
   run: async (args, io) => await runAgent(runQuestion(args), io),
 });
@@ -61,6 +73,7 @@ interface RunArguments extends NodeArguments {
   readonly auditLog?: string | undefined;
   readonly interval?: string | undefined;
   readonly listen?: string | undefined;
+  readonly page?: string | undefined;
 }
 
 const MIN_INTERVAL_MS = 10;
@@ -78,6 +91,7 @@ function runQuestion(args: RunArguments): RunQuestion {
     intervalMs: () => ifGiven(args.interval, (text) => intervalOf(text, MIN_INTERVAL_MS)),
     mode: () => modeOf(args),
     listen: () => ifGiven(args.listen, listenOf),
+    page: () => ifGiven(args.page, (text) => optionValue('page', checkPageAddress(text))),
   });
   return { ...node, ...overrides, once: args.once, auditLog: args.auditLog };
 }

@@ -45,6 +45,7 @@ export interface RunQuestion extends OnNodeQuestion {
   readonly intervalMs: number | undefined;
   readonly auditLog: string | undefined;
   readonly listen: string | undefined;
+  readonly page: string | undefined;
 }
 
 /** Paths on this machine that replace the node's own configuration files. */

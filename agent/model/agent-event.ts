@@ -34,6 +34,7 @@ export type AgentComponent =
   | 'native'
   | 'node'
   | 'notify'
+  | 'page'
   | 'pending'
   | 'pods'
   | 'reclaim'

@@ -21,6 +21,21 @@ export function parseListen(text: string): Parsed<ListenAddress> {
   return parsed({ kind: 'tcp', ...(host === '' ? {} : { host }), port: Number(port) });
 }
 
+/** Checks the address of the web page, which has no authentication and so must not be open to other hosts. */
+export function checkPageAddress(text: string): Parsed<string> {
+  const address = parseListen(text);
+  if (!address.ok) return address;
+  return address.value.kind !== 'tcp' || isLoopbackHost(address.value.host ?? '')
+    ? parsed(text)
+    : refused(
+        `${text} is not a loopback address; write 127.0.0.1:PORT or unix:PATH, and forward it with kubectl port-forward or ssh -L`,
+      );
+}
+
+export function isLoopbackHost(host: string): boolean {
+  return /^(?:localhost|::1|127(?:\.(?:25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])){3})$/i.test(host);
+}
+
 function unixAddress(text: string, path: string): Parsed<ListenAddress> {
   if (!path.startsWith('/')) return refused(`${text} names no socket; write unix: and an absolute path`);
   // sockaddr_un has 108 bytes including the terminator; a longer path would be silently truncated.

@@ -184,6 +184,9 @@ loop:
 # ADDR:PORT, unix:PATH or none.
 listen: 127.0.0.1:9477
 
+# The read-only web page, at a loopback ADDR:PORT or unix:PATH. Off by default.
+# page: {listen: "127.0.0.1:9478"}
+
 # Journal, trace and audit log.
 stateDir: /var/lib/nodeqos
 

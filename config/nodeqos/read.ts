@@ -221,6 +221,7 @@ function settingsOf(document: NodeQosDocument, reading: ThresholdReading | undef
     taints: defined(document.taints),
     loop: { intervalMs: document.loop.interval, minIntervalMs: document.loop.minInterval },
     listen: document.listen,
+    page: document.page,
     stateDir: document.stateDir,
     audit: defined(audit),
     trace: document.trace,

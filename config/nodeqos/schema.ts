@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { API_VERSION } from '../api-version.ts';
 import { OVERRIDES_SCHEMA } from './overrides-schema.ts';
 import { RELIEF_SECTIONS } from './relief.ts';
-import { duration, noExecuteTaint, shareBelowOne, size, textOf } from './value-schemas.ts';
+import { duration, noExecuteTaint, pageAddress, shareBelowOne, size, textOf } from './value-schemas.ts';
 
 export const KIND = 'NodeQosConfiguration';
 
@@ -300,6 +300,13 @@ export const NODEQOS_SCHEMA = z
     )
       .default('127.0.0.1:9477')
       .describe('Where metrics and status are served'),
+    page: z
+      .strictObject({
+        listen: pageAddress()
+          .prefault('none')
+          .describe('Where the web page is served: a loopback ADDR:PORT, unix:PATH or none'),
+      })
+      .prefault({}),
     stateDir: TEXT.default('/var/lib/nodeqos').describe('Directory for the journal, trace and audit log'),
     audit: audit.prefault({}),
     trace: trace.prefault({}),

@@ -59,6 +59,7 @@ export interface NodeQosSettings extends ReliefSettings {
   readonly taints: TaintSettings;
   readonly loop: { readonly intervalMs: number; readonly minIntervalMs: number };
   readonly listen: string;
+  readonly page: { readonly listen: string };
   readonly stateDir: string;
   /** `file` absent: audit.jsonl in the state directory. */
   readonly audit: { readonly file?: string; readonly maxBytes: bigint; readonly keep: number };

@@ -4,6 +4,7 @@ import { percentNumber } from '../numbers/percent.ts';
 import { parseQuantity, quantityToInteger } from '../numbers/quantity.ts';
 import type { Taint } from '../taints/taint.ts';
 import { parseTaintAddition } from '../taints/taint-spec.ts';
+import { checkPageAddress } from './listen-address.ts';
 import { parseSizeOrMax } from './overrides.ts';
 
 /** A Go duration, in milliseconds. `longest` is inclusive; its `text` is for messages. */
@@ -64,6 +65,14 @@ export function shareBelowOne(): z.ZodType<number, string> {
     return parsed.value >= 0 && parsed.value < 100
       ? parsed.value / 100
       : refuse(context, `${text} is out of range; write 0% or more and less than 100%`);
+  });
+}
+
+/** A listen address that other hosts cannot reach. */
+export function pageAddress(): z.ZodType<string, string> {
+  return z.string().transform((text, context): string => {
+    const checked = checkPageAddress(text);
+    return checked.ok ? checked.value : refuse(context, checked.message);
   });
 }
 

@@ -15,6 +15,7 @@ const VALUE_NAMES: Readonly<Record<string, string>> = {
   pods: 'SOURCE',
   stats: 'SOURCE',
   listen: 'ADDRESS',
+  page: 'ADDRESS',
   'memory-capacity': 'QUANTITY',
   'page-size': 'BYTES',
   'throttling-factor': 'FACTOR',

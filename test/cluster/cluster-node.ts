@@ -81,10 +81,10 @@ export class ClusterNode {
       api: { kubeconfig: '/etc/nodeqos/kubeconfig' },
       memoryQos: { throttlingFactor: 0.9, reservationPolicy: 'TieredReservation' },
     };
-    // The ConfigMap's port is for a pod's own network, not for the machine that runs the tests.
+    // The ConfigMap's ports are for a pod's own network, not for the machine that runs the tests.
     const dropIns = {
       ...installation.dropIns,
-      '90-test.yaml': JSON.stringify({ listen: 'none', ...settings }),
+      '90-test.yaml': JSON.stringify({ listen: 'none', page: { listen: 'none' }, ...settings }),
     };
     for (const [name, text] of Object.entries(dropIns))
       this.tree.write(`etc/nodeqos/nodeqos.yaml.d/${name}`, text);

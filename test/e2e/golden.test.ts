@@ -12,7 +12,7 @@ function transcript(args: readonly string[], root: string): string {
 }
 
 const COMMANDS =
-  'doctor check qos plan apply reset rank status top run explain fleet record replay preempt taints admit capture fake-tree demo completion'.split(
+  'doctor check qos plan apply reset rank status top run explain fleet record replay view preempt taints admit capture fake-tree demo completion'.split(
     ' ',
   );
 

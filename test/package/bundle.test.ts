@@ -75,6 +75,8 @@ describe('the bundle', () => {
   it.each([
     ['agent/cli/memory-qos/plan.ts', /^node_modules\/winston\/|^agent\/(?:run|whatif)\//],
     ['agent/cli/run.ts', /^node_modules\/cli-table3\/|^agent\/whatif\//],
+    ['agent/cli/run.ts', /\/page\//],
+    ['agent/assembly/page/endpoint.ts', /\/page\/(?:assets|routes)|\/overview\//],
   ])('loads for %s nothing of %s', (command, unused) => {
     expect(loadedWith(command).filter((path) => unused.test(path))).toEqual([]);
   });

@@ -138,7 +138,7 @@ describe.skipIf(lackingPackage('what is in the package'))('the package for amd64
 
   it('says under what terms its libraries are', () => {
     const text = readFileSync(`${root}/usr/share/doc/nodeqos/copyright`, 'utf8');
-    for (const name of ['koffi', 'winston', 'yaml', 'yargs', 'zod'])
+    for (const name of ['koffi', 'uplot', 'winston', 'yaml', 'yargs', 'zod'])
       expect(text).toMatch(new RegExp(`^${name} [0-9.]+ \\(`, 'm'));
     const licenses = [...text.matchAll(/^\S+ [0-9][\w.-]* \((.+)\)$/gm)].map(([, license]) => license);
     expect(licenses.length).toBeGreaterThan(30);

@@ -264,6 +264,7 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
       mode,
       pods: { source: 'api' },
       listen: '0.0.0.0:9477',
+      page: { listen: '127.0.0.1:9478' },
       memoryQos: { onStop: 'keep' },
       api: { events: true, conditions: name === 'everything', taints: name === 'everything' },
       eviction:

@@ -49,6 +49,7 @@ interface Outputs {
   readonly reporter: EventReporter;
   readonly sinks: RunSinks;
   readonly http: HttpEndpoint;
+  readonly page: HttpEndpoint | undefined;
   readonly cluster: ClusterSinks;
   readonly modeReporter: EvictionModeReporter;
 }
@@ -123,14 +124,8 @@ async function assembleFrom(
     clock,
     startedAtMs: clock.nowMs(),
     agent: () => agent,
-    overview: lazyOverviews(() => ({
-      ...outputs,
-      agent,
-      evictions,
-      current,
-      clock,
-      signal: stopping.signal,
-    })),
+    parts: () => ({ ...outputs, agent, evictions, current, clock, signal: stopping.signal }),
+    overview: lazyOverviews(() => httpDeps.parts()),
   };
   const outputs = await openOutputs(env, current, paths, httpDeps);
   const { reporter } = outputs;
@@ -274,10 +269,14 @@ async function openOutputs(
     void reporter.trouble('audit', over ? undefined : sentence);
   });
   const http = await prepareHttp(settings.listen, httpDeps, env.question.once);
+  const page =
+    settings.page.listen === 'none' || env.question.once
+      ? undefined
+      : (await import('../page/endpoint.ts')).preparePage(settings.page.listen, httpDeps);
   const cluster = clusterSinks(current, env, async (part, sentence) => {
     await reporter.trouble(part, sentence);
   });
-  const assembly = [...sinks.sinks, ...http.sinks, ...cluster.sinks];
+  const assembly = [...sinks.sinks, ...http.sinks, ...(page?.sinks ?? []), ...cluster.sinks];
   const reporter = new EventReporter(assembly, clock, settings.mode);
-  return { reporter, sinks, http, cluster, modeReporter: new EvictionModeReporter(reporter) };
+  return { reporter, sinks, http, page, cluster, modeReporter: new EvictionModeReporter(reporter) };
 }

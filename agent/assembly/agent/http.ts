@@ -19,6 +19,7 @@ export interface HttpDependencies {
   readonly clock: Clock;
   readonly startedAtMs: number;
   readonly agent: () => Agent;
+  readonly parts: () => AgentParts;
   readonly overview: OverviewReader;
 }
 

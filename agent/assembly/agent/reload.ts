@@ -72,10 +72,11 @@ function changesNeedingRestart(
   { settings: now }: AgentInputs,
 ): readonly string[] {
   const taken = (settings: AgentInputs['settings']) => {
-    const { listen, stateDir, audit, log, trace, api } = settings;
+    const { listen, page, stateDir, audit, log, trace, api } = settings;
     const { events, conditions, taints } = api;
     return {
       listen,
+      page,
       stateDir,
       audit,
       log,

@@ -28,7 +28,7 @@ export async function runAgent(question: RunQuestion, io: Io): Promise<ExitStatu
   const root = polledRoot(await loadRoot(question.location));
   requireCgroup2(root);
   const assembly = await assemble(question, root, io);
-  const { reporter, manager, http, sinks, memoryQos, access, current, stopping } = assembly;
+  const { reporter, manager, http, page, sinks, memoryQos, access, current, stopping } = assembly;
 
   // 2. From here on, a signal leads to an orderly shutdown.
   const stop = (): void => {
@@ -45,6 +45,7 @@ export async function runAgent(question: RunQuestion, io: Io): Promise<ExitStatu
     await loadPendingEvictions(assembly);
     await reporter.trouble('notify', manager.whyUnavailable);
     await http.open(reporter);
+    await page?.open(reporter);
 
     // 4. Tick.
     await (question.once ? runOnce(assembly) : runUntilStopped(assembly, takeHangup));
@@ -60,6 +61,7 @@ export async function runAgent(question: RunQuestion, io: Io): Promise<ExitStatu
 
     // 6. Close. The cluster sinks still need the log and the clients; the lock is released last.
     await closeCluster(assembly, clusterDeadline);
+    await page?.close();
     await http.close();
     await sinks.close();
     closeClients(current.inputs);

@@ -19,6 +19,7 @@ export function settingsInForce(nodeqos: NodeQosSettings, question: RunQuestion)
     loop: { intervalMs, minIntervalMs: Math.min(nodeqos.loop.minIntervalMs, intervalMs) },
     audit: { ...nodeqos.audit, ...present('file', question.auditLog) },
     listen,
+    page: { listen: question.page ?? nodeqos.page.listen },
   };
 }
 
@@ -82,12 +83,10 @@ export function rejectPathsInCgroupfs(
 }
 
 function createdPaths(
-  { audit, listen }: NodeQosSettings,
+  { audit, listen, page }: NodeQosSettings,
   question: RunQuestion,
   stateDirectory: string,
 ): readonly CreatedPath[] {
-  const address = parseListen(listen);
-  const socket = address.ok && address.value.kind === 'unix' ? address.value.path : undefined;
   const ownAudit = audit.file === undefined ? 'audit.jsonl' : undefined;
   return [
     { path: stateDirectory, key: 'stateDir' },
@@ -98,8 +97,14 @@ function createdPaths(
     ...(audit.file === undefined
       ? []
       : [{ path: audit.file, key: 'audit.file', ...named('--audit-log', question.auditLog) }]),
-    ...(socket === undefined ? [] : [{ path: socket, key: 'listen', ...named('--listen', question.listen) }]),
+    ...socketPath(listen, { key: 'listen', ...named('--listen', question.listen) }),
+    ...socketPath(page.listen, { key: 'page.listen', ...named('--page', question.page) }),
   ];
+}
+
+function socketPath(listen: string, origin: Omit<CreatedPath, 'path'>): readonly CreatedPath[] {
+  const address = parseListen(listen);
+  return address.ok && address.value.kind === 'unix' ? [{ path: address.value.path, ...origin }] : [];
 }
 
 function named(option: string, given: string | undefined): { readonly option?: string } {

@@ -30,6 +30,8 @@ interface ReplayQuestion {
 export interface ReplayOutput {
   /** The result of one observation; `compared` is the result under the second configuration, if there is one. */
   add(tick: ReplayedTick, compared: ReplayedTick | undefined): void;
+  /** Called before `add`, with what the first configuration decided from. */
+  readonly onDecided?: Parameters<Replay['tick']>[1];
   /** Called after each chunk of the trace, with the share that has been read if its size is known. */
   flush(done: number | undefined): void;
 }
@@ -60,7 +62,7 @@ export async function replayTrace(question: ReplayQuestion, output: ReplayOutput
   for await (const chunk of traceLines(trace)) {
     for (const recorded of observationsIn(chunk, reader, io)) {
       const observation = compat === 'kubelet' ? recorded : withoutImpossibleReadings(recorded, io);
-      output.add(first(observation), second?.(observation));
+      output.add(first(observation, output.onDecided), second?.(observation));
       observations += 1;
     }
     output.flush(chunk.bytesInAll === undefined ? undefined : chunk.bytesRead / chunk.bytesInAll);
@@ -71,11 +73,7 @@ export async function replayTrace(question: ReplayQuestion, output: ReplayOutput
 }
 
 /** Decides on one observation after another under the configuration in `files`. */
-function replayer(
-  files: ConfigurationFiles,
-  { compare, compat }: ReplayQuestion,
-  io: Io,
-): (observation: Observation) => ReplayedTick {
+function replayer(files: ConfigurationFiles, { compare, compat }: ReplayQuestion, io: Io): Replay['tick'] {
   const { kubelet, nodeqos } = loadConfiguration(files, undefined, io);
   if (compare !== undefined && nodeqos.eviction.thresholds !== undefined) {
     io.warn(
@@ -86,8 +84,8 @@ function replayer(
   const hasRelief = hasLadder(nodeqos.reclaim) || nodeqos.stuckContainers.withoutRoom === 'evict-first';
   if (hasRelief && compat === 'nodeqos') io.warn(NO_RELIEF);
   const replay = new Replay(policy, nodeqos.forecast);
-  return (observation) => {
-    const tick = replay.tick(observation);
+  return (observation, onDecided) => {
+    const tick = replay.tick(observation, onDecided);
     const memory = policy.accounting && observation.readings.get('memory.available');
     if (memory !== undefined && memory.honestBytes === undefined) io.warn(NO_HONEST_NUMBERS);
     if (isDiskThresholdMet(tick)) io.warn(NO_GARBAGE_COLLECTION);

@@ -18,7 +18,7 @@ const COMMAND_GROUPS: Groups = {
   ],
   'Change a node:': ['apply', 'reset', 'run'],
   'Predict:': ['preempt', 'admit', 'taints', 'replay'],
-  'Save or build a node to study:': ['capture', 'record', 'fake-tree'],
+  'Save or build a node to study:': ['capture', 'record', 'fake-tree', 'view'],
 };
 
 const OPTION_GROUPS: Groups = {
@@ -95,6 +95,7 @@ const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   },
   capture: { 'On the node; read it anywhere with --root node.tar.gz': 'node.tar.gz' },
   record: { 'On the node, for replay': '--out night.jsonl --duration 8h' },
+  view: { 'A captured node': 'node.tar.gz', 'A trace': 'night.jsonl --kubelet-config kubelet.yaml' },
   'fake-tree': {
     'usage.yaml has lines such as "shop/db-0/postgres: {current: 900Mi}"':
       '--pods pods.json --usage usage.yaml --dir fake-node',

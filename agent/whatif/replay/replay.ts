@@ -13,6 +13,7 @@ import { Forecaster } from '../../decide/forecast/forecaster.ts';
 import type { EvictionDecision, PressureOrder, StorageLimit } from '../../model/eviction.ts';
 import type { ForecastEntry } from '../../model/forecast.ts';
 import type { Observation } from '../../model/observation.ts';
+import type { DecisionInputs } from '../shortage.ts';
 
 /** A simulated eviction in the output of `replay`. */
 export interface ReplayedEviction {
@@ -58,8 +59,11 @@ export class Replay {
     this.#policy = policy;
   }
 
-  /** Observations must be passed in chronological order. */
-  tick(observation: Observation): ReplayedTick {
+  /** Observations must be passed in chronological order. `onDecided` gets the state in which no new eviction has started yet. */
+  tick(
+    observation: Observation,
+    onDecided?: (inputs: DecisionInputs, tick: ReplayedTick) => void,
+  ): ReplayedTick {
     const before = withoutUnlisted(this.#state, observation, this.#policy);
     const { state, decision } = decideEviction(before, observation, this.#policy);
     // The kubelet keeps no record of the pods that it evicted.
@@ -68,6 +72,7 @@ export class Replay {
         ? state
         : withReleases(state, decision.evictions, observation, this.#policy);
     const tick = replayed(observation.atMs, decision);
+    onDecided?.({ state, observation, policy: this.#policy }, tick);
     const forecasts = this.#warnings?.(observation, decision) ?? [];
     return forecasts.length === 0 ? tick : { ...tick, forecasts };
   }

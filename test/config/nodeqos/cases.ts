@@ -150,6 +150,13 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
     ['f:3:1: listen: has an unsupported format; write ADDR:PORT, unix:PATH or none'],
     [],
   ],
+  'a page that is open to other hosts': [
+    'page: {listen: "0.0.0.0:9478"}',
+    [
+      'f:3:8: page.listen: 0.0.0.0:9478 is not a loopback address; write 127.0.0.1:PORT or unix:PATH, and forward it with kubectl port-forward or ssh -L',
+    ],
+    [],
+  ],
   'an address with a path': [
     'listen: 127.0.0.1:9477/metrics',
     ['f:3:1: listen: has an unsupported format; write ADDR:PORT, unix:PATH or none'],

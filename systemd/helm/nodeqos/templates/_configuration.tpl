@@ -6,6 +6,8 @@
     memoryQos:
       onStop: keep
     listen: 0.0.0.0:9477
+    page:
+      listen: 127.0.0.1:9478
   {{- if eq .Values.mode "enforce" }}
   50-enforce.yaml: |
     mode: enforce

@@ -7,3 +7,6 @@ memoryQos:
   onStop: keep
 # Probes and scrapers cannot reach the pod's loopback. The endpoints are read-only.
 listen: 0.0.0.0:9477
+page:
+  # The pod's own loopback, which kubectl port-forward reaches and other pods do not.
+  listen: 127.0.0.1:9478

@@ -1,0 +1,88 @@
+import type { RequestListener } from 'node:http';
+import { evictionReport } from '../../decide/explain/eviction-report.ts';
+import type { NodeOverview } from '../../model/overview.ts';
+import type { MemorySample, PageDecision, PageSnapshot } from '../../model/page.ts';
+import type { TickRecord } from '../../model/tick.ts';
+import { recordedEviction } from '../../observe/audit/eviction-record.ts';
+import { wallClockMs } from '../../report/http/wall-clock.ts';
+import { evictionDecision, pagePlan } from '../../report/page/content.ts';
+import type { MemoryHistory } from '../../report/page/history.ts';
+import type { DecisionRecorder } from '../../report/page/recorder.ts';
+import { pageRoutes } from '../../report/page/routes.ts';
+import type { Agent } from '../../run/agent.ts';
+import type { HttpDependencies } from '../agent/http.ts';
+import { inAgentSpareTime, measuredInputs } from '../overview/agent-view.ts';
+import { shortageOutcome } from './what-if.ts';
+
+/** The routes of a running agent's page. */
+export function agentRoutes(
+  deps: HttpDependencies,
+  history: MemoryHistory,
+  recorder: DecisionRecorder,
+): RequestListener {
+  const parts = deps.parts();
+  const { agent, current } = parts;
+  const measure = inAgentSpareTime(parts, (pause) => measuredInputs(parts, pause));
+  return pageRoutes({
+    snapshot: async () => {
+      const overview = await deps.overview();
+      if (overview === undefined || agent.last === undefined) return undefined;
+      return {
+        origin: { kind: 'agent' },
+        overview,
+        memory: memoryUntil(overview, history, agent.last),
+        decisions: decisions(recorder, overview),
+        plan: plan(agent),
+      };
+    },
+    whatIf: async (availableBytes) => {
+      const inputs = await measure();
+      return (
+        inputs && (await inAgentSpareTime(parts, (pause) => shortageOutcome(inputs, availableBytes, pause))())
+      );
+    },
+    report: (key) => {
+      const eviction = recordedEviction(recorder.evictions.get(key)?.record);
+      return eviction && evictionReport(eviction, current.inputs.node.nodeName);
+    },
+  });
+}
+
+/** The history on the wall clock. It ends with the overview's own reading, and not with the lowest of the last step. */
+function memoryUntil(
+  { atMs, signals }: NodeOverview,
+  history: MemoryHistory,
+  tick: TickRecord,
+): readonly MemorySample[] {
+  const earlier = history.samples
+    .map((sample) => ({
+      atMs: Math.floor(wallClockMs(tick, sample.atMs)),
+      availableBytes: sample.availableBytes,
+    }))
+    .filter((sample) => sample.atMs < atMs);
+  const now = signals.find(({ signal }) => signal === 'memory.available');
+  return [...earlier, { atMs, availableBytes: now?.available ?? null }];
+}
+
+/** Evictions from before a restart are known from the audit log. */
+function decisions(
+  { evictions, others }: DecisionRecorder,
+  { recent }: NodeOverview,
+): readonly PageDecision[] {
+  const earlier = (recent?.evictions ?? []).filter(({ uid, pod }) => !evictions.has(uid ?? pod));
+  return [
+    ...others,
+    ...earlier.map((eviction) => evictionDecision(eviction)),
+    ...[...evictions].map(([key, eviction]) => evictionDecision(eviction, key)),
+  ]
+    .sort((a, b) => a.atMs - b.atMs)
+    .reverse();
+}
+
+function plan({ config: { memoryQos } }: Agent): PageSnapshot['plan'] {
+  if (memoryQos === undefined) return { unavailable: 'Memory QoS is off (memoryQos.enabled).' };
+  const { differences } = memoryQos;
+  return differences === undefined
+    ? { unavailable: 'There is no list of pods to plan for.' }
+    : pagePlan(differences.differing, differences.summary);
+}

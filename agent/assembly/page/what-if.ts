@@ -1,0 +1,18 @@
+import type { PredictedEviction, ShortageOutcome } from '../../model/page.ts';
+import { type DecisionInputs, simulateShortage } from '../../whatif/shortage.ts';
+
+/** Runs the simulation to its end. `pause` is awaited after each eviction. */
+export async function shortageOutcome(
+  inputs: DecisionInputs,
+  availableBytes: bigint,
+  pause?: () => Promise<void>,
+): Promise<ShortageOutcome> {
+  const simulation = simulateShortage(inputs, availableBytes);
+  const evictions: PredictedEviction[] = [];
+  for (;;) {
+    const step = simulation.next();
+    if (step.done === true) return { evictions, conclusion: step.value };
+    evictions.push(step.value);
+    await pause?.();
+  }
+}

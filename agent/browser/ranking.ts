@@ -1,0 +1,73 @@
+import type { NodeOverview, OverviewPod } from '../model/overview.ts';
+import { byId, h, key, layer, show } from './dom.ts';
+import { bytes } from './format.ts';
+
+const FIRST_PODS = 6;
+
+/** The pods in eviction order. Returns the function that updates them. */
+export function rankingPanel(): (overview: NodeOverview) => void {
+  const filter = byId('filter', HTMLInputElement);
+  const toggle = byId('all-pods', HTMLButtonElement);
+  let pods: readonly OverviewPod[] = [];
+  let isExpanded = false;
+  const render = (): void => {
+    const wanted = filter.value.trim().toLowerCase();
+    const matching = pods.filter(({ namespace, name }) =>
+      `${namespace}/${name}`.toLowerCase().includes(wanted),
+    );
+    const scale = Math.max(...pods.map((pod) => Math.max(pod.workingSetBytes ?? 0, pod.requestBytes)));
+    const rows = (isExpanded ? matching : matching.slice(0, FIRST_PODS)).map((pod) => row(pod, scale));
+    const usage = h('span.legend', 'Memory', key('usage', 'within request'), key('over', 'over'));
+    const head = h('thead', h('tr', h('th', 'Turn'), h('th', 'Pod'), h('th', usage), h('th', 'Why')));
+    const none = pods.length === 0 ? 'No pod is known on this node.' : 'No pod matches.';
+    show('ranking', rows.length === 0 ? h('p.note', none) : h('table', head, h('tbody', ...rows)));
+    toggle.hidden = matching.length <= FIRST_PODS;
+    toggle.ariaExpanded = String(isExpanded);
+    show('all-pods', isExpanded ? `Show the first ${FIRST_PODS}` : `Show all ${matching.length} pods`);
+  };
+  filter.addEventListener('input', render);
+  toggle.addEventListener('click', () => {
+    isExpanded = !isExpanded;
+    render();
+  });
+  return (overview) => {
+    ({ pods } = overview);
+    show('ranking-title', `Eviction order for ${overview.next.signal}`);
+    render();
+  };
+}
+
+function row(pod: OverviewPod, scale: number): HTMLElement {
+  const { turn, workingSetBytes, requestBytes, highHits } = pod;
+  const used = workingSetBytes ?? 0;
+  const change = Math.round(pod.changeBytesPerMinute ?? 0);
+  const facts = [
+    pod.qosClass,
+    pod.exemption ?? `priority ${pod.priority}`,
+    ...(highHits === null || highHits === 0 ? [] : [`throttled ${highHits}× at memory.high`]),
+  ];
+  return h(
+    'tr',
+    h('td', h(turn === 1 ? 'span.turn.first' : 'span.turn', String(turn ?? 'no'))),
+    h('td', h('strong', `${pod.namespace}/${pod.name}`), h('p.note', facts.join(' · '))),
+    h(
+      'td',
+      h(
+        'p.heading',
+        h(
+          'span',
+          h('strong', bytes(workingSetBytes)),
+          change !== 0 && ` ${change > 0 ? '+' : ''}${bytes(change)}/min`,
+        ),
+        h('span.note', requestBytes === 0 ? 'no request' : `requests ${bytes(requestBytes)}`),
+      ),
+      h(
+        'div.bar',
+        layer('over', used, scale),
+        layer('usage', Math.min(used, requestBytes), scale),
+        layer('mark', requestBytes, scale),
+      ),
+    ),
+    h('td.muted', pod.why),
+  );
+}

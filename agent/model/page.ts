@@ -1,0 +1,72 @@
+import type { NodeOverview, OverviewLimit } from './overview.ts';
+
+/** Everything that the web page shows at one moment. Like the overview, it survives JSON and its texts are raw. */
+export interface PageSnapshot {
+  readonly origin: PageOrigin;
+  readonly overview: NodeOverview;
+  /** Oldest first. */
+  readonly memory: readonly MemorySample[];
+  /** Newest first. */
+  readonly decisions: readonly PageDecision[];
+  readonly plan: PagePlan | { readonly unavailable: string };
+}
+
+/** A trace has no wall clock, so all its times count from its first observation. */
+export type PageOrigin =
+  | { readonly kind: 'agent' }
+  | { readonly kind: 'capture'; readonly file: string }
+  | {
+      readonly kind: 'trace';
+      readonly file: string;
+      /** The times that can be shown, and the index of this one. */
+      readonly momentsMs: readonly number[];
+      readonly moment: number;
+    };
+
+/** memory.available, as thresholds are compared with it. */
+export interface MemorySample {
+  readonly atMs: number;
+  /** null: it was not observed. */
+  readonly availableBytes: number | null;
+}
+
+export interface PageDecision {
+  readonly atMs: number;
+  readonly text: string;
+  /** Set for an eviction: `namespace/name`, and the key of its report, if there is one. */
+  readonly eviction?: { readonly pod: string; readonly report?: string };
+}
+
+/** The Memory QoS values that differ from their desired ones. */
+export interface PagePlan {
+  readonly summary: { readonly write: number; readonly keep: number; readonly missing: number };
+  /** In write order; only the first ones of a long plan. */
+  readonly writes: readonly PlannedWrite[];
+}
+
+export interface PlannedWrite {
+  /** A pod, a container, or else the cgroup. */
+  readonly target: string;
+  readonly file: string;
+  readonly from: OverviewLimit;
+  readonly to: OverviewLimit;
+  readonly reason: string;
+}
+
+/** What would happen if memory.available fell to a given amount. */
+export interface ShortageOutcome {
+  readonly evictions: readonly PredictedEviction[];
+  /** Why no further pod would be evicted, as a sentence. */
+  readonly conclusion: string;
+}
+
+export interface PredictedEviction {
+  /** `namespace/name`. */
+  readonly pod: string;
+  /** `hard threshold`, `soft threshold`, or the storage limit that the pod exceeds. */
+  readonly cause: string;
+  /** How long the shortage has to last first. */
+  readonly afterMs: number;
+  /** null: the pod is unmeasured. */
+  readonly freedBytes: number | null;
+}

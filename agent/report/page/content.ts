@@ -1,0 +1,41 @@
+import type { PlanEntry, PlanSummary } from '../../../cgroup/plan/plan.ts';
+import { parseLimit } from '../../../cgroup/tree/memory-files.ts';
+import { overviewLimit } from '../../decide/overview/cgroups.ts';
+import type { OverviewEviction } from '../../model/overview.ts';
+import type { PageDecision, PagePlan } from '../../model/page.ts';
+
+const MAX_WRITES = 200;
+
+const OUTCOMES = new Map([
+  ['evicting', 'is being evicted'],
+  ['gone', 'was evicted'],
+  ['dry-run', 'would be evicted'],
+  ['still-there', 'outlived its eviction'],
+]);
+
+export function evictionDecision(
+  { atMs, pod, cause, outcome }: Omit<OverviewEviction, 'uid'>,
+  report?: string,
+): PageDecision {
+  return {
+    atMs,
+    text: `${OUTCOMES.get(outcome) ?? `could not be evicted (${outcome})`} for ${cause}`,
+    eviction: report === undefined ? { pod } : { pod, report },
+  };
+}
+
+export function pagePlan(entries: readonly PlanEntry[], summary: PlanSummary): PagePlan {
+  const writes = entries.filter(({ action }) => action === 'write').slice(0, MAX_WRITES);
+  return {
+    summary,
+    writes: writes.map(({ namespace, pod, container, cgroup, file, current, desired, reason }) => ({
+      target: (pod === null ? [cgroup] : [namespace, pod, container])
+        .filter((part) => part !== null)
+        .join('/'),
+      file,
+      from: overviewLimit(parseLimit(current ?? '')),
+      to: overviewLimit(parseLimit(desired)),
+      reason,
+    })),
+  };
+}

@@ -1,0 +1,58 @@
+import { usable } from '../../decide/eviction/signals/own-pages.ts';
+import type { Readings } from '../../model/node.ts';
+import type { MemorySample } from '../../model/page.ts';
+
+/** About one for each pixel of the chart. */
+export const CHART_SAMPLES = 1440;
+
+export function memorySample(atMs: number, readings: Readings): MemorySample {
+  const reading = readings.get('memory.available');
+  return { atMs, availableBytes: reading === undefined ? null : Number(usable(reading)) };
+}
+
+/** Whether less memory is available in `a`. Any reading counts as lower than none. */
+export function isLower(a: MemorySample, b: MemorySample): boolean {
+  return (a.availableBytes ?? Infinity) < (b.availableBytes ?? Infinity);
+}
+
+/**
+ * A bounded history. It keeps the lowest sample of each step, since an average would hide the dip that caused an eviction.
+ * When it is full the step doubles, and at `maxStepMs` the oldest sample is dropped instead.
+ */
+export class MemoryHistory<Sample extends MemorySample = MemorySample> {
+  readonly #capacity: number;
+  readonly #maxStepMs: number;
+  #stepMs = 125;
+  readonly #samples: Sample[] = [];
+
+  constructor(capacity: number, maxStepMs = Infinity) {
+    this.#capacity = capacity;
+    this.#maxStepMs = maxStepMs;
+  }
+
+  get samples(): readonly Sample[] {
+    return this.#samples;
+  }
+
+  /** Times must not decrease. */
+  add(sample: Sample): void {
+    this.#merge(sample);
+    while (this.#samples.length > this.#capacity && this.#stepMs < this.#maxStepMs) {
+      this.#stepMs *= 2;
+      for (const kept of this.#samples.splice(0)) this.#merge(kept);
+    }
+    if (this.#samples.length > this.#capacity) this.#samples.shift();
+  }
+
+  #merge(sample: Sample): void {
+    const last = this.#samples.at(-1);
+    if (
+      last === undefined ||
+      Math.floor(last.atMs / this.#stepMs) !== Math.floor(sample.atMs / this.#stepMs)
+    ) {
+      this.#samples.push(sample);
+    } else if (isLower(sample, last)) {
+      this.#samples[this.#samples.length - 1] = sample;
+    }
+  }
+}

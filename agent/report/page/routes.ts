@@ -1,0 +1,155 @@
+import type { IncomingMessage, OutgoingHttpHeaders, RequestListener, ServerResponse } from 'node:http';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isLoopbackHost } from '../../../config/nodeqos/listen-address.ts';
+import type { EvictionReport } from '../../decide/explain/eviction-report.ts';
+import type { PageSnapshot, ShortageOutcome } from '../../model/page.ts';
+import { reportHtml } from '../owner/report-html.ts';
+import { reportText } from '../owner/report-text.ts';
+import { asset } from './assets.ts';
+import { EventStream, MAX_VIEWERS } from './event-stream.ts';
+
+/** What the page shows: an agent, a capture or a trace. `moment` selects a time of a trace. undefined: there is no such thing. */
+export interface PageSource {
+  snapshot(moment?: number): Promise<PageSnapshot | undefined>;
+  whatIf(availableBytes: bigint, moment?: number): Promise<ShortageOutcome | undefined>;
+  report?(key: string): EvictionReport | undefined;
+}
+
+interface Reply {
+  readonly status?: number;
+  readonly type?: string;
+  readonly text: string;
+  readonly policy?: string;
+}
+
+const UPDATE_PAUSE_MS = 2000;
+const MAX_WAITING = 2 * MAX_VIEWERS;
+const MAX_REST_MS = 250;
+
+const NOTHING_ALLOWED =
+  "default-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; img-src data:";
+/** With Trusted Types and no policy, the browser refuses to parse any string as markup. */
+const PAGE_POLICY = `${NOTHING_ALLOWED}; script-src 'self'; style-src 'self'; connect-src 'self'; require-trusted-types-for 'script'; trusted-types 'none'`;
+
+/** The page's routes, all read-only. */
+export function pageRoutes(source: PageSource): RequestListener {
+  const stream = new EventStream(() => source.snapshot(), UPDATE_PAUSE_MS);
+  const inTurn = oneAtATime();
+  return (request, response) => {
+    const [path = '/', query] = (request.url ?? '/').split('?', 2);
+    const immediate = refusal(request) ?? asset(path);
+    if (immediate !== undefined) send(response, immediate);
+    else if (path === '/events') subscribe(stream, request, response);
+    else inTurn(response, () => computed(source, path, new URLSearchParams(query)));
+  };
+}
+
+/**
+ * A foreign site can point its own name at 127.0.0.1 and read the response (DNS rebinding), but that name is then in the Host
+ * header. This holds for a unix socket too, which a browser reaches through a forwarded port.
+ */
+function refusal({ method, headers }: IncomingMessage): Reply | undefined {
+  const [, v6, name] = /^(?:\[(.+)\]|([^:]+))(?::[0-9]+)?$/.exec(headers.host ?? '') ?? [];
+  if (!isLoopbackHost(v6 ?? name ?? '')) {
+    return { status: 403, text: 'open this page as localhost, 127.0.0.1 or [::1]\n' };
+  }
+  const isForeign = ['cross-site', 'same-site'].includes(String(headers['sec-fetch-site']));
+  if (isForeign && headers['sec-fetch-dest'] !== 'document') {
+    return { status: 403, text: 'other sites may only link to this page\n' };
+  }
+  return method === 'GET' || method === 'HEAD'
+    ? undefined
+    : { status: 405, text: 'this page is read-only\n' };
+}
+
+function subscribe(stream: EventStream, request: IncomingMessage, response: ServerResponse): void {
+  if (stream.isFull) {
+    send(response, { status: 503, text: `${MAX_VIEWERS} viewers are connected already\n` });
+    return;
+  }
+  response.writeHead(200, headersFor('text/event-stream')).flushHeaders();
+  // The listener keeps half-closed connections, which here would hold a viewer's place.
+  request.socket.once('end', () => response.destroy());
+  if (request.method === 'HEAD') response.end();
+  else stream.add(response);
+}
+
+/** Replies are computed on the thread that also ticks, so they take turns, and a rest follows each. */
+function oneAtATime(): (response: ServerResponse, compute: () => Promise<Reply>) => void {
+  let last = Promise.resolve();
+  let waiting = 0;
+  return (response, compute) => {
+    if (waiting >= MAX_WAITING) {
+      send(response, { status: 503, text: 'too many requests are waiting\n' });
+      return;
+    }
+    waiting += 1;
+    last = last.then(async () => {
+      const startMs = performance.now();
+      send(response, await compute().catch(failed));
+      waiting -= 1;
+      await sleep(Math.min(performance.now() - startMs, MAX_REST_MS), undefined, { ref: false });
+    });
+  };
+}
+
+function failed(error: unknown): Reply {
+  return { status: 500, text: `${error instanceof Error ? error.message : String(error)}\n` };
+}
+
+async function computed(source: PageSource, path: string, query: URLSearchParams): Promise<Reply> {
+  const moment = query.has('moment') ? Number(query.get('moment')) : undefined;
+  const json = (document: object | undefined): Reply => {
+    if (document !== undefined) return { type: 'application/json', text: JSON.stringify(document) };
+    return moment === undefined
+      ? { status: 503, text: 'no tick has finished yet\n' }
+      : { status: 404, text: 'the trace has no such moment\n' };
+  };
+  switch (path) {
+    case '/snapshot':
+      return json(await source.snapshot(moment));
+    case '/what-if': {
+      const available = query.get('available') ?? '';
+      if (!/^[0-9]{1,19}$/.test(available)) return { status: 400, text: 'give available=BYTES\n' };
+      return json(await source.whatIf(BigInt(available), moment));
+    }
+    case '/report.html':
+    case '/report.txt': {
+      const report = source.report?.(query.get('pod') ?? '');
+      if (report === undefined)
+        return {
+          status: 404,
+          text: 'this eviction is not kept here; nodeqos explain reads it from the audit log\n',
+        };
+      if (path === '/report.txt') return { text: reportText(report) };
+      // A report is a file that can be sent, so it has a policy of its own, which narrows this one to its style sheet.
+      return {
+        type: 'text/html',
+        text: reportHtml(report),
+        policy: `${NOTHING_ALLOWED}; style-src 'unsafe-inline'`,
+      };
+    }
+    default:
+      return { status: 404, text: 'the page is at /\n' };
+  }
+}
+
+function send(response: ServerResponse, { status = 200, type = 'text/plain', text, policy }: Reply): void {
+  response.writeHead(status, {
+    ...headersFor(type, policy),
+    'Content-Length': Buffer.byteLength(text),
+    ...(status === 405 ? { Allow: 'GET, HEAD' } : {}),
+  });
+  response.end(text);
+}
+
+function headersFor(type: string, policy = PAGE_POLICY): OutgoingHttpHeaders {
+  return {
+    'Content-Type': `${type}; charset=utf-8`,
+    'Content-Security-Policy': policy,
+    'Cache-Control': 'no-store',
+    'Cross-Origin-Resource-Policy': 'same-origin',
+    'Referrer-Policy': 'no-referrer',
+    'X-Content-Type-Options': 'nosniff',
+  };
+}

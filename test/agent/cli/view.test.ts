@@ -1,0 +1,134 @@
+import { existsSync, readFileSync } from 'node:fs';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { runProgram } from '../../../agent/cli/program.ts';
+import type { PageSnapshot } from '../../../agent/model/page.ts';
+import { answerOf } from '../../e2e/support/http-answer.ts';
+import { BuiltNode, GI, MI, runningPod } from '../../fakes/node/built-node.ts';
+import { run } from '../../fakes/program/fake-nodes.ts';
+import { RecordingIo } from '../../fakes/program/recording-io.ts';
+
+const PODS = [runningPod('db', '2Gi'), runningPod('hog', '100Mi')];
+
+function builtNode(threshold = '500Mi'): Promise<BuiltNode> {
+  return BuiltNode.of({
+    pods: PODS,
+    usage: { 'db/app': '1Gi', 'hog/app': '700Mi' },
+    kubelet: {
+      evictionHard: { 'memory.available': threshold },
+      memoryReservationPolicy: 'TieredReservation',
+    },
+  });
+}
+
+/** Starts a command whose last option takes the page's address, and waits for the page. Returns the text at a path. */
+async function serving(
+  node: BuiltNode,
+  ...argv: readonly string[]
+): Promise<(path: string) => Promise<string>> {
+  const io = new RecordingIo();
+  const socketPath = node.path('page.sock');
+  const ended = runProgram([...argv, `unix:${socketPath}`], io);
+  onTestFinished(async () => {
+    io.stop.abort('SIGINT');
+    expect([await ended, existsSync(socketPath)]).toEqual([0, false]);
+  });
+  await expect.poll(async () => (await answerOf({ socketPath }, '/snapshot')).status).toBe(200);
+  return async (path) => (await answerOf({ socketPath }, path)).text;
+}
+
+function trace(node: BuiltNode, availableMib: (second: number) => number): string {
+  const usage = { db: { memoryWorkingSetBytes: GI }, hog: { memoryWorkingSetBytes: 700 * MI } };
+  const lines = Array.from({ length: 2000 }, (_, second) =>
+    JSON.stringify({
+      atMs: 5000 + second * 1000,
+      signals: { 'memory.available': { available: availableMib(second) * MI, capacity: 16 * GI } },
+      ...(second === 0 ? { pods: PODS, usage } : {}),
+      ...(second === 1500 ? { pods: PODS.slice(0, 1) } : {}),
+    }),
+  );
+  return node.write('night', `${lines.join('\n')}\n`);
+}
+
+describe('nodeqos view', () => {
+  it('recognises a capture by its content, and shows its victim, plan and what-if', async () => {
+    const node = await builtNode();
+    await node.run('capture', node.path('saved'));
+    const get = await serving(node, 'view', node.path('saved'), '--listen');
+    const { overview, plan } = JSON.parse(await get('/snapshot')) as PageSnapshot;
+    expect(overview.next.pod).toBe('default/hog');
+    expect('writes' in plan && plan.writes).toContainEqual(
+      expect.objectContaining({ target: 'default/db/app', file: 'memory.low', from: 0, to: 2 * GI }),
+    );
+    expect(JSON.parse(await get('/what-if?available=0'))).toMatchObject({
+      evictions: [{ pod: 'default/hog' }],
+    });
+  });
+
+  it('opens a trace at its first eviction, and answers for other moments', async () => {
+    const node = await builtNode();
+    const file = trace(node, (second) => ({ 1001: 400, 1002: 300 })[second] ?? 900);
+    const get = await serving(node, 'view', file, '--kubelet-config', node.path('kubelet.json'), '--listen');
+    const { overview, decisions } = JSON.parse(await get('/snapshot')) as PageSnapshot;
+    expect(overview).toMatchObject({
+      atMs: 1_001_000,
+      next: { pod: 'default/hog', severity: 'met' },
+      warnings: [],
+    });
+    expect(decisions.map(({ text }) => text)).toEqual([
+      'MemoryPressure is False',
+      'would be evicted for memory.available',
+      'MemoryPressure is True',
+    ]);
+    expect(JSON.parse(await get('/what-if?available=0&moment=120'))).toMatchObject({
+      evictions: [{ pod: 'default/db' }],
+    });
+    expect(await get('/snapshot?moment=240')).toContain('no such moment');
+  });
+
+  it('opens a calm trace at its lowest, and says that its thresholds are defaults', async () => {
+    const node = await builtNode();
+    const get = await serving(
+      node,
+      'view',
+      trace(node, (second) => 600 + Math.abs(second - 77)),
+      '--listen',
+    );
+    expect(JSON.parse(await get('/snapshot'))).toMatchObject({
+      overview: { atMs: 77_000, warnings: [expect.stringContaining('default thresholds')] },
+    });
+  });
+
+  it.each([
+    [['view', 'missing.tar.gz'], 66, 'no such file'],
+    [['view', 'LICENSE'], 65, 'LICENSE:'],
+    [['view', 'LICENSE', '--listen', ':9478'], 64, 'not a loopback address'],
+    [['run', '--root', 'missing', '--page', '0.0.0.0:9478'], 64, 'not a loopback address'],
+  ])('refuses %j', async (argv, status, message) => {
+    const ran = await run(...argv);
+    expect([ran.status, ran.stderr]).toEqual([status, expect.stringContaining(message)]);
+  });
+});
+
+describe('nodeqos run --page', () => {
+  it('shows the decisions of a dry run, with their reports', async () => {
+    const node = await builtNode('15Gi');
+    const get = await serving(node, 'run', '--root', node.root, '--listen', 'none', '--page');
+    const { decisions, memory, overview } = JSON.parse(await get('/snapshot')) as PageSnapshot;
+    expect(decisions.flatMap(({ eviction }) => eviction ?? [])).toEqual([
+      { pod: 'default/hog', report: 'hog' },
+    ]);
+    expect(memory.at(-1)?.availableBytes).toBe(overview.signals[0]?.available);
+    expect(await get('/report.txt?pod=hog')).toContain('default/hog');
+  });
+
+  it('keeps running where it cannot listen', async () => {
+    const node = await builtNode('15Gi');
+    const io = new RecordingIo();
+    const taken = node.write('taken', 'a file');
+    const ended = runProgram(['run', '--root', node.root, '--listen', 'none', '--page', `unix:${taken}`], io);
+    await expect.poll(() => io.stdout).toContain('would evict default/hog');
+    io.stop.abort('SIGINT');
+    expect([await ended, readFileSync(taken, 'utf8')]).toEqual([0, 'a file']);
+    expect(io.stderr).toContain(`page: unix:${taken} is not a socket`);
+  });
+});
