@@ -8,6 +8,8 @@ export interface GrowthSample {
 
 /** A leak shows in steps: one flat tick does not mean that it has stopped. */
 const WINDOW_MS = 1000;
+/** Growth is spread over at least this long, or one small allocation between two fast ticks would look like a fast leak. */
+const MIN_SPAN_MS = 300;
 
 /** Adds a sample. Keeps the last second, and always the sample before the newest. */
 export function withGrowthSample(
@@ -26,6 +28,6 @@ export function growthBytesPerMs(samples: readonly GrowthSample[]): number | und
   if (now === undefined || samples.length < 2) return undefined;
   const rates = samples
     .filter(({ bytes }) => now.bytes - bytes > NOISE_BYTES)
-    .map(({ atMs, bytes }) => Number(now.bytes - bytes) / (now.atMs - atMs));
+    .map(({ atMs, bytes }) => Number(now.bytes - bytes) / Math.max(now.atMs - atMs, MIN_SPAN_MS));
   return Math.max(0, ...rates);
 }

@@ -54,10 +54,10 @@ export class Relief {
   /** Before a tick's decision. Returns the observation with the stuck pods marked. */
   observe(observation: Observation): Observation {
     const { atMs, usage } = observation;
-    const { reader, overrides } = this.#deps;
+    const { reader, overrides, clock } = this.#deps;
     overrides.tick(atMs);
     const bytes = hasLadder(this.#settings.reclaim) ? reader.unreclaimableBytes() : undefined;
-    this.#growth = bytes === undefined ? [] : withGrowthSample(this.#growth, { atMs, bytes });
+    this.#growth = bytes === undefined ? [] : withGrowthSample(this.#growth, { atMs: clock.nowMs(), bytes });
     return usage === undefined ? observation : { ...observation, usage: this.#stuck.markStuck(usage) };
   }
 

@@ -17,6 +17,7 @@ import { PROMISE_CASES } from './cases/promise.ts';
 import { PROMISE_EVICTION_CASES } from './cases/promise-eviction.ts';
 import { PROTECTION_CASES } from './cases/protection.ts';
 import { SECOND_LOOK_CASES } from './cases/recheck.ts';
+import { RELIEF_CASES } from './cases/relief.ts';
 import { TREE_CASES } from './cases/tree.ts';
 import { WRITE_ORDER_CASES } from './cases/write-order.ts';
 import { BOTH_FULL_KERNELS, BOTH_LRUS, BOTH_VERSIONS, FULL_KERNEL, type KernelName } from './kernels.ts';
@@ -31,6 +32,7 @@ function on(kernels: readonly KernelName[], cases: readonly KernelCase[]): reado
 export const KERNEL_CASES: readonly KernelCase[] = [
   ...PROMISE_CASES,
   ...PRESSURE_CASES,
+  ...RELIEF_CASES,
   ...DISTURBED_EVICTION_CASES,
   ...on(FULL_KERNEL, SECOND_LOOK_CASES),
   ...HONEST_CASES,

@@ -76,6 +76,14 @@ describe('the reclaim ladder', () => {
     expect([node.evicted, outcomes(node), node.reclaimWrites]).toEqual([['batch'], ['urgent'], 0]);
   });
 
+  it('does not take one small allocation for a fast leak', async () => {
+    const { node, batch } = shortNode();
+    batch.anon = 1075;
+    await node.ticks(2, 100, () => (batch.anon += 15));
+    await node.ticks(1);
+    expect(outcomes(node)).toEqual(['cleared']);
+  });
+
   it('does not keep a shortage of process IDs waiting', async () => {
     const { node } = shortNode();
     node.policy = policyOf([...node.policy.thresholds, hard('pid.available', '200')]);
@@ -85,7 +93,7 @@ describe('the reclaim ladder', () => {
 
   it.each([
     ['max-duration', 20, 0],
-    ['urgent', 2, 30],
+    ['urgent', 2, 50],
   ])('evicts past a write that blocks, and starts no other: %s', async (outcome, ticks, leakMib) => {
     const { node, batch } = shortNode();
     let unblock = (): void => undefined;

@@ -9,7 +9,7 @@ import { nearThreshold } from '../service-shortage.ts';
 import { startPod, startTiers, stopTiers } from '../unit-node.ts';
 
 async function reclaims(service: Service, pod: TestPod): Promise<void> {
-  await nearThreshold(service, { mode: 'enforce', reclaim: { bestEffort: 'enforce', maxDuration: '10s' } });
+  await nearThreshold(service, { mode: 'enforce', reclaim: { bestEffort: 'enforce', maxDuration: '5s' } });
   await readFileAgain(pod.container, 120);
   const [attempt] = await service.recorded('ladder');
   const [step] = await service.recorded('reclaim');
