@@ -2,6 +2,7 @@ import { effectiveProtection } from '../../../cgroup/memory-qos/effective.ts';
 import { type Warning } from '../../../cgroup/warning.ts';
 import { type Signal } from '../../../config/signal.ts';
 import { type RankedPod, rankPods } from '../../decide/eviction/ranking/rank.ts';
+import { accountingRules } from '../../decide/eviction/signals/accounting.ts';
 import { cgroupsOfPod, explanationSentences, type PodFacts } from '../../decide/explain/explain.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import { podEntry } from '../../decide/pods/pod-entry.ts';
@@ -107,6 +108,7 @@ function rankingsOf(pod: Pod, node: LoadedNode, usage: UsageStatistics): PodFact
       withinRequests,
       groups,
       protected: protectedPods,
+      ...accountingRules(node.nodeqos.eviction, 'nodeqos'),
       overrides: node.nodeqos.overrides,
     });
     const own = order.find((entry) => isSamePod(entry, pod));

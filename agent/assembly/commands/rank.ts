@@ -1,6 +1,7 @@
 import { type Warning } from '../../../cgroup/warning.ts';
 import { type Signal } from '../../../config/signal.ts';
 import { type RankedPod, rankPods } from '../../decide/eviction/ranking/rank.ts';
+import { accountingRules } from '../../decide/eviction/signals/accounting.ts';
 import { starvedResource } from '../../decide/eviction/signals/usage.ts';
 import { podGroupWarnings } from '../../decide/pods/group-priority.ts';
 import { coverageWarnings } from '../../decide/pods/list-coverage.ts';
@@ -48,6 +49,7 @@ export function rankLoadedNode(node: LoadedNode, question: RankQuestion, context
     withinRequests,
     groups: question.groups ?? groups,
     protected: protectedPods,
+    ...accountingRules(node.nodeqos.eviction, compat),
     overrides: node.nodeqos.overrides,
   };
   const resource = starvedResource(signal);

@@ -274,3 +274,10 @@ describe('readNodeQosConfiguration', () => {
     ]);
   });
 });
+
+it('rejects announced forecasts whose window holds too few ticks', () => {
+  const pathsFor = (text: string) =>
+    readNodeQosConfiguration(undefined, [{ file: 'a.yaml', text }]).errors.map(({ path }) => path);
+  expect(pathsFor('loop: {interval: 1m}\nforecast: {announce: true}')).toEqual(['forecast.announce']);
+  expect(pathsFor('loop: {interval: 1m}')).toEqual([]);
+});

@@ -120,7 +120,7 @@ describe('honest availability of a tree', () => {
     expect(read('honestBytes', 200)[0]).toBe(250);
   });
 
-  it('decides in status, and in the replay of a trace that was recorded without it', async () => {
+  it('decides in status, rank and explain, and in the replay of a trace that was recorded without it', async () => {
     nodeWith(pods({ min: 500 }));
     folder.write({
       'pods.yaml':
@@ -133,6 +133,10 @@ describe('honest availability of a tree', () => {
     expect((await run('status', ...node, ...honest)).stdout).toMatch(
       /^memory.available +800Mi .* 700Mi +ok$/m,
     );
+    for (const command of [['rank'], ['explain', 'default/app']]) {
+      const { stdout } = await run(...command, ...node, ...honest, '-o', 'json');
+      expect(stdout).toContain('uses 300Mi (not counting 600Mi of active page cache)');
+    }
     const trace = folder.path('trace.jsonl');
     await run('record', ...node, '--out', trace, '--duration', '1s');
     expect((await run('replay', trace)).stdout).toContain(': 1 eviction.');
