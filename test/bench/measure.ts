@@ -14,17 +14,18 @@ export function interleaved<Name extends string>(
 export function medians<Name extends string>(
   rounds: number,
   ways: Readonly<Record<Name, () => void>>,
+  beforeEach?: () => void,
 ): Readonly<Record<Name, number>> {
   const timed = Object.fromEntries(
-    Object.entries<() => void>(ways).map(([name, run]) => [name, () => cpuMsOf(run)]),
+    Object.entries<() => void>(ways).map(([name, run]) => [name, () => cpuMsOf(run, beforeEach)]),
   ) as Record<Name, () => number>;
   // For the compiler.
   interleaved(2, timed);
   return interleaved(rounds, timed);
 }
 
-function cpuMsOf(run: () => void): number {
-  globalThis.gc?.();
+function cpuMsOf(run: () => void, before?: () => void): number {
+  before?.();
   const start = process.cpuUsage();
   run();
   const { user, system } = process.cpuUsage(start);

@@ -22,18 +22,27 @@ function measure(nodes: number, folder: string): Measured {
   const file = join(folder, `${nodes}.json`);
   const pending = writeCluster(nodes, file);
   const { snapshot } = readSnapshot([file]);
-  const times = medians(ROUNDS, {
-    parse: () => {
-      JSON.parse(readFileSync(file, 'utf8'));
+  const times = medians(
+    ROUNDS,
+    {
+      parse: () => {
+        JSON.parse(readFileSync(file, 'utf8'));
+      },
+      all: () => {
+        mustBePlanned(planPodPreemption(readSnapshot([file]).snapshot, pending, '1.37'));
+      },
+      plan: () => {
+        mustBePlanned(planPodPreemption(snapshot, pending, '1.37'));
+      },
     },
-    all: () => {
-      mustBePlanned(planPodPreemption(readSnapshot([file]).snapshot, pending, '1.37'));
-    },
-    plan: () => {
-      mustBePlanned(planPodPreemption(snapshot, pending, '1.37'));
-    },
-  });
+    collectGarbage,
+  );
   return { parseMs: times.parse, allMs: times.all, planMs: times.plan };
+}
+
+/** No way is to pay for another's hundreds of megabytes. It also discards optimised code, so short ways go without. */
+function collectGarbage(): void {
+  globalThis.gc?.();
 }
 
 /** In a function of its own, so that the text is not held while others are measured. */
