@@ -3,6 +3,7 @@ import type { Io } from '../io.ts';
 import { VERSION } from '../version.ts';
 import { type AnyCommand, commandName } from './console/command.ts';
 import { LateWarnings, printDiagnostic } from './console/late-warnings.ts';
+import { optimiseOnlyHotCode } from './console/short-process.ts';
 
 /** Every command, in the order of the reference. Each is imported on demand, so that it pays for no other's code. */
 const COMMANDS = new Map<string, () => Promise<AnyCommand>>([
@@ -33,6 +34,8 @@ const COMMANDS = new Map<string, () => Promise<AnyCommand>>([
 
 /** These have no single answer for their warnings to follow. */
 const ONGOING: readonly string[] = ['run', 'top', 'record', 'view', 'demo'];
+/** These may compute for seconds. */
+const CPU_BOUND: readonly string[] = ['replay', 'preempt', 'fleet'];
 
 /**
  * Runs one command line and returns its exit status (exit.ts). A Failure is printed as one line on stderr; any other
@@ -74,6 +77,8 @@ async function dispatch(argv: readonly string[], io: Io, warnings: LateWarnings)
   if (invocation === undefined) return EXIT.ok;
   const { command, args } = invocation;
   const isOngoing = ONGOING.includes(commandName(command)) || args['watch'] === true;
+  const isShort = !isOngoing && !CPU_BOUND.includes(commandName(command));
+  if (isShort && io.signals !== undefined) optimiseOnlyHotCode();
   return await command.run(args as never, isOngoing ? io : warnings.holding());
 }
 
