@@ -32,5 +32,5 @@ const SURROGATE_OR_ABOVE = /[\ud800-\uffff]/;
 
 /** Sorts names bytewise in place. The native sort is equivalent, and far faster, below the surrogate range. */
 export function sortBytewise(names: string[]): string[] {
-  return SURROGATE_OR_ABOVE.test(names.join('')) ? names.sort(compareBytewise) : names.sort();
+  return names.some((name) => SURROGATE_OR_ABOVE.test(name)) ? names.sort(compareBytewise) : names.sort();
 }

@@ -211,7 +211,7 @@ export function coverageOf(
   { root, layout, pods, podSnapshot }: LoadedNode,
   usage: UsageByUid = new Map(),
 ): ListCoverage {
-  const inTree = root === undefined ? undefined : podsInTree({ tree: root.cgroups, layout });
+  const inTree = root === undefined ? undefined : podsInTree({ tree: root.cgroups, layout }, pods);
   const measured = new Set(usage.keys());
   const observed =
     inTree !== undefined && inTree.here.size > 0 ? inTree : { here: measured, running: measured };

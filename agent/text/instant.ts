@@ -9,6 +9,7 @@ export function instantOf(text: string): bigint | undefined {
   const [, date = '', day = '', time = '', fraction = '', zone = ''] = RFC_3339.exec(text) ?? [];
   const ms = Date.parse(`${date}T${time}${zone.toUpperCase()}`);
   if (Number.isNaN(ms) || !isDay(date, Number(day))) return undefined;
+  if (fraction === '') return BigInt(ms) * 1_000_000n;
   const nanoseconds = fraction.slice(0, DIGITS_OF_NANOSECONDS).padEnd(DIGITS_OF_NANOSECONDS, '0');
   return BigInt(ms) * 1_000_000n + BigInt(nanoseconds);
 }

@@ -20,5 +20,15 @@ export function jsonText(document: object, indent: 0 | 2): string {
   return visibleJson(inexact.length === 0 ? text : (stringifyJson(document, undefined, indent) ?? 'null'));
 }
 
+/** A text that is equal for equal parsed values. */
+export function cacheKey(value: unknown): string {
+  try {
+    return JSON.stringify(value);
+  } catch {
+    // It holds a bigint.
+    return jsonText({ value }, 0);
+  }
+}
+
 const MAX_SAFE = BigInt(Number.MAX_SAFE_INTEGER);
 const MIN_SAFE = BigInt(Number.MIN_SAFE_INTEGER);

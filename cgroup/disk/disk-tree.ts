@@ -1,5 +1,4 @@
-import { closeSync, constants, openSync, readdirSync, readSync, statSync } from 'node:fs';
-import { sortBytewise } from '../byte-order.ts';
+import { closeSync, constants, openSync, readdirSync, readSync, readvSync, statSync } from 'node:fs';
 import type { DirectoryRead, FileRead, FileTree } from '../tree/file-tree.ts';
 import { readToEnd } from './bounded-read.ts';
 
@@ -73,7 +72,8 @@ function readWhole(name: string, buffer: Buffer, flags: number): FileRead {
     return failure(error);
   }
   try {
-    const length = readSync(descriptor, buffer, 0, BUFFER_BYTES, null);
+    // The same system call as readSync, with fewer arguments for Node.js to check.
+    const length = readvSync(descriptor, [buffer]);
     // No UTF-8 starts with these two bytes; a byte order mark of UTF-16 does.
     const mayBeUtf16 = (buffer[0] ?? 0) >= 0xfe;
     const more =
@@ -100,14 +100,11 @@ function listDirectory(name: string): DirectoryRead {
   try {
     const directories: string[] = [];
     const files: string[] = [];
+    // libuv returns the names sorted with strcmp, which is bytewise.
     for (const entry of readdirSync(name, { withFileTypes: true })) {
       (entry.isDirectory() ? directories : files).push(entry.name);
     }
-    return {
-      kind: 'read',
-      directories: sortBytewise(directories),
-      files: sortBytewise(files),
-    };
+    return { kind: 'read', directories, files };
   } catch (error) {
     return failure(error);
   }

@@ -29,36 +29,49 @@ const MAX_DEPTH = 4096;
  */
 export function inWriteOrder<T>(items: readonly T[], changeOf: (item: T) => Change): readonly T[] {
   const changes = items.map(changeOf);
-  const ranks = pathRanks(changes);
-  const keyed = items.map((item, index) => ({ item, key: sortKey(changes[index], ranks) }));
+  const places = pathPlaces(changes);
+  const keyed = items.map((item, index) => ({ item, key: sortKey(changes[index], places) }));
   // Array.prototype.sort is stable, so equal keys keep their order.
   return keyed.sort((a, b) => a.key - b.key).map(({ item }) => item);
 }
 
-/** Ranks paths bytewise, so that strings are compared once per cgroup rather than once per file. */
-function pathRanks(changes: readonly Change[]): ReadonlyMap<string | null, number> {
+interface PathPlace {
+  /** In bytewise order. */
+  readonly rank: number;
+  readonly depth: number;
+}
+
+/** Examines each path once per cgroup rather than once per file. */
+function pathPlaces(changes: readonly Change[]): ReadonlyMap<string | null, PathPlace> {
   const paths = new Set<string>();
   for (const { cgroup } of changes) {
     if (cgroup !== null) {
       paths.add(cgroup);
     }
   }
-  const ranks = new Map<string | null, number>();
+  const places = new Map<string, PathPlace>();
   for (const path of sortBytewise([...paths])) {
-    ranks.set(path, ranks.size);
+    places.set(path, { rank: places.size, depth: depthOf(path) });
   }
-  ranks.set(null, ranks.size);
-  return ranks;
+  return places;
+}
+
+function depthOf(cgroup: string): number {
+  let depth = 0;
+  for (let index = cgroup.indexOf('/'); index >= 0; index = cgroup.indexOf('/', index + 1)) {
+    depth += 1;
+  }
+  return depth;
 }
 
 /** Phase, depth, path and file as one number: below 2^53 for as many cgroups as a kernel can hold. */
-function sortKey(change: Change | undefined, ranks: ReadonlyMap<string | null, number>): number {
+function sortKey(change: Change | undefined, places: ReadonlyMap<string | null, PathPlace>): number {
   if (change === undefined) {
     return 0;
   }
   const phase = phaseOf(change);
-  const rank = ranks.get(change.cgroup) ?? 0;
-  const place = (phase * MAX_DEPTH + depthKey(phase, change.cgroup)) * ranks.size + rank;
+  const path = places.get(change.cgroup);
+  const place = (phase * MAX_DEPTH + depthKey(phase, path?.depth)) * (places.size + 1) + (path?.rank ?? 0);
   return place * WRITABLE_FILES.length + WRITABLE_FILES.indexOf(change.file);
 }
 
@@ -72,16 +85,12 @@ function phaseOf(change: Change): number {
   return compareLimits(change.to, change.from) < 0 ? PHASES.release : PHASES.protect;
 }
 
-function depthKey(phase: number, cgroup: string | null): number {
-  if (cgroup === null) {
+function depthKey(phase: number, depth: number | undefined): number {
+  if (depth === undefined) {
     return MAX_DEPTH - 1;
   }
   if (phase === PHASES.throttle) {
     return 0;
-  }
-  let depth = 0;
-  for (let index = cgroup.indexOf('/'); index >= 0; index = cgroup.indexOf('/', index + 1)) {
-    depth += 1;
   }
   return phase === PHASES.release ? MAX_DEPTH - 2 - depth : depth;
 }

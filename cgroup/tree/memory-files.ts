@@ -36,6 +36,7 @@ export function kernelDefault(file: MemoryFile): Limit {
  * empty string, is undefined: unknown, never 0.
  */
 export function parseLimit(text: string): Limit | undefined {
+  if (text === '0\n') return 0n;
   const end = text.charCodeAt(text.length - 1) === LINE_FEED ? text.length - 1 : text.length;
   // Values of up to 15 digits are exact as doubles, and most values are.
   if (end <= 15) {

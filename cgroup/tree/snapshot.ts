@@ -103,16 +103,8 @@ function readCgroup(walk: Walk, cgroup: string, children: readonly CgroupReading
     typeof currentText === 'string' ? limitOf(walk, cgroup, 'memory.current', currentText) : undefined;
   const currentBytes = current === 'max' ? undefined : current;
   const workingSet = walk.workingSets ? readWorkingSet(walk, cgroup, currentBytes) : undefined;
-  const reading: CgroupReading = {
-    cgroup,
-    min,
-    low,
-    high,
-    currentBytes,
-    missing,
-    children,
-    ...(workingSet === undefined ? {} : { workingSetBytes: workingSet }),
-  };
+  const values = { cgroup, min, low, high, currentBytes, missing, children };
+  const reading = workingSet === undefined ? values : Object.assign(values, { workingSetBytes: workingSet });
   walk.byCgroup.set(cgroup, reading);
   return reading;
 }
@@ -158,7 +150,8 @@ function readChildren(
   }
   const children: CgroupReading[] = [];
   for (const name of names) {
-    const child = `${cgroup}/${name}`;
+    // A template would make a rope, which every path below would have to walk again.
+    const child = [cgroup, name].join('/');
     children.push(
       readCgroup(walk, child, readChildren(walk, child, listBelow(walk, child, name, depth), depth + 1)),
     );

@@ -235,7 +235,7 @@ export function maxQuantity(a: Quantity, b: Quantity): Quantity {
 
 /** -1, 0 or 1 as the first value is smaller, equal or larger; formats do not matter. */
 export function compareQuantities(a: Quantity, b: Quantity): -1 | 0 | 1 {
-  const difference = subtractQuantities(a, b).unscaled;
+  const difference = a.exponent === b.exponent ? a.unscaled - b.unscaled : subtractQuantities(a, b).unscaled;
   if (difference === 0n) {
     return 0;
   }
@@ -254,7 +254,7 @@ function decimalDigits(value: bigint): number {
 
 /** 10 to a power that is not negative; callers keep it small. */
 function powerOfTen(exponent: number): bigint {
-  return 10n ** BigInt(exponent);
+  return exponent === 0 ? 1n : 10n ** BigInt(exponent);
 }
 
 /**

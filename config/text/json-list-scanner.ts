@@ -28,22 +28,26 @@ export class JsonListScanner {
 
   /** Takes the next bytes. */
   scan(chunk: Uint8Array): 'open' | 'closed' | 'too-deep' {
-    let at = this.#isInString ? this.#afterString(chunk, this.#skip) : 0;
+    let at = this.#isInString ? afterString(chunk, this.#skip) : 0;
+    let depth = this.#depth;
     while (at < chunk.length) {
       const byte = chunk[at] ?? 0;
       if (byte === QUOTE) {
-        at = this.#afterString(chunk, at + 1);
+        at = afterString(chunk, at + 1);
         continue;
       }
-      this.#depth += NESTING[byte] ?? 0;
-      if (this.#depth > DEEPEST_LEVEL) return 'too-deep';
-      if (this.#depth < 0) {
+      depth += NESTING[byte] ?? 0;
+      if (depth > DEEPEST_LEVEL) return 'too-deep';
+      if (depth < 0) {
         this.cuts.push(this.#offset + at);
         return 'closed';
       }
-      if (byte === COMMA && this.#depth === 0) this.#cutIfDue(this.#offset + at);
+      if (depth === 0 && byte === COMMA) this.#cutIfDue(this.#offset + at);
       at += 1;
     }
+    this.#depth = depth;
+    this.#isInString = at > chunk.length;
+    this.#skip = at - chunk.length - 1;
     this.#offset += chunk.length;
     return 'open';
   }
@@ -51,12 +55,15 @@ export class JsonListScanner {
   #cutIfDue(offset: number): void {
     if (offset - (this.cuts.at(-1) ?? 0) >= BATCH_BYTES) this.cuts.push(offset);
   }
+}
 
-  #afterString(chunk: Uint8Array, start: number): number {
-    let at = start;
-    while (at < chunk.length && chunk[at] !== QUOTE) at += chunk[at] === BACKSLASH ? 2 : 1;
-    this.#isInString = at >= chunk.length;
-    this.#skip = at - chunk.length;
-    return at + 1;
+/** Just after the closing quote; beyond the end of the chunk if the string goes on. */
+function afterString(chunk: Uint8Array, start: number): number {
+  let at = start;
+  for (; at < chunk.length; at += 1) {
+    const byte = chunk[at];
+    if (byte === QUOTE) break;
+    if (byte === BACKSLASH) at += 1;
   }
+  return at + 1;
 }

@@ -53,7 +53,10 @@ export function asInteger(value: PlainValue | undefined): bigint | undefined {
  * a file; undefined if the key is missing.
  */
 export function valueAt(record: PlainRecord | undefined, key: string): PlainValue | undefined {
-  return record !== undefined && Object.hasOwn(record, key) ? record[key] : undefined;
+  const value = record?.[key];
+  // Apart from its prototype a map inherits only functions, so most values need no second lookup.
+  const mayBeInherited = typeof value === 'function' || key === '__proto__';
+  return mayBeInherited && !Object.hasOwn(record ?? {}, key) ? undefined : value;
 }
 
 /** The value's type for messages, with its article: "a string", "a number", "nothing" for null. */

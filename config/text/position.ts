@@ -1,4 +1,4 @@
-import type { PlainValue } from './plain-value.ts';
+import { isList, type PlainValue } from './plain-value.ts';
 
 export type KeyPath = readonly (string | number)[];
 
@@ -53,7 +53,10 @@ export function isDeeperThan(value: PlainValue, levels: number): boolean {
   if (typeof value !== 'object' || value === null) {
     return false;
   }
-  return levels === 0 || Object.values(value).some((child: PlainValue) => isDeeperThan(child, levels - 1));
+  if (levels === 0) return true;
+  if (isList(value)) return value.some((item) => isDeeperThan(item, levels - 1));
+  for (const key in value) if (isDeeperThan(value[key] ?? null, levels - 1)) return true;
+  return false;
 }
 
 /** Deeper than any configuration or pod; the walks over values use the call stack and must not run out of it. */

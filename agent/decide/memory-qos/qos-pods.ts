@@ -97,7 +97,12 @@ function podCgroup(pod: Pod, qosClass: QosClass, context: Context): string | nul
     const message = `pod ${name}: its UID cannot be part of a cgroup's name, so its cgroup is not known`;
     context.warnings.push(podWarning('pod-uid-not-usable', name, message));
   }
-  return cgroup ?? null;
+  return cgroup === undefined ? null : sharedPath(cgroup, context);
+}
+
+/** The snapshot's own string for a path, so that later lookups need not compare its characters. */
+function sharedPath(cgroup: string, { snapshot }: Context): string {
+  return snapshot?.byCgroup.get(cgroup)?.cgroup ?? cgroup;
 }
 
 function qosContainer(pod: Pod, container: Container, cgroup: string | null, context: Context): QosContainer {
@@ -115,7 +120,7 @@ function containerCgroup(pod: Pod, container: Container, cgroup: string, context
     return null;
   }
   const names = context.layout.containerLeafNames(containerId.runtime, containerId.id);
-  const candidates = names.map((name) => `${cgroup}/${name}`);
+  const candidates = names.map((name) => sharedPath(`${cgroup}/${name}`, context));
   if (candidates.length === 0) {
     const name = podName(pod);
     const message = `pod ${name}: how the runtime of container ${container.name} names its cgroup is not known`;

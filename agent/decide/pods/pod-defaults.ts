@@ -29,12 +29,13 @@ function withResourceDefaults(pod: Pod): Pod {
 }
 
 function withRequests(container: Container): Container {
-  const missing = [...container.limits].filter(
-    ([resource, limit]) => !container.requests.has(resource) && isPositive(limit),
-  );
-  return missing.length === 0
-    ? container
-    : { ...container, requests: new Map([...container.requests, ...missing]) };
+  let requests: Map<string, Quantity> | undefined;
+  for (const [resource, limit] of container.limits) {
+    if (container.requests.has(resource) || !isPositive(limit)) continue;
+    requests ??= new Map(container.requests);
+    requests.set(resource, limit);
+  }
+  return requests === undefined ? container : { ...container, requests };
 }
 
 function podLevelWithDefaults(

@@ -4,7 +4,7 @@ import { DEFAULT_SCHEDULER, type PodResourceClaim, type SchedulingPod } from '..
 import type { Pod } from '../../model/pod.ts';
 import type { Labels } from '../../model/selector.ts';
 import { instantOf } from '../../text/instant.ts';
-import { jsonText } from '../../text/json-text.ts';
+import { cacheKey } from '../../text/json-text.ts';
 import { FieldFault, Fields, SharedAmounts } from '../files/fields.ts';
 import { present } from '../files/present.ts';
 import { readPreemptionPolicy } from '../pods/pod-groups.ts';
@@ -55,7 +55,7 @@ export class SchedulingPodReader {
   #affinitiesOf(spec: Fields, labels: Labels): Affinities {
     const value = spec.plain('affinity');
     if (value === undefined) return {};
-    const text = compactText(value);
+    const text = cacheKey(value);
     const key = text.includes('matchLabelKeys"') ? text + JSON.stringify([...labels]) : text;
     const known = this.#affinities.get(key);
     if (known !== undefined) return known;
@@ -66,15 +66,6 @@ export class SchedulingPodReader {
     };
     this.#affinities.set(key, read);
     return read;
-  }
-}
-
-function compactText(value: PlainValue): string {
-  try {
-    return JSON.stringify(value);
-  } catch {
-    // It holds a bigint.
-    return jsonText({ value }, 0);
   }
 }
 

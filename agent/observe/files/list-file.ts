@@ -59,7 +59,7 @@ function largeFileStats(path: string): Stats | undefined {
 /** Undefined if the file is not a JSON List. */
 function openList(path: string, stats: Stats, onProgress: TextFile['onProgress']): ListFile | undefined {
   aboutToRead(stats.size);
-  const read = (start: number, end: number): Buffer => readRange(path, stats, start, end);
+  const read = rangeReader(path, stats);
   const headBytes = ITEMS_KEY.exec(read(0, MAX_FRAME_BYTES).toString('latin1'))?.[0].length ?? 0;
   const head = read(0, headBytes).toString('utf8');
   // Parses only if the key is at the top level.
@@ -96,9 +96,10 @@ function findCuts(
   start: number,
   onProgress: TextFile['onProgress'],
 ): readonly number[] {
+  const read = rangeReader(path, stats);
   const scanner = new JsonListScanner(start);
   for (let at = start; at < stats.size; at += CHUNK_BYTES) {
-    const chunk = readRange(path, stats, at, at + CHUNK_BYTES);
+    const chunk = read(at, at + CHUNK_BYTES);
     if (chunk.includes(0)) throw damaged(path, at + chunk.indexOf(0));
     onProgress?.((SCAN_SHARE * at) / stats.size);
     const state = scanner.scan(chunk);
@@ -108,12 +109,20 @@ function findCuts(
   throw damaged(path, stats.size);
 }
 
+/** Reads ranges into one buffer, so a result is valid until the next call. */
+function rangeReader(path: string, stats: Stats): (start: number, end: number) => Buffer {
+  let buffer = Buffer.allocUnsafe(CHUNK_BYTES);
+  return (start, end) => {
+    if (end - start > buffer.length) buffer = Buffer.allocUnsafe(end - start);
+    return readInto(buffer.subarray(0, end - start), path, stats, start);
+  };
+}
+
 /** Opens the file each time, so that no descriptor depends on all items being taken. */
-function readRange(path: string, expected: Stats, start: number, end: number): Buffer {
+function readInto(buffer: Buffer, path: string, expected: Stats, start: number): Buffer {
   let descriptor: number | undefined;
   try {
     descriptor = openSync(path, 'r');
-    const buffer = Buffer.allocUnsafe(end - start);
     const length = readSync(descriptor, buffer, 0, buffer.length, start);
     const { ino, size, mtimeMs } = fstatSync(descriptor);
     if (ino === expected.ino && size === expected.size && mtimeMs === expected.mtimeMs)

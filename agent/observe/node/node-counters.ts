@@ -44,7 +44,8 @@ function readKubepods(
   cgroup: string,
   reader: CgroupReader,
 ): { readonly kubepods?: KubepodsMemory; readonly podsFreeableBytes?: bigint } {
-  if (root.cgroups.readDirectory(cgroup).kind === 'missing') {
+  // The listing tells missing from forbidden, but is too slow for every tick.
+  if (root.cgroups.inodeOf(cgroup) === undefined && root.cgroups.readDirectory(cgroup).kind === 'missing') {
     const name = root.cgroups.nameOf(cgroup);
     reader.warnings.push({
       code: 'no-pods-cgroup',

@@ -12,7 +12,7 @@ import {
 } from '../../decide/pods/priority.ts';
 import type { PriorityClass } from '../../model/cluster.ts';
 import type { Pod, PodSnapshot } from '../../model/pod.ts';
-import { FieldFault, Fields } from '../files/fields.ts';
+import { FieldFault, Fields, SharedAmounts } from '../files/fields.ts';
 import type { ListFile } from '../files/list-file.ts';
 import {
   findingOf,
@@ -39,6 +39,7 @@ interface Collected {
   readonly priorityClasses: Map<string, PriorityClass>;
   readonly groups: PodGroupCollector;
   readonly others: { readonly document: StructuredDocument; readonly object: ManifestObject }[];
+  readonly amounts: SharedAmounts;
   holdsEmptyList: boolean;
 }
 
@@ -58,6 +59,7 @@ export function readPodDocuments(input: ListFile): PodDocumentsReading {
     priorityClasses: new Map(),
     groups: new PodGroupCollector(),
     others: [],
+    amounts: new SharedAmounts(),
     holdsEmptyList: false,
   };
   for (const document of reading.documents) {
@@ -140,7 +142,7 @@ function collect(
 function collectObject(object: ManifestObject, document: StructuredDocument, collected: Collected): void {
   switch (object.kind) {
     case 'Pod':
-      collected.pods.push(podOf(object));
+      collected.pods.push(podOf(object, collected.amounts));
       break;
     case 'PriorityClass':
       collectPriorityClass(new Fields(object.value, object.path), collected);
@@ -151,9 +153,9 @@ function collectObject(object: ManifestObject, document: StructuredDocument, col
   }
 }
 
-function podOf({ value, path }: ManifestObject): Pod {
+function podOf({ value, path }: ManifestObject, amounts?: SharedAmounts): Pod {
   requireV1(new Fields(value, path), 'Pod');
-  const pod = readPod(value);
+  const pod = readPod(value, amounts);
   if (!pod.ok) {
     throw new FieldFault([...path, ...pod.path], `${displayName(value)}${pod.message}`);
   }

@@ -46,10 +46,13 @@ export function foreignListHere(pods: readonly Pod[], where: PodTree): string | 
   return foreignList(pods, podsInTree(where));
 }
 
-/** The pods that have a cgroup now. */
-export function podsInTree(where: PodTree): ObservedPods {
+/** The pods that have a cgroup now. Those in `presumedRunning` are not checked for processes. */
+export function podsInTree(where: PodTree, presumedRunning: readonly Pod[] = []): ObservedPods {
+  const presumed = new Set(presumedRunning.map(({ cgroupUid }) => cgroupUid));
   const found = podCgroups(where);
-  const populated = found.filter(({ cgroup }) => isPopulated(where.tree, cgroup));
+  const populated = found.filter(
+    ({ cgroup, cgroupUid }) => presumed.has(cgroupUid) || isPopulated(where.tree, cgroup),
+  );
   const uids = (of: typeof found): ReadonlySet<string> => new Set(of.map(({ cgroupUid }) => cgroupUid));
   return { here: uids(found), running: uids(populated) };
 }

@@ -108,6 +108,8 @@ function notInteger(value: PlainValue): string {
  * so values from 2^63 on are negative.
  */
 export function signedInteger(value: PlainValue | undefined): bigint | undefined {
+  // V8 converts a 32-bit integer inline, and any other number in its runtime.
+  if (typeof value === 'number' && (value | 0) === value) return BigInt(value | 0);
   const integer = asInteger(value);
   return integer === undefined ? undefined : BigInt.asIntN(64, integer);
 }

@@ -14,8 +14,8 @@ export interface TraceLines {
   readonly bytesInAll: number | undefined;
 }
 
-/** Larger chunks raise peak memory without a noticeable gain in speed. */
-const CHUNK_BYTES = 1 << 16;
+/** Each chunk costs a round trip to the thread pool and a write of its results; larger ones only raise peak memory. */
+const CHUNK_BYTES = 1 << 19;
 /** A line of a node with thousands of whole v1 pods is some ten times smaller. */
 const MAX_LINE_BYTES = 128 << 20;
 /** Blank lines are skipped, so nothing else would end an endless stream of them. */

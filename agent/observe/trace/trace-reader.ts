@@ -11,7 +11,8 @@ import { podsOfNode } from '../../decide/pods/pods-of-node.ts';
 import { MEMORY_DETAILS, type MemoryDetails, type Readings, type SignalReading } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod, UsageByUid } from '../../model/pod.ts';
-import { FieldFault, Fields } from '../files/fields.ts';
+import { cacheKey } from '../../text/json-text.ts';
+import { FieldFault, Fields, SharedAmounts } from '../files/fields.ts';
 import { PodGroupCollector } from '../pods/pod-groups.ts';
 import { readPod } from '../pods/podspec.ts';
 import { signedInteger } from '../summary/summary-shape.ts';
@@ -84,7 +85,7 @@ export class TraceReader {
     if (last !== undefined && atMs < last) throw new FieldFault(['atMs'], stepBack(last, atMs));
     const readings = this.#readings(fields.map('signals'), asRecord(valueAt(record, 'signals')));
     if (fields.has('pods')) this.#readPods(fields.items('pods'), fields.items('podGroups'));
-    if (fields.has('usage')) this.#usage = readUsage(valueAt(record, 'usage'), ['usage']);
+    if (fields.has('usage')) this.#usage = readUsage(valueAt(record, 'usage'));
     const podsAgeMs = timeOf(valueAt(record, 'podsAgeMs'), ['podsAgeMs']);
     const unlistedPods = signedInteger(valueAt(record, 'unlistedPods') ?? null);
     this.#lastMs = atMs;
@@ -114,13 +115,16 @@ export class TraceReader {
   /** Throws FieldFault for a pod that is rejected, for pods of several nodes and for a UID that occurs twice. */
   #readPods(items: readonly PlainValue[], groups: readonly PlainValue[]): void {
     const tree = groupsOf(groups);
-    const groupsKey = groups.length === 0 ? '' : textOf(groups);
+    const groupsKey = groups.length === 0 ? '' : cacheKey(groups);
+    const amounts = new SharedAmounts();
     const byText = new Map<string, Pod>();
     const pods = items.map((item, index) => {
       if (isDeeperThan(item, DEEPEST_LEVEL)) throw new FieldFault(['pods', index], TOO_DEEP);
-      const text = `${textOf(item)}${groupsKey}`;
+      const text = `${cacheKey(item)}${groupsKey}`;
       const pod =
-        byText.get(text) ?? this.#podsByText.get(text) ?? withGroupPriority(podOf(item, index), tree);
+        byText.get(text) ??
+        this.#podsByText.get(text) ??
+        withGroupPriority(podOf(item, index, amounts), tree);
       byText.set(text, pod);
       return pod;
     });
@@ -139,8 +143,8 @@ function stepBack(last: number, atMs: number): string {
   return `time steps back from ${last} to ${atMs}; a trace is of one boot of one machine, in order`;
 }
 
-function podOf(item: PlainValue, index: number): Pod {
-  const pod = readPod(item);
+function podOf(item: PlainValue, index: number, amounts: SharedAmounts): Pod {
+  const pod = readPod(item, amounts);
   if (!pod.ok) throw new FieldFault(['pods', index, ...pod.path], pod.message);
   return asAllocated(pod.value);
 }
@@ -154,11 +158,6 @@ function groupsOf(items: readonly PlainValue[]): GroupTree {
     groups.add({ kind, value, path: ['podGroups', index] });
   });
   return groups.tree([]).value;
-}
-
-/** The cache key of a document. Large integers are bigint, which JSON.stringify cannot serialise. */
-function textOf(item: PlainValue): string {
-  return JSON.stringify(item, (_key, value: unknown) => (typeof value === 'bigint' ? `${value}n` : value));
 }
 
 function isSameList(a: readonly Pod[], b: readonly Pod[]): boolean {

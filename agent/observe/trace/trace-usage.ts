@@ -15,38 +15,35 @@ import { unsignedCount } from '../summary/summary-shape.ts';
  * Reads the usage of one line of a trace, by UID. What is absent or null was not measured; a counter that came out negative
  * is 0. Throws FieldFault with the path of what is not a count.
  */
-export function readUsage(value: PlainValue | undefined, path: KeyPath): UsageByUid {
+export function readUsage(value: PlainValue | undefined): UsageByUid {
   const usage = new Map<string, PodUsage>();
-  const record = recordOf(value, path);
-  for (const uid of Object.keys(record)) usage.set(uid, usageOf(record[uid], [...path, uid]));
+  const record = recordOf(value, ['usage']);
+  for (const uid in record) usage.set(uid, usageOf(record[uid], ['usage', uid]));
   return usage;
 }
 
-/** Filled by hand: a day of a busy node has tens of millions of these numbers. */
+const NUMBERS: ReadonlySet<string> = new Set(USAGE_NUMBERS);
+
+function isUsageNumber(key: string): key is (typeof USAGE_NUMBERS)[number] {
+  return NUMBERS.has(key);
+}
+
+/** Visits only the fields that are there: a day of a busy node has tens of millions of these numbers. */
 function usageOf(value: PlainValue | undefined, path: KeyPath): PodUsage {
   const record = recordOf(value, path);
   const usage: { -readonly [K in keyof PodUsage]: PodUsage[K] } = {};
-  for (const key of USAGE_NUMBERS) {
-    const count = countAt(record, key, path);
-    if (count !== undefined) usage[key] = count;
+  for (const key in record) {
+    const field = record[key] ?? null;
+    if (field === null) continue;
+    if (isUsageNumber(key)) usage[key] = countOf(field, key, path);
+    else if (key === 'volumeBytes' || key === 'containerMemoryBytes')
+      usage[key] = countsOf(field, [...path, key]);
+    else if (key === 'containerStorage') usage[key] = storageOf(field, [...path, key]);
   }
-  const volumeBytes = countsBelow(record, 'volumeBytes', path);
-  if (volumeBytes !== undefined) usage.volumeBytes = volumeBytes;
-  const containerMemoryBytes = countsBelow(record, 'containerMemoryBytes', path);
-  if (containerMemoryBytes !== undefined) usage.containerMemoryBytes = containerMemoryBytes;
-  const containerStorage = storageBelow(record, path);
-  if (containerStorage !== undefined) usage.containerStorage = containerStorage;
   return usage;
 }
 
-function countsBelow(
-  record: PlainRecord,
-  key: string,
-  path: KeyPath,
-): ReadonlyMap<string, bigint> | undefined {
-  const value = valueAt(record, key) ?? null;
-  if (value === null) return undefined;
-  const below = [...path, key];
+function countsOf(value: PlainValue, below: KeyPath): ReadonlyMap<string, bigint> {
   const counts = recordOf(value, below);
   return new Map(
     Object.keys(counts).flatMap((name) => {
@@ -56,10 +53,7 @@ function countsBelow(
   );
 }
 
-function storageBelow(record: PlainRecord, path: KeyPath): ReadonlyMap<string, ContainerStorage> | undefined {
-  const value = valueAt(record, 'containerStorage') ?? null;
-  if (value === null) return undefined;
-  const below = [...path, 'containerStorage'];
+function storageOf(value: PlainValue, below: KeyPath): ReadonlyMap<string, ContainerStorage> {
   const containers = recordOf(value, below);
   return new Map(
     Object.keys(containers).map((name) => {
@@ -77,7 +71,10 @@ function storageBelow(record: PlainRecord, path: KeyPath): ReadonlyMap<string, C
 
 function countAt(record: PlainRecord, key: string, path: KeyPath): bigint | undefined {
   const value = valueAt(record, key);
-  if (value === undefined || value === null) return undefined;
+  return value === undefined || value === null ? undefined : countOf(value, key, path);
+}
+
+function countOf(value: PlainValue, key: string, path: KeyPath): bigint {
   const count = unsignedCount(value);
   if (count !== undefined) return count;
   const found = typeof value === 'number' ? String(value) : typeName(value);

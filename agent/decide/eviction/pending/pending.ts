@@ -88,9 +88,13 @@ function listedPods(
   return (key) => listed.has(key);
 }
 
-/** The keys of the pods that have not finished. */
+const keysByList = new WeakMap<readonly Pod[], ReadonlySet<string>>();
+
+/** The keys of the pods that have not finished, computed once per list. */
 export function listedKeys(pods: readonly Pod[]): ReadonlySet<string> {
-  return new Set(pods.filter((pod) => !isFinished(pod)).map(podKey));
+  const keys = keysByList.get(pods) ?? new Set(pods.filter((pod) => !isFinished(pod)).map(podKey));
+  keysByList.set(pods, keys);
+  return keys;
 }
 
 /** Tracks the peak recovery of the signal: what other pods allocate meanwhile is a new shortage. */

@@ -41,10 +41,10 @@ export function plausiblePodUsage(
 ): PlausiblePodUsage {
   if (capacityBytes === undefined || capacityBytes <= 0n) return { usage, unavailableReasons: [] };
   const maxBytes = 2n * capacityBytes;
+  if (!hasWorkingSetAbove(usage, maxBytes)) return { usage, unavailableReasons: [] };
   const wrong = pods.filter(
     ({ cgroupUid = '' }) => (usage.get(cgroupUid)?.memoryWorkingSetBytes ?? 0n) > maxBytes,
   );
-  if (wrong.length === 0) return { usage, unavailableReasons: [] };
   const plausible = new Map(usage);
   for (const { cgroupUid = '' } of wrong) {
     const rest = { ...usage.get(cgroupUid) };
@@ -58,6 +58,11 @@ export function plausiblePodUsage(
         `pod ${podName(pod)} is unmeasured: its working set would be more than twice the node's memory of ${humanBytes(capacityBytes)}, which cannot be right`,
     ),
   };
+}
+
+function hasWorkingSetAbove(usage: UsageByUid, bytes: bigint): boolean {
+  for (const { memoryWorkingSetBytes = 0n } of usage.values()) if (memoryWorkingSetBytes > bytes) return true;
+  return false;
 }
 
 /** The node's memory capacity according to its readings. */

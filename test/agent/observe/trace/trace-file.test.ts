@@ -36,8 +36,8 @@ describe('a trace', () => {
     ['of letters of several bytes', 'ä\n…\n', ['ä', '…'], false],
     [
       'with lines longer than a chunk',
-      `${'x'.repeat(200_000)}\nb\n${'…'.repeat(99_999)}`,
-      ['x'.repeat(200_000), 'b', '…'.repeat(99_999)],
+      `${'x'.repeat(600_000)}\nb\n${'…'.repeat(399_999)}`,
+      ['x'.repeat(600_000), 'b', '…'.repeat(399_999)],
       true,
     ],
   ])('%s', async (_, text, lines, isTorn) => {
@@ -48,17 +48,17 @@ describe('a trace', () => {
 
   it('is numbered from 1, and says how much of it was read', async () => {
     const line = `${'x'.repeat(999)}\n`;
-    const parts = await partsOf(line.repeat(200));
+    const parts = await partsOf(line.repeat(600));
     let number = 1;
     let bytes = 0;
     for (const part of parts) {
       expect(part.firstNumber).toBe(number);
       expect(part.bytesRead).toBeGreaterThan(bytes);
-      expect(part.bytesInAll).toBe(200_000);
+      expect(part.bytesInAll).toBe(600_000);
       number += part.lines.length;
       bytes = part.bytesRead;
     }
-    expect([number, bytes, parts.length > 1]).toEqual([201, 200_000, true]);
+    expect([number, bytes, parts.length > 1]).toEqual([601, 600_000, true]);
   });
 
   it('cannot be blank lines without end', async () => {
