@@ -9,6 +9,8 @@ import type { System } from './system.ts';
 const SYS_PIDFD_SEND_SIGNAL = 424;
 const SYS_PIDFD_OPEN = 434;
 
+const MLOCK_ONFAULT = 1;
+
 const AF_UNIX = 1;
 const SOCK_DGRAM = 2;
 const SOCK_NONBLOCK = 0o4000;
@@ -21,6 +23,8 @@ export function nativeOver(system: System): Native {
     pidfdOpen: (pid) => system.resultOf(system.syscall(SYS_PIDFD_OPEN, pid, 0, 0, 0)),
     pidfdSendSignal: (pidfd, signal) =>
       done(system.resultOf(system.syscall(SYS_PIDFD_SEND_SIGNAL, pidfd, signal, 0, 0))),
+    lockPages: (address, lengthBytes) =>
+      done(system.resultOf(system.mlock2(address, lengthBytes, MLOCK_ONFAULT))),
     sendDatagram: (address, text) => sendDatagram(system, address, text),
     armPressureTrigger: (path, trigger, fired) => armPressureTrigger(system, path, trigger, fired),
   };

@@ -14,6 +14,8 @@ export interface Native {
   pidfdOpen(pid: number): NativeResult<number>;
   /** pidfd_send_signal(2). */
   pidfdSendSignal(pidfd: number, signal: number): NativeResult<void>;
+  /** mlock2(2): keeps the pages of a range in memory once they have been used, without reading the others. */
+  lockPages(address: bigint, lengthBytes: bigint): NativeResult<void>;
   /** Sends one datagram to a Unix socket: a path, or `@name` in the abstract namespace. */
   sendDatagram(address: string, text: string): NativeResult<void>;
   /**

@@ -9,6 +9,7 @@ type CFunction = (...parameters: readonly (number | bigint | Uint8Array)[]) => n
 export interface System {
   /** syscall(2) with up to four arguments that are numbers. */
   readonly syscall: CFunction;
+  readonly mlock2: CFunction;
   readonly socket: CFunction;
   readonly sendto: CFunction;
   readonly epollCreate: CFunction;
@@ -26,6 +27,7 @@ export function bindSystem(koffi: typeof Koffi): System {
   const bind = (definition: string): CFunction => library.func(definition);
   return {
     syscall: bind('long syscall(long number, long a, long b, long c, long d)'),
+    mlock2: bind('int mlock2(uintptr_t address, size_t length, unsigned int flags)'),
     socket: bind('int socket(int domain, int type, int protocol)'),
     sendto: bind(
       'long sendto(int fd, const uint8_t *bytes, size_t length, int flags, const uint8_t *address, uint32_t addressLength)',

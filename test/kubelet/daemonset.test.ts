@@ -10,7 +10,7 @@ import { IS_FULL, NODE_TIMEOUT_MS } from './scope.ts';
 import { takeMemory } from './shortages.ts';
 
 const NAMESPACE = '/api/v1/namespaces/nodeqos';
-const CAP_SYS_RESOURCE = '0000000001000000';
+const SYS_RESOURCE_AND_IPC_LOCK = '0000000001004000';
 
 const NODE: NodeOptions = {
   name: 'worker',
@@ -111,8 +111,8 @@ async function publishAuthority(): Promise<void> {
 async function expectUnprivileged({ machine }: KubeletNode, cgroupAccess: 'ro' | 'rw'): Promise<void> {
   const facts = await machine.succeed("cd /proc/$(pgrep -of 'nodeqos run'); cat status mounts");
   for (const line of [
-    `CapEff:\t${CAP_SYS_RESOURCE}`,
-    `CapBnd:\t${CAP_SYS_RESOURCE}`,
+    `CapEff:\t${SYS_RESOURCE_AND_IPC_LOCK}`,
+    `CapBnd:\t${SYS_RESOURCE_AND_IPC_LOCK}`,
     'NoNewPrivs:\t1',
     'Seccomp:\t2',
     ' / overlay ro,',

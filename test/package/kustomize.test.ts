@@ -152,7 +152,10 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
         readOnlyRootFilesystem: true,
         runAsUser: 0,
         runAsGroup: 0,
-        capabilities: { drop: ['ALL'], ...(container.name === 'nodeqos' ? { add: ['SYS_RESOURCE'] } : {}) },
+        capabilities: {
+          drop: ['ALL'],
+          ...(container.name === 'nodeqos' ? { add: ['SYS_RESOURCE', 'IPC_LOCK'] } : {}),
+        },
       });
       expect(container.image).toBe(`localhost/nodeqos:${VERSION}`);
     }

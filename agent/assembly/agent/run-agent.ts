@@ -2,6 +2,7 @@ import { EXIT, type ExitStatus } from '../../exit.ts';
 import type { RunQuestion } from '../../inputs/question.ts';
 import { loadRoot } from '../../inputs/root.ts';
 import { type Io, interruptibly } from '../../io.ts';
+import { isNative } from '../../native/native.ts';
 import { polledRoot } from '../../observe/node/polled-root.ts';
 import { requireCgroup2 } from '../../observe/node/root.ts';
 import type { Evictor } from '../../ports.ts';
@@ -11,6 +12,7 @@ import { statusOfFailures } from '../limits/apply-result.ts';
 import { type Assembly, assemble } from './assembly.ts';
 import { evictionModeCheck } from './eviction-mode.ts';
 import { healthInput } from './http.ts';
+import { lockProgram } from './lock-program.ts';
 import { closeClients } from './setup.ts';
 import { closeCluster, drain, resetsOnStop, restoreLimits, startClusterDeadline } from './shutdown.ts';
 import { loadPendingEvictions, reportStart } from './startup.ts';
@@ -86,6 +88,7 @@ async function runUntilStopped(assembly: Assembly, takeHangup: (() => boolean) |
   const checkEvictionMode = evictionModeCheck(assembly);
   assembly.pressureTrigger.isArmed = await startWakeSources(env, first, { ...assembly, signal });
   if (takeHangup?.() === true) reload.request();
+  lockProgramInPod(assembly);
   await warmUp(agent.config, env.clock);
   let prepared: Evictor | undefined;
   await runLoop({
@@ -109,6 +112,12 @@ async function runUntilStopped(assembly: Assembly, takeHangup: (() => boolean) |
       return isReloaded;
     },
   });
+}
+
+function lockProgramInPod({ env: { root, io }, native }: Assembly): void {
+  const isInPod = root.kind === 'host' && !root.isFake && io.env['KUBERNETES_SERVICE_HOST'] !== undefined;
+  const problem = isInPod && isNative(native) ? lockProgram(native, root.files) : undefined;
+  if (problem !== undefined) io.warn(problem);
 }
 
 /** Keeps a SIGHUP during startup from killing the agent. The returned function ends that, and returns whether one arrived. */

@@ -66,8 +66,9 @@ spec:
             runAsGroup: 0
             capabilities:
               drop: [ALL]
-              # For a PSI trigger with a 1 s window; otherwise it is 2 s, or possibly unavailable before Linux 6.5.
-              add: [SYS_RESOURCE]
+              # SYS_RESOURCE: a PSI trigger with a 1 s window; otherwise it is 2 s, or possibly unavailable before Linux 6.5.
+              # IPC_LOCK: keeps the agent's program in memory under pressure.
+              add: [SYS_RESOURCE, IPC_LOCK]
           resources:
             # No CPU limit: a throttled agent reacts late under pressure.
             requests:

@@ -124,7 +124,7 @@ spec:
             runAsGroup: 0
             capabilities:
               drop: [ALL]
-              add: [SYS_RESOURCE]
+              add: [SYS_RESOURCE, IPC_LOCK]
           {{- with .Values.resources }}
           resources:
             {{- toYaml . | nindent 12 }}
