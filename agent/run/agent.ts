@@ -168,7 +168,7 @@ export class Agent {
       (atMs >= this.#reconcilePausedUntilMs &&
         (atMs - this.#reconciledAtMs >= intervals.intervalMs * 0.9 ||
           pods !== this.#reconciledPods ||
-          memoryQos.hasDrift()));
+          memoryQos.hasDrift));
     if (!isDue) return;
     this.#reconciledAtMs = atMs;
     this.#reconciledPods = pods;

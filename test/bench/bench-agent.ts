@@ -16,7 +16,7 @@ export interface Usage {
   readonly descriptors: number;
 }
 
-export function usageOf({ pid = Number.NaN }: ChildProcess): Usage {
+export function usageOf({ pid = Number.NaN }: { readonly pid?: number | undefined }): Usage {
   const read = (file: string): string => readFileSync(`/proc/${pid}/${file}`, 'latin1');
   const status = read('status');
   const mb = (key: string): number =>

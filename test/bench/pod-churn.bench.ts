@@ -10,6 +10,7 @@ import { ClusterNode } from '../cluster/cluster-node.ts';
 import { until } from '../cluster/until.ts';
 import type { State } from '../e2e/support/agent-on-node.ts';
 import { answerOf } from '../e2e/support/http-answer.ts';
+import { usageOf } from './bench-agent.ts';
 import { ratioLine } from './measure.ts';
 
 const PODS = 500;
@@ -72,6 +73,7 @@ async function measure(cluster: Cluster, node: ClusterNode): Promise<void> {
   try {
     await once(worker, 'message');
     const sampled = once(worker, 'message', { signal: AbortSignal.timeout(PATIENCE_MS) });
+    const before = usageOf(node);
     const startedAtMs = Date.now();
     await node.scale('web', PODS_LEFT);
     const [samples] = (await sampled) as [Samples];
@@ -79,6 +81,10 @@ async function measure(cluster: Cluster, node: ClusterNode): Promise<void> {
     const tookSeconds = ((deletions.at(-1) ?? Number.NaN) - startedAtMs) / 1000;
     console.log(
       `  ${deletions.length} of ${PODS} pods deleted in ${tookSeconds.toFixed(1)} s; ${availableParallelism()} cores, load ${loadavg()[0]?.toFixed(1)}`,
+    );
+    const { cpuMs, peakMb } = usageOf(node);
+    console.log(
+      `  the agent: ${((cpuMs - before.cpuMs) / 1000).toFixed(1)} s of CPU meanwhile, ${peakMb.toFixed(0)} MB resident at its peak`,
     );
     report(samples, deletions);
   } finally {

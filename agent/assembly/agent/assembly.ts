@@ -162,7 +162,7 @@ async function assembleFrom(
     env.question.once || cgroupMountPath === undefined
       ? undefined
       : new InotifyLimitWatch(cgroupMountPath, stopping.signal, () => {
-          if (memoryQos.hasDrift()) env.wake();
+          if (memoryQos.checkForDrift()) env.wake();
         });
   const memoryQos: MemoryQosReconciler = new MemoryQosReconciler(
     { tree: root.cgroups, watch, limits, reporter },

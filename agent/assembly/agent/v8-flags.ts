@@ -8,6 +8,13 @@ const FLAGS = [
   '--no-sparkplug',
   // A tick's garbage would grow the young generation to 32 MiB.
   '--semi-space-growth-factor=1',
+  // Collects the old generation sooner, and compacts it.
+  '--optimize-for-size',
+  // On a busy node, waiting for helper threads takes longer than collecting a heap this small.
+  '--no-parallel-scavenge',
+  '--no-concurrent-array-buffer-sweeping',
+  '--no-parallel-compaction',
+  '--no-parallel-pointer-update',
   // V8 discards the bytecode of functions that have not run for a while, and the first eviction may be weeks away.
   '--no-flush-bytecode',
   // For the HTTP thread, which is started afterwards.

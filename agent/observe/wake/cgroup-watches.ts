@@ -60,19 +60,18 @@ export class CgroupWatches {
     const added: Watched = { cgroup, parent, children: new Set(), watcher: undefined };
     parent?.children.add(added);
     this.#watched.set(cgroup, added);
-    this.#open(added);
+    added.watcher = this.#open(added);
     return added;
   }
 
-  #open(one: Watched): void {
-    one.watcher?.close();
-    one.watcher = undefined;
+  #open(one: Watched): FSWatcher | undefined {
     try {
-      one.watcher = watch(`${this.#mountPath}/${one.cgroup}`, { persistent: false }, (event, name) => {
+      return watch(`${this.#mountPath}/${one.cgroup}`, { persistent: false }, (event, name) => {
         if (name !== null) this.#onEvent(one, event, name);
       }).on('error', this.#onError);
     } catch (error) {
       this.#onError(error);
+      return undefined;
     }
   }
 
@@ -89,9 +88,10 @@ export class CgroupWatches {
     this.#listener.onEntry(cgroup, event, name);
   }
 
-  #renew(one: Watched): void {
-    this.#open(one);
+  #renew(one: Watched, mayExist = true): void {
+    one.watcher?.close();
+    one.watcher = mayExist ? this.#open(one) : undefined;
     this.#listener.onReplaced(one.cgroup);
-    for (const child of one.children) this.#renew(child);
+    for (const child of one.children) this.#renew(child, one.watcher !== undefined);
   }
 }

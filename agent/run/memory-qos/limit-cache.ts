@@ -8,6 +8,7 @@ import type { LimitWatch } from '../../ports.ts';
 /** Every file is reread within this time, since inotify can drop events. With a tick to repair it, that makes ten seconds. */
 const RESYNC_MS = 8000;
 const SLICES = 8;
+const MISSING: FileRead = { kind: 'missing' };
 
 /** The file of a desired value, as it was last read. */
 interface LimitFile {
@@ -44,7 +45,8 @@ export class LimitCache {
     const stale = this.#staleCgroups;
     const hasStale = stale.size > 0;
     const due = known.filter((file) => file.resyncAtMs <= atMs || (hasStale && stale.has(file.cgroup)));
-    for (const file of due) this.#reread(file, atMs);
+    const reader = this.#reader();
+    for (const file of due) this.#update(file, reader(file), atMs);
     stale.clear();
     this.#differences ??= this.#compare();
     // No event announces that a file has become readable again.
@@ -60,12 +62,25 @@ export class LimitCache {
   /** Whether a file that had its desired value is known to have another one now. */
   hasDrift(): boolean {
     if (!this.#takeChanges() || this.#staleCgroups.size === 0) return false;
-    return this.#files.some(
-      ({ value: { desired }, cgroup, path, isAsDesired }) =>
-        isAsDesired &&
-        this.#staleCgroups.has(cgroup) &&
-        (limitOf(this.#tree.readFile(path)) ?? desired) !== desired,
-    );
+    const reader = this.#reader();
+    return this.#files.some((file) => {
+      if (!file.isAsDesired || !this.#staleCgroups.has(file.cgroup)) return false;
+      const limit = limitOf(reader(file));
+      return limit !== undefined && limit !== file.value.desired;
+    });
+  }
+
+  /** Rereads files within one pass. Opening a missing file costs an exception, so those of a removed cgroup are skipped. */
+  #reader(): (file: LimitFile) => FileRead {
+    let removed: string | undefined;
+    return ({ cgroup, path, read: before }) => {
+      if (cgroup === removed) return MISSING;
+      const isStillGone = before.kind === 'missing' && this.#tree.inodeOf(cgroup) === undefined;
+      const read = isStillGone ? MISSING : this.#tree.readFile(path);
+      if (isStillGone || (read.kind === 'missing' && this.#tree.inodeOf(cgroup) === undefined))
+        removed = cgroup;
+      return read;
+    };
   }
 
   /** Returns whether the watch works. */
@@ -96,10 +111,9 @@ export class LimitCache {
     return known;
   }
 
-  #reread(file: LimitFile, atMs: number): void {
+  #update(file: LimitFile, read: FileRead, atMs: number): void {
     // Keeps the file in its slice, however late this tick is.
     if (file.resyncAtMs <= atMs) file.resyncAtMs = atMs + RESYNC_MS - ((atMs - file.resyncAtMs) % RESYNC_MS);
-    const read = this.#tree.readFile(file.path);
     if (isSame(read, file.read)) return;
     file.read = read;
     file.isAsDesired = limitOf(read) === file.value.desired;
@@ -107,7 +121,7 @@ export class LimitCache {
   }
 
   #compare(): Differences {
-    const others = this.#files.filter(({ isAsDesired }) => !isAsDesired);
+    const others = this.#files.filter(({ isAsDesired, read }) => !isAsDesired && read.kind !== 'missing');
     const reads = new Map(others.map(({ path, read }) => [path, read]));
     const { summary, ...found } = readDifferences(
       {
@@ -116,7 +130,7 @@ export class LimitCache {
       },
       others.map(({ value }) => value),
     );
-    const keep = summary.keep + this.#files.length - others.length;
+    const keep = summary.keep + this.#files.filter(({ isAsDesired }) => isAsDesired).length;
     return {
       ...found,
       summary: { write: summary.write, keep, missing: this.#desired.length - summary.write - keep },

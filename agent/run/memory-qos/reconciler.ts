@@ -87,6 +87,7 @@ export class MemoryQosReconciler {
   readonly #totals = new WriteTotals();
   readonly #removed = new RemovedOverrides();
   #hasStartedWrites = false;
+  #hasDrift = false;
   /** From when on pods that are not in the list are reported; at the start, at once. */
   #unlistedDueMs: number | undefined = Number.NEGATIVE_INFINITY;
   readonly #dryRunWrites: DryRunWrites;
@@ -118,6 +119,7 @@ export class MemoryQosReconciler {
   /** One pass over all managed files. Resolves once the writes have been started. */
   async reconcile(pods: readonly Pod[], atMs: number): Promise<MemoryQosStats> {
     this.#hasStartedWrites = false;
+    this.#hasDrift = false;
     await this.#recordResults(atMs);
     const writes = this.#opened();
     const inFlight = this.#writes?.inFlight() ?? new Set<string>();
@@ -146,8 +148,14 @@ export class MemoryQosReconciler {
   }
 
   /** Whether another writer has changed a value since the last pass. */
-  hasDrift(): boolean {
-    return this.#cache.hasDrift();
+  checkForDrift(): boolean {
+    this.#hasDrift ||= this.#cache.hasDrift();
+    return this.#hasDrift;
+  }
+
+  /** The result of that check, until the next pass. */
+  get hasDrift(): boolean {
+    return this.#hasDrift;
   }
 
   /** Whether the last pass started writes: only then can another pass find more to do. */

@@ -125,6 +125,7 @@ export function syncRunningEvictions(
   { atMs, pods, podsAgeMs = 0 }: Pick<Observation, 'atMs' | 'pods' | 'podsAgeMs'>,
   policy: EvictionPolicy,
 ): EvictionState {
+  if (running.length === 0) return state;
   const listed = podsAgeMs > policy.maxPodListAgeMs ? new Set<string>() : listedKeys(pods);
   return running.reduce((before, one) => syncRunning(before, one, { atMs, listed }, policy), state);
 }
@@ -159,6 +160,7 @@ export function adoptPending(
   { atMs, pods, podsAgeMs = 0 }: Pick<Observation, 'atMs' | 'pods' | 'podsAgeMs'>,
   policy: EvictionPolicy,
 ): EvictionState {
+  if (pending.length === 0) return state;
   const known = new Set(state.pending.map(podKey));
   const listed = podsAgeMs > policy.maxPodListAgeMs ? undefined : listedKeys(pods);
   const adopted = pending
