@@ -77,7 +77,11 @@ export async function measuredInputs(
       ? []
       : [`configuration rejected, the previous one stays in force: ${configurationError}`];
   return {
-    observation: { ...observation, usage, unlistedPods: reader.unlistedPods?.(pods) ?? 0 },
+    observation: {
+      ...observation,
+      usage: parts.evictions.markStuck(usage),
+      unlistedPods: reader.unlistedPods?.(pods) ?? 0,
+    },
     policy: config.eviction.policy,
     wallMs: last.wallMs,
     state,

@@ -25,6 +25,7 @@ import type {
   ThresholdStatus,
 } from '../../model/eviction.ts';
 import type { Observation } from '../../model/observation.ts';
+import type { UsageByUid } from '../../model/pod.ts';
 import type { NodeReader } from '../../ports.ts';
 import type { EventReporter } from '../event-reporter.ts';
 import type { Relief } from '../relief/relief.ts';
@@ -91,6 +92,11 @@ export class EvictionStep {
     return [...this.#inherited.awaitingPodList, ...this.#state.pending];
   }
 
+  /** Marks the pods that move up the ranking because they are stuck at memory.high. */
+  markStuck(usage: UsageByUid): UsageByUid {
+    return this.#deps.relief?.loaded?.markStuck(usage) ?? usage;
+  }
+
   /** Takes the evictions that an earlier run of the agent stored. */
   adopt(pending: readonly PendingEviction[], recent: readonly RecentEviction[] = []): void {
     this.#state = { ...this.#state, recent };
@@ -113,8 +119,8 @@ export class EvictionStep {
 
     // 3. Observe.
     const relief = this.#deps.relief?.loaded;
-    const observed = { ...this.#observe(input, reader, rules), stopFile };
-    const observation = relief?.observe(observed) ?? observed;
+    relief?.beginTick(input.atMs);
+    const observation = { ...this.#observe(input, reader, rules), stopFile };
     if (rules.isTraced) await reporter.trouble('trace', this.#trace.add(observation, isUrgent));
 
     // 4. Decide, and report overdue pods and changed conditions.
@@ -227,7 +233,7 @@ export class EvictionStep {
       ...(unlistedPods === 0 ? {} : { unlistedPods }),
       usage:
         readsUsage && list !== undefined
-          ? usageWithPending(reader.usage(list), this.#state.pending)
+          ? usageWithPending(this.markStuck(reader.usage(list)), this.#state.pending)
           : undefined,
       layout: signals.layout,
     };

@@ -9,6 +9,7 @@ import { isForMemory } from '../../decide/relief/amounts.ts';
 import { type GrowthSample, growthBytesPerMs, withGrowthSample } from '../../decide/relief/growth.ts';
 import type { EvictionDecision, PressureOrder, Withheld } from '../../model/eviction.ts';
 import type { Observation } from '../../model/observation.ts';
+import type { UsageByUid } from '../../model/pod.ts';
 import type { NodeReader } from '../../ports.ts';
 import type { ReliefDependencies } from './dependencies.ts';
 import { Ladder } from './ladder.ts';
@@ -51,14 +52,16 @@ export class Relief {
       this.#deps.overrides.releaseAll('the configuration has changed');
   }
 
-  /** Before a tick's decision. Returns the observation with the stuck pods marked. */
-  observe(observation: Observation): Observation {
-    const { atMs, usage } = observation;
+  /** Before a tick's decision: restores what is owed, and samples the node's growth. */
+  beginTick(atMs: number): void {
     const { reader, overrides, clock } = this.#deps;
     overrides.tick(atMs);
     const bytes = hasLadder(this.#settings.reclaim) ? reader.unreclaimableBytes() : undefined;
     this.#growth = bytes === undefined ? [] : withGrowthSample(this.#growth, { atMs: clock.nowMs(), bytes });
-    return usage === undefined ? observation : { ...observation, usage: this.#stuck.markStuck(usage) };
+  }
+
+  markStuck(usage: UsageByUid): UsageByUid {
+    return this.#stuck.markStuck(usage);
   }
 
   /** In place of an eviction: why it has to wait for the ladder, or undefined if it goes ahead. */
