@@ -1,0 +1,165 @@
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import { pipeline } from 'node:stream';
+import type { Browser } from 'playwright-core';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { visible } from '../../agent/text/visible.ts';
+import { type AgentOnNode, FLOUR, onCalmNode } from '../e2e/support/agent-on-node.ts';
+import { container, podDocument } from '../fakes/cluster/pods.ts';
+import { BuiltNode } from '../fakes/node/built-node.ts';
+import { Workplace } from '../fakes/program/fake-nodes.ts';
+import { CONTROL_CHARACTER, HOSTILE_NAMES } from '../fakes/program/hostile-names.ts';
+import { RunningNodeqos } from '../fakes/program/running-nodeqos.ts';
+import { CHROMIUM, DESKTOP, expectUsable, launch, openTab, shows, tabTo } from './browser.ts';
+import { demoNight } from './night.ts';
+
+const isSkipped = CHROMIUM === undefined && process.env['CI'] !== 'true';
+if (isSkipped) console.log('chromium is not on the PATH, so the web page is not tested');
+
+/** Forwards a free port to a socket, as ssh -L does, and returns its URL. It outlasts an agent. */
+async function forwarded(socket: string): Promise<string> {
+  const server = createServer((client) => pipeline(client, connect(socket), client, () => undefined));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
+}
+
+function started(...args: readonly string[]): RunningNodeqos {
+  const program = new RunningNodeqos(args);
+  onTestFinished(async () => {
+    await program.kill();
+  });
+  return program;
+}
+
+async function viewed(...args: readonly string[]): Promise<string> {
+  const view = started('view', ...args);
+  await view.says(/^http:.*\/$/m);
+  return view.stdout.trim();
+}
+
+function enforcing(on: AgentOnNode): Promise<RunningNodeqos> {
+  return on.started(['--enforce', '--page', `unix:${on.node.path('page.sock')}`]);
+}
+
+describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () => {
+  let browser: Browser;
+  beforeAll(async () => {
+    browser = await launch();
+  });
+  afterAll(() => browser.close());
+
+  it(
+    'follows an agent through an eviction and a restart, by keyboard alone',
+    onCalmNode(async (on) => {
+      const agent = await enforcing(on);
+      const { page, faults } = await openTab(browser, await forwarded(on.node.path('page.sock')));
+      on.kernel.use(FLOUR.leaf, 77);
+      await shows(page, '#next', /flour-report.*uses 77\.3Mi/s);
+      await shows(page, '#plan', 'Nothing to write');
+
+      await tabTo(page, '#available');
+      await page.keyboard.press('End');
+      await shows(page, '#outcome', 'no pod is evicted');
+      await page.keyboard.press('Home');
+      await shows(
+        page,
+        '#outcome li:first-child',
+        /flour-report.*at once \(hard threshold\), frees 77\.3Mi/s,
+      );
+      expect(on.kernel.killed).toEqual([]);
+
+      on.kernel.use(FLOUR.leaf, 400);
+      await shows(page, '#decisions', /flour-report\S* was evicted for \w*memory.available/i);
+      await shows(page, '#chart-summary', /[1-9] decisions? to evict/);
+      on.kernel.stop();
+      await tabTo(page, '#pause');
+      await page.keyboard.press('Space');
+      await shows(page, '#connection', 'Paused');
+      await expectUsable(page);
+      await page.keyboard.press('Space');
+      await tabTo(page, '#decisions a[aria-label*="flour-report"]');
+      // The link keeps the focus while a decision appears above it.
+      agent.child.kill('SIGHUP');
+      await shows(page, '#decisions', 'configuration reloaded');
+      await shows(page, '#connection', 'Live');
+      await page.keyboard.press('Enter');
+      await page.waitForURL(/report\.html/);
+      await shows(page, 'h1', 'flour-report');
+      await expectUsable(page);
+      await page.goBack();
+      await shows(page, '#connection', 'Live');
+      expect(faults).toEqual([]);
+
+      await on.recorded(agent, 'eviction');
+      await agent.kill();
+      await shows(page, '#connection', 'Disconnected');
+      await enforcing(on);
+      await shows(page, '#connection', 'Live');
+      await shows(page, '#decisions', /flour-report\S* was evicted/);
+    }),
+  );
+
+  it('shows hostile names as text, live and from a capture', async () => {
+    const names = Object.values(HOSTILE_NAMES);
+    const spec = { nodeName: HOSTILE_NAMES.markup, containers: [container('app', { memory: '1Mi' })] };
+    const node = await BuiltNode.of({
+      pods: names.map((name, index) => podDocument({ name, metadata: { uid: `u${index}` }, spec })),
+      usage: Object.fromEntries(names.map((name, index) => [`${name}/app`, `${900 - index}Mi`])),
+      kubelet: { evictionHard: { 'memory.available': '15Gi' }, memoryThrottlingFactor: 0.9 },
+    });
+    const socket = node.path('page.sock');
+    started('run', '--root', node.root, '--listen', 'none', '--page', `unix:${socket}`);
+    const live = await forwarded(socket);
+    await expect.poll(async () => (await fetch(`${live}snapshot`)).ok, { timeout: 120_000 }).toBe(true);
+    await node.run('capture', node.path('node.tar.gz'));
+
+    for (const url of [live, await viewed(node.path('node.tar.gz'))]) {
+      const { page, faults } = await openTab(browser, url);
+      for (const panel of ['#ranking', '#outcome', '#plan']) {
+        const text = await page.locator(panel).textContent();
+        for (const name of names) expect(text).toContain(visible(name));
+        expect(text).not.toMatch(CONTROL_CHARACTER);
+      }
+      for (const panel of ['#node', '#next']) await shows(page, panel, HOSTILE_NAMES.markup);
+      expect(await page.locator('img').count()).toBe(0);
+      await (url === live ? shows(page, '#decisions', HOSTILE_NAMES.markup) : expectUsable(page));
+      expect(faults).toEqual([]);
+      await expect(page.evaluate("document.body.innerHTML = '<b>'")).rejects.toThrow('TrustedHTML');
+      await page.close();
+    }
+  });
+
+  it("moves through a trace; UPDATE=1 takes the documentation's picture", async () => {
+    const place = new Workplace();
+    onTestFinished(() => {
+      place.remove();
+    });
+    const url = await viewed(await demoNight(place), '--kubelet-config', place.path('kubelet.yaml'));
+    const { page, faults } = await openTab(browser, url);
+    await shows(page, '#next', /Threshold met.*notebook-alice/s);
+    await tabTo(page, '#moment');
+    await page.keyboard.press('End');
+    await shows(page, '#next', /nightly-report.*lowest priority/s);
+    await shows(page, '#outcome', 'nightly-report');
+    if (process.env['UPDATE'] === '1') {
+      await page.locator('#moment').blur();
+      const row = await page.locator('tbody tr').nth(3).boundingBox();
+      const clip = { x: 0, y: 0, width: DESKTOP.width, height: row?.y ?? DESKTOP.height };
+      await page.screenshot({ path: 'docs/images/page.png', fullPage: true, clip });
+    }
+
+    await tabTo(page, '#all-pods');
+    await page.keyboard.press('Enter');
+    expect(await page.locator('tbody tr').count()).toBe(14);
+    await page.keyboard.press('Shift+Tab');
+    await page.keyboard.type('shop/c');
+    expect(await page.locator('tbody tr').count()).toBe(3);
+    await shows(page, '#chart-summary', '1 decision to evict');
+    await tabTo(page, '#span');
+    await page.keyboard.press('ArrowDown');
+    await shows(page, '#chart-summary', '0 decisions');
+    await expectUsable(page);
+    expect(faults).toEqual([]);
+  });
+});
