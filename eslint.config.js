@@ -82,5 +82,6 @@ export default tseslint.config(
     },
   },
   { files: ['**/*.js'], ...tseslint.configs.disableTypeChecked },
+  { files: ['**/*.js'], rules: { '@typescript-eslint/explicit-module-boundary-types': 'off' } },
   ...(process.env.NODEQOS_LINT === 'quick' ? [testsWithoutTypes] : []),
 );
