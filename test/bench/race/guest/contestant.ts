@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { counter, MIB, numberIn, readCgroup, sleep, until } from '../../../kernel/guest/machine.ts';
+import { counter, MIB, MOUNT, numberIn, readCgroup, sleep, until } from '../../../kernel/guest/machine.ts';
 import { succeed, systemctl } from '../../../kernel/systemd/commands.ts';
 import type { ContestantName } from '../entries.ts';
 import { THRESHOLD_MIB, THROTTLING_FACTOR } from '../stories.ts';
@@ -51,6 +51,15 @@ const SERVICES: Partial<Record<ContestantName, Service>> = {
   oomd: oomd(''),
   'oomd-quick': oomd('DefaultMemoryPressureLimit=10%\nDefaultMemoryPressureDurationSec=1s'),
 };
+
+/** Every kill that is not the kernel's is credited to the contestant, so no other one may run. */
+export function assertAlone(name: ContestantName): void {
+  for (const { slice, unit } of Object.values(SERVICES)) {
+    const cgroup = `${slice}/${unit}`;
+    const isRunning = existsSync(`${MOUNT}/${cgroup}`) && readCgroup(cgroup, 'cgroup.procs') !== '';
+    if (isRunning && unit !== SERVICES[name]?.unit) throw new Error(`${unit} runs beside ${name}`);
+  }
+}
 
 /** A contestant that runs as the service that its package ships. */
 export class Contestant {

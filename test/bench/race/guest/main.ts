@@ -8,7 +8,7 @@ import { makeParent } from '../../../kernel/guest/test-node.ts';
 import { succeed } from '../../../kernel/systemd/commands.ts';
 import { type Entry, MACHINES } from '../entries.ts';
 import { BYSTANDERS } from '../stories.ts';
-import { Contestant } from './contestant.ts';
+import { assertAlone, Contestant } from './contestant.ts';
 import { Load, listPods, RacePod } from './pods.ts';
 import { runStory } from './run-story.ts';
 
@@ -27,6 +27,8 @@ printf '[Slice]\nMemorySwapMax=0\nCPUWeight=1000\n' >system.slice
 systemctl daemon-reload
 systemctl reload dbus
 systemctl start kubepods.slice
+# The slice's ManagedOOM settings have pulled it in.
+systemctl stop systemd-oomd.service
 sync`;
 
 async function setUpNode(swapMib: number): Promise<void> {
@@ -74,6 +76,8 @@ for await (const request of createInterface({ input: process.stdin, terminal: fa
     contestant = await Contestant.start(entry.contestant);
   }
   await contestant?.prepare();
-  writeFileSync(host, `${id} ${JSON.stringify(await runStory(entry, bystanders, contestant))}\n`);
+  const measurement = await runStory(entry, bystanders, contestant);
+  assertAlone(entry.contestant);
+  writeFileSync(host, `${id} ${JSON.stringify(measurement)}\n`);
   previous = entry;
 }
