@@ -1,7 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { decideEviction } from '../../agent/decide/eviction/decide.ts';
+import { usageWithPending } from '../../agent/decide/eviction/pending/pending.ts';
 import {
   accountingRules,
+  countedMemoryBytes,
   countedReadings,
   type MemoryAccounting,
 } from '../../agent/decide/eviction/signals/accounting.ts';
@@ -113,6 +115,32 @@ describe('honest availability', () => {
     expect(story.state.pending).toEqual([]);
   });
 
+  it.each([
+    ['ends the stall', 5, []],
+    ['does not end the stall', 99, ['reader memory.available hard 1']],
+  ])('measures again before it follows an eviction that %s', (_name, stallEnd, expected) => {
+    const story = new Story(policyOf([HARD], { accounting: HONEST }));
+    const tick = (second: number, honest: number, listed = [reader]) => {
+      const stallUs = stalled(Math.min(second, stallEnd));
+      const reading = { honestBytes: mi(honest), lowProtectedBytes: mi(900), stallUs };
+      return story.look(second, { [SIGNAL]: reading }, { pods: listed }).evict;
+    };
+    expect([0, 5].flatMap((second) => tick(second, 0, [reader, memoryPod('small', 100)]))).toHaveLength(1);
+    story.end(5.1, { kind: 'gone' });
+    expect([5.2, 5.3, 6.2].map((second) => tick(second, 100))).toEqual([[], [], expected]);
+  });
+
+  it.each([
+    ['displaces its own cache', HONEST, { memoryWorkingSetBytes: mi(900), activeFileBytes: 0n }, 900],
+    ['exits', HONEST, { memoryWorkingSetBytes: 0n, activeFileBytes: 0n }, 10],
+    ['is swapped out', SWAP, { memoryWorkingSetBytes: mi(300), swapBytes: mi(600) }, 900],
+  ])('counts the peak usage of an evicted pod that %s', (_name, accounting, now, expected) => {
+    const story = new Story(policyOf([HARD], { accounting }));
+    story.look(0, { [SIGNAL]: { available: mi(20), honestBytes: mi(20) } }, { pods: [reader] });
+    const [usage = {}] = usageWithPending(new Map([['uid-reader', now]]), story.state.pending).values();
+    expect(countedMemoryBytes(usage, accounting)).toBe(mi(expected));
+  });
+
   it('does not take page cache for the memory of unlisted pods during an outage', () => {
     const readings = readingsOf({
       [SIGNAL]: { honestBytes: mi(50) },
@@ -172,6 +200,21 @@ describe('counted swap', () => {
     ['no swap', 'reader at 0 s', () => ({ stallUs: 0n })],
   ])('with %s evicts %s', (_name, expected, node) => {
     expect(firstEviction((second) => ({ honestBytes: mi(20), ...node(second) }), SWAP)).toBe(expected);
+  });
+
+  it('does not wait for the swap of an evicted pod to return as memory', () => {
+    const story = new Story(policyOf([HARD], { accounting: SWAP }));
+    const swapped = used('swapped', { usage: { memoryWorkingSetBytes: mi(50), swapBytes: mi(900) } });
+    const tick = (second: number, available: number, listed: typeof pods) =>
+      story.look(
+        second,
+        { [SIGNAL]: { available: mi(available), honestBytes: mi(available) } },
+        { pods: listed },
+      ).evict;
+    expect(tick(0, 190, [swapped, leaker])).toEqual(['swapped memory.available hard 1']);
+    story.end(0.5, { kind: 'gone' });
+    expect(tick(0.6, 190, [leaker])).toEqual([]);
+    expect(tick(1, 140, [memoryPod('leaker', 600)])).toEqual(['leaker memory.available hard 1']);
   });
 
   it('finds a leak that hides in swap', () => {

@@ -10,6 +10,7 @@ import { withOwnProtected } from './signals/own-pages.ts';
 import type { EvictionPolicy } from './state/policy.ts';
 import type { EvictionState } from './state/state.ts';
 import { storageOrders, updateStorageHistory } from './storage-limits.ts';
+import { afterRelease } from './thresholds/confirmation.ts';
 import { evaluateThresholds, lastSamples } from './thresholds/evaluate.ts';
 
 /** One tick's decision, and the state for the next tick. */
@@ -36,7 +37,13 @@ export function decideEviction(
       ? { ...observed, readings: withOwnProtected(observed.readings, 0n) }
       : { ...observed, readings: countedReadings(observed.readings, policy.accounting) };
   const pending = updatePending(state, observation, policy);
-  const { statuses, past, conditions, ...seen } = evaluateThresholds(state, observation, policy);
+  const hasSettled = pending.pending.length + pending.failed.length < state.pending.length;
+  const memory = hasSettled ? afterRelease(state.memory, observation, policy.accounting) : state.memory;
+  const { statuses, past, conditions, ...seen } = evaluateThresholds(
+    { ...state, memory },
+    observation,
+    policy,
+  );
   const storage = updateStorageHistory(state.storage, observation);
   const ofLimits = storageOrders(storage.limited, observation, pending, policy);
   const current = {

@@ -4,6 +4,7 @@ import { isInBytes, valueText } from '../../decide/eviction/signals/usage.ts';
 import type { ThresholdStatus } from '../../model/eviction.ts';
 import type { SignalReading } from '../../model/node.ts';
 import type { MemoryQosStats, TickRecord, TierStats } from '../../model/tick.ts';
+import { visible } from '../../text/visible.ts';
 import { wallClockMs } from '../http/wall-clock.ts';
 
 /** A gauge and how it is read from a tick. An unknown value has no series. */
@@ -100,7 +101,7 @@ const forecastGauges: readonly TickGauge[] = [
     valuesOf: ({ forecasts = [] }) =>
       forecasts.flatMap(({ threshold: { signal }, fallPerSecond, growing = [] }) =>
         growing.map(({ namespace, name, growthPerSecond }) => ({
-          labels: { signal, namespace, pod: name },
+          labels: { signal, namespace: visible(namespace), pod: visible(name) },
           value: growthPerSecond / fallPerSecond,
         })),
       ),

@@ -1,8 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import { hasLadder, type ReliefSettings } from '../../../config/nodeqos/relief.ts';
 import { eligibilityRules } from '../../decide/eviction/pending/pending.ts';
+import { candidateOf } from '../../decide/eviction/ranking/candidate.ts';
 import { candidateExclusion } from '../../decide/eviction/ranking/eligibility.ts';
 import { rankCandidates } from '../../decide/eviction/ranking/rank.ts';
+import { residentOnly } from '../../decide/eviction/signals/accounting.ts';
 import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
 import type { EvictionState } from '../../decide/eviction/state/state.ts';
 import { isForMemory } from '../../decide/relief/amounts.ts';
@@ -77,14 +79,15 @@ export class Relief {
     const { signal } = cause.threshold;
     const { pods, usage = new Map(), layout, readings } = tick.observation;
     const rules = { ...eligibilityRules(tick.policy, tick.state), signal, layout };
+    const resident = { ...rules, accounting: residentOnly(rules.accounting) };
     const node = {
       readings,
       thresholdsMet: tick.decision.thresholdsMet,
       memAvailableBytes: evidence?.memAvailableBytes,
       growthBytesPerMs: growthBytesPerMs(this.#growth),
-      candidates: rankCandidates(pods, usage, rules).filter(
-        (one) => candidateExclusion(one, rules) === undefined,
-      ),
+      candidates: rankCandidates(pods, usage, rules)
+        .filter((one) => candidateExclusion(one, rules) === undefined)
+        .map((one) => candidateOf(one.pod, usage, resident)),
       victim: pod,
     };
     return this.#ladder.round(node, signal, reclaim, tick.reader)

@@ -54,6 +54,17 @@ function temporaryNode(): NodeFolder {
   return folder;
 }
 
+it('escapes control characters in the labels of a growing pod', async () => {
+  const record = await new LeakingNode().leak();
+  const growing = [{ namespace: 'a\u001b', name: 'b\u0007', uid: null, growthPerSecond: 1 }];
+  const forecasts = (record.forecasts ?? []).map((one) => ({ ...one, growing }));
+  const gauge = TICK_GAUGES.find(({ name }) => name === 'nodeqos_pod_growth_ratio');
+  const printable: unknown = expect.stringMatching(/^[ -~]+$/);
+  expect(gauge?.valuesOf({ ...record, forecasts })).toMatchObject([
+    { labels: { namespace: printable, pod: printable } },
+  ]);
+});
+
 it('shows a leak in metrics and status without announcing it', async () => {
   const node = new LeakingNode();
   const record = await node.leak();

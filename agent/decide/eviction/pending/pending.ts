@@ -6,7 +6,7 @@ import type { Observation } from '../../../model/observation.ts';
 import { type Pod, type PodUsage, USAGE_NUMBERS, type UsageByUid } from '../../../model/pod.ts';
 import { isFinished } from '../../pods/pod.ts';
 import type { EligibilityRules } from '../ranking/eligibility.ts';
-import { countedMemoryBytes, type MemoryAccounting } from '../signals/accounting.ts';
+import { countedMemoryBytes, type MemoryAccounting, residentOnly } from '../signals/accounting.ts';
 import { availableInForce, usable, usableWithReserve } from '../signals/own-pages.ts';
 import { measuredUsage, starvedResource } from '../signals/usage.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
@@ -167,10 +167,11 @@ function withExpected(
   if (shortage?.podUsage === undefined || starvedResource(shortage.signal) !== 'memory') return eviction;
   const isEmpty =
     eviction.goneAtMs !== undefined || (cgroupUid !== undefined && usage?.has(cgroupUid) === false);
+  const resident = residentOnly(accounting);
   let expected = shortage.available;
   for (const [uid, atEviction] of shortage.podUsage) {
-    const before = countedMemoryBytes(atEviction, accounting);
-    const now = uid === cgroupUid ? undefined : countedMemoryBytes(usage?.get(uid) ?? {}, accounting);
+    const before = countedMemoryBytes(atEviction, resident);
+    const now = uid === cgroupUid ? undefined : countedMemoryBytes(usage?.get(uid) ?? {}, resident);
     if (before !== undefined) expected += before - (now ?? 0n);
   }
   return { ...eviction, shortage: { ...shortage, expected: isEmpty ? expected : undefined } };
@@ -213,6 +214,16 @@ function larger(before: PodUsage | undefined, now: PodUsage): PodUsage {
     const earlier = before?.[field];
     if (earlier !== undefined && earlier > (raised[field] ?? 0n)) raised[field] = earlier;
   }
+  // Memory moves between cache, heap and swap, so the peaks of these fields do not add up to the peak of what is counted.
+  const { memoryWorkingSetBytes: peakBytes, activeFileBytes, swapBytes } = raised;
+  if (before === undefined || peakBytes === undefined) return raised;
+  const peakWith = (extraBytes: (usage: PodUsage) => bigint): bigint =>
+    [before, now]
+      .map((one) => (one.memoryWorkingSetBytes ?? 0n) + extraBytes(one))
+      .reduce((a, b) => (a > b ? a : b));
+  if (activeFileBytes !== undefined)
+    raised.activeFileBytes = peakBytes - peakWith((one) => -(one.activeFileBytes ?? 0n));
+  if (swapBytes !== undefined) raised.swapBytes = peakWith((one) => one.swapBytes ?? 0n) - peakBytes;
   return raised;
 }
 

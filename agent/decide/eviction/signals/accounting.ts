@@ -49,6 +49,11 @@ function counted(reading: SignalReading, { availability, swap }: MemoryAccountin
     : { ...reading, reserveBytes: swapBytes };
 }
 
+/** For amounts that have to be in memory: swap neither shows in a signal once it is freed, nor can it be reclaimed. */
+export function residentOnly(accounting: MemoryAccounting | undefined): MemoryAccounting | undefined {
+  return accounting && { ...accounting, swap: 'ignore' };
+}
+
 /** What evicting a pod would free. Honest availability includes its page cache already. */
 export function countedMemoryBytes(
   { memoryWorkingSetBytes, activeFileBytes = 0n, swapBytes = 0n }: PodUsage,

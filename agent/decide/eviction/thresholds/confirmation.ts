@@ -29,7 +29,7 @@ export function withMemorySample(
   accounting: MemoryAccounting | undefined,
 ): MemoryHistory {
   if (accounting === undefined) return NO_MEMORY_HISTORY;
-  const totalUs = [...readings.values()].find(({ stallUs }) => stallUs !== undefined)?.stallUs;
+  const totalUs = stallTotalUs(readings);
   const stall =
     totalUs === undefined ? undefined : nextStall(history.stall, { atMs, totalUs }, accounting.stall.share);
   return {
@@ -37,6 +37,22 @@ export function withMemorySample(
     stall,
     isStalled: stall !== undefined && stall.lastedMs >= accounting.stall.durationMs,
   };
+}
+
+/** Once an eviction has freed its memory, a stall has to last for one more slice: the last one says nothing of the effect. */
+export function afterRelease(
+  history: MemoryHistory,
+  { readings, atMs }: { readonly readings: Readings; readonly atMs: number },
+  accounting: MemoryAccounting | undefined,
+): MemoryHistory {
+  const totalUs = stallTotalUs(readings);
+  if (!history.isStalled || accounting === undefined || totalUs === undefined) return history;
+  const lastedMs = accounting.stall.durationMs - SLICE_MS;
+  return { ...history, stall: { atMs, totalUs, lastedMs }, isStalled: false };
+}
+
+function stallTotalUs(readings: Readings): bigint | undefined {
+  return [...readings.values()].find(({ stallUs }) => stallUs !== undefined)?.stallUs;
 }
 
 function nextStall(

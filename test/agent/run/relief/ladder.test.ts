@@ -250,9 +250,12 @@ describe('the throttle step', () => {
     expect(node.evicted).toEqual(['batch']);
   });
 
-  it('stops at the request', async () => {
+  it.each(['ignore', 'count'] as const)('stops at the request, with eviction.swap: %s', async (swap) => {
     const node = new ReliefNode({ reclaim: { throttle: 'enforce' } });
     const web = node.add('web', { anon: 1505 }, { memory: '1490Mi' });
+    const stall = { share: 0.1, durationMs: 5000 };
+    node.policy = { ...node.policy, accounting: { availability: 'kubelet', swap, stall } };
+    node.write(`${web.cgroup}/memory.swap.current`, String(100n * MI));
     await node.ticks(1);
     expect(node.highMib(web.cgroup)).toBe(1490);
   });
