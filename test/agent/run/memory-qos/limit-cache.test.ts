@@ -67,6 +67,19 @@ describe('with a watch that drops its events', () => {
     expect(reads.mock.calls.map(([path]) => path.split('/')[1]).sort()).toEqual(['new', 'pod0', 'pod3']);
   });
 
+  it('a removed cgroup costs one failed read, and is found when it is back', () => {
+    const tree = diskTree(mount);
+    const cache = new LimitCache(tree, deaf);
+    const desired = [want('kubepods/pod3', 'memory.min', 4096n), want('kubepods/pod3', 'memory.low', 0n)];
+    cache.differences(desired, 0);
+    const reads = vi.spyOn(tree, 'readFile');
+    rmSync(`${mount}/kubepods/pod3`, { recursive: true });
+    for (const atMs of [8000, 16_000]) expect(cache.differences(desired, atMs).summary.missing).toBe(2);
+    expect(reads).toHaveBeenCalledTimes(1);
+    set('kubepods/pod3', 0);
+    expect(cache.differences(desired, 24_000).summary).toEqual({ write: 1, keep: 0, missing: 1 });
+  });
+
   it('an unreadable file is read again on every pass', () => {
     const cache = new LimitCache(diskTree(mount), deaf);
     set('kubepods/pod3', Number.NaN);
