@@ -56,6 +56,7 @@ describe('plain values', () => {
   it('do not have what their prototype has', () => {
     expect(valueAt({ a: 1 }, 'a')).toBe(1);
     expect(valueAt({ a: 1 }, 'constructor')).toBeUndefined();
+    expect(valueAt({ a: 1 }, '__proto__')).toBeUndefined();
     expect(valueAt(undefined, 'a')).toBeUndefined();
   });
 
