@@ -38,6 +38,13 @@ export default tseslint.config(
       'max-params': ['warn', 4],
       'no-console': 'error',
       'no-param-reassign': 'error',
+      'no-restricted-syntax': [
+        'error',
+        {
+          selector: 'ExportNamedDeclaration > VariableDeclaration[kind!="const"]',
+          message: 'The bundle links its chunks by value, so an export must not change.',
+        },
+      ],
       'prefer-const': 'error',
       eqeqeq: 'error',
       '@typescript-eslint/consistent-type-imports': 'error',

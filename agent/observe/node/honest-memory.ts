@@ -5,10 +5,12 @@ import { countedReadings, type MemoryAccounting } from '../../decide/eviction/si
 import {
   isSurveyOutdated,
   isSurveyStale,
+  isTooUrgentToSurvey,
   type Survey,
   type Surveyed,
   withMemoryDetails,
 } from '../../decide/eviction/signals/honest.ts';
+import { type MemoryTrend, withSamples } from '../../decide/eviction/signals/memory-trend.ts';
 import type { MemoryTotals, Readings } from '../../model/node.ts';
 import type { NodeReader } from '../../ports.ts';
 import type { Machine } from './machine.ts';
@@ -64,17 +66,19 @@ export function withHonestMemory(
 ): NodeReader {
   const watched = accounting !== undefined || isTraced ? thresholds : [];
   let last: { survey: Survey; readings: Readings; atMs: number; maxAgeMs: number } | undefined;
+  let trend: MemoryTrend = new Map();
   return {
     ...reader,
     signals: (nowMs) => {
       const signals = reader.signals(nowMs);
+      trend = withSamples(trend, signals.readings, nowMs);
       const readingsBy = (survey: Survey): Readings =>
         countedReadings(withMemoryDetails(signals.readings, signals, survey), accounting);
       if (last !== undefined) {
         const [then, readings, ageMs] = [last.readings, readingsBy(last.survey), nowMs - last.atMs];
+        const isOld = ageMs >= last.maxAgeMs || isSurveyOutdated(then, readings, ageMs);
         const isStale =
-          ageMs >= last.maxAgeMs ||
-          isSurveyOutdated(then, readings, ageMs) ||
+          (isOld && !isTooUrgentToSurvey(trend)) ||
           watched.some((one) => isSurveyStale(one, then, readings, ageMs));
         if (!isStale) return { ...signals, readings };
       }

@@ -2,6 +2,7 @@ import { type ProtectedCache, within } from '../../../../cgroup/tree/reclaimable
 import { amountIn } from '../../../../config/numbers/percent.ts';
 import type { Signal, Threshold } from '../../../../config/signal.ts';
 import type { MemoryDetails, MemoryTotals, Readings } from '../../../model/node.ts';
+import { type MemoryTrend, timeLeftMs, URGENT_MS } from './memory-trend.ts';
 import { usable } from './own-pages.ts';
 
 /** What takes a walk through the cgroup tree, for one memory signal. */
@@ -77,4 +78,9 @@ export function isSurveyOutdated(then: Readings, now: Readings, ageMs: number): 
   const current = now.get('memory.available')?.honestBytes;
   if (ageMs < REPORTED_SURVEY_AGE_MS || before === undefined || current === undefined) return false;
   return Math.abs(Number(current - before)) >= Number(before) * MOVED_SHARE;
+}
+
+/** Whether memory is running out too fast for a survey that is only reported: it would delay the eviction. */
+export function isTooUrgentToSurvey(trend: MemoryTrend): boolean {
+  return [...trend.keys()].some((signal) => timeLeftMs(trend, signal) < URGENT_MS);
 }

@@ -53,8 +53,8 @@ export function timeLeftMs(trend: MemoryTrend, signal: Signal): number {
   return Math.max(0, Math.min(...times));
 }
 
-/** With more time left than this, a tick can afford to wait for the disk as it usually does. */
-const URGENT_MS = 10_000;
+/** With more time left than this, a tick can afford its usual work, such as waiting for the disk. */
+export const URGENT_MS = 10_000;
 const DISK_SHARE = 0.1;
 /** Enough for a healthy disk, so that records still come before the signal there. */
 const MIN_DISK_BUDGET_MS = 50;

@@ -111,6 +111,14 @@ describe('honest availability of a tree', () => {
     expect([964_000, 965_000].map((atMs) => read('honestBytes', atMs)[0])).toEqual([250, 50]);
   });
 
+  it('delays no tick for a number that is only reported while memory is running out', () => {
+    const { read } = nodeWith(pods({ min: 500 }));
+    for (const atMs of [0, 5000, 99_000]) read('honestBytes', atMs);
+    folder.writeCgroups({ ...pods({}), 'kubepods/memory.current': `${1400n * MI}\n` });
+    folder.write(meminfo(250));
+    expect([100_000, 101_500].map((atMs) => read('honestBytes', atMs)[0])).toEqual([50, 250]);
+  });
+
   it('crosses no threshold on an old survey', () => {
     const { read } = nodeWith(pods({ min: 500 }), HONEST);
     read('honestBytes');
