@@ -77,9 +77,18 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     },
   );
 
-  it('is compared with every overlay and component', () => {
+  it('leaves the dashboard to its overlay, which holds nothing else', () => {
+    expect(parse(kustomize(['dashboard'], []))).toMatchObject({
+      kind: 'ConfigMap',
+      metadata: { name: 'nodeqos-dashboard' },
+    });
+  });
+
+  it('is compared with every other overlay and component', () => {
     const shipped = (kind: string) => new Set(readdirSync(join(KUSTOMIZE, kind)));
-    expect(new Set(EQUIVALENTS.flatMap(([overlays]) => overlays))).toEqual(shipped('overlays'));
+    expect(new Set(['dashboard', ...EQUIVALENTS.flatMap(([overlays]) => overlays)])).toEqual(
+      shipped('overlays'),
+    );
     expect(new Set(EQUIVALENTS.flatMap(([, components]) => components))).toEqual(shipped('components'));
   });
 
