@@ -5,6 +5,7 @@ import {
   closestThreshold,
   type FleetNode,
   memoryQosEffect,
+  metOnlyForKubelet,
   type ReadNode,
   worstFirst,
 } from '../../decide/node/fleet.ts';
@@ -123,6 +124,7 @@ async function readNode(
   return {
     name: node.nodeName ?? node.pods.find(({ nodeName }) => nodeName !== undefined)?.nodeName ?? name,
     conditions: conditionsOf(thresholdsMet(thresholds, readings)),
+    metForKubelet: metOnlyForKubelet(thresholds, readings),
     closest,
     pods: node.pods.length,
     evictedFirst: ranking.order.find(({ evictable }) => evictable) ?? null,

@@ -16,8 +16,8 @@ const HEAD = [
   'HEADROOM',
   'PODS',
   'WRITES',
-  'MIN',
-  'LOW',
+  'POD MIN',
+  'POD LOW',
   'HIGH',
   'EVICTED FIRST',
 ];
@@ -38,6 +38,7 @@ export function fleetText(all: readonly FleetNode[], showsWrites: boolean, scree
   );
   return [
     drawTable(HEAD, rows, { right: [3, 4, 5, 6, 7, 8], fit: { column: 3, screen } }),
+    read.map(kubeletNote).join(''),
     read.length === 0 ? '' : legend(read),
     writes.length === 0 ? '' : drawTable(WRITES_HEAD, writes, { right: [3, 4], fit: { column: 1, screen } }),
     failures.map((line) => `${visible(line)}\n`).join(''),
@@ -54,12 +55,29 @@ function distinctlyNamed(nodes: readonly FleetNode[]): readonly FleetNode[] {
   );
 }
 
-function row({ name, conditions, closest, pods, memoryQos, evictedFirst }: ReadNode): readonly string[] {
+function kubeletNote({ name, metForKubelet }: ReadNode): string {
+  if (metForKubelet === null) return '';
+  const { signal, type, available, threshold } = metForKubelet;
+  return `${visible(name)}: ${signal} is ${amountText(signal, available)} as the kubelet counts, below the ${type} threshold of ${amountText(signal, threshold)}.
+  nodeqos decides by honest availability, but a kubelet with that threshold would evict.
+`;
+}
+
+function row({
+  name,
+  conditions,
+  closest,
+  metForKubelet,
+  pods,
+  memoryQos,
+  evictedFirst,
+}: ReadNode): readonly string[] {
+  const withoutConditions = metForKubelet === null ? 'ok' : `low for kubelet (${metForKubelet.type})`;
   const pressure =
     closest === null
       ? ['unknown', '-', '-']
       : [
-          conditions.length === 0 ? 'ok' : `${conditions.join(',')} (${closest.type})`,
+          conditions.length === 0 ? withoutConditions : `${conditions.join(',')} (${closest.type})`,
           closest.signal,
           `${amountText(closest.signal, closest.available - closest.threshold)} (${(closest.headroom * 100).toFixed(1)}%)`,
         ];
@@ -85,9 +103,10 @@ function legend(nodes: readonly ReadNode[]): string {
       `${policy.memoryReservationPolicy}, throttling factor ${String(policy.memoryThrottlingFactor)}`,
   );
   return `With Memory QoS on (${[...new Set(policies)].join('; ')}):
-  WRITES    cgroup files that would change; --writes lists them
-  MIN, LOW  memory of pods that memory.min and memory.low would protect
-  HIGH      containers and pods that would have a memory.high
+  WRITES   cgroup files that would change; --writes lists them
+  POD MIN  sum of the pods' own memory.min; kubepods can get one even where this is 0
+  POD LOW  sum of the pods' own memory.low
+  HIGH     containers and pods that would have a memory.high
 `;
 }
 

@@ -39,6 +39,8 @@ interface NodeIdentity {
 
 export interface ReadNode extends NodeIdentity {
   readonly conditions: readonly NodeCondition[];
+  /** A threshold that only the kubelet's number meets, under honest availability. A running kubelet acts on it. */
+  readonly metForKubelet: Margin | null;
   /** null: no threshold has a reading. */
   readonly closest: Margin | null;
   readonly pods: number;
@@ -52,12 +54,16 @@ export interface ReadNode extends NodeIdentity {
 export type FleetNode = ReadNode | (NodeIdentity & { readonly error: string });
 
 /** A hard threshold that is met, else the one with the least headroom. */
-export function closestThreshold(thresholds: readonly Threshold[], readings: Readings): Margin | null {
+export function closestThreshold(
+  thresholds: readonly Threshold[],
+  readings: Readings,
+  availableOf: typeof usable = usable,
+): Margin | null {
   const margins = thresholds.flatMap(({ signal, type, value }): readonly Margin[] => {
     const reading = readings.get(signal);
     if (reading === undefined || reading.capacity <= 0n) return [];
     const { capacity } = reading;
-    const available = usable(reading);
+    const available = availableOf(reading);
     const threshold = amountIn(value, capacity);
     return [
       { signal, type, available, threshold, headroom: Number(available - threshold) / Number(capacity) },
@@ -73,12 +79,24 @@ export function closestThreshold(thresholds: readonly Threshold[], readings: Rea
   );
 }
 
+/** The worst threshold that the kubelet's number meets and the honest one, being in force, does not. */
+export function metOnlyForKubelet(thresholds: readonly Threshold[], readings: Readings): Margin | null {
+  const disputed = thresholds.filter(({ signal, value }) => {
+    const reading = readings.get(signal);
+    if (reading === undefined) return false;
+    const threshold = amountIn(value, reading.capacity);
+    return reading.available < threshold && usable(reading) >= threshold;
+  });
+  return closestThreshold(disputed, readings, ({ available }) => available);
+}
+
 function isHardMet(margin: Margin | null): boolean {
   return margin?.type === 'hard' && margin.headroom < 0;
 }
 
 function marginOf(node: FleetNode): Margin | null {
-  return 'error' in node ? null : node.closest;
+  if ('error' in node) return null;
+  return isHardMet(node.closest) ? node.closest : (node.metForKubelet ?? node.closest);
 }
 
 /** Met hard thresholds, met soft ones, nodes whose state is not known, then the least headroom. */

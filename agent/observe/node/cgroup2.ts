@@ -50,7 +50,7 @@ function withoutMemory(root: Cgroup2Candidate, file: string, isThere: boolean): 
   }
   return isThere
     ? `${file} does not name the memory controller; boot without cgroup_disable=memory, or with cgroup_enable=memory`
-    : `${file} is not there, so this is not a cgroup v2 node; --root or --cgroup-root may name the wrong directory`;
+    : `${file} is not there, so this is not a cgroup v2 node; check the directory that you gave`;
 }
 
 function isCgroup2(path: string | undefined): boolean {

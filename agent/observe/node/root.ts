@@ -105,7 +105,7 @@ async function openArchive(path: string, options: RootOptions): Promise<NodeRoot
   if (!archive.ok) {
     throw new Failure(
       EXIT.badData,
-      `${options.root} ${archive.message}; --root takes /, a directory, or an archive that nodeqos capture wrote`,
+      `${options.root} ${archive.message}; give the root directory of a node, or an archive that nodeqos capture wrote`,
     );
   }
   const capture = manifestOf(archive.value, options.root);
@@ -171,13 +171,13 @@ async function kindOfPath(path: string, name: string): Promise<'folder' | 'file'
   if (!found.isFile()) {
     throw new Failure(
       EXIT.badData,
-      `${name} is neither a directory nor a file; --root cannot be read from it`,
+      `${name} is neither a directory nor a file; a node cannot be read from it`,
     );
   }
   if (found.size > ARCHIVE_BYTES) {
     throw new Failure(
       EXIT.badData,
-      `${name} is larger than ${ARCHIVE_BYTES} bytes; unpack it and give the directory with --root`,
+      `${name} is larger than ${ARCHIVE_BYTES} bytes; unpack it and give the directory instead`,
     );
   }
   return 'file';
@@ -196,7 +196,10 @@ async function attempt<T>(read: () => Promise<T>, name: string): Promise<T> {
     switch (code) {
       case 'ENOENT':
       case 'ENOTDIR':
-        throw new Failure(EXIT.noInput, `${name} is not there; --root takes /, a directory or an archive`);
+        throw new Failure(
+          EXIT.noInput,
+          `${name} is not there; give the root directory of a node, or a capture`,
+        );
       case 'EACCES':
       case 'EPERM':
         throw new Failure(EXIT.notPermitted, `${name} may not be read by this user (${code})`);

@@ -1,4 +1,4 @@
-import { chmodSync } from 'node:fs';
+import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
 import { runProgram } from '../../../agent/cli/program.ts';
 import type { PlainRecord } from '../../../config/text/plain-value.ts';
@@ -62,6 +62,43 @@ describe('fleet over captures', () => {
     expect(stdout).not.toContain('\u001b');
   });
 
+  it("does not call a node ok that is below a threshold by the kubelet's number", async () => {
+    const [cached, tight] = [
+      await nodeOf('cached', '13Gi', {
+        evictionHard: { 'memory.available': '4Gi' },
+        enforceNodeAllocatable: ['none'],
+      }),
+      await nodeOf('tight', '9Gi'),
+    ];
+    const meminfo = `${cached.root}/proc/meminfo`;
+    writeFileSync(
+      meminfo,
+      readFileSync(meminfo, 'utf8').replace(/MemAvailable: +\d+/, 'MemAvailable: 14000000'),
+    );
+    const config = cached.json('nodeqos.yaml', {
+      apiVersion: 'nodeqos.dev/v1alpha1',
+      kind: 'NodeQosConfiguration',
+      eviction: { availability: 'honest' },
+    });
+    const { stdout } = await run('fleet', tight.root, cached.root, '--config', config);
+    expect(rowsOf(stdout).map((row) => row.slice(0, 2))).toEqual([
+      ['cached', 'low for kubelet (hard)'],
+      ['tight', 'ok'],
+    ]);
+    expect(stdout).toMatch(
+      /^cached: memory.available is \S+ as the kubelet counts, below the hard threshold of 4Gi/m,
+    );
+  });
+
+  it.each(['none.tgz', 'package.json', '/dev/null', 'docs'])(
+    'suggests no option that it lacks for %s',
+    async (path) => {
+      const { stdout } = await run('fleet', path);
+      expect(stdout).toContain('not read');
+      expect(stdout).not.toMatch(/ --\w/);
+    },
+  );
+
   it('has the writes of plan with Memory QoS on, and none once they are applied', async () => {
     const node = await nodeOf('n1', '1Gi');
     const on = ['--throttling-factor', '0.9', '--reservation-policy', 'TieredReservation'];
@@ -77,6 +114,9 @@ describe('fleet over captures', () => {
     });
     expect((await run('fleet', node.root, '--writes')).stdout).toMatch(
       /^n1 +default\/web\/app +memory.low +0 +1073741824$/m,
+    );
+    expect((await run('fleet', node.root, '--writes')).stdout).toMatch(
+      /POD MIN.*kubepods can get one.*kubepods +memory.min +0 +1073741824/s,
     );
     await node.run('apply', ...on);
     expect(await fleet()).toMatchObject({ nodes: [{ memoryQos: { writes: [], lowBytes: GI } }] });

@@ -142,7 +142,7 @@ describe('run that does not start', () => {
 
   it('69: a folder without cgroup v2', () => {
     expect(refusal(69, '--cgroup-root', on.node.path('proc'))).toBe(
-      'nodeqos: NODE/proc/cgroup.controllers is not there, so this is not a cgroup v2 node; --root or --cgroup-root may name the wrong directory',
+      'nodeqos: NODE/proc/cgroup.controllers is not there, so this is not a cgroup v2 node; check the directory that you gave',
     );
   });
 

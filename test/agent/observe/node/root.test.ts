@@ -137,7 +137,7 @@ describe('a root that is an archive', () => {
 describe('a root that cannot be opened', () => {
   it('is not there: 66', async () => {
     const path = join(base, 'none');
-    const sentence = `${path} is not there; --root takes /, a directory or an archive`;
+    const sentence = `${path} is not there; give the root directory of a node, or a capture`;
     expect(await failureOf(path)).toEqual([EXIT.noInput, sentence]);
     writeFileSync(join(base, 'file'), 'x');
     expect((await failureOf(join(base, 'file/below')))[0]).toBe(EXIT.noInput);
@@ -148,14 +148,14 @@ describe('a root that cannot be opened', () => {
     writeFileSync(path, 'kind: Pod\n');
     expect(await failureOf(path)).toEqual([
       EXIT.badData,
-      `${path} is not a gzip-compressed archive; --root takes /, a directory, or an archive that nodeqos capture wrote`,
+      `${path} is not a gzip-compressed archive; give the root directory of a node, or an archive that nodeqos capture wrote`,
     ]);
   });
 
   it('is a device: 65', async () => {
     expect(await failureOf('/dev/null')).toEqual([
       EXIT.badData,
-      '/dev/null is neither a directory nor a file; --root cannot be read from it',
+      '/dev/null is neither a directory nor a file; a node cannot be read from it',
     ]);
   });
 
@@ -230,7 +230,7 @@ describe('cgroup v2', () => {
       {},
       [
         69,
-        '/node/cgroup.controllers is not there, so this is not a cgroup v2 node; --root or --cgroup-root may name the wrong directory',
+        '/node/cgroup.controllers is not there, so this is not a cgroup v2 node; check the directory that you gave',
       ],
     ],
     [
