@@ -15,6 +15,17 @@ export interface RecordedShortage {
   readonly metSince?: string | undefined;
 }
 
+/** An announced forecast, as the audit log has it. */
+export interface RecordedForecast {
+  readonly time: string;
+  readonly signal: Threshold['signal'];
+  readonly growing: readonly (Pick<EvictionCandidate, 'namespace' | 'name' | 'uid'> & {
+    readonly growthPerSecond: number;
+  })[];
+  /** It was withdrawn. */
+  readonly over: boolean;
+}
+
 /** An eviction as the audit log has it. Fields are named as there. */
 export interface RecordedEviction {
   readonly time: string;
@@ -23,6 +34,10 @@ export interface RecordedEviction {
   readonly uid: string | null;
   /** The kind of its controller; null if it has none. */
   readonly controller?: string | null | undefined;
+  /** Of the whole pod. Absent if a container has none, and in records of 0.1.0. */
+  readonly memoryLimitBytes?: bigint | undefined;
+  /** The forecast that announced the shortage, from an earlier record. */
+  readonly forecast?: RecordedForecast;
   readonly cause: RecordedShortage | { readonly signal: StorageLimit } | { readonly taint: Taint };
   readonly message: string;
   readonly rank: readonly EvictionCandidate[];

@@ -5,6 +5,7 @@
 import type { AgentEvent, WriteOutcome } from '../../agent/model/agent-event.ts';
 import type { EvictionOrder, EvictionOutcome } from '../../agent/model/eviction.ts';
 import { auditRecord, lostRecord } from '../../agent/report/audit/audit-record.ts';
+import { podOf } from '../fakes/cluster/pods.ts';
 import { evictionOrder, MEMORY_HARD } from '../fakes/program/tick-records.ts';
 import { codeList, table } from './markdown.ts';
 
@@ -22,6 +23,7 @@ const LIMIT = { pod: null, container: null, cgroup: '', file: 'memory.min' } as 
 const TAINT = { key: 'maintenance', value: 'now', effect: 'NoExecute' } as const;
 const FOR_PRESSURE: EvictionOrder = {
   ...evictionOrder(),
+  pod: podOf({ spec: { containers: [{ name: 'app', resources: { limits: { memory: '1Gi' } } }] } }),
   cause: {
     kind: 'threshold',
     threshold: MEMORY_HARD,

@@ -82,8 +82,9 @@ function rankingTable(
   let position = 0;
   const rows = order.map((pod) => {
     if (pod.evictable) position += 1;
+    const turn = `${isPromoted(pod) ? '*' : ''}${position}.`;
     return [
-      isUnknown && !pod.critical ? '?' : pod.evictable ? `${position}.` : 'no',
+      isUnknown && !pod.critical ? '?' : pod.evictable ? turn : 'no',
       `${pod.namespace}/${pod.name}`,
       pod.qosClass,
       String(pod.priority),
@@ -96,10 +97,18 @@ function rankingTable(
     fit: { column: POD_COLUMN, screen },
   });
   if (isUnknown) return `${table}\n${notMeasured(signal)}`;
-  const keys = hasRequests
-    ? 'pods over their request first, then low PRIORITY, then high OVER'
-    : 'low PRIORITY first, then many PIDS';
-  return `${table}\n${caveat}Order: ${keys}. CLASS does not count.\n${outcome(signal, order, screen)}`;
+  return `${table}\n${caveat}${legend(order, hasRequests)}\n${outcome(signal, order, screen)}`;
+}
+
+function isPromoted({ evictable, firstBecause }: RankedPod): boolean {
+  return evictable && firstBecause !== undefined;
+}
+
+function legend(order: readonly RankedPod[], hasRequests: boolean): string {
+  if (!hasRequests) return 'Order: low PRIORITY first, then many PIDS. CLASS does not count.';
+  return order.some(isPromoted)
+    ? 'Order: pods over their request first (those with * ahead), then low PRIORITY, then high OVER.\nCLASS does not count. * marks a pod that has evict: first, from an annotation or a rule.'
+    : 'Order: pods over their request first, then low PRIORITY, then high OVER. CLASS does not count.';
 }
 
 function notMeasured(signal: Signal): string {

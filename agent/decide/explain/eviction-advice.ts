@@ -25,7 +25,14 @@ const HIGHEST_USER_PRIORITY = 1_000_000_000;
 
 /** The evicted pod's own entry of the recorded ranking. */
 export function victimOf(eviction: RecordedEviction): EvictionCandidate | undefined {
-  return eviction.rank.find((one) => podName(one) === podName(eviction) && one.uid === eviction.uid);
+  return eviction.rank.find((one) => isVictim(one, eviction));
+}
+
+function isVictim(
+  pod: Pick<EvictionCandidate, 'namespace' | 'name' | 'uid'>,
+  eviction: RecordedEviction,
+): boolean {
+  return podName(pod) === podName(eviction) && pod.uid === eviction.uid;
 }
 
 /** What to change, most effective first. A request or priority is tried on the recorded ranking before it is suggested. */
@@ -34,15 +41,42 @@ export function evictionAdvice(eviction: RecordedEviction): readonly Advice[] {
   if ('taint' in cause) return [tolerationAdvice(cause.taint)];
   if ('signal' in cause) return [STORAGE_LIMIT_ADVICE[cause.signal], USAGE_ADVICE.disk];
   const { signal } = cause.threshold;
-  const usageAdvice = USAGE_ADVICE[starvedResource(signal)];
+  const usage = usageAdvice(eviction, starvedResource(signal));
   const victim = victimOf(eviction);
-  if (victim === undefined) return [usageAdvice];
+  if (victim === undefined) return [UNRANKED_ADVICE];
   if (victim.usage === null) return [UNMEASURED_ADVICE];
   const contest = { signal, victim, others: rank.filter((one) => one.evictable && one !== victim) };
   if (victim.request !== null && victim.usage <= victim.request)
     return [WITHIN_REQUEST_ADVICE, ...priorityAdvice(contest)];
-  const resources = isInBytes(signal) ? resourceAdvice(contest, victim.usage, cause) : [];
-  return [...resources, ...promotionAdvice(contest), usageAdvice, ...priorityAdvice(contest)];
+  const request = isInBytes(signal)
+    ? (pageCacheAdvice(victim) ?? [requestAdvice(contest, victim.usage, cause, eviction)])
+    : [];
+  return [...request, ...promotionAdvice(contest), ...usage, ...priorityAdvice(contest)];
+}
+
+/** One reading cannot show a leak, so only a pod that a forecast named is told to look for one. */
+function usageAdvice(eviction: RecordedEviction, resource: StarvedResource): readonly Advice[] {
+  const grew = eviction.forecast?.growing.some((one) => isVictim(one, eviction)) === true;
+  return resource !== 'memory' || grew ? [USAGE_ADVICE[resource]] : [];
+}
+
+/** Undefined unless most of the usage was page cache, which records have in words only. */
+function pageCacheAdvice({ why }: EvictionCandidate): readonly Advice[] | undefined {
+  const cache = /\((\S+) of it active page cache/.exec(why)?.[1];
+  if (cache === undefined) return undefined;
+  return [
+    {
+      change: 'node',
+      title: "Tell the node's operator",
+      detail: `${cache} of the pod's usage was page cache, which counts as used although the kernel can reclaim it. The operator can leave it out with eviction.availability: honest, or reclaim it first with the reclaim settings.`,
+    },
+    {
+      change: 'request',
+      title: 'Request only the page cache that the pod needs',
+      detail:
+        'Page cache grows to fill free memory, so the record cannot tell how much that is. The request should cover it and the rest of the usage.',
+    },
+  ];
 }
 
 /** The victim and the other recorded pods that could have been evicted, in the order of the ranking. */
@@ -80,10 +114,18 @@ function keysOf({
   };
 }
 
-function resourceAdvice(contest: Contest, usage: bigint, { capacity }: RecordedShortage): readonly Advice[] {
+/** Never suggests a limit: the record does not have the pod's peak, and a limit below that gets it killed. */
+function requestAdvice(
+  contest: Contest,
+  usage: bigint,
+  { capacity }: RecordedShortage,
+  { memoryLimitBytes }: RecordedEviction,
+): Advice {
   const isMemory = starvedResource(contest.signal) === 'memory';
   const resource = isMemory ? 'memory' : 'ephemeral-storage';
-  const mib = ((usage * (100n + HEADROOM_PERCENT)) / 100n + MIB - 1n) / MIB;
+  const limit = isMemory ? memoryLimitBytes : undefined;
+  const wantedMib = ((usage * (100n + HEADROOM_PERCENT)) / 100n + MIB - 1n) / MIB;
+  const mib = limit !== undefined && limit < wantedMib * MIB ? limit / MIB : wantedMib;
   const value = `${mib}Mi`;
   const first = firstInstead(contest, keysOf({ ...contest.victim, request: mib * MIB }));
   const effect =
@@ -91,34 +133,45 @@ function resourceAdvice(contest: Contest, usage: bigint, { capacity }: RecordedS
       ? 'It would still have ranked first of the recorded pods, but the scheduler would have placed it only where that much is unclaimed.'
       : `With that request, ${first} would have ranked first instead.`;
   const fit = mib * MIB > capacity ? ' The pod then needs a larger node than this one.' : '';
-  const atLimit = isMemory
-    ? 'the kernel kills the container that reaches it'
-    : 'the pod is evicted when it exceeds it';
-  return [
-    {
-      change: 'request',
-      title: `Request ${value} of ${resource}`,
-      detail: `That is the ${humanBytes(usage)} that it used plus ${HEADROOM_PERCENT}%, for all containers together (resources.requests.${resource}). ${effect}${fit}`,
-      value,
-      firstInstead: first,
-    },
-    {
-      change: 'limit',
-      title: `Set the ${resource} limit to ${value} too`,
-      detail: `A limit equal to the request (resources.limits.${resource}) keeps the pod from outgrowing it. The price is that ${atLimit}, even while the node has room.`,
-      value,
-    },
-  ];
+  const basis =
+    mib < wantedMib
+      ? `its limit, of which it used ${humanBytes(usage)}`
+      : `the ${humanBytes(usage)} that it used plus ${HEADROOM_PERCENT}%`;
+  const limitNote =
+    limit === undefined
+      ? 'If it has a lower limit, raise that too.'
+      : `Its limit of ${humanBytes(limit)} can stay.`;
+  return {
+    change: 'request',
+    title: `Request ${value} of ${resource}`,
+    detail: `That is ${basis}, for all containers together (resources.requests.${resource}). ${limitNote} ${effect}${fit}`,
+    value,
+    firstInstead: first,
+  };
 }
 
 function promotionAdvice(contest: Contest): readonly Advice[] {
   const { firstBecause, ...plain } = contest.victim;
   const first = firstInstead(contest, keysOf(plain));
   if (firstBecause === undefined || first === null) return [];
-  const detail = `The reason was: ${firstBecause}. Without that, ${first} would have ranked first instead.`;
-  return [
-    { change: 'promotion', title: 'Remove what moved the pod up the ranking', detail, firstInstead: first },
-  ];
+  const [title, cause] = promotionRemedy(firstBecause);
+  const detail = `${cause}: ${firstBecause}. Without that, ${first} would have ranked first instead.`;
+  return [{ change: 'promotion', title, detail, firstInstead: first }];
+}
+
+/** Only an annotation is the owner's to remove. */
+function promotionRemedy(firstBecause: string): readonly [title: string, cause: string] {
+  if (firstBecause.startsWith('annotation '))
+    return [
+      'Remove the annotation, unless the pod is meant to be evicted first',
+      'It moved the pod up the ranking',
+    ];
+  return firstBecause.startsWith('overrides.rules')
+    ? [
+        "Ask the node's operator about their rule",
+        "A rule in the node's nodeqos.yaml, which only the operator can change, moved the pod up the ranking",
+      ]
+    : ["Ask the node's operator about throttling", 'The node moved the pod up the ranking'];
 }
 
 /** Empty where no priority helps, as for the only pod over its request, or where the pod's own is not known. */
@@ -157,6 +210,12 @@ const WITHIN_REQUEST_ADVICE: Advice = {
     'The pod stayed within its request, so the shortage came from the system or from pods that may not be evicted. The operator can raise systemReserved and kubeReserved, or set eviction.withinRequests: never.',
 };
 
+const UNRANKED_ADVICE: Advice = {
+  change: 'node',
+  title: "Ask the node's operator",
+  detail: "The record does not have the pod's usage, so it supports no advice. The agent's log may say more.",
+};
+
 const UNMEASURED_ADVICE: Advice = {
   change: 'node',
   title: "Tell the node's operator",
@@ -167,7 +226,7 @@ const UNMEASURED_ADVICE: Advice = {
 const USAGE_ADVICE: Readonly<Record<StarvedResource, Advice>> = {
   memory: {
     change: 'usage',
-    title: 'Check whether its memory keeps growing',
+    title: 'Find out why its memory grew',
     detail:
       'A leak or an unbounded cache outgrows every request. Files in an emptyDir with medium: Memory count too.',
   },

@@ -27,6 +27,8 @@ const RESOURCES: Readonly<Record<StarvedResource, string>> = {
   pids: 'process IDs',
 };
 
+const NO_CONTROLLER = 'The pod has no controller, so it will not be recreated after an eviction.';
+
 export function evictionReport(eviction: RecordedEviction, nodeName?: string): EvictionReport {
   const { cause, rank } = eviction;
   const victim = victimOf(eviction);
@@ -41,7 +43,11 @@ export function evictionReport(eviction: RecordedEviction, nodeName?: string): E
   ];
   return {
     title: `${podName(eviction)} ${verdict(eviction)}`,
-    happened: [...causeSentences(eviction), outcomeSentence(eviction)],
+    happened: [
+      ...causeSentences(eviction),
+      outcomeSentence(eviction),
+      ...(eviction.controller === null ? [NO_CONTROLLER] : []),
+    ],
     advice: evictionAdvice(eviction),
     numbers: rows.flatMap(([label, value]) => (value === undefined ? [] : [{ label, value }])),
     rankingRule: rankingRule(eviction),
@@ -65,8 +71,18 @@ function causeSentences(eviction: RecordedEviction): readonly string[] {
   return [
     `The node ran low on ${RESOURCES[starvedResource(signal)]}: ${signal}${counted} met its ${type} threshold of ${valueText(signal, value)}.`,
     ...(victim === undefined ? [] : [`Why this pod: ${victim.why}.`]),
+    ...growthSentences(eviction),
     message,
   ];
+}
+
+function growthSentences({ forecast }: RecordedEviction): readonly string[] {
+  if (forecast === undefined || forecast.growing.length === 0) return [];
+  const pods = forecast.growing.map(
+    (one) =>
+      `${podName(one)} by ${amountText(forecast.signal, BigInt(Math.round(one.growthPerSecond * 60)))}/min`,
+  );
+  return [`Growing beforehand, at ${forecast.time}: ${pods.join(', ')}.`];
 }
 
 function outcomeSentence(eviction: RecordedEviction): string {
@@ -101,19 +117,19 @@ function graceSentence({ gracePeriodSeconds, graceGrantedMs }: RecordedEviction)
 /** Only the API evictor deletes the Pod object, which is what a controller reacts to. */
 function replacementSentence({ evictor, controller }: RecordedEviction): string {
   if (evictor !== 'api') return ' The Pod object was not deleted, so a kubelet may restart its containers.';
-  if (controller === undefined) return '';
-  return controller === null
-    ? ' It has no controller, so nothing replaces it.'
-    : ` Replacing it is up to its ${controller}.`;
+  return typeof controller === 'string' ? ` Replacing it is up to its ${controller}.` : '';
 }
 
 function podRows(eviction: RecordedEviction, signal: Signal): readonly Row[] {
   const victim = victimOf(eviction);
   if (victim === undefined) return [];
   const { usage, request, priority } = victim;
+  const limit =
+    eviction.memoryLimitBytes === undefined ? 'none recorded' : humanBytes(eviction.memoryLimitBytes);
   return [
     ['Usage of the pod', usage === null ? 'not measured' : amountText(signal, usage)],
     ['Request of the pod', request === null || request === 0n ? 'none' : amountText(signal, request)],
+    ['Limit of the pod', starvedResource(signal) === 'memory' ? limit : undefined],
     ['Priority', String(priority)],
   ];
 }
@@ -141,9 +157,12 @@ function rankingRule({ cause, rank }: RecordedEviction): string {
   if (!('threshold' in cause)) return 'No other pod: this kind of eviction does not compare pods.';
   if (rank.length === 0) return 'The ranking is not known: an earlier run of the agent began this eviction.';
   const resource = starvedResource(cause.threshold.signal);
+  const promoted = rank.some(({ firstBecause }) => firstBecause !== undefined)
+    ? 'those marked first or stuck, then '
+    : '';
   const order =
     resource === 'pids' || resource === 'inodes'
       ? `Pods are ranked by lowest priority, then by most ${RESOURCES[resource]}.`
-      : 'Pods over their requests rank first; among them the lowest priority, then the largest excess.';
+      : `Pods over their requests rank first; among them ${promoted}the lowest priority, then the largest excess.`;
   return `${order} The top of the ranking was:`;
 }

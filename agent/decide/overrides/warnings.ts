@@ -1,6 +1,6 @@
 import { whyUnusableHigh } from '../../../cgroup/memory-qos/throttling-overrides.ts';
 import { podWarning, type Warning } from '../../../cgroup/warning.ts';
-import type { OverrideName } from '../../../config/nodeqos/overrides.ts';
+import { EVICT_VALUES, type OverrideName } from '../../../config/nodeqos/overrides.ts';
 import { type MemoryQosPolicy, protectsRequests } from '../../../config/policy.ts';
 import { ANNOTATION_PREFIX, type Pod } from '../../model/pod.ts';
 import { truncatedList } from '../../text/sentences.ts';
@@ -33,10 +33,14 @@ function problemsOf(pod: Pod, policy: MemoryQosPolicy): readonly string[] {
   const unknown = [...(pod.annotations?.keys() ?? [])].filter((key) => !KEYS.includes(key));
   return unknown.length === 0
     ? problems
-    : [
-        ...problems,
-        `unknown annotation ${truncatedList(unknown)}; the names are ${OVERRIDE_NAMES.join(', ')}`,
-      ];
+    : [...problems, `unknown annotation ${truncatedList(unknown)}; ${remedy(unknown)}`];
+}
+
+/** `evict-first` is the name of a permission, and easily taken for that of the annotation. */
+function remedy(unknown: readonly string[]): string {
+  const value = EVICT_VALUES.find((one) => unknown.includes(`${ANNOTATION_PREFIX}evict-${one}`));
+  const names = `the names are ${OVERRIDE_NAMES.join(', ')}`;
+  return value === undefined ? names : `write ${ANNOTATION_PREFIX}evict: ${value} (${names})`;
 }
 
 /** For an annotation that is valid and allowed. */

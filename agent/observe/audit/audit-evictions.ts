@@ -2,9 +2,9 @@ import { createReadStream, existsSync } from 'node:fs';
 import { errorCode } from '../../../cgroup/disk/system-error.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import type { RecordedEviction } from '../../model/recorded-eviction.ts';
+import type { RecordedEviction, RecordedForecast } from '../../model/recorded-eviction.ts';
 import { failedRead, HOST_PATHS, STANDARD_INPUT } from '../files/input-file.ts';
-import { recordedEviction } from './eviction-record.ts';
+import { recordedEviction, recordedForecast } from './eviction-record.ts';
 
 /** What an audit log has about the evictions of one pod name. */
 export interface AuditEvictions {
@@ -19,6 +19,9 @@ export interface AuditEvictions {
 /** A hundred times the largest eviction record. */
 const MAX_LINE_LENGTH = 1 << 20;
 const IS_EVICTION = /"kind":\s*"evict(?:ing|ion)"/;
+const IS_FORECAST = /"kind":\s*"forecast"/;
+/** An older forecast is likely to be about another shortage. */
+const MAX_FORECAST_AGE_MS = 3_600_000;
 
 /** Reads a log and its rotated files as streams, since this may run within the agent's memory limit. Throws Failure. */
 export async function readAuditEvictions(log: string, pod: string): Promise<AuditEvictions> {
@@ -27,12 +30,15 @@ export async function readAuditEvictions(log: string, pod: string): Promise<Audi
   const evictions: RecordedEviction[] = [];
   const otherPods = new Set<string>();
   const unreadable: string[] = [];
+  const forecasts = new Map<string, RecordedForecast>();
   for (const file of files) {
     await forEachLine(file, (line, number) => {
+      const forecast = IS_FORECAST.test(line) ? recordedForecast(parsedOrUndefined(line)) : undefined;
+      if (forecast !== undefined) forecasts.set(forecast.signal, forecast);
       if (!IS_EVICTION.test(line)) return;
       const record = recordedEviction(parsedOrUndefined(line));
       if (record === undefined) unreadable.push(`${HOST_PATHS.nameOf(file)}:${number}`);
-      else if (podName(record) === pod) addRecord(evictions, record);
+      else if (podName(record) === pod) addRecord(evictions, withForecast(record, forecasts));
       else {
         otherPods.delete(podName(record));
         otherPods.add(podName(record));
@@ -40,6 +46,17 @@ export async function readAuditEvictions(log: string, pod: string): Promise<Audi
     });
   }
   return { evictions, otherPods: [...otherPods].reverse(), unreadable };
+}
+
+function withForecast(
+  record: RecordedEviction,
+  bySignal: ReadonlyMap<string, RecordedForecast>,
+): RecordedEviction {
+  const forecast = 'threshold' in record.cause ? bySignal.get(record.cause.threshold.signal) : undefined;
+  return forecast?.over === false &&
+    Date.parse(record.time) - Date.parse(forecast.time) <= MAX_FORECAST_AGE_MS
+    ? { ...record, forecast }
+    : record;
 }
 
 /** An outcome completes the record of its start, which alone has the ranking if the agent was restarted in between. */

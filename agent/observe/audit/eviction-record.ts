@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { SIGNALS } from '../../../config/signal.ts';
-import type { RecordedEviction } from '../../model/recorded-eviction.ts';
+import type { RecordedEviction, RecordedForecast } from '../../model/recorded-eviction.ts';
 
 const integer = z.union([
   z.bigint(),
@@ -47,6 +47,7 @@ const EVICTION = z.object({
   time: z.string(),
   ...identity,
   controller: z.string().nullish(),
+  memoryLimitBytes: integer.optional(),
   message: z.string(),
   rank: z.array(candidate),
   evictor: z.string(),
@@ -58,6 +59,20 @@ const EVICTION = z.object({
   because: z.string().optional(),
   handedOver: z.boolean().optional(),
 });
+
+const FORECAST = z.object({
+  time: z.string(),
+  signal: z.enum(SIGNALS),
+  growing: z.array(
+    z.object({ ...identity, growthPerSecond: z.number().min(0).max(Number.MAX_SAFE_INTEGER) }),
+  ),
+  over: z.boolean(),
+});
+
+/** Reads an audit record of the kind `forecast`. Undefined for anything else. */
+export function recordedForecast(record: unknown): RecordedForecast | undefined {
+  return FORECAST.safeParse(record).data;
+}
 
 /** Reads an audit record of the kind `evicting` or `eviction`, parsed from JSON or still in memory. Undefined for anything else. */
 export function recordedEviction(record: unknown): RecordedEviction | undefined {

@@ -1,5 +1,6 @@
 import { amountsOf } from '../../decide/eviction/signals/accounting.ts';
 import { forecastEntry } from '../../decide/forecast/describe.ts';
+import { podMemoryLimitBytes } from '../../decide/pods/resources.ts';
 import type { AgentEvent, ReportedEvictionMode, TimedEvent } from '../../model/agent-event.ts';
 import type { EvictionEvidence, EvictionOrder, EvictionOutcome } from '../../model/eviction.ts';
 import type { Pod } from '../../model/pod.ts';
@@ -170,8 +171,10 @@ function orderFields(order: EvictionOrder): object {
     return { ...limit, ...evidenceFields(evidence), gracePeriodSeconds, rank: candidates, message };
   }
   const { signal, type, value } = cause.threshold;
+  const memoryLimitBytes = podMemoryLimitBytes(pod);
   return {
     ...name,
+    ...(memoryLimitBytes === null ? {} : { memoryLimitBytes }),
     signal,
     threshold: { signal, type, value },
     ...amountsOf(cause),

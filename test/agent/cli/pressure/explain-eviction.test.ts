@@ -19,30 +19,66 @@ function log(name: string, ...records: readonly object[]): string {
 }
 
 describe('explain --evicted', () => {
-  it("finds the agent's log, and knows that priority cannot save a pod that is marked to go first", async () => {
-    const metadata = { name: 'eager', uid: 'eager', annotations: { 'nodeqos.dev/evict': 'first' } };
-    const node = await BuiltNode.of({
-      pods: [runningPod('hog', '1Gi'), { ...runningPod('eager', '1Gi'), metadata }],
-      usage: { 'hog/app': '8Gi', 'eager/app': '2Gi' },
-      kubelet: { evictionHard: { 'memory.available': '8Gi' } },
-    });
-    const config = node.json('nodeqos.yaml', {
-      apiVersion: 'nodeqos.dev/v1alpha1',
-      kind: 'NodeQosConfiguration',
-      stateDir: '/state',
-      overrides: { annotations: { allow: ['evict-first'] } },
-    });
-    await node.run('run', '--once', '--listen', 'none', '--config', config);
-    expect(await node.ask('explain', 'eager', '--evicted', '--config', config)).toMatchObject({
-      kind: 'EvictionReport',
-      title: 'default/eager would have been evicted',
-      advice: [
-        { change: 'request', value: '2458Mi', firstInstead: 'default/hog' },
-        { change: 'limit' },
-        { change: 'promotion', firstInstead: 'default/hog' },
-        { change: 'usage' },
-      ],
-    });
+  it.each([
+    [
+      'Remove the annotation, unless the pod is meant to be evicted first',
+      { annotations: { allow: ['evict-first'] } },
+    ],
+    [
+      "Ask the node's operator about their rule",
+      { rules: [{ labels: { app: 'eager' }, set: { evict: 'first' } }] },
+    ],
+  ])(
+    "finds the agent's log, and advises no priority for a pod that rank marks as first: %s",
+    async (title, overrides) => {
+      const metadata = {
+        name: 'eager',
+        uid: 'eager',
+        labels: { app: 'eager' },
+        annotations: { 'nodeqos.dev/evict': 'first' },
+      };
+      const node = await BuiltNode.of({
+        pods: [runningPod('hog', '1Gi'), { ...runningPod('eager', '1Gi'), metadata }],
+        usage: { 'hog/app': '8Gi', 'eager/app': '2Gi' },
+        kubelet: { evictionHard: { 'memory.available': '8Gi' } },
+      });
+      const config = node.json('nodeqos.yaml', {
+        apiVersion: 'nodeqos.dev/v1alpha1',
+        kind: 'NodeQosConfiguration',
+        stateDir: '/state',
+        overrides,
+      });
+      expect((await node.run('rank', '--config', config)).stdout).toMatch(
+        / \*1\. +default\/eager.* 2\. +default\/hog.*those with \* ahead/s,
+      );
+      await node.run('run', '--once', '--listen', 'none', '--config', config);
+      expect(await node.ask('explain', 'eager', '--evicted', '--config', config)).toMatchObject({
+        kind: 'EvictionReport',
+        title: 'default/eager would have been evicted',
+        advice: [
+          { change: 'request', value: '2458Mi', firstInstead: 'default/hog' },
+          { change: 'promotion', title, firstInstead: 'default/hog' },
+        ],
+      });
+    },
+  );
+
+  it.each([
+    ['this pod', {}, true, true],
+    [
+      'another pod',
+      { growing: [{ namespace: 'a', name: 'b', uid: 'b', growthPerSecond: 1024 }] },
+      true,
+      false,
+    ],
+    ['another signal', { signal: 'nodefs.available' }, false, false],
+    ['a shortage that receded', { over: true }, false, false],
+    ['a shortage long ago', { time: '2020-01-01T00:00:00Z' }, false, false],
+  ])('suspects a leak only on evidence: a forecast about %s', async (name, fields, isShown, isAdvised) => {
+    const growing = [{ ...BEGAN, kind: undefined, growthPerSecond: 1024 }];
+    const file = log(name, { ...BEGAN, kind: 'forecast', growing, over: false, ...fields }, BEGAN, ENDED);
+    const { stdout } = await run('explain', POD, '--audit-log', file);
+    expect([stdout.includes('by 60Ki/min'), stdout.includes('A leak')]).toEqual([isShown, isAdvised]);
   });
 
   it('reads the records of release 0.1.0', async () => {

@@ -50,6 +50,11 @@ function reportOfFirst(pods: readonly UsedPod[], signal: Signal): EvictionReport
   return reportOf({ ...pods.find(({ pod }) => pod.name === candidates[0]?.name), cause, candidates });
 }
 
+function limitedPod(memory: string): UsedPod {
+  const resources = { requests: { memory: '50Mi' }, limits: { memory } };
+  return memoryPod('a', 100, { spec: { containers: [{ name: 'main', resources }] } });
+}
+
 describe('the advice of an eviction report', () => {
   const PARTS = fc
     .tuple(fc.nat(300), fc.constantFrom('0', '100Mi', '250Mi'), fc.constantFrom(-5, 0, 1, 1000, undefined))
@@ -95,7 +100,14 @@ describe('the advice of an eviction report', () => {
   });
 
   it.each([
-    ['the only pod over its request', memoryPod('a', 100), ['request 120Mi', 'limit 120Mi', 'usage']],
+    ['the only pod over its request', memoryPod('a', 100), ['request 120Mi']],
+    ['a pod far below its limit', limitedPod('3Gi'), ['request 120Mi']],
+    ['a pod near its limit', limitedPod('110Mi'), ['request 110Mi']],
+    [
+      'a pod full of page cache',
+      used('a', { usage: { memoryWorkingSetBytes: GI, activeFileBytes: 900n * MI } }),
+      ['node', 'request'],
+    ],
     ['a pod within its request', memoryPod('a', 100, { memory: '100Mi' }), ['node', 'priority 8']],
     ['an unmeasured pod', used('a'), ['node']],
   ])('for %s', (_, pod, expected) => {
@@ -104,6 +116,12 @@ describe('the advice of an eviction report', () => {
       'memory.available',
     );
     expect(advice.map(({ change, value = '' }) => `${change} ${value}`.trim())).toEqual(expected);
+  });
+
+  it('shows the present limit, and leaves it alone', () => {
+    expect(reportText(reportOfFirst([limitedPod('3Gi')], 'memory.available'))).toMatch(
+      /limit of 3Gi can stay.*Limit of the pod +3Gi/s,
+    );
   });
 
   it('is a toleration with which the pod stays', () => {
@@ -130,7 +148,9 @@ describe('the advice of an eviction report', () => {
 describe('an eviction report', () => {
   it.each<[EvictionOutcome, object, RegExp]>([
     [{ kind: 'gone' }, {}, /was evicted.*given 1 s.*up to its ReplicaSet/s],
-    [{ kind: 'gone' }, { controller: null }, /nothing replaces it/],
+    [{ kind: 'gone' }, { controller: null }, /will not be recreated/],
+    [{ kind: 'gone' }, { controller: null, evictor: 'cgroup' }, /will not be recreated/],
+    [{ kind: 'dry-run' }, { controller: null }, /will not be recreated/],
     [{ kind: 'gone' }, { evictor: 'cgroup', graceGrantedMs: 0 }, /killed at once.*was not deleted/],
     [{ kind: 'gone' }, { graceGrantedMs: 250 }, /cut to 250 ms/],
     [
@@ -138,7 +158,7 @@ describe('an eviction report', () => {
       { isHonest: true, honestBytes: Number(MI) },
       /counted as free.*Free or reclaimable +1Mi/s,
     ],
-    [{ kind: 'gone' }, { rank: [] }, /ranking is not known/],
+    [{ kind: 'gone' }, { rank: [] }, /supports no advice.*ranking is not known/s],
     [{ kind: 'dry-run', because: 'a kubelet runs' }, {}, /would have been evicted.*alone: a kubelet runs/s],
     [{ kind: 'refused', why: 'its budget' }, {}, /was chosen.*refused.*its budget/s],
     [{ kind: 'unreachable', why: '503' }, {}, /was chosen.*not confirmed: 503/s],

@@ -124,6 +124,8 @@ describe('an annotation', () => {
     [{ 'throttling-factor': '1.1' }, 'above 0 and at most 1'],
     [{ 'throttling-factor': '0x1' }, 'above 0 and at most 1'],
     [{ 'oom-group': 'a\nb' }, '"a\\nb" is not valid; write true or false'],
+    [{ 'evict-first': 'true' }, 'write nodeqos.dev/evict: first'],
+    [{ 'evict-never': 'true' }, 'write nodeqos.dev/evict: never'],
     [{ memoryhigh: '200Mi' }, 'unknown annotation nodeqos.dev/memoryhigh'],
     [{ 'memory-high': '200Mi' }, 'does not list memory-high', { allow: ['swap-max'] }],
     [{ 'memory-high': '200Mi' }, 'does not list default', { namespaces: ['ci'] }],
