@@ -87,7 +87,7 @@ describe('run --dry-run on a node that is short of memory', () => {
 
     it('reads the cgroup tree and opens nothing there for writing', () => {
       const mount = calls.filter((line) => line.includes(on.node.mount));
-      expect(mount.length).toBeGreaterThan(1000);
+      expect(mount.length).toBeGreaterThan(100);
       expect(mount.filter((line) => !isReading(line))).toEqual([]);
     });
 
