@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
-import { evictionThresholds } from '../../../config/policy.ts';
+import { evictionThresholds, type MemoryQosPolicy, protectsRequests } from '../../../config/policy.ts';
 import type { Signal } from '../../../config/signal.ts';
 import { thawLeftBehind } from '../../act/eviction/terminate.ts';
 import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
@@ -51,7 +51,11 @@ function startWarnings(
     warnings: [],
   };
   const ofPlan = settings.memoryQos.enabled
-    ? [...planWarnings(inputs, undefined), ...capacityWarning(machine.memoryCapacityBytes)]
+    ? [
+        ...planWarnings(inputs, undefined),
+        ...capacityWarning(machine.memoryCapacityBytes),
+        ...noPolicyWarning(policy),
+      ]
     : [];
   const { readings } = reader.signals(clock.nowMs());
   const capacityOf = (signal: Signal): bigint | undefined =>
@@ -97,6 +101,14 @@ function kubeletRestartWarning({ evictions, evictor, kubelet }: AgentEvictionMod
   if (evictions !== 'on' || evictor !== 'cri' || kubelet === undefined) return [];
   const message = `${kubelet}, which restarts what the evictor cri stops; eviction.evictor: api notifies the owner of the pod`;
   return [warning('evictor-beside-kubelet', message)];
+}
+
+function noPolicyWarning(policy: MemoryQosPolicy): readonly Warning[] {
+  const isSet = policy.memoryThrottlingFactor !== null || protectsRequests(policy);
+  if (isSet || policy.swap !== undefined || policy.overrides !== undefined) return [];
+  const message =
+    'Memory QoS neither throttles nor protects any pod: set memoryQos.throttlingFactor or memoryQos.reservationPolicy in nodeqos.yaml';
+  return [warning('memory-qos-unset', message)];
 }
 
 function capacityWarning(capacityBytes: bigint | undefined): readonly Warning[] {

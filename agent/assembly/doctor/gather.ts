@@ -80,7 +80,7 @@ export async function gatherFacts(question: OnNodeQuestion, env: Io['env']): Pro
     kubelet: {
       ...present('alive', runningKubelet(context)),
       configuration: configuration.kubeletFacts,
-      ...present('version', node?.kubeletVersion),
+      ...present('version', node?.kubeletVersion ?? (kubelet.version && `v1.${kubelet.version.minor}`)),
       ...gateOf(configuration),
       ...reservationOf(configuration),
       ...present('readOnlyPort', kubelet.readOnlyPort),

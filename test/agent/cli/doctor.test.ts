@@ -136,6 +136,7 @@ describe('doctor', () => {
       'node.yaml': 'kind: Node\nmetadata: {name: n1}\nstatus: {nodeInfo: {kubeletVersion: v1.36.0}}\n',
     });
     const all = await report('--node', node.path('node.yaml'));
+    expect(told(await report('--kubelet-version', '1.34'), 'kubelet-version')).toBe('ok: v1.34');
     const ids = [
       'mode',
       'kubelet-read-only-port',

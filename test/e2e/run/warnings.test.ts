@@ -57,6 +57,17 @@ describe('the start of run warns', () => {
     expect(warnings('--pods', `dir:${on.node.path('manifests')}`).join()).not.toContain('was last changed');
   });
 
+  it('of Memory QoS that has nothing to set', () => {
+    const bare = on.node.write(
+      'bare.yaml',
+      '{apiVersion: kubelet.config.k8s.io/v1beta1, kind: KubeletConfiguration}',
+    );
+    on.configure();
+    const unset = 'neither throttles nor protects';
+    expect(warnings('--kubelet-config', bare).join()).toContain(unset);
+    expect(warnings('--kubelet-config', bare, '--throttling-factor', '0.9').join()).not.toContain(unset);
+  });
+
   it('of a threshold that is always met, by what the machine has', () => {
     const always =
       'the hard threshold of memory.available is 64Gi, and its capacity is 2Gi: it is always met, and every evictable pod would be evicted; lower it';
