@@ -1,4 +1,5 @@
 import type { PageDecision, PageOrigin, PageSnapshot, PlannedWrite } from '../model/page.ts';
+import { fileValueText } from '../text/file-value.ts';
 import { h, show, withAttributes } from './dom.ts';
 import { bytes, time } from './format.ts';
 
@@ -60,6 +61,10 @@ function hunk({ target, file, from, to, reason }: PlannedWrite): HTMLElement {
   return h(
     'div.hunk',
     h('p', h('strong', target), h('span.note', reason)),
-    h('p', h('del.met', `- ${file} ${text(from)}`), h('ins.ok', `+ ${file} ${text(to)}`)),
+    h(
+      'p',
+      h('del.met', `- ${file} ${fileValueText(file, from, text)}`),
+      h('ins.ok', `+ ${file} ${fileValueText(file, to, text)}`),
+    ),
   );
 }

@@ -3,7 +3,7 @@ import type { OverviewThreshold } from '../model/overview.ts';
 import type { MemorySample, PageOrigin, PageSnapshot } from '../model/page.ts';
 import { counted } from '../text/human.ts';
 import { byId, key, show } from './dom.ts';
-import { bytes, time } from './format.ts';
+import { axisTime, bytes, time } from './format.ts';
 
 const HEIGHT = 220;
 const FONT = '12px system-ui, sans-serif';
@@ -104,7 +104,7 @@ function options(data: () => ChartData, width: number): uPlot.Options {
         space: 110,
         incrs: TIME_STEPS_MS,
         grid: { show: false },
-        values: (_plot, ticks) => ticks.map((atMs) => time(atMs, data().origin)),
+        values: (_plot, ticks) => ticks.map((atMs) => axisTime(atMs, data().origin)),
       },
       {
         ...axis,

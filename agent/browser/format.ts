@@ -7,11 +7,16 @@ export function bytes(amount: OverviewLimit): string {
   return amount === 'max' || amount === 0 ? String(amount) : humanBytes(BigInt(Math.round(amount)));
 }
 
-/** The viewer's local time, with the date unless it is today; in a trace, the time since its start. */
-export function time(atMs: number, origin: PageOrigin): string {
+/** In UTC, like `top` and the log, with the date unless it is today; in a trace, the time since its start. */
+export function axisTime(atMs: number, origin: PageOrigin): string {
   const date = new Date(atMs);
-  if (origin.kind === 'trace') return `${Math.floor(atMs / 3_600_000)}:${date.toISOString().slice(-10, -5)}`;
-  const clock = date.toTimeString().slice(0, 8);
-  const day = date.toDateString();
-  return day === new Date().toDateString() ? clock : `${day.slice(4, 10)} ${clock}`;
+  const clock = date.toISOString().slice(-13, -5);
+  if (origin.kind === 'trace') return `${Math.floor(atMs / 3_600_000)}${clock.slice(2)}`;
+  const day = date.toUTCString().slice(5, 16);
+  return new Date().toUTCString().includes(day) ? clock : `${day.slice(0, 6)} ${clock}`;
+}
+
+/** The same with its zone. */
+export function time(atMs: number, origin: PageOrigin): string {
+  return `${axisTime(atMs, origin)}${origin.kind === 'trace' ? '' : ' UTC'}`;
 }

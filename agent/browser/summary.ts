@@ -6,7 +6,7 @@ import { visible } from '../text/visible.ts';
 import { byId, type Child, h, layer, show } from './dom.ts';
 import { bytes } from './format.ts';
 
-const URGENCY = { ok: 'No pressure', near: 'Close to a threshold', met: 'Threshold met' } as const;
+const URGENCY = { ok: 'No pressure', near: 'Close to a threshold', met: 'Under pressure' } as const;
 const EVICTIONS = { on: 'evictions on', dry: 'evictions dry-run', off: 'evictions off' } as const;
 
 /** The top of the page: which node this is, who is evicted next, and the signals. */
@@ -50,9 +50,7 @@ function signals({
   stallPercent,
 }: NodeOverview): readonly Child[] {
   const notes = [
-    ...(honest === null
-      ? []
-      : [`${bytes(honest)} is free or reclaimable, the kubelet counts ${bytes(kubelet)}`]),
+    ...(honest === null ? [] : [`${bytes(honest)} free or reclaimable (kubelet: ${bytes(kubelet)})`]),
     ...(stallPercent === null ? [] : [`${stallPercent.toFixed(1)}% of the time stalled on memory`]),
   ];
   return [
@@ -67,7 +65,7 @@ function signalRow(one: OverviewSignal, isDetailed: boolean): HTMLElement {
   const heading = h(
     'p.heading',
     h('span', signal),
-    h('span', h('strong', text(available)), h('span.muted', ` of ${text(capacity)}`)),
+    h('span', h('strong', text(available)), h('span.muted', ` left of ${text(capacity)}`)),
   );
   if (!isDetailed) return h('div.signal.quiet', heading);
   const change = Math.round(changePerMinute ?? 0);
@@ -80,14 +78,14 @@ function signalRow(one: OverviewSignal, isDetailed: boolean): HTMLElement {
     heading,
     h(
       'div.bar',
-      layer('level', available, capacity),
-      ...thresholds.map(({ amount }) => layer('mark', amount, capacity)),
+      layer('level', capacity - available, capacity),
+      ...thresholds.map(({ amount }) => layer('mark', capacity - amount, capacity)),
     ),
     h('p.note', facts.join(' · ')),
   );
 }
 
 function crossing({ severity, crossedInMs }: OverviewThreshold): string {
-  if (severity === 'met') return ' is met';
+  if (severity === 'met') return ' crossed';
   return crossedInMs === null ? '' : ` in ${humanDuration(crossedInMs)}`;
 }

@@ -58,7 +58,7 @@ export interface OverviewThreshold {
   /** In the signal's unit, also if it is configured as a percentage. */
   readonly amount: number;
   readonly severity: Severity;
-  /** null: it is met, or the signal is not known to be falling steadily. */
+  /** null: it is met, or the signal is not known to be falling. */
   readonly crossedInMs: number | null;
   /** Until it evicts, grace period included; 0: it is due. null: there is no forecast. */
   readonly evictsInMs: number | null;
@@ -75,7 +75,7 @@ interface NextEviction {
   readonly why: string;
   /** Such as "in about 3 min, when memory.available falls below 500Mi". */
   readonly when: string;
-  /** What keeps nodeqos from doing it, such as dry-run or a safety limit; null: nothing. */
+  /** What keeps nodeqos from doing it, such as dry-run or a safety limit, and whether a kubelet would evict; null: neither. */
   readonly caveat: string | null;
 }
 

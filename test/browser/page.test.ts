@@ -72,6 +72,7 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
       on.kernel.use(FLOUR.leaf, 400);
       await shows(page, '#decisions', /flour-report\S* was evicted for \w*memory.available/i);
       await shows(page, '#chart-summary', /[1-9] decisions? to evict/);
+      await shows(page, '#decisions', /\d:\d\d UTC/);
       on.kernel.stop();
       await tabTo(page, '#pause');
       await page.keyboard.press('Space');
@@ -122,6 +123,7 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
         expect(text).not.toMatch(CONTROL_CHARACTER);
       }
       for (const panel of ['#node', '#next']) await shows(page, panel, HOSTILE_NAMES.markup);
+      expect(await page.evaluate('plan.scrollHeight - plan.clientHeight')).toBe(0);
       expect(await page.locator('img').count()).toBe(0);
       await (url === live ? shows(page, '#decisions', HOSTILE_NAMES.markup) : expectUsable(page));
       expect(faults).toEqual([]);
@@ -137,7 +139,9 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
     });
     const url = await viewed(await demoNight(place), '--kubelet-config', place.path('kubelet.yaml'));
     const { page, faults } = await openTab(browser, url);
-    await shows(page, '#next', /Threshold met.*notebook-alice/s);
+    await shows(page, '#next', /Under pressure.*notebook-alice/s);
+    // Less than a tenth is left, and the bar shows what is used.
+    expect(await page.locator('.level').first().getAttribute('style')).toMatch(/width: 9\d/);
     await tabTo(page, '#moment');
     await page.keyboard.press('End');
     await shows(page, '#next', /nightly-report.*lowest priority/s);

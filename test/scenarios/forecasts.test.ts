@@ -118,6 +118,12 @@ describe('forecasts', () => {
     ]);
   });
 
+  it('do not rule out a pod that grows in steps', () => {
+    const app: Load = (second) => Math.floor(second / 200) * 300;
+    const [first] = run({ app, system: (second) => 1.5 * second - app(second) }, 10).notices.map(noticeText);
+    expect(first).toContain('which pods cause it is not known yet');
+  });
+
   it('become Events about the Node and the fastest pod, in enforce mode', () => {
     const { notices } = run({ slow: leak(20), fast: leak(40) }, 20);
     const events = (mode: 'enforce' | 'dry-run') =>

@@ -1,3 +1,4 @@
+import { joinedCaveats } from '../../decide/overview/next-eviction.ts';
 import type { LoadContext, NodeQuestion } from '../../inputs/question.ts';
 import type { NodeOverview } from '../../model/overview.ts';
 import { addressInLock, findRunningAgent } from '../../observe/agent/running-agent.ts';
@@ -34,7 +35,7 @@ export class OverviewWatch {
     const own = await ownOverview(node, this.#series, collecting);
     return {
       ...own,
-      next: { ...own.next, caveat: answer ?? null },
+      next: { ...own.next, caveat: joinedCaveats(own.next.caveat, answer ?? null) },
       warnings: [...new Set([...own.warnings, ...messages])],
     };
   }

@@ -2,6 +2,7 @@ import { basename } from 'node:path';
 import { countedReadings } from '../../decide/eviction/signals/accounting.ts';
 import { Forecaster } from '../../decide/forecast/forecaster.ts';
 import { nodeOverview, overviewSample } from '../../decide/overview/overview.ts';
+import { type Sample, withSample } from '../../decide/overview/rates.ts';
 import type { NodeQuestion } from '../../inputs/question.ts';
 import type { Io } from '../../io.ts';
 import type { Forecast } from '../../model/forecast.ts';
@@ -18,7 +19,9 @@ import { shortageOutcome } from './what-if.ts';
 /** A time of the trace that the page can show. */
 interface Moment extends MemorySample {
   readonly inputs: DecisionInputs & { readonly forecasts: readonly Forecast[] };
-  /** What rates of change are measured from. */
+  /** The signals of the last minute. */
+  readonly signals: readonly Sample[];
+  /** What the growth of pods is measured from. */
   readonly earlier: Observation;
 }
 
@@ -47,8 +50,11 @@ export async function traceSource(
       : []),
     ...(digest.isCut ? ['later decisions are left out; nodeqos replay lists them all'] : []),
   ];
-  const snapshot = ({ atMs, inputs, earlier }: Moment, moment: number): PageSnapshot => {
-    const samples = [earlier, inputs.observation].map((one) => overviewSample(one, undefined));
+  const snapshot = ({ atMs, inputs, signals, earlier }: Moment, moment: number): PageSnapshot => {
+    const samples = [
+      ...signals.slice(0, -1),
+      ...[earlier, inputs.observation].map((one) => overviewSample(one, undefined)),
+    ].sort((a, b) => a.atMs - b.atMs);
     return {
       origin: { kind: 'trace', file: basename(file), momentsMs: moments.map((one) => one.atMs), moment },
       overview: nodeOverview({ ...inputs, wallMs: atMs, nodeName, samples, warnings }),
@@ -76,6 +82,7 @@ class TraceDigest {
   readonly #lows = new MemoryHistory<Moment>(MAX_MOMENTS);
   readonly #evictions: Moment[] = [];
   readonly #forecaster = new Forecaster({ windowMs: FORECAST_WINDOW_MS, horizonMs: 0 });
+  #signals: readonly Sample[] = [];
   #startMs: number | undefined;
   #conditions: ReplayedTick['conditions'] = [];
   /** Two observations at least RATE_SPAN_MS apart, the older one first. */
@@ -92,8 +99,13 @@ class TraceDigest {
       { ...observation, usage: () => undefined },
       inputs.policy.thresholds,
     );
+    this.#signals = withSample(
+      this.#signals,
+      overviewSample({ ...observation, usage: undefined }, undefined),
+    );
     const moment = {
       ...sample,
+      signals: this.#signals,
       inputs: { ...inputs, observation, forecasts },
       earlier: this.#checkpoints[0],
     };

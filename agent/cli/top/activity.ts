@@ -1,4 +1,5 @@
 import type { NodeOverview, OverviewTier } from '../../model/overview.ts';
+import { fileValueText } from '../../text/file-value.ts';
 import { humanDuration } from '../../text/human.ts';
 import { bytesText } from './amounts.ts';
 import { aligned, cut, type Line, type Style, text, widthOf } from './lines.ts';
@@ -29,7 +30,7 @@ export function recentLines(
     ...evictions.map((one) => ({ ...one, target: one.pod, detail: `for ${one.cause}` })),
     ...recent.writes.map((one) => ({
       ...one,
-      detail: `${one.file} ${bytesText(one.from)} -> ${bytesText(one.to)}`,
+      detail: `${one.file} ${fileValueText(one.file, one.from, bytesText)} -> ${fileValueText(one.file, one.to, bytesText)}`,
     })),
   ].slice(0, count);
   if (actions.length === 0) return [text(' none', 'dim')];
@@ -53,7 +54,7 @@ export function recentLines(
 /** The memory files of kubepods and the three classes. */
 export function tierLines(tiers: readonly OverviewTier[]): readonly Line[] {
   if (tiers.length === 0) return [text(' unknown: kubepods is not in a cgroup tree that can be read', 'dim')];
-  const head = [' TIER', 'PODS', 'USAGE', 'REQUEST', 'MIN', 'EFFECT', 'LOW', 'EFFECT', 'MAX'];
+  const head = [' TIER', 'PODS', 'USAGE', 'REQUEST', 'MIN', 'EFFECTIVE', 'LOW', 'EFFECTIVE', 'MAX'];
   const rows = tiers.map((one) => [
     one.tier === 'kubepods' ? ' kubepods' : `  ${one.tier}`,
     String(one.pods),

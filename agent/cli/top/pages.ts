@@ -122,11 +122,11 @@ const COLUMNS: readonly Fact[] = [
     'its turn: pods over their requests first, then by lowest priority, then by furthest over; "no" if it is exempt',
   ],
   ['USAGE', 'its working set; the bar is solid beyond the request'],
-  ['OVER REQ', 'usage less request'],
+  ['OVER', 'usage less request'],
   ['PER MIN', 'the change of usage over the last minute'],
-  ['HIGH', 'how often it was throttled at memory.high'],
-  ['PROT', 'its protection: the greater of memory.min and memory.low'],
-  ['EFFECT', 'the protection that counts when the kernel reclaims memory'],
+  ['THROTTLED', 'how often it was throttled at memory.high'],
+  ['MIN/LOW', 'the greater of its memory.min and memory.low, as set'],
+  ['PROTECTED', 'the protection that counts when the kernel reclaims memory'],
   ['-', 'unknown'],
 ];
 

@@ -62,7 +62,7 @@ export function nextEvictionLines({ next, pods }: NodeOverview, width: number): 
       width,
       2,
     ),
-    ...(caveat === null ? [] : labelled(label('but'), text(caveat, 'cyan'), width, 2)),
+    ...(caveat === null ? [] : labelled(label('but'), text(caveat, 'cyan'), width, 3)),
     ...(growing.length === 0
       ? []
       : [[...label('growing'), ...asManyAsFit(growing, width - widthOf(badge), ', ')]]),
@@ -133,7 +133,10 @@ function thresholdsText(entry: OverviewSignal, width: number): Line {
     .toSorted((a, b) => Number(b.severity === 'met') - Number(a.severity === 'met') || dueMs(a) - dueMs(b))
     .map(({ type, amount, severity, crossedInMs }) => {
       const words = `${type} ${amountOf(entry, amount)}${crossedInMs === null ? '' : ` in ${timeLeftText(crossedInMs)}`}`;
-      return severity === 'ok' ? text(words) : text(words, SEVERITY_COLOURS[severity]);
+      // The state in front of the list is that of the worst threshold only.
+      const stated =
+        entry.severity === 'met' && severity !== 'met' && crossedInMs === null ? `not ${words}` : words;
+      return severity === 'ok' ? text(stated) : text(stated, SEVERITY_COLOURS[severity]);
     });
   return asManyAsFit(parts, width, ', ');
 }
@@ -147,7 +150,7 @@ export function kernelLine(
     .filter(({ severity }) => severity !== 'ok')
     .map(({ signal, severity }) => text(`${signal} ${severity.toUpperCase()}`, SEVERITY_COLOURS[severity]));
   const facts = [
-    honest === null ? '' : `honest availability ${bytesText(honest)}, the kubelet's ${bytesText(kubelet)}`,
+    honest === null ? '' : `${bytesText(honest)} free or reclaimable (kubelet: ${bytesText(kubelet)})`,
     stallPercent === null ? '' : `stall ${Math.round(stallPercent)}%`,
     hidden.length > urgent.length
       ? `${counted(BigInt(hidden.length - urgent.length), 'more signal', 'more signals')} ok`

@@ -26,7 +26,10 @@ export function forecastText({
 }
 
 export function noticeText({ forecast, over }: ForecastNotice): string {
-  if (!over) return forecastText(forecastEntry(forecast));
+  if (!over) {
+    const text = forecastText(forecastEntry(forecast));
+    return forecast.growing === undefined ? `${text}; which pods cause it is not known yet` : text;
+  }
   const { signal, type, value } = forecast.threshold;
   return `${signal} is no longer expected to reach its ${type} threshold of ${valueText(signal, value)} soon`;
 }

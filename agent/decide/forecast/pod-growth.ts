@@ -16,11 +16,18 @@ const fastestFirst = orderedBy<GrowingPod>(
   byText((pod) => `${pod.namespace}/${pod.name}/${pod.uid ?? ''}`),
 );
 
+interface Followed {
+  readonly pod: Pod;
+  readonly trend: Trend;
+  readonly sinceMs: number;
+  readonly firstUsed: bigint;
+  readonly used: bigint;
+}
+
 /** Follows each pod's usage of one resource. */
 export class PodGrowth {
   readonly #windowMs: number;
-  #pods: ReadonlyMap<string, { readonly pod: Pod; readonly trend: Trend; readonly sinceMs: number }> =
-    new Map();
+  #pods: ReadonlyMap<string, Followed> = new Map();
   #atMs = 0;
 
   constructor(windowMs: number) {
@@ -34,20 +41,25 @@ export class PodGrowth {
       pods.flatMap((pod) => {
         const used = measuredUsage(usageOf(pod, usage), rules);
         if (used === undefined) return [];
-        const entry = this.#pods.get(podKey(pod)) ?? { pod, trend: new Trend(this.#windowMs), sinceMs: atMs };
+        const entry = this.#pods.get(podKey(pod)) ?? {
+          pod,
+          trend: new Trend(this.#windowMs),
+          sinceMs: atMs,
+          firstUsed: used,
+        };
         entry.trend.add(atMs, -Number(used));
-        return [[podKey(pod), entry] as const];
+        return [[podKey(pod), { ...entry, used }] as const];
       }),
     );
   }
 
-  /** The pods behind a fall; undefined if none has been measured for long enough. */
+  /** The pods behind a fall; undefined if none has been measured for long enough, or one has grown but shows no trend yet. */
   fastest(fallPerSecond: number): readonly GrowingPod[] | undefined {
     const known = [...this.#pods.values()].filter(
       ({ sinceMs }) => this.#segmentsSince(sinceMs) >= GROWTH_SEGMENTS,
     );
     if (known.length === 0) return undefined;
-    return known
+    const named = known
       .map(({ pod: { namespace, name, uid = null }, trend }) => {
         const perMs = trend.decline(0, SEGMENTS, GROWTH_SEGMENTS)?.perMs ?? 0;
         return { namespace, name, uid, growthPerSecond: perMs * 1000 };
@@ -55,6 +67,11 @@ export class PodGrowth {
       .filter(({ growthPerSecond }) => growthPerSecond >= fallPerSecond * MIN_SHARE)
       .sort(fastestFirst)
       .slice(0, MAX_NAMED);
+    const hasSuspect = [...this.#pods.values()].some(
+      ({ used, firstUsed, sinceMs }) =>
+        Number(used - firstUsed) > (fallPerSecond * MIN_SHARE * (this.#atMs - sinceMs)) / 1000,
+    );
+    return named.length === 0 && hasSuspect ? undefined : named;
   }
 
   #segmentsSince(sinceMs: number): number {

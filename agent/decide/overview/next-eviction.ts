@@ -1,6 +1,8 @@
 import type { Signal } from '../../../config/signal.ts';
+import type { Readings } from '../../model/node.ts';
 import type { Pod } from '../../model/pod.ts';
 import { humanDuration } from '../../text/human.ts';
+import { whereFirst } from '../../text/ordered-by.ts';
 import { blockedBecause, type ChoiceContext, chooseVictim } from '../eviction/innocence.ts';
 import { eligibilityRules } from '../eviction/pending/pending.ts';
 import type { Candidate, RankingRules } from '../eviction/ranking/candidate.ts';
@@ -112,8 +114,29 @@ export function whenText(outlook: ThresholdOutlook | undefined, knowsGrace: bool
   const left = timeLeftText(evictsInMs);
   if (severity === 'met')
     return `${knowsGrace ? 'in' : 'within'} ${left}, unless ${signal} rises above ${limit}`;
-  const then = gracePeriodMs === 0 ? 'when' : `${humanDuration(gracePeriodMs)} after`;
-  return `in about ${left}, ${then} ${signal} falls below ${limit}`;
+  return gracePeriodMs === 0
+    ? `in about ${left}, when ${signal} falls below ${limit}`
+    : `in about ${left}, once ${signal} has been below ${limit} for ${humanDuration(gracePeriodMs)}`;
+}
+
+/** Says so if a kubelet would evict for a threshold that is not met as nodeqos counts memory. */
+export function kubeletCaveat(outlooks: readonly ThresholdOutlook[], readings: Readings): string | null {
+  for (const { threshold, type, amount, severity } of outlooks.toSorted(
+    whereFirst((one) => one.type === 'hard'),
+  )) {
+    const { signal, gracePeriodMs } = threshold;
+    const reading = readings.get(signal);
+    if (severity === 'met' || reading === undefined || reading.available >= amount) continue;
+    const when = gracePeriodMs === 0 ? 'now' : `within ${humanDuration(gracePeriodMs)}`;
+    return `a kubelet would evict ${when}: it counts ${amountText(signal, reading.available)} of ${signal}, below the ${type} threshold of ${signalAmountText(signal, amount)}`;
+  }
+  return null;
+}
+
+/** Several caveats as one; null if there is none. */
+export function joinedCaveats(...caveats: readonly (string | null)[]): string | null {
+  const given = caveats.filter((caveat) => caveat !== null);
+  return given.length === 0 ? null : given.join('; ');
 }
 
 /** A forecast is not exact to a fraction of a second. */

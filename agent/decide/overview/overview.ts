@@ -22,7 +22,13 @@ import { evaluateThresholds } from '../eviction/thresholds/evaluate.ts';
 import { podName } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 import { type MemoryTree, numberOrNull, overviewCgroups, overviewTiers } from './cgroups.ts';
-import { type EvictionQueue, evictionQueue, whenText } from './next-eviction.ts';
+import {
+  type EvictionQueue,
+  evictionQueue,
+  joinedCaveats,
+  kubeletCaveat,
+  whenText,
+} from './next-eviction.ts';
 import { changePerMinute, type Sample } from './rates.ts';
 import { overviewSignals, type Trends, thresholdOutlooks } from './signals.ts';
 
@@ -61,7 +67,7 @@ export function nodeOverview(inputs: OverviewInputs): NodeOverview {
       pod: queue.victim === undefined ? null : podName(queue.victim.pod),
       why: queue.why,
       when: whenText(queue.outlook, inputs.state !== undefined),
-      caveat: caveatOf(queue, inputs),
+      caveat: joinedCaveats(kubeletCaveat(outlooks, observation.readings), caveatOf(queue, inputs)),
     },
     pods,
     tiers: tree === undefined ? [] : overviewTiers(pods, cgroups, tree.layout),

@@ -9,7 +9,7 @@ import { usable } from '../eviction/signals/own-pages.ts';
 import { starvedResource } from '../eviction/signals/usage.ts';
 import type { TimedReadings } from '../eviction/thresholds/evaluate.ts';
 import { servingOrder } from '../eviction/thresholds/thresholds.ts';
-import { changePerMinute, type Sample } from './rates.ts';
+import { changePerMinute, keepsFalling, type Sample } from './rates.ts';
 
 /** A threshold is near within this share of the capacity, or within this time at the present rate. */
 const NEAR_SHARE = 0.05;
@@ -35,7 +35,7 @@ export interface ThresholdOutlook extends OverviewThreshold {
 export function thresholdOutlooks(
   statuses: readonly ThresholdStatus[],
   { readings, atMs }: TimedReadings,
-  { forecasts = [] }: Trends,
+  trends: Trends,
 ): readonly ThresholdOutlook[] {
   return statuses
     .flatMap(({ threshold, metSinceMs }): readonly ThresholdOutlook[] => {
@@ -49,12 +49,31 @@ export function thresholdOutlooks(
         const evictsInMs = Math.max(0, Math.ceil(metSinceMs + gracePeriodMs - atMs));
         return [{ ...known, severity: 'met', crossedInMs: null, evictsInMs }];
       }
-      const crossedInMs = forecasts.find((one) => one.threshold.id === threshold.id)?.timeLeftMs ?? null;
+      const crossedInMs = timeLeftMs(threshold, distance, trends);
       const isNear = distance < Number(reading.capacity) * NEAR_SHARE || (crossedInMs ?? Infinity) < NEAR_MS;
       const evictsInMs = crossedInMs === null ? null : Math.max(1, crossedInMs + gracePeriodMs);
       return [{ ...known, severity: isNear ? 'near' : 'ok', crossedInMs, evictsInMs }];
     })
     .toSorted(byUrgency);
+}
+
+function ratePerMinute(signal: Signal, { forecasts = [], samples = [] }: Trends): number | null {
+  const forecast = forecasts.find(({ threshold }) => threshold.signal === signal);
+  return forecast === undefined ? changePerMinute(samples, signal) : Math.round(-60 * forecast.fallPerSecond);
+}
+
+/**
+ * Never longer than the amount and the rate beside it give: a forecast takes a sudden drop for a spike at first. A fall that
+ * is too uneven for a forecast has a time once the threshold is near.
+ */
+function timeLeftMs({ id, signal }: Threshold, distance: number, trends: Trends): number | null {
+  if (distance < 0) return null;
+  const { forecasts = [], samples = [] } = trends;
+  const rate = ratePerMinute(signal, trends) ?? 0;
+  const atRateMs = rate < 0 ? Math.round((distance * 60_000) / -rate) : Infinity;
+  const forecast = forecasts.find(({ threshold }) => threshold.id === id);
+  if (forecast !== undefined) return Math.min(forecast.timeLeftMs, atRateMs);
+  return atRateMs < NEAR_MS && keepsFalling(samples, signal) ? atRateMs : null;
 }
 
 const isMemory = ({ threshold }: ThresholdOutlook): boolean => starvedResource(threshold.signal) === 'memory';
@@ -74,14 +93,8 @@ const byUrgency = orderedBy<ThresholdOutlook>(
 export function overviewSignals(
   readings: Readings,
   outlooks: readonly ThresholdOutlook[],
-  { forecasts = [], samples = [] }: Trends,
+  trends: Trends,
 ): readonly OverviewSignal[] {
-  const rateOf = (signal: Signal): number | null => {
-    const forecast = forecasts.find(({ threshold }) => threshold.signal === signal);
-    return forecast === undefined
-      ? changePerMinute(samples, signal)
-      : Math.round(-60 * forecast.fallPerSecond);
-  };
   return [...readings]
     .map(([signal, reading]): OverviewSignal => {
       const own = outlooks.filter(({ threshold }) => threshold.signal === signal);
@@ -89,7 +102,7 @@ export function overviewSignals(
         signal,
         available: Number(usable(reading)),
         capacity: Number(reading.capacity),
-        changePerMinute: rateOf(signal),
+        changePerMinute: ratePerMinute(signal, trends),
         severity: SEVERITIES.find((one) => own.some(({ severity }) => severity === one)) ?? 'ok',
         thresholds: own
           .map(({ type, amount, severity, crossedInMs, evictsInMs }) => ({

@@ -21,6 +21,7 @@ const AGENT_COMMAND = 'run';
 /** A busy agent answers between two ticks; one that needs longer is not waited for. */
 const DEADLINE_MS = 1000;
 const LARGEST_ANSWER_BYTES = 4 << 20;
+const NO_ADDRESS = 'listen is set to none';
 
 /**
  * Queries the agent at `listen` and checks the state directory's lock. An agent on a full disk runs without a lock, so a
@@ -62,7 +63,7 @@ function responseOfOwner(
   return {
     kind: 'silent',
     view: { pid, startedAt: since },
-    why: `the agent (PID ${pid}) does not answer at ${listen}: ${what}`,
+    why: `the agent (PID ${pid}) ${answer === NO_ADDRESS ? 'is not asked' : `does not answer at ${listen}`}: ${what}`,
   };
 }
 
@@ -88,7 +89,7 @@ export async function askAgent(
   const address = parseListen(listen);
   if (!address.ok) return address.message;
   const where = address.value;
-  if (where.kind === 'none') return 'its HTTP endpoint is disabled';
+  if (where.kind === 'none') return NO_ADDRESS;
   const target =
     where.kind === 'unix'
       ? { socketPath: where.path }

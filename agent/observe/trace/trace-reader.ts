@@ -80,6 +80,11 @@ export class TraceReader {
     const fields = new Fields(value);
     const record = asRecord(value);
     const atMs = timeOf(valueAt(record, 'atMs'), ['atMs']);
+    if (atMs === undefined && fields.has('time') && fields.has('kind'))
+      throw new FieldFault(
+        [],
+        'this is an audit log, not a trace or a capture; give it to nodeqos explain POD --audit-log',
+      );
     if (atMs === undefined) throw new FieldFault(['atMs'], 'the time of the observation is missing');
     const last = this.#lastMs;
     if (last !== undefined && atMs < last) throw new FieldFault(['atMs'], stepBack(last, atMs));

@@ -14,12 +14,19 @@ const OUTCOMES = new Map([
 ]);
 
 export function evictionDecision(
-  { atMs, pod, cause, outcome }: Omit<OverviewEviction, 'uid'>,
+  {
+    atMs,
+    pod,
+    cause,
+    outcome,
+    insteadOf,
+  }: Omit<OverviewEviction, 'uid'> & { readonly insteadOf?: string | undefined },
   report?: string,
 ): PageDecision {
+  const instead = insteadOf === undefined ? '' : `, instead of ${insteadOf}`;
   return {
     atMs,
-    text: `${OUTCOMES.get(outcome) ?? `could not be evicted (${outcome})`} for ${cause}`,
+    text: `${OUTCOMES.get(outcome) ?? `could not be evicted (${outcome})`} for ${cause}${instead}`,
     eviction: report === undefined ? { pod } : { pod, report },
   };
 }

@@ -1,3 +1,4 @@
+import { conditionOf, type NodeCondition } from '../../../config/signal.ts';
 import { podKey } from '../../decide/eviction/state/state.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import type { AgentEvent, TimedEvent } from '../../model/agent-event.ts';
@@ -14,6 +15,7 @@ const OMITTED: readonly AgentEvent['kind'][] = ['start', 'write', 'trouble'];
 
 interface KeptEviction extends OverviewEviction {
   readonly record: object;
+  readonly insteadOf: string | undefined;
 }
 
 /** The agent's latest decisions. It keeps records and lines, since an event holds on to the usage of all pods. */
@@ -22,6 +24,8 @@ export class DecisionRecorder {
   readonly evictions = new Map<string, KeptEviction>();
   /** Oldest first. */
   readonly others: PageDecision[] = [];
+  /** The pod that dry-run last chose under each node condition that still holds. */
+  readonly #chosen = new Map<NodeCondition, string>();
 
   add(timed: TimedEvent): void {
     const { event, wallMs } = timed;
@@ -36,13 +40,36 @@ export class DecisionRecorder {
         uid: pod.uid ?? null,
         cause: causeName(cause),
         record: auditRecord(timed),
+        insteadOf: this.#replaceChoice(event),
       });
       for (const key of [...this.evictions.keys()].slice(0, -KEPT)) this.evictions.delete(key);
     } else if (!OMITTED.includes(event.kind)) {
-      const { level, line } = eventLine(timed);
-      if (level !== 'debug') this.others.push({ atMs: wallMs, text: line });
-      if (this.others.length > KEPT) this.others.shift();
+      if (event.kind === 'condition' && !event.status) this.#chosen.delete(event.type);
+      this.#addOther(timed);
     }
+  }
+
+  /** Dry-run removes no pod, so a second victim is a change of the first choice. Returns the pod that it replaces. */
+  #replaceChoice(event: AgentEvent): string | undefined {
+    if (event.kind !== 'eviction' || event.outcome.kind !== 'dry-run') return undefined;
+    const { pod, cause } = event.order;
+    if (cause.kind !== 'threshold') return undefined;
+    const condition = conditionOf(cause.threshold.signal);
+    const before = this.#chosen.get(condition);
+    this.#chosen.set(condition, podName(pod));
+    return before === podName(pod) ? undefined : before;
+  }
+
+  /** Of reloads that changed nothing only the last is kept, so that they push out no decision. */
+  #addOther(timed: TimedEvent): void {
+    const { event, wallMs } = timed;
+    const { level, line } = eventLine(timed);
+    if (level === 'debug') return;
+    const isIdleReload = event.kind === 'reload' && event.ok && event.changes.length === 0;
+    const earlier = isIdleReload ? this.others.findIndex(({ text }) => text === line) : -1;
+    if (earlier !== -1) this.others.splice(earlier, 1);
+    this.others.push({ atMs: wallMs, text: line });
+    if (this.others.length > KEPT) this.others.shift();
   }
 }
 

@@ -98,6 +98,18 @@ describe('nodeqos view', () => {
     });
   });
 
+  it.each(['view', 'replay'])('%s recognises an audit log', async (command) => {
+    const node = await builtNode();
+    const ran = await run(
+      command,
+      node.write('audit', '{"time":"2026-01-01T03:00:00.000Z","kind":"start"}\n'),
+    );
+    expect([ran.status, ran.stderr]).toEqual([
+      65,
+      expect.stringContaining('an audit log, not a trace or a capture'),
+    ]);
+  });
+
   it.each([
     [['view', 'missing.tar.gz'], 66, 'no such file'],
     [['view', 'LICENSE'], 65, 'LICENSE:'],

@@ -244,7 +244,6 @@ describe('status of a node on which an agent runs', () => {
     ],
     ['that takes too long', () => serveText(undefined), 'nothing came within 1000 ms'],
     ['that says too much', () => serveText('x'.repeat(5 << 20)), 'the answer is too long'],
-    ['that answers nobody', () => Promise.resolve('none'), 'its HTTP endpoint is disabled'],
   ])('knows of an agent %s only that it runs', async (_, answering, why) => {
     lock();
     const listen = await answering();
@@ -255,6 +254,14 @@ describe('status of a node on which an agent runs', () => {
       `the agent (PID ${process.pid}) does not answer at ${listen}: ${why}`,
     ]);
     expect(await table('none')).toContain(`Agent: PID ${process.pid}, which does not answer\n`);
+  });
+
+  it('does not blame an agent that it did not ask', async () => {
+    lock();
+    expect(await status('none')).toMatchObject({
+      agent: { pid: process.pid },
+      warnings: [{ message: `the agent (PID ${process.pid}) is not asked: listen is set to none` }],
+    });
   });
 
   it('has no agent where that cannot be known', async () => {

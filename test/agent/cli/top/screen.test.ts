@@ -105,3 +105,28 @@ it('says since when and why the screen is not updated', () => {
     'Not updated since 03:00:00: bad file',
   );
 });
+
+it.each([
+  ['501Mi', /MET +soft 1Gi, not hard 500Mi$/m],
+  ['499Mi', /MET +hard 500Mi, soft 1Gi$/m],
+])('says which thresholds are met at %s', (available, expected) => {
+  expect(screenOf(contentOf(['a'], available), INITIAL_VIEW, { columns: 100, rows: 24 })).toMatch(expected);
+});
+
+it.each([
+  ['memory.oom.group', '1 -> 0'],
+  ['memory.swap.max', '1B -> 0'],
+])('shows a write to %s as %s', (file, change) => {
+  const writes = [{ atMs: 0, target: 'a', file, from: 1, to: 0, outcome: 'written' }];
+  const overview = { ...contentOf(['a']).overview, recent: { evictions: [], writes } };
+  expect(screenOf({ overview }, INITIAL_VIEW)).toContain(`${file} ${change}`);
+});
+
+it.each([
+  [80, 'PRIO|USAGE|OVER|PER MIN|THROTTLED|PROTECTED'],
+  [120, 'CLASS|PRIO|USAGE|REQUEST|OVER|PER MIN|THROTTLED|MIN/LOW|PROTECTED'],
+])('keeps two spaces between headings at %i columns', (columns, headings) => {
+  expect(screenOf(contentOf(['a']), INITIAL_VIEW, { columns, rows: 24 }).replaceAll(/ {2,}/g, '|')).toContain(
+    headings,
+  );
+});

@@ -76,7 +76,7 @@ describe('the next eviction', () => {
 
   it.each([
     [80_000, 'in about 80 s, when memory.available falls below 500Mi'],
-    [400_000, 'in about 110 s, 90 s after memory.available falls below 1Gi'],
+    [400_000, 'in about 110 s, once memory.available has been below 1Gi for 90 s'],
   ])('is for the threshold that evicts first, with %i ms to the hard one', (timeLeftMs, when) => {
     const forecasts = [
       { threshold: SOFT, timeLeftMs: 20_000, fallPerSecond: 10 },
@@ -145,4 +145,44 @@ it.each([100, 1000, 100_000])('measures the last minute with few samples, every 
   }
   expect(changePerMinute(samples, 'x')).toBe(60_000);
   expect(samples.length).toBeLessThan(15);
+});
+
+it.each([
+  [300n, 'a kubelet would evict now: it counts 300Mi of memory.available, below the hard threshold of 500Mi'],
+  [
+    500n,
+    'a kubelet would evict within 90 s: it counts 500Mi of memory.available, below the soft threshold of 1Gi',
+  ],
+  [1024n, null],
+])('says what a kubelet would do that counts %s MiB on a node full of cache', (mib, caveat) => {
+  const accounting = {
+    availability: 'honest',
+    swap: 'ignore',
+    stall: { share: 0.1, durationMs: 1000 },
+  } as const;
+  const inputs = overviewInputs(PODS, { available: mib * MI, honestBytes: 8000n * MI, stallUs: 0n });
+  expect(nodeOverview({ ...inputs, policy: policyOf([HARD, SOFT], { accounting }) }).next.caveat).toBe(
+    caveat,
+  );
+  expect(nodeOverview(inputs).next.caveat).toBeNull();
+});
+
+it('gives no more time than the amount and the rate that it shows', () => {
+  const forecasts = [{ threshold: HARD, timeLeftMs: 240_000, fallPerSecond: 5 << 20 }];
+  const { signals } = nodeOverview({ ...overviewInputs(PODS, '700Mi'), forecasts });
+  expect(signals[0]?.thresholds[1]?.crossedInMs).toBe(40_000);
+});
+
+it.each([
+  ['uneven steps', [500, 400, 400, 150, 0], 'near', 120_000],
+  ['one step', [500, 499, 499, 1, 0], 'ok', null],
+  ['a sawtooth', [500, 200, 500, 200, 0], 'ok', null],
+  ['small steps', [50, 40, 40, 15, 0], 'ok', null],
+])('judges a fall in %s without a forecast', (_, aboveMib, severity, crossedInMs) => {
+  const samples = aboveMib.map((mib, index) => ({
+    atMs: index * 15_000,
+    values: new Map([['memory.available', BigInt(2024 + mib) * MI]]),
+  }));
+  const { signals } = nodeOverview({ ...overviewInputs(PODS, '2024Mi'), samples });
+  expect(signals[0]?.thresholds[0]).toMatchObject({ severity, crossedInMs });
 });

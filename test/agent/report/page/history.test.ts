@@ -41,7 +41,11 @@ describe('the history of decisions', () => {
       const ended = { ...started, outcome: { kind: 'gone' }, reactionMs: 0, tookMs: 5 } as const;
       recorder.add({ wallMs, mode: 'enforce', event: { kind: 'evicting', ...started } });
       recorder.add({ wallMs: wallMs + 5, mode: 'enforce', event: { kind: 'eviction', ...ended } });
-      recorder.add({ wallMs, mode: 'enforce', event: { kind: 'reload', ok: true, changes: [] } });
+      recorder.add({
+        wallMs,
+        mode: 'enforce',
+        event: { kind: 'reload', ok: true, changes: ['interval: 1s -> 2s'] },
+      });
     }
     const latest = Array.from({ length: 50 }, (_, index) => ({ atMs: index + 10 }));
     expect(recorder.others).toMatchObject(latest);

@@ -1,0 +1,42 @@
+import { expect, it } from 'vitest';
+import { decideEviction } from '../../../../agent/decide/eviction/decide.ts';
+import { INITIAL_EVICTION_STATE } from '../../../../agent/decide/eviction/state/state.ts';
+import type { AgentEvent } from '../../../../agent/model/agent-event.ts';
+import { evictionDecision } from '../../../../agent/report/page/content.ts';
+import { DecisionRecorder } from '../../../../agent/report/page/recorder.ts';
+import { overviewInputs } from '../../../fakes/eviction/overview.ts';
+import { memoryPod } from '../../../fakes/eviction/ranking.ts';
+
+function wouldEvict(name: string): readonly AgentEvent[] {
+  const { observation, policy } = overviewInputs([memoryPod(name, 100)], '1Mi');
+  const { evictions } = decideEviction(INITIAL_EVICTION_STATE, observation, policy).decision;
+  return evictions.map((order) => ({
+    kind: 'eviction',
+    order,
+    evictor: 'dry',
+    outcome: { kind: 'dry-run' },
+    reactionMs: undefined,
+    tookMs: 0,
+  }));
+}
+
+it('says that a dry-run victim replaces the one before it in the same shortage', () => {
+  const recorder = new DecisionRecorder();
+  const over = { kind: 'condition', type: 'MemoryPressure', status: false, signals: [] } as const;
+  for (const event of [...wouldEvict('a'), ...wouldEvict('b'), over, ...wouldEvict('c')])
+    recorder.add({ event, wallMs: 0, mode: 'dry-run' });
+  expect([...recorder.evictions.values()].map((one) => evictionDecision(one).text)).toEqual([
+    'would be evicted for memory.available',
+    'would be evicted for memory.available, instead of default/a',
+    'would be evicted for memory.available',
+  ]);
+});
+
+it('keeps only the last reload that changed nothing', () => {
+  const recorder = new DecisionRecorder();
+  for (let wallMs = 0; wallMs < 100; wallMs += 1) {
+    const changes = wallMs < 2 ? ['interval: 1s -> 2s'] : [];
+    recorder.add({ event: { kind: 'reload', ok: true, changes }, wallMs, mode: 'dry-run' });
+  }
+  expect(recorder.others.map(({ atMs }) => atMs)).toEqual([0, 1, 99]);
+});
