@@ -116,7 +116,7 @@ export function whenText(outlook: ThresholdOutlook | undefined, knowsGrace: bool
     return `${knowsGrace ? 'in' : 'within'} ${left}, unless ${signal} rises above ${limit}`;
   return gracePeriodMs === 0
     ? `in about ${left}, when ${signal} falls below ${limit}`
-    : `in about ${left}, once ${signal} has been below ${limit} for ${humanDuration(gracePeriodMs)}`;
+    : `in about ${left}, once ${signal} stays below ${limit} for ${humanDuration(gracePeriodMs)}`;
 }
 
 /** Says so if a kubelet would evict for a threshold that is not met as nodeqos counts memory. */

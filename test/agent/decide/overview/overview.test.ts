@@ -76,7 +76,7 @@ describe('the next eviction', () => {
 
   it.each([
     [80_000, 'in about 80 s, when memory.available falls below 500Mi'],
-    [400_000, 'in about 110 s, once memory.available has been below 1Gi for 90 s'],
+    [400_000, 'in about 110 s, once memory.available stays below 1Gi for 90 s'],
   ])('is for the threshold that evicts first, with %i ms to the hard one', (timeLeftMs, when) => {
     const forecasts = [
       { threshold: SOFT, timeLeftMs: 20_000, fallPerSecond: 10 },
