@@ -62,7 +62,7 @@ export function nextEvictionLines({ next, pods }: NodeOverview, width: number): 
       width,
       2,
     ),
-    ...(caveat === null ? [] : labelled(label('but'), text(caveat, 'cyan'), width, 3)),
+    ...(caveat === null ? [] : labelled(label('but'), text(caveat, 'cyan'), width)),
     ...(growing.length === 0
       ? []
       : [[...label('growing'), ...asManyAsFit(growing, width - widthOf(badge), ', ')]]),

@@ -130,3 +130,9 @@ it.each([
     headings,
   );
 });
+
+it('shows a long caveat to its end, where the remedy is', () => {
+  const { overview } = contentOf(['a']);
+  const next = { ...overview.next, caveat: `${'a long reason; '.repeat(20)}remedy` };
+  expect(screenOf({ overview: { ...overview, next } }, INITIAL_VIEW)).toContain('remedy');
+});
