@@ -1,6 +1,6 @@
 import { decideEviction } from '../decide/eviction/decide.ts';
 import { evictionCounted } from '../decide/eviction/pending/limits.ts';
-import { countedMemoryBytes } from '../decide/eviction/signals/accounting.ts';
+import { countedMemoryBytes, residentOnly } from '../decide/eviction/signals/accounting.ts';
 import type { EvictionPolicy } from '../decide/eviction/state/policy.ts';
 import { type EvictionState, INITIAL_EVICTION_STATE, podKey } from '../decide/eviction/state/state.ts';
 import { podName } from '../decide/pods/pod.ts';
@@ -53,7 +53,7 @@ export function* simulateShortage(
     }
     if (count === MAX_EVICTIONS) return `More pods would follow these ${count}.`;
     const { pod, cause, usage } = order;
-    const freed = usage && countedMemoryBytes(usage, policy.accounting);
+    const freed = usage && countedMemoryBytes(usage, residentOnly(policy.accounting));
     yield {
       pod: podName(pod),
       cause: cause.kind === 'threshold' ? `${cause.threshold.type} threshold` : cause.limit,

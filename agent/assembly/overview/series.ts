@@ -38,7 +38,7 @@ export class OverviewSeries {
     const tree = node.root && (await readMemoryTree(node.root.cgroups, node, pause));
     const recent = auditFile === undefined ? undefined : await this.#audit.read(auditFile, pause);
     const observation = countedObservation(inputs);
-    this.#samples = withSample(this.#samples, overviewSample(observation, tree));
+    this.#samples = withSample(this.#samples, overviewSample(observation, tree, inputs.policy.accounting));
     const own = this.#forecaster.update({ ...observation, usage: () => undefined }, inputs.policy.thresholds);
     if (own.length > 0) this.#lastForecast = { own, atMs: observation.atMs };
     const held = observation.atMs - this.#lastForecast.atMs < FORECAST_HOLD_MS ? this.#lastForecast.own : [];

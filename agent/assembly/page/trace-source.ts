@@ -53,7 +53,7 @@ export async function traceSource(
   const snapshot = ({ atMs, inputs, signals, earlier }: Moment, moment: number): PageSnapshot => {
     const samples = [
       ...signals.slice(0, -1),
-      ...[earlier, inputs.observation].map((one) => overviewSample(one, undefined)),
+      ...[earlier, inputs.observation].map((one) => overviewSample(one, undefined, inputs.policy.accounting)),
     ].sort((a, b) => a.atMs - b.atMs);
     return {
       origin: { kind: 'trace', file: basename(file), momentsMs: moments.map((one) => one.atMs), moment },

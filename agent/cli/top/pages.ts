@@ -119,7 +119,7 @@ const KEYS: readonly Fact[] = [
 const COLUMNS: readonly Fact[] = [
   [
     '#',
-    'its turn: pods over their requests first, then by lowest priority, then by furthest over; "no" if it is exempt',
+    'its turn: pods over their requests first; among them those marked "evict: first" or stuck, then by lowest priority, then by furthest over; "no" if it is exempt',
   ],
   ['USAGE', 'its working set; the bar is solid beyond the request'],
   ['OVER', 'usage less request'],

@@ -13,7 +13,11 @@ import { nodeLimit } from '../eviction/pending/limits.ts';
 import { candidateOf } from '../eviction/ranking/candidate.ts';
 import { candidateExclusion } from '../eviction/ranking/eligibility.ts';
 import { rankingEntries } from '../eviction/ranking/rank.ts';
-import { countedReadings } from '../eviction/signals/accounting.ts';
+import {
+  countedMemoryBytes,
+  countedReadings,
+  type MemoryAccounting,
+} from '../eviction/signals/accounting.ts';
 import { usable } from '../eviction/signals/own-pages.ts';
 import { starvedResource } from '../eviction/signals/usage.ts';
 import type { EvictionPolicy } from '../eviction/state/policy.ts';
@@ -160,12 +164,17 @@ function cgroupFields(
   };
 }
 
-/** The values whose change is shown: signals by name, working sets by UID, and memory.high hits by cgroup. */
-export function overviewSample({ atMs, readings, usage }: Observation, tree: MemoryTree | undefined): Sample {
+/** The values whose change is shown: signals by name, usage as the ranking counts it by UID, and memory.high hits by cgroup. */
+export function overviewSample(
+  { atMs, readings, usage }: Observation,
+  tree: MemoryTree | undefined,
+  accounting?: MemoryAccounting,
+): Sample {
   const values = new Map<string, bigint>();
   for (const [signal, reading] of readings) values.set(signal, usable(reading));
-  for (const [uid, { memoryWorkingSetBytes }] of usage ?? []) {
-    if (memoryWorkingSetBytes !== undefined) values.set(uid, memoryWorkingSetBytes);
+  for (const [uid, ofPod] of usage ?? []) {
+    const bytes = countedMemoryBytes(ofPod, accounting);
+    if (bytes !== undefined) values.set(uid, bytes);
   }
   for (const [cgroup, { highHits }] of tree?.byCgroup ?? []) {
     if (highHits !== undefined) values.set(cgroup, highHits);

@@ -3,7 +3,7 @@ import { shortageOutcome } from '../../../agent/assembly/page/what-if.ts';
 import type { Observation } from '../../../agent/model/observation.ts';
 import type { DecisionInputs } from '../../../agent/whatif/shortage.ts';
 import { amount, hard, policyOf, readingsOf, Story, soft } from '../../fakes/eviction/eviction.ts';
-import { memoryPod, type UsedPod } from '../../fakes/eviction/ranking.ts';
+import { MI, memoryPod, type UsedPod, used } from '../../fakes/eviction/ranking.ts';
 
 const PODS = [
   memoryPod('within', 900, { memory: '1Gi' }),
@@ -71,6 +71,21 @@ describe('a simulated shortage', () => {
     ]);
     expect(await outcome('0', { observation: observed(PODS, { stopFile: '/stop' }) })).toEqual([
       expect.stringContaining('/stop exists'),
+    ]);
+  });
+
+  it('gains no memory from what a pod has in swap', async () => {
+    const accounting = {
+      availability: 'kubelet',
+      swap: 'count',
+      stall: { share: 0.1, durationMs: 1000 },
+    } as const;
+    const swapped = used('swapped', { usage: { memoryWorkingSetBytes: 10n * MI, swapBytes: 900n * MI } });
+    const observation = observed([swapped, memoryPod('large', 300)]);
+    expect(await outcome('150Mi', { observation, policy: policyOf([HARD], { accounting }) })).toEqual([
+      'default/swapped hard threshold 0s',
+      'default/large hard threshold 0s',
+      'Then 460Mi is available, and no threshold is met.',
     ]);
   });
 
