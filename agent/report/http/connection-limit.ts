@@ -1,3 +1,4 @@
+import type { RequestListener } from 'node:http';
 import type { Server, Socket } from 'node:net';
 
 /**
@@ -15,6 +16,22 @@ export function limitConnections(server: Server, max: number): void {
     open.delete(displaced);
     displaced.destroy();
   });
+}
+
+/**
+ * Closes a connection that has sent more than `max` requests without waiting for the answer before. Node.js would queue an
+ * answer to each, which is megabytes for one read.
+ */
+export function limitPipelining(onRequest: RequestListener, max: number): RequestListener {
+  const counts = new WeakMap<Socket, number>();
+  return (request, response) => {
+    const { socket } = request;
+    // A response has no socket while it waits for an earlier one.
+    const count = (counts.get(socket) ?? 0) + (response.socket === null ? 1 : 0);
+    counts.set(socket, count);
+    if (count > max) socket.destroy();
+    else onRequest(request, response);
+  };
 }
 
 function oldestOfBusiest(open: ReadonlyMap<Socket, string | undefined>): Socket | undefined {

@@ -11,7 +11,7 @@ import { hostname } from 'node:os';
 import { errorCode } from '../../../cgroup/disk/system-error.ts';
 import { type ListenAddress, parseListen } from '../../../config/nodeqos/listen-address.ts';
 import { visible } from '../../text/visible.ts';
-import { limitConnections } from './connection-limit.ts';
+import { limitConnections, limitPipelining } from './connection-limit.ts';
 import type { Health } from './health.ts';
 import { clearStaleSocket } from './stale-socket.ts';
 
@@ -41,6 +41,7 @@ const LIMITS = {
 } as const;
 const IDLE_MS = 10_000;
 const MAX_CONNECTIONS = 128;
+const MAX_PIPELINED = 4;
 
 /**
  * Serves GET and HEAD of /metrics, /healthz, /readyz, /state and /overview at `listen`: ADDR:PORT, unix:PATH or none. All
@@ -61,7 +62,7 @@ export async function startListener(
   const address = parseListen(listen);
   if (!address.ok) return { kind: 'failed', sentence: address.message };
   if (address.value.kind === 'none') return { kind: 'none' };
-  const server = createServer(LIMITS, onRequest);
+  const server = createServer(LIMITS, limitPipelining(onRequest, MAX_PIPELINED));
   limitConnections(server, MAX_CONNECTIONS);
   // Else a client that closes its side after the request, as netcat does, gets no answer that takes a moment.
   Object.assign(server, { httpAllowHalfOpen: true });

@@ -68,10 +68,13 @@ function subscribe(stream: EventStream, request: IncomingMessage, response: Serv
     return;
   }
   response.writeHead(200, headersFor('text/event-stream')).flushHeaders();
+  if (request.method === 'HEAD') {
+    response.end();
+    return;
+  }
   // The listener keeps half-closed connections, which here would hold a viewer's place.
   request.socket.once('end', () => response.destroy());
-  if (request.method === 'HEAD') response.end();
-  else stream.add(response);
+  stream.add(response);
 }
 
 /** Replies are computed on the thread that also ticks, so they take turns, and a rest follows each. */
