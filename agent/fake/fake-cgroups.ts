@@ -1,5 +1,6 @@
 import { compareBytewise } from '../../cgroup/byte-order.ts';
 import type { CgroupLayout } from '../../cgroup/tree/layout.ts';
+import { KIB, MIB } from '../../config/numbers/bytes.ts';
 import { isFinished } from '../decide/pods/pod.ts';
 import { qosClassInForce } from '../decide/pods/qos-class.ts';
 import { memoryLimitBytes, memoryRequestBytes, podMemoryLimitBytes } from '../decide/pods/resources.ts';
@@ -22,8 +23,6 @@ export interface FakeCgroupInputs {
   readonly reserved: ReadonlyMap<string, bigint>;
 }
 
-const KIB = 1024n;
-const MIB = 1024n * KIB;
 const FIRST_PROCESS_ID = 2001;
 
 /** A pause process and the bookkeeping of its namespaces. */

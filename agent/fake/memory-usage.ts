@@ -1,3 +1,4 @@
+import { MIB } from '../../config/numbers/bytes.ts';
 import { parseQuantity, quantityToInteger } from '../../config/numbers/quantity.ts';
 import { type Parsed, parsed, refused } from '../../config/result.ts';
 import {
@@ -25,7 +26,6 @@ export const NO_USAGE: MemoryUsage = {
 };
 
 const PAGE_BYTES = 4096n;
-const MIB = 1024n * 1024n;
 
 /** The sum, as a parent's counters include its children's. */
 export function addUsage(a: MemoryUsage, b: MemoryUsage): MemoryUsage {

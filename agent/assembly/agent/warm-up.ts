@@ -1,4 +1,5 @@
 import type { CgroupHandle, ControlFiles } from '../../../cgroup/tree/control-port.ts';
+import { GIB } from '../../../config/numbers/bytes.ts';
 import type { Threshold } from '../../../config/signal.ts';
 import { createCgroupEvictor } from '../../act/eviction/evict-cgroup.ts';
 import { printPending } from '../../act/eviction/pending-record.ts';
@@ -15,7 +16,6 @@ import { jsonText } from '../../text/json-text.ts';
 
 const UID = '00000000-0000-4000-8000-000000000000';
 const PLACE = { cgroup: `kubepods/besteffort/pod${UID}`, inode: 1n };
-const GIB = 1n << 30n;
 
 const THRESHOLD: Threshold = {
   id: 'rehearsal',

@@ -1,3 +1,4 @@
+import { MIB } from '../../../config/numbers/bytes.ts';
 import type { Signal } from '../../../config/signal.ts';
 import type { EvictionCandidate, StorageLimit } from '../../model/eviction.ts';
 import type { Taint } from '../../model/node.ts';
@@ -18,7 +19,6 @@ export interface Advice {
   readonly firstInstead?: string | null;
 }
 
-const MIB = 1n << 20n;
 const HEADROOM_PERCENT = 20n;
 /** Higher values are reserved for system classes. */
 const HIGHEST_USER_PRIORITY = 1_000_000_000;

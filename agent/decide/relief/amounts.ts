@@ -3,8 +3,6 @@ import { conditionOf, type Threshold } from '../../../config/signal.ts';
 import type { Readings } from '../../model/node.ts';
 import { usable } from '../eviction/signals/own-pages.ts';
 
-export const MIB = 1n << 20n;
-
 export function least(first: bigint, ...others: readonly bigint[]): bigint {
   return others.reduce((a, b) => (b < a ? b : a), first);
 }

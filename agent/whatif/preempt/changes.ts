@@ -1,3 +1,4 @@
+import { MIB } from '../../../config/numbers/bytes.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import { priorityOf } from '../../decide/pods/priority.ts';
 import { podRequest } from '../../decide/pods/resources.ts';
@@ -82,10 +83,8 @@ export function requestChanges(pod: SchedulingPod, nodes: readonly BlockedNode[]
   ];
 }
 
-const MEBIBYTE = 1n << 20n;
-
 function roundedDown(resource: string, amount: bigint): bigint {
-  return resource !== 'cpu' && amount > MEBIBYTE ? amount - (amount % MEBIBYTE) : amount;
+  return resource !== 'cpu' && amount > MIB ? amount - (amount % MIB) : amount;
 }
 
 /** Each try costs a cycle. */

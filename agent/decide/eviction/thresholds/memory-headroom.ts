@@ -1,3 +1,4 @@
+import { MIB } from '../../../../config/numbers/bytes.ts';
 import { amountIn } from '../../../../config/numbers/percent.ts';
 import type { Threshold } from '../../../../config/signal.ts';
 import { humanBytes, humanDuration } from '../../../text/human.ts';
@@ -18,7 +19,6 @@ export interface MemoryHeadroom extends Omit<HiddenMemory, 'capacityBytes'> {
   readonly roomBytes: bigint;
 }
 
-const MIB = 1n << 20n;
 /** The reference leak rate: 100 MB/s. */
 const LEAK_BYTES_PER_MS = 100_000;
 /** A third of a second of that leak: a tick to notice it, the records, and the kill. */
