@@ -1,3 +1,3 @@
-eviction: {availability: honest}
-stuckContainers: {mode: enforce, after: 2s}
-loop: {interval: 100ms, minInterval: 20ms}
+eviction: { availability: honest }
+stuckContainers: { mode: enforce, after: 2s }
+loop: { interval: 100ms, minInterval: 20ms }

@@ -192,7 +192,7 @@ describe.concurrent('an agent that is asked', () => {
         'none',
       ]);
       expect((JSON.parse(stdout) as State).agent).toMatchObject({ pid: agent.child.pid });
-      expect(stderr).toContain(`the agent (PID ${agent.child.pid}) does not answer`);
+      expect(stderr).toContain(`the agent (PID ${agent.child.pid}) is not asked`);
     }),
   );
 });

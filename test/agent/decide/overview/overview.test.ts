@@ -148,10 +148,13 @@ it.each([100, 1000, 100_000])('measures the last minute with few samples, every 
 });
 
 it.each([
-  [300n, 'a kubelet would evict now: it counts 300Mi of memory.available, below the hard threshold of 500Mi'],
+  [
+    300n,
+    'a kubelet with this threshold would evict now: it counts 300Mi of memory.available, below the hard threshold of 500Mi',
+  ],
   [
     500n,
-    'a kubelet would evict within 90 s: it counts 500Mi of memory.available, below the soft threshold of 1Gi',
+    'a kubelet with this threshold would evict within 90 s: it counts 500Mi of memory.available, below the soft threshold of 1Gi',
   ],
   [1024n, null],
 ])('says what a kubelet would do that counts %s MiB on a node full of cache', (mib, caveat) => {
