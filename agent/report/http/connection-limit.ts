@@ -34,6 +34,19 @@ export function limitPipelining(onRequest: RequestListener, max: number): Reques
   };
 }
 
+/** Closes a connection whose single read holds more than `max` requests, before any of them is parsed. */
+export function limitRequestsPerRead(server: Server, max: number): void {
+  server.on('connection', (socket) => {
+    socket.prependListener('data', (chunk: Buffer) => {
+      const requests = chunk.toString('latin1').split(/\n\r?\n/, max + 2).length - 1;
+      if (requests <= max) return;
+      socket.destroy();
+      // Node.js parses the read even so, and builds objects for each request. Now it stops at the first byte.
+      chunk.fill(0);
+    });
+  });
+}
+
 function oldestOfBusiest(open: ReadonlyMap<Socket, string | undefined>): Socket | undefined {
   const counts = new Map<string | undefined, number>();
   for (const address of open.values()) counts.set(address, (counts.get(address) ?? 0) + 1);

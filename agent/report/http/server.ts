@@ -11,7 +11,7 @@ import { hostname } from 'node:os';
 import { errorCode } from '../../../cgroup/disk/system-error.ts';
 import { type ListenAddress, parseListen } from '../../../config/nodeqos/listen-address.ts';
 import { visible } from '../../text/visible.ts';
-import { limitConnections, limitPipelining } from './connection-limit.ts';
+import { limitConnections, limitPipelining, limitRequestsPerRead } from './connection-limit.ts';
 import type { Health } from './health.ts';
 import { clearStaleSocket } from './stale-socket.ts';
 
@@ -63,6 +63,7 @@ export async function startListener(
   if (!address.ok) return { kind: 'failed', sentence: address.message };
   if (address.value.kind === 'none') return { kind: 'none' };
   const server = createServer(LIMITS, limitPipelining(onRequest, MAX_PIPELINED));
+  limitRequestsPerRead(server, MAX_PIPELINED + 1);
   limitConnections(server, MAX_CONNECTIONS);
   // Else a client that closes its side after the request, as netcat does, gets no answer that takes a moment.
   Object.assign(server, { httpAllowHalfOpen: true });
