@@ -62,7 +62,8 @@ async function stuckIsFreed(node: TestNode, notes: Notes): Promise<void> {
   const high = (): number => numberIn(web.container, 'memory.high');
   writeCgroup(web.container, 'memory.max', String(64 * MIB));
   const process = await hog(web.container, 1);
-  node.configure({ memoryQos: { throttlingFactor: 0.5 }, stuckContainers: { mode: 'enforce' } });
+  // One step would overshoot memory.max. With smaller ones, the process may finish before the last.
+  node.configure({ memoryQos: { throttlingFactor: 0.5 }, stuckContainers: { mode: 'enforce', step: '75%' } });
   const agent = await node.startAgent('--enforce');
   await until(() => high() === 40 * MIB, 'the planned memory.high');
   const startedMs = performance.now();
