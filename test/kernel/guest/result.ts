@@ -21,3 +21,7 @@ export interface KernelCase {
 
 /** Takes down what was measured. */
 export type Notes = (note: string) => void;
+
+export function fullRunOnly(cases: readonly KernelCase[]): readonly KernelCase[] {
+  return cases.map((one) => ({ ...one, fullRunOnly: true }));
+}

@@ -1,4 +1,4 @@
-import type { KernelCase } from '../guest/result.ts';
+import { fullRunOnly, type KernelCase } from '../guest/result.ts';
 import { CONTAINERD_CASES } from './cases/containerd.ts';
 import { CRI_CASES } from './cases/cri.ts';
 import { DOWNGRADE_CASES } from './cases/downgrade.ts';
@@ -12,14 +12,11 @@ import { RUNTIME_CONTRACT_CASES } from './cases/runtime-contracts.ts';
 import { SERVICE_CASES } from './cases/service.ts';
 import { WRITER_CASES } from './cases/writer.ts';
 
-const fullRunOnly = (cases: readonly KernelCase[]): readonly KernelCase[] =>
-  cases.map((one) => ({ ...one, fullRunOnly: true }));
-
 /** The cases under systemd. Each group runs in this order on a new machine. */
 export const SYSTEMD_GROUPS: readonly (readonly KernelCase[])[] = [
   SERVICE_CASES,
   [...WRITER_CASES, ...RELIEF_CASES],
-  [...CONTAINERD_CASES, ...CRI_CASES, ...IMAGE_CASES, ...RUNTIME_CONTRACT_CASES],
+  [...fullRunOnly(CONTAINERD_CASES), ...CRI_CASES, ...IMAGE_CASES, ...fullRunOnly(RUNTIME_CONTRACT_CASES)],
   [...MACHINE_CASES, ...RESET_CASES, ...fullRunOnly(PACKAGE_CASES)],
   fullRunOnly(HOST_CONTRACT_CASES),
   fullRunOnly(DOWNGRADE_CASES),
