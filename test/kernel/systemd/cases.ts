@@ -15,7 +15,7 @@ import { WRITER_CASES } from './cases/writer.ts';
 /** The cases under systemd. Each group runs in this order on a new machine. */
 export const SYSTEMD_GROUPS: readonly (readonly KernelCase[])[] = [
   SERVICE_CASES,
-  [...WRITER_CASES, ...RELIEF_CASES],
+  fullRunOnly([...WRITER_CASES, ...RELIEF_CASES]),
   [...fullRunOnly(CONTAINERD_CASES), ...CRI_CASES, ...IMAGE_CASES, ...fullRunOnly(RUNTIME_CONTRACT_CASES)],
   [...MACHINE_CASES, ...RESET_CASES, ...fullRunOnly(PACKAGE_CASES)],
   fullRunOnly(HOST_CONTRACT_CASES),
