@@ -91,7 +91,8 @@ const HIGH = Math.floor((32 * MIB + 0.9 * (64 - 32) * MIB) / 4096) * 4096;
 
 async function writesLimits({ node, cart, agent }: Deployed): Promise<void> {
   await agent.state(
-    ({ memoryQos, agent: { psiTrigger } }) => memoryQos?.write === 0 && psiTrigger === true,
+    ({ memoryQos, agent: { psiTrigger } }) =>
+      memoryQos?.write === 0 && memoryQos.inFlight === 0 && psiTrigger === true,
     'all limits are written, and pressure wakes it',
   );
   const failed = records('write').filter(({ outcome }) => outcome !== 'written');

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { MIB, MOUNT, sleep, writeCgroup } from '../../guest/machine.ts';
 import { testPod, tiers } from '../../guest/pod.ts';
 import type { KernelCase, Notes } from '../../guest/result.ts';
-import type { AgentState } from '../../guest/running-agent.ts';
+import { type AgentState, isSettled } from '../../guest/running-agent.ts';
 import { makeParent, makePod, removeCgroup } from '../../guest/test-node.ts';
 import { run, succeed } from '../commands.ts';
 import { askService } from '../service.ts';
@@ -120,13 +120,18 @@ async function firstInstallation(notes: Notes): Promise<void> {
   assert.deepEqual(limits(), before);
 }
 
+async function settled(): Promise<AgentState> {
+  const sinceMs = Date.now();
+  return await state((now) => isSettled(now, sinceMs), 'nothing left to write');
+}
+
 async function upgrade(notes: Notes): Promise<void> {
   const before = limits();
   const text = readFileSync(CONFIGURATION, 'utf8');
   const changed = `${text.replace('\nmode: dry-run\n', '\nmode: enforce\n')}${ADDED}`;
   writeFileSync(CONFIGURATION, changed);
   await succeed('systemctl', 'reload', UNIT);
-  await state(({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
+  await settled();
   const written = limits();
   assert.notDeepEqual(written, before);
   const [pid, count] = [await mainPid(), writes()];
@@ -134,7 +139,7 @@ async function upgrade(notes: Notes): Promise<void> {
   assert.notEqual(await mainPid(), pid);
   assert.equal(await isWhat('is-active', UNIT), 'active');
   assert.equal(readFileSync(CONFIGURATION, 'utf8'), changed);
-  const { agent } = await state(({ memoryQos }) => memoryQos?.write === 0, 'nothing left to write');
+  const { agent } = await settled();
   assert.equal(agent['mode'], 'enforce');
   assert.deepEqual(limits(), written);
   assert.equal(writes(), count, 'what the older one had written is not written again');
