@@ -1,23 +1,10 @@
-import { NOISE_BYTES } from '../eviction/signals/memory-trend.ts';
+import { NOISE_BYTES, type Sample } from '../eviction/signals/memory-trend.ts';
 
 /** Memory that reclaim cannot take back, at one tick. */
-export interface GrowthSample {
-  readonly atMs: number;
-  readonly bytes: bigint;
-}
+export type GrowthSample = Sample;
 
-/** A leak shows in steps: one flat tick does not mean that it has stopped. */
-const WINDOW_MS = 1000;
 /** Growth is spread over at least this long, or one small allocation between two fast ticks would look like a fast leak. */
 const MIN_SPAN_MS = 300;
-
-/** Adds a sample. Keeps the last second, and always the sample before the newest. */
-export function withGrowthSample(
-  samples: readonly GrowthSample[],
-  now: GrowthSample,
-): readonly GrowthSample[] {
-  return [...samples.filter((one) => now.atMs - one.atMs <= WINDOW_MS || one === samples.at(-1)), now];
-}
 
 /**
  * The fastest recent growth; undefined before the second sample. memory.available cannot tell this: it plunges when a file

@@ -5,10 +5,11 @@ import { candidateOf } from '../../decide/eviction/ranking/candidate.ts';
 import { candidateExclusion } from '../../decide/eviction/ranking/eligibility.ts';
 import { rankCandidates } from '../../decide/eviction/ranking/rank.ts';
 import { residentOnly } from '../../decide/eviction/signals/accounting.ts';
+import { withSample } from '../../decide/eviction/signals/memory-trend.ts';
 import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
 import type { EvictionState } from '../../decide/eviction/state/state.ts';
 import { isForMemory } from '../../decide/relief/amounts.ts';
-import { type GrowthSample, growthBytesPerMs, withGrowthSample } from '../../decide/relief/growth.ts';
+import { type GrowthSample, growthBytesPerMs } from '../../decide/relief/growth.ts';
 import type { EvictionDecision, PressureOrder, Withheld } from '../../model/eviction.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { UsageByUid } from '../../model/pod.ts';
@@ -59,7 +60,7 @@ export class Relief {
     const { reader, overrides, clock } = this.#deps;
     overrides.tick(atMs);
     const bytes = hasLadder(this.#settings.reclaim) ? reader.unreclaimableBytes() : undefined;
-    this.#growth = bytes === undefined ? [] : withGrowthSample(this.#growth, { atMs: clock.nowMs(), bytes });
+    this.#growth = bytes === undefined ? [] : withSample(this.#growth, { atMs: clock.nowMs(), bytes });
   }
 
   markStuck(usage: UsageByUid): UsageByUid {

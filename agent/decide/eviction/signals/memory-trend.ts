@@ -10,7 +10,7 @@ const WINDOW_MS = 1000;
 
 const MEMORY_SIGNALS: readonly Signal[] = ['memory.available', 'allocatableMemory.available'];
 
-interface Sample {
+export interface Sample {
   readonly atMs: number;
   readonly bytes: bigint;
 }
@@ -18,7 +18,12 @@ interface Sample {
 /** Recent samples of the usable amount of each memory signal, oldest first. */
 export type MemoryTrend = ReadonlyMap<Signal, readonly Sample[]>;
 
-/** Adds a tick's readings. Keeps the window, and always the sample before the newest; forgets an absent signal. */
+/** Adds a sample. Keeps the window, and always the sample before the newest. */
+export function withSample(samples: readonly Sample[], now: Sample, windowMs = WINDOW_MS): readonly Sample[] {
+  return [...samples.filter((one) => now.atMs - one.atMs <= windowMs || one === samples.at(-1)), now];
+}
+
+/** Adds a tick's readings, and forgets an absent signal. */
 export function withSamples(
   trend: MemoryTrend,
   readings: Readings,
@@ -31,8 +36,7 @@ export function withSamples(
     if (reading === undefined) continue;
     const { atMs = nowMs } = reading;
     const earlier = (trend.get(signal) ?? []).filter((sample) => sample.atMs < atMs);
-    const recent = earlier.filter((sample) => atMs - sample.atMs <= windowMs || sample === earlier.at(-1));
-    next.set(signal, [...recent, { atMs, bytes: usableWithReserve(reading) }]);
+    next.set(signal, withSample(earlier, { atMs, bytes: usableWithReserve(reading) }, windowMs));
   }
   return next;
 }
