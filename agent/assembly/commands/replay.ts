@@ -12,6 +12,7 @@ import { loadConfiguration } from '../../inputs/configuration.ts';
 import { type ConfigurationFiles } from '../../inputs/question.ts';
 import { type Io } from '../../io.ts';
 import { type Observation } from '../../model/observation.ts';
+import { LazyMap } from '../../observe/trace/lazy-map.ts';
 import { type TraceLines, traceLines } from '../../observe/trace/trace-file.ts';
 import { TraceReader } from '../../observe/trace/trace-reader.ts';
 import { isDiskThresholdMet } from '../../whatif/replay/compare.ts';
@@ -118,8 +119,13 @@ function* observationsIn(
 function withoutImpossibleReadings(observation: Observation, io: Io): Observation {
   const { readings, usage, pods } = observation;
   const ofNode = plausibleReadings(readings);
-  const ofPods = usage && plausiblePodUsage(usage, pods, memoryCapacityIn(readings));
-  for (const message of [...ofNode.unavailableReasons, ...(ofPods?.unavailableReasons ?? [])])
-    io.warn(message);
-  return { ...observation, readings: ofNode.readings, usage: ofPods?.usage };
+  for (const message of ofNode.unavailableReasons) io.warn(message);
+  const plausibleUsage =
+    usage &&
+    new LazyMap(() => {
+      const ofPods = plausiblePodUsage(usage, pods, memoryCapacityIn(readings));
+      for (const message of ofPods.unavailableReasons) io.warn(message);
+      return ofPods.usage;
+    });
+  return { ...observation, readings: ofNode.readings, usage: plausibleUsage };
 }

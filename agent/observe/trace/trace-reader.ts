@@ -16,7 +16,7 @@ import { FieldFault, Fields, SharedAmounts } from '../files/fields.ts';
 import { PodGroupCollector } from '../pods/pod-groups.ts';
 import { readPod } from '../pods/podspec.ts';
 import { signedInteger } from '../summary/summary-shape.ts';
-import { readUsage } from './trace-usage.ts';
+import { readUsage, splitOffUsage } from './trace-usage.ts';
 
 /** An observation, or what is wrong with its line as a message with file, line and, if it is known, column. */
 export type TraceReading =
@@ -57,13 +57,14 @@ export class TraceReader {
   /** Reads the next line; `number` is its place in the file, from 1. */
   read(line: string, number: number): TraceReading {
     const text = number === 1 && line.startsWith('\ufeff') ? line.slice(1) : line;
-    const value = parseJson(text);
+    const split = splitOffUsage(text);
+    const value = split?.rest ?? parseJson(text);
     if (value === undefined) {
       const isTooDeep = isJsonTooDeep(text);
       return this.#refused({ path: '', message: isTooDeep ? TOO_DEEP : NO_JSON }, number, !isTooDeep);
     }
     try {
-      return { ok: true, value: this.#observation(value) };
+      return { ok: true, value: this.#observation(value, split?.usage) };
     } catch (error) {
       if (!(error instanceof FieldFault)) throw error;
       const path = formatPath(error.path);
@@ -76,7 +77,7 @@ export class TraceReader {
     return { ok: false, message, place: `${this.#file}:${line}`, isNoJson };
   }
 
-  #observation(value: PlainValue): Observation {
+  #observation(value: PlainValue, usage: UsageByUid | undefined): Observation {
     const fields = new Fields(value);
     const record = asRecord(value);
     const atMs = timeOf(valueAt(record, 'atMs'), ['atMs']);
@@ -90,7 +91,8 @@ export class TraceReader {
     if (last !== undefined && atMs < last) throw new FieldFault(['atMs'], stepBack(last, atMs));
     const readings = this.#readings(fields.map('signals'), asRecord(valueAt(record, 'signals')));
     if (fields.has('pods')) this.#readPods(fields.items('pods'), fields.items('podGroups'));
-    if (fields.has('usage')) this.#usage = readUsage(valueAt(record, 'usage'));
+    if (usage !== undefined) this.#usage = usage;
+    else if (fields.has('usage')) this.#usage = readUsage(valueAt(record, 'usage'));
     const podsAgeMs = timeOf(valueAt(record, 'podsAgeMs'), ['podsAgeMs']);
     const unlistedPods = signedInteger(valueAt(record, 'unlistedPods') ?? null);
     this.#lastMs = atMs;

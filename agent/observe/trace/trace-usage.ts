@@ -1,4 +1,4 @@
-import type { KeyPath } from '../../../config/text/document.ts';
+import { type KeyPath, parseJson } from '../../../config/text/document.ts';
 import {
   isRecord,
   type PlainRecord,
@@ -10,6 +10,35 @@ import type { ContainerStorage, PodUsage, UsageByUid } from '../../model/pod.ts'
 import { USAGE_NUMBERS } from '../../model/pod.ts';
 import { FieldFault } from '../files/fields.ts';
 import { unsignedCount } from '../summary/summary-shape.ts';
+import { LazyMap } from './lazy-map.ts';
+
+const USAGE_KEY = ',"usage":';
+/** Keeps the stack of the expression below small. A line of 500 pods is a tenth of this. */
+const MAX_SPLIT_LENGTH = 1 << 20;
+
+const NAME = String.raw`"[\w.-]*"`;
+const COUNT = String.raw`(?:0|[1-9]\d{0,14})`;
+const mapOf = (entry: string): string => String.raw`\{(?:${entry}(?:,${entry})*)?\}`;
+const COUNTS = mapOf(`${NAME}:${COUNT}`);
+const FIELD = `"(?:(?:${USAGE_NUMBERS.join('|')})":${COUNT}|(?:volumeBytes|containerMemoryBytes)":${COUNTS}|containerStorage":${mapOf(`${NAME}:${COUNTS}`)})`;
+/** The end of a line as nodeqos writes it. `readUsage` accepts whatever matches. */
+const RECORDED_USAGE = new RegExp(String.raw`${mapOf(`${NAME}:${mapOf(FIELD)}`)}\}$`, 'y');
+
+/**
+ * Takes the usage off a line, to be parsed only if a decision needs it: it is nearly all of a trace, and most ticks are quiet.
+ * Undefined for a line that is invalid or written in any other way, which has to be parsed whole.
+ */
+export function splitOffUsage(
+  line: string,
+): { readonly rest: PlainValue; readonly usage: UsageByUid } | undefined {
+  const at = line.length > MAX_SPLIT_LENGTH ? -1 : line.indexOf(USAGE_KEY);
+  const start = at + USAGE_KEY.length;
+  RECORDED_USAGE.lastIndex = start;
+  if (at < 0 || !RECORDED_USAGE.test(line)) return undefined;
+  const rest = parseJson(`${line.slice(0, start)}null}`);
+  if (rest === undefined) return undefined;
+  return { rest, usage: new LazyMap(() => readUsage(JSON.parse(line.slice(start, -1)) as PlainValue)) };
+}
 
 /**
  * Reads the usage of one line of a trace, by UID. What is absent or null was not measured; a counter that came out negative

@@ -39,7 +39,8 @@ function observations(): readonly Observation[] {
     .map((line, index) => {
       const reading = reader.read(line, index + 1);
       if (!reading.ok) throw new Error(reading.message);
-      return reading.value;
+      const { usage } = reading.value;
+      return { ...reading.value, usage: usage && new Map(usage) };
     });
 }
 
