@@ -65,7 +65,12 @@ const { metafile, outputFiles } = await build({
   external: ['koffi', 'supports-color'],
   // node-fetch's fallback for a Node.js without URL. It would load punycode, which prints a deprecation warning.
   alias: { 'whatwg-url': 'node:url' },
-  define: { NODEQOS_VERSION: JSON.stringify(values.version ?? version), ...page.constants },
+  define: {
+    NODEQOS_VERSION: JSON.stringify(values.version ?? version),
+    // Leaves out winston's debugging aids.
+    'process.env.NODE_ENV': '"production"',
+    ...page.constants,
+  },
   plugins: [{ name: 'deferred', setup: deferImports }],
 });
 
@@ -107,7 +112,7 @@ async function bundlePage() {
   return { constants, inputs: built.metafile.inputs };
 }
 
-/** Replaces imports with stand-ins that require the real module when it is used. */
+/** Replaces imports with stand-ins that require the real module when it is used. A library becomes a chunk of its own. */
 function deferImports(plugin) {
   const standIn = (namespace, filter, appliesTo, contents) => {
     plugin.onResolve({ filter, namespace: 'file' }, ({ path, importer, kind, resolveDir }) =>
@@ -116,7 +121,9 @@ function deferImports(plugin) {
         : undefined,
     );
     plugin.onLoad({ filter, namespace }, ({ path, pluginData }) => ({
-      contents: contents(`require('${path}')`),
+      contents: contents(
+        path.startsWith('node:') ? `require('${path}')` : `requireNow(import('${path}')).default`,
+      ),
       resolveDir: pluginData,
     }));
   };
@@ -129,12 +136,19 @@ function deferImports(plugin) {
       get: (_, name, imported) => Object.defineProperty(imported, name, { value: ${real}[name] })[name],
     }));`,
   );
+  // Many commands that can print a table are asked for JSON, or lay out their own.
+  standIn(
+    'deferred-class',
+    /^cli-table3$/,
+    () => true,
+    (real) => `export default function (...args) { return new (${real})(...args); }`,
+  );
   // yargs needs these for help only, and they load Unicode's segmentation tables.
   standIn(
     'deferred-function',
     /^(?:cliui|string-width)$/,
     (importer) => /node_modules[\\/]yargs[\\/]/.test(importer),
-    (real) => `export default (...args) => ${real}.default(...args);`,
+    (real) => `export default (...args) => ${real}(...args);`,
   );
 }
 
@@ -154,7 +168,7 @@ async function commonJs(text) {
   const url = text.includes('import.meta')
     ? "const chunkUrl=require('node:url').pathToFileURL(__filename).href;"
     : '';
-  const { code } = await transform(linkedByValue(text), {
+  const { code } = await transform(linkedByValue(withDeferredChunks(text)), {
     ...TARGET,
     // The first step has warned of our own code.
     logLevel: 'error',
@@ -170,6 +184,11 @@ async function commonJs(text) {
   return code;
 }
 
+/** esbuild starts a chunk only for `import()`, which `deferImports` therefore writes where it means `require()`. */
+function withDeferredChunks(text) {
+  return text.replace(/\brequireNow\(import\(("[^"]+")\)\)/g, 'require($1)');
+}
+
 /**
  * Turns the imports and exports between chunks into plain constants. esbuild would keep them live with two getters each,
  * which V8 cannot inline: every use of another chunk's function would pay for them.
@@ -180,12 +199,11 @@ function linkedByValue(text) {
       /^import \{([\w$,\s]+)\} from ("\.\/[^"]+\.cjs");$/gm,
       (_, names, chunk) => `const {${names.replaceAll(' as ', ': ')}} = require(${chunk});`,
     )
-    .replace(/^export \{([\w$,\s]+)\};$/m, (_, names) => {
-      // The variables of an ES module that is loaded with require() are assigned later, by its init function.
-      const [late] = /\binit_\w+/.exec(names) ?? [];
-      if (late !== undefined) throw new Error(`${late}: a deferred ES module must be used by one chunk only`);
-      return `module.exports = { __esModule: true, ${names.replace(/(\S+) as ([\w$]+)/g, '$2: $1')} };`;
-    });
+    .replace(
+      /^export \{([\w$,\s]+)\};$/m,
+      (_, names) =>
+        `module.exports = { __esModule: true, ${names.replace(/(\S+) as ([\w$]+)/g, '$2: $1')} };`,
+    );
 }
 
 /** V8's bytecode for each chunk that a command loads at its start, under the name that agent/launcher.ts looks for. */
@@ -215,7 +233,7 @@ function outputsOf(isWanted) {
 }
 
 async function launcherText() {
-  const [main] = outputsOf((source) => source === MAIN);
+  const chunkOf = (entry) => JSON.stringify(`./${basename(outputsOf((source) => source === entry)[0])}`);
   const { code } = await transform(readFileSync('agent/launcher.ts', 'utf8'), {
     ...TARGET,
     loader: 'ts',
@@ -223,7 +241,8 @@ async function launcherText() {
     banner: '#!/usr/bin/env node',
     define: {
       NODEQOS_CHUNKS: JSON.stringify(basename(chunkFolder)),
-      NODEQOS_MAIN: JSON.stringify(`./${basename(main)}`),
+      NODEQOS_MAIN: chunkOf(MAIN),
+      NODEQOS_PARSER: chunkOf('agent/cli/parser.ts'),
     },
   });
   return code;

@@ -4,6 +4,8 @@ import type * as Main from './main.ts';
 
 declare const NODEQOS_CHUNKS: string;
 declare const NODEQOS_MAIN: string;
+/** The chunk with yargs. It is used once and has no state, so it is left to the garbage collector. */
+declare const NODEQOS_PARSER: string;
 
 interface Chunk {
   readonly exports: unknown;
@@ -24,7 +26,7 @@ function load(name: string): unknown {
   if (!name.startsWith('./')) return requireExternal(name);
   // Chunks have no import cycles.
   const chunk = chunks.get(name) ?? evaluate(`${folder}${name.slice(1)}`);
-  chunks.set(name, chunk);
+  if (name !== NODEQOS_PARSER) chunks.set(name, chunk);
   return chunk.exports;
 }
 

@@ -7,7 +7,7 @@ import { examples, optionGroups, overview } from './console/help.ts';
 import { lastOfRepeated, rejectEmptyValues, rejectFlagValues, usageMessage } from './console/usage.ts';
 
 /** A command with its validated arguments. */
-interface Invocation {
+export interface Invocation {
   readonly command: AnyCommand;
   readonly args: Readonly<Record<string, unknown>>;
 }

@@ -4,6 +4,7 @@ import { VERSION } from '../version.ts';
 import { type AnyCommand, commandName } from './console/command.ts';
 import { LateWarnings, printDiagnostic } from './console/late-warnings.ts';
 import { optimiseOnlyHotCode } from './console/short-process.ts';
+import type { Invocation } from './parser.ts';
 
 /** Every command, in the order of the reference. Each is imported on demand, so that it pays for no other's code. */
 const COMMANDS = new Map<string, () => Promise<AnyCommand>>([
@@ -66,20 +67,21 @@ async function dispatch(argv: readonly string[], io: Io, warnings: LateWarnings)
     io.out(`${VERSION}\n`);
     return EXIT.ok;
   }
-  const { parseArguments } = await import('./parser.ts');
-  // The overview, a mistyped command and options before the command need all commands.
-  const load = COMMANDS.get(first);
-  const invocation = await parseArguments(
-    argv,
-    load === undefined ? await allCommands() : [await load()],
-    io,
-  );
+  const invocation = await parse(argv, io);
   if (invocation === undefined) return EXIT.ok;
   const { command, args } = invocation;
   const isOngoing = ONGOING.includes(commandName(command)) || args['watch'] === true;
   const isShort = !isOngoing && !CPU_BOUND.includes(commandName(command));
   if (isShort && io.signals !== undefined) optimiseOnlyHotCode();
   return await command.run(args as never, isOngoing ? io : warnings.holding());
+}
+
+/** A function of its own, so that nothing refers to the parser while the command runs. */
+async function parse(argv: readonly string[], io: Io): Promise<Invocation | undefined> {
+  const { parseArguments } = await import('./parser.ts');
+  // The overview, a mistyped command and options before the command need all commands.
+  const load = COMMANDS.get(argv[0] ?? '');
+  return await parseArguments(argv, load === undefined ? await allCommands() : [await load()], io);
 }
 
 /** Loads every command. */
