@@ -184,6 +184,8 @@ export interface WakeSource {
 
 /** Notices changes to the limit files of cgroups, so that they need not all be read on every tick. */
 export interface LimitWatch {
+  /** It misses no write: if events were dropped, it reports every cgroup as changed. */
+  readonly isLossless?: boolean;
   /** Watches these cgroups from now on, and no others. */
   watch(cgroups: ReadonlySet<string>): void;
   /** The cgroups whose limits may have changed since the previous call; undefined once watching has failed. */

@@ -55,9 +55,23 @@ export function pathSignature(path: string): string {
     const stat = statSync(path, { bigint: true, throwIfNoEntry: false });
     if (stat === undefined) return `${path} ENOENT`;
     const own = statSignature(path, stat);
-    const names = stat.isDirectory() ? readdirSync(path).sort() : [];
+    const names = stat.isDirectory() ? namesIn(path, own, stat) : [];
     return [own, ...names.map((name) => entrySignature(join(path, name)))].join('\n');
   });
+}
+
+/** File times are this coarse at most, so a directory that changed more recently may change again with the same signature. */
+const TIME_RESOLUTION_MS = 2000;
+const listings = new Map<string, { readonly signature: string; readonly names: readonly string[] }>();
+
+/** Lists a directory only if it has changed. */
+function namesIn(path: string, signature: string, { ctimeMs }: BigIntStats): readonly string[] {
+  const known = listings.get(path);
+  if (known?.signature === signature) return known.names;
+  const isSettled = Date.now() - Number(ctimeMs) > TIME_RESOLUTION_MS;
+  const names = readdirSync(path).sort();
+  if (isSettled) listings.set(path, { signature, names });
+  return names;
 }
 
 function entrySignature(path: string): string {

@@ -7,9 +7,10 @@ import { readNodeFile, readNodeText } from '../observe/cluster/node-object.ts';
 import { present } from '../observe/files/present.ts';
 import {
   DEFAULT_PAGE_SIZE_BYTES,
+  hugepagesBytesOf,
   type MachineObservation,
   observeMachine,
-  readHugepagesBytes,
+  readMeminfo,
 } from '../observe/node/machine.ts';
 import type { NodeRoot } from '../observe/node/root.ts';
 import { type MachineOverrides } from './question.ts';
@@ -46,7 +47,7 @@ export function machineOf(
       ? {}
       : { pageSizeBytes: overrides.pageSizeBytes, warnings: [] }),
   };
-  return { ...machine, ...present('hugepagesBytes', readHugepagesBytes(root?.files, machine)) };
+  return { ...machine, ...present('hugepagesBytes', hugepagesBytesOf(readMeminfo(root?.files), machine)) };
 }
 
 /** The question overrides the capture; within each, an explicit capacity overrides a Node. */

@@ -16,7 +16,7 @@ import type { FilesystemLayout, Readings } from '../model/node.ts';
 import type { UsageByUid } from '../model/pod.ts';
 import { readCgroupUsage } from '../observe/node/cgroup-usage.ts';
 import { surveyMemory } from '../observe/node/honest-memory.ts';
-import { readHugepageReservation } from '../observe/node/machine.ts';
+import { hugepageReservation, readMeminfo } from '../observe/node/machine.ts';
 import { readNodeCounters } from '../observe/node/node-counters.ts';
 import { readSummary, type SummaryStatistics } from '../observe/summary/summary.ts';
 import { humanDuration } from '../text/human.ts';
@@ -130,7 +130,10 @@ function readSignals(node: LoadedNode): SignalStatistics {
   const summary = node.summary && readSummaryText(node.summary, node);
   const { root, layout, machine } = node;
   if (summary !== undefined) {
-    const readings = withoutHugepages(summary.readings, readHugepageReservation(root?.files, machine));
+    const readings = withoutHugepages(
+      summary.readings,
+      hugepageReservation(readMeminfo(root?.files), machine),
+    );
     return { readings, usage: summary.usage, warnings: doubtful(summary) };
   }
   if (root === undefined) {

@@ -34,6 +34,8 @@ export interface SignalReading extends MemoryDetails {
   readonly isHonest?: true;
   /** Set by the policy: what the kernel can still take at a price, from memory.low or by swapping, before it has to kill. */
   readonly reserveBytes?: bigint;
+  /** Set for an early eviction: what its pod would take within `eviction.lookahead`. It counts as used. */
+  readonly expectedGrowthBytes?: bigint;
   /** The sample's time, monotonic or wall clock depending on its source; absent if the source has none. */
   readonly atMs?: number;
   /** Describes where the value comes from: "root memory.stat and /proc/meminfo". */
@@ -122,12 +124,16 @@ export interface Pressure {
   readonly full?: PressureAverages;
 }
 
-/** The numbers behind honest availability that every tick reads anyway. */
+/** The numbers behind honest availability and the ladder that every tick reads anyway. */
 export interface MemoryTotals {
   readonly memAvailableBytes?: bigint | undefined;
   /** The counterpart of MemAvailable under the memory.max of the pods' cgroup. */
   readonly podsFreeableBytes?: bigint | undefined;
   /** Absent on a node without swap. */
   readonly swapFreeBytes?: bigint | undefined;
+  /** What is neither page cache nor free. */
+  readonly unreclaimableBytes?: bigint | undefined;
+  /** The page cache plus all that was ever reclaimed: it rises by what is newly cached. */
+  readonly cacheTurnoverBytes?: bigint | undefined;
   readonly psi?: Pressure | null | undefined;
 }

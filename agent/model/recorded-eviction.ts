@@ -7,6 +7,7 @@ export interface RecordedShortage {
   readonly threshold: Pick<Threshold, 'signal' | 'type' | 'value'>;
   readonly available: bigint;
   readonly capacity: bigint;
+  readonly expectedGrowthBytes?: bigint | undefined;
   readonly ownProtectedBytes?: bigint | undefined;
   readonly honestBytes?: bigint | undefined;
   readonly isHonest?: boolean | undefined;

@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { closeSync } from 'node:fs';
+import { openInotify } from './inotify.ts';
 import type { Native, NativeResult } from './native.ts';
 import { armPressureTrigger } from './pressure-trigger.ts';
 import { unixSocketAddress } from './socket-address.ts';
@@ -19,12 +20,15 @@ const MSG_NOSIGNAL = 0x4000;
 
 /** The native module over the C functions of this process. */
 export function nativeOver(system: System): Native {
+  const { mallocTrim } = system;
   return {
     pidfdOpen: (pid) => system.resultOf(system.syscall(SYS_PIDFD_OPEN, pid, 0, 0, 0)),
     pidfdSendSignal: (pidfd, signal) =>
       done(system.resultOf(system.syscall(SYS_PIDFD_SEND_SIGNAL, pidfd, signal, 0, 0))),
     lockPages: (address, lengthBytes) =>
       done(system.resultOf(system.mlock2(address, lengthBytes, MLOCK_ONFAULT))),
+    trimHeap: mallocTrim && (() => void mallocTrim(0)),
+    openInotify: (onOverflow) => openInotify(system, onOverflow),
     sendDatagram: (address, text) => sendDatagram(system, address, text),
     armPressureTrigger: (path, trigger, fired) => armPressureTrigger(system, path, trigger, fired),
   };

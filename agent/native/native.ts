@@ -8,6 +8,14 @@ export interface ArmedTrigger {
   disarm(): void;
 }
 
+/** An entry of a directory was written (`change`), or created or removed (`rename`), as for `fs.watch`. */
+export type DirectoryListener = (event: 'change' | 'rename', name: string) => void;
+
+export interface Inotify {
+  watch(directory: string, listener: DirectoryListener): NativeResult<{ close(): void }>;
+  close(): void;
+}
+
 /** System calls that Node.js does not expose. Errors are returned as values; nothing blocks. */
 export interface Native {
   /** pidfd_open(2): a descriptor of the very process that has this PID now. */
@@ -16,6 +24,10 @@ export interface Native {
   pidfdSendSignal(pidfd: number, signal: number): NativeResult<void>;
   /** mlock2(2): keeps the pages of a range in memory once they have been used, without reading the others. */
   lockPages(address: bigint, lengthBytes: bigint): NativeResult<void>;
+  /** malloc_trim(3): returns the allocator's free pages to the kernel. Only glibc has it. */
+  readonly trimHeap?: (() => void) | undefined;
+  /** inotify_init1(2). `onOverflow` is called when the kernel has dropped events. */
+  openInotify(onOverflow: () => void): NativeResult<Inotify>;
   /** Sends one datagram to a Unix socket: a path, or `@name` in the abstract namespace. */
   sendDatagram(address: string, text: string): NativeResult<void>;
   /**

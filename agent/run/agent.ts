@@ -68,6 +68,7 @@ export class Agent {
   readonly #visibility: Visibility;
   readonly #forecasts: ForecastStep;
   readonly #unlisted = new UnlistedCheck();
+  #checkedPods: readonly Pod[] | undefined;
   #reconciledAtMs: number | undefined;
   #reconcilePausedUntilMs = 0;
   #reconciledPods: readonly Pod[] | undefined;
@@ -97,6 +98,11 @@ export class Agent {
     }
     this.#config = config;
     this.#reconciledAtMs = undefined;
+  }
+
+  /** Call when a pod's cgroup is created or removed. */
+  noteCgroupChurn(): void {
+    this.#unlisted.noteChange(this.#deps.clock.nowMs());
   }
 
   /** The last finished tick. */
@@ -184,6 +190,8 @@ export class Agent {
   }
 
   async #reportUnlisted({ pods }: CachedPods, atMs: number): Promise<void> {
+    if (pods !== this.#checkedPods) this.#unlisted.noteChange(atMs);
+    this.#checkedPods = pods;
     const count = (): number => (pods === undefined ? 0 : (this.#config.reader.unlistedPods?.(pods) ?? 0));
     await this.#deps.reporter.trouble('unlisted', this.#unlisted.message(atMs, count));
   }

@@ -133,6 +133,11 @@ export function tierProtection(all: readonly QosPod[], inputs: QosInputs): TierP
   return { rootMin, rootLow: rules.hasRootLow ? burstable : noRootLow, burstableLow: burstable };
 }
 
+/** The classes whose pods get a memory.min. */
+export function classesWithMin(policy: QosInputs['policy']): readonly QosPod['qosClass'][] {
+  return releaseRules(policy).isTiered ? ['Guaranteed'] : ['Guaranteed', 'Burstable'];
+}
+
 function summedRootMin(pods: readonly QosPod[], inputs: QosInputs): ExplainedLimit {
   const guaranteedBytes = requestsBytes(pods, 'Guaranteed');
   const burstableBytes = requestsBytes(pods, 'Burstable');
@@ -143,7 +148,7 @@ function summedRootMin(pods: readonly QosPod[], inputs: QosInputs): ExplainedLim
 
 /** An unknown working set counts as the full request, so an unmeasured pod loses no protection. */
 function safeRootMin(pods: readonly QosPod[], inputs: QosInputs): ExplainedLimit {
-  const classes = releaseRules(inputs.policy).isTiered ? ['Guaranteed'] : ['Guaranteed', 'Burstable'];
+  const classes = classesWithMin(inputs.policy);
   const withMin = pods.filter(({ qosClass }) => classes.includes(qosClass));
   const bytes = sum(
     withMin.map(({ workingSetBytes, requestBytes }) =>

@@ -90,6 +90,8 @@ eviction:
   stall:
     share: 10%
     duration: 5s
+  # With honest: evict a leaking pod this long before it would cross a hard memory threshold. It might have stopped in time.
+  lookahead: 0s
   # With a live kubelet on the node: observe keeps evictions dry-run only, act evicts.
   alongsideKubelet: observe
   # api, cri, cgroup, or dry, which only reports. auto: api for pods from the API server or a kubelet, cri for pods from the

@@ -92,7 +92,12 @@ function derive(configuration: PlainRecord): Derived {
   }
   const document = result.data;
   const reading = thresholdsOf(document);
-  const errors = [...(reading?.errors ?? []), ...crossFaults(document), ...taintFaults(document)];
+  const errors = [
+    ...(reading?.errors ?? []),
+    ...crossFaults(document),
+    ...lookaheadFaults(document),
+    ...taintFaults(document),
+  ];
   const warnings = reading?.warnings ?? [];
   return { errors, warnings, settings: settingsOf(document, reading) };
 }
@@ -150,6 +155,18 @@ function crossFaults({ eviction, forecast, loop, kubelet }: NodeQosDocument): re
   return faults;
 }
 
+function lookaheadFaults({ eviction, loop }: NodeQosDocument): readonly Fault[] {
+  const path = ['eviction', 'lookahead'];
+  if (eviction.lookahead === 0) return [];
+  if (eviction.availability !== 'honest') {
+    const message =
+      'needs eviction.availability: honest, so that no pod is evicted early while page cache can be reclaimed; set that or write 0s';
+    return [{ path, message }];
+  }
+  const message = 'a leak needs three ticks within this time; raise it or lower loop.minInterval';
+  return eviction.lookahead < 3 * loop.minInterval ? [{ path, message }] : [];
+}
+
 function taintFaults({ eviction, taints }: NodeQosDocument): readonly Fault[] {
   const { evict, node, extra } = taints;
   const path = ['taints', 'evict'];
@@ -196,6 +213,7 @@ function settingsOf(document: NodeQosDocument, reading: ThresholdReading | undef
       availability: eviction.availability,
       swap: eviction.swap,
       stall: { share: eviction.stall.share, durationMs: eviction.stall.duration },
+      lookaheadMs: eviction.lookahead,
       alongsideKubelet: eviction.alongsideKubelet,
       evictor: eviction.evictor,
       budgetRefused: eviction.budgetRefused,

@@ -193,6 +193,11 @@ const eviction = z.strictObject({
   stall: stall
     .prefault({})
     .describe('The stall that confirms a hard memory threshold under honest availability or counted swap'),
+  lookahead: duration('zero-allowed', { ms: 30_000, text: '30s' })
+    .prefault('0s')
+    .describe(
+      'With honest availability: how long before it would cross a hard memory threshold a leaking pod is evicted, at most 30s; off by default, since the pod might have stopped in time',
+    ),
   pressureTransitionPeriod: duration('zero-allowed')
     .optional()
     .describe("Overrides the kubelet's evictionPressureTransitionPeriod; 0s is none"),

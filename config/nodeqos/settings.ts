@@ -32,6 +32,7 @@ export interface NodeQosSettings extends ReliefSettings {
     readonly availability: 'kubelet' | 'honest';
     readonly swap: 'ignore' | 'count';
     readonly stall: { readonly share: number; readonly durationMs: number };
+    readonly lookaheadMs: number;
     readonly pressureTransitionPeriodMs?: number;
     readonly maxPodGracePeriodSeconds?: number;
     readonly alongsideKubelet: 'observe' | 'act';

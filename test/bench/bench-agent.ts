@@ -1,8 +1,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { API_VERSION } from '../../config/api-version.ts';
 import type { State } from '../e2e/support/agent-on-node.ts';
 import { answerOf } from '../e2e/support/http-answer.ts';
 import type { BenchNode } from './fake-node.ts';
@@ -51,10 +52,20 @@ export class BenchAgent {
   readonly #process: ChildProcess;
   readonly #exited: Promise<unknown>;
 
-  constructor(node: BenchNode, interval: string) {
+  constructor(node: BenchNode, interval: string, settings = '') {
     this.#node = node;
     this.#socketPath = join(node.root, 'agent.sock');
-    const options = ['--enforce', '--interval', interval, '--listen', `unix:${this.#socketPath}`];
+    const config = join(node.root, 'nodeqos.yaml');
+    writeFileSync(config, `apiVersion: ${API_VERSION}\nkind: NodeQosConfiguration\n${settings}`);
+    const options = [
+      '--enforce',
+      '--config',
+      config,
+      '--interval',
+      interval,
+      '--listen',
+      `unix:${this.#socketPath}`,
+    ];
     this.#process = startNode([
       ...NODE_OPTIONS,
       'dist/nodeqos.mjs',

@@ -19,13 +19,22 @@ const REPLACED_AT_ONCE = 10;
 /** V8 has collected the garbage of the start by then. */
 const SETTLING_MS = 15_000;
 
+const ALL_OPTIONS = `
+eviction: {availability: honest, swap: count, lookahead: 5s}
+reclaim: {bestEffort: enforce, burstable: enforce, throttle: enforce}
+stuckContainers: {mode: enforce}
+forecast: {announce: true}
+memoryQos: {protection: safe, swap: LimitedSwap}
+overrides: {annotations: {allow: [memory-high, protection, evict-first]}}
+`;
+
 interface Rest extends Usage {
   readonly cpuPercent: number;
   readonly newDescriptors: number;
 }
 
-async function atRest(node: BenchNode, podCount: number): Promise<Rest> {
-  const agent = new BenchAgent(node, '1s');
+async function atRest(node: BenchNode, podCount: number, settings: string): Promise<Rest> {
+  const agent = new BenchAgent(node, '1s', settings);
   try {
     await agent.reconciled(podCount, 3000);
     await agent.scrape();
@@ -42,9 +51,9 @@ async function atRest(node: BenchNode, podCount: number): Promise<Rest> {
 }
 
 /** Returns the median of a figure by its name. */
-async function runsAtRest(podCount: number): Promise<(figure: keyof Rest) => number> {
+async function runsAtRest(podCount: number, settings = ''): Promise<(figure: keyof Rest) => number> {
   const runs = await Promise.all(
-    Array.from({ length: RUNS }, () => atRest(benchNode(podCount, CONTAINERS), podCount)),
+    Array.from({ length: RUNS }, () => atRest(benchNode(podCount, CONTAINERS), podCount, settings)),
   );
   return (figure) => medianOf(runs.map((run) => run[figure]));
 }
@@ -58,7 +67,12 @@ async function emptyNode(): Promise<Usage> {
 }
 
 async function reportRest(): Promise<void> {
-  const [few, many, empty] = await Promise.all([runsAtRest(PODS), runsAtRest(MANY_PODS), emptyNode()]);
+  const [few, many, extended, empty] = await Promise.all([
+    runsAtRest(PODS),
+    runsAtRest(MANY_PODS),
+    runsAtRest(PODS, ALL_OPTIONS),
+    emptyNode(),
+  ]);
   const memory = (of: (figure: keyof Usage) => number): string =>
     `${of('residentMb').toFixed(1)} MB resident, ${of('anonymousMb').toFixed(1)} of them anonymous, ${of('peakMb').toFixed(1)} at the peak`;
   const addedMb = (of: typeof few): number => of('residentMb') - empty.residentMb;
@@ -76,6 +90,12 @@ async function reportRest(): Promise<void> {
         `memory above an empty Node.js, ${MANY_PODS} pods / ${PODS}`,
         addedMb(many) / addedMb(few),
         5,
+      ),
+      ratioLine('CPU with all options / without', extended('cpuPercent') / few('cpuPercent'), 1.1),
+      ratioLine(
+        'resident memory with all options / without',
+        extended('residentMb') / few('residentMb'),
+        1.1,
       ),
       ratioLine('descriptors gained at rest', few('newDescriptors'), 0),
     ].join('\n'),

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { observeMachine, readHugepageReservation } from '../../agent/observe/node/machine.ts';
+import { hugepageReservation, observeMachine, readMeminfo } from '../../agent/observe/node/machine.ts';
 import { openRoot } from '../../agent/observe/node/root.ts';
 import type { PlainRecord } from '../../config/text/plain-value.ts';
 import { type Answer, answerOf, BuiltNode, GI, runningPod } from '../fakes/node/built-node.ts';
@@ -92,6 +92,6 @@ describe('memory.available on a node with huge pages', () => {
     const root = await openRoot({ root: node.root, cgroupRoot: undefined });
     const atStart = observeMachine(root);
     node.edit('proc/meminfo', (text) => text.replace(EIGHT_GI, 'Hugetlb: 1048576 kB'));
-    expect(readHugepageReservation(root.files, atStart)?.reservedBytes).toBe(BigInt(GI));
+    expect(hugepageReservation(readMeminfo(root.files), atStart)?.reservedBytes).toBe(BigInt(GI));
   });
 });

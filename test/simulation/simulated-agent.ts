@@ -242,7 +242,6 @@ export class SimulatedAgent {
     return {
       mode,
       maxWritesPerTick: memoryQos.maxWritesPerTick,
-      isStable: true,
       likelyWriter: () => 'somebody',
       desired: (pods) => {
         const { tree } = this.#limits;

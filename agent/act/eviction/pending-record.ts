@@ -7,6 +7,7 @@ import type {
   StorageLimit,
   UnfinishedEviction,
 } from '../../model/eviction.ts';
+import { MEMORY_DETAILS } from '../../model/node.ts';
 import type { PodUsage } from '../../model/pod.ts';
 import { USAGE_NUMBERS } from '../../model/pod.ts';
 
@@ -142,11 +143,16 @@ function parseUnfinished(value: unknown): UnfinishedEviction | undefined {
   return isText(cgroup) && inode !== undefined ? { cause, place: { cgroup, inode } } : undefined;
 }
 
+const CAUSE_DETAILS = [...MEMORY_DETAILS, 'expectedGrowthBytes'] as const;
+
 function printCause(cause: EvictionCause): Json {
   if (cause.kind !== 'threshold') {
     return { ...cause };
   }
-  const { threshold, available, capacity } = cause;
+  const { threshold, available, capacity, isHonest } = cause;
+  const details = CAUSE_DETAILS.flatMap((key) =>
+    cause[key] === undefined ? [] : [[key, `${cause[key]}`] as const],
+  );
   const { value, minReclaim } = threshold;
   return {
     kind: cause.kind,
@@ -157,6 +163,8 @@ function printCause(cause: EvictionCause): Json {
     },
     available: `${available}`,
     capacity: `${capacity}`,
+    ...Object.fromEntries(details),
+    ...(isHonest && { isHonest }),
   };
 }
 
@@ -181,8 +189,13 @@ function parseThresholdCause(fields: Json | undefined): EvictionCause | undefine
   const threshold = parseThreshold(fields?.['threshold']);
   const available = parseInteger(fields?.['available']);
   const capacity = parseInteger(fields?.['capacity']);
+  const details = CAUSE_DETAILS.flatMap((key) => {
+    const amount = parseInteger(fields?.[key]);
+    return amount === undefined ? [] : [[key, amount] as const];
+  });
+  const honest = fields?.['isHonest'] === true ? ({ isHonest: true } as const) : {};
   return threshold !== undefined && available !== undefined && capacity !== undefined
-    ? { kind: 'threshold', threshold, available, capacity }
+    ? { kind: 'threshold', threshold, available, capacity, ...Object.fromEntries(details), ...honest }
     : undefined;
 }
 

@@ -10,7 +10,7 @@ import { statsSource } from '../../inputs/stats-source.ts';
 import { type Io, interruptibly } from '../../io.ts';
 import type { Observation } from '../../model/observation.ts';
 import { loadNative } from '../../native/load-native.ts';
-import type { Native, NativeUnavailable } from '../../native/native.ts';
+import { isNative, type Native, type NativeUnavailable } from '../../native/native.ts';
 import { findStopFile } from '../../observe/agent/stop-file.ts';
 import { InotifyLimitWatch } from '../../observe/node/limit-watch.ts';
 import { readBootId } from '../../observe/node/machine.ts';
@@ -161,9 +161,14 @@ async function assembleFrom(
   const watch =
     env.question.once || cgroupMountPath === undefined
       ? undefined
-      : new InotifyLimitWatch(cgroupMountPath, stopping.signal, () => {
-          if (memoryQos.checkForDrift()) env.wake();
-        });
+      : new InotifyLimitWatch(
+          cgroupMountPath,
+          stopping.signal,
+          () => {
+            if (memoryQos.checkForDrift()) env.wake();
+          },
+          isNative(native) ? native : undefined,
+        );
   const memoryQos: MemoryQosReconciler = new MemoryQosReconciler(
     { tree: root.cgroups, watch, limits, reporter },
     memoryQosRules(first, env),

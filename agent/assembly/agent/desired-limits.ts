@@ -1,9 +1,11 @@
 import { nodeValues, podValues } from '../../../cgroup/memory-qos/desired.ts';
 import type { DesiredValue, QosPod } from '../../../cgroup/memory-qos/model.ts';
+import { classesWithMin } from '../../../cgroup/memory-qos/protection.ts';
 import { CAPACITY_NOT_KNOWN } from '../../../cgroup/memory-qos/throttling.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { type CgroupSnapshot, readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
+import { least } from '../../../config/numbers/bytes.ts';
 import { qosInputs } from '../../decide/memory-qos/plan.ts';
 import type { PlanInputs } from '../../decide/memory-qos/plan-inputs.ts';
 import { unlistedPods, unlistedSums } from '../../decide/memory-qos/plan-warnings.ts';
@@ -42,6 +44,8 @@ export function desiredLimits(configured: Configured, tree: FileTree): MemoryQos
     const planned = plan(pod);
     return { pod, planned, needsTree: hasUnresolvedCgroup(pod, planned, layout) };
   });
+  const followed = policy.protection === 'safe' ? classesWithMin(podInputs.policy) : [];
+  const readSum = (): bigint | undefined => workingSetOfClasses(followed, layout, tree);
   return (pods) => {
     const entries = pods.map(cached);
     const resolved = new Set(
@@ -57,12 +61,16 @@ export function desiredLimits(configured: Configured, tree: FileTree): MemoryQos
       entry.needsTree = hasUnresolvedCgroup(entry.pod, entry.planned, layout);
     }
     const planned = entries.flatMap((entry) => entry.planned);
-    const summed = planned.map(({ qos }) => (policy.protection === 'safe' ? withWorkingSet(qos, tree) : qos));
+    const summed = planned.map(({ qos }) =>
+      followed.includes(qos.qosClass) ? withWorkingSet(qos, tree) : qos,
+    );
+    const isAnyFollowed = summed.some(({ qosClass }) => followed.includes(qosClass));
     return {
       values: nodeValues(summed, inputsOf(snapshot))
         .filter(isWritable)
         .concat(...planned.map(({ values }) => values)),
       ...unlistedSums(unlistedPods({ pods, snapshot, layout })?.message, policy, layout),
+      ...present('hasUsageMoved', isAnyFollowed ? usageProbe(summed, readSum) : undefined),
     };
   };
 }
@@ -79,6 +87,34 @@ function hasUnresolvedCgroup(pod: Pod, planned: readonly PlannedPod[], layout: C
 function withWorkingSet(pod: QosPod, tree: FileTree): QosPod {
   if (pod.cgroup === null || pod.requestBytes === 0n) return pod;
   return { ...pod, ...present('workingSetBytes', workingSetOf(tree, pod.cgroup)) };
+}
+
+/** Well below the 5% by which the root's memory.min has to be off before it is written. */
+const MOVED_DIVISOR = 100n;
+
+/** Returns a test of whether the pods are worth reading again, by their sum alone. An unknown sum counts as moved. */
+function usageProbe(pods: readonly QosPod[], readSum: () => bigint | undefined): () => boolean {
+  const protectedBytes = pods.reduce(
+    (sum, pod) => sum + least(pod.workingSetBytes ?? 0n, pod.requestBytes),
+    0n,
+  );
+  const before = readSum();
+  return () => {
+    const now = readSum();
+    if (before === undefined || now === undefined) return true;
+    return (now > before ? now - before : before - now) > protectedBytes / MOVED_DIVISOR;
+  };
+}
+
+/** Guaranteed pods have no cgroup in common, so the other tiers are taken off kubepods. */
+function workingSetOfClasses(
+  classes: readonly QosPod['qosClass'][],
+  layout: CgroupLayout,
+  tree: FileTree,
+): bigint | undefined {
+  const others = [layout.besteffort, ...(classes.includes('Burstable') ? [] : [layout.burstable])];
+  const all = workingSetOf(tree, layout.kubepods);
+  return all && others.reduce((rest, tier) => rest - (workingSetOf(tree, tier) ?? 0n), all);
 }
 
 /** The tree with these cgroups left out of its listings. */

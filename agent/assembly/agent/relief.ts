@@ -39,7 +39,7 @@ function createRelief({ env, current, access, reporter }: ReliefParts, settings:
     {
       clock: env.clock,
       reporter,
-      reader: new ReliefReader(env.root, () => current.inputs.node.layout),
+      reader: new ReliefReader(env.root.cgroups, () => current.inputs.node.layout),
       pageSizeBytes: current.inputs.node.machine.pageSizeBytes,
       queue: new WriteQueue(),
       limits: () => access.limits,

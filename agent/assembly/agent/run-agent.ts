@@ -16,7 +16,7 @@ import { lockProgram } from './lock-program.ts';
 import { closeClients } from './setup.ts';
 import { closeCluster, drain, resetsOnStop, restoreLimits, startClusterDeadline } from './shutdown.ts';
 import { loadPendingEvictions, reportStart } from './startup.ts';
-import { tuneV8ForDaemon } from './v8-flags.ts';
+import { discardStartupCode, tuneV8ForDaemon } from './v8-flags.ts';
 import { startWakeSources } from './wake.ts';
 import { warmUp } from './warm-up.ts';
 
@@ -43,6 +43,7 @@ export async function runAgent(question: RunQuestion, io: Io): Promise<ExitStatu
   try {
     // 3. Start up. HTTP opens last, when the pending evictions are known.
     await readChangedFiles(assembly);
+    if (isDaemon) discardStartupCode();
     await reportStart(assembly);
     await loadPendingEvictions(assembly);
     await reporter.trouble('notify', manager.whyUnavailable);
@@ -89,6 +90,7 @@ async function runUntilStopped(assembly: Assembly, takeHangup: (() => boolean) |
   assembly.pressureTrigger.isArmed = await startWakeSources(env, first, { ...assembly, signal });
   if (takeHangup?.() === true) reload.request();
   lockProgramInPod(assembly);
+  keepHeapTrimmed(assembly);
   await warmUp(agent.config, env.clock);
   let prepared: Evictor | undefined;
   await runLoop({
@@ -118,6 +120,17 @@ function lockProgramInPod({ env: { root, io }, native }: Assembly): void {
   const isInPod = root.kind === 'host' && !root.isFake && io.env['KUBERNETES_SERVICE_HOST'] !== undefined;
   const problem = isInPod && isNative(native) ? lockProgram(native, root.files) : undefined;
   if (problem !== undefined) io.warn(problem);
+}
+
+const TRIM_INTERVAL_MS = 15_000;
+
+/** glibc would keep the megabytes that V8 needs for a moment to compile or to collect. */
+function keepHeapTrimmed({ native, stopping }: Assembly): void {
+  if (!isNative(native) || native.trimHeap === undefined) return;
+  const timer = setInterval(native.trimHeap, TRIM_INTERVAL_MS).unref();
+  stopping.signal.addEventListener('abort', () => {
+    clearInterval(timer);
+  });
 }
 
 /** Keeps a SIGHUP during startup from killing the agent. The returned function ends that, and returns whether one arrived. */

@@ -168,7 +168,6 @@ export function memoryQosRules(
     // A single tick does all that there is to do.
     maxWritesPerTick: question.once ? Number.POSITIVE_INFINITY : settings.memoryQos.maxWritesPerTick,
     desired: desiredLimits({ kubelet, policy, thresholds, machine, nodeObject, layout }, root.cgroups),
-    isStable: policy.protection !== 'safe',
     likelyWriter: (cgroup) =>
       likelyWriter(cgroup, {
         kubeletWrites: !kubelet.memoryQosGateStatedFalse && liveKubelet(root) !== undefined,

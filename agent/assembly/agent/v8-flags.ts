@@ -1,4 +1,5 @@
 import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 
 /** NODE_OPTIONS rejects most of these, so the service and the DaemonSet cannot set them. */
 const FLAGS = [
@@ -17,7 +18,7 @@ const FLAGS = [
   '--no-parallel-pointer-update',
   // V8 discards the bytecode of functions that have not run for a while, and the first eviction may be weeks away.
   '--no-flush-bytecode',
-  // For the HTTP thread, which is started afterwards.
+  // For `discardStartupCode` and the HTTP thread.
   '--expose-gc',
 ];
 
@@ -26,6 +27,18 @@ export function tuneV8ForDaemon(): void {
   setFlags();
   // Creating a thread's heap resets the growth factor for all threads.
   process.on('worker', (worker) => worker.once('online', setFlags));
+}
+
+/**
+ * Frees the bytecode of all that has run so far: loading, the command line and the configuration. Whatever runs again is compiled
+ * again and then stays, so call this before the first record is written and the eviction is rehearsed.
+ */
+export function discardStartupCode(): void {
+  // The main context was created before --expose-gc.
+  const collect = runInNewContext('gc') as () => void;
+  setFlagsFromString('--flush-bytecode --stress-flush-code');
+  collect();
+  setFlagsFromString('--no-flush-bytecode --no-stress-flush-code');
 }
 
 function setFlags(): void {

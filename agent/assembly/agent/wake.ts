@@ -7,12 +7,14 @@ import { pressureWake } from '../../observe/wake/psi.ts';
 import { filesWake, hangupWake } from '../../observe/wake/reload.ts';
 import { watchReplacedMounts } from '../../observe/wake/replaced-mounts.ts';
 import type { WakeSource } from '../../ports.ts';
+import type { Agent } from '../../run/agent.ts';
 import type { EventReporter } from '../../run/event-reporter.ts';
 import type { Reload } from '../../run/reload.ts';
 import type { Wakeup } from '../../run/wakeup.ts';
 import type { AgentEnvironment, AgentInputs } from './setup.ts';
 
 export interface WakeDependencies {
+  readonly agent: Agent;
   readonly native: Native | NativeUnavailable;
   readonly reporter: EventReporter;
   readonly wakeup: Wakeup;
@@ -27,12 +29,16 @@ export interface WakeDependencies {
 export async function startWakeSources(
   { question, root }: AgentEnvironment,
   { node, taints }: AgentInputs,
-  { native, reporter, wakeup, reload, signal }: WakeDependencies,
+  { agent, native, reporter, wakeup, reload, signal }: WakeDependencies,
 ): Promise<boolean> {
   const wake = (): void => {
     wakeup.wake();
   };
   const wakeSoon = (): void => {
+    wakeup.wakeSoon();
+  };
+  const onChurn = (): void => {
+    agent.noteCgroupChurn();
     wakeup.wakeSoon();
   };
   const requestReload = (): void => {
@@ -61,7 +67,7 @@ export async function startWakeSources(
     if (problem !== undefined) problems.push(problem);
     return problem === undefined;
   };
-  if (root.cgroupMountPath !== undefined) start(cgroupWake(root.cgroupMountPath, node.layout, wakeSoon));
+  if (root.cgroupMountPath !== undefined) start(cgroupWake(root.cgroupMountPath, node.layout, onChurn));
   // The pressure of this machine says nothing about a fake node.
   const isArmed =
     root.kind === 'host' &&

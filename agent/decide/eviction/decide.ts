@@ -2,6 +2,7 @@ import { sortThresholds } from '../../../config/eviction/thresholds.ts';
 import type { EvictionDecision, PendingEviction } from '../../model/eviction.ts';
 import type { Readings } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
+import { earlyEviction, isSampleDue, withUsageSample } from './lookahead.ts';
 import { updatePending } from './pending/pending.ts';
 import { currentFailures } from './pending/retry.ts';
 import { serve } from './serve.ts';
@@ -38,34 +39,38 @@ export function decideEviction(
       : { ...observed, readings: countedReadings(observed.readings, policy.accounting) };
   const pending = updatePending(state, observation, policy);
   const hasSettled = pending.pending.length + pending.failed.length < state.pending.length;
-  const memory = hasSettled ? afterRelease(state.memory, observation, policy.accounting) : state.memory;
-  const { statuses, past, conditions, ...seen } = evaluateThresholds(
-    { ...state, memory },
-    observation,
-    policy,
-  );
+  const before = hasSettled
+    ? { ...state, memory: afterRelease(state.memory, observation, policy.accounting) }
+    : state;
+  const seen = evaluateThresholds(before, observation, policy);
   const storage = updateStorageHistory(state.storage, observation);
-  const ofLimits = storageOrders(storage.limited, observation, pending, policy);
-  const current = {
-    ...state,
-    ...currentFailures(state, pending, observation),
+  const { failures, outage } = currentFailures(state, pending, observation);
+  const current: EvictionState = {
+    firstSeenMs: seen.firstSeenMs,
+    pastGrace: seen.pastGrace,
+    conditionSeenMs: seen.conditionSeenMs,
+    // Serving compares this tick's samples with those before.
+    lastSampleMs: state.lastSampleMs,
     pending: pending.pending,
     backOffUntilMs: pending.backOffUntilMs,
+    failures,
+    outage,
+    recent: state.recent,
+    layout: observation.layout,
+    storage,
+    memory: seen.memory,
+    usageSamples: withUsageSample(state.usageSamples, seen.memory.trend, observation, policy),
   };
-  const served = serve(past, ofLimits, { state: current, observation, policy });
+  const context = { state: current, observation, policy };
+  const served = serve(seen.past, storageOrders(storage.limited, observation, pending, policy), context);
+  const early = served.evictions.length === 0 ? earlyEviction(context) : undefined;
   return {
-    state: {
-      ...current,
-      ...seen,
-      lastSampleMs: lastSamples(state, observation.readings, policy),
-      layout: observation.layout,
-      storage,
-    },
+    state: { ...current, lastSampleMs: lastSamples(state, observation.readings, policy) },
     decision: {
-      thresholds: statuses,
-      thresholdsMet: sortThresholds(past),
-      conditions,
-      evictions: served.evictions,
+      thresholds: seen.statuses,
+      thresholdsMet: sortThresholds(seen.past),
+      conditions: seen.conditions,
+      evictions: early === undefined ? served.evictions : [early],
       withheld: served.withheld,
     },
     failed: pending.failed,
@@ -73,8 +78,8 @@ export function decideEviction(
 }
 
 /**
- * Whether this tick's decision needs pod statistics: a threshold is past its grace period, an eviction is pending, or a
- * pod has a measurable local storage limit. They are expensive to read, so a quiet tick skips them.
+ * Whether this tick's decision needs pod statistics: a threshold is past its grace period or within the lookahead, an
+ * eviction is pending, or a pod has a measurable local storage limit. A quiet tick skips them, since they are expensive.
  */
 export function needsUsage(
   state: EvictionState,
@@ -82,9 +87,7 @@ export function needsUsage(
   policy: EvictionPolicy,
   atMs: number,
 ): boolean {
-  return (
-    state.pending.length > 0 ||
-    (state.storage.isMeasured && state.storage.limited.length > 0) ||
-    evaluateThresholds(state, { readings, atMs }, policy).past.length > 0
-  );
+  if (state.pending.length > 0 || (state.storage.isMeasured && state.storage.limited.length > 0)) return true;
+  const { past, memory } = evaluateThresholds(state, { readings, atMs }, policy);
+  return past.length > 0 || isSampleDue(state.usageSamples, memory.trend, { readings, atMs }, policy);
 }

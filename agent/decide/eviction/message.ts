@@ -39,6 +39,9 @@ export function evictionMessage(
     ...(reading.ownProtectedBytes === undefined || reading.isHonest === true
       ? []
       : [`Of that, nodeqos itself holds ${printed(reading.ownProtectedBytes, threshold.signal)}. `]),
+    ...(reading.expectedGrowthBytes === undefined
+      ? []
+      : [`The pod was about to take another ${printed(reading.expectedGrowthBytes, threshold.signal)}. `]),
     ...(resource === 'memory' ? podConsumption(victim, compat) : []),
     ...containerConsumption(victim, resource),
   ].join('');

@@ -23,9 +23,10 @@ export function recheckEviction(
   policy: EvictionPolicy,
 ): RecheckResult {
   if (cause.kind === 'storage-limit') return { isWarranted: true };
-  const { threshold } = cause;
-  const reading = fresh.readings.get(threshold.signal);
-  if (reading === undefined) return cancelled(`${threshold.signal} could not be read again`);
+  const { threshold, expectedGrowthBytes = 0n } = cause;
+  const reread = fresh.readings.get(threshold.signal);
+  if (reread === undefined) return cancelled(`${threshold.signal} could not be read again`);
+  const reading = { ...reread, expectedGrowthBytes };
   const isForReclaim = !isMet(threshold, cause);
   if (!isMet(threshold, reading, isForReclaim)) {
     return cancelled(`${threshold.signal} was read again and the threshold is not met any more`);

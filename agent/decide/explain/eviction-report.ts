@@ -67,9 +67,10 @@ function causeSentences(eviction: RecordedEviction): readonly string[] {
   if ('signal' in cause) return ['The pod exceeded one of its own local storage limits.', message];
   const { signal, type, value } = cause.threshold;
   const counted = cause.isHonest === true ? ', counted as free or reclaimable memory,' : '';
+  const met = cause.expectedGrowthBytes === undefined ? 'met' : 'was about to meet';
   const victim = victimOf(eviction);
   return [
-    `The node ran low on ${RESOURCES[starvedResource(signal)]}: ${signal}${counted} met its ${type} threshold of ${valueText(signal, value)}.`,
+    `The node ran low on ${RESOURCES[starvedResource(signal)]}: ${signal}${counted} ${met} its ${type} threshold of ${valueText(signal, value)}.`,
     ...(victim === undefined ? [] : [`Why this pod: ${victim.why}.`]),
     ...growthSentences(eviction),
     message,

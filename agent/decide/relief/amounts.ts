@@ -3,14 +3,6 @@ import { conditionOf, type Threshold } from '../../../config/signal.ts';
 import type { Readings } from '../../model/node.ts';
 import { usable } from '../eviction/signals/own-pages.ts';
 
-export function least(first: bigint, ...others: readonly bigint[]): bigint {
-  return others.reduce((a, b) => (b < a ? b : a), first);
-}
-
-export function greatest(first: bigint, ...others: readonly bigint[]): bigint {
-  return others.reduce((a, b) => (b > a ? b : a), first);
-}
-
 export function totalBytes(items: readonly { readonly bytes: bigint }[]): bigint {
   return items.reduce((sum, { bytes }) => sum + bytes, 0n);
 }

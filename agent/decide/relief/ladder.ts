@@ -1,6 +1,6 @@
 import { floorToPage, type Limit } from '../../../cgroup/tree/memory-files.ts';
 import type { LadderStep, ReclaimSettings, ReliefMode } from '../../../config/nodeqos/relief.ts';
-import { MIB } from '../../../config/numbers/bytes.ts';
+import { greatest, least, MIB } from '../../../config/numbers/bytes.ts';
 import type { Threshold } from '../../../config/signal.ts';
 import type { Readings } from '../../model/node.ts';
 import type { Pod, QosClass } from '../../model/pod.ts';
@@ -9,7 +9,7 @@ import type { Candidate } from '../eviction/ranking/candidate.ts';
 import { usable } from '../eviction/signals/own-pages.ts';
 import { podKey } from '../eviction/state/state.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
-import { greatest, isForMemory, least, marginsBytes, totalBytes } from './amounts.ts';
+import { isForMemory, marginsBytes, totalBytes } from './amounts.ts';
 
 /** The period of `reclaim.maxBytes`. */
 export const BUDGET_WINDOW_MS = 60_000;

@@ -1,12 +1,12 @@
 import { floorToPage, type Limit } from '../../../cgroup/tree/memory-files.ts';
 import type { StuckSettings } from '../../../config/nodeqos/relief.ts';
-import { MIB } from '../../../config/numbers/bytes.ts';
+import { greatest, least, MIB } from '../../../config/numbers/bytes.ts';
 import type { Threshold } from '../../../config/signal.ts';
 import type { Readings } from '../../model/node.ts';
 import type { Pod } from '../../model/pod.ts';
 import type { StuckAction } from '../../model/relief.ts';
 import { usable } from '../eviction/signals/own-pages.ts';
-import { greatest, least, marginsBytes } from './amounts.ts';
+import { marginsBytes } from './amounts.ts';
 
 /** The kernel puts a throttled process to sleep for up to 2 s, so a stuck one counts an event between any two samples. */
 export const SAMPLE_INTERVAL_MS = 2500;

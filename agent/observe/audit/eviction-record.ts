@@ -34,6 +34,7 @@ const CAUSE = z.union([
     capacity: integer,
     ownProtectedBytes: integer.optional(),
     honestBytes: integer.optional(),
+    expectedGrowthBytes: integer.optional(),
     isHonest: z.boolean().optional(),
     memAvailableBytes: integer.optional(),
     psi: z.object({ some: z.object({ avg10: z.number() }) }).nullish(),

@@ -31,13 +31,12 @@ export function observeHostFilesystems(
   const kubeletDevice = deviceOf(kubeletDirectory);
   const nodefs = kubeletDevice === undefined ? undefined : statsOf(kubeletDirectory);
   if (nodefs !== undefined) filesystems.set('nodefs', nodefs);
-  const runtimeDirectory = runtimeDirectories.find((directory) => deviceOf(directory) !== undefined);
-  if (runtimeDirectory === undefined) return filesystems;
-  const isShared = nodefs !== undefined && deviceOf(runtimeDirectory) === kubeletDevice;
-  const imagefs = isShared ? nodefs : statsOf(runtimeDirectory);
-  if (imagefs !== undefined) {
-    filesystems.set('imagefs', imagefs);
-    filesystems.set('containerfs', imagefs);
+  for (const directory of runtimeDirectories) {
+    const device = deviceOf(directory);
+    if (device === undefined) continue;
+    const imagefs = nodefs !== undefined && device === kubeletDevice ? nodefs : statsOf(directory);
+    if (imagefs !== undefined) filesystems.set('imagefs', imagefs).set('containerfs', imagefs);
+    break;
   }
   return filesystems;
 }

@@ -8,6 +8,7 @@ import {
   isTooUrgentToSurvey,
   type Survey,
   type Surveyed,
+  surveyAge,
   withMemoryDetails,
 } from '../../decide/eviction/signals/honest.ts';
 import { type MemoryTrend, withSamples } from '../../decide/eviction/signals/memory-trend.ts';
@@ -65,7 +66,9 @@ export function withHonestMemory(
   { accounting, thresholds, isTraced }: SurveyRules,
 ): NodeReader {
   const watched = accounting !== undefined || isTraced ? thresholds : [];
-  let last: { survey: Survey; readings: Readings; atMs: number; maxAgeMs: number } | undefined;
+  let last:
+    | { survey: Survey; readings: Readings; totals: MemoryTotals; atMs: number; maxAgeMs: number }
+    | undefined;
   let trend: MemoryTrend = new Map();
   return {
     ...reader,
@@ -77,14 +80,15 @@ export function withHonestMemory(
       if (last !== undefined) {
         const [then, readings, ageMs] = [last.readings, readingsBy(last.survey), nowMs - last.atMs];
         const isOld = ageMs >= last.maxAgeMs || isSurveyOutdated(then, readings, ageMs);
+        const age = surveyAge(ageMs, last.totals, signals);
         const isStale =
           (isOld && !isTooUrgentToSurvey(trend)) ||
-          watched.some((one) => isSurveyStale(one, then, readings, ageMs));
+          watched.some((one) => isSurveyStale(one, then, readings, age));
         if (!isStale) return { ...signals, readings };
       }
       const survey = surveyMemory(node, signals);
       const maxAgeMs = last === undefined ? FIRST_SURVEY_AGE_MS : MAX_SURVEY_AGE_MS;
-      last = { survey, readings: readingsBy(survey), atMs: nowMs, maxAgeMs };
+      last = { survey, readings: readingsBy(survey), totals: signals, atMs: nowMs, maxAgeMs };
       return { ...signals, readings: last.readings };
     },
   };

@@ -1,3 +1,4 @@
+import type { Native } from '../../native/native.ts';
 import type { LimitWatch } from '../../ports.ts';
 import { CgroupWatches } from '../wake/cgroup-watches.ts';
 
@@ -18,17 +19,30 @@ export class InotifyLimitWatch implements LimitWatch {
   #isClosed = false;
 
   /** `onChange` is called shortly after a change. */
-  constructor(mountPath: string, signal: AbortSignal, onChange: () => void) {
+  constructor(
+    mountPath: string,
+    signal: AbortSignal,
+    onChange: () => void,
+    native?: Pick<Native, 'openInotify'>,
+  ) {
     this.#onChange = onChange;
-    this.#watches = new CgroupWatches(mountPath, {
-      onEntry: (cgroup, _event, name) => {
-        if (LIMIT_FILE.test(name)) this.#note(cgroup);
+    this.#watches = new CgroupWatches(
+      mountPath,
+      {
+        onEntry: (cgroup, _event, name) => {
+          if (LIMIT_FILE.test(name)) this.#note(cgroup);
+        },
+        onReplaced: this.#note,
+        // Out of watches: the kubelet shares the limit, and polling needs none.
+        onFailure: this.#close,
       },
-      onReplaced: this.#note,
-      // Out of watches: the kubelet shares the limit, and polling needs none.
-      onFailure: this.#close,
-    });
+      native,
+    );
     signal.addEventListener('abort', this.#close, { once: true });
+  }
+
+  get isLossless(): boolean {
+    return this.#watches.noticesOverflow;
   }
 
   watch(cgroups: ReadonlySet<string>): void {

@@ -66,9 +66,9 @@ type Meminfo = Pick<ReadonlyMap<string, bigint>, 'get' | 'has'>;
 const MEMINFO_VALUE = /[ \t]+(\d+)( kB)?[ \t\r]*$/my;
 
 /** Reads the file once, and parses a line when it is asked for: a tick needs a few of about fifty. */
-export function readMeminfo(files: FileTree): Meminfo {
-  const read = files.readFile('proc/meminfo');
-  const text = read.kind === 'read' ? `\n${read.text}` : '';
+export function readMeminfo(files: FileTree | undefined): Meminfo {
+  const read = files?.readFile('proc/meminfo');
+  const text = read?.kind === 'read' ? `\n${read.text}` : '';
   const get = (key: string): bigint | undefined => {
     const label = `\n${key}:`;
     const start = text.indexOf(label);
@@ -99,20 +99,16 @@ function larger(a: bigint | undefined, b: bigint | undefined): bigint | undefine
  * Bytes in huge pages of all sizes right now; the pools can be resized at any time. The Node's figure may be stale, so it
  * counts only where /proc/meminfo is missing (`files` is undefined offline), lacks the total or is another machine's.
  */
-export function readHugepagesBytes(files: FileTree | undefined, machine: Machine): bigint | undefined {
-  const meminfo = files === undefined ? new Map<string, bigint>() : readMeminfo(files);
+export function hugepagesBytesOf(meminfo: Meminfo, machine: Machine): bigint | undefined {
   const isComplete = meminfo.has('Hugetlb') && meminfo.get('MemTotal') === machine.memoryCapacityBytes;
   return larger(hugepagesIn(meminfo), isComplete ? undefined : machine.nodeHugepagesBytes);
 }
 
 /** What memory.available has to exclude right now; undefined if that is nothing. */
-export function readHugepageReservation(
-  files: FileTree | undefined,
-  machine: Machine,
-): HugepageReservation | undefined {
+export function hugepageReservation(meminfo: Meminfo, machine: Machine): HugepageReservation | undefined {
   const { memoryCapacityBytes, hugepagesCountAsAvailable } = machine;
   if (memoryCapacityBytes === undefined || hugepagesCountAsAvailable === true) return undefined;
-  const reservedBytes = readHugepagesBytes(files, machine) ?? 0n;
+  const reservedBytes = hugepagesBytesOf(meminfo, machine) ?? 0n;
   // A capacity below the pools, such as a container's, does not include them; subtracting would meet every threshold for ever.
   return reservedBytes === 0n || reservedBytes > memoryCapacityBytes
     ? undefined

@@ -7,7 +7,7 @@ import type { KubepodsMemory, NodeCounters } from '../../decide/eviction/signals
 import type { MemoryTotals, NodeFilesystems, Pressure } from '../../model/node.ts';
 import { CgroupReader } from './cgroup-reader.ts';
 import { filesystemsOf } from './disk.ts';
-import { type Machine, readHugepageReservation, readMeminfo } from './machine.ts';
+import { hugepageReservation, type Machine, readMeminfo } from './machine.ts';
 import type { NodeRoot } from './root.ts';
 
 /** The numbers behind the signals of a node, and what could not be read for them. */
@@ -21,7 +21,7 @@ export function readNodeCounters(root: NodeRoot, layout: CgroupLayout, machine: 
   const reader = new CgroupReader(root.cgroups);
   const stat = reader.memoryStat(
     '',
-    { needed: ['anon', 'file', 'inactive_file'] },
+    { needed: ['anon', 'file', 'inactive_file'], wanted: ['pgsteal'] },
     null,
     'memory.available is not observed',
   );
@@ -29,8 +29,13 @@ export function readNodeCounters(root: NodeRoot, layout: CgroupLayout, machine: 
   const counters = {
     memAvailableBytes: meminfo.get('MemAvailable'),
     swapFreeBytes: swapFreeIn(meminfo),
+    cacheTurnoverBytes:
+      stat.file === undefined || stat.pgsteal === undefined
+        ? undefined
+        : stat.file + stat.pgsteal * BigInt(machine.pageSizeBytes),
+    unreclaimableBytes: unreclaimableIn(meminfo),
     memTotalBytes: machine.memoryCapacityBytes,
-    hugepages: readHugepageReservation(root.files, machine),
+    hugepages: hugepageReservation(meminfo, machine),
     root: { anonBytes: stat.anon, fileBytes: stat.file, inactiveFileBytes: stat.inactive_file },
     ...readKubepods(root, layout.kubepods, reader),
     ...readProc(root.files),
@@ -67,6 +72,16 @@ function readKubepods(
     return { kubepods };
   // Part of the reclaimable slab is in use; MemAvailable discounts up to half of it too.
   return { kubepods, podsFreeableBytes: max - currentBytes + inactive + active + slab / 2n };
+}
+
+/** What leaks and fork bombs fill, besides AnonPages. */
+const UNRECLAIMABLE_KEYS = ['Shmem', 'SUnreclaim', 'KernelStack', 'PageTables'];
+
+function unreclaimableIn(meminfo: Pick<ReadonlyMap<string, bigint>, 'get'>): bigint | undefined {
+  const anonBytes = meminfo.get('AnonPages');
+  return anonBytes === undefined
+    ? undefined
+    : UNRECLAIMABLE_KEYS.reduce((sum, key) => sum + (meminfo.get(key) ?? 0n), anonBytes);
 }
 
 /** SwapFree; undefined on a node without swap. */

@@ -41,13 +41,16 @@ function readSignals(
   const readings: Readings = new Map(
     [...credible].map(([signal, reading]) => [signal, { ...reading, atMs: nowMs }]),
   );
-  const { memAvailableBytes, podsFreeableBytes, swapFreeBytes } = counters;
+  const { memAvailableBytes, podsFreeableBytes, swapFreeBytes, cacheTurnoverBytes, unreclaimableBytes } =
+    counters;
   return {
     readings,
     psi: counters.memoryPressure ?? null,
     ...(memAvailableBytes === undefined ? {} : { memAvailableBytes }),
     podsFreeableBytes,
     swapFreeBytes,
+    cacheTurnoverBytes,
+    unreclaimableBytes,
     ...(counters.hugepages === undefined ? {} : { hugepages: counters.hugepages }),
     layout: filesystemLayout(counters.filesystems),
     unavailableReasons: [...warnings.map(({ message }) => message), ...unavailableReasons],

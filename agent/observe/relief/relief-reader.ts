@@ -7,30 +7,16 @@ import { qosClassInForce } from '../../decide/pods/qos-class.ts';
 import type { ThrottleSample } from '../../decide/relief/stuck.ts';
 import type { Pod } from '../../model/pod.ts';
 
-/** What leaks and fork bombs fill, in /proc/meminfo. */
-const UNRECLAIMABLE = /^(?:AnonPages|Shmem|SUnreclaim|KernelStack|PageTables): +(\d+) kB$/gm;
-
 /** What the ladder and the stuck detector read beyond a tick's signals. Unknown values are undefined; nothing throws. */
 export class ReliefReader {
-  readonly #files: FileTree;
   readonly #cgroups: FileTree;
   readonly #layout: () => CgroupLayout;
   /** The `high` count of kubepods and of each pod when it was last read; it includes their descendants. */
   #highEvents = new Map<string, bigint | undefined>();
 
-  constructor(root: { readonly files: FileTree; readonly cgroups: FileTree }, layout: () => CgroupLayout) {
-    this.#files = root.files;
-    this.#cgroups = root.cgroups;
+  constructor(cgroups: FileTree, layout: () => CgroupLayout) {
+    this.#cgroups = cgroups;
     this.#layout = layout;
-  }
-
-  /** The node's memory that is not page cache and not free. */
-  unreclaimableBytes(): bigint | undefined {
-    const read = this.#files.readFile('proc/meminfo');
-    const lines = read.kind === 'read' ? [...read.text.matchAll(UNRECLAIMABLE)] : [];
-    return lines.length === 0
-      ? undefined
-      : BigInt(lines.reduce((sum, [, kib]) => sum + Number(kib), 0)) * 1024n;
   }
 
   currentBytes(cgroup: string): bigint | undefined {

@@ -1,5 +1,6 @@
-import { type FSWatcher, watch } from 'node:fs';
+import { watch } from 'node:fs';
 import { errorCode } from '../../../cgroup/disk/system-error.ts';
+import type { DirectoryListener, Inotify, Native, NativeResult } from '../../native/native.ts';
 
 /** A write to it creates or removes files in the child cgroups, of which inotify reports nothing. */
 const CONTROLLERS_FILE = 'cgroup.subtree_control';
@@ -14,12 +15,16 @@ export interface CgroupListener {
   onFailure(code: string): void;
 }
 
+interface Watcher {
+  close(): void;
+}
+
 interface Watched {
   readonly cgroup: string;
   readonly parent: Watched | undefined;
   readonly children: Set<Watched>;
   /** undefined while the cgroup does not exist. */
-  watcher: FSWatcher | undefined;
+  watcher: Watcher | undefined;
 }
 
 /**
@@ -30,10 +35,21 @@ export class CgroupWatches {
   readonly #mountPath: string;
   readonly #listener: CgroupListener;
   readonly #watched = new Map<string, Watched>();
+  #inotify: Inotify | undefined;
 
-  constructor(mountPath: string, listener: CgroupListener) {
+  constructor(mountPath: string, listener: CgroupListener, native?: Pick<Native, 'openInotify'>) {
     this.#mountPath = mountPath;
     this.#listener = listener;
+    const opened = native?.openInotify(() => {
+      const root = this.#watched.get('');
+      if (root !== undefined) this.#renew(root);
+    });
+    if (opened?.ok === true) this.#inotify = opened.value;
+  }
+
+  /** Whether dropped events are noticed, which takes the native module. Every cgroup then counts as replaced. */
+  get noticesOverflow(): boolean {
+    return this.#inotify !== undefined;
   }
 
   /** Watches these cgroups from now on, and no others. */
@@ -50,6 +66,8 @@ export class CgroupWatches {
 
   close(): void {
     this.watch(new Set());
+    this.#inotify?.close();
+    this.#inotify = undefined;
   }
 
   #add(cgroup: string): Watched {
@@ -64,21 +82,31 @@ export class CgroupWatches {
     return added;
   }
 
-  #open(one: Watched): FSWatcher | undefined {
+  #open(one: Watched): Watcher | undefined {
+    const directory = `${this.#mountPath}/${one.cgroup}`;
+    const listener = this.#onEvent.bind(this, one);
+    const watched = this.#inotify?.watch(directory, listener) ?? this.#watchWithNode(directory, listener);
+    if (watched.ok) return watched.value;
+    this.#onError(watched.code);
+    return undefined;
+  }
+
+  #watchWithNode(directory: string, listener: DirectoryListener): NativeResult<Watcher> {
     try {
-      return watch(`${this.#mountPath}/${one.cgroup}`, { persistent: false }, (event, name) => {
-        if (name !== null) this.#onEvent(one, event, name);
-      }).on('error', this.#onError);
+      const watcher = watch(directory, { persistent: false }, (event, name) => {
+        if (name !== null) listener(event, name);
+      }).on('error', (error) => {
+        this.#onError(errorCode(error));
+      });
+      return { ok: true, value: watcher };
     } catch (error) {
-      this.#onError(error);
-      return undefined;
+      return { ok: false, code: errorCode(error) };
     }
   }
 
-  readonly #onError = (error: unknown): void => {
-    const code = errorCode(error);
+  #onError(code: string): void {
     if (code !== 'ENOENT') this.#listener.onFailure(code);
-  };
+  }
 
   #onEvent({ cgroup, children }: Watched, event: 'change' | 'rename', name: string): void {
     const child =
@@ -89,8 +117,10 @@ export class CgroupWatches {
   }
 
   #renew(one: Watched, mayExist = true): void {
-    one.watcher?.close();
+    // In this order, so that the watch of an unchanged inode stays in place.
+    const former = one.watcher;
     one.watcher = mayExist ? this.#open(one) : undefined;
+    former?.close();
     this.#listener.onReplaced(one.cgroup);
     for (const child of one.children) this.#renew(child, one.watcher !== undefined);
   }

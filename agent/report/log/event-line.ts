@@ -1,5 +1,5 @@
 import { amountIn } from '../../../config/numbers/percent.ts';
-import { usable } from '../../decide/eviction/signals/own-pages.ts';
+import { availableInForce, usable } from '../../decide/eviction/signals/own-pages.ts';
 import { amountText, valueText } from '../../decide/eviction/signals/usage.ts';
 import { noticeText } from '../../decide/forecast/describe.ts';
 import { podName } from '../../decide/pods/pod.ts';
@@ -283,14 +283,18 @@ function confirmationText({ evidence }: EvictionOrder): string {
 
 function causeText(cause: EvictionCause): string {
   if (cause.kind !== 'threshold') return cause.message;
-  const { threshold, available, capacity, ownProtectedBytes } = cause;
+  const { threshold, available, capacity, ownProtectedBytes, expectedGrowthBytes } = cause;
   const { signal, type, value } = threshold;
   const where =
     usable(cause) < amountIn(value, capacity)
       ? `below its ${type} threshold of ${valueText(signal, value)}`
       : `not yet above its ${type} threshold of ${valueText(signal, value)} by the minimum reclaim`;
   if (cause.isHonest === true) {
-    return `honest ${signal} is ${amountText(signal, usable(cause))} (${amountText(signal, available)} as the kubelet counts), ${where}`;
+    const soon =
+      expectedGrowthBytes === undefined
+        ? ''
+        : `and the pod's next ${amountText(signal, expectedGrowthBytes)} would take it `;
+    return `honest ${signal} is ${amountText(signal, availableInForce(cause))} (${amountText(signal, available)} as the kubelet counts), ${soon}${where}`;
   }
   const own =
     ownProtectedBytes === undefined

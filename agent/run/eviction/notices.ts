@@ -35,10 +35,12 @@ export class EvictionNotices {
   async decided(
     decision: EvictionDecision,
     { evictions, because }: Pick<EvictionRules, 'evictions' | 'because'>,
+    isLookingAhead = false,
   ): Promise<void> {
     // A tick between two samples decides nothing, so it does not end what would be evicted.
     const isBetweenSamples =
-      decision.evictions.length === 0 && decision.withheld.some(({ waitsFor }) => waitsFor === 'sample');
+      decision.evictions.length === 0 &&
+      (isLookingAhead || decision.withheld.some(({ waitsFor }) => waitsFor === 'sample'));
     if (evictions === 'dry' && !isBetweenSamples) await this.#wouldEvict(decision.evictions[0], because);
     await this.#reportWithheld(decision);
   }

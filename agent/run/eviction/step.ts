@@ -119,7 +119,7 @@ export class EvictionStep {
 
     // 3. Observe.
     const relief = this.#deps.relief?.loaded;
-    relief?.beginTick(input.atMs);
+    relief?.beginTick(input.atMs, input.signals);
     const observation = { ...this.#observe(input, reader, rules), stopFile };
     if (rules.isTraced) await reporter.trouble('trace', this.#trace.add(observation, isUrgent));
 
@@ -141,7 +141,7 @@ export class EvictionStep {
     relief?.review(result, observation, policy);
 
     // 6. Report what was not evicted, and why.
-    await this.#notices.decided(result, rules);
+    await this.#notices.decided(result, rules, state.usageSamples.length > 0);
     await this.#notices.obstacles(this.#state, stopFile);
 
     // 7. Evict for a taint, unless node pressure has used this tick's eviction.

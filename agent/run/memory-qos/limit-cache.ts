@@ -5,9 +5,11 @@ import { targetKey } from '../../../cgroup/tree/limit-port.ts';
 import { type Limit, parseLimit } from '../../../cgroup/tree/memory-files.ts';
 import type { LimitWatch } from '../../ports.ts';
 
-/** Every file is reread within this time, since inotify can drop events. With a tick to repair it, that makes ten seconds. */
+/** Every file is reread within this time if the watch can miss a write. With a tick to repair it, that makes ten seconds. */
 const RESYNC_MS = 8000;
-const SLICES = 8;
+/** Otherwise, only for what is not a write, such as a mount over the tree. */
+const LOSSLESS_RESYNC_MS = 120_000;
+const SLICE_MS = 1000;
 const MISSING: FileRead = { kind: 'missing' };
 
 /** The file of a desired value, as it was last read. */
@@ -27,6 +29,7 @@ interface LimitFile {
 export class LimitCache {
   readonly #tree: FileTree;
   readonly #watch: LimitWatch | undefined;
+  readonly #resyncMs: number;
   readonly #staleCgroups = new Set<string>();
   #desired: readonly DesiredValue[] = [];
   #files: readonly LimitFile[] = [];
@@ -36,6 +39,7 @@ export class LimitCache {
   constructor(tree: FileTree, watch: LimitWatch | undefined) {
     this.#tree = tree;
     this.#watch = watch;
+    this.#resyncMs = watch?.isLossless === true ? LOSSLESS_RESYNC_MS : RESYNC_MS;
   }
 
   /** The same object while nothing changes. */
@@ -97,12 +101,13 @@ export class LimitCache {
     const known = this.#files.filter(({ value }) => unseen.delete(value));
     // Before reading, so that no change falls between the two.
     this.#watch?.watch(new Set(desired.map(({ cgroup }) => cgroup ?? '')));
+    const slices = this.#resyncMs / SLICE_MS;
     const added = [...unseen].flatMap((value, index): readonly LimitFile[] => {
       const { cgroup, file } = value;
       if (cgroup === null) return [];
       const path = targetKey({ cgroup, file });
       const read = this.#tree.readFile(path);
-      const resyncAtMs = atMs + (RESYNC_MS / SLICES) * (1 + Math.floor((index * SLICES) / unseen.size));
+      const resyncAtMs = atMs + SLICE_MS * (1 + Math.floor((index * slices) / unseen.size));
       return [{ value, cgroup, path, read, isAsDesired: limitOf(read) === value.desired, resyncAtMs }];
     });
     this.#desired = desired;
@@ -113,7 +118,8 @@ export class LimitCache {
 
   #update(file: LimitFile, read: FileRead, atMs: number): void {
     // Keeps the file in its slice, however late this tick is.
-    if (file.resyncAtMs <= atMs) file.resyncAtMs = atMs + RESYNC_MS - ((atMs - file.resyncAtMs) % RESYNC_MS);
+    if (file.resyncAtMs <= atMs)
+      file.resyncAtMs = atMs + this.#resyncMs - ((atMs - file.resyncAtMs) % this.#resyncMs);
     if (isSame(read, file.read)) return;
     file.read = read;
     file.isAsDesired = limitOf(read) === file.value.desired;

@@ -38,6 +38,8 @@ interface Desired {
   readonly unlisted: string | undefined;
   /** Files, by `targetKey`, that may be raised but not lowered: sums over an incomplete pod list. */
   readonly notLowered?: ReadonlySet<string>;
+  /** For values that follow the pods' usage: whether that has changed enough to compute them again. */
+  readonly hasUsageMoved?: () => boolean;
 }
 
 /** The Memory QoS configuration, until the next reload. */
@@ -46,8 +48,6 @@ export interface MemoryQosRules {
   /** How many writes one tick may start. */
   readonly maxWritesPerTick: number;
   desired(pods: readonly Pod[]): Desired;
-  /** Whether the desired values depend only on the pods, and not on their current usage. */
-  readonly isStable: boolean;
   /** Describes the other program that probably writes this cgroup's limits. */
   likelyWriter(cgroup: string): string;
 }
@@ -62,6 +62,7 @@ export interface ReconcilerDependencies {
 
 /** Desired values are recomputed after this time even if nothing changed: a runtime may have created cgroups meanwhile. */
 const DESIRED_TTL_MS = 30_000;
+const USAGE_CHECK_MS = 4000;
 
 interface CachedDesired extends Desired {
   readonly pods: readonly Pod[];
@@ -88,6 +89,7 @@ export class MemoryQosReconciler {
   readonly #removed = new RemovedOverrides();
   #hasStartedWrites = false;
   #hasDrift = false;
+  #usageCheckAtMs = Number.NEGATIVE_INFINITY;
   /** From when on pods that are not in the list are reported; at the start, at once. */
   #unlistedDueMs: number | undefined = Number.NEGATIVE_INFINITY;
   readonly #dryRunWrites: DryRunWrites;
@@ -201,13 +203,12 @@ export class MemoryQosReconciler {
   #desiredFor(pods: readonly Pod[], atMs: number): CachedDesired {
     const known = this.#desired;
     const isValid =
-      this.#rules.isStable &&
       known?.pods === pods &&
       known.rules === this.#rules &&
       // Until unlisted pods are reported, the tree is read again to confirm them.
       known.atMs >= (this.#unlistedDueMs ?? known.atMs) &&
       atMs - known.atMs < DESIRED_TTL_MS;
-    if (isValid) return known;
+    if (isValid && !this.#hasUsageMoved(known, atMs)) return known;
     const desired = this.#rules.desired(pods);
     // Only unconfirmed writes need the index, as after a restart.
     let byTarget: ReadonlyMap<string, string> | undefined;
@@ -216,6 +217,14 @@ export class MemoryQosReconciler {
       return byTarget.get(key);
     };
     return { ...desired, pods, rules: this.#rules, atMs, valueAt };
+  }
+
+  #hasUsageMoved({ hasUsageMoved }: Desired, atMs: number): boolean {
+    if (hasUsageMoved === undefined || atMs < this.#usageCheckAtMs) return false;
+    const hasMoved = hasUsageMoved();
+    // Usage that moves is followed on every pass.
+    if (!hasMoved) this.#usageCheckAtMs = atMs + USAGE_CHECK_MS;
+    return hasMoved;
   }
 
   #obstacleOr({ warnings }: Differences): string | undefined {

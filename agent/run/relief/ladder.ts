@@ -1,10 +1,10 @@
 import { LADDER_STEPS, type ReclaimSettings } from '../../../config/nodeqos/relief.ts';
-import { MIB } from '../../../config/numbers/bytes.ts';
+import { greatest, least, MIB } from '../../../config/numbers/bytes.ts';
 import type { Signal } from '../../../config/signal.ts';
 import { availableInForce } from '../../decide/eviction/signals/own-pages.ts';
 import { podKey } from '../../decide/eviction/state/state.ts';
 import { podName } from '../../decide/pods/pod.ts';
-import { greatest, isForMemory, least, totalBytes } from '../../decide/relief/amounts.ts';
+import { isForMemory, totalBytes } from '../../decide/relief/amounts.ts';
 import {
   BUDGET_WINDOW_MS,
   decideLadder,

@@ -11,6 +11,7 @@ import type { EvictionState } from '../../decide/eviction/state/state.ts';
 import { isForMemory } from '../../decide/relief/amounts.ts';
 import { type GrowthSample, growthBytesPerMs } from '../../decide/relief/growth.ts';
 import type { EvictionDecision, PressureOrder, Withheld } from '../../model/eviction.ts';
+import type { MemoryTotals } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { UsageByUid } from '../../model/pod.ts';
 import type { NodeReader } from '../../ports.ts';
@@ -56,11 +57,9 @@ export class Relief {
   }
 
   /** Before a tick's decision: restores what is owed, and samples the node's growth. */
-  beginTick(atMs: number): void {
-    const { reader, overrides, clock } = this.#deps;
-    overrides.tick(atMs);
-    const bytes = hasLadder(this.#settings.reclaim) ? reader.unreclaimableBytes() : undefined;
-    this.#growth = bytes === undefined ? [] : withSample(this.#growth, { atMs: clock.nowMs(), bytes });
+  beginTick(atMs: number, { unreclaimableBytes: bytes }: MemoryTotals): void {
+    this.#deps.overrides.tick(atMs);
+    this.#growth = bytes === undefined ? [] : withSample(this.#growth, { atMs, bytes });
   }
 
   markStuck(usage: UsageByUid): UsageByUid {
@@ -73,6 +72,8 @@ export class Relief {
     if (
       cause.kind !== 'threshold' ||
       !isForMemory(cause.threshold) ||
+      // A pod that is evicted early leaks too fast for the ladder.
+      cause.expectedGrowthBytes !== undefined ||
       !hasLadder(reclaim) ||
       this.#ladder.isSpent
     )

@@ -20,6 +20,10 @@ class FakeSocket implements Native {
     return { ok: false, code: 'ENOSYS' };
   }
 
+  openInotify(): NativeResult<never> {
+    return { ok: false, code: 'ENOSYS' };
+  }
+
   lockPages(): NativeResult<void> {
     return { ok: false, code: 'ENOSYS' };
   }

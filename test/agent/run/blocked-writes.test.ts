@@ -101,7 +101,6 @@ async function slowAgent(limits: SlowLimits, events: AgentEvent[]): Promise<Agen
     {
       mode: 'enforce',
       maxWritesPerTick: 64,
-      isStable: true,
       desired: () => ({ values: node.pods.map(throttled), unlisted: undefined }),
       likelyWriter: () => 'somebody',
     },

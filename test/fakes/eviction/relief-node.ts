@@ -169,7 +169,6 @@ export class ReliefNode {
       if (this.#written.get(path) !== text) this.write(path, text);
       this.#written.set(path, text);
     };
-    put('proc/meminfo', `AnonPages:   ${this.#sum('anon') * 1024} kB`);
     put('kubepods/memory.events', `high ${this.#sum('highEvents')}`);
     for (const { cgroup, container, anon, active, inactive, highEvents, reclaimed } of this.#pods) {
       put(`${cgroup}/memory.events`, `high ${highEvents}`);
@@ -194,6 +193,7 @@ export class ReliefNode {
       signals: (atMs) => ({
         readings: readingsOf(available, atMs),
         memAvailableBytes,
+        unreclaimableBytes: BigInt(this.#sum('anon') * MIB),
         layout: 'single',
         unavailableReasons: [],
       }),
@@ -224,7 +224,7 @@ export class ReliefNode {
       {
         clock: this.clock,
         reporter: this.reporter,
-        reader: new ReliefReader({ files: this.tree, cgroups: this.tree }, () => LAYOUT),
+        reader: new ReliefReader(this.tree, () => LAYOUT),
         pageSizeBytes: 4096,
         queue: this.#queue,
         limits: () => this.limits,

@@ -64,7 +64,6 @@ export class MemoryQosHarness {
   rules: MemoryQosRules = {
     mode: 'enforce',
     maxWritesPerTick: 64,
-    isStable: true,
     desired: () => {
       this.asked += 1;
       return { values: this.wanted, unlisted: this.unlisted, notLowered: this.notLowered };

@@ -18,3 +18,8 @@ export const BOTH_LRUS: Kernels = ['uml-6.1', 'qemu-6.12'];
 export const FULL_KERNEL: Kernels = ['qemu-6.1'];
 
 export const BOTH_FULL_KERNELS: Kernels = ['qemu-6.1', 'qemu-6.12'];
+
+/** For cases that take minutes: they run only with NODEQOS_KERNEL_LONG=1. */
+export function onRequest(kernels: Kernels): Kernels {
+  return process.env['NODEQOS_KERNEL_LONG'] === '1' ? kernels : [];
+}

@@ -1,4 +1,5 @@
 import type { NodeQosSettings } from '../../../../config/nodeqos/settings.ts';
+import type { Signal } from '../../../../config/signal.ts';
 import {
   MEMORY_DETAILS,
   type MemoryDetails,
@@ -8,6 +9,7 @@ import {
 } from '../../../model/node.ts';
 import type { PodUsage } from '../../../model/pod.ts';
 import type { Compatibility } from '../../pods/resources.ts';
+import { MEMORY_SIGNALS } from './memory-trend.ts';
 
 /** How memory is counted: `eviction.availability` and `eviction.swap`. Where it is absent, as the kubelet does. */
 export type MemoryAccounting = Pick<NodeQosSettings['eviction'], 'availability' | 'swap' | 'stall'>;
@@ -30,23 +32,37 @@ export function memoryDetails(reading: MemoryDetails): MemoryDetails {
 
 /** A reading without its time and source. */
 export function amountsOf(reading: SignalAmounts): SignalAmounts {
-  const { available, capacity, isHonest } = reading;
-  return { available, capacity, ...memoryDetails(reading), ...(isHonest && { isHonest }) };
+  const { available, capacity, isHonest, expectedGrowthBytes } = reading;
+  return {
+    available,
+    capacity,
+    ...memoryDetails(reading),
+    ...(isHonest && { isHonest }),
+    ...(expectedGrowthBytes === undefined ? {} : { expectedGrowthBytes }),
+  };
 }
 
 /** Marks what counts of each reading. One that lacks the numbers, as in an old trace, counts as the kubelet has it. */
 export function countedReadings(readings: Readings, accounting: MemoryAccounting | undefined): Readings {
   if (accounting === undefined) return readings;
-  return new Map([...readings].map(([signal, reading]) => [signal, counted(reading, accounting)]));
+  let marked: Map<Signal, SignalReading> | undefined;
+  for (const signal of MEMORY_SIGNALS) {
+    const reading = readings.get(signal);
+    const next = reading && counted(reading, accounting);
+    if (next !== undefined && next !== reading) marked = (marked ?? new Map(readings)).set(signal, next);
+  }
+  return marked ?? readings;
 }
 
 function counted(reading: SignalReading, { availability, swap }: MemoryAccounting): SignalReading {
   const { honestBytes, lowProtectedBytes = 0n, swappableBytes = 0n } = reading;
   if (honestBytes === undefined) return reading;
   const swapBytes = swap === 'count' ? swappableBytes : 0n;
-  return availability === 'honest'
-    ? { ...reading, isHonest: true, reserveBytes: lowProtectedBytes + swapBytes }
-    : { ...reading, reserveBytes: swapBytes };
+  const isHonest = availability === 'honest';
+  const reserveBytes = swapBytes + (isHonest ? lowProtectedBytes : 0n);
+  // The agent's reader has marked its readings already; a trace's are unmarked.
+  if (reading.reserveBytes === reserveBytes && (reading.isHonest === true) === isHonest) return reading;
+  return isHonest ? { ...reading, isHonest, reserveBytes } : { ...reading, reserveBytes };
 }
 
 /** For amounts that have to be in memory: swap neither shows in a signal once it is freed, nor can it be reclaimed. */

@@ -43,10 +43,29 @@ function detailsOf(
 }
 
 const MIN_SURVEY_AGE_MS = 1000;
-/** Protected cache can displace other cache without moving any total. This is the rate that is assumed: 50 MB/s. */
-const DISPLACED_BYTES_PER_MS = 50_000;
+/** The assumed growth of protected cache: 50 MB/s if new cache is not measured, else 2 MB/s for changed limits and deleted files. */
+const ASSUMED_BYTES_PER_MS = { unmeasured: 50_000, measured: 2000 };
 /** A signal that has moved by this share of its headroom is surveyed again. */
 const MOVED_SHARE = 1 / 16;
+
+/** How old a survey is. Protected cache can displace other cache without moving a signal. */
+export interface SurveyAge {
+  readonly ageMs: number;
+  /** The most that protected cache is taken to have grown by since. */
+  readonly displacedBytes: number;
+}
+
+export function surveyAge(
+  ageMs: number,
+  { cacheTurnoverBytes: then }: MemoryTotals,
+  { cacheTurnoverBytes: now }: MemoryTotals,
+): SurveyAge {
+  const displacedBytes =
+    then === undefined || now === undefined
+      ? ageMs * ASSUMED_BYTES_PER_MS.unmeasured
+      : ageMs * ASSUMED_BYTES_PER_MS.measured + Math.abs(Number(now - then));
+  return { ageMs, displacedBytes };
+}
 
 /**
  * Whether a survey is too old to decide on a threshold with; `then` are the readings when it was made. No threshold is crossed
@@ -56,7 +75,7 @@ export function isSurveyStale(
   { signal, value }: Threshold,
   then: Readings,
   now: Readings,
-  ageMs: number,
+  { ageMs, displacedBytes }: SurveyAge,
 ): boolean {
   const [before, reading] = [then.get(signal), now.get(signal)];
   if (reading?.honestBytes === undefined) return false;
@@ -64,10 +83,7 @@ export function isSurveyStale(
   const headroom = Number(usable(reading) - amountIn(value, reading.capacity));
   const fell = Number(usable(before) - usable(reading));
   if (headroom < 0 && headroom + fell >= 0) return true;
-  return (
-    ageMs >= MIN_SURVEY_AGE_MS &&
-    (ageMs * DISPLACED_BYTES_PER_MS > headroom || Math.abs(fell) > headroom * MOVED_SHARE)
-  );
+  return ageMs >= MIN_SURVEY_AGE_MS && (displacedBytes > headroom || Math.abs(fell) > headroom * MOVED_SHARE);
 }
 
 const REPORTED_SURVEY_AGE_MS = 60_000;

@@ -8,7 +8,7 @@ export const NOISE_BYTES = 8n << 20n;
 /** A leak shows in steps, since the kernel reclaims in bursts: one flat tick does not mean that it has stopped. */
 const WINDOW_MS = 1000;
 
-const MEMORY_SIGNALS: readonly Signal[] = ['memory.available', 'allocatableMemory.available'];
+export const MEMORY_SIGNALS: readonly Signal[] = ['memory.available', 'allocatableMemory.available'];
 
 export interface Sample {
   readonly atMs: number;
@@ -19,7 +19,11 @@ export interface Sample {
 export type MemoryTrend = ReadonlyMap<Signal, readonly Sample[]>;
 
 /** Adds a sample. Keeps the window, and always the sample before the newest. */
-export function withSample(samples: readonly Sample[], now: Sample, windowMs = WINDOW_MS): readonly Sample[] {
+export function withSample<T extends Pick<Sample, 'atMs'>>(
+  samples: readonly T[],
+  now: T,
+  windowMs = WINDOW_MS,
+): readonly T[] {
   return [...samples.filter((one) => now.atMs - one.atMs <= windowMs || one === samples.at(-1)), now];
 }
 

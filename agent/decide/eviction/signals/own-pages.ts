@@ -19,7 +19,8 @@ export function availableInForce({ available, honestBytes, isHonest }: Availabil
 
 /** What thresholds are compared with: that number minus the agent's own unreclaimable pages, which the honest one lacks already. */
 export function usable(reading: Availability): bigint {
-  return availableInForce(reading) - (reading.isHonest === true ? 0n : (reading.ownProtectedBytes ?? 0n));
+  const ownBytes = reading.isHonest === true ? 0n : (reading.ownProtectedBytes ?? 0n);
+  return availableInForce(reading) - ownBytes - (reading.expectedGrowthBytes ?? 0n);
 }
 
 /** What is left before the OOM killer. */

@@ -14,6 +14,8 @@ import { accountingRules, type MemoryAccounting } from '../signals/accounting.ts
 export interface EvictionPolicy {
   readonly thresholds: readonly Threshold[];
   readonly accounting?: MemoryAccounting;
+  /** Absent: no pod is evicted before a threshold is met. */
+  readonly lookaheadMs?: number;
   /** How long a node condition outlives its cause. */
   readonly pressureTransitionPeriodMs: number;
   /** The maximum grace period of a soft eviction; negative: the pod's own. */
@@ -39,9 +41,11 @@ export function evictionPolicy(
   nodeqos: NodeQosSettings,
   compat: Compatibility,
 ): EvictionPolicy {
+  const { lookaheadMs } = nodeqos.eviction;
   return {
     thresholds: evictionThresholds(kubelet, nodeqos),
     ...accountingRules(nodeqos.eviction, compat),
+    ...(lookaheadMs > 0 && compat === 'nodeqos' ? { lookaheadMs } : {}),
     pressureTransitionPeriodMs: pressureTransitionPeriodMs(kubelet, nodeqos),
     maxPodGracePeriodSeconds: maxPodGracePeriodSeconds(kubelet, nodeqos),
     unmeasured: nodeqos.eviction.unmeasured,

@@ -1,7 +1,7 @@
 import type { Quantity } from '../../../../config/numbers/quantity.ts';
 import type { NodeCondition, Signal } from '../../../../config/signal.ts';
 import type { PendingEviction, RecentEviction } from '../../../model/eviction.ts';
-import type { FilesystemLayout } from '../../../model/node.ts';
+import type { FilesystemLayout, Readings } from '../../../model/node.ts';
 import type { Pod, PodUsage, UsageByUid } from '../../../model/pod.ts';
 import type { StarvedResource } from '../signals/usage.ts';
 import { type MemoryHistory, NO_MEMORY_HISTORY } from '../thresholds/confirmation.ts';
@@ -59,6 +59,13 @@ export interface Outage {
   readonly fallbacksTried: number;
 }
 
+/** The signals and the usage of pods at one tick. */
+export interface UsageSample {
+  readonly atMs: number;
+  readonly readings: Readings;
+  readonly usage: UsageByUid;
+}
+
 /** All state that eviction decisions carry from tick to tick. Times are monotonic milliseconds. */
 export interface EvictionState {
   /** When each currently met threshold was first met, by ID. */
@@ -82,6 +89,8 @@ export interface EvictionState {
   readonly layout: FilesystemLayout;
   readonly storage: StorageHistory;
   readonly memory: MemoryHistory;
+  /** For the lookahead, oldest first. */
+  readonly usageSamples: readonly UsageSample[];
 }
 
 /** The state before the first tick. */
@@ -98,6 +107,7 @@ export const INITIAL_EVICTION_STATE: EvictionState = {
   layout: 'single',
   storage: { listed: [], limited: [], isMeasured: true },
   memory: NO_MEMORY_HISTORY,
+  usageSamples: [],
 };
 
 /** Identifies a pod by UID, so that a replacement with the same name is a different pod; by name if it has no UID. */

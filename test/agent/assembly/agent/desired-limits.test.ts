@@ -67,3 +67,25 @@ it('follows the working sets under protection: safe', () => {
     expect(desired(pods).values[0]).toMatchObject({ file: 'memory.min', desired: bytes });
   }
 });
+
+it('tells by the tiers alone whether the working set of Guaranteed pods has moved', () => {
+  const pods = [guaranteed('a')];
+  const tree = treeOf(pods);
+  const use = (cgroup: string, bytes: number, inactive = 0) =>
+    tree
+      .write(`${cgroup}/memory.current`, `${bytes}\n`)
+      .write(`${cgroup}/memory.stat`, `inactive_file ${inactive}\n`);
+  use('kubepods.slice/kubepods-poda.slice', 1000);
+  use(layout.kubepods, 1000);
+  const { hasUsageMoved } = desiredLimits(
+    planInputs([], { policy: { ...POLICY, protection: 'safe' } }),
+    tree,
+  )(pods);
+  tree.reads.length = 0;
+  use(layout.burstable, 500);
+  use(layout.kubepods, 1505);
+  expect(hasUsageMoved?.()).toBe(false);
+  use(layout.kubepods, 1505, 50);
+  expect(hasUsageMoved?.()).toBe(true);
+  expect(tree.reads.filter((path) => path.includes('poda'))).toEqual([]);
+});

@@ -17,6 +17,7 @@ const EVICTION: NodeQosSettings['eviction'] = {
   availability: 'kubelet',
   swap: 'ignore',
   stall: { share: 0.1, durationMs: 5000 },
+  lookaheadMs: 0,
   budgetRefused: 'pass-over',
   unmeasured: 'skip',
   withinRequests: 'last',

@@ -123,6 +123,10 @@ class ToldNative implements Native {
     return { ok: false, code: 'ENOSYS' };
   }
 
+  openInotify(): NativeResult<never> {
+    return { ok: false, code: 'ENOSYS' };
+  }
+
   lockPages(): NativeResult<void> {
     return { ok: false, code: 'ENOSYS' };
   }

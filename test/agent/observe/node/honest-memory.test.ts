@@ -119,6 +119,18 @@ describe('honest availability of a tree', () => {
     expect([100_000, 101_500].map((atMs) => read('honestBytes', atMs)[0])).toEqual([50, 250]);
   });
 
+  it('is surveyed again once new page cache could have used up the headroom', () => {
+    const reclaimed = (mib: number) => ({
+      'memory.stat': `anon 0\nfile 0\ninactive_file 0\npgsteal ${mib * 256}\n`,
+    });
+    const { read } = nodeWith({ ...pods({}), ...reclaimed(0) }, HONEST);
+    for (const atMs of [0, 5000]) read('honestBytes', atMs);
+    folder.writeCgroups(pods({ min: 500 }));
+    expect(read('honestBytes', 100_000)[0]).toBe(1000);
+    folder.writeCgroups(reclaimed(900));
+    expect(read('honestBytes', 101_000)[0]).toBe(800);
+  });
+
   it('crosses no threshold on an old survey', () => {
     const { read } = nodeWith(pods({ min: 500 }), HONEST);
     read('honestBytes');

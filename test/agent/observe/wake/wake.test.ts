@@ -82,6 +82,10 @@ describe('memory pressure', () => {
       return { ok: false, code: 'ENOSYS' };
     }
 
+    openInotify(): NativeResult<never> {
+      return { ok: false, code: 'ENOSYS' };
+    }
+
     lockPages(): NativeResult<void> {
       return { ok: false, code: 'ENOSYS' };
     }

@@ -1,6 +1,8 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { loadNative } from '../../../../agent/native/load-native.ts';
+import { isNative } from '../../../../agent/native/native.ts';
 import { InotifyLimitWatch } from '../../../../agent/observe/node/limit-watch.ts';
 import { LimitCache } from '../../../../agent/run/memory-qos/limit-cache.ts';
 import { diskTree } from '../../../../cgroup/disk/disk-tree.ts';
@@ -89,23 +91,44 @@ describe('with a watch that drops its events', () => {
   });
 });
 
-describe('with inotify', () => {
-  it('an eighth of the files is read a second, and all of them once the watch has ended', () => {
+const native = await loadNative();
+if (!isNative(native)) throw new Error(native.whyUnavailable);
+
+it('a write and a new cgroup are found although the queue of inotify has overflowed', async () => {
+  const cache = new LimitCache(diskTree(mount), new InotifyLimitWatch(mount, stop.signal, vi.fn(), native));
+  const writes = () => cache.differences(DESIRED, 0).summary.write;
+  writes();
+  const capacity = Number(readFileSync('/proc/sys/fs/inotify/max_queued_events', 'utf8'));
+  // Equal events in a row would be merged.
+  for (let at = 0; at <= capacity; at++) utimesSync(`${mount}/kubepods/pod${at % 2}/memory.min`, 0, 0);
+  set('kubepods/pod3', 0);
+  rmSync(`${mount}/kubepods/pod4`, { recursive: true });
+  set('kubepods/pod4', 4096);
+  await expect.poll(writes).toBe(1);
+  set('kubepods/pod4', 0);
+  await expect.poll(writes).toBe(2);
+});
+
+describe.each([
+  ['fs.watch', undefined, 16],
+  ['the native module', native, 2],
+])('with inotify through %s', (_name, calls, resynced) => {
+  it(`${resynced} files are reread in eight seconds, and all on every pass once the watch has ended`, () => {
     const tree = diskTree(mount);
-    const cache = new LimitCache(tree, new InotifyLimitWatch(mount, stop.signal, vi.fn()));
+    const cache = new LimitCache(tree, new InotifyLimitWatch(mount, stop.signal, vi.fn(), calls));
     cache.differences(DESIRED, 0);
     const reads = vi.spyOn(tree, 'readFile');
-    cache.differences(DESIRED, 1000);
-    expect(reads).toHaveBeenCalledTimes(2);
+    cache.differences(DESIRED, 8000);
+    expect(reads).toHaveBeenCalledTimes(resynced);
     stop.abort();
-    cache.differences(DESIRED, 2000);
-    cache.differences(DESIRED, 3000);
-    expect(reads).toHaveBeenCalledTimes(2 + 2 * 16);
+    cache.differences(DESIRED, 9000);
+    cache.differences(DESIRED, 10_000);
+    expect(reads).toHaveBeenCalledTimes(resynced + 2 * 16);
   });
 
   it('a changed value is announced as drift, and its repair is not', async () => {
     const drifts: boolean[] = [];
-    const watch = new InotifyLimitWatch(mount, stop.signal, () => drifts.push(cache.hasDrift()));
+    const watch = new InotifyLimitWatch(mount, stop.signal, () => drifts.push(cache.hasDrift()), calls);
     const cache: LimitCache = new LimitCache(diskTree(mount), watch);
     cache.differences(DESIRED, 0);
     set('kubepods/pod3', 0);
@@ -116,7 +139,7 @@ describe('with inotify', () => {
   });
 
   it('a write is found though no time passes, also after the cgroups were created again', async () => {
-    const cache = new LimitCache(diskTree(mount), new InotifyLimitWatch(mount, stop.signal, vi.fn()));
+    const cache = new LimitCache(diskTree(mount), new InotifyLimitWatch(mount, stop.signal, vi.fn(), calls));
     const summary = () => cache.differences(DESIRED, 0).summary;
     expect(summary()).toEqual({ keep: 16, write: 0, missing: 0 });
     set('kubepods/pod3', 0);

@@ -182,11 +182,15 @@ describe('what is wanted', () => {
     expect(scene.asked).toBe(4);
   });
 
-  it('is worked out each time where it depends on what pods use', async () => {
-    scene.use({ isStable: false });
-    await scene.turn(0);
-    await scene.turn(1);
-    expect(scene.asked).toBe(2);
+  it('is worked out again within four seconds of a change in the usage that it follows', async () => {
+    let hasMoved = false;
+    const { rules } = scene;
+    scene.use({ desired: (pods) => ({ ...rules.desired(pods), hasUsageMoved: () => hasMoved }) });
+    for (const atMs of [0, 1000, 5000]) await scene.turn(atMs);
+    expect(scene.asked).toBe(1);
+    hasMoved = true;
+    for (const atMs of [9000, 10_000]) await scene.turn(atMs);
+    expect(scene.asked).toBe(3);
   });
 });
 

@@ -125,7 +125,7 @@ describe('the stuck detector', () => {
     });
     const reconciler = new MemoryQosReconciler(
       { tree: node.tree, limits: () => node.limits, reporter: node.reporter },
-      { mode: 'enforce', maxWritesPerTick: 64, isStable: false, desired, likelyWriter: () => '' },
+      { mode: 'enforce', maxWritesPerTick: 64, desired, likelyWriter: () => '' },
     );
     const reconcile = async (): Promise<void> => {
       await reconciler.reconcile([], node.clock.nowMs());

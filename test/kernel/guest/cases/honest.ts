@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
-import { counter, MIB, numberIn, writeCgroup } from '../machine.ts';
+import { FASTEST, FULL_KERNEL, onRequest } from '../kernels.ts';
+import { counter, MIB, numberIn, sleep, until, writeCgroup } from '../machine.ts';
 import type { KernelCase, Notes } from '../result.ts';
-import { availableMib, populated } from '../shortage.ts';
+import { availableMib, populated, WATCH_MS } from '../shortage.ts';
+import { meminfoBytes, withSwap } from '../swap.ts';
 import { onNode, type TestNode } from '../test-node.ts';
 import { deafHog, hog, readFileAgain } from '../workload.ts';
 
@@ -54,7 +56,88 @@ async function cacheThenLeak(node: TestNode, notes: Notes): Promise<void> {
   notes(`evicted with ${Math.round(Number(record?.['honestBytes']) / MIB)} MiB left`);
 }
 
+function configure(node: TestNode, thresholdMib: number, eviction: object, settings: object = {}): void {
+  const thresholds = { hard: { 'memory.available': `${Math.round(thresholdMib)}Mi` } };
+  node.configure({ memoryQos: { enabled: false }, eviction: { thresholds, ...eviction }, ...settings });
+}
+
+async function leakIsEvictedEarly(node: TestNode, notes: Notes): Promise<void> {
+  const leak = await hog(node.add({ name: 'leaker', class: 'BestEffort' }).container, 1);
+  const thresholdMib = meminfoBytes('MemAvailable') / MIB - 700;
+  configure(node, thresholdMib, { availability: 'honest', lookahead: '5s' });
+  const agent = await node.startAgent('--enforce');
+  leak.order(1024, 100);
+  const [record] = await agent.recorded('eviction');
+  assert.deepEqual([record?.['name'], record?.['outcome']], ['leaker', 'gone']);
+  const headroomMib = Number(record?.['honestBytes']) / MIB - thresholdMib;
+  assert.ok(Number(record?.['expectedGrowthBytes']) / MIB > headroomMib - 1 && headroomMib > -1, agent.said);
+  notes(`evicted ${Math.round(headroomMib)} MiB above the threshold`);
+}
+
+async function stallConfirms(node: TestNode): Promise<void> {
+  const batch = node.add({ name: 'batch', class: 'BestEffort' });
+  const process = await hog(batch.container, 16);
+  configure(node, meminfoBytes('MemAvailable') / MIB + 50, { availability: 'honest' });
+  const agent = await node.startAgent('--enforce');
+  await sleep(3 * WATCH_MS);
+  assert.deepEqual(agent.records('evicting'), []);
+  writeCgroup(batch.container, 'memory.high', String(8 * MIB));
+  process.order(16);
+  assert.equal((await agent.recorded('eviction'))[0]?.['confirmedBy'], 'stall');
+}
+
+async function swapDefers(node: TestNode): Promise<void> {
+  const batch = node.add({ name: 'batch', class: 'BestEffort' });
+  await hog(batch.container, 300);
+  writeCgroup(batch.container, 'memory.reclaim', String(50 * MIB));
+  configure(node, availableMib(), { swap: 'count' });
+  const agent = await node.startAgent('--enforce');
+  await sleep(WATCH_MS);
+  assert.deepEqual(agent.records('evicting'), []);
+  writeCgroup(batch.container, 'memory.swap.max', '0');
+  const [record] = await agent.recorded('eviction');
+  assert.equal(record?.['confirmedBy'], 'no-swap');
+  const [ranked] = record['rank'] as readonly { readonly usage: number }[];
+  assert.ok(ranked !== undefined && ranked.usage >= 300 * MIB, 'its memory in swap does not count');
+}
+
+/** The leak would take about twelve minutes to the threshold. */
+async function slowLeakIsAnnounced(node: TestNode, notes: Notes): Promise<void> {
+  const mibPerSecond = 0.5;
+  await hog(node.add({ name: 'batch', class: 'BestEffort' }).container, 400);
+  const leak = await hog(node.add({ name: 'leaker', class: 'Burstable', request: '16Mi' }).container, 1);
+  const thresholdMib = availableMib() - 400;
+  configure(node, thresholdMib, {}, { forecast: { announce: true } });
+  const agent = await node.startAgent('--enforce');
+  leak.order(400, mibPerSecond);
+  await until(() => agent.records('forecast').length > 0, 'a forecast', 720_000);
+  const leftSeconds = (availableMib() - thresholdMib) / mibPerSecond;
+  assert.ok(leftSeconds >= 300, `announced only ${leftSeconds} s ahead`);
+  await agent.says(/will reach its hard threshold .* in about \d+ min.*; shop\/leaker grows/);
+  notes(`${Math.round(leftSeconds)} s ahead: ${/will reach.*/.exec(agent.said)?.[0]}`);
+}
+
 export const HONEST_CASES: readonly KernelCase[] = [
+  {
+    name: 'lookahead: a leaking pod is evicted before the threshold',
+    fullRunOnly: true,
+    run: (notes) => onNode((node) => leakIsEvictedEarly(node, notes)),
+  },
+  {
+    name: 'honest availability below the threshold evicts only once the node stalls',
+    kernels: onRequest(FULL_KERNEL),
+    run: () => onNode(stallConfirms),
+  },
+  {
+    name: 'counted swap defers a hard threshold while the pod may swap, and is part of its usage',
+    kernels: onRequest(FASTEST),
+    run: () => withSwap(256, () => onNode(swapDefers)),
+  },
+  {
+    name: 'forecast: a slow leak is announced with its pod five minutes ahead',
+    kernels: onRequest(FASTEST),
+    run: (notes) => onNode((node) => slowLeakIsAnnounced(node, notes)),
+  },
   {
     name: 'honest availability spares a hot page cache, and evicts a fast leak before the OOM killer',
     fullRunOnly: true,

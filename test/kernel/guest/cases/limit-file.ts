@@ -1,5 +1,8 @@
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, rmdirSync, statSync, writeFileSync, writeSync } from 'node:fs';
+import { loadNative } from '../../../../agent/native/load-native.ts';
+import { isNative } from '../../../../agent/native/native.ts';
 import { InotifyLimitWatch } from '../../../../agent/observe/node/limit-watch.ts';
 import { limitFiles } from '../../../../cgroup/disk/limit-files.ts';
 import { closeMount, openMount } from '../../../../cgroup/disk/mount.ts';
@@ -81,13 +84,20 @@ async function refusesToWrite(cgroup: string): Promise<void> {
   closeMount(opened.value);
 }
 
+/** Writes to the cgroup $1 after unshare (272) with CLONE_NEWCGROUP | CLONE_NEWNS. */
+const FROM_CONTAINER = `perl -e 'syscall(272, 0x2020000) == 0 or die $!; exec @ARGV' sh -ec '
+  mount -t cgroup2 none /data; echo 4096 >"/data/$0/memory.low"' "$1"`;
+
 export const LIMIT_FILE_CASES: readonly KernelCase[] = [
   {
     name: 'inotify reports each write to a limit, also in a cgroup that was created again',
     run: () =>
       inCgroup(async (cgroup) => {
         const stop = new AbortController();
-        const watch = new InotifyLimitWatch(MOUNT, stop.signal, () => undefined);
+        const native = await loadNative();
+        assert.ok(isNative(native));
+        const watch = new InotifyLimitWatch(MOUNT, stop.signal, () => undefined, native);
+        assert.ok(watch.isLossless);
         watch.watch(new Set([cgroup]));
         const notices = async (what: string, change: () => void): Promise<void> => {
           await sleep(50);
@@ -98,6 +108,9 @@ export const LIMIT_FILE_CASES: readonly KernelCase[] = [
           await until(() => watch.takeChanged()?.has(cgroup) === true, what);
         };
         try {
+          await notices("a write through a container's own mount", () => {
+            execFileSync('sh', ['-ec', FROM_CONTAINER, 'sh', cgroup]);
+          });
           for (const file of FILES) {
             await notices(`a write to ${file}`, () => {
               writeCgroup(cgroup, file, '8192');

@@ -1,10 +1,9 @@
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { counter, MIB, numberIn, readCgroup, until, writeCgroup } from '../machine.ts';
 import type { TestPod, TestPodOptions } from '../pod.ts';
 import { reclaimIn } from '../reclaim.ts';
 import type { KernelCase, Notes } from '../result.ts';
+import { meminfoBytes, withSwap } from '../swap.ts';
 import { onNode, type TestNode } from '../test-node.ts';
 import { hog, readFileIn } from '../workload.ts';
 
@@ -47,21 +46,6 @@ async function oomGroup(node: TestNode): Promise<void> {
   await oomKillIn(pod);
   await bystander.ended();
   assert.equal(bystander.endedBy, 'SIGKILL');
-}
-
-async function withSwap(test: () => Promise<void>): Promise<void> {
-  writeFileSync('/swap', Buffer.alloc(32 * MIB), { mode: 0o600 });
-  execFileSync('sh', ['-ec', 'mkswap /swap; swapon /swap']);
-  try {
-    await test();
-  } finally {
-    execFileSync('swapoff', ['/swap']);
-    rmSync('/swap');
-  }
-}
-
-function meminfoBytes(key: string): number {
-  return Number(new RegExp(`${key}: +(\\d+)`).exec(readFileSync('/proc/meminfo', 'utf8'))?.[1]) * 1024;
 }
 
 async function swapMax(node: TestNode, notes: Notes): Promise<void> {
@@ -119,7 +103,7 @@ export const OVERRIDE_CASES: readonly KernelCase[] = [
   {
     name: 'overrides: containers swap up to their planned memory.swap.max, and reset restores it',
     fullRunOnly: true,
-    run: (notes) => withSwap(() => onNode((node) => swapMax(node, notes))),
+    run: (notes) => withSwap(32, () => onNode((node) => swapMax(node, notes))),
   },
   {
     name: 'overrides: of two pods full of page cache the safe one survives, and the one that apply warned of is killed',

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { FASTEST } from '../kernels.ts';
+import { FASTEST, onRequest } from '../kernels.ts';
 import { counter, MIB, numberIn, readCgroup, until, writeCgroup } from '../machine.ts';
 import type { KernelCase, Notes } from '../result.ts';
 import { availableMib, Shortage } from '../shortage.ts';
@@ -88,7 +88,7 @@ export const RELIEF_CASES: readonly KernelCase[] = [
   },
   {
     name: 'ladder: the same in 20 of 20 rounds',
-    kernels: process.env['NODEQOS_KERNEL_REPEAT'] === '1' ? FASTEST : [],
+    kernels: onRequest(FASTEST),
     run: (notes) => onNode((node) => cacheSuffices(node, 20, notes)),
   },
   {

@@ -1,0 +1,146 @@
+import { describe, expect, it } from 'vitest';
+import { parsePending, printPending } from '../../agent/act/eviction/pending-record.ts';
+import { needsUsage } from '../../agent/decide/eviction/decide.ts';
+import { withResumeInfo } from '../../agent/decide/eviction/pending/lifecycle.ts';
+import { recheckEviction } from '../../agent/decide/eviction/recheck.ts';
+import { countedReadings } from '../../agent/decide/eviction/signals/accounting.ts';
+import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
+import { INITIAL_EVICTION_STATE } from '../../agent/decide/eviction/state/state.ts';
+import type { SignalReading } from '../../agent/model/node.ts';
+import { eventLine } from '../../agent/report/log/event-line.ts';
+import { readNodeQosConfiguration } from '../../config/nodeqos/read.ts';
+import { hard, policyOf, readingsOf, Story, soft } from '../fakes/eviction/eviction.ts';
+import { MI, type RankedParts, used } from '../fakes/eviction/ranking.ts';
+
+const SIGNAL = 'memory.available';
+const accounting = {
+  availability: 'honest',
+  swap: 'ignore',
+  stall: { share: 0.1, durationMs: 5000 },
+} as const;
+const POLICY = policyOf([hard(SIGNAL, '200Mi', '1Gi')], { accounting, lookaheadMs: 2000 });
+const mi = (count: number): bigint => BigInt(Math.round(count)) * MI;
+
+interface Leak {
+  /** MiB that the leaker has taken by this second. */
+  readonly taken?: (second: number) => number;
+  /** The same for the node; by default, the leaker's. */
+  readonly lost?: (second: number) => number;
+  readonly leaker?: RankedParts;
+  readonly isCache?: boolean;
+  readonly reading?: Partial<SignalReading>;
+  readonly policy?: Partial<EvictionPolicy>;
+}
+
+/** Ticks until the first eviction, with usage only when it is asked for. By default the threshold is crossed after 10 s. */
+function run({ taken = (second) => 100 * second, lost = taken, ...leak }: Leak = {}) {
+  const story = new Story({ ...POLICY, ...leak.policy });
+  const sampled: number[] = [];
+  const tick = (second: number) => {
+    const available = {
+      [SIGNAL]: { available: mi(900), honestBytes: mi(1200 - lost(second)), stallUs: 0n, ...leak.reading },
+    };
+    const readings = countedReadings(readingsOf(available, second * 1000), accounting);
+    const hasUsage = needsUsage(story.state, readings, story.policy, second * 1000);
+    if (hasUsage) sampled.push(second);
+    const usage = {
+      memoryWorkingSetBytes: mi(100 + taken(second)),
+      activeFileBytes: leak.isCache === true ? mi(taken(second)) : 0n,
+    };
+    const pods = [
+      used('leaker', { usage, ...leak.leaker }),
+      used('batch', { usage: { memoryWorkingSetBytes: mi(50), activeFileBytes: 0n } }),
+    ];
+    return story.look(second, available, { pods, hasUsage });
+  };
+  for (let second = 0; second < 15; second += 0.125) {
+    const { conditions } = tick(second);
+    const [order] = story.orders;
+    if (order !== undefined)
+      return { result: `${order.pod.name} at ${second} s`, order, conditions, sampled, story, tick };
+  }
+  return { result: 'nobody', sampled, story, tick };
+}
+
+describe('eviction.lookahead of 2 s', () => {
+  it.each<[string, string, Leak]>([
+    ['a steady leak', 'leaker at 8.25 s', {}],
+    [
+      'a leak that memory.low delays by 3 s',
+      'leaker at 11.25 s',
+      { reading: { lowProtectedBytes: mi(300) } },
+    ],
+    ['growth that ends in time', 'nobody', { taken: (s) => Math.min(100 * s, 790) }],
+    [
+      'one large allocation amid slow growth',
+      'nobody',
+      { taken: (s) => (s < 1 ? 0 : 500) + (s < 2 ? 0 : 400) + 4 * s },
+    ],
+    ['growth that other pods make room for', 'nobody', { lost: (s) => (s < 1 ? 0 : 980) }],
+    ['growth within the request', 'batch at 10.125 s', { leaker: { memory: '4Gi' } }],
+    ['a leaker that is not first in line', 'batch at 10.125 s', { leaker: { priority: 10 } }],
+    ['a leak outside of pods', 'leaker at 10.125 s', { taken: () => 0, lost: (s) => 100 * s }],
+    ['page cache', 'leaker at 10.125 s', { isCache: true }],
+    ['a soft threshold', 'leaker at 11.125 s', { policy: { thresholds: [soft(SIGNAL, '200Mi', 1)] } }],
+    ['protected pods', 'nobody', { policy: { protected: { namespaces: ['default'], labels: new Map() } } }],
+    [
+      'growth within the request of the only evictable pod',
+      'leaker at 10.125 s',
+      {
+        leaker: { memory: '4Gi', namespace: 'shop' },
+        policy: { protected: { namespaces: ['default'], labels: new Map() } },
+      },
+    ],
+  ])('with %s evicts %s', (_name, expected, leak) => {
+    expect(run(leak).result).toBe(expected);
+  });
+
+  it('reads pods only near the threshold, and on every other tick', () => {
+    expect(run().sampled).toEqual([6, 6.25, 6.5, 6.75, 7, 7.25, 7.5, 7.75, 8, 8.25]);
+    expect(run({ taken: () => 990 }).sampled).toEqual([]);
+  });
+
+  it('sets no condition, and pursues no minimum reclaim with other pods', () => {
+    const { conditions, tick } = run();
+    expect(conditions).toEqual([]);
+    expect([8.5, 9, 9.5].flatMap((second) => tick(second).evict)).toEqual([]);
+  });
+
+  const { order, story } = run();
+  if (order === undefined) throw new Error('the leaker was not evicted');
+
+  it('tells the owner and the operator what it expected', () => {
+    expect(order.message).toContain('available: 375Mi. The pod was about to take another 200Mi.');
+    const event = { kind: 'evicting', order, evictor: 'cgroup' } as const;
+    expect(eventLine({ event, wallMs: 0, mode: 'enforce' }).line).toContain(
+      "is 375Mi (900Mi as the kubelet counts), and the pod's next 200Mi would take it below its hard threshold of 200Mi",
+    );
+  });
+
+  it.each([
+    [399, true],
+    [400, false],
+  ])('rechecked with %i MiB left, goes ahead: %s', (leftMib, isWarranted) => {
+    const readings = countedReadings(readingsOf({ [SIGNAL]: { honestBytes: mi(leftMib) } }), accounting);
+    expect(recheckEviction(order, { readings, atMs: 8200 }, INITIAL_EVICTION_STATE, POLICY)).toMatchObject({
+      isWarranted,
+    });
+  });
+
+  it('keeps the numbers of its cause across a restart', () => {
+    const stored = withResumeInfo(story.state, order, undefined).pending.map(printPending);
+    expect(parsePending(JSON.parse(JSON.stringify(stored[0])))?.unfinished?.cause).toEqual(order.cause);
+  });
+
+  it.each([
+    ['{lookahead: 2s}', 'needs eviction.availability: honest'],
+    ['{lookahead: 200ms, availability: honest}', 'three ticks'],
+    ['{lookahead: 1m, availability: honest}', 'at most 30s'],
+  ])('is rejected as %s', (eviction, message) => {
+    const { errors } = readNodeQosConfiguration(undefined, [
+      { file: 'a.yaml', text: `eviction: ${eviction}` },
+    ]);
+    expect(errors.map(({ path }) => path)).toEqual(['eviction.lookahead']);
+    expect(errors[0]?.message).toContain(message);
+  });
+});
