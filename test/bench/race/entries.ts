@@ -1,14 +1,14 @@
 import type { StoryName } from './stories.ts';
 
-/** Debian's User-mode Linux is much faster than emulation, but has one CPU and no PSI. */
+/** User-mode Linux is much faster than emulation, but has only one CPU. */
 export const MACHINES = {
-  uml: { kernel: 'uml-6.12', cpus: 1, swapMib: 0, runs: 20, title: 'User-mode Linux, one CPU, no swap' },
-  qemu: { kernel: 'qemu-6.1', cpus: 1, swapMib: 0, runs: 3, title: 'qemu, one CPU, no swap' },
-  'qemu-swap': { kernel: 'qemu-6.1', cpus: 2, swapMib: 64, runs: 3, title: 'qemu, two CPUs, 64 MiB of swap' },
+  uml: { cpus: 1, swapMib: 0, runs: 20, title: 'User-mode Linux, one CPU, no swap' },
+  qemu: { cpus: 2, swapMib: 64, runs: 3, title: 'qemu, two CPUs, 64 MiB of swap' },
 } as const;
 
 export const CONTESTANTS = [
   'nodeqos',
+  'nodeqos-no-lookahead',
   'nodeqos-default',
   'earlyoom',
   'oomd',

@@ -11,6 +11,7 @@ import { STORIES, type StoryName } from './stories.ts';
 
 const MACHINE_NAMES = Object.keys(MACHINES) as MachineName[];
 const STORY_NAMES = Object.keys(STORIES) as StoryName[];
+const TOOLS = { uml: ['make', 'flex', 'bison', 'bc', 'xz'], qemu: ['qemu-system-x86_64'] } as const;
 
 const OPTIONS = {
   machines: { array: true, choices: MACHINE_NAMES, describe: '[default: all]' },
@@ -44,14 +45,11 @@ export async function main(args: readonly string[]): Promise<number> {
     .parseSync();
   const { machines = MACHINE_NAMES, stories = STORY_NAMES, contestants = CONTESTANTS } = options;
   const entries = machines.flatMap((machine) => {
-    const able = contestants.filter((name) => machine !== 'uml' || !name.startsWith('oomd'));
-    if (able.length < contestants.length) console.error('systemd-oomd needs PSI, so it runs in qemu only');
     const runs = options.runs ?? MACHINES[machine].runs;
-    return remainingEntries({ machine, runs, stories, contestants: able }, readResults(options.results));
+    return remainingEntries({ machine, runs, stories, contestants }, readResults(options.results));
   });
   if (entries.length > 0) {
-    const needsQemu = entries.some(({ machine }) => machine !== 'uml');
-    const lack = lackOf(['mmdebstrap', 'gcc', ...(needsQemu ? (['qemu-system-x86_64'] as const) : [])]);
+    const lack = lackOf(['mmdebstrap', 'gcc', ...machines.flatMap((machine) => TOOLS[machine])]);
     if (lack !== undefined) {
       console.error(`the races cannot run here: ${lack}`);
       return EXIT.unavailable;

@@ -9,6 +9,7 @@ import { kernelFolder, packageFiles } from '../../kernel/machine/kernels.ts';
 import { runTool } from '../../kernel/machine/run-tool.ts';
 import { builtPackage } from '../../package/support/built.ts';
 import { type Entry, MACHINES, type MachineName, type Measurement } from './entries.ts';
+import { psiKernelFolder } from './psi-kernel.ts';
 
 const MEMORY_MIB = 1024;
 const RUN_TIMEOUT_MS = 600_000;
@@ -58,10 +59,10 @@ export class RaceMachine {
     if (this.#booted?.name === name && !(this.#booted.guest.end instanceof KernelFailure))
       return this.#booted.guest;
     await this.stop();
-    const { kernel, cpus } = MACHINES[name];
+    const { cpus } = MACHINES[name];
     const folder = mkdtempSync(join(this.#folder, 'boot-'));
     const hardware = {
-      kernel: await kernelFolder(kernel),
+      kernel: await (name === 'uml' ? psiKernelFolder() : kernelFolder('qemu-6.1')),
       root: await debianRoot(),
       app: join(this.#folder, 'app.img'),
       memoryMib: MEMORY_MIB,

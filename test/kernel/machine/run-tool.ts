@@ -47,6 +47,11 @@ const PACKAGES = {
   mke2fs: 'e2fsprogs',
   busybox: 'busybox-static',
   gcc: 'gcc',
+  make: 'make',
+  flex: 'flex',
+  bison: 'bison',
+  bc: 'bc',
+  xz: 'xz-utils',
   mmdebstrap: 'mmdebstrap',
   'qemu-system-x86_64': 'qemu-system-x86',
 } as const;

@@ -7,6 +7,7 @@ import { THRESHOLD_MIB, THROTTLING_FACTOR } from '../stories.ts';
 import { POD_LIST } from './pods.ts';
 
 const AUDIT_LOG = '/var/lib/nodeqos/audit.jsonl';
+const RACE_SETTINGS = readFileSync('/app/race.yaml', 'utf8');
 const OOMD = 'systemd-oomd.service';
 
 interface Service {
@@ -15,7 +16,7 @@ interface Service {
   readonly files: Readonly<Record<string, string>>;
 }
 
-function nodeqos(settings: string): Service {
+function nodeqos(settings: string, overrides: object = {}): Service {
   const files = {
     '/var/lib/kubelet/config.yaml': JSON.stringify({
       apiVersion: 'kubelet.config.k8s.io/v1beta1',
@@ -30,6 +31,7 @@ function nodeqos(settings: string): Service {
       mode: 'enforce',
       pods: { source: `file:${POD_LIST}` },
       memoryQos: { writer: 'cgroupfs' },
+      ...overrides,
     }),
   };
   return { slice: 'nodeqos.slice', unit: 'nodeqos.service', files };
@@ -40,7 +42,8 @@ function oomd(settings: string): Service {
 }
 
 const SERVICES: Partial<Record<ContestantName, Service>> = {
-  nodeqos: nodeqos(readFileSync('/app/race.yaml', 'utf8')),
+  nodeqos: nodeqos(RACE_SETTINGS),
+  'nodeqos-no-lookahead': nodeqos(RACE_SETTINGS, { eviction: { lookahead: '0s' } }),
   'nodeqos-default': nodeqos('{}'),
   earlyoom: {
     slice: 'system.slice',
