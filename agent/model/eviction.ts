@@ -194,3 +194,8 @@ export interface EvictionDecision {
   readonly evictions: readonly PressureOrder[];
   readonly withheld: readonly Withheld[];
 }
+
+/** Whether a pod is evicted by `eviction.lookahead`, before the threshold is met. */
+export function isEarly(cause: EvictionCause): boolean {
+  return cause.kind === 'threshold' && cause.expectedGrowthBytes !== undefined;
+}

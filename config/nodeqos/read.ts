@@ -155,13 +155,22 @@ function crossFaults({ eviction, forecast, loop, kubelet }: NodeQosDocument): re
   return faults;
 }
 
-function lookaheadFaults({ eviction, loop }: NodeQosDocument): readonly Fault[] {
+function lookaheadFaults({ eviction, loop, stats }: NodeQosDocument): readonly Fault[] {
   const path = ['eviction', 'lookahead'];
   if (eviction.lookahead === 0) return [];
   if (eviction.availability !== 'honest') {
     const message =
       'needs eviction.availability: honest, so that no pod is evicted early while page cache can be reclaimed; set that or write 0s';
     return [{ path, message }];
+  }
+  if (stats.source !== 'cgroup') {
+    return [
+      {
+        path,
+        message:
+          'needs stats.source: cgroup, since a summary is too old to follow a leak; set that or write 0s',
+      },
+    ];
   }
   const message = 'a leak needs three ticks within this time; raise it or lower loop.minInterval';
   return eviction.lookahead < 3 * loop.minInterval ? [{ path, message }] : [];

@@ -30,6 +30,7 @@ const FOR_PRESSURE: EvictionOrder = {
     available: 0n,
     capacity: 1n,
     ownProtectedBytes: 1n,
+    expectedGrowthBytes: 1n,
     honestBytes: 0n,
     lowProtectedBytes: 1n,
     swappableBytes: 0n,

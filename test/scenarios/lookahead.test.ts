@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { parsePending, printPending } from '../../agent/act/eviction/pending-record.ts';
 import { needsUsage } from '../../agent/decide/eviction/decide.ts';
 import { withResumeInfo } from '../../agent/decide/eviction/pending/lifecycle.ts';
+import { planAttempt } from '../../agent/decide/eviction/pending/retry.ts';
 import { recheckEviction } from '../../agent/decide/eviction/recheck.ts';
 import { countedReadings } from '../../agent/decide/eviction/signals/accounting.ts';
 import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
@@ -27,6 +28,9 @@ interface Leak {
   /** The same for the node; by default, the leaker's. */
   readonly lost?: (second: number) => number;
   readonly leaker?: RankedParts;
+  readonly stallShare?: number;
+  /** The same for the second pod in line. */
+  readonly batchTaken?: (second: number) => number;
   readonly isCache?: boolean;
   readonly reading?: Partial<SignalReading>;
   readonly policy?: Partial<EvictionPolicy>;
@@ -38,7 +42,12 @@ function run({ taken = (second) => 100 * second, lost = taken, ...leak }: Leak =
   const sampled: number[] = [];
   const tick = (second: number) => {
     const available = {
-      [SIGNAL]: { available: mi(900), honestBytes: mi(1200 - lost(second)), stallUs: 0n, ...leak.reading },
+      [SIGNAL]: {
+        available: mi(900),
+        honestBytes: mi(1200 - lost(second)),
+        stallUs: BigInt(second * 1e6 * (leak.stallShare ?? 0)),
+        ...leak.reading,
+      },
     };
     const readings = countedReadings(readingsOf(available, second * 1000), accounting);
     const hasUsage = needsUsage(story.state, readings, story.policy, second * 1000);
@@ -49,7 +58,9 @@ function run({ taken = (second) => 100 * second, lost = taken, ...leak }: Leak =
     };
     const pods = [
       used('leaker', { usage, ...leak.leaker }),
-      used('batch', { usage: { memoryWorkingSetBytes: mi(50), activeFileBytes: 0n } }),
+      used('batch', {
+        usage: { memoryWorkingSetBytes: mi(50 + (leak.batchTaken?.(second) ?? 0)), activeFileBytes: 0n },
+      }),
     ];
     return story.look(second, available, { pods, hasUsage });
   };
@@ -77,6 +88,19 @@ describe('eviction.lookahead of 2 s', () => {
       { taken: (s) => (s < 1 ? 0 : 500) + (s < 2 ? 0 : 400) + 4 * s },
     ],
     ['growth that other pods make room for', 'nobody', { lost: (s) => (s < 1 ? 0 : 980) }],
+    [
+      'a pod that only drifts by the time another one grows',
+      'nobody',
+      {
+        taken: (s) => 300 * Math.min(s, 1.5) + 4 * s,
+        lost: (s) => 300 * Math.min(s, 1.5) + (s < 2 ? 0 : 500),
+      },
+    ],
+    [
+      'a creeping leak on a stalling node',
+      'leaker at 10.125 s',
+      { taken: (s) => 950 + 5 * s, stallShare: 0.5 },
+    ],
     ['growth within the request', 'batch at 10.125 s', { leaker: { memory: '4Gi' } }],
     ['a leaker that is not first in line', 'batch at 10.125 s', { leaker: { priority: 10 } }],
     ['a leak outside of pods', 'leaker at 10.125 s', { taken: () => 0, lost: (s) => 100 * s }],
@@ -106,6 +130,17 @@ describe('eviction.lookahead of 2 s', () => {
     expect([8.5, 9, 9.5].flatMap((second) => tick(second).evict)).toEqual([]);
   });
 
+  it('lets no other growing pod stand in early for one whose eviction was refused', () => {
+    const { story, tick, result } = run({
+      taken: (s) => 60 * s,
+      batchTaken: (s) => 40 * s,
+      lost: (s) => 100 * s,
+    });
+    expect(result).toBe('leaker at 9 s');
+    story.end(9, { kind: 'refused', why: 'its budget' });
+    expect([9.25, 9.5, 9.75, 10.25].map((second) => tick(second).evict.length)).toEqual([0, 0, 0, 1]);
+  });
+
   const { order, story } = run();
   if (order === undefined) throw new Error('the leaker was not evicted');
 
@@ -127,6 +162,14 @@ describe('eviction.lookahead of 2 s', () => {
     });
   });
 
+  it('waits for the threshold before it falls back to another evictor', () => {
+    const outage = run().story;
+    outage.end(8.5, { kind: 'unreachable', why: 'it is down' });
+    const fallbackOf = (one = order) =>
+      planAttempt(outage.state, one, { atMs: 30_000, fallbackCount: 1 }).fallback;
+    expect([fallbackOf(), fallbackOf(run({ isCache: true }).order)]).toEqual([undefined, 0]);
+  });
+
   it('keeps the numbers of its cause across a restart', () => {
     const stored = withResumeInfo(story.state, order, undefined).pending.map(printPending);
     expect(parsePending(JSON.parse(JSON.stringify(stored[0])))?.unfinished?.cause).toEqual(order.cause);
@@ -135,6 +178,7 @@ describe('eviction.lookahead of 2 s', () => {
   it.each([
     ['{lookahead: 2s}', 'needs eviction.availability: honest'],
     ['{lookahead: 200ms, availability: honest}', 'three ticks'],
+    ['{lookahead: 2s, availability: honest}\nstats: {source: "summary:a.json"}', 'stats.source: cgroup'],
     ['{lookahead: 1m, availability: honest}', 'at most 30s'],
   ])('is rejected as %s', (eviction, message) => {
     const { errors } = readNodeQosConfiguration(undefined, [

@@ -42,6 +42,9 @@ const NO_RELIEF =
 const NO_GARBAGE_COLLECTION =
   'nodeqos collects no garbage: a kubelet under the same disk threshold first removes dead containers and unused images, and may then evict no pod';
 
+const TOO_COARSE =
+  'the observations are too far apart for eviction.lookahead, so the agent may evict earlier or more than is shown; record with an --interval of at most a quarter of it';
+
 const NO_HONEST_NUMBERS =
   "the trace lacks the numbers for eviction.availability and eviction.swap, so thresholds use the kubelet's; record a new one on the node";
 
@@ -89,6 +92,7 @@ function replayer(files: ConfigurationFiles, { compare, compat }: ReplayQuestion
     const tick = replay.tick(observation, onDecided);
     const memory = policy.accounting && observation.readings.get('memory.available');
     if (memory !== undefined && memory.honestBytes === undefined) io.warn(NO_HONEST_NUMBERS);
+    if (replay.isTooCoarse) io.warn(TOO_COARSE);
     if (isDiskThresholdMet(tick)) io.warn(NO_GARBAGE_COLLECTION);
     return tick;
   };

@@ -142,7 +142,8 @@ function evictedText(eviction: ReplayedEviction, { thresholdsMet }: ReplayedTick
   const { namespace, name, signal, type, gracePeriodSeconds } = eviction;
   const isClear = thresholdsMet.every((threshold) => threshold.signal === signal);
   const cause = thresholdsMet.length > 0 && isClear ? type : isSignal(signal) ? `${signal} ${type}` : signal;
-  return `${namespace}/${name} (${cause}, ${gracePeriodSeconds} s)`;
+  const early = eviction.expectedGrowthBytes === undefined ? '' : 'ahead of ';
+  return `${namespace}/${name} (${early}${cause}, ${gracePeriodSeconds} s)`;
 }
 
 function ticksText(ticks: number, rows: Rows): string {

@@ -13,7 +13,7 @@ import { type MemoryTrend, timeLeftMs, withSample } from './signals/memory-trend
 import { usableWithReserve } from './signals/own-pages.ts';
 import type { EvictionPolicy } from './state/policy.ts';
 import { type UsageSample, usageOf } from './state/state.ts';
-import { confirmation } from './thresholds/confirmation.ts';
+import { RUNNING_OUT_MS } from './thresholds/confirmation.ts';
 
 /** Pods are sampled once a threshold is this many lookaheads away, so that their growth is known in time. */
 const SAMPLED_LOOKAHEADS = 2;
@@ -41,6 +41,15 @@ export function withUsageSample(
   return usage !== undefined && isSampleDue(samples, trend, { readings, atMs }, policy)
     ? withSample(samples, { atMs, readings, usage }, policy.lookaheadMs)
     : samples;
+}
+
+/** Whether observations come too rarely for the three samples that a leak takes to show. */
+export function areSamplesTooRare(
+  samples: readonly UsageSample[],
+  { lookaheadMs = Infinity }: EvictionPolicy,
+): boolean {
+  const [before, now] = samples.slice(-2);
+  return before !== undefined && now !== undefined && 2 * (now.atMs - before.atMs) > lookaheadMs;
 }
 
 function isApproaching(trend: MemoryTrend, readings: Readings, policy: EvictionPolicy): boolean {
@@ -76,6 +85,8 @@ export function earlyEviction(context: ChoiceContext): PressureOrder | undefined
     policy.thresholds,
     observation.readings,
   )) {
+    // A slower leak leaves time enough after the crossing.
+    if (timeLeftMs(state.memory.trend, threshold.signal) >= RUNNING_OUT_MS) continue;
     for (const pod of observation.pods) {
       const expectedGrowthBytes = recentGrowthBytes(pod, threshold.signal, state.usageSamples);
       if (expectedGrowthBytes <= headroomBytes) continue;
@@ -86,16 +97,24 @@ export function earlyEviction(context: ChoiceContext): PressureOrder | undefined
   return undefined;
 }
 
-/** What the threshold would lead to with this reading, under all of its safeguards. */
+/** What the threshold would lead to with this reading, under all of its safeguards, unless that is a stand-in for another pod. */
 function evictionAt(
   threshold: Threshold,
   reading: SignalReading,
   context: ChoiceContext,
 ): PressureOrder | undefined {
-  if (confirmation(threshold, reading, context.state.memory) === undefined) return undefined;
   const readings = new Map(context.observation.readings).set(threshold.signal, reading);
-  return serve([threshold], [], { ...context, observation: { ...context.observation, readings } })
-    .evictions[0];
+  const observation = { ...context.observation, readings };
+  const {
+    evictions: [order],
+    withheld,
+  } = serve([threshold], [], { ...context, observation });
+  if (order === undefined || withheld.length > 0) return undefined;
+  const ahead = order.candidates.slice(
+    0,
+    order.candidates.findIndex(({ uid }) => uid === order.pod.uid),
+  );
+  return ahead.some(({ uid }) => uid !== null && context.state.failures.has(uid)) ? undefined : order;
 }
 
 function exceedsRequest({ pod, candidates }: PressureOrder): boolean {
@@ -103,17 +122,18 @@ function exceedsRequest({ pod, candidates }: PressureOrder): boolean {
 }
 
 /**
- * What a pod has taken from a signal over the samples. The lookahead expects as much again, and extrapolates no rate. It is 0
- * once the pod has stopped, and one large allocation counts for no more than all the others together.
+ * What a pod has taken from a signal over the samples. The lookahead expects as much again at most: less if the pod has slowed
+ * down, or if most of it was one allocation.
  */
 function recentGrowthBytes(pod: Pod, signal: Signal, samples: readonly UsageSample[]): bigint {
   const held = samples.flatMap((sample) => heldBytes(pod, sample) ?? []);
   const left = samples.flatMap(({ readings }) => readings.get(signal) ?? []).map(usableWithReserve);
   const steps = held.slice(1).map((bytes, index) => bytes - (held[index] ?? bytes));
-  if ((steps.at(-1) ?? 0n) <= 0n) return 0n;
-  const grownBytes = steps.reduce((sum, step) => sum + step);
+  const atLatestPaceBytes = (steps.at(-1) ?? 0n) * BigInt(steps.length);
+  const grownBytes = steps.reduce((sum, step) => sum + step, 0n);
   const fallenBytes = greatest(0n, ...left) - (left.at(-1) ?? 0n);
-  return least(grownBytes, 2n * (grownBytes - greatest(0n, ...steps)), fallenBytes);
+  const withoutLargestBytes = grownBytes - greatest(0n, ...steps);
+  return least(grownBytes, fallenBytes, 2n * atLatestPaceBytes, 2n * withoutLargestBytes);
 }
 
 /** A pod's memory without its page cache; undefined if the statistics do not tell them apart. */

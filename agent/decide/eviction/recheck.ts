@@ -14,7 +14,7 @@ export type RecheckResult =
 /**
  * Rechecks an eviction against fresh readings right before it starts. It holds if the threshold is still met after
  * counting pending evictions or, if it was for minimum reclaim, while that is still outstanding. An unreadable signal
- * cancels it. Local storage limits are not rechecked.
+ * cancels it. An early eviction keeps the growth that it expected. Local storage limits are not rechecked.
  */
 export function recheckEviction(
   { cause }: PressureOrder,

@@ -3,12 +3,12 @@ import { ReclaimSurvey } from '../../../cgroup/tree/reclaimable.ts';
 import type { Threshold } from '../../../config/signal.ts';
 import { countedReadings, type MemoryAccounting } from '../../decide/eviction/signals/accounting.ts';
 import {
+  displacedBytesIn,
   isSurveyOutdated,
   isSurveyStale,
   isTooUrgentToSurvey,
   type Survey,
   type Surveyed,
-  surveyAge,
   withMemoryDetails,
 } from '../../decide/eviction/signals/honest.ts';
 import { type MemoryTrend, withSamples } from '../../decide/eviction/signals/memory-trend.ts';
@@ -66,29 +66,32 @@ export function withHonestMemory(
   { accounting, thresholds, isTraced }: SurveyRules,
 ): NodeReader {
   const watched = accounting !== undefined || isTraced ? thresholds : [];
-  let last:
-    | { survey: Survey; readings: Readings; totals: MemoryTotals; atMs: number; maxAgeMs: number }
-    | undefined;
+  let last: { survey: Survey; readings: Readings; atMs: number; maxAgeMs: number } | undefined;
+  let previous: { readonly totals: MemoryTotals; readonly atMs: number } | undefined;
+  let displacedBytes = 0;
   let trend: MemoryTrend = new Map();
   return {
     ...reader,
     signals: (nowMs) => {
       const signals = reader.signals(nowMs);
       trend = withSamples(trend, signals.readings, nowMs);
+      if (previous !== undefined)
+        displacedBytes += displacedBytesIn(nowMs - previous.atMs, previous.totals, signals);
+      previous = { totals: signals, atMs: nowMs };
       const readingsBy = (survey: Survey): Readings =>
         countedReadings(withMemoryDetails(signals.readings, signals, survey), accounting);
       if (last !== undefined) {
         const [then, readings, ageMs] = [last.readings, readingsBy(last.survey), nowMs - last.atMs];
         const isOld = ageMs >= last.maxAgeMs || isSurveyOutdated(then, readings, ageMs);
-        const age = surveyAge(ageMs, last.totals, signals);
         const isStale =
           (isOld && !isTooUrgentToSurvey(trend)) ||
-          watched.some((one) => isSurveyStale(one, then, readings, age));
+          watched.some((one) => isSurveyStale(one, then, readings, { ageMs, displacedBytes }));
         if (!isStale) return { ...signals, readings };
       }
       const survey = surveyMemory(node, signals);
+      displacedBytes = 0;
       const maxAgeMs = last === undefined ? FIRST_SURVEY_AGE_MS : MAX_SURVEY_AGE_MS;
-      last = { survey, readings: readingsBy(survey), totals: signals, atMs: nowMs, maxAgeMs };
+      last = { survey, readings: readingsBy(survey), atMs: nowMs, maxAgeMs };
       return { ...signals, readings: last.readings };
     },
   };

@@ -2,7 +2,7 @@ import { conditionOf, type NodeCondition } from '../../../config/signal.ts';
 import { podKey } from '../../decide/eviction/state/state.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import type { AgentEvent, TimedEvent } from '../../model/agent-event.ts';
-import type { EvictionCause } from '../../model/eviction.ts';
+import { type EvictionCause, isEarly } from '../../model/eviction.ts';
 import type { OverviewEviction } from '../../model/overview.ts';
 import type { PageDecision } from '../../model/page.ts';
 import { auditRecord } from '../audit/audit-record.ts';
@@ -53,7 +53,7 @@ export class DecisionRecorder {
   #replaceChoice(event: AgentEvent): string | undefined {
     if (event.kind !== 'eviction' || event.outcome.kind !== 'dry-run') return undefined;
     const { pod, cause } = event.order;
-    if (cause.kind !== 'threshold') return undefined;
+    if (cause.kind !== 'threshold' || isEarly(cause)) return undefined;
     const condition = conditionOf(cause.threshold.signal);
     const before = this.#chosen.get(condition);
     this.#chosen.set(condition, podName(pod));

@@ -10,7 +10,7 @@ import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
 import type { EvictionState } from '../../decide/eviction/state/state.ts';
 import { isForMemory } from '../../decide/relief/amounts.ts';
 import { type GrowthSample, growthBytesPerMs } from '../../decide/relief/growth.ts';
-import type { EvictionDecision, PressureOrder, Withheld } from '../../model/eviction.ts';
+import { type EvictionDecision, isEarly, type PressureOrder, type Withheld } from '../../model/eviction.ts';
 import type { MemoryTotals } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { UsageByUid } from '../../model/pod.ts';
@@ -73,7 +73,7 @@ export class Relief {
       cause.kind !== 'threshold' ||
       !isForMemory(cause.threshold) ||
       // A pod that is evicted early leaks too fast for the ladder.
-      cause.expectedGrowthBytes !== undefined ||
+      isEarly(cause) ||
       !hasLadder(reclaim) ||
       this.#ladder.isSpent
     )

@@ -1,6 +1,7 @@
 import type { ForecastSettings } from '../../../config/nodeqos/settings.ts';
 import type { Amount, NodeCondition, Signal } from '../../../config/signal.ts';
 import { decideEviction } from '../../decide/eviction/decide.ts';
+import { areSamplesTooRare } from '../../decide/eviction/lookahead.ts';
 import { evictionStarted } from '../../decide/eviction/pending/lifecycle.ts';
 import { evictionCounted } from '../../decide/eviction/pending/limits.ts';
 import { withoutUnlisted } from '../../decide/eviction/pending/pending.ts';
@@ -24,6 +25,8 @@ export interface ReplayedEviction {
   readonly signal: Signal | StorageLimit;
   readonly type: 'hard' | 'soft';
   readonly gracePeriodSeconds: number;
+  /** Only if `eviction.lookahead` evicts it before the threshold is met. */
+  readonly expectedGrowthBytes?: bigint;
 }
 
 /** The decision for one observation of a trace. */
@@ -57,6 +60,11 @@ export class Replay {
     if (forecast?.announce === true && policy.compat === 'nodeqos')
       this.#warnings = warnings(policy, forecast);
     this.#policy = policy;
+  }
+
+  /** Whether the lookahead would have needed more observations just now. */
+  get isTooCoarse(): boolean {
+    return areSamplesTooRare(this.#state.usageSamples, this.#policy);
   }
 
   /** Observations must be passed in chronological order. `onDecided` gets the state in which no new eviction has started yet. */
@@ -129,6 +137,9 @@ function eviction({ pod, cause, gracePeriodSeconds }: PressureOrder): ReplayedEv
         signal: cause.threshold.signal,
         type: cause.threshold.type,
         gracePeriodSeconds,
+        ...(cause.expectedGrowthBytes === undefined
+          ? {}
+          : { expectedGrowthBytes: cause.expectedGrowthBytes }),
       }
     : { namespace, name, uid, signal: cause.limit, type: 'hard', gracePeriodSeconds };
 }

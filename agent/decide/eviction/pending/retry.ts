@@ -1,4 +1,4 @@
-import type { EvictionOrder, EvictionOutcome, Withheld } from '../../../model/eviction.ts';
+import { type EvictionOrder, type EvictionOutcome, isEarly, type Withheld } from '../../../model/eviction.ts';
 import type { Observation } from '../../../model/observation.ts';
 import { podName } from '../../pods/pod.ts';
 import { starvedResource } from '../signals/usage.ts';
@@ -47,7 +47,8 @@ export function planAttempt(
   const isDue = outage?.key === key && leftMs <= 0 && outage.fallbacksTried < fallbackCount;
   return {
     order,
-    fallback: isDue ? outage.fallbacksTried : undefined,
+    // A prediction is no reason to bypass disruption budgets.
+    fallback: isDue && !isEarly(order.cause) ? outage.fallbacksTried : undefined,
     timeoutMs: Math.max(MIN_TIMEOUT_MS, leftMs),
   };
 }

@@ -48,23 +48,15 @@ const ASSUMED_BYTES_PER_MS = { unmeasured: 50_000, measured: 2000 };
 /** A signal that has moved by this share of its headroom is surveyed again. */
 const MOVED_SHARE = 1 / 16;
 
-/** How old a survey is. Protected cache can displace other cache without moving a signal. */
-export interface SurveyAge {
-  readonly ageMs: number;
-  /** The most that protected cache is taken to have grown by since. */
-  readonly displacedBytes: number;
-}
-
-export function surveyAge(
-  ageMs: number,
+/** The most that protected cache may have grown by between two ticks. It can displace other cache without moving a signal. */
+export function displacedBytesIn(
+  elapsedMs: number,
   { cacheTurnoverBytes: then }: MemoryTotals,
   { cacheTurnoverBytes: now }: MemoryTotals,
-): SurveyAge {
-  const displacedBytes =
-    then === undefined || now === undefined
-      ? ageMs * ASSUMED_BYTES_PER_MS.unmeasured
-      : ageMs * ASSUMED_BYTES_PER_MS.measured + Math.abs(Number(now - then));
-  return { ageMs, displacedBytes };
+): number {
+  return then === undefined || now === undefined
+    ? elapsedMs * ASSUMED_BYTES_PER_MS.unmeasured
+    : elapsedMs * ASSUMED_BYTES_PER_MS.measured + Math.abs(Number(now - then));
 }
 
 /**
@@ -75,7 +67,7 @@ export function isSurveyStale(
   { signal, value }: Threshold,
   then: Readings,
   now: Readings,
-  { ageMs, displacedBytes }: SurveyAge,
+  { ageMs, displacedBytes }: { readonly ageMs: number; readonly displacedBytes: number },
 ): boolean {
   const [before, reading] = [then.get(signal), now.get(signal)];
   if (reading?.honestBytes === undefined) return false;

@@ -17,7 +17,10 @@ export function availableInForce({ available, honestBytes, isHonest }: Availabil
   return isHonest === true ? (honestBytes ?? available) : available;
 }
 
-/** What thresholds are compared with: that number minus the agent's own unreclaimable pages, which the honest one lacks already. */
+/**
+ * What thresholds are compared with: that number minus the agent's own unreclaimable pages, which the honest one lacks already,
+ * and minus the growth that an early eviction expects.
+ */
 export function usable(reading: Availability): bigint {
   const ownBytes = reading.isHonest === true ? 0n : (reading.ownProtectedBytes ?? 0n);
   return availableInForce(reading) - ownBytes - (reading.expectedGrowthBytes ?? 0n);

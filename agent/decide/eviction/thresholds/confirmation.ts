@@ -21,7 +21,7 @@ const SLICE_MS = 900;
 /** Long enough to tell a leak of 2 MB/s from noise. */
 const TREND_WINDOW_MS = 5000;
 /** Memory that runs out sooner is not left to a stall: without swap, there is none until just before the OOM kill. */
-const RUNNING_OUT_MS = 30_000;
+export const RUNNING_OUT_MS = 30_000;
 
 export function withMemorySample(
   history: MemoryHistory,
