@@ -12,22 +12,24 @@ export function duration(
   lowest: 'zero-allowed' | 'above-zero',
   longest?: { readonly ms: number; readonly text: string },
 ): z.ZodType<number, string> {
-  return z.string().transform((text, context): number => {
-    const parsed = parseDuration(text);
-    if (!parsed.ok) {
-      return refuse(context, parsed.message);
-    }
-    if (parsed.value < 0 || (parsed.value === 0 && lowest === 'above-zero')) {
-      return refuse(
-        context,
-        `${text} is too short; write a duration ${lowest === 'above-zero' ? 'above 0s' : 'of 0s or more'}`,
-      );
-    }
-    if (longest !== undefined && parsed.value > longest.ms) {
-      return refuse(context, `${text} is too long; write a duration of at most ${longest.text}`);
-    }
-    return parsed.value;
-  });
+  return z
+    .string({ error: 'write a duration with its unit, such as 5s' })
+    .transform((text, context): number => {
+      const parsed = parseDuration(text);
+      if (!parsed.ok) {
+        return refuse(context, parsed.message);
+      }
+      if (parsed.value < 0 || (parsed.value === 0 && lowest === 'above-zero')) {
+        return refuse(
+          context,
+          `${text} is too short; write a duration ${lowest === 'above-zero' ? 'above 0s' : 'of 0s or more'}`,
+        );
+      }
+      if (longest !== undefined && parsed.value > longest.ms) {
+        return refuse(context, `${text} is too long; write a duration of at most ${longest.text}`);
+      }
+      return parsed.value;
+    });
 }
 
 /** A size in bytes above 0, as a quantity or a whole number. */
@@ -57,7 +59,7 @@ export function sizeOrMax(): z.ZodType<bigint | 'max', string | number> {
 
 /** A percentage from 0% to below 100%, as a share: 0.1 is 10%. */
 export function shareBelowOne(): z.ZodType<number, string> {
-  return z.string().transform((text, context): number => {
+  return z.string({ error: 'write a percentage, such as 10%' }).transform((text, context): number => {
     const parsed = percentNumber(text);
     if (!parsed.ok) {
       return refuse(context, parsed.message);

@@ -21,7 +21,7 @@ const SETTLING_MS = 15_000;
 
 const ALL_OPTIONS = `
 eviction: {availability: honest, swap: count, lookahead: 5s}
-reclaim: {bestEffort: enforce, burstable: enforce, throttle: enforce}
+reclaim: {throttle: enforce}
 stuckContainers: {mode: enforce}
 forecast: {announce: true}
 memoryQos: {protection: safe, swap: LimitedSwap}

@@ -40,6 +40,8 @@ export function evictionAdvice(eviction: RecordedEviction): readonly Advice[] {
   const { cause, rank } = eviction;
   if ('taint' in cause) return [tolerationAdvice(cause.taint)];
   if ('signal' in cause) return [STORAGE_LIMIT_ADVICE[cause.signal], USAGE_ADVICE.disk];
+  // Its usage says nothing of its needs, and a higher rank would only pass the eviction on to a pod that does not grow.
+  if (cause.expectedGrowthBytes !== undefined) return [USAGE_ADVICE.memory, PEAK_ADVICE];
   const { signal } = cause.threshold;
   const usage = usageAdvice(eviction, starvedResource(signal));
   const victim = victimOf(eviction);
@@ -221,6 +223,13 @@ const UNMEASURED_ADVICE: Advice = {
   title: "Tell the node's operator",
   detail:
     'There were no statistics for the pod, and this node evicts such pods first. nodeqos doctor shows why statistics are missing, and eviction.unmeasured: skip spares such pods.',
+};
+
+const PEAK_ADVICE: Advice = {
+  change: 'request',
+  title: 'If that growth is expected, request its peak',
+  detail:
+    'The node evicts a fast-growing pod shortly before memory runs low (eviction.lookahead), but never one that is within its request.',
 };
 
 const USAGE_ADVICE: Readonly<Record<StarvedResource, Advice>> = {

@@ -14,13 +14,12 @@ interface Line {
   readonly isTrouble?: boolean;
 }
 
-const GIVEN_UP: Readonly<Record<Exclude<LadderOutcome, 'cleared'>, string>> = {
+const GIVEN_UP: Readonly<Record<Exclude<LadderOutcome, 'cleared' | 'dry-run'>, string>> = {
   insufficient: 'too little can be reclaimed',
   urgent: 'there is no time for it',
   'max-bytes': 'it would exceed reclaim.maxBytes in this minute',
   'max-duration': 'reclaim.maxDuration has passed',
   cancelled: 'it was cancelled by a reload or a shutdown',
-  'dry-run': 'it is dry-run only',
 };
 
 const STUCK: Readonly<Record<StuckAction, string>> = {
@@ -48,6 +47,11 @@ function reclaimLine({ step, pod, requestedBytes, freedBytes, outcome, error }: 
 }
 
 function ladderLine({ outcome, signal, pod, requestedBytes, gainedBytes, tookMs }: LadderEvent): Line {
+  if (outcome === 'dry-run')
+    return {
+      level: 'notice',
+      text: `reclaim is dry-run only, so the eviction of ${pod} does not wait for it`,
+    };
   const verdict =
     outcome === 'cleared'
       ? `reclaim avoided the eviction of ${pod}`

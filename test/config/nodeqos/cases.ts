@@ -49,7 +49,7 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
       'f:5:13: memoryQos.enabled: expected a boolean, got a string "true"; correct it or remove the key',
       'f:5:30: memoryQos.throttlingFactor: expected a number, got a string "0.9"; correct it or remove the key',
       'f:5:55: memoryQos.maxWritesPerTick: expected a whole number, got a number 1.5; correct it or remove the key',
-      'f:5:78: memoryQos.headroom: expected a string, got a number 10; correct it or remove the key',
+      'f:5:78: memoryQos.headroom: expected a string, got a number 10; write a percentage, such as 10%',
       'f:6:12: eviction.maxPodGracePeriodSeconds: expected a whole number, got a number 1.5; correct it or remove the key',
       'f:6:56: eviction.thresholds.hard: expected a map, got a list; correct it or remove the key',
       'f:6:74: eviction.thresholds.soft.memory.available: expected a string, got a number 5; correct it or remove the key',
@@ -97,10 +97,18 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
       'f:3:8: pods.maxAge: 0s is too short; write a duration above 0s',
       'f:4:12: eviction.pressureTransitionPeriod: -1s is too short; write a duration of 0s or more',
       'f:4:43: eviction.backOff: "1d" is not a duration: "d" is not one of the units h, m, s, ms, us and ns',
-      'f:5:8: loop.interval: expected a string, got a number 1; correct it or remove the key',
+      'f:5:8: loop.interval: expected a string, got a number 1; write a duration with its unit, such as 5s',
       'f:5:21: loop.minInterval: -1ms is too short; write a duration above 0s',
     ],
     [],
+  ],
+  'settings without effect': [
+    'eviction: {availability: honest, protected: {namespaces: [shop, "kube-*"]}}\nreclaim: {burstable: dry-run}',
+    [],
+    [
+      'f:3:65: eviction.protected.namespaces[1]: matches no namespace; write each name in full and in lower case, without patterns',
+      'f:4:11: reclaim.burstable: has no effect with eviction.availability: honest, which evicts no pod for page cache anyway; remove it',
+    ],
   ],
   'durations of 0 where they are allowed': ['eviction: {pressureTransitionPeriod: 0s, backOff: 0s}', [], []],
   'no such percentages': [
@@ -115,7 +123,7 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
   ],
   'a percentage that is none': [
     'memoryQos: {headroom: 10}\nlisten: none',
-    ['f:3:13: memoryQos.headroom: expected a string, got a number 10; correct it or remove the key'],
+    ['f:3:13: memoryQos.headroom: expected a string, got a number 10; write a percentage, such as 10%'],
     [],
   ],
   'a percentage with two signs': [

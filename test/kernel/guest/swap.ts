@@ -2,8 +2,8 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { MIB } from './machine.ts';
 
-export async function withSwap(mib: number, test: () => Promise<void>): Promise<void> {
-  writeFileSync('/swap', Buffer.alloc(mib * MIB), { mode: 0o600 });
+export async function withSwap(test: () => Promise<void>): Promise<void> {
+  writeFileSync('/swap', Buffer.alloc(32 * MIB), { mode: 0o600 });
   execFileSync('sh', ['-ec', 'mkswap /swap; swapon /swap']);
   try {
     await test();

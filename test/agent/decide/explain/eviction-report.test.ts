@@ -74,6 +74,14 @@ describe('the advice of an eviction report', () => {
       };
     });
 
+  it('for an early eviction is about the growth, and suggests no amount and no priority', () => {
+    const { advice } = reportOf({}, undefined, { expectedGrowthBytes: GI });
+    expect(advice.map(({ change, value }) => [change, value])).toEqual([
+      ['usage', undefined],
+      ['request', undefined],
+    ]);
+  });
+
   it('names the pod that the whole ranking puts first once the advice is followed', () => {
     const confirmed = new Set<string>();
     const property = fc.property(

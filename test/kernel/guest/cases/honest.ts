@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { FASTEST, FULL_KERNEL, onRequest } from '../kernels.ts';
 import { counter, MIB, numberIn, sleep, until, writeCgroup } from '../machine.ts';
+import { reclaimIn } from '../reclaim.ts';
 import type { KernelCase, Notes } from '../result.ts';
 import { availableMib, populated, WATCH_MS } from '../shortage.ts';
 import { meminfoBytes, withSwap } from '../swap.ts';
@@ -88,17 +89,26 @@ async function stallConfirms(node: TestNode): Promise<void> {
 
 async function swapDefers(node: TestNode): Promise<void> {
   const batch = node.add({ name: 'batch', class: 'BestEffort' });
-  await hog(batch.container, 300);
-  writeCgroup(batch.container, 'memory.reclaim', String(50 * MIB));
-  configure(node, availableMib(), { swap: 'count' });
+  await hog(batch.container, 100);
+  writeCgroup(batch.container, 'memory.swap.max', String(4 * MIB));
+  await until(() => {
+    reclaimIn(batch.container, 4);
+    return numberIn(batch.container, 'memory.current') < 99 * MIB;
+  }, 'memory in swap');
+  writeCgroup(batch.container, 'memory.swap.max', 'max');
+  configure(node, 100, {});
   const agent = await node.startAgent('--enforce');
+  await sleep(WATCH_MS);
+  // Half of the free swap makes up for this.
+  configure(node, availableMib() + 14, { swap: 'count' });
+  await agent.recorded('reload');
   await sleep(WATCH_MS);
   assert.deepEqual(agent.records('evicting'), []);
   writeCgroup(batch.container, 'memory.swap.max', '0');
   const [record] = await agent.recorded('eviction');
   assert.equal(record?.['confirmedBy'], 'no-swap');
   const [ranked] = record['rank'] as readonly { readonly usage: number }[];
-  assert.ok(ranked !== undefined && ranked.usage >= 300 * MIB, 'its memory in swap does not count');
+  assert.ok(ranked !== undefined && ranked.usage >= 100 * MIB, 'its memory in swap does not count');
 }
 
 /** The leak would take about twelve minutes to the threshold. */
@@ -131,7 +141,7 @@ export const HONEST_CASES: readonly KernelCase[] = [
   {
     name: 'counted swap defers a hard threshold while the pod may swap, and is part of its usage',
     kernels: onRequest(FASTEST),
-    run: () => withSwap(256, () => onNode(swapDefers)),
+    run: () => withSwap(() => onNode(swapDefers)),
   },
   {
     name: 'forecast: a slow leak is announced with its pod five minutes ahead',

@@ -85,7 +85,8 @@ async function refusesToWrite(cgroup: string): Promise<void> {
 }
 
 /** Writes to the cgroup $1 after unshare (272) with CLONE_NEWCGROUP | CLONE_NEWNS. */
-const FROM_CONTAINER = `perl -e 'syscall(272, 0x2020000) == 0 or die $!; exec @ARGV' sh -ec '
+const FROM_CONTAINER = `echo $$ >${MOUNT}/cgroup.procs
+  perl -e 'syscall(272, 0x2020000) == 0 or die $!; exec @ARGV' sh -ec '
   mount -t cgroup2 none /data; echo 4096 >"/data/$0/memory.low"' "$1"`;
 
 export const LIMIT_FILE_CASES: readonly KernelCase[] = [

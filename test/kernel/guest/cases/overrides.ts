@@ -103,7 +103,7 @@ export const OVERRIDE_CASES: readonly KernelCase[] = [
   {
     name: 'overrides: containers swap up to their planned memory.swap.max, and reset restores it',
     fullRunOnly: true,
-    run: (notes) => withSwap(32, () => onNode((node) => swapMax(node, notes))),
+    run: (notes) => withSwap(() => onNode((node) => swapMax(node, notes))),
   },
   {
     name: 'overrides: of two pods full of page cache the safe one survives, and the one that apply warned of is killed',

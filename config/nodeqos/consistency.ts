@@ -1,0 +1,106 @@
+// What the schema cannot tell of nodeqos.yaml: settings that contradict each other, or that have no effect.
+import type { Fault } from '../finding.ts';
+import type { KeyPath } from '../text/position.ts';
+import type { NodeQosDocument } from './schema.ts';
+
+export function conflictingSettings(document: NodeQosDocument): readonly Fault[] {
+  return [...crossFaults(document), ...lookaheadFaults(document), ...taintFaults(document)];
+}
+
+export function ineffectiveSettings({ eviction, overrides, reclaim }: NodeQosDocument): readonly Fault[] {
+  const idleSteps = (['bestEffort', 'burstable'] as const).filter(
+    (step) => eviction.availability === 'honest' && reclaim[step] !== 'disabled',
+  );
+  return [
+    ...impossibleNamespaces(eviction.protected.namespaces, ['eviction', 'protected']),
+    ...impossibleNamespaces(overrides.annotations.namespaces, ['overrides', 'annotations']),
+    ...overrides.rules.flatMap(({ namespaces }, index) =>
+      impossibleNamespaces(namespaces, ['overrides', 'rules', index]),
+    ),
+    ...idleSteps.map((step) => ({
+      path: ['reclaim', step],
+      message:
+        'has no effect with eviction.availability: honest, which evicts no pod for page cache anyway; remove it',
+    })),
+  ];
+}
+
+function impossibleNamespaces(names: readonly string[], section: KeyPath): readonly Fault[] {
+  const message = 'matches no namespace; write each name in full and in lower case, without patterns';
+  return names.flatMap((name, index) =>
+    /^[a-z0-9-]+$/.test(name) ? [] : [{ path: [...section, 'namespaces', index], message }],
+  );
+}
+
+function crossFaults({ eviction, forecast, loop, kubelet }: NodeQosDocument): readonly Fault[] {
+  const faults: Fault[] = [];
+  const path = ['eviction', 'alongsideKubelet'];
+  if (eviction.alongsideKubelet === 'act' && eviction.thresholds === undefined) {
+    const message =
+      'act needs eviction.thresholds, so that two agents do not act on the same ones; give them or write observe';
+    faults.push({ path, message });
+  }
+  if (eviction.alongsideKubelet === 'act' && eviction.evictor === 'cgroup') {
+    const message =
+      'act needs an evictor other than cgroup, since a kubelet restarts pods killed that way; write api or cri, or observe';
+    faults.push({ path, message });
+  }
+  if ((kubelet.clientCertificateFile === undefined) !== (kubelet.clientKeyFile === undefined)) {
+    const has = kubelet.clientKeyFile === undefined ? 'clientCertificateFile' : 'clientKeyFile';
+    const missing = kubelet.clientKeyFile === undefined ? 'clientKeyFile' : 'clientCertificateFile';
+    faults.push({
+      path: ['kubelet', has],
+      message: `is of no use without kubelet.${missing}; give both or none`,
+    });
+  }
+  if (forecast.announce && forecast.window < 6 * loop.interval) {
+    const message = 'a trend needs six ticks within forecast.window; raise that or lower loop.interval';
+    faults.push({ path: ['forecast', 'announce'], message });
+  }
+  if (loop.minInterval > loop.interval) {
+    const message = 'must not be longer than loop.interval; lower this or raise that';
+    faults.push({ path: ['loop', 'minInterval'], message, cause: ['loop', 'interval'] });
+  }
+  return faults;
+}
+
+function lookaheadFaults({ eviction, loop, stats }: NodeQosDocument): readonly Fault[] {
+  const path = ['eviction', 'lookahead'];
+  if (eviction.lookahead === 0) return [];
+  if (eviction.availability !== 'honest') {
+    const message =
+      'needs eviction.availability: honest, so that no pod is evicted early while page cache can be reclaimed; set that or write 0s';
+    return [{ path, message }];
+  }
+  if (stats.source !== 'cgroup') {
+    return [
+      {
+        path,
+        message:
+          'needs stats.source: cgroup, since a summary is too old to follow a leak; set that or write 0s',
+      },
+    ];
+  }
+  const message = 'a leak needs three ticks within this time; raise it or lower loop.minInterval';
+  return eviction.lookahead < 3 * loop.minInterval ? [{ path, message }] : [];
+}
+
+function taintFaults({ eviction, taints }: NodeQosDocument): readonly Fault[] {
+  const { evict, node, extra } = taints;
+  const path = ['taints', 'evict'];
+  const faults: Fault[] = [];
+  if (evict && node === undefined && extra.length === 0) {
+    const message = 'true needs to know the taints of the node; give taints.node or taints.extra';
+    faults.push({ path, message });
+  }
+  if (evict && !eviction.enabled) {
+    const message = 'true needs eviction.enabled, without which no pod is evicted; turn that on or this off';
+    faults.push({ path, message });
+  }
+  extra.forEach(({ key }, index) => {
+    if (extra.findIndex((other) => other.key === key) === index) return;
+    const message = `the taint ${key}:NoExecute appears twice; remove one`;
+    faults.push({ path: ['taints', 'extra', index], message });
+  });
+  return faults;
+}
