@@ -30,6 +30,8 @@ const MAIN = 'agent/main.ts';
 const TARGET = { platform: 'node', target: 'node20.19', legalComments: 'none', logLevel: 'warning' };
 /** Slow to initialise and often unused. The program's named imports of these are evaluated at their first use. */
 const DEFERRED = /^(?:node:(?:child_process|crypto|https?|tls|zlib)|yaml|tar-stream|chokidar)$/;
+/** The modules that `deferImports` makes. */
+const STAND_IN = /^deferred[\w-]*:/;
 
 const { values } = parseArgs({
   options: {
@@ -206,9 +208,17 @@ function linkedByValue(text) {
     );
 }
 
-/** V8's bytecode for each chunk that a command loads at its start, under the name that agent/launcher.ts looks for. */
+/**
+ * V8's bytecode for each chunk that a command loads at its start and for the deferred libraries, under the name that
+ * agent/launcher.ts looks for.
+ */
 function codeCaches() {
-  const atStart = new Set(outputsOf((source) => source === MAIN || source.startsWith('agent/cli/')));
+  const deferred = Object.entries(metafile.inputs).flatMap(([source, { imports }]) =>
+    STAND_IN.test(source) ? imports.map(({ path }) => path) : [],
+  );
+  const atStart = new Set(
+    outputsOf((source) => source === MAIN || source.startsWith('agent/cli/') || deferred.includes(source)),
+  );
   for (const output of atStart) {
     for (const { path, kind, external } of metafile.outputs[output].imports) {
       if (kind === 'import-statement' && external !== true) atStart.add(path);
