@@ -91,6 +91,23 @@ export const STORIES = {
       },
     ],
   },
+  // It looks like `steady` until it stops, so it shows the price of acting ahead of the threshold.
+  'near-miss': {
+    aim: 'survive',
+    leadMib: 100,
+    timeoutMs: 2000,
+    pods: [
+      {
+        name: 'starter',
+        class: 'Burstable',
+        requestMib: 16,
+        kind: 'leak',
+        heldMib: 64,
+        mibPerSecond: 100,
+        goalMib: 75,
+      },
+    ],
+  },
 } as const satisfies Record<string, Story>;
 
 export type StoryName = keyof typeof STORIES;
