@@ -91,7 +91,7 @@ async function runUntilStopped(assembly: Assembly, takeHangup: (() => boolean) |
   if (takeHangup?.() === true) reload.request();
   lockProgramInPod(assembly);
   keepHeapTrimmed(assembly);
-  await warmUp(agent.config, env.clock);
+  await warmUp(agent.config, env, access.control);
   let prepared: Evictor | undefined;
   await runLoop({
     agent,

@@ -2,19 +2,23 @@ import type { CgroupHandle, ControlFiles } from '../../../cgroup/tree/control-po
 import { GIB } from '../../../config/numbers/bytes.ts';
 import type { Threshold } from '../../../config/signal.ts';
 import { createCgroupEvictor } from '../../act/eviction/evict-cgroup.ts';
-import { printPending } from '../../act/eviction/pending-record.ts';
+import { printPending, printRecent } from '../../act/eviction/pending-record.ts';
+import { openPodCgroup, processesIn } from '../../act/eviction/pod-cgroup.ts';
 import type { Processes } from '../../act/eviction/processes.ts';
 import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
+import type { Pod } from '../../model/pod.ts';
 import { podOfDocument } from '../../observe/pods/pod-documents.ts';
-import type { Clock, EventSink, NodeReader } from '../../ports.ts';
+import type { CgroupIdentity, Clock, EventSink, NodeReader } from '../../ports.ts';
 import { auditRecord } from '../../report/audit/audit-record.ts';
 import { eventLine } from '../../report/log/event-line.ts';
 import type { ActiveConfiguration } from '../../run/agent.ts';
 import { EventReporter } from '../../run/event-reporter.ts';
 import { EvictionStep } from '../../run/eviction/step.ts';
 import { jsonText } from '../../text/json-text.ts';
+import type { AgentEnvironment } from './setup.ts';
 
 const UID = '00000000-0000-4000-8000-000000000000';
+const OTHER_UID = '00000000-0000-4000-8000-000000000001';
 const PLACE = { cgroup: `kubepods/besteffort/pod${UID}`, inode: 1n };
 
 const THRESHOLD: Threshold = {
@@ -37,9 +41,34 @@ const PRETEND_PROCESSES: Processes = {
  * Prepares for the first eviction while memory is plentiful. Code that has never run has to be compiled, and its part of
  * Node.js read from disk, which takes longest on a node that is out of memory. The real node is only read.
  */
-export async function warmUp({ reader, eviction }: ActiveConfiguration, clock: Clock): Promise<void> {
-  reader.usage(reader.pods(clock.nowMs()).pods ?? []);
+export async function warmUp(
+  { reader, eviction }: ActiveConfiguration,
+  { clock, processes }: Pick<AgentEnvironment, 'clock' | 'processes'>,
+  control: ControlFiles | undefined,
+): Promise<void> {
+  const { pods = [] } = reader.pods(clock.nowMs());
+  reader.unlistedPods?.(pods);
+  reader.usage(pods, 'totals');
+  const pod = pods.find((one) => reader.isRunning(one));
+  if (pod !== undefined) {
+    reader.usage([pod], 'full');
+    inspectPodCgroup(control, pod, reader.placeOf(pod));
+  }
+  processes?.facts(processes.ownPid);
+  processes?.hold(processes.ownPid)?.release();
   await rehearseEviction(eviction.policy, clock);
+}
+
+/** What an evictor reads before its first signal. */
+function inspectPodCgroup(
+  control: ControlFiles | undefined,
+  pod: Pod,
+  place: CgroupIdentity | undefined,
+): void {
+  const opened = control && place && openPodCgroup(control, pod, place);
+  if (opened?.kind !== 'held') return;
+  processesIn(opened.podCgroup.whole);
+  opened.podCgroup.release();
 }
 
 /**
@@ -58,8 +87,8 @@ export async function rehearseEviction(configured: EvictionPolicy, clock: Clock)
     clock,
     reporter: new EventReporter([sink], clock, 'enforce'),
     pending: {
-      save: (pending) => {
-        written.push(JSON.stringify(pending.map(printPending)));
+      save: (pending, recent) => {
+        written.push(JSON.stringify([pending.map(printPending), recent.map(printRecent)]));
         return Promise.resolve(undefined);
       },
     },
@@ -78,12 +107,17 @@ export async function rehearseEviction(configured: EvictionPolicy, clock: Clock)
 }
 
 function pretendNode(): NodeReader {
-  const pod = podOfDocument({
-    apiVersion: 'v1',
-    kind: 'Pod',
-    metadata: { namespace: 'nodeqos-rehearsal', name: 'leaker', uid: UID },
-    spec: { containers: [{ name: 'app' }] },
-  });
+  // They tie but for their names, so every step of the ranking's order runs.
+  const pods = Object.entries({ leaker: UID, neighbour: OTHER_UID }).map(([name, uid]) =>
+    podOfDocument({
+      apiVersion: 'v1',
+      kind: 'Pod',
+      metadata: { namespace: 'nodeqos-rehearsal', name, uid },
+      spec: { containers: [{ name: 'app' }] },
+    }),
+  );
+  const totals = { memoryWorkingSetBytes: GIB };
+  const full = { ...totals, containerMemoryBytes: new Map([['app', GIB]]) };
   const reading = { available: GIB / 3n, capacity: 2n * GIB, source: 'the rehearsal' };
   return {
     signals: () => ({
@@ -91,8 +125,8 @@ function pretendNode(): NodeReader {
       layout: 'single',
       unavailableReasons: [],
     }),
-    pods: () => ({ pods: [pod], ageMs: 0 }),
-    usage: () => new Map([[UID, { memoryWorkingSetBytes: GIB }]]),
+    pods: () => ({ pods, ageMs: 0 }),
+    usage: (_, detail) => new Map([UID, OTHER_UID].map((uid) => [uid, detail === 'totals' ? totals : full])),
     isRunning: () => true,
     placeOf: () => PLACE,
   };
