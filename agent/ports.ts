@@ -10,7 +10,7 @@ import type {
   Taint,
   TaintedNode,
 } from './model/node.ts';
-import type { Pod, PodSnapshot, UsageByUid } from './model/pod.ts';
+import type { Pod, PodSnapshot, UsageByUid, UsageDetail } from './model/pod.ts';
 import type { TickRecord } from './model/tick.ts';
 
 /** The agent's source of time. */
@@ -118,7 +118,7 @@ export interface CgroupIdentity {
 export interface NodeReader {
   signals(nowMs: number): SignalObservation;
   pods(nowMs: number): CachedPods;
-  usage(pods: readonly Pod[]): UsageByUid;
+  usage(pods: readonly Pod[], detail?: UsageDetail): UsageByUid;
   /** How many pods have processes here but are not in this list; absent without a cgroup tree. */
   unlistedPods?(pods: readonly Pod[]): number;
   /** Whether the pod's cgroup exists and has a process, as far as can be determined. */

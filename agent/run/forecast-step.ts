@@ -35,7 +35,7 @@ export class ForecastStep {
     if (this.#current?.key !== key)
       this.#current = { key, forecaster: new Forecaster({ ...forecast, accounting }) };
     const readings = freshReadings(signals.readings, atMs, eviction.maxSampleAgeMs);
-    const input = { atMs, readings, pods, layout: signals.layout, usage: () => reader.usage(pods) };
+    const input = { atMs, readings, pods, layout: signals.layout, usage: () => reader.usage(pods, 'totals') };
     const forecasts = this.#current.forecaster.update(input, thresholds);
     if (forecast.announce) {
       const notices = this.#announcer.update(atMs, forecasts, decision.thresholds, forecast);

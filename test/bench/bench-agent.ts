@@ -99,10 +99,14 @@ export class BenchAgent {
     throw new Error('the agent has exited');
   }
 
-  /** Also removes its node. */
-  async stop(): Promise<void> {
+  async terminate(): Promise<void> {
     this.#process.kill('SIGTERM');
     await this.#exited;
+  }
+
+  /** Also removes its node. */
+  async stop(): Promise<void> {
+    await this.terminate();
     rmSync(dirname(this.#node.root), { recursive: true, force: true });
   }
 }

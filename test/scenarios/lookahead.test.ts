@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { parsePending, printPending } from '../../agent/act/eviction/pending-record.ts';
-import { needsUsage } from '../../agent/decide/eviction/decide.ts';
+import { neededUsage } from '../../agent/decide/eviction/decide.ts';
 import { withResumeInfo } from '../../agent/decide/eviction/pending/lifecycle.ts';
 import { planAttempt } from '../../agent/decide/eviction/pending/retry.ts';
 import { recheckEviction } from '../../agent/decide/eviction/recheck.ts';
@@ -50,7 +50,7 @@ function run({ taken = (second) => 100 * second, lost = taken, ...leak }: Leak =
       },
     };
     const readings = countedReadings(readingsOf(available, second * 1000), accounting);
-    const hasUsage = needsUsage(story.state, readings, story.policy, second * 1000);
+    const hasUsage = neededUsage(story.state, readings, story.policy, second * 1000) !== undefined;
     if (hasUsage) sampled.push(second);
     const usage = {
       memoryWorkingSetBytes: mi(100 + taken(second)),

@@ -2,6 +2,7 @@ import { sortThresholds } from '../../../config/eviction/thresholds.ts';
 import type { EvictionDecision, PendingEviction } from '../../model/eviction.ts';
 import type { Readings } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
+import type { UsageDetail } from '../../model/pod.ts';
 import { earlyEviction, isSampleDue, withUsageSample } from './lookahead.ts';
 import { updatePending } from './pending/pending.ts';
 import { currentFailures } from './pending/retry.ts';
@@ -78,16 +79,22 @@ export function decideEviction(
 }
 
 /**
- * Whether this tick's decision needs pod statistics: a threshold is past its grace period or within the lookahead, an
- * eviction is pending, or a pod has a measurable local storage limit. A quiet tick skips them, since they are expensive.
+ * The pod statistics that this tick's decision needs, if any: a threshold is past its grace period or within the lookahead, an
+ * eviction is pending, or a pod has a measurable local storage limit. A quiet tick skips them, since they are expensive. Only
+ * a ranking by process IDs needs more than totals.
  */
-export function needsUsage(
+export function neededUsage(
   state: EvictionState,
   readings: Readings,
   policy: EvictionPolicy,
   atMs: number,
-): boolean {
-  if (state.pending.length > 0 || (state.storage.isMeasured && state.storage.limited.length > 0)) return true;
+): UsageDetail | undefined {
   const { past, memory } = evaluateThresholds(state, { readings, atMs }, policy);
-  return past.length > 0 || isSampleDue(state.usageSamples, memory.trend, { readings, atMs }, policy);
+  if (past.some(({ signal }) => signal === 'pid.available')) return 'full';
+  const isNeeded =
+    past.length > 0 ||
+    state.pending.length > 0 ||
+    (state.storage.isMeasured && state.storage.limited.length > 0) ||
+    isSampleDue(state.usageSamples, memory.trend, { readings, atMs }, policy);
+  return isNeeded ? 'totals' : undefined;
 }

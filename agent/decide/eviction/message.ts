@@ -7,7 +7,8 @@ import {
   ZERO,
 } from '../../../config/numbers/quantity.ts';
 import type { Signal, Threshold } from '../../../config/signal.ts';
-import type { SignalReading } from '../../model/node.ts';
+import type { PressureOrder } from '../../model/eviction.ts';
+import type { SignalAmounts } from '../../model/node.ts';
 import type { Container, Pod, PodUsage } from '../../model/pod.ts';
 import { type Compatibility, rankingRequest } from '../pods/resources.ts';
 import { availableInForce } from './signals/own-pages.ts';
@@ -26,7 +27,7 @@ export interface Victim {
  */
 export function evictionMessage(
   threshold: Threshold,
-  reading: SignalReading,
+  reading: SignalAmounts,
   victim: Victim,
   compat: Compatibility,
 ): string {
@@ -45,6 +46,18 @@ export function evictionMessage(
     ...(resource === 'memory' ? podConsumption(victim, compat) : []),
     ...containerConsumption(victim, resource),
   ].join('');
+}
+
+/** Completes an order that was decided from totals: its message names the containers that exceed their requests. */
+export function withContainerUsage(
+  order: PressureOrder,
+  full: PodUsage | undefined,
+  compat: Compatibility,
+): PressureOrder {
+  const { pod, cause } = order;
+  if (cause.kind !== 'threshold' || order.usage === undefined || full === undefined) return order;
+  const usage = { ...full, ...order.usage };
+  return { ...order, usage, message: evictionMessage(cause.threshold, cause, { pod, usage }, compat) };
 }
 
 /** The name of a signal's resource in the kubelet's messages and Events. */

@@ -10,7 +10,7 @@ import {
 import { podWarning, type Warning } from '../../../cgroup/warning.ts';
 import { isFinished } from '../../decide/pods/pod.ts';
 import { qosClassInForce } from '../../decide/pods/qos-class.ts';
-import type { Pod, PodUsage, UsageByUid } from '../../model/pod.ts';
+import type { Pod, PodUsage, UsageByUid, UsageDetail } from '../../model/pod.ts';
 import { present } from '../files/present.ts';
 import { CgroupReader } from './cgroup-reader.ts';
 
@@ -32,7 +32,7 @@ export function readCgroupUsage(
   cgroups: FileTree,
   layout: CgroupLayout,
   pods: readonly Pod[],
-  { hasSwap = false } = {},
+  { hasSwap = false, detail = 'full' }: { readonly hasSwap?: boolean; readonly detail?: UsageDetail } = {},
 ): CgroupUsage {
   const usage = new Map<string, PodUsage>();
   const warnings: Warning[] = [];
@@ -40,19 +40,30 @@ export function readCgroupUsage(
   for (const pod of pods) {
     if (isFinished(pod) || pod.cgroupUid === undefined) continue;
     const cgroup = layout.podCgroup(qosClassInForce(pod), pod.cgroupUid);
-    const listing = cgroup === undefined ? MISSING : cgroups.readDirectory(cgroup);
-    if (cgroup === undefined || listing.kind === 'missing') {
+    const listing = cgroup === undefined ? MISSING : listingFor(detail, cgroups, cgroup);
+    if (cgroup === undefined || listing?.kind === 'missing') {
       warnings.push(absentCgroup(pod, cgroup));
       continue;
     }
+    const totals = readPodUsage(cgroups, reader, pod, cgroup);
+    // Without the pids controller, processes stand in for tasks.
+    const children = listing ?? (totals.taskCount === undefined ? cgroups.readDirectory(cgroup) : undefined);
+    const containers = detail === 'full' ? containerWorkingSets(cgroups, layout, pod, cgroup) : undefined;
     usage.set(pod.cgroupUid, {
-      ...readPodUsage(cgroups, reader, pod, cgroup),
+      ...totals,
       ...present('swapBytes', hasSwap ? swappedBytes(cgroups, cgroup) : undefined),
-      ...present('processCount', countProcesses(cgroups, cgroup, listing)),
-      ...present('containerMemoryBytes', containerWorkingSets(cgroups, layout, pod, cgroup)),
+      ...present('processCount', children && countProcesses(cgroups, cgroup, children)),
+      ...present('containerMemoryBytes', containers),
     });
   }
   return { usage, warnings: [...warnings, ...reader.warnings] };
+}
+
+/** Totals need no listing of a cgroup that exists. */
+function listingFor(detail: UsageDetail, cgroups: FileTree, cgroup: string): DirectoryRead | undefined {
+  return detail === 'totals' && cgroups.inodeOf(cgroup) !== undefined
+    ? undefined
+    : cgroups.readDirectory(cgroup);
 }
 
 function absentCgroup(pod: Pod, cgroup: string | undefined): Warning {

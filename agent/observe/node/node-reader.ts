@@ -4,7 +4,7 @@ import { filesystemLayout, signalReadings } from '../../decide/eviction/signals/
 import { isFinished } from '../../decide/pods/pod.ts';
 import { qosClassInForce } from '../../decide/pods/qos-class.ts';
 import type { Readings } from '../../model/node.ts';
-import type { Pod, UsageByUid } from '../../model/pod.ts';
+import type { Pod, UsageByUid, UsageDetail } from '../../model/pod.ts';
 import type { CachedPods, CgroupIdentity, NodeReader, PodCache, SignalObservation } from '../../ports.ts';
 import { unlistedPodCount } from '../pods/pods-in-tree.ts';
 import { readCgroupUsage } from './cgroup-usage.ts';
@@ -25,8 +25,8 @@ export function nodeReader({ root, layout, machine, pods }: NodeReaderOptions): 
     signals: (nowMs) => readSignals({ root, layout, machine }, nowMs),
     pods: (nowMs): CachedPods => pods.read(nowMs),
     unlistedPods: (list) => unlistedPodCount(list, { tree: root.cgroups, layout }),
-    usage: (list) =>
-      plausiblePodUsage(populatedUsage(root, layout, list), list, machine.memoryCapacityBytes).usage,
+    usage: (list, detail = 'full') =>
+      plausiblePodUsage(populatedUsage(root, layout, list, detail), list, machine.memoryCapacityBytes).usage,
     isRunning: (pod) => placeOf(root, layout, pod) !== undefined && isPopulated(root, layout, pod),
     placeOf: (pod) => placeOf(root, layout, pod),
   };
@@ -61,10 +61,15 @@ function readSignals(
  * The usage of pods that have processes. An empty cgroup is charged only for page cache, which no eviction frees sooner,
  * and a pod that was just killed must not rank as the largest.
  */
-function populatedUsage(root: NodeRoot, layout: CgroupLayout, pods: readonly Pod[]): UsageByUid {
+function populatedUsage(
+  root: NodeRoot,
+  layout: CgroupLayout,
+  pods: readonly Pod[],
+  detail: UsageDetail,
+): UsageByUid {
   const populated = pods.filter((pod) => !isFinished(pod) && isPopulated(root, layout, pod));
   const hasSwap = swapFreeIn(readMeminfo(root.files)) !== undefined;
-  return readCgroupUsage(root.cgroups, layout, populated, { hasSwap }).usage;
+  return readCgroupUsage(root.cgroups, layout, populated, { hasSwap, detail }).usage;
 }
 
 /** An unreadable cgroup counts as populated; a pod without UID has no cgroup. */

@@ -1,5 +1,6 @@
 import { finishesWithin } from '../../deadline.ts';
-import { decideEviction, needsUsage } from '../../decide/eviction/decide.ts';
+import { decideEviction, neededUsage } from '../../decide/eviction/decide.ts';
+import { withContainerUsage } from '../../decide/eviction/message.ts';
 import {
   evictionEnded,
   evictionStarted,
@@ -13,7 +14,12 @@ import { recheckEviction } from '../../decide/eviction/recheck.ts';
 import { diskBudgetMs, type MemoryTrend, withSamples } from '../../decide/eviction/signals/memory-trend.ts';
 import { freshReadings } from '../../decide/eviction/signals/plausibility.ts';
 import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
-import { type EvictionState, INITIAL_EVICTION_STATE, podKey } from '../../decide/eviction/state/state.ts';
+import {
+  type EvictionState,
+  INITIAL_EVICTION_STATE,
+  podKey,
+  usageOf,
+} from '../../decide/eviction/state/state.ts';
 import { reactionMs } from '../../decide/eviction/thresholds/evaluate.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import type {
@@ -133,7 +139,7 @@ export class EvictionStep {
 
     // 5. Recheck and evict, unless the ladder reclaims first.
     const result = await this.#recheckAndEvict(
-      withEvidence(decision, input, clock),
+      withEvidence(withVictimsInFull(decision, reader, policy), input, clock),
       observation,
       reader,
       rules,
@@ -223,18 +229,18 @@ export class EvictionStep {
     const { atMs, signals, pods } = input;
     const readings = freshReadings(signals.readings, atMs, rules.maxSampleAgeMs);
     const { pods: list } = pods;
-    const readsUsage = rules.isTraced || needsUsage(this.#state, readings, rules.policy, atMs);
+    const detail = rules.isTraced ? 'full' : neededUsage(this.#state, readings, rules.policy, atMs);
+    const readsUsage = detail !== undefined && list !== undefined;
     const unanswered = this.#running.unanswered?.order.pod;
-    const unlistedPods = readsUsage && list !== undefined ? (reader.unlistedPods?.(list) ?? 0) : 0;
+    const unlistedPods = readsUsage ? (reader.unlistedPods?.(list) ?? 0) : 0;
     return {
       ...podList(input),
       readings,
       ...(unanswered === undefined ? {} : { unanswered: podName(unanswered) }),
       ...(unlistedPods === 0 ? {} : { unlistedPods }),
-      usage:
-        readsUsage && list !== undefined
-          ? usageWithPending(this.markStuck(reader.usage(list)), this.#state.pending)
-          : undefined,
+      usage: readsUsage
+        ? usageWithPending(this.markStuck(reader.usage(list, detail)), this.#state.pending)
+        : undefined,
       layout: signals.layout,
     };
   }
@@ -335,6 +341,20 @@ export class EvictionStep {
       await reporter.trouble('pending', 'pending evictions are not saved yet: the disk is slow');
     }
   }
+}
+
+/** Reads the containers of the chosen pods, and of no others. */
+function withVictimsInFull(
+  decision: EvictionDecision,
+  reader: NodeReader,
+  { compat }: EvictionPolicy,
+): EvictionDecision {
+  const evictions = decision.evictions.map((order) =>
+    order.usage?.containerMemoryBytes === undefined
+      ? withContainerUsage(order, usageOf(order.pod, reader.usage([order.pod], 'full')), compat)
+      : order,
+  );
+  return { ...decision, evictions };
 }
 
 /** A list that has never been received counts as infinitely old, so that no pod is taken to be gone. */

@@ -121,8 +121,11 @@ export class SimReader implements NodeReader {
           usage.set(pod.cgroupUid, cgroup.usage);
         }
       }
-      this.seen.usage = usage;
-      this.seen.unlistedPods = this.unlistedPods(pods);
+      // A tick's first reading is the one that it decides by.
+      if (this.seen.usage === undefined) {
+        this.seen.usage = usage;
+        this.seen.unlistedPods = this.unlistedPods(pods);
+      }
       return usage;
     });
   }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { needsUsage } from '../../../../agent/decide/eviction/decide.ts';
+import { neededUsage } from '../../../../agent/decide/eviction/decide.ts';
 import { recheckEviction } from '../../../../agent/decide/eviction/recheck.ts';
 import { freshReadings } from '../../../../agent/decide/eviction/signals/plausibility.ts';
 import { INITIAL_EVICTION_STATE } from '../../../../agent/decide/eviction/state/state.ts';
@@ -107,7 +107,12 @@ describe('the recheck', () => {
 describe('whether statistics of pods are needed', () => {
   const policy = policyOf([soft('memory.available', '200Mi', 60), hard('memory.available', '100Mi', '50Mi')]);
   const needs = (story: Story, available: string, atSeconds: number): boolean =>
-    needsUsage(story.state, readingsOf({ 'memory.available': available }), story.policy, atSeconds * 1000);
+    neededUsage(
+      story.state,
+      readingsOf({ 'memory.available': available }),
+      story.policy,
+      atSeconds * 1000,
+    ) === 'totals';
 
   it('where a threshold is past its grace, not before, and not where nothing is met', () => {
     const story = new Story(policy);
@@ -149,7 +154,13 @@ describe('whether statistics of pods are needed', () => {
     expect(needs(story, '16Gi', 2)).toBe(false);
   });
   it('not before anything was seen', () => {
-    expect(needsUsage(INITIAL_EVICTION_STATE, new Map(), policy, 0)).toBe(false);
+    expect(neededUsage(INITIAL_EVICTION_STATE, new Map(), policy, 0)).toBeUndefined();
+  });
+  it('in full where process IDs run out, since that ranking tells processes from threads', () => {
+    const readings = readingsOf({ 'pid.available': '9' });
+    expect(neededUsage(INITIAL_EVICTION_STATE, readings, policyOf([hard('pid.available', '10')]), 0)).toBe(
+      'full',
+    );
   });
 });
 

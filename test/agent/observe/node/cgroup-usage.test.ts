@@ -31,6 +31,21 @@ describe('usage from the tree', () => {
       warnings: [],
     });
   });
+  it('counts processes for totals only where pids.current is missing, and still misses a cgroup', () => {
+    const files = {
+      [`${CGROUP}/memory.current`]: '100\n',
+      [`${CGROUP}/memory.stat`]: STAT,
+      [`${CGROUP}/cgroup.procs`]: '1\n',
+    };
+    const totals = (all: Record<string, string>) =>
+      readCgroupUsage(new LiteralTree(all), LAYOUT, [POD], { detail: 'totals' });
+    expect(totals({ ...files, [`${CGROUP}/pids.current`]: '7\n' }).usage.get('u1')).toEqual({
+      memoryWorkingSetBytes: 70n,
+      taskCount: 7n,
+    });
+    expect(totals(files).usage.get('u1')).toEqual({ memoryWorkingSetBytes: 70n, processCount: 1n });
+    expect(totals({})).toEqual(usageOf({}));
+  });
   it('has the page cache in use where memory.stat reports it', () => {
     const files = {
       [`${CGROUP}/memory.current`]: '100\n',
