@@ -46,7 +46,8 @@ export class TraceReader {
   readonly #options: TraceReaderOptions;
   #lastMs: number | undefined;
   #podsByText: ReadonlyMap<string, Pod> = new Map();
-  #pods: readonly Pod[] = [];
+  /** undefined until a line lists them. */
+  #pods: readonly Pod[] | undefined;
   #usage: UsageByUid | undefined;
 
   constructor(file: string, options: TraceReaderOptions) {
@@ -93,13 +94,15 @@ export class TraceReader {
     if (fields.has('pods')) this.#readPods(fields.items('pods'), fields.items('podGroups'));
     if (usage !== undefined) this.#usage = usage;
     else if (fields.has('usage')) this.#usage = readUsage(valueAt(record, 'usage'));
+    if (this.#pods === undefined && this.#usage !== undefined)
+      this.#options.warn(`${this.#file}: ${NO_PODS_YET}`);
     const podsAgeMs = timeOf(valueAt(record, 'podsAgeMs'), ['podsAgeMs']);
     const unlistedPods = signedInteger(valueAt(record, 'unlistedPods') ?? null);
     this.#lastMs = atMs;
     return {
       atMs,
       readings,
-      pods: this.#pods,
+      pods: this.#pods ?? NO_PODS,
       ...(podsAgeMs === undefined ? {} : { podsAgeMs }),
       ...(unlistedPods === undefined ? {} : { unlistedPods: Number(unlistedPods) }),
       usage: this.#usage,
@@ -139,11 +142,15 @@ export class TraceReader {
     if (!counted.ok) throw new FieldFault(['pods'], counted.message);
     for (const { message } of counted.value.warnings) this.#options.warn(message);
     this.#podsByText = byText;
-    this.#pods = isSameList(this.#pods, counted.value.pods) ? this.#pods : counted.value.pods;
+    const known = this.#pods ?? NO_PODS;
+    this.#pods = isSameList(known, counted.value.pods) ? known : counted.value.pods;
   }
 }
 
 const NO_JSON = 'is not JSON; a trace has one observation a line, as nodeqos record writes it';
+const NO_PODS: readonly Pod[] = [];
+const NO_PODS_YET =
+  'begins without a list of pods, so none can be evicted until a line has one; when you cut a trace, start at a line with "pods"';
 const UNKNOWN_SIGNALS = 'has signals that nodeqos does not know; they are ignored';
 
 function stepBack(last: number, atMs: number): string {

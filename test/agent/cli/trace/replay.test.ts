@@ -192,6 +192,15 @@ describe('replay', () => {
     expect(run.io.warnings).toEqual([`${file}:5: the last line is truncated and was skipped`]);
   });
 
+  it('warns if the list of pods was cut off with the first line', async () => {
+    const file = trace([{ ...line(2, 10), pods: undefined, usage: { a: { memoryWorkingSetBytes: 1 } } }]);
+    const { io, status } = await replay(file);
+    expect([status, io.warnings]).toEqual([
+      0,
+      [expect.stringContaining(`${file}: begins without a list of pods`)],
+    ]);
+  });
+
   it('reads a last line without line break that is whole', async () => {
     const run = await replay(write('whole.jsonl', JSON.stringify(line(1, 1000))), '-o', 'jsonl');
     expect([linesOf(run).length, run.io.warnings]).toEqual([1, []]);
