@@ -15,7 +15,7 @@ export function ineffectiveSettings({ eviction, overrides, reclaim }: NodeQosDoc
     ...impossibleNamespaces(eviction.protected.namespaces, ['eviction', 'protected']),
     ...impossibleNamespaces(overrides.annotations.namespaces, ['overrides', 'annotations']),
     ...overrides.rules.flatMap(({ namespaces }, index) =>
-      impossibleNamespaces(namespaces, ['overrides', 'rules', index]),
+      ruleNamespaceFaults(namespaces, ['overrides', 'rules', index]),
     ),
     ...idleSteps.map((step) => ({
       path: ['reclaim', step],
@@ -23,6 +23,14 @@ export function ineffectiveSettings({ eviction, overrides, reclaim }: NodeQosDoc
         'has no effect with eviction.availability: honest, which evicts no pod for page cache anyway; remove it',
     })),
   ];
+}
+
+/** A template that renders no namespace would otherwise give the rule to every pod without a word. */
+function ruleNamespaceFaults(names: readonly string[] | undefined, rule: KeyPath): readonly Fault[] {
+  if (names?.length !== 0) return impossibleNamespaces(names ?? [], rule);
+  const message =
+    'is empty, so the rule applies in every namespace; name some, or remove the key if you mean all';
+  return [{ path: [...rule, 'namespaces'], message }];
 }
 
 function impossibleNamespaces(names: readonly string[], section: KeyPath): readonly Fault[] {

@@ -29,7 +29,7 @@ const annotations = z.strictObject({
 });
 
 const rule = z.strictObject({
-  namespaces: NAMESPACES.default([]).describe('Pods in any of these namespaces; empty is all'),
+  namespaces: NAMESPACES.optional().describe('Pods in any of these namespaces; without it, in all'),
   labels: z.record(z.string(), z.string()).default({}).describe('Pods that have all of these labels'),
   set: z
     .strictObject({
@@ -58,5 +58,6 @@ export const OVERRIDES_SCHEMA = z.strictObject({
 export function overrideSettings(document: z.output<typeof OVERRIDES_SCHEMA>): OverrideSettings | undefined {
   const { minMemoryHigh: minMemoryHighBytes, maxSwap: maxSwapBytes, ...rest } = document.annotations;
   if (rest.allow.length === 0 && document.rules.length === 0) return undefined;
-  return { annotations: { ...rest, minMemoryHighBytes, maxSwapBytes }, rules: document.rules };
+  const rules = document.rules.map(({ namespaces = [], ...others }) => ({ namespaces, ...others }));
+  return { annotations: { ...rest, minMemoryHighBytes, maxSwapBytes }, rules };
 }

@@ -110,6 +110,13 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
       'f:4:11: reclaim.burstable: has no effect with eviction.availability: honest, which evicts no pod for page cache anyway; remove it',
     ],
   ],
+  'a rule with an empty list of namespaces, and one without': [
+    'overrides: {rules: [{namespaces: [], set: {evict: never}}, {set: {oom-group: true}}]}',
+    [],
+    [
+      'f:3:22: overrides.rules[0].namespaces: is empty, so the rule applies in every namespace; name some, or remove the key if you mean all',
+    ],
+  ],
   'durations of 0 where they are allowed': ['eviction: {pressureTransitionPeriod: 0s, backOff: 0s}', [], []],
   'no such percentages': [
     'memoryQos: {headroom: 100%}',
