@@ -9,6 +9,7 @@ import type { Candidate, RankingRules } from '../eviction/ranking/candidate.ts';
 import { candidateExclusion } from '../eviction/ranking/eligibility.ts';
 import { rankCandidates, rankingEntries } from '../eviction/ranking/rank.ts';
 import { amountText, isInBytes } from '../eviction/signals/usage.ts';
+import type { EvictionPolicy } from '../eviction/state/policy.ts';
 import { exclusionSummary } from '../eviction/withheld.ts';
 import type { ThresholdOutlook } from './signals.ts';
 
@@ -117,6 +118,17 @@ export function whenText(outlook: ThresholdOutlook | undefined, knowsGrace: bool
   return gracePeriodMs === 0
     ? `in about ${left}, when ${signal} falls below ${limit}`
     : `in about ${left}, once ${signal} stays below ${limit} for ${humanDuration(gracePeriodMs)}`;
+}
+
+/** What `eviction.lookahead` adds to the time of a threshold that is still ahead. */
+export function lookaheadText(
+  outlook: ThresholdOutlook | undefined,
+  readings: Readings,
+  { lookaheadMs }: EvictionPolicy,
+): string {
+  if (lookaheadMs === undefined || outlook?.type !== 'hard' || outlook.severity === 'met') return '';
+  const isAhead = outlook.distance >= 0 && readings.get(outlook.threshold.signal)?.isHonest === true;
+  return isAhead ? `; up to ${humanDuration(lookaheadMs)} sooner if it leaks fast` : '';
 }
 
 /** Says so if a kubelet would evict for a threshold that is not met as nodeqos counts memory. */

@@ -31,13 +31,14 @@ import {
   evictionQueue,
   joinedCaveats,
   kubeletCaveat,
+  lookaheadText,
   whenText,
 } from './next-eviction.ts';
 import { changePerMinute, type Sample } from './rates.ts';
 import { overviewSignals, type Trends, thresholdOutlooks } from './signals.ts';
 
 /** What an overview is made from. One line of a trace is enough; what is left out is shown as unknown. */
-export interface OverviewInputs extends Trends {
+export interface OverviewInputs extends Omit<Trends, 'memoryTrend'> {
   readonly observation: Observation;
   readonly policy: EvictionPolicy;
   readonly wallMs: number;
@@ -57,20 +58,21 @@ export function nodeOverview(inputs: OverviewInputs): NodeOverview {
   const { policy, state = INITIAL_EVICTION_STATE, tree } = inputs;
   const observation = countedObservation(inputs);
   const { statuses, conditions } = evaluateThresholds(state, observation, policy);
-  const outlooks = thresholdOutlooks(statuses, observation, inputs);
+  const trends = { ...inputs, memoryTrend: state.memory.trend };
+  const outlooks = thresholdOutlooks(statuses, observation, trends);
   const queue = evictionQueue(outlooks, { state, observation, policy });
   const cgroups = tree === undefined ? new Map<string, OverviewCgroup>() : overviewCgroups(tree);
   const pods = overviewPods(queue, cgroups, inputs);
   return {
     ...givenFields(inputs),
-    signals: overviewSignals(observation.readings, outlooks, inputs),
+    signals: overviewSignals(observation.readings, outlooks, trends),
     conditions,
     next: {
       signal: queue.rules.signal,
       severity: queue.outlook?.severity ?? 'ok',
       pod: queue.victim === undefined ? null : podName(queue.victim.pod),
       why: queue.why,
-      when: whenText(queue.outlook, inputs.state !== undefined),
+      when: `${whenText(queue.outlook, inputs.state !== undefined)}${lookaheadText(queue.outlook, observation.readings, policy)}`,
       caveat: joinedCaveats(kubeletCaveat(outlooks, observation.readings), caveatOf(queue, inputs)),
     },
     pods,

@@ -2,6 +2,9 @@ const MINUTE_MS = 60_000;
 /** Over a shorter time, noise would be blown up to a minute. */
 const MIN_SPAN_MS = 2000;
 const KEEP_EVERY_MS = 5000;
+/** It takes this many samples to see that a value keeps falling, so the first ones are kept closer together. */
+const FIRST_SAMPLES = 4;
+const KEEP_FIRST_EVERY_MS = 1000;
 
 /** Named values at one moment. */
 export interface Sample {
@@ -12,7 +15,8 @@ export interface Sample {
 /** Adds a sample to those of about the last minute, oldest first. The one before it stays however old it is. */
 export function withSample(samples: readonly Sample[], sample: Sample): readonly Sample[] {
   const [before, last] = [samples.at(-2), samples.at(-1)];
-  const isDense = before !== undefined && last !== undefined && last.atMs - before.atMs < KEEP_EVERY_MS;
+  const everyMs = samples.length <= FIRST_SAMPLES ? KEEP_FIRST_EVERY_MS : KEEP_EVERY_MS;
+  const isDense = before !== undefined && last !== undefined && last.atMs - before.atMs < everyMs;
   const kept = isDense ? samples.slice(0, -1) : samples;
   return [...kept.filter((one) => sample.atMs - one.atMs <= MINUTE_MS || one === kept.at(-1)), sample];
 }
@@ -27,9 +31,8 @@ export function changePerMinute(samples: readonly Sample[], name: string): numbe
 }
 
 /** Whether a value keeps falling, however unevenly: no one step makes up most of its fall, and no rise undoes much of it. */
-export function keepsFalling(samples: readonly Sample[], name: string): boolean {
-  const series = samples.flatMap(({ values }) => values.get(name) ?? []);
+export function keepsFalling(series: readonly bigint[]): boolean {
   const drops = series.slice(1).map((value, index) => Number((series[index] ?? value) - value));
   const fall = drops.reduce((sum, drop) => sum + drop, 0);
-  return drops.length >= 3 && drops.every((drop) => drop < 0.75 * fall && -drop < 0.1 * fall);
+  return series.length >= FIRST_SAMPLES && drops.every((drop) => drop < 0.75 * fall && -drop < 0.1 * fall);
 }

@@ -5,6 +5,7 @@ import type { Forecast } from '../../model/forecast.ts';
 import type { Readings } from '../../model/node.ts';
 import type { OverviewSignal, OverviewThreshold, Severity } from '../../model/overview.ts';
 import { byNumber, byText, orderedBy, whereFirst } from '../../text/ordered-by.ts';
+import { bytesLeft, type MemoryTrend, timeLeftMs } from '../eviction/signals/memory-trend.ts';
 import { usable } from '../eviction/signals/own-pages.ts';
 import { starvedResource } from '../eviction/signals/usage.ts';
 import type { TimedReadings } from '../eviction/thresholds/evaluate.ts';
@@ -14,6 +15,8 @@ import { changePerMinute, keepsFalling, type Sample } from './rates.ts';
 /** A threshold is near within this share of the capacity, or within this time at the present rate. */
 const NEAR_SHARE = 0.05;
 const NEAR_MS = 10 * 60_000;
+/** With less time left than this, the last seconds count by themselves: a longer look would come too late. */
+const IMMINENT_MS = 30_000;
 
 const SEVERITIES: readonly Severity[] = ['met', 'near', 'ok'];
 
@@ -22,6 +25,8 @@ export interface Trends {
   readonly forecasts?: readonly Forecast[];
   /** Made by `overviewSample`, the last one from the present observation. */
   readonly samples?: readonly Sample[];
+  /** The last seconds as an agent under honest availability keeps them. They show a leak to a viewer who has just come. */
+  readonly memoryTrend?: MemoryTrend;
 }
 
 /** Where a threshold stands and where it is heading. */
@@ -49,7 +54,7 @@ export function thresholdOutlooks(
         const evictsInMs = Math.max(0, Math.ceil(metSinceMs + gracePeriodMs - atMs));
         return [{ ...known, severity: 'met', crossedInMs: null, evictsInMs }];
       }
-      const crossedInMs = timeLeftMs(threshold, distance, trends);
+      const crossedInMs = timeToCrossMs(threshold, distance, trends);
       const isNear = distance < Number(reading.capacity) * NEAR_SHARE || (crossedInMs ?? Infinity) < NEAR_MS;
       const evictsInMs = crossedInMs === null ? null : Math.max(1, crossedInMs + gracePeriodMs);
       return [{ ...known, severity: isNear ? 'near' : 'ok', crossedInMs, evictsInMs }];
@@ -66,14 +71,23 @@ function ratePerMinute(signal: Signal, { forecasts = [], samples = [] }: Trends)
  * Never longer than the amount and the rate beside it give: a forecast takes a sudden drop for a spike at first. A fall that
  * is too uneven for a forecast has a time once the threshold is near.
  */
-function timeLeftMs({ id, signal }: Threshold, distance: number, trends: Trends): number | null {
-  if (distance < 0) return null;
+function lastingTimeLeftMs({ id, signal }: Threshold, distance: number, trends: Trends): number | null {
   const { forecasts = [], samples = [] } = trends;
   const rate = ratePerMinute(signal, trends) ?? 0;
   const atRateMs = rate < 0 ? Math.round((distance * 60_000) / -rate) : Infinity;
   const forecast = forecasts.find(({ threshold }) => threshold.id === id);
   if (forecast !== undefined) return Math.min(forecast.timeLeftMs, atRateMs);
-  return atRateMs < NEAR_MS && keepsFalling(samples, signal) ? atRateMs : null;
+  const series = samples.flatMap(({ values }) => values.get(signal) ?? []);
+  return atRateMs < NEAR_MS && keepsFalling(series) ? atRateMs : null;
+}
+
+function timeToCrossMs(threshold: Threshold, distance: number, trends: Trends): number | null {
+  if (distance < 0) return null;
+  const lastingMs = lastingTimeLeftMs(threshold, distance, trends);
+  const { memoryTrend = new Map() } = trends;
+  const share = distance / Number(bytesLeft(memoryTrend, threshold.signal));
+  const latestMs = Math.round(timeLeftMs(memoryTrend, threshold.signal) * share);
+  return latestMs < Math.min(IMMINENT_MS, lastingMs ?? Infinity) ? latestMs : lastingMs;
 }
 
 const isMemory = ({ threshold }: ThresholdOutlook): boolean => starvedResource(threshold.signal) === 'memory';

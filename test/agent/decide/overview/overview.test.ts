@@ -111,6 +111,34 @@ describe('the next eviction', () => {
     });
   });
 
+  it.each([
+    [2200n, 'near', 'in about 8 s, when memory.available falls below 500Mi'],
+    [2020n, 'ok', 'if memory.available falls another 1.5Gi, below 500Mi'],
+  ])(
+    "is seen at once in the agent's trend if it is imminent: from %s to 2000 MiB",
+    (beforeMib, severity, when) => {
+      const samples = [
+        { atMs: -1000, bytes: beforeMib * MI },
+        { atMs: 0, bytes: 2000n * MI },
+      ];
+      const memory = { trend: new Map([['memory.available', samples] as const]), isStalled: false };
+      const state = { ...INITIAL_EVICTION_STATE, memory };
+      const { next } = nodeOverview({ ...overviewInputs(PODS, '2000Mi'), policy: policyOf([HARD]), state });
+      expect(next).toMatchObject({ severity, when });
+    },
+  );
+
+  it.each([
+    [600n, 'if memory.available falls another 100Mi, below 500Mi; up to 5 s sooner if it leaks fast'],
+    [400n, 'once the node stalls or runs out: memory.available is below 500Mi'],
+  ])('names the lookahead while the threshold is ahead: %s MiB', (mib, when) => {
+    const stall = { share: 0.1, durationMs: 1000 };
+    const accounting = { availability: 'honest', swap: 'ignore', stall } as const;
+    const inputs = overviewInputs(PODS, { available: 900n * MI, honestBytes: mib * MI, stallUs: 0n });
+    const policy = policyOf([HARD], { accounting, lookaheadMs: 5000 });
+    expect(nodeOverview({ ...inputs, policy }).next.when).toBe(when);
+  });
+
   it('names the stop file before any threshold is met', () => {
     const inputs = { ...overviewInputs(PODS, '8Gi'), agent: ENFORCING };
     expect(nodeOverview(inputs).next.caveat).toBeNull();
@@ -136,6 +164,19 @@ it('lists exempt pods last, with changes but no forecast from a single step', ()
   ]);
   expect(overview.signals).toMatchObject([{ changePerMinute: -(2 ** 31), severity: 'ok' }]);
   expect(JSON.parse(JSON.stringify(overview))).toEqual(overview);
+});
+
+it('gives a time after four samples a second apart', () => {
+  const samples = [30, 20, 10, 0].reduce<readonly Sample[]>(
+    (earlier, mib, second) =>
+      withSample(earlier, {
+        atMs: second * 1000,
+        values: new Map([['memory.available', BigInt(2024 + mib) * MI]]),
+      }),
+    [],
+  );
+  const { signals } = nodeOverview({ ...overviewInputs(PODS, '2024Mi'), samples });
+  expect(signals[0]?.thresholds[0]).toMatchObject({ severity: 'near', crossedInMs: 100_000 });
 });
 
 it.each([100, 1000, 100_000])('measures the last minute with few samples, every %i ms', (stepMs) => {
