@@ -24,6 +24,7 @@ export type AgentComponent =
   | 'blindness'
   | 'cgroups'
   | 'configuration'
+  | 'drift'
   | 'events'
   | 'eviction'
   | 'evictor'

@@ -66,10 +66,7 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
     case 'eviction':
       return evictionLine(event);
     case 'no-eviction':
-      return {
-        level: 'waitsFor' in event && event.waitsFor === 'peer' ? 'debug' : 'warning',
-        text: withheldText(event),
-      };
+      return withheldLine(event);
     case 'start':
       return { level: 'info', text: startText(event, mode) };
     case 'standing':
@@ -172,6 +169,16 @@ function driftText(event: EventOf<'drift'>): string {
   const change = `drift in ${file} of ${nameOf(event)}: wrote ${wrote}, found ${found}`;
   if (leftAlone === undefined) return change;
   return `${change}; left alone for ${humanDuration(leftAlone.forMs)}, likely written by ${leftAlone.likelyWriter}`;
+}
+
+/** Waiting for an eviction to take effect is the normal course, and no reason to warn. */
+function withheldLine(event: EventOf<'no-eviction'>): Line {
+  if ('taint' in event || event.waitsFor !== 'release')
+    return {
+      level: 'waitsFor' in event && event.waitsFor === 'peer' ? 'debug' : 'warning',
+      text: withheldText(event),
+    };
+  return { level: 'info', text: `no further eviction for ${event.signal}: ${event.why}` };
 }
 
 function withheldText(event: EventOf<'no-eviction'>): string {
@@ -285,9 +292,17 @@ function causeText(cause: EvictionCause): string {
   if (cause.kind !== 'threshold') return cause.message;
   const { threshold, available, capacity, ownProtectedBytes, expectedGrowthBytes } = cause;
   const { signal, type, value } = threshold;
+  const amount = amountIn(value, capacity);
+  const shortBy = amount - usable(cause);
+  // Rounded, a signal that has just crossed reads the same as its threshold.
+  const margin =
+    expectedGrowthBytes === undefined &&
+    amountText(signal, availableInForce(cause)) === amountText(signal, amount)
+      ? `${amountText(signal, shortBy)} `
+      : '';
   const where =
-    usable(cause) < amountIn(value, capacity)
-      ? `below its ${type} threshold of ${valueText(signal, value)}`
+    shortBy > 0n
+      ? `${margin}below its ${type} threshold of ${valueText(signal, value)}`
       : `not yet above its ${type} threshold of ${valueText(signal, value)} by the minimum reclaim`;
   if (cause.isHonest === true) {
     const soon =
@@ -316,6 +331,8 @@ const SEVERITY: ReadonlyMap<AgentComponent, LineLevel> = new Map([
   ['blindness', 'crit'],
   ['pods', 'crit'],
   ['statistics', 'crit'],
+  // Each paused repair has been logged already.
+  ['drift', 'debug'],
   ['events', 'warning'],
   ['native', 'warning'],
   ['node', 'warning'],
@@ -329,6 +346,7 @@ const SEVERITY: ReadonlyMap<AgentComponent, LineLevel> = new Map([
 /** Wording for the problems whose end "recovered" would misdescribe. */
 const RECOVERY: ReadonlyMap<AgentComponent, string> = new Map([
   ['blindness', 'no longer blind'],
+  ['drift', 'no repair is paused any more'],
   ['evictor', 'no eviction is waiting for its peer any more'],
   ['refusals', 'no eviction is being refused any more'],
   ['stop-file', 'the stop file is gone'],

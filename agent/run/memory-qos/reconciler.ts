@@ -138,6 +138,7 @@ export class MemoryQosReconciler {
       this.#rules.mode === 'enforce' && writes === undefined && differences.summary.write > 0;
     if (this.#rules.mode === 'dry-run') {
       await this.#dryRunWrites.report(differences.differing);
+      await this.#reportPausedRepairs(0);
       return { ...differences.summary, leftAlone: 0, inFlight: 0 };
     }
     const leftAlone = await this.#reportDrift(differences, { wanted, held, inFlight }, atMs);
@@ -175,6 +176,7 @@ export class MemoryQosReconciler {
   async settle(atMs: number): Promise<void> {
     this.halt();
     await this.#recordResults(atMs);
+    await this.#reportPausedRepairs(0);
   }
 
   /** Starts no further write. */
@@ -260,7 +262,13 @@ export class MemoryQosReconciler {
     );
     this.#drift = seen.state;
     await this.#deps.reporter.events(seen.drifts.map((drift) => driftEvent(drift, differing)));
+    await this.#reportPausedRepairs(seen.leftAlone.size);
     return seen.leftAlone;
+  }
+
+  async #reportPausedRepairs(count: number): Promise<void> {
+    const sentence = `another writer keeps changing limits, so repairs of ${count} are paused; nodeqos plan shows which, and the log the likely writer`;
+    await this.#deps.reporter.trouble('drift', count === 0 ? undefined : sentence);
   }
 
   #start(

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { AgentComponent, AgentEvent } from '../../../../agent/model/agent-event.ts';
 import { eventLine } from '../../../../agent/report/log/event-line.ts';
+import { hard } from '../../../fakes/eviction/eviction.ts';
 import { evictionOrder, MEMORY_HARD, NODEFS_SOFT, WALL_MS } from '../../../fakes/program/tick-records.ts';
 
 const ORDER = evictionOrder();
@@ -265,6 +266,31 @@ describe('the line of an event', () => {
       },
       'notice',
       'evicting shop/cache, grace 30 s: nodefs.inodesFree is 90, below its soft threshold of 10%',
+    ],
+    [
+      'a signal that rounds to its threshold',
+      {
+        kind: 'evicting',
+        evictor: 'cgroup',
+        order: {
+          ...ORDER,
+          cause: {
+            kind: 'threshold',
+            threshold: hard('memory.available', '1.3Gi'),
+            available: 1320n << 20n,
+            capacity: 8n << 30n,
+          },
+          candidates: [],
+        },
+      },
+      'notice',
+      'evicting shop/cache, grace 1 s: memory.available is 1.3Gi, 11.2Mi below its hard threshold of 1.3Gi',
+    ],
+    [
+      'the wait for an eviction to free its memory',
+      { kind: 'no-eviction', signal: 'memory.available', why: 'enough will be freed', waitsFor: 'release' },
+      'info',
+      'no further eviction for memory.available: enough will be freed',
     ],
     [
       'a pod that stays in spite of a taint',
