@@ -444,7 +444,8 @@ export function isOver(
   atMs: number,
 ): boolean {
   if (goneAtMs !== undefined) return false;
-  return atMs - evictedAtMs >= gracePeriodSeconds * 1000 + CLEAN_UP_MS;
+  // A tick can fall on the deadline exactly, and a difference of fractional times may round to just below it.
+  return atMs >= evictedAtMs + gracePeriodSeconds * 1000 + CLEAN_UP_MS;
 }
 
 /** The larger of two numbers each, as far as they are known. */

@@ -160,7 +160,7 @@ describe('drift', () => {
     expect(scene.files.contents()['pods/memory.min']).toBe('4096\n');
     expect(await scene.loop.reconcile(PODS, 7000)).toMatchObject({ write: 1, leftAlone: 1, inFlight: 0 });
     expect(told.filter(({ kind }) => kind === 'trouble')).toMatchObject([
-      { part: 'drift', sentence: expect.stringContaining('repairs of 1 are paused'), over: false },
+      { part: 'drift', sentence: expect.stringContaining('repairs of 1 are paused') as string, over: false },
     ]);
     await scene.loop.settle(8000);
     expect(scene.events.at(-1)).toMatchObject({ kind: 'trouble', part: 'drift', over: true });
