@@ -58,14 +58,13 @@ export function nodeOverview(inputs: OverviewInputs): NodeOverview {
   const { policy, state = INITIAL_EVICTION_STATE, tree } = inputs;
   const observation = countedObservation(inputs);
   const { statuses, conditions } = evaluateThresholds(state, observation, policy);
-  const trends = { ...inputs, memoryTrend: state.memory.trend };
-  const outlooks = thresholdOutlooks(statuses, observation, trends);
+  const outlooks = thresholdOutlooks(statuses, observation, { ...inputs, memoryTrend: state.memory.trend });
   const queue = evictionQueue(outlooks, { state, observation, policy });
   const cgroups = tree === undefined ? new Map<string, OverviewCgroup>() : overviewCgroups(tree);
   const pods = overviewPods(queue, cgroups, inputs);
   return {
     ...givenFields(inputs),
-    signals: overviewSignals(observation.readings, outlooks, trends),
+    signals: overviewSignals(observation.readings, outlooks, inputs),
     conditions,
     next: {
       signal: queue.rules.signal,

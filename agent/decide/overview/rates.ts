@@ -31,7 +31,8 @@ export function changePerMinute(samples: readonly Sample[], name: string): numbe
 }
 
 /** Whether a value keeps falling, however unevenly: no one step makes up most of its fall, and no rise undoes much of it. */
-export function keepsFalling(series: readonly bigint[]): boolean {
+export function keepsFalling(samples: readonly Sample[], name: string): boolean {
+  const series = samples.flatMap(({ values }) => values.get(name) ?? []);
   const drops = series.slice(1).map((value, index) => Number((series[index] ?? value) - value));
   const fall = drops.reduce((sum, drop) => sum + drop, 0);
   return series.length >= FIRST_SAMPLES && drops.every((drop) => drop < 0.75 * fall && -drop < 0.1 * fall);

@@ -77,8 +77,7 @@ function lastingTimeLeftMs({ id, signal }: Threshold, distance: number, trends: 
   const atRateMs = rate < 0 ? Math.round((distance * 60_000) / -rate) : Infinity;
   const forecast = forecasts.find(({ threshold }) => threshold.id === id);
   if (forecast !== undefined) return Math.min(forecast.timeLeftMs, atRateMs);
-  const series = samples.flatMap(({ values }) => values.get(signal) ?? []);
-  return atRateMs < NEAR_MS && keepsFalling(series) ? atRateMs : null;
+  return atRateMs < NEAR_MS && keepsFalling(samples, signal) ? atRateMs : null;
 }
 
 function timeToCrossMs(threshold: Threshold, distance: number, trends: Trends): number | null {

@@ -173,12 +173,10 @@ function driftText(event: EventOf<'drift'>): string {
 
 /** Waiting for an eviction to take effect is the normal course, and no reason to warn. */
 function withheldLine(event: EventOf<'no-eviction'>): Line {
-  if ('taint' in event || event.waitsFor !== 'release')
-    return {
-      level: 'waitsFor' in event && event.waitsFor === 'peer' ? 'debug' : 'warning',
-      text: withheldText(event),
-    };
-  return { level: 'info', text: `no further eviction for ${event.signal}: ${event.why}` };
+  if (!('taint' in event) && event.waitsFor === 'release')
+    return { level: 'info', text: `no further eviction for ${event.signal}: ${event.why}` };
+  const level = 'waitsFor' in event && event.waitsFor === 'peer' ? 'debug' : 'warning';
+  return { level, text: withheldText(event) };
 }
 
 function withheldText(event: EventOf<'no-eviction'>): string {
