@@ -106,13 +106,12 @@ describe('the recheck', () => {
 
 describe('whether statistics of pods are needed', () => {
   const policy = policyOf([soft('memory.available', '200Mi', 60), hard('memory.available', '100Mi', '50Mi')]);
-  const needs = (story: Story, available: string, atSeconds: number): boolean =>
-    neededUsage(
-      story.state,
-      readingsOf({ 'memory.available': available }),
-      story.policy,
-      atSeconds * 1000,
-    ) === 'totals';
+  const needs = (story: Story, available: string, atSeconds: number): boolean => {
+    const readings = readingsOf({ 'memory.available': available });
+    const detail = neededUsage(story.state, readings, story.policy, atSeconds * 1000);
+    expect(detail).not.toBe('full');
+    return detail !== undefined;
+  };
 
   it('where a threshold is past its grace, not before, and not where nothing is met', () => {
     const story = new Story(policy);
