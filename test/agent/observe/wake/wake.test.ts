@@ -202,6 +202,31 @@ describe.each([
     ).toBe(true);
   });
 
+  it('does not wake for throttling, but for an OOM kill in the midst of it', async () => {
+    make(burstable);
+    const count = (high: number, kills: number) => {
+      const text = `low ${high}\nhigh ${high}\nmax 0\noom ${kills}\noom_kill ${kills}\n`;
+      writeFileSync(join(folder, kubepods, 'memory.events'), text, { flag: 'r+' });
+    };
+    write(`${kubepods}/memory.events`);
+    const waker = new Waker(source());
+    expect(
+      await waker.wakesAfter(() => {
+        count(1, 0);
+      }),
+    ).toBe(true);
+    expect(
+      await waker.staysQuietAfter(() => {
+        count(2, 0);
+      }),
+    ).toBe(true);
+    const killSoon = () => {
+      count(3, 0);
+      setTimeout(count, 20, 4, 1);
+    };
+    expect(await waker.wakesAfter(killSoon)).toBe(true);
+  });
+
   it('does not wake for limits that are written, nor for what lies elsewhere or deeper', async () => {
     make(`${burstable}/podb`);
     write(`${kubepods}/memory.min`);
