@@ -1,6 +1,6 @@
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { ReclaimSurvey } from '../../../cgroup/tree/reclaimable.ts';
-import type { Threshold } from '../../../config/signal.ts';
+import type { Signal, Threshold } from '../../../config/signal.ts';
 import { countedReadings, type MemoryAccounting } from '../../decide/eviction/signals/accounting.ts';
 import {
   displacedBytesIn,
@@ -34,22 +34,24 @@ const MAX_SURVEY_AGE_MS = 900_000;
 /** The first survey comes before the agent has written its limits. */
 const FIRST_SURVEY_AGE_MS = 5000;
 
-/** Walks the cgroup tree for protected page cache, and for swap if the node has any. Throws nothing. */
+/** Walks the cgroup tree for protected page cache, and for swap if the node has any, unless `swapOf` has that. Throws nothing. */
 export function surveyMemory(
   { root, layout, machine }: SurveyedNode,
   { swapFreeBytes }: MemoryTotals,
+  swapOf?: Survey,
 ): Survey {
   const survey = new ReclaimSurvey(root.cgroups, machine.memoryRecursiveProt === true);
-  const of = (target: string): Surveyed => {
+  const of = (signal: Signal, target: string): Surveyed => {
     const cache = survey.protectedCache(target);
     if (swapFreeBytes === undefined) return cache;
+    if (swapOf !== undefined) return { ...cache, swap: swapOf.get(signal)?.swap };
     const maySwap = target === '' || swapsAtLimits(root);
     const roomBytes = maySwap ? survey.swappableBytes(layout.kubepods, target) : 0n;
     return { ...cache, swap: { roomBytes, freeBytes: swapFreeBytes } };
   };
   return new Map([
-    ['memory.available', of('')],
-    ['allocatableMemory.available', of(layout.kubepods)],
+    ['memory.available', of('memory.available', '')],
+    ['allocatableMemory.available', of('allocatableMemory.available', layout.kubepods)],
   ]);
 }
 
@@ -66,6 +68,7 @@ export function withHonestMemory(
   { accounting, thresholds, isTraced }: SurveyRules,
 ): NodeReader {
   const watched = accounting !== undefined || isTraced ? thresholds : [];
+  const isSwapOnlyReported = accounting?.swap !== 'count' && !isTraced;
   let last: { survey: Survey; readings: Readings; atMs: number; maxAgeMs: number } | undefined;
   let previous: { readonly totals: MemoryTotals; readonly atMs: number } | undefined;
   let displacedBytes = 0;
@@ -88,7 +91,8 @@ export function withHonestMemory(
           watched.some((one) => isSurveyStale(one, then, readings, { ageMs, displacedBytes }));
         if (!isStale) return { ...signals, readings };
       }
-      const survey = surveyMemory(node, signals);
+      const isSwapPutOff = isSwapOnlyReported && isTooUrgentToSurvey(trend);
+      const survey = surveyMemory(node, signals, isSwapPutOff ? last?.survey : undefined);
       displacedBytes = 0;
       const maxAgeMs = last === undefined ? FIRST_SURVEY_AGE_MS : MAX_SURVEY_AGE_MS;
       last = { survey, readings: readingsBy(survey), atMs: nowMs, maxAgeMs };

@@ -187,6 +187,21 @@ describe('swap in a tree', () => {
     expect(read('swappableBytes', 100)).toEqual([200, 0]);
   });
 
+  it.each([
+    ['ignore', 300],
+    ['count', 0],
+  ] as const)('with swap: %s, is %i MiB after a survey while memory runs out', (swap, expected) => {
+    const { read } = nodeWith(pods({}), { ...HONEST, swap });
+    folder.write(meminfo(1000, 5000));
+    read('swappableBytes');
+    folder.writeCgroups({
+      ...pods({ swapMax: 0 }),
+      'memory.stat': `anon ${bytes(1950)}\nfile ${bytes(40)}\ninactive_file 0\n`,
+    });
+    folder.write(meminfo(50, 5000));
+    expect(read('swappableBytes', 1000)[0]).toBe(expected);
+  });
+
   it('is measured per pod without the swap cache, once the node has swap', () => {
     const { reader } = nodeWith(pods({ swapped: 100 }));
     const swapBytes = () => reader.usage([used('app').pod]).get('uid-app')?.swapBytes;
