@@ -34,7 +34,7 @@ export interface SignalReading extends MemoryDetails {
   readonly isHonest?: true;
   /** Set by the policy: what the kernel can still take at a price, from memory.low or by swapping, before it has to kill. */
   readonly reserveBytes?: bigint;
-  /** Set for an early eviction: what its pod would take within `eviction.lookahead`. It counts as used. */
+  /** Set for an early eviction: what pods above their requests would take within `eviction.lookahead`. It counts as used. */
   readonly expectedGrowthBytes?: bigint;
   /** The sample's time, monotonic or wall clock depending on its source; absent if the source has none. */
   readonly atMs?: number;

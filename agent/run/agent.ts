@@ -1,4 +1,5 @@
 import type { ForecastSettings } from '../../config/nodeqos/settings.ts';
+import { nextSampleInMs } from '../decide/eviction/lookahead.ts';
 import {
   type LastTwoSamples,
   nextTickInMs,
@@ -126,10 +127,12 @@ export class Agent {
     const now = { readings: signals.readings, memAvailableBytes: signals.memAvailableBytes, atMs };
     const samples = this.#before === undefined ? { now } : { before: this.#before, now };
     this.#before = now;
-    const untilTaintMs = Math.max(intervals.minIntervalMs, evictions.taints.nextAtMs - atMs);
+    const { usageSamples, memory } = evictions.state;
+    const untilSampleMs = nextSampleInMs(usageSamples, memory.trend, now, eviction.policy);
+    const untilTaintMs = evictions.taints.nextAtMs - atMs;
     const nextInMs = Math.min(
       nextTickInMs(samples, decision.thresholds, intervals),
-      untilTaintMs,
+      Math.max(intervals.minIntervalMs, Math.min(untilSampleMs, untilTaintMs)),
       this.#untilReconcileMs(pods, atMs),
     );
     const record = this.#record({ atMs, signals, pods, decision, forecasts, nextInMs });

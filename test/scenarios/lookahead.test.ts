@@ -31,6 +31,7 @@ interface Leak {
   readonly stallShare?: number;
   /** The same for the second pod in line. */
   readonly batchTaken?: (second: number) => number;
+  readonly batch?: RankedParts;
   readonly isCache?: boolean;
   readonly reading?: Partial<SignalReading>;
   readonly policy?: Partial<EvictionPolicy>;
@@ -60,6 +61,7 @@ function run({ taken = (second) => 100 * second, lost = taken, ...leak }: Leak =
       used('leaker', { usage, ...leak.leaker }),
       used('batch', {
         usage: { memoryWorkingSetBytes: mi(50 + (leak.batchTaken?.(second) ?? 0)), activeFileBytes: 0n },
+        ...leak.batch,
       }),
     ];
     return story.look(second, available, { pods, hasUsage });
@@ -72,6 +74,8 @@ function run({ taken = (second) => 100 * second, lost = taken, ...leak }: Leak =
   }
   return { result: 'nobody', sampled, story, tick };
 }
+
+const TWO_LEAKS: Leak = { taken: (s) => 50 * s, batchTaken: (s) => 50 * s, lost: (s) => 100 * s };
 
 describe('eviction.lookahead of 2 s', () => {
   it.each<[string, string, Leak]>([
@@ -100,6 +104,18 @@ describe('eviction.lookahead of 2 s', () => {
       'a creeping leak on a stalling node',
       'leaker at 10.125 s',
       { taken: (s) => 950 + 5 * s, stallShare: 0.5 },
+    ],
+    ['two pods that leak half as fast', 'leaker at 8.25 s', TWO_LEAKS],
+    ['one of the two within its request', 'leaker at 9.25 s', { ...TWO_LEAKS, batch: { memory: '4Gi' } }],
+    [
+      'a pod that drifts in front of a leaker',
+      'leaker at 9.875 s',
+      { taken: (s) => 4 * s, batchTaken: (s) => 96 * s, lost: (s) => 100 * s, batch: { priority: 10 } },
+    ],
+    [
+      'a leak that starts just above the threshold',
+      'leaker at 5.375 s',
+      { taken: (s) => 900 + 200 * Math.max(0, s - 5) },
     ],
     ['growth within the request', 'batch at 10.125 s', { leaker: { memory: '4Gi' } }],
     ['a leaker that is not first in line', 'batch at 10.125 s', { leaker: { priority: 10 } }],
@@ -136,7 +152,7 @@ describe('eviction.lookahead of 2 s', () => {
       batchTaken: (s) => 40 * s,
       lost: (s) => 100 * s,
     });
-    expect(result).toBe('leaker at 9 s');
+    expect(result).toBe('leaker at 8.25 s');
     story.end(9, { kind: 'refused', why: 'its budget' });
     expect([9.25, 9.5, 9.75, 10.25].map((second) => tick(second).evict.length)).toEqual([0, 0, 0, 1]);
   });
@@ -145,10 +161,12 @@ describe('eviction.lookahead of 2 s', () => {
   if (order === undefined) throw new Error('the leaker was not evicted');
 
   it('tells the owner and the operator what it expected', () => {
-    expect(order.message).toContain('available: 375Mi. The pod was about to take another 200Mi.');
+    expect(order.message).toContain(
+      'available: 375Mi. Pods above their requests were about to take another 200Mi.',
+    );
     const event = { kind: 'evicting', order, evictor: 'cgroup' } as const;
     expect(eventLine({ event, wallMs: 0, mode: 'enforce' }).line).toContain(
-      "is 375Mi (900Mi as the kubelet counts), and the pod's next 200Mi would take it below its hard threshold of 200Mi",
+      'is 375Mi (900Mi as the kubelet counts), and 200Mi of expected growth would take it below its hard threshold of 200Mi',
     );
   });
 

@@ -3,7 +3,7 @@ import type { EvictionDecision, PendingEviction } from '../../model/eviction.ts'
 import type { Readings } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { UsageDetail } from '../../model/pod.ts';
-import { earlyEviction, isSampleDue, withUsageSample } from './lookahead.ts';
+import { earlyEviction, nextSampleInMs, withUsageSample } from './lookahead.ts';
 import { updatePending } from './pending/pending.ts';
 import { currentFailures } from './pending/retry.ts';
 import { serve } from './serve.ts';
@@ -80,7 +80,7 @@ export function decideEviction(
 
 /**
  * The pod statistics that this tick's decision needs, if any: a threshold is past its grace period or within the lookahead, an
- * eviction is pending, or a pod has a measurable local storage limit. A quiet tick skips them, since they are expensive. Only
+ * evicted pod is not gone yet, or a pod has a measurable local storage limit. A quiet tick skips them, since they are expensive. Only
  * a ranking by process IDs needs more than totals.
  */
 export function neededUsage(
@@ -93,8 +93,8 @@ export function neededUsage(
   if (past.some(({ signal }) => signal === 'pid.available')) return 'full';
   const isNeeded =
     past.length > 0 ||
-    state.pending.length > 0 ||
+    state.pending.some(({ goneAtMs }) => goneAtMs === undefined) ||
     (state.storage.isMeasured && state.storage.limited.length > 0) ||
-    isSampleDue(state.usageSamples, memory.trend, { readings, atMs }, policy);
+    nextSampleInMs(state.usageSamples, memory.trend, { readings, atMs }, policy) === 0;
   return isNeeded ? 'totals' : undefined;
 }

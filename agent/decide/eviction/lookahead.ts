@@ -8,26 +8,32 @@ import type { Readings, SignalReading } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod } from '../../model/pod.ts';
 import type { ChoiceContext } from './innocence.ts';
+import { eligibilityRules } from './pending/pending.ts';
+import { candidateExclusion } from './ranking/eligibility.ts';
+import { rankCandidates } from './ranking/rank.ts';
 import { serve } from './serve.ts';
-import { type MemoryTrend, timeLeftMs, withSample } from './signals/memory-trend.ts';
+import { type MemoryTrend, timeLeftMs, timeToFallMs, withSample } from './signals/memory-trend.ts';
 import { usableWithReserve } from './signals/own-pages.ts';
 import type { EvictionPolicy } from './state/policy.ts';
-import { type UsageSample, usageOf } from './state/state.ts';
+import { podKey, type UsageSample, usageOf } from './state/state.ts';
 import { RUNNING_OUT_MS } from './thresholds/confirmation.ts';
 
 /** Pods are sampled once a threshold is this many lookaheads away, so that their growth is known in time. */
 const SAMPLED_LOOKAHEADS = 2;
 const SAMPLES_PER_LOOKAHEAD = 8;
+/** A leak that starts within a lookahead of the threshold is sampled faster, so that it shows before the crossing. */
+const SAMPLES_BEFORE_CROSSING = 4;
 
-/** Whether this tick should read the usage of pods for the lookahead. */
-export function isSampleDue(
+/** When the usage of pods is next due for the lookahead: 0 at this tick, Infinity while no threshold is near. */
+export function nextSampleInMs(
   samples: readonly UsageSample[],
   trend: MemoryTrend,
   { readings, atMs }: Pick<Observation, 'readings' | 'atMs'>,
   policy: EvictionPolicy,
-): boolean {
-  const ageMs = atMs - (samples.at(-1)?.atMs ?? -Infinity);
-  return isApproaching(trend, readings, policy) && ageMs * SAMPLES_PER_LOOKAHEAD >= (policy.lookaheadMs ?? 0);
+): number {
+  const intervalMs = sampleIntervalMs(trend, readings, policy);
+  if (intervalMs === undefined) return Infinity;
+  return Math.max(0, (samples.at(-1)?.atMs ?? -Infinity) + intervalMs - atMs);
 }
 
 /** The samples of the last lookahead; none while no threshold is near. */
@@ -37,8 +43,9 @@ export function withUsageSample(
   { atMs, readings, usage }: Observation,
   policy: EvictionPolicy,
 ): readonly UsageSample[] {
-  if (!isApproaching(trend, readings, policy)) return [];
-  return usage !== undefined && isSampleDue(samples, trend, { readings, atMs }, policy)
+  const dueInMs = nextSampleInMs(samples, trend, { readings, atMs }, policy);
+  if (dueInMs === Infinity) return [];
+  return usage !== undefined && dueInMs === 0
     ? withSample(samples, { atMs, readings, usage }, policy.lookaheadMs)
     : samples;
 }
@@ -52,13 +59,21 @@ export function areSamplesTooRare(
   return before !== undefined && now !== undefined && 2 * (now.atMs - before.atMs) > lookaheadMs;
 }
 
-function isApproaching(trend: MemoryTrend, readings: Readings, policy: EvictionPolicy): boolean {
-  const { lookaheadMs, thresholds } = policy;
-  if (lookaheadMs === undefined) return false;
-  return thresholdsAhead(thresholds, readings).some(({ threshold, reading, headroomBytes }) => {
-    const share = Number(headroomBytes) / Number(usableWithReserve(reading));
-    return timeLeftMs(trend, threshold.signal) * share < SAMPLED_LOOKAHEADS * lookaheadMs;
-  });
+/** undefined while no threshold is near. */
+function sampleIntervalMs(
+  trend: MemoryTrend,
+  readings: Readings,
+  { lookaheadMs, thresholds }: EvictionPolicy,
+): number | undefined {
+  if (lookaheadMs === undefined) return undefined;
+  const crossedInMs = Math.min(
+    ...thresholdsAhead(thresholds, readings).map(({ threshold, headroomBytes }) =>
+      timeToFallMs(trend, threshold.signal, Number(headroomBytes)),
+    ),
+  );
+  return crossedInMs < SAMPLED_LOOKAHEADS * lookaheadMs
+    ? Math.min(lookaheadMs / SAMPLES_PER_LOOKAHEAD, crossedInMs / SAMPLES_BEFORE_CROSSING)
+    : undefined;
 }
 
 interface ThresholdAhead {
@@ -77,7 +92,7 @@ function thresholdsAhead(thresholds: readonly Threshold[], readings: Readings): 
   });
 }
 
-/** The eviction of the pod that is first in line, if it exceeds its request and is about to use up the headroom by itself. */
+/** The eviction of the pod that is first in line, if it is among those that are about to use up the headroom. */
 export function earlyEviction(context: ChoiceContext): PressureOrder | undefined {
   const { state, observation, policy } = context;
   if (state.usageSamples.at(-1)?.atMs !== observation.atMs) return undefined;
@@ -87,14 +102,37 @@ export function earlyEviction(context: ChoiceContext): PressureOrder | undefined
   )) {
     // A slower leak leaves time enough after the crossing.
     if (timeLeftMs(state.memory.trend, threshold.signal) >= RUNNING_OUT_MS) continue;
-    for (const pod of observation.pods) {
-      const expectedGrowthBytes = recentGrowthBytes(pod, threshold.signal, state.usageSamples);
-      if (expectedGrowthBytes <= headroomBytes) continue;
-      const order = evictionAt(threshold, { ...reading, expectedGrowthBytes }, context);
-      if (order?.pod === pod && exceedsRequest(order)) return order;
-    }
+    const fallenBytes = recentFallBytes(threshold.signal, state.usageSamples);
+    const leak = fallenBytes > headroomBytes ? leakOfFirstInLine(threshold.signal, context) : undefined;
+    const expectedGrowthBytes = least(leak?.growthBytes ?? 0n, fallenBytes);
+    if (expectedGrowthBytes <= headroomBytes) continue;
+    const order = evictionAt(threshold, { ...reading, expectedGrowthBytes }, context);
+    if (order?.pod === leak?.pod) return order;
   }
   return undefined;
+}
+
+/**
+ * The pod that is first in line, if it exceeds its request, and the growth of all that exceed theirs. None counts for more than
+ * the first, so that one which only drifts does not pay for another's leak.
+ */
+function leakOfFirstInLine(
+  signal: Signal,
+  { state, observation: { pods, usage = new Map(), layout }, policy }: ChoiceContext,
+): { readonly pod: Pod; readonly growthBytes: bigint } | undefined {
+  const rules = { ...eligibilityRules(policy, state), signal, layout };
+  const evicted = new Set(state.pending.map(podKey));
+  const overRequest = rankCandidates(pods, usage, rules).filter(
+    ({ pod, exceeds }) => exceeds && !evicted.has(podKey(pod)),
+  );
+  const pod = overRequest.find((one) => candidateExclusion(one, rules) === undefined)?.pod;
+  if (pod === undefined) return undefined;
+  const ownBytes = recentGrowthBytes(pod, state.usageSamples);
+  const growthBytes = overRequest.reduce(
+    (sum, other) => sum + least(ownBytes, recentGrowthBytes(other.pod, state.usageSamples)),
+    0n,
+  );
+  return { pod, growthBytes };
 }
 
 /** What the threshold would lead to with this reading, under all of its safeguards, unless that is a stand-in for another pod. */
@@ -117,23 +155,23 @@ function evictionAt(
   return ahead.some(({ uid }) => uid !== null && context.state.failures.has(uid)) ? undefined : order;
 }
 
-function exceedsRequest({ pod, candidates }: PressureOrder): boolean {
-  return candidates.some(({ uid, overRequest }) => uid === pod.uid && (overRequest ?? 0n) > 0n);
+/** How far a signal has fallen over the samples. Growth that other pods made room for does not show in it. */
+function recentFallBytes(signal: Signal, samples: readonly UsageSample[]): bigint {
+  const left = samples.flatMap(({ readings }) => readings.get(signal) ?? []).map(usableWithReserve);
+  return greatest(0n, ...left) - (left.at(-1) ?? 0n);
 }
 
 /**
- * What a pod has taken from a signal over the samples. The lookahead expects as much again at most: less if the pod has slowed
- * down, or if most of it was one allocation.
+ * What a pod has taken over the samples. The lookahead expects as much again at most: less if the pod has slowed down, or if
+ * most of it was one allocation.
  */
-function recentGrowthBytes(pod: Pod, signal: Signal, samples: readonly UsageSample[]): bigint {
+function recentGrowthBytes(pod: Pod, samples: readonly UsageSample[]): bigint {
   const held = samples.flatMap((sample) => heldBytes(pod, sample) ?? []);
-  const left = samples.flatMap(({ readings }) => readings.get(signal) ?? []).map(usableWithReserve);
   const steps = held.slice(1).map((bytes, index) => bytes - (held[index] ?? bytes));
   const atLatestPaceBytes = (steps.at(-1) ?? 0n) * BigInt(steps.length);
   const grownBytes = steps.reduce((sum, step) => sum + step, 0n);
-  const fallenBytes = greatest(0n, ...left) - (left.at(-1) ?? 0n);
   const withoutLargestBytes = grownBytes - greatest(0n, ...steps);
-  return least(grownBytes, fallenBytes, 2n * atLatestPaceBytes, 2n * withoutLargestBytes);
+  return greatest(0n, least(grownBytes, 2n * atLatestPaceBytes, 2n * withoutLargestBytes));
 }
 
 /** A pod's memory without its page cache; undefined if the statistics do not tell them apart. */

@@ -42,7 +42,9 @@ export function evictionMessage(
       : [`Of that, nodeqos itself holds ${printed(reading.ownProtectedBytes, threshold.signal)}. `]),
     ...(reading.expectedGrowthBytes === undefined
       ? []
-      : [`The pod was about to take another ${printed(reading.expectedGrowthBytes, threshold.signal)}. `]),
+      : [
+          `Pods above their requests were about to take another ${printed(reading.expectedGrowthBytes, threshold.signal)}. `,
+        ]),
     ...(resource === 'memory' ? podConsumption(victim, compat) : []),
     ...containerConsumption(victim, resource),
   ].join('');

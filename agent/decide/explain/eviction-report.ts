@@ -143,7 +143,7 @@ function nodeRows(shortage: RecordedShortage): readonly Row[] {
   const memoryRows: readonly Row[] = [
     ['Of that, held by nodeqos', bytes(shortage.ownProtectedBytes)],
     ['Free or reclaimable', bytes(shortage.honestBytes)],
-    ['Expected growth of the pod', bytes(shortage.expectedGrowthBytes)],
+    ['Expected growth of pods', bytes(shortage.expectedGrowthBytes)],
     ['MemAvailable', bytes(shortage.memAvailableBytes)],
     ['Stalled on memory', psi ? `${psi.some.avg10}% of the last 10 s` : undefined],
   ];

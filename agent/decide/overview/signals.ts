@@ -5,7 +5,7 @@ import type { Forecast } from '../../model/forecast.ts';
 import type { Readings } from '../../model/node.ts';
 import type { OverviewSignal, OverviewThreshold, Severity } from '../../model/overview.ts';
 import { byNumber, byText, orderedBy, whereFirst } from '../../text/ordered-by.ts';
-import { bytesLeft, type MemoryTrend, timeLeftMs } from '../eviction/signals/memory-trend.ts';
+import { type MemoryTrend, timeToFallMs } from '../eviction/signals/memory-trend.ts';
 import { usable } from '../eviction/signals/own-pages.ts';
 import { starvedResource } from '../eviction/signals/usage.ts';
 import type { TimedReadings } from '../eviction/thresholds/evaluate.ts';
@@ -84,8 +84,7 @@ function timeToCrossMs(threshold: Threshold, distance: number, trends: Trends): 
   if (distance < 0) return null;
   const lastingMs = lastingTimeLeftMs(threshold, distance, trends);
   const { memoryTrend = new Map() } = trends;
-  const share = distance / Number(bytesLeft(memoryTrend, threshold.signal));
-  const latestMs = Math.round(timeLeftMs(memoryTrend, threshold.signal) * share);
+  const latestMs = Math.round(timeToFallMs(memoryTrend, threshold.signal, distance));
   return latestMs < Math.min(IMMINENT_MS, lastingMs ?? Infinity) ? latestMs : lastingMs;
 }
 

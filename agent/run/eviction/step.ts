@@ -350,7 +350,7 @@ function withVictimsInFull(
   { compat }: EvictionPolicy,
 ): EvictionDecision {
   const evictions = decision.evictions.map((order) =>
-    order.usage?.containerMemoryBytes === undefined
+    order.cause.kind === 'threshold' && order.usage?.containerMemoryBytes === undefined
       ? withContainerUsage(order, usageOf(order.pod, reader.usage([order.pod], 'full')), compat)
       : order,
   );

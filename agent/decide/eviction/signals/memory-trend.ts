@@ -50,15 +50,20 @@ export function bytesLeft(trend: MemoryTrend, signal: Signal): bigint | undefine
   return trend.get(signal)?.at(-1)?.bytes;
 }
 
-/** How long a memory signal takes to reach 0 at its fastest recent rate; Infinity unless it is known to be falling. */
-export function timeLeftMs(trend: MemoryTrend, signal: Signal): number {
+/** How long a memory signal takes to fall by this much at its fastest recent rate; Infinity unless it is known to be falling. */
+export function timeToFallMs(trend: MemoryTrend, signal: Signal, distanceBytes: number): number {
   const samples = trend.get(signal) ?? [];
   const now = samples.at(-1);
   if (now === undefined) return Infinity;
   const times = samples
     .filter(({ bytes }) => bytes - now.bytes > NOISE_BYTES)
-    .map(({ atMs, bytes }) => (Number(now.bytes) * (now.atMs - atMs)) / Number(bytes - now.bytes));
+    .map(({ atMs, bytes }) => (distanceBytes * (now.atMs - atMs)) / Number(bytes - now.bytes));
   return Math.max(0, Math.min(...times));
+}
+
+/** The same for all that is left of it. */
+export function timeLeftMs(trend: MemoryTrend, signal: Signal): number {
+  return timeToFallMs(trend, signal, Number(bytesLeft(trend, signal) ?? 0n));
 }
 
 /** With more time left than this, a tick can afford its usual work, such as waiting for the disk. */

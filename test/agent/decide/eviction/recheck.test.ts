@@ -128,10 +128,12 @@ describe('whether statistics of pods are needed', () => {
     expect(needs(story, '149Mi', 1)).toBe(true);
     expect(needs(story, '150Mi', 1)).toBe(false);
   });
-  it('where an eviction is pending', () => {
+  it('where an evicted pod is not gone yet', () => {
     const story = new Story(policy);
     story.look(0, { 'memory.available': '99Mi' }, { pods: [A] });
     expect(needs(story, '16Gi', 1)).toBe(true);
+    story.end(1, { kind: 'gone' });
+    expect([story.state.pending.length, needs(story, '16Gi', 2)]).toEqual([1, false]);
   });
   it('where a pod has a local storage limit, unless the statistics do not report storage', () => {
     const spec = { containers: [container('c', {}, { 'ephemeral-storage': '1Gi' })] };
