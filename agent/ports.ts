@@ -117,6 +117,8 @@ export interface CgroupIdentity {
 /** The node as the loop sees it. Reading changes nothing and never throws. */
 export interface NodeReader {
   signals(nowMs: number): SignalObservation;
+  /** MemAvailable by itself, for the time between ticks; undefined if it cannot be read. */
+  memAvailableBytes?(): bigint | undefined;
   pods(nowMs: number): CachedPods;
   usage(pods: readonly Pod[], detail?: UsageDetail): UsageByUid;
   /** How many pods have processes here but are not in this list; absent without a cgroup tree. */

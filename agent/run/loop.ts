@@ -1,3 +1,6 @@
+import { greatest } from '../../config/numbers/bytes.ts';
+import { childController } from '../deadline.ts';
+import { type MemoryPoll, memoryPoll } from '../decide/eviction/thresholds/memory-poll.ts';
 import type { TickRecord } from '../model/tick.ts';
 import type { Clock, ServiceManager } from '../ports.ts';
 import type { Agent } from './agent.ts';
@@ -16,14 +19,18 @@ export interface LoopDependencies {
   betweenTicks(): Promise<boolean>;
 }
 
+/** Each keep-alive wakes the service manager, so fast ticks send no more than this many per timeout. */
+const KEEP_ALIVES_PER_TIMEOUT = 60;
+
 /**
  * Runs one tick at a time until the signal aborts. Sends the service manager READY after the first tick and after the first
- * tick that follows a reload, STATUS whenever it changes, and WATCHDOG after each healthy tick. The watchdog has no timer
+ * tick that follows a reload, STATUS whenever it changes, and WATCHDOG after healthy ticks. The watchdog has no timer
  * of its own, which would keep a hung or blind loop alive.
  */
 export async function runLoop(deps: LoopDependencies): Promise<void> {
   const { agent, manager, wakeup, signal } = deps;
   let lastStatus: string | undefined;
+  let keepAliveDueMs = Number.NEGATIVE_INFINITY;
   while (!signal.aborted) {
     const isReloaded = await deps.betweenTicks();
     const record = await agent.tick();
@@ -31,15 +38,36 @@ export async function runLoop(deps: LoopDependencies): Promise<void> {
     if (lastStatus === undefined || isReloaded) manager.ready(status);
     else if (lastStatus !== status) manager.status(status);
     lastStatus = status;
-    if (deps.isHealthy()) manager.watchdog();
+    const nowMs = deps.clock.nowMs();
+    if (deps.isHealthy() && nowMs >= keepAliveDueMs) {
+      manager.watchdog();
+      keepAliveDueMs = nowMs + (manager.watchdogMs ?? 0) / KEEP_ALIVES_PER_TIMEOUT;
+    }
     const { intervals } = agent.config;
-    const spentMs = deps.clock.nowMs() - record.atMs;
+    const spentMs = nowMs - record.atMs;
     const recoveryMs = recoveryAfter(spentMs, record.nextInMs);
     // At most half the watchdog timeout, whatever the configured interval is.
     const maxSleepMs = (manager.watchdogMs ?? Number.POSITIVE_INFINITY) / 2;
     const sleepMs = Math.min(Math.max(record.nextInMs - spentMs, recoveryMs), maxSleepMs);
+    const poll = intervals.pollMemory === true ? memoryPoll(record, intervals.minIntervalMs) : undefined;
+    const polling = poll && pollMemory(poll, deps);
     await wakeup.sleep(sleepMs, intervals.minIntervalMs, signal, recoveryMs);
+    polling?.abort();
   }
+}
+
+/** Wakes the loop once MemAvailable has fallen. Polls until then, or until it is aborted. */
+function pollMemory(poll: MemoryPoll, { agent, clock, wakeup, signal }: LoopDependencies): AbortController {
+  const polling = childController(signal);
+  const next = async (peakBytes: bigint): Promise<void> => {
+    await clock.sleep(poll.intervalMs, polling.signal);
+    if (polling.signal.aborted) return;
+    const bytes = agent.config.reader.memAvailableBytes?.() ?? peakBytes;
+    if (peakBytes - bytes > poll.fallBytes) wakeup.wake();
+    else void next(greatest(peakBytes, bytes));
+  };
+  void next(poll.startBytes);
+  return polling;
 }
 
 /**

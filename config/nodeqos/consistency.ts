@@ -7,7 +7,13 @@ export function conflictingSettings(document: NodeQosDocument): readonly Fault[]
   return [...crossFaults(document), ...lookaheadFaults(document), ...taintFaults(document)];
 }
 
-export function ineffectiveSettings({ eviction, overrides, reclaim }: NodeQosDocument): readonly Fault[] {
+export function ineffectiveSettings({
+  eviction,
+  loop,
+  overrides,
+  reclaim,
+  stats,
+}: NodeQosDocument): readonly Fault[] {
   const idleSteps = (['bestEffort', 'burstable'] as const).filter(
     (step) => eviction.availability === 'honest' && reclaim[step] !== 'disabled',
   );
@@ -22,6 +28,15 @@ export function ineffectiveSettings({ eviction, overrides, reclaim }: NodeQosDoc
       message:
         'has no effect with eviction.availability: honest, which evicts no pod for page cache anyway; remove it',
     })),
+    ...(loop.pollMemory && stats.source !== 'cgroup'
+      ? [
+          {
+            path: ['loop', 'pollMemory'],
+            message:
+              'gains nothing while an earlier tick would read the same summary; set stats.source: cgroup or remove it',
+          },
+        ]
+      : []),
   ];
 }
 

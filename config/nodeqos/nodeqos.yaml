@@ -182,6 +182,8 @@ loop:
   # Longest time between ticks, at most 1h; shorter while memory runs out.
   interval: 1s
   minInterval: 100ms
+  # Poll MemAvailable between ticks, so that a sudden leak starts one at once.
+  pollMemory: false
 
 # ADDR:PORT, unix:PATH or none.
 listen: 127.0.0.1:9477

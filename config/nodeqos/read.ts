@@ -169,7 +169,11 @@ function settingsOf(document: NodeQosDocument, reading: ThresholdReading | undef
     forecast: { announce: forecast.announce, horizonMs: forecast.horizon, windowMs: forecast.window },
     ...reliefSettings(document),
     taints: defined(document.taints),
-    loop: { intervalMs: document.loop.interval, minIntervalMs: document.loop.minInterval },
+    loop: {
+      intervalMs: document.loop.interval,
+      minIntervalMs: document.loop.minInterval,
+      pollMemory: document.loop.pollMemory,
+    },
     listen: document.listen,
     page: document.page,
     stateDir: document.stateDir,

@@ -264,6 +264,12 @@ const loop = z.strictObject({
     .prefault('1s')
     .describe('Longest time between ticks, at most 1h; shorter while memory runs out'),
   minInterval: duration('above-zero').prefault('100ms').describe('Shortest time between ticks'),
+  pollMemory: z
+    .boolean()
+    .default(false)
+    .describe(
+      'Whether MemAvailable is polled between ticks, so that a sudden leak starts one at once; off because it costs some CPU on a node with little headroom',
+    ),
 });
 
 const audit = z.strictObject({

@@ -58,7 +58,11 @@ export interface NodeQosSettings extends ReliefSettings {
   readonly overrides?: OverrideSettings;
   readonly forecast: ForecastSettings;
   readonly taints: TaintSettings;
-  readonly loop: { readonly intervalMs: number; readonly minIntervalMs: number };
+  readonly loop: {
+    readonly intervalMs: number;
+    readonly minIntervalMs: number;
+    readonly pollMemory: boolean;
+  };
   readonly listen: string;
   readonly page: { readonly listen: string };
   readonly stateDir: string;

@@ -21,6 +21,7 @@ const SETTLING_MS = 15_000;
 
 const ALL_OPTIONS = `
 eviction: {availability: honest, swap: count, lookahead: 5s}
+loop: {pollMemory: true}
 reclaim: {throttle: enforce}
 stuckContainers: {mode: enforce}
 forecast: {announce: true}

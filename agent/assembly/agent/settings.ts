@@ -16,7 +16,7 @@ export function settingsInForce(nodeqos: NodeQosSettings, question: RunQuestion)
   return {
     ...nodeqos,
     mode,
-    loop: { intervalMs, minIntervalMs: Math.min(nodeqos.loop.minIntervalMs, intervalMs) },
+    loop: { ...nodeqos.loop, intervalMs, minIntervalMs: Math.min(nodeqos.loop.minIntervalMs, intervalMs) },
     audit: { ...nodeqos.audit, ...present('file', question.auditLog) },
     listen,
     page: { listen: question.page ?? nodeqos.page.listen },

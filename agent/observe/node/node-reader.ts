@@ -23,6 +23,7 @@ export interface NodeReaderOptions {
 export function nodeReader({ root, layout, machine, pods }: NodeReaderOptions): NodeReader {
   return {
     signals: (nowMs) => readSignals({ root, layout, machine }, nowMs),
+    memAvailableBytes: () => readMeminfo(root.files).get('MemAvailable'),
     pods: (nowMs): CachedPods => pods.read(nowMs),
     unlistedPods: (list) => unlistedPodCount(list, { tree: root.cgroups, layout }),
     usage: (list, detail = 'full') =>

@@ -1,9 +1,11 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { TickRecord } from '../../../agent/model/tick.ts';
 import type { ActiveConfiguration } from '../../../agent/run/agent.ts';
 import { runLoop } from '../../../agent/run/loop.ts';
 import { Wakeup } from '../../../agent/run/wakeup.ts';
 import { FakeClock, settled } from '../../fakes/clocks/fake-clock.ts';
+import { hard, readingsOf, soft } from '../../fakes/eviction/eviction.ts';
+import { MI } from '../../fakes/eviction/ranking.ts';
 import { tickRecord } from '../../fakes/program/tick-records.ts';
 import { RecordingManager } from '../../fakes/systemd/recording-manager.ts';
 
@@ -21,16 +23,32 @@ class Scene {
   parts: Partial<TickRecord> = {};
   readonly done: Promise<void>;
 
-  constructor(watchdogMs?: number) {
+  memAvailableMib = (_ms: number): number | undefined => 900;
+  readonly pollsAtMs: number[] = [];
+
+  constructor(watchdogMs?: number, pollMemory = false) {
     this.manager = new RecordingManager(watchdogMs);
     this.done = runLoop({
       agent: {
-        config: { intervals: { intervalMs: 1000, minIntervalMs: 100 } } as ActiveConfiguration,
+        config: {
+          intervals: { intervalMs: 1000, minIntervalMs: 100, pollMemory },
+          reader: {
+            memAvailableBytes: () => {
+              this.pollsAtMs.push(this.clock.nowMs());
+              return this.#memAvailableBytes();
+            },
+          },
+        } as ActiveConfiguration,
         tick: async () => {
           const atMs = this.clock.nowMs();
           this.ticksAtMs.push(atMs);
           await this.clock.sleep(this.tookMs, new AbortController().signal);
-          return tickRecord({ ...this.parts, atMs, nextInMs: this.nextInMs });
+          return tickRecord({
+            ...this.parts,
+            memAvailableBytes: this.#memAvailableBytes() ?? 0n,
+            atMs,
+            nextInMs: this.nextInMs,
+          });
         },
       },
       clock: this.clock,
@@ -45,6 +63,11 @@ class Scene {
         return Promise.resolve(isReloaded);
       },
     });
+  }
+
+  #memAvailableBytes(): bigint | undefined {
+    const mib = this.memAvailableMib(this.clock.nowMs());
+    return mib === undefined ? undefined : BigInt(mib) * MI;
   }
 
   async end(): Promise<void> {
@@ -110,6 +133,15 @@ it('ticks at least twice per watchdog timeout', async () => {
   expect(scene.ticksAtMs).toEqual([0, 300, 600, 900]);
 });
 
+it('sends no more than two keep-alives a second of a 30 s timeout, however fast it ticks', async () => {
+  const scene = new Scene(30_000);
+  scene.nextInMs = 100;
+  await scene.clock.advance(1900);
+  await scene.end();
+  expect(scene.ticksAtMs).toHaveLength(20);
+  expect(scene.manager.told.filter((words) => words === 'watchdog')).toHaveLength(4);
+});
+
 it('does what has to be done between ticks before each of them', async () => {
   const scene = new Scene();
   await scene.clock.advance(2000);
@@ -141,4 +173,58 @@ it.each([
   }
   await scene.end();
   expect(scene.ticksAtMs).toEqual([0, 3000 + pauseMs]);
+});
+
+describe('loop.pollMemory', () => {
+  interface Node {
+    readonly headroomMib?: number;
+    readonly mibAt?: (ms: number) => number | undefined;
+    readonly threshold?: ReturnType<typeof hard>;
+    readonly isOn?: boolean;
+  }
+
+  /** The times of the ticks and polls of the first 950 ms. */
+  async function run({
+    headroomMib = 400,
+    mibAt,
+    threshold = hard('memory.available', '100Mi'),
+    isOn = true,
+  }: Node) {
+    const scene = new Scene(undefined, isOn);
+    scene.memAvailableMib = mibAt ?? (() => headroomMib + 100);
+    scene.parts = {
+      readings: readingsOf({ [threshold.signal]: { available: BigInt(headroomMib + 100) * MI } }),
+      decision: { ...tickRecord().decision, thresholds: [{ threshold, met: false }] },
+    };
+    await scene.clock.advance(950);
+    await scene.end();
+    await scene.clock.advance(1000);
+    return { ticks: scene.ticksAtMs, polls: scene.pollsAtMs.map(Math.round) };
+  }
+
+  it.each<[string, Node, number[]]>([
+    ['a fall by more than an eighth of the headroom', { mibAt: (ms) => (ms < 250 ? 500 : 449) }, [0, 300]],
+    ['a smaller one', { mibAt: (ms) => (ms < 250 ? 500 : 450) }, [0]],
+    ['a steady leak', { mibAt: (ms) => 900 - ms / 5 }, [0, 300, 600, 900]],
+    [
+      'a leak into memory that was just freed',
+      { mibAt: (ms) => (ms === 0 ? 500 : 900 - ms / 2) },
+      [0, 300, 500, 700, 900],
+    ],
+    ['noise below the threshold', { headroomMib: -20, mibAt: (ms) => (ms === 0 ? 80 : 72) }, [0]],
+    ['a file that cannot be read', { mibAt: (ms) => (ms === 0 ? 500 : undefined) }, [0]],
+    ['a leak while it is off', { isOn: false, mibAt: (ms) => 900 - ms / 5 }, [0]],
+  ])('ticks for %s at the right times', async (_name, node, expected) => {
+    expect((await run(node)).ticks).toEqual(expected);
+  });
+
+  it.each<[string, Node, number[]]>([
+    ['at the shortest interval with little headroom', {}, [100, 200, 300, 400, 500, 600, 700, 800, 900]],
+    ['less often with more', { headroomMib: 2048 }, [358, 716]],
+    ['not at all with gigabytes to spare', { headroomMib: 8192 }, []],
+    ['not for a soft threshold', { threshold: soft('memory.available', '100Mi', 1) }, []],
+    ['not for a disk', { threshold: hard('nodefs.available', '100Mi') }, []],
+  ])('polls %s', async (_name, node, expected) => {
+    expect((await run(node)).polls).toEqual(expected);
+  });
 });

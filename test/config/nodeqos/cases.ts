@@ -110,6 +110,13 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
       'f:4:11: reclaim.burstable: has no effect with eviction.availability: honest, which evicts no pod for page cache anyway; remove it',
     ],
   ],
+  'polling memory beside a summary': [
+    'loop: {pollMemory: true}\nstats: {source: "summary:a.json"}',
+    [],
+    [
+      'f:3:8: loop.pollMemory: gains nothing while an earlier tick would read the same summary; set stats.source: cgroup or remove it',
+    ],
+  ],
   'a rule with an empty list of namespaces, and one without': [
     'overrides: {rules: [{namespaces: [], set: {evict: never}}, {set: {oom-group: true}}]}',
     [],

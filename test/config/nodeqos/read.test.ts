@@ -80,7 +80,7 @@ describe('readNodeQosConfiguration', () => {
         },
         taints: { evict: false, extra: [] },
         forecast: { announce: false, horizonMs: 900_000, windowMs: 300_000 },
-        loop: { intervalMs: 1000, minIntervalMs: 100 },
+        loop: { intervalMs: 1000, minIntervalMs: 100, pollMemory: false },
         listen: '127.0.0.1:9477',
         page: { listen: 'none' },
         stateDir: '/var/lib/nodeqos',
@@ -117,7 +117,7 @@ describe('readNodeQosConfiguration', () => {
         '  protected: {namespaces: [kube-system], labels: {a: b}, priorityAtLeast: 5}',
         '  backOff: 0s',
         'taints: {evict: false, node: /n, extra: ["a=b:NoExecute", "c:NoExecute"]}',
-        'loop: {interval: 2s, minInterval: 1s}',
+        'loop: {interval: 2s, minInterval: 1s, pollMemory: true}',
         'listen: "unix:/run/nodeqos.sock"',
         'page: {listen: "[::1]:9478"}',
         'stateDir: /state',
@@ -223,7 +223,7 @@ describe('readNodeQosConfiguration', () => {
         restoreAfterMs: 2000,
         withoutRoom: 'evict-first',
       },
-      loop: { intervalMs: 2000, minIntervalMs: 1000 },
+      loop: { intervalMs: 2000, minIntervalMs: 1000, pollMemory: true },
       listen: 'unix:/run/nodeqos.sock',
       page: { listen: '[::1]:9478' },
       stateDir: '/state',
@@ -252,7 +252,7 @@ describe('readNodeQosConfiguration', () => {
     );
     expect(errors).toEqual([]);
     expect(settings?.mode).toBe('dry-run');
-    expect(settings?.loop).toEqual({ intervalMs: 5000, minIntervalMs: 1000 });
+    expect(settings?.loop).toEqual({ intervalMs: 5000, minIntervalMs: 1000, pollMemory: false });
     expect(settings?.eviction.protected).toEqual({ namespaces: ['c'], labels: new Map([['z', 'w']]) });
     expect(settings?.listen).toBe('none');
   });

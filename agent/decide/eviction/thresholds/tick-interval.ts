@@ -8,6 +8,8 @@ import { usable, usableWithReserve } from '../signals/own-pages.ts';
 export interface TickIntervals {
   readonly intervalMs: number;
   readonly minIntervalMs: number;
+  /** Whether a fall of MemAvailable ends that time early. */
+  readonly pollMemory?: boolean;
 }
 
 interface Sample {

@@ -14,6 +14,7 @@ interface Service {
   readonly slice: string;
   readonly unit: string;
   readonly files: Readonly<Record<string, string>>;
+  readonly restMs?: number;
 }
 
 function nodeqos(settings: string, overrides: object = {}): Service {
@@ -42,7 +43,8 @@ function oomd(settings: string): Service {
 }
 
 const SERVICES: Partial<Record<ContestantName, Service>> = {
-  nodeqos: nodeqos(RACE_SETTINGS),
+  // To its lookahead, the filling of the node is a leak for five seconds, and would give it a head start.
+  nodeqos: { ...nodeqos(RACE_SETTINGS), restMs: 5000 },
   'nodeqos-no-lookahead': nodeqos(RACE_SETTINGS, { eviction: { lookahead: '0s' } }),
   'nodeqos-default': nodeqos('{}'),
   earlyoom: {
@@ -66,6 +68,8 @@ export function assertAlone(name: ContestantName): void {
 
 /** A contestant that runs as the service that its package ships. */
 export class Contestant {
+  /** How much longer it is left alone before a story. */
+  readonly restMs: number;
   readonly #unit: string;
   readonly #cgroup: string;
 
@@ -83,7 +87,8 @@ export class Contestant {
     return new Contestant(service);
   }
 
-  private constructor({ slice, unit }: Service) {
+  private constructor({ slice, unit, restMs = 0 }: Service) {
+    this.restMs = restMs;
     this.#unit = unit;
     this.#cgroup = `${slice}/${unit}`;
   }

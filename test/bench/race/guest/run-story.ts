@@ -30,7 +30,7 @@ export async function runStory(
   const ballast = await fillNode(THRESHOLD_MIB + story.leadMib + protectedMib);
   const pods = [...actors, ballast, ...bystanders];
   listPods(pods);
-  await sleep(story.pauseMs);
+  await sleep(story.pauseMs + (contestant?.restMs ?? 0));
 
   const cpuBeforeMs = contestant?.cpuMs ?? 0;
   const watch = new Load(['watch', ...pods.map(({ load }) => load.child.pid ?? 0)]);
