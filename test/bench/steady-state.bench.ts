@@ -52,11 +52,26 @@ async function atRest(node: BenchNode, podCount: number, settings: string): Prom
 }
 
 /** Returns the median of a figure by its name. */
-async function runsAtRest(podCount: number, settings = ''): Promise<(figure: keyof Rest) => number> {
+async function runsAtRest(
+  podCount: number,
+  settings = '',
+  nodeOf = benchNode,
+): Promise<(figure: keyof Rest) => number> {
   const runs = await Promise.all(
-    Array.from({ length: RUNS }, () => atRest(benchNode(podCount, CONTAINERS), podCount, settings)),
+    Array.from({ length: RUNS }, () => atRest(nodeOf(podCount, CONTAINERS), podCount, settings)),
   );
   return (figure) => medianOf(runs.map((run) => run[figure]));
+}
+
+/** loop.pollMemory polls it at the shortest interval. */
+function nearlyFullNode(podCount: number, containers?: number): BenchNode {
+  const node = benchNode(podCount, containers);
+  const meminfo = `${node.root}/proc/meminfo`;
+  writeFileSync(
+    meminfo,
+    readFileSync(meminfo, 'utf8').replace(/^MemAvailable:.*/m, 'MemAvailable: 500000 kB'),
+  );
+  return node;
 }
 
 async function emptyNode(): Promise<Usage> {
@@ -68,10 +83,11 @@ async function emptyNode(): Promise<Usage> {
 }
 
 async function reportRest(): Promise<void> {
-  const [few, many, extended, empty] = await Promise.all([
+  const [few, many, extended, polling, empty] = await Promise.all([
     runsAtRest(PODS),
     runsAtRest(MANY_PODS),
     runsAtRest(PODS, ALL_OPTIONS),
+    runsAtRest(PODS, 'loop: {pollMemory: true}', nearlyFullNode),
     emptyNode(),
   ]);
   const memory = (of: (figure: keyof Usage) => number): string =>
@@ -83,6 +99,7 @@ async function reportRest(): Promise<void> {
       `  an empty Node.js ${process.version}: ${memory((figure) => empty[figure])}`,
       `  ${PODS} pods: ${memory(few)}`,
       `  ${MANY_PODS} pods: ${memory(many)}; ${many('cpuPercent').toFixed(2)}% of a core`,
+      `  ${PODS} pods, polling a nearly full node: ${polling('cpuPercent').toFixed(2)}% of a core`,
       ratioLine(`CPU at rest, ${PODS} pods, percent of one core`, few('cpuPercent'), 0.5),
       ratioLine('MB above an empty Node.js, at rest (VmRSS)', addedMb(few), 25),
       ratioLine('MB above an empty Node.js, at the peak (VmHWM)', few('peakMb') - empty.peakMb, 25),

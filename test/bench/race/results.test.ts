@@ -54,6 +54,19 @@ describe('the results of a race', () => {
     expect(entries.map(({ seed }) => seed)).toEqual([3, 4]);
   });
 
+  it('name each figure in which a peer is better', () => {
+    const peer = (lowestMib: number, pod: Partial<PodFate>) =>
+      result('fast', [pod], { contestant: 'earlyoom', lowestMib });
+    expect(resultTables([...RESULTS, peer(40, KILLED)])).toMatch(
+      /:\n\n- `fast`: least left 40 \(earlyoom\) against 0$/,
+    );
+    expect(resultTables([...RESULTS, peer(0, EVICTED)])).toContain(
+      'share of runs won 1 (earlyoom) against 0.5; time 1 (earlyoom) against 2; worst time 1 (earlyoom) against 3',
+    );
+    expect(resultTables([...RESULTS, peer(0, KILLED)])).toContain('No peer is better');
+    expect(resultTables(RESULTS)).not.toContain('peer');
+  });
+
   it('count an invalid run in no row', () => {
     expect(resultTables(RESULTS)).toContain('Valid runs: 2 of 3.');
     expect(resultTables(RESULTS)).toContain(

@@ -72,7 +72,7 @@ export function resultTables(results: readonly Result[]): string {
       const valid = all.filter((one) => verdict(one) !== 'invalid');
       const rows = Object.keys(STORIES).flatMap((story) =>
         CONTESTANTS.flatMap((contestant) => {
-          const runs = valid.filter((one) => one.story === story && one.contestant === contestant);
+          const runs = runsOf(valid, story, contestant);
           return runs.length === 0 ? [] : [[story, contestant, ...cells(runs)]];
         }),
       );
@@ -90,9 +90,70 @@ export function resultTables(results: readonly Result[]): string {
         `### ${title}`,
         `Valid runs: ${valid.length} of ${all.length}. Load of the host: ${load}. Longest pause of the machine in a run: ${gap} ms.`,
         [HEAD, HEAD.map(() => '---'), ...rows].map((row) => `| ${row.join(' | ')} |`).join('\n'),
+        ...betterPeers(valid),
       ];
     })
     .join('\n\n');
+}
+
+function runsOf(results: readonly Result[], story: string, contestant: ContestantName): readonly Result[] {
+  return results.filter((one) => one.story === story && one.contestant === contestant);
+}
+
+const PEERS = CONTESTANTS.filter((name) => !name.startsWith('nodeqos'));
+
+/** The figures that contestants are compared by, as printed. `sign` is 1 if more is better. */
+const FIGURES: readonly {
+  readonly name: string;
+  readonly sign: 1 | -1;
+  readonly digits: number;
+  readonly of: (runs: readonly Result[]) => number | undefined;
+}[] = [
+  { name: 'share of runs won', sign: 1, digits: 2, of: (runs) => wins(runs) / runs.length },
+  { name: 'time', sign: -1, digits: 1, of: (runs) => median(times(runs)) },
+  { name: 'worst time', sign: -1, digits: 1, of: (runs) => times(runs).toSorted((a, b) => b - a)[0] },
+  { name: 'left', sign: 1, digits: 0, of: (runs) => median(left(runs)) },
+  { name: 'least left', sign: 1, digits: 0, of: (runs) => Math.min(...left(runs)) },
+];
+
+/** Every figure in which a peer beats nodeqos, with the best of them; nothing unless both have raced. */
+function betterPeers(results: readonly Result[]): readonly string[] {
+  const compared = Object.keys(STORIES).flatMap((story) => {
+    const own = runsOf(results, story, 'nodeqos');
+    const peers = PEERS.map((name) => ({ name, runs: runsOf(results, story, name) })).filter(
+      ({ runs }) => runs.length > 0,
+    );
+    if (own.length === 0 || peers.length === 0) return [];
+    const figures = FIGURES.flatMap(({ name, sign, digits, of }) => {
+      const printed = (runs: readonly Result[]): number => Number(of(runs)?.toFixed(digits));
+      const [best] = peers
+        .filter(({ runs }) => sign * (printed(runs) - printed(own)) > 0)
+        .toSorted((a, b) => sign * (printed(b.runs) - printed(a.runs)));
+      return best === undefined
+        ? []
+        : [`${name} ${printed(best.runs)} (${best.name}) against ${printed(own)}`];
+    });
+    return [{ story, figures }];
+  });
+  if (compared.length === 0) return [];
+  const lines = compared.flatMap(({ story, figures }) =>
+    figures.length === 0 ? [] : [`- \`${story}\`: ${figures.join('; ')}`],
+  );
+  return lines.length === 0
+    ? ['No peer is better than `nodeqos`, but for its CPU and memory.']
+    : ['Where a peer is better than `nodeqos`, but for its CPU and memory:', lines.join('\n')];
+}
+
+function wins(runs: readonly Result[]): number {
+  return runs.filter((one) => verdict(one) === 'won').length;
+}
+
+function times(runs: readonly Result[]): readonly number[] {
+  return runs.flatMap((one) => secondsOf(one) ?? []);
+}
+
+function left(runs: readonly Result[]): readonly number[] {
+  return runs.map(({ lowestMib }) => lowestMib);
 }
 
 function cells(runs: readonly Result[]): readonly string[] {
@@ -108,19 +169,11 @@ function cells(runs: readonly Result[]): readonly string[] {
       .join(' / ');
   const costs = runs.flatMap(({ cost }) => cost ?? []);
   return [
-    `${runs.filter((one) => verdict(one) === 'won').length} of ${runs.length}`,
+    `${wins(runs)} of ${runs.length}`,
     fates.some(({ isLeaker }) => isLeaker) ? ended(true) : '-',
     ended(false),
-    spread(
-      runs.flatMap((one) => secondsOf(one) ?? []),
-      Math.max,
-      1,
-    ),
-    spread(
-      runs.map(({ lowestMib }) => lowestMib),
-      Math.min,
-      0,
-    ),
+    spread(times(runs), Math.max, 1),
+    spread(left(runs), Math.min, 0),
     median(costs.map(({ cpuPercent }) => cpuPercent))?.toFixed(1) ?? '-',
     median(costs.map(({ residentMib }) => residentMib))?.toFixed(0) ?? '-',
   ];
@@ -129,11 +182,11 @@ function cells(runs: readonly Result[]): readonly string[] {
 /** Until the last leaker was gone, or the throttled container had finished; undefined if that never happened. */
 function secondsOf({ story, pods }: Result): number | undefined {
   const { aim } = STORIES[story];
-  const times = pods
+  const ends = pods
     .filter(({ isBystander }) => !isBystander)
     .map(({ ended, doneMs }) => (aim === 'end' ? ended?.atMs : doneMs));
-  return aim !== 'survive' && times.every((ms) => typeof ms === 'number')
-    ? Math.max(...times) / 1000
+  return aim !== 'survive' && ends.every((ms) => typeof ms === 'number')
+    ? Math.max(...ends) / 1000
     : undefined;
 }
 
