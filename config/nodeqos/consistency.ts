@@ -104,7 +104,8 @@ function lookaheadFaults({ eviction, loop, stats }: NodeQosDocument): readonly F
       },
     ];
   }
-  const message = 'a leak needs three ticks within this time; raise it or lower loop.minInterval';
+  const message =
+    'must be at least three times loop.minInterval, since a leak takes three ticks to show; raise this or lower that';
   return eviction.lookahead < 3 * loop.minInterval ? [{ path, message }] : [];
 }
 

@@ -109,13 +109,18 @@ describe('eviction.lookahead of 2 s', () => {
     ['one of the two within its request', 'leaker at 9.25 s', { ...TWO_LEAKS, batch: { memory: '4Gi' } }],
     [
       'a pod that drifts in front of a leaker',
-      'leaker at 9.875 s',
+      'leaker at 10.125 s',
       { taken: (s) => 4 * s, batchTaken: (s) => 96 * s, lost: (s) => 100 * s, batch: { priority: 10 } },
     ],
     [
       'a leak that starts just above the threshold',
       'leaker at 5.375 s',
       { taken: (s) => 900 + 200 * Math.max(0, s - 5) },
+    ],
+    [
+      'a slower leak in front of a faster one',
+      'leaker at 8.25 s',
+      { taken: (s) => 24 * s, batchTaken: (s) => 76 * s, lost: (s) => 100 * s, batch: { priority: 10 } },
     ],
     ['growth within the request', 'batch at 10.125 s', { leaker: { memory: '4Gi' } }],
     ['a leaker that is not first in line', 'batch at 10.125 s', { leaker: { priority: 10 } }],
@@ -166,7 +171,7 @@ describe('eviction.lookahead of 2 s', () => {
     );
     const event = { kind: 'evicting', order, evictor: 'cgroup' } as const;
     expect(eventLine({ event, wallMs: 0, mode: 'enforce' }).line).toContain(
-      'is 375Mi (900Mi as the kubelet counts), and 200Mi of expected growth would take it below its hard threshold of 200Mi',
+      'is 375Mi (900Mi as the kubelet counts), and 200Mi of expected growth (eviction.lookahead) would take it below its hard threshold of 200Mi',
     );
   });
 
@@ -195,7 +200,7 @@ describe('eviction.lookahead of 2 s', () => {
 
   it.each([
     ['{lookahead: 2s}', 'needs eviction.availability: honest'],
-    ['{lookahead: 200ms, availability: honest}', 'three ticks'],
+    ['{lookahead: 200ms, availability: honest}', 'three times loop.minInterval'],
     ['{lookahead: 2s, availability: honest}\nstats: {source: "summary:a.json"}', 'stats.source: cgroup'],
     ['{lookahead: 1m, availability: honest}', 'at most 30s'],
   ])('is rejected as %s', (eviction, message) => {

@@ -23,6 +23,8 @@ const SAMPLED_LOOKAHEADS = 2;
 const SAMPLES_PER_LOOKAHEAD = 8;
 /** A leak that starts within a lookahead of the threshold is sampled faster, so that it shows before the crossing. */
 const SAMPLES_BEFORE_CROSSING = 4;
+/** A pod that grows more than this many times slower than another only drifts, and is not to pay for that one's leak. */
+const MAX_SLOWER = 4n;
 
 /** When the usage of pods is next due for the lookahead: 0 at this tick, Infinity while no threshold is near. */
 export function nextSampleInMs(
@@ -112,10 +114,7 @@ export function earlyEviction(context: ChoiceContext): PressureOrder | undefined
   return undefined;
 }
 
-/**
- * The pod that is first in line, if it exceeds its request, and the growth of all that exceed theirs. None counts for more than
- * the first, so that one which only drifts does not pay for another's leak.
- */
+/** The pod that is first in line, if it is one of the leakers, and the growth of all pods above their requests. */
 function leakOfFirstInLine(
   signal: Signal,
   { state, observation: { pods, usage = new Map(), layout }, policy }: ChoiceContext,
@@ -127,12 +126,9 @@ function leakOfFirstInLine(
   );
   const pod = overRequest.find((one) => candidateExclusion(one, rules) === undefined)?.pod;
   if (pod === undefined) return undefined;
-  const ownBytes = recentGrowthBytes(pod, state.usageSamples);
-  const growthBytes = overRequest.reduce(
-    (sum, other) => sum + least(ownBytes, recentGrowthBytes(other.pod, state.usageSamples)),
-    0n,
-  );
-  return { pod, growthBytes };
+  const growth = overRequest.map((one) => recentGrowthBytes(one.pod, state.usageSamples));
+  const isLeaking = recentGrowthBytes(pod, state.usageSamples) * MAX_SLOWER >= greatest(0n, ...growth);
+  return isLeaking ? { pod, growthBytes: growth.reduce((sum, bytes) => sum + bytes, 0n) } : undefined;
 }
 
 /** What the threshold would lead to with this reading, under all of its safeguards, unless that is a stand-in for another pod. */

@@ -306,7 +306,7 @@ function causeText(cause: EvictionCause): string {
     const soon =
       expectedGrowthBytes === undefined
         ? ''
-        : `and ${amountText(signal, expectedGrowthBytes)} of expected growth would take it `;
+        : `and ${amountText(signal, expectedGrowthBytes)} of expected growth (eviction.lookahead) would take it `;
     return `honest ${signal} is ${amountText(signal, availableInForce(cause))} (${amountText(signal, available)} as the kubelet counts), ${soon}${where}`;
   }
   const own =

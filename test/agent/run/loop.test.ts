@@ -23,7 +23,7 @@ class Scene {
   parts: Partial<TickRecord> = {};
   readonly done: Promise<void>;
 
-  memAvailableMib = (_ms: number): number | undefined => 900;
+  memAvailableMib: (ms: number) => number | undefined = () => 900;
   readonly pollsAtMs: number[] = [];
 
   constructor(watchdogMs?: number, pollMemory = false) {
