@@ -12,7 +12,7 @@ import { eligibilityRules } from './pending/pending.ts';
 import { candidateExclusion } from './ranking/eligibility.ts';
 import { rankCandidates } from './ranking/rank.ts';
 import { serve } from './serve.ts';
-import { type MemoryTrend, timeLeftMs, timeToFallMs, withSample } from './signals/memory-trend.ts';
+import { isFalling, type MemoryTrend, timeLeftMs, timeToFallMs, withSample } from './signals/memory-trend.ts';
 import { usableWithReserve } from './signals/own-pages.ts';
 import type { EvictionPolicy } from './state/policy.ts';
 import { podKey, type UsageSample, usageOf } from './state/state.ts';
@@ -67,7 +67,7 @@ function sampleIntervalMs(
   readings: Readings,
   { lookaheadMs, thresholds }: EvictionPolicy,
 ): number | undefined {
-  if (lookaheadMs === undefined) return undefined;
+  if (lookaheadMs === undefined || !isFalling(trend)) return undefined;
   const crossedInMs = Math.min(
     ...thresholdsAhead(thresholds, readings).map(({ threshold, headroomBytes }) =>
       timeToFallMs(trend, threshold.signal, Number(headroomBytes)),

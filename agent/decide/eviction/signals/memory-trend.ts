@@ -50,6 +50,15 @@ export function bytesLeft(trend: MemoryTrend, signal: Signal): bigint | undefine
   return trend.get(signal)?.at(-1)?.bytes;
 }
 
+/** Whether any signal has fallen by more than noise. On a calm node this spares a tick the rates. */
+export function isFalling(trend: MemoryTrend): boolean {
+  for (const samples of trend.values()) {
+    const aboveBytes = (samples.at(-1)?.bytes ?? 0n) + NOISE_BYTES;
+    for (const { bytes } of samples) if (bytes > aboveBytes) return true;
+  }
+  return false;
+}
+
 /** How long a memory signal takes to fall by this much at its fastest recent rate; Infinity unless it is known to be falling. */
 export function timeToFallMs(trend: MemoryTrend, signal: Signal, distanceBytes: number): number {
   const samples = trend.get(signal) ?? [];
