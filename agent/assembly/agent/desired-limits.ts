@@ -23,6 +23,14 @@ interface PlannedPod {
   readonly values: readonly DesiredValue[];
 }
 
+/** The working sets that `protection: safe` follows, by cgroup, as they were read for a list of pods. */
+interface FollowedUsage {
+  readonly pods: readonly Pod[];
+  readonly workingSets: ReadonlyMap<string | null, bigint | undefined>;
+  /** Whether they are worth reading again, by their sum alone. An unknown sum counts as moved. */
+  readonly hasMoved: () => boolean;
+}
+
 /**
  * The desired values of `plan`, computed incrementally: an unchanged pod keeps its value objects, and none of its limit files is
  * read for them.
@@ -46,6 +54,7 @@ export function desiredLimits(configured: Configured, tree: FileTree): MemoryQos
   });
   const followed = policy.protection === 'safe' ? classesWithMin(podInputs.policy) : [];
   const readSum = (): bigint | undefined => workingSetOfClasses(followed, layout, tree);
+  let usage: FollowedUsage | undefined;
   return (pods) => {
     const entries = pods.map(cached);
     const resolved = new Set(
@@ -61,16 +70,24 @@ export function desiredLimits(configured: Configured, tree: FileTree): MemoryQos
       entry.needsTree = hasUnresolvedCgroup(entry.pod, entry.planned, layout);
     }
     const planned = entries.flatMap((entry) => entry.planned);
-    const summed = planned.map(({ qos }) =>
-      followed.includes(qos.qosClass) ? withWorkingSet(qos, tree) : qos,
-    );
-    const isAnyFollowed = summed.some(({ qosClass }) => followed.includes(qosClass));
+    const measured = planned.map(({ qos }) => qos).filter(({ qosClass }) => followed.includes(qosClass));
+    const isKnown = ({ cgroup }: QosPod): boolean => usage?.workingSets.get(cgroup) !== undefined;
+    if (
+      usage?.pods !== pods ||
+      !measured.every((one) => countsInFull(one) && isKnown(one)) ||
+      usage.hasMoved()
+    )
+      usage = measured.length === 0 ? undefined : { pods, ...readUsage(measured, tree, readSum) };
+    const summed = planned.map(({ qos }) => {
+      const workingSetBytes = usage?.workingSets.get(qos.cgroup);
+      return workingSetBytes === undefined ? qos : { ...qos, workingSetBytes };
+    });
     return {
       values: nodeValues(summed, inputsOf(snapshot))
         .filter(isWritable)
         .concat(...planned.map(({ values }) => values)),
       ...unlistedSums(unlistedPods({ pods, snapshot, layout })?.message, policy, layout),
-      ...present('hasUsageMoved', isAnyFollowed ? usageProbe(summed, readSum) : undefined),
+      ...present('hasUsageMoved', usage?.hasMoved),
     };
   };
 }
@@ -84,26 +101,36 @@ function hasUnresolvedCgroup(pod: Pod, planned: readonly PlannedPod[], layout: C
   });
 }
 
-function withWorkingSet(pod: QosPod, tree: FileTree): QosPod {
-  if (pod.cgroup === null || pod.requestBytes === 0n) return pod;
-  return { ...pod, ...present('workingSetBytes', workingSetOf(tree, pod.cgroup)) };
+/** Such a pod cannot exceed its request, so memory that shifts among them leaves the root's memory.min as it is. */
+function countsInFull({ qosClass, overrides }: QosPod): boolean {
+  return qosClass === 'Guaranteed' && overrides?.protection?.value !== 'none';
 }
 
 /** Well below the 5% by which the root's memory.min has to be off before it is written. */
 const MOVED_DIVISOR = 100n;
 
-/** Returns a test of whether the pods are worth reading again, by their sum alone. An unknown sum counts as moved. */
-function usageProbe(pods: readonly QosPod[], readSum: () => bigint | undefined): () => boolean {
+function readUsage(
+  pods: readonly QosPod[],
+  tree: FileTree,
+  readSum: () => bigint | undefined,
+): Omit<FollowedUsage, 'pods'> {
+  const workingSets = new Map(
+    pods.map(({ cgroup, requestBytes }) => [
+      cgroup,
+      cgroup === null || requestBytes === 0n ? undefined : workingSetOf(tree, cgroup),
+    ]),
+  );
   const protectedBytes = pods.reduce(
-    (sum, pod) => sum + least(pod.workingSetBytes ?? 0n, pod.requestBytes),
+    (sum, { cgroup, requestBytes }) => sum + least(workingSets.get(cgroup) ?? 0n, requestBytes),
     0n,
   );
   const before = readSum();
-  return () => {
+  const hasMoved = (): boolean => {
     const now = readSum();
     if (before === undefined || now === undefined) return true;
     return (now > before ? now - before : before - now) > protectedBytes / MOVED_DIVISOR;
   };
+  return { workingSets, hasMoved };
 }
 
 /** Guaranteed pods have no cgroup in common, so the other tiers are taken off kubepods. */

@@ -63,7 +63,7 @@ it('follows the working sets under protection: safe', () => {
   const tree = treeOf(pods).write(`${cgroup}/memory.stat`, 'inactive_file 4096\n');
   const desired = desiredLimits(planInputs([], { policy: { ...POLICY, protection: 'safe' } }), tree);
   for (const bytes of [40_960n, 81_920n]) {
-    tree.write(`${cgroup}/memory.current`, `${bytes + 4096n}\n`);
+    for (const one of [cgroup, layout.kubepods]) tree.write(`${one}/memory.current`, `${bytes + 4096n}\n`);
     expect(desired(pods).values[0]).toMatchObject({ file: 'memory.min', desired: bytes });
   }
 });
@@ -88,4 +88,24 @@ it('tells by the tiers alone whether the working set of Guaranteed pods has move
   use(layout.kubepods, 1505, 50);
   expect(hasUsageMoved?.()).toBe(true);
   expect(tree.reads.filter((path) => path.includes('poda'))).toEqual([]);
+});
+
+it('reads Guaranteed pods again only once their sum has moved, or while one is unmeasured', () => {
+  const pods = [guaranteed('a')];
+  const tree = treeOf(pods);
+  const use = (cgroup: string, bytes: number) =>
+    tree.write(`${cgroup}/memory.current`, `${bytes}\n`).write(`${cgroup}/memory.stat`, 'inactive_file 0\n');
+  const desired = desiredLimits(planInputs([], { policy: { ...POLICY, protection: 'safe' } }), tree);
+  const rootMin = () => desired(pods).values[0]?.desired;
+  const cgroup = 'kubepods.slice/kubepods-poda.slice';
+  use(layout.kubepods, 40_960);
+  tree.write(`${cgroup}/memory.current`, '');
+  expect(rootMin()).not.toBe(40_960n);
+  use(cgroup, 40_960);
+  expect(rootMin()).toBe(40_960n);
+  tree.reads.length = 0;
+  expect(rootMin()).toBe(40_960n);
+  expect(tree.reads.filter((path) => path.includes('poda'))).toEqual([]);
+  for (const one of [cgroup, layout.kubepods]) use(one, 81_920);
+  expect(rootMin()).toBe(81_920n);
 });
