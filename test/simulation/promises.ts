@@ -223,7 +223,9 @@ export class Promises {
     const [order] = decision.evictions;
     if (decision.evictions.length > 1) this.#break('more than one pod is to go in one tick');
     if (needsUsage && seen.pods?.pods !== undefined && seen.usage === undefined) {
-      this.#break('a threshold is past its grace and nobody looked at what pods use');
+      this.#break(
+        'a threshold is past its grace or a pod is being evicted, and nobody looked at what pods use',
+      );
     }
     const stands = victim !== undefined && this.#standsAgain(victim, seen);
     const wanted = stands ? whoGoes(victim.pod, victim.cause) : 'nobody';

@@ -150,7 +150,8 @@ export class Reference {
       sinceMs,
       conditions,
       victim,
-      needsUsage: past.length > 0 || this.pending.size > 0,
+      needsUsage:
+        past.length > 0 || [...this.pending.values()].some(({ goneAtMs }) => goneAtMs === undefined),
     };
   }
 
