@@ -12,6 +12,7 @@ import { eventLine } from '../../agent/report/log/event-line.ts';
 import { readNodeQosConfiguration } from '../../config/nodeqos/read.ts';
 import { hard, policyOf, readingsOf, Story, soft } from '../fakes/eviction/eviction.ts';
 import { MI, type RankedParts, used } from '../fakes/eviction/ranking.ts';
+import { pod, TaintedNode } from '../fakes/eviction/tainted-node.ts';
 
 const SIGNAL = 'memory.available';
 const accounting = {
@@ -143,6 +144,21 @@ describe('eviction.lookahead of 2 s', () => {
   it('reads pods only near the threshold, and on every other tick', () => {
     expect(run().sampled).toEqual([6, 6.25, 6.5, 6.75, 7, 7.25, 7.5, 7.75, 8, 8.25]);
     expect(run({ taken: () => 990 }).sampled).toEqual([]);
+  });
+
+  it('makes the agent tick for its samples', async () => {
+    const node = new TaintedNode();
+    node.pods = [pod('cart', [], { nodeName: 'node' })];
+    node.rules = { policy: POLICY };
+    const delays: number[] = [];
+    for (const leftMib of [900, 800, 700, 550]) {
+      node.readings = countedReadings(
+        readingsOf({ [SIGNAL]: { available: mi(900), honestBytes: mi(leftMib) } }),
+        accounting,
+      );
+      delays.push((await node.look(1000 * delays.length)).nextInMs);
+    }
+    expect(delays).toEqual([1000, 1000, 1000, 250]);
   });
 
   it('sets no condition, and pursues no minimum reclaim with other pods', () => {

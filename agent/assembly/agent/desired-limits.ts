@@ -5,7 +5,6 @@ import { CAPACITY_NOT_KNOWN } from '../../../cgroup/memory-qos/throttling.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { type CgroupSnapshot, readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
-import { least } from '../../../config/numbers/bytes.ts';
 import { qosInputs } from '../../decide/memory-qos/plan.ts';
 import type { PlanInputs } from '../../decide/memory-qos/plan-inputs.ts';
 import { unlistedPods, unlistedSums } from '../../decide/memory-qos/plan-warnings.ts';
@@ -13,22 +12,14 @@ import { qosPods } from '../../decide/memory-qos/qos-pods.ts';
 import { oncePerPod } from '../../decide/pods/per-pod.ts';
 import type { Pod } from '../../model/pod.ts';
 import { present } from '../../observe/files/present.ts';
-import { workingSetOf } from '../../observe/node/cgroup-usage.ts';
 import type { MemoryQosRules } from '../../run/memory-qos/reconciler.ts';
+import { usageFollower } from './followed-usage.ts';
 
 type Configured = Omit<PlanInputs, 'pods' | 'snapshot' | 'warnings'>;
 
 interface PlannedPod {
   readonly qos: QosPod;
   readonly values: readonly DesiredValue[];
-}
-
-/** The working sets that `protection: safe` follows, by cgroup, as they were read for a list of pods. */
-interface FollowedUsage {
-  readonly pods: readonly Pod[];
-  readonly workingSets: ReadonlyMap<string | null, bigint | undefined>;
-  /** Whether they are worth reading again, by their sum alone. An unknown sum counts as moved. */
-  readonly hasMoved: () => boolean;
 }
 
 /**
@@ -53,8 +44,7 @@ export function desiredLimits(configured: Configured, tree: FileTree): MemoryQos
     return { pod, planned, needsTree: hasUnresolvedCgroup(pod, planned, layout) };
   });
   const followed = policy.protection === 'safe' ? classesWithMin(podInputs.policy) : [];
-  const readSum = (): bigint | undefined => workingSetOfClasses(followed, layout, tree);
-  let usage: FollowedUsage | undefined;
+  const followUsage = usageFollower(followed, layout, tree);
   return (pods) => {
     const entries = pods.map(cached);
     const resolved = new Set(
@@ -70,16 +60,9 @@ export function desiredLimits(configured: Configured, tree: FileTree): MemoryQos
       entry.needsTree = hasUnresolvedCgroup(entry.pod, entry.planned, layout);
     }
     const planned = entries.flatMap((entry) => entry.planned);
-    const measured = planned.map(({ qos }) => qos).filter(({ qosClass }) => followed.includes(qosClass));
-    const isKnown = ({ cgroup }: QosPod): boolean => usage?.workingSets.get(cgroup) !== undefined;
-    if (
-      usage?.pods !== pods ||
-      !measured.every((one) => countsInFull(one) && isKnown(one)) ||
-      usage.hasMoved()
-    )
-      usage = measured.length === 0 ? undefined : { pods, ...readUsage(measured, tree, readSum) };
+    const usage = followUsage(planned.map(({ qos }) => qos));
     const summed = planned.map(({ qos }) => {
-      const workingSetBytes = usage?.workingSets.get(qos.cgroup);
+      const workingSetBytes = usage?.workingSets.get(qos);
       return workingSetBytes === undefined ? qos : { ...qos, workingSetBytes };
     });
     return {
@@ -99,49 +82,6 @@ function hasUnresolvedCgroup(pod: Pod, planned: readonly PlannedPod[], layout: C
     const id = pod.containers.find((container) => container.name === name)?.containerId;
     return id !== undefined && layout.containerLeafNames(id.runtime, id.id).length > 1;
   });
-}
-
-/** Such a pod cannot exceed its request, so memory that shifts among them leaves the root's memory.min as it is. */
-function countsInFull({ qosClass, overrides }: QosPod): boolean {
-  return qosClass === 'Guaranteed' && overrides?.protection?.value !== 'none';
-}
-
-/** Well below the 5% by which the root's memory.min has to be off before it is written. */
-const MOVED_DIVISOR = 100n;
-
-function readUsage(
-  pods: readonly QosPod[],
-  tree: FileTree,
-  readSum: () => bigint | undefined,
-): Omit<FollowedUsage, 'pods'> {
-  const workingSets = new Map(
-    pods.map(({ cgroup, requestBytes }) => [
-      cgroup,
-      cgroup === null || requestBytes === 0n ? undefined : workingSetOf(tree, cgroup),
-    ]),
-  );
-  const protectedBytes = pods.reduce(
-    (sum, { cgroup, requestBytes }) => sum + least(workingSets.get(cgroup) ?? 0n, requestBytes),
-    0n,
-  );
-  const before = readSum();
-  const hasMoved = (): boolean => {
-    const now = readSum();
-    if (before === undefined || now === undefined) return true;
-    return (now > before ? now - before : before - now) > protectedBytes / MOVED_DIVISOR;
-  };
-  return { workingSets, hasMoved };
-}
-
-/** Guaranteed pods have no cgroup in common, so the other tiers are taken off kubepods. */
-function workingSetOfClasses(
-  classes: readonly QosPod['qosClass'][],
-  layout: CgroupLayout,
-  tree: FileTree,
-): bigint | undefined {
-  const others = [layout.besteffort, ...(classes.includes('Burstable') ? [] : [layout.burstable])];
-  const all = workingSetOf(tree, layout.kubepods);
-  return all && others.reduce((rest, tier) => rest - (workingSetOf(tree, tier) ?? 0n), all);
 }
 
 /** The tree with these cgroups left out of its listings. */

@@ -75,6 +75,17 @@ async function leakIsEvictedEarly(node: TestNode, notes: Notes): Promise<void> {
   notes(`evicted ${Math.round(headroomMib)} MiB above the threshold`);
 }
 
+async function suddenLeakIsPolled(node: TestNode): Promise<void> {
+  const leak = await hog(node.add({ name: 'leaker', class: 'BestEffort' }).container, 1);
+  const loop = { interval: '1h', pollMemory: true };
+  configure(node, meminfoBytes('MemAvailable') / MIB - 300, { availability: 'honest' }, { loop });
+  const agent = await node.startAgent('--enforce');
+  await sleep(WATCH_MS);
+  leak.order(500, 100);
+  const [record] = await agent.recorded('eviction');
+  assert.deepEqual([record?.['name'], record?.['outcome']], ['leaker', 'gone']);
+}
+
 async function stallConfirms(node: TestNode): Promise<void> {
   const batch = node.add({ name: 'batch', class: 'BestEffort' });
   const process = await hog(batch.container, 16);
@@ -132,6 +143,11 @@ export const HONEST_CASES: readonly KernelCase[] = [
     name: 'lookahead: a leaking pod is evicted before the threshold',
     fullRunOnly: true,
     run: (notes) => onNode((node) => leakIsEvictedEarly(node, notes)),
+  },
+  {
+    name: 'pollMemory: a leak is evicted although no tick is due for an hour',
+    fullRunOnly: true,
+    run: () => onNode(suddenLeakIsPolled),
   },
   {
     name: 'honest availability below the threshold evicts only once the node stalls',
