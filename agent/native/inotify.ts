@@ -13,8 +13,19 @@ const IN_Q_OVERFLOW = 0x4000;
 /** struct inotify_event without its name: wd, mask, cookie and len. */
 const HEADER_BYTES = 16;
 const BUFFER_BYTES = 16 * 1024;
+const MAX_EVENT_BYTES = HEADER_BYTES + 256;
+/** Enough for a full queue; a writer that keeps filling it does not hold up the loop. */
+const MAX_READS = 64;
+/** A throttled container changes memory.events a hundred times a second, at every level above it. */
+const BATCH_MS = 100;
 
-/** An inotify instance of our own. `fs.watch` would do, but it does not tell when the kernel has dropped events. */
+interface InotifyEvent {
+  readonly wd: number;
+  readonly mask: number;
+  readonly name: string;
+}
+
+/** An inotify instance of our own: `fs.watch` wakes the process for every event, and does not tell when the kernel has dropped some. */
 export function openInotify(system: System, onOverflow: () => void): NativeResult<Inotify> {
   const opened = system.resultOf(system.inotifyInit(constants.O_NONBLOCK | IN_CLOEXEC));
   if (!opened.ok) return opened;
@@ -22,13 +33,27 @@ export function openInotify(system: System, onOverflow: () => void): NativeResul
   const buffer = Buffer.alloc(BUFFER_BYTES);
   // Watches of the same inode share their descriptor.
   const listeners = new Map<number, readonly DirectoryListener[]>();
-  const poll = system.whenReadable(fd, () => {
-    for (const { wd, mask, name } of readEvents(fd, buffer)) {
+  let batching: NodeJS.Timeout | undefined;
+  const deliver = (): boolean => {
+    const events = readEvents(fd, buffer);
+    for (const { wd, mask, name } of events) {
       if ((mask & IN_Q_OVERFLOW) !== 0) onOverflow();
       if (name === '') continue;
       for (const listener of listeners.get(wd) ?? [])
         listener((mask & RENAMED) === 0 ? 'change' : 'rename', name);
     }
+    return events.length > 0;
+  };
+  const nextBatch = (): void => {
+    batching = setTimeout(nextBatch, BATCH_MS).unref();
+    if (deliver()) return;
+    clearTimeout(batching);
+    batching = undefined;
+    poll.resume();
+  };
+  const poll = system.whenReadable(fd, () => {
+    poll.pause();
+    nextBatch();
   });
   const unwatch = (wd: number, listener: DirectoryListener): void => {
     const others = listeners.get(wd)?.filter((one) => one !== listener) ?? [];
@@ -42,7 +67,11 @@ export function openInotify(system: System, onOverflow: () => void): NativeResul
       listeners.set(added.value, (listeners.get(added.value) ?? []).concat(listener));
       return { ok: true, value: { close: unwatch.bind(undefined, added.value, listener) } };
     },
+    flush: () => {
+      if (batching !== undefined) deliver();
+    },
     close: () => {
+      clearTimeout(batching);
       listeners.clear();
       poll.close();
       closeSync(fd);
@@ -51,21 +80,33 @@ export function openInotify(system: System, onOverflow: () => void): NativeResul
   return { ok: true, value: inotify };
 }
 
-function* readEvents(fd: number, buffer: Buffer): Generator<{ wd: number; mask: number; name: string }> {
-  let length = 0;
+/** All that is queued. Of a repeated event only the last is kept. */
+function readEvents(fd: number, buffer: Buffer): readonly InotifyEvent[] {
+  const words = new Int32Array(buffer.buffer);
+  const events = new Map<string, InotifyEvent>();
+  for (let reads = 0; reads < MAX_READS; reads += 1) {
+    const length = readQueued(fd, buffer);
+    for (let at = 0; at < length; ) {
+      const wd = words[at / 4] ?? -1;
+      const mask = words[at / 4 + 1] ?? 0;
+      const nameBytes = words[at / 4 + 3] ?? 0;
+      const nameAt = at + HEADER_BYTES;
+      at = nameAt + nameBytes;
+      const name = nameBytes === 0 ? '' : buffer.toString('utf8', nameAt, buffer.indexOf(0, nameAt));
+      const key = `${wd} ${mask} ${name}`;
+      events.delete(key);
+      events.set(key, { wd, mask, name });
+    }
+    if (length <= BUFFER_BYTES - MAX_EVENT_BYTES) break;
+  }
+  return [...events.values()];
+}
+
+function readQueued(fd: number, buffer: Buffer): number {
   try {
-    length = readSync(fd, buffer);
+    return readSync(fd, buffer);
   } catch (error) {
     if (errorCode(error) !== 'EAGAIN') throw error;
-  }
-  for (let at = 0; at < length; ) {
-    const [wd = -1, mask = 0, , nameBytes = 0] = new Int32Array(buffer.buffer, at, HEADER_BYTES / 4);
-    const nameAt = at + HEADER_BYTES;
-    at = nameAt + nameBytes;
-    yield {
-      wd,
-      mask,
-      name: nameBytes === 0 ? '' : buffer.toString('utf8', nameAt, buffer.indexOf(0, nameAt)),
-    };
+    return 0;
   }
 }

@@ -11,8 +11,11 @@ export interface ArmedTrigger {
 /** An entry of a directory was written (`change`), or created or removed (`rename`), as for `fs.watch`. */
 export type DirectoryListener = (event: 'change' | 'rename', name: string) => void;
 
+/** The first event is delivered at once, and those that follow in batches, ten a second. */
 export interface Inotify {
   watch(directory: string, listener: DirectoryListener): NativeResult<{ close(): void }>;
+  /** Delivers the events that wait for the next batch. */
+  flush(): void;
   close(): void;
 }
 

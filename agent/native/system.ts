@@ -23,7 +23,13 @@ export interface System {
   /** The return value of a call, or errno if it is negative. */
   resultOf(value: number): NativeResult<number>;
   /** Calls `readable` from the event loop whenever the descriptor is readable, without keeping the process alive. */
-  whenReadable(fd: number, readable: () => void): { close(): void };
+  whenReadable(fd: number, readable: () => void): Poll;
+}
+
+export interface Poll {
+  pause(): void;
+  resume(): void;
+  close(): void;
 }
 
 /** Binds the functions of the C library that this process has loaded. Throws where one is missing. */
@@ -60,7 +66,17 @@ export function bindSystem(koffi: typeof Koffi): System {
     whenReadable: (fd, readable) => {
       const poll = koffi.node.poll(fd, { readable: true }, readable);
       poll.unref();
-      return poll;
+      return {
+        pause: () => {
+          poll.stop();
+        },
+        resume: () => {
+          poll.start({ readable: true }, readable);
+        },
+        close: () => {
+          poll.close();
+        },
+      };
     },
   };
 }

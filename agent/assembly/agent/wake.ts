@@ -1,6 +1,6 @@
 import { configurationPaths } from '../../inputs/configuration.ts';
 import { podPaths } from '../../inputs/pod-files.ts';
-import type { Native, NativeUnavailable } from '../../native/native.ts';
+import { isNative, type Native, type NativeUnavailable } from '../../native/native.ts';
 import { readConfinement } from '../../observe/doctor/confinement.ts';
 import { cgroupWake } from '../../observe/wake/cgroup-events.ts';
 import { pressureWake } from '../../observe/wake/psi.ts';
@@ -67,7 +67,8 @@ export async function startWakeSources(
     if (problem !== undefined) problems.push(problem);
     return problem === undefined;
   };
-  if (root.cgroupMountPath !== undefined) start(cgroupWake(root.cgroupMountPath, node.layout, onChurn));
+  if (root.cgroupMountPath !== undefined)
+    start(cgroupWake(root.cgroupMountPath, node.layout, onChurn, isNative(native) ? native : undefined));
   // The pressure of this machine says nothing about a fake node.
   const isArmed =
     root.kind === 'host' &&

@@ -50,6 +50,7 @@ export class InotifyLimitWatch implements LimitWatch {
   }
 
   takeChanged(): ReadonlySet<string> | undefined {
+    this.#watches.flush();
     const changed = this.#changed;
     this.#changed = new Set();
     return this.#isClosed ? undefined : changed;

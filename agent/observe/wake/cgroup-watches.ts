@@ -64,6 +64,11 @@ export class CgroupWatches {
     }
   }
 
+  /** Reports the changes that have happened but wait for their batch. */
+  flush(): void {
+    this.#inotify?.flush();
+  }
+
   close(): void {
     this.watch(new Set());
     this.#inotify?.close();

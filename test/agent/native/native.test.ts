@@ -1,8 +1,17 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { closeSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { setImmediate } from 'node:timers/promises';
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { hostProcesses } from '../../../agent/act/eviction/processes.ts';
 import { loadNative } from '../../../agent/native/load-native.ts';
 import { type ArmedTrigger, isNative, type Native } from '../../../agent/native/native.ts';
@@ -111,6 +120,39 @@ describe.each([
     expect(facts?.startTicks).toBeGreaterThan(processes().facts(process.pid)?.startTicks ?? 0n);
     expect(processes().facts(4_194_305)).toBeUndefined();
     expect(processes().ownPid).toBe(process.pid);
+  });
+});
+
+describe('inotify', () => {
+  it('delivers the first event at once, a storm after it as one batch, and listens again once it is over', async () => {
+    const directory = mkdtempSync(join(folder, 'watched-'));
+    const touch = (name: string) => utimesSync(join(directory, name), 0, 0);
+    for (const name of ['a', 'b']) writeFileSync(join(directory, name), '');
+    const opened = native.openInotify(() => expect.unreachable());
+    if (!opened.ok) throw new Error(opened.code);
+    const seen: string[] = [];
+    opened.value.watch(directory, (_event, name) => seen.push(name));
+    const turn = () => setImmediate().then(() => setImmediate());
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    try {
+      touch('a');
+      await turn();
+      for (let count = 0; count < 2000; count++) touch(count % 2 === 0 ? 'a' : 'b');
+      await turn();
+      expect(seen.splice(0)).toEqual(['a']);
+      vi.advanceTimersByTime(100);
+      expect(seen.splice(0)).toEqual(['a', 'b']);
+      touch('b');
+      opened.value.flush();
+      expect(seen.splice(0)).toEqual(['b']);
+      vi.advanceTimersByTime(100);
+      touch('a');
+      await turn();
+      expect(seen).toEqual(['a']);
+    } finally {
+      opened.value.close();
+      vi.useRealTimers();
+    }
   });
 });
 

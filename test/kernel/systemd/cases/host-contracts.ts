@@ -2,6 +2,8 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
+import { loadNative } from '../../../../agent/native/load-native.ts';
+import { isNative } from '../../../../agent/native/native.ts';
 import { cgroupWake } from '../../../../agent/observe/wake/cgroup-events.ts';
 import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
 import { counter, MIB, MOUNT, readCgroup, until, writeCgroup } from '../../guest/machine.ts';
@@ -97,7 +99,12 @@ async function memoryEventsWake(): Promise<void> {
   const seen = { wakes: 0, churn: 0 };
   mkdirSync(`${MOUNT}/late`);
   try {
-    cgroupWake(MOUNT, layout, () => void (seen.churn += 1)).start(() => void (seen.wakes += 1), end.signal);
+    const native = await loadNative();
+    assert.ok(isNative(native));
+    cgroupWake(MOUNT, layout, () => void (seen.churn += 1), native).start(
+      () => void (seen.wakes += 1),
+      end.signal,
+    );
     mkdirSync(`${MOUNT}/${layout.kubepods}`);
     await until(() => seen.churn > 0, 'the new cgroup');
     writeCgroup('late', 'cgroup.subtree_control', '+memory');
