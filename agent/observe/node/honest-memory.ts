@@ -30,6 +30,13 @@ interface SurveyRules {
   readonly isTraced: boolean;
 }
 
+/** A survey with the readings that it gave. */
+interface PastSurvey {
+  readonly survey: Survey;
+  readonly readings: Readings;
+  readonly atMs: number;
+}
+
 const MAX_SURVEY_AGE_MS = 900_000;
 /** The first survey comes before the agent has written its limits. */
 const FIRST_SURVEY_AGE_MS = 5000;
@@ -44,7 +51,8 @@ export function surveyMemory(
   const of = (signal: Signal, target: string): Surveyed => {
     const cache = survey.protectedCache(target);
     if (swapFreeBytes === undefined) return cache;
-    if (swapOf !== undefined) return { ...cache, swap: swapOf.get(signal)?.swap };
+    const known = swapOf?.get(signal)?.swap;
+    if (known !== undefined) return { ...cache, swap: known };
     const maySwap = target === '' || swapsAtLimits(root);
     const roomBytes = maySwap ? survey.swappableBytes(layout.kubepods, target) : 0n;
     return { ...cache, swap: { roomBytes, freeBytes: swapFreeBytes } };
@@ -69,7 +77,9 @@ export function withHonestMemory(
 ): NodeReader {
   const watched = accounting !== undefined || isTraced ? thresholds : [];
   const isSwapOnlyReported = accounting?.swap !== 'count' && !isTraced;
-  let last: { survey: Survey; readings: Readings; atMs: number; maxAgeMs: number } | undefined;
+  let last: PastSurvey | undefined;
+  /** The last one that did not skip swap. */
+  let whole: (PastSurvey & { readonly maxAgeMs: number }) | undefined;
   let previous: { readonly totals: MemoryTotals; readonly atMs: number } | undefined;
   let displacedBytes = 0;
   let trend: MemoryTrend = new Map();
@@ -83,19 +93,21 @@ export function withHonestMemory(
       previous = { totals: signals, atMs: nowMs };
       const readingsBy = (survey: Survey): Readings =>
         countedReadings(withMemoryDetails(signals.readings, signals, survey), accounting);
-      if (last !== undefined) {
+      let isDue = true;
+      if (last !== undefined && whole !== undefined) {
         const [then, readings, ageMs] = [last.readings, readingsBy(last.survey), nowMs - last.atMs];
-        const isOld = ageMs >= last.maxAgeMs || isSurveyOutdated(then, readings, ageMs);
-        const isStale =
-          (isOld && !isTooUrgentToSurvey(trend)) ||
-          watched.some((one) => isSurveyStale(one, then, readings, { ageMs, displacedBytes }));
-        if (!isStale) return { ...signals, readings };
+        const wholeAgeMs = nowMs - whole.atMs;
+        const isOld = wholeAgeMs >= whole.maxAgeMs || isSurveyOutdated(whole.readings, readings, wholeAgeMs);
+        isDue = isOld && !isTooUrgentToSurvey(trend);
+        if (!isDue && !watched.some((one) => isSurveyStale(one, then, readings, { ageMs, displacedBytes })))
+          return { ...signals, readings };
       }
-      const isSwapPutOff = isSwapOnlyReported && isTooUrgentToSurvey(trend);
-      const survey = surveyMemory(node, signals, isSwapPutOff ? last?.survey : undefined);
+      const skipsSwap = isSwapOnlyReported && !isDue && signals.swapFreeBytes !== undefined;
+      const survey = surveyMemory(node, signals, skipsSwap ? last?.survey : undefined);
       displacedBytes = 0;
-      const maxAgeMs = last === undefined ? FIRST_SURVEY_AGE_MS : MAX_SURVEY_AGE_MS;
-      last = { survey, readings: readingsBy(survey), atMs: nowMs, maxAgeMs };
+      last = { survey, readings: readingsBy(survey), atMs: nowMs };
+      if (!skipsSwap)
+        whole = { ...last, maxAgeMs: whole === undefined ? FIRST_SURVEY_AGE_MS : MAX_SURVEY_AGE_MS };
       return { ...signals, readings: last.readings };
     },
   };

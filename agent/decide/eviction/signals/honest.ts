@@ -2,7 +2,7 @@ import { type ProtectedCache, within } from '../../../../cgroup/tree/reclaimable
 import { amountIn } from '../../../../config/numbers/percent.ts';
 import type { Signal, Threshold } from '../../../../config/signal.ts';
 import type { MemoryDetails, MemoryTotals, Readings } from '../../../model/node.ts';
-import { type MemoryTrend, timeLeftMs, URGENT_MS } from './memory-trend.ts';
+import { type MemoryTrend, NOISE_BYTES, timeLeftMs, URGENT_MS } from './memory-trend.ts';
 import { usable } from './own-pages.ts';
 
 /** What takes a walk through the cgroup tree, for one memory signal. */
@@ -88,7 +88,15 @@ export function isSurveyOutdated(then: Readings, now: Readings, ageMs: number): 
   return Math.abs(Number(current - before)) >= Number(before) * MOVED_SHARE;
 }
 
-/** Whether memory is running out too fast for a survey that is only reported: it would delay the eviction. */
+/**
+ * Whether a survey that is only reported could delay an eviction: memory is running out, or has just moved by a lot. That may be the
+ * start of a leak, or the end of one among several.
+ */
 export function isTooUrgentToSurvey(trend: MemoryTrend): boolean {
-  return [...trend.keys()].some((signal) => timeLeftMs(trend, signal) < URGENT_MS);
+  return [...trend].some(([signal, samples]) => {
+    const left = samples.map(({ bytes }) => Number(bytes));
+    const movedBytes = Math.max(...left) - Math.min(...left);
+    const hasMoved = movedBytes > Math.max(Number(NOISE_BYTES), Math.min(...left) * MOVED_SHARE);
+    return hasMoved || timeLeftMs(trend, signal) < URGENT_MS;
+  });
 }

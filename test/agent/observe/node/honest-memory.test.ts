@@ -202,6 +202,21 @@ describe('swap in a tree', () => {
     expect(read('swappableBytes', 1000)[0]).toBe(expected);
   });
 
+  it('is walked for its age alone unless it counts, and not while memory moves', () => {
+    const { read } = nodeWith(pods({}), { ...HONEST, swap: 'ignore' });
+    const swappableAt = (atMs: number, anonMib: number) => {
+      folder.writeCgroups({ 'memory.stat': `anon ${bytes(anonMib)}\nfile 0\ninactive_file 0\n` });
+      folder.write(meminfo(2000 - anonMib, 5000));
+      return read('swappableBytes', atMs)[0];
+    };
+    for (const atMs of [0, 5000]) swappableAt(atMs, 1500);
+    folder.writeCgroups(pods({ swapMax: 0 }));
+    const afterEviction = swappableAt(7000, 1300);
+    swappableAt(99_000, 1500);
+    const atStartOfLeak = swappableAt(100_000, 1540);
+    expect([afterEviction, atStartOfLeak, swappableAt(101_500, 1540)]).toEqual([300, 300, 0]);
+  });
+
   it('is measured per pod without the swap cache, once the node has swap', () => {
     const { reader } = nodeWith(pods({ swapped: 100 }));
     const swapBytes = () => reader.usage([used('app').pod]).get('uid-app')?.swapBytes;
