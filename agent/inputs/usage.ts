@@ -82,7 +82,9 @@ function readUsage(node: LoadedNode): UncheckedUsage {
     };
   }
   const { counters } = readNodeCounters(root, layout, machine);
-  const read = readCgroupUsage(root.cgroups, layout, pods, { hasSwap: counters.swapFreeBytes !== undefined });
+  const read = readCgroupUsage(root.cgroups, layout, pods, {
+    swap: counters.swapFreeBytes === undefined ? 'none' : 'used',
+  });
   return {
     ...read,
     layout: filesystemLayout(counters.filesystems),

@@ -176,8 +176,11 @@ export interface PodUsage {
 /** Usage by cgroup UID. A pod that is not in it has no statistics at all. */
 export type UsageByUid = ReadonlyMap<string, PodUsage>;
 
-/** `totals` may leave out the working sets of containers and the count of processes, which take most of the time to read. */
-export type UsageDetail = 'totals' | 'full';
+/**
+ * `totals` may leave out the working sets of containers and the count of processes, which take most of the time to read.
+ * `memory` may leave out tasks too: it is for following growth, not for choosing a victim.
+ */
+export type UsageDetail = 'memory' | 'totals' | 'full';
 
 /** The scalar fields of PodUsage. */
 export const USAGE_NUMBERS = [

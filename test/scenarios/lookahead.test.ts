@@ -36,12 +36,15 @@ interface Leak {
   readonly isCache?: boolean;
   readonly reading?: Partial<SignalReading>;
   readonly policy?: Partial<EvictionPolicy>;
+  /** Of the ticks; by default, eight a second. */
+  readonly seconds?: readonly number[];
 }
 
 /** Ticks until the first eviction, with usage only when it is asked for. By default the threshold is crossed after 10 s. */
 function run({ taken = (second) => 100 * second, lost = taken, ...leak }: Leak = {}) {
   const story = new Story({ ...POLICY, ...leak.policy });
   const sampled: number[] = [];
+  const ranked: number[] = [];
   const tick = (second: number) => {
     const available = {
       [SIGNAL]: {
@@ -52,8 +55,10 @@ function run({ taken = (second) => 100 * second, lost = taken, ...leak }: Leak =
       },
     };
     const readings = countedReadings(readingsOf(available, second * 1000), accounting);
-    const hasUsage = neededUsage(story.state, readings, story.policy, second * 1000) !== undefined;
+    const detail = neededUsage(story.state, readings, story.policy, second * 1000);
+    const hasUsage = detail !== undefined;
     if (hasUsage) sampled.push(second);
+    if (detail === 'totals') ranked.push(second);
     const usage = {
       memoryWorkingSetBytes: mi(100 + taken(second)),
       activeFileBytes: leak.isCache === true ? mi(taken(second)) : 0n,
@@ -67,13 +72,13 @@ function run({ taken = (second) => 100 * second, lost = taken, ...leak }: Leak =
     ];
     return story.look(second, available, { pods, hasUsage });
   };
-  for (let second = 0; second < 15; second += 0.125) {
+  for (const second of leak.seconds ?? Array.from({ length: 120 }, (_, tick) => tick / 8)) {
     const { conditions } = tick(second);
     const [order] = story.orders;
     if (order !== undefined)
-      return { result: `${order.pod.name} at ${second} s`, order, conditions, sampled, story, tick };
+      return { result: `${order.pod.name} at ${second} s`, order, conditions, sampled, ranked, story, tick };
   }
-  return { result: 'nobody', sampled, story, tick };
+  return { result: 'nobody', sampled, ranked, story, tick };
 }
 
 const TWO_LEAKS: Leak = { taken: (s) => 50 * s, batchTaken: (s) => 50 * s, lost: (s) => 100 * s };
@@ -119,6 +124,11 @@ describe('eviction.lookahead of 2 s', () => {
       { taken: (s) => 900 + 200 * Math.max(0, s - 5) },
     ],
     [
+      'a leak that starts just before a tick, after a calm second',
+      'leaker at 2.25 s',
+      { taken: (s) => 800 + 400 * Math.max(0, s - 1.875), seconds: [0, 1, 2, 2.125, 2.25, 2.375] },
+    ],
+    [
       'a slower leak in front of a faster one',
       'leaker at 8.25 s',
       { taken: (s) => 24 * s, batchTaken: (s) => 76 * s, lost: (s) => 100 * s, batch: { priority: 10 } },
@@ -146,7 +156,11 @@ describe('eviction.lookahead of 2 s', () => {
     expect(run({ taken: () => 990 }).sampled).toEqual([]);
   });
 
-  it('makes the agent tick for its samples', async () => {
+  it('reads all that a ranking needs only once an eviction can follow', () => {
+    expect(run().ranked).toEqual([8.25]);
+  });
+
+  it('makes the agent tick for its samples, and soon after a sudden fall', async () => {
     const node = new TaintedNode();
     node.pods = [pod('cart', [], { nodeName: 'node' })];
     node.rules = { policy: POLICY };
@@ -158,7 +172,7 @@ describe('eviction.lookahead of 2 s', () => {
       );
       delays.push((await node.look(1000 * delays.length)).nextInMs);
     }
-    expect(delays).toEqual([1000, 1000, 1000, 250]);
+    expect(delays).toEqual([1000, 250, 1000, 250]);
   });
 
   it('sets no condition, and pursues no minimum reclaim with other pods', () => {

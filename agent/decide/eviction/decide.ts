@@ -3,7 +3,7 @@ import type { EvictionDecision, PendingEviction } from '../../model/eviction.ts'
 import type { Readings } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { UsageDetail } from '../../model/pod.ts';
-import { earlyEviction, nextSampleInMs, withUsageSample } from './lookahead.ts';
+import { earlyEviction, usageToSample, withUsageSample } from './lookahead.ts';
 import { updatePending } from './pending/pending.ts';
 import { currentFailures } from './pending/retry.ts';
 import { serve } from './serve.ts';
@@ -91,10 +91,8 @@ export function neededUsage(
 ): UsageDetail | undefined {
   const { past, memory } = evaluateThresholds(state, { readings, atMs }, policy);
   if (past.some(({ signal }) => signal === 'pid.available')) return 'full';
-  const isNeeded =
-    past.length > 0 ||
-    state.pending.some(({ goneAtMs }) => goneAtMs === undefined) ||
-    (state.storage.isMeasured && state.storage.limited.length > 0) ||
-    nextSampleInMs(state.usageSamples, memory.trend, { readings, atMs }, policy) === 0;
-  return isNeeded ? 'totals' : undefined;
+  if (past.length > 0 || (state.storage.isMeasured && state.storage.limited.length > 0)) return 'totals';
+  const isAnyTerminating = state.pending.some(({ goneAtMs }) => goneAtMs === undefined);
+  const forLookahead = usageToSample(state.usageSamples, memory.trend, { readings, atMs }, policy);
+  return forLookahead ?? (isAnyTerminating ? 'memory' : undefined);
 }

@@ -1,25 +1,33 @@
 // eviction.lookahead: evicts a leaking pod shortly before it takes the node below a hard threshold. The threshold is not met,
 // so there is no node condition and no minimum reclaim, and no other pod pays for the prediction.
 import { greatest, least } from '../../../config/numbers/bytes.ts';
-import { amountIn } from '../../../config/numbers/percent.ts';
 import type { Signal, Threshold } from '../../../config/signal.ts';
 import type { PressureOrder } from '../../model/eviction.ts';
 import type { Readings, SignalReading } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
-import type { Pod } from '../../model/pod.ts';
+import type { Pod, UsageDetail } from '../../model/pod.ts';
 import type { ChoiceContext } from './innocence.ts';
 import { eligibilityRules } from './pending/pending.ts';
 import { candidateExclusion } from './ranking/eligibility.ts';
 import { rankCandidates } from './ranking/rank.ts';
 import { serve } from './serve.ts';
-import { isFalling, type MemoryTrend, timeLeftMs, timeToFallMs, withSample } from './signals/memory-trend.ts';
+import {
+  type MemoryTrend,
+  suddenFallBytes,
+  timeLeftMs,
+  timeToFallMs,
+  withSample,
+} from './signals/memory-trend.ts';
 import { usableWithReserve } from './signals/own-pages.ts';
 import type { EvictionPolicy } from './state/policy.ts';
 import { podKey, type UsageSample, usageOf } from './state/state.ts';
 import { RUNNING_OUT_MS } from './thresholds/confirmation.ts';
+import { type HardMemoryThreshold, hardMemoryThresholds } from './thresholds/thresholds.ts';
 
 /** Pods are sampled once a threshold is this many lookaheads away, so that their growth is known in time. */
 const SAMPLED_LOOKAHEADS = 2;
+/** So they are after a sudden fall by this part of the headroom, whose rate only the next tick can tell. */
+const SUDDEN_PARTS = 8n;
 const SAMPLES_PER_LOOKAHEAD = 8;
 /** A leak that starts within a lookahead of the threshold is sampled faster, so that it shows before the crossing. */
 const SAMPLES_BEFORE_CROSSING = 4;
@@ -36,6 +44,20 @@ export function nextSampleInMs(
   const intervalMs = sampleIntervalMs(trend, readings, policy);
   if (intervalMs === undefined) return Infinity;
   return Math.max(0, (samples.at(-1)?.atMs ?? -Infinity) + intervalMs - atMs);
+}
+
+/** What to read of pods for this tick's sample, if one is due: all that a ranking needs only if an eviction can follow. */
+export function usageToSample(
+  samples: readonly UsageSample[],
+  trend: MemoryTrend,
+  now: Pick<Observation, 'readings' | 'atMs'>,
+  policy: EvictionPolicy,
+): UsageDetail | undefined {
+  if (nextSampleInMs(samples, trend, now, policy) > 0) return undefined;
+  const mayEvict = thresholdsAhead(policy.thresholds, now.readings).some(
+    ({ threshold, headroomBytes }) => recentFallBytes(threshold.signal, [...samples, now]) > headroomBytes,
+  );
+  return mayEvict ? 'totals' : 'memory';
 }
 
 /** The samples of the last lookahead; none while no threshold is near. */
@@ -67,31 +89,28 @@ function sampleIntervalMs(
   readings: Readings,
   { lookaheadMs, thresholds }: EvictionPolicy,
 ): number | undefined {
-  if (lookaheadMs === undefined || !isFalling(trend)) return undefined;
-  const crossedInMs = Math.min(
-    ...thresholdsAhead(thresholds, readings).map(({ threshold, headroomBytes }) =>
-      timeToFallMs(trend, threshold.signal, Number(headroomBytes)),
-    ),
-  );
-  return crossedInMs < SAMPLED_LOOKAHEADS * lookaheadMs
-    ? Math.min(lookaheadMs / SAMPLES_PER_LOOKAHEAD, crossedInMs / SAMPLES_BEFORE_CROSSING)
-    : undefined;
-}
-
-interface ThresholdAhead {
-  readonly threshold: Threshold;
-  readonly reading: SignalReading;
-  readonly headroomBytes: bigint;
+  if (lookaheadMs === undefined) return undefined;
+  let intervalMs: number | undefined;
+  for (const { threshold, headroomBytes } of thresholdsAhead(thresholds, readings)) {
+    const crossedInMs = timeToFallMs(trend, threshold.signal, Number(headroomBytes));
+    const isSudden = suddenFallBytes(trend, threshold.signal) * SUDDEN_PARTS > headroomBytes;
+    if (isSudden || crossedInMs < SAMPLED_LOOKAHEADS * lookaheadMs)
+      intervalMs = Math.min(
+        intervalMs ?? lookaheadMs / SAMPLES_PER_LOOKAHEAD,
+        crossedInMs / SAMPLES_BEFORE_CROSSING,
+      );
+  }
+  return intervalMs;
 }
 
 /** By the honest number only: the kubelet's also falls while there is page cache left to reclaim. */
-function thresholdsAhead(thresholds: readonly Threshold[], readings: Readings): readonly ThresholdAhead[] {
-  return thresholds.flatMap((threshold) => {
-    const reading = readings.get(threshold.signal);
-    if (threshold.type !== 'hard' || reading?.isHonest !== true) return [];
-    const headroomBytes = usableWithReserve(reading) - amountIn(threshold.value, reading.capacity);
-    return headroomBytes < 0n ? [] : [{ threshold, reading, headroomBytes }];
-  });
+function thresholdsAhead(
+  thresholds: readonly Threshold[],
+  readings: Readings,
+): readonly HardMemoryThreshold[] {
+  return hardMemoryThresholds(thresholds, readings).filter(
+    ({ reading, headroomBytes }) => reading.isHonest === true && headroomBytes >= 0n,
+  );
 }
 
 /** The eviction of the pod that is first in line, if it is among those that are about to use up the headroom. */
@@ -152,7 +171,7 @@ function evictionAt(
 }
 
 /** How far a signal has fallen over the samples. Growth that other pods made room for does not show in it. */
-function recentFallBytes(signal: Signal, samples: readonly UsageSample[]): bigint {
+function recentFallBytes(signal: Signal, samples: readonly Pick<UsageSample, 'readings'>[]): bigint {
   const left = samples.flatMap(({ readings }) => readings.get(signal) ?? []).map(usableWithReserve);
   return greatest(0n, ...left) - (left.at(-1) ?? 0n);
 }

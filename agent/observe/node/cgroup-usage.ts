@@ -13,8 +13,8 @@ import { qosClassInForce } from '../../decide/pods/qos-class.ts';
 import type { Pod, PodUsage, UsageByUid, UsageDetail } from '../../model/pod.ts';
 import { present } from '../files/present.ts';
 import { CgroupReader } from './cgroup-reader.ts';
+import type { SwapUse } from './node-counters.ts';
 
-const MISSING: DirectoryRead = { kind: 'missing' };
 /** Stands in for the listing of a cgroup without children, which costs more than reading its files. */
 const LEAF: DirectoryRead = { kind: 'read', directories: [], files: [] };
 
@@ -22,6 +22,12 @@ const LEAF: DirectoryRead = { kind: 'read', directories: [], files: [] };
 export interface CgroupUsage {
   readonly usage: UsageByUid;
   readonly warnings: readonly Warning[];
+}
+
+interface UsageOptions {
+  /** While the node's swap is `empty`, so is that of every pod. */
+  readonly swap?: SwapUse;
+  readonly detail?: UsageDetail;
 }
 
 /**
@@ -32,38 +38,34 @@ export function readCgroupUsage(
   cgroups: FileTree,
   layout: CgroupLayout,
   pods: readonly Pod[],
-  { hasSwap = false, detail = 'full' }: { readonly hasSwap?: boolean; readonly detail?: UsageDetail } = {},
+  { swap = 'none', detail = 'full' }: UsageOptions = {},
 ): CgroupUsage {
   const usage = new Map<string, PodUsage>();
-  const warnings: Warning[] = [];
-  const reader = new CgroupReader(cgroups);
+  const absent: Warning[] = [];
+  const unreadable: Warning[] = [];
   for (const pod of pods) {
     if (isFinished(pod) || pod.cgroupUid === undefined) continue;
     const cgroup = layout.podCgroup(qosClassInForce(pod), pod.cgroupUid);
-    const listing = cgroup === undefined ? MISSING : listingFor(detail, cgroups, cgroup);
-    if (cgroup === undefined || listing?.kind === 'missing') {
-      warnings.push(absentCgroup(pod, cgroup));
+    const reader = new CgroupReader(cgroups);
+    const memory = cgroup === undefined ? {} : readMemory(reader, pod, cgroup);
+    if (cgroup === undefined || (reader.warnings.length > 0 && isMissing(cgroups, cgroup))) {
+      absent.push(absentCgroup(pod, cgroup));
       continue;
     }
-    const totals = readPodUsage(cgroups, reader, pod, cgroup);
-    // Without the pids controller, processes stand in for tasks.
-    const children = listing ?? (totals.taskCount === undefined ? cgroups.readDirectory(cgroup) : undefined);
+    unreadable.push(...reader.warnings);
     const containers = detail === 'full' ? containerWorkingSets(cgroups, layout, pod, cgroup) : undefined;
     usage.set(pod.cgroupUid, {
-      ...totals,
-      ...present('swapBytes', hasSwap ? swappedBytes(cgroups, cgroup) : undefined),
-      ...present('processCount', children && countProcesses(cgroups, cgroup, children)),
+      ...memory,
+      ...(detail === 'memory' ? {} : readTasks(cgroups, cgroup, detail)),
+      ...(swap === 'none' ? {} : present('swapBytes', swap === 'empty' ? 0n : swappedBytes(cgroups, cgroup))),
       ...present('containerMemoryBytes', containers),
     });
   }
-  return { usage, warnings: [...warnings, ...reader.warnings] };
+  return { usage, warnings: [...absent, ...unreadable] };
 }
 
-/** Totals need no listing of a cgroup that exists. */
-function listingFor(detail: UsageDetail, cgroups: FileTree, cgroup: string): DirectoryRead | undefined {
-  return detail === 'totals' && cgroups.inodeOf(cgroup) !== undefined
-    ? undefined
-    : cgroups.readDirectory(cgroup);
+function isMissing(cgroups: FileTree, cgroup: string): boolean {
+  return cgroups.readDirectory(cgroup).kind === 'missing';
 }
 
 function absentCgroup(pod: Pod, cgroup: string | undefined): Warning {
@@ -72,20 +74,28 @@ function absentCgroup(pod: Pod, cgroup: string | undefined): Warning {
   return podWarning('no-cgroup', name, `${name} has ${where}: its usage is not known`);
 }
 
-function readPodUsage(cgroups: FileTree, reader: CgroupReader, pod: Pod, cgroup: string): PodUsage {
+function readMemory(reader: CgroupReader, pod: Pod, cgroup: string): PodUsage {
   const name = `${pod.namespace}/${pod.name}`;
   const consequence = 'the working set is not known';
   const current = reader.counter(cgroup, 'memory.current', name, consequence);
   const keys = { needed: ['inactive_file'], wanted: ['active_file'] } as const;
   const stat = reader.memoryStat(cgroup, keys, name, consequence);
-  const tasks = textOf(cgroups, `${cgroup}/pids.current`);
   return {
     ...(current === undefined || stat.inactive_file === undefined
       ? {}
       : { memoryWorkingSetBytes: workingSetBytes(current, stat.inactive_file) }),
     ...(stat.active_file === undefined ? {} : { activeFileBytes: stat.active_file }),
-    ...present('taskCount', tasks === undefined ? undefined : parseCounter(tasks)),
   };
+}
+
+function readTasks(cgroups: FileTree, cgroup: string, detail: UsageDetail): PodUsage {
+  const taskCount = parseCounter(textOf(cgroups, `${cgroup}/pids.current`) ?? '');
+  // Without the pids controller, processes stand in for tasks.
+  const processCount =
+    detail === 'full' || taskCount === undefined
+      ? countProcesses(cgroups, cgroup, cgroups.readDirectory(cgroup))
+      : undefined;
+  return { ...present('taskCount', taskCount), ...present('processCount', processCount) };
 }
 
 /**

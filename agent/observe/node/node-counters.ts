@@ -85,8 +85,17 @@ function unreclaimableIn(meminfo: Pick<ReadonlyMap<string, bigint>, 'get'>): big
 }
 
 /** SwapFree; undefined on a node without swap. */
-export function swapFreeIn(meminfo: Pick<ReadonlyMap<string, bigint>, 'get'>): bigint | undefined {
+function swapFreeIn(meminfo: Pick<ReadonlyMap<string, bigint>, 'get'>): bigint | undefined {
   return (meminfo.get('SwapTotal') ?? 0n) > 0n ? meminfo.get('SwapFree') : undefined;
+}
+
+export type SwapUse = 'none' | 'empty' | 'used';
+
+/** Whether a node has swap, and anything in it. */
+export function swapUseIn(meminfo: Pick<ReadonlyMap<string, bigint>, 'get'>): SwapUse {
+  const freeBytes = swapFreeIn(meminfo);
+  if (freeBytes === undefined) return 'none';
+  return freeBytes === meminfo.get('SwapTotal') ? 'empty' : 'used';
 }
 
 /** Task counts and pressure from /proc; an unreadable number is absent. */

@@ -9,7 +9,7 @@ import type { CachedPods, CgroupIdentity, NodeReader, PodCache, SignalObservatio
 import { unlistedPodCount } from '../pods/pods-in-tree.ts';
 import { readCgroupUsage } from './cgroup-usage.ts';
 import { type Machine, readMeminfo } from './machine.ts';
-import { readNodeCounters, swapFreeIn } from './node-counters.ts';
+import { readNodeCounters, swapUseIn } from './node-counters.ts';
 import type { NodeRoot } from './root.ts';
 
 export interface NodeReaderOptions {
@@ -69,8 +69,8 @@ function populatedUsage(
   detail: UsageDetail,
 ): UsageByUid {
   const populated = pods.filter((pod) => !isFinished(pod) && isPopulated(root, layout, pod));
-  const hasSwap = swapFreeIn(readMeminfo(root.files)) !== undefined;
-  return readCgroupUsage(root.cgroups, layout, populated, { hasSwap, detail }).usage;
+  const swap = swapUseIn(readMeminfo(root.files));
+  return readCgroupUsage(root.cgroups, layout, populated, { swap, detail }).usage;
 }
 
 /** An unreadable cgroup counts as populated; a pod without UID has no cgroup. */

@@ -232,7 +232,7 @@ export class EvictionStep {
     const detail = rules.isTraced ? 'full' : neededUsage(this.#state, readings, rules.policy, atMs);
     const readsUsage = detail !== undefined && list !== undefined;
     const unanswered = this.#running.unanswered?.order.pod;
-    const unlistedPods = readsUsage ? (reader.unlistedPods?.(list) ?? 0) : 0;
+    const unlistedPods = readsUsage && detail !== 'memory' ? (reader.unlistedPods?.(list) ?? 0) : 0;
     return {
       ...podList(input),
       readings,

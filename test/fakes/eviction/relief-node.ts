@@ -198,7 +198,7 @@ export class ReliefNode {
         unavailableReasons: [],
       }),
       pods: () => ({ pods: this.#pods.map(({ pod }) => pod), ageMs: 0 }),
-      usage: (pods) => readCgroupUsage(this.tree, LAYOUT, pods, { hasSwap: true }).usage,
+      usage: (pods) => readCgroupUsage(this.tree, LAYOUT, pods, { swap: 'used' }).usage,
       isRunning: () => true,
       placeOf: (pod) => {
         const cgroup = this.#pods.find((one) => one.pod === pod)?.cgroup ?? '';

@@ -50,13 +50,18 @@ export function bytesLeft(trend: MemoryTrend, signal: Signal): bigint | undefine
   return trend.get(signal)?.at(-1)?.bytes;
 }
 
-/** Whether any signal has fallen by more than noise. On a calm node this spares a tick the rates. */
-export function isFalling(trend: MemoryTrend): boolean {
-  for (const samples of trend.values()) {
-    const aboveBytes = (samples.at(-1)?.bytes ?? 0n) + NOISE_BYTES;
-    for (const { bytes } of samples) if (bytes > aboveBytes) return true;
-  }
-  return false;
+/**
+ * What a signal has lost since the last tick, unless it was falling before; else 0. Such a fall may have begun a moment ago, and be
+ * far faster than the trend shows.
+ */
+export function suddenFallBytes(trend: MemoryTrend, signal: Signal): bigint {
+  const samples = trend.get(signal) ?? [];
+  const fallBytes = (step: number): bigint => {
+    const [from, to] = [samples.at(step - 1), samples.at(step)];
+    return from === undefined || to === undefined ? 0n : from.bytes - to.bytes;
+  };
+  const lastBytes = fallBytes(-1);
+  return lastBytes > NOISE_BYTES && fallBytes(-2) <= NOISE_BYTES ? lastBytes : 0n;
 }
 
 /** How long a memory signal takes to fall by this much at its fastest recent rate; Infinity unless it is known to be falling. */

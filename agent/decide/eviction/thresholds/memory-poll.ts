@@ -1,9 +1,8 @@
 // loop.pollMemory: between ticks only MemAvailable is read, so that a sudden leak is noticed without the cost of fast ticks.
 import { greatest, least } from '../../../../config/numbers/bytes.ts';
-import { amountIn } from '../../../../config/numbers/percent.ts';
 import type { TickRecord } from '../../../model/tick.ts';
-import { MEMORY_SIGNALS, NOISE_BYTES } from '../signals/memory-trend.ts';
-import { usableWithReserve } from '../signals/own-pages.ts';
+import { NOISE_BYTES } from '../signals/memory-trend.ts';
+import { hardMemoryThresholds } from './thresholds.ts';
 
 /** How MemAvailable is polled until the next tick. */
 export interface MemoryPoll {
@@ -24,10 +23,8 @@ export function memoryPoll(
   { readings, decision, memAvailableBytes: startBytes, nextInMs }: TickRecord,
   minIntervalMs: number,
 ): MemoryPoll | undefined {
-  const headrooms = decision.thresholds.flatMap(({ threshold: { type, signal, value } }) => {
-    const reading = type === 'hard' && MEMORY_SIGNALS.includes(signal) ? readings.get(signal) : undefined;
-    return reading === undefined ? [] : [usableWithReserve(reading) - amountIn(value, reading.capacity)];
-  });
+  const thresholds = decision.thresholds.map(({ threshold }) => threshold);
+  const headrooms = hardMemoryThresholds(thresholds, readings).map(({ headroomBytes }) => headroomBytes);
   if (startBytes === undefined || headrooms.length === 0) return undefined;
   const headroomBytes = least(startBytes, ...headrooms);
   const intervalMs = Math.max(minIntervalMs, Number(headroomBytes) / FASTEST_BYTES_PER_MS);

@@ -1,9 +1,10 @@
 import { type Warning, warning } from '../../../../cgroup/warning.ts';
 import { amountIn } from '../../../../config/numbers/percent.ts';
 import { type Amount, conditionOf, type Signal, type Threshold } from '../../../../config/signal.ts';
-import type { Readings, SignalAmounts } from '../../../model/node.ts';
+import type { Readings, SignalAmounts, SignalReading } from '../../../model/node.ts';
 import { byNumber, byText, type Comparator, orderedBy, whereFirst } from '../../../text/ordered-by.ts';
-import { availableInForce, usable } from '../signals/own-pages.ts';
+import { MEMORY_SIGNALS } from '../signals/memory-trend.ts';
+import { availableInForce, usable, usableWithReserve } from '../signals/own-pages.ts';
 import { amountText } from '../signals/usage.ts';
 
 /**
@@ -34,6 +35,28 @@ export function thresholdsMet(
 /** How far available is above a threshold, in bytes or counts; below 0 once it is met, and 0 just before. */
 export function thresholdDistance(value: Amount, reading: SignalAmounts): bigint {
   return availableInForce(reading) - amountIn(value, reading.capacity);
+}
+
+/** A threshold at which a leak ends. */
+export interface HardMemoryThreshold {
+  readonly threshold: Threshold;
+  readonly reading: SignalReading;
+  /** What a leak can still take, a reserve included; below 0 once it is crossed. */
+  readonly headroomBytes: bigint;
+}
+
+/** The hard thresholds of the memory signals that are observed. */
+export function hardMemoryThresholds(
+  thresholds: readonly Threshold[],
+  readings: Readings,
+): readonly HardMemoryThreshold[] {
+  return thresholds.flatMap((threshold) => {
+    const { type, signal, value } = threshold;
+    const reading = type === 'hard' && MEMORY_SIGNALS.includes(signal) ? readings.get(signal) : undefined;
+    return reading === undefined
+      ? []
+      : { threshold, reading, headroomBytes: usableWithReserve(reading) - amountIn(value, reading.capacity) };
+  });
 }
 
 /**

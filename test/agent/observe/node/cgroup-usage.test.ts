@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { readCgroupUsage } from '../../../../agent/observe/node/cgroup-usage.ts';
 import { readNodeCounters } from '../../../../agent/observe/node/node-counters.ts';
 import type { NodeRoot } from '../../../../agent/observe/node/root.ts';
@@ -45,6 +45,13 @@ describe('usage from the tree', () => {
     });
     expect(totals(files).usage.get('u1')).toEqual({ memoryWorkingSetBytes: 70n, processCount: 1n });
     expect(totals({})).toEqual(usageOf({}));
+  });
+  it('reads two files of a pod to follow its memory, while nothing is in swap', () => {
+    const tree = new LiteralTree({ [`${CGROUP}/memory.current`]: '100\n', [`${CGROUP}/memory.stat`]: STAT });
+    const calls = [vi.spyOn(tree, 'readFile'), vi.spyOn(tree, 'readDirectory'), vi.spyOn(tree, 'inodeOf')];
+    const { usage } = readCgroupUsage(tree, LAYOUT, [POD], { detail: 'memory', swap: 'empty' });
+    expect(usage.get('u1')).toEqual({ memoryWorkingSetBytes: 70n, swapBytes: 0n });
+    expect(calls.map(({ mock }) => mock.calls.length)).toEqual([2, 0, 0]);
   });
   it('has the page cache in use where memory.stat reports it', () => {
     const files = {
