@@ -126,7 +126,7 @@ describe('eviction.lookahead of 2 s', () => {
     [
       'a leak that starts just before a tick, after a calm second',
       'leaker at 2.25 s',
-      { taken: (s) => 800 + 400 * Math.max(0, s - 1.875), seconds: [0, 1, 2, 2.125, 2.25, 2.375] },
+      { taken: (s) => 800 + 480 * Math.max(0, s - 1.9375), seconds: [0, 1, 2, 2.125, 2.25, 2.375] },
     ],
     [
       'a slower leak in front of a faster one',
