@@ -26,7 +26,7 @@ export interface System {
   whenReadable(fd: number, readable: () => void): Poll;
 }
 
-export interface Poll {
+interface Poll {
   pause(): void;
   resume(): void;
   close(): void;
