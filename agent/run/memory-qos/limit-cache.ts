@@ -68,9 +68,12 @@ export class LimitCache {
     if (!this.#takeChanges() || this.#staleCgroups.size === 0) return false;
     const reader = this.#reader();
     return this.#files.some((file) => {
-      if (!file.isAsDesired || !this.#staleCgroups.has(file.cgroup)) return false;
-      const limit = limitOf(reader(file));
-      return limit !== undefined && limit !== file.value.desired;
+      if (!this.#staleCgroups.has(file.cgroup)) return false;
+      const read = reader(file);
+      const limit = limitOf(read);
+      // A write of nodeqos since the last pass, which can drift from now on.
+      if (limit === file.value.desired) this.#remember(file, read);
+      return file.isAsDesired && limit !== undefined && limit !== file.value.desired;
     });
   }
 
@@ -120,6 +123,10 @@ export class LimitCache {
     // Keeps the file in its slice, however late this tick is.
     if (file.resyncAtMs <= atMs)
       file.resyncAtMs = atMs + this.#resyncMs - ((atMs - file.resyncAtMs) % this.#resyncMs);
+    this.#remember(file, read);
+  }
+
+  #remember(file: LimitFile, read: FileRead): void {
     if (isSame(read, file.read)) return;
     file.read = read;
     file.isAsDesired = limitOf(read) === file.value.desired;

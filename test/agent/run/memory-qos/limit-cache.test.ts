@@ -126,7 +126,7 @@ describe.each([
     expect(reads).toHaveBeenCalledTimes(resynced + 2 * 16);
   });
 
-  it('a changed value is announced as drift, and its repair is not', async () => {
+  it('a changed value is announced as drift, its repair is not, and the next change is before any pass', async () => {
     const drifts: boolean[] = [];
     const watch = new InotifyLimitWatch(mount, stop.signal, () => drifts.push(cache.hasDrift()), calls);
     const cache: LimitCache = new LimitCache(diskTree(mount), watch);
@@ -136,6 +136,8 @@ describe.each([
     cache.differences(DESIRED, 0);
     set('kubepods/pod3', 4096);
     await expect.poll(() => drifts).toEqual([true, false]);
+    set('kubepods/pod3', 0);
+    await expect.poll(() => drifts).toEqual([true, false, true]);
   });
 
   it('a write is found though no time passes, also after the cgroups were created again', async () => {
