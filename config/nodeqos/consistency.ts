@@ -1,6 +1,8 @@
 // What the schema cannot tell of nodeqos.yaml: settings that contradict each other, or that have no effect.
 import type { Fault } from '../finding.ts';
+import { MIB } from '../numbers/bytes.ts';
 import type { KeyPath } from '../text/position.ts';
+import { hasLadder } from './relief.ts';
 import type { NodeQosDocument } from './schema.ts';
 
 export function conflictingSettings(document: NodeQosDocument): readonly Fault[] {
@@ -28,16 +30,27 @@ export function ineffectiveSettings({
       message:
         'has no effect with eviction.availability: honest, which evicts no pod for page cache anyway; remove it',
     })),
-    ...(loop.pollMemory && stats.source !== 'cgroup'
+    ...(hasLadder(reclaim) && reclaim.maxBytes < MIB
       ? [
           {
-            path: ['loop', 'pollMemory'],
-            message:
-              'gains nothing while an earlier tick would read the same summary; set stats.source: cgroup or remove it',
+            path: ['reclaim', 'maxBytes'],
+            message: 'is less than 1Mi, too little to avoid any eviction; write a size such as 500Mi',
           },
         ]
       : []),
+    ...pointlessPolling({ loop, stats }).map((message) => ({ path: ['loop', 'pollMemory'], message })),
   ];
+}
+
+function pointlessPolling({ loop, stats }: Pick<NodeQosDocument, 'loop' | 'stats'>): readonly string[] {
+  if (!loop.pollMemory) return [];
+  if (stats.source !== 'cgroup')
+    return [
+      'gains nothing while an earlier tick would read the same summary; set stats.source: cgroup or remove it',
+    ];
+  return loop.minInterval < loop.interval
+    ? []
+    : ['gains nothing while no tick can come sooner than loop.interval; lower loop.minInterval or remove it'];
 }
 
 /** A template that renders no namespace would otherwise give the rule to every pod without a word. */

@@ -117,6 +117,14 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
       'f:3:8: loop.pollMemory: gains nothing while an earlier tick would read the same summary; set stats.source: cgroup or remove it',
     ],
   ],
+  'polling without faster ticks, and millibytes to reclaim': [
+    'loop: {pollMemory: true, minInterval: 1s}\nreclaim: {maxBytes: 500m, throttle: enforce}',
+    [],
+    [
+      'f:3:8: loop.pollMemory: gains nothing while no tick can come sooner than loop.interval; lower loop.minInterval or remove it',
+      'f:4:11: reclaim.maxBytes: is less than 1Mi, too little to avoid any eviction; write a size such as 500Mi',
+    ],
+  ],
   'a rule with an empty list of namespaces, and one without': [
     'overrides: {rules: [{namespaces: [], set: {evict: never}}, {set: {oom-group: true}}]}',
     [],
