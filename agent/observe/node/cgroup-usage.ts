@@ -53,12 +53,14 @@ export function readCgroupUsage(
       continue;
     }
     unreadable.push(...reader.warnings);
-    const containers = detail === 'full' ? containerWorkingSets(cgroups, layout, pod, cgroup) : undefined;
     usage.set(pod.cgroupUid, {
       ...memory,
-      ...(detail === 'memory' ? {} : readTasks(cgroups, cgroup, detail)),
-      ...(swap === 'none' ? {} : present('swapBytes', swap === 'empty' ? 0n : swappedBytes(cgroups, cgroup))),
-      ...present('containerMemoryBytes', containers),
+      ...readSwap(cgroups, cgroup, swap),
+      ...readTasks(cgroups, cgroup, detail),
+      ...present(
+        'containerMemoryBytes',
+        detail === 'full' ? containerWorkingSets(cgroups, layout, pod, cgroup) : undefined,
+      ),
     });
   }
   return { usage, warnings: [...absent, ...unreadable] };
@@ -88,7 +90,13 @@ function readMemory(reader: CgroupReader, pod: Pod, cgroup: string): PodUsage {
   };
 }
 
+function readSwap(cgroups: FileTree, cgroup: string, swap: SwapUse): PodUsage {
+  if (swap === 'none') return {};
+  return present('swapBytes', swap === 'empty' ? 0n : swappedBytes(cgroups, cgroup));
+}
+
 function readTasks(cgroups: FileTree, cgroup: string, detail: UsageDetail): PodUsage {
+  if (detail === 'memory') return {};
   const taskCount = parseCounter(textOf(cgroups, `${cgroup}/pids.current`) ?? '');
   // Without the pids controller, processes stand in for tasks.
   const processCount =

@@ -35,6 +35,7 @@ interface PastSurvey {
   readonly survey: Survey;
   readonly readings: Readings;
   readonly atMs: number;
+  readonly maxAgeMs: number;
 }
 
 const MAX_SURVEY_AGE_MS = 900_000;
@@ -69,6 +70,11 @@ function swapsAtLimits({ files }: NodeRoot): boolean {
   return read.kind !== 'read' || read.text.trim() !== '0';
 }
 
+function isOld(past: PastSurvey, readings: Readings, nowMs: number): boolean {
+  const ageMs = nowMs - past.atMs;
+  return ageMs >= past.maxAgeMs || isSurveyOutdated(past.readings, readings, ageMs);
+}
+
 /** Adds honest availability to a reader's signals, and marks what counts. Surveys are rare unless a decision depends on them. */
 export function withHonestMemory(
   reader: NodeReader,
@@ -79,7 +85,7 @@ export function withHonestMemory(
   const isSwapOnlyReported = accounting?.swap !== 'count' && !isTraced;
   let last: PastSurvey | undefined;
   /** The last one that did not skip swap. */
-  let whole: (PastSurvey & { readonly maxAgeMs: number }) | undefined;
+  let whole: PastSurvey | undefined;
   let previous: { readonly totals: MemoryTotals; readonly atMs: number } | undefined;
   let displacedBytes = 0;
   let trend: MemoryTrend = new Map();
@@ -93,21 +99,20 @@ export function withHonestMemory(
       previous = { totals: signals, atMs: nowMs };
       const readingsBy = (survey: Survey): Readings =>
         countedReadings(withMemoryDetails(signals.readings, signals, survey), accounting);
-      let isDue = true;
+      let swapOf: Survey | undefined;
       if (last !== undefined && whole !== undefined) {
         const [then, readings, ageMs] = [last.readings, readingsBy(last.survey), nowMs - last.atMs];
-        const wholeAgeMs = nowMs - whole.atMs;
-        const isOld = wholeAgeMs >= whole.maxAgeMs || isSurveyOutdated(whole.readings, readings, wholeAgeMs);
-        isDue = isOld && !isTooUrgentToSurvey(trend);
-        if (!isDue && !watched.some((one) => isSurveyStale(one, then, readings, { ageMs, displacedBytes })))
-          return { ...signals, readings };
+        if (!isOld(whole, readings, nowMs) || isTooUrgentToSurvey(trend)) {
+          if (!watched.some((one) => isSurveyStale(one, then, readings, { ageMs, displacedBytes })))
+            return { ...signals, readings };
+          if (isSwapOnlyReported && signals.swapFreeBytes !== undefined) swapOf = last.survey;
+        }
       }
-      const skipsSwap = isSwapOnlyReported && !isDue && signals.swapFreeBytes !== undefined;
-      const survey = surveyMemory(node, signals, skipsSwap ? last?.survey : undefined);
+      const survey = surveyMemory(node, signals, swapOf);
       displacedBytes = 0;
-      last = { survey, readings: readingsBy(survey), atMs: nowMs };
-      if (!skipsSwap)
-        whole = { ...last, maxAgeMs: whole === undefined ? FIRST_SURVEY_AGE_MS : MAX_SURVEY_AGE_MS };
+      const maxAgeMs = last === undefined ? FIRST_SURVEY_AGE_MS : MAX_SURVEY_AGE_MS;
+      last = { survey, readings: readingsBy(survey), atMs: nowMs, maxAgeMs };
+      if (swapOf === undefined) whole = last;
       return { ...signals, readings: last.readings };
     },
   };
