@@ -26,7 +26,7 @@ import { type HardMemoryThreshold, hardMemoryThresholds } from './thresholds/thr
 
 /** Pods are sampled once a threshold is this many lookaheads away, so that their growth is known in time. */
 const SAMPLED_LOOKAHEADS = 2;
-/** So they are after a sudden fall by this part of the headroom, whose rate only the next tick can tell. */
+/** A sudden fall by one such part of the headroom starts the sampling too, since only the next tick can tell its rate. */
 const SUDDEN_PARTS = 8n;
 const SAMPLES_PER_LOOKAHEAD = 8;
 /** A leak that starts within a lookahead of the threshold is sampled faster, so that it shows before the crossing. */
