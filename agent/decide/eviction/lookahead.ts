@@ -12,6 +12,7 @@ import { candidateExclusion } from './ranking/eligibility.ts';
 import { rankCandidates } from './ranking/rank.ts';
 import { serve } from './serve.ts';
 import {
+  isFalling,
   type MemoryTrend,
   suddenFallBytes,
   timeLeftMs,
@@ -89,7 +90,7 @@ function sampleIntervalMs(
   readings: Readings,
   { lookaheadMs, thresholds }: EvictionPolicy,
 ): number | undefined {
-  if (lookaheadMs === undefined) return undefined;
+  if (lookaheadMs === undefined || !isFalling(trend)) return undefined;
   let intervalMs: number | undefined;
   for (const { threshold, headroomBytes } of thresholdsAhead(thresholds, readings)) {
     const crossedInMs = timeToFallMs(trend, threshold.signal, Number(headroomBytes));

@@ -50,6 +50,15 @@ export function bytesLeft(trend: MemoryTrend, signal: Signal): bigint | undefine
   return trend.get(signal)?.at(-1)?.bytes;
 }
 
+/** Whether any signal has fallen by more than noise. On a calm node this spares a tick the headrooms and rates. */
+export function isFalling(trend: MemoryTrend): boolean {
+  for (const samples of trend.values()) {
+    const aboveBytes = (samples.at(-1)?.bytes ?? 0n) + NOISE_BYTES;
+    for (const { bytes } of samples) if (bytes > aboveBytes) return true;
+  }
+  return false;
+}
+
 /**
  * What a signal has lost since the last tick, unless it was falling before; else 0. Such a fall may have begun a moment ago, and be
  * far faster than the trend shows.
