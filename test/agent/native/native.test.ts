@@ -126,7 +126,9 @@ describe.each([
 describe('inotify', () => {
   it('delivers the first event at once, a storm after it as one batch, and listens again once it is over', async () => {
     const directory = mkdtempSync(join(folder, 'watched-'));
-    const touch = (name: string) => utimesSync(join(directory, name), 0, 0);
+    const touch = (name: string) => {
+      utimesSync(join(directory, name), 0, 0);
+    };
     for (const name of ['a', 'b']) writeFileSync(join(directory, name), '');
     const opened = native.openInotify(() => expect.unreachable());
     if (!opened.ok) throw new Error(opened.code);
