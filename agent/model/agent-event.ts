@@ -37,6 +37,7 @@ export type AgentComponent =
   | 'notify'
   | 'page'
   | 'pending'
+  | 'plan'
   | 'pods'
   | 'reclaim'
   | 'refusals'

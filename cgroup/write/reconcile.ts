@@ -12,6 +12,8 @@ export interface ReconcileLimits {
   readonly inFlight: ReadonlySet<string>;
   /** How many may be written at once. */
   readonly budget: number;
+  /** Asked only about entries that would be written now. One that is taken over uses up no budget. */
+  isTakenOver?(entry: LocatedEntry): boolean;
 }
 
 /** An entry whose cgroup is known. */
@@ -40,7 +42,7 @@ export function writesOfTick(
     if (limits.inFlight.has(key)) {
       isProtecting ||= isProtection;
     } else if (!limits.leftAlone.has(key) && !limits.inBackoff.has(key) && !(isProtection && isProtecting)) {
-      writes.push(entry);
+      if (limits.isTakenOver?.(entry) !== true) writes.push(entry);
     }
   }
   return writes;

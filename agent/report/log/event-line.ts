@@ -335,6 +335,7 @@ const SEVERITY: ReadonlyMap<AgentComponent, LineLevel> = new Map([
   ['native', 'warning'],
   ['node', 'warning'],
   ['notify', 'warning'],
+  ['plan', 'warning'],
   // The eviction's outcome has been logged already.
   ['refusals', 'debug'],
   ['stop-file', 'warning'],
@@ -346,6 +347,7 @@ const RECOVERY: ReadonlyMap<AgentComponent, string> = new Map([
   ['blindness', 'no longer blind'],
   ['drift', 'no repair is paused any more'],
   ['evictor', 'no eviction is waiting for its peer any more'],
+  ['plan', 'the planned limits have no warning any more'],
   ['refusals', 'no eviction is being refused any more'],
   ['stop-file', 'the stop file is gone'],
   ['unlisted', 'every pod on the node is in the list'],

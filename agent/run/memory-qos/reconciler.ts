@@ -1,5 +1,5 @@
 import type { DesiredValue } from '../../../cgroup/memory-qos/model.ts';
-import type { Differences } from '../../../cgroup/plan/plan.ts';
+import type { Differences, PlanEntry } from '../../../cgroup/plan/plan.ts';
 import { postponeLowerings } from '../../../cgroup/plan/postponed-lowerings.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { targetKey } from '../../../cgroup/tree/limit-port.ts';
@@ -38,8 +38,10 @@ interface Desired {
   readonly unlisted: string | undefined;
   /** Files, by `targetKey`, that may be raised but not lowered: sums over an incomplete pod list. */
   readonly notLowered?: ReadonlySet<string>;
-  /** For values that follow the pods' usage: whether that has changed enough to compute them again. */
-  readonly hasUsageMoved?: () => boolean;
+  /** What an operator should know about these values; reported as one trouble while it lasts. */
+  readonly warnings?: readonly string[];
+  /** For values that follow the pods' usage: whether that has changed enough to compute them again. Asked on every pass. */
+  readonly hasUsageMoved?: (atMs: number) => boolean;
 }
 
 /** The Memory QoS configuration, until the next reload. */
@@ -47,7 +49,7 @@ export interface MemoryQosRules {
   readonly mode: AgentMode;
   /** How many writes one tick may start. */
   readonly maxWritesPerTick: number;
-  desired(pods: readonly Pod[]): Desired;
+  desired(pods: readonly Pod[], atMs: number): Desired;
   /** Describes the other program that probably writes this cgroup's limits. */
   likelyWriter(cgroup: string): string;
 }
@@ -58,11 +60,12 @@ export interface ReconcilerDependencies {
   /** undefined while the lock, the mount or the journal is unavailable. */
   limits(): WritableLimits | undefined;
   readonly reporter: EventReporter;
+  /** Asked before each write of a memory.high. True means that relief writes a temporary value instead. */
+  startsRelieved?(entry: PlanEntry): boolean;
 }
 
 /** Desired values are recomputed after this time even if nothing changed: a runtime may have created cgroups meanwhile. */
 const DESIRED_TTL_MS = 30_000;
-const USAGE_CHECK_MS = 4000;
 
 interface CachedDesired extends Desired {
   readonly pods: readonly Pod[];
@@ -89,7 +92,6 @@ export class MemoryQosReconciler {
   readonly #removed = new RemovedOverrides();
   #hasStartedWrites = false;
   #hasDrift = false;
-  #usageCheckAtMs = Number.NEGATIVE_INFINITY;
   /** From when on pods that are not in the list are reported; at the start, at once. */
   #unlistedDueMs: number | undefined = Number.NEGATIVE_INFINITY;
   readonly #dryRunWrites: DryRunWrites;
@@ -134,6 +136,7 @@ export class MemoryQosReconciler {
     this.#differences = differences;
     await this.#deps.reporter.trouble('cgroups', this.#obstacleOr(differences));
     await this.#reportUnlisted(wanted, atMs);
+    await this.#reportWarnings(wanted.warnings);
     this.#totals.isBlocked =
       this.#rules.mode === 'enforce' && writes === undefined && differences.summary.write > 0;
     if (this.#rules.mode === 'dry-run') {
@@ -177,6 +180,7 @@ export class MemoryQosReconciler {
     this.halt();
     await this.#recordResults(atMs);
     await this.#reportPausedRepairs(0);
+    await this.#reportWarnings([]);
   }
 
   /** Starts no further write. */
@@ -188,6 +192,10 @@ export class MemoryQosReconciler {
     this.#unlistedDueMs =
       unlisted === undefined ? undefined : (this.#unlistedDueMs ?? atMs + UNLISTED_GRACE_MS);
     if (atMs >= (this.#unlistedDueMs ?? atMs)) await this.#deps.reporter.trouble('unlisted', unlisted);
+  }
+
+  async #reportWarnings(warnings: readonly string[] = []): Promise<void> {
+    await this.#deps.reporter.trouble('plan', warnings.length === 0 ? undefined : warnings.join('; '));
   }
 
   #opened(): LimitWrites | undefined {
@@ -210,8 +218,8 @@ export class MemoryQosReconciler {
       // Until unlisted pods are reported, the tree is read again to confirm them.
       known.atMs >= (this.#unlistedDueMs ?? known.atMs) &&
       atMs - known.atMs < DESIRED_TTL_MS;
-    if (isValid && !this.#hasUsageMoved(known, atMs)) return known;
-    const desired = this.#rules.desired(pods);
+    if (isValid && known.hasUsageMoved?.(atMs) !== true) return known;
+    const desired = this.#rules.desired(pods, atMs);
     // Only unconfirmed writes need the index, as after a restart.
     let byTarget: ReadonlyMap<string, string> | undefined;
     const valueAt = (key: string): string | undefined => {
@@ -219,14 +227,6 @@ export class MemoryQosReconciler {
       return byTarget.get(key);
     };
     return { ...desired, pods, rules: this.#rules, atMs, valueAt };
-  }
-
-  #hasUsageMoved({ hasUsageMoved }: Desired, atMs: number): boolean {
-    if (hasUsageMoved === undefined || atMs < this.#usageCheckAtMs) return false;
-    const hasMoved = hasUsageMoved();
-    // Usage that moves is followed on every pass.
-    if (!hasMoved) this.#usageCheckAtMs = atMs + USAGE_CHECK_MS;
-    return hasMoved;
   }
 
   #obstacleOr({ warnings }: Differences): string | undefined {
@@ -283,7 +283,9 @@ export class MemoryQosReconciler {
     const { leftAlone, inFlight, atMs } = held;
     const budget = allowance(this.#backoff, this.#rules.maxWritesPerTick, atMs);
     const inBackoff = targetsInBackoff(this.#backoff, atMs);
-    const chosen = writesOfTick(differing, { leftAlone, inBackoff, inFlight, budget });
+    const isTakenOver = (entry: PlanEntry): boolean =>
+      entry.file === 'memory.high' && this.#deps.startsRelieved?.(entry) === true;
+    const chosen = writesOfTick(differing, { leftAlone, inBackoff, inFlight, budget, isTakenOver });
     const orders = chosen.flatMap((entry) => requestedWrite(entry, this.#deps.tree));
     this.#hasStartedWrites = writes.start(orders) && orders.length > 0;
   }

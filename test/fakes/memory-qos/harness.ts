@@ -7,6 +7,7 @@ import {
   type WritableLimits,
 } from '../../../agent/run/memory-qos/reconciler.ts';
 import type { DesiredValue } from '../../../cgroup/memory-qos/model.ts';
+import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { MemoryFile } from '../../../cgroup/tree/memory-files.ts';
 import { emptyJournal } from '../../../cgroup/write/journal.ts';
@@ -61,6 +62,7 @@ export class MemoryQosHarness {
   unlisted: string | undefined;
   notLowered: ReadonlySet<string> = new Set();
   asked = 0;
+  startsRelieved: (entry: PlanEntry) => boolean = () => false;
   rules: MemoryQosRules = {
     mode: 'enforce',
     maxWritesPerTick: 64,
@@ -83,7 +85,12 @@ export class MemoryQosHarness {
     'enforce',
   );
   readonly loop = new MemoryQosReconciler(
-    { tree: treeOver(this.files, this.inodes), limits: () => this.limits, reporter: this.reporter },
+    {
+      tree: treeOver(this.files, this.inodes),
+      limits: () => this.limits,
+      reporter: this.reporter,
+      startsRelieved: (entry) => this.startsRelieved(entry),
+    },
     this.rules,
   );
 

@@ -62,6 +62,35 @@ describe('a turn', () => {
     });
   });
 
+  it('leaves a memory.high to relief that takes it over, at no cost to the budget', async () => {
+    scene.with('more', 8n, UNTOUCHED).with('rest', 9n, UNTOUCHED);
+    scene.wanted = [
+      want('pods', 'memory.min', 8192n),
+      ...['more', 'pods', 'rest'].map((cgroup) => want(cgroup, 'memory.high', 8192n)),
+    ];
+    scene.use({ maxWritesPerTick: 2 });
+    const asked: unknown[] = [];
+    scene.startsRelieved = ({ cgroup }) => asked.push(cgroup) === 1;
+    await scene.turn(0);
+    expect(asked).toEqual(['more', 'pods']);
+    expect(scene.files.contents()).toMatchObject({
+      'pods/memory.min': '8192\n',
+      'more/memory.high': 'max\n',
+      'pods/memory.high': '8192\n',
+      'rest/memory.high': 'max\n',
+    });
+  });
+
+  it('reports the warnings of the plan as one trouble while they last', async () => {
+    const { rules } = scene;
+    scene.use({ desired: (pods, atMs) => ({ ...rules.desired(pods, atMs), warnings: ['one', 'two'] }) });
+    await scene.turn(0);
+    expect(scene.reporter.troubles).toEqual(['plan: one; two']);
+    expect(await scene.turn(1000)).toEqual([]);
+    scene.use(rules);
+    expect(await scene.turn(2000)).toMatchObject([{ part: 'plan', over: true }]);
+  });
+
   it('writes nothing while the lock or the journal cannot be had, and catches up when they can', async () => {
     scene.limits = undefined;
     expect(await scene.turn(0)).toEqual([]);
@@ -187,15 +216,17 @@ describe('what is wanted', () => {
     expect(scene.asked).toBe(4);
   });
 
-  it('is worked out again within four seconds of a change in the usage that it follows', async () => {
-    let hasMoved = false;
+  it('is worked out again at the first pass after a change in the usage that it follows', async () => {
     const { rules } = scene;
-    scene.use({ desired: (pods) => ({ ...rules.desired(pods), hasUsageMoved: () => hasMoved }) });
-    for (const atMs of [0, 1000, 5000]) await scene.turn(atMs);
-    expect(scene.asked).toBe(1);
-    hasMoved = true;
-    for (const atMs of [9000, 10_000]) await scene.turn(atMs);
-    expect(scene.asked).toBe(3);
+    const workedOutAtMs: number[] = [];
+    scene.use({
+      desired: (pods, atMs) => {
+        workedOutAtMs.push(atMs);
+        return { ...rules.desired(pods, atMs), hasUsageMoved: (nowMs) => nowMs === 2000 };
+      },
+    });
+    for (const atMs of [0, 1000, 2000, 3000]) await scene.turn(atMs);
+    expect(workedOutAtMs).toEqual([0, 2000]);
   });
 });
 
