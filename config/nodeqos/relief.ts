@@ -18,9 +18,11 @@ export interface ReclaimSettings extends Readonly<Record<LadderStep, ReliefMode>
 
 export interface StuckSettings {
   readonly mode: ReliefMode;
+  /** Whose memory.high is raised: only the values that nodeqos wrote, unless the mode is stated. */
+  readonly scope: 'own' | 'all';
   readonly afterMs: number;
-  /** A share of the container's usage: 0.25 is 25%. */
-  readonly step: number;
+  /** A share of the container's usage: 0.25 is 25%. Absent: as much as the node's room allows. */
+  readonly step?: number;
   readonly restoreAfterMs: number;
   readonly withoutRoom: 'report' | 'evict-first';
 }
@@ -47,13 +49,20 @@ const reclaim = z.strictObject({
 });
 
 const stuckContainers = z.strictObject({
-  mode: mode('Whether memory.high is raised for a container that makes no progress under it'),
+  mode: z
+    .enum(MODES)
+    .optional()
+    .describe(
+      'Whether a memory.high that stalls a container is raised, whoever wrote it. Unset: only those that nodeqos wrote are',
+    ),
   after: duration('above-zero')
-    .prefault('10s')
-    .describe('How long a container has to be stalled; short stalls are what memory.high is for'),
+    .optional()
+    .describe('How long a container has to be stalled. Unset: not at all'),
   step: shareBelowOne()
-    .prefault('25%')
-    .describe("Share of the container's usage that one step adds, at least 8Mi and never beyond memory.max"),
+    .optional()
+    .describe(
+      "Share of the container's usage that one step adds, at least 8Mi. Unset: half of the node's room. Never beyond memory.max",
+    ),
   restoreAfter: duration('above-zero')
     .prefault('5m')
     .describe('How long the working set has to fit under the original memory.high before that is restored'),
@@ -73,10 +82,17 @@ export const RELIEF_SECTIONS = {
 
 export function reliefSettings(document: z.output<z.ZodObject<typeof RELIEF_SECTIONS>>): ReliefSettings {
   const { maxDuration, ...ladder } = document.reclaim;
-  const { after, restoreAfter, ...stuck } = document.stuckContainers;
+  const { mode: stated, after = 0, step, restoreAfter, withoutRoom } = document.stuckContainers;
   return {
     reclaim: { ...ladder, maxDurationMs: maxDuration },
-    stuckContainers: { ...stuck, afterMs: after, restoreAfterMs: restoreAfter },
+    stuckContainers: {
+      mode: stated ?? 'enforce',
+      scope: stated === undefined ? 'own' : 'all',
+      afterMs: after,
+      ...(step !== undefined && { step }),
+      restoreAfterMs: restoreAfter,
+      withoutRoom,
+    },
   };
 }
 

@@ -165,7 +165,7 @@ function remedyFor(
   { highBytes, currentBytes, max }: ThrottleSample,
   spareBytes: bigint,
   pageSizeBytes: number,
-  { step, withoutRoom, mode }: StuckSettings,
+  { step = 0.25, withoutRoom, mode }: StuckSettings,
 ): Pick<StuckVerdict, 'action' | 'raiseToBytes'> {
   if (max !== 'max' && highBytes >= floorToPage(max, pageSizeBytes)) return { action: 'at-limit' };
   if (spareBytes / 2n < MIN_STEP_BYTES)

@@ -72,9 +72,9 @@ describe('readNodeQosConfiguration', () => {
           maxDurationMs: 2000,
         },
         stuckContainers: {
-          mode: 'disabled',
-          afterMs: 10_000,
-          step: 0.25,
+          mode: 'enforce',
+          scope: 'own',
+          afterMs: 0,
           restoreAfterMs: 300_000,
           withoutRoom: 'report',
         },
@@ -218,6 +218,7 @@ describe('readNodeQosConfiguration', () => {
       },
       stuckContainers: {
         mode: 'enforce',
+        scope: 'all',
         afterMs: 1000,
         step: 0.5,
         restoreAfterMs: 2000,
