@@ -12,7 +12,7 @@ const pureCore = [
 /** The adapters inside those folders: the only files there that may touch the machine. */
 const adapters = ['config/watch.ts', 'cgroup/disk/**/*.ts'];
 
-/** For `npm test`: type information is most of the linter's time, and tests are most of the code. */
+/** With NODEQOS_LINT=quick: type information is most of the linter's time, and tests are most of the code. */
 const testsWithoutTypes = {
   ...tseslint.configs.disableTypeChecked,
   files: ['test/**/*.ts'],

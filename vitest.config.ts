@@ -1,20 +1,21 @@
 import { configDefaults, defineConfig } from 'vitest/config';
-import { OWN_RUN, OWN_RUNS, REPORT } from './test/tools/reports.js';
-import { IS_FULL } from './test/tools/sizes.ts';
+import { OWN_RUN, OWN_RUNS, PART, REPORT } from './test/tools/reports.js';
 
-/** These download other versions of Node.js, build and install packages and images, or drive a browser or a terminal. */
-const FULL_RUN_ONLY = [
-  'test/package/{arm64,contents,dependencies,image,install,lintian,npm,reproducible}.test.ts',
-  'test/e2e/node-versions.test.ts',
-  'test/{browser,terminal}/**',
+/** These need a program beyond Node.js and the base system, or download one. `npm test` leaves them to `npm run check`. */
+const NEED_INSTALLED = [
+  'test/{browser,package,terminal}/**/*.test.ts',
+  'test/agent/act/systemd/unit-manager.test.ts',
+  'test/config/kubelet/real/agreement.test.ts',
+  'test/e2e/{no-child-processes,node-versions,systemd-unit}.test.ts',
+  'test/e2e/run/{dry-run,promtool,slow-reads}.test.ts',
 ];
 
 const ordinaryRun = {
-  include: ['test/**/*.test.ts'],
+  include: PART === 'installed' ? NEED_INSTALLED : ['test/**/*.test.ts'],
   exclude: [
     ...configDefaults.exclude,
     ...OWN_RUNS.map((name) => `test/${name}/**`),
-    ...(IS_FULL ? [] : FULL_RUN_ONLY),
+    ...(PART === 'quick' ? NEED_INSTALLED : []),
   ],
   // No test mocks a module, so a worker imports the program once instead of once per file.
   isolate: false,

@@ -27,6 +27,6 @@ export function main(args: readonly string[]): number {
   }
   // Only the stories have seeds.
   const files = [...VARIABLES.values()].some((variable) => variable in env) ? ['test/cluster/stories'] : [];
-  const vitest = ['test/tools/vitest.js', ...files, ...words];
+  const vitest = ['node_modules/vitest/vitest.mjs', 'run', ...files, ...words];
   return spawnSync(process.execPath, vitest, { stdio: 'inherit', env }).status ?? 1;
 }

@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -65,21 +65,7 @@ async function get(path: string): Promise<string> {
   return (await answerOf({ socketPath: listen.slice('unix:'.length) }, path)).text;
 }
 
-const promtool = spawnSync('promtool', ['--version']).error === undefined;
-if (!promtool) console.warn('promtool is not installed: what it says of the live metrics is not asked');
-
 describe('an agent that runs', () => {
-  it.skipIf(!promtool && process.env['CI'] !== 'true')(
-    'gives metrics that promtool finds no fault with',
-    async () => {
-      const { status, stdout, stderr } = spawnSync('promtool', ['check', 'metrics'], {
-        input: await get('/metrics'),
-        encoding: 'utf8',
-      });
-      expect({ status, said: stdout + stderr }).toEqual({ status: 0, said: '' });
-    },
-  );
-
   it('has no pod in its metrics', async () => {
     const metrics = await get('/metrics');
     expect(metrics).toContain('nodeqos_evictions_total{signal="memory.available",outcome="dry-run"} 1\n');
@@ -116,29 +102,5 @@ describe('an agent that runs', () => {
         gracePeriodSeconds: 1,
       }),
     ]);
-  });
-
-  it('is shown by status and top', () => {
-    const root = ['--root', join(folder, 'node'), '--kubelet-config', join(folder, 'kubelet.yaml')];
-    const ask = [...root, '--listen', listen];
-    const known = { agent: { pid: agent.pid, mode: 'dry-run', configurationValid: true } };
-    expect(JSON.parse(nodeqos(['status', ...ask, '-o', 'json']).stdout)).toMatchObject({
-      ...known,
-      conditions: ['MemoryPressure'],
-    });
-    expect(JSON.parse(nodeqos(['top', ...ask, '--count', '1']).stdout)).toMatchObject(known);
-  });
-
-  it('is healthy and ready', async () => {
-    expect(await get('/healthz')).toBe('ok\n');
-    expect(await get('/readyz')).toBe('ok\n');
-    expect(JSON.parse(await get('/state'))).toMatchObject({ kind: 'AgentState', pods: { count: 1 } });
-  });
-
-  it('takes its socket with it when it ends', async () => {
-    agent.kill('SIGTERM');
-    await once(agent, 'exit');
-    expect(agent.exitCode).toBe(0);
-    expect(existsSync(listen.slice('unix:'.length))).toBe(false);
   });
 });

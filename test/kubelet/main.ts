@@ -26,6 +26,6 @@ export function main(args: readonly string[]): number {
     NODEQOS_KUBELET: words.includes('--full') ? 'full' : 'short',
     NODEQOS_SEED: seed,
   };
-  const vitest = ['test/tools/vitest.js', ...words.filter((word) => word !== '--full')];
+  const vitest = ['node_modules/vitest/vitest.mjs', 'run', ...words.filter((word) => word !== '--full')];
   return spawnSync(process.execPath, vitest, { stdio: 'inherit', env }).status ?? 1;
 }

@@ -1,13 +1,35 @@
+import { existsSync, readFileSync } from 'node:fs';
+
 /** Directories of test/ that need real servers or machines. Each is a run of its own, chosen by NODEQOS_<NAME>. */
 export const OWN_RUNS = ['kernel', 'cluster', 'kubelet'];
 export const OWN_RUN = OWN_RUNS.find((name) => process.env[`NODEQOS_${name.toUpperCase()}`] !== undefined);
 
-const reportName = process.env.NODEQOS_KERNEL === 'uml' ? 'uml' : OWN_RUN;
+/** Of the other tests, `quick` are those of `npm test` and `installed` the rest. A plain `vitest` has both. */
+export const PART = process.env.NODEQOS_PART;
+
+/** The suites of `npm run check`. Each is the script `test:NAME`. */
+export const CHECKED_SUITES = ['installed', 'cluster', 'peers', 'kubelet', 'uml', 'kernel'];
+
+export const reportOf = (suite) => `reports/${suite}-tests.json`;
+
 /** The path of this run's JSON report. */
-export const REPORT = reportName === undefined ? 'reports/tests.json' : `reports/${reportName}-tests.json`;
+export const REPORT = reportOf(process.env.NODEQOS_KERNEL === 'uml' ? 'uml' : (OWN_RUN ?? PART ?? 'chosen'));
+
+/** What a suite's report says; undefined where it wrote none. */
+export function tallyOf(suite) {
+  if (!existsSync(reportOf(suite))) return undefined;
+  const files = JSON.parse(readFileSync(reportOf(suite), 'utf8')).testResults;
+  const others = files.flatMap((file) => file.assertionResults).filter(({ status }) => status !== 'failed');
+  const passed = others.filter(({ status }) => status === 'passed').length;
+  return { passed, failures: files.flatMap(failuresOf), skipped: others.length - passed };
+}
+
+export function tallyText({ passed, failures, skipped }) {
+  return `${passed} passed, ${failures.length} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`;
+}
 
 /** What failed in one file of a report, a line each. A file can fail without a failed test, as when it cannot be loaded. */
-export function failuresOf({ name, status, message, assertionResults }) {
+function failuresOf({ name, status, message, assertionResults }) {
   const line = (what, why = '') => `${what}: ${why.replaceAll(/\s+/g, ' ').slice(0, 300)}`;
   const tests = assertionResults.filter((test) => test.status === 'failed');
   if (tests.length === 0 && status === 'failed') return [line(name, message)];

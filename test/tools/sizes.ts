@@ -1,4 +1,4 @@
-/** Set by `npm run check` and in CI. `npm test` leaves it unset, to end within minutes. */
+/** Asks for what takes too long for every commit: the full size of random runs, and each kernel case on all its kernels. */
 export const IS_FULL: boolean = process.env['NODEQOS_FULL'] === '1';
 
 /** The size of a long test: its rounds, seeds or cases. */

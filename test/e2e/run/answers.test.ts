@@ -1,14 +1,9 @@
-import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import { type AgentOnNode, beside, FLOUR, onCalmNode, type State } from '../support/agent-on-node.ts';
 import { answerOf } from '../support/http-answer.ts';
-
-const mustBeThere = process.env['CI'] === 'true';
-const hasPromtool = spawnSync('promtool', ['--version']).error === undefined;
-if (!hasPromtool && !mustBeThere) console.warn('skipped: what promtool says (install prometheus)');
 
 /** Everything that a line, a label or a terminal could trip over, as the name of a pod; the last is as long as a name may be. */
 const HOSTILE_NAMES = [
@@ -198,16 +193,14 @@ describe.concurrent('an agent that is asked', () => {
 });
 
 describe.concurrent('metrics of a running agent', () => {
-  it.skipIf(!hasPromtool && !mustBeThere)(
-    'are as promtool wants them, also with hostile names and after an eviction',
+  it(
+    'count an eviction, and hold nothing of a hostile name',
     onCalmNode(async (on) => {
       addPods(on, HOSTILE_NAMES.map(hostilePod));
       const agent = await on.started(['--enforce']);
       on.kernel.use(FLOUR.leaf, 290);
       await on.recorded(agent, 'eviction');
       const { text } = await on.ask('/metrics');
-      const checked = spawnSync('promtool', ['check', 'metrics'], { input: text, encoding: 'utf8' });
-      expect([checked.status, checked.stdout, checked.stderr]).toEqual([0, '', '']);
       expect(text).toContain('nodeqos_evictions_total{signal="memory.available",outcome="gone"} 1\n');
       expect(text).not.toMatch(/xxxx|ns-|long-|title|\u001b|\u202e/);
     }),

@@ -1,13 +1,11 @@
-import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { RunningNodeqos } from '../../fakes/program/running-nodeqos.ts';
+import { lacking } from '../../package/support/tools.ts';
 import { AgentOnNode, ORDERS } from '../support/agent-on-node.ts';
 
-const mustBeThere = process.env['CI'] === 'true';
-const hasStrace = spawnSync('strace', ['--version']).error === undefined;
-if (!hasStrace && !mustBeThere) console.warn('skipped: what run opens (install strace to see it)');
+const hasStrace = !lacking('what run opens', { strace: 'strace' });
 
 /** Calls that open, make, remove or change files by name; what is done to a descriptor needs an open before. */
 const CALLS =
@@ -79,7 +77,7 @@ describe('run --dry-run on a node that is short of memory', () => {
     expect(existsSync(join(on.node.state, 'lock'))).toBe(false);
   });
 
-  describe.skipIf(!hasStrace && !mustBeThere)('as strace sees it', () => {
+  describe.skipIf(!hasStrace)('as strace sees it', () => {
     let calls: readonly string[];
     beforeAll(() => {
       calls = readFileSync(trace(), 'utf8').split('\n');

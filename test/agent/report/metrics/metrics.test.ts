@@ -1,4 +1,3 @@
-import { spawnSync } from 'node:child_process';
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { AgentEvent } from '../../../../agent/model/agent-event.ts';
 import { createMetrics, type Metrics } from '../../../../agent/report/metrics/metrics.ts';
@@ -244,26 +243,6 @@ describe('metrics', () => {
     expect(figures.residentBytes).toBeGreaterThan(1_000_000);
     expect(figures.openDescriptors).toBeGreaterThan(2);
     expect(Math.abs(figures.startedAtSeconds - Date.now() / 1000)).toBeLessThan(3600);
-  });
-});
-
-const promtool = spawnSync('promtool', ['--version']).error === undefined;
-const mustBeThere = process.env['CI'] === 'true';
-if (!promtool && !mustBeThere)
-  console.warn('promtool is not installed: what it says of the metrics is skipped');
-
-describe.skipIf(!promtool && !mustBeThere)('promtool check metrics', () => {
-  it('finds nothing wrong', async () => {
-    await tell(EVENTS);
-    metrics.tick?.(tickRecord());
-    const checked = spawnSync('promtool', ['check', 'metrics'], {
-      input: await metrics.text(),
-      encoding: 'utf8',
-    });
-    expect({ status: checked.status, said: checked.stdout + checked.stderr }).toEqual({
-      status: 0,
-      said: '',
-    });
   });
 });
 
