@@ -1,0 +1,154 @@
+import { quantityToScalar } from '@kubernetes/client-node/dist/util.js';
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { parse, parseAllDocuments, stringify } from 'yaml';
+import { parseQuantity, quantityToInteger } from '../../../config/numbers/quantity.ts';
+import { isJsonTooDeep, jsonMapBounds, splitJsonList } from '../../../config/text/json-list.ts';
+import { JsonListScanner } from '../../../config/text/json-list-scanner.ts';
+import { DEEPEST_LEVEL } from '../../../config/text/position.ts';
+import { splitDocuments, splitItems } from '../../../config/text/yaml-split.ts';
+
+/** Strings of what a scanner could take for structure. */
+const tricky = fc.string({
+  unit: fc.constantFrom('"', '\\', '[', ']', '{', '}', ',', 'ä', '\n', '---', '- ', 'items:', '#'),
+});
+const value = fc.oneof(tricky, fc.integer(), fc.array(tricky), fc.dictionary(tricky, fc.array(tricky)));
+const map = fc.dictionary(tricky, value, { maxKeys: 3, noNullPrototype: true });
+const maps = fc.array(map, { minLength: 1, maxLength: 5 });
+const indent = fc.constantFrom(0, 2);
+
+describe('the JSON scanners agree with JSON.parse', () => {
+  it('on the items of a list that comes in chunks of any size', () => {
+    const padded = fc
+      .tuple(map, fc.constantFrom(0, 20_000))
+      .map(([one, size]) => [one, '\\'.repeat(size / 2)]);
+    const sizes = fc.array(fc.oneof(fc.integer({ min: 1, max: 9 }), fc.integer({ min: 1, max: 9999 })));
+    let mostBatches = 0;
+    fc.assert(
+      fc.property(fc.array(padded), indent, sizes, (items, blanks, chunkSizes) => {
+        const bytes = Buffer.from(JSON.stringify(items, undefined, blanks));
+        const scanner = new JsonListScanner(1);
+        let at = 1;
+        for (const size of chunkSizes) {
+          if (at + size >= bytes.length) break;
+          expect(scanner.scan(bytes.subarray(at, at + size))).toBe('open');
+          at += size;
+        }
+        expect(scanner.scan(bytes.subarray(at))).toBe('closed');
+        const batches = scanner.cuts.map((end, index) =>
+          bytes.subarray((scanner.cuts[index - 1] ?? 0) + 1, end),
+        );
+        expect(batches.flatMap((batch): unknown => JSON.parse(`[${batch.toString()}]`))).toEqual(items);
+        mostBatches = Math.max(mostBatches, batches.length);
+      }),
+    );
+    expect(mostBatches).toBeGreaterThan(2);
+  });
+
+  it('on maps that follow each other', () => {
+    fc.assert(
+      fc.property(maps, indent, fc.constantFrom('', '\n', ' \r\n'), (all, blanks, between) => {
+        const text = all.map((one) => JSON.stringify(one, undefined, blanks)).join(between);
+        expect([...jsonMapBounds(text)].map((bounds): unknown => JSON.parse(text.slice(...bounds)))).toEqual(
+          all,
+        );
+      }),
+    );
+  });
+
+  it('on a damaged List: what is taken apart and parses was valid', () => {
+    const damage = fc.constantFrom('', '"', '\\', '[', ']', '{', '}', ',', ' ');
+    const attempt = (read: () => unknown): unknown => {
+      try {
+        return read();
+      } catch {
+        return 'invalid';
+      }
+    };
+    fc.assert(
+      fc.property(maps, fc.noBias(fc.nat()), damage, (items, place, put) => {
+        const whole = JSON.stringify({ kind: 'List', items, metadata: {} });
+        const at = place % whole.length;
+        const text = whole.slice(0, at) + put + whole.slice(at + 1);
+        const pieces = splitJsonList(text);
+        if (pieces === undefined) return;
+        expect(
+          attempt(() => ({
+            ...pieces.frame,
+            items: [...pieces.items].map((item): unknown => JSON.parse(item)),
+          })),
+        ).toEqual(attempt(() => JSON.parse(text)));
+      }),
+      { numRuns: 500 },
+    );
+  });
+
+  it('on the depth, which no bracket in a string adds to', () => {
+    fc.assert(
+      fc.property(tricky, fc.integer({ min: -2, max: 2 }), (text, beyond) => {
+        let nested: unknown = text;
+        for (let level = 0; level < DEEPEST_LEVEL + beyond; level += 1) nested = [text, nested];
+        expect(isJsonTooDeep(JSON.stringify(nested))).toBe(beyond > 0);
+      }),
+    );
+  });
+});
+
+describe('YAML that is cut into pieces is what the library reads whole', () => {
+  it('as documents', () => {
+    fc.assert(
+      fc.property(maps, (all) => {
+        const text = all.map((one) => stringify(one)).join('---\n');
+        expect(splitDocuments(text).map((piece): unknown => parse(piece.text))).toEqual(
+          parseAllDocuments(text).map((document): unknown => document.toJS()),
+        );
+      }),
+    );
+  });
+
+  it('as the items of a List', () => {
+    fc.assert(
+      fc.property(maps, fc.boolean(), (items, indentSeq) => {
+        const text = stringify({ kind: 'List', items, metadata: {} }, { indentSeq });
+        const pieces = splitItems({ text, linesBefore: 0 });
+        expect({
+          ...(parse(pieces?.frame.text ?? '') as object),
+          items: pieces?.groups.flatMap((group): unknown => parse(group.text)),
+        }).toEqual(parse(text));
+      }),
+    );
+  });
+});
+
+describe('a quantity', () => {
+  const amountOf = (text: string): bigint | undefined => {
+    const quantity = parseQuantity(text);
+    return quantity.ok ? quantityToInteger(quantity.value) : undefined;
+  };
+
+  it("with a unit is what Kubernetes' client makes of it", () => {
+    const unit = fc.constantFrom('k', 'M', 'G', 'T', 'P', 'E', 'Ki', 'Mi', 'Gi', 'Ti', 'Pi', 'Ei');
+    const largest = 2n ** 63n - 1n;
+    fc.assert(
+      fc.property(fc.oneof(fc.nat(9), fc.nat()), unit, (count, suffix) => {
+        const expected = BigInt(quantityToScalar(`${count}${suffix}`));
+        expect(amountOf(`${count}${suffix}`)).toBe(expected > largest ? largest : expected);
+      }),
+      { numRuns: 500 },
+    );
+  });
+
+  it('without one is the number that JavaScript reads, rounded up, and no text is taken that is no number', () => {
+    const text = fc.string({ unit: fc.constantFrom(...'0159..+-e'.split('')), minLength: 1, maxLength: 6 });
+    fc.assert(
+      fc.property(text, (written) => {
+        const number = Number(written);
+        if (Number.isNaN(number)) expect(amountOf(written)).toBeUndefined();
+        // Beyond these, a double is not exact.
+        else if (Math.abs(number) < 2 ** 53 && !/e-\d{3}/.test(written))
+          expect(amountOf(written)).toBe(BigInt(Math.sign(number) * Math.ceil(Math.abs(number))));
+      }),
+      { numRuns: 2000 },
+    );
+  });
+});
