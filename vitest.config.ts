@@ -26,7 +26,12 @@ const ordinaryRun = {
 export default defineConfig({
   test: {
     ...(OWN_RUN === undefined ? ordinaryRun : { include: [`test/${OWN_RUN}/**/*.test.ts`], maxWorkers: 2 }),
-    globalSetup: ['test/tools/build-bundle.ts'],
+    globalSetup: [
+      'test/tools/build-bundle.ts',
+      // Machines, servers and packages are too large for a folder in memory.
+      ...(OWN_RUN === undefined && PART !== 'installed' ? ['test/tools/temporary-folder.ts'] : []),
+    ],
+    setupFiles: ['test/tools/seed.ts'],
     // Timeouts end a test that hangs. Shorter ones would be assertions about time, which a busy machine fails.
     testTimeout: OWN_RUN === 'cluster' ? 900_000 : 180_000,
     hookTimeout: 600_000,
