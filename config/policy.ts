@@ -1,19 +1,21 @@
+import { FORMER_THROTTLING_FACTOR } from './kubelet/defaults.ts';
 import type { KubeletSettings, MemoryReservationPolicy } from './kubelet/settings.ts';
 import { NEWEST_MINOR, rulesMinor } from './kubelet/version.ts';
 import type { OverrideSettings } from './nodeqos/overrides.ts';
+import { PROTECT } from './nodeqos/profile.ts';
 import type { NodeQosSettings, SwapBehavior } from './nodeqos/settings.ts';
 import type { Threshold } from './signal.ts';
 
 /** The first kubelet with memoryReservationPolicy. Earlier ones protect every request by memory.min. */
 export const FIRST_TIERED_MINOR = 36;
-/** The default memoryThrottlingFactor up to kubelet 1.36; later ones have none. */
-const FORMER_DEFAULT_FACTOR = 0.9;
 
 /** Command-line overrides, which take precedence over both configurations. */
 export interface WhatIf {
   readonly throttlingFactor?: number;
   readonly reservationPolicy?: MemoryReservationPolicy;
   readonly protection?: 'kubelet' | 'safe';
+  /** The values are written once, by `apply` or by the script of `plan`, and no agent looks after them. */
+  readonly withoutAgent?: true;
 }
 
 /** The effective Memory QoS settings. */
@@ -33,18 +35,26 @@ export interface MemoryQosPolicy {
   readonly protectsByDefault?: true;
 }
 
-/** The policy in force: the command line, then nodeqos.yaml, then KubeletConfiguration, then the release's defaults. */
+/**
+ * The policy in force: the command line, then nodeqos.yaml, then KubeletConfiguration, then the defaults of the profile and of
+ * the release. The profile's reservation policy goes before the kubelet's None, which every /configz shows.
+ */
 export function memoryQosPolicy(
   kubelet: KubeletSettings,
   nodeqos: NodeQosSettings,
   whatIf: WhatIf = {},
 ): MemoryQosPolicy {
   const own = nodeqos.memoryQos;
-  const ownReservation = whatIf.reservationPolicy ?? own.reservationPolicy;
+  const protection = whatIf.protection ?? own.protection;
+  const suppliesPolicy = nodeqos.profile === 'protect' && protection === 'safe';
+  const ownReservation =
+    whatIf.reservationPolicy ??
+    own.reservationPolicy ??
+    (suppliesPolicy ? PROTECT.memoryQos.reservationPolicy : undefined);
   const policy = {
-    memoryThrottlingFactor: whatIf.throttlingFactor ?? own.throttlingFactor ?? kubelet.memoryThrottlingFactor,
+    memoryThrottlingFactor: throttlingFactor(kubelet, nodeqos, whatIf),
     memoryReservationPolicy: ownReservation ?? kubelet.memoryReservationPolicy,
-    protection: whatIf.protection ?? own.protection,
+    protection,
     headroom: own.headroom,
     ...(own.swap === undefined ? {} : { swap: own.swap }),
     ...(nodeqos.overrides === undefined ? {} : { overrides: nodeqos.overrides }),
@@ -53,10 +63,23 @@ export function memoryQosPolicy(
   if (kubeletMinor === NEWEST_MINOR) return policy;
   return {
     ...policy,
-    memoryThrottlingFactor: policy.memoryThrottlingFactor ?? FORMER_DEFAULT_FACTOR,
     kubeletMinor,
     ...(kubeletMinor < FIRST_TIERED_MINOR && ownReservation !== 'None' ? { protectsByDefault: true } : {}),
   };
+}
+
+/** Under `protect` a default factor is written only where an agent relieves the containers that it stalls. */
+function throttlingFactor(kubelet: KubeletSettings, nodeqos: NodeQosSettings, whatIf: WhatIf): number | null {
+  const own = whatIf.throttlingFactor ?? nodeqos.memoryQos.throttlingFactor;
+  if (own !== undefined) return own;
+  if (nodeqos.profile === 'protect') {
+    if (whatIf.withoutAgent === true)
+      return kubelet.memoryThrottlingFactorMayBeDefault === true ? null : kubelet.memoryThrottlingFactor;
+    if (nodeqos.stuckContainers.mode === PROTECT.stuckContainers.mode)
+      return kubelet.memoryThrottlingFactor ?? PROTECT.memoryQos.throttlingFactor;
+  }
+  const ofRelease = memoryQosMinor(kubelet) === NEWEST_MINOR ? null : FORMER_THROTTLING_FACTOR;
+  return kubelet.memoryThrottlingFactor ?? ofRelease;
 }
 
 /**

@@ -82,7 +82,8 @@ export function findingIn(sources: readonly Source[], { path, message, cause }: 
   return { ...(found ?? { file: sources[0]?.file ?? '' }), path: formatPath(path), message };
 }
 
-function positionIn(
+/** Where the last file that has a key states it. */
+export function positionIn(
   sources: readonly Source[],
   path: KeyPath,
 ): (Position & { readonly file: string }) | undefined {

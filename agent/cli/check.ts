@@ -1,6 +1,7 @@
 import { formatFinding } from '../../config/finding.ts';
 import { rulesMinor } from '../../config/kubelet/version.ts';
 import { formatDuration } from '../../config/numbers/duration.ts';
+import { type ProfileSetting } from '../../config/profile-report.ts';
 import { watchFiles } from '../../config/watch.ts';
 import {
   type ConfigReport,
@@ -114,7 +115,7 @@ export function configReportText(report: ConfigReport): string {
     shown === undefined
       ? ''
       : `\n${effectiveText(shown)}${kubeletVersion === undefined ? ASSUMED_VERSION : ''}`;
-  return `${findings.join('')}${findings.length === 0 ? '' : '\n'}${verdict}${meaning}${headroomLines(report)}`;
+  return `${findings.join('')}${findings.length === 0 ? '' : '\n'}${verdict}${meaning}${profileLines(report)}${headroomLines(report)}`;
 }
 
 const ASSUMED_VERSION = `\nDefaults are those of kubelet 1.${rulesMinor(undefined)}; for another, give --kubelet-version or --node.\n`;
@@ -124,6 +125,25 @@ function versionNotes({ kubeletVersion: version }: ConfigReport): readonly strin
   return version === undefined
     ? []
     : [`checked as kubelet ${version.rules} (from ${VERSION_SOURCES[version.source]})`];
+}
+
+function profileLines({ profile }: ConfigReport): string {
+  if (profile === undefined) return '';
+  if (profile.name === 'kubelet')
+    return "\nProfile kubelet: the kubelet's own values and rules. For the recommended ones, add --profile protect.\n";
+  const rows = profile.settings.map((setting) => [
+    setting.key,
+    String(setting.value ?? 'none'),
+    origin(setting),
+  ]);
+  return `\nProfile ${profile.name}:\n${drawTable(['KEY', 'VALUE', 'FROM'], rows)}`;
+}
+
+function origin({ source, value, profileValue, file, line, needs }: ProfileSetting): string {
+  if (source === 'profile') return 'the profile';
+  if (source === 'withheld') return `${String(profileValue)} needs ${needs ?? ''}`;
+  const place = source === 'kubelet' ? 'the kubelet' : [file, line].join(':');
+  return value === profileValue ? place : `${place}, overrides ${String(profileValue)}`;
 }
 
 function headroomLines({ memoryRoom: headroom }: ConfigReport): string {

@@ -1,4 +1,5 @@
 import type { Options } from 'yargs';
+import { PROFILES } from '../../config/nodeqos/settings.ts';
 
 /** The location of the node. */
 export const ROOT_OPTIONS = {
@@ -37,6 +38,11 @@ export const CONFIGURATION_OPTIONS = {
     type: 'string',
     requiresArg: true,
     describe: 'nodeqos configuration file [default: ROOT/etc/nodeqos/nodeqos.yaml if present]',
+  },
+  profile: {
+    choices: PROFILES,
+    requiresArg: true,
+    describe: "Defaults of the settings; protect is recommended [default: nodeqos.yaml's, else kubelet]",
   },
 } as const satisfies Record<string, Options>;
 
@@ -137,6 +143,7 @@ export const HIDDEN_OFFLINE_OPTION = {
 
 /** Overrides for both configurations. */
 export const WHAT_IF_OPTIONS = {
+  profile: CONFIGURATION_OPTIONS.profile,
   'throttling-factor': {
     type: 'string',
     requiresArg: true,

@@ -1,5 +1,6 @@
 import { type CgroupDriver, type MemoryReservationPolicy } from '../../config/kubelet/settings.ts';
 import { NEWEST_MINOR, OLDEST_MINOR, parseMinor } from '../../config/kubelet/version.ts';
+import { type Profile } from '../../config/nodeqos/settings.ts';
 import { parseDuration } from '../../config/numbers/duration.ts';
 import { parseQuantity, quantityToInteger } from '../../config/numbers/quantity.ts';
 import { type Parsed } from '../../config/result.ts';
@@ -23,6 +24,7 @@ export interface NodeArguments {
   readonly kubeconfig?: string | undefined;
   readonly context?: string | undefined;
   readonly config?: string | undefined;
+  readonly profile?: Profile | undefined;
   readonly kubeletConfig?: string | undefined;
   readonly kubeletConfigDir?: string | undefined;
   readonly kubeletVersion?: string | undefined;
@@ -33,6 +35,8 @@ export interface NodeArguments {
   readonly throttlingFactor?: string | undefined;
   readonly reservationPolicy?: MemoryReservationPolicy | undefined;
   readonly protection?: 'kubelet' | 'safe' | undefined;
+  /** No option: set by the commands whose values are written once. */
+  readonly withoutAgent?: boolean;
   readonly pods?: string | undefined;
   readonly nodeName?: string | undefined;
   readonly stats?: string | undefined;
@@ -98,6 +102,7 @@ export function onNodeQuestion(args: NodeArguments): OnNodeQuestion {
       ...present('throttlingFactor', throttlingFactor),
       ...present('reservationPolicy', args.reservationPolicy),
       ...present('protection', args.protection),
+      ...(args.withoutAgent === true && { withoutAgent: true }),
     },
     pods: { source: args.pods, nodeName: args.nodeName },
     stats,
@@ -107,6 +112,7 @@ export function onNodeQuestion(args: NodeArguments): OnNodeQuestion {
 export function configurationFiles(args: NodeArguments): ConfigurationFiles {
   return {
     nodeqos: args.config,
+    profile: args.profile,
     kubelet: args.kubeletConfig,
     kubeletDropIns: args.kubeletConfigDir,
     kubeletMinor: ifGiven(args.kubeletVersion, kubeletMinorOf),

@@ -1,5 +1,6 @@
 import { type Finding, formatFinding } from '../../config/finding.ts';
 import { type KubeletSettings } from '../../config/kubelet/settings.ts';
+import { profileOption } from '../../config/nodeqos/profile.ts';
 import { readNodeQosConfiguration } from '../../config/nodeqos/read.ts';
 import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
 import { EXIT, Failure } from '../exit.ts';
@@ -101,7 +102,18 @@ export function nodeqosConfigurationTexts(
   root: InputRoot | undefined,
 ): ConfigurationTexts {
   const captured = files.nodeqos === undefined ? root?.captured : undefined;
-  if (captured === undefined)
-    return readNodeQosFiles({ ...present('root', root?.files), ...present('config', files.nodeqos) });
-  return { ...present('main', captured.nodeqosMain), dropIns: captured.nodeqosDropIns };
+  return withProfileOption(
+    captured === undefined
+      ? readNodeQosFiles({ ...present('root', root?.files), ...present('config', files.nodeqos) })
+      : { ...present('main', captured.nodeqosMain), dropIns: captured.nodeqosDropIns },
+    files,
+  );
+}
+
+/** Adds `--profile`, if it is given. */
+export function withProfileOption(
+  texts: ConfigurationTexts,
+  { profile }: ConfigurationFiles,
+): ConfigurationTexts {
+  return profile === undefined ? texts : { ...texts, dropIns: [...texts.dropIns, profileOption(profile)] };
 }

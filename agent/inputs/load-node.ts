@@ -1,8 +1,8 @@
 import type { CgroupLayout } from '../../cgroup/tree/layout.ts';
 import { cgroupLayout } from '../../cgroup/tree/layout.ts';
-import type { Warning } from '../../cgroup/warning.ts';
+import { type Warning, warning } from '../../cgroup/warning.ts';
 import type { TextFile } from '../../config/finding.ts';
-import type { MemoryQosPolicy } from '../../config/policy.ts';
+import type { MemoryQosPolicy, WhatIf } from '../../config/policy.ts';
 import { memoryQosPolicy } from '../../config/policy.ts';
 import { annotationWarnings } from '../decide/overrides/warnings.ts';
 import { type ListCoverage, listCoverage } from '../decide/pods/list-coverage.ts';
@@ -109,12 +109,29 @@ async function readNode(
     pods,
     summary,
     warnings: [
+      ...profileWarnings(setup, question.policy),
       ...setup.machineWarnings,
       ...warnings,
       ...annotationWarnings(pods, setup.policy),
       ...setup.driverWarnings,
     ],
   };
+}
+
+/** What the command or its options leave out of `protect`. What nodeqos.yaml leaves out is a finding with a line. */
+export function profileWarnings({ kubelet, nodeqos, policy }: NodeSetup, whatIf: WhatIf): readonly Warning[] {
+  if (nodeqos.profile !== 'protect') return [];
+  const isUnthrottled =
+    policy.memoryThrottlingFactor === null &&
+    memoryQosPolicy(kubelet, nodeqos).memoryThrottlingFactor !== null;
+  const throttling =
+    'profile protect throttles only under nodeqos run, which relieves a container that stalls under memory.high; without the agent it could hang, so no memory.high is set';
+  const protection =
+    "--protection kubelet: profile protect turns on no protection with the kubelet's layout, which can get a pod OOM-killed; leave the option out";
+  return [
+    ...(isUnthrottled ? [warning('throttling-needs-agent', throttling)] : []),
+    ...(whatIf.protection === 'kubelet' ? [warning('half-profile', protection)] : []),
+  ];
 }
 
 /** Where no option names a location, this machine may be a laptop that was never meant. */

@@ -1,6 +1,6 @@
 import { type TextFile } from '../../config/finding.ts';
 import { type CgroupDriver } from '../../config/kubelet/settings.ts';
-import { type NodeQosSettings } from '../../config/nodeqos/settings.ts';
+import { type NodeQosSettings, type Profile } from '../../config/nodeqos/settings.ts';
 import { type WhatIf } from '../../config/policy.ts';
 import { type Io } from '../io.ts';
 import { type RootOptions } from '../observe/node/root.ts';
@@ -51,6 +51,8 @@ export interface RunQuestion extends OnNodeQuestion {
 /** Paths on this machine that replace the node's own configuration files. */
 export interface ConfigurationFiles {
   readonly nodeqos?: string | undefined;
+  /** Overrides the `profile` of that file. */
+  readonly profile?: Profile | undefined;
   readonly kubelet?: string | undefined;
   /** A fetched /configz, in place of `kubelet`. */
   readonly kubeletText?: TextFile | undefined;

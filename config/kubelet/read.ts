@@ -1,6 +1,7 @@
 import type { Fault, Finding, TextFile } from '../finding.ts';
 import { findingIn, type Source, sortFindings } from '../source.ts';
 import { formatPath } from '../text/position.ts';
+import { FORMER_THROTTLING_FACTOR } from './defaults.ts';
 import { deriveSettings } from './derive.ts';
 import { KUBELET_FIELDS } from './fields.ts';
 import type { KubeletFlags } from './flags.ts';
@@ -70,6 +71,14 @@ export function readKubeletConfiguration(
     ...derived.errors,
     ...broken,
   ]);
+  const mayBeDefault =
+    mainFile.wrapper?.holds === 'running' &&
+    derived.settings.memoryThrottlingFactor === FORMER_THROTTLING_FACTOR;
+  const settings: KubeletSettings = {
+    ...derived.settings,
+    ...(version && { version }),
+    ...(mayBeDefault && { memoryThrottlingFactorMayBeDefault: true }),
+  };
   return {
     errors,
     warnings: findings(
@@ -77,7 +86,7 @@ export function readKubeletConfiguration(
       [...derived.warnings, ...startup.warnings],
     ),
     notes: [...wrapperNotes(mainFile), ...flagNotes(flags)],
-    ...(errors.length === 0 ? { settings: { ...derived.settings, ...(version && { version }) } } : {}),
+    ...(errors.length === 0 ? { settings } : {}),
   };
 }
 

@@ -22,6 +22,8 @@ export interface KubeletSettings {
   /** Negative means the pod's own grace period. */
   readonly evictionMaxPodGracePeriodSeconds: number;
   readonly memoryThrottlingFactor: number | null;
+  /** The factor is the 0.9 of a /configz, which shows that default of kubelets before 1.37 like a stated value. */
+  readonly memoryThrottlingFactorMayBeDefault?: true;
   readonly memoryReservationPolicy: MemoryReservationPolicy;
   /** True unless explicitly disabled. */
   readonly memoryQosGate: boolean;

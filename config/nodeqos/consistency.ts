@@ -16,6 +16,7 @@ export function ineffectiveSettings({
   reclaim,
   stats,
 }: NodeQosDocument): readonly Fault[] {
+  const polling = loop.pollMemory ? pointlessPolling({ loop, stats }) : undefined;
   const idleSteps = (['bestEffort', 'burstable'] as const).filter(
     (step) => eviction.availability === 'honest' && reclaim[step] !== 'disabled',
   );
@@ -38,19 +39,25 @@ export function ineffectiveSettings({
           },
         ]
       : []),
-    ...pointlessPolling({ loop, stats }).map((message) => ({ path: ['loop', 'pollMemory'], message })),
+    ...(polling === undefined ? [] : [{ path: ['loop', 'pollMemory'], message: polling }]),
   ];
 }
 
-function pointlessPolling({ loop, stats }: Pick<NodeQosDocument, 'loop' | 'stats'>): readonly string[] {
-  if (!loop.pollMemory) return [];
+/** Why `loop.pollMemory` would have no effect; undefined if it would have one. */
+export function pointlessPolling({
+  loop,
+  stats,
+}: Pick<NodeQosDocument, 'loop' | 'stats'>): string | undefined {
   if (stats.source !== 'cgroup')
-    return [
-      'gains nothing while an earlier tick would read the same summary; set stats.source: cgroup or remove it',
-    ];
+    return 'gains nothing while an earlier tick would read the same summary; set stats.source: cgroup or remove it';
   return loop.minInterval < loop.interval
-    ? []
-    : ['gains nothing while no tick can come sooner than loop.interval; lower loop.minInterval or remove it'];
+    ? undefined
+    : 'gains nothing while no tick can come sooner than loop.interval; lower loop.minInterval or remove it';
+}
+
+/** A trend needs six ticks within its window. */
+export function forecastHasTicks({ forecast, loop }: Pick<NodeQosDocument, 'forecast' | 'loop'>): boolean {
+  return forecast.window >= 6 * loop.interval;
 }
 
 /** A template that renders no namespace would otherwise give the rule to every pod without a word. */
@@ -89,7 +96,7 @@ function crossFaults({ eviction, forecast, loop, kubelet }: NodeQosDocument): re
       message: `is of no use without kubelet.${missing}; give both or none`,
     });
   }
-  if (forecast.announce && forecast.window < 6 * loop.interval) {
+  if (forecast.announce && !forecastHasTicks({ forecast, loop })) {
     const message = 'a trend needs six ticks within forecast.window; raise that or lower loop.interval';
     faults.push({ path: ['forecast', 'announce'], message });
   }

@@ -8,7 +8,7 @@ import {
   type ThresholdReading,
 } from '../eviction/thresholds.ts';
 import type { Fault, Finding, TextFile } from '../finding.ts';
-import { findingIn, mergePatch, readSource, type Source, sortFindings } from '../source.ts';
+import { findingIn, mergePatch, positionIn, readSource, type Source, sortFindings } from '../source.ts';
 import {
   asList,
   asRecord,
@@ -20,6 +20,7 @@ import {
 import { formatPath, type KeyPath } from '../text/position.ts';
 import { conflictingSettings, ineffectiveSettings } from './consistency.ts';
 import { overrideSettings } from './overrides-schema.ts';
+import { halfProfileFaults, PROTECT, withProfile } from './profile.ts';
 import { reliefSettings } from './relief.ts';
 import { KIND, NODEQOS_SCHEMA, type NodeQosDocument } from './schema.ts';
 import type { NodeQosSettings } from './settings.ts';
@@ -29,7 +30,12 @@ export interface NodeQosReading {
   readonly warnings: readonly Finding[];
   /** Present if and only if there are no errors. */
   readonly settings?: NodeQosSettings;
+  /** The stated keys among those that the profile has a default for; absent under `kubelet`, which has none. */
+  readonly statedAt?: StatedAt;
 }
+
+/** Where keys are stated, by their path such as `loop.pollMemory`. */
+export type StatedAt = ReadonlyMap<string, { readonly file: string; readonly line: number }>;
 
 const IDENTITY = { apiVersion: API_VERSION, kind: KIND };
 
@@ -48,16 +54,31 @@ export function readNodeQosConfiguration(
   const sources = inputs
     .map((input) => openSource(input, input === main ? 'needed' : 'optional', { errors, warnings }))
     .filter((source) => source !== undefined);
-  const result = derive(
-    sources.reduce<PlainRecord>((record, source) => mergePatch(record, source.record), { ...IDENTITY }),
-  );
+  const stated = sources.reduce<PlainRecord>((record, source) => mergePatch(record, source.record), {
+    ...IDENTITY,
+  });
+  const result = derive(stated);
   const files = inputs.map(({ file }) => file);
   errors.push(...result.errors.map((fault) => findingIn(sources, fault)));
   warnings.push(...result.warnings.map((fault) => findingIn(sources, fault)));
   const sorted = { errors: sortFindings(errors, files), warnings: sortFindings(warnings, files) };
-  return result.settings === undefined || errors.length > 0
-    ? sorted
-    : { ...sorted, settings: result.settings };
+  const { settings } = result;
+  if (settings === undefined || errors.length > 0) return sorted;
+  const statedAt = settings.profile === 'protect' ? profileKeysIn(sources, stated) : undefined;
+  return { ...sorted, settings, ...defined({ statedAt }) };
+}
+
+function profileKeysIn(sources: readonly Source[], stated: PlainRecord): StatedAt {
+  const paths = Object.entries(PROTECT).flatMap(([section, keys]) =>
+    Object.keys(keys).map((key) => [section, key]),
+  );
+  return new Map(
+    paths.flatMap((path) => {
+      // A drop-in may have deleted the key with null.
+      const place = valueIn(stated, path) === undefined ? undefined : positionIn(sources, path);
+      return place === undefined ? [] : [[formatPath(path), { file: place.file, line: place.line }] as const];
+    }),
+  );
 }
 
 function openSource(
@@ -91,10 +112,14 @@ function derive(configuration: PlainRecord): Derived {
   if (!result.success) {
     return { errors: faultsOf(result.error.issues, configuration), warnings: [] };
   }
-  const document = result.data;
+  const document = withProfile(result.data, configuration);
   const reading = thresholdsOf(document);
   const errors = [...(reading?.errors ?? []), ...conflictingSettings(document)];
-  const warnings = [...(reading?.warnings ?? []), ...ineffectiveSettings(document)];
+  const warnings = [
+    ...(reading?.warnings ?? []),
+    ...ineffectiveSettings(document),
+    ...halfProfileFaults(document, configuration),
+  ];
   return { errors, warnings, settings: settingsOf(document, reading) };
 }
 
@@ -127,6 +152,7 @@ function settingsOf(document: NodeQosDocument, reading: ThresholdReading | undef
       ? undefined
       : sortThresholds([...reading.thresholds, ...allocatableCopies(reading.thresholds)]);
   return {
+    profile: document.profile,
     mode: document.mode,
     kubeletConfiguration: defined(kubeletConfiguration),
     pods: { source: document.pods.source, maxAgeMs: document.pods.maxAge },

@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { API_VERSION } from '../api-version.ts';
 import { OVERRIDES_SCHEMA } from './overrides-schema.ts';
 import { RELIEF_SECTIONS } from './relief.ts';
+import { PROFILES } from './settings.ts';
 import { duration, noExecuteTaint, pageAddress, shareBelowOne, size, textOf } from './value-schemas.ts';
 
 export const KIND = 'NodeQosConfiguration';
@@ -93,12 +94,19 @@ const memoryQos = z.strictObject({
     .gt(0)
     .lte(1)
     .optional()
-    .describe('Overrides memoryThrottlingFactor of KubeletConfiguration; above 0, at most 1'),
+    .describe(
+      'Overrides memoryThrottlingFactor of KubeletConfiguration; above 0, at most 1; under profile protect, 0.9 if neither is set',
+    ),
   reservationPolicy: z
     .enum(['None', 'TieredReservation'])
     .optional()
-    .describe('Overrides memoryReservationPolicy of KubeletConfiguration'),
-  protection: z.enum(['kubelet', 'safe']).default('kubelet').describe('Layout of memory.min and memory.low'),
+    .describe(
+      'Overrides memoryReservationPolicy of KubeletConfiguration; TieredReservation under profile protect',
+    ),
+  protection: z
+    .enum(['kubelet', 'safe'])
+    .default('kubelet')
+    .describe('Layout of memory.min and memory.low; safe under profile protect'),
   headroom: shareBelowOne()
     .prefault('10%')
     .describe('Share of a limit that safe protection leaves unprotected'),
@@ -163,7 +171,7 @@ const forecast = z.strictObject({
     .boolean()
     .default(false)
     .describe(
-      'Whether an approaching threshold is announced in the log, the audit log and an Event; status and metrics always show it',
+      'Whether an approaching threshold is announced in the log, the audit log and an Event; status and metrics always show it; true under profile protect',
     ),
   horizon: duration('above-zero')
     .prefault('15m')
@@ -182,7 +190,7 @@ const eviction = z.strictObject({
     .enum(['kubelet', 'honest'])
     .default('kubelet')
     .describe(
-      "What memory thresholds are compared with: the kubelet's number, in which active page cache is used, or what could really be freed",
+      "What memory thresholds are compared with: the kubelet's number, in which active page cache is used, or what could really be freed; honest under profile protect",
     ),
   swap: z
     .enum(['ignore', 'count'])
@@ -222,7 +230,9 @@ const eviction = z.strictObject({
   withinRequests: z
     .enum(['last', 'never'])
     .default('last')
-    .describe('Pods within their requests: evicted last, as by the kubelet, or never'),
+    .describe(
+      'Pods within their requests: evicted last, as by the kubelet, or never; never under profile protect',
+    ),
   limits: limits.prefault({}).describe('Rate limits on evictions'),
   budgetRefused: z
     .enum(['pass-over', 'retry', 'delete'])
@@ -268,7 +278,7 @@ const loop = z.strictObject({
     .boolean()
     .default(false)
     .describe(
-      'Whether MemAvailable is polled between ticks, so that a sudden leak starts one at once; off because it costs some CPU on a node with little headroom',
+      'Whether MemAvailable is polled between ticks, so that a sudden leak starts one at once; it costs some CPU on a node with little headroom; true under profile protect',
     ),
 });
 
@@ -288,6 +298,12 @@ export const NODEQOS_SCHEMA = z
   .strictObject({
     apiVersion: z.literal(API_VERSION).describe('The version of this format'),
     kind: z.literal(KIND).describe('The type of this document'),
+    profile: z
+      .enum(PROFILES)
+      .default('kubelet')
+      .describe(
+        "The defaults of the other keys: the kubelet's own values and rules, or protect, which protects requests, throttles with relief and evicts for a real shortage only; a stated key wins",
+      ),
     mode: z
       .enum(['dry-run', 'enforce'])
       .default('dry-run')

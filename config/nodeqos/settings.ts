@@ -4,8 +4,13 @@ import type { Taint } from '../taints/taint.ts';
 import type { OverrideSettings } from './overrides.ts';
 import type { ReliefSettings } from './relief.ts';
 
+/** The sets of defaults: the kubelet's own values and rules, or those of config/nodeqos/profile.ts. */
+export const PROFILES = ['kubelet', 'protect'] as const;
+export type Profile = (typeof PROFILES)[number];
+
 /** nodeqos' own configuration with defaults applied. Durations in milliseconds, sizes in bytes. */
 export interface NodeQosSettings extends ReliefSettings {
+  readonly profile: Profile;
   readonly mode: 'dry-run' | 'enforce';
   readonly kubeletConfiguration: { readonly file: string; readonly dropInDir?: string };
   readonly pods: { readonly source: string; readonly maxAgeMs: number };

@@ -108,6 +108,7 @@ describe('the command line as data', () => {
         { name: 'kubelet-config-dir', value: { kind: 'directory' } },
         { name: 'kubelet-version', value: { kind: 'text' } },
         { name: 'config', value: { kind: 'file' } },
+        { name: 'profile', value: { choices: ['kubelet', 'protect'] } },
         { name: 'compare', value: { kind: 'file' } },
         { name: 'compat', value: { choices: ['nodeqos', 'kubelet'] }, default: 'nodeqos' },
         { name: 'node-name', value: { kind: 'text' } },

@@ -9,7 +9,7 @@ import { alwaysMetWarnings } from '../../decide/eviction/thresholds/thresholds.t
 import { planWarnings } from '../../decide/memory-qos/plan-warnings.ts';
 import { podGroupWarnings } from '../../decide/pods/group-priority.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
-import type { NodeSetup } from '../../inputs/load-node.ts';
+import { type NodeSetup, profileWarnings } from '../../inputs/load-node.ts';
 import { namedPodFile } from '../../inputs/pod-files.ts';
 import { reportWarnings } from '../../io.ts';
 import { present } from '../../observe/files/present.ts';
@@ -35,7 +35,7 @@ export async function reportStart({ env, first, reporter, modeReporter, agent }:
 /** The warnings beyond those that loading the configuration has printed. */
 function startWarnings(
   { node, settings, pods, taints, resolvedMode }: AgentInputs,
-  { clock }: AgentEnvironment,
+  { clock, question }: AgentEnvironment,
   reader: NodeReader,
 ): readonly Warning[] {
   const { kubelet, policy, machine, nodeObject, layout, machineWarnings, driverWarnings } = node;
@@ -54,7 +54,8 @@ function startWarnings(
     ? [
         ...planWarnings(inputs, undefined),
         ...capacityWarning(machine.memoryCapacityBytes),
-        ...noPolicyWarning(policy),
+        ...profileWarnings(node, question.policy),
+        ...(settings.profile === 'protect' ? [] : noPolicyWarning(policy)),
       ]
     : [];
   const { readings } = reader.signals(clock.nowMs());
@@ -106,8 +107,7 @@ function kubeletRestartWarning({ evictions, evictor, kubelet }: AgentEvictionMod
 function noPolicyWarning(policy: MemoryQosPolicy): readonly Warning[] {
   const isSet = policy.memoryThrottlingFactor !== null || protectsRequests(policy);
   if (isSet || policy.swap !== undefined || policy.overrides !== undefined) return [];
-  const message =
-    'Memory QoS neither throttles nor protects any pod: set memoryQos.throttlingFactor or memoryQos.reservationPolicy in nodeqos.yaml';
+  const message = 'Memory QoS neither throttles nor protects any pod: set profile: protect in nodeqos.yaml';
   return [warning('memory-qos-unset', message)];
 }
 
@@ -132,6 +132,7 @@ async function startFacts(
     pageSizeBytes: machine.pageSizeBytes,
     cgroupDriver: layout.driver,
     kubepods: layout.kubepods,
+    profile: settings.profile,
     thresholds: thresholds.map(({ id }) => id),
     memoryQos: settings.memoryQos.enabled,
     intervalMs: settings.loop.intervalMs,

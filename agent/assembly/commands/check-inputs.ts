@@ -2,7 +2,7 @@ import type { TextFile } from '../../../config/finding.ts';
 import { textAt } from '../../../config/kubelet/values.ts';
 import { readFirstDocument } from '../../../config/text/document.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import { nodeqosConfigurationTexts } from '../../inputs/configuration.ts';
+import { nodeqosConfigurationTexts, withProfileOption } from '../../inputs/configuration.ts';
 import type { ConfigurationFiles } from '../../inputs/question.ts';
 import type { InputRoot } from '../../inputs/root.ts';
 import { type ConfigurationTexts, withNodeQosDropIns } from '../../observe/files/configuration-files.ts';
@@ -37,7 +37,10 @@ export function checkInputs(
   const text = readInputFile(path);
   if (isNodeQosFile(text)) {
     rejectOption('--config', files.nodeqos);
-    return { files: { ...files, nodeqos: path }, nodeqos: withNodeQosDropIns(text) };
+    return {
+      files: { ...files, nodeqos: path },
+      nodeqos: withProfileOption(withNodeQosDropIns(text), files),
+    };
   }
   rejectOption('--kubelet-config', files.kubelet);
   return { files: { ...files, kubeletText: text }, nodeqos };

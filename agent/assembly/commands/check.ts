@@ -14,6 +14,7 @@ import {
   memoryQosPolicy,
   pressureTransitionPeriodMs,
 } from '../../../config/policy.ts';
+import { type ProfileReport, profileReport } from '../../../config/profile-report.ts';
 import { type Threshold } from '../../../config/signal.ts';
 import {
   type HiddenMemory,
@@ -45,6 +46,8 @@ export interface ConfigReport {
   /** Absent if the version is unknown, in which case the newest rules apply. */
   readonly kubeletVersion?: VersionReport;
   readonly effective?: EffectiveConfiguration;
+  /** Present with `effective`. */
+  readonly profile?: ProfileReport;
   /** null: there is no hard memory threshold. Absent: not checked on a node. */
   readonly memoryRoom?: MemoryHeadroom | null;
 }
@@ -208,6 +211,7 @@ export function configReport(
     warnings,
     ...notes,
     effective: effective(kubelet.settings, nodeqos.settings),
+    profile: profileReport(kubelet.settings, nodeqos.settings, nodeqos.statedAt),
     ...room,
   };
 }

@@ -32,7 +32,7 @@ const OPTION_GROUPS: Groups = {
   ],
   'Memory QoS overrides:': ['throttling-factor', 'reservation-policy', 'protection'],
   'Inputs:': ['pods', 'node', 'node-name', 'stats', 'offline', 'root', 'cgroup-root'],
-  'Configuration:': ['kubelet-config', 'kubelet-config-dir', 'kubelet-version', 'config'],
+  'Configuration:': ['profile', 'config', 'kubelet-config', 'kubelet-config-dir', 'kubelet-version'],
   'Machine:': ['memory-capacity', 'page-size', 'cgroup-driver'],
 };
 
@@ -45,8 +45,7 @@ const START = `Start here:
 /** By command: what an example does, and the arguments after the command's name. */
 const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   plan: {
-    'A node of your cluster, with Memory QoS turned on':
-      '--from-cluster worker-3 --throttling-factor 0.9 \\\n      --reservation-policy TieredReservation',
+    'A node of your cluster, with Memory QoS turned on': '--from-cluster worker-3 --profile protect',
     'From saved files': '--offline --node node.json --pods pods.json \\\n      --kubelet-config configz.json',
     'On the node: only what would change': '-o diff',
   },
@@ -63,7 +62,7 @@ const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
       'shop/db-0 --audit-log audit.jsonl -o html > db-0.html',
   },
   fleet: {
-    'Every node of your cluster': '--cluster',
+    'Every node of your cluster': '--cluster --profile protect',
     'One pool, with every value that would be written': '--selector pool=batch --writes',
     'Captured nodes': 'worker-1.tar.gz worker-2.tar.gz',
   },
@@ -74,14 +73,17 @@ const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   },
   doctor: { 'On the node': '', 'A captured node': '--root node.tar.gz' },
   apply: {
-    'Show the writes first': '--throttling-factor 0.9 --dry-run',
-    'Write them': '--throttling-factor 0.9',
+    'Show the writes first': '--profile protect --dry-run',
+    'Write them': '--profile protect',
   },
   reset: {
     'Show what would be restored': '--dry-run',
     "Without a journal: write the kernel's defaults": '--neutral',
   },
-  run: { 'Log what one tick would do': '--once --dry-run', 'Write limits and evict': '--enforce' },
+  run: {
+    'Log what one tick would do': '--profile protect --once --dry-run',
+    'Write limits and evict': '--profile protect --enforce',
+  },
   preempt: {
     'With the output of kubectl get nodes,pods,pdb,priorityclasses -A -o json':
       '--snapshot cluster.json --pod shop/checkout-7',

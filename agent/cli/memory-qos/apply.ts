@@ -23,11 +23,11 @@ export const applyCommand = defineCommand({
     'dry-run': { type: 'boolean', default: false, describe: 'Print the plan, write nothing' },
   },
   run: async (args, io) => {
-    if (args.dryRun) return await runPlan({ ...args, check: false }, io);
+    if (args.dryRun) return await runPlan({ ...args, check: false, withoutAgent: true }, io);
     if (args.offline) {
       throw new Failure(EXIT.usage, 'apply writes to a node, so it takes no --offline; use plan --offline');
     }
-    const { result, status } = await applyPlan(onNodeQuestion(args), io);
+    const { result, status } = await applyPlan(onNodeQuestion({ ...args, withoutAgent: true }), io);
     printApplyResult(io, args.output, result);
     return status;
   },

@@ -42,7 +42,7 @@ interface PlanArguments extends NodeArguments {
 
 /** Also the dry run of `apply`. */
 export async function runPlan(args: PlanArguments, io: Io): Promise<ExitStatus> {
-  const question = nodeQuestion(args);
+  const question = nodeQuestion({ withoutAgent: args.output === 'sh', ...args });
   const { plan, mount, isOffInKubelet } = await loadPlan(question, io);
   reportWarnings(io, plan.warnings);
   const hasWrites = plan.summary.write > 0;

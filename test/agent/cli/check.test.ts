@@ -114,6 +114,7 @@ describe('check', () => {
         apiVersion: 'nodeqos.dev/v1alpha1',
         kind: 'ConfigReport',
         valid: true,
+        profile: { name: 'kubelet', settings: [] },
         errors: [],
         warnings: [
           {
@@ -363,6 +364,8 @@ enforced allocatable              pods
 static pods                       none
 
 Defaults are those of kubelet 1.37; for another, give --kubelet-version or --node.
+
+Profile kubelet: the kubelet's own values and rules. For the recommended ones, add --profile protect.
 `);
   });
 

@@ -33,6 +33,7 @@ describe('readNodeQosConfiguration', () => {
       errors: [],
       warnings: [],
       settings: {
+        profile: 'kubelet',
         mode: 'dry-run',
         kubeletConfiguration: { file: '/var/lib/kubelet/config.yaml' },
         pods: { source: 'auto', maxAgeMs: 300_000 },
@@ -130,6 +131,7 @@ describe('readNodeQosConfiguration', () => {
     const reclaim = { quantity: 1048576n };
     const copy = { signal: 'allocatableMemory.available', type: 'hard', value: { quantity: 1073741824n } };
     expect(settings).toEqual({
+      profile: 'kubelet',
       mode: 'enforce',
       kubeletConfiguration: { file: '/a', dropInDir: '/b' },
       pods: { source: 'kubelet:https://localhost:10250', maxAgeMs: 60_000 },

@@ -15,7 +15,11 @@ if (process.env['UPDATE'] === '1') {
 
 /** The comments that hold a key without default, not a sentence. */
 const OPTIONAL =
-  /^( *)# ( *(?:dropInDir|throttlingFactor|reservationPolicy|thresholds|hard|soft|softGracePeriod|minimumReclaim|pressureTransitionPeriod|maxPodGracePeriodSeconds|priorityAtLeast|node|file):.*)$/gm;
+  /^( *)# ( *(?:dropInDir|throttlingFactor|reservationPolicy|thresholds|hard|soft|softGracePeriod|minimumReclaim|pressureTransitionPeriod|maxPodGracePeriodSeconds|priorityAtLeast|node|file|mode|after|step):.*)$/gm;
+
+const SHIPPED = readFileSync(DEFAULT_FILE, 'utf8');
+/** With the # removed before every default. */
+const OPENED = SHIPPED.replace(/^#(?=[a-z]| {2})(?!profile:|page:)/gm, '');
 
 describe('the JSON schema of nodeqos.yaml', () => {
   const schema = JSON.parse(readFileSync(SCHEMA_FILE, 'utf8')) as object;
@@ -26,9 +30,12 @@ describe('the JSON schema of nodeqos.yaml', () => {
   });
 
   it('takes the commented default file', () => {
-    const text = readFileSync(DEFAULT_FILE, 'utf8');
-    validate(parse(text));
-    expect(validate.errors).toBeNull();
+    expect([validate(parse(SHIPPED)), validate(parse(OPENED))]).toEqual([true, true]);
+  });
+
+  it('finds no default stated in that file, which would override a profile', () => {
+    expect(Object.keys(parse(SHIPPED))).toEqual(['apiVersion', 'kind']);
+    expect(Object.keys(parse(OPENED)).length).toBeGreaterThan(15);
   });
 
   it('refuses an unknown key and a wrong type', () => {
@@ -40,13 +47,12 @@ describe('the JSON schema of nodeqos.yaml', () => {
   });
 
   it('has the same defaults as the commented file', () => {
-    const text = readFileSync(DEFAULT_FILE, 'utf8');
-    const reading = readNodeQosConfiguration({ file: 'nodeqos.yaml', text }, []);
+    const reading = readNodeQosConfiguration({ file: 'nodeqos.yaml', text: OPENED }, []);
     expect(reading).toEqual(readNodeQosConfiguration(undefined, []));
   });
 
   it('takes the commented file with every comment that holds a key opened', () => {
-    const text = readFileSync(DEFAULT_FILE, 'utf8').replace(OPTIONAL, '$1$2');
+    const text = OPENED.replace(OPTIONAL, '$1$2');
     const reading = readNodeQosConfiguration({ file: 'nodeqos.yaml', text }, []);
     expect(reading.errors).toEqual([]);
     expect(reading.settings?.eviction.thresholds?.length).toBe(3);

@@ -57,6 +57,21 @@ describe.concurrent('run whose nodeqos.yaml changes', () => {
   );
 
   it(
+    'takes the defaults of a profile that is added',
+    onCalmNode(async (on) => {
+      on.configure(NO_SOFT);
+      const agent = await on.started([]);
+      on.configure(NO_SOFT, 'profile: protect');
+      expect((await reloaded(on, agent, 1))?.['changes']).toEqual(
+        expect.arrayContaining([
+          'profile: "kubelet" -> "protect"',
+          'eviction.withinRequests: "last" -> "never"',
+        ]),
+      );
+    }),
+  );
+
+  it(
     'keeps the last good one where it is refused, shows that everywhere, and takes the mended one',
     onCalmNode(async (on) => {
       on.configure(NO_SOFT, 'mode: enforce');

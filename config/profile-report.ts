@@ -1,0 +1,87 @@
+// What a profile comes to in one configuration, for `check`.
+import type { KubeletSettings } from './kubelet/settings.ts';
+import { PROTECT } from './nodeqos/profile.ts';
+import type { StatedAt } from './nodeqos/read.ts';
+import type { NodeQosSettings, Profile } from './nodeqos/settings.ts';
+import { memoryQosPolicy } from './policy.ts';
+
+type Value = string | number | boolean;
+
+/** One key that a profile has a default for. */
+export interface ProfileSetting {
+  readonly key: string;
+  /** In force; null: none. */
+  readonly value: Value | null;
+  readonly profileValue: Value;
+  /** `withheld`: the profile's value needs another setting, which `needs` names. */
+  readonly source: 'profile' | 'stated' | 'kubelet' | 'withheld';
+  /** Where it is stated. */
+  readonly file?: string;
+  readonly line?: number;
+  readonly needs?: string;
+}
+
+export interface ProfileReport {
+  readonly name: Profile;
+  /** Empty for `kubelet`, which changes no default. */
+  readonly settings: readonly ProfileSetting[];
+}
+
+type Sections = typeof PROTECT;
+type Key = { [Name in keyof Sections]: `${Name}.${keyof Sections[Name] & string}` }[keyof Sections];
+
+const NEEDS: Readonly<Partial<Record<Key, string>>> = {
+  'memoryQos.reservationPolicy': 'memoryQos.protection: safe',
+  'memoryQos.throttlingFactor': 'stuckContainers.mode: enforce',
+  'loop.pollMemory': 'stats.source: cgroup and a loop.minInterval below loop.interval',
+  'forecast.announce': 'six ticks within forecast.window',
+};
+
+export function profileReport(
+  kubelet: KubeletSettings,
+  nodeqos: NodeQosSettings,
+  statedAt: StatedAt = new Map(),
+): ProfileReport {
+  if (nodeqos.profile === 'kubelet') return { name: nodeqos.profile, settings: [] };
+  const values = valuesInForce(kubelet, nodeqos);
+  const settings = Object.entries(PROTECT).flatMap(([section, defaults]) =>
+    Object.entries<Value>(defaults).map(([name, profileValue]): ProfileSetting => {
+      const key = `${section}.${name}` as Key;
+      const setting = { key, value: values[key], profileValue };
+      const place = statedAt.get(key);
+      if (place !== undefined) return { ...setting, source: 'stated', ...place };
+      if (isKubelets(key, setting.value, kubelet, nodeqos)) return { ...setting, source: 'kubelet' };
+      const needs = NEEDS[key];
+      return setting.value === profileValue || needs === undefined
+        ? { ...setting, source: 'profile' }
+        : { ...setting, source: 'withheld', needs };
+    }),
+  );
+  return { name: nodeqos.profile, settings };
+}
+
+function valuesInForce(kubelet: KubeletSettings, nodeqos: NodeQosSettings): Record<Key, Value | null> {
+  const policy = memoryQosPolicy(kubelet, nodeqos);
+  return {
+    'memoryQos.reservationPolicy': policy.memoryReservationPolicy,
+    'memoryQos.protection': policy.protection,
+    'memoryQos.throttlingFactor': policy.memoryThrottlingFactor,
+    'stuckContainers.mode': nodeqos.stuckContainers.mode,
+    'eviction.availability': nodeqos.eviction.availability,
+    'eviction.withinRequests': nodeqos.eviction.withinRequests,
+    'loop.pollMemory': nodeqos.loop.pollMemory,
+    'forecast.announce': nodeqos.forecast.announce,
+  };
+}
+
+/** Whether the value would be in force without the profile, by the kubelet's configuration or release. */
+function isKubelets(
+  key: Key,
+  value: Value | null,
+  kubelet: KubeletSettings,
+  nodeqos: NodeQosSettings,
+): boolean {
+  const without = valuesInForce(kubelet, { ...nodeqos, profile: 'kubelet' })[key];
+  const isShared = key === 'memoryQos.reservationPolicy' || key === 'memoryQos.throttlingFactor';
+  return isShared && value === without && value !== null && value !== 'None';
+}

@@ -1,0 +1,135 @@
+import { readFileSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { allCommands } from '../../../agent/cli/program.ts';
+import { container } from '../../fakes/cluster/pods.ts';
+import { BuiltNode, MI, runningPod } from '../../fakes/node/built-node.ts';
+import { run } from '../../fakes/program/fake-nodes.ts';
+
+const PROTECT = ['--profile', 'protect'];
+const ENFORCE_ONCE = ['run', '--enforce', '--once', '--listen', 'none'];
+/** 100Mi + 0.9 x (1100Mi - 100Mi). */
+const HIGH = 1000 * MI;
+
+function webNode(kubelet = {}): Promise<BuiltNode> {
+  const containers = [container('app', { memory: '100Mi' }, { memory: '1100Mi' })];
+  return BuiltNode.of({
+    pods: [runningPod('web', '100Mi', { spec: { containers } })],
+    usage: { 'web/app': '200Mi' },
+    kubelet,
+  });
+}
+
+/** What the files of the node's one container hold. */
+async function inForce(node: BuiltNode) {
+  const { entries } = JSON.parse((await node.run('plan', '-o', 'json')).stdout) as {
+    entries: { container: string | null; file: string; current: unknown }[];
+  };
+  const of = (name: string) =>
+    String(entries.find((one) => one.container === 'app' && one.file === name)?.current);
+  return { low: of('memory.low'), high: of('memory.high') };
+}
+
+describe('--profile', () => {
+  it('is an option of every command that reads nodeqos.yaml', async () => {
+    const readers = (await allCommands()).filter(({ options }) => 'config' in options);
+    expect(readers.length).toBeGreaterThan(10);
+    expect(readers.filter(({ options }) => !('profile' in options))).toEqual([]);
+  });
+
+  it('has run protect and throttle', async () => {
+    const node = await webNode();
+    await node.run(...ENFORCE_ONCE, ...PROTECT);
+    expect(await inForce(node)).toEqual({ low: String(100 * MI), high: String(HIGH) });
+  });
+
+  it('is kept in a capture, and can be replaced there', async () => {
+    const node = await webNode();
+    const archive = node.path('node.tar.gz');
+    await node.run('capture', archive, ...PROTECT);
+    expect((await run('plan', '--root', archive)).stdout).toContain(`max -> ${HIGH}`);
+    expect((await run('fleet', archive, '-o', 'json')).stdout).toContain('"protection": "safe"');
+    expect((await run('plan', '--root', archive, '--profile', 'kubelet')).stdout).not.toContain(`${HIGH}`);
+    expect((await run('fleet', archive, '--profile', 'kubelet', '-o', 'json')).stdout).not.toContain(
+      '"safe"',
+    );
+  });
+
+  it('spares a pod within its request, in run and in replay', async () => {
+    const node = await BuiltNode.of({
+      pods: [runningPod('db', '15Gi')],
+      usage: { 'db/app': '14Gi' },
+      kubelet: { evictionHard: { 'memory.available': '4Gi' } },
+    });
+    const trace = node.path('trace.jsonl');
+    await node.run('record', '--out', trace, '--duration', '0s');
+    expect(await node.eviction()).toBeDefined();
+    expect(await node.eviction(...PROTECT)).toBeUndefined();
+    const victim = async (...argv: readonly string[]) =>
+      (await node.replay(trace, ...argv)).stdout.includes('"db"');
+    expect([await victim(), await victim(...PROTECT)]).toEqual([true, false]);
+  });
+
+  it('is shown by check, also for a file', async () => {
+    const node = await webNode();
+    const file = node.write(
+      'nodeqos.yaml',
+      'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\neviction: {withinRequests: last}\n',
+    );
+    const { stdout } = await node.run('check', file, ...PROTECT);
+    expect(stdout).toMatch(/^Profile protect:$/m);
+    expect(stdout).toMatch(/^memoryQos\.throttlingFactor +0\.9 +the profile$/m);
+    expect(stdout).toMatch(/^eviction\.withinRequests +last +\S+nodeqos\.yaml:3, overrides never$/m);
+    const { profile } = JSON.parse((await node.run('check', file, ...PROTECT, '-o', 'json')).stdout);
+    expect(profile.settings).toContainEqual({
+      key: 'eviction.withinRequests',
+      value: 'last',
+      profileValue: 'never',
+      source: 'stated',
+      file,
+      line: 3,
+    });
+  });
+});
+
+describe('profile protect without an agent', () => {
+  it('has apply protect, but not throttle, and say why', async () => {
+    const node = await webNode();
+    const trial = await node.run('apply', '--dry-run', ...PROTECT);
+    const { warnings } = await node.run('apply', ...PROTECT);
+    expect(trial.stdout).not.toContain(`${HIGH}`);
+    expect(warnings).toContainEqual(expect.stringContaining('throttles only under nodeqos run'));
+    expect(await inForce(node)).toEqual({ low: String(100 * MI), high: 'max' });
+  });
+
+  it('has apply write a stated factor', async () => {
+    const node = await webNode({ memoryThrottlingFactor: 0.9 });
+    const { warnings } = await node.run('apply', ...PROTECT);
+    expect(warnings.join('\n')).not.toContain('throttles only');
+    expect((await inForce(node)).high).toBe(String(HIGH));
+  });
+
+  it('leaves memory.high out of the script of plan, but not out of the plan', async () => {
+    const node = await webNode();
+    const script = await node.run('plan', '-o', 'sh', ...PROTECT);
+    expect(script.stdout).toContain('memory.low');
+    expect(script.stdout).not.toContain(`${HIGH}`);
+    expect(script.warnings).toContainEqual(expect.stringContaining('throttles only under nodeqos run'));
+    expect((await node.run('plan', '-o', 'diff', ...PROTECT)).stdout).toContain(`${HIGH}`);
+  });
+});
+
+describe('the nodeqos.yaml of 0.1.0 with profile protect added', () => {
+  it('has run write nothing, and check and run name the lines to delete', async () => {
+    const node = await webNode();
+    const released = readFileSync('test/fixtures/config/nodeqos-0.1.0.yaml', 'utf8');
+    const config = ['--config', node.write('nodeqos.yaml', `${released}profile: protect\n`)];
+    const agent = await node.run(...ENFORCE_ONCE, ...config);
+    const check = await node.run('check', ...config);
+    expect([agent.status, check.status]).toEqual([0, 0]);
+    expect(await inForce(node)).toEqual({ low: '0', high: 'max' });
+    for (const said of [agent.warnings.join('\n') + agent.stderr, check.stdout]) {
+      expect(said).toMatch(/nodeqos\.yaml:62:3: memoryQos\.protection: .*; delete this line/);
+      expect(said).toMatch(/nodeqos\.yaml:164:3: stuckContainers\.mode: .*; delete this line/);
+    }
+  });
+});

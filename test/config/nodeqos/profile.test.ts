@@ -1,0 +1,204 @@
+import { readFileSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { readKubeletConfiguration } from '../../../config/kubelet/read.ts';
+import { profileOption } from '../../../config/nodeqos/profile.ts';
+import { readNodeQosConfiguration } from '../../../config/nodeqos/read.ts';
+import { memoryQosPolicy, protectsRequests, type WhatIf } from '../../../config/policy.ts';
+import { profileReport } from '../../../config/profile-report.ts';
+
+const HEAD = 'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\n';
+const RELEASED = readFileSync('test/fixtures/config/nodeqos-0.1.0.yaml', 'utf8');
+
+function read(text: string, ...dropIns: readonly string[]) {
+  const reading = readNodeQosConfiguration(
+    { file: 'main', text },
+    dropIns.map((dropIn) => ({ file: 'drop-in', text: dropIn })),
+  );
+  if (reading.settings === undefined) throw new Error(JSON.stringify(reading.errors));
+  return { ...reading, settings: reading.settings };
+}
+
+function protect(text = '', ...dropIns: readonly string[]) {
+  return read(`${HEAD}profile: protect\n${text}`, ...dropIns);
+}
+
+function kubelet(fields: object = {}, { minor = 0, isConfigz = false } = {}) {
+  const document = isConfigz
+    ? { kubeletconfig: fields }
+    : { apiVersion: 'kubelet.config.k8s.io/v1beta1', kind: 'KubeletConfiguration', ...fields };
+  const { settings, errors } = readKubeletConfiguration({ file: 'k', text: JSON.stringify(document) }, [], {
+    version: minor === 0 ? undefined : { minor, source: 'node' },
+  });
+  if (settings === undefined) throw new Error(JSON.stringify(errors));
+  return settings;
+}
+
+describe('profile protect', () => {
+  it('changes five defaults of nodeqos.yaml, and not the mode', () => {
+    const { settings: plain } = read(HEAD);
+    expect(protect()).toMatchObject({ warnings: [] });
+    expect(protect().settings).toEqual({
+      ...plain,
+      profile: 'protect',
+      memoryQos: { ...plain.memoryQos, protection: 'safe' },
+      eviction: { ...plain.eviction, availability: 'honest', withinRequests: 'never' },
+      loop: { ...plain.loop, pollMemory: true },
+      forecast: { ...plain.forecast, announce: true },
+    });
+  });
+
+  it('yields to every stated key, even one that states the default of the other profile', () => {
+    expect(read(`${RELEASED}profile: protect\n`).settings).toEqual({
+      ...read(RELEASED).settings,
+      profile: 'protect',
+    });
+  });
+
+  it('takes over a key that a drop-in deletes', () => {
+    const { settings, statedAt } = protect(
+      'eviction: {withinRequests: last}',
+      'eviction: {withinRequests: null}',
+    );
+    expect([settings.eviction.withinRequests, statedAt?.size]).toEqual(['never', 0]);
+  });
+
+  it('gives way to --profile', () => {
+    expect(protect('', profileOption('kubelet').text).settings).toEqual(read(HEAD).settings);
+  });
+
+  it.each([
+    ['stats: {source: "summary:/s.json"}', { pollMemory: false }, { announce: true }],
+    ['loop: {interval: 100ms}', { pollMemory: false }, { announce: true }],
+    ['loop: {interval: 1m}', { pollMemory: true }, { announce: false }],
+  ])('adds no finding to %s', (text, loop, forecast) => {
+    expect(protect(text)).toMatchObject({ warnings: [], settings: { loop, forecast } });
+  });
+
+  it('allows a lookahead, which needs honest availability', () => {
+    expect(protect('eviction: {lookahead: 5s}').settings.eviction.lookaheadMs).toBe(5000);
+  });
+});
+
+describe('the Memory QoS of profile protect', () => {
+  const gateOn = { featureGates: { MemoryQoS: true } };
+  const once = { withoutAgent: true } as const;
+  const oldConfigz = kubelet({ memoryThrottlingFactor: 0.9 }, { minor: 34, isConfigz: true });
+
+  it.each<[string, ReturnType<typeof kubelet>, string, WhatIf, number | null, string]>([
+    ['by default', kubelet(), '', {}, 0.9, 'TieredReservation'],
+    ["with the kubelet's factor", kubelet({ memoryThrottlingFactor: 0.7 }), '', {}, 0.7, 'TieredReservation'],
+    [
+      "over the kubelet's None",
+      kubelet({ memoryReservationPolicy: 'None' }),
+      '',
+      {},
+      0.9,
+      'TieredReservation',
+    ],
+    [
+      'with stated keys',
+      kubelet(),
+      'memoryQos: {throttlingFactor: 0.8, reservationPolicy: None}',
+      {},
+      0.8,
+      'None',
+    ],
+    ['with options', kubelet(), '', { throttlingFactor: 1, reservationPolicy: 'None' }, 1, 'None'],
+    ["with the kubelet's layout", kubelet(), 'memoryQos: {protection: kubelet}', {}, 0.9, 'None'],
+    ['with that layout as an option', kubelet(), '', { protection: 'kubelet' }, 0.9, 'None'],
+    [
+      'with safe as an option',
+      kubelet(),
+      'memoryQos: {protection: kubelet}',
+      { protection: 'safe' },
+      0.9,
+      'TieredReservation',
+    ],
+    ['with relief in dry-run', kubelet(), 'stuckContainers: {mode: dry-run}', {}, null, 'TieredReservation'],
+    ['with relief stated', kubelet(), 'stuckContainers: {mode: enforce}', {}, 0.9, 'TieredReservation'],
+    ['without an agent', kubelet(), '', once, null, 'TieredReservation'],
+    [
+      'without an agent, but with a factor',
+      kubelet(),
+      'memoryQos: {throttlingFactor: 0.8}',
+      once,
+      0.8,
+      'TieredReservation',
+    ],
+    [
+      "without an agent, but with the kubelet's",
+      kubelet({ memoryThrottlingFactor: 0.9 }),
+      '',
+      once,
+      0.9,
+      'TieredReservation',
+    ],
+    ['without an agent, for the default in a /configz', oldConfigz, '', once, null, 'TieredReservation'],
+    [
+      'without an agent, for the default of 1.34',
+      kubelet(gateOn, { minor: 34 }),
+      '',
+      once,
+      null,
+      'TieredReservation',
+    ],
+  ])('%s', (_case, ofKubelet, text, whatIf, memoryThrottlingFactor, memoryReservationPolicy) => {
+    expect(memoryQosPolicy(ofKubelet, protect(text).settings, whatIf)).toMatchObject({
+      memoryThrottlingFactor,
+      memoryReservationPolicy,
+    });
+  });
+
+  it("follows an older kubelet's rules only where that kubelet writes the files too", () => {
+    const { settings } = protect();
+    expect(memoryQosPolicy(oldConfigz, settings)).toEqual(memoryQosPolicy(kubelet(), settings));
+    expect(memoryQosPolicy(kubelet(gateOn, { minor: 34 }), settings)).toMatchObject({
+      kubeletMinor: 34,
+      protection: 'safe',
+      memoryThrottlingFactor: 0.9,
+    });
+  });
+
+  it('says where each value comes from', () => {
+    const { settings, statedAt } = protect('memoryQos:\n  protection: kubelet\nloop: {pollMemory: true}');
+    const report = profileReport(kubelet({ memoryThrottlingFactor: 0.7 }), settings, statedAt);
+    expect(report.settings.map(({ key, value, source, line }) => [key, value, source, line])).toEqual([
+      ['memoryQos.reservationPolicy', 'None', 'withheld', undefined],
+      ['memoryQos.protection', 'kubelet', 'stated', 5],
+      ['memoryQos.throttlingFactor', 0.7, 'kubelet', undefined],
+      ['stuckContainers.mode', 'enforce', 'profile', undefined],
+      ['eviction.availability', 'honest', 'profile', undefined],
+      ['eviction.withinRequests', 'never', 'profile', undefined],
+      ['loop.pollMemory', true, 'stated', 6],
+      ['forecast.announce', true, 'profile', undefined],
+    ]);
+  });
+});
+
+describe('the nodeqos.yaml of 0.1.0 with profile protect added', () => {
+  const text = `${RELEASED}profile: protect\n`;
+
+  it('neither throttles nor protects', () => {
+    const policy = memoryQosPolicy(kubelet(), read(text).settings);
+    expect([policy.memoryThrottlingFactor, protectsRequests(policy)]).toEqual([null, false]);
+  });
+
+  it('has the Memory QoS of the profile once the lines that are named are deleted', () => {
+    const named = read(text).warnings.map(({ line = 0 }) => line - 1);
+    const lines = text.split('\n');
+    expect(named.map((index) => lines[index]?.trim())).toEqual([
+      'protection: kubelet',
+      'mode: disabled',
+      'after: 10s',
+      'step: 25%',
+    ]);
+    const { settings, warnings } = read(lines.filter((_line, index) => !named.includes(index)).join('\n'));
+    expect(warnings).toEqual([]);
+    expect(memoryQosPolicy(kubelet(), settings)).toEqual(memoryQosPolicy(kubelet(), protect().settings));
+    expect(settings.stuckContainers).toEqual(protect().settings.stuckContainers);
+  });
+
+  it('has no finding without that line', () => {
+    expect(read(RELEASED).warnings).toEqual([]);
+  });
+});
