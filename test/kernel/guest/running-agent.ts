@@ -30,9 +30,13 @@ export interface AgentState {
  * Whether a tick that began after `sinceMs` found nothing to write and no write in flight. An earlier tick may not have seen
  * the latest change, and a write is recorded only when it is no longer in flight.
  */
-export function isSettled({ agent, tick, memoryQos }: AgentState, sinceMs: number): boolean {
-  const beganMs = Date.parse(String(agent['lastTickAt'])) - tick.tookMs;
-  return beganMs >= sinceMs && memoryQos?.write === 0 && memoryQos.inFlight === 0;
+export function isSettled(state: AgentState, sinceMs: number): boolean {
+  const { memoryQos } = state;
+  return tickBeganMs(state) >= sinceMs && memoryQos?.write === 0 && memoryQos.inFlight === 0;
+}
+
+export function tickBeganMs({ agent, tick }: AgentState): number {
+  return Date.parse(String(agent['lastTickAt'])) - tick.tookMs;
 }
 
 /** An emulated machine needs seconds to start a Node. */
