@@ -15,7 +15,10 @@ const NO_TIMEOUT = 0;
 
 const kernels = KERNELS.filter((name) => new RegExp(process.env['NODEQOS_KERNEL'] ?? '').test(name));
 const pattern = process.env['NODEQOS_KERNEL_CASES'];
-const wanted = batchesOf(kernels, pattern === undefined && !IS_FULL ? 'quick' : new RegExp(pattern ?? ''));
+const wanted = batchesOf(
+  kernels,
+  pattern === undefined && !IS_FULL ? 'each-once' : new RegExp(pattern ?? ''),
+);
 const isEmulated = wanted.some(({ kernel }) => kernel.startsWith('qemu'));
 
 /** On User-mode Linux, cases spend much of their time waiting for ticks and grace periods. */

@@ -12,7 +12,7 @@ export const FASTEST: Kernels = ['uml-6.12'];
 export const BOTH_VERSIONS: Kernels = ['uml-6.1', 'uml-6.12'];
 
 /** For reclaim: of these kernels, only 6.12 in qemu has the multi-generational LRU. */
-export const BOTH_LRUS: Kernels = ['uml-6.1', 'qemu-6.12'];
+export const BOTH_LRUS: Kernels = ['qemu-6.12', 'uml-6.1'];
 
 /** For what Debian's User-mode Linux lacks: PSI, fanotify permission events (a `Gate`), ns_last_pid, cpuset and hugetlb. */
 export const FULL_KERNEL: Kernels = ['qemu-6.1'];

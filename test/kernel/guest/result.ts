@@ -12,16 +12,10 @@ export interface CaseResult {
 /** One thing that holds on a real kernel, as a sentence, and how it is tried. */
 export interface KernelCase {
   readonly name: string;
-  /** The kernels that it runs on; `FASTEST` by default. */
+  /** The kernels that it runs on; `FASTEST` by default. Unless NODEQOS_FULL=1 or its name asks for all, only the last. */
   readonly kernels?: readonly KernelName[] | undefined;
-  /** Leaves it out of `npm test`, unless it is asked for by name. */
-  readonly fullRunOnly?: boolean;
   run(notes: Notes): Promise<void> | void;
 }
 
 /** Takes down what was measured. */
 export type Notes = (note: string) => void;
-
-export function fullRunOnly(cases: readonly KernelCase[]): readonly KernelCase[] {
-  return cases.map((one) => ({ ...one, fullRunOnly: true }));
-}

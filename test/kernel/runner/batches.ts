@@ -14,14 +14,13 @@ export interface Batch {
 }
 
 /**
- * The wanted cases on these kernels; a quick run has each case on one kernel only. The long batches come first, so that the
- * machines finish together.
+ * The cases that match on all their kernels, or each case once; of those, what runs on these kernels. The long batches come
+ * first, so that the machines finish together.
  */
-export function batchesOf(kernels: readonly KernelName[], wanted: RegExp | 'quick'): readonly Batch[] {
-  const runsOn = (one: KernelCase): readonly KernelName[] => {
-    const possible = (one.kernels ?? FASTEST).filter((kernel) => kernels.includes(kernel));
-    if (wanted !== 'quick') return wanted.test(one.name) ? possible : [];
-    return one.fullRunOnly === true ? [] : possible.slice(-1);
+export function batchesOf(kernels: readonly KernelName[], wanted: RegExp | 'each-once'): readonly Batch[] {
+  const runsOn = ({ name, kernels: own = FASTEST }: KernelCase): readonly KernelName[] => {
+    if (wanted === 'each-once') return own.slice(-1);
+    return wanted.test(name) ? own : [];
   };
   const of = (system: System, groups: readonly (readonly KernelCase[])[]): readonly Batch[] =>
     kernels.flatMap((kernel) =>

@@ -1,4 +1,4 @@
-import { fullRunOnly, type KernelCase } from '../guest/result.ts';
+import type { KernelCase } from '../guest/result.ts';
 import { CONTAINERD_CASES } from './cases/containerd.ts';
 import { CRI_CASES } from './cases/cri.ts';
 import { DOWNGRADE_CASES } from './cases/downgrade.ts';
@@ -15,9 +15,9 @@ import { WRITER_CASES } from './cases/writer.ts';
 /** The cases under systemd. Each group runs in this order on a new machine. */
 export const SYSTEMD_GROUPS: readonly (readonly KernelCase[])[] = [
   SERVICE_CASES,
-  fullRunOnly([...WRITER_CASES, ...RELIEF_CASES]),
-  [...fullRunOnly(CONTAINERD_CASES), ...CRI_CASES, ...IMAGE_CASES, ...fullRunOnly(RUNTIME_CONTRACT_CASES)],
-  [...MACHINE_CASES, ...RESET_CASES, ...fullRunOnly(PACKAGE_CASES)],
-  fullRunOnly(HOST_CONTRACT_CASES),
-  fullRunOnly(DOWNGRADE_CASES),
+  [...WRITER_CASES, ...RELIEF_CASES],
+  [...CONTAINERD_CASES, ...CRI_CASES, ...IMAGE_CASES, ...RUNTIME_CONTRACT_CASES],
+  [...MACHINE_CASES, ...RESET_CASES, ...PACKAGE_CASES],
+  HOST_CONTRACT_CASES,
+  DOWNGRADE_CASES,
 ];

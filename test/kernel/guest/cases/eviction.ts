@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync } from 'node:fs';
 import { counter, HAS_PSI, MIB, MOUNT, numberIn, readCgroup, sleep, until, writeCgroup } from '../machine.ts';
-import { fullRunOnly, type KernelCase, type Notes } from '../result.ts';
+import type { KernelCase, Notes } from '../result.ts';
 import { graceOver, populated, Shortage, shop, WATCH_MS } from '../shortage.ts';
 import { makePod, onNode, removeCgroup, type TestNode } from '../test-node.ts';
 import { deafHog, forkBomb, hog, readFileIn } from '../workload.ts';
@@ -246,7 +246,7 @@ const DISTURBED: typeof CASES = [
 ];
 
 export const EVICTION_CASES = casesOf(CASES);
-export const DISTURBED_EVICTION_CASES = fullRunOnly(casesOf(DISTURBED));
+export const DISTURBED_EVICTION_CASES = casesOf(DISTURBED);
 
 function casesOf(tests: typeof CASES): readonly KernelCase[] {
   return tests.map(([name, test]) => ({

@@ -141,12 +141,10 @@ async function slowLeakIsAnnounced(node: TestNode, notes: Notes): Promise<void> 
 export const HONEST_CASES: readonly KernelCase[] = [
   {
     name: 'lookahead: a leaking pod is evicted before the threshold',
-    fullRunOnly: true,
     run: (notes) => onNode((node) => leakIsEvictedEarly(node, notes)),
   },
   {
     name: 'pollMemory: a leak is evicted although no tick is due for an hour',
-    fullRunOnly: true,
     run: () => onNode(suddenLeakIsPolled),
   },
   {
@@ -166,7 +164,6 @@ export const HONEST_CASES: readonly KernelCase[] = [
   },
   {
     name: 'honest availability spares a hot page cache, and evicts a fast leak before the OOM killer',
-    fullRunOnly: true,
     run: (notes) => onNode((node) => cacheThenLeak(node, notes)),
   },
 ];

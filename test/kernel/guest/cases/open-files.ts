@@ -53,7 +53,6 @@ function staysBounded(files: OpenFiles): void {
 export const OPEN_FILE_CASES: readonly KernelCase[] = [
   {
     name: 'files that are kept open follow writes and recreated cgroups, and their number is bounded',
-    fullRunOnly: true,
     run: async (): Promise<void> => {
       const files = new OpenFiles(diskTree(MOUNT, 'cgroups'));
       makeParent(PARENT);

@@ -97,17 +97,14 @@ async function safeByAnnotation(node: TestNode): Promise<void> {
 export const OVERRIDE_CASES: readonly KernelCase[] = [
   {
     name: 'overrides: with oom-group false a process survives the OOM kill of another, until the annotation is removed',
-    fullRunOnly: true,
     run: () => onNode(oomGroup),
   },
   {
     name: 'overrides: containers swap up to their planned memory.swap.max, and reset restores it',
-    fullRunOnly: true,
     run: (notes) => withSwap(() => onNode((node) => swapMax(node, notes))),
   },
   {
     name: 'overrides: of two pods full of page cache the safe one survives, and the one that apply warned of is killed',
-    fullRunOnly: true,
     run: () => onNode(safeByAnnotation),
   },
 ];

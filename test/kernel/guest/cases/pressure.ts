@@ -118,7 +118,6 @@ export const PRESSURE_CASES: readonly KernelCase[] = [
   },
   {
     name: 'round after round without the native part, and so without a trigger, the pod that takes memory goes',
-    fullRunOnly: true,
     run: (notes) => onNode((node) => latencies(node, false, notes)),
   },
 ];

@@ -83,7 +83,6 @@ async function stuckIsFreed(node: TestNode, notes: Notes): Promise<void> {
 export const RELIEF_CASES: readonly KernelCase[] = [
   {
     name: 'ladder: a BestEffort pod full of page cache gives it back and is not evicted',
-    fullRunOnly: true,
     run: (notes) => onNode((node) => cacheSuffices(node, 2, notes)),
   },
   {
@@ -93,12 +92,10 @@ export const RELIEF_CASES: readonly KernelCase[] = [
   },
   {
     name: 'ladder: a leaking pod is throttled, released and evicted within the bounds',
-    fullRunOnly: true,
     run: (notes) => onNode((node) => nothingSuffices(node, notes)),
   },
   {
     name: 'stuck: a container at memory.high is freed up to memory.max, and the value returns after a crash',
-    fullRunOnly: true,
     run: (notes) => onNode((node) => stuckIsFreed(node, notes)),
   },
 ];

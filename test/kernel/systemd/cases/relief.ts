@@ -58,7 +58,6 @@ async function asInstalled(): Promise<void> {
 export const RELIEF_CASES: readonly KernelCase[] = [
   {
     name: "relief: the service's own user relaxes and restores memory.high through systemd, and writes memory.reclaim",
-    fullRunOnly: true,
     run: asInstalled,
   },
 ];

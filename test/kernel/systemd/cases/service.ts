@@ -3,7 +3,7 @@ import { accessSync, constants, readFileSync, statSync } from 'node:fs';
 import { codeOf } from '../../guest/error-code.ts';
 import { FASTEST, FULL_KERNEL } from '../../guest/kernels.ts';
 import { HAS_PSI, MIB, readCgroup, sleep, unexpected } from '../../guest/machine.ts';
-import { fullRunOnly, type KernelCase, type Notes } from '../../guest/result.ts';
+import type { KernelCase, Notes } from '../../guest/result.ts';
 import { populated } from '../../guest/shortage.ts';
 import { hog } from '../../guest/workload.ts';
 import { run, succeed, systemctl } from '../commands.ts';
@@ -236,28 +236,26 @@ export const SERVICE_CASES: readonly KernelCase[] = [
     ),
     kernels: [...FASTEST, ...FULL_KERNEL],
   },
-  ...fullRunOnly([
-    serviceCase('outlives the OOM killer, and evicts afterwards', running, outlivesTheOomKiller),
-    serviceCase(
-      'is killed by the watchdog when it stands still, and comes back with what it had written',
-      running,
-      watchdogBringsItBack,
-    ),
-    serviceCase(
-      'killed, is started again and adopts; stopped, leaves or restores as onStop says',
-      running,
-      restartsAndStops,
-    ),
-    serviceCase(
-      'keeps the pages of its program while the whole machine is reclaimed, for its slice does',
-      stopped,
-      keepsItsPages,
-    ),
-    serviceCase(
-      'gives way to nodeqos-apply, which writes, writes anew and restores, and takes over again',
-      running,
-      appliesWithoutAnAgent,
-    ),
-  ]),
+  serviceCase('outlives the OOM killer, and evicts afterwards', running, outlivesTheOomKiller),
+  serviceCase(
+    'is killed by the watchdog when it stands still, and comes back with what it had written',
+    running,
+    watchdogBringsItBack,
+  ),
+  serviceCase(
+    'killed, is started again and adopts; stopped, leaves or restores as onStop says',
+    running,
+    restartsAndStops,
+  ),
+  serviceCase(
+    'keeps the pages of its program while the whole machine is reclaimed, for its slice does',
+    stopped,
+    keepsItsPages,
+  ),
+  serviceCase(
+    'gives way to nodeqos-apply, which writes, writes anew and restores, and takes over again',
+    running,
+    appliesWithoutAnAgent,
+  ),
   serviceCase('is not started again with a configuration that is refused', stopped, refusedIsNotTriedAgain),
 ];
