@@ -15,8 +15,11 @@ export const LADDER_OUTCOMES = [
 export type LadderOutcome = (typeof LADDER_OUTCOMES)[number];
 
 /** What is done about a stuck container, or why nothing is. */
-export const STUCK_ACTIONS = ['relax', 'no-room', 'evict-first', 'at-limit'] as const;
+export const STUCK_ACTIONS = ['relax', 'no-room', 'evict-first', 'at-limit', 'release'] as const;
 export type StuckAction = (typeof STUCK_ACTIONS)[number];
+
+/** How a stall shows: no page cache is left to reclaim, what is reclaimed is read back, or neither and yet nothing moves. */
+export type StallCause = 'no-cache' | 'thrashing' | 'no-progress';
 
 /** One step of the ladder on one pod. */
 export interface ReclaimEvent {
@@ -55,6 +58,7 @@ export interface StuckEvent {
   readonly currentBytes: bigint;
   readonly stalledMs: number;
   readonly action: StuckAction;
+  readonly cause: StallCause;
 }
 
 export type ReliefEvent = ReclaimEvent | LadderEvent | StuckEvent;

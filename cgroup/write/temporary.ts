@@ -1,6 +1,7 @@
 import type { Differences, PlanEntry } from '../plan/plan.ts';
 import type { FileTree } from '../tree/file-tree.ts';
 import { targetKey } from '../tree/limit-port.ts';
+import { compareLimits, parseLimit } from '../tree/memory-files.ts';
 import type { Journal, JournalRecord } from './journal.ts';
 
 /** The records of values that were written for a while and have not been restored. */
@@ -8,9 +9,25 @@ export function temporaryRecords(journal: Journal): readonly JournalRecord[] {
   return [...journal.records.values()].filter(({ restoreTo }) => restoreTo !== undefined);
 }
 
+/** The records of memory.high that throttle, or stand in for a value that does. */
+export function throttleRecords(journal: Journal): readonly JournalRecord[] {
+  return [...journal.records.values()].filter(
+    ({ file, written, restoreTo }) =>
+      file === 'memory.high' && (written !== 'max' || restoreTo !== undefined),
+  );
+}
+
+/** The original value, if the record is of a temporary one above it. */
+export function raisedFromBytes({ written, restoreTo = '' }: JournalRecord): bigint | undefined {
+  const [raised, original] = [parseLimit(written), parseLimit(restoreTo)];
+  return raised !== undefined && typeof original === 'bigint' && compareLimits(raised, original) > 0
+    ? original
+    : undefined;
+}
+
 /**
  * Counts a temporary value as kept while it stands in for the desired one, so that it is neither drift nor repaired. Once
- * the plan wants something else, as after a resize, the plan wins, and the record of that write ends the temporary value.
+ * the plan wants something else, as after a resize, it differs, and the record of the next write replaces this one.
  */
 export function keepTemporaryValues(
   differences: Differences,

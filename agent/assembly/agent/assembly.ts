@@ -23,13 +23,14 @@ import { Agent, type ProcessStatus } from '../../run/agent.ts';
 import { EventReporter } from '../../run/event-reporter.ts';
 import { EvictionStep } from '../../run/eviction/step.ts';
 import { MemoryQosReconciler } from '../../run/memory-qos/reconciler.ts';
+import type { Relief } from '../../run/relief/relief.ts';
 import { Reload } from '../../run/reload.ts';
 import { Wakeup } from '../../run/wakeup.ts';
 import { VERSION } from '../../version.ts';
 import { type WritablePaths, writablePaths } from '../limits/write-session.ts';
 import { EvictionModeReporter } from './eviction-mode.ts';
 import { type HttpDependencies, type HttpEndpoint, lazyOverviews, prepareHttp } from './http.ts';
-import { ReliefLoader } from './relief-loader.ts';
+import { createRelief } from './relief.ts';
 import { comparable, reloadConfiguration } from './reload.ts';
 import {
   type AgentEnvironment,
@@ -73,7 +74,7 @@ export interface Assembly extends Outputs {
   readonly stopping: AbortController;
   readonly evictions: EvictionStep;
   readonly memoryQos: MemoryQosReconciler;
-  readonly relief: ReliefLoader;
+  readonly relief: Relief;
   readonly reload: Reload;
   readonly agent: Agent;
   readonly pressureTrigger: { isArmed: boolean };
@@ -145,7 +146,7 @@ async function assembleFrom(
   setMaxListeners(0, stopping.signal);
   const pending = new PendingFile(paths.stateDirectory, readBootId(root.files) ?? null);
   const trace = tracing(env, current, paths);
-  const relief = new ReliefLoader({ env, current, access, reporter });
+  const relief = createRelief({ env, current, access, reporter });
   const evictions = new EvictionStep({
     relief,
     clock,
@@ -170,7 +171,7 @@ async function assembleFrom(
           isNative(native) ? native : undefined,
         );
   const memoryQos: MemoryQosReconciler = new MemoryQosReconciler(
-    { tree: root.cgroups, watch, limits, reporter },
+    { tree: root.cgroups, watch, limits, reporter, startsRelieved: (entry) => relief.startsRelieved(entry) },
     memoryQosRules(first, env),
   );
   const manager = serviceManager(io.env, native);

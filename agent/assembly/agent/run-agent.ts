@@ -13,6 +13,7 @@ import { type Assembly, assemble } from './assembly.ts';
 import { evictionModeCheck } from './eviction-mode.ts';
 import { healthInput } from './http.ts';
 import { lockProgram } from './lock-program.ts';
+import { reliefUpdate } from './relief.ts';
 import { closeClients } from './setup.ts';
 import { closeCluster, drain, resetsOnStop, restoreLimits, startClusterDeadline } from './shutdown.ts';
 import { loadPendingEvictions, reportStart } from './startup.ts';
@@ -75,9 +76,10 @@ export async function runAgent(question: RunQuestion, io: Io): Promise<ExitStatu
 }
 
 /** Runs one tick, writes every limit that can be written, and waits for all that it started. */
-async function runOnce({ access, agent, relief }: Assembly): Promise<void> {
+async function runOnce(assembly: Assembly): Promise<void> {
+  const { access, agent } = assembly;
   await access.ensure(agent.config.mode);
-  await relief.update();
+  await reliefUpdate(assembly)();
   await agent.tick();
   await agent.writeAll();
   await agent.idle();
@@ -87,6 +89,7 @@ async function runUntilStopped(assembly: Assembly, takeHangup: (() => boolean) |
   const { env, first, agent, wakeup, manager, stopping, reload, access } = assembly;
   const { signal } = stopping;
   const checkEvictionMode = evictionModeCheck(assembly);
+  const updateRelief = reliefUpdate(assembly);
   assembly.pressureTrigger.isArmed = await startWakeSources(env, first, { ...assembly, signal });
   if (takeHangup?.() === true) reload.request();
   lockProgramInPod(assembly);
@@ -110,7 +113,7 @@ async function runUntilStopped(assembly: Assembly, takeHangup: (() => boolean) |
       prepared = evictor;
       await assembly.modeReporter.report(agent.config);
       await access.ensure(agent.config.mode);
-      await assembly.relief.update();
+      await updateRelief();
       return isReloaded;
     },
   });

@@ -23,7 +23,7 @@ export async function drain(assembly: Assembly): Promise<void> {
   const { io, clock } = assembly.env;
   if (resetsOnStop(assembly))
     io.err('onStop is reset: restoring limits; a second signal ends nodeqos at once\n');
-  const finished = Promise.all([assembly.agent.idle(), assembly.relief.loaded?.stop()]);
+  const finished = Promise.all([assembly.agent.idle(), assembly.relief.stop()]);
   const drained = Promise.race([finished, afterSignal(io, WRITES_AFTER_SIGNAL_MS)]);
   await finishesWithin(drained, LAST_WRITES_MS, clock);
 }

@@ -9,6 +9,7 @@ import { watchReplacedMounts } from '../../observe/wake/replaced-mounts.ts';
 import type { WakeSource } from '../../ports.ts';
 import type { Agent } from '../../run/agent.ts';
 import type { EventReporter } from '../../run/event-reporter.ts';
+import type { Relief } from '../../run/relief/relief.ts';
 import type { Reload } from '../../run/reload.ts';
 import type { Wakeup } from '../../run/wakeup.ts';
 import type { AgentEnvironment, AgentInputs } from './setup.ts';
@@ -19,6 +20,7 @@ export interface WakeDependencies {
   readonly reporter: EventReporter;
   readonly wakeup: Wakeup;
   readonly reload: Reload;
+  readonly relief: Relief;
   readonly signal: AbortSignal;
 }
 
@@ -29,7 +31,7 @@ export interface WakeDependencies {
 export async function startWakeSources(
   { question, root }: AgentEnvironment,
   { node, taints }: AgentInputs,
-  { agent, native, reporter, wakeup, reload, signal }: WakeDependencies,
+  { agent, native, reporter, wakeup, reload, relief, signal }: WakeDependencies,
 ): Promise<boolean> {
   const wake = (): void => {
     wakeup.wake();
@@ -40,6 +42,9 @@ export async function startWakeSources(
   const onChurn = (): void => {
     agent.noteCgroupChurn();
     wakeup.wakeSoon();
+  };
+  const onThrottled = (): void => {
+    relief.noteThrottling();
   };
   const requestReload = (): void => {
     reload.request();
@@ -68,7 +73,14 @@ export async function startWakeSources(
     return problem === undefined;
   };
   if (root.cgroupMountPath !== undefined)
-    start(cgroupWake(root.cgroupMountPath, node.layout, onChurn, isNative(native) ? native : undefined));
+    start(
+      cgroupWake(
+        root.cgroupMountPath,
+        node.layout,
+        { onChurn, onThrottled },
+        isNative(native) ? native : undefined,
+      ),
+    );
   // The pressure of this machine says nothing about a fake node.
   const isArmed =
     root.kind === 'host' &&

@@ -1,121 +1,141 @@
-import { floorToPage, type Limit } from '../../../cgroup/tree/memory-files.ts';
+// memory.high may cost a container its idle page cache, and holds its growth for a while if the node has no room. It never
+// stalls a container on a node with room.
+import { wouldStall } from '../../../cgroup/memory-qos/stall.ts';
+import { compareLimits, floorToPage, type Limit } from '../../../cgroup/tree/memory-files.ts';
+import type { CgroupOwner } from '../../../cgroup/write/journal.ts';
 import type { StuckSettings } from '../../../config/nodeqos/relief.ts';
 import { greatest, least, MIB } from '../../../config/numbers/bytes.ts';
-import type { Threshold } from '../../../config/signal.ts';
-import type { Readings } from '../../model/node.ts';
-import type { Pod } from '../../model/pod.ts';
-import type { StuckAction } from '../../model/relief.ts';
-import { usable } from '../eviction/signals/own-pages.ts';
-import { marginsBytes } from './amounts.ts';
+import type { StallCause, StuckAction } from '../../model/relief.ts';
 
-/** The kernel puts a throttled process to sleep for up to 2 s, so a stuck one counts an event between any two samples. */
-export const SAMPLE_INTERVAL_MS = 2500;
+/** A container is held at its memory.high for this long at most. Then the thresholds decide. */
+export const MAX_HOLD_MS = 10_000;
+/** The kernel puts a throttled process to sleep for up to 2 s, in which it counts no event. */
+const LONGEST_SLEEP_MS = 2500;
+/** Counters are compared with a baseline that is renewed at this age. Over less, PSI cannot tell a stall from reclaim at work. */
+const WINDOW_MS = 900;
+const STALLED_SHARE = 0.75;
 /** Obtaining less memory than this is no progress. At the longest sleep, a thread obtains an eighth of it. */
 const MIN_PROGRESS_BYTES_PER_MS = Number(MIB) / 1000;
-/** With all tasks stalled for this share of the time, a container is thrashing, however many pages it turns over. */
-const THRASHING_SHARE = 0.75;
+/** Thrashing: one reclaimed page in this many is read back, and more than the few that any program misses. */
+const REFAULT_DIVISOR = 4n;
+const MIN_REFAULTS = 32n;
 const MIN_STEP_BYTES = 8n * MIB;
-/** Never handed out, whatever the thresholds are: the kubelet's default for memory.available. */
-const RESERVE_BYTES = 100n * MIB;
 /** How long a raise that had no effect on the file is not repeated. */
-const RETRY_MS = 60_000;
+const RETRY_MS = 5000;
 
-/** A cgroup that has a memory.high: a container, or a pod with pod-level resources. */
+/** A cgroup with a memory.high: a container, or a pod with pod-level resources. */
 export interface ThrottleSample {
-  readonly pod: Pod;
-  readonly container: string | null;
+  readonly owner: CgroupOwner;
   readonly cgroup: string;
   readonly inode: bigint;
-  readonly highBytes: bigint;
-  /** The lower of its own memory.max and its pod's. */
+  readonly high: Limit;
+  /** The lower of its own memory.max and its parent's. */
   readonly max: Limit;
   readonly currentBytes: bigint;
   readonly workingSetBytes: bigint;
-  /** Counters: breaches of its own memory.high, pages reclaimed from it, and PSI `full` where the kernel has that. */
-  readonly highEvents: bigint;
+  readonly neededBytes: bigint;
+  /** Whether it has breached its own memory.high since it was last looked at. */
+  readonly isThrottled: boolean;
+  /** Counters: pages reclaimed from it, pages that it read back, and PSI `full` where the kernel has that. */
   readonly reclaimedPages: bigint;
+  readonly refaultedPages: bigint;
   readonly stalledUs: bigint | undefined;
 }
 
-/** What is remembered of a cgroup from one sample to the next. */
-export interface ThrottleHistory {
-  readonly sample: ThrottleSample;
-  readonly atMs: number;
-  readonly stalledSinceMs?: number;
-  /** While it is relaxed: since when its working set fits under the original value. */
-  readonly fitsSinceMs?: number;
-  /** The last verdict in this stall, and when it was reported. */
+interface Stall {
+  readonly cause: StallCause;
+  readonly sinceMs: number;
+  readonly seenAtMs: number;
+  /** The last verdict on it, and when that was first given. */
   readonly verdict?: { readonly action: StuckAction; readonly atMs: number };
+}
+
+/** What is remembered of a cgroup from one sample to the next, while its memory.high stays the same. */
+export interface ThrottleHistory {
+  readonly baseline: ThrottleSample;
+  readonly baselineAtMs: number;
+  readonly throttledAtMs: number;
+  readonly stall?: Stall | undefined;
+  /** While it is relieved: since when it would fit under the original value. */
+  readonly fitsSinceMs?: number | undefined;
 }
 
 export interface StuckObservation {
   readonly atMs: number;
   readonly samples: readonly ThrottleSample[];
-  /** The original memory.high of each relaxed cgroup. */
-  readonly relaxed: ReadonlyMap<string, bigint>;
+  /** The original memory.high of each relieved cgroup. */
+  readonly relieved: ReadonlyMap<string, bigint>;
   readonly roomBytes: bigint;
   readonly pageSizeBytes: number;
 }
 
-/** A new verdict on a stuck cgroup; `raiseToBytes` comes with `relax`. */
+/** A new verdict on a stalled cgroup; `raiseTo` comes with `relax` and `release`. */
 export interface StuckVerdict {
   readonly sample: ThrottleSample;
+  readonly cause: StallCause;
   readonly stalledMs: number;
   readonly action: StuckAction;
-  readonly raiseToBytes?: bigint;
+  readonly raiseTo?: Limit;
 }
+
+type Remedy = Pick<StuckVerdict, 'action' | 'raiseTo'>;
 
 interface StuckDecision {
-  /** By cgroup. */
+  /** By cgroup: those that have to be sampled again, throttled or not. */
   readonly histories: ReadonlyMap<string, ThrottleHistory>;
   readonly verdicts: readonly StuckVerdict[];
-  /** The relaxed cgroups that get their original value back. */
+  /** The relieved cgroups that get their original value back. */
   readonly restore: readonly string[];
+  /** What is left of the room. */
+  readonly roomBytes: bigint;
 }
 
-/** What pods can take before any memory threshold is near; undefined without memory.available. */
-export function roomBytes(thresholds: readonly Threshold[], readings: Readings): bigint | undefined {
-  const reading = readings.get('memory.available');
-  return reading && least(usable(reading) - RESERVE_BYTES, ...marginsBytes(thresholds, readings));
-}
-
-/** Compares each cgroup with its previous sample. A verdict is given once, and again when it or memory.high changes. */
+/** Compares each cgroup with its earlier samples. A verdict is given once, and again when it or memory.high changes. */
 export function decideStuck(
   before: ReadonlyMap<string, ThrottleHistory>,
   node: StuckObservation,
   settings: StuckSettings,
 ): StuckDecision {
-  const { atMs, samples, relaxed } = node;
+  const { atMs, samples, relieved } = node;
   const histories = new Map<string, ThrottleHistory>();
   const verdicts: StuckVerdict[] = [];
   const restore: string[] = [];
-  let spareBytes = samples.reduce((room, sample) => room - unusedGrantBytes(sample, node), node.roomBytes);
+  let { roomBytes } = node;
   for (const sample of samples) {
     const { cgroup } = sample;
     const history = nextHistory(before.get(cgroup), sample, node);
-    histories.set(cgroup, history);
-    if (relaxed.has(cgroup) && isRestoreDue(history, settings)) {
-      restore.push(cgroup);
-      continue;
-    }
-    const stalledMs = atMs - (history.stalledSinceMs ?? atMs);
+    const { stall, fitsSinceMs, throttledAtMs } = history;
+    if (relieved.has(cgroup) || atMs - throttledAtMs <= LONGEST_SLEEP_MS) histories.set(cgroup, history);
+    if (fitsSinceMs !== undefined && atMs - fitsSinceMs >= settings.restoreAfterMs) restore.push(cgroup);
     // One that has been stuck before does not have to prove it again for each step.
-    if (stalledMs < (relaxed.has(cgroup) ? SAMPLE_INTERVAL_MS : settings.afterMs)) continue;
-    const remedy = remedyFor(sample, spareBytes, node.pageSizeBytes, settings);
-    if (isRepeated(remedy.action, history, settings)) continue;
-    spareBytes -= greatest(0n, (remedy.raiseToBytes ?? 0n) - sample.currentBytes);
-    verdicts.push({ sample, stalledMs, ...remedy });
-    histories.set(cgroup, { ...history, verdict: { action: remedy.action, atMs } });
+    if (stall === undefined || stall.seenAtMs - stall.sinceMs < (relieved.has(cgroup) ? 0 : settings.afterMs))
+      continue;
+    const remedy = remedyFor(sample, stall, { ...node, roomBytes }, settings);
+    if (isRepeated(remedy, stall, atMs, settings)) continue;
+    if (typeof remedy.raiseTo === 'bigint') roomBytes -= greatest(0n, remedy.raiseTo - sample.currentBytes);
+    verdicts.push({ sample, cause: stall.cause, stalledMs: atMs - stall.sinceMs, ...remedy });
+    histories.set(cgroup, { ...history, stall: { ...stall, verdict: { action: remedy.action, atMs } } });
   }
-  return { histories, verdicts, restore };
+  return { histories, verdicts, restore, roomBytes };
 }
 
-/** Memory that earlier steps have promised and that the node's signals do not show as used yet. */
-function unusedGrantBytes(
-  { cgroup, highBytes, workingSetBytes }: ThrottleSample,
-  { relaxed }: StuckObservation,
-): bigint {
-  return greatest(0n, highBytes - greatest(workingSetBytes, relaxed.get(cgroup) ?? highBytes));
+/**
+ * What to write in place of a planned memory.high that would stall the cgroup at once, or take back its relief; undefined
+ * if the planned value is harmless.
+ */
+export function relievedStart(
+  { high, max, neededBytes }: ThrottleSample,
+  plannedBytes: bigint,
+  isRelieved: boolean,
+): Limit | undefined {
+  const isHarmful =
+    wouldStall(neededBytes, plannedBytes) || (isRelieved && compareLimits(plannedBytes, high) < 0);
+  return isHarmful && compareLimits(plannedBytes, max) < 0 ? max : undefined;
+}
+
+/** Whether the node can afford a step. */
+export function hasRoom(roomBytes: bigint): boolean {
+  return roomBytes / 2n >= MIN_STEP_BYTES;
 }
 
 function nextHistory(
@@ -123,66 +143,94 @@ function nextHistory(
   sample: ThrottleSample,
   node: StuckObservation,
 ): ThrottleHistory {
-  const { atMs, relaxed } = node;
-  if (last?.sample.inode !== sample.inode || last.sample.highBytes !== sample.highBytes)
-    return { sample, atMs };
-  if (isStalled(last, sample, node)) {
-    const { stalledSinceMs = last.atMs, verdict } = last;
-    return { sample, atMs, stalledSinceMs, ...(verdict && { verdict }) };
-  }
-  const fits = sample.workingSetBytes < (relaxed.get(sample.cgroup) ?? 0n);
-  return fits ? { sample, atMs, fitsSinceMs: last.fitsSinceMs ?? atMs } : { sample, atMs };
-}
-
-/** Events alone mean nothing: a container that streams files collects them by the thousand, and is fine. */
-function isStalled(
-  { sample: then, atMs }: ThrottleHistory,
-  now: ThrottleSample,
-  node: StuckObservation,
-): boolean {
-  if (now.highEvents <= then.highEvents) return false;
-  const elapsedMs = node.atMs - atMs;
-  const stalledMs =
-    now.stalledUs === undefined || then.stalledUs === undefined
-      ? 0
-      : Number(now.stalledUs - then.stalledUs) / 1000;
-  if (stalledMs >= THRASHING_SHARE * elapsedMs) return true;
-  const reclaimedBytes = (now.reclaimedPages - then.reclaimedPages) * BigInt(node.pageSizeBytes);
-  const obtainedBytes = Number(now.currentBytes - then.currentBytes + reclaimedBytes);
-  return now.currentBytes > now.highBytes && obtainedBytes < MIN_PROGRESS_BYTES_PER_MS * elapsedMs;
-}
-
-/** Also at once if a resize has taken memory.max below the relaxed value. */
-function isRestoreDue(
-  { sample: { max, highBytes }, atMs, fitsSinceMs = atMs }: ThrottleHistory,
-  settings: StuckSettings,
-): boolean {
-  return (max !== 'max' && highBytes > max) || atMs - fitsSinceMs >= settings.restoreAfterMs;
-}
-
-/** One step takes at most half of the node's room, so that relaxing alone never causes an eviction. */
-function remedyFor(
-  { highBytes, currentBytes, max }: ThrottleSample,
-  spareBytes: bigint,
-  pageSizeBytes: number,
-  { step = 0.25, withoutRoom, mode }: StuckSettings,
-): Pick<StuckVerdict, 'action' | 'raiseToBytes'> {
-  if (max !== 'max' && highBytes >= floorToPage(max, pageSizeBytes)) return { action: 'at-limit' };
-  if (spareBytes / 2n < MIN_STEP_BYTES)
-    return { action: withoutRoom === 'evict-first' && mode === 'enforce' ? 'evict-first' : 'no-room' };
-  const stepBytes = greatest(BigInt(Math.floor(Number(currentBytes) * step)), MIN_STEP_BYTES);
-  const wanted = greatest(highBytes, currentBytes) + least(stepBytes, spareBytes / 2n);
+  const { atMs } = node;
+  const fresh = { baseline: sample, baselineAtMs: atMs, throttledAtMs: atMs };
+  const known: ThrottleHistory = last?.baseline.inode === sample.inode ? last : fresh;
+  // The events that it has counted may be those of the former value.
+  if (known.baseline.high !== sample.high) return fresh;
+  const original = node.relieved.get(sample.cgroup);
+  const stall = nextStall(known, sample, node);
+  const fits =
+    original !== undefined &&
+    stall === undefined &&
+    !wouldStall(greatest(sample.workingSetBytes, sample.neededBytes), original) &&
+    !isThrashing(known.baseline, sample);
+  const { baseline, baselineAtMs } = atMs - known.baselineAtMs >= WINDOW_MS ? fresh : known;
   return {
-    action: 'relax',
-    raiseToBytes: floorToPage(max === 'max' ? wanted : least(wanted, max), pageSizeBytes),
+    baseline,
+    baselineAtMs,
+    throttledAtMs: sample.isThrottled ? atMs : known.throttledAtMs,
+    stall,
+    fitsSinceMs: fits ? (known.fitsSinceMs ?? atMs) : undefined,
   };
 }
 
+/** A stall lasts through the sleeps in which it gives no sign. */
+function nextStall(
+  history: ThrottleHistory,
+  sample: ThrottleSample,
+  node: StuckObservation,
+): Stall | undefined {
+  const { stall } = history;
+  const { atMs } = node;
+  const cause = sample.isThrottled ? stallCause(history, sample, node) : undefined;
+  if (cause !== undefined) return { sinceMs: atMs, ...stall, cause, seenAtMs: atMs };
+  return stall !== undefined && atMs - stall.seenAtMs <= LONGEST_SLEEP_MS ? stall : undefined;
+}
+
+/** Events alone mean nothing: a container that streams files collects them by the thousand, and is fine. */
+function stallCause(
+  { baseline: then, baselineAtMs }: ThrottleHistory,
+  now: ThrottleSample,
+  { atMs, pageSizeBytes }: StuckObservation,
+): StallCause | undefined {
+  if (now.high === 'max') return undefined;
+  if (wouldStall(now.neededBytes, now.high)) return 'no-cache';
+  if (isThrashing(then, now)) return 'thrashing';
+  const elapsedMs = atMs - baselineAtMs;
+  if (elapsedMs < WINDOW_MS) return undefined;
+  const stalledUs =
+    now.stalledUs === undefined || then.stalledUs === undefined ? 0n : now.stalledUs - then.stalledUs;
+  const keptPages = now.reclaimedPages - then.reclaimedPages - (now.refaultedPages - then.refaultedPages);
+  const obtainedBytes = Number(now.currentBytes - then.currentBytes + keptPages * BigInt(pageSizeBytes));
+  const isAsleep = now.currentBytes > now.high && obtainedBytes < MIN_PROGRESS_BYTES_PER_MS * elapsedMs;
+  return isAsleep || Number(stalledUs) / 1000 >= STALLED_SHARE * elapsedMs ? 'no-progress' : undefined;
+}
+
+function isThrashing(then: ThrottleSample, now: ThrottleSample): boolean {
+  const refaults = now.refaultedPages - then.refaultedPages;
+  return refaults >= MIN_REFAULTS && refaults * REFAULT_DIVISOR >= now.reclaimedPages - then.reclaimedPages;
+}
+
+/** One step takes at most half of the node's room, so that a step alone never causes an eviction. */
+function remedyFor(
+  { high, currentBytes, max }: ThrottleSample,
+  { verdict }: Stall,
+  { atMs, roomBytes, pageSizeBytes }: StuckObservation,
+  { step, withoutRoom, mode }: StuckSettings,
+): Remedy {
+  if (high === 'max' || compareLimits(high, max) >= 0) return { action: 'at-limit' };
+  const mostBytes = roomBytes / 2n;
+  if (!hasRoom(roomBytes)) {
+    const isHeld = verdict?.action === 'no-room' || verdict?.action === 'evict-first';
+    if (verdict?.action === 'release' || (isHeld && atMs - verdict.atMs >= MAX_HOLD_MS))
+      return { action: 'release', raiseTo: max };
+    return { action: withoutRoom === 'evict-first' && mode === 'enforce' ? 'evict-first' : 'no-room' };
+  }
+  const stepBytes =
+    step === undefined
+      ? mostBytes
+      : greatest(BigInt(Math.floor(Number(currentBytes) * step)), MIN_STEP_BYTES);
+  const wanted = floorToPage(greatest(high, currentBytes) + least(stepBytes, mostBytes), pageSizeBytes);
+  return { action: 'relax', raiseTo: max === 'max' ? wanted : least(wanted, max) };
+}
+
 function isRepeated(
-  action: StuckAction,
-  { verdict, atMs }: ThrottleHistory,
+  { action, raiseTo }: Remedy,
+  { verdict }: Stall,
+  atMs: number,
   { mode }: StuckSettings,
 ): boolean {
   if (verdict?.action !== action) return false;
-  return action !== 'relax' || mode !== 'enforce' || atMs - verdict.atMs < RETRY_MS;
+  return raiseTo === undefined || mode !== 'enforce' || atMs - verdict.atMs < RETRY_MS;
 }

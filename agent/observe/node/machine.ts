@@ -26,6 +26,8 @@ export interface Machine {
   readonly kernelRelease?: string;
   /** Whether the cgroup2 mount in use has the option memory_recursiveprot. */
   readonly memoryRecursiveProt?: boolean;
+  /** It has memory_localevents: memory.events does not count the events of descendants. */
+  readonly memoryLocalEvents?: true;
   /** The cgroup whose limits nodeqos may not write, since it is the root of its own cgroup namespace. */
   readonly ownNamespaceRoot?: string;
   readonly bootId?: string;
@@ -54,6 +56,7 @@ export function observeMachine(root: NodeRoot): MachineObservation {
     ...present('hugepagesBytes', hugepagesIn(meminfo)),
     ...present('kernelRelease', readWord(root.files, 'proc/sys/kernel/osrelease')),
     ...present('memoryRecursiveProt', mount?.options.includes('memory_recursiveprot')),
+    ...(mount?.options.includes('memory_localevents') === true && { memoryLocalEvents: true }),
     ...present('ownNamespaceRoot', observeOwnNamespaceRoot(root, mount)),
     ...present('bootId', readBootId(root.files)),
     ...pageSize,

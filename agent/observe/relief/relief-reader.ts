@@ -1,3 +1,5 @@
+import { posix } from 'node:path';
+import { neededBytes } from '../../../cgroup/memory-qos/stall.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { compareLimits, type Limit, parseLimit } from '../../../cgroup/tree/memory-files.ts';
@@ -7,16 +9,23 @@ import { qosClassInForce } from '../../decide/pods/qos-class.ts';
 import type { ThrottleSample } from '../../decide/relief/stuck.ts';
 import type { Pod } from '../../model/pod.ts';
 
+/** A cgroup that may have a memory.high. */
+export type Throttleable = Pick<ThrottleSample, 'owner' | 'cgroup'>;
+
 /** What the ladder and the stuck detector read beyond a tick's signals. Unknown values are undefined; nothing throws. */
 export class ReliefReader {
   readonly #cgroups: FileTree;
   readonly #layout: () => CgroupLayout;
-  /** The `high` count of kubepods and of each pod when it was last read; it includes their descendants. */
-  #highEvents = new Map<string, bigint | undefined>();
+  readonly #hasLocalEvents: boolean;
+  /** The `high` counts when they were last read: of kubepods with all below it, and of single cgroups. */
+  #total: bigint | undefined = 0n;
+  #counts = new Map<string, bigint | undefined>();
 
-  constructor(cgroups: FileTree, layout: () => CgroupLayout) {
+  /** `hasLocalEvents`: the mount has memory_localevents, so kubepods does not count the events of its pods. */
+  constructor(cgroups: FileTree, layout: () => CgroupLayout, hasLocalEvents = false) {
     this.#cgroups = cgroups;
     this.#layout = layout;
+    this.#hasLocalEvents = hasLocalEvents;
   }
 
   currentBytes(cgroup: string): bigint | undefined {
@@ -27,67 +36,66 @@ export class ReliefReader {
     return parseLimit(this.#text(cgroup, file));
   }
 
-  /**
-   * Samples the pods that were throttled since the last call, and those that contain a `watched` cgroup. While there are
-   * none, this reads one file.
-   */
-  throttled(pods: readonly Pod[], watched: readonly string[]): readonly ThrottleSample[] {
+  /** The cgroups of these pods and of their running containers, under each name that the runtime may use. */
+  cgroupsOf(pods: readonly Pod[]): readonly Throttleable[] {
     const layout = this.#layout();
-    const counts = new Map<string, bigint | undefined>();
-    const hasNewEvents = (cgroup: string): boolean => {
-      counts.set(cgroup, flatKeyedValue(this.#text(cgroup, 'memory.events'), 'high'));
-      return counts.get(cgroup) !== (this.#highEvents.get(cgroup) ?? 0n);
-    };
-    const isAnyThrottled = hasNewEvents(layout.kubepods);
-    if (!isAnyThrottled && watched.length === 0) return [];
-    const samples = pods.flatMap((pod) => {
+    return pods.flatMap((pod) => {
       const cgroup =
         pod.cgroupUid === undefined ? undefined : layout.podCgroup(qosClassInForce(pod), pod.cgroupUid);
       if (cgroup === undefined || isFinished(pod)) return [];
-      const isWanted =
-        (isAnyThrottled && hasNewEvents(cgroup)) || watched.some((one) => one.startsWith(cgroup));
-      return isWanted ? this.#samplePod(pod, cgroup, layout) : [];
+      const owner = { namespace: pod.namespace, pod: pod.name, container: null };
+      const containers = pod.containers.flatMap(({ name, containerId, terminated }) =>
+        containerId === undefined || terminated
+          ? []
+          : layout
+              .containerLeafNames(containerId.runtime, containerId.id)
+              .map((leaf) => ({ owner: { ...owner, container: name }, cgroup: `${cgroup}/${leaf}` })),
+      );
+      return [{ owner, cgroup }, ...containers];
     });
-    if (isAnyThrottled) this.#highEvents = counts;
-    return samples;
   }
 
-  #samplePod(pod: Pod, cgroup: string, layout: CgroupLayout): readonly ThrottleSample[] {
-    const podMax = this.limit(cgroup, 'memory.max');
-    if (podMax === undefined) return [];
-    const containers = pod.containers.flatMap(({ name, containerId, terminated }) =>
-      containerId === undefined || terminated
-        ? []
-        : layout
-            .containerLeafNames(containerId.runtime, containerId.id)
-            .map((leaf) => ({ container: name, cgroup: `${cgroup}/${leaf}` })),
-    );
-    return [{ container: null, cgroup }, ...containers].flatMap(
-      (one) => this.#sample({ pod, ...one }, podMax) ?? [],
-    );
+  /** Samples the `watched` cgroups, and those of `all` that were throttled since the last call. While there are none, it reads one file. */
+  throttled(all: () => readonly Throttleable[], watched: readonly Throttleable[]): readonly ThrottleSample[] {
+    const total = this.#highEvents(this.#layout().kubepods, 'memory.events');
+    const isAnyThrottled = total !== this.#total || this.#hasLocalEvents;
+    this.#total = total;
+    const before = this.#counts;
+    if (isAnyThrottled) this.#counts = new Map();
+    const isWatched = new Set(watched.map(({ cgroup }) => cgroup));
+    const others = isAnyThrottled ? all().filter(({ cgroup }) => !isWatched.has(cgroup)) : [];
+    return [...watched, ...others].flatMap((one) => {
+      const count = this.#highEvents(one.cgroup, 'memory.events.local');
+      const isThrottled = count !== undefined && count > 0n && count !== before.get(one.cgroup);
+      this.#counts.set(one.cgroup, count);
+      return isThrottled || isWatched.has(one.cgroup) ? (this.sample(one, isThrottled) ?? []) : [];
+    });
   }
 
-  #sample(
-    owner: Pick<ThrottleSample, 'pod' | 'container' | 'cgroup'>,
-    podMax: Limit,
-  ): ThrottleSample | undefined {
-    const { cgroup } = owner;
-    const highBytes = this.limit(cgroup, 'memory.high');
-    if (typeof highBytes !== 'bigint') return undefined;
+  sample({ owner, cgroup }: Throttleable, isThrottled = false): ThrottleSample | undefined {
     const stat = this.#text(cgroup, 'memory.stat');
     const currentBytes = this.currentBytes(cgroup);
     const values = {
       inode: this.#cgroups.inodeOf(cgroup),
+      high: this.limit(cgroup, 'memory.high'),
       max: this.limit(cgroup, 'memory.max'),
       currentBytes,
       workingSetBytes: workingSetInText(currentBytes, stat),
-      highEvents: flatKeyedValue(this.#text(cgroup, 'memory.events.local'), 'high'),
+      neededBytes: neededBytes(currentBytes, stat),
       reclaimedPages: flatKeyedValue(stat, 'pgsteal'),
     };
     if (!isComplete(values)) return undefined;
-    const max = compareLimits(podMax, values.max) < 0 ? podMax : values.max;
-    const stalledUs = parsePressure(this.#text(cgroup, 'memory.pressure'))?.full?.totalUs;
-    return { ...owner, ...values, highBytes, max, stalledUs };
+    const parentMax = this.limit(posix.dirname(cgroup), 'memory.max') ?? 'max';
+    return {
+      ...{ owner, cgroup, isThrottled, ...values },
+      max: compareLimits(parentMax, values.max) < 0 ? parentMax : values.max,
+      refaultedPages: REFAULT_KEYS.reduce((sum, key) => sum + (flatKeyedValue(stat, key) ?? 0n), 0n),
+      stalledUs: parsePressure(this.#text(cgroup, 'memory.pressure'))?.full?.totalUs,
+    };
+  }
+
+  #highEvents(cgroup: string, file: string): bigint | undefined {
+    return flatKeyedValue(this.#text(cgroup, file), 'high');
   }
 
   /** Empty if it cannot be read, which every parser takes as unknown. */
@@ -96,6 +104,9 @@ export class ReliefReader {
     return read.kind === 'read' ? read.text : '';
   }
 }
+
+/** Linux 5.9 split the last into the other two. */
+const REFAULT_KEYS = ['workingset_refault_file', 'workingset_refault_anon', 'workingset_refault'];
 
 function isComplete<T extends object>(values: T): values is T & { [K in keyof T]: Exclude<T[K], undefined> } {
   return !Object.values(values).includes(undefined);

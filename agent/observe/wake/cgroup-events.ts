@@ -15,12 +15,12 @@ const MAX_FILE_BYTES = 1024;
 /**
  * Wakes the loop when a pod cgroup is created or removed, or memory.events counts a limit hit or an OOM kill, by inotify on
  * kubepods and its tiers. They need not exist yet. A failed watch is reported, and the loop still polls. Created and removed
- * cgroups call `onChurn` if it is given.
+ * cgroups call `onChurn` if it is given; any change of memory.events, such as a breach of a memory.high, calls `onThrottled`.
  */
 export function cgroupWake(
   mountPath: string,
   layout: CgroupLayout,
-  onChurn?: () => void,
+  { onChurn, onThrottled }: { readonly onChurn?: () => void; readonly onThrottled?: () => void } = {},
   native?: Pick<Native, 'openInotify'>,
 ): WakeSource {
   const tiers = new Set([layout.kubepods, layout.burstable, layout.besteffort]);
@@ -37,7 +37,9 @@ export function cgroupWake(
           onEntry: (cgroup, event, name) => {
             const isInTier = tiers.has(cgroup);
             if (event === 'rename' && (isInTier || above.has(posix.join(cgroup, name)))) (onChurn ?? wake)();
-            else if (isInTier && name === EVENTS_FILE && files.hasNews(cgroup)) wake();
+            if (!isInTier || event === 'rename' || name !== EVENTS_FILE) return;
+            onThrottled?.();
+            if (files.hasNews(cgroup)) wake();
           },
           onReplaced: (cgroup) => {
             if (tiers.has(cgroup)) files.open(cgroup);

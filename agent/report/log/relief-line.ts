@@ -3,6 +3,7 @@ import type {
   LadderOutcome,
   ReclaimEvent,
   ReliefEvent,
+  StallCause,
   StuckAction,
   StuckEvent,
 } from '../../model/relief.ts';
@@ -27,6 +28,13 @@ const STUCK: Readonly<Record<StuckAction, string>> = {
   'no-room': 'the node has no room for more',
   'evict-first': 'the node has no room for more, so its pod moves up the eviction ranking',
   'at-limit': 'memory.max allows no more; raise its memory limit',
+  release: 'it is held no longer, and the eviction thresholds decide',
+};
+
+const CAUSES: Readonly<Record<StallCause, string>> = {
+  'no-cache': 'has no page cache left to give up',
+  thrashing: 'reads back what is reclaimed',
+  'no-progress': 'makes no progress',
 };
 
 /** The log line for an event of the ladder or the stuck detector. */
@@ -62,11 +70,12 @@ function ladderLine({ outcome, signal, pod, requestedBytes, gainedBytes, tookMs 
   return { level: 'notice', text: `${verdict}; ${signal} ${change} in ${humanDuration(tookMs)}` };
 }
 
-function stuckLine({ pod, container, highBytes, currentBytes, stalledMs, action }: StuckEvent): Line {
+function stuckLine({ pod, container, highBytes, currentBytes, stalledMs, action, cause }: StuckEvent): Line {
   const name = container === null ? pod : `${pod}, container ${container},`;
-  const usage = `using ${humanBytes(currentBytes)} with a memory.high of ${humanBytes(highBytes)}`;
+  const usage = `using ${humanBytes(currentBytes)} under a memory.high of ${humanBytes(highBytes)}`;
+  const lasted = stalledMs < 1000 ? '' : `, and has been stuck for ${humanDuration(stalledMs)}`;
   return {
-    level: 'warning',
-    text: `${name} has been stuck for ${humanDuration(stalledMs)}, ${usage}: ${STUCK[action]}`,
+    level: action === 'relax' ? 'notice' : 'warning',
+    text: `${name} ${CAUSES[cause]}, ${usage}${lasted}: ${STUCK[action]}`,
   };
 }

@@ -53,7 +53,7 @@ export interface EvictionDependencies extends RunningDependencies {
   readonly reporter: EventReporter;
   readonly pending: PendingStore;
   /** The reclaim ladder and the stuck detector, if they are in use. */
-  readonly relief?: { readonly loaded: Relief | undefined };
+  readonly relief?: Relief;
   /** The path of the operator's stop file while it exists. */
   stopFile?(): string | undefined;
   /** Appends an observation to the trace; returns an error message on failure. */
@@ -100,7 +100,7 @@ export class EvictionStep {
 
   /** Marks the pods that move up the ranking because they are stuck at memory.high. */
   markStuck(usage: UsageByUid): UsageByUid {
-    return this.#deps.relief?.loaded?.markStuck(usage) ?? usage;
+    return this.#deps.relief?.markStuck(usage) ?? usage;
   }
 
   /** Takes the evictions that an earlier run of the agent stored. */
@@ -124,7 +124,7 @@ export class EvictionStep {
     this.#state = syncRunningEvictions(this.#state, this.#running.started, podList(input), policy);
 
     // 3. Observe.
-    const relief = this.#deps.relief?.loaded;
+    const { relief } = this.#deps;
     relief?.beginTick(input.atMs, input.signals);
     const observation = { ...this.#observe(input, reader, rules), stopFile };
     if (rules.isTraced) await reporter.trouble('trace', this.#trace.add(observation, isUrgent));
@@ -272,7 +272,7 @@ export class EvictionStep {
           withheld.push({ signal: order.cause.threshold.signal, why: recheck.why });
         continue;
       }
-      const waiting = this.#deps.relief?.loaded?.holdBack(order, {
+      const waiting = this.#deps.relief?.holdBack(order, {
         decision,
         observation: { ...observation, ...fresh },
         state: this.#state,

@@ -50,10 +50,6 @@ export class Ladder {
     this.#deps = deps;
   }
 
-  get isRunning(): boolean {
-    return this.#attempt?.hasEnded === false;
-  }
-
   /** Whether it has given up on the present shortage. */
   get isSpent(): boolean {
     return this.#attempt?.hasEnded === true;
@@ -75,11 +71,16 @@ export class Ladder {
   }
 
   /** Call after every decision, with or without an eviction: ends the ladder once the shortage or its time is over. */
-  review({ thresholdsMet }: EvictionDecision, readings: Readings, settings: ReclaimSettings): void {
+  review({ thresholds }: EvictionDecision, readings: Readings, settings: ReclaimSettings): void {
     const attempt = this.#attempt;
     if (attempt === undefined) return;
     this.#readings = readings;
-    if (readings.has(attempt.signal) && !thresholdsMet.some(isForMemory)) {
+    // A leak that is merely paused defers the threshold, and has freed nothing.
+    const isBelow = thresholds.some(
+      ({ threshold, met, inGrace, isDeferred }) =>
+        isForMemory(threshold) && ((met === true && !inGrace) || isDeferred === true),
+    );
+    if (readings.has(attempt.signal) && !isBelow) {
       this.#end('cleared');
       this.#attempt = undefined;
     } else if (this.#deps.clock.nowMs() - attempt.startedAtMs >= settings.maxDurationMs) {
@@ -193,8 +194,9 @@ export class Ladder {
     attempt.throttledCgroup = place.cgroup;
     this.#charge(attempt, bytes);
     const reason = `temporary: the last step before an eviction for ${attempt.signal}`;
-    const override = { ...place, pod, container: null, from: high, toBytes, reason };
-    if (!(await overrides.set(override, () => !attempt.hasEnded)))
+    const owner = { namespace: pod.namespace, pod: pod.name, container: null };
+    const override = { ...place, owner, from: high, to: toBytes, reason };
+    if (!(await overrides.lower(override, () => !attempt.hasEnded)))
       return failure('memory.high was not lowered');
     const isReached = (reader.currentBytes(place.cgroup) ?? currentBytes) <= toBytes;
     return { outcome: isReached ? 'reclaimed' : 'partial', requestedBytes: bytes };

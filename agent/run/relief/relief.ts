@@ -1,5 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
 import { hasLadder, type ReliefSettings } from '../../../config/nodeqos/relief.ts';
+import type { Threshold } from '../../../config/signal.ts';
 import { eligibilityRules } from '../../decide/eviction/pending/pending.ts';
 import { candidateOf } from '../../decide/eviction/ranking/candidate.ts';
 import { candidateExclusion } from '../../decide/eviction/ranking/eligibility.ts';
@@ -10,6 +12,7 @@ import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
 import type { EvictionState } from '../../decide/eviction/state/state.ts';
 import { isForMemory } from '../../decide/relief/amounts.ts';
 import { type GrowthSample, growthBytesPerMs } from '../../decide/relief/growth.ts';
+import { roomBytes } from '../../decide/relief/room.ts';
 import { type EvictionDecision, isEarly, type PressureOrder, type Withheld } from '../../model/eviction.ts';
 import type { MemoryTotals } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
@@ -19,6 +22,12 @@ import type { ReliefDependencies } from './dependencies.ts';
 import { Ladder } from './ladder.ts';
 import { type OverrideDependencies, Overrides } from './overrides.ts';
 import { StuckDetector } from './stuck-detector.ts';
+
+/** The settings in force: what is `enforce` in them is done. */
+export interface ReliefRules extends ReliefSettings {
+  /** Those of a kubelet that evicts on this node too. */
+  readonly kubeletThresholds: readonly Threshold[];
+}
 
 /** The tick that is about to evict; `observation` has the readings of the recheck. */
 interface EvictingTick {
@@ -34,32 +43,39 @@ export class Relief {
   readonly #deps: ReliefDependencies;
   readonly #ladder: Ladder;
   readonly #stuck: StuckDetector;
-  #settings: ReliefSettings;
+  #settings: ReliefRules;
   #growth: readonly GrowthSample[] = [];
 
-  /** `settings` are those in force: what is `enforce` in them is done. */
-  constructor(ports: Omit<ReliefDependencies, 'overrides'> & OverrideDependencies, settings: ReliefSettings) {
+  constructor(ports: Omit<ReliefDependencies, 'overrides'> & OverrideDependencies, settings: ReliefRules) {
     this.#deps = { ...ports, overrides: new Overrides(ports) };
     this.#ladder = new Ladder(this.#deps);
-    this.#stuck = new StuckDetector(this.#deps);
+    this.#stuck = new StuckDetector(this.#deps, settings.stuckContainers);
     this.#settings = settings;
   }
 
-  /** Switches to new settings between two ticks. Relaxed containers stay relaxed as long as that is enforced. */
-  use(settings: ReliefSettings): void {
+  /** Switches to new settings between two ticks. Relieved containers stay relieved. */
+  use(settings: ReliefRules): void {
     const before = this.#settings;
     this.#settings = settings;
     if (isDeepStrictEqual(settings, before)) return;
     this.#ladder.cancel();
-    this.#stuck.reset();
-    if (settings.stuckContainers.mode !== 'enforce')
-      this.#deps.overrides.releaseAll('the configuration has changed');
+    this.#stuck.use(settings.stuckContainers);
   }
 
   /** Before a tick's decision: restores what is owed, and samples the node's growth. */
   beginTick(atMs: number, { unreclaimableBytes: bytes }: MemoryTotals): void {
     this.#deps.overrides.tick(atMs);
     this.#growth = bytes === undefined ? [] : withSample(this.#growth, { atMs, bytes });
+  }
+
+  /** Call when memory.events has counted a breach of a memory.high. */
+  noteThrottling(): void {
+    this.#stuck.noteThrottling();
+  }
+
+  /** Takes over a planned write of memory.high that would do harm, and returns whether it has. */
+  startsRelieved(entry: PlanEntry): boolean {
+    return this.#stuck.startsRelieved(entry);
   }
 
   markStuck(usage: UsageByUid): UsageByUid {
@@ -99,18 +115,18 @@ export class Relief {
 
   /** After a tick's eviction has started, if it has one. */
   review(decision: EvictionDecision, observation: Observation, policy: EvictionPolicy): void {
-    const { reclaim, stuckContainers } = this.#settings;
-    this.#ladder.review(decision, observation.readings, reclaim);
-    // A pod that the ladder throttles is stuck on purpose.
-    if (stuckContainers.mode !== 'disabled' && !this.#ladder.isRunning)
-      this.#stuck.tick(observation, policy.thresholds, stuckContainers);
+    const { reclaim, kubeletThresholds } = this.#settings;
+    const { atMs, pods, readings } = observation;
+    this.#ladder.review(decision, readings, reclaim);
+    this.#stuck.tick(atMs, pods, roomBytes(readings, { own: policy.thresholds, kubelet: kubeletThresholds }));
   }
 
-  /** Restores every temporary value, and resolves when nothing is being written any more. */
+  /** Restores what the ladder has lowered, and resolves when nothing is being written any more. */
   async stop(): Promise<void> {
     this.#ladder.cancel();
-    this.#stuck.reset();
-    this.#deps.overrides.releaseAll('nodeqos is stopping');
+    this.#deps.overrides.settle();
+    await this.#deps.queue.idle();
+    this.#stuck.use({ ...this.#settings.stuckContainers, mode: 'disabled' });
     await this.#deps.queue.idle();
   }
 }

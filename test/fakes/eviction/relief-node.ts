@@ -12,14 +12,14 @@ import type { Evictor, NodeReader } from '../../../agent/ports.ts';
 import { eventLine } from '../../../agent/report/log/event-line.ts';
 import { EventReporter } from '../../../agent/run/event-reporter.ts';
 import { EvictionStep } from '../../../agent/run/eviction/step.ts';
-import { Relief } from '../../../agent/run/relief/relief.ts';
+import { Relief, type ReliefRules } from '../../../agent/run/relief/relief.ts';
 import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
 import { openJournalFile } from '../../../cgroup/disk/journal-file.ts';
 import { limitFiles } from '../../../cgroup/disk/limit-files.ts';
 import { closeMount, openMount } from '../../../cgroup/disk/mount.ts';
 import type { ReclaimResult } from '../../../cgroup/disk/reclaim-file.ts';
 import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { RELIEF_SECTIONS, type ReliefSettings, reliefSettings } from '../../../config/nodeqos/relief.ts';
+import { RELIEF_SECTIONS, reliefSettings } from '../../../config/nodeqos/relief.ts';
 import { FakeClock, settled } from '../clocks/fake-clock.ts';
 import { hard, policyOf, readingsOf } from './eviction.ts';
 import { type RankedParts, used } from './ranking.ts';
@@ -39,14 +39,16 @@ export interface ReliefPod {
   inactive: number;
   highEvents: number;
   reclaimed: number;
+  refaulted: number;
 }
 
 /** The two sections of nodeqos.yaml, with their defaults. */
-export function settingsOf(sections: { reclaim?: object; stuckContainers?: object }): ReliefSettings {
-  return reliefSettings({
+export function settingsOf(sections: { reclaim?: object; stuckContainers?: object }): ReliefRules {
+  const settings = reliefSettings({
     reclaim: RELIEF_SECTIONS.reclaim.parse(sections.reclaim),
     stuckContainers: RELIEF_SECTIONS.stuckContainers.parse(sections.stuckContainers),
   });
+  return { ...settings, kubeletThresholds: [] };
 }
 
 /** A node of 2000 MiB with a threshold of 500 MiB, in a directory: real files and journal, a modelled memory.reclaim. */
@@ -63,18 +65,10 @@ export class ReliefNode {
   readonly #pods: ReliefPod[] = [];
   readonly #queue = new WriteQueue();
   readonly #written = new Map<string, string>();
-  readonly #step = new EvictionStep({
-    clock: this.clock,
-    reporter: this.reporter,
-    relief: this,
-    pending: { save: () => Promise.resolve(undefined) },
-    stopFile: () => this.stopFile,
-    trace: () => undefined,
-    wake: () => undefined,
-    signal: new AbortController().signal,
-  });
+  #step: EvictionStep;
   limits = this.#openLimits();
-  loaded: Relief;
+  relief: Relief;
+  hasPodList = true;
   policy = policyOf([hard('memory.available', '500Mi')]);
   stopFile: string | undefined;
   /** Replaces the kernel's answer to memory.reclaim. */
@@ -82,7 +76,8 @@ export class ReliefNode {
   reclaimWrites = 0;
 
   constructor(sections: Parameters<typeof settingsOf>[0]) {
-    this.loaded = this.#relief(settingsOf(sections));
+    this.relief = this.#relief(settingsOf(sections));
+    this.#step = this.#evictionStep();
     onTestFinished(() => {
       rmSync(this.root, { recursive: true });
     });
@@ -104,6 +99,7 @@ export class ReliefNode {
       inactive: 0,
       highEvents: 0,
       reclaimed: 0,
+      refaulted: 0,
       ...amounts,
     };
     this.#pods.push(added);
@@ -113,7 +109,29 @@ export class ReliefNode {
   /** As after SIGKILL: only the files are left. */
   restart(): void {
     this.limits = this.#openLimits();
-    this.loaded = this.#relief(settingsOf({}));
+    this.relief = this.#relief(settingsOf({}));
+    this.#step = this.#evictionStep();
+  }
+
+  /** memory.events wakes the agent between two ticks, this long after the last tick or event. */
+  async throttlingEvent(afterMs: number): Promise<void> {
+    this.#publish();
+    this.relief.noteThrottling();
+    await this.clock.advance(afterMs);
+    await this.#queue.idle();
+  }
+
+  #evictionStep(): EvictionStep {
+    return new EvictionStep({
+      clock: this.clock,
+      reporter: this.reporter,
+      relief: this.relief,
+      pending: { save: () => Promise.resolve(undefined) },
+      stopFile: () => this.stopFile,
+      trace: () => undefined,
+      wake: () => undefined,
+      signal: new AbortController().signal,
+    });
   }
 
   /** Ticks that are `everyMs` apart. Each is followed by the end of its writes, unless the test answers them. */
@@ -170,14 +188,16 @@ export class ReliefNode {
       this.#written.set(path, text);
     };
     put('kubepods/memory.events', `high ${this.#sum('highEvents')}`);
-    for (const { cgroup, container, anon, active, inactive, highEvents, reclaimed } of this.#pods) {
+    for (const { cgroup, container, anon, active, inactive, highEvents, reclaimed, refaulted } of this
+      .#pods) {
       put(`${cgroup}/memory.events`, `high ${highEvents}`);
-      put(`${container}/memory.events.local`, `high ${highEvents}`);
+      // The kernel counts an event for the cgroup whose memory.high was breached.
+      put(`${this.highMib(cgroup) === 'max' ? container : cgroup}/memory.events.local`, `high ${highEvents}`);
       for (const one of [cgroup, container]) {
         put(`${one}/memory.current`, `${(anon + active + inactive) * MIB}`);
         put(
           `${one}/memory.stat`,
-          `inactive_file ${inactive * MIB}\nactive_file ${active * MIB}\npgsteal ${reclaimed * 256}`,
+          `inactive_file ${inactive * MIB}\nactive_file ${active * MIB}\npgsteal ${reclaimed * 256}\nworkingset_refault_file ${refaulted * 256}`,
         );
       }
     }
@@ -197,7 +217,7 @@ export class ReliefNode {
         layout: 'single',
         unavailableReasons: [],
       }),
-      pods: () => ({ pods: this.#pods.map(({ pod }) => pod), ageMs: 0 }),
+      pods: () => ({ pods: this.hasPodList ? this.#pods.map(({ pod }) => pod) : undefined, ageMs: 0 }),
       usage: (pods) => readCgroupUsage(this.tree, LAYOUT, pods, { swap: 'used' }).usage,
       isRunning: () => true,
       placeOf: (pod) => {
@@ -219,7 +239,7 @@ export class ReliefNode {
     return { kind: inactive + active < mib ? 'partial' : 'reclaimed' };
   }
 
-  #relief(settings: ReliefSettings): Relief {
+  #relief(settings: ReliefRules): Relief {
     return new Relief(
       {
         clock: this.clock,

@@ -108,7 +108,7 @@ describe('the reclaim ladder', () => {
     await node.ticks(1);
     expect([node.evicted, outcomes(node)]).toEqual([['batch'], [outcome]]);
     unblock();
-    await node.loaded.stop();
+    await node.relief.stop();
     expect(node.reclaimWrites).toBe(1);
   });
 
@@ -204,9 +204,9 @@ describe('the throttle step', () => {
     },
     'its time is over and no eviction is allowed': ({ node }) =>
       node.ticks(1, 2000, () => (node.stopFile = 'stop')),
-    'the agent stops': ({ node }) => node.loaded.stop(),
+    'the agent stops': ({ node }) => node.relief.stop(),
     'a reload disables it': async ({ node }) => {
-      node.loaded.use(settingsOf({}));
+      node.relief.use(settingsOf({}));
       await node.ticks(1);
     },
     'the agent was killed and starts without the ladder': async ({ node }) => {

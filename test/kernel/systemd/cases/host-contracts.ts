@@ -101,7 +101,7 @@ async function memoryEventsWake(): Promise<void> {
   try {
     const native = await loadNative();
     assert.ok(isNative(native));
-    cgroupWake(MOUNT, layout, () => void (seen.churn += 1), native).start(
+    cgroupWake(MOUNT, layout, { onChurn: () => void (seen.churn += 1) }, native).start(
       () => void (seen.wakes += 1),
       end.signal,
     );
