@@ -172,6 +172,7 @@ const KINDS: Kinds = {
         currentBytes: 0n,
         stalledMs: 0,
         action: 'relax',
+        cause: 'no-cache',
       },
     ],
   },

@@ -120,7 +120,8 @@ export async function liftThrottles(limits: JournalledLimits, reason: string): P
     const { cgroup, file, inode, owner } = record;
     const read = await files.read(record);
     const from = read.kind === 'read' ? limitText(read.text) : null;
-    if (from !== 'max' && isOurs(from, record))
+    // At `max`, the value may still be on its way, or stored in systemd.
+    if (record.written !== 'max' && (from === 'max' || isOurs(from, record)))
       writes.push({ ...namesOf(owner), cgroup, file, inode, from, desired: 'max', reason });
   }
   const record: JournalPort['record'] = async (records): Promise<JournalFailure | undefined> => {

@@ -63,6 +63,8 @@ function reliefRules(
   return {
     reclaim: ladderInForce(reclaim, canReclaim ? resolvedMode.evictions : 'off'),
     stuckContainers: { ...stuck, mode: stuck.mode === 'enforce' ? settings.mode : stuck.mode },
+    mode: settings.mode,
+    liftsThrottles: settings.profile === 'protect' && settings.mode === 'enforce',
     kubeletThresholds: isBesideKubelet ? node.kubelet.evictionThresholds : [],
   };
 }

@@ -23,9 +23,13 @@ export async function drain(assembly: Assembly): Promise<void> {
   const { io, clock } = assembly.env;
   if (resetsOnStop(assembly))
     io.err('onStop is reset: restoring limits; a second signal ends nodeqos at once\n');
+  // A throttle that stays behind can hang its container, so lifting them may take longer than a signal allows.
+  let isDraining = true;
+  io.signals?.waiveDeadlineWhile(() => resetsOnStop(assembly) || (isDraining && assembly.relief.isLifting));
   const finished = Promise.all([assembly.agent.idle(), assembly.relief.stop()]);
   const drained = Promise.race([finished, afterSignal(io, WRITES_AFTER_SIGNAL_MS)]);
   await finishesWithin(drained, LAST_WRITES_MS, clock);
+  isDraining = false;
 }
 
 /** Restores the original limits from the journal, and reports progress meanwhile. */

@@ -5,6 +5,7 @@ import {
   highRecord,
   isOurs,
   type JournalledLimits,
+  liftThrottles,
   ownerName,
   restoreTemporary,
   type TemporaryWrite,
@@ -67,10 +68,11 @@ export class Overrides {
   /** Call from a task of the queue. Resolves with whether it was written; until `release`, it counts as lowered anyway. */
   async lower(override: Override, isWanted: () => boolean): Promise<boolean> {
     const { cgroup, from, to } = override;
+    const restoreTo = this.#raisedFromBytes(cgroup);
     const reason = 'restored: the ladder has ended, and it was relieved before';
     this.#lowered.set(
       cgroup,
-      this.isRaised(cgroup) ? { ...override, from: to, to: from, reason } : undefined,
+      restoreTo === undefined ? undefined : { ...override, from: to, to: from, restoreTo, reason },
     );
     return await this.#write(override, this.#deps.limits(), (limits, write) =>
       writeTemporary(limits, write, isWanted),
@@ -124,6 +126,15 @@ export class Overrides {
     for (const [cgroup, reason] of this.#owed) this.#restore(cgroup, reason);
   }
 
+  /** Takes every memory.high of nodeqos off in the background, since nobody will relieve it. */
+  liftAll(why: string): void {
+    const { queue, reporter } = this.#deps;
+    queue.add(async () => {
+      const results = this.#limits && (await liftThrottles(this.#limits, `lifted: ${why}`));
+      void reporter.events((results ?? []).map(writeEvent));
+    });
+  }
+
   /** Whether a temporary value is about to be written. */
   isBusy(cgroup: string): boolean {
     return this.#raising.has(cgroup);
@@ -135,8 +146,7 @@ export class Overrides {
   }
 
   isRaised(cgroup: string): boolean {
-    const record = this.#limits && highRecord(this.#limits, cgroup);
-    return record !== undefined && raisedFromBytes(record) !== undefined && !this.#owed.has(cgroup);
+    return this.#raisedFromBytes(cgroup) !== undefined;
   }
 
   /** Whether nodeqos wrote this memory.high. */
@@ -176,6 +186,11 @@ export class Overrides {
     if (this.#deps.queue.isBusy || this.#owed.size === 0 || atMs < this.#retryAtMs) return;
     this.#retryAtMs = atMs + RETRY_MS;
     this.settle();
+  }
+
+  #raisedFromBytes(cgroup: string): bigint | undefined {
+    const record = this.#limits && highRecord(this.#limits, cgroup);
+    return record === undefined || this.#owed.has(cgroup) ? undefined : raisedFromBytes(record);
   }
 
   #throttles(): readonly JournalRecord[] {

@@ -13,6 +13,7 @@ import type { EvictionState } from '../../decide/eviction/state/state.ts';
 import { isForMemory } from '../../decide/relief/amounts.ts';
 import { type GrowthSample, growthBytesPerMs } from '../../decide/relief/growth.ts';
 import { roomBytes } from '../../decide/relief/room.ts';
+import type { AgentMode } from '../../model/agent-event.ts';
 import { type EvictionDecision, isEarly, type PressureOrder, type Withheld } from '../../model/eviction.ts';
 import type { MemoryTotals } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
@@ -27,6 +28,9 @@ import { StuckDetector } from './stuck-detector.ts';
 export interface ReliefRules extends ReliefSettings {
   /** Those of a kubelet that evicts on this node too. */
   readonly kubeletThresholds: readonly Threshold[];
+  readonly mode: AgentMode;
+  /** Whether nodeqos' memory.high is lifted when the agent stops enforcing. */
+  readonly liftsThrottles: boolean;
 }
 
 /** The tick that is about to evict; `observation` has the readings of the recheck. */
@@ -45,6 +49,7 @@ export class Relief {
   readonly #stuck: StuckDetector;
   #settings: ReliefRules;
   #growth: readonly GrowthSample[] = [];
+  #isLifting = false;
 
   constructor(ports: Omit<ReliefDependencies, 'overrides'> & OverrideDependencies, settings: ReliefRules) {
     this.#deps = { ...ports, overrides: new Overrides(ports) };
@@ -60,6 +65,8 @@ export class Relief {
     if (isDeepStrictEqual(settings, before)) return;
     this.#ladder.cancel();
     this.#stuck.use(settings.stuckContainers);
+    if (before.liftsThrottles && settings.mode === 'dry-run')
+      this.#deps.overrides.liftAll('dry-run relieves no container');
   }
 
   /** Before a tick's decision: restores what is owed, and samples the node's growth. */
@@ -121,12 +128,20 @@ export class Relief {
     this.#stuck.tick(atMs, pods, roomBytes(readings, { own: policy.thresholds, kubelet: kubeletThresholds }));
   }
 
-  /** Restores what the ladder has lowered, and resolves when nothing is being written any more. */
+  /** Restores what the ladder has lowered, lifts the throttles if that is the rule, and resolves when all is written. */
   async stop(): Promise<void> {
     this.#ladder.cancel();
-    this.#deps.overrides.settle();
-    await this.#deps.queue.idle();
-    this.#stuck.use({ ...this.#settings.stuckContainers, mode: 'disabled' });
-    await this.#deps.queue.idle();
+    this.#stuck.halt();
+    const { overrides, queue } = this.#deps;
+    overrides.settle();
+    this.#isLifting = this.#settings.liftsThrottles;
+    if (this.#isLifting) overrides.liftAll('nodeqos is stopping, and nobody else relieves a container');
+    await queue.idle();
+    this.#isLifting = false;
+  }
+
+  /** Whether `stop` is still lifting throttles. */
+  get isLifting(): boolean {
+    return this.#isLifting;
   }
 }

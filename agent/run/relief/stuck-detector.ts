@@ -45,6 +45,12 @@ export class StuckDetector {
     this.#timer?.abort();
   }
 
+  /** Takes no further sample. Raises that are queued are still written. */
+  halt(): void {
+    this.#node = undefined;
+    this.#timer?.abort();
+  }
+
   tick(atMs: number, pods: readonly Pod[], roomBytes: bigint): void {
     this.#node = { pods, roomBytes };
     if (atMs - this.#sampledAtMs >= TICK_INTERVAL_MS) this.#sample();

@@ -5,6 +5,7 @@ import { onTestFinished } from 'vitest';
 import { WriteQueue } from '../../../agent/act/relief/write-queue.ts';
 import { qosClassInForce } from '../../../agent/decide/pods/qos-class.ts';
 import type { AgentEvent, TimedEvent } from '../../../agent/model/agent-event.ts';
+import type { SignalReading } from '../../../agent/model/node.ts';
 import type { Pod } from '../../../agent/model/pod.ts';
 import { readCgroupUsage } from '../../../agent/observe/node/cgroup-usage.ts';
 import { ReliefReader } from '../../../agent/observe/relief/relief-reader.ts';
@@ -48,7 +49,7 @@ export function settingsOf(sections: { reclaim?: object; stuckContainers?: objec
     reclaim: RELIEF_SECTIONS.reclaim.parse(sections.reclaim),
     stuckContainers: RELIEF_SECTIONS.stuckContainers.parse(sections.stuckContainers),
   });
-  return { ...settings, kubeletThresholds: [] };
+  return { ...settings, kubeletThresholds: [], mode: 'enforce', liftsThrottles: false };
 }
 
 /** A node of 2000 MiB with a threshold of 500 MiB, in a directory: real files and journal, a modelled memory.reclaim. */
@@ -69,6 +70,8 @@ export class ReliefNode {
   limits = this.#openLimits();
   relief: Relief;
   hasPodList = true;
+  /** Added to the reading of memory.available. */
+  details: Partial<SignalReading> = {};
   policy = policyOf([hard('memory.available', '500Mi')]);
   stopFile: string | undefined;
   /** Replaces the kernel's answer to memory.reclaim. */
@@ -211,7 +214,12 @@ export class ReliefNode {
     const memAvailableBytes = BigInt((2000 - this.#sum('anon')) * MIB);
     return {
       signals: (atMs) => ({
-        readings: readingsOf(available, atMs),
+        readings: new Map(
+          [...readingsOf(available, atMs)].map(([signal, reading]) => [
+            signal,
+            signal === 'memory.available' ? { ...reading, ...this.details } : reading,
+          ]),
+        ),
         memAvailableBytes,
         unreclaimableBytes: BigInt(this.#sum('anon') * MIB),
         layout: 'single',

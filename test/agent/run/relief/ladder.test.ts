@@ -4,7 +4,7 @@ import { decideLadder } from '../../../../agent/decide/relief/ladder.ts';
 import type { SignalReading } from '../../../../agent/model/node.ts';
 import { hard, policyOf, readingsOf } from '../../../fakes/eviction/eviction.ts';
 import { MI, used } from '../../../fakes/eviction/ranking.ts';
-import { ReliefNode, settingsOf } from '../../../fakes/eviction/relief-node.ts';
+import { MIB, ReliefNode, settingsOf } from '../../../fakes/eviction/relief-node.ts';
 
 const CACHE = { bestEffort: 'enforce', burstable: 'enforce' };
 
@@ -238,6 +238,55 @@ describe('the throttle step', () => {
     node.limits.files = files;
     await node.ticks(1, 10_000);
     expect(node.highMib(batch.cgroup)).toBe('max');
+  });
+
+  it('is undone through systemd if it came that way, and not by a direct write in its place', async () => {
+    const node = new ReliefNode({ reclaim: { throttle: 'enforce' } });
+    node.add('batch', { anon: 1550 });
+    const { files } = node.limits;
+    const writers: unknown[] = [];
+    node.limits.files = {
+      ...files,
+      routeOf: () => Promise.resolve({ writer: 'systemd' }),
+      write: (target, text) => {
+        writers.push(target.writer);
+        return files.write(target, text);
+      },
+    };
+    await node.ticks(2);
+    await node.relief.stop();
+    expect(writers).toEqual([undefined, 'systemd']);
+  });
+
+  it('gives a relieved pod its relieved value back, and is not relieved itself', async () => {
+    const node = new ReliefNode({ reclaim: { throttle: 'enforce' }, stuckContainers: { mode: 'enforce' } });
+    const batch = node.add('batch', { anon: 101, highEvents: 1 });
+    node.write(`${batch.cgroup}/memory.high`, 100 * MIB);
+    node.write(`${batch.cgroup}/memory.max`, 700 * MIB);
+    await node.ticks(1);
+    expect(node.highMib(batch.cgroup)).toBe(700);
+    batch.anon = 650;
+    node.add('database', { anon: 900 }, { memory: '1Gi' });
+    await node.ticks(1, 60_000);
+    await node.ticks(1, 1000, () => (batch.highEvents += 1));
+    expect(node.highMib(batch.cgroup)).toBe(600);
+    await node.ticks(1, 100, () => (batch.anon = 500));
+    expect(node.highMib(batch.cgroup)).toBe(700);
+    expect([...node.limits.journal.journal.records.values()]).toMatchObject([
+      { restoreTo: String(100 * MIB) },
+    ]);
+  });
+
+  it('has avoided nothing while it only pauses a leak below the threshold', async () => {
+    const node = new ReliefNode({ reclaim: { throttle: 'enforce' } });
+    const batch = node.add('batch', { anon: 1490 });
+    const stall = { share: 0.1, durationMs: 5000 };
+    node.policy = { ...node.policy, accounting: { availability: 'honest', swap: 'ignore', stall } };
+    node.details = { isHonest: true, reserveBytes: 0n, stallUs: 0n };
+    await node.ticks(300, 100, () => {
+      if (node.highMib(batch.cgroup) === 'max' && node.evicted.length === 0) batch.anon += 2;
+    });
+    expect([outcomes(node), node.evicted]).toEqual([['max-duration'], ['batch']]);
   });
 
   it('writes nothing that it cannot journal, and does not wait for it', async () => {

@@ -1,9 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { liftThrottles } from '../../../../agent/act/relief/temporary-high.ts';
 import { MemoryQosReconciler } from '../../../../agent/run/memory-qos/reconciler.ts';
 import { hard } from '../../../fakes/eviction/eviction.ts';
 import { MIB, ReliefNode, settingsOf } from '../../../fakes/eviction/relief-node.ts';
 import { want } from '../../../fakes/memory-qos/harness.ts';
+
+const PROTECT = { ...settingsOf({}), liftsThrottles: true };
 
 /** A container with a limit of 200 MiB, for which Memory QoS plans a memory.high of 100 MiB. */
 function throttledNode(stuckContainers: object = {}) {
@@ -35,8 +36,8 @@ function throttledNode(stuckContainers: object = {}) {
     await node.ticks(1);
   };
   /** For so many seconds, the container wants this much, and gets at most 4 MiB beyond memory.high. */
-  const wants = (mib: number, seconds: number) =>
-    node.ticks(seconds, 1000, () => {
+  const wants = (mib: number, seconds: number, everySeconds = seconds > 100 ? 20 : 1) =>
+    node.ticks(seconds / everySeconds, everySeconds * 1000, () => {
       const highMib = high() === 'max' ? Number.POSITIVE_INFINITY : Number(high());
       web.anon = Math.min(mib, Math.floor(highMib) + 4);
       if (web.anon > highMib) web.highEvents += 20;
@@ -156,12 +157,12 @@ describe('relief, with nothing stated', () => {
   it('restores the value once the container has fitted for five minutes, and not while it barely fits or thrashes', async () => {
     const { node, web, high, wants } = await relievedNode();
     await wants(97, 400);
-    await node.ticks(400, 1000, () => {
+    await node.ticks(20, 20_000, () => {
       Object.assign(web, { anon: 20, reclaimed: web.reclaimed + 5, refaulted: web.refaulted + 5 });
     });
-    await wants(80, 295);
+    await wants(80, 300);
     expect(high()).toBe(200);
-    await wants(80, 10);
+    await wants(80, 21);
     expect(high()).toBe(100);
   });
 
@@ -236,7 +237,7 @@ describe('a relieved value', () => {
     node.restart();
     await plans(100);
     expect(high()).toBe(200);
-    await wants(60, 305);
+    await wants(60, 340);
     await plans(100);
     expect([high(), node.events('drift')]).toEqual([100, []]);
     expect([...node.limits.journal.journal.records.values()]).toMatchObject([
@@ -249,7 +250,7 @@ describe('a relieved value', () => {
     await wants(60, 1);
     await plans(150);
     expect(high()).toBe(200);
-    await wants(60, 305);
+    await wants(60, 340);
     expect(high()).toBe(150);
   });
 
@@ -266,7 +267,7 @@ describe('a relieved value', () => {
     await plans(100);
     await plans(100);
     expect(node.events('write').map(({ to }) => to)).toEqual([String(200 * MIB)]);
-    await wants(60, 305);
+    await wants(60, 340);
     expect(high()).toBe(100);
   });
 
@@ -285,21 +286,32 @@ describe('lifting the throttles for a stop', () => {
   it('takes our value off until the next run', async () => {
     const { node, high, plans } = throttledNode();
     await plans(100);
-    await liftThrottles(node.limits, '');
+    node.relief.use(PROTECT);
+    await node.relief.stop();
     expect(high()).toBe('max');
     node.restart();
     await plans(100);
     expect([high(), node.events('drift')]).toEqual([100, []]);
   });
 
+  it('is what a reload to dry-run does too', async () => {
+    const { node, high, plans } = throttledNode();
+    node.relief.use(PROTECT);
+    await plans(100);
+    node.relief.use({ ...settingsOf({ stuckContainers: { mode: 'dry-run' } }), mode: 'dry-run' });
+    await node.ticks(1);
+    expect(high()).toBe('max');
+  });
+
   it('keeps a relieved container relieved in the next run', async () => {
     const { node, high, plans, wants } = await relievedNode();
     await wants(60, 1);
-    await liftThrottles(node.limits, '');
+    node.relief.use(PROTECT);
+    await node.relief.stop();
     node.restart();
     await plans(100);
     expect(high()).toBe('max');
-    await wants(60, 305);
+    await wants(60, 340);
     expect(high()).toBe(100);
   });
 
@@ -307,7 +319,8 @@ describe('lifting the throttles for a stop', () => {
     const { node, high, plans, anotherWriterSets } = throttledNode();
     await plans(100);
     anotherWriterSets(90);
-    await liftThrottles(node.limits, '');
+    node.relief.use(PROTECT);
+    await node.relief.stop();
     expect(high()).toBe(90);
   });
 });

@@ -62,22 +62,20 @@ async function stuckIsFreed(node: TestNode, notes: Notes): Promise<void> {
   const high = (): number => numberIn(web.container, 'memory.high');
   writeCgroup(web.container, 'memory.max', String(64 * MIB));
   const process = await hog(web.container, 1);
-  // One step would overshoot memory.max. With smaller ones, the process may finish before the last.
-  node.configure({ memoryQos: { throttlingFactor: 0.5 }, stuckContainers: { mode: 'enforce', step: '75%' } });
+  node.configure({ memoryQos: { throttlingFactor: 0.5 } });
   const agent = await node.startAgent('--enforce');
   await until(() => high() === 40 * MIB, 'the planned memory.high');
   const startedMs = performance.now();
   await process.grow(61);
-  const seconds = Math.round((performance.now() - startedMs) / 1000);
+  const tookMs = Math.round(performance.now() - startedMs);
   assert.equal(high(), 64 * MIB, agent.said);
   assert.equal(counter(web.container, 'memory.events', 'oom_kill'), 0);
   assert.deepEqual(agent.records('drift'), []);
-  notes(`freed after ${seconds} s and ${agent.records('stuck').length} steps`);
+  notes(`it had its memory after ${tookMs} ms`);
 
   await agent.kill();
-  node.configure({ memoryQos: { enabled: false } });
   assert.equal((await node.nodeqos('run', '--once', '--enforce')).status, 0);
-  assert.equal(high(), 40 * MIB);
+  assert.equal(high(), 64 * MIB);
 }
 
 export const RELIEF_CASES: readonly KernelCase[] = [
@@ -95,7 +93,7 @@ export const RELIEF_CASES: readonly KernelCase[] = [
     run: (notes) => onNode((node) => nothingSuffices(node, notes)),
   },
   {
-    name: 'stuck: a container at memory.high is freed up to memory.max, and the value returns after a crash',
+    name: 'stuck: a container at our memory.high is relieved up to memory.max with no setting, and stays so after a crash',
     run: (notes) => onNode((node) => stuckIsFreed(node, notes)),
   },
 ];

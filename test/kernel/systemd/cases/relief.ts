@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { readCgroup, until } from '../../guest/machine.ts';
+import { readCgroup, until, writeCgroup } from '../../guest/machine.ts';
 import type { TestPod } from '../../guest/pod.ts';
 import type { KernelCase } from '../../guest/result.ts';
 import { hog, readFileAgain, removeFiles } from '../../guest/workload.ts';
@@ -19,15 +19,14 @@ async function reclaims(service: Service, pod: TestPod): Promise<void> {
 async function relaxes(service: Service, pod: TestPod): Promise<void> {
   const high = (): string => readCgroup(pod.container, 'memory.high');
   const planned = high();
-  const raises = () =>
-    service.records('write').filter(({ reason }) => String(reason).startsWith('temporary'));
+  const raises = () => service.records('write').filter(({ reason }) => String(reason).startsWith('relieved'));
   (await hog(pod.container, 0)).order(36, 1000);
   await until(() => raises().length > 0, 'a raised memory.high');
   const [raise] = raises();
   assert.equal(raise?.['writer'], 'systemd');
   await systemctl('daemon-reload');
   assert.equal(high(), raise['to']);
-  await service.enforce();
+  writeCgroup(pod.container, 'cgroup.kill', '1');
   await until(
     () => service.records('write').some(({ reason }) => String(reason).startsWith('restored')),
     'a restored memory.high',
@@ -45,7 +44,7 @@ async function asInstalled(): Promise<void> {
       const batch = await startPod({ name: 'batch', class: 'BestEffort' }, 2);
       service.list(web);
       service.list(batch);
-      await service.enforce({ stuckContainers: { mode: 'enforce', after: '1s', step: '90%' } });
+      await service.enforce({ stuckContainers: { mode: 'enforce', after: '1s', restoreAfter: '1s' } });
       await relaxes(service, web);
       await reclaims(service, batch);
     } finally {
