@@ -46,7 +46,7 @@ function isStated(stated: PlainRecord, section: string, key: string): boolean {
   return valueAt(asRecord(stated[section]), key) !== undefined;
 }
 
-/** Stated keys that take away what makes `protect` harmless. Earlier releases shipped a nodeqos.yaml with all of them. */
+/** Stated keys that take away what makes `protect` harmless. Earlier releases shipped a nodeqos.yaml that states them. */
 export function halfProfileFaults(document: NodeQosDocument, stated: PlainRecord): readonly Fault[] {
   if (document.profile !== 'protect' || !document.memoryQos.enabled) return [];
   return [...layoutFaults(document), ...reliefFaults(document, stated)];

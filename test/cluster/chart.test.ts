@@ -4,6 +4,9 @@ import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
+import { readKubeletConfiguration } from '../../config/kubelet/read.ts';
+import { readNodeQosConfiguration } from '../../config/nodeqos/read.ts';
+import { memoryQosPolicy, protectsRequests } from '../../config/policy.ts';
 import type { RenderedObject } from '../package/support/kubectl.ts';
 import { binary } from './binaries.ts';
 import { CHART, helm, lacksHelm } from './helm.ts';
@@ -19,6 +22,9 @@ afterAll(() => {
 const EQUIVALENTS: readonly (readonly [readonly string[], readonly string[], string])[] = [
   [['dry-run'], [], ''],
   [['enforce'], [], 'mode=enforce,ownNode=false'],
+  [['protect'], [], 'profile=protect,mode=enforce'],
+  [['dry-run'], ['protect'], 'profile=protect'],
+  [['protect'], ['evict'], 'profile=protect,mode=enforce,evict.enabled=true'],
   [['evict'], [], 'mode=enforce,evict.enabled=true,conditions=true,networkPolicy=true'],
   [['reset'], [], 'reset=true'],
   [
@@ -69,6 +75,25 @@ function comparable(text: string): Readonly<Record<string, RenderedObject>> {
   );
 }
 
+function valid<Settings>({ settings, errors }: { settings?: Settings; errors: unknown }): Settings {
+  if (settings === undefined) throw new Error(JSON.stringify(errors));
+  return settings;
+}
+
+const KUBELET = valid(readKubeletConfiguration(undefined, []));
+
+/** What the agent reads: the image's nodeqos.yaml and the rendered drop-ins. */
+function settingsIn(text: string) {
+  const main = { file: 'nodeqos.yaml', text: readFileSync('config/nodeqos/nodeqos.yaml', 'utf8') };
+  const dropIns = Object.entries(comparable(text)['ConfigMap nodeqos']?.['data'] ?? {});
+  return valid(
+    readNodeQosConfiguration(
+      main,
+      dropIns.map(([file, value]) => ({ file, text: JSON.stringify(value) })),
+    ),
+  );
+}
+
 describe.skipIf(lacksHelm())('the Helm chart', () => {
   it.each(EQUIVALENTS)(
     'renders the same as overlays %j with components %j',
@@ -103,9 +128,63 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     expect(new Set(text.match(/ namespace: .*/g))).toEqual(new Set([' namespace: "tools"']));
     expect(text).toContain('image: "registry.example/nodeqos:');
     expect(text).toContain('path: "/data/plugins/nodeqos.dev"');
-    expect(comparable(text)['ConfigMap nodeqos']?.['data']).toMatchObject({
-      '70-evict.yaml': { eviction: { thresholds: { hard: { 'memory.available': '1Gi' } } } },
-      '80-own.yaml': { memoryQos: { throttlingFactor: 0.9 } },
+    expect(settingsIn(text)).toMatchObject({
+      profile: 'protect',
+      mode: 'enforce',
+      memoryQos: { protection: 'safe' },
+      eviction: { availability: 'honest', withinRequests: 'never', alongsideKubelet: 'observe' },
+    });
+  });
+
+  it.each([
+    ['evict.enabled=true', 'act', 300],
+    ['evict.enabled=true,evict.memoryAvailable=1Gi', 'act', 1024],
+    ['evict.enabled=false,evict.memoryAvailable=300Mi', 'observe', undefined],
+    ['profile=protect,evict.memoryAvailable=1Gi', 'observe', undefined],
+    ['profile=null,evict.enabled=null,evict.memoryAvailable=null', 'observe', undefined],
+  ])('evicts as %s says', async (values, alongsideKubelet, thresholdMib) => {
+    const { eviction } = settingsIn(await template(values));
+    expect([eviction.alongsideKubelet, eviction.thresholds?.[0]?.value]).toEqual([
+      alongsideKubelet,
+      thresholdMib && { quantity: BigInt(thresholdMib) << 20n },
+    ]);
+  });
+
+  it.each([
+    'mode=enforce',
+    'profile=protect',
+    'profile=protect,mode=enforce,evict.enabled=true',
+    'profile=protect,config.memoryQos.protection=kubelet,config.stuckContainers.mode=disabled',
+    'profile=protect,config.memoryQos.enabled=false,evict.enabled=true,config.eviction.enabled=false',
+    'profile=protect,config.memoryQos.reservationPolicy=None',
+    'evict.enabled=true,config.memoryQos.throttlingFactor=1,config.memoryQos.reservationPolicy=TieredReservation',
+  ])('has notes that say what the agent makes of %s', async (values) => {
+    const text = await helm(
+      folder,
+      'install',
+      'nodeqos',
+      CHART,
+      '--dry-run=client',
+      '--set',
+      `${values},ownNode=false`,
+    );
+    const [manifest = '', notes = ''] = text.slice(text.indexOf('---\n')).split('\nNOTES:\n');
+    const settings = settingsIn(manifest);
+    const { memoryQos, eviction } = settings;
+    const policy = memoryQosPolicy(KUBELET, settings);
+    const evicts = eviction.enabled && eviction.alongsideKubelet === 'act';
+    expect({
+      isDry: notes.includes('in dry-run'),
+      protects: /Protection +on/.test(notes),
+      throttles: /Throttling +on/.test(notes),
+      evicts: /Evictions +before/.test(notes),
+      warnsOfCache: notes.includes('even for page cache'),
+    }).toEqual({
+      isDry: settings.mode === 'dry-run',
+      protects: memoryQos.enabled && protectsRequests(policy),
+      throttles: memoryQos.enabled && policy.memoryThrottlingFactor !== null,
+      evicts,
+      warnsOfCache: evicts && eviction.availability === 'kubelet',
     });
   });
 
@@ -114,6 +193,8 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     ['evict.enable=true', 'enable'],
     ['evict.memoryAvailable=300MB', 'memoryAvailable'],
     ['config.mode=enforce', 'set mode instead'],
+    ['profile=safe', 'protect'],
+    ['config.profile=protect', 'set profile instead'],
     ['config.listen=none', 'the probes need'],
     ['mode=enforce', 'ownNode needs Kubernetes 1.30'],
   ])('rejects %s on Kubernetes 1.29', async (values, message) => {

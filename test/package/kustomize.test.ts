@@ -85,7 +85,7 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
 
   beforeAll(() => {
     folder = mkdtempSync(join(tmpdir(), 'nodeqos-kustomize-'));
-    for (const name of ['dry-run', 'enforce', 'reset', 'podmonitor'])
+    for (const name of ['dry-run', 'enforce', 'protect', 'reset', 'podmonitor'])
       rendered.set(name, kustomized(`${KUSTOMIZE}/overlays/${name}`));
     // What somebody writes who wants all of it, with an image of his registry.
     const from = (path: string): string => relative(folder, resolve(KUSTOMIZE, path));
@@ -247,6 +247,7 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
   it.each([
     ['dry-run', 'dry-run'],
     ['enforce', 'enforce'],
+    ['protect', 'enforce'],
     ['reset', 'dry-run'],
     ['everything', 'enforce'],
   ])('give it a configuration that it takes, and the mode that the name says: %s', (name, mode) => {
@@ -265,6 +266,7 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
     expect([errors, warnings]).toEqual([[], []]);
     expect(settings).toMatchObject({
       mode,
+      profile: name === 'protect' ? 'protect' : 'kubelet',
       pods: { source: 'api' },
       listen: '0.0.0.0:9477',
       page: { listen: '127.0.0.1:9478' },

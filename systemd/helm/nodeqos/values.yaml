@@ -1,3 +1,7 @@
+# protect is recommended: it protects requests, and throttles with relief. Unset or kubelet: the kubelet's own values and rules,
+# by which nothing is written unless a factor or policy is configured.
+# profile: protect
+
 # dry-run only logs. enforce writes Memory QoS, and evicts if evict.enabled is set too.
 mode: dry-run
 
@@ -9,10 +13,11 @@ image:
 imagePullSecrets: []
 
 evict:
-  # Evict alongside the kubelet, and before it.
-  enabled: false
-  # The hard threshold. Keep it above the kubelet's (100Mi by default), or each of the two takes a victim.
-  memoryAvailable: 300Mi
+  # Evict alongside the kubelet, and before it; unset, evictions stay with the kubelet. Set profile: protect with it, or page
+  # cache counts as used, and pods within their requests can be evicted for it.
+  # enabled: true
+  # The hard threshold, 300Mi if unset. Keep it above the kubelet's (100Mi by default), or each of the two takes a victim.
+  # memoryAvailable: 300Mi
   # Delete a pod whose PodDisruptionBudget refuses its eviction.
   overrideBudgets: false
 
@@ -34,7 +39,7 @@ monitoring:
   # The labels that your Prometheus selects them by.
   labels: {}
 
-# Any other setting of nodeqos.yaml, such as {memoryQos: {throttlingFactor: 0.9}}.
+# Any other setting of nodeqos.yaml, such as {eviction: {protected: {namespaces: [monitoring]}}}. It wins over the profile.
 config: {}
 
 # Paths on the node.

@@ -58,7 +58,7 @@ describe('a redacted KubeletConfiguration', () => {
 
 describe('a redacted nodeqos.yaml', () => {
   it('has the same settings', () => {
-    const text = readFileSync('test/fixtures/config/nodeqos-0.1.0.yaml', 'utf8');
+    const text = readFileSync('test/fixtures/config/nodeqos-before-profiles.yaml', 'utf8');
     const redacted = redactedConfiguration(text, NODEQOS_RULES) ?? '';
     expect(readNodeQosConfiguration({ file: 'f', text: redacted }, [])).toEqual(
       readNodeQosConfiguration({ file: 'f', text }, []),

@@ -118,10 +118,10 @@ describe('profile protect without an agent', () => {
   });
 });
 
-describe('the nodeqos.yaml of 0.1.0 with profile protect added', () => {
+describe('the nodeqos.yaml that was shipped before profiles, with protect added', () => {
   it('has run write nothing, and check and run name the lines to delete', async () => {
     const node = await webNode();
-    const released = readFileSync('test/fixtures/config/nodeqos-0.1.0.yaml', 'utf8');
+    const released = readFileSync('test/fixtures/config/nodeqos-before-profiles.yaml', 'utf8');
     const config = ['--config', node.write('nodeqos.yaml', `${released}profile: protect\n`)];
     const agent = await node.run(...ENFORCE_ONCE, ...config);
     const check = await node.run('check', ...config);

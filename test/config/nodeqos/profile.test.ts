@@ -7,7 +7,7 @@ import { memoryQosPolicy, protectsRequests, type WhatIf } from '../../../config/
 import { profileReport } from '../../../config/profile-report.ts';
 
 const HEAD = 'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\n';
-const RELEASED = readFileSync('test/fixtures/config/nodeqos-0.1.0.yaml', 'utf8');
+const RELEASED = readFileSync('test/fixtures/config/nodeqos-before-profiles.yaml', 'utf8');
 
 function read(text: string, ...dropIns: readonly string[]) {
   const reading = readNodeQosConfiguration(
@@ -175,7 +175,7 @@ describe('the Memory QoS of profile protect', () => {
   });
 });
 
-describe('the nodeqos.yaml of 0.1.0 with profile protect added', () => {
+describe('the nodeqos.yaml that was shipped before profiles, with protect added', () => {
   const text = `${RELEASED}profile: protect\n`;
 
   it('neither throttles nor protects', () => {

@@ -3,11 +3,13 @@
   10-cluster.yaml: |
     pods:
       source: api
-    memoryQos:
-      onStop: keep
     listen: 0.0.0.0:9477
     page:
       listen: 127.0.0.1:9478
+  {{- with .Values.profile }}
+  20-profile.yaml: |
+    profile: {{ . }}
+  {{- end }}
   {{- if eq .Values.mode "enforce" }}
   50-enforce.yaml: |
     mode: enforce
@@ -24,7 +26,7 @@
       alongsideKubelet: act
       thresholds:
         hard:
-          memory.available: {{ .Values.evict.memoryAvailable | quote }}
+          memory.available: {{ .Values.evict.memoryAvailable | default "300Mi" | quote }}
   {{- end }}
   {{- if .Values.evict.overrideBudgets }}
   75-override-budgets.yaml: |

@@ -1,6 +1,9 @@
 {{- if hasKey .Values.config "mode" }}
 {{- fail "set mode instead of config.mode: it also decides the roles and whether cgroups are writable" }}
 {{- end }}
+{{- if hasKey .Values.config "profile" }}
+{{- fail "set profile instead of config.profile" }}
+{{- end }}
 {{- if hasKey .Values.config "listen" }}
 {{- fail "remove config.listen: the probes need 0.0.0.0:9477; networkPolicy=true closes that port to other pods" }}
 {{- end }}

@@ -1,10 +1,7 @@
-# Merged over the image's nodeqos.yaml, which holds the defaults; both are reloaded when they change.
+# Merged over the image's nodeqos.yaml; both are reloaded when they change. No default is stated, since that would override a profile.
 pods:
   # The pods of this node, listed and watched with the service account.
   source: api
-memoryQos:
-  # Keep the limits across agent restarts. The "reset" overlay restores them.
-  onStop: keep
 # Probes and scrapers cannot reach the pod's loopback. The endpoints are read-only.
 listen: 0.0.0.0:9477
 page:

@@ -1,5 +1,5 @@
-# components/reset for an unmodified overlays/enforce. It has fewer roles than that, so delete overlays/enforce
-# afterwards, not this one.
+# components/reset for an unmodified overlays/protect or overlays/enforce. It has fewer roles than those, so delete the overlay
+# that you had applied afterwards, not this one.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: nodeqos
