@@ -1,17 +1,18 @@
-import { appendFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { loadavg, tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { existsSync } from 'node:fs';
+import { loadavg } from 'node:os';
 import yargs from 'yargs';
 import { EXIT } from '../../../agent/exit.ts';
+import { PSI_KERNEL_TOOLS } from '../../kernel/machine/psi-kernel.ts';
 import { lackOf } from '../../kernel/machine/run-tool.ts';
-import { CONTESTANTS, type Entry, MACHINES, type MachineName, type Result } from './entries.ts';
-import { RaceMachine } from './race-machine.ts';
+import { appendResult, readResults, scratchFolder } from '../support/results-file.ts';
+import { CONTESTANTS, type Entry, MACHINES, type MachineName } from './entries.ts';
+import { raceMachine } from './race-machine.ts';
 import { remainingEntries, resultTables, verdict } from './results.ts';
 import { STORIES, type StoryName } from './stories.ts';
 
 const MACHINE_NAMES = Object.keys(MACHINES) as MachineName[];
 const STORY_NAMES = Object.keys(STORIES) as StoryName[];
-const TOOLS = { uml: ['make', 'flex', 'bison', 'bc', 'xz'], qemu: ['qemu-system-x86_64'] } as const;
+const TOOLS = { uml: PSI_KERNEL_TOOLS, qemu: ['qemu-system-x86_64'] } as const;
 
 const OPTIONS = {
   machines: { array: true, choices: MACHINE_NAMES, describe: '[default: all]' },
@@ -60,26 +61,15 @@ export async function main(args: readonly string[]): Promise<number> {
   return EXIT.ok;
 }
 
-function readResults(file: string): readonly Result[] {
-  const lines = existsSync(file) ? readFileSync(file, 'utf8').split('\n') : [];
-  return lines.filter((line) => line !== '').map((line) => JSON.parse(line) as Result);
-}
-
 async function race(
   entries: readonly Entry[],
   files: { readonly config: string; readonly results: string },
 ): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), 'nodeqos-race-'));
-  // A race is often interrupted, and its disks are large. The machine ends with this process.
-  process.once('exit', () => {
-    rmSync(folder, { recursive: true, force: true });
-  });
-  for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
-  mkdirSync(dirname(files.results), { recursive: true });
-  const machine = await RaceMachine.prepare(folder, files.config);
+  const machine = await raceMachine(scratchFolder('race'), files.config);
   for (const [index, entry] of entries.entries()) {
+    if (entry.machine !== entries[index - 1]?.machine) await machine.stop();
     const result = { ...entry, ...(await machine.run(entry)), hostLoad: loadavg()[0] ?? 0 };
-    appendFileSync(files.results, `${JSON.stringify(result)}\n`);
+    appendResult(files.results, result);
     console.error(`${index + 1}/${entries.length} ${Object.values(entry).join(' ')}: ${verdict(result)}`);
   }
   await machine.stop();

@@ -1,3 +1,4 @@
+import { markdownTable, median, spread } from '../support/figures.ts';
 import {
   CONTESTANTS,
   type ContestantName,
@@ -89,7 +90,7 @@ export function resultTables(results: readonly Result[]): string {
       return [
         `### ${title}`,
         `Valid runs: ${valid.length} of ${all.length}. Load of the host: ${load}. Longest pause of the machine in a run: ${gap} ms.`,
-        [HEAD, HEAD.map(() => '---'), ...rows].map((row) => `| ${row.join(' | ')} |`).join('\n'),
+        markdownTable(HEAD, rows),
         ...betterPeers(valid),
       ];
     })
@@ -188,16 +189,4 @@ function secondsOf({ story, pods }: Result): number | undefined {
   return aim !== 'survive' && ends.every((ms) => typeof ms === 'number')
     ? Math.max(...ends) / 1000
     : undefined;
-}
-
-/** `median (worst)`. */
-function spread(values: readonly number[], worst: (...all: number[]) => number, digits: number): string {
-  const middle = median(values);
-  return middle === undefined ? '-' : `${middle.toFixed(digits)} (${worst(...values).toFixed(digits)})`;
-}
-
-function median(values: readonly number[]): number | undefined {
-  const sorted = values.toSorted((a, b) => a - b);
-  const [low, high] = [Math.floor, Math.ceil].map((round) => sorted[round((sorted.length - 1) / 2)]);
-  return low === undefined || high === undefined ? undefined : (low + high) / 2;
 }

@@ -1,12 +1,11 @@
-import { existsSync, mkdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { counter, MIB, MOUNT, numberIn, readCgroup, sleep, until } from '../../../kernel/guest/machine.ts';
 import { succeed, systemctl } from '../../../kernel/systemd/commands.ts';
+import { AUDIT_LOG, POD_LIST } from '../../support/guest.ts';
 import type { ContestantName } from '../entries.ts';
 import { THRESHOLD_MIB, THROTTLING_FACTOR } from '../stories.ts';
-import { POD_LIST } from './pods.ts';
 
-const AUDIT_LOG = '/var/lib/nodeqos/audit.jsonl';
 const RACE_SETTINGS = readFileSync('/app/race.yaml', 'utf8');
 const OOMD = 'systemd-oomd.service';
 
@@ -129,14 +128,4 @@ export class Contestant {
     const excessBytes = Math.max(0, numberIn(this.#cgroup, 'memory.current') - minBytes);
     return Math.max(0, stat('active_file') + stat('inactive_file') - excessBytes) / MIB;
   }
-}
-
-/** The beginnings of nodeqos' audit records since the last call, without those of routine writes. */
-export function takeAuditRecords(): readonly string[] {
-  if (!existsSync(AUDIT_LOG)) return [];
-  const lines = readFileSync(AUDIT_LOG, 'utf8').split('\n');
-  truncateSync(AUDIT_LOG);
-  return lines
-    .filter((line) => /"kind":"(?!write|plan-applied|start)/.test(line))
-    .map((line) => line.replace(/"rank":.*(?="evictor")/, '').slice(0, 700));
 }

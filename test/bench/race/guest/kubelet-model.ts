@@ -1,7 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { counter, MIB, numberIn } from '../../../kernel/guest/machine.ts';
+import { meminfoMib } from '../../support/guest.ts';
 import { THRESHOLD_MIB } from '../stories.ts';
-import { meminfoMib, type RacePod } from './pods.ts';
+import type { RacePod } from './pods.ts';
 
 const INTERVAL_MS = 10_000;
 const GRACE_MS = 1000;

@@ -1,15 +1,15 @@
 // Runs in the machine: answers each entry from the host with its measurement.
 
-import { openSync, readFileSync, writeFileSync } from 'node:fs';
-import { createInterface } from 'node:readline';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { writeCgroup } from '../../../kernel/guest/machine.ts';
 import { tiers } from '../../../kernel/guest/pod.ts';
 import { makeParent } from '../../../kernel/guest/test-node.ts';
 import { succeed } from '../../../kernel/systemd/commands.ts';
+import { listPods, serveEntries } from '../../support/guest.ts';
 import { type Entry, MACHINES } from '../entries.ts';
 import { BYSTANDERS } from '../stories.ts';
 import { assertAlone, Contestant } from './contestant.ts';
-import { Load, listPods, RacePod } from './pods.ts';
+import { Load, RacePod } from './pods.ts';
 import { runStory } from './run-story.ts';
 
 /** dpkg would take a minute under emulation. */
@@ -20,7 +20,6 @@ cd /app/nodeqos/usr
 cp -r --parents bin lib/systemd lib/sysusers.d /usr/
 ln -s /app/nodeqos/usr/lib/nodeqos /usr/lib/
 systemd-sysusers
-mkdir /run/race
 cd /etc/systemd/system
 printf '[Slice]\nManagedOOMMemoryPressure=kill\nManagedOOMSwap=kill\n' >kubepods.slice
 printf '[Slice]\nMemorySwapMax=0\nCPUWeight=1000\n' >system.slice
@@ -58,14 +57,11 @@ async function replaceBystanders(before: readonly RacePod[]): Promise<readonly R
   );
 }
 
-const host = openSync('/dev/ttyS1', 'w');
 let previous: Entry | undefined;
 let bystanders: readonly RacePod[] = [];
 let contestant: Contestant | undefined;
 
-writeFileSync(host, 'ready\n');
-for await (const request of createInterface({ input: process.stdin, terminal: false })) {
-  const [json = '', id = ''] = request.split(' ');
+await serveEntries(async (json) => {
   const entry = JSON.parse(json) as Entry;
   if (previous === undefined) await setUpNode(MACHINES[entry.machine].swapMib);
   bystanders = await replaceBystanders(bystanders);
@@ -78,6 +74,6 @@ for await (const request of createInterface({ input: process.stdin, terminal: fa
   await contestant?.prepare();
   const measurement = await runStory(entry, bystanders, contestant);
   assertAlone(entry.contestant);
-  writeFileSync(host, `${id} ${JSON.stringify(measurement)}\n`);
   previous = entry;
-}
+  return measurement;
+});

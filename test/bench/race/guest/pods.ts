@@ -1,19 +1,12 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { counter, MIB, MOUNT, writeCgroup } from '../../../kernel/guest/machine.ts';
 import { type TestPod, testPod } from '../../../kernel/guest/pod.ts';
 import { makePod, removeCgroup } from '../../../kernel/guest/test-node.ts';
+import { oomScoreAdj } from '../../support/guest.ts';
 import { type PodPlan, THROTTLING_FACTOR } from '../stories.ts';
-
-export const POD_LIST = '/run/race/pods.json';
-
-export function meminfoMib(field: string): number {
-  return (
-    Number(new RegExp(`^${field}: +(\\d+)`, 'm').exec(readFileSync('/proc/meminfo', 'utf8'))?.[1]) / 1024
-  );
-}
 
 /** A process of loads.c. */
 export class Load {
@@ -74,7 +67,7 @@ export class RacePod {
     this.load = new Load([
       'pod',
       `${MOUNT}/${container}`,
-      oomScoreAdj(plan),
+      oomScoreAdj(plan.class, requestMib),
       kind,
       heldMib,
       mibPerSecond,
@@ -109,16 +102,4 @@ function setLimits(container: string, { requestMib = 0, limitMib }: PodPlan, may
   writeCgroup(container, 'memory.max', String(limitMib * MIB));
   const highMib = requestMib + THROTTLING_FACTOR * (limitMib - requestMib);
   if (limitMib > requestMib) writeCgroup(container, 'memory.high', String(Math.floor(highMib * MIB)));
-}
-
-function oomScoreAdj(plan: PodPlan): number {
-  return plan.class === 'Guaranteed'
-    ? -997
-    : 1000 - Math.floor((1000 * (plan.requestMib ?? 0)) / meminfoMib('MemTotal'));
-}
-
-export function listPods(pods: readonly RacePod[]): void {
-  const items = pods.map(({ pod }) => pod.manifest);
-  writeFileSync(`${POD_LIST}.new`, JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
-  renameSync(`${POD_LIST}.new`, POD_LIST);
 }

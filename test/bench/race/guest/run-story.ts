@@ -1,9 +1,10 @@
 import { sleep } from '../../../kernel/guest/machine.ts';
+import { listPods, meminfoMib, takeAuditRecords } from '../../support/guest.ts';
 import type { Entry, Measurement, PodFate } from '../entries.ts';
 import { seeded, seededStory, THRESHOLD_MIB } from '../stories.ts';
-import { type Contestant, takeAuditRecords } from './contestant.ts';
+import type { Contestant } from './contestant.ts';
 import { runKubeletModel } from './kubelet-model.ts';
-import { Load, listPods, meminfoMib, RacePod } from './pods.ts';
+import { Load, RacePod } from './pods.ts';
 
 /** A contestant may end a second pod for a shortage that is over. */
 const AFTERMATH_MS = 500;

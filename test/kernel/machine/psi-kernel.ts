@@ -1,11 +1,14 @@
 import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
-import { cached } from '../../kernel/machine/cache.ts';
-import { packageFiles } from '../../kernel/machine/kernels.ts';
-import { runTool } from '../../kernel/machine/run-tool.ts';
+import { cached } from './cache.ts';
+import { packageFiles } from './kernels.ts';
+import { runTool } from './run-tool.ts';
 
 const SOURCE = 'linux-source-6.12';
+
+/** What it is built with. */
+export const PSI_KERNEL_TOOLS = ['gcc', 'make', 'flex', 'bison', 'bc', 'xz'] as const;
 
 /** Everything else is off, so that it builds in a few minutes. */
 const OPTIONS = {
@@ -13,12 +16,13 @@ const OPTIONS = {
   consoles: 'STDERR_CONSOLE SSL NULL_CHAN',
   disks: 'BLK_DEV BLK_DEV_UBD EXT4_FS HOSTFS',
   memory: 'CGROUPS MEMCG PSI SWAP BLK_CGROUP CGROUP_PIDS CGROUP_SCHED FAIR_GROUP_SCHED',
+  limits: 'BLK_DEV_THROTTLING CFS_BANDWIDTH',
   systemd: 'DEVTMPFS DEVTMPFS_MOUNT TMPFS TMPFS_POSIX_ACL INOTIFY_USER SECCOMP SYSVIPC',
   namespaces: 'UTS_NS IPC_NS PID_NS NET_NS',
   network: 'NET UNIX INET',
 };
 
-/** The folder of a User-mode Linux with PSI, which Debian's lacks and systemd-oomd needs. It is built once, from Debian's source. */
+/** The folder of a User-mode Linux with PSI, which Debian's lacks and the benchmarks need. It is built once, from Debian's source. */
 export async function psiKernelFolder(): Promise<string> {
   return await cached('uml-psi', [SOURCE, OPTIONS], async (into) => {
     console.error('building User-mode Linux with PSI, which takes a few minutes');
@@ -26,8 +30,8 @@ export async function psiKernelFolder(): Promise<string> {
     await runTool('tar', ['--extract', '--file', archive, '-C', into]);
     const cwd = join(into, SOURCE);
     const names = Object.values(OPTIONS).flatMap((group) => group.split(' '));
-    writeFileSync(join(cwd, 'race.config'), names.map((name) => `CONFIG_${name}=y\n`).join(''));
-    await runTool('make', ['ARCH=um', 'KCONFIG_ALLCONFIG=race.config', 'allnoconfig'], { cwd });
+    writeFileSync(join(cwd, 'bench.config'), names.map((name) => `CONFIG_${name}=y\n`).join(''));
+    await runTool('make', ['ARCH=um', 'KCONFIG_ALLCONFIG=bench.config', 'allnoconfig'], { cwd });
     await runTool('make', ['ARCH=um', `--jobs=${availableParallelism()}`, 'linux'], { cwd });
     renameSync(join(cwd, 'linux'), join(into, 'linux'));
     mkdirSync(join(into, 'modules'));

@@ -1,0 +1,80 @@
+import { type StoryName, THROTTLING_FACTOR } from './stories.ts';
+
+/** What a user states in nodeqos.yaml. `alone` is `none` without the neighbour's use of memory. */
+export const VARIANTS = {
+  alone: { runs: 3, settings: undefined },
+  none: { runs: 3, settings: undefined },
+  kubelet: {
+    runs: 3,
+    settings: {
+      mode: 'enforce',
+      memoryQos: { throttlingFactor: THROTTLING_FACTOR, reservationPolicy: 'TieredReservation' },
+    },
+  },
+  protect: { runs: 5, settings: { mode: 'enforce', profile: 'protect' } },
+} as const;
+
+export type VariantName = keyof typeof VARIANTS;
+export const VARIANT_NAMES = Object.keys(VARIANTS) as VariantName[];
+
+/** One run. */
+export interface Entry {
+  readonly story: StoryName;
+  readonly variant: VariantName;
+  readonly round: number;
+}
+
+/** What its cgroup says of a container. Times count from the start of its program. */
+export interface Observed {
+  readonly peakMib: number;
+  readonly cacheMib: number;
+  readonly highEvents: number;
+  /** Pages of files and of swap that were reclaimed and read again. */
+  readonly refaults: number;
+  /** PSI's `some`. The three are null on a kernel without PSI. */
+  readonly stallMs: number | null;
+  /** The longest stretch for at least half of which it was stalled. */
+  readonly longestStallMs: number | null;
+  /** The longest of those in which it met its memory.high. */
+  readonly longestThrottledMs: number | null;
+  /** Its memory.high at first and after each change; null is `max`. */
+  readonly highs: readonly { readonly atMs: number; readonly mib: number | null }[];
+  readonly firstHighEventMs: number | null;
+}
+
+/** What the clients of a program saw. */
+export interface Work {
+  /** Until its fixed amount of work was done, or a leaker had died. */
+  readonly jobMs?: number;
+  readonly transactions?: number;
+  readonly perSecond?: number;
+  readonly p99Ms?: number;
+  readonly failedProbesInRow?: number;
+}
+
+export interface PodResult extends Observed, Work {
+  readonly name: string;
+  /** `limit` and `node` are the OOM killer, for its own limit and for the whole node. */
+  readonly endedBy: 'limit' | 'node' | 'nodeqos' | 'itself' | null;
+}
+
+export interface Measurement {
+  readonly pods: readonly PodResult[];
+  /** It hung, and was not waited for. */
+  readonly isCut: boolean;
+  /** Why the story did not come to its end. */
+  readonly failure: string | null;
+  readonly tookMs: number;
+  readonly lowestAvailableMib: number;
+  readonly agent: {
+    readonly cpuMs: number;
+    /** Null unless it was restarted. */
+    readonly restartCpuMs: number | null;
+    readonly kubepodsMinMib: number;
+    readonly records: readonly string[];
+  } | null;
+}
+
+export interface Result extends Entry, Measurement {
+  readonly hostLoad: number;
+}

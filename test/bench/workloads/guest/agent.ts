@@ -1,0 +1,58 @@
+import { rmSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { counter, MIB, numberIn } from '../../../kernel/guest/machine.ts';
+import { run, systemctl } from '../../../kernel/systemd/commands.ts';
+import { AUDIT_LOG, POD_LIST, takeAuditRecords } from '../../support/guest.ts';
+import type { Measurement } from '../entries.ts';
+import { KUBEPODS } from './node.ts';
+
+const UNIT = 'nodeqos.service';
+
+function cpuMs(): number {
+  return counter('nodeqos.slice', 'cpu.stat', 'usage_usec') / 1000;
+}
+
+/** The bundle, run by the shipped unit. */
+export class Agent {
+  readonly #startCpuMs = cpuMs();
+  #restartCpuMs: number | null = null;
+
+  static async start(settings: object, hasSwap: boolean): Promise<Agent> {
+    const kubelet = {
+      apiVersion: 'kubelet.config.k8s.io/v1beta1',
+      kind: 'KubeletConfiguration',
+      cgroupDriver: 'cgroupfs',
+      featureGates: { MemoryQoS: false },
+      ...(hasSwap && { failSwapOn: false, memorySwap: { swapBehavior: 'LimitedSwap' } }),
+    };
+    const head = { apiVersion: 'nodeqos.dev/v1alpha1', kind: 'NodeQosConfiguration' };
+    writeFileSync('/var/lib/kubelet/config.yaml', JSON.stringify(kubelet));
+    writeFileSync(
+      '/etc/nodeqos/nodeqos.yaml',
+      JSON.stringify({ ...head, pods: { source: `file:${POD_LIST}` }, ...settings }),
+    );
+    rmSync(dirname(AUDIT_LOG), { recursive: true, force: true });
+    if ((await run('systemctl', 'start', UNIT)).status !== 0)
+      throw new Error(
+        `nodeqos did not start:\n${(await run('journalctl', '-n8', '-ocat', '-u', UNIT)).stdout}`,
+      );
+    return new Agent();
+  }
+
+  async restart(): Promise<void> {
+    const beforeMs = cpuMs();
+    await systemctl('restart', UNIT);
+    this.#restartCpuMs = Math.round(cpuMs() - beforeMs);
+  }
+
+  /** Gives what it did. */
+  async stop(): Promise<Measurement['agent']> {
+    const seen = {
+      cpuMs: Math.round(cpuMs() - this.#startCpuMs),
+      restartCpuMs: this.#restartCpuMs,
+      kubepodsMinMib: Math.round(numberIn(KUBEPODS, 'memory.min') / MIB),
+    };
+    await systemctl('stop', UNIT);
+    return { ...seen, records: takeAuditRecords() };
+  }
+}

@@ -1,0 +1,66 @@
+// Runs in the machine: plays the story of each entry, and answers with what it saw.
+
+import { sleep } from '../../../kernel/guest/machine.ts';
+import { listPods, meminfoMib, serveEntries } from '../../support/guest.ts';
+import { type Entry, type Measurement, VARIANTS } from '../entries.ts';
+import { type Aim, storyOf } from '../stories.ts';
+import { Agent } from './agent.ts';
+import { Container } from './container.ts';
+import { onFreshNode, setUpNode } from './node.ts';
+import { PLAYS } from './plays.ts';
+
+const SAMPLE_MS = 100;
+/** A run is cut once a container has been throttled for this long in all: it has lost by then. */
+const HUNG_MS = 6000;
+const HELD_TOO_LONG_MS = 20_000;
+/** For a hang that PSI does not show. A healthy story takes a tenth of it. */
+const LONGEST_MS = 120_000;
+
+/** Samples the containers until the story is over or hangs. */
+async function watch(
+  pods: readonly Container[],
+  aim: Aim,
+  played: Promise<string | null>,
+): Promise<Omit<Measurement, 'pods' | 'agent'>> {
+  const startMs = performance.now();
+  const hangs = ({ plan, throttledMs }: Container): boolean =>
+    !plan.isExtra &&
+    throttledMs.reduce((sum, ms) => sum + ms, 0) > (aim === 'held' ? HELD_TOO_LONG_MS : HUNG_MS);
+  let lowestMib = Number.POSITIVE_INFINITY;
+  for (;;) {
+    const failure = await Promise.race([played, sleep(SAMPLE_MS).then(() => undefined)]);
+    // A neighbour is sampled only at its end, since each reading takes from the one CPU.
+    for (const pod of pods) if (!pod.plan.isExtra) pod.sample();
+    lowestMib = Math.min(lowestMib, meminfoMib('MemAvailable'));
+    const tookMs = Math.round(performance.now() - startMs);
+    if (failure !== undefined || tookMs > LONGEST_MS || pods.some(hangs))
+      return {
+        isCut: failure === undefined,
+        failure: failure ?? null,
+        tookMs,
+        lowestAvailableMib: Math.round(lowestMib),
+      };
+  }
+}
+
+async function measure({ story, variant }: Entry): Promise<Measurement> {
+  const { aim, pods: plans, swapMib = 0 } = storyOf(story);
+  const { settings } = VARIANTS[variant];
+  let played: Promise<string | null> | undefined;
+  const measurement = await onFreshNode(swapMib, async () => {
+    const pods = plans.map((plan) => new Container(plan, swapMib));
+    const [subject] = pods;
+    if (subject === undefined) throw new Error(`${story} has no pods`);
+    listPods(pods.filter(({ plan }) => !plan.isService));
+    const agent = settings === undefined ? undefined : await Agent.start(settings, swapMib > 0);
+    played = PLAYS[story]({ subject, pods, agent, isAlone: variant === 'alone' }).then(() => null, String);
+    const seen = await watch(pods, aim, played);
+    return { pods: pods.map((pod) => pod.result()), ...seen, agent: (await agent?.stop()) ?? null };
+  });
+  // A story that was cut ends with its pods.
+  await played;
+  return measurement;
+}
+
+await setUpNode();
+await serveEntries(async (json) => await measure(JSON.parse(json) as Entry));

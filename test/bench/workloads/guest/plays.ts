@@ -1,0 +1,127 @@
+import { sleep } from '../../../kernel/guest/machine.ts';
+import { meminfoMib } from '../../support/guest.ts';
+import { plannedHighMib, type StoryName } from '../stories.ts';
+import { ask, httpGet, probe, type Request, serve } from './clients.ts';
+import type { Container } from './container.ts';
+import { besideNeighbour, dump } from './databases.ts';
+import { type Play, podOf, whileRunning } from './stage.ts';
+
+const PORT = 8080;
+
+function job(command: string): Play {
+  return async ({ subject }) => {
+    await subject.start(command);
+    subject.work = { jobMs: subject.ageMs };
+  };
+}
+
+function webService(command: string, requests: number): Play {
+  return async ({ subject }) => {
+    void subject.start(`exec ${command} ${PORT}`);
+    await probe(subject, httpGet(PORT, '/'));
+    await serve(subject, Array<Request>(requests).fill(httpGet(PORT, '/work')));
+  };
+}
+
+const jvm = webService('java -XX:MaxRAM=512m -XX:InitialRAMPercentage=90 -XX:MaxRAMPercentage=90 -XX:+AlwaysPreTouch Cache', 150);
+const sort = job('exec sort --buffer-size 240M --output /dev/null lines lines');
+/** In steps of 4 MiB: in small ones it would thrash just below its limit for minutes, with or without Memory QoS. */
+const python = job(`exec python3 -c 'rows = [str(n % 10) * 2**22 for n in range(1000)]'`);
+
+function withRestart(play: Play, isDue: (subject: Container) => boolean): Play {
+  return async (stage) => {
+    const { subject, agent } = stage;
+    const restart = async (): Promise<void> => {
+      await whileRunning(subject, () => isDue(subject));
+      if (subject.isRunning) await agent?.restart();
+    };
+    await Promise.all([play(stage), restart()]);
+  };
+}
+
+/** The new agent must not take back what the old one gave. */
+function isPastHigh(subject: Container): boolean {
+  return subject.isRelieved || subject.anonMib > (plannedHighMib(subject.plan) ?? 0);
+}
+
+/** A snapshot, during which so many keys change that the copies of their pages pass memory.high. */
+const redis: Play = async ({ subject }) => {
+  const say = (...commands: readonly string[]): Request => ({
+    at: PORT,
+    text: [...commands, 'ECHO end', ''].join('\r\n'),
+    until: 'end\r\n',
+  });
+  const options = `--save '' --dir /tmp --enable-debug-command local --rdb-key-save-delay 50`;
+  void subject.start(`exec redis-server --bind 127.0.0.1 --port ${PORT} ${options}`);
+  await probe(subject, say());
+  await ask(say('DEBUG POPULATE 32000 key 4000', 'BGSAVE'));
+  const change = (batch: number): Request =>
+    say(...Array.from({ length: 250 }, (_, index) => `SETRANGE key:${250 * batch + index} 0 x`));
+  await serve(
+    subject,
+    Array.from({ length: 108 }, (_, batch) => change(batch)),
+  );
+  while ((await ask(say('INFO persistence'))).includes('rdb_bgsave_in_progress:1')) await sleep(100);
+  subject.work = { ...subject.work, jobMs: subject.ageMs };
+};
+
+/** What is available when the leaker meets its memory.high. */
+const NO_ROOM_MIB = 110;
+
+const noRoom: Play = async (stage) => {
+  const ballast = podOf(stage, 'ballast');
+  const mib = Math.round(
+    meminfoMib('MemAvailable') - (plannedHighMib(stage.subject.plan) ?? 0) - NO_ROOM_MIB,
+  );
+  void ballast.start('exec sleep infinity');
+  await ballast.exec(`fallocate --length ${mib}M /dev/shm/ballast`);
+  await python(stage);
+};
+
+/** What the service leaves available, more than the kubelet's threshold. */
+const SERVICE_LEAVES_MIB = 200;
+
+/** A service grows into memory that a Guaranteed pod has requested and does not need. */
+function growingService(idleCacheMib: number): Play {
+  return async (stage) => {
+    const read = async (name: string, fromMib: number, mib: number): Promise<void> => {
+      const pod = podOf(stage, name);
+      void pod.start('exec sleep infinity');
+      await pod.exec(`dd if=archive of=/dev/null bs=1M skip=${fromMib} count=${mib}`);
+    };
+    await read('idle', 0, idleCacheMib);
+    await read('cache', 1024, 600);
+    await sleep(3000);
+    const goalMib = Math.round(meminfoMib('MemAvailable') - SERVICE_LEAVES_MIB);
+    const { subject } = stage;
+    void subject.start(`exec python3 scripts/load.py grow ${goalMib} 200`);
+    await whileRunning(subject, () => subject.anonMib >= goalMib);
+    if (subject.isRunning) subject.work = { jobMs: subject.ageMs };
+  };
+}
+
+const SCAN = 'select sum(length(body)) from rows;';
+
+export const PLAYS: Readonly<Record<StoryName, Play>> = {
+  jvm,
+  'jvm-restart': withRestart(jvm, isPastHigh),
+  'jvm-swap': jvm,
+  sort,
+  'sort-restart': withRestart(sort, isPastHigh),
+  python,
+  // Once relieved it dies at once, so here the new agent must relieve a value that the old one wrote.
+  'python-restart': withRestart(python, ({ anonMib }) => anonMib > 32),
+  'pg-dump': dump,
+  node: webService('node scripts/service.cjs', 600),
+  sqlite: job(`exec sqlite3 -readonly rows.db 'pragma mmap_size = 1000000000; ${SCAN.repeat(60)}'`),
+  shm: job('dd if=/dev/urandom of=/dev/shm/table bs=1M count=245; sha256sum /dev/shm/table'),
+  redis,
+  build: job('exec make --silent --jobs 4 --directory /tmp --file /data/scripts/examples.mk'),
+  stream: job('cksum lines rows.db; dd if=archive of=/dev/null bs=1M count=2000'),
+  'no-room': noRoom,
+  'db-reread': besideNeighbour('reread'),
+  'db-stream': besideNeighbour('stream'),
+  'db-grow': besideNeighbour('grow'),
+  'service-unused': growingService(16),
+  'service-cache': growingService(512),
+};

@@ -1,0 +1,72 @@
+import { loadavg } from 'node:os';
+import yargs from 'yargs';
+import { EXIT } from '../../../agent/exit.ts';
+import { PSI_KERNEL_TOOLS, psiKernelFolder } from '../../kernel/machine/psi-kernel.ts';
+import { lackOf } from '../../kernel/machine/run-tool.ts';
+import { appendResult, readResults, scratchFolder } from '../support/results-file.ts';
+import { type Entry, type Result, VARIANT_NAMES } from './entries.ts';
+import { ALL_PROGRAMS } from './programs.ts';
+import { remainingEntries, whyInvalid } from './runs.ts';
+import { STORY_NAMES } from './stories.ts';
+import { report } from './tables.ts';
+import { workloadMachine } from './workload-machine.ts';
+
+const OPTIONS = {
+  stories: { array: true, choices: STORY_NAMES, describe: '[default: all]' },
+  variants: { array: true, choices: VARIANT_NAMES, describe: '[default: all]' },
+  runs: {
+    type: 'number',
+    describe: 'Runs of each story; 0 only prints the tables [default: 5 under protect, else 3]',
+  },
+  results: {
+    type: 'string',
+    default: 'reports/workloads.jsonl',
+    describe: 'Results are appended here, and not run again',
+  },
+} as const;
+
+/** `npm run bench:workloads -- [options]`; gives the exit status. */
+export async function main(args: readonly string[]): Promise<number> {
+  const options = yargs([...args])
+    .scriptName('npm run bench:workloads --')
+    .version(false)
+    .options(OPTIONS)
+    .check(({ runs = 0 }) => (Number.isInteger(runs) && runs >= 0) || '--runs takes a whole number')
+    .strict()
+    .parseSync();
+  const { stories = STORY_NAMES, variants = VARIANT_NAMES, runs, results } = options;
+  const entries = remainingEntries({ stories, variants, runs }, readResults(results));
+  if (entries.length > 0) {
+    const lack = lackOf(['mmdebstrap', ...PSI_KERNEL_TOOLS]);
+    if (lack !== undefined) {
+      console.error(`the workloads cannot run here: ${lack}`);
+      return EXIT.unavailable;
+    }
+    await play(entries, results);
+  }
+  console.log(report(readResults(results)));
+  return EXIT.ok;
+}
+
+async function play(entries: readonly Entry[], file: string): Promise<void> {
+  const machine = await workloadMachine(scratchFolder('workloads'), await psiKernelFolder(), ALL_PROGRAMS);
+  for (const [index, entry] of entries.entries()) {
+    const startMs = performance.now();
+    const result: Result = { ...entry, ...(await machine.run(entry)), hostLoad: loadavg()[0] ?? 0 };
+    appendResult(file, result);
+    const took = `${((performance.now() - startMs) / 1000).toFixed(0)} s`;
+    console.error(
+      `${index + 1}/${entries.length} ${Object.values(entry).join(' ')}, ${took}: ${outcome(result)}`,
+    );
+  }
+  await machine.stop();
+}
+
+function outcome(result: Result): string {
+  const why = whyInvalid(result);
+  if (why !== undefined) return `invalid, ${why}`;
+  const ends = result.pods.flatMap(({ name, endedBy }) =>
+    endedBy === null ? [] : `${name} ended by ${endedBy}`,
+  );
+  return [result.isCut ? 'hung' : 'over', ...ends].join(', ');
+}

@@ -1,0 +1,107 @@
+import { type Entry, type PodResult, type Result, VARIANTS, type VariantName } from './entries.ts';
+import { type PodPlan, plannedHighMib, type StoryName, storyOf } from './stories.ts';
+
+/** Why a run says nothing, because its story did not take place; undefined if it did. */
+export function whyInvalid(result: Result): string | undefined {
+  const { aim, pods: plans, restartOf } = storyOf(result.story);
+  const crashed = result.pods.find(({ endedBy }) => endedBy === 'itself');
+  if (crashed !== undefined) return `${crashed.name} crashed`;
+  const own = result.pods.filter((_, index) => !plans[index]?.isExtra);
+  const isHurt =
+    result.isCut || own.some(({ endedBy }) => endedBy !== null && !mustEnd(result.story, endedBy));
+  if (isHurt) return result.agent === null ? 'it is not healthy without nodeqos' : undefined;
+  if (result.failure !== null) return result.failure;
+  if (restartOf !== undefined && result.agent?.restartCpuMs === null) return 'the agent was not restarted';
+  if (aim === 'survives') return undefined;
+  if (aim === 'cache') {
+    const isSpared =
+      result.variant === 'none' && result.story !== 'db-stream' && own.every((pod) => pod.refaults === 0);
+    return isSpared ? 'the neighbour took no page cache' : undefined;
+  }
+  return own.every((pod, index) => hasPassedHigh(pod, plans[index]))
+    ? undefined
+    : 'it stayed below memory.high';
+}
+
+/** A leaker's end is its limit. */
+export function mustEnd(story: StoryName, endedBy: PodResult['endedBy']): boolean {
+  return endedBy === 'limit' && ['leaks', 'held'].includes(storyOf(story).aim);
+}
+
+/** A Guaranteed pod has none, and must meet its limit. */
+function hasPassedHigh({ highEvents, peakMib }: PodResult, plan: PodPlan | undefined): boolean {
+  return highEvents > 0 || peakMib >= ((plan && plannedHighMib(plan)) ?? plan?.limitMib ?? 0);
+}
+
+/** The story whose runs stand for this one under a variant. */
+export function playedStory(story: StoryName, variant: VariantName): StoryName {
+  return variant === 'none' ? (storyOf(story).restartOf ?? story) : story;
+}
+
+export interface Selection {
+  readonly stories: readonly StoryName[];
+  readonly variants: readonly VariantName[];
+  /** By default, those of each variant. */
+  readonly runs: number | undefined;
+}
+
+/** The runs without a valid result. The variants of a story follow each other, in an order that turns with each round. */
+export function remainingEntries(
+  { stories, variants, runs }: Selection,
+  results: readonly Result[],
+): readonly Entry[] {
+  const key = ({ story, variant, round }: Entry): string => [story, variant, round].join();
+  const finished = new Set(results.filter((one) => whyInvalid(one) === undefined).map(key));
+  const rounds = Array.from({ length: runs ?? VARIANTS.protect.runs }, (_, index) => index + 1);
+  const entries = rounds.flatMap((round) =>
+    stories.flatMap((story) => {
+      const due = variants
+        .filter((variant) => round <= (runs ?? VARIANTS[variant].runs))
+        .filter((variant) => variant !== 'alone' || storyOf(story).aim === 'cache');
+      const turn = (round - 1) % due.length;
+      return [...due.slice(turn), ...due.slice(0, turn)].map((variant) => ({
+        story: playedStory(story, variant),
+        variant,
+        round,
+      }));
+    }),
+  );
+  return [...new Map(entries.map((entry) => [key(entry), entry])).values()].filter(
+    (entry) => !finished.has(key(entry)),
+  );
+}
+
+/** A pod in one valid run. */
+export interface PodRun extends PodResult {
+  readonly isCut: boolean;
+  /** Without the CPU that a restart of the agent took from it, on this node with one CPU. Infinite if it never finished. */
+  readonly jobMs: number;
+  readonly refaultsPerThousand: number;
+}
+
+export function podRuns(
+  results: readonly Result[],
+  story: StoryName,
+  variant: VariantName,
+  name: string,
+): readonly PodRun[] {
+  return results
+    .filter((one) => one.story === playedStory(story, variant) && one.variant === variant)
+    .filter((one) => whyInvalid(one) === undefined)
+    .flatMap(({ pods, isCut, agent }) =>
+      pods
+        .filter((pod) => pod.name === name)
+        .map((pod) => {
+          const isDone = !isCut && (pod.endedBy === null || mustEnd(story, pod.endedBy));
+          const { jobMs = Number.POSITIVE_INFINITY, transactions } = pod;
+          return {
+            ...pod,
+            isCut,
+            jobMs: isDone ? jobMs - (agent?.restartCpuMs ?? 0) : Number.POSITIVE_INFINITY,
+            refaultsPerThousand: transactions
+              ? (1000 * pod.refaults) / transactions
+              : Number.POSITIVE_INFINITY,
+          };
+        }),
+    );
+}

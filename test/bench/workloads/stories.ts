@@ -1,0 +1,113 @@
+import type { ProgramSet } from './programs.ts';
+
+export const NODE_MIB = 1536;
+export const THROTTLING_FACTOR = 0.9;
+
+/** A pod with one container. Without a request it is BestEffort, and with a limit equal to it, Guaranteed. */
+export interface PodPlan {
+  readonly name: string;
+  readonly requestMib?: number;
+  readonly limitMib?: number;
+  /** It sets the scene, and may be ended. */
+  readonly isExtra?: true;
+  /** No pod, but a service of the node outside kubepods. */
+  readonly isService?: true;
+}
+
+/**
+ * - `fits`: it passes memory.high, stays within its limit, and must not be hurt.
+ * - `leaks`: it must reach its limit.
+ * - `streams`: it must keep its memory.high.
+ * - `held`: it leaks on a node without room, and must be held for a while.
+ * - `cache`: databases must keep their page cache.
+ * - `survives`: it must not die of anybody's protection.
+ */
+export type Aim = 'fits' | 'leaks' | 'streams' | 'held' | 'cache' | 'survives';
+
+export interface Story {
+  readonly aim: Aim;
+  readonly pods: readonly PodPlan[];
+  readonly programs: ProgramSet;
+  /** The kubelet's profile has to pass too. */
+  readonly isForBothProfiles?: true;
+  /** The agent is restarted during that story, whose runs without an agent therefore count here too. */
+  readonly restartOf?: 'jvm' | 'sort' | 'python';
+  readonly swapMib?: number;
+}
+
+function one(aim: Aim, programs: ProgramSet, pod: PodPlan): Story {
+  return { aim, programs, pods: [pod] };
+}
+
+function small(aim: Aim, name: string): Story {
+  return one(aim, 'others', { name, requestMib: 64, limitMib: 256 });
+}
+
+const jvm = one('fits', 'java', { name: 'jvm', requestMib: 256, limitMib: 512 });
+const both = { isForBothProfiles: true } as const;
+
+const databases: Story = {
+  aim: 'cache',
+  programs: 'postgres',
+  pods: [
+    { name: 'guaranteed-warm', requestMib: 128, limitMib: 128 },
+    { name: 'burstable-warm', requestMib: 128, limitMib: 256 },
+    { name: 'guaranteed-cold', requestMib: 128, limitMib: 128 },
+    { name: 'burstable-cold', requestMib: 128, limitMib: 256 },
+    { name: 'neighbour', isExtra: true },
+  ],
+};
+
+const service: Story = {
+  aim: 'survives',
+  programs: 'others',
+  pods: [
+    { name: 'service', isService: true },
+    { name: 'idle', requestMib: 640, limitMib: 640 },
+    { name: 'cache', isExtra: true },
+  ],
+};
+
+/** What happens in each is in guest/plays.ts. */
+export const STORIES = {
+  jvm: { ...jvm, ...both },
+  'jvm-restart': { ...jvm, ...both, restartOf: 'jvm' },
+  'jvm-swap': { ...jvm, swapMib: 512 },
+  sort: { ...small('fits', 'sort'), ...both },
+  'sort-restart': { ...small('fits', 'sort'), ...both, restartOf: 'sort' },
+  python: { ...small('leaks', 'python'), ...both },
+  'python-restart': { ...small('leaks', 'python'), ...both, restartOf: 'python' },
+  'pg-dump': one('fits', 'postgres', { name: 'postgres', requestMib: 128, limitMib: 128 }),
+  node: small('fits', 'node'),
+  sqlite: one('fits', 'others', { name: 'sqlite', requestMib: 16, limitMib: 170 }),
+  shm: small('fits', 'shm'),
+  redis: small('fits', 'redis'),
+  build: one('fits', 'others', { name: 'build', requestMib: 16, limitMib: 96 }),
+  stream: small('streams', 'stream'),
+  'no-room': {
+    aim: 'held',
+    programs: 'others',
+    pods: [
+      { name: 'python', requestMib: 64, limitMib: 256 },
+      { name: 'ballast', requestMib: 1280, isExtra: true },
+    ],
+  },
+  'db-reread': databases,
+  'db-stream': databases,
+  'db-grow': databases,
+  'service-unused': service,
+  'service-cache': service,
+} as const satisfies Record<string, Story>;
+
+export type StoryName = keyof typeof STORIES;
+export const STORY_NAMES = Object.keys(STORIES) as StoryName[];
+
+export function storyOf(name: StoryName): Story {
+  return STORIES[name];
+}
+
+/** The kubelet's memory.high; undefined for a pod that gets none below its limit. */
+export function plannedHighMib({ requestMib = 0, limitMib }: PodPlan): number | undefined {
+  if (limitMib === undefined || limitMib === requestMib) return undefined;
+  return requestMib + THROTTLING_FACTOR * (limitMib - requestMib);
+}

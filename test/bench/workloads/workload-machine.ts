@@ -1,0 +1,41 @@
+import { join } from 'node:path';
+import { makeAppDisk } from '../../kernel/machine/app-disk.ts';
+import { umlCommand } from '../../kernel/machine/boot-command.ts';
+import { debianRoot } from '../../kernel/machine/debian-root.ts';
+import { runTool } from '../../kernel/machine/run-tool.ts';
+import { BenchMachine, buildGuest, KERNEL_ARGS } from '../support/bench-machine.ts';
+import type { Entry, Measurement } from './entries.ts';
+import { type ProgramSet, programsDisk } from './programs.ts';
+import { NODE_MIB } from './stories.ts';
+
+const HERE = 'test/bench/workloads';
+const SERVICE = ['nodeqos.service', 'nodeqos.slice', 'nodeqos.sysusers', 'deb/launcher.sh'].map(
+  (name) => `systemd/${name}`,
+);
+
+export type WorkloadMachine = BenchMachine<Entry, Measurement>;
+
+/** A node with these programs and the present sources, on the User-mode Linux in the folder `kernel`. */
+export async function workloadMachine(
+  folder: string,
+  kernel: string,
+  sets: readonly ProgramSet[],
+): Promise<WorkloadMachine> {
+  const app = join(folder, 'app.img');
+  const guest = await buildGuest(`${HERE}/guest/main.ts`, folder);
+  const [root, programs] = await Promise.all([
+    debianRoot(),
+    programsDisk(sets),
+    makeAppDisk(app, [guest, `${HERE}/guest/scripts`, ...SERVICE]),
+  ]);
+  return new BenchMachine(folder, async (_, bootFolder) => {
+    // A copy-on-write disk would split each request into parts of 32 KiB, which io.max counts one by one.
+    const copy = join(bootFolder, 'programs.img');
+    await runTool('cp', ['--sparse=always', programs, copy]);
+    const kernelArgs = [...KERNEL_ARGS, `ubd2=${copy}`];
+    return umlCommand(
+      { kernel, root, app, memoryMib: NODE_MIB, kernelArgs, folder: bootFolder },
+      process.pid,
+    );
+  });
+}
