@@ -14,6 +14,8 @@ interface Case {
 interface Clause {
   readonly text: string;
   readonly aims: readonly Aim[];
+  /** It is about this one of their stories. */
+  readonly only?: StoryName;
   /** What it compares with. */
   readonly base?: 'none' | 'alone';
   /** What is wrong; false if nothing. */
@@ -147,6 +149,8 @@ const CLAUSES: readonly Clause[] = [
   {
     text: 'An aim only: a database has 95% of the throughput that it has alone',
     aims: ['cache'],
+    // Several databases take the one CPU from each other.
+    only: 'db-single',
     base: 'alone',
     fault: ({ runs, alone }) => {
       const share = middle(runs, 'perSecond') / middle(alone, 'perSecond');
@@ -169,7 +173,11 @@ export function verdicts(results: readonly Result[]): readonly Verdict[] {
     CLAUSES.flatMap((clause) => {
       const stories = STORY_NAMES.filter((story) => {
         const { aim, isForBothProfiles = false } = storyOf(story);
-        return clause.aims.includes(aim) && (variant === 'protect' || isForBothProfiles);
+        return (
+          clause.aims.includes(aim) &&
+          (clause.only ?? story) === story &&
+          (variant === 'protect' || isForBothProfiles)
+        );
       });
       return stories.length === 0 ? [] : [verdictOf(clause, variant, stories, results)];
     }),

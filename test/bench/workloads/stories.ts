@@ -33,6 +33,8 @@ export interface Story {
   /** The agent is restarted during that story, whose runs without an agent therefore count here too. */
   readonly restartOf?: 'jvm' | 'sort' | 'python';
   readonly swapMib?: number;
+  /** More of the KubeletConfiguration. */
+  readonly kubelet?: object;
 }
 
 function one(aim: Aim, programs: ProgramSet, pod: PodPlan): Story {
@@ -72,7 +74,11 @@ const service: Story = {
 export const STORIES = {
   jvm: { ...jvm, ...both },
   'jvm-restart': { ...jvm, ...both, restartOf: 'jvm' },
-  'jvm-swap': { ...jvm, swapMib: 512 },
+  'jvm-swap': {
+    ...jvm,
+    swapMib: 512,
+    kubelet: { failSwapOn: false, memorySwap: { swapBehavior: 'LimitedSwap' } },
+  },
   sort: { ...small('fits', 'sort'), ...both },
   'sort-restart': { ...small('fits', 'sort'), ...both, restartOf: 'sort' },
   python: { ...small('leaks', 'python'), ...both },
@@ -86,11 +92,20 @@ export const STORIES = {
   stream: small('streams', 'stream'),
   'no-room': {
     aim: 'held',
+    // Past a soft threshold there is no room, and nobody is evicted yet.
+    kubelet: {
+      evictionSoft: { 'memory.available': '500Mi' },
+      evictionSoftGracePeriod: { 'memory.available': '5m' },
+    },
     programs: 'others',
     pods: [
       { name: 'python', requestMib: 64, limitMib: 256 },
       { name: 'ballast', requestMib: 1280, isExtra: true },
     ],
+  },
+  'db-single': {
+    ...databases,
+    pods: databases.pods.filter(({ name }) => ['guaranteed-warm', 'neighbour'].includes(name)),
   },
   'db-reread': databases,
   'db-stream': databases,

@@ -17,13 +17,13 @@ export class Agent {
   readonly #startCpuMs = cpuMs();
   #restartCpuMs: number | null = null;
 
-  static async start(settings: object, hasSwap: boolean): Promise<Agent> {
+  static async start(settings: object, kubeletSettings: object): Promise<Agent> {
     const kubelet = {
       apiVersion: 'kubelet.config.k8s.io/v1beta1',
       kind: 'KubeletConfiguration',
       cgroupDriver: 'cgroupfs',
       featureGates: { MemoryQoS: false },
-      ...(hasSwap && { failSwapOn: false, memorySwap: { swapBehavior: 'LimitedSwap' } }),
+      ...kubeletSettings,
     };
     const head = { apiVersion: 'nodeqos.dev/v1alpha1', kind: 'NodeQosConfiguration' };
     writeFileSync('/var/lib/kubelet/config.yaml', JSON.stringify(kubelet));

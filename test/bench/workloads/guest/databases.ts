@@ -70,6 +70,8 @@ export function besideNeighbour(kind: 'reread' | 'stream' | 'grow'): Play {
           if (pod.plan.name.endsWith(age)) await startDatabase(pod, index, reads);
         }),
       );
+    // The kubelet weighs a tier by the requests of its pods.
+    writeCgroup(`${KUBEPODS}/burstable`, 'cpu.weight', '200');
     await start('warm', 2);
     if (kind === 'grow') {
       const goalMib = Math.round(meminfoMib('MemAvailable') - LEFT_MIB - COMING_MIB);

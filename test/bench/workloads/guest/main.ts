@@ -44,7 +44,7 @@ async function watch(
 }
 
 async function measure({ story, variant }: Entry): Promise<Measurement> {
-  const { aim, pods: plans, swapMib = 0 } = storyOf(story);
+  const { aim, pods: plans, swapMib = 0, kubelet = {} } = storyOf(story);
   const { settings } = VARIANTS[variant];
   let played: Promise<string | null> | undefined;
   const measurement = await onFreshNode(swapMib, async () => {
@@ -52,7 +52,7 @@ async function measure({ story, variant }: Entry): Promise<Measurement> {
     const [subject] = pods;
     if (subject === undefined) throw new Error(`${story} has no pods`);
     listPods(pods.filter(({ plan }) => !plan.isService));
-    const agent = settings === undefined ? undefined : await Agent.start(settings, swapMib > 0);
+    const agent = settings === undefined ? undefined : await Agent.start(settings, kubelet);
     played = PLAYS[story]({ subject, pods, agent, isAlone: variant === 'alone' }).then(() => null, String);
     const seen = await watch(pods, aim, played);
     return { pods: pods.map((pod) => pod.result()), ...seen, agent: (await agent?.stop()) ?? null };

@@ -23,7 +23,10 @@ function webService(command: string, requests: number): Play {
   };
 }
 
-const jvm = webService('java -XX:MaxRAM=512m -XX:InitialRAMPercentage=90 -XX:MaxRAMPercentage=90 -XX:+AlwaysPreTouch Cache', 150);
+const jvm = webService(
+  'java -XX:MaxRAM=512m -XX:InitialRAMPercentage=90 -XX:MaxRAMPercentage=90 -XX:+AlwaysPreTouch Cache',
+  150,
+);
 const sort = job('exec sort --buffer-size 240M --output /dev/null lines lines');
 /** In steps of 4 MiB: in small ones it would thrash just below its limit for minutes, with or without Memory QoS. */
 const python = job(`exec python3 -c 'rows = [str(n % 10) * 2**22 for n in range(1000)]'`);
@@ -65,8 +68,8 @@ const redis: Play = async ({ subject }) => {
   subject.work = { ...subject.work, jobMs: subject.ageMs };
 };
 
-/** What is available when the leaker meets its memory.high. */
-const NO_ROOM_MIB = 110;
+/** What is available when the leaker meets its memory.high: between the soft threshold and the hard one. */
+const NO_ROOM_MIB = 350;
 
 const noRoom: Play = async (stage) => {
   const ballast = podOf(stage, 'ballast');
@@ -119,6 +122,7 @@ export const PLAYS: Readonly<Record<StoryName, Play>> = {
   build: job('exec make --silent --jobs 4 --directory /tmp --file /data/scripts/examples.mk'),
   stream: job('cksum lines rows.db; dd if=archive of=/dev/null bs=1M count=2000'),
   'no-room': noRoom,
+  'db-single': besideNeighbour('reread'),
   'db-reread': besideNeighbour('reread'),
   'db-stream': besideNeighbour('stream'),
   'db-grow': besideNeighbour('grow'),

@@ -1,0 +1,172 @@
+import { describe, expect, it } from 'vitest';
+import { type PodResult, type Result, VARIANT_NAMES, type VariantName } from './entries.ts';
+import { verdicts } from './judge.ts';
+import { remainingEntries, whyInvalid } from './runs.ts';
+import { stallsOf } from './stalls.ts';
+import { STORY_NAMES, type StoryName, storyOf } from './stories.ts';
+import { report } from './tables.ts';
+
+const AGENT = { cpuMs: 50, restartCpuMs: 0, kubepodsMinMib: 0, records: [] };
+
+/** A run in which all goes well, but for what is given. */
+function run(
+  story: StoryName,
+  variant: VariantName,
+  pod: Partial<PodResult> = {},
+  rest: Partial<Result> = {},
+): Result {
+  const { aim, pods } = storyOf(story);
+  const hasAgent = variant === 'kubelet' || variant === 'protect';
+  const released = aim === 'held' ? [{ atMs: 12_000, mib: null }] : [];
+  return {
+    ...{
+      story,
+      variant,
+      round: 1,
+      isCut: false,
+      failure: null,
+      tookMs: 0,
+      lowestAvailableMib: 500,
+      hostLoad: 1,
+    },
+    agent: hasAgent ? AGENT : null,
+    pods: pods.map(({ name, limitMib = 0 }, index) => ({
+      name,
+      endedBy: index === 0 && (aim === 'leaks' || aim === 'held') ? 'limit' : null,
+      ...{ jobMs: 10_000, transactions: 1000, perSecond: 100, p99Ms: 5, peakMib: limitMib, cacheMib: 60 },
+      ...{ highEvents: 0, firstHighEventMs: 2000, highs: [{ atMs: 0, mib: 237 }, ...released] },
+      ...{ refaults: variant === 'none' ? 2000 : 0, stallMs: 0, longestStallMs: 0, longestThrottledMs: 0 },
+      ...(index === 0 && pod),
+    })),
+    ...rest,
+  };
+}
+
+const ALL = remainingEntries({ stories: STORY_NAMES, variants: VARIANT_NAMES, runs: undefined }, []);
+const PERFECT = ALL.map(({ story, variant, round }) => run(story, variant, {}, { round }));
+
+function faults(...results: Result[]) {
+  return verdicts(results).flatMap((verdict) => verdict.faults);
+}
+
+describe('the verdicts', () => {
+  it('hold only once every run is there', () => {
+    const outcomes = (results: Result[]) => new Set(verdicts(results).map(({ outcome }) => outcome));
+
+    expect(outcomes(PERFECT)).toEqual(new Set(['holds']));
+    expect(outcomes(PERFECT.filter(({ round }) => round < 3))).toEqual(new Set(['open']));
+  });
+
+  it.each<[StoryName, Partial<PodResult>, string | undefined]>([
+    ['pg-dump', { endedBy: 'limit' }, 'OOM-killed at its limit (1 of 1)'],
+    ['python', { endedBy: 'nodeqos' }, 'evicted (1 of 1)'],
+    ['service-cache', { endedBy: 'node' }, "OOM-killed for the node's memory (1 of 1)"],
+    ['jvm', { failedProbesInRow: 2 }, undefined],
+    ['jvm', { failedProbesInRow: 3 }, '3 in a row (1 of 1)'],
+    ['jvm', { longestThrottledMs: 1000, longestStallMs: 1000 }, undefined],
+    ['jvm', { longestThrottledMs: 1200 }, 'throttled for 1.2 s (1 of 1)'],
+    ['sort', { jobMs: 11_000 }, undefined],
+    ['sort', { jobMs: 11_100 }, '11.1 s against 10.0 s'],
+    ['python', { jobMs: 12_000 }, undefined],
+    ['python', { jobMs: 12_100 }, '12.1 s against 10.0 s'],
+    ['stream', { highs: [{ atMs: 0, mib: null }] }, 'lifted (1 of 1)'],
+    ['no-room', { firstHighEventMs: 11_000 }, 'held for 1.0 s (1 of 1)'],
+    ['db-reread', { refaults: 40 }, undefined],
+    ['db-reread', { refaults: 41 }, '41 pages in 1,000 transactions against 2000'],
+    ['db-single', { perSecond: 90 }, '90%'],
+  ])('%s with %j: %s', (story, pod, fault) => {
+    const [first] = faults(run(story, 'alone'), run(story, 'none'), run(story, 'protect', pod));
+
+    expect(first).toBe(fault && `${story}, ${storyOf(story).pods[0]?.name}: ${fault}`);
+  });
+
+  it('allow 25 pages in 1,000 transactions where there is nothing to gain', () => {
+    const none = run('db-stream', 'none', { refaults: 0 });
+
+    expect(faults(none, run('db-stream', 'protect', { refaults: 25 }))).toEqual([]);
+    expect(faults(none, run('db-stream', 'protect', { refaults: 26 }))).toHaveLength(2);
+  });
+
+  it('blame nodeqos only for a stall that is longer than without it', () => {
+    const stalled = run('build', 'protect', { longestStallMs: 1500 });
+
+    expect(faults(run('build', 'none', { longestStallMs: 900 }), stalled)).toEqual([]);
+    expect(faults(run('build', 'none'), stalled)).toEqual(['build, build: stalled for 1.5 s (1 of 1)']);
+  });
+
+  it('count a hung job as never done, and judge the profile kubelet only where it must pass', () => {
+    const hung = (story: StoryName) => faults(run(story, 'none'), run(story, 'kubelet', {}, { isCut: true }));
+
+    expect(hung('sort')).toEqual(['sort, sort: hung (1 of 1)', 'sort, sort: never done against 10.0 s']);
+    expect(hung('redis')).toEqual([]);
+  });
+
+  it('compare a restart with the plain story, without the CPU of the new agent', () => {
+    const restarted = (jobMs: number) =>
+      run('sort-restart', 'protect', { jobMs }, { agent: { ...AGENT, restartCpuMs: 2000 } });
+
+    expect(faults(run('sort', 'none'), restarted(13_000))).toEqual([]);
+    expect(faults(run('sort', 'none'), restarted(14_000))).toEqual([
+      'sort-restart, sort: 12.0 s against 10.0 s',
+    ]);
+  });
+});
+
+describe('a run', () => {
+  it.each<[string | undefined, Result]>([
+    ['it stayed below memory.high', run('sort', 'protect', { peakMib: 230 })],
+    [undefined, run('sort', 'protect', { peakMib: 230, highEvents: 1 })],
+    ['it stayed below memory.high', run('pg-dump', 'protect', { peakMib: 120 })],
+    ['jvm crashed', run('jvm', 'protect', { endedBy: 'itself' })],
+    ['it is not healthy without nodeqos', run('jvm', 'none', { endedBy: 'limit' })],
+    ['no answer', run('jvm', 'protect', {}, { failure: 'no answer' })],
+    [undefined, run('jvm', 'protect', { endedBy: 'limit' }, { failure: 'no answer' })],
+    [
+      'the agent was not restarted',
+      run('jvm-restart', 'protect', {}, { agent: { ...AGENT, restartCpuMs: null } }),
+    ],
+    ['the neighbour took no page cache', { ...run('db-grow', 'alone'), variant: 'none' }],
+  ])('is invalid if %s (%#)', (why, result) => {
+    expect(whyInvalid(result)).toBe(why);
+  });
+
+  it('is repeated only if it is missing or invalid', () => {
+    const selection = { stories: ['sort', 'sort-restart'], variants: VARIANT_NAMES, runs: 1 } as const;
+    const entries = remainingEntries(selection, [
+      run('sort', 'kubelet'),
+      run('sort', 'protect', { peakMib: 1 }),
+    ]);
+
+    expect(entries.map(({ story, variant }) => `${story} ${variant}`)).toEqual([
+      'sort none',
+      'sort protect',
+      'sort-restart kubelet',
+      'sort-restart protect',
+    ]);
+  });
+
+  it('has a row, with ratios to the program alone', () => {
+    const text = report([run('db-grow', 'alone'), run('db-grow', 'none', { perSecond: 50, p99Ms: 20 })]);
+
+    expect(text).toMatch(
+      /^\| db-grow \| guaranteed-warm \| none \| 1 \|.* 2000 \(2000\) \| 60 \(60\) \| 0\.50 \| 4\.00 \|$/m,
+    );
+  });
+});
+
+it('a stall lasts while half of the time is lost, and is a throttle if memory.high was met', () => {
+  const samples = [
+    [0, 0],
+    [10, 1],
+    [110, 1],
+    [170, 1],
+    [180, 1],
+    [180, 1],
+    [280, 1],
+  ].map(([stallMs = 0, highEvents = 0], index) => ({ atMs: 100 * index, stallMs, highEvents }));
+
+  expect(stallsOf(samples)).toEqual([
+    { ms: 160, isThrottled: true },
+    { ms: 100, isThrottled: false },
+  ]);
+});
