@@ -8,6 +8,8 @@ export interface Io {
   err(text: string): void;
   /** Logs a warning on stderr, once per distinct message. */
   warn(message: string): void;
+  /** Prints the warnings that wait for the end of the command; absent where none wait. */
+  flushWarnings?(): void;
   /** Whether stdout is a terminal; colour and progress need one. */
   readonly isTerminal: boolean;
   /** Whether stderr is a terminal, where progress can be shown; absent: it is not. */

@@ -103,6 +103,11 @@ export async function fetchInputs(
   };
 }
 
+/** A node's statistics, for a command that can do without them. */
+export async function fetchSummary(target: ClusterTarget, context: LoadContext): Promise<TextFile | Failure> {
+  return await send(requestsFor(target.nodeName).summary, kubectlOptions(target, context));
+}
+
 /** One page of the cluster's Nodes. Throws Failure 65, 69 and 77. */
 export async function fetchNodeList(
   query: URLSearchParams,

@@ -1,6 +1,7 @@
 import { type Warning, warning } from '../../cgroup/warning.ts';
 import { formatFinding, type TextFile } from '../../config/finding.ts';
 import { readDocuments } from '../../config/text/document.ts';
+import type { PlainValue } from '../../config/text/plain-value.ts';
 import { accountingRules, countedReadings } from '../decide/eviction/signals/accounting.ts';
 import { withMemoryDetails } from '../decide/eviction/signals/honest.ts';
 import {
@@ -12,6 +13,7 @@ import { filesystemLayout, signalReadings, withoutHugepages } from '../decide/ev
 import { type ExpectedNode, foreignStatistics } from '../decide/node/node-name.ts';
 import type { Compatibility } from '../decide/pods/resources.ts';
 import { EXIT, Failure } from '../exit.ts';
+import type { ReportedMemory } from '../model/memory-use.ts';
 import type { FilesystemLayout, Readings } from '../model/node.ts';
 import type { UsageByUid } from '../model/pod.ts';
 import { readCgroupUsage } from '../observe/node/cgroup-usage.ts';
@@ -19,6 +21,7 @@ import { surveyMemory } from '../observe/node/honest-memory.ts';
 import { hugepageReservation, readMeminfo } from '../observe/node/machine.ts';
 import { readNodeCounters } from '../observe/node/node-counters.ts';
 import { readSummary, type SummaryStatistics } from '../observe/summary/summary.ts';
+import { summaryMemory } from '../observe/summary/summary-memory.ts';
 import { humanDuration } from '../text/human.ts';
 import type { LoadedNode } from './load-node.ts';
 import type { LoadContext } from './question.ts';
@@ -169,10 +172,19 @@ function doubtful({ doubts }: SummaryStatistics): readonly Warning[] {
 
 /** Parses a /stats/summary. Throws Failure 65, naming the file, if it is malformed or from another node. */
 export function readSummaryText(input: TextFile, of: ExpectedNode): SummaryStatistics {
-  const reading = readDocuments(input);
-  if ('finding' in reading) throw new Failure(EXIT.badData, formatFinding(reading.finding));
-  const summary = readSummary(reading.documents[0]?.value ?? null, of.pods);
+  const summary = readSummary(documentIn(input), of.pods);
   const fault = summary.ok ? foreignStatistics(summary.value.nodeName, of) : summary.message;
   if (summary.ok && fault === undefined) return summary.value;
   throw new Failure(EXIT.badData, `${input.file}: ${fault}`);
+}
+
+/** The memory of pods and containers in the node's summary, if it has one. Throws Failure 65. */
+export function loadReportedMemory({ summary }: LoadedNode): ReportedMemory | undefined {
+  return summary && summaryMemory(documentIn(summary));
+}
+
+function documentIn(input: TextFile): PlainValue {
+  const reading = readDocuments(input);
+  if ('finding' in reading) throw new Failure(EXIT.badData, formatFinding(reading.finding));
+  return reading.documents[0]?.value ?? null;
 }

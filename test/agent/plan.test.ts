@@ -80,6 +80,10 @@ describe('memoryQosPlan', () => {
       entries: 9,
       summary: { write: 9, keep: 0, missing: 0 },
       warnings: [],
+      throttling: {
+        relief: false,
+        cgroups: [expect.objectContaining({ container: 'app', highBytes: 993210368n, outcome: 'unknown' })],
+      },
     });
     expect(Object.keys(plan)).not.toContain('effective');
   });

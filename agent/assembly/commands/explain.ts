@@ -3,7 +3,12 @@ import { type Warning } from '../../../cgroup/warning.ts';
 import { type Signal } from '../../../config/signal.ts';
 import { type RankedPod, rankPods } from '../../decide/eviction/ranking/rank.ts';
 import { accountingRules } from '../../decide/eviction/signals/accounting.ts';
-import { cgroupsOfPod, explanationSentences, type PodFacts } from '../../decide/explain/explain.ts';
+import {
+  belongsTo,
+  cgroupsOfPod,
+  explanationSentences,
+  type PodFacts,
+} from '../../decide/explain/explain.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import { podEntry } from '../../decide/pods/pod-entry.ts';
 import { priorityOf, shutdownGraceSeconds } from '../../decide/pods/priority.ts';
@@ -62,6 +67,7 @@ export async function explainPod(
   const facts: PodFacts = {
     pod: podEntry(pod, node.machine.memoryCapacityBytes),
     cgroups: cgroupsOfPod(pod, plan.entries, plan.effective, effectiveNow),
+    throttling: { ...plan.throttling, cgroups: plan.throttling.cgroups.filter((one) => belongsTo(pod, one)) },
     rankings: rankingsOf(pod, node, usage),
     taints: node.nodeObject === undefined ? null : podTaintEntry(pod, node.nodeObject.taints),
     ...(graceSeconds === undefined ? {} : { shutdownGraceSeconds: graceSeconds }),

@@ -1,6 +1,7 @@
 import { type PlanEntry } from '../../../cgroup/plan/plan.ts';
 import { applyWrites, type LimitWrite } from '../../../cgroup/write/apply.ts';
 import { ownerField } from '../../../cgroup/write/journal.ts';
+import { stallWarnings } from '../../decide/memory-qos/outlook-text.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { coverageOf, loadNode } from '../../inputs/load-node.ts';
 import { type OnNodeQuestion } from '../../inputs/question.ts';
@@ -23,17 +24,22 @@ export async function applyPlan(question: OnNodeQuestion, io: Io): Promise<Apply
     reportWarnings(io, node.warnings);
     throw new Failure(EXIT.badData, `nothing was written: ${foreign}`);
   }
-  const { plan, results } = await withWriteSession(
+  const { plan, stalls, results } = await withWriteSession(
     root,
     paths,
     { command: 'apply', io, limitWriter: node.nodeqos.memoryQos.writer },
     async (session) => {
       const { plan } = planOfNode(node);
-      return { plan, results: await writePlan(plan.entries, root, session) };
+      const stalls = stallWarnings(plan);
+      // Such a write blocks while the kernel reclaims, so the warning cannot wait for the result.
+      reportWarnings(io, stalls);
+      if (stalls.length > 0) io.flushWarnings?.();
+      return { plan, stalls, results: await writePlan(plan.entries, root, session) };
     },
   );
   const { keep, missing } = plan.summary;
-  return { result: applyResult(results, { keep, missing }, plan.warnings), status: statusOfResults(results) };
+  const result = applyResult(results, { keep, missing }, [...plan.warnings, ...stalls]);
+  return { result, status: statusOfResults(results) };
 }
 
 interface PlannedWrite extends LimitWrite {

@@ -2,11 +2,14 @@ import { resolve } from 'node:path';
 import { reservedCgroups } from '../../../cgroup/memory-qos/allocatable.ts';
 import { CAPACITY_NOT_KNOWN } from '../../../cgroup/memory-qos/throttling.ts';
 import { type CgroupSnapshot, readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
+import { warning } from '../../../cgroup/warning.ts';
 import { evictionThresholds } from '../../../config/policy.ts';
 import { type MemoryQosPlan, memoryQosPlan } from '../../decide/memory-qos/plan.ts';
 import { foreignListWarnings } from '../../decide/pods/list-coverage.ts';
+import { Failure } from '../../exit.ts';
 import { coverageOf, type LoadedNode, loadNode, requireCapacity } from '../../inputs/load-node.ts';
-import { type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
+import { type ClusterTarget, type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
+import { loadReportedMemory, readSummaryText, warnIfStale } from '../../inputs/usage.ts';
 import { journalForPlan } from './plan-journal.ts';
 
 /** A plan, and what it was made from; the snapshot is undefined offline. */
@@ -24,13 +27,48 @@ export async function loadPlan(
   question: NodeQuestion,
   context: LoadContext,
 ): Promise<{ readonly plan: MemoryQosPlan; readonly mount: string; readonly isOffInKubelet: boolean }> {
-  const node = await loadNode(question, { pods: 'required', cgroups: 'required' }, context);
+  const { cluster, stats } = question;
+  const statistics = stats === undefined ? {} : ({ statistics: 'required' } as const);
+  const node = await loadNode(question, { pods: 'required', cgroups: 'required', ...statistics }, context);
+  checkSummary(node, context);
+  let { plan } = planOfNode(node);
+  // Only a memory.high is worth a request for usage.
+  if (cluster !== undefined && stats === undefined && plan.throttling.cgroups.length > 0) {
+    ({ plan } = planOfNode(await withFetchedSummary(node, cluster, context)));
+  }
   const mount = node.root?.capture?.cgroupRoot ?? resolve(node.root?.cgroupMountPath ?? DEFAULT_MOUNT);
   // Such a kubelet's /configz still shows its default throttling factor, which looks like a setting in force.
   const { version, memoryQosGateStatedTrue } = node.kubelet;
   const isOffInKubelet =
     version !== undefined && version.minor < GATE_ON_SINCE_MINOR && memoryQosGateStatedTrue !== true;
-  return { plan: planOfNode(node).plan, mount, isOffInKubelet };
+  return { plan, mount, isOffInKubelet };
+}
+
+/** Throws Failure 65 for a summary that is malformed or of another node. */
+function checkSummary(node: LoadedNode, context: LoadContext): void {
+  if (node.summary !== undefined) warnIfStale(node, readSummaryText(node.summary, node).readings, context);
+}
+
+/** The values do not depend on usage, so statistics that cannot be had are only a warning. */
+async function withFetchedSummary(
+  node: LoadedNode,
+  cluster: ClusterTarget,
+  context: LoadContext,
+): Promise<LoadedNode> {
+  const without = ({ message }: Failure): LoadedNode => ({
+    ...node,
+    warnings: [...node.warnings, warning('summary-unavailable', `usage is not known: ${message}`)],
+  });
+  const { fetchSummary } = await import('../../inputs/from-cluster.ts');
+  const summary = await fetchSummary(cluster, context);
+  if (summary instanceof Failure) return without(summary);
+  try {
+    checkSummary({ ...node, summary }, context);
+    return { ...node, summary };
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error;
+    return without(error);
+  }
 }
 
 /**
@@ -60,6 +98,8 @@ export function planOfNode(node: LoadedNode): PlanOfNode {
     snapshot,
     tree: root?.cgroups,
     journal,
+    reportedMemory: loadReportedMemory(node),
+    hasRelief: nodeqos.stuckContainers.mode === 'enforce',
     isListIncomplete: coverage.unlisted.length > 0,
     warnings: [...node.warnings, ...foreignListWarnings(coverage), ...warnings],
   });

@@ -6,6 +6,7 @@ import { fold } from './wrap.ts';
 export class LateWarnings {
   readonly #io: Io;
   readonly #messages = new Set<string>();
+  #printed = 0;
 
   constructor(io: Io) {
     this.#io = io;
@@ -21,16 +22,19 @@ export class LateWarnings {
       warn: (message) => {
         this.#messages.add(message);
       },
+      flushWarnings: () => {
+        this.flush();
+      },
     };
   }
 
   flush(): void {
     const io = this.#io;
-    for (const message of this.#messages) {
+    for (const message of [...this.#messages].slice(this.#printed)) {
       if (isOnTerminal(io)) printDiagnostic(io, `warning: ${message}`);
       else io.warn(message);
     }
-    this.#messages.clear();
+    this.#printed = this.#messages.size;
   }
 }
 

@@ -1,5 +1,13 @@
 import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
 import { amountText } from '../../decide/eviction/signals/usage.ts';
+import {
+  isStalling,
+  isThrottledAtOnce,
+  judgementFinder,
+  type ThrottlingOutlook,
+  worstOutcomeFirst,
+} from '../../decide/memory-qos/outlook.ts';
+import { usageCell, verdictLines } from '../../decide/memory-qos/outlook-text.ts';
 import type { FleetNode, ReadNode } from '../../decide/node/fleet.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import type { Screen } from '../../io.ts';
@@ -19,32 +27,46 @@ const HEAD = [
   'POD MIN',
   'POD LOW',
   'HIGH',
+  'AT ONCE',
   'EVICTED FIRST',
 ];
-const WRITES_HEAD = ['NODE', 'OF', 'FILE', 'CURRENT', 'DESIRED'];
+const WRITES_HEAD = ['NODE', 'OF', 'FILE', 'CURRENT', 'DESIRED', 'USED'];
+/** How many containers of a kind the verdict gives a line. */
+const VERDICT_LINES = 10;
 
-/** The table of all nodes, why some could not be read, and on request every write. */
+/** The table of all nodes, why some could not be read, on request every write, and whom memory.high would throttle. */
 export function fleetText(all: readonly FleetNode[], showsWrites: boolean, screen: Screen): string {
   const nodes = distinctlyNamed(all);
   const read = nodes.flatMap((node) => ('error' in node ? [] : [node]));
   const rows = nodes.map((node) =>
     'error' in node ? [node.name, 'not read', ...HEAD.slice(2).map(() => '-')] : row(node),
   );
-  const writes = showsWrites
-    ? read.flatMap(({ name, memoryQos }) => memoryQos.writes.map((one) => [name, ...writeCells(one)]))
-    : [];
+  const writes = showsWrites ? read.flatMap(writeRows) : [];
   const failures = nodes.flatMap((node) =>
     'error' in node ? [node.error.startsWith(node.name) ? node.error : `${node.name}: ${node.error}`] : [],
   );
   return [
-    drawTable(HEAD, rows, { right: [3, 4, 5, 6, 7, 8], fit: { column: 3, screen } }),
+    drawTable(HEAD, rows, { right: [3, 4, 5, 6, 7, 8, 9], fit: { column: 3, screen } }),
     read.map(kubeletNote).join(''),
     read.length === 0 ? '' : legend(read),
-    writes.length === 0 ? '' : drawTable(WRITES_HEAD, writes, { right: [3, 4], fit: { column: 1, screen } }),
-    failures.map((line) => `${visible(line)}\n`).join(''),
+    writes.length === 0
+      ? ''
+      : drawTable(WRITES_HEAD, writes, { right: [3, 4, 5], fit: { column: 1, screen } }),
+    ...[failures, verdict(read)].map((lines) => lines.map((line) => `${visible(line)}\n`).join('')),
   ]
     .filter((part) => part !== '')
     .join('\n');
+}
+
+function verdict(nodes: readonly ReadNode[]): readonly string[] {
+  const cgroups = nodes
+    .flatMap(({ name, memoryQos }) => memoryQos.throttling.cgroups.map((one) => ({ ...one, node: name })))
+    .sort(worstOutcomeFirst);
+  // Relief is promised only if every node that needs it has it.
+  const relief = nodes.every(
+    ({ memoryQos: { throttling } }) => throttling.relief || !throttling.cgroups.some(isStalling),
+  );
+  return verdictLines({ cgroups, relief }, VERDICT_LINES);
 }
 
 /** Several captures of one node are told apart by their paths. */
@@ -89,8 +111,14 @@ function row({
     bytesText(memoryQos.minBytes),
     bytesText(memoryQos.lowBytes),
     String(memoryQos.throttled),
+    atOnceCell(memoryQos.throttling),
     evictedFirst === null ? '-' : podName(evictedFirst),
   ];
+}
+
+function atOnceCell({ cgroups }: ThrottlingOutlook): string {
+  const count = cgroups.filter(isThrottledAtOnce).length;
+  return cgroups.some(({ outcome }) => outcome === 'unknown') ? `${count}?` : String(count);
 }
 
 function bytesText(bytes: bigint): string {
@@ -107,7 +135,16 @@ function legend(nodes: readonly ReadNode[]): string {
   POD MIN  sum of the pods' own memory.min; kubepods can get one even where this is 0
   POD LOW  sum of the pods' own memory.low
   HIGH     containers and pods that would have a memory.high
+  AT ONCE  those that it would throttle at their present usage; ? if some usage is not known
 `;
+}
+
+function writeRows({ name, memoryQos }: ReadNode): readonly (readonly string[])[] {
+  const judgementOf = judgementFinder(memoryQos.throttling);
+  return memoryQos.writes.map((entry) => {
+    const judged = judgementOf(entry);
+    return [name, ...writeCells(entry), judged === undefined ? '' : usageCell(judged)];
+  });
 }
 
 function writeCells({

@@ -1,5 +1,20 @@
 import { protectsRequests } from '../../../config/policy.ts';
+import { verdictLines } from '../../decide/memory-qos/outlook-text.ts';
 import type { MemoryQosPlan } from '../../decide/memory-qos/plan.ts';
+import type { NodeQuestion } from '../../inputs/question.ts';
+import { visible } from '../../text/visible.ts';
+
+/** The last lines of a plan: whom its memory.high would throttle. */
+export function planVerdict(
+  { throttling }: MemoryQosPlan,
+  { location, cluster, stats }: NodeQuestion,
+): readonly string[] {
+  const lines = verdictLines(throttling).map(visible);
+  const hasNoSource = (location ?? cluster) === undefined && (stats?.kind ?? 'cgroup') === 'cgroup';
+  return hasNoSource && lines.length > 0
+    ? [...lines, 'To compare usage with memory.high, add --stats summary:FILE.']
+    : lines;
+}
 
 /** The lines below a plan's table that say what to try next. */
 export function planNotes(plan: MemoryQosPlan, isOffInKubelet: boolean): readonly string[] {

@@ -2,17 +2,19 @@ import { compareBytewise } from '../../../cgroup/byte-order.ts';
 import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
 import { isOptionalFile, WRITABLE_FILES } from '../../../cgroup/tree/memory-files.ts';
 import { loadPlan } from '../../assembly/limits/plan.ts';
+import { judgementFinder } from '../../decide/memory-qos/outlook.ts';
+import { stallWarnings, usageCell } from '../../decide/memory-qos/outlook-text.ts';
 import type { MemoryQosPlan } from '../../decide/memory-qos/plan.ts';
 import { EXIT, type ExitStatus } from '../../exit.ts';
 import { type Io, reportWarnings } from '../../io.ts';
 import { counted } from '../../text/human.ts';
-import { shellWord } from '../../text/shell-word.ts';
 import { visible } from '../../text/visible.ts';
 import { defineCommand } from '../console/command.ts';
 import { type OutputFormat, printDocument, printText } from '../console/print.ts';
-import { CLUSTER_OPTIONS, NODE_OPTIONS, WHAT_IF_OPTIONS } from '../options.ts';
+import { CLUSTER_OPTIONS, NODE_OPTIONS, STATS_OPTIONS, WHAT_IF_OPTIONS } from '../options.ts';
 import { type NodeArguments, nodeQuestion } from '../question.ts';
-import { planNotes } from './plan-notes.ts';
+import { planDiff, planScript } from './plan-changes.ts';
+import { planNotes, planVerdict } from './plan-notes.ts';
 
 /** `nodeqos plan`: every intended cgroup write with its formula. Nothing is written. */
 export const planCommand = defineCommand({
@@ -23,6 +25,11 @@ export const planCommand = defineCommand({
     ...NODE_OPTIONS,
     ...CLUSTER_OPTIONS,
     ...WHAT_IF_OPTIONS,
+    stats: {
+      ...STATS_OPTIONS.stats,
+      describe:
+        'Usage that no cgroup tree gives: summary:PATH (a saved kubelet /stats/summary) or kubelet:URL',
+    },
     output: {
       alias: 'o',
       choices: ['table', 'json', 'yaml', 'diff', 'sh'],
@@ -46,10 +53,15 @@ export async function runPlan(args: PlanArguments, io: Io): Promise<ExitStatus> 
   const { plan, mount, isOffInKubelet } = await loadPlan(question, io);
   reportWarnings(io, plan.warnings);
   const hasWrites = plan.summary.write > 0;
-  if (args.check && args.output === 'table' && !hasWrites) io.out(nothingToWrite(plan));
+  const isBrief = args.check && args.output === 'table' && !hasWrites;
+  if (isBrief) io.out(nothingToWrite(plan));
   else printPlan(io, args.output, plan, mount);
-  const notes = planNotes(plan, isOffInKubelet);
-  if (args.output === 'table' && notes.length > 0) printText(io, `\n${notes.join('\n')}\n`);
+  if (args.output === 'table') {
+    const paragraphs = [planNotes(plan, isOffInKubelet), isBrief ? [] : planVerdict(plan, question)];
+    for (const lines of paragraphs) if (lines.length > 0) printText(io, `\n${lines.join('\n')}\n`);
+  } else {
+    reportWarnings(io, stallWarnings(plan));
+  }
   return args.check && hasWrites ? EXIT.no : EXIT.ok;
 }
 
@@ -59,7 +71,7 @@ function printPlan(io: Io, format: OutputFormat | 'diff' | 'sh', plan: MemoryQos
       io.out(planDiff(plan.entries));
       return;
     case 'sh':
-      io.out(planScript(plan.entries, mount));
+      io.out(planScript(plan.entries, mount, stallWarnings(plan)));
       return;
     case 'json':
     case 'yaml':
@@ -70,12 +82,14 @@ function printPlan(io: Io, format: OutputFormat | 'diff' | 'sh', plan: MemoryQos
 
 /** The longest name that a column is widened for; a longer one shifts its own row. */
 const NAME_COLUMNS = 20;
-const HEAD: Row = { name: '', file: 'FILE', change: 'NOW -> WANTED', formula: 'WHY' };
+const HEAD: Row = { name: '', file: 'FILE', change: 'NOW -> WANTED', used: 'USED', formula: 'WHY' };
 
 interface Row {
   readonly name: string;
   readonly file: string;
   readonly change: string;
+  /** Beside a memory.high only. */
+  readonly used: string;
   readonly formula: string;
 }
 
@@ -89,15 +103,22 @@ export function planTable(plan: MemoryQosPlan): string {
   const shown = plan.entries.filter(
     (entry) => isOptionalFile(entry.file) || !(isUnchangedDefault(entry) || isOfflineDefault(entry, plan)),
   );
-  const groups = groupEntries(shown);
+  const judgementOf = judgementFinder(plan.throttling);
+  const groups = groupEntries(shown, (entry) => {
+    const judged = judgementOf(entry);
+    return rowOf(entry, judged === undefined ? '' : usageCell(judged));
+  });
+  const hasUsage = plan.throttling.cgroups.some(({ usedBytes }) => usedBytes !== undefined);
   const rows = [HEAD, ...groups.flatMap(({ rows: own }) => own)];
   const widths = {
     name: Math.min(NAME_COLUMNS, widest(rows.map(({ name }) => name))),
     file: widest(rows.map(({ file }) => file)),
     change: widest(rows.map(({ change }) => change)),
+    used: widest(rows.map(({ used }) => used)),
   };
-  const line = ({ name, file, change, formula }: Row): string =>
-    `  ${name.padEnd(widths.name)}  ${file.padEnd(widths.file)}  ${change.padEnd(widths.change)}  ${formula}`.trimEnd();
+  const usedColumn = (used: string): string => (hasUsage ? `${used.padEnd(widths.used)}  ` : '');
+  const line = ({ name, file, change, used, formula }: Row): string =>
+    `  ${name.padEnd(widths.name)}  ${file.padEnd(widths.file)}  ${change.padEnd(widths.change)}  ${usedColumn(used)}${formula}`.trimEnd();
   const lines = groups.length === 0 ? headLines(plan).slice(0, -1) : [...headLines(plan), line(HEAD)];
   for (const group of groups) {
     lines.push(group.title, ...group.rows.map(line));
@@ -158,7 +179,7 @@ function isOfflineDefault(
 }
 
 /** Node and tiers first, then pods by namespace and name; within a pod, the pod and then its containers as they come. */
-function groupEntries(entries: readonly PlanEntry[]): readonly Group[] {
+function groupEntries(entries: readonly PlanEntry[], toRow: (entry: PlanEntry) => Row): readonly Group[] {
   const groups = new Map<string, PlanEntry[]>();
   for (const entry of entries) {
     const key = groupKey(entry);
@@ -173,7 +194,7 @@ function groupEntries(entries: readonly PlanEntry[]): readonly Group[] {
     .sort(([a], [b]) => compareBytewise(a, b))
     .map(([, own]) => ({
       title: groupTitle(own[0]),
-      rows: own.sort(compareWithin).map(rowOf),
+      rows: own.sort(compareWithin).map(toRow),
     }));
 }
 
@@ -198,13 +219,14 @@ function compareWithin(a: PlanEntry, b: PlanEntry): number {
   );
 }
 
-function rowOf(entry: PlanEntry): Row {
+function rowOf(entry: PlanEntry, used: string): Row {
   const { container, pod, file, current, desired, action, reason } = entry;
   const own = pod === null ? '' : '(pod)';
   return {
     name: visible(container ?? own),
     file: file.slice('memory.'.length),
     change: changeText(action, current, desired),
+    used,
     formula: withoutResult(reason, desired),
   };
 }
@@ -228,47 +250,4 @@ function changeText(action: PlanEntry['action'], current: string | null, desired
 
 function widest(texts: readonly string[]): number {
   return texts.reduce((width, text) => Math.max(width, text.length), 0);
-}
-
-/** The changes per cgroup, in bytewise order. An unknown current value has no `-` line. */
-export function planDiff(entries: readonly PlanEntry[]): string {
-  const sections = new Map<string, string[]>();
-  for (const entry of entries.filter(({ action }) => action === 'write')) {
-    const title = visible(entry.cgroup ?? `(cgroup not known) ${ownerOf(entry)}`);
-    const lines = sections.get(title) ?? [`--- ${title}`];
-    if (entry.current !== null) {
-      lines.push(`-${entry.file} ${entry.current}`);
-    }
-    lines.push(`+${entry.file} ${entry.desired}`);
-    sections.set(title, lines);
-  }
-  return [...sections]
-    .sort(([a], [b]) => compareBytewise(a, b))
-    .flatMap(([, lines]) => lines)
-    .map((line) => `${line}\n`)
-    .join('');
-}
-
-/**
- * A shell script that applies the plan in write order, each line with its reason. `mount` is the absolute path of the
- * cgroup2 mount. Entries without a known cgroup become comments. The writes form one compound command, which a shell
- * parses completely before running it: a truncated script is a syntax error and writes nothing.
- */
-export function planScript(entries: readonly PlanEntry[], mount: string): string {
-  const lines = entries
-    .filter(({ action }) => action === 'write')
-    .map((entry) => {
-      const { cgroup, file, desired, reason } = entry;
-      return cgroup === null
-        ? `# cgroup not known: ${visible(ownerOf(entry))} ${file} ${desired}  # ${reason}`
-        : `printf ${desired} > ${shellWord(`${mount}/${cgroup}/${file}`)}  # ${reason}`;
-    });
-  // Empty braces are a syntax error too.
-  const body = lines.every((line) => line.startsWith('#')) ? lines : ['{', ...lines, '}  # end of plan'];
-  return ['#!/bin/sh', 'set -eu', ...body].map((line) => `${line}\n`).join('');
-}
-
-function ownerOf({ namespace, pod, container }: PlanEntry): string {
-  const name = `${namespace ?? ''}/${pod ?? ''}`;
-  return container === null ? name : `${name}/${container}`;
 }

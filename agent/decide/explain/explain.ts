@@ -4,6 +4,8 @@ import type { Signal } from '../../../config/signal.ts';
 import type { Pod, QosClass } from '../../model/pod.ts';
 import { humanBytes } from '../../text/human.ts';
 import type { RankedPod } from '../eviction/ranking/rank.ts';
+import type { ThrottlingOutlook } from '../memory-qos/outlook.ts';
+import { verdictSentences } from '../memory-qos/outlook-text.ts';
 import type { ContainerEntry, PodEntry } from '../pods/pod-entry.ts';
 import { taintSentences } from '../taints/taint-report.ts';
 import type { PodTaintEntry } from '../taints/tolerations.ts';
@@ -22,6 +24,8 @@ export interface ExplainedCgroup extends PlanEntry {
 export interface PodFacts {
   readonly pod: PodEntry;
   readonly cgroups: readonly ExplainedCgroup[];
+  /** Of this pod's cgroups only. */
+  readonly throttling: ThrottlingOutlook;
   readonly rankings: Readonly<Partial<Record<Signal, RankedPod>>>;
   /** null: no node is known. */
   readonly taints: PodTaintEntry | null;
@@ -29,18 +33,21 @@ export interface PodFacts {
   readonly shutdownGraceSeconds?: number;
 }
 
+type PodIdentity = Pick<Pod, 'namespace' | 'name' | 'uid'>;
+
+export function belongsTo(pod: PodIdentity, entry: Pick<PlanEntry, 'namespace' | 'pod' | 'uid'>): boolean {
+  return entry.namespace === pod.namespace && entry.pod === pod.name && entry.uid === (pod.uid ?? null);
+}
+
 /** A pod's plan entries, each with its effective protection against node-wide reclaim. */
 export function cgroupsOfPod(
-  pod: Pick<Pod, 'namespace' | 'name'> & { readonly uid?: string },
+  pod: PodIdentity,
   entries: readonly PlanEntry[],
   effective: readonly EffectiveProtection[] | undefined,
   effectiveNow?: readonly EffectiveProtection[],
 ): readonly ExplainedCgroup[] {
   return entries
-    .filter(
-      (entry) =>
-        entry.namespace === pod.namespace && entry.pod === pod.name && entry.uid === (pod.uid ?? null),
-    )
+    .filter((entry) => belongsTo(pod, entry))
     .map((entry) => {
       const [planned, now] = [effective, effectiveNow].map((all) =>
         all?.find(({ cgroup }) => cgroup === entry.cgroup),
@@ -65,6 +72,7 @@ export function explanationSentences(facts: PodFacts): readonly string[] {
     ...rankingSentences(facts.rankings),
     ...(facts.taints === null ? [] : taintSentences(facts.taints)),
     ...shutdownSentence(facts),
+    ...verdictSentences(facts.throttling),
   ];
 }
 

@@ -6,6 +6,7 @@ import type { Journal } from '../../../cgroup/write/journal.ts';
 import type { KubeletSettings } from '../../../config/kubelet/settings.ts';
 import type { MemoryQosPolicy } from '../../../config/policy.ts';
 import type { Threshold } from '../../../config/signal.ts';
+import type { ReportedMemory } from '../../model/memory-use.ts';
 import type { NodeObject } from '../../model/node.ts';
 import type { Pod } from '../../model/pod.ts';
 
@@ -31,9 +32,13 @@ export interface PlanInputs {
   readonly layout: CgroupLayout;
   /** Undefined: offline. */
   readonly snapshot: CgroupSnapshot | undefined;
-  /** For the current and the original values of optional files, which the snapshot does not have. */
+  /** For what the snapshot does not have, such as optional files and memory.stat. */
   readonly tree?: FileTree | undefined;
   readonly journal?: Journal | undefined;
+  /** The kubelet's statistics, for usage that the tree does not give. */
+  readonly reportedMemory?: ReportedMemory | undefined;
+  /** Whether `run` would relieve a container that stalls at memory.high. */
+  readonly hasRelief?: boolean;
   /** `pods` is missing some running pods, so the plan lowers no protection. */
   readonly isListIncomplete?: boolean;
   /** Warnings from loading the inputs; the plan lists them first. */

@@ -17,6 +17,7 @@ import type { CgroupDriver } from '../../../config/kubelet/settings.ts';
 import type { MemoryQosPolicy } from '../../../config/policy.ts';
 import { counted } from '../../text/human.ts';
 import { oomRiskWarnings } from './oom-risk.ts';
+import { type ThrottlingOutlook, throttlingOutlook } from './outlook.ts';
 import type { PlanInputs, PlannedMachine } from './plan-inputs.ts';
 import { planWarnings } from './plan-warnings.ts';
 import { qosPods } from './qos-pods.ts';
@@ -47,6 +48,7 @@ export interface MemoryQosPlan extends Plan {
   readonly kind: 'MemoryQosPlan';
   readonly node: PlannedNode;
   readonly policy: PlannedPolicy;
+  readonly throttling: ThrottlingOutlook;
 }
 
 /** Computes the plan. Deterministic, and independent of the order of the pods. */
@@ -82,6 +84,7 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
       ...heldWarnings(held.size),
     ],
     ...(effective === undefined ? {} : { effective }),
+    throttling: throttlingOutlook(entries, inputs),
   };
 }
 

@@ -29,6 +29,7 @@ interface MemoryQosEffect {
   /** Containers and pods with a memory.high. */
   readonly throttled: number;
   readonly writes: readonly PlanEntry[];
+  readonly throttling: MemoryQosPlan['throttling'];
 }
 
 interface NodeIdentity {
@@ -108,7 +109,7 @@ export const worstFirst = orderedBy<FleetNode>(
 );
 
 /** A file whose content is not known is taken to hold the kernel's default, as it does while Memory QoS is off. */
-export function memoryQosEffect({ policy, entries }: MemoryQosPlan): MemoryQosEffect {
+export function memoryQosEffect({ policy, entries, throttling }: MemoryQosPlan): MemoryQosEffect {
   const isDefault = ({ file, desired }: PlanEntry): boolean => desired === formatLimit(kernelDefault(file));
   const limits = entries.filter((entry) => entry.action !== 'missing' && !isDefault(entry));
   const ofPods = (name: PlanEntry['file']): bigint =>
@@ -123,5 +124,6 @@ export function memoryQosEffect({ policy, entries }: MemoryQosPlan): MemoryQosEf
     writes: entries.filter(
       (entry) => entry.action === 'write' && (entry.current !== null || !isDefault(entry)),
     ),
+    throttling,
   };
 }

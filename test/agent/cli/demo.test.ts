@@ -31,7 +31,9 @@ describe('the demo', () => {
     const io = new RecordingIo();
     await runProgram(['demo'], io);
     expect(io.stdout).toContain('max -> 993210368');
-    expect(io.stdout).toContain('floor_page(268435456 + 0.9 x (1073741824 - 268435456))');
+    expect(io.stdout.replaceAll(/\s+/g, ' ')).toContain(
+      'floor_page(268435456 + 0.9 x (1073741824 - 268435456))',
+    );
     expect(io.stdout).toMatch(/-o diff --check\n\n\n5\. /);
     expect(io.stdout).toMatch(/^memory\.available .* hard 400Mi .* MET$/m);
     expect(io.stdout).toMatch(/^ {3}1\. {2}data\/nightly-report-q7d2x /m);

@@ -171,6 +171,7 @@ describe('fleet over a cluster', () => {
       '0',
       '1Gi',
       '1',
+      '0?',
       '-',
     ]);
     expect(stdout).toMatch(/^n2: kubectl could not read the pods of n2.*\(Error from server: down\)$/m);

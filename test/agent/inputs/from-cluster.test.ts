@@ -40,7 +40,11 @@ describe('--from-cluster', () => {
       'a b',
       ...files,
     );
-    expect(stderr).toBe("+ kubectl '--context=a b' get --raw /api/v1/nodes/n1\n");
+    expect(stderr).toBe(
+      ['', '/proxy/stats/summary']
+        .map((path) => `+ kubectl '--context=a b' get --raw /api/v1/nodes/n1${path}\n`)
+        .join(''),
+    );
     expect(stdout).toContain('memory capacity 8000000000,');
     expect(warnings).toContainEqual(expect.stringContaining('n1 runs windows'));
   });

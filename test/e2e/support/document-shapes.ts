@@ -121,6 +121,24 @@ const planEntry = {
 };
 const protection = { min: bytes, low: bytes };
 
+const throttling = fields({
+  relief: z.boolean(),
+  cgroups: z.array(
+    fields({
+      namespace: text,
+      pod: text,
+      uid: text.nullable(),
+      container: text.nullable(),
+      cgroup: text.nullable(),
+      highBytes: bytes,
+      usedBytes: bytes.optional(),
+      neededBytes: bytes.optional(),
+      neededAtMostBytes: bytes.optional(),
+      outcome: z.enum(['stalls', 'may-stall', 'loses-cache', 'near', 'clear', 'unknown']),
+    }),
+  ),
+});
+
 const MEMORY_QOS_PLAN = fields({
   ...envelope('MemoryQosPlan'),
   node: fields({
@@ -143,6 +161,7 @@ const MEMORY_QOS_PLAN = fields({
   summary: fields({ write: z.int(), keep: z.int(), missing: z.int() }),
   warnings,
   effective: z.array(fields({ cgroup: text, ...protection })).optional(),
+  throttling,
 });
 
 const APPLY_RESULT = z.looseObject({
@@ -226,6 +245,7 @@ const POD_EXPLANATION = fields({
       effectiveNow: fields(protection).optional(),
     }),
   ),
+  throttling,
   rankings: z.partialRecord(signal, ranked),
   taints: fields({
     namespace: text,

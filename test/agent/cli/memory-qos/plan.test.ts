@@ -3,13 +3,8 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import {
-  nothingToWrite,
-  planCommand,
-  planDiff,
-  planScript,
-  planTable,
-} from '../../../../agent/cli/memory-qos/plan.ts';
+import { nothingToWrite, planCommand, planTable } from '../../../../agent/cli/memory-qos/plan.ts';
+import { planDiff, planScript } from '../../../../agent/cli/memory-qos/plan-changes.ts';
 import { EXIT, Failure } from '../../../../agent/exit.ts';
 import type { PlanEntry } from '../../../../cgroup/plan/plan.ts';
 import { cgroupTree } from '../../../fakes/files/tree.ts';

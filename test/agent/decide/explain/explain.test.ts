@@ -40,7 +40,13 @@ const ENTRY: PlanEntry = {
   action: 'write',
   reason: 'request + 0.9 x the rest',
 };
-const FACTS: PodFacts = { pod: POD, cgroups: [], rankings: {}, taints: null };
+const FACTS: PodFacts = {
+  pod: POD,
+  cgroups: [],
+  rankings: {},
+  throttling: { relief: true, cgroups: [] },
+  taints: null,
+};
 
 describe('the entries of a pod in a plan', () => {
   it('are those of its namespace, name and UID, each with its effective protection', () => {

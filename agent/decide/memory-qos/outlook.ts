@@ -1,0 +1,109 @@
+import { neededBytes, wouldStall } from '../../../cgroup/memory-qos/stall.ts';
+import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
+import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { parseCounter } from '../../../cgroup/tree/parse.ts';
+import type { MemoryUse } from '../../model/memory-use.ts';
+import { byNumber, byText, orderedBy } from '../../text/ordered-by.ts';
+import { podName } from '../pods/pod.ts';
+import type { PlanInputs } from './plan-inputs.ts';
+
+/** What a memory.high would do at the present usage, worst first. `may-stall`: the source does not say how much is needed. */
+const OUTCOMES = ['stalls', 'may-stall', 'loses-cache', 'near', 'clear', 'unknown'] as const;
+export type ThrottlingOutcome = (typeof OUTCOMES)[number];
+
+export const NEAR_PERCENT = 90n;
+
+/** A container, or a pod with pod-level resources, beside its planned memory.high. Unknown amounts are absent. */
+export interface ThrottledCgroup
+  extends Pick<PlanEntry, 'namespace' | 'pod' | 'uid' | 'container' | 'cgroup'>,
+    Partial<MemoryUse> {
+  readonly highBytes: bigint;
+  readonly outcome: ThrottlingOutcome;
+}
+
+/** What the planned values of memory.high would do at once. */
+export interface ThrottlingOutlook {
+  /** Whether `run` relieves a container that would stall. */
+  readonly relief: boolean;
+  /** Worst first. */
+  readonly cgroups: readonly ThrottledCgroup[];
+}
+
+/** Judges every finite memory.high of a plan: by the cgroup tree, and where that has no reading by the kubelet's statistics. */
+export function throttlingOutlook(
+  entries: readonly PlanEntry[],
+  { pods, snapshot, tree, reportedMemory, hasRelief = false }: PlanInputs,
+): ThrottlingOutlook {
+  const cgroupUids = new Map(pods.map(({ uid, cgroupUid }) => [uid, cgroupUid]));
+  const useOf = ({ cgroup, uid, container }: PlanEntry): MemoryUse | undefined => {
+    const cgroupUid = uid === null ? undefined : cgroupUids.get(uid);
+    const measured = cgroup !== null && snapshot?.byCgroup.has(cgroup) ? useInTree(cgroup, tree) : undefined;
+    return measured ?? (cgroupUid === undefined ? undefined : reportedMemory?.get(cgroupUid)?.get(container));
+  };
+  const cgroups = entries
+    .filter(({ file, desired }) => file === 'memory.high' && desired !== 'max')
+    .map((entry): ThrottledCgroup => {
+      const { namespace, pod, uid, container, cgroup } = entry;
+      const [highBytes, use] = [BigInt(entry.desired), useOf(entry)];
+      return {
+        namespace,
+        pod,
+        uid,
+        container,
+        cgroup,
+        highBytes,
+        ...use,
+        outcome: outcomeOf(use, highBytes),
+      };
+    });
+  return { relief: hasRelief, cgroups: cgroups.sort(worstOutcomeFirst) };
+}
+
+function useInTree(cgroup: string, tree: FileTree | undefined): MemoryUse | undefined {
+  const textOf = (file: string): string => {
+    const read = tree?.readFile(`${cgroup}/${file}`);
+    return read?.kind === 'read' ? read.text : '';
+  };
+  const usedBytes = parseCounter(textOf('memory.current'));
+  if (usedBytes === undefined) return undefined;
+  const needed = neededBytes(usedBytes, textOf('memory.stat'));
+  return needed === undefined
+    ? { usedBytes, neededAtMostBytes: usedBytes }
+    : { usedBytes, neededBytes: needed };
+}
+
+function outcomeOf(use: MemoryUse | undefined, highBytes: bigint): ThrottlingOutcome {
+  if (use === undefined) return 'unknown';
+  if (wouldStall(use.neededBytes ?? 0n, highBytes)) return 'stalls';
+  if (wouldStall(use.neededAtMostBytes ?? 0n, highBytes)) return 'may-stall';
+  if (use.usedBytes > highBytes) return 'loses-cache';
+  return use.usedBytes * 100n >= highBytes * NEAR_PERCENT ? 'near' : 'clear';
+}
+
+export const worstOutcomeFirst = orderedBy<ThrottledCgroup>(
+  byNumber(({ outcome }) => OUTCOMES.indexOf(outcome)),
+  byText((one) => `${podOf(one)}\0${one.container ?? ''}\0${one.uid ?? ''}`),
+);
+
+/** `namespace/name`. */
+export function podOf({ namespace, pod }: Pick<ThrottledCgroup, 'namespace' | 'pod'>): string {
+  return podName({ namespace: namespace ?? '', name: pod ?? '' });
+}
+
+export function isStalling({ outcome }: ThrottledCgroup): boolean {
+  return outcome === 'stalls' || outcome === 'may-stall';
+}
+
+export function isThrottledAtOnce(one: ThrottledCgroup): boolean {
+  return isStalling(one) || one.outcome === 'loses-cache';
+}
+
+/** Finds the judgement of a plan's entry; only one of memory.high has any. */
+export function judgementFinder({
+  cgroups,
+}: ThrottlingOutlook): (entry: PlanEntry) => ThrottledCgroup | undefined {
+  const keyOf = ({ namespace, pod, uid, container }: ThrottledCgroup | PlanEntry): string =>
+    [namespace, pod, uid, container].join('\0');
+  const byKey = new Map(cgroups.map((one) => [keyOf(one), one]));
+  return (entry) => (entry.file === 'memory.high' ? byKey.get(keyOf(entry)) : undefined);
+}

@@ -1,0 +1,191 @@
+import { spawnSync } from 'node:child_process';
+import { chmodSync, rmSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { runProgram } from '../../agent/cli/program.ts';
+import type { MemoryQosPlan } from '../../agent/decide/memory-qos/plan.ts';
+import type { ReadNode } from '../../agent/decide/node/fleet.ts';
+import { container } from '../fakes/cluster/pods.ts';
+import { type Answer, answerOf, BuiltNode, codesOf, MI, runningPod } from '../fakes/node/built-node.ts';
+import { run } from '../fakes/program/fake-nodes.ts';
+import { RecordingIo } from '../fakes/program/recording-io.ts';
+
+/** Gives every container a memory.high of 1000Mi. */
+const FACTOR = ['--throttling-factor', '0.5'];
+const NAMES = ['over', 'tight', 'mapped', 'cache', 'near', 'idle', 'unread'];
+const PODS = NAMES.map((name) =>
+  runningPod(name, '', {
+    spec: { containers: [container('app', { memory: '500Mi' }, { memory: '1500Mi' })] },
+    status: { containerStatuses: [{ name: 'app', containerID: 'containerd://c' }] },
+  }),
+);
+const fileOf = (pod: string, file: string) => `sys/fs/cgroup/kubepods/burstable/pod${pod}/c/${file}`;
+
+async function busyNode() {
+  const node = await BuiltNode.of({ pods: PODS });
+  const use = (pod: string, anon: number, cache = 0, mapped = 0) => {
+    node.edit(fileOf(pod, 'memory.current'), () => `${(anon + cache) * MI}\n`);
+    node.edit(
+      fileOf(pod, 'memory.stat'),
+      () => `anon ${anon * MI}\nactive_file ${cache * MI}\ninactive_file 0\nfile_mapped ${mapped * MI}\n`,
+    );
+  };
+  use('over', 1100, 10);
+  use('tight', 980);
+  use('mapped', 200, 1000, 900);
+  use('cache', 200, 1000);
+  use('near', 900);
+  use('idle', 899);
+  rmSync(`${node.root}/${fileOf('unread', 'memory.current')}`);
+  return node;
+}
+
+function outcomes(document: unknown) {
+  return (document as MemoryQosPlan).throttling.cgroups.map(({ pod, outcome }) => `${pod} ${outcome}`);
+}
+
+const OF_BUSY_NODE = [
+  'mapped stalls',
+  'over stalls',
+  'tight stalls',
+  'cache loses-cache',
+  'near near',
+  'idle clear',
+  'unread unknown',
+];
+
+describe('on a node', () => {
+  it('plan shows usage beside memory.high, and ends with the verdict', async () => {
+    const { stdout } = await (await busyNode()).run('plan', ...FACTOR);
+    expect(stdout).toMatch(/high +max -> 1048576000 +1110Mi \(111%\) +floor_page/);
+    expect(stdout).toMatch(/high +max -> 1048576000 +not known +floor_page/);
+    expect(stdout.split('\n\n').at(-1)).toBe(`4 containers would be throttled at once:
+  default/mapped (app) would stall: it uses 1200Mi and needs 1100Mi, so it cannot reclaim its way below a memory.high of 1000Mi
+  default/over (app) would stall: it uses 1110Mi and needs 1100Mi, so it cannot reclaim its way below a memory.high of 1000Mi
+  default/tight (app) would stall: it uses 980Mi and needs 980Mi, which leaves it no room to work under a memory.high of 1000Mi
+  default/cache (app) would only lose idle page cache: it uses 1200Mi and needs 200Mi under a memory.high of 1000Mi
+1 container would be near memory.high, at 90% or more:
+  default/near (app) is close to being throttled: it uses 900Mi and needs 900Mi under a memory.high of 1000Mi
+1 container would have room: default/idle (app).
+The usage of 1 container is not known, so throttling cannot be ruled out: default/unread (app).
+If a container would stall, nodeqos run starts it relieved, with a higher memory.high; nodeqos apply does not.
+`);
+  });
+
+  it('plan, a capture, fleet and explain agree', async () => {
+    const node = await busyNode();
+    expect(outcomes(await node.ask('plan', ...FACTOR))).toEqual(OF_BUSY_NODE);
+    expect(outcomes(await node.askCapture('plan', ...FACTOR))).toEqual(OF_BUSY_NODE);
+    const fleet = JSON.parse((await run('fleet', node.root, '-o', 'json', ...FACTOR)).stdout) as {
+      nodes: ReadNode[];
+    };
+    expect(outcomes(fleet.nodes[0]?.memoryQos)).toEqual(OF_BUSY_NODE);
+    const { stdout } = await run('fleet', node.root, '--writes', ...FACTOR);
+    expect(stdout).toMatch(/ 7 +4\? /);
+    expect(stdout).toMatch(/default\/over\/app +memory.high +max +1048576000 +1110Mi \(111%\)/);
+    expect(stdout).toContain('\n  default/over (app) on n1 would stall');
+    expect(outcomes(await node.ask('explain', 'cache', ...FACTOR))).toEqual(['cache loses-cache']);
+    expect((await node.run('explain', 'cache', ...FACTOR)).stdout).toMatch(
+      /^Container app would only lose idle page cache.*\n.*\n$/m,
+    );
+  });
+
+  it('promises no relief that is turned off', async () => {
+    const node = await busyNode();
+    const config = node.write(
+      'nodeqos.yaml',
+      'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\nstuckContainers: {mode: disabled}\n',
+    );
+    const { stdout } = await node.run('plan', '--config', config, ...FACTOR);
+    expect(stdout).toContain('Neither nodeqos run nor nodeqos apply would relieve');
+  });
+
+  it('does not take a missing memory.stat for an absence of page cache', async () => {
+    const node = await busyNode();
+    rmSync(`${node.root}/${fileOf('cache', 'memory.stat')}`);
+    expect(outcomes(await node.ask('plan', ...FACTOR))).toContain('cache may-stall');
+  });
+
+  it('apply warns before it writes the value, and only then', async () => {
+    const node = await busyNode();
+    const high = () => node.cgroupValue('burstable/podover/c/memory.high');
+    const io = new RecordingIo();
+    const stalls: unknown[] = [];
+    io.warn = (message) => {
+      if (message.includes('nobody will relieve it')) stalls.push([message.split(' ')[0], high()]);
+    };
+    expect(await runProgram(['apply', '--root', node.root, '-o', 'json', ...FACTOR], io)).toBe(0);
+    expect(stalls).toEqual(['mapped', 'over', 'tight'].map((pod) => [`default/${pod}`, Number('max')]));
+    expect(high()).toBe(1000 * MI);
+    expect(codesOf(JSON.parse(io.stdout) as Answer)).toContain('high-would-stall');
+    expect(codesOf(await node.ask('apply', ...FACTOR))).not.toContain('high-would-stall');
+  });
+
+  it('the script warns when it is run, before its first write', async () => {
+    const node = await busyNode();
+    const { stdout } = await node.run('plan', '-o', 'sh', ...FACTOR);
+    expect(stdout.lastIndexOf('warning:')).toBeLessThan(stdout.indexOf('printf 1048576000'));
+    expect(spawnSync('sh', { input: stdout, encoding: 'utf8' }).stderr).toMatch(
+      /^warning: default\/over \(app\) would stall: .* nobody will relieve it/m,
+    );
+    expect(node.cgroupValue('burstable/podover/c/memory.high')).toBe(1000 * MI);
+  });
+});
+
+describe("from the kubelet's statistics", () => {
+  const reported = (uid: string, usage: number, workingSet: number, rss: number) => ({
+    podRef: { uid },
+    containers: [
+      {
+        name: 'app',
+        memory: { usageBytes: usage * MI, workingSetBytes: workingSet * MI, rssBytes: rss * MI },
+      },
+    ],
+  });
+  const SUMMARY = {
+    node: { nodeName: 'n1' },
+    pods: [
+      reported('over', 1110, 1110, 1100),
+      reported('mapped', 1200, 1200, 200),
+      reported('cache', 1200, 300, 200),
+      reported('near', 0, 900, 0),
+      reported('idle', 100, 100, 100),
+      reported('tight', 0, 0, 0),
+    ],
+  };
+  const EXPECTED = [
+    'over stalls',
+    'mapped may-stall',
+    'cache loses-cache',
+    'near near',
+    'idle clear',
+    'tight unknown',
+    'unread unknown',
+  ];
+
+  it('plan judges a saved summary, and says so without one', async () => {
+    const node = await BuiltNode.of({ pods: [] });
+    const offline = ['plan', '--offline', '--memory-capacity', '16Gi', '--pods', node.list(PODS), ...FACTOR];
+    const stats = (summary: unknown) => ['--stats', `summary:${node.json('summary.json', summary)}`];
+    expect(outcomes(await answerOf(...offline, ...stats(SUMMARY)))).toEqual(EXPECTED);
+    expect((await run(...offline, ...stats({ ...SUMMARY, node: { nodeName: 'n2' } }))).status).toBe(65);
+    const { stdout } = await run(...offline);
+    expect(stdout).toMatch(/\n\nThe usage of 7 containers is not known.*\n.*add --stats summary:FILE.\n$/);
+  });
+
+  it.each([
+    ['has them', `echo '${JSON.stringify(SUMMARY)}'`, EXPECTED],
+    ['is refused them', "echo 'Error from server (Forbidden): no' >&2; exit 1", undefined],
+    ['gets something else', 'echo "<html>"', undefined],
+  ])('plan --from-cluster %s', async (_, script, expected) => {
+    const node = await BuiltNode.of({ pods: [] });
+    chmodSync(node.write('kubectl', `#!/bin/sh\n${script}\n`), 0o755);
+    const document = { kind: 'Node', metadata: { name: 'n1' }, status: { capacity: { memory: '16Gi' } } };
+    const files = ['--node', node.json('node.json', document), '--kubelet-config', node.path('kubelet.json')];
+    const io = Object.assign(new RecordingIo(), { env: { PATH: node.folder } });
+    const argv = ['plan', '--from-cluster', 'n1', '--pods', node.list(PODS), ...files, ...FACTOR];
+    expect(await runProgram([...argv, '-o', 'json'], io)).toBe(0);
+    const plan = JSON.parse(io.stdout) as Answer;
+    expect(outcomes(plan)).toEqual(expected ?? NAMES.toSorted().map((name) => `${name} unknown`));
+    expect(codesOf(plan).includes('summary-unavailable')).toBe(expected === undefined);
+  });
+});
