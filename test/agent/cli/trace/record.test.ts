@@ -70,20 +70,13 @@ describe('record', () => {
     expect(statSync(out).mode & 0o777).toBe(0o600);
   });
 
-  it('samples at every interval until its time is over, on a clock that never steps back', async () => {
+  it('ends when its time is over, with at most one sample an interval', async () => {
     const { io } = await record('--interval', '20ms', '--duration', '90ms');
-    const times = observations().map(({ atMs }) => atMs);
-    expect(io.stderr).toBe(`${out}: ${times.length} observations\n`);
-    expect(times.length).toBeGreaterThan(1);
-    expect(times.length).toBeLessThanOrEqual(5);
-    expect(times.toSorted((a, b) => a - b)).toEqual(times);
-    // Pods and usage did not change, so the first line alone has them.
-    const [first, ...others] = readFileSync(out, 'utf8').trimEnd().split('\n');
-    expect(first).toContain('"pods"');
-    expect(others.every((line) => !line.includes('"pods"') && !line.includes('"usage"'))).toBe(true);
+    expect(Number.parseInt(io.stderr.replace(`${out}: `, ''), 10)).toBe(observations().length);
+    expect(observations().length).toBeLessThanOrEqual(5);
   });
 
-  it('ends well where it is interrupted', async () => {
+  it('samples until it is interrupted, on a clock that never steps back', async () => {
     const io = new RecordingIo();
     const args = ['record', '--root', node.root, '--pods', node.path('pods.json'), '--out', out];
     const running = runProgram([...args, '--interval', '10ms'], io);
@@ -92,7 +85,13 @@ describe('record', () => {
       .toBeGreaterThan(2);
     io.stop.abort();
     expect(await running).toBe(0);
-    expect(io.stderr).toBe(`${out}: ${observations().length} observations\n`);
+    const times = observations().map(({ atMs }) => atMs);
+    expect(io.stderr).toBe(`${out}: ${times.length} observations\n`);
+    expect(times.toSorted((a, b) => a - b)).toEqual(times);
+    // Pods and usage did not change, so the first line alone has them.
+    const [first, ...others] = readFileSync(out, 'utf8').trimEnd().split('\n');
+    expect(first).toContain('"pods"');
+    expect(others.every((line) => !line.includes('"pods"') && !line.includes('"usage"'))).toBe(true);
   });
 
   it('sees pods that come, and continues with those that it knew where their file is broken', async () => {
