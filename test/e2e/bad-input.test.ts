@@ -1,7 +1,7 @@
 import { existsSync, renameSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { FixtureNode } from '../fakes/node/fixture-node.ts';
-import { IS_FULL } from '../tools/sizes.ts';
+import { IS_FULL, sized } from '../tools/sizes.ts';
 import { BadFiles, type BadKind } from './support/bad-input.ts';
 import { type BinaryRun, nodeqos } from './support/binary.ts';
 import { runCommand } from './support/command.ts';
@@ -47,9 +47,9 @@ const KINDS: readonly (readonly [BadKind, number, RegExp])[] = [
   ['cut-off', 65, /:1:30: is not YAML/],
   ['deployment', 65, /Deployment|apps\/v1|no map "node"/],
   ['scalar', 65, /map|v1 Node/],
-  ['large-yaml', 65, /the limit is 64 MB for YAML/],
+  ['large-yaml', 65, /the limit is 64 MB for YAML.*JSON/],
   ['large-junk', 65, /is not valid JSON, though it starts like it/],
-  ['folder', 66, /this is a directory/],
+  ['folder', 66, /this is a directory; name a file/],
   ['missing', 66, /there is no such file/],
 ];
 
@@ -76,6 +76,11 @@ const PLACES: Readonly<Record<string, (file: string) => readonly string[]>> = {
   'status --stats': (file) => ['status', ...onNode(), '--stats', `summary:${file}`],
 };
 
+/** For cases that take long: short of a full run, each option is tried with one command. */
+function sample(places: readonly string[]): readonly string[] {
+  return sized([...new Map(places.map((place) => [place.split(' ')[1], place])).values()], places);
+}
+
 function onNode(): readonly string[] {
   return ['--root', node.root, '--pods', node.path('given-pods.json')];
 }
@@ -93,18 +98,13 @@ describe.each(KINDS.filter(([kind]) => IS_FULL || kind !== 'large-junk'))(
     });
 
     const places = Object.keys(PLACES).filter((place) => !isFine(place, kind));
-    // A large file takes a second each time, so a quick run tries one command per option.
-    const onePerOption = new Map(places.map((place) => [place.split(' ')[1], place]));
-    it.each(IS_FULL || !/^(?:large|deep)/.test(kind) ? places : [...onePerOption.values()])(
-      '%s',
-      async (place) => {
-        const sentence = expectRefusal(await runCommand(PLACES[place]?.(file) ?? []), status);
-        expect(sentence).toContain(file);
-        expect(sentence).toMatch(words);
-        expect(existsSync(bad.path('out.tar.gz'))).toBe(false);
-        expect(existsSync(bad.path('tree'))).toBe(false);
-      },
-    );
+    it.each(/^(?:large|deep)/.test(kind) ? sample(places) : places)('%s', async (place) => {
+      const sentence = expectRefusal(await runCommand(PLACES[place]?.(file) ?? []), status);
+      expect(sentence).toContain(file);
+      expect(sentence).toMatch(words);
+      expect(existsSync(bad.path('out.tar.gz'))).toBe(false);
+      expect(existsSync(bad.path('tree'))).toBe(false);
+    });
 
     it.each(['--kubelet-config', '--config'])(
       'check %s: the answer is no, or there is no such file',
@@ -133,11 +133,14 @@ function isFine(place: string, kind: BadKind): boolean {
 }
 
 describe.skipIf(!isRoot)('a file that may not be read', () => {
-  it.each(Object.keys(PLACES).filter((place) => !place.startsWith('fake-tree')))('%s: 77', (place) => {
-    const file = bad.make('secret');
-    const sentence = expectRefusal(nodeqos(PLACES[place]?.(file) ?? [], { uid: NOBODY }), 77);
-    expect(sentence).toContain('permi');
-  });
+  it.each(sample(Object.keys(PLACES).filter((place) => !place.startsWith('fake-tree'))))(
+    '%s: 77',
+    (place) => {
+      const file = bad.make('secret');
+      const sentence = expectRefusal(nodeqos(PLACES[place]?.(file) ?? [], { uid: NOBODY }), 77);
+      expect(sentence).toContain('permi');
+    },
+  );
   it('check: 77', () => {
     const file = bad.make('secret');
     const run = nodeqos(['check', '--root', node.root, '--kubelet-config', file], { uid: NOBODY });
@@ -147,19 +150,19 @@ describe.skipIf(!isRoot)('a file that may not be read', () => {
 
 describe('pods that cannot be those of one node', () => {
   const COMMANDS = ['qos', 'plan', 'apply', 'rank', 'status'];
-  it.each(COMMANDS)('%s refuses doubled UIDs', (command) => {
+  it.each(COMMANDS)('%s refuses doubled UIDs', async (command) => {
     const pods = ['a', 'b'].map((name) => `kind: Pod\nmetadata: {name: ${name}, uid: u}\n`).join('---\n');
     const file = bad.write('doubled.yaml', pods);
-    expect(expectRefusal(nodeqos([command, '--root', node.root, '--pods', file]), 65)).toBe(
+    expect(expectRefusal(await runCommand([command, '--root', node.root, '--pods', file]), 65)).toBe(
       `nodeqos: ${file}: the UID u occurs 2 times (default/a, default/b); each pod must be there once`,
     );
   });
-  it.each(COMMANDS.slice(1))('%s asks which of several nodes is meant', (command) => {
+  it.each(COMMANDS.slice(1))('%s asks which of several nodes is meant', async (command) => {
     const pods = ['a', 'b']
       .map((name) => `kind: Pod\nmetadata: {name: ${name}, uid: ${name}}\nspec: {nodeName: ${name}}\n`)
       .join('---\n');
     const file = bad.write('several.yaml', pods);
-    expect(expectRefusal(nodeqos([command, '--root', node.root, '--pods', file]), 65)).toContain(
+    expect(expectRefusal(await runCommand([command, '--root', node.root, '--pods', file]), 65)).toContain(
       'the pods are on 2 nodes (a, b); say which one with --node-name',
     );
   });
@@ -215,13 +218,13 @@ describe('a command line that is no good', () => {
       ['rank', '--root', 'ROOT', '--pods', 'PODS', '--stats', 'kubelet:http://127.0.0.1:1'],
       /does not listen there/,
     ],
-  ])('%i: %j', (status, args, words) => {
+  ])('%i: %j', async (status, args, words) => {
     const paths: Readonly<Record<string, string>> = {
       ROOT: node.root,
       PODS: node.path('given-pods.json'),
       BAD: bad.folder,
     };
-    expect(expectRefusal(nodeqos(args.map((arg) => paths[arg] ?? arg)), status)).toMatch(words);
+    expect(expectRefusal(await runCommand(args.map((arg) => paths[arg] ?? arg)), status)).toMatch(words);
   });
 });
 
@@ -236,30 +239,33 @@ describe('a configuration that the kubelet or nodeqos refuses', () => {
     ['apply', '--kubelet-config', 'evictionHard: {memory.available: 1}', /bad\.yaml:3:\d+: evictionHard/],
     ['rank', '--config', 'evicton: {}', /bad\.yaml:3:1: evicton: unknown key/],
     ['reset', '--config', 'memoryQos: {protection: both}', /bad\.yaml:3:\d+: memoryQos\.protection/],
-  ])('%s %s: 65 with line and column', (command, option, line, words) => {
+  ])('%s %s: 65 with line and column', async (command, option, line, words) => {
     const head =
       option === '--config'
         ? 'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\n'
         : 'apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n';
     const file = bad.write('bad.yaml', `${head}${line}\n`);
     const pods = command === 'reset' ? [] : ['--pods', node.path('given-pods.json')];
-    expect(expectRefusal(nodeqos([command, '--root', node.root, ...pods, option, file]), 65)).toMatch(words);
+    expect(
+      expectRefusal(await runCommand([command, '--root', node.root, ...pods, option, file]), 65),
+    ).toMatch(words);
   });
 });
 
 describe('100 MB of JSON that is fine', () => {
-  it('is read by every command that takes pods', () => {
+  it('is read by the commands that take pods', () => {
     const annotations = { padding: 'x'.repeat(20_000) };
     const items = Array.from({ length: 5000 }, (_, at) => ({
       metadata: { namespace: 'many', name: `p${at}`, uid: `u${at}`, annotations },
       spec: { nodeName: 'mill-1', containers: [{ name: 'c', resources: { requests: { memory: '1Mi' } } }] },
     }));
     const file = bad.write('large.json', JSON.stringify({ kind: 'PodList', items }));
-    for (const [command, key] of [
+    const lists = [
       ['qos', 'pods'],
       ['rank', 'order'],
       ['plan', 'entries'],
-    ] as const) {
+    ] as const;
+    for (const [command, key] of lists.slice(0, sized(1, 3))) {
       const run = nodeqos([command, '--root', node.root, '--pods', file, '-o', 'json']);
       expect(run.status).toBe(0);
       const listed = (JSON.parse(run.stdout) as Record<string, { pod?: string | null }[]>)[key] ?? [];

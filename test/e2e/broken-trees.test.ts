@@ -218,28 +218,31 @@ function statusOf(name: string): number {
 }
 
 describe('a node that is none of cgroup v2', () => {
-  it.each(['plan', 'apply', 'rank', 'status'])('hybrid: %s ends with 69 and one sentence', (command) => {
-    node = new FixtureNode();
-    rmSync(join(node.mount, 'cgroup.controllers'));
-    node.writeCgroup('unified/cgroup.controllers', 'cpu\n');
-    node.write(
-      'proc/mounts',
-      'cgroup2 /sys/fs/cgroup/unified cgroup2 rw 0 0\ncgroup /sys/fs/cgroup/memory cgroup rw,memory 0 0\n',
-    );
-    const traces = node.traces();
-    for (const args of [
-      [command, ...pods()],
-      ['reset', '--root', node.root],
-    ]) {
-      const { status, stdout, stderr } = nodeqos(args);
-      expect([status, stdout]).toEqual([69, '']);
-      const sentences = stderr.split('\n').filter((line) => line !== '' && !line.startsWith('warning: '));
-      expect(sentences).toEqual([
-        expect.stringMatching(/^nodeqos: this node is a cgroup v1 or hybrid host: /),
-      ]);
-    }
-    expect(node.traces()).toEqual(traces);
-  });
+  it.each(['plan', 'apply', 'rank', 'status'])(
+    'hybrid: %s ends with 69 and one sentence',
+    async (command) => {
+      node = new FixtureNode();
+      rmSync(join(node.mount, 'cgroup.controllers'));
+      node.writeCgroup('unified/cgroup.controllers', 'cpu\n');
+      node.write(
+        'proc/mounts',
+        'cgroup2 /sys/fs/cgroup/unified cgroup2 rw 0 0\ncgroup /sys/fs/cgroup/memory cgroup rw,memory 0 0\n',
+      );
+      const traces = node.traces();
+      for (const args of [
+        [command, ...pods()],
+        ['reset', '--root', node.root],
+      ]) {
+        const { status, stdout, stderr } = await runCommand(args);
+        expect([status, stdout]).toEqual([69, '']);
+        const sentences = stderr.split('\n').filter((line) => line !== '' && !line.startsWith('warning: '));
+        expect(sentences).toEqual([
+          expect.stringMatching(/^nodeqos: this node is a cgroup v1 or hybrid host: /),
+        ]);
+      }
+      expect(node.traces()).toEqual(traces);
+    },
+  );
 });
 
 describe.skipIf(!isRoot)('files that an unprivileged user may not read (needs root to become one)', () => {
@@ -260,7 +263,7 @@ describe.skipIf(!isRoot)('files that an unprivileged user may not read (needs ro
 });
 
 describe.skipIf(!canMount)('a node that is read-only (needs unshare -m)', () => {
-  it('is looked at as ever', () => {
+  it('is looked at as ever', async () => {
     node = new FixtureNode();
     const script = 'mount --bind "$0" "$0"; mount -o remount,ro,bind "$0"; exec "$@"';
     for (const args of [
@@ -272,7 +275,7 @@ describe.skipIf(!canMount)('a node that is read-only (needs unshare -m)', () => 
     ]) {
       const command = ['-m', 'sh', '-ec', script, node.root, process.execPath, 'dist/nodeqos.mjs', ...args];
       const { status, stdout } = spawnSync('unshare', command, { encoding: 'utf8' });
-      expect([status, stdout]).toEqual([0, nodeqos(args).stdout]);
+      expect([status, stdout]).toEqual([0, (await runCommand(args)).stdout]);
     }
   });
 });

@@ -15,6 +15,7 @@ import {
   snapshotOf,
 } from '../fakes/cluster/cluster.ts';
 import { shuffled } from '../fakes/cluster/shuffled-snapshot.ts';
+import { sized } from '../tools/sizes.ts';
 
 const NODES = ['n0', 'n1', 'n2'];
 const GROUPS = ['g0', 'g1'];
@@ -144,7 +145,7 @@ describe('preemption for one pod', () => {
           expect(planFor(other, release)).toEqual(planFor(snapshot, release));
         },
       ),
-      { numRuns: 1000 },
+      { numRuns: sized(300, 1000) },
     );
   });
 

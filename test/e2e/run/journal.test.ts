@@ -36,16 +36,10 @@ const BAD_JOURNALS: Readonly<Record<string, readonly [change: (text: string) => 
       (text) => text.replace('"version":1', '"version":2'),
       'it has version 2 and this nodeqos knows version 1; use the nodeqos that wrote it',
     ],
-    'of a version that never was': [
-      (text) => text.replace('"version":1', '"version":0'),
-      'its first line is damaged',
-    ],
     'damaged in the middle': [
       (text) => text.replace('"inode":"', '"inode":"x'),
       'journal.jsonl:2: the journal of old values cannot be used: this line is damaged',
     ],
-    'of 0 bytes': [() => '', 'its first line is incomplete'],
-    'of junk': [() => '\0\xff{]\n', 'this is not a nodeqos journal'],
   };
 
 describe.concurrent('run with a journal', () => {

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { AgentOnNode } from '../support/agent-on-node.ts';
 import { nodeqos } from '../support/binary.ts';
+import { runCommand } from '../support/command.ts';
 import { normalised } from '../support/normalised.ts';
 
 const isRoot = process.getuid?.() === 0;
@@ -21,9 +22,9 @@ afterAll(async () => {
 });
 
 /** How it ends at once, with one sentence and without a trace. */
-function refusal(status: number, ...args: readonly string[]): string {
+async function refusal(status: number, ...args: readonly string[]): Promise<string> {
   const before = on.node.traces();
-  const run = nodeqos(['run', '--once', '--root', on.node.root, ...args]);
+  const run = await runCommand(['run', '--once', '--root', on.node.root, ...args]);
   expect([run.status, run.stdout], run.stderr).toEqual([status, '']);
   expect(run.stderr).not.toMatch(/^\s+at /m);
   expect(on.node.traces()).toEqual(before);
@@ -81,16 +82,16 @@ describe('run that does not start', () => {
       ['--stats', 'tree'],
       'nodeqos: --stats tree: give cgroup, summary:PATH (a saved kubelet /stats/summary) or kubelet:URL',
     ],
-  ])('%i: %j', (status, args, sentence) => {
-    expect(refusal(status, ...args)).toBe(sentence);
+  ])('%i: %j', async (status, args, sentence) => {
+    expect(await refusal(status, ...args)).toBe(sentence);
   });
 
-  it('65: pods that are none', () => {
+  it('65: pods that are none', async () => {
     const file = on.node.write(
       'given.yaml',
       'kind: Pod\nmetadata: {name: a, uid: u}\n---\nkind: Pod\nmetadata: {name: b, uid: u}\n',
     );
-    expect(refusal(65, '--pods', file)).toBe(
+    expect(await refusal(65, '--pods', file)).toBe(
       'nodeqos: NODE/given.yaml: the UID u occurs 2 times (default/a, default/b); each pod must be there once',
     );
   });
@@ -115,8 +116,8 @@ describe('run that does not start', () => {
       /^nodeqos: NODE\/given\.yaml:3:12: eviction\.alongsideKubelet: act needs eviction\.thresholds, /,
     ],
     ['YAML', '--config', 'mode: [\n', /^nodeqos: NODE\/given\.yaml:2:1: is not YAML: /],
-  ])('78: a configuration that check refuses (%s)', (_what, option, text, sentence) => {
-    expect(refusal(78, option, on.node.write('given.yaml', text))).toMatch(sentence);
+  ])('78: a configuration that check refuses (%s)', async (_what, option, text, sentence) => {
+    expect(await refusal(78, option, on.node.write('given.yaml', text))).toMatch(sentence);
   });
 
   it.each([
@@ -125,23 +126,23 @@ describe('run that does not start', () => {
     // What is missing may come: the service tries again.
     [66, 'pods: {source: "file:/none"}', 'NODE/none: there is no such file; check the path'],
     [66, 'pods: {source: "dir:/none"}', 'NODE/none: there is no such directory; check the path after dir:'],
-  ])('%i: %s', (status, text, sentence) => {
+  ])('%i: %s', async (status, text, sentence) => {
     const config = on.node.write('sources.yaml', `${head}${text}\n`);
-    expect(refusal(status, '--config', config)).toContain(`nodeqos: ${sentence}`);
+    expect(await refusal(status, '--config', config)).toContain(`nodeqos: ${sentence}`);
   });
 
-  it('64: a captured node', () => {
+  it('64: a captured node', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'nodeqos-captured-'));
     const archive = join(folder, 'node.tar.gz');
     expect(nodeqos(['capture', archive, '--root', on.node.root]).status).toBe(0);
-    expect(refusal(64, '--root', archive)).toBe(
+    expect(await refusal(64, '--root', archive)).toBe(
       `nodeqos: ${archive} is a captured node, which cannot be written to; use plan on it`,
     );
     rmSync(folder, { recursive: true });
   });
 
-  it('69: a folder without cgroup v2', () => {
-    expect(refusal(69, '--cgroup-root', on.node.path('proc'))).toBe(
+  it('69: a folder without cgroup v2', async () => {
+    expect(await refusal(69, '--cgroup-root', on.node.path('proc'))).toBe(
       'nodeqos: NODE/proc/cgroup.controllers is not there, so this is not a cgroup v2 node; check the directory that you gave',
     );
   });

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { AgentOnNode, onCalmNode } from '../support/agent-on-node.ts';
 import { nodeqos } from '../support/binary.ts';
+import { runCommand } from '../support/command.ts';
 
 const HOUR_S = 3600;
 let on: AgentOnNode;
@@ -14,8 +15,8 @@ afterEach(async () => {
 });
 
 /** What a single tick in dry-run warns of. */
-function warnings(...args: readonly string[]): readonly string[] {
-  const run = nodeqos(['run', '--once', '--listen', 'none', '--root', on.node.root, ...args]);
+async function warnings(...args: readonly string[]): Promise<readonly string[]> {
+  const run = await runCommand(['run', '--once', '--listen', 'none', '--root', on.node.root, ...args]);
   expect(run.status, run.stderr).toBe(0);
   return run.stderr
     .split('\n')
@@ -30,53 +31,57 @@ function changedBefore(path: string, seconds: number): void {
 }
 
 describe('the start of run warns', () => {
-  it('of a list of pods that nobody has written for longer than pods.maxAge', () => {
+  it('of a list of pods that nobody has written for longer than pods.maxAge', async () => {
     const file = on.node.path('pods.json');
     const old = 'NODE/pods.json was last changed 3 h ago; it is assumed to be current';
     changedBefore(file, 3 * HOUR_S + 60);
-    expect(warnings('--pods', file)).toContain(old);
-    expect(warnings('--pods', `file:${file}`)).toContain(old);
+    expect(await warnings('--pods', file)).toContain(old);
+    expect(await warnings('--pods', `file:${file}`)).toContain(old);
     on.configure('pods: {source: file:/pods.json}');
-    expect(warnings()).toContain(old);
+    expect(await warnings()).toContain(old);
     on.configure('pods: {source: file:/pods.json, maxAge: 4h}');
-    expect(warnings()).not.toContain(old);
+    expect(await warnings()).not.toContain(old);
     // What was found without being named is not a list that somebody should have kept.
     on.configure();
-    expect(warnings().filter((line) => line.includes('was last changed'))).toEqual([]);
+    expect((await warnings()).filter((line) => line.includes('was last changed'))).toEqual([]);
   });
 
-  it('of no list that was written a moment ago, and of no folder', () => {
+  it('of no list that was written a moment ago, and of no folder', async () => {
     changedBefore(on.node.path('pods.json'), 4 * 60);
-    expect(warnings('--pods', on.node.path('pods.json')).join()).not.toContain('was last changed');
+    expect((await warnings('--pods', on.node.path('pods.json'))).join()).not.toContain('was last changed');
     const manifest = on.node.write(
       'manifests/a.yaml',
       'kind: Pod\nmetadata: {name: a, uid: 5f0c1a10-0000-4000-8000-000000000004}\n',
     );
     changedBefore(manifest, HOUR_S);
     changedBefore(on.node.path('manifests'), HOUR_S);
-    expect(warnings('--pods', `dir:${on.node.path('manifests')}`).join()).not.toContain('was last changed');
+    expect((await warnings('--pods', `dir:${on.node.path('manifests')}`)).join()).not.toContain(
+      'was last changed',
+    );
   });
 
-  it('of Memory QoS that has nothing to set', () => {
+  it('of Memory QoS that has nothing to set', async () => {
     const bare = on.node.write(
       'bare.yaml',
       '{apiVersion: kubelet.config.k8s.io/v1beta1, kind: KubeletConfiguration}',
     );
     on.configure();
     const unset = 'neither throttles nor protects';
-    expect(warnings('--kubelet-config', bare).join()).toContain(unset);
-    expect(warnings('--kubelet-config', bare, '--throttling-factor', '0.9').join()).not.toContain(unset);
+    expect((await warnings('--kubelet-config', bare)).join()).toContain(unset);
+    expect((await warnings('--kubelet-config', bare, '--throttling-factor', '0.9')).join()).not.toContain(
+      unset,
+    );
   });
 
-  it('of a threshold that is always met, by what the machine has', () => {
+  it('of a threshold that is always met, by what the machine has', async () => {
     const always =
       'the hard threshold of memory.available is 64Gi, and its capacity is 2Gi: it is always met, and every evictable pod would be evicted; lower it';
     on.configure('eviction: {thresholds: {hard: {memory.available: 64Gi}}}');
-    expect(warnings()).toContain(always);
+    expect(await warnings()).toContain(always);
     on.node.writeCgroup('memory.stat', 'junk\n');
-    expect(warnings()).toContain(always);
+    expect(await warnings()).toContain(always);
     on.configure('eviction: {enabled: false, thresholds: {hard: {memory.available: 64Gi}}}');
-    expect(warnings().join()).not.toContain('always met');
+    expect((await warnings()).join()).not.toContain('always met');
   });
 });
 

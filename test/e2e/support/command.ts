@@ -3,7 +3,7 @@ import { RecordingIo } from '../../fakes/program/recording-io.ts';
 import { IS_FULL } from '../../tools/sizes.ts';
 import { type BinaryRun, nodeqos } from './binary.ts';
 
-/** For large tables of cases. Runs the bundle in a full run, and otherwise the same program in this process. */
+/** For large tables of cases. Runs the bundle with NODEQOS_FULL=1, and otherwise the same program in this process. */
 export async function runCommand(args: readonly string[]): Promise<BinaryRun> {
   if (IS_FULL) return nodeqos(args);
   const io = new RecordingIo();
