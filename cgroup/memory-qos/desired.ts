@@ -1,9 +1,11 @@
 import { type MemoryFile, toKernelLimit } from '../tree/memory-files.ts';
 import type { DesiredValue, QosInputs, QosPod } from './model.ts';
 import { oomGroup, swapMax } from './optional-files.ts';
-import { type Claimant, lowProtection, minProtection, tierProtection } from './protection.ts';
+import { containerClaimant, lowProtection, minProtection, podClaimant } from './protection.ts';
+import { keptPodMin } from './safe-plan.ts';
 import type { ExplainedLimit } from './throttling.ts';
 import { containerHigh, podHigh } from './throttling-overrides.ts';
+import { tierProtection } from './tier-protection.ts';
 
 /**
  * All desired Memory QoS values (KEP-2570) by the rules of the policy's release, in whole pages. 0 and `max` are explicit,
@@ -17,7 +19,7 @@ export function desiredMemoryQos(pods: readonly QosPod[], inputs: QosInputs): re
   return values;
 }
 
-/** The values of one pod and its containers. They depend on no other pod, and on nothing that was read from the tree. */
+/** The values of one pod and its containers. They depend on no other pod. */
 export function podValues(pod: QosPod, inputs: QosInputs): readonly DesiredValue[] {
   const values: DesiredValue[] = [];
   pushPod(values, pod, inputs);
@@ -66,7 +68,7 @@ function pushLeftover(
 }
 
 function pushPod(values: DesiredValue[], pod: QosPod, inputs: QosInputs): void {
-  const { namespace, name, uid, qosClass, requestBytes } = pod;
+  const { namespace, name, uid, qosClass } = pod;
   const owner: Owner = {
     level: 'pod',
     namespace,
@@ -76,8 +78,8 @@ function pushPod(values: DesiredValue[], pod: QosPod, inputs: QosInputs): void {
     qosClass,
     cgroup: pod.cgroup,
   };
-  const claimant: Claimant = { what: 'pod request', requestBytes, limitBytes: pod.limitBytes };
-  push(values, owner, 'memory.min', minProtection(pod, claimant, inputs));
+  const claimant = podClaimant(pod);
+  push(values, owner, 'memory.min', keptPodMin(pod, minProtection(pod, claimant, inputs), inputs));
   push(values, owner, 'memory.low', lowProtection(pod, claimant, inputs));
   push(values, owner, 'memory.high', podHigh(pod, inputs));
   for (const container of pod.containers) {
@@ -90,8 +92,7 @@ function pushPod(values: DesiredValue[], pod: QosPod, inputs: QosInputs): void {
       qosClass,
       cgroup: container.cgroup,
     };
-    const limitBytes = container.limitBytes ?? pod.podLevelLimitBytes;
-    const own: Claimant = { what: 'request', requestBytes: container.requestBytes, limitBytes };
+    const own = containerClaimant(pod, container);
     push(values, inside, 'memory.min', minProtection(pod, own, inputs));
     push(values, inside, 'memory.low', lowProtection(pod, own, inputs));
     push(values, inside, 'memory.high', containerHigh(pod, container, inputs));

@@ -53,11 +53,14 @@ interface QosNode {
   readonly reserved: readonly ReservedCgroup[];
   /** The current memory.min of kubepods; `protection: safe` keeps it while it is within tolerance. */
   readonly currentRootMin?: Limit;
-  /** The current protection by cgroup, as far as it was read; it shows what another writer left in the tiers. */
-  readonly current?: ReadonlyMap<
-    string,
-    { readonly min?: Limit | undefined; readonly low?: Limit | undefined }
-  >;
+  /** By cgroup, as far as it was read; it shows what another writer left in the tiers, and what a running agent follows. */
+  readonly current?: ReadonlyMap<string, CurrentValues>;
+}
+
+interface CurrentValues {
+  readonly min?: Limit | undefined;
+  readonly low?: Limit | undefined;
+  readonly currentBytes?: bigint | undefined;
 }
 
 export type QosLevel = 'node' | 'qos' | 'pod' | 'container';

@@ -1,10 +1,10 @@
 import { protectsRequests } from '../../config/policy.ts';
-import { floorToPage, type Limit, toKernelLimit } from '../tree/memory-files.ts';
-import type { QosInputs, QosPod } from './model.ts';
+import { greatestLimitBytes, toKernelLimit } from '../tree/memory-files.ts';
+import type { QosContainer, QosInputs, QosPod } from './model.ts';
 import { type ReleaseRules, releaseRules } from './releases.ts';
 import type { ExplainedLimit } from './throttling.ts';
 
-const NO_POLICY: ExplainedLimit = { limit: 0n, reason: '0: memoryReservationPolicy is None' };
+export const NO_POLICY: ExplainedLimit = { limit: 0n, reason: '0: memoryReservationPolicy is None' };
 const NO_REQUEST: ExplainedLimit = { limit: 0n, reason: '0: no memory request' };
 const BEST_EFFORT: ExplainedLimit = { limit: 0n, reason: '0: a BestEffort pod is not protected' };
 const LOW_OF_GUARANTEED: ExplainedLimit = {
@@ -15,8 +15,6 @@ const MIN_OF_BURSTABLE: ExplainedLimit = {
   limit: 0n,
   reason: '0: a Burstable pod is protected by memory.low',
 };
-/** Under `safe`, root protection follows working sets, which fluctuate constantly; changes within 5% are ignored. */
-const ROOT_TOLERANCE_DIVISOR = 20n;
 
 /** The request and limit of a pod or container. */
 export interface Claimant {
@@ -78,7 +76,7 @@ export function lowProtection(pod: QosPod, claimant: Claimant, inputs: QosInputs
     : floored(claimant.what, claimant.requestBytes, inputs);
 }
 
-function noLow({ name }: ReleaseRules): ExplainedLimit {
+export function noLow({ name }: ReleaseRules): ExplainedLimit {
   return { limit: 0n, reason: `0: ${name} protects by memory.min only` };
 }
 
@@ -98,88 +96,31 @@ function unprotected(pod: QosPod, claimant: Claimant, inputs: QosInputs): Explai
   return claimant.requestBytes === 0n ? NO_REQUEST : undefined;
 }
 
-function floored(what: string, bytes: bigint, inputs: QosInputs): ExplainedLimit {
+export function floored(what: string, bytes: bigint, inputs: QosInputs): ExplainedLimit {
   const limit = toKernelLimit(bytes, inputs.node.pageSizeBytes);
   return { limit, reason: `floor_page(${what} ${bytes}) = ${limit}` };
 }
 
-/** The protection of kubepods and of the Burstable tier. */
-export interface TierProtection {
-  readonly rootMin: ExplainedLimit;
-  readonly rootLow: ExplainedLimit;
-  /** Absent where the rules do not use that file. */
-  readonly burstableMin?: ExplainedLimit;
-  readonly burstableLow: ExplainedLimit;
+/** The request and limit of a whole pod. */
+export function podClaimant({ requestBytes, limitBytes }: QosPod): Claimant {
+  return { what: 'pod request', requestBytes, limitBytes };
 }
 
-/**
- * Sums over all pods, so that parents cover their children (kubelet: qos_container_manager_linux.go): the root's min is
- * Guaranteed and Burstable together, the rest is Burstable. With `protection: safe` the root's min is what the pods with a
- * memory.min use of their requests, so that an idle one does not shield others through memory_recursiveprot.
- */
-export function tierProtection(all: readonly QosPod[], inputs: QosInputs): TierProtection {
-  if (!protectsRequests(inputs.policy)) {
-    return { rootMin: NO_POLICY, rootLow: NO_POLICY, burstableLow: NO_POLICY };
-  }
-  const rules = releaseRules(inputs.policy);
-  const pods = all.filter(({ overrides }) => overrides?.protection?.value !== 'none');
-  const burstable = floored('Burstable requests', requestsBytes(pods, 'Burstable'), inputs);
-  const rootMin =
-    inputs.policy.protection === 'safe' ? safeRootMin(pods, inputs) : summedRootMin(pods, inputs);
-  if (!rules.isTiered) {
-    return { rootMin, rootLow: noLow(rules), burstableMin: burstable, burstableLow: noLow(rules) };
-  }
-  const noRootLow = { limit: 0n, reason: `0: ${rules.name} gives kubepods no memory.low` };
-  return { rootMin, rootLow: rules.hasRootLow ? burstable : noRootLow, burstableLow: burstable };
+/** The request and limit of a container, which inherits a pod-level limit. */
+export function containerClaimant(pod: QosPod, { requestBytes, limitBytes }: QosContainer): Claimant {
+  return { what: 'request', requestBytes, limitBytes: limitBytes ?? pod.podLevelLimitBytes };
 }
 
-/** The classes whose pods get a memory.min. */
-export function classesWithMin(policy: QosInputs['policy']): readonly QosPod['qosClass'][] {
-  return releaseRules(policy).isTiered ? ['Guaranteed'] : ['Guaranteed', 'Burstable'];
-}
-
-function summedRootMin(pods: readonly QosPod[], inputs: QosInputs): ExplainedLimit {
-  const guaranteedBytes = requestsBytes(pods, 'Guaranteed');
-  const burstableBytes = requestsBytes(pods, 'Burstable');
-  const limit = toKernelLimit(guaranteedBytes + burstableBytes, inputs.node.pageSizeBytes);
-  const reason = `floor_page(Guaranteed requests ${guaranteedBytes} + Burstable requests ${burstableBytes}) = ${limit}`;
-  return { limit, reason };
-}
-
-/** An unknown working set counts as the full request, so an unmeasured pod loses no protection. */
-function safeRootMin(pods: readonly QosPod[], inputs: QosInputs): ExplainedLimit {
-  const classes = classesWithMin(inputs.policy);
-  const withMin = pods.filter(({ qosClass }) => classes.includes(qosClass));
-  const bytes = sum(
-    withMin.map(({ workingSetBytes, requestBytes }) =>
-      workingSetBytes !== undefined && workingSetBytes < requestBytes ? workingSetBytes : requestBytes,
-    ),
-  );
-  const target = floorToPage(bytes, inputs.node.pageSizeBytes);
-  const formula = `floor_page(sum of min(working set, request) of ${classes.join(' and ')} pods ${bytes}) = ${target}`;
-  const current = inputs.node.currentRootMin;
-  if (isNear(current, target)) {
-    return { limit: current, reason: `${formula}; ${current} is within 5% of it and stays` };
-  }
-  return { limit: toKernelLimit(bytes, inputs.node.pageSizeBytes), reason: formula };
-}
-
-function isNear(current: Limit | undefined, target: bigint): current is bigint {
-  if (current === undefined || current === 'max') {
-    return false;
-  }
-  const off = current > target ? current - target : target - current;
-  return off * ROOT_TOLERANCE_DIVISOR <= target;
-}
-
-function requestsBytes(pods: readonly QosPod[], qosClass: QosPod['qosClass']): bigint {
-  return sum(pods.filter((pod) => pod.qosClass === qosClass).map(({ requestBytes }) => requestBytes));
-}
-
-function sum(values: readonly bigint[]): bigint {
-  let total = 0n;
-  for (const value of values) {
-    total += value;
-  }
-  return total;
+/** The protection of a pod's own cgroup by the formulas; one of the two is 0. */
+export function plannedProtection(
+  pod: QosPod,
+  inputs: QosInputs,
+): { readonly minBytes: bigint; readonly lowBytes: bigint } {
+  const claimant = podClaimant(pod);
+  const bytes = ({ limit }: ExplainedLimit): bigint =>
+    limit === 'max' ? greatestLimitBytes(inputs.node.pageSizeBytes) : limit;
+  return {
+    minBytes: bytes(minProtection(pod, claimant, inputs)),
+    lowBytes: bytes(lowProtection(pod, claimant, inputs)),
+  };
 }

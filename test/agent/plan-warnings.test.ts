@@ -92,7 +92,7 @@ describe('planWarnings', () => {
       {
         code: 'protection-safe',
         message:
-          'protection safe: the memory.min of kubepods follows working sets and does not cover the sum of its pods',
+          'protection safe: the memory.min of kubepods fits what the pods use now; it follows them only while the agent runs',
         cgroup: null,
         pod: null,
       },
@@ -176,7 +176,7 @@ describe('protection that flows to others', () => {
       {
         code: 'protection-leak',
         message:
-          'memory.min of kubepods.slice that Guaranteed pods do not use protects others from node-wide reclaim through memory_recursiveprot: kubepods.slice/kubepods-besteffort.slice (3596 bytes), kubepods.slice/kubepods-burstable.slice (3596 bytes); memoryQos.protection: safe sizes it by what they use',
+          'memory.min of kubepods.slice that Guaranteed pods do not use protects others from node-wide reclaim through memory_recursiveprot: kubepods.slice/kubepods-besteffort.slice (3596 bytes), kubepods.slice/kubepods-burstable.slice (3596 bytes); set memoryQos.protection: safe, as profile: protect does (try --protection safe)',
         cgroup: 'kubepods.slice',
         pod: null,
       },
@@ -187,6 +187,13 @@ describe('protection that flows to others', () => {
     expect(leaks(cgroupTree(cgroups), false)).toEqual([]);
     const busy = { ...cgroups, 'kubepods.slice/kubepods-podg.slice': { current: 8192n } };
     expect(leaks(cgroupTree(busy), true)).toEqual([]);
+  });
+
+  it('is no warning under safe protection, whose margin is meant', () => {
+    const tree = cgroupTree({ ...cgroups, 'kubepods.slice': { current: 13000n, min: 4096n } });
+    const { warnings, effective } = planOn(tree, [guaranteed], { policy: { ...POLICY, protection: 'safe' } });
+    expect(effective?.find(({ cgroup }) => cgroup.endsWith('besteffort.slice'))?.min).toBeGreaterThan(0n);
+    expect(warnings.map(({ code }) => code)).not.toContain('protection-leak');
   });
 
   it('includes a tier whose own memory.min the plan clears', () => {

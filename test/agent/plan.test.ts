@@ -228,7 +228,7 @@ describe('memoryQosPlan', () => {
     const root = plan.entries.find(({ cgroup, file }) => cgroup === 'kubepods' && file === 'memory.min');
     expect(root).toMatchObject({ current: '28672', desired: '28672', action: 'keep' });
     expect(root?.reason).toBe(
-      'floor_page(sum of min(working set, request) of Guaranteed pods 28672) = 28672; 28672 is within 5% of it and stays',
+      'floor_page(sum of min(working set, memory.min) of Guaranteed pods 28672) = 28672; 28672 fits the usage and stays',
     );
   });
 });

@@ -1,10 +1,10 @@
 import { nodeValues, podValues } from '../../../cgroup/memory-qos/desired.ts';
 import type { DesiredValue, QosPod } from '../../../cgroup/memory-qos/model.ts';
-import { classesWithMin } from '../../../cgroup/memory-qos/protection.ts';
 import { CAPACITY_NOT_KNOWN } from '../../../cgroup/memory-qos/throttling.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { type CgroupSnapshot, readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
+import { protectsRequests } from '../../../config/policy.ts';
 import { qosInputs } from '../../decide/memory-qos/plan.ts';
 import type { PlanInputs } from '../../decide/memory-qos/plan-inputs.ts';
 import { unlistedPods, unlistedSums } from '../../decide/memory-qos/plan-warnings.ts';
@@ -13,7 +13,7 @@ import { oncePerPod } from '../../decide/pods/per-pod.ts';
 import type { Pod } from '../../model/pod.ts';
 import { present } from '../../observe/files/present.ts';
 import type { MemoryQosRules } from '../../run/memory-qos/reconciler.ts';
-import { usageFollower } from './followed-usage.ts';
+import { UsageFollower } from './followed-usage.ts';
 
 type Configured = Omit<PlanInputs, 'pods' | 'snapshot' | 'warnings'>;
 
@@ -24,7 +24,7 @@ interface PlannedPod {
 
 /**
  * The desired values of `plan`, computed incrementally: an unchanged pod keeps its value objects, and none of its limit files is
- * read for them.
+ * read for them. Under `protection: safe` some of them follow the pods' usage.
  */
 export function desiredLimits(configured: Configured, tree: FileTree): MemoryQosRules['desired'] {
   const { layout, policy, machine } = configured;
@@ -43,9 +43,9 @@ export function desiredLimits(configured: Configured, tree: FileTree): MemoryQos
     const planned = plan(pod);
     return { pod, planned, needsTree: hasUnresolvedCgroup(pod, planned, layout) };
   });
-  const followed = policy.protection === 'safe' ? classesWithMin(podInputs.policy) : [];
-  const followUsage = usageFollower(followed, layout, tree);
-  return (pods) => {
+  const isFollowed = policy.protection === 'safe' && protectsRequests(policy);
+  const follower = isFollowed ? new UsageFollower(podInputs, tree) : undefined;
+  return (pods, atMs) => {
     const entries = pods.map(cached);
     const resolved = new Set(
       entries.map(({ planned, needsTree }) => (needsTree ? null : planned[0]?.qos.cgroup)),
@@ -60,17 +60,14 @@ export function desiredLimits(configured: Configured, tree: FileTree): MemoryQos
       entry.needsTree = hasUnresolvedCgroup(entry.pod, entry.planned, layout);
     }
     const planned = entries.flatMap((entry) => entry.planned);
-    const usage = followUsage(planned.map(({ qos }) => qos));
-    const summed = planned.map(({ qos }) => {
-      const workingSetBytes = usage?.workingSets.get(qos);
-      return workingSetBytes === undefined ? qos : { ...qos, workingSetBytes };
-    });
+    const summed = planned.map(({ qos }) => qos);
+    const values = nodeValues(summed, inputsOf(snapshot))
+      .filter(isWritable)
+      .concat(...planned.map((pod) => pod.values));
     return {
-      values: nodeValues(summed, inputsOf(snapshot))
-        .filter(isWritable)
-        .concat(...planned.map(({ values }) => values)),
+      values: follower?.adjust(values, summed, atMs) ?? values,
       ...unlistedSums(unlistedPods({ pods, snapshot, layout })?.message, policy, layout),
-      ...present('hasUsageMoved', usage?.hasMoved),
+      ...present('hasUsageMoved', follower?.hasMoved),
     };
   };
 }

@@ -12,6 +12,9 @@ import type { PlanInputs } from './plan-inputs.ts';
 
 const NEARLY_FULL_PERCENT = 90n;
 
+/** A stated `protection: kubelet` wins over the profile, so this holds whether or not the profile is on. */
+export const SAFE_REMEDY = 'set memoryQos.protection: safe, as profile: protect does (try --protection safe)';
+
 interface PodAtRisk {
   readonly pod: Pod;
   readonly cgroup: string | null;
@@ -60,7 +63,5 @@ function nearlyFull(
 function remedyFor(pod: Pod, policy: MemoryQosPolicy): string {
   const override = overrideOf(pod, 'protection', policy.overrides);
   if ((override?.value ?? policy.protection) === 'safe') return 'raise memoryQos.headroom';
-  return override === undefined
-    ? 'set memoryQos.protection: safe (try --protection safe)'
-    : `change ${override.source} to safe`;
+  return override === undefined ? SAFE_REMEDY : `change ${override.source} to safe`;
 }

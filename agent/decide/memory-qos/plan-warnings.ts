@@ -5,6 +5,7 @@ import { type CgroupLayout, parsePodCgroup } from '../../../cgroup/tree/layout.t
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { rulesMinor } from '../../../config/kubelet/version.ts';
 import { protectsRequests, type Reservation } from '../../../config/policy.ts';
+import { SAFE_REMEDY } from './oom-risk.ts';
 import type { PlanInputs } from './plan-inputs.ts';
 
 const FIRST_SAFE_KERNEL = { major: 5, minor: 9 } as const;
@@ -62,7 +63,7 @@ function releaseWarning({ policy }: PlanInputs): readonly Warning[] {
 
 function safeWarning({ policy }: PlanInputs): readonly Warning[] {
   const message =
-    'protection safe: the memory.min of kubepods follows working sets and does not cover the sum of its pods';
+    'protection safe: the memory.min of kubepods fits what the pods use now; it follows them only while the agent runs';
   const isSafe = policy.protection === 'safe' && protectsRequests(policy);
   return isSafe ? [warning('protection-safe', message)] : [];
 }
@@ -116,12 +117,14 @@ export function unlistedPods({
 
 /**
  * With memory_recursiveprot, hard protection of kubepods that Guaranteed pods do not use flows to whatever else is in
- * there, BestEffort pods too, and node-wide reclaim then takes from system daemons first.
+ * there, BestEffort pods too, and node-wide reclaim then takes from system daemons first. `protection: safe` leaves only a
+ * margin unused.
  */
 function leakWarning(
   { layout, snapshot, policy }: PlanInputs,
   effective: readonly EffectiveProtection[] | undefined,
 ): readonly Warning[] {
+  if (policy.protection === 'safe') return [];
   const others = new Set(
     snapshot?.kubepods?.children
       .filter(({ cgroup, min }) => parsePodCgroup(cgroup) === undefined && (min ?? 0n) === 0n)
@@ -135,8 +138,7 @@ function leakWarning(
     return [];
   }
   const listed = leaks.map(({ cgroup, min }) => `${cgroup} (${min} bytes)`).join(', ');
-  const remedy = policy.protection === 'safe' ? '' : '; memoryQos.protection: safe sizes it by what they use';
-  const message = `memory.min of ${layout.kubepods} that Guaranteed pods do not use protects others from node-wide reclaim through memory_recursiveprot: ${listed}${remedy}`;
+  const message = `memory.min of ${layout.kubepods} that Guaranteed pods do not use protects others from node-wide reclaim through memory_recursiveprot: ${listed}; ${SAFE_REMEDY}`;
   return [{ code: 'protection-leak', message, cgroup: layout.kubepods, pod: null }];
 }
 

@@ -128,7 +128,7 @@ function containerWorkingSets(
 }
 
 /** undefined if a number cannot be read. */
-export function workingSetOf(cgroups: FileTree, cgroup: string): bigint | undefined {
+function workingSetOf(cgroups: FileTree, cgroup: string): bigint | undefined {
   const current = parseCounter(textOf(cgroups, `${cgroup}/memory.current`) ?? '');
   return workingSetInText(current, textOf(cgroups, `${cgroup}/memory.stat`));
 }

@@ -68,33 +68,32 @@ describe('protection safe', () => {
     );
   });
 
-  it('the root follows the working sets of Guaranteed pods, at most their requests', () => {
+  it('the root follows the working sets of Guaranteed pods, at most their own memory.min', () => {
     const pods = [
       guaranteed({ workingSetBytes: 10n * PAGE + 7n }),
       guaranteed({ workingSetBytes: 300n * PAGE }),
       guaranteed({ qosClass: 'Burstable', workingSetBytes: 5n * PAGE }),
     ];
     expect(minOf(pods, 'kubepods')).toBe(
-      '450560: floor_page(sum of min(working set, request) of Guaranteed pods 450567) = 450560',
+      '430080: floor_page(sum of min(working set, memory.min) of Guaranteed pods 430087) = 430080',
     );
   });
 
-  it('a working set that is not known counts as the request', () => {
+  it('a working set that is not known counts in full', () => {
     expect(minOf([guaranteed()], 'kubepods')).toBe(
-      '409600: floor_page(sum of min(working set, request) of Guaranteed pods 409600) = 409600',
+      '389120: floor_page(sum of min(working set, memory.min) of Guaranteed pods 389120) = 389120',
     );
   });
 
-  const target = 'floor_page(sum of min(working set, request) of Guaranteed pods 409600) = 409600';
+  const target = 'floor_page(sum of min(working set, memory.min) of Guaranteed pods 389120) = 389120';
 
   it.each([
-    [430080n, `430080: ${target}; 430080 is within 5% of it and stays`],
-    [389120n, `389120: ${target}; 389120 is within 5% of it and stays`],
-    [409600n, `409600: ${target}; 409600 is within 5% of it and stays`],
-    [434176n, `409600: ${target}`],
-    [385024n, `409600: ${target}`],
-    [0n, `409600: ${target}`],
-    ['max', `409600: ${target}`],
+    [405504n, `405504: ${target}; 405504 fits the usage and stays`],
+    [372736n, `372736: ${target}; 372736 fits the usage and stays`],
+    [409600n, `389120: ${target}`],
+    [368640n, `389120: ${target}`],
+    [0n, `389120: ${target}`],
+    ['max', `389120: ${target}`],
   ] as const)('a root of %s is left alone within 5%% and moved beyond', (current, expected) => {
     expect(minOf([guaranteed()], 'kubepods', current)).toBe(expected);
   });

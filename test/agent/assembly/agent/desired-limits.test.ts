@@ -6,7 +6,7 @@ import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
 import { readCgroupSnapshot } from '../../../../cgroup/tree/snapshot.ts';
 import { container, podOf } from '../../../fakes/cluster/pods.ts';
 import { podList, policies, treeOf } from '../../../fakes/memory-qos/planned-nodes.ts';
-import { POLICY, planInputs } from '../../../fakes/memory-qos/planning.ts';
+import { planInputs } from '../../../fakes/memory-qos/planning.ts';
 
 const { layout } = planInputs([]);
 
@@ -55,57 +55,4 @@ it("looks for a CRI-O container's cgroup until it exists", () => {
   expect(desired(pods).values.at(-1)?.cgroup).toBeNull();
   tree.write('kubepods/poda/crio-abc/memory.min', '0\n');
   expect(desired(pods).values.at(-1)?.cgroup).toBe('kubepods/poda/crio-abc');
-});
-
-it('follows the working sets under protection: safe', () => {
-  const pods = [guaranteed('a')];
-  const cgroup = 'kubepods.slice/kubepods-poda.slice';
-  const tree = treeOf(pods).write(`${cgroup}/memory.stat`, 'inactive_file 4096\n');
-  const desired = desiredLimits(planInputs([], { policy: { ...POLICY, protection: 'safe' } }), tree);
-  for (const bytes of [40_960n, 81_920n]) {
-    for (const one of [cgroup, layout.kubepods]) tree.write(`${one}/memory.current`, `${bytes + 4096n}\n`);
-    expect(desired(pods).values[0]).toMatchObject({ file: 'memory.min', desired: bytes });
-  }
-});
-
-it('tells by the tiers alone whether the working set of Guaranteed pods has moved', () => {
-  const pods = [guaranteed('a')];
-  const tree = treeOf(pods);
-  const use = (cgroup: string, bytes: number, inactive = 0) =>
-    tree
-      .write(`${cgroup}/memory.current`, `${bytes}\n`)
-      .write(`${cgroup}/memory.stat`, `inactive_file ${inactive}\n`);
-  use('kubepods.slice/kubepods-poda.slice', 1000);
-  use(layout.kubepods, 1000);
-  const { hasUsageMoved } = desiredLimits(
-    planInputs([], { policy: { ...POLICY, protection: 'safe' } }),
-    tree,
-  )(pods);
-  tree.reads.length = 0;
-  use(layout.burstable, 500);
-  use(layout.kubepods, 1505);
-  expect(hasUsageMoved?.()).toBe(false);
-  use(layout.kubepods, 1505, 50);
-  expect(hasUsageMoved?.()).toBe(true);
-  expect(tree.reads.filter((path) => path.includes('poda'))).toEqual([]);
-});
-
-it('reads Guaranteed pods again only once their sum has moved, or while one is unmeasured', () => {
-  const pods = [guaranteed('a')];
-  const tree = treeOf(pods);
-  const use = (cgroup: string, bytes: number) =>
-    tree.write(`${cgroup}/memory.current`, `${bytes}\n`).write(`${cgroup}/memory.stat`, 'inactive_file 0\n');
-  const desired = desiredLimits(planInputs([], { policy: { ...POLICY, protection: 'safe' } }), tree);
-  const rootMin = () => desired(pods).values[0]?.desired;
-  const cgroup = 'kubepods.slice/kubepods-poda.slice';
-  use(layout.kubepods, 40_960);
-  tree.write(`${cgroup}/memory.current`, '');
-  expect(rootMin()).not.toBe(40_960n);
-  use(cgroup, 40_960);
-  expect(rootMin()).toBe(40_960n);
-  tree.reads.length = 0;
-  expect(rootMin()).toBe(40_960n);
-  expect(tree.reads.filter((path) => path.includes('poda'))).toEqual([]);
-  for (const one of [cgroup, layout.kubepods]) use(one, 81_920);
-  expect(rootMin()).toBe(81_920n);
 });

@@ -87,7 +87,7 @@ describe('--kubelet-version', () => {
 
   it('covers Burstable pods in kubepods under safe protection, where they have a memory.min', async () => {
     const values = valuesMib(await plan('', '--kubelet-version', '1.34', '--protection', 'safe'));
-    expect(values).toMatchObject({ 'node min': 250, 'qos min': 200, 'guaranteed/a min': 45 });
+    expect(values).toMatchObject({ 'node min': 245, 'qos min': 200, 'guaranteed/a min': 45 });
   });
 
   it('names the release', async () => {

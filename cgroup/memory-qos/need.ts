@@ -1,0 +1,86 @@
+// How much of its memory a pod needs. The working set alone cannot say: pressure makes page cache inactive, and under the
+// multi-generational LRU even cache that is read all the time is. What a pod has to read again, it needs.
+import { greatest, least } from '../../config/numbers/bytes.ts';
+import { flatKeyedValue, parseCounter } from '../tree/parse.ts';
+
+/** One reading of a cgroup. */
+export interface CacheUse {
+  readonly currentBytes: bigint;
+  /** The page cache that reclaim could take. */
+  readonly cacheBytes: bigint;
+  /** The part of it that is active or mapped. */
+  readonly activeBytes: bigint;
+  /** Since the cgroup was created: what was read again after reclaim had taken it, and what reclaim has taken. */
+  readonly refaultedBytes: bigint;
+  readonly reclaimedBytes: bigint;
+}
+
+/** What a pod has shown that it needs, up to its last reading. */
+export interface Need {
+  readonly use: CacheUse;
+  readonly atMs: number;
+  /** Page cache that it is known to need. Like the next, it can exceed what the pod has. */
+  readonly provenBytes: bigint;
+  /** Page cache that gets the benefit of the doubt, because the pod is loading it or starting to use it. */
+  readonly freshBytes: bigint;
+}
+
+/** A page that is read again vouches for this many, so a pod that loses its cache is covered once it has read 3% of it back. */
+const PROVEN = { weight: 32n, halfLifeMs: 300_000 } as const;
+/** So does, for seconds, a page that is new or has become active: what was read once is covered for 6 s. */
+const FRESH = { weight: 8n, halfLifeMs: 2000 } as const;
+
+/** From memory.current and memory.stat; undefined if they do not tell the working set. */
+export function parseCacheUse(current: string, stat: string, pageSizeBytes: number): CacheUse | undefined {
+  const currentBytes = parseCounter(current);
+  const inactive = flatKeyedValue(stat, 'inactive_file');
+  if (currentBytes === undefined || inactive === undefined) return undefined;
+  const value = (key: string): bigint => flatKeyedValue(stat, key) ?? 0n;
+  const active = value('active_file');
+  const cacheBytes = least(active + inactive, currentBytes);
+  // Before Linux 5.9 only files had refaults, and the key had no suffix.
+  const refaults = flatKeyedValue(stat, 'workingset_refault_file') ?? value('workingset_refault');
+  return {
+    currentBytes,
+    cacheBytes,
+    activeBytes: least(greatest(active, value('file_mapped') - value('shmem')), cacheBytes),
+    refaultedBytes: refaults * BigInt(pageSizeBytes),
+    reclaimedBytes: value('pgsteal') * BigInt(pageSizeBytes),
+  };
+}
+
+/** The need of a pod without a history. Whatever is protected already counts as needed, so a restart of the agent takes nothing. */
+export function firstNeed(use: CacheUse, protectedBytes: bigint, atMs: number): Need {
+  const protectedCache = protectedBytes - (use.currentBytes - use.cacheBytes);
+  return { use, atMs, provenBytes: greatest(use.activeBytes, protectedCache), freshBytes: 0n };
+}
+
+/** The need of a pod that has started since the last reading. */
+export function newPodsNeed(use: CacheUse, atMs: number): Need {
+  return { use, atMs, provenBytes: use.activeBytes, freshBytes: use.cacheBytes * FRESH.weight };
+}
+
+/** The need after another reading. It fades unless the pod shows it again. `mostBytes` is the pod's planned protection. */
+export function nextNeed(before: Need, use: CacheUse, mostBytes: bigint, atMs: number): Need {
+  const faded = (bytes: bigint, { halfLifeMs }: { readonly halfLifeMs: number }): bigint =>
+    BigInt(Math.round(Number(bytes) * 2 ** ((before.atMs - atMs) / halfLifeMs)));
+  const grown = (key: keyof CacheUse): bigint => greatest(use[key] - before.use[key], 0n);
+  const known = greatest(faded(before.provenBytes, PROVEN), use.activeBytes);
+  const added = greatest(grown('cacheBytes'), grown('activeBytes'));
+  return {
+    use,
+    atMs,
+    provenBytes: least(known + grown('refaultedBytes') * PROVEN.weight, mostBytes),
+    freshBytes: least(faded(before.freshBytes, FRESH) + added * FRESH.weight, mostBytes * FRESH.weight),
+  };
+}
+
+/** The pod's memory less its idle page cache. */
+export function neededBytes({ use, provenBytes, freshBytes }: Need): bigint {
+  return use.currentBytes - greatest(use.cacheBytes - provenBytes - freshBytes, 0n);
+}
+
+/** How much of what it needs will turn out to be idle within seconds, unless it goes on reading. */
+export function doubtfulBytes(need: Need): bigint {
+  return neededBytes(need) - neededBytes({ ...need, freshBytes: 0n });
+}

@@ -1,0 +1,103 @@
+// `protection: safe` from one reading. Without a history a plan cannot tell needed page cache from idle, so it leaves a value
+// alone that a running agent may have arrived at (followed.ts).
+import { least } from '../../config/numbers/bytes.ts';
+import { floorToPage, type Limit, toKernelLimit } from '../tree/memory-files.ts';
+import { SPARE_BYTES, STEPS, TOLERATED_STEPS } from './followed.ts';
+import type { QosInputs, QosPod } from './model.ts';
+import { containerClaimant, lowProtection, minProtection, plannedProtection } from './protection.ts';
+import { releaseRules } from './releases.ts';
+import type { ExplainedLimit } from './throttling.ts';
+
+/** The memory.min of kubepods. An unknown working set counts in full, so an unmeasured pod loses no protection. */
+export function safeRootMin(pods: readonly QosPod[], inputs: QosInputs): ExplainedLimit {
+  const { node, policy } = inputs;
+  const classes = releaseRules(policy).isTiered ? ['Guaranteed'] : ['Guaranteed', 'Burstable'];
+  const used = classes.map((name) => usedProtection(pods.filter(({ qosClass }) => qosClass === name), inputs));
+  const neededBytes = used.reduce((sum, ofClass) => sum + ofClass.neededBytes, 0n);
+  const mostBytes = used.reduce((sum, ofClass) => sum + ofClass.mostBytes, 0n);
+  const target = floorToPage(neededBytes, node.pageSizeBytes);
+  const reason = `floor_page(sum of min(working set, memory.min) of ${classes.join(' and ')} pods ${neededBytes}) = ${target}`;
+  const planned = { limit: toKernelLimit(neededBytes, node.pageSizeBytes), reason };
+  return keptBetween(planned, node.currentRootMin, target, mostBytes);
+}
+
+/** The sum of the Burstable requests, or the lower value in the file if that covers what they use. */
+export function keptBurstableSum(
+  all: readonly QosPod[],
+  planned: ExplainedLimit,
+  current: Limit | undefined,
+  inputs: QosInputs,
+): ExplainedLimit {
+  if (!isLowered(planned, current, inputs)) return planned;
+  const pods = all.filter(({ qosClass }) => qosClass === 'Burstable');
+  if (!pods.every((pod) => isApplied(pod, inputs))) return planned;
+  const { neededBytes, mostBytes } = usedProtection(pods, inputs);
+  return keptBetween(planned, current, neededBytes, mostBytes);
+}
+
+/** The memory.min of a pod, or the lower value in the file if that leaves out only inactive page cache. */
+export function keptPodMin(pod: QosPod, planned: ExplainedLimit, inputs: QosInputs): ExplainedLimit {
+  const { min, currentBytes } = inputs.node.current?.get(pod.cgroup ?? '') ?? {};
+  const { workingSetBytes, overrides } = pod;
+  if (workingSetBytes === undefined || currentBytes === undefined) return planned;
+  if (!isLowered(planned, min, inputs) || overrides?.protection?.value === 'kubelet') return planned;
+  if (!isApplied(pod, inputs)) return planned;
+  const { minBytes } = plannedProtection(pod, inputs);
+  return keptBetween(planned, min, least(workingSetBytes, minBytes), currentBytes + tolerance(minBytes));
+}
+
+function isLowered({ limit }: ExplainedLimit, current: Limit | undefined, { policy }: QosInputs): boolean {
+  const isBelow = typeof current === 'bigint' && current > 0n && (limit === 'max' || current < limit);
+  return policy.protection === 'safe' && isBelow;
+}
+
+/** Whether the pod's containers have their protection. If not, it is new or resized, and a value above it is merely old. */
+function isApplied(pod: QosPod, inputs: QosInputs): boolean {
+  return pod.containers.every((container) => {
+    const current = inputs.node.current?.get(container.cgroup ?? '');
+    const claimant = containerClaimant(pod, container);
+    return (
+      current === undefined ||
+      (current.min === minProtection(pod, claimant, inputs).limit &&
+        current.low === lowProtection(pod, claimant, inputs).limit)
+    );
+  });
+}
+
+/** How much of their protection these pods use by their working sets, and the most that an agent would give them. */
+function usedProtection(
+  pods: readonly QosPod[],
+  inputs: QosInputs,
+): { readonly neededBytes: bigint; readonly mostBytes: bigint } {
+  const { current } = inputs.node;
+  let [neededBytes, heldBytes, allBytes] = [0n, 0n, 0n];
+  for (const pod of pods) {
+    const reading = current?.get(pod.cgroup ?? '');
+    const { minBytes, lowBytes } = plannedProtection(pod, inputs);
+    const plannedBytes = minBytes + lowBytes;
+    allBytes += plannedBytes;
+    // A pod that has no cgroup in the tree yet uses nothing.
+    if (current !== undefined && reading === undefined) continue;
+    neededBytes += least(pod.workingSetBytes ?? plannedBytes, plannedBytes);
+    heldBytes += least(reading?.currentBytes ?? pod.workingSetBytes ?? plannedBytes, plannedBytes);
+  }
+  const wantedBytes = least(heldBytes + SPARE_BYTES, allBytes);
+  return { neededBytes, mostBytes: wantedBytes + tolerance(wantedBytes) };
+}
+
+function keptBetween(
+  planned: ExplainedLimit,
+  current: Limit | undefined,
+  neededBytes: bigint,
+  mostBytes: bigint,
+): ExplainedLimit {
+  const fits =
+    typeof current === 'bigint' && current >= neededBytes - tolerance(neededBytes) && current <= mostBytes;
+  return fits
+    ? { limit: current, reason: `${planned.reason}; ${current} fits the usage and stays` }
+    : planned;
+}
+
+function tolerance(bytes: bigint): bigint {
+  return (bytes * TOLERATED_STEPS) / STEPS;
+}

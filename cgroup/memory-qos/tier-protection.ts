@@ -1,0 +1,53 @@
+import { protectsRequests } from '../../config/policy.ts';
+import { toKernelLimit } from '../tree/memory-files.ts';
+import type { QosInputs, QosPod } from './model.ts';
+import { floored, NO_POLICY, noLow } from './protection.ts';
+import { releaseRules } from './releases.ts';
+import { keptBurstableSum, safeRootMin } from './safe-plan.ts';
+import type { ExplainedLimit } from './throttling.ts';
+
+/** The protection of kubepods and of the Burstable tier. */
+export interface TierProtection {
+  readonly rootMin: ExplainedLimit;
+  readonly rootLow: ExplainedLimit;
+  /** Absent where the rules do not use that file. */
+  readonly burstableMin?: ExplainedLimit;
+  readonly burstableLow: ExplainedLimit;
+}
+
+/**
+ * Sums over all pods, so that parents cover their children (kubelet: qos_container_manager_linux.go): the root's min is
+ * Guaranteed and Burstable together, the rest is Burstable. With `protection: safe` the root's min is what the pods use of
+ * their memory.min, so that an idle one does not shield others through memory_recursiveprot.
+ */
+export function tierProtection(all: readonly QosPod[], inputs: QosInputs): TierProtection {
+  if (!protectsRequests(inputs.policy)) {
+    return { rootMin: NO_POLICY, rootLow: NO_POLICY, burstableLow: NO_POLICY };
+  }
+  const rules = releaseRules(inputs.policy);
+  const pods = all.filter(({ overrides }) => overrides?.protection?.value !== 'none');
+  const burstable = floored('Burstable requests', requestsBytes(pods, 'Burstable'), inputs);
+  const rootMin =
+    inputs.policy.protection === 'safe' ? safeRootMin(pods, inputs) : summedRootMin(pods, inputs);
+  const { layout, node } = inputs;
+  if (!rules.isTiered) {
+    const burstableMin = keptBurstableSum(pods, burstable, node.current?.get(layout.burstable)?.min, inputs);
+    return { rootMin, rootLow: noLow(rules), burstableMin, burstableLow: noLow(rules) };
+  }
+  const rootLow = rules.hasRootLow
+    ? keptBurstableSum(pods, burstable, node.current?.get(layout.kubepods)?.low, inputs)
+    : { limit: 0n, reason: `0: ${rules.name} gives kubepods no memory.low` };
+  return { rootMin, rootLow, burstableLow: burstable };
+}
+
+function summedRootMin(pods: readonly QosPod[], inputs: QosInputs): ExplainedLimit {
+  const guaranteedBytes = requestsBytes(pods, 'Guaranteed');
+  const burstableBytes = requestsBytes(pods, 'Burstable');
+  const limit = toKernelLimit(guaranteedBytes + burstableBytes, inputs.node.pageSizeBytes);
+  const reason = `floor_page(Guaranteed requests ${guaranteedBytes} + Burstable requests ${burstableBytes}) = ${limit}`;
+  return { limit, reason };
+}
+
+function requestsBytes(pods: readonly QosPod[], qosClass: QosPod['qosClass']): bigint {
+  return pods.reduce((sum, pod) => (pod.qosClass === qosClass ? sum + pod.requestBytes : sum), 0n);
+}

@@ -1,0 +1,301 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { desiredLimits } from '../../../../agent/assembly/agent/desired-limits.ts';
+import type { Pod } from '../../../../agent/model/pod.ts';
+import { OVERRIDES_SCHEMA, overrideSettings } from '../../../../config/nodeqos/overrides-schema.ts';
+import type { MemoryQosPolicy } from '../../../../config/policy.ts';
+import { container, podOf } from '../../../fakes/cluster/pods.ts';
+import { treeOf } from '../../../fakes/memory-qos/planned-nodes.ts';
+import { POLICY, planInputs, planOn } from '../../../fakes/memory-qos/planning.ts';
+
+const MIB = 2 ** 20;
+const { layout } = planInputs([]);
+const SAFE: MemoryQosPolicy = { ...POLICY, protection: 'safe', headroom: 0.1 };
+
+function pod(name: string, requestMib = 1000, limitMib = requestMib): Pod {
+  const size = (mib: number) => ({ cpu: '1', memory: `${mib}Mi` });
+  return podOf({
+    name,
+    metadata: { uid: name },
+    spec: { containers: [container('app', size(requestMib), size(limitMib))] },
+    status: { containerStatuses: [{ name: 'app', containerID: `containerd://${name}1` }] },
+  });
+}
+
+const NOTHING = { anon: 0, active: 0, inactive: 0, mapped: 0, refaulted: 0, reclaimed: 0 };
+type Mib = typeof NOTHING;
+
+/** An agent that makes a pass each second and writes what it wants. Pods whose names start with b are Burstable. */
+class Node {
+  readonly tree;
+  readonly #uses = new Map<string, Mib>();
+  #desired;
+  #wanted: ReturnType<ReturnType<typeof desiredLimits>> | undefined;
+  #atMs = 0;
+  writes = 0;
+  pods: readonly Pod[];
+  readonly policy: MemoryQosPolicy;
+
+  constructor(pods: readonly Pod[], policy = SAFE) {
+    this.pods = pods;
+    this.policy = policy;
+    this.tree = treeOf(pods);
+    this.#desired = desiredLimits(planInputs([], { policy }), this.tree);
+    for (const { name } of pods) this.use(name, {});
+  }
+
+  cgroupOf(name: string): string {
+    return layout.podCgroup(name.startsWith('b') ? 'Burstable' : 'Guaranteed', name) ?? '';
+  }
+
+  use(name: string, changes: Partial<Mib>): this {
+    const use = { ...NOTHING, ...this.#uses.get(name), ...changes };
+    this.#uses.set(name, use);
+    this.#show(this.cgroupOf(name), (key) => use[key]);
+    this.#show(layout.kubepods, (key) => [...this.#uses.values()].reduce((sum, one) => sum + one[key], 0));
+    return this;
+  }
+
+  #show(cgroup: string, mib: (key: keyof Mib) => number): void {
+    const stat = [
+      `file_mapped ${mib('mapped') * MIB}`,
+      `inactive_file ${mib('inactive') * MIB}`,
+      `active_file ${mib('active') * MIB}`,
+      `workingset_refault_file ${mib('refaulted') * 256}`,
+      `pgsteal ${mib('reclaimed') * 256}`,
+    ];
+    this.tree
+      .write(`${cgroup}/memory.current`, `${(mib('anon') + mib('active') + mib('inactive')) * MIB}\n`)
+      .write(`${cgroup}/memory.stat`, `${stat.join('\n')}\n`);
+  }
+
+  /** Computes the values anew, as after a change of the pod list. */
+  list(pods: readonly Pod[]): this {
+    this.pods = pods;
+    this.#wanted = undefined;
+    return this.run(1);
+  }
+
+  restart(): this {
+    this.#desired = desiredLimits(planInputs([], { policy: this.policy }), this.tree);
+    return this.list(this.pods);
+  }
+
+  run(seconds: number): this {
+    for (let second = 0; second < seconds; second += 1) {
+      this.#atMs += 1000;
+      if (this.#wanted?.hasUsageMoved?.(this.#atMs) === false) continue;
+      this.#wanted = this.#desired(this.pods, this.#atMs);
+      for (const { cgroup, file, desired } of this.#wanted.values) {
+        if (cgroup === null || this.#text(cgroup, file) === `${desired}\n`) continue;
+        this.tree.write(`${cgroup}/${file}`, `${desired}\n`);
+        this.writes += 1;
+      }
+    }
+    return this;
+  }
+
+  #text(cgroup: string, file: string): string {
+    const read = this.tree.readFile(`${cgroup}/${file}`);
+    return read.kind === 'read' ? read.text : '';
+  }
+
+  mib(cgroup: string, file = 'memory.min'): number {
+    return Math.round(Number(this.#text(cgroup, file)) / MIB);
+  }
+
+  get root(): number {
+    return this.mib(layout.kubepods);
+  }
+
+  min(name: string): number {
+    return this.mib(this.cgroupOf(name));
+  }
+
+  /** What `plan` would write now. */
+  planned(pods = this.pods): readonly string[] {
+    return planOn(this.tree, pods, { policy: this.policy })
+      .entries.filter(({ action }) => action === 'write')
+      .map(({ cgroup, file }) => `${cgroup}/${file}`);
+  }
+}
+
+function expectBetween(mib: number, least: number, most: number): void {
+  expect(mib).toBeGreaterThanOrEqual(least);
+  expect(mib).toBeLessThanOrEqual(most);
+}
+
+describe('kubepods', () => {
+  it('covers what Guaranteed pods use, with 64Mi and a step to spare, and not what they leave', () => {
+    const node = new Node([pod('db'), pod('idle')]).use('db', { anon: 100, active: 236 }).run(1);
+    expect([node.root, node.min('db'), node.min('idle')]).toEqual([410, 900, 900]);
+  });
+
+  it('never has more than its pods can claim', () => {
+    expect(new Node([pod('db')]).use('db', { anon: 990 }).run(1).root).toBe(900);
+  });
+
+  it('is raised by the next pass, ahead of the growth', () => {
+    const node = new Node([pod('db')]).use('db', { anon: 100 }).run(60);
+    expectBetween(node.use('db', { inactive: 100 }).run(1).root, 300, 400);
+  });
+
+  it('gives up freed memory within seconds', () => {
+    const node = new Node([pod('db')]).use('db', { anon: 800 }).run(60);
+    expectBetween(node.use('db', { anon: 100 }).run(1).root, 800, 900);
+    expectBetween(node.run(1).root, 164, 175);
+  });
+
+  it('keeps its value when a kubelet has reset the file', () => {
+    const node = new Node([pod('db')]).use('db', { anon: 300 }).run(1);
+    const before = node.use('db', { anon: 295 }).run(40).root;
+    node.tree.write(`${layout.kubepods}/memory.min`, '0\n');
+    expect(node.list(node.pods).root).toBe(before);
+  });
+
+  it('counts nothing for a pod without a cgroup, and all for one that cannot be read', () => {
+    const node = new Node([pod('db')]).list([pod('db'), pod('pending')]);
+    expectBetween(node.root, 64, 70);
+    node.tree.write(`${node.cgroupOf('db')}/memory.current`, '');
+    expectBetween(node.run(30).root, 900, 1800);
+  });
+
+  it('has a memory.low for what Burstable pods hold of their requests', () => {
+    const node = new Node([pod('b', 1000, 2000), pod('big', 100, 2000)]);
+    node.use('b', { anon: 36, inactive: 200 }).use('big', { anon: 500 }).run(1);
+    expect([node.root, node.mib(layout.kubepods, 'memory.low')]).toEqual([0, 410]);
+    expect(node.mib(layout.burstable, 'memory.low')).toBe(1100);
+  });
+
+  it('by the rules of 1.34 covers a Burstable tier that has no more than its pods use', () => {
+    const node = new Node([pod('db'), pod('b', 1000, 2000), pod('big', 100, 2000)], {
+      ...SAFE,
+      kubeletMinor: 34,
+    });
+    node.use('db', { anon: 136 }).use('b', { anon: 236 }).use('big', { anon: 500 }).run(1);
+    expect([node.root, node.mib(layout.burstable), node.mib(layout.kubepods, 'memory.low')]).toEqual([
+      615, 410, 0,
+    ]);
+    expect(node.planned()).toEqual([]);
+  });
+});
+
+describe('page cache', () => {
+  const loaded = (policy = SAFE) =>
+    new Node([pod('db')], policy).use('db', { anon: 50 }).run(60).use('db', { inactive: 600 });
+
+  it('that was read once is protected for seconds, and then neither at kubepods nor at the pod', () => {
+    const node = loaded().run(7);
+    expect([node.root >= 650, node.min('db')]).toEqual([true, 900]);
+    node.run(60);
+    expectBetween(node.min('db'), 50, 130);
+    expectBetween(node.root, 114, 210);
+  });
+
+  it('of a pod that has just started is protected from its first reading', () => {
+    const node = new Node([pod('db')]).use('db', { inactive: 600 }).list([]);
+    expectBetween(node.list([pod('db')]).root, 600, 900);
+  });
+
+  it('stays protected while the pod starts to use it', () => {
+    const node = loaded().run(1);
+    for (let active = 30; active <= 600; active += 30)
+      expect(node.use('db', { active, inactive: 600 - active }).run(1).root).toBeGreaterThan(650);
+    expect(node.min('db')).toBe(900);
+  });
+
+  it('is protected again once the pod has read 3% of it back, and for minutes', () => {
+    const node = loaded().run(120).use('db', { refaulted: 25, reclaimed: 25 }).run(1);
+    expect([node.root >= 650, node.min('db')]).toEqual([true, 900]);
+    expect(node.run(120).root).toBeGreaterThan(650);
+    expect(node.run(1800).root).toBeLessThan(210);
+  });
+
+  it('is not protected for the few pages that an idle pod reads again', () => {
+    const node = loaded().run(120).use('db', { refaulted: 1, reclaimed: 300 }).run(1);
+    expect(node.min('db')).toBeLessThan(170);
+  });
+
+  it('that pressure has made inactive keeps its protection', () => {
+    const node = new Node([pod('db')]).use('db', { anon: 50, active: 600 }).run(60);
+    node.use('db', { active: 0, inactive: 600 }).run(30);
+    expect([node.root >= 650, node.min('db')]).toEqual([true, 900]);
+  });
+
+  it('that is mapped is needed', () => {
+    const node = new Node([pod('db')]).use('db', { inactive: 600, mapped: 600 }).run(600);
+    expect([node.root >= 600, node.min('db')]).toEqual([true, 900]);
+  });
+
+  it("stays under the kubelet's memory.min in a pod that asks for that", () => {
+    const overrides = overrideSettings(
+      OVERRIDES_SCHEMA.parse({ rules: [{ set: { protection: 'kubelet' } }] }),
+    );
+    const node = loaded({ ...SAFE, ...(overrides && { overrides }) }).run(600);
+    expectBetween(node.root, 650, 750);
+    expect(node.min('db')).toBe(1000);
+  });
+
+  it('is as protected after a restart as before', () => {
+    const node = new Node([pod('db'), pod('idle')])
+      .use('db', { inactive: 600 })
+      .use('idle', { inactive: 600 });
+    node.run(60).use('db', { refaulted: 25, reclaimed: 25 }).run(30);
+    const before = [node.min('db'), node.min('idle')];
+    expect(before).toEqual([900, 23]);
+    node.restart().run(10);
+    expect([node.min('db'), node.min('idle')]).toEqual(before);
+    expectBetween(node.root, 623, 750);
+  });
+});
+
+describe('a steady node', () => {
+  it('has one pod read in 30 passes', () => {
+    const node = new Node([pod('db')]).use('db', { anon: 300 }).run(1);
+    node.tree.reads.length = 0;
+    node.use('db', { anon: 302 }).run(60);
+    expect(node.tree.reads.filter((path) => path.endsWith('poddb.slice/memory.stat'))).toHaveLength(2);
+  });
+
+  it('has no writes for a heap that breathes', () => {
+    const node = new Node([pod('db')]).use('db', { anon: 400, inactive: 300 });
+    const breathe = (minutes: number) => {
+      for (let second = 0; second < 60 * minutes; second += 1)
+        node.use('db', { anon: 400 + 2 * (second % 30) }).run(1);
+    };
+    breathe(2);
+    node.writes = 0;
+    breathe(20);
+    expect(node.writes).toBe(0);
+  });
+});
+
+describe('plan beside the agent', () => {
+  const mib = fc.integer({ min: 0, max: 330 });
+  const use = fc.record({
+    anon: mib,
+    active: mib,
+    inactive: mib,
+    refaulted: fc.integer({ min: 0, max: 20 }),
+  });
+
+  it('has nothing to write once the agent has settled', () => {
+    fc.assert(
+      fc.property(fc.array(fc.tuple(use, use, use), { minLength: 1, maxLength: 3 }), (steps) => {
+        const node = new Node([pod('db'), pod('other'), pod('b', 500, 2000)]);
+        for (const [db, other, b] of steps) node.use('db', db).use('other', other).use('b', b).run(5);
+        expect(node.run(700).planned()).toEqual([]);
+      }),
+      { numRuns: 30 },
+    );
+  });
+
+  it('raises what was lowered once the pod has outgrown it, or was resized', () => {
+    const node = new Node([pod('db'), pod('b', 500, 2000)]).use('db', { anon: 50, inactive: 600 }).run(60);
+    const [podMin, rootLow] = [`${node.cgroupOf('db')}/memory.min`, `${layout.kubepods}/memory.low`];
+    const resized = node.planned([pod('db', 2000), pod('b', 600, 2000)]);
+    expect(resized).toEqual(expect.arrayContaining([podMin, rootLow]));
+    const outgrown = node.use('db', { anon: 300 }).use('b', { anon: 300 }).planned();
+    expect(outgrown.toSorted()).toEqual([podMin, rootLow, `${layout.kubepods}/memory.min`]);
+  });
+});
