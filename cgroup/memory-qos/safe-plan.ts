@@ -12,7 +12,12 @@ import type { ExplainedLimit } from './throttling.ts';
 export function safeRootMin(pods: readonly QosPod[], inputs: QosInputs): ExplainedLimit {
   const { node, policy } = inputs;
   const classes = releaseRules(policy).isTiered ? ['Guaranteed'] : ['Guaranteed', 'Burstable'];
-  const used = classes.map((name) => usedProtection(pods.filter(({ qosClass }) => qosClass === name), inputs));
+  const used = classes.map((name) =>
+    usedProtection(
+      pods.filter(({ qosClass }) => qosClass === name),
+      inputs,
+    ),
+  );
   const neededBytes = used.reduce((sum, ofClass) => sum + ofClass.neededBytes, 0n);
   const mostBytes = used.reduce((sum, ofClass) => sum + ofClass.mostBytes, 0n);
   const target = floorToPage(neededBytes, node.pageSizeBytes);

@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
+import { truncateSync, writeFileSync } from 'node:fs';
 import { counter, HAS_PSI, MIB, numberIn, readCgroup, sleep, until, writeCgroup } from '../machine.ts';
 import type { TestPod } from '../pod.ts';
-import { reclaimAll } from '../reclaim.ts';
+import { reclaimAll, reclaimIn } from '../reclaim.ts';
 import type { KernelCase, Notes } from '../result.ts';
 import { onNode, type TestNode } from '../test-node.ts';
-import { fillTo, hog, readFileIn } from '../workload.ts';
+import { fillTo, hog, readFileIn, Workload } from '../workload.ts';
 
 /** Microseconds in which some process of a cgroup waited for memory. */
 function stallUs(cgroup: string): number {
@@ -77,6 +78,45 @@ async function pageCacheUnderSafe(node: TestNode): Promise<void> {
   assert.equal(reader.endedBy, null);
   assert.equal(reader.child.exitCode, 0);
   assert.equal(counter(pod.cgroup, 'memory.events', 'oom_kill'), 0);
+}
+
+/** An agent under safe protection, which has seen that a Guaranteed pod does nothing with 200Mi that it has read. */
+async function readOnceUnderAgent(node: TestNode): Promise<{ pod: TestPod; read: () => Promise<void> }> {
+  const pod = node.add({ name: 'db', class: 'Guaranteed', request: '256Mi', limit: '256Mi' });
+  writeFileSync('/data/table', '');
+  truncateSync('/data/table', 200 * MIB);
+  const read = async (): Promise<void> =>
+    await new Workload(pod.container, ['cat', '/data/table'], false).ended();
+  await read();
+  node.configure({ memoryQos: { protection: 'safe' }, eviction: { enabled: false } });
+  await node.startAgent('--enforce');
+  await until(() => numberIn(pod.container, 'memory.min') > 0, 'protection of the container');
+  await until(() => numberIn(pod.cgroup, 'memory.min') < 32 * MIB, 'a pod whose idle cache is left out');
+  return { pod, read };
+}
+
+/** At its own limit, kubepods' memory.min does not count, and that of each pod counts in full. */
+async function idleCacheGivesWay(node: TestNode): Promise<void> {
+  const batch = node.add({ name: 'batch', class: 'BestEffort' });
+  await readOnceUnderAgent(node);
+  writeCgroup(node.kubepods, 'memory.max', String(300 * MIB));
+  await hog(batch.container, 220);
+  assert.equal(counter(node.kubepods, 'memory.events', 'oom_kill'), 0);
+}
+
+async function neededCacheIsKept(node: TestNode, notes: Notes): Promise<void> {
+  const { pod, read } = await readOnceUnderAgent(node);
+  const heldMib = (): number => numberIn(pod.container, 'memory.current') / MIB;
+  reclaimIn(node.kubepods, 200);
+  assert.ok(heldMib() < 32, `${heldMib()} MiB of idle cache were kept`);
+  await read();
+  const isCovered = (cgroup: string): boolean => numberIn(cgroup, 'memory.min') >= heldMib() * MIB;
+  await until(() => isCovered(pod.cgroup) && isCovered(node.kubepods), 'protection of what was read again');
+  await reclaimAll();
+  notes(
+    `kept ${heldMib().toFixed(1)} MiB, of which ${counter(pod.cgroup, 'memory.stat', 'inactive_file') / MIB} inactive`,
+  );
+  assert.ok(heldMib() >= 197, 'the pod lost what it had read again');
 }
 
 interface PlanWithEffective {
@@ -165,6 +205,14 @@ export const MEMORY_QOS_CASES: readonly KernelCase[] = [
   {
     name: 'protection safe: the same page cache under the same limit ends well',
     run: () => onNode(pageCacheUnderSafe),
+  },
+  {
+    name: 'protection safe: at the limit of kubepods, cache that a Guaranteed pod has read once gets nobody killed',
+    run: () => onNode(idleCacheGivesWay),
+  },
+  {
+    name: 'protection safe: cache that a Guaranteed pod has lost and read again is kept, although it is inactive',
+    run: (notes) => onNode((node) => neededCacheIsKept(node, notes)),
   },
   {
     name: 'E7 whole: what plan calls effective protection after apply is what reclaim of the whole machine leaves',
