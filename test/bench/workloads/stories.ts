@@ -87,8 +87,8 @@ export const STORIES = {
   node: small('fits', 'node'),
   sqlite: one('fits', 'others', { name: 'sqlite', requestMib: 16, limitMib: 170 }),
   shm: small('fits', 'shm'),
-  redis: small('fits', 'redis'),
-  build: one('fits', 'others', { name: 'build', requestMib: 16, limitMib: 96 }),
+  redis: one('fits', 'others', { name: 'redis', requestMib: 16, limitMib: 128 }),
+  build: one('fits', 'others', { name: 'build', requestMib: 16, limitMib: 76 }),
   stream: small('streams', 'stream'),
   'no-room': {
     aim: 'held',

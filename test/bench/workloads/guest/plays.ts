@@ -57,12 +57,14 @@ const redis: Play = async ({ subject }) => {
   const options = `--save '' --dir /tmp --enable-debug-command local --rdb-key-save-delay 50`;
   void subject.start(`exec redis-server --bind 127.0.0.1 --port ${PORT} ${options}`);
   await probe(subject, say());
-  await ask(say('DEBUG POPULATE 32000 key 4000', 'BGSAVE'));
+  // Two values to a page: of larger ones, the child gives each back once it has saved it.
+  for (let keys = 4000; keys <= 32_000; keys += 4000) await ask(say(`DEBUG POPULATE ${keys} key 2000`));
+  await ask(say('BGSAVE'));
   const change = (batch: number): Request =>
-    say(...Array.from({ length: 250 }, (_, index) => `SETRANGE key:${250 * batch + index} 0 x`));
+    say(...Array.from({ length: 250 }, (_, index) => `SETRANGE key:${2 * (250 * batch + index)} 0 x`));
   await serve(
     subject,
-    Array.from({ length: 108 }, (_, batch) => change(batch)),
+    Array.from({ length: 48 }, (_, batch) => change(batch)),
   );
   while ((await ask(say('INFO persistence'))).includes('rdb_bgsave_in_progress:1')) await sleep(100);
   subject.work = { ...subject.work, jobMs: subject.ageMs };

@@ -3,7 +3,7 @@ const { createHash } = require('node:crypto');
 const { createServer } = require('node:http');
 const { gzipSync } = require('node:zlib');
 
-const CACHED_PAGES = 216;
+const CACHED_PAGES = 210;
 const pages = [];
 let count = 0;
 
