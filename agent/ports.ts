@@ -192,4 +192,6 @@ export interface LimitWatch {
   watch(cgroups: ReadonlySet<string>): void;
   /** The cgroups whose limits may have changed since the previous call; undefined once watching has failed. */
   takeChanged(): ReadonlySet<string> | undefined;
+  /** Announces a change shortly, whether or not there is one. */
+  remind?(): void;
 }

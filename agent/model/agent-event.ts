@@ -39,6 +39,7 @@ export type AgentComponent =
   | 'pending'
   | 'plan'
   | 'pods'
+  | 'protection'
   | 'reclaim'
   | 'refusals'
   | 'stale-mount'
@@ -107,6 +108,8 @@ export type AgentEvent =
       readonly writer?: LimitWriter;
       /** Why it was written directly rather than through systemd. */
       readonly because?: string;
+      /** It only undid a reset for which no report was due. */
+      readonly isRoutine?: true;
     })
   | (LimitOwner & {
       readonly kind: 'drift';
@@ -116,6 +119,8 @@ export type AgentEvent =
       readonly found: string;
       /** Set when drift repair backs off: the likely other writer, and the length of the backoff. */
       readonly leftAlone?: { readonly likelyWriter: string; readonly forMs: number };
+      /** Set when protection was reset to 0. `count`, the resets since the last report, is absent while no report is due. */
+      readonly reset?: { readonly likelyWriter: string; readonly count?: number };
     })
   /** Written, and flushed, before a process is signalled; the eviction record with the outcome follows. */
   | {
@@ -152,6 +157,12 @@ export type AgentEvent =
       readonly over: boolean;
     }
   | { readonly kind: 'stop'; readonly reason: string };
+
+/** Whether an event is left to the metrics, and to a later report that counts it: a kubelet causes several each minute. */
+export function isRoutine(event: AgentEvent): boolean {
+  if (event.kind === 'write') return event.isRoutine === true;
+  return event.kind === 'drift' && event.reset !== undefined && event.reset.count === undefined;
+}
 
 /** An event with its time. */
 export interface TimedEvent {

@@ -20,6 +20,8 @@ export interface MemoryQosStats {
   readonly missing: number;
   /** Values that another writer keeps changing, whose repair is in backoff. */
   readonly leftAlone: number;
+  /** Values of memory.min and memory.low that have been below the plan for a minute; 0 in dry-run. */
+  readonly notInForce: number;
   /** Writes in progress. */
   readonly inFlight: number;
 }

@@ -11,11 +11,12 @@ import {
   type LimitWriteResult,
   type PinnedLimitTarget,
 } from '../tree/limit-port.ts';
-import { parseLimit } from '../tree/memory-files.ts';
+import { isProtectionFile, parseLimit } from '../tree/memory-files.ts';
 import { accessFailure, failed, type Mount, openCgroup, openFileIn } from './mount.ts';
 
 /** A limit file holds one short number; anything longer is not one. */
 const MAX_LIMIT_BYTES = 1024;
+const LARGEST_PAGE_BYTES = 65_536n;
 
 /**
  * The only syntax passed to the kernel, which accepts more with surprising results: a bare newline is 0, a leading zero
@@ -67,7 +68,7 @@ export async function writeLimit(
     }
     const found = readWhole(mount, fd);
     throwIfRemoved(mount, fd);
-    return found !== undefined && isSameLimit(found, text)
+    return found !== undefined && (isSameLimit(found, text) || isResetSince(target, found, text))
       ? { kind: 'written' }
       : readBackFailure(nameOf(mount, target), found, text);
   });
@@ -97,6 +98,13 @@ function quoted(text: string): string {
 
 function isSameLimit(found: string, wanted: string): boolean {
   return found === wanted || (parseLimit(found) !== undefined && parseLimit(found) === parseLimit(wanted));
+}
+
+/** Protection of a page or more that reads 0 was written, and has been reset since. As a failure, its repair would be delayed. */
+function isResetSince({ file }: LimitTarget, found: string, wanted: string): boolean {
+  const limit = parseLimit(wanted);
+  const isWholePage = typeof limit === 'bigint' && limit >= LARGEST_PAGE_BYTES;
+  return isProtectionFile(file) && isWholePage && parseLimit(found) === 0n;
 }
 
 /** Opens a limit file, passes it to `use`, closes it, and converts system errors into results. */

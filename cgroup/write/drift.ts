@@ -1,8 +1,9 @@
 import type { PlanEntry } from '../plan/plan.ts';
 import { type LimitTarget, targetKey } from '../tree/limit-port.ts';
-import { limitText, type MemoryFile } from '../tree/memory-files.ts';
+import { formatLimit, kernelDefault, limitText, type MemoryFile } from '../tree/memory-files.ts';
 import type { WriteResult } from './apply.ts';
 import { type Journal, type JournalRecord } from './journal.ts';
+import { activeTally, isUnprotected, type ResetTally, tallyReset } from './resets.ts';
 
 /** Drift after this many repairs within the window is a conflict with another writer. */
 const MAX_REPAIRS = 3;
@@ -27,6 +28,7 @@ interface DriftHistory {
   readonly repairsAtMs: readonly number[];
   /** The latest pause of repairs, if there was one. */
   readonly pause: { readonly untilMs: number; readonly forMs: number } | undefined;
+  readonly resets: ResetTally | undefined;
 }
 
 /** Another writer changed a value that nodeqos wrote. */
@@ -37,6 +39,8 @@ export interface Drift {
   readonly found: string;
   /** Set if repairs are paused because the value keeps being changed. */
   readonly leftAlone?: { readonly likelyWriter: string; readonly forMs: number };
+  /** Set if protection was reset to 0. `count` is absent while a report is not due. */
+  readonly reset?: { readonly likelyWriter: string; readonly count?: number };
 }
 
 /** The inputs of drift detection at one tick. */
@@ -49,8 +53,8 @@ export interface DriftObservation {
   /** The desired value by `targetKey`; undefined if the plan has none. */
   desiredAt(key: string): string | undefined;
   inodeOf(cgroup: string): bigint | undefined;
-  /** Describes the likely other writer, for messages. */
-  likelyWriter(cgroup: string): string;
+  /** Describes the likely other writer, for messages; `isDefault` if it left the kernel's default. */
+  likelyWriter(cgroup: string, isDefault: boolean): string;
 }
 
 export interface DriftResult {
@@ -59,6 +63,8 @@ export interface DriftResult {
   readonly drifts: readonly Drift[];
   /** Targets whose repairs are paused. */
   readonly leftAlone: ReadonlySet<string>;
+  /** Targets whose next write only undoes a reset for which no report is due. */
+  readonly routine: ReadonlySet<string>;
 }
 
 /** At startup no journalled write is known to have happened. */
@@ -69,58 +75,66 @@ export function driftAtStart(journal: Journal): DriftState {
 /**
  * Detects drift: a file in the same cgroup differs from what nodeqos wrote and still wants, with no write in flight. An
  * unconfirmed write is not drift while the file has its previous value. A value changed again after three repairs in five
- * minutes is left alone for ten minutes, doubling up to an hour, since the other writer would never stop.
+ * minutes is left alone for ten minutes, doubling up to an hour, since the other writer would never stop. A reset of
+ * protection is no part of that: it is always repaired, even during such a pause.
  */
 export function observeDrift(state: DriftState, observation: DriftObservation, nowMs: number): DriftResult {
   const differing = new Map(observation.differing.map((entry) => [keyOf(entry), entry]));
   const histories = activeHistories(state.histories, differing, observation, nowMs);
   const drifts: Drift[] = [];
   const leftAlone = new Set<string>();
+  const routine = new Set<string>();
   for (const [key, entry] of differing) {
     const history = histories.get(key);
-    if (history?.pause !== undefined && history.pause.untilMs > nowMs) {
-      leftAlone.add(key);
-      continue;
+    const isHeldBack = (known: DriftHistory | undefined): boolean =>
+      !isUnprotected(entry) && known?.pause !== undefined && known.pause.untilMs > nowMs;
+    const isUnconfirmed = state.unconfirmed.has(key);
+    const change = isHeldBack(history) ? undefined : changedByOther(entry, isUnconfirmed, observation);
+    if (change !== undefined && history?.found !== change.found) {
+      const record = isUnprotected(entry) ? recordReset : recordDrift;
+      const { next, drift } = record(history ?? emptyHistory(change.inode), change, nowMs);
+      histories.set(key, next);
+      drifts.push(drift);
     }
-    const record = observation.records.get(key);
-    const found =
-      record === undefined
-        ? undefined
-        : changedByOther(entry, record, state.unconfirmed.has(key), observation);
-    if (record === undefined || found === undefined || history?.found === found) {
-      continue;
-    }
-    const { next, pauseMs } = recordDrift(history, { inode: record.inode, found }, nowMs);
-    histories.set(key, next);
-    const { cgroup, file, written: wrote } = record;
-    if (pauseMs === undefined) {
-      drifts.push({ cgroup, file, wrote, found });
-    } else {
-      leftAlone.add(key);
-      const likelyWriter = observation.likelyWriter(cgroup);
-      drifts.push({ cgroup, file, wrote, found, leftAlone: { likelyWriter, forMs: pauseMs } });
-    }
+    const now = histories.get(key);
+    if (isHeldBack(now)) leftAlone.add(key);
+    if (!isUnconfirmed && change?.wrote === entry.desired && isUnreported(entry, now)) routine.add(key);
   }
   return {
     state: { unconfirmed: stillUnconfirmed(state.unconfirmed, differing, observation), histories },
     drifts,
     leftAlone,
+    routine,
   };
 }
 
-/** The value that another writer left; undefined if there is no evidence of one. */
+function isUnreported(entry: PlanEntry, history: DriftHistory | undefined): boolean {
+  return isUnprotected(entry) && (history?.resets?.unreported ?? 0) > 0;
+}
+
+/** What another writer left in a file. */
+interface Change extends Pick<Drift, 'cgroup' | 'file' | 'wrote' | 'found'> {
+  readonly inode: bigint;
+  readonly likelyWriter: () => string;
+}
+
+/** Undefined if there is no evidence of another writer. A reset is one also when another value is desired by now. */
 function changedByOther(
   entry: PlanEntry,
-  record: JournalRecord,
   isUnconfirmed: boolean,
   observation: DriftObservation,
-): string | undefined {
-  const { current, desired } = entry;
-  const isOurs = record.written === desired && observation.inodeOf(record.cgroup) === record.inode;
-  if (current === null || !isOurs || observation.inFlight.has(targetKey(record))) {
-    return undefined;
-  }
-  return isUnconfirmed && current === limitText(record.previous ?? record.before) ? undefined : current;
+): Change | undefined {
+  const { current: found, desired } = entry;
+  const key = keyOf(entry);
+  const record = observation.records.get(key);
+  if (record === undefined || found === null || observation.inFlight.has(key)) return undefined;
+  const { cgroup, file, inode, written: wrote } = record;
+  const isChanged = isUnprotected(entry) ? wrote !== found : wrote === desired;
+  const isUnwritten = isUnconfirmed && found === limitText(record.previous ?? record.before);
+  if (!isChanged || isUnwritten || observation.inodeOf(cgroup) !== inode) return undefined;
+  const likelyWriter = (): string =>
+    observation.likelyWriter(cgroup, found === formatLimit(kernelDefault(file)));
+  return { cgroup, file, wrote, found, inode, likelyWriter };
 }
 
 /** Carries histories forward: marks files with the desired value as repaired and drops expired entries. */
@@ -137,8 +151,9 @@ function activeHistories(
     const entry = differing.get(key);
     const isSame = entry === undefined || observation.inodeOf(entry.cgroup ?? '') === history.inode;
     const found = entry === undefined && !observation.inFlight.has(key) ? undefined : history.found;
-    if (isSame && (found !== undefined || pause !== undefined || repairsAtMs.length > 0)) {
-      open.set(key, { inode: history.inode, found, repairsAtMs, pause });
+    const resets = activeTally(history.resets, nowMs);
+    if (isSame && ((found ?? pause ?? resets) !== undefined || repairsAtMs.length > 0)) {
+      open.set(key, { inode: history.inode, found, repairsAtMs, pause, resets });
     }
   }
   return open;
@@ -149,24 +164,34 @@ function isPauseExpired({ pause }: DriftHistory, nowMs: number): boolean {
   return pause !== undefined && nowMs - pause.untilMs >= MAX_PAUSE_MS;
 }
 
-interface RecordedDrift {
-  readonly next: DriftHistory;
-  /** Set when the value is left alone from now on. */
-  readonly pauseMs: number | undefined;
+function emptyHistory(inode: bigint): DriftHistory {
+  return { inode, found: undefined, repairsAtMs: [], pause: undefined, resets: undefined };
 }
 
-function recordDrift(
-  before: DriftHistory | undefined,
-  now: Pick<DriftHistory, 'inode' | 'found'>,
-  nowMs: number,
-): RecordedDrift {
-  const repairsAtMs = before?.repairsAtMs ?? [];
-  const last = before?.pause;
+interface RecordedDrift {
+  readonly next: DriftHistory;
+  readonly drift: Drift;
+}
+
+function recordDrift(before: DriftHistory, change: Change, nowMs: number): RecordedDrift {
+  const { cgroup, file, wrote, found, likelyWriter } = change;
+  const { repairsAtMs, pause: last } = before;
   if (repairsAtMs.length < MAX_REPAIRS) {
-    return { next: { ...now, repairsAtMs: [...repairsAtMs, nowMs], pause: last }, pauseMs: undefined };
+    const next = { ...before, found, repairsAtMs: [...repairsAtMs, nowMs] };
+    return { next, drift: { cgroup, file, wrote, found } };
   }
   const forMs = last === undefined ? INITIAL_PAUSE_MS : Math.min(2 * last.forMs, MAX_PAUSE_MS);
-  return { next: { ...now, repairsAtMs: [], pause: { untilMs: nowMs + forMs, forMs } }, pauseMs: forMs };
+  return {
+    next: { ...before, found, repairsAtMs: [], pause: { untilMs: nowMs + forMs, forMs } },
+    drift: { cgroup, file, wrote, found, leftAlone: { likelyWriter: likelyWriter(), forMs } },
+  };
+}
+
+function recordReset(before: DriftHistory, change: Change, nowMs: number): RecordedDrift {
+  const { cgroup, file, wrote, found, likelyWriter } = change;
+  const { tally, count } = tallyReset(before.resets, nowMs);
+  const reset = { likelyWriter: likelyWriter(), ...(count === undefined ? {} : { count }) };
+  return { next: { ...before, found, resets: tally }, drift: { cgroup, file, wrote, found, reset } };
 }
 
 /** A write is confirmed once the file has its value. Targets no longer in the journal are dropped. */

@@ -89,8 +89,17 @@ const KINDS: Kinds = {
     events: [{ kind: 'plan-applied', written: 0, failed: 0, wanted: 0 }],
   },
   drift: {
-    when: 'Another writer changed a limit; `leftAlone` if repairs pause',
-    events: [{ kind: 'drift', ...LIMIT, wrote: '', found: '', leftAlone: { likelyWriter: '', forMs: 0 } }],
+    when: 'Another writer changed a limit; `leftAlone` if repairs pause, `reset` at most once an hour if protection was reset to 0',
+    events: [
+      {
+        kind: 'drift',
+        ...LIMIT,
+        wrote: '',
+        found: '',
+        leftAlone: { likelyWriter: '', forMs: 0 },
+        reset: { likelyWriter: '', count: 0 },
+      },
+    ],
   },
   evicting: {
     when: 'An eviction is about to start; `insteadOf` if the evictor is a fallback',

@@ -26,6 +26,7 @@ const SERIES: Readonly<Record<string, readonly [series: string, firing: string, 
   NodeqosConfigurationRejected: ['nodeqos_config_last_reload_successful', '1x75 0x14', '1x85 0x4'],
   NodeqosDown: ['up{job="nodeqos/nodeqos"}', '1x80 0x9', '1x87 0x2'],
   NodeqosEvictionsRefused: ['nodeqos_evictions_total{outcome="refused"}', '0x85 1x4', '3x90'],
+  NodeqosProtectionNotInForce: ['nodeqos_memory_qos_protection_not_in_force', '0x86 3x3', '0x88 3x1'],
   NodeqosDrift: ['nodeqos_memory_qos_drifts_total{file="memory.low"}', '0+1x90', '0x80 300x9'],
   NodeqosDriftNotRepaired: [
     'nodeqos_memory_qos_values{state="left_alone"}',

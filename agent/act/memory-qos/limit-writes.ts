@@ -22,6 +22,8 @@ export interface RequestedWrite extends LimitWrite, LimitOwner {
   /** The file's value at planning time; null if unknown. */
   readonly from: string | null;
   readonly reason: string;
+  /** It only undoes a reset for which no report is due. */
+  readonly isRoutine?: boolean;
 }
 
 /** The writes that have finished since the last `take`. */

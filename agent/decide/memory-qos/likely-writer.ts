@@ -14,8 +14,23 @@ export interface OtherWriters {
  */
 export function likelyWriter(cgroup: string, { kubeletWrites, driver }: OtherWriters): string {
   if (kubeletWrites) return 'the kubelet (its MemoryQoS gate is not false)';
-  const isUnit = /\.(?:slice|scope)$/.test(cgroup);
-  return driver === 'systemd' && isUnit
+  return driver === 'systemd' && isUnit(cgroup)
     ? 'systemd (daemon-reload and set-property write what the unit says)'
     : 'the container runtime or another agent';
+}
+
+/**
+ * Names the likely cause of a unit's file going back to the kernel's default, whatever the kubelet's MemoryQoS gate says: systemd
+ * rewrites the files of a unit that is updated, and of its slice. Undefined for a cgroup that is no unit.
+ */
+export function likelyResetter(cgroup: string): string | undefined {
+  if (/(?:^|[/-])kubepods(?:-burstable|-besteffort)?\.slice$/.test(cgroup))
+    return 'the kubelet, which updates its slices through systemd';
+  return isUnit(cgroup)
+    ? 'systemd, on a daemon-reload or when the kubelet or the runtime updates a unit'
+    : undefined;
+}
+
+function isUnit(cgroup: string): boolean {
+  return /\.(?:slice|scope)$/.test(cgroup);
 }

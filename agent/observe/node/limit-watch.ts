@@ -56,12 +56,16 @@ export class InotifyLimitWatch implements LimitWatch {
     return this.#isClosed ? undefined : changed;
   }
 
-  readonly #note = (cgroup: string): void => {
-    this.#changed.add(cgroup);
+  remind(): void {
     this.#settling ??= setTimeout(() => {
       this.#settling = undefined;
       if (!this.#isClosed) this.#onChange();
     }, SETTLE_MS).unref();
+  }
+
+  readonly #note = (cgroup: string): void => {
+    this.#changed.add(cgroup);
+    this.remind();
   };
 
   readonly #close = (): void => {

@@ -1,6 +1,6 @@
 import { constants } from 'node:fs';
 import { lstat, open, unlink } from 'node:fs/promises';
-import type { TimedEvent } from '../../model/agent-event.ts';
+import { isRoutine, type TimedEvent } from '../../model/agent-event.ts';
 import type { EventSink } from '../../ports.ts';
 import { counted } from '../../text/human.ts';
 import { jsonText } from '../../text/json-text.ts';
@@ -31,7 +31,7 @@ export function openAuditFile(
   const file = new AuditFile(target, onTrouble, countFile);
   return {
     name: 'audit',
-    event: (timed) => file.add(timed),
+    event: (timed) => (isRoutine(timed.event) ? undefined : file.add(timed)),
     tick: () => {
       file.retry();
     },

@@ -99,8 +99,13 @@ function oomFields({ pod, container, qosClass, cgroup, processes, isInferred }: 
   return { ...names, container: container ?? null, qosClass, cgroup, processes, inferred: isInferred };
 }
 
-function driftFields({ pod, container, cgroup, file, wrote, found, leftAlone }: EventOf<'drift'>): object {
-  return { pod, container, cgroup, file, wrote, found, ...(leftAlone === undefined ? {} : { leftAlone }) };
+function driftFields(event: EventOf<'drift'>): object {
+  const { pod, container, cgroup, file, wrote, found, leftAlone, reset } = event;
+  return {
+    ...{ pod, container, cgroup, file, wrote, found },
+    ...(leftAlone === undefined ? {} : { leftAlone }),
+    ...(reset === undefined ? {} : { reset }),
+  };
 }
 
 /** An eviction for a taint has no signal. */

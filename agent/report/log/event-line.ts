@@ -4,13 +4,14 @@ import { amountText, valueText } from '../../decide/eviction/signals/usage.ts';
 import { noticeText } from '../../decide/forecast/describe.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import { taintText } from '../../decide/taints/taint.ts';
-import type {
-  AgentComponent,
-  AgentEvent,
-  AgentMode,
-  LimitOwner,
-  ReportedEvictionMode,
-  TimedEvent,
+import {
+  type AgentComponent,
+  type AgentEvent,
+  type AgentMode,
+  isRoutine,
+  type LimitOwner,
+  type ReportedEvictionMode,
+  type TimedEvent,
 } from '../../model/agent-event.ts';
 import type { Confirmation, EvictionCause, EvictionOrder } from '../../model/eviction.ts';
 import { humanDuration } from '../../text/human.ts';
@@ -33,7 +34,7 @@ export interface EventLine {
 /** The log line of an event. Names in it are untrusted, so control characters are escaped. */
 export function eventLine({ event, mode }: TimedEvent): EventLine {
   const { level, text, isTrouble = false } = lineOf(event, mode);
-  return { level, line: visible(text), isTrouble };
+  return { level: isRoutine(event) ? 'debug' : level, line: visible(text), isTrouble };
 }
 
 interface Line {
@@ -60,7 +61,7 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
     case 'stuck':
       return reliefLine(event);
     case 'drift':
-      return { level: 'warning', text: driftText(event) };
+      return driftLine(event);
     case 'evicting':
       return evictingLine(event);
     case 'eviction':
@@ -162,6 +163,17 @@ function writeLine(event: EventOf<'write'>): Line {
 function writerText({ writer, because }: EventOf<'write'>): string {
   if (because !== undefined) return `, directly, since ${because}`;
   return writer === 'systemd' ? ' through systemd' : '';
+}
+
+function driftLine(event: EventOf<'drift'>): Line {
+  const { file, wrote, reset } = event;
+  if (reset === undefined) return { level: 'warning', text: driftText(event) };
+  const { likelyWriter, count = 1 } = reset;
+  const what = count === 1 ? `from ${wrote} to 0` : `to 0 ${count} times since the last report`;
+  return {
+    level: 'info',
+    text: `${file} of ${nameOf(event)} was reset ${what}, likely by ${likelyWriter}; every reset is repaired, and reported at most once an hour`,
+  };
 }
 
 function driftText(event: EventOf<'drift'>): string {
@@ -348,6 +360,7 @@ const RECOVERY: ReadonlyMap<AgentComponent, string> = new Map([
   ['drift', 'no repair is paused any more'],
   ['evictor', 'no eviction is waiting for its peer any more'],
   ['plan', 'the planned limits have no warning any more'],
+  ['protection', 'the planned protection is no longer missing'],
   ['refusals', 'no eviction is being refused any more'],
   ['stop-file', 'the stop file is gone'],
   ['unlisted', 'every pod on the node is in the list'],

@@ -1,4 +1,5 @@
 import type { Counter, Gauge, Histogram, Registry } from 'prom-client';
+import { isProtectionFile } from '../../../cgroup/tree/memory-files.ts';
 import type { Signal } from '../../../config/signal.ts';
 import type { AgentEvent, WriteOutcome } from '../../model/agent-event.ts';
 import { EVICTION_LIMITS, type EvictionCause, type EvictionOutcome } from '../../model/eviction.ts';
@@ -25,6 +26,7 @@ type EventOf<K extends AgentEvent['kind']> = Extract<AgentEvent, { kind: K }>;
 export class EventMetrics {
   readonly #writes: Counter<'file' | 'outcome'>;
   readonly #drifts: Counter<'file'>;
+  readonly #resets: Counter<'file'>;
   readonly #leftAlone: Counter<'file'>;
   readonly #evictions: Counter<'signal' | 'outcome'>;
   readonly #withheld: Counter<'signal'>;
@@ -75,7 +77,13 @@ export class EventMetrics {
     });
     this.#drifts = new Counter({
       name: 'nodeqos_memory_qos_drifts_total',
-      help: 'Values that another writer changed after nodeqos had written them.',
+      help: 'Values that another writer changed after nodeqos had written them, other than resets of protection.',
+      labelNames: ['file'],
+      registers,
+    });
+    this.#resets = new Counter({
+      name: 'nodeqos_memory_qos_resets_total',
+      help: 'Times that a memory.min or memory.low of nodeqos was reset to 0, as happens every minute beside a kubelet.',
       labelNames: ['file'],
       registers,
     });
@@ -112,6 +120,7 @@ export class EventMetrics {
       for (const outcome of WRITE_OUTCOMES) this.#writes.inc({ file, outcome }, 0);
       this.#drifts.inc({ file }, 0);
       this.#leftAlone.inc({ file }, 0);
+      if (isProtectionFile(file)) this.#resets.inc({ file }, 0);
     }
     for (const limit of EVICTION_LIMITS) this.#limited.inc({ limit }, 0);
     for (const outcome of ['success', 'failure']) this.#reloads.inc({ outcome }, 0);
@@ -154,8 +163,8 @@ export class EventMetrics {
     }
   }
 
-  #countDrift({ file, leftAlone }: EventOf<'drift'>): void {
-    this.#drifts.inc({ file });
+  #countDrift({ file, leftAlone, reset }: EventOf<'drift'>): void {
+    (reset === undefined ? this.#drifts : this.#resets).inc({ file });
     if (leftAlone !== undefined) this.#leftAlone.inc({ file });
   }
 

@@ -170,6 +170,11 @@ const podGauges: readonly TickGauge[] = [
     labelNames: ['state'],
     valuesOf: ({ memoryQos }) => (memoryQos === undefined ? [] : valueStates(memoryQos)),
   },
+  single(
+    'nodeqos_memory_qos_protection_not_in_force',
+    'Values of memory.min and memory.low that have been below the plan for a minute; 0 in dry-run, no series while Memory QoS is off.',
+    ({ memoryQos }) => memoryQos?.notInForce,
+  ),
 ];
 
 const agentGauges: readonly TickGauge[] = [

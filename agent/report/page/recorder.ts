@@ -1,7 +1,7 @@
 import { conditionOf, type NodeCondition } from '../../../config/signal.ts';
 import { podKey } from '../../decide/eviction/state/state.ts';
 import { podName } from '../../decide/pods/pod.ts';
-import type { AgentEvent, TimedEvent } from '../../model/agent-event.ts';
+import { type AgentEvent, isRoutine, type TimedEvent } from '../../model/agent-event.ts';
 import { type EvictionCause, isEarly } from '../../model/eviction.ts';
 import type { OverviewEviction } from '../../model/overview.ts';
 import type { PageDecision } from '../../model/page.ts';
@@ -43,7 +43,7 @@ export class DecisionRecorder {
         insteadOf: this.#replaceChoice(event),
       });
       for (const key of [...this.evictions.keys()].slice(0, -KEPT)) this.evictions.delete(key);
-    } else if (!OMITTED.includes(event.kind)) {
+    } else if (!OMITTED.includes(event.kind) && !isRoutine(event)) {
       if (event.kind === 'condition' && !event.status) this.#chosen.delete(event.type);
       this.#addOther(timed);
     }

@@ -11,20 +11,30 @@ import {
   updateBackoff,
   type WriteBackoff,
 } from '../../../cgroup/write/backoff.ts';
-import { type DriftState, driftAtStart, observeDrift, updateDrift } from '../../../cgroup/write/drift.ts';
+import {
+  type DriftResult,
+  type DriftState,
+  driftAtStart,
+  observeDrift,
+  updateDrift,
+} from '../../../cgroup/write/drift.ts';
 import { type Journal } from '../../../cgroup/write/journal.ts';
 import { writesOfTick } from '../../../cgroup/write/reconcile.ts';
 import { keepTemporaryValues } from '../../../cgroup/write/temporary.ts';
 import { type LimitWritePorts, LimitWrites } from '../../act/memory-qos/limit-writes.ts';
+import { likelyResetter } from '../../decide/memory-qos/likely-writer.ts';
 import type { AgentMode } from '../../model/agent-event.ts';
 import type { Pod } from '../../model/pod.ts';
 import type { MemoryQosStats } from '../../model/tick.ts';
 import type { LimitWatch } from '../../ports.ts';
 import type { EventReporter } from '../event-reporter.ts';
 import { UNLISTED_GRACE_MS } from '../unlisted-check.ts';
+import { DriftAlarm } from './drift-alarm.ts';
+import { HeldSums } from './held-sums.ts';
 import { LimitCache } from './limit-cache.ts';
 import { RemovedOverrides } from './removed-overrides.ts';
-import { DryRunWrites, driftEvent, requestedWrite, WriteTotals, writeEvent } from './write-events.ts';
+import { Shortfalls, shortfallText } from './shortfalls.ts';
+import { DryRunWrites, driftEvent, requestedWrite, WriteTotals, writeEvents } from './write-events.ts';
 
 /** What writing limits needs: their files and the journal. */
 export interface WritableLimits extends LimitWritePorts {
@@ -91,7 +101,9 @@ export class MemoryQosReconciler {
   readonly #totals = new WriteTotals();
   readonly #removed = new RemovedOverrides();
   #hasStartedWrites = false;
-  #hasDrift = false;
+  readonly #held = new HeldSums();
+  readonly #shortfalls = new Shortfalls();
+  readonly #alarm: DriftAlarm;
   /** From when on pods that are not in the list are reported; at the start, at once. */
   #unlistedDueMs: number | undefined = Number.NEGATIVE_INFINITY;
   readonly #dryRunWrites: DryRunWrites;
@@ -101,6 +113,7 @@ export class MemoryQosReconciler {
     this.#deps = deps;
     this.#rules = rules;
     this.#cache = new LimitCache(deps.tree, deps.watch);
+    this.#alarm = new DriftAlarm(deps.tree, deps.watch);
     this.#dryRunWrites = new DryRunWrites(deps.reporter);
   }
 
@@ -123,14 +136,16 @@ export class MemoryQosReconciler {
   /** One pass over all managed files. Resolves once the writes have been started. */
   async reconcile(pods: readonly Pod[], atMs: number): Promise<MemoryQosStats> {
     this.#hasStartedWrites = false;
-    this.#hasDrift = false;
+    this.#alarm.clear();
     await this.#recordResults(atMs);
     const writes = this.#opened();
     const inFlight = this.#writes?.inFlight() ?? new Set<string>();
     const wanted = this.#desiredFor(pods, atMs);
-    const values = this.#removed.addTo(wanted.values, this.#limits?.journal.journal, this.#deps.tree);
+    const { tree } = this.#deps;
+    const journal = this.#limits?.journal.journal;
+    const values = this.#removed.addTo(this.#held.applyTo(wanted, journal, tree), journal, tree);
     const read = this.#cache.differences(values, atMs);
-    const lasting = keepTemporaryValues(read, this.#limits?.journal.journal, this.#deps.tree);
+    const lasting = keepTemporaryValues(read, journal, tree);
     const { differences, held } = postponeLowerings(lasting, wanted.notLowered);
     this.#desired = wanted;
     this.#differences = differences;
@@ -141,27 +156,32 @@ export class MemoryQosReconciler {
       this.#rules.mode === 'enforce' && writes === undefined && differences.summary.write > 0;
     if (this.#rules.mode === 'dry-run') {
       await this.#dryRunWrites.report(differences.differing);
-      await this.#reportPausedRepairs(0);
-      return { ...differences.summary, leftAlone: 0, inFlight: 0 };
+      await this.#endRepairTroubles(atMs);
+      return { ...differences.summary, leftAlone: 0, notInForce: 0, inFlight: 0 };
     }
-    const leftAlone = await this.#reportDrift(differences, { wanted, held, inFlight }, atMs);
-    if (writes !== undefined) this.#start(writes, differences, { leftAlone, inFlight, atMs });
+    const { leftAlone, routine } = await this.#reportDrift(differences, { wanted, held, inFlight }, atMs);
+    if (writes !== undefined) {
+      this.#start(writes, differences, { leftAlone, routine, inFlight, atMs });
+      this.#alarm.expect(this.#notInBackoff(lasting.differing, atMs));
+    }
+    const notInForce = await this.#reportShortfalls(differences.differing, leftAlone, atMs);
     return {
       ...differences.summary,
       leftAlone: leftAlone.size,
+      notInForce,
       inFlight: this.#writes?.inFlight().size ?? 0,
     };
   }
 
   /** Whether another writer has changed a value since the last pass. */
   checkForDrift(): boolean {
-    this.#hasDrift ||= this.#cache.hasDrift();
-    return this.#hasDrift;
+    this.#shortfalls.recheck(this.#deps.tree);
+    return this.#alarm.check(() => this.#cache.hasDrift());
   }
 
   /** The result of that check, until the next pass. */
   get hasDrift(): boolean {
-    return this.#hasDrift;
+    return this.#alarm.isRaised;
   }
 
   /** Whether the last pass started writes: only then can another pass find more to do. */
@@ -179,7 +199,8 @@ export class MemoryQosReconciler {
   async settle(atMs: number): Promise<void> {
     this.halt();
     await this.#recordResults(atMs);
-    await this.#reportPausedRepairs(0);
+    this.#alarm.clear();
+    await this.#endRepairTroubles(atMs);
     await this.#reportWarnings([]);
   }
 
@@ -245,7 +266,7 @@ export class MemoryQosReconciler {
       inFlight,
     }: { wanted: CachedDesired; held: ReadonlySet<string>; inFlight: ReadonlySet<string> },
     atMs: number,
-  ): Promise<ReadonlySet<string>> {
+  ): Promise<DriftResult> {
     const records = this.#limits?.journal.journal.records ?? new Map();
     const seen = observeDrift(
       this.#drift,
@@ -256,14 +277,44 @@ export class MemoryQosReconciler {
         // A file whose lowering is postponed differs from its desired value anyway, so that is no sign of drift.
         desiredAt: (key) => (held.has(key) ? undefined : wanted.valueAt(key)),
         inodeOf: (cgroup) => this.#deps.tree.inodeOf(cgroup),
-        likelyWriter: (cgroup) => this.#rules.likelyWriter(cgroup),
+        likelyWriter: (cgroup, isDefault) =>
+          (isDefault ? likelyResetter(cgroup) : undefined) ?? this.#rules.likelyWriter(cgroup),
       },
       atMs,
     );
     this.#drift = seen.state;
     await this.#deps.reporter.events(seen.drifts.map((drift) => driftEvent(drift, differing)));
     await this.#reportPausedRepairs(seen.leftAlone.size);
-    return seen.leftAlone;
+    return seen;
+  }
+
+  /** Returns how many values have not been in force for a minute. */
+  async #reportShortfalls(
+    differing: readonly PlanEntry[],
+    leftAlone: ReadonlySet<string>,
+    atMs: number,
+  ): Promise<number> {
+    this.#shortfalls.update(differing, atMs);
+    const overdue = this.#shortfalls.overdue(atMs);
+    const obstacles = {
+      isBlocked: this.#totals.isBlocked,
+      backoff: this.#backoff,
+      drift: this.#drift,
+      leftAlone,
+    };
+    await this.#deps.reporter.trouble('protection', overdue[0] && shortfallText(overdue[0], obstacles));
+    return overdue.length;
+  }
+
+  async #endRepairTroubles(atMs: number): Promise<void> {
+    await this.#reportPausedRepairs(0);
+    await this.#reportShortfalls([], new Set(), atMs);
+  }
+
+  #notInBackoff(entries: readonly PlanEntry[], atMs: number): readonly PlanEntry[] {
+    if (allowance(this.#backoff, 1, atMs) === 0) return [];
+    const inBackoff = targetsInBackoff(this.#backoff, atMs);
+    return entries.filter(({ cgroup, file }) => !inBackoff.has(targetKey({ cgroup: cgroup ?? '', file })));
   }
 
   async #reportPausedRepairs(count: number): Promise<void> {
@@ -276,17 +327,20 @@ export class MemoryQosReconciler {
     { differing }: Differences,
     held: {
       readonly leftAlone: ReadonlySet<string>;
+      readonly routine: ReadonlySet<string>;
       readonly inFlight: ReadonlySet<string>;
       readonly atMs: number;
     },
   ): void {
-    const { leftAlone, inFlight, atMs } = held;
+    const { leftAlone, routine, inFlight, atMs } = held;
     const budget = allowance(this.#backoff, this.#rules.maxWritesPerTick, atMs);
     const inBackoff = targetsInBackoff(this.#backoff, atMs);
     const isTakenOver = (entry: PlanEntry): boolean =>
       entry.file === 'memory.high' && this.#deps.startsRelieved?.(entry) === true;
     const chosen = writesOfTick(differing, { leftAlone, inBackoff, inFlight, budget, isTakenOver });
-    const orders = chosen.flatMap((entry) => requestedWrite(entry, this.#deps.tree));
+    const orders = chosen
+      .flatMap((entry) => requestedWrite(entry, this.#deps.tree))
+      .map((write) => ({ ...write, isRoutine: routine.has(targetKey(write)) }));
     this.#hasStartedWrites = writes.start(orders) && orders.length > 0;
   }
 
@@ -306,8 +360,7 @@ export class MemoryQosReconciler {
       await reporter.trouble('journal', blocker?.part === 'journal' ? blocker.sentence : undefined);
     }
     const counts = this.#totals.add(taken);
-    if (toReport.length === 0) return;
-    await reporter.events([...toReport.map(writeEvent), { kind: 'plan-applied', ...counts, wanted: 0 }]);
+    await reporter.events(writeEvents(toReport, counts));
   }
 }
 

@@ -6,7 +6,7 @@ import type { Drift } from '../../../cgroup/write/drift.ts';
 import { ownerField } from '../../../cgroup/write/journal.ts';
 import type { LocatedEntry } from '../../../cgroup/write/reconcile.ts';
 import type { FinishedWrites, RequestedWrite } from '../../act/memory-qos/limit-writes.ts';
-import type { AgentEvent, LimitOwner } from '../../model/agent-event.ts';
+import { type AgentEvent, isRoutine, type LimitOwner } from '../../model/agent-event.ts';
 import type { EventReporter } from '../event-reporter.ts';
 
 /** The pod and container that a plan entry belongs to. */
@@ -24,6 +24,17 @@ function dryRunWriteEvent(entry: LocatedEntry): AgentEvent {
   return { kind: 'write', ...ownerOf(entry), cgroup, file, from, to, reason, outcome: 'wanted' };
 }
 
+/** The events for finished writes, and their sum unless all of them were routine. */
+export function writeEvents(
+  results: readonly WriteResult<RequestedWrite>[],
+  { written, failed }: { readonly written: number; readonly failed: number },
+): readonly AgentEvent[] {
+  const events = results.map(writeEvent);
+  const routine = events.filter(isRoutine).length;
+  if (routine === events.length) return events;
+  return [...events, { kind: 'plan-applied', written: written - routine, failed, wanted: 0 }];
+}
+
 /** The event for a finished write. */
 export function writeEvent({
   write,
@@ -39,6 +50,7 @@ export function writeEvent({
     ...(error === null ? {} : { error }),
     ...(writer === undefined ? {} : { writer }),
     ...(because === undefined ? {} : { because }),
+    ...(write.isRoutine === true && outcome === 'written' ? { isRoutine: true } : {}),
   };
 }
 

@@ -118,6 +118,21 @@ describe('writing a limit', () => {
     });
   });
 
+  it.each([
+    ['memory.low', '65536', 'written'],
+    ['memory.low', '4096', 'failed'],
+    ['memory.high', '65536', 'failed'],
+  ] as const)(
+    'tells a reset from a failure when 0 is read back: %s of %s is %s',
+    async (file, bytes, kind) => {
+      writeFileSync(`${mountPath}/kubepods/pod1/${file}`, '0\n');
+      const read = (_: number, buffer: Uint8Array): number =>
+        Buffer.from(buffer.buffer, buffer.byteOffset, buffer.length).write('0\n');
+      const place = { ...target('kubepods/pod1'), file };
+      expect(await writeLimit(mountWith({ read }), place, `${bytes}\n`)).toMatchObject({ kind });
+    },
+  );
+
   it('closes every descriptor, whatever happens', async () => {
     const mount = mountWith();
     const before = openDescriptors();

@@ -68,7 +68,12 @@ function result(outcome: Outcome, file: MemoryFile = 'memory.low'): WriteResult<
 describe('what is drift', () => {
   it.each<[string, DriftState, DriftObservation, readonly Drift[]]>([
     ['a file that reads other than nodeqos wrote', NOTHING, tick('8192'), [DRIFT]],
-    ['a file that somebody put back to what it was', NOTHING, tick('0'), [{ ...DRIFT, found: '0' }]],
+    [
+      'a file that somebody put back to what it was',
+      NOTHING,
+      tick('0'),
+      [{ ...DRIFT, found: '0', reset: { likelyWriter: `the writer of ${CGROUP}`, count: 1 } }],
+    ],
     ['not a file that reads what nodeqos wrote', NOTHING, tick('4096'), []],
     ['not a file that nodeqos never wrote', NOTHING, tick('8192', { records: new Map() }), []],
     [
@@ -94,7 +99,7 @@ describe('what is drift', () => {
       'what reads as before the first write when the later one may not have happened',
       UNSURE,
       tick('0', { record: record({ previous: '8192\n' }) }),
-      [{ ...DRIFT, found: '0' }],
+      [{ ...DRIFT, found: '0', reset: { likelyWriter: `the writer of ${CGROUP}`, count: 1 } }],
     ],
     [
       'anything after a write that may not have happened to a file that was no limit',
@@ -264,6 +269,7 @@ describe('a conflict with another writer', () => {
     expect(observeDrift(state, anew, 4 * MINUTE)).toEqual({
       state: NOTHING,
       drifts: [],
+      routine: new Set(),
       leftAlone: new Set(),
     });
   });

@@ -92,7 +92,7 @@ describe.concurrent('an agent that is asked', () => {
         pods: { count: 5, ageMs: 0 },
         pending: [],
         troubles: [],
-        memoryQos: { write: 0, keep: 40, missing: 0, leftAlone: 0, inFlight: 0 },
+        memoryQos: { write: 0, keep: 40, missing: 0, leftAlone: 0, notInForce: 0, inFlight: 0 },
         agent: {
           pid: agent.child.pid,
           mode: 'enforce',

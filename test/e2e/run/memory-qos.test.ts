@@ -175,6 +175,30 @@ describe.concurrent('run --enforce and the limits of cgroups', () => {
   );
 
   it(
+    'repairs every reset of kubepods without waiting for its interval, and reports the first',
+    onCalmNode(async (on) => {
+      const low = 'kubepods.slice/memory.low';
+      const agent = await on.started(['--enforce', '--interval', '1h']);
+      const isProtected = (): boolean => read(on, low) === '838860800';
+      // Each follows the agent's own write at once.
+      for (let resets = 0; resets < 6; resets += 1) {
+        await agent.until(isProtected, `the value is back after ${resets} resets`);
+        // As long as the value, so that a plain file never holds a mixture.
+        writeFileSync(join(on.node.mount, low), '000000000\n', { flag: 'r+' });
+      }
+      await agent.until(isProtected, 'the value is back');
+      const { text } = await on.ask('/metrics');
+      expect(text).toMatch(/^nodeqos_memory_qos_resets_total\{file="memory.low"\} [4-6]$/m);
+      expect(text).toContain('\nnodeqos_memory_qos_drifts_total{file="memory.low"} 0\n');
+      expect(on.records('drift')).toMatchObject([{ cgroup: 'kubepods.slice', reset: { count: 1 } }]);
+      expect(on.records('write').filter(({ cgroup, file }) => `${cgroup}/${file}` === low)).toHaveLength(2);
+      expect(agent.stdout.match(/memory\.low of kubepods\.slice was reset.* by the kubelet/g)).toHaveLength(
+        1,
+      );
+    }),
+  );
+
+  it(
     'leaves alone for a while what somebody keeps changing, and says who it may be',
     onCalmNode(async (on) => {
       const agent = await on.started(['--enforce']);

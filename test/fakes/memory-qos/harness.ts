@@ -1,5 +1,6 @@
 import type { AgentEvent } from '../../../agent/model/agent-event.ts';
 import type { Pod } from '../../../agent/model/pod.ts';
+import type { LimitWatch } from '../../../agent/ports.ts';
 import { EventReporter } from '../../../agent/run/event-reporter.ts';
 import {
   MemoryQosReconciler,
@@ -84,15 +85,14 @@ export class MemoryQosHarness {
     new FakeClock(),
     'enforce',
   );
-  readonly loop = new MemoryQosReconciler(
-    {
-      tree: treeOver(this.files, this.inodes),
-      limits: () => this.limits,
-      reporter: this.reporter,
-      startsRelieved: (entry) => this.startsRelieved(entry),
-    },
-    this.rules,
-  );
+  readonly loop: MemoryQosReconciler;
+
+  constructor(watch?: LimitWatch) {
+    const tree = treeOver(this.files, this.inodes);
+    const startsRelieved = (entry: PlanEntry): boolean => this.startsRelieved(entry);
+    const deps = { tree, watch, limits: () => this.limits, reporter: this.reporter, startsRelieved };
+    this.loop = new MemoryQosReconciler(deps, this.rules);
+  }
 
   with(cgroup: string, inode: bigint, texts: Readonly<Record<string, string>>): this {
     this.files.with(cgroup, inode, texts);

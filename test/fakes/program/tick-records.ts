@@ -74,7 +74,7 @@ export function tickRecord(parts: Partial<TickRecord> = {}): TickRecord {
       },
       { namespace: 'shop', name: 'new', evictedAtMs: 99_500, gracePeriodSeconds: 30, usage: undefined },
     ],
-    memoryQos: { write: 2, keep: 10, missing: 1, leftAlone: 1, inFlight: 0 },
+    memoryQos: { write: 2, keep: 10, missing: 1, leftAlone: 1, notInForce: 1, inFlight: 0 },
     agent: {
       pid: 4711,
       version: '1.2.3',

@@ -48,6 +48,13 @@ spec:
             severity: warning
           annotations:
             summary: An eviction was refused, or the pod did not terminate
+        - alert: NodeqosProtectionNotInForce
+          expr: nodeqos_memory_qos_protection_not_in_force > 0
+          for: 2m
+          labels:
+            severity: warning
+          annotations:
+            summary: Pods lack the memory protection that is planned for them; nodeqos status gives the cause
         - alert: NodeqosDrift
           expr: increase(nodeqos_memory_qos_drifts_total[15m]) > 0
           for: 1h

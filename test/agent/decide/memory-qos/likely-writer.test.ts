@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { likelyWriter } from '../../../../agent/decide/memory-qos/likely-writer.ts';
+import { likelyResetter, likelyWriter } from '../../../../agent/decide/memory-qos/likely-writer.ts';
 
 it.each([
   {
@@ -39,4 +39,16 @@ it.each([
   },
 ] as const)('$name', ({ cgroup, kubeletWrites, driver, writer }) => {
   expect(likelyWriter(cgroup, { kubeletWrites, driver })).toBe(writer);
+});
+
+it.each([
+  ['kubepods.slice', 'the kubelet'],
+  ['kubepods.slice/kubepods-burstable.slice', 'the kubelet'],
+  ['own.slice/own-kubepods.slice', 'the kubelet'],
+  ['kubepods.slice/kubepods-pod1.slice', 'systemd'],
+  ['kubepods.slice/kubepods-pod1.slice/cri-containerd-1.scope', 'systemd'],
+  ['system.slice', 'systemd'],
+  ['kubepods/burstable', undefined],
+])('a reset of %s is put down to %s', (cgroup, writer) => {
+  expect(likelyResetter(cgroup)?.split(',')[0]).toBe(writer);
 });

@@ -77,7 +77,7 @@ describe('the state of the agent', () => {
         { qosClass: 'Burstable', pods: 2, requestBytes: 150 * MI, usageBytes: 900 * MI },
         { qosClass: 'BestEffort', pods: 1, requestBytes: 0, usageBytes: 70 * MI },
       ],
-      memoryQos: { write: 2, keep: 10, missing: 1, leftAlone: 1, inFlight: 0 },
+      memoryQos: { write: 2, keep: 10, missing: 1, leftAlone: 1, notInForce: 1, inFlight: 0 },
       thresholdsMet: [{ signal: 'memory.available', type: 'hard', value: { quantity: 100 * MI } }],
       withheld: [{ signal: 'memory.available', why: 'a pod is on its way out' }],
       pending: [

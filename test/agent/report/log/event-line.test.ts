@@ -183,6 +183,17 @@ describe('the line of an event', () => {
       'drift in memory.min of shop/api, container c: wrote 4096, found 0',
     ],
     ['a drift', DRIFT, 'warning', 'drift in memory.min of /: wrote 4096, found 0'],
+    ...(
+      [
+        [1, 'from 4096 to 0'],
+        [60, 'to 0 60 times since the last report'],
+      ] as const
+    ).map(([count, what]): [string, AgentEvent, string, string] => [
+      `a report of ${count} resets`,
+      { ...DRIFT, reset: { likelyWriter: 'the kubelet', count } },
+      'info',
+      `memory.min of / was reset ${what}, likely by the kubelet; every reset is repaired, and reported at most once an hour`,
+    ]),
     [
       'a drift that is left alone',
       { ...DRIFT, leftAlone: { likelyWriter: 'the kubelet', forMs: 600_000 } },

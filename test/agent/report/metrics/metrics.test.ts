@@ -150,6 +150,7 @@ describe('metrics', () => {
       'nodeqos_evictions_limited_total',
       'nodeqos_memory_qos_writes_total',
       'nodeqos_memory_qos_drifts_total',
+      'nodeqos_memory_qos_resets_total',
       'nodeqos_memory_qos_left_alone_total',
       'nodeqos_config_reloads_total',
       'nodeqos_oom_kills_total',

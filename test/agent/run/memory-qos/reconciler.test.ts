@@ -15,6 +15,7 @@ describe('a turn', () => {
       keep: 1,
       missing: 0,
       leftAlone: 0,
+      notInForce: 0,
       inFlight: 1,
     });
     await scene.loop.idle(0);
@@ -132,8 +133,10 @@ describe('a turn', () => {
     scene.journal.failure = undefined;
     const later = await scene.turn(60_000);
     expect(
-      later.map((event) => (event.kind === 'trouble' ? `trouble over ${String(event.over)}` : event.kind)),
-    ).toEqual(['trouble over true', 'write', 'plan-applied']);
+      later.map((event) =>
+        event.kind === 'trouble' ? `${event.part} over ${String(event.over)}` : event.kind,
+      ),
+    ).toEqual(['protection over false', 'journal over true', 'write', 'plan-applied']);
   });
 
   it('says once that a file cannot be written, and does not try at every tick', async () => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { readCgroup, sleep } from '../../guest/machine.ts';
+import { readCgroup, sleep, until } from '../../guest/machine.ts';
 import type { TestPod } from '../../guest/pod.ts';
 import type { KernelCase, Notes } from '../../guest/result.ts';
 import { systemctl } from '../commands.ts';
@@ -18,8 +18,9 @@ async function reload(node: UnitNode, notes: Notes): Promise<void> {
       await systemctl(how);
     });
     notes(`${how} took back ${[...taken].map(shortened).join(', ')}`);
-    for (const place of [`${pod.container}/memory.high`, `${pod.cgroup}/memory.low`])
-      assert.ok(taken.has(place), `${how} did not take ${place} back`);
+    assert.ok(taken.has(`${pod.container}/memory.high`), `${how} did not take memory.high back`);
+    // Only the first reset of protection is reported.
+    assert.equal(taken.has(`${pod.cgroup}/memory.low`), how === 'daemon-reload');
   }
 }
 
@@ -31,26 +32,26 @@ function shortened(place: string): string {
     .replace(/[0-9a-f_]{20,}/, '…');
 }
 
-/** Three repairs, and then a word instead of a fourth one. */
+/** memory.high gets three repairs, and then a word instead of a fourth one. Protection is repaired every time. */
 async function againAndAgain(node: UnitNode): Promise<void> {
   const one = await held(node, await cart(node));
   const { pod, agent } = one;
-  const place = `${pod.cgroup}/memory.low`;
+  const place = `${pod.container}/memory.high`;
+  const low = readCgroup(pod.container, 'memory.low');
   const property = async (weight: number): Promise<void> => {
-    await systemctl('set-property', '--runtime', unitOf(pod.cgroup), `CPUWeight=${weight}`);
+    await systemctl('set-property', '--runtime', unitOf(pod.container), `CPUWeight=${weight}`);
   };
   for (const weight of [50, 60, 70])
-    assert.deepEqual(await takenBack(one, () => property(weight), ONE_LOOK_MS), new Set([place]));
+    assert.ok((await takenBack(one, () => property(weight), ONE_LOOK_MS)).has(place));
   const before = agent.records('drift').length;
   await property(80);
   const drift = (await agent.recorded('drift', before + 1))[before];
   assert.equal(placeOf(drift ?? { kind: '' }), place);
   const { likelyWriter } = drift?.['leftAlone'] as { readonly likelyWriter: string };
   assert.match(likelyWriter, /systemd/);
-  const writes = agent.records('write').length;
+  await until(() => readCgroup(pod.container, 'memory.low') === low, 'the protection is back');
   await sleep(WATCH_MS);
-  assert.equal(agent.records('write').length, writes, 'it fights');
-  assert.equal(readCgroup(pod.cgroup, 'memory.low'), '0');
+  assert.equal(readCgroup(pod.container, 'memory.high'), 'max', 'it fights');
 }
 
 export const RESET_CASES: readonly KernelCase[] = [
@@ -59,7 +60,7 @@ export const RESET_CASES: readonly KernelCase[] = [
     run: (notes) => onUnits((node) => reload(node, notes)),
   },
   {
-    name: 'what set-property of something else takes back of that unit is told and written, and left alone when it goes on',
+    name: 'what set-property of something else takes back of that unit is told and written, and all but protection is left alone when it goes on',
     run: () => onUnits(againAndAgain),
   },
 ];

@@ -1,0 +1,37 @@
+import type { DesiredValue } from '../../../cgroup/memory-qos/model.ts';
+import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { targetKey } from '../../../cgroup/tree/limit-port.ts';
+import { compareLimits, parseLimit } from '../../../cgroup/tree/memory-files.ts';
+import type { Journal } from '../../../cgroup/write/journal.ts';
+
+type Values = readonly DesiredValue[];
+
+/**
+ * While a sum may not be lowered, the value that nodeqos wrote last stays the desired one. The file alone cannot hold it: after a
+ * reset, the smaller sum would be a raise.
+ */
+export class HeldSums {
+  #last: { readonly values: Values; readonly journal: Journal; readonly held: Values } | undefined;
+
+  /** The same array while nothing changes. */
+  applyTo(
+    { values, notLowered }: { readonly values: Values; readonly notLowered?: ReadonlySet<string> },
+    journal: Journal | undefined,
+    tree: Pick<FileTree, 'inodeOf'>,
+  ): Values {
+    if (journal === undefined || notLowered === undefined || notLowered.size === 0) return values;
+    if (this.#last?.values === values && this.#last.journal === journal) return this.#last.held;
+    const held = values.map((value) => {
+      const { cgroup, file, pod } = value;
+      const key = cgroup === null || pod !== null ? '' : targetKey({ cgroup, file });
+      const record = notLowered.has(key) ? journal.records.get(key) : undefined;
+      if (record === undefined || tree.inodeOf(record.cgroup) !== record.inode) return value;
+      const written = parseLimit(record.written);
+      return written === undefined || compareLimits(written, value.desired) <= 0
+        ? value
+        : { ...value, desired: written, reason: `${written}: not lowered by an incomplete pod list` };
+    });
+    this.#last = { values, journal, held };
+    return held;
+  }
+}

@@ -1,0 +1,79 @@
+import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
+import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { targetKey } from '../../../cgroup/tree/limit-port.ts';
+import { compareLimits, isProtectionFile, parseLimit } from '../../../cgroup/tree/memory-files.ts';
+import type { WriteBackoff } from '../../../cgroup/write/backoff.ts';
+import type { DriftState } from '../../../cgroup/write/drift.ts';
+
+const GRACE_MS = 60_000;
+
+/** A memory.min or memory.low that is below its desired value. */
+export interface Shortfall {
+  readonly entry: PlanEntry;
+  /** Its `targetKey`. */
+  readonly key: string;
+  readonly sinceMs: number;
+}
+
+/** Follows protection that is planned and not in force, from pass to pass. */
+export class Shortfalls {
+  #open = new Map<string, Shortfall>();
+
+  /** Takes what a pass found. A file that has reached the value that was desired before starts anew: it only follows a rising one. */
+  update(differing: readonly PlanEntry[], atMs: number): void {
+    const before = this.#open;
+    this.#open = new Map();
+    for (const entry of differing) {
+      const { cgroup, file, current, desired } = entry;
+      if (cgroup === null || !isProtectionFile(file) || !isBelow(current, desired)) continue;
+      const key = targetKey({ cgroup, file });
+      const known = before.get(key);
+      const sinceMs = known !== undefined && isBelow(current, known.entry.desired) ? known.sinceMs : atMs;
+      this.#open.set(key, { entry, key, sinceMs });
+    }
+  }
+
+  /** Between passes, ends those that have been repaired. Otherwise a file that every pass finds reset would seem never to be. */
+  recheck(tree: Pick<FileTree, 'readFile'>): void {
+    for (const [key, { entry }] of this.#open) {
+      const read = tree.readFile(key);
+      if (read.kind === 'read' && !isBelow(read.text, entry.desired)) this.#open.delete(key);
+    }
+  }
+
+  /** Those that have lasted for a minute, parents first. */
+  overdue(atMs: number): readonly Shortfall[] {
+    return [...this.#open.values()].filter(({ sinceMs }) => atMs - sinceMs >= GRACE_MS);
+  }
+}
+
+/** What can keep a value from being in force; targets by `targetKey`. */
+interface Obstacles {
+  /** The lock, the mount or the journal is unavailable. */
+  readonly isBlocked: boolean;
+  readonly backoff: WriteBackoff;
+  readonly drift: DriftState;
+  readonly leftAlone: ReadonlySet<string>;
+}
+
+/** The trouble's message. It has no number in it, since every change is logged. */
+export function shortfallText({ entry, key }: Shortfall, obstacles: Obstacles): string {
+  const { file, cgroup, namespace, pod } = entry;
+  const name = pod === null ? (cgroup ?? '') : `${namespace ?? ''}/${pod}`;
+  return `planned protection has not been in force for over a minute, beginning with ${file} of ${name}: ${causeOf(key, obstacles)}; nodeqos plan shows all that is missing`;
+}
+
+function causeOf(key: string, { isBlocked, backoff, drift, leftAlone }: Obstacles): string {
+  if (isBlocked) return 'the lock, the journal or a writable cgroup mount is not available';
+  if (leftAlone.has(key)) return 'another writer keeps lowering it, so its repairs are paused';
+  if (backoff.blocker !== undefined || backoff.targets.has(key)) return 'it cannot be written';
+  return drift.histories.has(key)
+    ? 'another writer undoes every repair at once'
+    : 'its write is still waiting';
+}
+
+/** An unknown value is not below anything. */
+function isBelow(current: string | null, desired: string): boolean {
+  const [found, wanted] = [parseLimit(current ?? ''), parseLimit(desired)];
+  return found !== undefined && wanted !== undefined && compareLimits(found, wanted) < 0;
+}

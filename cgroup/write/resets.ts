@@ -1,0 +1,35 @@
+// Protection that is put back to 0. Whenever a unit is updated, systemd rewrites its files and those of its slice from the
+// units' properties, and a kubelet updates its slices every minute. Nobody wants that 0, so there is no fight to give up.
+import type { PlanEntry } from '../plan/plan.ts';
+import { isProtectionFile } from '../tree/memory-files.ts';
+
+/** The resets of one file are reported at most this often. */
+const REPORT_INTERVAL_MS = 60 * 60_000;
+
+/** The last report of a file's resets. */
+export interface ResetTally {
+  readonly reportedAtMs: number;
+  readonly unreported: number;
+  readonly lastAtMs: number;
+}
+
+/** Whether a memory.min or memory.low has the kernel's default. */
+export function isUnprotected({ file, current }: Pick<PlanEntry, 'file' | 'current'>): boolean {
+  return isProtectionFile(file) && current === '0';
+}
+
+/** Adds a reset. `count` is set if a report is due: the resets since the last one, this one included. */
+export function tallyReset(
+  before: ResetTally | undefined,
+  nowMs: number,
+): { readonly tally: ResetTally; readonly count: number | undefined } {
+  const count = (before?.unreported ?? 0) + 1;
+  return before !== undefined && nowMs - before.reportedAtMs < REPORT_INTERVAL_MS
+    ? { tally: { reportedAtMs: before.reportedAtMs, unreported: count, lastAtMs: nowMs }, count: undefined }
+    : { tally: { reportedAtMs: nowMs, unreported: 0, lastAtMs: nowMs }, count };
+}
+
+/** The tally, unless the resets have stopped. */
+export function activeTally(tally: ResetTally | undefined, nowMs: number): ResetTally | undefined {
+  return tally !== undefined && nowMs - tally.lastAtMs < REPORT_INTERVAL_MS ? tally : undefined;
+}
