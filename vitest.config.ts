@@ -1,21 +1,25 @@
 import { configDefaults, defineConfig } from 'vitest/config';
 import { OWN_RUN, OWN_RUNS, PART, REPORT } from './test/tools/reports.js';
 
-/** These need a program beyond Node.js and the base system, or download one. `npm test` leaves them to `npm run check`. */
-const NEED_INSTALLED = [
-  'test/{browser,package,terminal}/**/*.test.ts',
-  'test/agent/act/systemd/unit-manager.test.ts',
-  'test/config/kubelet/real/agreement.test.ts',
-  'test/e2e/{no-child-processes,node-versions,systemd-unit}.test.ts',
-  'test/e2e/run/{dry-run,promtool,slow-reads}.test.ts',
-];
+/** What `npm test` leaves to `npm run check`, by the script `test:NAME` that runs it. */
+const NOT_QUICK: Readonly<Record<string, string[]>> = {
+  // These need a program beyond Node.js and the base system, or download one.
+  installed: [
+    'test/{browser,package,terminal}/**/*.test.ts',
+    'test/agent/act/systemd/unit-manager.test.ts',
+    'test/config/kubelet/real/agreement.test.ts',
+    'test/e2e/{no-child-processes,node-versions,systemd-unit}.test.ts',
+    'test/e2e/run/{dry-run,promtool,slow-reads}.test.ts',
+  ],
+  simulation: ['test/simulation/many-seeds.test.ts'],
+};
 
 const ordinaryRun = {
-  include: PART === 'installed' ? NEED_INSTALLED : ['test/**/*.test.ts'],
+  include: NOT_QUICK[PART ?? ''] ?? ['test/**/*.test.ts'],
   exclude: [
     ...configDefaults.exclude,
     ...OWN_RUNS.map((name) => `test/${name}/**`),
-    ...(PART === 'quick' ? NEED_INSTALLED : []),
+    ...(PART === 'quick' ? Object.values(NOT_QUICK).flat() : []),
   ],
   // No test mocks a module, so a worker imports the program once instead of once per file.
   isolate: false,

@@ -2,11 +2,12 @@ import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { FixtureNode } from '../fakes/node/fixture-node.ts';
 import { nodeqos } from './support/binary.ts';
+import { runCommand } from './support/command.ts';
 import { expectCommandGolden, expectGolden } from './support/golden-file.ts';
 
 /** What was run, what it said to people and to other programs, and how it ended; the node's folder is NODE. */
-function transcript(args: readonly string[], root: string): string {
-  const { status, stdout, stderr } = nodeqos(args);
+function transcript(args: readonly string[], root: string, run = nodeqos(args)): string {
+  const { status, stdout, stderr } = run;
   const said = stderr === '' ? '' : `--- stderr\n${stderr}`;
   return `$ nodeqos ${args.join(' ')}\n${stdout}${said}--- status ${status}\n`.replaceAll(root, 'NODE');
 }
@@ -17,9 +18,12 @@ const COMMANDS =
   );
 
 describe('help that is printed', () => {
-  it.each([[''], ...COMMANDS.map((name) => [name])])('nodeqos %s --help', (command) => {
+  it.each([[''], ...COMMANDS.map((name) => [name])])('nodeqos %s --help', async (command) => {
     const args = [...(command === '' ? [] : [command]), '--help'];
-    expectGolden(`help/${command === '' ? 'nodeqos' : command}.txt`, transcript(args, '/nowhere'));
+    expectGolden(
+      `help/${command === '' ? 'nodeqos' : command}.txt`,
+      transcript(args, '/nowhere', await runCommand(args)),
+    );
   });
 });
 

@@ -57,20 +57,32 @@ describe('plan, apply and reset, one after the other', () => {
 });
 
 describe('names that somebody made up to do harm', () => {
-  it.each([
-    ['a command', '$(touch OWNED)`touch OWNED`'],
-    ['quotes', `'; touch OWNED; '"; touch OWNED; "`],
-    ['line breaks', 'a\ntouch OWNED\n#'],
-    ['escape sequences', '\u001b[2J\u001b]0;owned\u0007\u009b1m'],
-    ['253 characters', 'x'.repeat(253)],
-  ])('%s stay text in every format, and in the script', (_what, hostile) => {
+  const HOSTILE = {
+    'a command': '$(touch OWNED)`touch OWNED`',
+    quotes: `'; touch OWNED; '"; touch OWNED; "`,
+    'line breaks': 'a\ntouch OWNED\n#',
+    'escape sequences': '\u001b[2J\u001b]0;owned\u0007\u009b1m',
+  };
+
+  function inputsWith(hostile: string): readonly string[] {
     const name = hostile.replaceAll('OWNED', node.path('owned'));
     // Of a pod that runs there, since apply refuses the list of another node.
     const uid = '5f0c1a10-0000-4000-8000-000000000003';
     const containers = [{ name, resources: { requests: { memory: '64Mi' }, limits: { memory: '1Gi' } } }];
     const metadata = { namespace: name, name, uid };
     const pod = { apiVersion: 'v1', kind: 'Pod', metadata, spec: { nodeName: 'mill-1', containers } };
-    const args = ['--root', node.root, '--pods', node.write('hostile.json', JSON.stringify(pod))];
+    return ['--root', node.root, '--pods', node.write('hostile.json', JSON.stringify(pod))];
+  }
+
+  it.each(Object.entries(HOSTILE))('%s stay text in the script', (_what, hostile) => {
+    const { status, stdout } = nodeqos(['plan', ...inputsWith(hostile), '-o', 'sh']);
+    expect(status).toBe(0);
+    spawnSync('/bin/sh', [], { input: stdout });
+    expect(existsSync(node.path('owned'))).toBe(false);
+  });
+
+  it('stay text in every format, all in one long name', () => {
+    const args = inputsWith(Object.values(HOSTILE).join('').replaceAll('OWNED', 'x').padEnd(253, 'x'));
     for (const command of ['qos', 'plan', 'rank', 'status', 'apply']) {
       for (const form of ['table', 'yaml', 'json', ...(command === 'plan' ? ['diff', 'sh'] : [])]) {
         const { status, stdout, stderr } = nodeqos([command, ...args, '-o', form]);
@@ -80,10 +92,8 @@ describe('names that somebody made up to do harm', () => {
         ]);
         // YAML and JSON carry the name itself, escaped in their own way.
         expect(stdout).not.toMatch(/[\u0000-\u0009\u000b-\u001f\u007f]/);
-        if (form === 'sh') spawnSync('/bin/sh', [], { input: stdout });
       }
     }
-    expect(existsSync(node.path('owned'))).toBe(false);
   });
 });
 

@@ -11,7 +11,7 @@ async function inTurn(scripts, options) {
 await steps.run('check:format');
 if (await steps.run('build')) {
   await Promise.all([
-    inTurn(['check:types', 'check:lint', 'check:architecture', 'check:dead-code'], {
+    inTurn(['check:types', 'check:lint', 'check:architecture', 'check:dead-code', 'test:simulation'], {
       background: true,
       idle: true,
     }),

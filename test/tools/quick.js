@@ -5,5 +5,5 @@ const steps = new Steps();
 if (await steps.run('build')) await steps.run('test:quick');
 steps.conclude();
 console.log(`
-Not run: format, lint, types, import rules and dead code, and the tests that need installed tools (packages, a browser,
-real kernels, an API server, a scheduler, a kubelet). To run them: npm run check`);
+Not run: format, lint, types, import rules, dead code, the long simulation, and the tests that need installed tools
+(packages, a browser, real kernels, an API server, a scheduler, a kubelet). To run them: npm run check`);

@@ -4,11 +4,11 @@ import { existsSync, readFileSync } from 'node:fs';
 export const OWN_RUNS = ['kernel', 'cluster', 'kubelet'];
 export const OWN_RUN = OWN_RUNS.find((name) => process.env[`NODEQOS_${name.toUpperCase()}`] !== undefined);
 
-/** Of the other tests, `quick` are those of `npm test` and `installed` the rest. A plain `vitest` has both. */
+/** Of the other tests, `quick` are those of `npm test`; vitest.config.ts names the other parts. A plain `vitest` has all. */
 export const PART = process.env.NODEQOS_PART;
 
 /** The suites of `npm run check`. Each is the script `test:NAME`. */
-export const CHECKED_SUITES = ['installed', 'cluster', 'peers', 'kubelet', 'uml', 'kernel'];
+export const CHECKED_SUITES = ['installed', 'simulation', 'cluster', 'peers', 'kubelet', 'uml', 'kernel'];
 
 export const reportOf = (suite) => `reports/${suite}-tests.json`;
 

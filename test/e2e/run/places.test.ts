@@ -2,6 +2,7 @@ import { symlinkSync } from 'node:fs';
 import { afterAll, beforeEach, describe, expect, it } from 'vitest';
 import { AgentOnNode, onCalmNode } from '../support/agent-on-node.ts';
 import { nodeqos } from '../support/binary.ts';
+import { runCommand } from '../support/command.ts';
 
 const ENDING =
   'is in the cgroup filesystem (mounted at NODE/sys/fs/cgroup), where a new directory is a new cgroup; choose a path outside the mount';
@@ -16,9 +17,9 @@ afterAll(async () => {
 });
 
 /** How a command ends with one sentence, and leaves every file and folder as it was. */
-function refusal(status: number, ...args: readonly string[]): string {
+async function refusal(status: number, ...args: readonly string[]): Promise<string> {
   const before = on.node.traces();
-  const run = nodeqos([...args, '--root', on.node.root]);
+  const run = await runCommand([...args, '--root', on.node.root]);
   expect([run.status, run.stdout], run.stderr).toEqual([status, '']);
   expect(on.node.traces()).toEqual(before);
   const sentences = run.stderr.split('\n').filter((line) => line !== '' && !line.startsWith('warning: '));
@@ -44,25 +45,25 @@ describe('places among cgroups', () => {
       `audit.file: NODE/sys/fs/cgroup/new/audit.jsonl ${ENDING}`,
     ],
     ['the socket', 'listen: unix:MOUNT/agent.sock', `listen: NODE/sys/fs/cgroup/agent.sock ${ENDING}`],
-  ])('78: %s of nodeqos.yaml, in both modes', (_, line, sentence) => {
+  ])('78: %s of nodeqos.yaml, in both modes', async (_, line, sentence) => {
     on.configure(line.replace('MOUNT', on.node.mount));
     for (const mode of ['--dry-run', '--enforce']) {
-      expect(refusal(78, 'run', '--once', mode)).toBe(`nodeqos: ${CONFIG}: ${sentence}`);
+      expect(await refusal(78, 'run', '--once', mode)).toBe(`nodeqos: ${CONFIG}: ${sentence}`);
     }
   });
 
   it.each<[string, string, string]>([
     ['--audit-log', 'MOUNT/audit.jsonl', `--audit-log NODE/sys/fs/cgroup/audit.jsonl ${ENDING}`],
     ['--listen', 'unix:MOUNT/agent.sock', `--listen NODE/sys/fs/cgroup/agent.sock ${ENDING}`],
-  ])('64: %s', (option, value, sentence) => {
+  ])('64: %s', async (option, value, sentence) => {
     const given = value.replace('MOUNT', on.node.mount);
-    expect(refusal(64, 'run', '--once', option, given)).toBe(`nodeqos: ${sentence}`);
+    expect(await refusal(64, 'run', '--once', option, given)).toBe(`nodeqos: ${sentence}`);
   });
 
-  it('78: a state folder that a symbolic link leads there, and files of it that do', () => {
+  it('78: a state folder that a symbolic link leads there, and files of it that do', async () => {
     symlinkSync(`${on.node.mount}/new`, on.node.path('var/lib/link'));
     on.configure('stateDir: /var/lib/link/state');
-    expect(refusal(78, 'run', '--once')).toBe(
+    expect(await refusal(78, 'run', '--once')).toBe(
       `nodeqos: ${CONFIG}: stateDir: NODE/var/lib/link/state ${ENDING}`,
     );
     on.node.write('var/lib/own/here', '');
@@ -71,7 +72,7 @@ describe('places among cgroups', () => {
       on.node.write(`${folder}/here`, '');
       symlinkSync(`${on.node.mount}/${name}`, on.node.path(`${folder}/${name}`));
       on.configure(`stateDir: /${folder}`);
-      expect(refusal(78, 'run', '--once')).toBe(
+      expect(await refusal(78, 'run', '--once')).toBe(
         `nodeqos: ${CONFIG}: stateDir: NODE/${folder}/${name} ${ENDING}`,
       );
     }
@@ -85,9 +86,9 @@ describe('places among cgroups', () => {
     );
   });
 
-  it.each(['apply', 'reset'])('65: %s makes no state folder there either', (command) => {
+  it.each(['apply', 'reset'])('65: %s makes no state folder there either', async (command) => {
     on.configure('stateDir: /sys/fs/cgroup/nodeqos');
-    expect(refusal(65, command)).toBe(
+    expect(await refusal(65, command)).toBe(
       `nodeqos: stateDir: NODE/sys/fs/cgroup/nodeqos ${ENDING} in nodeqos.yaml`,
     );
   });

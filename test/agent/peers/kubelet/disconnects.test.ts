@@ -8,7 +8,8 @@ import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
 import { SimRandom } from '../../../fakes/simulation/sim-random.ts';
 import { sized } from '../../../tools/sizes.ts';
 
-const DAY_MS = 24 * 60 * 60 * 1000;
+const HOURS = sized(4, 24);
+const LONG_MS = HOURS * 60 * 60 * 1000;
 const EVERY_MS = 5000;
 const DEADLINE_MS = 5000;
 /** The longest pause after refusals, and a poll. */
@@ -144,7 +145,7 @@ class Listener {
 }
 
 it.each(sized([1], [1, 2]))(
-  'seed %i: a day of disconnects loses no pod and doubles none',
+  'seed %i: hours of disconnects lose no pod and double none',
   { timeout: 240_000 },
   async (seed) => {
     const clock = new FakeClock();
@@ -156,7 +157,7 @@ it.each(sized([1], [1, 2]))(
       listener.hear(update);
     }, stop.signal);
     let upSinceMs = 0;
-    while (clock.nowMs() < DAY_MS) {
+    while (clock.nowMs() < LONG_MS) {
       kubelet.live();
       if (kubelet.outage !== undefined) upSinceMs = clock.nowMs() + EVERY_MS;
       await clock.advance(EVERY_MS);
@@ -171,9 +172,9 @@ it.each(sized([1], [1, 2]))(
     }
     stop.abort();
     await over;
-    expect(kubelet.outages).toBeGreaterThan(200);
-    expect(listener.unavailableReasons).toBeGreaterThan(200);
-    expect(listener.lists).toBeGreaterThan(800);
-    expect(kubelet.questions).toBeLessThanOrEqual(DAY_MS / EVERY_MS + 1);
+    expect(kubelet.outages).toBeGreaterThan((200 * HOURS) / 24);
+    expect(listener.unavailableReasons).toBeGreaterThan((200 * HOURS) / 24);
+    expect(listener.lists).toBeGreaterThan((800 * HOURS) / 24);
+    expect(kubelet.questions).toBeLessThanOrEqual(LONG_MS / EVERY_MS + 1);
   },
 );

@@ -1,0 +1,13 @@
+import { type SimOptions, type SimResult, simulate } from './simulation.ts';
+
+/** Lives a seed through; fails with the story of the first broken promise, and with how to see it again. */
+export async function keepsItsPromises(options: SimOptions): Promise<SimResult> {
+  const result = await simulate(options);
+  if (result.broken !== undefined) {
+    const { seed, ticks, isDry } = options;
+    const dry = isDry === true ? ' NODEQOS_SIM_DRY=1' : '';
+    const again = `NODEQOS_SIM_SEED=${seed} NODEQOS_SIM_TICKS=${ticks}${dry} npx vitest run test/simulation/simulation`;
+    throw new Error(`seed ${seed}: ${result.broken}\nagain: ${again}`);
+  }
+  return result;
+}

@@ -1,0 +1,53 @@
+import { expect, it } from 'vitest';
+import { EVICTION_LIMITS } from '../../agent/model/eviction.ts';
+import { API_TROUBLES } from '../fakes/simulation/sim-api.ts';
+import { IS_FULL } from '../tools/sizes.ts';
+import { keepsItsPromises } from './keeps-promises.ts';
+
+/** simulation.test.ts has the first four. A full run adds one that nobody has tried yet. */
+const SEEDS = [
+  ...Array.from({ length: 50 }, (_, index) => index + 5),
+  ...(IS_FULL ? [1000 + Math.floor(Math.random() * 1_000_000)] : []),
+];
+
+/** What a run has to have met to be worth anything. */
+const MET = [
+  ...API_TROUBLES.map((trouble) => `api ${trouble}`),
+  ...EVICTION_LIMITS.map((limit) => `limit ${limit}`),
+  'api budget',
+  'eviction unreachable',
+  'fallback',
+  'huge pages',
+  'resize',
+  'successor',
+  'spared after a failure',
+  'spared for an incomplete list',
+  'condition',
+  'deaths',
+  'drift',
+  'drift left alone',
+  'ends',
+  'eviction dry-run',
+  'eviction gone',
+  'eviction refused',
+  'eviction still-there',
+  'no-eviction',
+  'pauses',
+  'reload',
+  'touches',
+  'write failed',
+  'write vanished',
+  'write wanted',
+  'write written',
+] as const;
+
+it('keeps every promise over 100,000 ticks, which meet every kind of trouble', {
+  timeout: 3_600_000,
+}, async () => {
+  const met = new Set<string>();
+  for (const seed of SEEDS) {
+    const { counts } = await keepsItsPromises({ seed, ticks: 2000 });
+    for (const [what, count] of Object.entries(counts)) if (count > 0) met.add(what);
+  }
+  expect(MET.filter((what) => !met.has(what))).toEqual([]);
+});
