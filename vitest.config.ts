@@ -23,8 +23,8 @@ const ordinaryRun = {
   ],
   // No test mocks a module, so a worker imports the program once instead of once per file.
   isolate: false,
-  // One more than two processors, since tests of the agent often wait.
-  maxWorkers: 3,
+  // More than two processors, since tests of the agent often wait. `npm run check` has other suites beside its parts.
+  maxWorkers: PART === 'quick' ? 4 : 3,
 };
 
 export default defineConfig({
