@@ -1,0 +1,48 @@
+import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { MIB, readCgroup, until } from '../../guest/machine.ts';
+import type { KernelCase } from '../../guest/result.ts';
+import { hog } from '../../guest/workload.ts';
+import { systemctl } from '../commands.ts';
+import { APPLY_UNIT, onService, UNIT } from '../service.ts';
+import { startPod, startTiers, stopTiers } from '../unit-node.ts';
+
+/** It asks for no Memory QoS, so every value is the profile's. */
+const KUBELET = {
+  apiVersion: 'kubelet.config.k8s.io/v1beta1',
+  kind: 'KubeletConfiguration',
+  cgroupDriver: 'systemd',
+};
+
+async function withTwoLines(): Promise<void> {
+  await startTiers();
+  await onService(async (service) => {
+    try {
+      writeFileSync('/var/lib/kubelet/config.yaml', JSON.stringify(KUBELET));
+      const web = await startPod({ name: 'web', class: 'Burstable', request: '20Mi', limit: '220Mi' }, 1);
+      const bytes = (file: string): number => Number(readCgroup(web.container, file));
+      const left = (): readonly unknown[] => [bytes('memory.low'), readCgroup(web.container, 'memory.high')];
+      service.list(web);
+      await service.enforce({ profile: 'protect', eviction: {} });
+      assert.deepEqual(left(), [20 * MIB, String(200 * MIB)]);
+
+      (await hog(web.container, 0)).order(204, 100);
+      await until(() => bytes('memory.high') > 200 * MIB, 'a raised memory.high');
+      await until(() => bytes('memory.current') >= 204 * MIB, 'a program that has all it asked for');
+
+      await systemctl('stop', UNIT);
+      assert.deepEqual(left(), [20 * MIB, 'max']);
+      await systemctl('start', APPLY_UNIT);
+      assert.deepEqual(left(), [20 * MIB, 'max']);
+    } finally {
+      await stopTiers();
+    }
+  });
+}
+
+export const PROFILE_CASES: readonly KernelCase[] = [
+  {
+    name: 'profile: with protect and enforce the service protects, throttles and relieves, and no throttle outlasts it',
+    run: withTwoLines,
+  },
+];
