@@ -18,15 +18,14 @@ const NO_OPTIONS = {} as const;
 export function demoCommand(runCommand: RunCommand): Command<typeof NO_OPTIONS, typeof NO_OPTIONS> {
   return defineCommand({
     signature: 'demo',
-    summary: "Show the agent's main job on a fake node in a temporary directory",
+    summary: 'Show the profile protect at work on a fake node in a temporary directory',
     positionals: NO_OPTIONS,
     options: NO_OPTIONS,
     run: (_args, io) => runDemo(runCommand, io),
   });
 }
 
-/** The pod that the story is about. */
-const VICTIM = 'data/nightly-report-q7d2x';
+const LOG_TIME = /^\d{4}-\S+Z /;
 const TMPFS_MAGIC = 0x01021994;
 
 /** Cleans up whatever happens, an interrupt included. */
@@ -59,138 +58,129 @@ interface Stage {
 interface Scene {
   readonly title: string;
   readonly intro: string;
-  /** A command line whose output is shown. */
-  readonly shown?: readonly string[];
-  /** A setup command whose output is discarded. */
-  readonly before?: readonly string[];
+  /** The file with what the pods use from this scene on. */
+  readonly usage?: string;
+  /** The command line, without `--root`. */
+  readonly argv: readonly string[];
+  /** The lines of its output that are shown. */
+  readonly shown: RegExp;
 }
 
-/** Each scene is a short introduction and the output of one command. */
+const PROTECT = ['--profile', 'protect'];
+const ONE_TICK = ['run', ...PROTECT, '--once', '--listen', 'none'];
+
+const SCENES: readonly Scene[] = [
+  {
+    title: 'See it beforehand',
+    intro:
+      'The profile protects what a pod requests with memory.min or memory.low, and sets a memory.high below its limit. ' +
+      'A plan writes nothing, and says whom that would throttle.',
+    usage: 'usage-evening.json',
+    argv: ['plan', ...PROTECT],
+    shown: /^ +FILE |^shop\/(catalog|postgres)|^ {2}(catalog|postgres) |throttled at once|would stall:/,
+  },
+  {
+    title: 'Protect, and hurt nobody',
+    intro:
+      'The database gets its protection. The catalog would hang under its memory.high, so it gets a higher one. ' +
+      'When the agent stops, here after one tick, protection stays and no throttle is left behind.',
+    argv: [...ONE_TICK, '--enforce'],
+    shown: /wrote memory\.(min of shop\/postgres-0,|high of shop\/catalog)/,
+  },
+  {
+    title: 'Page cache is no shortage',
+    intro:
+      'A build has filled the node with page cache. The kubelet counts it as used, and would evict below 400Mi. ' +
+      'The profile knows that the kernel can reclaim it.',
+    argv: ['status', ...PROTECT],
+    shown: /^(Conditions|Memory available|Honest availability)/,
+  },
+  {
+    title: 'At night, memory really runs short',
+    intro: 'Pods over their requests go first, by priority. Those within their requests are never evicted.',
+    usage: 'usage-pressed.json',
+    argv: ['rank', ...PROTECT],
+    shown: /^EVICT |^ +[12]\. |^ +no +shop\/postgres/,
+  },
+  {
+    title: 'The agent says why',
+    intro: 'Without --enforce it only logs what it would do.',
+    argv: ONE_TICK,
+    shown: /would evict/,
+  },
+  {
+    title: 'Restore the old values',
+    intro: 'A journal knows what every file held before.',
+    argv: ['reset'],
+    shown: /^\d+ written/,
+  },
+];
+
+const BEGINNING =
+  'The profile protect at work on a fake node with 8Gi of memory and fifteen pods. Nothing on your machine is ' +
+  'touched. These are real commands, with their output cut to the lines that matter.';
+
+const END =
+  'On a real node the same commands work without --root, and nothing is written before you say apply or --enforce. ' +
+  'To read one of your own nodes, from any machine with kubectl:';
+
+const NEXT_STEPS = '  nodeqos plan --profile protect --from-cluster NODE';
+
+/** Each scene is a short introduction and an excerpt from the output of one command. */
 async function playScenes(stage: Stage): Promise<ExitStatus> {
-  stage.io.out(`${wrapText(BEGINNING, stage.io.columns)}\n\n  $ NODE=${join(stage.directory, 'node')}\n`);
-  for (const scene of scenes(stage.directory)) {
+  const { io, directory } = stage;
+  io.out(`${wrapText(BEGINNING, io.columns)}\n\n  $ NODE=${join(directory, 'node')}\n`);
+  for (const [index, scene] of SCENES.entries()) {
     // Lets a pending signal be delivered.
     await setImmediate();
-    if (stage.io.signal.aborted) {
-      stage.io.err('\nStopped. The fake node is gone.\n');
+    if (io.signal.aborted) {
+      io.err('\nStopped. The fake node is gone.\n');
       return EXIT.no;
     }
+    io.out(`\n${heading(`${index + 1}. ${scene.title}`, io)}\n${wrapText(scene.intro, io.columns)}\n\n`);
     await play(stage, scene);
   }
-  stage.io.out(`\n${wrapText(END, stage.io.columns)}\n\n${NEXT_STEPS}\n`);
+  io.out(`\n${wrapText(END, io.columns)}\n\n${NEXT_STEPS}\n`);
   return EXIT.ok;
 }
 
-async function play(
-  { runCommand, io, directory }: Stage,
-  { title, intro, before, shown }: Scene,
-): Promise<void> {
-  io.out(`\n${heading(title, io)}\n${wrapText(intro, io.columns)}\n\n`);
-  if (before !== undefined) {
-    await expectOk(runCommand, before, quiet(io));
+async function play(stage: Stage, { usage, argv, shown }: Scene): Promise<void> {
+  const path = (name: string): string => join(stage.directory, name);
+  if (usage !== undefined) {
+    await outputOf(stage, [
+      ...['fake-tree', '--dir', path('node'), '--pods', path('pods.json'), '--memory-capacity', DEMO_MEMORY],
+      ...['--kubelet-config', path('kubelet.yaml'), '--usage', path(usage)],
+    ]);
   }
-  if (shown !== undefined) {
-    io.out(`  $ nodeqos ${shown.join(' ').replaceAll(join(directory, 'node'), '$NODE')}\n\n`);
-    await expectOk(runCommand, shown, io);
-  }
+  stage.io.out(`  $ nodeqos ${argv.join(' ')} --root $NODE\n\n`);
+  const lines = (await outputOf(stage, [...argv, '--root', path('node')])).split('\n');
+  for (const line of lines.filter((one) => shown.test(one))) stage.io.out(`${line.replace(LOG_TIME, '')}\n`);
 }
 
-/** A failing command is a bug in the demo, and ends it. */
-async function expectOk(runCommand: RunCommand, argv: readonly string[], io: Io): Promise<void> {
-  const status = await runCommand(argv, io);
+/** All that a command prints. One that fails is a bug in the demo, and ends it. */
+async function outputOf({ runCommand, io }: Stage, argv: readonly string[]): Promise<string> {
+  let output = '';
+  const collect = (text: string): void => {
+    output += text;
+  };
+  const warn = (message: string): void => {
+    collect(`warning: ${message}\n`);
+  };
+  const { columns, env, signal } = io;
+  const status = await runCommand(argv, {
+    out: collect,
+    err: collect,
+    warn,
+    isTerminal: false,
+    columns,
+    env,
+    signal,
+  });
   // A command that was interrupted may end with a status of its own; the story ends at the next scene then.
-  if (status !== EXIT.ok && !io.signal.aborted) {
-    throw new Failure(status, `the demo ended at "nodeqos ${argv.join(' ')}", which gave status ${status}`);
-  }
+  if (status === EXIT.ok || signal.aborted) return output;
+  io.err(output);
+  throw new Failure(status, `the demo ended at "nodeqos ${argv.join(' ')}", which gave status ${status}`);
 }
-
-function scenes(directory: string): readonly Scene[] {
-  const node = join(directory, 'node');
-  const root = ['--root', node];
-  const pods = ['--pods', join(node, 'pods.json')];
-  const build = (usage: string): readonly string[] => [
-    ...['fake-tree', '--dir', node, '--pods', join(directory, 'pods.json'), '--memory-capacity', DEMO_MEMORY],
-    ...['--kubelet-config', join(directory, 'kubelet.yaml'), '--usage', join(directory, usage)],
-  ];
-  return [
-    { ...SCENES.check, before: build('usage-calm.json'), shown: ['check', ...root] },
-    { ...SCENES.plan, shown: ['plan', ...root, ...pods] },
-    { ...SCENES.apply, shown: ['apply', ...root, ...pods] },
-    { ...SCENES.again, shown: ['plan', ...root, ...pods, '-o', 'diff', '--check'] },
-    { ...SCENES.calm, shown: ['status', ...root, ...pods] },
-    { ...SCENES.pressed, before: build('usage-pressed.json'), shown: ['status', ...root, ...pods] },
-    { ...SCENES.rank, shown: ['rank', ...root, ...pods] },
-    { ...SCENES.explain, shown: ['explain', VICTIM, ...root, ...pods] },
-    { ...SCENES.run, shown: ['run', ...root, ...pods, '--once', '--listen', 'none'] },
-    { ...SCENES.reset, shown: ['reset', ...root] },
-  ];
-}
-
-const SCENES = {
-  check: {
-    title: '1. A node',
-    intro:
-      'This builds a node that does not exist: a tree with the cgroup and /proc files of a Linux 6.1 ' +
-      'machine with 8Gi of memory, running fifteen pods. Nothing on your machine is touched. The kubelet of ' +
-      'that node was given a configuration. Is it valid, and what does it mean?',
-  },
-  plan: {
-    title: '2. What Memory QoS would write',
-    intro:
-      'From requests and limits follow memory.min, memory.low and memory.high of each cgroup. Planning ' +
-      'writes nothing; each value comes with the formula that made it.',
-  },
-  apply: {
-    title: '3. Write it',
-    intro: 'Applying is an explicit order. Old values go into a journal first, so that they can come back.',
-  },
-  again: {
-    title: '4. Plan again',
-    intro:
-      'A second plan finds nothing to write: as a diff it is empty, and --check, which would give status 1 ' +
-      'otherwise, gives 0.',
-  },
-  calm: {
-    title: '5. Evening: the node is healthy',
-    intro: 'Eviction is driven by signals. Available memory is far above both thresholds.',
-  },
-  pressed: {
-    title: '6. Night: memory runs short',
-    intro:
-      'The nightly report has started, somebody left a notebook running, and a Spark executor grows. ' +
-      'Available memory falls below the hard threshold.',
-  },
-  rank: {
-    title: '7. Which pods would be evicted',
-    intro:
-      'First those that use more than they requested, lowest priority first. Critical and ' +
-      'static pods are skipped. Each pod has its reason.',
-  },
-  explain: {
-    title: '8. Why that one',
-    intro: 'All that is known of the first candidate, in sentences.',
-  },
-  run: {
-    title: '9. The agent runs one tick',
-    intro:
-      'What a person typed so far, the agent does by itself, once a second and faster while memory runs ' +
-      'out. Without --enforce it is in dry-run, so here it only logs what it would do.',
-  },
-  reset: {
-    title: '10. Restore the old values',
-    intro: 'The journal knows what every file held before. After this the node is as it was found.',
-  },
-} as const;
-
-const BEGINNING =
-  'One evening and one night of a node that does not exist, shown by the commands that you would type.';
-
-const END =
-  'That was all on a fake node, which is gone now. On a real one the same commands work without --root. ' +
-  'Nothing is written before you say apply, and the agent acts on nothing before you say --enforce. ' +
-  'To read one of your own nodes, from any machine with kubectl:';
-
-const NEXT_STEPS = '  nodeqos plan --from-cluster NODE\n  nodeqos rank --from-cluster NODE';
 
 /** Prefers a tmpfs: a fake node is thousands of files that need not reach a disk. */
 function temporaryDirectory(io: Io): string {
@@ -233,17 +223,4 @@ function heading(title: string, io: Io): string {
   const line = `${title}\n${'-'.repeat(title.length)}`;
   const inColour = io.isTerminal && (io.env['NO_COLOR'] ?? '') === '';
   return inColour ? `\u001b[1m${line}\u001b[0m` : line;
-}
-
-/** The same Io with stdout discarded. */
-function quiet(io: Io): Io {
-  return {
-    out: () => undefined,
-    err: io.err.bind(io),
-    warn: io.warn.bind(io),
-    isTerminal: false,
-    columns: io.columns,
-    env: io.env,
-    signal: io.signal,
-  };
 }

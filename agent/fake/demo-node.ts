@@ -63,7 +63,7 @@ const PODS: readonly DemoPod[] = [
     { name: 'elastic', memory: '1Gi', memoryLimit: '2Gi', cpu: '1', calmMiB: 980, pressureMiB: 1010 },
   ]),
   pod('data', 'spark-executor-17', 0, [
-    { name: 'executor', memory: '512Mi', memoryLimit: '2Gi', cpu: '500m', calmMiB: 540, pressureMiB: 1370 },
+    { name: 'executor', memory: '512Mi', memoryLimit: '2Gi', cpu: '500m', calmMiB: 540, pressureMiB: 1680 },
   ]),
   pod('data', 'nightly-report-q7d2x', -10, [
     { name: 'report', memory: '300Mi', cpu: '100m', calmMiB: 240, pressureMiB: 1190 },
@@ -72,7 +72,7 @@ const PODS: readonly DemoPod[] = [
   pod('ci', 'runner-build-4711', 0, [{ name: 'build', calmMiB: 160, pressureMiB: 340 }]),
 ];
 
-/** The node's KubeletConfiguration: Memory QoS turned on, and a soft threshold before the hard one. */
+/** The node's KubeletConfiguration: a soft threshold before the hard one, and no Memory QoS. */
 const KUBELET = `apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
 cgroupDriver: systemd
@@ -81,20 +81,26 @@ evictionHard: {memory.available: 400Mi}
 mergeDefaultEvictionSettings: true
 evictionSoft: {memory.available: 800Mi}
 evictionSoftGracePeriod: {memory.available: 1m30s}
-memoryThrottlingFactor: 0.9
-memoryReservationPolicy: TieredReservation
 `;
+
+/** A heap that has grown close to its limit, and a build that reads the same files again and again. */
+const EVENING = {
+  'shop/catalog-4mzxk/catalog': { anon: '960Mi', file: '10Mi' },
+  'ci/runner-build-4711/build': { anon: '150Mi', file: '2800Mi', inactiveFile: '20Mi' },
+};
 
 /** The node's memory. */
 export const DEMO_MEMORY = '8Gi';
 
 /** The files that the demo starts from, by name. */
 export function demoFiles(): ReadonlyMap<string, string> {
+  const calm = usage(8, 0.5, ({ calmMiB }) => calmMiB);
   return new Map([
     ['pods.json', json({ apiVersion: 'v1', kind: 'PodList', items: PODS.map(document) })],
     ['kubelet.yaml', KUBELET],
-    ['usage-calm.json', json(usage(8, ({ calmMiB }) => calmMiB))],
-    ['usage-pressed.json', json(usage(16, ({ calmMiB, pressureMiB }) => pressureMiB ?? calmMiB))],
+    ['usage-calm.json', json(calm)],
+    ['usage-evening.json', json({ ...calm, ...EVENING })],
+    ['usage-pressed.json', json(usage(32, 1, ({ calmMiB, pressureMiB }) => pressureMiB ?? calmMiB))],
   ]);
 }
 
@@ -131,11 +137,12 @@ function document({ namespace, name, priority, isStatic, containers }: DemoPod):
 }
 
 /**
- * Usage is mostly anonymous memory. One part in `fileShare` is page cache, half of it inactive; that share shrinks under
- * pressure.
+ * Usage is mostly anonymous memory. One part in `fileShare` is page cache, `inactiveShare` of it inactive; under
+ * pressure little is left, and none of it is active.
  */
 function usage(
   fileShare: number,
+  inactiveShare: number,
   mebibytes: (container: DemoContainer) => number,
 ): Readonly<Record<string, object>> {
   const entries = PODS.flatMap(({ namespace, name, containers }) =>
@@ -148,7 +155,7 @@ function usage(
           current: `${current}Mi`,
           anon: `${Math.floor(current * 0.99) - file}Mi`,
           file: `${file}Mi`,
-          inactiveFile: `${Math.floor(file / 2)}Mi`,
+          inactiveFile: `${Math.floor(file * inactiveShare)}Mi`,
         },
       ] as const;
     }),

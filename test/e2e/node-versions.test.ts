@@ -58,6 +58,6 @@ describe('the bundle alone, on every Node line that it promises', () => {
     expect(run.stdout).toBe(expected);
     const demo = nodeqos(['demo'], { node: runtime.path });
     expect(demo.status).toBe(0);
-    expect(demo.stdout).toContain('10. Restore the old values');
+    expect(demo.stdout).toContain('Restore the old values');
   });
 });

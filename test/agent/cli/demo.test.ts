@@ -21,30 +21,33 @@ describe('the demo', () => {
     const io = new RecordingIo();
     expect(await runProgram(['demo'], io)).toBe(0);
     const titles = [...io.stdout.matchAll(/^(\d+)\. .*\n-+$/gm)].map(([, number]) => number);
-    expect(titles).toEqual(['1', '2', '3', '4', '5', '6', '7', '8', '9', '10']);
+    expect(titles).toEqual(['1', '2', '3', '4', '5', '6']);
     const lines = `${io.stdout}${io.stderr}`.split('\n');
     expect(lines.filter((line) => line.length > 100 && !line.includes('NODE='))).toEqual([]);
     expect(leftovers(io.stdout)).toEqual([]);
   });
 
-  it('shows the numbers of the story: memory.high of a pod, an empty second plan, a threshold met, the victim', async () => {
+  it('shows in each scene what its introduction says', async () => {
     const io = new RecordingIo();
     await runProgram(['demo'], io);
-    expect(io.stdout).toContain('max -> 993210368');
-    expect(io.stdout.replaceAll(/\s+/g, ' ')).toContain(
-      'floor_page(268435456 + 0.9 x (1073741824 - 268435456))',
+    const [, ...scenes] = io.stdout.split(/^\d\. /m).map((scene) => scene.replaceAll(/\s+/g, ' '));
+    expect(scenes).toEqual(
+      [
+        /catalog high max -> 993210368 .* postgres min 0 -> \d+ .* shop\/catalog-4mzxk \(catalog\) would stall/,
+        /(?=.*wrote memory\.min of shop\/postgres-0).* max -> 1073741824 \(relieved: .* 1073741824 -> max \(lifted: /,
+        /Conditions: none Memory available: 3\d\d\.\dMi as the kubelet counts.* Honest availability: 2\.\dGi/,
+        / 1\. data\/nightly-report-q7d2x .* no shop\/postgres-0 /,
+        /would evict data\/nightly-report-q7d2x/,
+        / [1-9]\d* written, 0 failed/,
+      ].map((shown): unknown => expect.stringMatching(shown)),
     );
-    expect(io.stdout).toMatch(/-o diff --check\n\n\n5\. /);
-    expect(io.stdout).toMatch(/^memory\.available .* hard 400Mi .* MET$/m);
-    expect(io.stdout).toMatch(/^ {3}1\. {2}data\/nightly-report-q7d2x /m);
-    expect(io.stdout).toMatch(/993210368 -> max/);
   });
 
   it('ends tidily where it is interrupted', async () => {
     const io = new RecordingIo();
     const command = demoCommand(async (argv, inner: Io) => {
       const status = await runProgram(argv, inner);
-      if (argv[0] === 'apply') io.stop.abort('SIGINT');
+      if (argv[0] === 'status') io.stop.abort('SIGINT');
       return status;
     });
     expect(await command.run(nothing, io)).toBe(1);

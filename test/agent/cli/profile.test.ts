@@ -36,10 +36,11 @@ describe('--profile', () => {
     expect(readers.filter(({ options }) => !('profile' in options))).toEqual([]);
   });
 
-  it('has run protect and throttle', async () => {
+  it('has run protect, and throttle until it stops', async () => {
     const node = await webNode();
-    await node.run(...ENFORCE_ONCE, ...PROTECT);
-    expect(await inForce(node)).toEqual({ low: String(100 * MI), high: String(HIGH) });
+    const records = await node.tick('--enforce', ...PROTECT);
+    expect(records).toContainEqual(expect.objectContaining({ file: 'memory.high', to: String(HIGH) }));
+    expect(await inForce(node)).toEqual({ low: String(100 * MI), high: 'max' });
   });
 
   it('is kept in a capture, and can be replaced there', async () => {
@@ -126,6 +127,7 @@ describe('the nodeqos.yaml that was shipped before profiles, with protect added'
     const agent = await node.run(...ENFORCE_ONCE, ...config);
     const check = await node.run('check', ...config);
     expect([agent.status, check.status]).toEqual([0, 0]);
+    expect(agent.stdout + agent.stderr).not.toContain('wrote ');
     expect(await inForce(node)).toEqual({ low: '0', high: 'max' });
     for (const said of [agent.warnings.join('\n') + agent.stderr, check.stdout]) {
       expect(said).toMatch(/nodeqos\.yaml:62:3: memoryQos\.protection: .*; delete this line/);
