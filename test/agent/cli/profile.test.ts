@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import type { ConfigReport } from '../../../agent/assembly/commands/check.ts';
 import { allCommands } from '../../../agent/cli/program.ts';
 import { container } from '../../fakes/cluster/pods.ts';
 import { BuiltNode, MI, runningPod } from '../../fakes/node/built-node.ts';
@@ -80,8 +81,10 @@ describe('--profile', () => {
     expect(stdout).toMatch(/^Profile protect:$/m);
     expect(stdout).toMatch(/^memoryQos\.throttlingFactor +0\.9 +the profile$/m);
     expect(stdout).toMatch(/^eviction\.withinRequests +last +\S+nodeqos\.yaml:3, overrides never$/m);
-    const { profile } = JSON.parse((await node.run('check', file, ...PROTECT, '-o', 'json')).stdout);
-    expect(profile.settings).toContainEqual({
+    const { profile } = JSON.parse(
+      (await node.run('check', file, ...PROTECT, '-o', 'json')).stdout,
+    ) as ConfigReport;
+    expect(profile?.settings).toContainEqual({
       key: 'eviction.withinRequests',
       value: 'last',
       profileValue: 'never',

@@ -34,8 +34,8 @@ describe('the JSON schema of nodeqos.yaml', () => {
   });
 
   it('finds no default stated in that file, which would override a profile', () => {
-    expect(Object.keys(parse(SHIPPED))).toEqual(['apiVersion', 'kind']);
-    expect(Object.keys(parse(OPENED)).length).toBeGreaterThan(15);
+    expect(Object.keys(parse(SHIPPED) as object)).toEqual(['apiVersion', 'kind']);
+    expect(Object.keys(parse(OPENED) as object).length).toBeGreaterThan(15);
   });
 
   it('refuses an unknown key and a wrong type', () => {
