@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { readCgroup, until, writeCgroup } from '../../guest/machine.ts';
+import { readCgroup, until } from '../../guest/machine.ts';
 import type { TestPod } from '../../guest/pod.ts';
 import type { KernelCase } from '../../guest/result.ts';
 import { hog, readFileAgain, removeFiles } from '../../guest/workload.ts';
@@ -20,13 +20,14 @@ async function relaxes(service: Service, pod: TestPod): Promise<void> {
   const high = (): string => readCgroup(pod.container, 'memory.high');
   const planned = high();
   const raises = () => service.records('write').filter(({ reason }) => String(reason).startsWith('relieved'));
-  (await hog(pod.container, 0)).order(36, 1000);
+  const process = await hog(pod.container, 0);
+  process.order(36, 1000);
   await until(() => raises().length > 0, 'a raised memory.high');
   const [raise] = raises();
   assert.equal(raise?.['writer'], 'systemd');
   await systemctl('daemon-reload');
   assert.equal(high(), raise['to']);
-  writeCgroup(pod.container, 'cgroup.kill', '1');
+  process.child.kill('SIGKILL');
   await until(
     () => service.records('write').some(({ reason }) => String(reason).startsWith('restored')),
     'a restored memory.high',
