@@ -3,6 +3,7 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writ
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { lacking } from '../package/support/tools.ts';
 
 const FOLDER = 'systemd';
 const DROP_INS = `${FOLDER}/drop-ins`;
@@ -10,8 +11,7 @@ const MOST_EXPOSED = 2;
 const UNITS = ['nodeqos-apply.service', 'nodeqos.service'] as const;
 
 const analyze = (...args: readonly string[]) => spawnSync('systemd-analyze', args, { encoding: 'utf8' });
-const isMissing = analyze('--version').status !== 0;
-if (isMissing) console.warn('skipped: systemd-analyze is not here; install systemd to test the units');
+const isMissing = lacking('the units', { 'systemd-analyze': 'systemd' });
 
 const textOf = (unit: string): string => readFileSync(`${FOLDER}/${unit}`, 'utf8');
 /** The value of a setting that is made once. */

@@ -1,12 +1,10 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { shellWord } from '../../agent/text/shell-word.ts';
 import { BINARY } from '../e2e/support/binary.ts';
-
-export const HAS_TMUX = spawnSync('tmux', ['-V']).status === 0;
 
 /** Only a failing test waits this long. */
 const TIMEOUT_MS = 120_000;

@@ -2,7 +2,8 @@ import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { AgentOnNode, CALM_MIB, FLOUR } from '../e2e/support/agent-on-node.ts';
 import { HOSTILE_NAMES } from '../fakes/program/hostile-names.ts';
-import { HAS_TMUX, Tmux } from './tmux.ts';
+import { lacking } from '../package/support/tools.ts';
+import { Tmux } from './tmux.ts';
 
 const COLOUR = /\u001b\[(?:\d+;)*3[0-7]m/;
 
@@ -11,7 +12,7 @@ function fills(columns: number, rows: number): RegExp {
   return new RegExp(`^ nodeqos top.{${columns - 16}}UTC\\n(?:.*\\n){${rows - 2}} q quit.*\\n$`);
 }
 
-describe.skipIf(!HAS_TMUX)('top in tmux (skipped without tmux)', () => {
+describe.skipIf(lacking('top in tmux', { tmux: 'tmux' }))('top in tmux', () => {
   let on: AgentOnNode;
   let tmux: Tmux;
 

@@ -1,6 +1,6 @@
-import { spawnSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import { DatagramReceiver } from '../../fakes/systemd/datagram-receiver.ts';
+import { lacking } from '../../package/support/tools.ts';
 import { type AgentOnNode, FLOUR, onCalmNode } from '../support/agent-on-node.ts';
 
 /** What it uses when the node has less than 200 MiB left. */
@@ -9,9 +9,7 @@ const HARD_ONLY = 'eviction: {pressureTransitionPeriod: 0s, thresholds: {hard: {
 /** How long each read takes. */
 const SLOW_MS = 1200;
 
-/** A debugger may be missing, or not be allowed to trace. */
-const canSlowDown = spawnSync('strace', ['-f', '-o', '/dev/null', 'true']).status === 0;
-if (!canSlowDown) console.log('skipped: reads that take seconds; apt-get install strace to run them');
+const canSlowDown = !lacking('reads that take seconds', { strace: 'strace' });
 
 /** Holds every opening of a file of the node for a while, in the kernel, where nothing else of the agent goes on. */
 function slowedDown(file: string, ms = SLOW_MS, when = '1+'): readonly string[] {

@@ -1,8 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, join } from 'node:path';
+import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { Message, type MessageBus, sessionBus, Variant } from '@jellybrick/dbus-next';
 
@@ -17,11 +17,6 @@ function configuration(socket: string): string {
   </policy>
 </busconfig>`;
 }
-
-/** Whether this machine has a message bus to try things on. */
-export const HAS_BUS = (process.env['PATH'] ?? '')
-  .split(delimiter)
-  .some((folder) => existsSync(join(folder, 'dbus-daemon')));
 
 /** A real message bus of one's own. */
 export class RunningBus {

@@ -2,9 +2,8 @@ import { Message, Variant } from '@jellybrick/dbus-next';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { SystemBus } from '../../../../agent/act/systemd/system-bus.ts';
 import { polkitSupport, systemdVersion, unitManager } from '../../../../agent/act/systemd/unit-manager.ts';
-import { FakeSystemd, HAS_BUS, RunningBus } from '../../../fakes/systemd/message-bus.ts';
-
-if (!HAS_BUS) console.log('skipped: systemd over a message bus; apt-get install dbus to try it');
+import { FakeSystemd, RunningBus } from '../../../fakes/systemd/message-bus.ts';
+import { lacking } from '../../../package/support/tools.ts';
 
 const INFINITY = 18446744073709551615n;
 const POD = 'kubepods-pod1.slice';
@@ -29,169 +28,172 @@ function systemd(): FakeSystemd {
     });
 }
 
-describe.skipIf(!HAS_BUS)('systemd over a message bus', () => {
-  beforeEach(async () => {
-    bus = new RunningBus();
-    await bus.start();
-    systemBus = new SystemBus(bus.socket, TIMES);
-  });
-  afterEach(async () => {
-    systemBus.close();
-    await bus.remove();
-  });
-
-  it('reports the cgroup of a unit, and what it keeps for its files', async () => {
-    await systemd().on(bus);
-    const manager = unitManager(systemBus);
-    expect(await manager.probe()).toBeUndefined();
-    expect(await manager.read(POD)).toEqual({
-      kind: 'unit',
-      cgroup: 'kubepods.slice/kubepods-pod1.slice',
-      kept: new Map([
-        ['MemoryMin', 4096n],
-        ['MemoryHigh', INFINITY],
-        ['MemoryZSwapWriteback', 1n],
-      ]),
+describe.skipIf(lacking('systemd over a message bus', { 'dbus-daemon': 'dbus-daemon' }))(
+  'systemd over a message bus',
+  () => {
+    beforeEach(async () => {
+      bus = new RunningBus();
+      await bus.start();
+      systemBus = new SystemBus(bus.socket, TIMES);
     });
-    expect(await manager.read('a.scope')).toEqual({
-      kind: 'unit',
-      cgroup: '',
-      kept: new Map([['OOMPolicy', 'continue']]),
+    afterEach(async () => {
+      systemBus.close();
+      await bus.remove();
     });
-  });
 
-  it('sets properties until the next boot, exact to the byte', async () => {
-    const asked = await systemd().on(bus);
-    const properties = [
-      { name: 'MemoryMin', value: 9007199254740993n },
-      { name: 'MemoryHigh', value: INFINITY },
-    ];
-    expect(await unitManager(systemBus).set(POD, properties)).toEqual({ kind: 'set' });
-    expect(asked.set).toEqual([
-      [
-        POD,
-        true,
+    it('reports the cgroup of a unit, and what it keeps for its files', async () => {
+      await systemd().on(bus);
+      const manager = unitManager(systemBus);
+      expect(await manager.probe()).toBeUndefined();
+      expect(await manager.read(POD)).toEqual({
+        kind: 'unit',
+        cgroup: 'kubepods.slice/kubepods-pod1.slice',
+        kept: new Map([
+          ['MemoryMin', 4096n],
+          ['MemoryHigh', INFINITY],
+          ['MemoryZSwapWriteback', 1n],
+        ]),
+      });
+      expect(await manager.read('a.scope')).toEqual({
+        kind: 'unit',
+        cgroup: '',
+        kept: new Map([['OOMPolicy', 'continue']]),
+      });
+    });
+
+    it('sets properties until the next boot, exact to the byte', async () => {
+      const asked = await systemd().on(bus);
+      const properties = [
+        { name: 'MemoryMin', value: 9007199254740993n },
+        { name: 'MemoryHigh', value: INFINITY },
+      ];
+      expect(await unitManager(systemBus).set(POD, properties)).toEqual({ kind: 'set' });
+      expect(asked.set).toEqual([
         [
-          ['MemoryMin', new Variant('t', 9007199254740993n)],
-          ['MemoryHigh', new Variant('t', INFINITY)],
+          POD,
+          true,
+          [
+            ['MemoryMin', new Variant('t', 9007199254740993n)],
+            ['MemoryHigh', new Variant('t', INFINITY)],
+          ],
         ],
+      ]);
+    });
+
+    it('says its version, and why it does not where it is not there', async () => {
+      expect(await systemdVersion(systemBus)).toMatchObject({ kind: 'failed', why: 'away' });
+      await systemd().on(bus);
+      expect(await systemdVersion(systemBus)).toEqual({ kind: 'version', version: '252' });
+    });
+
+    it.each([
+      ['js', 'rules'],
+      ['local', 'pkla-only'],
+    ])('recognises the polkit backend %s', async (backend, support) => {
+      expect(await polkitSupport(systemBus)).toBe('unavailable');
+      await bus.peer('org.freedesktop.PolicyKit1', (call) =>
+        Message.newMethodReturn(call, 'v', [new Variant('s', backend)]),
+      );
+      expect(await polkitSupport(systemBus)).toBe(support);
+    });
+
+    it('has no such unit', async () => {
+      await systemd().on(bus);
+      expect(await unitManager(systemBus).read('b.slice')).toEqual({
+        kind: 'failed',
+        why: 'no-unit',
+        error: 'systemd has no unit b.slice',
+      });
+    });
+
+    it.each([
+      [
+        'org.freedesktop.DBus.Error.AccessDenied',
+        'denied',
+        'systemd does not let this user set properties of units (the reason); install the polkit rule of nodeqos, or run it as root (drop-in root.conf), as polkit 0.105 of Ubuntu 22.04 requires',
       ],
-    ]);
-  });
-
-  it('says its version, and why it does not where it is not there', async () => {
-    expect(await systemdVersion(systemBus)).toMatchObject({ kind: 'failed', why: 'away' });
-    await systemd().on(bus);
-    expect(await systemdVersion(systemBus)).toEqual({ kind: 'version', version: '252' });
-  });
-
-  it.each([
-    ['js', 'rules'],
-    ['local', 'pkla-only'],
-  ])('recognises the polkit backend %s', async (backend, support) => {
-    expect(await polkitSupport(systemBus)).toBe('unavailable');
-    await bus.peer('org.freedesktop.PolicyKit1', (call) =>
-      Message.newMethodReturn(call, 'v', [new Variant('s', backend)]),
-    );
-    expect(await polkitSupport(systemBus)).toBe(support);
-  });
-
-  it('has no such unit', async () => {
-    await systemd().on(bus);
-    expect(await unitManager(systemBus).read('b.slice')).toEqual({
-      kind: 'failed',
-      why: 'no-unit',
-      error: 'systemd has no unit b.slice',
+      [
+        'org.freedesktop.DBus.Error.InteractiveAuthorizationRequired',
+        'denied',
+        'systemd does not let this user set properties of units (the reason); install the polkit rule of nodeqos, or run it as root (drop-in root.conf), as polkit 0.105 of Ubuntu 22.04 requires',
+      ],
+      [
+        'org.freedesktop.DBus.Error.InvalidArgs',
+        'refused',
+        'systemd refused to set properties of kubepods-pod1.slice: the reason',
+      ],
+      ['org.freedesktop.DBus.Error.NoReply', 'away', 'systemd is not on the system bus (the reason)'],
+    ])('says what %s means', async (refusal, why, error) => {
+      const asked = await systemd().on(bus);
+      asked.refusal = refusal;
+      const set = await unitManager(systemBus).set(POD, [{ name: 'MemoryMin', value: 0n }]);
+      expect(set).toEqual({ kind: 'failed', why, error });
     });
-  });
 
-  it.each([
-    [
-      'org.freedesktop.DBus.Error.AccessDenied',
-      'denied',
-      'systemd does not let this user set properties of units (the reason); install the polkit rule of nodeqos, or run it as root (drop-in root.conf), as polkit 0.105 of Ubuntu 22.04 requires',
-    ],
-    [
-      'org.freedesktop.DBus.Error.InteractiveAuthorizationRequired',
-      'denied',
-      'systemd does not let this user set properties of units (the reason); install the polkit rule of nodeqos, or run it as root (drop-in root.conf), as polkit 0.105 of Ubuntu 22.04 requires',
-    ],
-    [
-      'org.freedesktop.DBus.Error.InvalidArgs',
-      'refused',
-      'systemd refused to set properties of kubepods-pod1.slice: the reason',
-    ],
-    ['org.freedesktop.DBus.Error.NoReply', 'away', 'systemd is not on the system bus (the reason)'],
-  ])('says what %s means', async (refusal, why, error) => {
-    const asked = await systemd().on(bus);
-    asked.refusal = refusal;
-    const set = await unitManager(systemBus).set(POD, [{ name: 'MemoryMin', value: 0n }]);
-    expect(set).toEqual({ kind: 'failed', why, error });
-  });
-
-  it('is unreachable if its bus name has no owner', async () => {
-    const whyUnavailable = await unitManager(systemBus).probe();
-    expect(whyUnavailable).toMatchObject({ kind: 'failed', why: 'away' });
-    expect(whyUnavailable?.error).toMatch(
-      /^systemd is not on the system bus \(.*org\.freedesktop\.systemd1.*\)$/,
-    );
-  });
-
-  it('answers with garbage, which is tolerated', async () => {
-    await bus.peer('org.freedesktop.systemd1', (call) => Message.newMethodReturn(call, 's', ['nonsense']));
-    const manager = unitManager(systemBus);
-    expect(await manager.read(POD)).toEqual({
-      kind: 'failed',
-      why: 'away',
-      error: 'systemd does not answer on the system bus (Invalid object path: nonsense)',
+    it('is unreachable if its bus name has no owner', async () => {
+      const whyUnavailable = await unitManager(systemBus).probe();
+      expect(whyUnavailable).toMatchObject({ kind: 'failed', why: 'away' });
+      expect(whyUnavailable?.error).toMatch(
+        /^systemd is not on the system bus \(.*org\.freedesktop\.systemd1.*\)$/,
+      );
     });
-    expect(await manager.set(POD, [])).toEqual({ kind: 'set' });
-  });
 
-  it('returns no properties, which is tolerated', async () => {
-    await bus.peer('org.freedesktop.systemd1', (call) =>
-      call.member === 'GetUnit'
-        ? Message.newMethodReturn(call, 'o', ['/unit'])
-        : Message.newMethodReturn(call, 's', ['nonsense']),
-    );
-    expect(await unitManager(systemBus).read(POD)).toEqual({ kind: 'unit', cgroup: '', kept: new Map() });
-  });
-
-  it('is away with its bus, at once, and there again with it', async () => {
-    await systemd().on(bus);
-    const manager = unitManager(systemBus);
-    expect(await manager.probe()).toBeUndefined();
-    await bus.stop();
-    expect(await manager.read(POD)).toMatchObject({ kind: 'failed', why: 'away' });
-    expect(await manager.read(POD)).toEqual({
-      kind: 'failed',
-      why: 'away',
-      error: `systemd does not answer on the system bus (${bus.socket}: connect ENOENT ${bus.socket})`,
+    it('answers with garbage, which is tolerated', async () => {
+      await bus.peer('org.freedesktop.systemd1', (call) => Message.newMethodReturn(call, 's', ['nonsense']));
+      const manager = unitManager(systemBus);
+      expect(await manager.read(POD)).toEqual({
+        kind: 'failed',
+        why: 'away',
+        error: 'systemd does not answer on the system bus (Invalid object path: nonsense)',
+      });
+      expect(await manager.set(POD, [])).toEqual({ kind: 'set' });
     });
-    await bus.start();
-    await systemd().on(bus);
-    expect(await manager.read(POD)).toMatchObject({ kind: 'unit' });
-  });
 
-  it('is away where it takes too long to answer, and then not asked again for a while', async () => {
-    await systemd().on(bus);
-    systemBus.close();
-    systemBus = new SystemBus(bus.socket, { answerMs: 500, tryAgainMs: 3_600_000 });
-    const manager = unitManager(systemBus);
-    expect(await manager.probe()).toBeUndefined();
-    bus.freeze('SIGSTOP');
-    const late: unknown = {
-      kind: 'failed',
-      why: 'away',
-      error: 'systemd does not answer on the system bus (GetUnit had no answer for 0.5 s)',
-    };
-    expect(await manager.read(POD)).toEqual(late);
-    bus.freeze('SIGCONT');
-    expect(await manager.read(POD)).toEqual(late);
-    manager.close();
-    expect(await manager.read(POD)).toMatchObject({ kind: 'unit' });
-  });
-});
+    it('returns no properties, which is tolerated', async () => {
+      await bus.peer('org.freedesktop.systemd1', (call) =>
+        call.member === 'GetUnit'
+          ? Message.newMethodReturn(call, 'o', ['/unit'])
+          : Message.newMethodReturn(call, 's', ['nonsense']),
+      );
+      expect(await unitManager(systemBus).read(POD)).toEqual({ kind: 'unit', cgroup: '', kept: new Map() });
+    });
+
+    it('is away with its bus, at once, and there again with it', async () => {
+      await systemd().on(bus);
+      const manager = unitManager(systemBus);
+      expect(await manager.probe()).toBeUndefined();
+      await bus.stop();
+      expect(await manager.read(POD)).toMatchObject({ kind: 'failed', why: 'away' });
+      expect(await manager.read(POD)).toEqual({
+        kind: 'failed',
+        why: 'away',
+        error: `systemd does not answer on the system bus (${bus.socket}: connect ENOENT ${bus.socket})`,
+      });
+      await bus.start();
+      await systemd().on(bus);
+      expect(await manager.read(POD)).toMatchObject({ kind: 'unit' });
+    });
+
+    it('is away where it takes too long to answer, and then not asked again for a while', async () => {
+      await systemd().on(bus);
+      systemBus.close();
+      systemBus = new SystemBus(bus.socket, { answerMs: 500, tryAgainMs: 3_600_000 });
+      const manager = unitManager(systemBus);
+      expect(await manager.probe()).toBeUndefined();
+      bus.freeze('SIGSTOP');
+      const late: unknown = {
+        kind: 'failed',
+        why: 'away',
+        error: 'systemd does not answer on the system bus (GetUnit had no answer for 0.5 s)',
+      };
+      expect(await manager.read(POD)).toEqual(late);
+      bus.freeze('SIGCONT');
+      expect(await manager.read(POD)).toEqual(late);
+      manager.close();
+      expect(await manager.read(POD)).toMatchObject({ kind: 'unit' });
+    });
+  },
+);
 
 it('is away where there is no bus', async () => {
   const manager = unitManager(new SystemBus('/nowhere/socket', TIMES));
