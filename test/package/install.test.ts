@@ -72,7 +72,7 @@ describe.skipIf(
   });
 
   it('installs into an empty tree: there is the user, and the service is turned on but not the other one', () => {
-    dpkg(root, ['-i', builtPackage({ version: OLDER })]);
+    dpkg(root, ['-i', builtPackage({ version: OLDER, compression: 'none' })]);
     expect(readFileSync(`${root}/etc/passwd`, 'utf8')).toMatch(
       /^nodeqos:x:\d+:\d+:nodeqos agent:\/var\/lib\/nodeqos:\/usr\/sbin\/nologin$/m,
     );

@@ -100,7 +100,7 @@ describe('YAML that is cut into pieces is what the library reads whole', () => {
       fc.property(maps, (all) => {
         const text = all.map((one) => stringify(one)).join('---\n');
         expect(splitDocuments(text).map((piece): unknown => parse(piece.text))).toEqual(
-          parseAllDocuments(text).map((document): unknown => document.toJS()),
+          parseAllDocuments(text).map((document) => document.toJS() as unknown),
         );
       }),
     );
