@@ -49,6 +49,29 @@ describe('--from-cluster', () => {
     expect(warnings).toContainEqual(expect.stringContaining('n1 runs windows'));
   });
 
+  it("takes the profile over the defaults in an older kubelet's /configz, and throttles in no script", async () => {
+    kubectl(`case "$*" in
+      */configz) echo '{"kubeletconfig": {"memoryThrottlingFactor": 0.9, "memoryReservationPolicy": "None"}}';;
+      */n1) echo '{kind: Node, metadata: {name: n1}, status: {capacity: {memory: 8G}, nodeInfo: {kubeletVersion: v1.36.1}}}';;
+      *) exit 1;;
+    esac`);
+    const plan = [
+      'plan',
+      '--from-cluster',
+      'n1',
+      '--profile',
+      'protect',
+      '--pods',
+      place.write('pods', SECRETIVE_PODS),
+    ];
+    expect((await run(...plan)).stdout).toContain(
+      'factor 0.9, reservation policy TieredReservation, protection safe',
+    );
+    const { stdout } = await run(...plan, '-o', 'sh');
+    expect(stdout).toMatch(/memory\.low [1-9]/);
+    expect(stdout).not.toMatch(/memory\.high \d/);
+  });
+
   it.each([
     [['--from-cluster', 'n1/status'], "give a node's name"],
     [['--from-cluster', 'n1', '--offline'], 'cannot be combined with --offline'],
