@@ -156,6 +156,7 @@ const RUNS: readonly (readonly [string, Run])[] = [
   ],
   ['check', { command: 'check', args: config('kubelet.yaml') }],
   ['check of the defaults', { command: 'check', args: () => ['--root', path('node')] }],
+  ['check of a profile', { command: 'check', args: () => ['--root', path('node'), '--profile', 'protect'] }],
   ['check of a configuration that is refused', { command: 'check', args: config('wrong.yaml'), status: 1 }],
   ['qos', { command: 'qos', args: offline }],
   ['qos without a capacity', { command: 'qos', args: justOffline }],

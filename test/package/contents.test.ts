@@ -88,7 +88,9 @@ describe.skipIf(lackingPackage('what is in the package'))('the package for amd64
     expect(execFileSync('tar', ['-xO', './conffiles'], { input: control }).toString()).toBe(
       '/etc/nodeqos/nodeqos.yaml\n',
     );
-    expect(readFileSync(`${root}/etc/nodeqos/nodeqos.yaml`, 'utf8')).toContain('\nmode: dry-run\n');
+    expect(readFileSync(`${root}/etc/nodeqos/nodeqos.yaml`, 'utf8')).toBe(
+      readFileSync('config/nodeqos/nodeqos.yaml', 'utf8'),
+    );
   });
 
   it('names version, architecture and libraries', () => {

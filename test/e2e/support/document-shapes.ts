@@ -67,6 +67,20 @@ const CONFIG_REPORT = fields({
     enforceNodeAllocatable: z.array(text),
     staticPodPath: text.nullable(),
   }).optional(),
+  profile: fields({
+    name: z.enum(['kubelet', 'protect']),
+    settings: z.array(
+      fields({
+        key: text,
+        value: z.union([text, z.number(), z.boolean()]).nullable(),
+        profileValue: z.union([text, z.number(), z.boolean()]),
+        source: z.enum(['profile', 'stated', 'kubelet', 'withheld']),
+        file: text.optional(),
+        line: z.int().optional(),
+        needs: text.optional(),
+      }),
+    ),
+  }).optional(),
   memoryRoom: fields({
     thresholdBytes: z.number(),
     kernelBytes: z.number().optional(),

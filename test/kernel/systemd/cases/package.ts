@@ -128,7 +128,7 @@ async function settled(): Promise<AgentState> {
 async function upgrade(notes: Notes): Promise<void> {
   const before = limits();
   const text = readFileSync(CONFIGURATION, 'utf8');
-  const changed = `${text.replace('\n#mode: dry-run\n', '\nmode: enforce\n')}${ADDED}`;
+  const changed = `${text.replace(/^#?mode: dry-run$/m, 'mode: enforce')}${ADDED}`;
   writeFileSync(CONFIGURATION, changed);
   await succeed('systemctl', 'reload', UNIT);
   await settled();
