@@ -25,7 +25,7 @@ function stored(name: string): string {
 
 /** dpkg keeps an edited configuration, and with it settings that the previous release does not know. */
 async function downgrade(service: Service, notes: Notes): Promise<void> {
-  appendFileSync(CONFIGURATION, '# edited\n');
+  appendFileSync(CONFIGURATION, 'profile: protect\nforecast: {horizon: 10m}\n');
   await install('older', notes);
   assert.deepEqual(await service.show('ActiveState', 'ExecMainStatus'), {
     ActiveState: 'failed',
