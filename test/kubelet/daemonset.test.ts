@@ -6,6 +6,7 @@ import { builtImage } from '../package/support/built.ts';
 import { adminKubeconfig, KubeletNode, type NodeOptions } from './kubelet-node.ts';
 import { isReady, MIB, type Pod, type Resources, type Workload } from './objects.ts';
 import { readValues } from './read-values.ts';
+import { expectResetsRepaired } from './resets.ts';
 import { IS_FULL, NODE_TIMEOUT_MS } from './scope.ts';
 import { takeMemory } from './shortages.ts';
 
@@ -81,10 +82,15 @@ async function limitsMib(node: KubeletNode): Promise<Readonly<Record<string, num
 }
 
 /** Applies the manifests and waits until a new agent passes its readiness probe. It stands in for the scheduler. */
-async function rollOut(node: KubeletNode, overlay: string, components: readonly string[]): Promise<void> {
+async function rollOut(
+  node: KubeletNode,
+  overlay: string,
+  components: readonly string[],
+  own: object = OWN,
+): Promise<void> {
   const agents = (): Promise<readonly Pod[]> => node.api.list<Pod>(`${NAMESPACE}/pods`);
   const earlier = (await agents()).map(({ metadata }) => metadata.uid);
-  await cluster.install(overlay, components, OWN);
+  await cluster.install(overlay, components, own);
   await publishAuthority();
   const agent = async (): Promise<Pod | undefined> =>
     (await agents()).find(({ metadata }) => !earlier.includes(metadata.uid));
@@ -139,7 +145,7 @@ async function expectEviction(node: KubeletNode): Promise<void> {
 }
 
 it(
-  'the image and the manifests write limits, evict and reset beside the kubelet, without privilege',
+  'the image and the manifests write limits, keep them, evict and reset beside the kubelet, without privilege',
   async () => {
     const image = builtImage();
     await KubeletNode.use(cluster.plane, { ...NODE, files: [image] }, async (node) => {
@@ -154,6 +160,9 @@ it(
         await expectUnprivileged(node, 'ro');
       }
       expect(await limitsMib(node)).toEqual({});
+
+      await rollOut(node, 'protect', [], {});
+      await expectResetsRepaired(node, 'report');
 
       await rollOut(node, 'enforce', ['evict']);
       await expectUnprivileged(node, 'rw');

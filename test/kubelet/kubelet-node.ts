@@ -143,9 +143,37 @@ export class KubeletNode {
       // An init container exits, which containerd has to handle in time, so its pod starts alone.
       const isAlone = [workload, workloads[index - 1]].some((one) => one?.spec.initContainers !== undefined);
       await this.until('another pod is ready', () => readyAtLeast(index + 1 - (isAlone ? 1 : PODS_AT_ONCE)));
-      await this.#create(workload);
+      await this.create(workload);
     }
     await this.until('all pods are ready', () => readyAtLeast(workloads.length));
+  }
+
+  /** Does not wait for it to start. */
+  async create({ name, spec, isStatic = false }: Workload): Promise<void> {
+    const withImage = (container: Container): object => ({
+      ...container,
+      image: 'localhost/busybox:1',
+      imagePullPolicy: 'Never',
+    });
+    const pod = {
+      apiVersion: 'v1',
+      kind: 'Pod',
+      metadata: { name },
+      spec: {
+        ...spec,
+        containers: spec.containers.map(withImage),
+        initContainers: spec.initContainers?.map(withImage),
+        nodeName: this.name,
+        hostNetwork: true,
+        automountServiceAccountToken: false,
+        terminationGracePeriodSeconds: 1,
+      },
+    };
+    if (isStatic)
+      await this.machine.succeed(
+        `cp ${this.#share(`${name}.json`, pod)} /etc/kubernetes/; mv /etc/kubernetes/{${name}.json,manifests}`,
+      );
+    else await this.api.send('POST', PODS, pod);
   }
 
   /** The JSON document of a nodeqos command that runs on the node. */
@@ -203,33 +231,6 @@ export class KubeletNode {
     for (const path of [`nodes/${this.name}`, 'namespaces/default/serviceaccounts/default']) {
       await this.until(`${path} exists`, async () => (await this.api.status(`/api/v1/${path}`)) === 200);
     }
-  }
-
-  async #create({ name, spec, isStatic = false }: Workload): Promise<void> {
-    const withImage = (container: Container): object => ({
-      ...container,
-      image: 'localhost/busybox:1',
-      imagePullPolicy: 'Never',
-    });
-    const pod = {
-      apiVersion: 'v1',
-      kind: 'Pod',
-      metadata: { name },
-      spec: {
-        ...spec,
-        containers: spec.containers.map(withImage),
-        initContainers: spec.initContainers?.map(withImage),
-        nodeName: this.name,
-        hostNetwork: true,
-        automountServiceAccountToken: false,
-        terminationGracePeriodSeconds: 1,
-      },
-    };
-    if (isStatic)
-      await this.machine.succeed(
-        `cp ${this.#share(`${name}.json`, pod)} /etc/kubernetes/; mv /etc/kubernetes/{${name}.json,manifests}`,
-      );
-    else await this.api.send('POST', PODS, pod);
   }
 
   /** Writes JSON into the shared folder, and gives its path in the machine. */

@@ -8,7 +8,7 @@ function missingNetwork(): string | undefined {
   return error && 'slirp4netns not found; install with: apt-get install slirp4netns';
 }
 
-/** `npm run test:kubelet -- [--full] [--seed N] [arguments of vitest]`; gives the exit status. */
+/** `npm run test:kubelet -- [--full] [--long] [--seed N] [arguments of vitest]`; gives the exit status. */
 export function main(args: readonly string[]): number {
   const words = args.flatMap((word) => (word.startsWith('--seed=') ? word.split('=') : [word]));
   const [, seed = ''] = words.includes('--seed') ? words.splice(words.indexOf('--seed'), 2) : ['--seed', '1'];
@@ -24,8 +24,13 @@ export function main(args: readonly string[]): number {
   const env = {
     ...process.env,
     NODEQOS_KUBELET: words.includes('--full') ? 'full' : 'short',
+    NODEQOS_KUBELET_LONG: String(words.includes('--long')),
     NODEQOS_SEED: seed,
   };
-  const vitest = ['node_modules/vitest/vitest.mjs', 'run', ...words.filter((word) => word !== '--full')];
+  const vitest = [
+    'node_modules/vitest/vitest.mjs',
+    'run',
+    ...words.filter((word) => word !== '--full' && word !== '--long'),
+  ];
   return spawnSync(process.execPath, vitest, { stdio: 'inherit', env }).status ?? 1;
 }

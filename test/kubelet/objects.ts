@@ -11,6 +11,7 @@ export interface Container {
   readonly resources?: Resources;
   readonly restartPolicy?: 'Always';
   readonly command?: readonly string[];
+  readonly volumeMounts?: readonly object[];
 }
 
 export interface PodSpec {
@@ -20,6 +21,7 @@ export interface PodSpec {
   readonly priorityClassName?: string;
   readonly runtimeClassName?: string;
   readonly overhead?: Amounts;
+  readonly volumes?: readonly object[];
   readonly nodeName?: string;
 }
 
