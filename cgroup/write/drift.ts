@@ -85,20 +85,19 @@ export function observeDrift(state: DriftState, observation: DriftObservation, n
   const leftAlone = new Set<string>();
   const routine = new Set<string>();
   for (const [key, entry] of differing) {
-    const history = histories.get(key);
-    const isHeldBack = (known: DriftHistory | undefined): boolean =>
-      !isUnprotected(entry) && known?.pause !== undefined && known.pause.untilMs > nowMs;
+    const before = histories.get(key);
     const isUnconfirmed = state.unconfirmed.has(key);
-    const change = isHeldBack(history) ? undefined : changedByOther(entry, isUnconfirmed, observation);
-    if (change !== undefined && history?.found !== change.found) {
-      const record = isUnprotected(entry) ? recordReset : recordDrift;
-      const { next, drift } = record(history ?? emptyHistory(change.inode), change, nowMs);
-      histories.set(key, next);
-      drifts.push(drift);
+    const change = isPaused(entry, before, nowMs)
+      ? undefined
+      : changedByOther(entry, isUnconfirmed, observation);
+    const recorded = change && recordChange(before, change, nowMs);
+    if (recorded !== undefined) {
+      histories.set(key, recorded.next);
+      drifts.push(recorded.drift);
     }
-    const now = histories.get(key);
-    if (isHeldBack(now)) leftAlone.add(key);
-    if (!isUnconfirmed && change?.wrote === entry.desired && isUnreported(entry, now)) routine.add(key);
+    const history = histories.get(key);
+    if (isPaused(entry, history, nowMs)) leftAlone.add(key);
+    if (!isUnconfirmed && change?.wrote === entry.desired && isUnreported(entry, history)) routine.add(key);
   }
   return {
     state: { unconfirmed: stillUnconfirmed(state.unconfirmed, differing, observation), histories },
@@ -106,6 +105,10 @@ export function observeDrift(state: DriftState, observation: DriftObservation, n
     leftAlone,
     routine,
   };
+}
+
+function isPaused(entry: PlanEntry, history: DriftHistory | undefined, nowMs: number): boolean {
+  return !isUnprotected(entry) && history?.pause !== undefined && history.pause.untilMs > nowMs;
 }
 
 function isUnreported(entry: PlanEntry, history: DriftHistory | undefined): boolean {
@@ -164,13 +167,21 @@ function isPauseExpired({ pause }: DriftHistory, nowMs: number): boolean {
   return pause !== undefined && nowMs - pause.untilMs >= MAX_PAUSE_MS;
 }
 
-function emptyHistory(inode: bigint): DriftHistory {
-  return { inode, found: undefined, repairsAtMs: [], pause: undefined, resets: undefined };
-}
-
 interface RecordedDrift {
   readonly next: DriftHistory;
   readonly drift: Drift;
+}
+
+/** Undefined if this change is known already. */
+function recordChange(
+  history: DriftHistory | undefined,
+  change: Change,
+  nowMs: number,
+): RecordedDrift | undefined {
+  const { inode, file, found } = change;
+  if (history?.found === found) return undefined;
+  const before = history ?? { inode, found, repairsAtMs: [], pause: undefined, resets: undefined };
+  return (isUnprotected({ file, current: found }) ? recordReset : recordDrift)(before, change, nowMs);
 }
 
 function recordDrift(before: DriftHistory, change: Change, nowMs: number): RecordedDrift {

@@ -360,7 +360,7 @@ const RECOVERY: ReadonlyMap<AgentComponent, string> = new Map([
   ['drift', 'no repair is paused any more'],
   ['evictor', 'no eviction is waiting for its peer any more'],
   ['plan', 'the planned limits have no warning any more'],
-  ['protection', 'the planned protection is no longer missing'],
+  ['protection', 'no planned protection is missing any more'],
   ['refusals', 'no eviction is being refused any more'],
   ['stop-file', 'the stop file is gone'],
   ['unlisted', 'every pod on the node is in the list'],

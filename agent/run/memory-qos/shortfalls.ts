@@ -60,7 +60,7 @@ interface Obstacles {
 export function shortfallText({ entry, key }: Shortfall, obstacles: Obstacles): string {
   const { file, cgroup, namespace, pod } = entry;
   const name = pod === null ? (cgroup ?? '') : `${namespace ?? ''}/${pod}`;
-  return `planned protection has not been in force for over a minute, beginning with ${file} of ${name}: ${causeOf(key, obstacles)}; nodeqos plan shows all that is missing`;
+  return `not in force for over a minute, beginning with ${file} of ${name}: ${causeOf(key, obstacles)}; nodeqos plan shows all that is missing`;
 }
 
 function causeOf(key: string, { isBlocked, backoff, drift, leftAlone }: Obstacles): string {
