@@ -79,6 +79,22 @@ const TABLES = [
   },
 ] as const;
 
+/** Neighbours have no rows and no clause, but their end is a cost. */
+function endedExtras(results: readonly Result[]): readonly string[] {
+  const lines = STORY_NAMES.flatMap((story) =>
+    storyOf(story).pods.flatMap(({ name, isExtra }) =>
+      VARIANT_NAMES.flatMap((variant) => {
+        const runs = podRuns(results, story, variant, name);
+        const ended = runs.filter(({ endedBy }) => isExtra && endedBy !== null);
+        return ended.length === 0
+          ? []
+          : `- ${story}, ${name}, under \`${variant}\`: ${fates(ended, [])} of ${runs.length}`;
+      }),
+    ),
+  );
+  return lines.length === 0 ? [] : ['### Neighbours that were ended, and by whom', lines.join('\n')];
+}
+
 /** The results in Markdown: two tables, and the verdicts. */
 export function report(results: readonly Result[]): string {
   const valid = results.filter((one) => whyInvalid(one) === undefined);
@@ -115,6 +131,7 @@ export function report(results: readonly Result[]): string {
   return [
     `Valid runs: ${valid.length} of ${results.length}. Load of the host: ${load}. Figures are medians, with the worst in brackets.`,
     ...tables,
+    ...endedExtras(valid),
     '### Verdicts',
     lines.join('\n'),
   ].join('\n\n');

@@ -108,8 +108,11 @@ export class Container {
     return this.#highs.length > 1;
   }
 
+  /** Without PSI, all the time since it met a memory.high that has not changed. */
   get throttledMs(): readonly number[] {
-    return this.#stalls.filter(({ isThrottled }) => isThrottled).map(({ ms }) => ms);
+    if (HAS_PSI) return this.#stalls.filter(({ isThrottled }) => isThrottled).map(({ ms }) => ms);
+    const sinceMs = this.#firstHighEventMs;
+    return sinceMs === null || this.isRelieved ? [] : [this.ageMs - sinceMs];
   }
 
   sample(): void {
@@ -139,8 +142,12 @@ export class Container {
       longestStallMs: longest(this.#stalls.map(({ ms }) => ms)),
       longestThrottledMs: longest(this.throttledMs),
       highs: this.#highs,
-      firstHighEventMs: this.#samples.find(({ highEvents }) => highEvents > 0)?.atMs ?? null,
+      firstHighEventMs: this.#firstHighEventMs,
     };
+  }
+
+  get #firstHighEventMs(): number | null {
+    return this.#samples.find(({ highEvents }) => highEvents > 0)?.atMs ?? null;
   }
 
   get #stalls(): readonly Stall[] {

@@ -1,6 +1,6 @@
 // Runs in the machine: plays the story of each entry, and answers with what it saw.
 
-import { sleep } from '../../../kernel/guest/machine.ts';
+import { HAS_PSI, sleep } from '../../../kernel/guest/machine.ts';
 import { listPods, meminfoMib, serveEntries } from '../../support/guest.ts';
 import { type Entry, type Measurement, VARIANTS } from '../entries.ts';
 import { type Aim, storyOf } from '../stories.ts';
@@ -11,10 +11,10 @@ import { PLAYS } from './plays.ts';
 
 const SAMPLE_MS = 100;
 /** A run is cut once a container has been throttled for this long in all: it has lost by then. */
-const HUNG_MS = 6000;
+const HUNG_MS = HAS_PSI ? 6000 : 60_000;
 const HELD_TOO_LONG_MS = 20_000;
-/** For a hang that PSI does not show. A healthy story takes a tenth of it. */
-const LONGEST_MS = 120_000;
+/** For any other hang. */
+const LONGEST_MS = HAS_PSI ? 120_000 : 500_000;
 
 /** Samples the containers until the story is over or hangs. */
 async function watch(
