@@ -3,7 +3,7 @@ import { type PodPlan, plannedHighMib, type StoryName, storyOf } from './stories
 
 /** Why a run says nothing, because its story did not take place; undefined if it did. */
 export function whyInvalid(result: Result): string | undefined {
-  const { aim, pods: plans, restartOf } = storyOf(result.story);
+  const { pods: plans, restartOf } = storyOf(result.story);
   const crashed = result.pods.find(({ endedBy }) => endedBy === 'itself');
   if (crashed !== undefined) return `${crashed.name} crashed`;
   const own = result.pods.filter((_, index) => !plans[index]?.isExtra);
@@ -12,10 +12,14 @@ export function whyInvalid(result: Result): string | undefined {
   if (isHurt) return result.agent === null ? 'it is not healthy without nodeqos' : undefined;
   if (result.failure !== null) return result.failure;
   if (restartOf !== undefined && result.agent?.restartCpuMs === null) return 'the agent was not restarted';
+  return whyHarmless(result, own);
+}
+
+function whyHarmless({ story, variant }: Result, own: readonly PodResult[]): string | undefined {
+  const { aim, pods: plans } = storyOf(story);
   if (aim === 'survives') return undefined;
   if (aim === 'cache') {
-    const isSpared =
-      result.variant === 'none' && result.story !== 'db-stream' && own.every((pod) => pod.refaults === 0);
+    const isSpared = variant === 'none' && story !== 'db-stream' && own.every((pod) => pod.refaults === 0);
     return isSpared ? 'the neighbour took no page cache' : undefined;
   }
   return own.every((pod, index) => hasPassedHigh(pod, plans[index]))
