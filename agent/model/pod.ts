@@ -108,6 +108,8 @@ export interface Pod extends StatusRequests {
   readonly isResizeInfeasible?: true;
   /** Condition PodResizePending has the reason Deferred: the node has no room for the resize at present. */
   readonly isResizeDeferred?: true;
+  /** Condition PodResizeInProgress: a resize is granted and not carried out, which can last for ever. */
+  readonly isResizeInProgress?: true;
   /** status.qosClass where it is one of the three. */
   readonly reportedQosClass?: QosClass;
   readonly containers: readonly Container[];

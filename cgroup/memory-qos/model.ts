@@ -33,6 +33,8 @@ export interface QosPod {
   readonly workingSetBytes?: bigint;
   /** Static, mirror or of a system priority. */
   readonly isCritical?: true;
+  /** A resize is granted and not carried out. */
+  readonly isResizing?: true;
   readonly overrides?: PodOverrides;
 }
 

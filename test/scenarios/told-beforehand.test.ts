@@ -26,7 +26,8 @@ async function busyNode() {
     node.edit(fileOf(pod, 'memory.current'), () => `${(anon + cache) * MI}\n`);
     node.edit(
       fileOf(pod, 'memory.stat'),
-      () => `anon ${anon * MI}\nactive_file ${cache * MI}\ninactive_file 0\nfile_mapped ${mapped * MI}\n`,
+      () =>
+        `anon ${anon * MI}\nactive_file ${cache * MI}\ninactive_file 0\nfile_mapped ${mapped * MI}\npgsteal 0\n`,
     );
   };
   use('over', 1100, 10);
@@ -87,6 +88,13 @@ If a container would stall, nodeqos run starts it relieved, with a higher memory
     expect((await node.run('explain', 'cache', ...FACTOR)).stdout).toMatch(
       /^Container app would only lose idle page cache.*\n.*\n$/m,
     );
+  });
+
+  it('run relieves those of which plan says that they would stall', async () => {
+    const node = await busyNode();
+    await node.tick('--enforce', ...FACTOR);
+    const isRelieved = (pod: string) => node.cgroupValue(`burstable/pod${pod}/c/memory.high`) !== 1000 * MI;
+    expect(NAMES.filter(isRelieved)).toEqual(['over', 'tight', 'mapped']);
   });
 
   it('promises no relief that is turned off', async () => {

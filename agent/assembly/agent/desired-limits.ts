@@ -4,7 +4,9 @@ import { CAPACITY_NOT_KNOWN } from '../../../cgroup/memory-qos/throttling.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { type CgroupSnapshot, readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
+import type { Warning } from '../../../cgroup/warning.ts';
 import { protectsRequests } from '../../../config/policy.ts';
+import { withCgroupLimits } from '../../decide/memory-qos/limits-in-force.ts';
 import { qosInputs } from '../../decide/memory-qos/plan.ts';
 import type { PlanInputs } from '../../decide/memory-qos/plan-inputs.ts';
 import { unlistedPods, unlistedSums } from '../../decide/memory-qos/plan-warnings.ts';
@@ -14,17 +16,25 @@ import type { Pod } from '../../model/pod.ts';
 import { present } from '../../observe/files/present.ts';
 import type { MemoryQosRules } from '../../run/memory-qos/reconciler.ts';
 import { UsageFollower } from './followed-usage.ts';
+import { planWarner } from './plan-warner.ts';
 
 type Configured = Omit<PlanInputs, 'pods' | 'snapshot' | 'warnings'>;
 
 interface PlannedPod {
   readonly qos: QosPod;
+  /** Whether a memory.max stands in for one of its limits. */
+  readonly isAdjusted: boolean;
+  readonly readAtMs: number;
   readonly values: readonly DesiredValue[];
+  readonly warnings: readonly Warning[];
 }
 
+/** A resize changes the pod, so only another writer's memory.max waits this long. */
+const LIMIT_TTL_MS = 25_000;
+
 /**
- * The desired values of `plan`, computed incrementally: an unchanged pod keeps its value objects, and none of its limit files is
- * read for them. Under `protection: safe` some of them follow the pods' usage.
+ * The desired values of `plan`, computed incrementally: an unchanged pod keeps its value objects, and of its limit files only
+ * memory.max is read for them, where it is throttled. Under `protection: safe` some of them follow the pods' usage.
  */
 export function desiredLimits(configured: Configured, tree: FileTree): MemoryQosRules['desired'] {
   const { layout, policy, machine } = configured;
@@ -34,30 +44,38 @@ export function desiredLimits(configured: Configured, tree: FileTree): MemoryQos
   // Without the capacity such a value would be `max`, which means unlimited and not unknown.
   const isWritable = ({ cgroup, reason }: DesiredValue): boolean =>
     cgroup !== machine.ownNamespaceRoot && reason !== CAPACITY_NOT_KNOWN;
-  const plan = (pod: Pod, snapshot?: CgroupSnapshot): readonly PlannedPod[] =>
-    qosPods([pod], layout, snapshot, policy.overrides).pods.map((qos) => ({
+  const plan = (listed: QosPod, readAtMs: number, before?: PlannedPod): PlannedPod => {
+    const { pod: qos, warnings } = withCgroupLimits(listed, { inputs: podInputs, tree });
+    const values = qos === before?.qos ? before.values : podValues(qos, podInputs).filter(isWritable);
+    // In every resize the cgroup is ahead of the status for a moment.
+    return {
       qos,
-      values: podValues(qos, podInputs).filter(isWritable),
-    }));
-  const cached = oncePerPod((pod) => {
-    const planned = plan(pod);
-    return { pod, planned, needsTree: hasUnresolvedCgroup(pod, planned, layout) };
-  });
+      isAdjusted: qos !== listed,
+      readAtMs,
+      values,
+      warnings: listed.isResizing === true ? [] : warnings,
+    };
+  };
+  const resolve = (pod: Pod, snapshot?: CgroupSnapshot) => {
+    const listed = qosPods([pod], layout, snapshot, policy.overrides).pods;
+    return { pod, listed, needsTree: hasUnresolvedCgroup(pod, listed, layout), planned: [] as PlannedPod[] };
+  };
+  const cached = oncePerPod((pod) => resolve(pod));
+  const warningsOf = planWarner(layout.kubepods, tree);
   const isFollowed = policy.protection === 'safe' && protectsRequests(policy);
   const follower = isFollowed ? new UsageFollower(podInputs, tree) : undefined;
   return (pods, atMs) => {
     const entries = pods.map(cached);
-    const resolved = new Set(
-      entries.map(({ planned, needsTree }) => (needsTree ? null : planned[0]?.qos.cgroup)),
-    );
+    const resolved = new Set(entries.map(({ listed, needsTree }) => (needsTree ? null : listed[0]?.cgroup)));
     const snapshot = readCgroupSnapshot(without(resolved, tree), {
       layout,
       reserved: [],
       workingSets: false,
     });
-    for (const entry of entries.filter(({ needsTree }) => needsTree)) {
-      entry.planned = plan(entry.pod, snapshot);
-      entry.needsTree = hasUnresolvedCgroup(entry.pod, entry.planned, layout);
+    for (const entry of entries) {
+      if (entry.needsTree) Object.assign(entry, resolve(entry.pod, snapshot));
+      const [before] = entry.planned;
+      if (!isCurrent(before, atMs)) entry.planned = entry.listed.map((listed) => plan(listed, atMs, before));
     }
     const planned = entries.flatMap((entry) => entry.planned);
     const summed = planned.map(({ qos }) => qos);
@@ -67,14 +85,22 @@ export function desiredLimits(configured: Configured, tree: FileTree): MemoryQos
     return {
       values: follower?.adjust(values, summed, atMs) ?? values,
       ...unlistedSums(unlistedPods({ pods, snapshot, layout })?.message, policy, layout),
+      warnings: warningsOf(
+        values,
+        planned.flatMap((pod) => pod.warnings),
+      ),
       ...present('hasUsageMoved', follower?.hasMoved),
     };
   };
 }
 
+function isCurrent(planned: PlannedPod | undefined, atMs: number): boolean {
+  return planned !== undefined && !planned.isAdjusted && atMs - planned.readAtMs < LIMIT_TTL_MS;
+}
+
 /** Where a runtime has two names for a container's cgroup, only the tree shows which one it uses. */
-function hasUnresolvedCgroup(pod: Pod, planned: readonly PlannedPod[], layout: CgroupLayout): boolean {
-  const unknown = planned.flatMap(({ qos }) => qos.containers).filter(({ cgroup }) => cgroup === null);
+function hasUnresolvedCgroup(pod: Pod, listed: readonly QosPod[], layout: CgroupLayout): boolean {
+  const unknown = listed.flatMap(({ containers }) => containers).filter(({ cgroup }) => cgroup === null);
   return unknown.some(({ name }) => {
     const id = pod.containers.find((container) => container.name === name)?.containerId;
     return id !== undefined && layout.containerLeafNames(id.runtime, id.id).length > 1;

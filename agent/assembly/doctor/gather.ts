@@ -1,6 +1,9 @@
 import { hostname } from 'node:os';
 import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
+import { reservedCgroups } from '../../../cgroup/memory-qos/allocatable.ts';
+import { currentClaims, type Shortfall, shortfalls } from '../../../cgroup/memory-qos/ancestors.ts';
 import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { floorToPage } from '../../../cgroup/tree/memory-files.ts';
 import { SystemBus } from '../../act/systemd/system-bus.ts';
 import { polkitSupport, serviceUser, systemdVersion } from '../../act/systemd/unit-manager.ts';
 import type { DoctorFacts, SystemdFacts } from '../../decide/doctor/facts.ts';
@@ -66,7 +69,10 @@ export async function gatherFacts(question: OnNodeQuestion, env: Io['env']): Pro
       native,
       isPageSizeGiven: question.machine.pageSizeBytes !== undefined,
     }),
-    cgroup: cgroupFacts(root, layout, context.hasDacOverride),
+    cgroup: {
+      ...cgroupFacts(root, layout, context.hasDacOverride),
+      shortfalls: shortfallsOf(context, machine.pageSizeBytes),
+    },
     pressure: pressureFacts(root, machine.kernelRelease, native),
     systemd: {
       driver: {
@@ -90,6 +96,17 @@ export async function gatherFacts(question: OnNodeQuestion, env: Io['env']): Pro
     writers: writerFacts(context, own),
     own,
   };
+}
+
+function shortfallsOf(
+  { root, layout, configuration }: DoctorContext,
+  pageSizeBytes: number,
+): readonly Shortfall[] {
+  const reserved = reservedCgroups(configuration.kubelet, layout).map(
+    ({ cgroup, bytes }) =>
+      ({ cgroup, file: 'memory.min', bytes: floorToPage(bytes, pageSizeBytes) }) as const,
+  );
+  return shortfalls([...currentClaims(layout.kubepods, root.cgroups), ...reserved], root.cgroups);
 }
 
 function kindOf({ kind, capture }: NodeRoot): DoctorFacts['root']['kind'] {

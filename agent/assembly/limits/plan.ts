@@ -3,6 +3,7 @@ import { reservedCgroups } from '../../../cgroup/memory-qos/allocatable.ts';
 import { CAPACITY_NOT_KNOWN } from '../../../cgroup/memory-qos/throttling.ts';
 import { type CgroupSnapshot, readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
 import { warning } from '../../../cgroup/warning.ts';
+import type { Profile } from '../../../config/nodeqos/settings.ts';
 import { evictionThresholds } from '../../../config/policy.ts';
 import { type MemoryQosPlan, memoryQosPlan } from '../../decide/memory-qos/plan.ts';
 import { foreignListWarnings } from '../../decide/pods/list-coverage.ts';
@@ -18,6 +19,12 @@ export interface PlanOfNode {
   readonly snapshot: CgroupSnapshot | undefined;
 }
 
+/** What decides the advice below a plan. */
+export interface PlanSetting {
+  readonly isOffInKubelet: boolean;
+  readonly profile: Profile;
+}
+
 /** The first kubelet whose MemoryQoS gate is on by default. */
 const GATE_ON_SINCE_MINOR = 37;
 const DEFAULT_MOUNT = '/sys/fs/cgroup';
@@ -26,7 +33,7 @@ const DEFAULT_MOUNT = '/sys/fs/cgroup';
 export async function loadPlan(
   question: NodeQuestion,
   context: LoadContext,
-): Promise<{ readonly plan: MemoryQosPlan; readonly mount: string; readonly isOffInKubelet: boolean }> {
+): Promise<PlanSetting & { readonly plan: MemoryQosPlan; readonly mount: string }> {
   const { cluster, stats } = question;
   const statistics = stats === undefined ? {} : ({ statistics: 'required' } as const);
   const node = await loadNode(question, { pods: 'required', cgroups: 'required', ...statistics }, context);
@@ -41,7 +48,7 @@ export async function loadPlan(
   const { version, memoryQosGateStatedTrue } = node.kubelet;
   const isOffInKubelet =
     version !== undefined && version.minor < GATE_ON_SINCE_MINOR && memoryQosGateStatedTrue !== true;
-  return { plan, mount, isOffInKubelet };
+  return { plan, mount, isOffInKubelet, profile: node.nodeqos.profile };
 }
 
 /** Throws Failure 65 for a summary that is malformed or of another node. */

@@ -1,4 +1,5 @@
 import { protectsRequests } from '../../../config/policy.ts';
+import type { PlanSetting } from '../../assembly/limits/plan.ts';
 import { verdictLines } from '../../decide/memory-qos/outlook-text.ts';
 import type { MemoryQosPlan } from '../../decide/memory-qos/plan.ts';
 import type { NodeQuestion } from '../../inputs/question.ts';
@@ -17,12 +18,15 @@ export function planVerdict(
 }
 
 /** The lines below a plan's table that say what to try next. */
-export function planNotes(plan: MemoryQosPlan, isOffInKubelet: boolean): readonly string[] {
-  return [...featureNotes(plan, isOffInKubelet), ...wrongMachineNotes(plan)];
+export function planNotes(plan: MemoryQosPlan, setting: PlanSetting): readonly string[] {
+  return [...featureNotes(plan, setting), ...wrongMachineNotes(plan)];
 }
 
 /** Which part of Memory QoS is off, and the options that show what it would do. */
-function featureNotes({ policy }: MemoryQosPlan, isOffInKubelet: boolean): readonly string[] {
+function featureNotes(
+  { policy }: MemoryQosPlan,
+  { isOffInKubelet, profile }: PlanSetting,
+): readonly string[] {
   const off = [
     ...(policy.memoryThrottlingFactor === null
       ? [{ part: 'Throttling (memory.high)', option: '--throttling-factor 0.9' }]
@@ -39,9 +43,14 @@ function featureNotes({ policy }: MemoryQosPlan, isOffInKubelet: boolean): reado
         ]
       : [];
   if (first === undefined) return gate;
+  const isOff = `${second === undefined ? first.part : 'Memory QoS'} is off in this configuration.`;
+  // The profile leaves a part off only for a reason, which a warning or a stated key gives.
+  if (profile === 'protect') return [...gate, `${isOff} nodeqos check shows what profile protect supplies.`];
   return [
     ...gate,
-    `${second === undefined ? first.part : 'Memory QoS'} is off in this configuration. To see what it would do, add:`,
+    `${isOff} To see what it would do, add:`,
+    '  --profile protect',
+    "or, for the kubelet's own values, which can stall or OOM-kill a healthy container:",
     `  ${off.map(({ option }) => option).join(' ')}`,
   ];
 }

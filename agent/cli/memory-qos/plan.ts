@@ -50,14 +50,14 @@ interface PlanArguments extends NodeArguments {
 /** Also the dry run of `apply`. */
 export async function runPlan(args: PlanArguments, io: Io): Promise<ExitStatus> {
   const question = nodeQuestion({ withoutAgent: args.output === 'sh', ...args });
-  const { plan, mount, isOffInKubelet } = await loadPlan(question, io);
+  const { plan, mount, ...setting } = await loadPlan(question, io);
   reportWarnings(io, plan.warnings);
   const hasWrites = plan.summary.write > 0;
   const isBrief = args.check && args.output === 'table' && !hasWrites;
   if (isBrief) io.out(nothingToWrite(plan));
   else printPlan(io, args.output, plan, mount);
   if (args.output === 'table') {
-    const paragraphs = [planNotes(plan, isOffInKubelet), isBrief ? [] : planVerdict(plan, question)];
+    const paragraphs = [planNotes(plan, setting), isBrief ? [] : planVerdict(plan, question)];
     for (const lines of paragraphs) if (lines.length > 0) printText(io, `\n${lines.join('\n')}\n`);
   } else {
     reportWarnings(io, stallWarnings(plan));

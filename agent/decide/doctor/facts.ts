@@ -1,3 +1,4 @@
+import type { Shortfall } from '../../../cgroup/memory-qos/ancestors.ts';
 import type { CgroupDriver } from '../../../config/kubelet/settings.ts';
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
 import type { Signal } from '../../../config/signal.ts';
@@ -56,6 +57,8 @@ export interface CgroupFacts {
   readonly limitWrite?: 'allowed' | { readonly code: string };
   /** memory.min and memory.low of the ancestors of kubepods, outermost first, in bytes; absent if not read. */
   readonly ancestors: readonly AncestorProtection[];
+  /** Ancestors with less protection than kubepods has, or than the reserved cgroups are to have. */
+  readonly shortfalls?: readonly Shortfall[];
 }
 
 /** Interface files that older kernels do not have. */

@@ -1,7 +1,8 @@
 import { unitNameOf } from '../../../cgroup/write/systemd-unit.ts';
+import { unprotectedAncestors } from './ancestor-checks.ts';
 import { type DoctorFeature, type Feature, no, partly, yes } from './check.ts';
 import { writeDenial } from './confinement.ts';
-import type { AncestorProtection, DoctorFacts } from './facts.ts';
+import type { DoctorFacts } from './facts.ts';
 import { isAtLeast, kernelVersion, WITHOUT_LIVELOCK } from './kernel-checks.ts';
 import { kubeletMayWrite, kubeletRewrites } from './writer-checks.ts';
 
@@ -75,7 +76,10 @@ function writerFeature({ systemd, cgroup, own, root }: DoctorFacts): DoctorFeatu
 
 function throttlingFeature({ own, kernel }: DoctorFacts, writes: DoctorFeature): DoctorFeature {
   if (!own.policy.throttles)
-    return no(THROTTLING, 'memoryThrottlingFactor is not set, so no memory.high is planned');
+    return no(
+      THROTTLING,
+      'memoryThrottlingFactor is not set, so no memory.high is planned; profile: protect sets one',
+    );
   if (writes.works === 'no') return no(THROTTLING, writes.because);
   const version = kernelVersion(kernel.release);
   if (version !== undefined && !isAtLeast(version, WITHOUT_LIVELOCK)) {
@@ -88,15 +92,25 @@ function throttlingFeature({ own, kernel }: DoctorFacts, writes: DoctorFeature):
 
 function protectionFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature {
   const { own, cgroup } = facts;
-  if (!own.policy.protects) return no(PROTECTION, 'memoryReservationPolicy is None, so none is planned');
+  if (!own.policy.protects)
+    return no(
+      PROTECTION,
+      'memoryReservationPolicy is None, so none is planned; profile: protect turns it on',
+    );
   if (writes.works === 'no') return no(PROTECTION, writes.because);
-  const open = cgroup.ancestors.find(isUnprotected);
+  const [open] = unprotectedAncestors(facts);
   if (open !== undefined) {
     return no(
       PROTECTION,
-      `${open.cgroup} above the pods has memory.min and memory.low 0, which disables protection below it`,
+      `${open} above the pods has memory.min and memory.low 0, which disables protection below it`,
     );
   }
+  const [short] = cgroup.shortfalls ?? [];
+  if (short !== undefined)
+    return partly(
+      PROTECTION,
+      `${short.cgroup} has less ${short.file} than ${short.claimants.join(' and ')} below it`,
+    );
   if (cgroup.options === undefined)
     return partly(PROTECTION, 'whether the mount has memory_recursiveprot is not known');
   return cgroup.options.includes('memory_recursiveprot')
@@ -105,10 +119,6 @@ function protectionFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFea
         'all parents are given what their pods need; what a pod leaves unused goes to others (nodeqos plan shows it)',
       )
     : partly(PROTECTION, 'without memory_recursiveprot it does not reach cgroups inside a container');
-}
-
-function isUnprotected({ min, low }: AncestorProtection): boolean {
-  return min === 0n && low === 0n;
 }
 
 function driftFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature {

@@ -70,7 +70,7 @@ function pageCacheAdvice({ why }: EvictionCandidate): readonly Advice[] | undefi
     {
       change: 'node',
       title: "Tell the node's operator",
-      detail: `${cache} of the pod's usage was page cache, which counts as used although the kernel can reclaim it. The operator can leave it out with eviction.availability: honest, or reclaim it first with the reclaim settings.`,
+      detail: `${cache} of the pod's usage was page cache, which counts as used although the kernel can reclaim it. The operator can leave it out with eviction.availability: honest, as profile: protect does, or reclaim it first with the reclaim settings.`,
     },
     {
       change: 'request',

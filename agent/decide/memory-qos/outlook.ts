@@ -9,7 +9,7 @@ import type { PlanInputs } from './plan-inputs.ts';
 
 /** What a memory.high would do at the present usage, worst first. `may-stall`: the source does not say how much is needed. */
 const OUTCOMES = ['stalls', 'may-stall', 'loses-cache', 'near', 'clear', 'unknown'] as const;
-export type ThrottlingOutcome = (typeof OUTCOMES)[number];
+type ThrottlingOutcome = (typeof OUTCOMES)[number];
 
 export const NEAR_PERCENT = 90n;
 

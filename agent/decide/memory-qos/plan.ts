@@ -3,6 +3,7 @@ import {
   reservedCgroups,
   statusAllocatableBytes,
 } from '../../../cgroup/memory-qos/allocatable.ts';
+import { protectionClaims, shortfalls } from '../../../cgroup/memory-qos/ancestors.ts';
 import { desiredMemoryQos } from '../../../cgroup/memory-qos/desired.ts';
 import { type EffectiveProtection, effectiveProtection } from '../../../cgroup/memory-qos/effective.ts';
 import type { DesiredValue, QosInputs } from '../../../cgroup/memory-qos/model.ts';
@@ -16,6 +17,8 @@ import { API_VERSION } from '../../../config/api-version.ts';
 import type { CgroupDriver } from '../../../config/kubelet/settings.ts';
 import type { MemoryQosPolicy } from '../../../config/policy.ts';
 import { counted } from '../../text/human.ts';
+import { ancestorWarnings } from './ancestor-warnings.ts';
+import { withCgroupLimits } from './limits-in-force.ts';
 import { oomRiskWarnings } from './oom-risk.ts';
 import { type ThrottlingOutlook, throttlingOutlook } from './outlook.ts';
 import type { PlanInputs, PlannedMachine } from './plan-inputs.ts';
@@ -53,7 +56,7 @@ export interface MemoryQosPlan extends Plan {
 
 /** Computes the plan. Deterministic, and independent of the order of the pods. */
 export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
-  const { machine, policy, snapshot } = inputs;
+  const { machine, policy, snapshot, layout, tree } = inputs;
   const node = plannedNode(inputs);
   const { desired, warnings } = desiredValues(inputs);
   const optional = planOptionalEntries(
@@ -80,6 +83,7 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
       ...read,
       ...warnings,
       ...planWarnings(inputs, effective),
+      ...ancestorWarnings(tree ? shortfalls(protectionClaims(desired, layout.kubepods), tree) : []),
       ...oomRiskWarnings(desired, inputs),
       ...heldWarnings(held.size),
     ],
@@ -119,9 +123,12 @@ export function desiredValues(inputs: PlanInputs): {
   readonly desired: readonly DesiredValue[];
   readonly warnings: readonly Warning[];
 } {
-  const { layout, machine, policy, snapshot } = inputs;
-  const { pods, warnings } = qosPods(inputs.pods, layout, snapshot, policy.overrides);
-  const desired = desiredMemoryQos(pods, qosInputs(inputs));
+  const { layout, machine, policy, snapshot, tree } = inputs;
+  const listed = qosPods(inputs.pods, layout, snapshot, policy.overrides);
+  const formulas = qosInputs(inputs);
+  const inForce = tree && listed.pods.map((pod) => withCgroupLimits(pod, { inputs: formulas, tree }));
+  const warnings = [...listed.warnings, ...(inForce ?? []).flatMap((one) => one.warnings)];
+  const desired = desiredMemoryQos(inForce?.map(({ pod }) => pod) ?? listed.pods, formulas);
   const own = machine.ownNamespaceRoot;
   const writable = desired.filter(({ cgroup }) => own === undefined || cgroup !== own);
   return {

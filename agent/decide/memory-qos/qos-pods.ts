@@ -15,6 +15,7 @@ import {
   podMemoryLimitBytes,
   podMemoryRequestBytes,
 } from '../pods/resources.ts';
+import { withStatusLimits } from './limits-in-force.ts';
 
 /** Pods as Memory QoS needs them, with warnings for what could not be resolved. */
 export interface QosPods {
@@ -54,8 +55,10 @@ function comparePods(a: Pod, b: Pod): number {
   );
 }
 
-function qosPod(pod: Pod, context: Context): QosPod {
-  const qosClass = qosClassInForce(pod);
+function qosPod(allocated: Pod, context: Context): QosPod {
+  const qosClass = qosClassInForce(allocated);
+  const { pod, warnings } = withStatusLimits(allocated);
+  context.warnings.push(...warnings);
   const cgroup = podCgroup(pod, qosClass, context);
   const reading = cgroup === null ? undefined : context.snapshot?.byCgroup.get(cgroup);
   const containers = pod.containers.filter(isPlannedFor);
@@ -78,6 +81,7 @@ function qosPod(pod: Pod, context: Context): QosPod {
     cgroup,
     containers: planned,
     ...(isCritical(pod) ? { isCritical: true } : {}),
+    ...(pod.isResizeInProgress === true ? { isResizing: true } : {}),
     ...(context.overrides && { overrides: limitOverrides(pod, context.overrides) }),
     ...(reading?.workingSetBytes === undefined ? {} : { workingSetBytes: reading.workingSetBytes }),
   };

@@ -67,7 +67,7 @@ function allocatedLimit(part: Resizable, name: string): Quantity | undefined {
 }
 
 /** A pod's own status includes its overhead and what only its containers state; `spec.resources` includes neither. */
-function podLevelWithStatus({
+export function podLevelWithStatus({
   podLevel,
   overhead,
   allocatedRequests,

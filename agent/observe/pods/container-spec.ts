@@ -110,6 +110,10 @@ export function pendingResizeReason(status: Fields): string | undefined {
   return pending?.text('reason');
 }
 
+export function isResizeInProgress(status: Fields): boolean {
+  return status.maps('conditions').some((one) => one.text('type') === 'PodResizeInProgress');
+}
+
 /**
  * The host ports of regular containers and sidecars; with hostNetwork every port is a host port (API defaulting). Throws
  * FieldFault for an invalid port in any container.

@@ -6,7 +6,13 @@ import type { Pod, PodVolume, QosClass, ResourceRequirements, Toleration } from 
 import { ANNOTATION_PREFIX } from '../../model/pod.ts';
 import { FieldFault, Fields, type SharedAmounts } from '../files/fields.ts';
 import { present } from '../files/present.ts';
-import { pendingResizeReason, readContainers, readHostPorts, readStatusRequests } from './container-spec.ts';
+import {
+  isResizeInProgress,
+  pendingResizeReason,
+  readContainers,
+  readHostPorts,
+  readStatusRequests,
+} from './container-spec.ts';
 
 /** A pod, or what is wrong with it and where below the pod: assignable to Parsed<Pod>. */
 export type PodReading =
@@ -73,6 +79,7 @@ function podOf(pod: Fields): Pod {
   add(read, 'hostPorts', hostPorts.length === 0 ? undefined : hostPorts);
   add(read, 'isResizeInfeasible', resize === 'Infeasible' ? true : undefined);
   add(read, 'isResizeDeferred', resize === 'Deferred' ? true : undefined);
+  add(read, 'isResizeInProgress', isResizeInProgress(status) ? true : undefined);
   add(read, 'allocatedRequests', statusRequests.allocatedRequests);
   add(read, 'actualRequests', statusRequests.actualRequests);
   add(read, 'actualLimits', statusRequests.actualLimits);

@@ -140,9 +140,12 @@ function containerSpec(container: Container): PlainRecord {
   });
 }
 
-function resizeConditions({ isResizeInfeasible, isResizeDeferred }: Pod): readonly PlainValue[] | undefined {
-  if (isResizeInfeasible === true) return [{ type: 'PodResizePending', reason: 'Infeasible' }];
-  return isResizeDeferred === true ? [{ type: 'PodResizePending', reason: 'Deferred' }] : undefined;
+function resizeConditions(pod: Pod): readonly PlainValue[] | undefined {
+  return unlessEmpty([
+    ...(pod.isResizeInfeasible === true ? [{ type: 'PodResizePending', reason: 'Infeasible' }] : []),
+    ...(pod.isResizeDeferred === true ? [{ type: 'PodResizePending', reason: 'Deferred' }] : []),
+    ...(pod.isResizeInProgress === true ? [{ type: 'PodResizeInProgress' }] : []),
+  ]);
 }
 
 /** The resources that the kubelet has allocated, and those that the runtime has applied. */

@@ -83,8 +83,10 @@ describe('plan', () => {
   ])('with %j says that %s is off, and shows no defaults', async (given, part, advice) => {
     const { stdout } = await run('plan', ...OFFLINE, ...given);
     expect(stdout).toContain(
-      `${part} is off in this configuration. To see what it would do, add:\n  ${advice.join(' ')}\n`,
+      `${part} is off in this configuration. To see what it would do, add:\n  --profile protect\n`,
     );
+    expect(stdout).toContain(`\n  ${advice.join(' ')}\n`);
+    expect((await run('plan', ...OFFLINE, ...given, '--profile', 'protect')).stdout).not.toContain('is off');
     expect(stdout).not.toMatch(/-> (0|max)\b/);
     expect((await run('plan', ...OFFLINE, ...given, ...advice)).stdout).not.toContain('is off');
   });

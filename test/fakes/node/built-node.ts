@@ -115,7 +115,7 @@ export class BuiltNode extends Workplace {
   /** What a command answers on a capture of the node. */
   async askCapture(...argv: readonly string[]): Promise<Answer> {
     const archive = this.path('capture.tar.gz');
-    await this.run('capture', archive);
+    await this.run('capture', archive, '--force');
     return await answerOf(...argv, '--root', archive);
   }
 }

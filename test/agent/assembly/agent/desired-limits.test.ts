@@ -30,7 +30,7 @@ it('gives the values of a whole plan, whichever lists came before', () => {
       const snapshot = readCgroupSnapshot(tree, { layout, reserved: [], workingSets: false });
       const desired = desiredLimits(planInputs([], { policy }), tree);
       for (const pods of updates) {
-        const { values, unlisted } = desired(pods);
+        const { values, unlisted } = desired(pods, 0);
         expect(values).toEqual(desiredValues(planInputs(pods, { policy, snapshot })).desired);
         expect(unlisted === undefined).toBe(pods.length === all.length);
       }
@@ -44,7 +44,7 @@ it('keeps the value objects of an unchanged pod, and reads no file of a listed o
   const tree = treeOf([kept]);
   tree.reads.length = 0;
   const desired = desiredLimits(planInputs([]), tree);
-  expect(desired([guaranteed('added'), kept]).values.at(-1)).toBe(desired([kept]).values.at(-1));
+  expect(desired([guaranteed('added'), kept], 0).values.at(-1)).toBe(desired([kept], 0).values.at(-1));
   expect(tree.reads.filter((path) => path.includes('podkept'))).toEqual([]);
 });
 
@@ -52,7 +52,40 @@ it("looks for a CRI-O container's cgroup until it exists", () => {
   const pods = [guaranteed('a')];
   const tree = treeOf([]);
   const desired = desiredLimits(planInputs([], { layout: cgroupLayout('cgroupfs', '/') }), tree);
-  expect(desired(pods).values.at(-1)?.cgroup).toBeNull();
+  expect(desired(pods, 0).values.at(-1)?.cgroup).toBeNull();
   tree.write('kubepods/poda/crio-abc/memory.min', '0\n');
-  expect(desired(pods).values.at(-1)?.cgroup).toBe('kubepods/poda/crio-abc');
+  expect(desired(pods, 0).values.at(-1)?.cgroup).toBe('kubepods/poda/crio-abc');
+});
+
+it('notices a memory.max that another writer raises, and when it is put back', () => {
+  const pods = [
+    podOf({
+      name: 'web',
+      metadata: { uid: 'web' },
+      spec: { containers: [container('app', { memory: '1Mi' }, { memory: '11Mi' })] },
+      status: { containerStatuses: [{ name: 'app', containerID: 'containerd://c' }] },
+    }),
+  ];
+  const tree = treeOf(pods);
+  const desired = desiredLimits(planInputs([]), tree);
+  const first = desired(pods, 0).values.at(-1);
+  expect(first).toMatchObject({ file: 'memory.high', desired: 10n << 20n });
+  expect(desired(pods, 30_000).values.at(-1)).toBe(first);
+  tree.write(`${first?.cgroup}/memory.max`, `${21n << 20n}\n`);
+  const raised = desired(pods, 60_000);
+  expect(raised.values.at(-1)?.desired).toBe(19n << 20n);
+  expect(raised.warnings).toEqual([expect.stringContaining('is 21Mi, well above its limit of 11Mi')]);
+  tree.write(`${first?.cgroup}/memory.max`, `${11n << 20n}\n`);
+  const { values, warnings } = desired(pods, 60_001);
+  expect([values.at(-1), warnings]).toEqual([first, []]);
+});
+
+it("restates an ancestor's need only when it has grown", () => {
+  const [a, b, c] = [guaranteed('a'), guaranteed('b'), guaranteed('c')];
+  const tree = treeOf([]).write('top/memory.min', '0\n');
+  const desired = desiredLimits(planInputs([], { layout: cgroupLayout('cgroupfs', '/top') }), tree);
+  const needs = [[a, b], [a], [a, b, c], []].map(
+    (pods) => /\dGi/.exec(String(desired(pods, 0).warnings))?.[0],
+  );
+  expect(needs).toEqual(['2Gi', '2Gi', '3Gi', undefined]);
 });

@@ -184,7 +184,7 @@ describe('what of Memory QoS will work', () => {
       'throttling that is not asked for',
       'throttling',
       { own: { policy: { throttles: false, protects: true } } },
-      'no: memoryThrottlingFactor is not set, so no memory.high is planned',
+      'no: memoryThrottlingFactor is not set, so no memory.high is planned; profile: protect sets one',
     ],
     [
       'throttling on an older kernel',
@@ -214,7 +214,7 @@ describe('what of Memory QoS will work', () => {
       'protection that is not asked for',
       'protection',
       { own: { policy: { throttles: true, protects: false } } },
-      'no: memoryReservationPolicy is None, so none is planned',
+      'no: memoryReservationPolicy is None, so none is planned; profile: protect turns it on',
     ],
     [
       'no protection without writes',

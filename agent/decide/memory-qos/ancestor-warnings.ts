@@ -1,0 +1,57 @@
+import type { Shortfall } from '../../../cgroup/memory-qos/ancestors.ts';
+import type { Warning } from '../../../cgroup/warning.ts';
+import { unitNameOf } from '../../../cgroup/write/systemd-unit.ts';
+import { humanBytes } from '../../text/human.ts';
+import { shellWord } from '../../text/shell-word.ts';
+
+const PROPERTIES = { 'memory.min': 'MemoryMin', 'memory.low': 'MemoryLow' } as const;
+
+/** What is wrong with one ancestor, in the parts that `doctor` shows apart. */
+export interface AncestorAdvice {
+  readonly cgroup: string;
+  readonly found: string;
+  readonly consequence: string;
+  readonly remedy: string;
+}
+
+/** One piece of advice for each ancestor, on both of its files. */
+export function ancestorAdvice(shortfalls: readonly Shortfall[]): readonly AncestorAdvice[] {
+  return [...new Set(shortfalls.map(({ cgroup }) => cgroup))].map((cgroup) => {
+    const own = shortfalls.filter((one) => one.cgroup === cgroup);
+    const files = own.map(
+      ({ file, bytes, neededBytes }) =>
+        `${file} ${bytes} and needs ${neededBytes} (${humanBytes(neededBytes)})`,
+    );
+    const claimants = [...new Set(own.flatMap((one) => one.claimants))].join(' and ');
+    const extent = own.every(({ bytes }) => bytes === 0n) ? 'does not hold' : 'holds only in part';
+    return {
+      cgroup,
+      found: `${cgroup} has ${files.join(', and ')}`,
+      consequence: `that protection of ${claimants} ${extent} against node-wide reclaim`,
+      remedy: remedyFor(cgroup, own),
+    };
+  });
+}
+
+export function ancestorWarnings(shortfalls: readonly Shortfall[]): readonly Warning[] {
+  return ancestorAdvice(shortfalls).map(({ cgroup, found, consequence, remedy }) => ({
+    code: 'ancestor-unprotected',
+    message: `${found}, so ${consequence}; ${remedy}`,
+    cgroup,
+    pod: null,
+  }));
+}
+
+function remedyFor(cgroup: string, own: readonly Shortfall[]): string {
+  const foreign = own.filter(({ isReserved }) => !isReserved);
+  const unit = unitNameOf(cgroup);
+  const properties = foreign.map(({ file, neededBytes }) => `${PROPERTIES[file]}=${neededBytes}`).join(' ');
+  const how =
+    unit === undefined
+      ? 'have whatever creates it set that'
+      : `run systemctl set-property ${shellWord(unit)} ${properties}`;
+  return [
+    ...(foreign.length < own.length ? ['raise its reservation in the KubeletConfiguration'] : []),
+    ...(foreign.length > 0 ? [`nodeqos does not write there: ${how}`] : []),
+  ].join('; ');
+}

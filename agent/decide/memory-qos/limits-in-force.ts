@@ -1,0 +1,108 @@
+// memory.high lies below the limit that the kernel enforces. One that is derived from a lower limit holds a container far
+// below what it may use, and already does use.
+import type { QosContainer, QosInputs, QosPod } from '../../../cgroup/memory-qos/model.ts';
+import { containerHigh, podHigh } from '../../../cgroup/memory-qos/throttling-overrides.ts';
+import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { parseLimit } from '../../../cgroup/tree/memory-files.ts';
+import { podWarning, type Warning } from '../../../cgroup/warning.ts';
+import { isPositive, type Quantity, quantityToInteger } from '../../../config/numbers/quantity.ts';
+import type { Pod, ResourceRequirements, StatusRequests } from '../../model/pod.ts';
+import { humanBytes } from '../../text/human.ts';
+import { podLevelWithStatus } from '../pods/allocated.ts';
+import { podName } from '../pods/pod.ts';
+import { qosClassInForce } from '../pods/qos-class.ts';
+
+/** A status may report a limit as the kernel does, in whole pages of up to this size. */
+const LARGEST_PAGE_BYTES = 65_536n;
+/** memory.max is well above a limit if it exceeds it by more than a tenth. */
+const WELL_ABOVE_DIVISOR = 10n;
+
+/** A pod with the limits that count, and a warning for each that is not the one it asks for. */
+export interface InForce<T> {
+  readonly pod: T;
+  readonly warnings: readonly Warning[];
+}
+
+/** The pod with the memory limits that its status reports, which a granted resize changes only once it is carried out. */
+export function withStatusLimits(pod: Pod): InForce<Pod> {
+  const warnings: Warning[] = [];
+  const inForce = <T extends ResourceRequirements & StatusRequests>(
+    part: T,
+    whose: string,
+    isRunning: boolean,
+  ): T => {
+    const [asked, reported] = [memoryLimit(part.limits), memoryLimit(part.actualLimits)];
+    const isKnown = reported !== undefined || (isRunning && saysNoLimit(pod, part));
+    // No resize removes a limit. A container without one may report the pod-level limit that it inherits.
+    if (asked === undefined || !isKnown || isSameLimit(asked, reported)) return part;
+    const message = `pod ${podName(pod)}: the resize of ${whose} is not carried out, so the plan uses the memory limit in force (${limitText(reported)}) and not the new one (${limitText(asked)})`;
+    warnings.push(podWarning('resize-in-progress', podName(pod), message));
+    const limits = new Map(part.limits);
+    if (reported === undefined) limits.delete('memory');
+    else limits.set('memory', reported);
+    return { ...part, limits };
+  };
+  // An ended container starts again with its new limit.
+  const containers = pod.containers.map((one) =>
+    one.terminated ? one : inForce(one, `container ${one.name}`, one.containerId !== undefined),
+  );
+  const stated = podLevelWithStatus(pod);
+  const podLevel = stated && inForce(stated, 'the pod', false);
+  return {
+    pod: warnings.length === 0 ? pod : { ...pod, containers, ...(podLevel && { podLevel }) },
+    warnings,
+  };
+}
+
+/** Whether a status without a memory limit means that there is none, and not that the kubelet reports no resources. */
+function saysNoLimit(pod: Pod, { actualRequests, actualLimits }: StatusRequests): boolean {
+  const isReported = (actualRequests ?? actualLimits) !== undefined || pod.isResizeInProgress === true;
+  return isReported && qosClassInForce(pod) !== 'Guaranteed';
+}
+
+function memoryLimit(limits: StatusRequests['actualLimits']): Quantity | undefined {
+  const limit = limits?.get('memory');
+  return limit !== undefined && isPositive(limit) ? limit : undefined;
+}
+
+function isSameLimit(asked: Quantity, reported: Quantity | undefined): boolean {
+  if (reported === undefined) return false;
+  const lostBytes = quantityToInteger(asked) - quantityToInteger(reported);
+  return lostBytes >= 0n && lostBytes < LARGEST_PAGE_BYTES;
+}
+
+function limitText(limit: Quantity | undefined): string {
+  return limit === undefined ? 'none' : humanBytes(quantityToInteger(limit));
+}
+
+/** What the cgroups of a pod are read with. */
+export interface CgroupLimitInputs {
+  readonly inputs: QosInputs;
+  readonly tree: Pick<FileTree, 'readFile'>;
+}
+
+/**
+ * The pod with the memory.max of each throttled cgroup as its limit, where that is well above: something that the pod does not
+ * show has raised it, or the list of pods is behind. `max` counts only during a resize, when a kubelet may report a first limit
+ * that it has not set. The same object if nothing differs.
+ */
+export function withCgroupLimits(pod: QosPod, { inputs, tree }: CgroupLimitInputs): InForce<QosPod> {
+  const warnings: Warning[] = [];
+  const inForce = <T extends QosPod | QosContainer>(part: T, whose: string): T => {
+    const { cgroup, limitBytes } = part;
+    if (cgroup === null || limitBytes === null) return part;
+    const read = tree.readFile(`${cgroup}/memory.max`);
+    const max = read.kind === 'read' ? parseLimit(read.text) : undefined;
+    if (max === undefined) return part;
+    if (max === 'max' ? pod.isResizing !== true : max <= limitBytes + limitBytes / WELL_ABOVE_DIVISOR)
+      return part;
+    const message = `pod ${podName(pod)}: memory.max of ${whose} is ${max === 'max' ? max : humanBytes(max)}, well above its limit of ${humanBytes(limitBytes)}, so memory.high follows memory.max; check that the list of pods is current, and what else sets that limit`;
+    warnings.push({ code: 'limit-not-in-force', message, cgroup, pod: podName(pod) });
+    return { ...part, limitBytes: max === 'max' ? null : max };
+  };
+  const containers = pod.containers.map((one) =>
+    containerHigh(pod, one, inputs).limit === 'max' ? one : inForce(one, `container ${one.name}`),
+  );
+  const whole = podHigh(pod, inputs).limit === 'max' ? pod : inForce(pod, 'the pod');
+  return { pod: warnings.length === 0 ? pod : { ...whole, containers }, warnings };
+}

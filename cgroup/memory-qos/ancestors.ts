@@ -1,0 +1,89 @@
+import { compareBytewise } from '../byte-order.ts';
+import type { FileTree } from '../tree/file-tree.ts';
+import { parseLimit } from '../tree/memory-files.ts';
+import type { DesiredValue } from './model.ts';
+
+const FILES = ['memory.min', 'memory.low'] as const;
+
+/** The protection of an outermost cgroup that nodeqos writes: kubepods, or a reserved one. */
+export interface ProtectionClaim {
+  readonly cgroup: string;
+  readonly file: (typeof FILES)[number];
+  readonly bytes: bigint;
+}
+
+/** An ancestor that has less protection than those below it claim. The kernel gives them no more than it has. */
+export interface Shortfall extends ProtectionClaim {
+  readonly neededBytes: bigint;
+  readonly claimants: readonly string[];
+  /** Its own value is a reservation, which nodeqos writes. */
+  readonly isReserved: boolean;
+}
+
+/** The claims in a plan. Where kubepods follows usage, it can come to claim all that its pods are given. */
+export function protectionClaims(
+  values: readonly DesiredValue[],
+  kubepods: string,
+): readonly ProtectionClaim[] {
+  const ofPods = (name: ProtectionClaim['file']): bigint =>
+    sum(
+      values.flatMap(({ level, file, desired }) =>
+        level === 'pod' && file === name && desired !== 'max' ? desired : [],
+      ),
+    );
+  return values
+    .filter(({ level }) => level === 'node')
+    .flatMap(({ cgroup, file, desired }) => {
+      if (cgroup === null || desired === 'max' || (file !== 'memory.min' && file !== 'memory.low')) return [];
+      // Older kubelets give kubepods no memory.low, whatever its pods have.
+      const canGrow = cgroup === kubepods && cgroup.includes('/') && (file === 'memory.min' || desired > 0n);
+      const mostBytes = canGrow ? ofPods(file) : 0n;
+      return [{ cgroup, file, bytes: mostBytes > desired ? mostBytes : desired }];
+    });
+}
+
+/** Outermost first. A file that cannot be read is no shortfall. Nothing is read where all claimants are children of the root. */
+export function shortfalls(
+  claims: readonly ProtectionClaim[],
+  tree: Pick<FileTree, 'readFile'>,
+): readonly Shortfall[] {
+  const ancestors = new Set(claims.flatMap(({ cgroup }) => ancestorsOf(cgroup)));
+  return [...ancestors].sort(compareBytewise).flatMap((cgroup) =>
+    FILES.flatMap((file) => {
+      const ofFile = claims.filter((claim) => claim.file === file);
+      const below = ofFile.filter((claim) => claim.bytes > 0n && isBelow(claim.cgroup, cgroup));
+      const outermost = below.filter((claim) => !below.some((other) => isBelow(claim.cgroup, other.cgroup)));
+      const neededBytes = sum(outermost.map((claim) => claim.bytes));
+      const planned = ofFile.find((claim) => claim.cgroup === cgroup)?.bytes;
+      const bytes = neededBytes === 0n ? undefined : (planned ?? finiteLimit(tree, `${cgroup}/${file}`));
+      if (bytes === undefined || bytes >= neededBytes) return [];
+      const claimants = outermost.map((claim) => claim.cgroup);
+      return [{ cgroup, file, bytes, neededBytes, claimants, isReserved: planned !== undefined }];
+    }),
+  );
+}
+
+/** The claims that a cgroup's files hold now. */
+export function currentClaims(cgroup: string, tree: Pick<FileTree, 'readFile'>): readonly ProtectionClaim[] {
+  return FILES.map((file) => ({ cgroup, file, bytes: finiteLimit(tree, `${cgroup}/${file}`) ?? 0n }));
+}
+
+function finiteLimit(tree: Pick<FileTree, 'readFile'>, path: string): bigint | undefined {
+  const read = tree.readFile(path);
+  const limit = read.kind === 'read' ? parseLimit(read.text) : undefined;
+  return limit === 'max' ? undefined : limit;
+}
+
+/** Without the root, which has no protection files. */
+function ancestorsOf(cgroup: string): readonly string[] {
+  const parts = cgroup.split('/');
+  return parts.slice(1).map((_, index) => parts.slice(0, index + 1).join('/'));
+}
+
+function isBelow(cgroup: string, ancestor: string): boolean {
+  return cgroup.startsWith(`${ancestor}/`);
+}
+
+function sum(amounts: readonly bigint[]): bigint {
+  return amounts.reduce((total, bytes) => total + bytes, 0n);
+}
