@@ -191,7 +191,9 @@ describe.concurrent('run --enforce and the limits of cgroups', () => {
       expect(text).toMatch(/^nodeqos_memory_qos_resets_total\{file="memory.low"\} [4-6]$/m);
       expect(text).toContain('\nnodeqos_memory_qos_drifts_total{file="memory.low"} 0\n');
       expect(on.records('drift')).toMatchObject([{ cgroup: 'kubepods.slice', reset: { count: 1 } }]);
-      expect(on.records('write').filter(({ cgroup, file }) => `${cgroup}/${file}` === low)).toHaveLength(2);
+      expect(on.records('write').filter(({ cgroup, file }) => [cgroup, file].join('/') === low)).toHaveLength(
+        2,
+      );
       expect(agent.stdout.match(/memory\.low of kubepods\.slice was reset.* by the kubelet/g)).toHaveLength(
         1,
       );

@@ -162,7 +162,12 @@ describe('the next pass', () => {
   });
 
   it.each([
-    ['in dry-run', () => scene.use({ mode: 'dry-run' })],
+    [
+      'in dry-run',
+      () => {
+        scene.use({ mode: 'dry-run' });
+      },
+    ],
     ['without the lock', () => (scene.limits = undefined)],
     [
       'while the write fails',
@@ -231,7 +236,13 @@ describe('protection that is not in force', () => {
   });
 
   it.each([
-    ['dry-run', () => scene.use({ mode: 'dry-run' }), () => notInForce(3 * MINUTE)],
+    [
+      'dry-run',
+      () => {
+        scene.use({ mode: 'dry-run' });
+      },
+      () => notInForce(3 * MINUTE),
+    ],
     ['turning Memory QoS off', () => undefined, () => scene.loop.settle(3 * MINUTE)],
   ])('is no trouble after %s', async (_name, change, next) => {
     await loseFight('4096');
