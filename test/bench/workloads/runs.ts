@@ -38,7 +38,7 @@ function hasPassedHigh({ highEvents, peakMib }: PodResult, plan: PodPlan | undef
 }
 
 /** The story whose runs stand for this one under a variant. */
-export function playedStory(story: StoryName, variant: VariantName): StoryName {
+function playedStory(story: StoryName, variant: VariantName): StoryName {
   return variant === 'none' ? (storyOf(story).restartOf ?? story) : story;
 }
 

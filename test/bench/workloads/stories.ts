@@ -71,7 +71,7 @@ const service: Story = {
 };
 
 /** What happens in each is in guest/plays.ts. */
-export const STORIES = {
+const STORIES = {
   jvm: { ...jvm, ...both },
   'jvm-restart': { ...jvm, ...both, restartOf: 'jvm' },
   'jvm-swap': {
