@@ -9,7 +9,7 @@ export const STEPS = 40n;
 export const TOLERATED_STEPS = 2n;
 /** A value that is n steps too high is lowered after this time divided by n squared: 5% after five minutes, half after 3 s. */
 const PATIENCE_MS = 1_200_000;
-/** A sum has this much to spare, for what pods load before the next reading. */
+/** A sum whose pods are growing has this much to spare, for what they load before the next reading. */
 export const SPARE_BYTES = 64n * MIB;
 
 /** A value that is raised at once and lowered lazily. */
@@ -21,35 +21,51 @@ export interface Followed {
   readonly excess?: { readonly sinceMs: number; readonly untilMs: number };
 }
 
+interface Moment {
+  readonly atMs: number;
+  /** Then nothing waits to be lowered. */
+  readonly isRunningOut: boolean;
+}
+
 interface Aim {
   readonly wantedBytes: bigint;
+  /** Since the last reading. It may grow as much again by the next. */
+  readonly grownBytes: bigint;
   readonly stepBytes: bigint;
   readonly mostBytes: bigint;
   /** How much of the present value protects something that is not wanted. */
   readonly excessBytes: bigint;
 }
 
-function follow(before: Followed, aim: Aim, atMs: number): Followed {
-  const { wantedBytes, stepBytes, mostBytes, excessBytes } = aim;
-  // What grows will have grown as much again by the next reading.
-  const aheadBytes = wantedBytes + greatest(wantedBytes - before.wantedBytes, 0n);
+function follow(before: Followed, aim: Aim, { atMs, isRunningOut }: Moment): Followed {
+  const { wantedBytes, grownBytes, stepBytes, mostBytes, excessBytes } = aim;
+  const aheadBytes = wantedBytes + greatest(grownBytes, 0n);
   const moved = { bytes: least(aheadBytes + stepBytes, mostBytes), wantedBytes };
   if (aheadBytes > before.bytes || before.bytes > mostBytes) return moved;
   if (excessBytes <= stepBytes * TOLERATED_STEPS) return { bytes: before.bytes, wantedBytes };
   const sinceMs = before.excess?.sinceMs ?? atMs;
   const untilMs = sinceMs + PATIENCE_MS * (Number(stepBytes) / Number(excessBytes)) ** 2;
-  return atMs >= untilMs ? moved : { bytes: before.bytes, wantedBytes, excess: { sinceMs, untilMs } };
+  return isRunningOut || atMs >= untilMs
+    ? moved
+    : { bytes: before.bytes, wantedBytes, excess: { sinceMs, untilMs } };
 }
 
 /** The memory.min of a pod: the planned value, unless that would protect idle page cache. */
-export function followPodMin(before: Followed, need: Need, plannedBytes: bigint): Followed {
+export function followPodMin(before: Followed, need: Need, plannedBytes: bigint, moment: Moment): Followed {
   const { currentBytes } = need.use;
   const wantedBytes = neededBytes(need);
   if (wantedBytes >= least(currentBytes, plannedBytes)) return { bytes: plannedBytes, wantedBytes };
   const heldBytes = before.bytes < plannedBytes ? before.bytes : least(currentBytes, plannedBytes);
   const excessBytes = heldBytes - wantedBytes;
-  const aim = { wantedBytes, stepBytes: plannedBytes / STEPS, mostBytes: plannedBytes, excessBytes };
-  return follow(before, aim, need.atMs);
+  const grownBytes = wantedBytes - before.wantedBytes;
+  const aim = {
+    wantedBytes,
+    grownBytes,
+    stepBytes: plannedBytes / STEPS,
+    mostBytes: plannedBytes,
+    excessBytes,
+  };
+  return follow(before, aim, moment);
 }
 
 /** What a pod adds to the sum: all that the kernel lets it claim, but for idle cache that its own value is yet to give up. */
@@ -57,14 +73,17 @@ export function claimOf(min: Followed, need: Need, plannedBytes: bigint): bigint
   return least(need.use.currentBytes, min.bytes, min.wantedBytes + (plannedBytes / STEPS) * TOLERATED_STEPS);
 }
 
-/** The protection of a parent whose pods claim `claimedBytes`, and could claim `mostBytes`. */
+/** The protection of a parent. */
 export function followSum(
   before: Followed | undefined,
-  { claimedBytes, mostBytes }: { readonly claimedBytes: bigint; readonly mostBytes: bigint },
-  atMs: number,
+  aim: Pick<Aim, 'wantedBytes' | 'grownBytes' | 'mostBytes'>,
+  moment: Moment,
 ): Followed {
-  const wantedBytes = least(claimedBytes + SPARE_BYTES, mostBytes);
+  const { wantedBytes } = aim;
   const from = before ?? { bytes: 0n, wantedBytes };
-  const excessBytes = from.bytes - wantedBytes;
-  return follow(from, { wantedBytes, stepBytes: wantedBytes / STEPS, mostBytes, excessBytes }, atMs);
+  return follow(
+    from,
+    { ...aim, stepBytes: wantedBytes / STEPS, excessBytes: from.bytes - wantedBytes },
+    moment,
+  );
 }

@@ -1,26 +1,19 @@
-// Reads the usage that `protection: safe` follows, as seldom as the node allows, and keeps its history.
+// Reads the usage that `protection: safe` follows, as seldom as the node allows, and words the values that come of it.
+import type { Followed } from '../../../cgroup/memory-qos/followed.ts';
 import {
-  claimOf,
-  type Followed,
-  followPodMin,
-  followSum,
-  STEPS,
-} from '../../../cgroup/memory-qos/followed.ts';
+  type FollowedNode,
+  followNode,
+  nextChangeMs,
+  type PodReading,
+  type Room,
+} from '../../../cgroup/memory-qos/followed-node.ts';
 import type { DesiredValue, QosInputs, QosPod } from '../../../cgroup/memory-qos/model.ts';
-import {
-  type CacheUse,
-  doubtfulBytes,
-  firstNeed,
-  type Need,
-  newPodsNeed,
-  nextNeed,
-  parseCacheUse,
-} from '../../../cgroup/memory-qos/need.ts';
+import { type CacheUse, parseCacheUse } from '../../../cgroup/memory-qos/need.ts';
 import { plannedProtection } from '../../../cgroup/memory-qos/protection.ts';
 import { releaseRules } from '../../../cgroup/memory-qos/releases.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { floorToPage } from '../../../cgroup/tree/memory-files.ts';
-import { parseCounter } from '../../../cgroup/tree/parse.ts';
+import { flatKeyedValue, parseCounter } from '../../../cgroup/tree/parse.ts';
 import { greatest, least, MIB } from '../../../config/numbers/bytes.ts';
 
 /** On a node whose memory rests, the pods are read this often. */
@@ -38,25 +31,23 @@ interface ProtectedPod {
   readonly yieldsIdleCache: boolean;
 }
 
-interface PodHistory {
-  readonly need: Need;
-  readonly min: Followed;
-  readonly plannedBytes: bigint;
+/** What is read on every pass. */
+interface Totals {
+  readonly kubepods: CacheUse | undefined;
+  /** Anonymous and shared memory of the whole machine. Older kernels have no memory.stat at the root. */
+  readonly takenBytes: bigint | undefined;
 }
 
-type InForce = ReadonlyMap<ProtectedPod, bigint>;
 type FollowedValue = Pick<DesiredValue, 'desired' | 'reason'>;
-type Values = ReadonlyMap<string, { readonly [file: string]: FollowedValue }>;
+/** By cgroup and file. */
+type Values = ReadonlyMap<string, Readonly<Record<string, FollowedValue>>>;
 
 export class UsageFollower {
   readonly #inputs: QosInputs;
   readonly #tree: FileTree;
   #pods: readonly ProtectedPod[] = [];
-  #histories: ReadonlyMap<string, PodHistory> = new Map();
-  #sums: { readonly guaranteed: Followed; readonly burstable: Followed } | undefined;
-  /** By cgroup. */
   #values: Values = new Map();
-  #last: { readonly atMs: number; readonly dueMs: number; readonly all: CacheUse | undefined } | undefined;
+  #last: { readonly node: FollowedNode; readonly totals: Totals; readonly dueMs: number } | undefined;
 
   constructor(inputs: QosInputs, tree: FileTree) {
     this.#inputs = inputs;
@@ -67,7 +58,8 @@ export class UsageFollower {
   adjust(values: readonly DesiredValue[], pods: readonly QosPod[], atMs: number): readonly DesiredValue[] {
     const before = this.#pods;
     this.#pods = pods.flatMap((pod) => protectedPod(pod, this.#inputs));
-    if (this.#last === undefined || !areSame(before, this.#pods) || this.#isDue(atMs)) this.#read(atMs);
+    if (this.#last !== undefined && areSame(before, this.#pods)) this.hasMoved(atMs);
+    else this.#read(this.#totals(), atMs);
     return values.map((value) => {
       const followed = this.#values.get(value.cgroup ?? '')?.[value.file];
       return followed === undefined ? value : { ...value, ...followed };
@@ -76,100 +68,70 @@ export class UsageFollower {
 
   /** Reads the pods if that is due, and returns whether a value has changed. */
   readonly hasMoved = (atMs: number): boolean => {
-    if (!this.#isDue(atMs)) return false;
+    const last = this.#last;
+    if (last === undefined || this.#pods.length === 0 || atMs === last.node.reading.atMs) return false;
+    const totals = this.#totals();
+    if (atMs < last.dueMs && isAtRest(last.totals, totals)) return false;
     const before = fingerprint(this.#values);
-    this.#read(atMs);
+    this.#read(totals, atMs);
     return fingerprint(this.#values) !== before;
   };
 
-  #isDue(atMs: number): boolean {
-    const last = this.#last;
-    if (last === undefined || this.#pods.length === 0 || atMs === last.atMs) return false;
-    return atMs >= last.dueMs || !isAtRest(last.all, this.#useOf(this.#inputs.layout.kubepods));
-  }
-
-  #read(atMs: number): void {
-    const all = this.#useOf(this.#inputs.layout.kubepods);
-    const histories = new Map<string, PodHistory>();
-    const inForce = this.#sums === undefined ? this.#protectionInForce() : undefined;
-    const claims = this.#pods.map((pod) => {
-      const history = pod.yieldsIdleCache ? this.#historyOf(pod, inForce, atMs) : undefined;
-      if (history === undefined) return { pod, bytes: this.#heldBytes(pod) };
-      histories.set(pod.cgroup, history);
-      return { pod, bytes: claimOf(history.min, history.need, pod.plannedBytes) };
-    });
-    const aim = (isGuaranteed: boolean) => {
-      const ofClass = claims.filter(({ pod }) => pod.isGuaranteed === isGuaranteed);
-      return {
-        claimedBytes: ofClass.reduce((sum, { bytes }) => sum + bytes, 0n),
-        mostBytes: ofClass.reduce((sum, { pod }) => sum + pod.plannedBytes, 0n),
-      };
-    };
-    const guaranteed = followSum(this.#sums?.guaranteed, aim(true), atMs);
-    const burstable = followSum(this.#sums?.burstable, aim(false), atMs);
-    const dueMs = nextReadingMs([...histories.values()], [guaranteed, burstable], atMs);
-    this.#histories = histories;
-    this.#sums = { guaranteed, burstable };
-    this.#last = { atMs, dueMs, all };
+  #read(totals: Totals, atMs: number): void {
+    const minOf = (cgroup: string): bigint => parseCounter(this.#text(`${cgroup}/memory.min`)) ?? 0n;
+    const node = followNode(
+      this.#last?.node,
+      { atMs, pods: this.#pods.map((pod) => this.#readPod(pod)), rooms: this.#rooms(totals) },
+      { ofKubepods: () => minOf(this.#inputs.layout.kubepods), ofPod: minOf },
+    );
+    this.#last = { node, totals, dueMs: Math.min(atMs + REST_MS, nextChangeMs(node)) };
     this.#values = new Map([
-      ...sumValues(guaranteed, burstable, this.#inputs),
-      ...loweredPods(histories, this.#inputs),
+      ...sumValues(node.guaranteed.sum, node.burstable.sum, this.#inputs),
+      ...loweredPods(node, this.#inputs),
     ]);
   }
 
-  /** `inForce` is there at the first reading only. */
-  #historyOf(pod: ProtectedPod, inForce: InForce | undefined, atMs: number): PodHistory | undefined {
-    const { cgroup, plannedBytes } = pod;
-    const use = this.#useOf(cgroup);
-    if (use === undefined) return undefined;
-    const before = this.#histories.get(cgroup);
-    const first = (): Need =>
-      inForce === undefined ? newPodsNeed(use, atMs) : firstNeed(use, inForce.get(pod) ?? 0n, atMs);
-    const need = before === undefined ? first() : nextNeed(before.need, use, plannedBytes, atMs);
-    const isKnown = before?.plannedBytes === plannedBytes;
-    const from = isKnown ? before.min : { bytes: this.#startingBytes(pod), wantedBytes: use.currentBytes };
-    return { need, min: followPodMin(from, need, plannedBytes), plannedBytes };
-  }
-
-  /** A value that an earlier agent has lowered stays low. */
-  #startingBytes({ cgroup, plannedBytes }: ProtectedPod): bigint {
-    const bytes = this.#minOf(cgroup);
-    return bytes === 0n ? plannedBytes : least(bytes, plannedBytes);
-  }
-
-  /** A pod without a cgroup claims nothing, and one that cannot be read loses no protection. */
-  #heldBytes({ cgroup, plannedBytes }: ProtectedPod): bigint {
+  /** A pod without a cgroup holds nothing, and one that cannot be read loses no protection. */
+  #readPod({ cgroup, isGuaranteed, plannedBytes, yieldsIdleCache }: ProtectedPod): PodReading {
     const read = this.#tree.readFile(`${cgroup}/memory.current`);
-    if (read.kind === 'missing') return 0n;
-    return least((read.kind === 'read' ? parseCounter(read.text) : undefined) ?? plannedBytes, plannedBytes);
+    const current = read.kind === 'read' ? read.text : '';
+    const heldBytes =
+      read.kind === 'missing' ? 0n : least(parseCounter(current) ?? plannedBytes, plannedBytes);
+    const use = yieldsIdleCache && current !== '' ? this.#useOf(cgroup, current) : undefined;
+    return { cgroup, isGuaranteed, plannedBytes, heldBytes, use };
   }
 
-  /** What the values in the tree protect of each pod, as an earlier agent left them. */
-  #protectionInForce(): InForce {
-    const rootBytes = this.#minOf(this.#inputs.layout.kubepods);
-    if (rootBytes === 0n) return new Map();
-    const claims = this.#pods
-      .filter(({ yieldsIdleCache }) => yieldsIdleCache)
-      .map((pod) => [pod, least(this.#heldBytes(pod), this.#minOf(pod.cgroup))] as const);
-    const claimedBytes = claims.reduce((sum, [, bytes]) => sum + bytes, 0n);
-    return new Map(
-      claims.map(([pod, bytes]) => [pod, (bytes * rootBytes) / greatest(claimedBytes, rootBytes)]),
-    );
+  #totals(): Totals {
+    const { kubepods } = this.#inputs.layout;
+    const stat = this.#text('memory.stat');
+    const anon = flatKeyedValue(stat, 'anon');
+    return {
+      kubepods: this.#useOf(kubepods, this.#text(`${kubepods}/memory.current`)),
+      takenBytes: anon === undefined ? undefined : anon + (flatKeyedValue(stat, 'shmem') ?? 0n),
+    };
   }
 
-  #minOf(cgroup: string): bigint {
-    return parseCounter(this.#text(cgroup, 'memory.min')) ?? 0n;
+  #rooms({ kubepods, takenBytes }: Totals): readonly (Room | undefined)[] {
+    const { layout, node } = this.#inputs;
+    const limitBytes = parseCounter(this.#text(`${layout.kubepods}/memory.max`));
+    return [
+      room(node.capacityBytes, takenBytes),
+      room(limitBytes, kubepods && kubepods.currentBytes - kubepods.cacheBytes),
+    ];
   }
 
-  #useOf(cgroup: string): CacheUse | undefined {
-    const [current, stat] = [this.#text(cgroup, 'memory.current'), this.#text(cgroup, 'memory.stat')];
-    return parseCacheUse(current, stat, this.#inputs.node.pageSizeBytes);
+  #useOf(cgroup: string, current: string): CacheUse | undefined {
+    return parseCacheUse(current, this.#text(`${cgroup}/memory.stat`), this.#inputs.node.pageSizeBytes);
   }
 
-  #text(cgroup: string, file: string): string {
-    const read = this.#tree.readFile(`${cgroup}/${file}`);
+  #text(path: string): string {
+    const read = this.#tree.readFile(path);
     return read.kind === 'read' ? read.text : '';
   }
+}
+
+function room(sizeBytes: bigint | undefined, takenBytes: bigint | undefined): Room | undefined {
+  return sizeBytes === undefined || takenBytes === undefined ? undefined : { sizeBytes, takenBytes };
 }
 
 function protectedPod(pod: QosPod, inputs: QosInputs): readonly ProtectedPod[] {
@@ -187,20 +149,16 @@ function areSame(some: readonly ProtectedPod[], others: readonly ProtectedPod[])
   return some.length === others.length && some.every(isSame);
 }
 
-/** When a value may change although the node rests. */
-function nextReadingMs(histories: readonly PodHistory[], sums: readonly Followed[], atMs: number): number {
-  if (histories.some(({ need, plannedBytes }) => doubtfulBytes(need) > plannedBytes / STEPS)) return atMs;
-  const followed = [...sums, ...histories.map(({ min }) => min)];
-  return Math.min(atMs + REST_MS, ...followed.flatMap(({ excess }) => excess?.untilMs ?? []));
-}
-
 /** On a full node the usage of kubepods stays the same while reclaim moves memory from one pod to another. */
-function isAtRest(then: CacheUse | undefined, now: CacheUse | undefined): boolean {
-  if (then === undefined || now === undefined) return false;
-  const restBytes = greatest(now.currentBytes / MOVED_DIVISOR, LEAST_MOVED_BYTES);
-  return (['currentBytes', 'activeBytes', 'reclaimedBytes'] as const).every(
-    (key) => now[key] - then[key] < restBytes && then[key] - now[key] < restBytes,
-  );
+function isAtRest(then: Totals, now: Totals): boolean {
+  if (then.kubepods === undefined || now.kubepods === undefined) return false;
+  const restBytes = greatest(now.kubepods.currentBytes / MOVED_DIVISOR, LEAST_MOVED_BYTES);
+  return [
+    now.kubepods.currentBytes - then.kubepods.currentBytes,
+    now.kubepods.activeBytes - then.kubepods.activeBytes,
+    now.kubepods.reclaimedBytes - then.kubepods.reclaimedBytes,
+    (now.takenBytes ?? 0n) - (then.takenBytes ?? 0n),
+  ].every((bytes) => bytes < restBytes && -bytes < restBytes);
 }
 
 function sumValues(guaranteed: Followed, burstable: Followed, inputs: QosInputs): Values {
@@ -211,7 +169,7 @@ function sumValues(guaranteed: Followed, burstable: Followed, inputs: QosInputs)
     const wantedBytes = sums.reduce((all, sum) => all + sum.wantedBytes, 0n);
     return {
       desired,
-      reason: `follows what ${classes} pods use of their protection, with room to grow: ${wantedBytes}`,
+      reason: `follows what ${classes} pods use of their protection: ${wantedBytes} with the room for growth`,
     };
   };
   const ofBurstable = value('Burstable', burstable);
@@ -225,8 +183,8 @@ function sumValues(guaranteed: Followed, burstable: Followed, inputs: QosInputs)
   ]);
 }
 
-function loweredPods(histories: ReadonlyMap<string, PodHistory>, { node }: QosInputs): Values {
-  const lowered = [...histories].filter(([, { min, plannedBytes }]) => min.bytes < plannedBytes);
+function loweredPods({ pods }: FollowedNode, { node }: QosInputs): Values {
+  const lowered = [...pods].filter(([, { min, plannedBytes }]) => min.bytes < plannedBytes);
   return new Map(
     lowered.map(([cgroup, { min, need }]) => {
       const desired = floorToPage(min.bytes, node.pageSizeBytes);

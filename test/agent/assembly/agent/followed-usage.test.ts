@@ -56,6 +56,12 @@ class Node {
     return this;
   }
 
+  /** The anonymous memory of the machine, which has 16Gi. */
+  taken(mib: number): this {
+    this.tree.write('memory.stat', `anon ${mib * MIB}\nshmem 0\n`);
+    return this;
+  }
+
   #show(cgroup: string, mib: (key: keyof Mib) => number): void {
     const stat = [
       `file_mapped ${mib('mapped') * MIB}`,
@@ -131,6 +137,12 @@ describe('kubepods', () => {
     expect([node.root, node.min('db'), node.min('idle')]).toEqual([410, 900, 900]);
   });
 
+  it('has nothing to spare once its pods rest, until one grows', () => {
+    const node = new Node([pod('db')]).use('db', { anon: 200 }).run(120);
+    expect(node.root).toBe(205);
+    expectBetween(node.use('db', { anon: 210 }).run(1).root, 274, 300);
+  });
+
   it('never has more than its pods can claim', () => {
     expect(new Node([pod('db')]).use('db', { anon: 990 }).run(1).root).toBe(900);
   });
@@ -143,7 +155,7 @@ describe('kubepods', () => {
   it('gives up freed memory within seconds', () => {
     const node = new Node([pod('db')]).use('db', { anon: 800 }).run(60);
     expectBetween(node.use('db', { anon: 100 }).run(1).root, 800, 900);
-    expectBetween(node.run(1).root, 164, 175);
+    expectBetween(node.run(1).root, 100, 105);
   });
 
   it('keeps its value when a kubelet has reset the file', () => {
@@ -189,7 +201,34 @@ describe('page cache', () => {
     expect([node.root >= 650, node.min('db')]).toEqual([true, 900]);
     node.run(60);
     expectBetween(node.min('db'), 50, 130);
-    expectBetween(node.root, 114, 210);
+    expectBetween(node.run(60).root, 50, 135);
+  });
+
+  it('that was read once gives way at once to what is about to run out of memory', () => {
+    const grownTo = (mib: number) =>
+      loaded()
+        .taken(mib - 200)
+        .run(1)
+        .taken(mib)
+        .run(1);
+    expect(grownTo(8000).min('db')).toBe(900);
+    const node = grownTo(15_000);
+    expectBetween(node.min('db'), 50, 75);
+    expectBetween(node.root, 50, 80);
+  });
+
+  it('that was read once gives way at the limit of kubepods too, and cache that is in use does not', () => {
+    const node = new Node([pod('db'), pod('used'), pod('b', 1, 4000)]);
+    node.tree.write(`${layout.kubepods}/memory.max`, `${2000 * MIB}\n`);
+    node.run(1).use('db', { inactive: 600 }).use('used', { active: 600 }).run(1);
+    node.use('b', { anon: 200 }).run(1);
+    expect([node.min('db'), node.min('used')]).toEqual([23, 900]);
+    expectBetween(node.root, 623, 650);
+  });
+
+  it('does not give way to what the protected pods themselves take', () => {
+    const node = loaded().taken(15_000).run(1).taken(15_200).use('db', { anon: 250 }).run(1);
+    expect([node.root, node.min('db')]).toEqual([900, 900]);
   });
 
   it('of a pod that has just started is protected from its first reading', () => {
