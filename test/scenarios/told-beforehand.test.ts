@@ -55,6 +55,14 @@ const OF_BUSY_NODE = [
 ];
 
 describe('on a node', () => {
+  it('plan says why a relieved container differs from its value', async () => {
+    const node = await busyNode();
+    await node.run('run', '--once', '--enforce', '--listen', 'none', ...FACTOR);
+    const { warnings } = (await node.ask('plan', ...FACTOR)) as unknown as MemoryQosPlan;
+    const relieved = warnings.filter(({ code }) => code === 'high-relieved').map(({ pod }) => pod);
+    expect(relieved.toSorted()).toEqual(['default/mapped', 'default/over', 'default/tight']);
+  });
+
   it('plan shows usage beside memory.high, and ends with the verdict', async () => {
     const { stdout } = await (await busyNode()).run('plan', ...FACTOR);
     expect(stdout).toMatch(/high +max -> 1048576000 +1110Mi \(111%\) +floor_page/);

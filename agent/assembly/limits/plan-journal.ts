@@ -1,7 +1,10 @@
 import { readJournalFile } from '../../../cgroup/disk/journal-file.ts';
-import { type Warning, warning } from '../../../cgroup/warning.ts';
+import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { podWarning, type Warning, warning } from '../../../cgroup/warning.ts';
 import type { Journal } from '../../../cgroup/write/journal.ts';
+import { raisedFromBytes, temporaryRecords } from '../../../cgroup/write/temporary.ts';
 import type { LoadedNode } from '../../inputs/load-node.ts';
+import { humanBytes } from '../../text/human.ts';
 import { stateDirectoryIn } from './state-directory.ts';
 
 /** The journal of this boot, from which a plan takes the original values of removed overrides. A plan also works without it. */
@@ -10,11 +13,12 @@ export function journalForPlan({ root, nodeqos, machine, policy }: LoadedNode): 
   readonly warnings?: readonly Warning[];
 } {
   const directory = root && stateDirectoryIn(root, nodeqos.stateDir);
-  if (directory === undefined) return {};
+  if (root === undefined || directory === undefined) return {};
   const read = readJournalFile(directory);
   if (read.kind === 'read') {
     const { journal } = read.reading;
-    return journal.bootId === (machine.bootId ?? null) ? { journal } : {};
+    const isOfThisBoot = journal.bootId === (machine.bootId ?? null);
+    return isOfThisBoot ? { journal, warnings: reliefWarnings(journal, root.cgroups) } : {};
   }
   if (read.kind === 'missing' || policy.overrides === undefined) return {};
   return {
@@ -25,4 +29,17 @@ export function journalForPlan({ root, nodeqos, machine, policy }: LoadedNode): 
       ),
     ],
   };
+}
+
+/** A plan has the formula's value also where the agent has raised it. */
+function reliefWarnings(journal: Journal, tree: FileTree): readonly Warning[] {
+  return temporaryRecords(journal).flatMap((record) => {
+    const { cgroup, inode, owner } = record;
+    const plannedBytes = raisedFromBytes(record);
+    if (plannedBytes === undefined || owner === undefined || tree.inodeOf(cgroup) !== inode) return [];
+    const pod = `${owner.namespace}/${owner.pod}`;
+    const name = owner.container === null ? pod : `${pod} (${owner.container})`;
+    const message = `${name} is relieved: it stalled under a memory.high of ${humanBytes(plannedBytes)}, so nodeqos run keeps a higher one until it fits again, and nodeqos apply does not`;
+    return [podWarning('high-relieved', pod, message)];
+  });
 }

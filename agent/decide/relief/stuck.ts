@@ -8,7 +8,7 @@ import { greatest, least, MIB } from '../../../config/numbers/bytes.ts';
 import type { StallCause, StuckAction } from '../../model/relief.ts';
 
 /** A container is held at its memory.high for this long at most. Then the thresholds decide. */
-export const MAX_HOLD_MS = 10_000;
+const MAX_HOLD_MS = 10_000;
 /** The kernel puts a throttled process to sleep for up to 2 s, in which it counts no event. */
 const LONGEST_SLEEP_MS = 2500;
 /** Counters are compared with a baseline that is renewed at this age. Over less, PSI cannot tell a stall from reclaim at work. */
