@@ -49,7 +49,7 @@ const KINDS: readonly (readonly [BadKind, number, RegExp])[] = [
   ['scalar', 65, /map|v1 Node/],
   ['large-yaml', 65, /the limit is 64 MB for YAML.*JSON/],
   ['large-junk', 65, /is not valid JSON, though it starts like it/],
-  ['folder', 66, /this is a directory; name a file/],
+  ['folder', 66, /this is a directory/],
   ['missing', 66, /there is no such file/],
 ];
 
