@@ -85,8 +85,9 @@ async function readOnceUnderAgent(node: TestNode): Promise<{ pod: TestPod; read:
   const pod = node.add({ name: 'db', class: 'Guaranteed', request: '256Mi', limit: '256Mi' });
   writeFileSync('/data/table', '');
   truncateSync('/data/table', 200 * MIB);
-  const read = async (): Promise<void> =>
+  const read = async (): Promise<void> => {
     await new Workload(pod.container, ['cat', '/data/table'], false).ended();
+  };
   await read();
   node.configure({ memoryQos: { protection: 'safe' }, eviction: { enabled: false } });
   await node.startAgent('--enforce');
