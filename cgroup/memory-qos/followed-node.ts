@@ -34,7 +34,7 @@ export interface WrittenMins {
   ofPod(cgroup: string): bigint;
 }
 
-export interface FollowedPod {
+interface FollowedPod {
   readonly need: Need;
   readonly min: Followed;
   readonly plannedBytes: bigint;
