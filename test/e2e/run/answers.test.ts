@@ -2,7 +2,14 @@ import { once } from 'node:events';
 import { existsSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { describe, expect, it } from 'vitest';
-import { type AgentOnNode, beside, FLOUR, onCalmNode, type State } from '../support/agent-on-node.ts';
+import {
+  type AgentOnNode,
+  beside,
+  FLOUR,
+  onCalmNode,
+  type State,
+  stateWithAnswer,
+} from '../support/agent-on-node.ts';
 import { answerOf } from '../support/http-answer.ts';
 
 /** Everything that a line, a label or a terminal could trip over, as the name of a pod; the last is as long as a name may be. */
@@ -121,11 +128,9 @@ describe.concurrent('an agent that is asked', () => {
       on.kernel.use(FLOUR.leaf, 230);
       const seen = await on.state(agent, ({ conditions }) => conditions.length > 0, 'a condition');
       const since = seen.thresholds.find(({ met, type }) => met && type === 'soft')?.metSinceMs;
-      const status = await beside(['status', '--root', on.node.root, '-o', 'json']);
-      const top = await beside(['top', '--root', on.node.root, '--count', '1']);
-      for (const { stdout, status: code } of [status, top]) {
-        const document = JSON.parse(stdout) as State;
-        expect(code).toBe(0);
+      const status = await stateWithAnswer(['status', '--root', on.node.root, '-o', 'json']);
+      const top = await stateWithAnswer(['top', '--root', on.node.root, '--count', '1']);
+      for (const document of [status, top]) {
         expect(document.agent).toMatchObject({
           pid: agent.child.pid,
           mode: 'dry-run',

@@ -1,7 +1,14 @@
 import { renameSync, rmSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import type { RunningNodeqos } from '../../fakes/program/running-nodeqos.ts';
-import { type AgentOnNode, beside, FLOUR, ORDERS, onCalmNode } from '../support/agent-on-node.ts';
+import {
+  type AgentOnNode,
+  beside,
+  FLOUR,
+  ORDERS,
+  onCalmNode,
+  stateWithAnswer,
+} from '../support/agent-on-node.ts';
 
 const head = 'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\n';
 const CONFIG = 'etc/nodeqos/nodeqos.yaml';
@@ -14,7 +21,7 @@ async function everywhere(on: AgentOnNode) {
   // It has to find the agent without the configuration that is refused.
   const fine = on.node.write('fine.yaml', `${head}listen: unix:${on.socket}\n`);
   const args = ['status', '--root', on.node.root, '--config', fine, '-o', 'json'];
-  const status = JSON.parse((await beside(args)).stdout) as { agent: Record<string, unknown> };
+  const status = await stateWithAnswer(args);
   const metric = (name: string) => new RegExp(`^${name} (.*)$`, 'm').exec(metrics)?.[1];
   return {
     state: agent['configurationValid'],

@@ -150,6 +150,17 @@ export async function beside(args: readonly string[]): Promise<BinaryRun> {
   return { status: code, stdout: run.stdout, stderr: run.stderr };
 }
 
+/** The state that `status` or `top` prints with the agent's answer. They wait a second for it, which a busy machine can miss. */
+export async function stateWithAnswer(args: readonly string[]): Promise<State> {
+  const endMs = performance.now() + 150_000;
+  for (;;) {
+    const { status, stdout, stderr } = await beside(args);
+    if (status !== 0) throw new Error(`status ${status}: ${stderr}`);
+    const state = JSON.parse(stdout) as State;
+    if ('mode' in state.agent || performance.now() > endMs) return state;
+  }
+}
+
 /** A test with a node of its own, on which memory is not short; the node is gone at its end. */
 export function onCalmNode(test: (on: AgentOnNode) => Promise<void>): () => Promise<void> {
   return async () => {

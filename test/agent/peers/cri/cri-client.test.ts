@@ -168,12 +168,16 @@ describe('a runtime that does not answer as it should', () => {
   });
 
   it('a call that hangs costs no other one its answer', async () => {
-    const hasty = clientOf(server.socket, 200);
+    const clock = new FakeClock();
+    const hasty = criClient({ socket: server.socket, access: { deadlineMs: 200 }, clock });
     const pod = server.pod({ name: 'cart' }, { name: 'app' });
     const id = (await hasty.containers(never))[0]?.id ?? '';
     server.troubles.set('StopContainer', 'wait').set('ListPodSandbox', 'hang');
     const stopped = hasty.stopContainer(id, 60, never);
-    await expect(hasty.sandboxes(never)).rejects.toMatchObject({ status: 69 });
+    const givenUp = expect(hasty.sandboxes(never)).rejects.toMatchObject({ status: 69 });
+    await expect.poll(() => server.asked).toHaveLength(3);
+    await clock.advance(200);
+    await givenUp;
     hasty.close();
     server.answer();
     await stopped;
