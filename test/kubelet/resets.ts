@@ -30,10 +30,14 @@ interface Watched {
 
 /** What else makes a kubelet or a runtime update a unit. The long form does each once, between two visitors. */
 const CHORES: Readonly<Record<string, (node: KubeletNode, pod: string) => Promise<unknown>>> = {
-  'a resize': (node, pod) =>
-    node.api.send('PATCH', `${PODS}/${pod}/resize`, {
-      spec: { containers: [{ name: 'main', resources: { requests: { cpu: '30m' } } }] },
-    }),
+  'a resize': async (node, pod) => {
+    const [container] = (await node.api.send<Pod>('GET', `${PODS}/${pod}`)).spec.containers;
+    const { limits, requests } = container?.resources ?? {};
+    const resources = { limits, requests: { ...requests, cpu: '30m' } };
+    await node.api.send('PATCH', `${PODS}/${pod}/resize`, {
+      spec: { containers: [{ ...container, resources }] },
+    });
+  },
   'a restart of the kubelet': (node) => node.machine.succeed('systemctl restart kubelet'),
   'a restart of a container': async (node, pod) => {
     const { status } = await node.api.send<Pod>('GET', `${PODS}/${pod}`);
@@ -49,11 +53,14 @@ const CHORES: Readonly<Record<string, (node: KubeletNode, pod: string) => Promis
 export async function expectResetsRepaired(node: KubeletNode, burstable: string): Promise<void> {
   const first = await startWatching(node);
   const recordsBefore = (await auditRecords(node)).length;
-  await provokeResets(node);
-  if (IS_LONG) await liveOn(node, burstable);
-  const last = await repaired(node, ({ values }) => values.get(TIER_LOW) === first.values.get(TIER_LOW));
-  await node.machine.succeed('systemctl stop watch-limits');
-  console.log(gapsText(last.gaps));
+  try {
+    await provokeResets(node);
+    if (IS_LONG) await liveOn(node, burstable);
+    await repaired(node, ({ values }) => values.get(TIER_LOW) === first.values.get(TIER_LOW));
+  } finally {
+    const { stdout } = await node.machine.run('systemctl stop watch-limits; cat /run/limits.txt');
+    console.log(gapsText(parseChanges(stdout).gaps));
+  }
   if (IS_LONG) console.log(await node.machine.succeed("cut -d ' ' -f 4- /var/log/pods/nodeqos_*/*/*.log"));
   const records = (await auditRecords(node)).slice(recordsBefore);
   const ofTier = records.filter(
@@ -105,7 +112,7 @@ async function liveOn(node: KubeletNode, burstable: string): Promise<void> {
     await node.api.send('DELETE', path);
     await node.until(`${path} is gone`, async () => (await node.api.status(path)) === 404);
     await repaired(node);
-    const [chore, run] = (visits % 3 === 0 ? chores.shift() : undefined) ?? [];
+    const [chore, run] = chores.shift() ?? [];
     const load = `host load ${loadavg()[0]?.toFixed(1) ?? ''}`;
     console.log(`${timeOf(Date.now())}: ${load}${chore === undefined ? '' : `; ${chore}`}`);
     await run?.(node, burstable);
@@ -121,7 +128,7 @@ async function repaired(
     const watched = parseChanges(await node.machine.succeed('cat /run/limits.txt'));
     if (watched.gaps.every(({ toMs }) => toMs !== undefined)) return isSettled(watched) && watched;
     const paused = (await auditRecords(node)).filter(({ leftAlone }) => leftAlone !== undefined);
-    expect(paused, gapsText(watched.gaps)).toEqual([]);
+    expect(paused).toEqual([]);
     return false;
   };
   return await node.until('every reset is repaired', find, 250);
