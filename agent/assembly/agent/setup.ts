@@ -10,7 +10,7 @@ import {
   fallbackEvictors,
 } from '../../decide/eviction/mode.ts';
 import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
-import { likelyWriter } from '../../decide/memory-qos/likely-writer.ts';
+import { isMemoryQosOn, likelyWriter } from '../../decide/memory-qos/likely-writer.ts';
 import { type TaintEvictionMode, taintEvictionMode } from '../../decide/taints/mode.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { loadSetup, type NodeSetup } from '../../inputs/load-node.ts';
@@ -170,7 +170,7 @@ export function memoryQosRules(
     desired: desiredLimits({ kubelet, policy, thresholds, machine, nodeObject, layout }, root.cgroups),
     likelyWriter: (cgroup) =>
       likelyWriter(cgroup, {
-        kubeletWrites: !kubelet.memoryQosGateStatedFalse && liveKubelet(root) !== undefined,
+        kubeletWrites: isMemoryQosOn(kubelet) && liveKubelet(root) !== undefined,
         driver: layout.driver,
       }),
   };

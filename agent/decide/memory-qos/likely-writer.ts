@@ -1,4 +1,14 @@
-import type { CgroupDriver } from '../../../config/kubelet/settings.ts';
+import { isGateOn } from '../../../config/kubelet/gates.ts';
+import type { CgroupDriver, KubeletSettings } from '../../../config/kubelet/settings.ts';
+import { rulesMinor } from '../../../config/kubelet/version.ts';
+
+type GateSettings = Pick<KubeletSettings, 'version' | 'memoryQosGateStatedTrue' | 'memoryQosGateStatedFalse'>;
+
+/** The kubelet's MemoryQoS gate: as stated, or else by its release's default. An unknown release counts as the newest. */
+export function isMemoryQosOn(kubelet: GateSettings): boolean {
+  if (kubelet.memoryQosGateStatedFalse) return false;
+  return kubelet.memoryQosGateStatedTrue ?? isGateOn({}, 'MemoryQoS', rulesMinor(kubelet.version));
+}
 
 /** What else on the node could be writing limits. */
 export interface OtherWriters {
