@@ -1,3 +1,5 @@
+import { MIB } from '../../config/numbers/bytes.ts';
+
 const UNITS = ['Ki', 'Mi', 'Gi', 'Ti', 'Pi', 'Ei'] as const;
 
 /** Formats bytes: 400Mi, 22.1Mi, -1.5Gi, 512 bytes. Rounded to one decimal, which is omitted if it is 0. */
@@ -10,6 +12,12 @@ export function humanBytes(bytes: bigint): string {
   const rounded = tenths(bytes, unit);
   const fraction = rounded % 10n === 0n ? '' : `.${rounded % 10n}`;
   return `${rounded / 10n}${fraction}${UNITS[unit] ?? ''}`;
+}
+
+/** Whole Mi up to 10Gi, where a tenth of a Gi would hide the difference between two amounts. */
+export function preciseBytes(bytes: bigint): string {
+  const mebibytes = (bytes + MIB / 2n) / MIB;
+  return mebibytes >= 100n && mebibytes < 10_240n ? `${mebibytes}Mi` : humanBytes(bytes);
 }
 
 function tenths(bytes: bigint, unit: number): bigint {

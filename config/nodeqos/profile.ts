@@ -59,9 +59,14 @@ function layoutFaults({ memoryQos }: NodeQosDocument): readonly Fault[] {
   return [{ path: ['memoryQos', 'protection'], message }];
 }
 
-function reliefFaults({ stuckContainers }: NodeQosDocument, stated: PlainRecord): readonly Fault[] {
+function reliefFaults(
+  { stuckContainers, memoryQos }: NodeQosDocument,
+  stated: PlainRecord,
+): readonly Fault[] {
   const mode =
-    'profile protect turns on no throttling without relief, since a container can hang under memory.high; delete this line';
+    memoryQos.throttlingFactor === undefined
+      ? 'profile protect turns on no throttling without relief, since a container can hang under memory.high; delete this line'
+      : 'memoryQos.throttlingFactor throttles, and without relief a container can hang under memory.high; delete this line';
   const slower =
     'slows down the relief that profile protect relies on, so a container can stall under memory.high; delete this line';
   return Object.entries({

@@ -88,7 +88,9 @@ const memoryQos = z.strictObject({
   enabled: z
     .boolean()
     .default(true)
-    .describe('Whether memory.min, memory.low and memory.high are planned and, in enforce, written'),
+    .describe(
+      'Whether the agent plans memory.min, memory.low and memory.high and, in enforce, writes them; plan and apply do so anyway',
+    ),
   throttlingFactor: z
     .number()
     .gt(0)

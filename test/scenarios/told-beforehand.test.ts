@@ -55,6 +55,32 @@ const OF_BUSY_NODE = [
 ];
 
 describe('on a node', () => {
+  it('a dry-run logs the relieved value that enforce would write', async () => {
+    const { stdout, stderr, warnings } = await (await busyNode()).run(
+      'run',
+      '--once',
+      '--listen',
+      'none',
+      ...FACTOR,
+    );
+    expect(stdout + stderr).toMatch(
+      /would write memory.high of default\/over, container app: max -> \w+ \(relieved/,
+    );
+    expect(stdout + stderr).toContain(
+      'would write memory.high of default/idle, container app: max -> 1048576000',
+    );
+    expect(warnings.join()).not.toContain('dry-run relieves none');
+  });
+
+  it('a dry-run warns of the throttles that were left for it', async () => {
+    const node = await busyNode();
+    await node.run('apply', ...FACTOR);
+    const { warnings } = await node.run('run', '--once', '--listen', 'none');
+    expect(warnings.join()).toContain(
+      '7 containers have a memory.high that nodeqos wrote earlier, and dry-run relieves none',
+    );
+  });
+
   it('plan says why a relieved container differs from its value', async () => {
     const node = await busyNode();
     await node.run('run', '--once', '--enforce', '--listen', 'none', ...FACTOR);
@@ -76,7 +102,7 @@ describe('on a node', () => {
   default/near (app) is close to being throttled: it uses 900Mi and needs 900Mi under a memory.high of 1000Mi
 1 container would have room: default/idle (app).
 The usage of 1 container is not known, so throttling cannot be ruled out: default/unread (app).
-If a container would stall, nodeqos run starts it relieved, with a higher memory.high; nodeqos apply does not.
+If a container would stall, nodeqos run starts it relieved, with a higher memory.high.
 `);
   });
 

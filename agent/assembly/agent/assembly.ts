@@ -171,7 +171,14 @@ async function assembleFrom(
           isNative(native) ? native : undefined,
         );
   const memoryQos: MemoryQosReconciler = new MemoryQosReconciler(
-    { tree: root.cgroups, watch, limits, reporter, startsRelieved: (entry) => relief.startsRelieved(entry) },
+    {
+      tree: root.cgroups,
+      watch,
+      limits,
+      reporter,
+      startsRelieved: (entry) => relief.startsRelieved(entry),
+      wouldStartRelieved: (entry) => relief.wouldStartRelieved(entry),
+    },
     memoryQosRules(first, env),
   );
   const manager = serviceManager(io.env, native);

@@ -1,11 +1,15 @@
+import { readJournalFile } from '../../../cgroup/disk/journal-file.ts';
 import { failed } from '../../../cgroup/disk/mount.ts';
 import { writeReclaim } from '../../../cgroup/disk/reclaim-file.ts';
+import { throttleRecords } from '../../../cgroup/write/temporary.ts';
 import { hasLadder } from '../../../config/nodeqos/relief.ts';
 import { WriteQueue } from '../../act/relief/write-queue.ts';
 import { ladderInForce } from '../../decide/relief/ladder.ts';
 import { ReliefReader } from '../../observe/relief/relief-reader.ts';
 import type { EventReporter } from '../../run/event-reporter.ts';
 import { Relief, type ReliefRules } from '../../run/relief/relief.ts';
+import { counted } from '../../text/human.ts';
+import { writablePaths } from '../limits/write-session.ts';
 import type { AgentEnvironment, AgentInputs } from './setup.ts';
 import type { NodeWriteAccess } from './write-access.ts';
 
@@ -45,6 +49,10 @@ export function reliefUpdate(parts: ReliefParts & { readonly relief: Relief }): 
   return async () => {
     const { inputs } = parts.current;
     if (inputs === seen) return;
+    // Under `protect`, a reload to dry-run lifts them.
+    const mayHaveThrottles =
+      seen === undefined || (seen.settings.mode === 'enforce' && seen.settings.profile !== 'protect');
+    if (inputs.settings.mode === 'dry-run' && mayHaveThrottles) warnOfThrottles(inputs, parts.env);
     seen = inputs;
     const isLadderBlind = hasLadder(inputs.settings.reclaim) && inputs.node.stats.kind !== 'cgroup';
     await parts.reporter.trouble('reclaim', isLadderBlind ? NEEDS_CGROUP_STATS : undefined);
@@ -52,17 +60,31 @@ export function reliefUpdate(parts: ReliefParts & { readonly relief: Relief }): 
   };
 }
 
+/** An earlier run or `apply` may have left values of memory.high, which dry-run cannot raise. */
+function warnOfThrottles({ settings, node }: AgentInputs, { root, io }: AgentEnvironment): void {
+  const read = readJournalFile(writablePaths(root, settings.stateDir).stateDirectory);
+  if (read.kind !== 'read' || read.reading.journal.bootId !== (node.machine.bootId ?? null)) return;
+  const inForce = throttleRecords(read.reading.journal).filter(
+    ({ cgroup, inode, restoreTo }) => restoreTo === undefined && root.cgroups.inodeOf(cgroup) === inode,
+  );
+  if (inForce.length === 0) return;
+  const count = counted(BigInt(inForce.length), 'container has', 'containers have');
+  io.warn(
+    `${count} a memory.high that nodeqos wrote earlier, and dry-run relieves none that stalls under it; enforce again, or stop the agent and run nodeqos reset`,
+  );
+}
+
 function reliefRules(
   { settings, node, resolvedMode }: AgentInputs,
   { question }: AgentEnvironment,
 ): ReliefRules {
-  const { reclaim, stuckContainers: stuck, eviction } = settings;
+  const { reclaim, stuckContainers, eviction } = settings;
   // A single tick cannot wait for a result.
   const canReclaim = node.stats.kind === 'cgroup' && !question.once;
   const isBesideKubelet = resolvedMode.kubelet !== undefined || eviction.alongsideKubelet === 'act';
   return {
     reclaim: ladderInForce(reclaim, canReclaim ? resolvedMode.evictions : 'off'),
-    stuckContainers: { ...stuck, mode: stuck.mode === 'enforce' ? settings.mode : stuck.mode },
+    stuckContainers,
     mode: settings.mode,
     liftsThrottles: settings.profile === 'protect' && settings.mode === 'enforce',
     kubeletThresholds: isBesideKubelet ? node.kubelet.evictionThresholds : [],

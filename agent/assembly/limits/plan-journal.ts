@@ -39,7 +39,7 @@ function reliefWarnings(journal: Journal, tree: FileTree): readonly Warning[] {
     if (plannedBytes === undefined || owner === undefined || tree.inodeOf(cgroup) !== inode) return [];
     const pod = `${owner.namespace}/${owner.pod}`;
     const name = owner.container === null ? pod : `${pod} (${owner.container})`;
-    const message = `${name} is relieved: it stalled under a memory.high of ${humanBytes(plannedBytes)}, so nodeqos run keeps a higher one until it fits again, and nodeqos apply does not`;
+    const message = `${name} is relieved: it stalled under a memory.high of ${humanBytes(plannedBytes)}, so nodeqos run keeps a higher one than this plan until it fits again`;
     return [podWarning('high-relieved', pod, message)];
   });
 }

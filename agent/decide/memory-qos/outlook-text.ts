@@ -1,6 +1,5 @@
 import type { Warning } from '../../../cgroup/warning.ts';
-import { MIB } from '../../../config/numbers/bytes.ts';
-import { counted, humanBytes } from '../../text/human.ts';
+import { counted, preciseBytes } from '../../text/human.ts';
 import { truncatedList } from '../../text/sentences.ts';
 import {
   isStalling,
@@ -16,7 +15,8 @@ import type { MemoryQosPlan } from './plan.ts';
 /** A judged cgroup, with its node where several are shown. */
 type Located = ThrottledCgroup & { readonly node?: string };
 
-const REMEDY = 'raise its limit, or use nodeqos run with profile: protect';
+const REMEDY =
+  'raise its limit, or state no throttling factor and leave memory.high to nodeqos run with profile: protect';
 
 /** The verdict on a plan's memory.high; no line if it has none. At most `maxLines` containers of a kind get a line. */
 export function verdictLines(
@@ -83,23 +83,25 @@ export function stallWarnings({
 /** Usage for a table, with its share of memory.high. */
 export function usageCell({ usedBytes, highBytes }: ThrottledCgroup): string {
   if (usedBytes === undefined) return 'not known';
-  return highBytes === 0n ? amount(usedBytes) : `${amount(usedBytes)} (${(usedBytes * 100n) / highBytes}%)`;
+  return highBytes === 0n
+    ? preciseBytes(usedBytes)
+    : `${preciseBytes(usedBytes)} (${(usedBytes * 100n) / highBytes}%)`;
 }
 
 function whatFollows(relief: boolean): string {
   return relief
-    ? 'If a container would stall, nodeqos run starts it relieved, with a higher memory.high; nodeqos apply does not.'
+    ? 'If a container would stall, nodeqos run starts it relieved, with a higher memory.high.'
     : "Neither nodeqos run nor nodeqos apply would relieve a container that stalls: delete stuckContainers.mode, as profile: protect expects, or raise the container's limit.";
 }
 
 /** The predicate of a sentence about a container. */
 function prospectOf(one: ThrottledCgroup): string {
   const { outcome, usedBytes, neededBytes, neededAtMostBytes, highBytes } = one;
-  const high = `a memory.high of ${amount(highBytes)}`;
+  const high = `a memory.high of ${preciseBytes(highBytes)}`;
   if (usedBytes === undefined) return `would have ${high}; its usage is not known`;
   const atLeast = neededAtMostBytes === undefined ? '' : 'at least ';
-  const needs = neededBytes === undefined ? '' : ` and needs ${atLeast}${amount(neededBytes)}`;
-  const uses = `it uses ${amount(usedBytes)}${needs}`;
+  const needs = neededBytes === undefined ? '' : ` and needs ${atLeast}${preciseBytes(neededBytes)}`;
+  const uses = `it uses ${preciseBytes(usedBytes)}${needs}`;
   switch (outcome) {
     case 'stalls':
       return (neededBytes ?? 0n) > highBytes
@@ -124,10 +126,4 @@ function nameOf(one: Located): string {
 
 function containers({ length }: readonly unknown[]): string {
   return counted(BigInt(length), 'container', 'containers');
-}
-
-/** Whole Mi up to 10Gi, where a tenth of a Gi would hide the difference between two amounts. */
-function amount(bytes: bigint): string {
-  const mebibytes = (bytes + MIB / 2n) / MIB;
-  return mebibytes >= 100n && mebibytes < 10_240n ? `${mebibytes}Mi` : humanBytes(bytes);
 }

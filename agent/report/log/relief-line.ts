@@ -7,7 +7,7 @@ import type {
   StuckAction,
   StuckEvent,
 } from '../../model/relief.ts';
-import { humanBytes, humanDuration } from '../../text/human.ts';
+import { humanBytes, humanDuration, preciseBytes } from '../../text/human.ts';
 
 interface Line {
   readonly level: 'error' | 'warning' | 'notice' | 'info' | 'debug';
@@ -72,7 +72,7 @@ function ladderLine({ outcome, signal, pod, requestedBytes, gainedBytes, tookMs 
 
 function stuckLine({ pod, container, highBytes, currentBytes, stalledMs, action, cause }: StuckEvent): Line {
   const name = container === null ? pod : `${pod}, container ${container},`;
-  const usage = `using ${humanBytes(currentBytes)} under a memory.high of ${humanBytes(highBytes)}`;
+  const usage = `using ${preciseBytes(currentBytes)} under a memory.high of ${preciseBytes(highBytes)}`;
   const lasted = stalledMs < 1000 ? '' : `, and has been stuck for ${humanDuration(stalledMs)}`;
   return {
     level: action === 'relax' ? 'notice' : 'warning',

@@ -34,7 +34,14 @@ import { HeldSums } from './held-sums.ts';
 import { LimitCache } from './limit-cache.ts';
 import { RemovedOverrides } from './removed-overrides.ts';
 import { Shortfalls, shortfallText } from './shortfalls.ts';
-import { DryRunWrites, driftEvent, requestedWrite, WriteTotals, writeEvents } from './write-events.ts';
+import {
+  DryRunWrites,
+  driftEvent,
+  type RelievedEntry,
+  requestedWrite,
+  WriteTotals,
+  writeEvents,
+} from './write-events.ts';
 
 /** What writing limits needs: their files and the journal. */
 export interface WritableLimits extends LimitWritePorts {
@@ -72,6 +79,8 @@ export interface ReconcilerDependencies {
   readonly reporter: EventReporter;
   /** Asked before each write of a memory.high. True means that relief writes a temporary value instead. */
   startsRelieved?(entry: PlanEntry): boolean;
+  /** Its counterpart for dry-run. */
+  readonly wouldStartRelieved?: RelievedEntry;
 }
 
 /** Desired values are recomputed after this time even if nothing changed: a runtime may have created cgroups meanwhile. */
@@ -114,7 +123,7 @@ export class MemoryQosReconciler {
     this.#rules = rules;
     this.#cache = new LimitCache(deps.tree, deps.watch);
     this.#alarm = new DriftAlarm(deps.tree, deps.watch);
-    this.#dryRunWrites = new DryRunWrites(deps.reporter);
+    this.#dryRunWrites = new DryRunWrites(deps.reporter, deps.wouldStartRelieved);
   }
 
   /** Applies new rules from the next tick on. Switching to dry-run drops the writes that have not started. */

@@ -70,14 +70,19 @@ export function requestedWrite(entry: LocatedEntry, tree: FileTree): readonly Re
     : [{ ...ownerOf(entry), ...ownerField(entry), cgroup, file, inode, desired, from: current, reason }];
 }
 
+/** What relief would write in place of an entry; undefined if it would leave it as it is. */
+export type RelievedEntry = (entry: PlanEntry) => Pick<PlanEntry, 'desired' | 'reason'> | undefined;
+
 /** Reports what dry-run would write: each file once, and again when its current or desired value changes. */
 export class DryRunWrites {
   readonly #reporter: EventReporter;
+  readonly #relieved: RelievedEntry | undefined;
   #reported = new Map<string, string>();
   #differing: readonly PlanEntry[] | undefined;
 
-  constructor(reporter: EventReporter) {
+  constructor(reporter: EventReporter, relieved?: RelievedEntry) {
     this.#reporter = reporter;
+    this.#relieved = relieved;
   }
 
   async report(differing: readonly PlanEntry[]): Promise<void> {
@@ -93,7 +98,7 @@ export class DryRunWrites {
       const what = `${current ?? 'unknown'} -> ${desired}`;
       this.#reported.set(key, what);
       if (before.get(key) === what) continue;
-      events.push(dryRunWriteEvent({ ...entry, cgroup }));
+      events.push(dryRunWriteEvent({ ...entry, ...this.#relieved?.(entry), cgroup }));
     }
     if (events.length === 0) return;
     await this.#reporter.events([

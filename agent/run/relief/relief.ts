@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
-import { hasLadder, type ReliefSettings } from '../../../config/nodeqos/relief.ts';
+import { formatLimit } from '../../../cgroup/tree/memory-files.ts';
+import { hasLadder, type ReliefSettings, type StuckSettings } from '../../../config/nodeqos/relief.ts';
 import type { Threshold } from '../../../config/signal.ts';
 import { eligibilityRules } from '../../decide/eviction/pending/pending.ts';
 import { candidateOf } from '../../decide/eviction/ranking/candidate.ts';
@@ -24,7 +25,7 @@ import { Ladder } from './ladder.ts';
 import { type OverrideDependencies, Overrides } from './overrides.ts';
 import { StuckDetector } from './stuck-detector.ts';
 
-/** The settings in force: what is `enforce` in them is done. */
+/** What is `enforce` in these settings is done, if the agent's mode is too. */
 export interface ReliefRules extends ReliefSettings {
   /** Those of a kubelet that evicts on this node too. */
   readonly kubeletThresholds: readonly Threshold[];
@@ -54,7 +55,7 @@ export class Relief {
   constructor(ports: Omit<ReliefDependencies, 'overrides'> & OverrideDependencies, settings: ReliefRules) {
     this.#deps = { ...ports, overrides: new Overrides(ports) };
     this.#ladder = new Ladder(this.#deps);
-    this.#stuck = new StuckDetector(this.#deps, settings.stuckContainers);
+    this.#stuck = new StuckDetector(this.#deps, stuckInForce(settings));
     this.#settings = settings;
   }
 
@@ -64,7 +65,7 @@ export class Relief {
     this.#settings = settings;
     if (isDeepStrictEqual(settings, before)) return;
     this.#ladder.cancel();
-    this.#stuck.use(settings.stuckContainers);
+    this.#stuck.use(stuckInForce(settings));
     if (before.liftsThrottles && settings.mode === 'dry-run')
       this.#deps.overrides.liftAll('dry-run relieves no container');
   }
@@ -83,6 +84,13 @@ export class Relief {
   /** Takes over a planned write of memory.high that would do harm, and returns whether it has. */
   startsRelieved(entry: PlanEntry): boolean {
     return this.#stuck.startsRelieved(entry);
+  }
+
+  /** For dry-run: what enforce mode would write in place of this entry. */
+  wouldStartRelieved(entry: PlanEntry): Pick<PlanEntry, 'desired' | 'reason'> | undefined {
+    const override =
+      this.#settings.stuckContainers.mode === 'enforce' ? this.#stuck.inPlaceOf(entry) : undefined;
+    return override && { desired: formatLimit(override.to), reason: override.reason };
   }
 
   markStuck(usage: UsageByUid): UsageByUid {
@@ -144,4 +152,8 @@ export class Relief {
   get isLifting(): boolean {
     return this.#isLifting;
   }
+}
+
+function stuckInForce({ stuckContainers, mode }: ReliefRules): StuckSettings {
+  return stuckContainers.mode === 'enforce' ? { ...stuckContainers, mode } : stuckContainers;
 }

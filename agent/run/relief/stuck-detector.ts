@@ -14,6 +14,7 @@ import {
 import type { Pod, UsageByUid } from '../../model/pod.ts';
 import type { Throttleable } from '../../observe/relief/relief-reader.ts';
 import type { ReliefDependencies } from './dependencies.ts';
+import type { Override } from './overrides.ts';
 
 /** Between two samples while a container is throttled. Most stalls show in the first, thrashing in the second. */
 const SAMPLE_INTERVAL_MS = 200;
@@ -71,28 +72,28 @@ export class StuckDetector {
 
   /** Takes over a planned write of memory.high that would do harm, and returns whether it has. */
   startsRelieved(entry: PlanEntry): boolean {
-    const { reader, overrides } = this.#deps;
+    const { overrides } = this.#deps;
     const { cgroup } = entry;
-    const { owner } = ownerField(entry);
-    const planned = parseLimit(entry.desired);
-    if (cgroup === null || owner === undefined) return false;
+    if (cgroup === null) return false;
     if (overrides.isBusy(cgroup)) return true;
-    const isRelieved = overrides.isRaised(cgroup);
-    if (typeof planned !== 'bigint' || !(isRelieved || this.#settings.mode === 'enforce')) return false;
+    const override =
+      this.#settings.mode === 'enforce' || overrides.isRaised(cgroup) ? this.inPlaceOf(entry) : undefined;
+    if (override !== undefined) overrides.raise(override);
+    return override !== undefined;
+  }
+
+  /** The value that has to stand in for a planned one; undefined if that is harmless. */
+  inPlaceOf(entry: PlanEntry): Override | undefined {
+    const { reader, overrides } = this.#deps;
+    const { cgroup, file } = entry;
+    const { owner } = ownerField(entry);
+    const planned = file === 'memory.high' ? parseLimit(entry.desired) : undefined;
+    if (cgroup === null || owner === undefined || typeof planned !== 'bigint') return undefined;
     const sample = reader.sample({ owner, cgroup });
-    const to = sample && relievedStart(sample, planned, isRelieved);
-    if (sample === undefined || to === undefined) return false;
+    const to = sample && relievedStart(sample, planned, overrides.isRaised(cgroup));
+    if (sample === undefined || to === undefined) return undefined;
     const reason = `relieved: it would stall under the planned value of ${planned}`;
-    overrides.raise({
-      owner,
-      cgroup,
-      inode: sample.inode,
-      from: sample.high,
-      to,
-      restoreTo: planned,
-      reason,
-    });
-    return true;
+    return { owner, cgroup, inode: sample.inode, from: sample.high, to, restoreTo: planned, reason };
   }
 
   /** Marks the pods that move up the ranking. */

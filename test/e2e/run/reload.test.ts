@@ -147,9 +147,13 @@ describe.concurrent('run whose nodeqos.yaml changes', () => {
       renameSync(fresh, on.node.path(CONFIG));
       expect(await reloaded(on, agent, 1)).toMatchObject({ ok: true, mode: 'enforce' });
       on.node.write('etc/nodeqos/nodeqos.yaml.d/10-calm.yaml', 'mode: dry-run\n');
-      expect(await reloaded(on, agent, 2)).toMatchObject({ ok: true, mode: 'dry-run' });
+      // The new directory and its file can be two changes.
+      const reloadedTo = (mode: string) =>
+        agent.until(() => on.records('reload').at(-1)?.['mode'] === mode, `a reload to ${mode}`);
+      await reloadedTo('dry-run');
       rmSync(on.node.path('etc/nodeqos/nodeqos.yaml.d/10-calm.yaml'));
-      expect(await reloaded(on, agent, 3)).toMatchObject({ ok: true, mode: 'enforce' });
+      await reloadedTo('enforce');
+      expect(on.records('reload').filter(({ ok }) => ok !== true)).toEqual([]);
     }),
   );
 });
@@ -185,8 +189,8 @@ describe.concurrent('run that is told to read its configuration again', () => {
         on
           .records('write')
           .filter(({ cgroup }) => cgroup === ORDERS.leaf)
-          .map(({ file, to }) => [file, to]),
-      ).toContainEqual(['memory.high', '671088640']);
+          .map(({ reason }) => reason),
+      ).toContain('relieved: it would stall under the planned value of 671088640');
       expect(on.kernel.killed).toEqual([]);
       // Half an edit is no configuration: the kubelet's is as closely looked at as nodeqos' own.
       writeFileSync(
