@@ -2,7 +2,7 @@
 // parent with less than its children claim cuts every claim in proportion, the needed with the idle; a parent with more hands
 // the rest to whoever is there (memory_recursiveprot). So idle cache is left out at the pod, and kubepods has just the claims.
 import { greatest, least, MIB } from '../../config/numbers/bytes.ts';
-import { type Need, neededBytes } from './need.ts';
+import { type Need, inUseBytes } from './need.ts';
 
 /** A value is written one step above what is wanted, and stays while it is at most two above: 5%. */
 export const STEPS = 40n;
@@ -53,7 +53,7 @@ function follow(before: Followed, aim: Aim, { atMs, isRunningOut }: Moment): Fol
 /** The memory.min of a pod: the planned value, unless that would protect idle page cache. */
 export function followPodMin(before: Followed, need: Need, plannedBytes: bigint, moment: Moment): Followed {
   const { currentBytes } = need.use;
-  const wantedBytes = neededBytes(need);
+  const wantedBytes = inUseBytes(need);
   if (wantedBytes >= least(currentBytes, plannedBytes)) return { bytes: plannedBytes, wantedBytes };
   const heldBytes = before.bytes < plannedBytes ? before.bytes : least(currentBytes, plannedBytes);
   const excessBytes = heldBytes - wantedBytes;

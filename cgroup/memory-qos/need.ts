@@ -76,11 +76,11 @@ export function nextNeed(before: Need, use: CacheUse, mostBytes: bigint, atMs: n
 }
 
 /** The pod's memory less its idle page cache. */
-export function neededBytes({ use, provenBytes, freshBytes }: Need): bigint {
+export function inUseBytes({ use, provenBytes, freshBytes }: Need): bigint {
   return use.currentBytes - greatest(use.cacheBytes - provenBytes - freshBytes, 0n);
 }
 
 /** How much of what it needs will turn out to be idle within seconds, unless it goes on reading. */
 export function doubtfulBytes(need: Need): bigint {
-  return neededBytes(need) - neededBytes({ ...need, freshBytes: 0n });
+  return inUseBytes(need) - inUseBytes({ ...need, freshBytes: 0n });
 }

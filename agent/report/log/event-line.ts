@@ -136,7 +136,9 @@ function appliedLine({ written, failed, wanted }: EventOf<'plan-applied'>): Line
     ...(failed > 0 ? [`${failed} failed`] : []),
     ...(wanted > 0 ? [`${wanted} would be written`] : []),
   ];
-  return { level: failed > 0 ? 'warning' : 'info', text: `Memory QoS values: ${parts.join(', ')}` };
+  // A single write has its own line.
+  const level = written === 1 && wanted === 0 ? 'debug' : 'info';
+  return { level: failed > 0 ? 'warning' : level, text: `Memory QoS values: ${parts.join(', ')}` };
 }
 
 /** The log names pods and containers; the audit record has the cgroup path. */
