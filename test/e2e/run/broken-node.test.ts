@@ -19,6 +19,8 @@ describe.skipIf(!canMount).concurrent('run (needs root and unshare -m)', () => {
       await run.evicts();
       await run.evicts();
       expect(run.node.changed()).toEqual([]);
+      // An urgent eviction does not wait for the disk, so the failure is in the state of a later tick.
+      await run.untilTrouble('pending:');
       const { troubles } = await run.state();
       expect(troubles.map((one) => one.split(':')[0])).toEqual(['audit', 'lock', 'pending']);
       expect((await run.ask('/metrics')).body).toMatch(/^nodeqos_trouble\{part="lock"\} 1$/m);
