@@ -2,7 +2,7 @@
 // parent with less than its children claim cuts every claim in proportion, the needed with the idle; a parent with more hands
 // the rest to whoever is there (memory_recursiveprot). So idle cache is left out at the pod, and kubepods has just the claims.
 import { greatest, least, MIB } from '../../config/numbers/bytes.ts';
-import { type Need, inUseBytes } from './need.ts';
+import { inUseBytes, type Need } from './need.ts';
 
 /** A value is written one step above what is wanted, and stays while it is at most two above: 5%. */
 export const STEPS = 40n;
