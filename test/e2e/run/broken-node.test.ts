@@ -87,9 +87,11 @@ describe.skipIf(!canMount).concurrent('run (needs root and unshare -m)', () => {
       expect(run.lines('records wait')).toBe(1);
       run.inside('rm "$ROOT/log/filler"; mount -o remount,size=8m "$ROOT/log"');
       await run.untilState(({ troubles }) => troubles.length === 0, 'no trouble is left');
-      const kinds = run.audit(`${log}/audit.jsonl`);
-      expect([kinds[0], kinds.includes('lost')]).toEqual(['start', false]);
-      expect(kinds.filter((kind) => kind === 'write')).toHaveLength(run.lines('wrote memory.'));
+      // The successor's values are being written meanwhile, and the log and the file each lag by a moment.
+      const records = () => run.audit(`${log}/audit.jsonl`);
+      const missing = () => run.lines('wrote memory.') - records().filter((kind) => kind === 'write').length;
+      await expect.poll(missing, { timeout: 30_000 }).toBe(0);
+      expect([records()[0], records().includes('lost')]).toEqual(['start', false]);
       await run.stop();
     }),
   );
