@@ -116,7 +116,8 @@ export interface UnfinishedEviction {
 export type EvictionOutcome =
   | { readonly kind: 'gone' }
   | { readonly kind: 'still-there'; readonly why: string }
-  | { readonly kind: 'refused'; readonly why: string }
+  /** `budget`: a PodDisruptionBudget refused, which can recover at any time. */
+  | { readonly kind: 'refused'; readonly why: string; readonly budget?: { readonly retryAfterMs?: number } }
   /** The peer failed (credentials, role, load, timeout, connection), which says nothing about the pod. */
   | {
       readonly kind: 'unreachable';
