@@ -16,13 +16,6 @@ import {
 } from './api-responses.ts';
 import { stillThere, TERMINATION_TIMEOUT_MS } from './outcome.ts';
 
-/**
- * The minimum time for retrying a budget: a hard threshold has a grace period of one second, and budgets recover in
- * seconds.
- */
-const MIN_BUDGET_RETRY_MS = 15_000;
-/** Used if the server sends no Retry-After. */
-const BUDGET_RETRY_DELAY_MS = 3000;
 /** The interval for polling a terminating pod. */
 const FIRST_POLL_MS = 200;
 const MAX_POLL_MS = 2000;
@@ -46,8 +39,8 @@ export interface ApiEvictorOptions {
  * new pod of the same name is never touched. The pod is gone when it is deleted, replaced, or in a terminal phase.
  *
  * The grace period is at least one second: 0 would force-delete the pod without its kubelet's confirmation. A pod that is
- * already terminating is only waited for. Server errors are not retried here: each tick decides again whether the pod still
- * has to be evicted.
+ * already terminating is only waited for. Neither refusals nor server errors are retried here: a tick decides each request
+ * anew.
  */
 export function createApiEvictor(options: ApiEvictorOptions): Evictor {
   return { name: 'api', evict: (target, signal) => evict(options, target, signal) };
@@ -77,12 +70,6 @@ interface KnownTarget extends EvictionTarget {
   readonly uid: string;
 }
 
-/** The result of one request: a final outcome, acceptance, or a delay before the retry. */
-type Step =
-  | { readonly kind: 'ended'; readonly outcome: EvictionOutcome }
-  | { readonly kind: 'accepted' }
-  | { readonly kind: 'pause'; readonly ms: number };
-
 /** The eviction of one pod. */
 class ApiEviction {
   readonly #options: ApiEvictorOptions;
@@ -91,10 +78,8 @@ class ApiEviction {
   readonly #graceSeconds: number;
   readonly #startedAtMs: number;
   readonly #endMs: number;
-  #isDeletion = false;
   /** Until when a fallback waits for the server's next answer. */
   #answerByMs: number;
-  #refusals = 0;
 
   constructor(options: ApiEvictorOptions, target: KnownTarget, signal: AbortSignal) {
     const { clock, longestDyingMs = TERMINATION_TIMEOUT_MS } = options;
@@ -116,55 +101,32 @@ class ApiEviction {
 
   /** Returns undefined once the server has accepted the eviction. */
   async #requestEviction(): Promise<EvictionOutcome | undefined> {
-    const { clock } = this.#options;
-    for (;;) {
-      if (this.#signal.aborted) return stillThere('the agent stopped before the API server had answered');
-      const step = await this.#step();
-      if (step.kind === 'ended') return step.outcome;
-      if (step.kind === 'accepted') return undefined;
-      await clock.sleep(step.ms, this.#signal);
+    const asked = this.#signal.aborted ? undefined : await this.#send('eviction');
+    const isOverridden = asked?.kind === 'budget' && this.#options.budgetRefused === 'delete';
+    const verdict = isOverridden ? await this.#send('deletion') : asked;
+    if (verdict === undefined || (this.#signal.aborted && verdict.kind === 'unreachable')) {
+      return stillThere('the agent stopped before the API server had answered');
     }
-  }
-
-  async #step(): Promise<Step> {
-    const verdict = await this.#send();
-    if (this.#signal.aborted && verdict.kind === 'unreachable') return { kind: 'pause', ms: 0 };
     switch (verdict.kind) {
       case 'accepted':
-        return { kind: 'accepted' };
+        return undefined;
       case 'gone':
-        return ended({ kind: 'gone' });
       case 'refused':
       case 'unreachable':
-        return ended(verdict);
-      case 'budget':
-        return this.#budgetStep(verdict.why, verdict.retryAfterMs);
+        return verdict;
+      case 'budget': {
+        const { why, retryAfterMs } = verdict;
+        return {
+          kind: 'refused',
+          why: `a PodDisruptionBudget refuses it: ${withoutFullStop(why)}; ${BUDGET_REMEDY}`,
+          budget: retryAfterMs === undefined ? {} : { retryAfterMs },
+        };
+      }
       case 'conflict': {
         const status = await this.#getPod();
-        return ended(status.kind === 'gone' ? status : { kind: 'unreachable', why: verdict.why });
+        return status.kind === 'gone' ? status : { kind: 'unreachable', why: verdict.why };
       }
     }
-  }
-
-  #budgetStep(why: string, retryAfterMs: number | undefined): Step {
-    const { budgetRefused, clock } = this.#options;
-    this.#refusals += 1;
-    if (budgetRefused === 'delete' && !this.#isDeletion) {
-      this.#isDeletion = true;
-      return { kind: 'pause', ms: 0 };
-    }
-    const delayMs = Math.max(MS_PER_SECOND, retryAfterMs ?? BUDGET_RETRY_DELAY_MS);
-    const longestMs = Math.max(this.#graceSeconds * MS_PER_SECOND, MIN_BUDGET_RETRY_MS);
-    const isOver = clock.nowMs() + delayMs > this.#startedAtMs + longestMs;
-    if (budgetRefused === 'retry' && !isOver) {
-      this.#answered();
-      return { kind: 'pause', ms: delayMs };
-    }
-    const often = this.#refusals === 1 ? '' : `, asked ${this.#refusals} times`;
-    return ended({
-      kind: 'refused',
-      why: `a PodDisruptionBudget refuses it${often}: ${withoutFullStop(why)}; ${BUDGET_REMEDY}`,
-    });
   }
 
   /** The server has said something about the pod. */
@@ -176,14 +138,18 @@ class ApiEviction {
     onAnswer?.();
   }
 
-  async #send(): Promise<Verdict> {
+  async #send(request: 'eviction' | 'deletion'): Promise<Verdict> {
     const { client } = this.#options;
-    const [answer, what] = this.#isDeletion
-      ? ([await this.#request('DELETE', '', this.#deletion()), { verb: 'delete', resource: 'pods' }] as const)
-      : ([
-          await this.#request('POST', '/eviction', this.#eviction()),
-          { verb: 'create', resource: 'pods/eviction' },
-        ] as const);
+    const [answer, what] =
+      request === 'deletion'
+        ? ([
+            await this.#request('DELETE', '', this.#deletion()),
+            { verb: 'delete', resource: 'pods' },
+          ] as const)
+        : ([
+            await this.#request('POST', '/eviction', this.#eviction()),
+            { verb: 'create', resource: 'pods/eviction' },
+          ] as const);
     return typeof answer === 'string'
       ? { kind: 'unreachable', why: answer }
       : readVerdict(answer, { client, ...what });
@@ -254,8 +220,4 @@ class ApiEviction {
       return typeof answer === 'string' && over.aborted ? `${client.name} did not answer in time` : answer;
     });
   }
-}
-
-function ended(outcome: EvictionOutcome): Step {
-  return { kind: 'ended', outcome };
 }

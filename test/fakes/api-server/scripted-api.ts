@@ -10,8 +10,8 @@ export interface AskedRequest extends ApiRequest {
   readonly path: string;
 }
 
-/** An answer, or why there is none. */
-export type ScriptedAnswer = ApiAnswer | Failure;
+/** An answer, or why there is none. `hangs`: none until the request is broken off. */
+export type ScriptedAnswer = ApiAnswer | Failure | 'hangs';
 
 /** A client whose answers are said beforehand, for what depends on the time between them. */
 export class ScriptedApi implements ApiClient {
@@ -30,6 +30,13 @@ export class ScriptedApi implements ApiClient {
     const asked = { atMs: this.#clock.nowMs(), method, path, ...request };
     this.requests.push(asked);
     const answer = signal.aborted ? noAnswer('it was broken off') : this.#answer(asked);
+    if (answer === 'hangs') {
+      return new Promise((_, reject) => {
+        signal.addEventListener('abort', () => {
+          reject(noAnswer('it was broken off'));
+        });
+      });
+    }
     return answer instanceof Failure ? Promise.reject(answer) : Promise.resolve(answer);
   }
 

@@ -4,14 +4,18 @@ import { BUDGET, NEEDED, POD, play, REMEDY, TOLD } from '../../../fakes/api-serv
 import { refusal } from '../../../fakes/api-server/scripted-api.ts';
 
 describe('a budget that refuses', () => {
-  it('pass-over: is a refusal in the budget’s words', async () => {
-    const { outcome, asked } = await play({ tell: [BUDGET] });
-    expect(outcome).toEqual({
-      kind: 'refused',
-      why: `a PodDisruptionBudget refuses it: ${NEEDED}; ${REMEDY}`,
-    });
-    expect(asked).toEqual(['POST/eviction 0']);
-  });
+  it.each(['pass-over', 'retry'] as const)(
+    '%s: is asked once, and refuses in its own words',
+    async (budgetRefused) => {
+      const { outcome, asked } = await play({ tell: [BUDGET, TOLD], budgetRefused });
+      expect(outcome).toEqual({
+        kind: 'refused',
+        why: `a PodDisruptionBudget refuses it: ${NEEDED}; ${REMEDY}`,
+        budget: {},
+      });
+      expect(asked).toEqual(['POST/eviction 0']);
+    },
+  );
 
   it.each<[string, ApiAnswer, string]>([
     [
@@ -29,37 +33,20 @@ describe('a budget that refuses', () => {
     ],
   ])('is one %s', async (_, answer, why) => {
     const { outcome } = await play({ tell: [answer] });
-    expect(outcome).toEqual({ kind: 'refused', why });
+    expect(outcome).toEqual({ kind: 'refused', why, budget: {} });
   });
 
-  it('retry: is asked every three seconds for fifteen, and then it is a refusal', async () => {
-    const { outcome, asked } = await play({ tell: [BUDGET], budgetRefused: 'retry' });
-    expect(asked).toEqual([0, 3, 6, 9, 12, 15].map((second) => `POST/eviction ${second}`));
-    expect(outcome).toEqual({
-      kind: 'refused',
-      why: `a PodDisruptionBudget refuses it, asked 6 times: ${NEEDED}; ${REMEDY}`,
-    });
-  });
-
-  it('retry: is asked when the server says, and for all of a longer grace', async () => {
-    const later = { ...BUDGET, retryAfterMs: 10_000 };
-    const { outcome, asked } = await play({ tell: [later], budgetRefused: 'retry', grace: 25 });
-    expect(asked).toEqual([0, 10, 20].map((second) => `POST/eviction ${second}`));
-    expect(outcome).toMatchObject({ kind: 'refused' });
-  });
-
-  it('retry: uses the number in the body where there is no header', async () => {
-    const body = refusal(429, {
-      details: { retryAfterSeconds: 4, causes: [{ reason: 'DisruptionBudget', message: 'wait' }] },
-    });
-    const { outcome, asked } = await play({ tell: [body, TOLD], budgetRefused: 'retry' });
-    expect(outcome).toEqual({ kind: 'gone' });
-    expect(asked).toEqual(['POST/eviction 0', 'POST/eviction 4', 'GET 4']);
-  });
-
-  it('retry: does not ask without a pause, whatever the server says', async () => {
-    const { asked } = await play({ tell: [{ ...BUDGET, retryAfterMs: 0 }, TOLD], budgetRefused: 'retry' });
-    expect(asked).toEqual(['POST/eviction 0', 'POST/eviction 1', 'GET 1']);
+  it.each<[string, ApiAnswer]>([
+    ['its header', { ...BUDGET, retryAfterMs: 4000 }],
+    [
+      'its body',
+      refusal(429, {
+        details: { retryAfterSeconds: 4, causes: [{ reason: 'DisruptionBudget', message: 'wait' }] },
+      }),
+    ],
+  ])('passes on when to ask again, from %s', async (_, answer) => {
+    const { outcome } = await play({ tell: [answer], budgetRefused: 'retry' });
+    expect(outcome).toMatchObject({ kind: 'refused', budget: { retryAfterMs: 4000 } });
   });
 
   it('delete: is not asked a second time, and the pod is deleted with its grace and its UID', async () => {

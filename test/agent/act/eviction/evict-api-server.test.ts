@@ -96,21 +96,10 @@ describe('over the wire, the API evictor', () => {
     expect(await evicted()).toEqual({
       kind: 'refused',
       why: `a PodDisruptionBudget refuses it: The disruption budget cache-budget needs 2 healthy pods and has 2 currently; ${REMEDY}`,
+      budget: {},
     });
     expect(evictions.told).toEqual([]);
     expect(server.store.get('pods', 'cache', 'shop')?.metadata).not.toHaveProperty('deletionTimestamp');
-  });
-
-  it('asks a budget again until it allows it, where the operator says so', async () => {
-    const budget = { name: 'cache-budget', needed: 2, healthy: 2, pods: ['shop/cache'] };
-    evictions.budgets.push(budget);
-    // Retries last for the grace period: a minute by this clock.
-    const outcome = evicted({ budgetRefused: 'retry' }, 3000);
-    await expect.poll(() => writes().length).toBeGreaterThan(0);
-    budget.healthy = 3;
-    expect(await outcome).toEqual({ kind: 'gone' });
-    expect(new Set(writes())).toEqual(new Set([`POST ${POD}/eviction`]));
-    expect(evictions.told).toHaveLength(1);
   });
 
   it('deletes with the same grace and the same UID, where the operator says so', async () => {
@@ -128,6 +117,7 @@ describe('over the wire, the API evictor', () => {
     expect(await evicted()).toEqual({
       kind: 'refused',
       why: `a PodDisruptionBudget refuses it: This pod has more than one PodDisruptionBudget, which the eviction subresource does not support; ${REMEDY}`,
+      budget: {},
     });
   });
 

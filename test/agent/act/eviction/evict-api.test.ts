@@ -256,7 +256,7 @@ describe('a pod that does not go', () => {
 
 describe('when the agent ends', () => {
   it('nothing more is reported', async () => {
-    const { outcome, asked } = await play({ tell: [BUDGET], budgetRefused: 'retry', abortAtMs: 300 });
+    const { outcome, asked } = await play({ tell: ['hangs'], abortAtMs: 300 });
     expect(outcome).toEqual({
       kind: 'still-there',
       why: 'the agent stopped before the API server had answered',
