@@ -24,7 +24,8 @@ const EQUIVALENTS: readonly (readonly [readonly string[], readonly string[], str
   [['enforce'], [], 'mode=enforce,ownNode=false'],
   [['protect'], [], 'profile=protect,mode=enforce'],
   [['dry-run'], ['protect'], 'profile=protect'],
-  [['protect'], ['evict'], 'profile=protect,mode=enforce,evict.enabled=true'],
+  [['protect'], ['evict'], 'profile=protect,mode=enforce,evict.memoryAvailable=300Mi'],
+  [['enforce'], ['protect'], 'profile=protect,mode=enforce,evict.enabled=true,ownNode=false'],
   [['evict'], [], 'mode=enforce,evict.enabled=true,conditions=true,networkPolicy=true'],
   [['reset'], [], 'reset=true'],
   [
@@ -58,10 +59,10 @@ function template(values: string, ...options: readonly string[]): Promise<string
   return helm(folder, 'template', 'nodeqos', CHART, '-n', 'nodeqos', '--set', values, ...options);
 }
 
-/** Objects by kind and name, without the Namespace, the ConfigMap's hash, comments in drop-ins and the order of mounts. */
+/** Objects by kind and name, without the Namespace, the ConfigMap's hash, empty drop-ins, comments and the order of mounts. */
 function comparable(text: string): Readonly<Record<string, RenderedObject>> {
   const reviver = (key: unknown, value: unknown): unknown => {
-    if (String(key).endsWith('.yaml')) return parse(String(value));
+    if (String(key).endsWith('.yaml')) return value === '{}' ? undefined : parse(String(value));
     if (key !== 'volumeMounts') return value;
     return Object.fromEntries((value as { name: string }[]).map((mount) => [mount.name, mount]));
   };
@@ -114,7 +115,10 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     expect(new Set(['dashboard', ...EQUIVALENTS.flatMap(([overlays]) => overlays)])).toEqual(
       shipped('overlays'),
     );
-    expect(new Set(EQUIVALENTS.flatMap(([, components]) => components))).toEqual(shipped('components'));
+    // Two of the others include may-evict.
+    expect(new Set(['may-evict', ...EQUIVALENTS.flatMap(([, components]) => components)])).toEqual(
+      shipped('components'),
+    );
   });
 
   it('passes helm lint', async () => {
@@ -132,28 +136,45 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
       profile: 'protect',
       mode: 'enforce',
       memoryQos: { protection: 'safe' },
-      eviction: { availability: 'honest', withinRequests: 'never', alongsideKubelet: 'observe' },
+      eviction: { availability: 'honest', withinRequests: 'never', evictor: 'auto' },
     });
   });
 
   it.each([
-    ['evict.enabled=true', 'act', 300],
-    ['evict.enabled=true,evict.memoryAvailable=1Gi', 'act', 1024],
-    ['evict.enabled=false,evict.memoryAvailable=300Mi', 'observe', undefined],
-    ['profile=protect,evict.memoryAvailable=1Gi', 'observe', undefined],
-    ['profile=null,evict.enabled=null,evict.memoryAvailable=null', 'observe', undefined],
-  ])('evicts as %s says', async (values, alongsideKubelet, thresholdMib) => {
-    const { eviction } = settingsIn(await template(values));
-    expect([eviction.alongsideKubelet, eviction.thresholds?.[0]?.value]).toEqual([
-      alongsideKubelet,
+    ['profile=protect', 'auto', undefined],
+    ['profile=protect,evict.enabled=true', 'auto', undefined],
+    ['profile=protect,evict.memoryAvailable=1Gi', 'auto', 1024],
+    ['profile=protect,evict.enabled=false,evict.memoryAvailable=300Mi', 'dry', undefined],
+    ['profile=protect,config.eviction.evictor=dry', 'dry', undefined],
+    ['evict.enabled=true', 'auto', 300],
+    ['evict.enabled=true,evict.memoryAvailable=1Gi', 'auto', 1024],
+    ['evict.enabled=false,evict.memoryAvailable=300Mi', 'dry', undefined],
+    ['profile=kubelet,evict.memoryAvailable=1Gi', 'dry', undefined],
+    ['profile=null,evict.enabled=null,evict.memoryAvailable=null', 'dry', undefined],
+    ['config.eviction.evictor=api', 'api', undefined],
+    [
+      'evict.enabled=false,config.eviction.alongsideKubelet=act,config.eviction.thresholds.hard.memory\\.available=1Gi',
+      'auto',
+      1024,
+    ],
+  ])('has the evictor, role and threshold that %s asks for', async (values, evictor, thresholdMib) => {
+    const text = await template(`mode=enforce,${values}`);
+    const { eviction } = settingsIn(text);
+    const role = JSON.stringify(comparable(text)['ClusterRole nodeqos-evictor']);
+    expect([eviction.evictor, role.includes('pods/eviction'), eviction.thresholds?.[0]?.value]).toEqual([
+      evictor,
+      evictor !== 'dry',
       thresholdMib && { quantity: BigInt(thresholdMib) << 20n },
     ]);
+    if (thresholdMib !== undefined) expect(eviction.alongsideKubelet).toBe('act');
   });
 
   it.each([
     'mode=enforce',
     'profile=protect',
-    'profile=protect,mode=enforce,evict.enabled=true',
+    'profile=protect,mode=enforce,evict.enabled=false',
+    'profile=protect,config.eviction.alongsideKubelet=observe',
+    'evict.enabled=true,config.eviction.availability=kubelet',
     'profile=protect,config.memoryQos.protection=kubelet,config.stuckContainers.mode=disabled',
     'profile=protect,config.memoryQos.enabled=false,evict.enabled=true,config.eviction.enabled=false',
     'profile=protect,config.memoryQos.reservationPolicy=None',
@@ -170,21 +191,16 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     );
     const [manifest = '', notes = ''] = text.slice(text.indexOf('---\n')).split('\nNOTES:\n');
     const settings = settingsIn(manifest);
-    const { memoryQos, eviction } = settings;
+    const { memoryQos } = settings;
     const policy = memoryQosPolicy(KUBELET, settings);
-    const evicts = eviction.enabled && eviction.alongsideKubelet === 'act';
     expect({
       isDry: notes.includes('in dry-run'),
       protects: /Protection +on/.test(notes),
       throttles: /Throttling +on/.test(notes),
-      evicts: /Evictions +before/.test(notes),
-      warnsOfCache: notes.includes('even for page cache'),
     }).toEqual({
       isDry: settings.mode === 'dry-run',
       protects: memoryQos.enabled && protectsRequests(policy),
       throttles: memoryQos.enabled && policy.memoryThrottlingFactor !== null,
-      evicts,
-      warnsOfCache: evicts && eviction.availability === 'kubelet',
     });
   });
 

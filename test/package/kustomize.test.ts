@@ -186,7 +186,8 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
   it.each<[string, readonly string[]]>([
     ['dry-run', READS_PODS],
     ['reset', READS_PODS],
-    ['enforce', ['events create', 'events patch', 'pods get', 'pods/eviction create', ...READS_PODS]],
+    ['enforce', ['events create', 'events patch', ...READS_PODS]],
+    ['protect', ['events create', 'events patch', 'pods get', 'pods/eviction create', ...READS_PODS]],
     ['podmonitor', []],
     [
       'everything',
@@ -274,8 +275,8 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
       api: { events: true, conditions: name === 'everything', taints: name === 'everything' },
       eviction:
         name === 'everything'
-          ? { alongsideKubelet: 'act', budgetRefused: 'delete' }
-          : { alongsideKubelet: 'observe', budgetRefused: 'pass-over' },
+          ? { evictor: 'auto', alongsideKubelet: 'act', budgetRefused: 'delete' }
+          : { evictor: name === 'enforce' ? 'dry' : 'auto', budgetRefused: 'pass-over' },
     });
   });
 

@@ -1,8 +1,8 @@
-# protect is recommended: it protects requests, and throttles with relief. Unset or kubelet: the kubelet's own values and rules,
-# by which nothing is written unless a factor or policy is configured.
+# protect is recommended: it protects requests, throttles with relief, and evicts ahead of the kubelet and the OOM killer.
+# Unset or kubelet: the kubelet's own values and rules, by which nothing is written unless a factor or policy is configured.
 # profile: protect
 
-# dry-run only logs. enforce writes Memory QoS, and evicts if evict.enabled is set too.
+# dry-run only logs what enforce would do.
 mode: dry-run
 
 image:
@@ -13,11 +13,12 @@ image:
 imagePullSecrets: []
 
 evict:
-  # Evict alongside the kubelet, and before it; unset, evictions stay with the kubelet. Set profile: protect with it, or page
-  # cache counts as used, and pods within their requests can be evicted for it.
-  # enabled: true
-  # The hard threshold, 300Mi if unset. Keep it above the kubelet's (100Mi by default), or each of the two takes a victim.
-  # memoryAvailable: 300Mi
+  # Whether to evict; unset, it does under profile protect. With false it has no role for it, and evicts nothing even while
+  # the kubelet is away.
+  # enabled: false
+  # The hard threshold. Unset, profile protect derives it from the kubelet's and the node's size; without that profile it is
+  # 300Mi. Keep it above the kubelet's (100Mi by default), or the kubelet is always first.
+  # memoryAvailable: 1Gi
   # Delete a pod whose PodDisruptionBudget refuses its eviction.
   overrideBudgets: false
 

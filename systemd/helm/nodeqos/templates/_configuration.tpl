@@ -1,3 +1,21 @@
+{{/* Not empty if the agent may evict. config wins over evict.enabled, and that over the profile. */}}
+{{- define "nodeqos.evicts" }}
+  {{- $eviction := .Values.config.eviction | default dict }}
+  {{- $evicts := eq (toString .Values.profile) "protect" }}
+  {{- if kindIs "bool" .Values.evict.enabled }}{{ $evicts = .Values.evict.enabled }}{{ end }}
+  {{- if or (eq (toString $eviction.alongsideKubelet) "act") $eviction.evictor }}{{ $evicts = true }}{{ end }}
+  {{- if and $evicts (ne (toString $eviction.evictor) "dry") (ne (toString $eviction.enabled) "false") }}true{{ end }}
+{{- end }}
+
+{{/* The hard threshold that evict states; empty where the profile derives it. */}}
+{{- define "nodeqos.memoryAvailable" }}
+  {{- if ne (toString .Values.profile) "protect" }}
+    {{- if .Values.evict.enabled }}{{ .Values.evict.memoryAvailable | default "300Mi" }}{{ end }}
+  {{- else if ne (toString .Values.evict.enabled) "false" }}
+    {{- .Values.evict.memoryAvailable | default "" }}
+  {{- end }}
+{{- end }}
+
 {{/* Drop-ins of nodeqos.yaml; later names win. */}}
 {{- define "nodeqos.dropIns" }}
   10-cluster.yaml: |
@@ -6,6 +24,11 @@
     listen: 0.0.0.0:9477
     page:
       listen: 127.0.0.1:9478
+  {{- if and (not (include "nodeqos.evicts" .)) (or (eq .Values.mode "enforce") (eq (toString .Values.profile) "protect")) }}
+  15-no-evictions.yaml: |
+    eviction:
+      evictor: dry
+  {{- end }}
   {{- with .Values.profile }}
   20-profile.yaml: |
     profile: {{ . }}
@@ -20,13 +43,13 @@
       conditions: true
       taints: true
   {{- end }}
-  {{- if .Values.evict.enabled }}
+  {{- with include "nodeqos.memoryAvailable" . }}
   70-evict.yaml: |
     eviction:
       alongsideKubelet: act
       thresholds:
         hard:
-          memory.available: {{ .Values.evict.memoryAvailable | default "300Mi" | quote }}
+          memory.available: {{ quote . }}
   {{- end }}
   {{- if .Values.evict.overrideBudgets }}
   75-override-budgets.yaml: |

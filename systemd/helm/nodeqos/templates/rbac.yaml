@@ -33,12 +33,14 @@ kind: ClusterRole
 metadata:
   name: nodeqos-evictor
 rules:
+  {{- if include "nodeqos.evicts" . }}
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
   - apiGroups: [""]
     resources: [pods]
     verbs: [get]
+  {{- end }}
   - apiGroups: [""]
     resources: [events]
     verbs: [create, patch]

@@ -1,8 +1,8 @@
-# With overlays/protect: nodeqos evicts beside the kubelet, and before it. Without that profile, page cache counts as used and
-# pods within their requests can be evicted for it. Add components/conditions too, whose taint keeps the successors of evicted
-# pods off the node.
+# Evicts beside the kubelet, and before it, below 300Mi. The profile protect does not need this: it derives its threshold.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
+components:
+  - ../may-evict
 configMapGenerator:
   - name: nodeqos
     namespace: nodeqos

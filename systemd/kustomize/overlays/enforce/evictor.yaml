@@ -2,15 +2,9 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: nodeqos-evictor
+# components/protect and components/evict add the right to evict.
 rules:
-  - apiGroups: [""]
-    resources: [pods/eviction]
-    verbs: [create]
-  # To see whether an evicted pod is gone.
-  - apiGroups: [""]
-    resources: [pods]
-    verbs: [get]
-  # One Event per eviction; repeats update its count.
+  # Repeats update an Event's count.
   - apiGroups: [""]
     resources: [events]
     verbs: [create, patch]

@@ -1,5 +1,5 @@
 # Writes the Memory QoS that the kubelet's configuration asks for, which may be none; overlays/protect adds the recommended
-# one. Alongside a kubelet, evictions are dry-run only unless eviction.alongsideKubelet is act.
+# one. It evicts nothing.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: nodeqos
@@ -12,4 +12,5 @@ configMapGenerator:
   - name: nodeqos
     behavior: merge
     files:
+      - 15-no-evictions.yaml
       - 50-enforce.yaml

@@ -1,6 +1,5 @@
-# Writes Memory QoS, evicts before the kubelet does, and taints the Node meanwhile. Each agent is bound to its own node, and its
-# port is closed to all but scrapers. Needs Kubernetes 1.30. It follows the kubelet's rules, by which page cache counts as
-# used: add components/protect.
+# Writes the kubelet's Memory QoS, evicts below 300Mi, and taints the Node meanwhile. Each agent is bound to its own node, and
+# its port is closed to all but scrapers. Needs Kubernetes 1.30. Prefer overlays/protect.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -1,5 +1,5 @@
-# The recommended overlay: protects requests, and throttles with relief. Evictions stay with the kubelet. Each agent is bound
-# to its own node, which needs Kubernetes 1.30.
+# The recommended overlay: protects requests, throttles with relief, and evicts ahead of the kubelet and the OOM killer. Each
+# agent is bound to its own node, which needs Kubernetes 1.30.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
