@@ -1,6 +1,7 @@
 import type { FileTree } from '../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../cgroup/tree/layout.ts';
 import { CAPTURED_CGROUPS, type CapturedFailure } from '../observe/captured/manifest.ts';
+import { findStrayProcesses } from '../observe/pods/stray-processes.ts';
 
 /** The contents of an archive: files by path, directories, and read failures. */
 export class CapturedFiles {
@@ -80,7 +81,7 @@ const MAX_DEPTH = 12;
 
 /**
  * Copies the cgroups that nodeqos reads: the root, the ancestors of kubepods with their children (which share their
- * parent's protection), the kubepods subtree under either driver, and the reserved cgroups.
+ * parent's protection), the kubepods subtree under either driver, the reserved cgroups, and one that shows stray processes.
  */
 export function captureCgroups(
   captured: CapturedFiles,
@@ -96,7 +97,8 @@ export function captureCgroups(
     }
     copyCgroup(walk, kubepods, MAX_DEPTH);
   }
-  for (const cgroup of reserved) {
+  const stray = findStrayProcesses(cgroups)?.cgroup;
+  for (const cgroup of stray === undefined ? reserved : [...reserved, stray]) {
     copyCgroup(walk, cgroup, 0);
   }
 }

@@ -12,6 +12,7 @@ import {
 import { filesystemLayout, signalReadings, withoutHugepages } from '../decide/eviction/signals/signals.ts';
 import { type ExpectedNode, foreignStatistics } from '../decide/node/node-name.ts';
 import type { Compatibility } from '../decide/pods/resources.ts';
+import { strayWarnings } from '../decide/pods/stray-processes.ts';
 import { EXIT, Failure } from '../exit.ts';
 import type { ReportedMemory } from '../model/memory-use.ts';
 import type { FilesystemLayout, Readings } from '../model/node.ts';
@@ -19,7 +20,8 @@ import type { UsageByUid } from '../model/pod.ts';
 import { readCgroupUsage } from '../observe/node/cgroup-usage.ts';
 import { surveyMemory } from '../observe/node/honest-memory.ts';
 import { hugepageReservation, readMeminfo } from '../observe/node/machine.ts';
-import { readNodeCounters } from '../observe/node/node-counters.ts';
+import { readNodeCounters, swapUseIn } from '../observe/node/node-counters.ts';
+import { findStrayProcesses } from '../observe/pods/stray-processes.ts';
 import { readSummary, type SummaryStatistics } from '../observe/summary/summary.ts';
 import { summaryMemory } from '../observe/summary/summary-memory.ts';
 import { humanDuration } from '../text/human.ts';
@@ -40,16 +42,17 @@ export interface UsageStatistics {
  * with a warning; the kubelet has no such guard. Throws Failure.
  */
 export function loadUsage(node: LoadedNode, compat: Compatibility = 'nodeqos'): UsageStatistics {
-  const { capacityBytes, ...read } = readUsage(node);
+  const { capacityBytes, ...read } = readUsage(node, compat);
   if (compat === 'kubelet') return read;
   const { usage, unavailableReasons } = plausiblePodUsage(read.usage, node.pods, capacityBytes);
   const ofNode = plausibleReadings(read.readings).unavailableReasons.map(
     (whyUnavailable) => `${whyUnavailable}; the agent evicts no pod for it`,
   );
+  const stray = strayWarnings(node.root && findStrayProcesses(node.root.cgroups));
   return {
     ...read,
     usage,
-    warnings: [...read.warnings, ...[...ofNode, ...unavailableReasons].map(impossible)],
+    warnings: [...read.warnings, ...stray, ...[...ofNode, ...unavailableReasons].map(impossible)],
   };
 }
 
@@ -62,7 +65,7 @@ interface UncheckedUsage extends UsageStatistics {
   readonly capacityBytes?: bigint | undefined;
 }
 
-function readUsage(node: LoadedNode): UncheckedUsage {
+function readUsage(node: LoadedNode, compat: Compatibility): UncheckedUsage {
   const summary = node.summary && readSummaryText(node.summary, node);
   if (summary !== undefined) {
     const { usage, layout, readings } = summary;
@@ -86,7 +89,8 @@ function readUsage(node: LoadedNode): UncheckedUsage {
   }
   const { counters } = readNodeCounters(root, layout, machine);
   const read = readCgroupUsage(root.cgroups, layout, pods, {
-    swap: counters.swapFreeBytes === undefined ? 'none' : 'used',
+    swap: swapUseIn(readMeminfo(root.files)),
+    compat,
   });
   return {
     ...read,

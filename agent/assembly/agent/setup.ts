@@ -28,6 +28,7 @@ import { nodeReader } from '../../observe/node/node-reader.ts';
 import { countingOwnPages } from '../../observe/node/own-memory.ts';
 import { tierReader } from '../../observe/node/tiers.ts';
 import { withMissingListNotice } from '../../observe/pods/list-guards.ts';
+import { withStrayNotice } from '../../observe/pods/stray-processes.ts';
 import { KUBELET_SAMPLE_AGE_MS } from '../../peers/kubelet/kubelet-summary.ts';
 import type { Clock, NodeReader } from '../../ports.ts';
 import type { ActiveConfiguration } from '../../run/agent.ts';
@@ -186,7 +187,7 @@ export function activeConfiguration(
   const { node, settings, resolvedMode } = inputs;
   const { root } = env;
   const eviction = evictionRules(inputs, env, access, resolvedMode);
-  const reader = countingOwnPages(createReader(inputs, env), root);
+  const reader = countingOwnPages(withStrayNotice(createReader(inputs, env), root.cgroups), root);
   return {
     mode: settings.mode,
     reader: withHonestMemory(reader, { ...node, root }, { ...eviction.policy, isTraced: eviction.isTraced }),

@@ -3,6 +3,7 @@ import type { CgroupDriver } from '../../../config/kubelet/settings.ts';
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
 import type { Signal } from '../../../config/signal.ts';
 import type { MemoryHeadroom } from '../eviction/thresholds/memory-headroom.ts';
+import type { StrayProcesses } from '../pods/stray-processes.ts';
 import type { Confinement } from './confinement.ts';
 
 /** Everything the doctor observed. An absent field could not be inspected; it never means "none". */
@@ -59,6 +60,8 @@ export interface CgroupFacts {
   readonly ancestors: readonly AncestorProtection[];
   /** Ancestors with less protection than kubepods has, or than the reserved cgroups are to have. */
   readonly shortfalls?: readonly Shortfall[];
+  /** Set if a runtime keeps processes of pods outside kubepods. */
+  readonly stray?: StrayProcesses;
 }
 
 /** Interface files that older kernels do not have. */

@@ -1,6 +1,7 @@
 import { unitNameOf } from '../../../cgroup/write/systemd-unit.ts';
+import { strayText } from '../pods/stray-processes.ts';
 import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
-import type { DoctorFacts, SystemdFacts } from './facts.ts';
+import type { DoctorFacts } from './facts.ts';
 
 const group = 'systemd' as const;
 const DRIVER: Subject = { id: 'cgroup-driver', group, title: 'Cgroup driver' };
@@ -9,7 +10,7 @@ const POLKIT: Subject = { id: 'polkit', group, title: 'polkit' };
 
 /** Checks the cgroup driver, and whether systemd is reachable for setting limits on its units. */
 export function systemdChecks(facts: DoctorFacts): readonly DoctorCheck[] {
-  return [driverCheck(facts.systemd), busCheck(facts), ...polkitChecks(facts)];
+  return [driverCheck(facts), busCheck(facts), ...polkitChecks(facts)];
 }
 
 /** Only where the service's own user has to set properties of units. */
@@ -31,8 +32,12 @@ function withoutSystemd(writer: string): string {
     : 'limits are written to files, and systemd resets them at each daemon-reload';
 }
 
-function driverCheck({ driver }: SystemdFacts): DoctorCheck {
-  const { found, configured, isStated, used } = driver;
+function driverCheck({ systemd, cgroup }: DoctorFacts): DoctorCheck {
+  if (cgroup.stray !== undefined) {
+    const { found: where, ...advice } = strayText(cgroup.stray);
+    return problem(DRIVER, 'warning', where, advice);
+  }
+  const { found, configured, isStated, used } = systemd.driver;
   if (found !== undefined && isStated && found !== configured) {
     return problem(
       DRIVER,

@@ -12,6 +12,7 @@ import { present } from '../files/present.ts';
 import { cgroup2Fault, cgroup2MountAt, type Mount, memoryIsOnV1, parseMounts } from '../node/cgroup2.ts';
 import { cgroupMountPoint } from '../node/machine.ts';
 import type { NodeRoot } from '../node/root.ts';
+import { findStrayProcesses } from '../pods/stray-processes.ts';
 import { writeAccessError } from './access.ts';
 
 /** The cgroup v2 facts of a root. `overrides`: this user has CAP_DAC_OVERRIDE. Throws nothing. */
@@ -33,6 +34,7 @@ export function cgroupFacts(root: NodeRoot, layout: CgroupLayout, overrides: boo
     files: rootRead.kind === 'read' ? filesOf(root, kubepods) : {},
     ...present('limitWrite', limitWrite(root, kubepods, overrides)),
     ancestors: layout.ancestors.map((cgroup) => protectionOf(cgroups, cgroup)),
+    ...present('stray', findStrayProcesses(cgroups)),
   };
 }
 

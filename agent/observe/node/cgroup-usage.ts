@@ -10,8 +10,10 @@ import {
 import { podWarning, type Warning } from '../../../cgroup/warning.ts';
 import { isFinished } from '../../decide/pods/pod.ts';
 import { qosClassInForce } from '../../decide/pods/qos-class.ts';
+import type { Compatibility } from '../../decide/pods/resources.ts';
 import type { Pod, PodUsage, UsageByUid, UsageDetail } from '../../model/pod.ts';
 import { present } from '../files/present.ts';
+import { isPopulated } from '../pods/pods-in-tree.ts';
 import { CgroupReader } from './cgroup-reader.ts';
 import type { SwapUse } from './node-counters.ts';
 
@@ -28,17 +30,19 @@ interface UsageOptions {
   /** While the node's swap is `empty`, so is that of every pod. */
   readonly swap?: SwapUse;
   readonly detail?: UsageDetail;
+  /** The kubelet measures a pod without processes like any other. */
+  readonly compat?: Compatibility;
 }
 
 /**
- * The memory and process usage of pods, from their cgroups, which do not account for local storage. A pod without a cgroup
- * has no usage and causes a warning. Throws nothing.
+ * The memory and process usage of pods, from their cgroups, which do not account for local storage. A pod without a cgroup,
+ * or with nothing in it that an eviction frees, has no usage and causes a warning. Throws nothing.
  */
 export function readCgroupUsage(
   cgroups: FileTree,
   layout: CgroupLayout,
   pods: readonly Pod[],
-  { swap = 'none', detail = 'full' }: UsageOptions = {},
+  { swap = 'none', detail = 'full', compat = 'nodeqos' }: UsageOptions = {},
 ): CgroupUsage {
   const usage = new Map<string, PodUsage>();
   const absent: Warning[] = [];
@@ -46,6 +50,12 @@ export function readCgroupUsage(
   for (const pod of pods) {
     if (isFinished(pod) || pod.cgroupUid === undefined) continue;
     const cgroup = layout.podCgroup(qosClassInForce(pod), pod.cgroupUid);
+    if (cgroup !== undefined && compat === 'nodeqos' && !isPopulated(cgroups, cgroup)) {
+      const left = leftBehind(cgroups, pod, cgroup, swap);
+      if (left === undefined) absent.push(emptyCgroup(pod, cgroup));
+      else usage.set(pod.cgroupUid, left);
+      continue;
+    }
     const reader = new CgroupReader(cgroups);
     const memory = cgroup === undefined ? {} : readMemory(reader, pod, cgroup);
     if (cgroup === undefined || (reader.warnings.length > 0 && isMissing(cgroups, cgroup))) {
@@ -64,6 +74,38 @@ export function readCgroupUsage(
     });
   }
   return { usage, warnings: [...absent, ...unreadable] };
+}
+
+/** Less than this, such as a lock file in /dev/shm, is not worth an eviction. */
+const MIN_LEFT_BYTES = 1n << 20n;
+
+/**
+ * What deleting a pod without processes frees: its tmpfs and shared memory, in swap too. The rest of its charge is page
+ * cache, which no eviction frees sooner, and a pod that was just killed must not rank as the largest.
+ */
+function leftBehind(cgroups: FileTree, pod: Pod, cgroup: string, swap: SwapUse): PodUsage | undefined {
+  if (mayFillHostTmpfs(pod)) return undefined;
+  const sharedBytes = flatKeyedValue(textOf(cgroups, `${cgroup}/memory.stat`) ?? '', 'shmem') ?? 0n;
+  const swapped = readSwap(cgroups, cgroup, swap);
+  if (sharedBytes + (swapped.swapBytes ?? 0n) < MIN_LEFT_BYTES) return undefined;
+  return {
+    memoryWorkingSetBytes: sharedBytes,
+    activeFileBytes: 0n,
+    ...swapped,
+    processCount: 0n,
+    taskCount: 0n,
+  };
+}
+
+/** Files in a tmpfs of the host are charged to the pod that wrote them, and outlive it. */
+function mayFillHostTmpfs({ volumes }: Pod): boolean {
+  return volumes.some(({ kind }) => kind === 'hostPath') && !volumes.some(({ memoryBacked }) => memoryBacked);
+}
+
+function emptyCgroup(pod: Pod, cgroup: string): Warning {
+  const name = `${pod.namespace}/${pod.name}`;
+  const message = `${name} is unmeasured: its cgroup ${cgroup} holds no process, and no tmpfs that deleting it would free`;
+  return podWarning('empty-cgroup', name, message);
 }
 
 function isMissing(cgroups: FileTree, cgroup: string): boolean {

@@ -1,12 +1,11 @@
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { plausiblePodUsage, plausibleReadings } from '../../decide/eviction/signals/plausibility.ts';
 import { filesystemLayout, signalReadings } from '../../decide/eviction/signals/signals.ts';
-import { isFinished } from '../../decide/pods/pod.ts';
 import { qosClassInForce } from '../../decide/pods/qos-class.ts';
 import type { Readings } from '../../model/node.ts';
-import type { Pod, UsageByUid, UsageDetail } from '../../model/pod.ts';
+import type { Pod } from '../../model/pod.ts';
 import type { CachedPods, CgroupIdentity, NodeReader, PodCache, SignalObservation } from '../../ports.ts';
-import { unlistedPodCount } from '../pods/pods-in-tree.ts';
+import { isPopulated, unlistedPodCount } from '../pods/pods-in-tree.ts';
 import { readCgroupUsage } from './cgroup-usage.ts';
 import { type Machine, readMeminfo } from './machine.ts';
 import { readNodeCounters, swapUseIn } from './node-counters.ts';
@@ -26,9 +25,15 @@ export function nodeReader({ root, layout, machine, pods }: NodeReaderOptions): 
     memAvailableBytes: () => readMeminfo(root.files).get('MemAvailable'),
     pods: (nowMs): CachedPods => pods.read(nowMs),
     unlistedPods: (list) => unlistedPodCount(list, { tree: root.cgroups, layout }),
-    usage: (list, detail = 'full') =>
-      plausiblePodUsage(populatedUsage(root, layout, list, detail), list, machine.memoryCapacityBytes).usage,
-    isRunning: (pod) => placeOf(root, layout, pod) !== undefined && isPopulated(root, layout, pod),
+    usage: (list, detail = 'full') => {
+      const swap = swapUseIn(readMeminfo(root.files));
+      const { usage } = readCgroupUsage(root.cgroups, layout, list, { swap, detail });
+      return plausiblePodUsage(usage, list, machine.memoryCapacityBytes).usage;
+    },
+    isRunning: (pod) => {
+      const place = placeOf(root, layout, pod);
+      return place !== undefined && isPopulated(root.cgroups, place.cgroup);
+    },
     placeOf: (pod) => placeOf(root, layout, pod),
   };
 }
@@ -56,29 +61,6 @@ function readSignals(
     layout: filesystemLayout(counters.filesystems),
     unavailableReasons: [...warnings.map(({ message }) => message), ...unavailableReasons],
   };
-}
-
-/**
- * The usage of pods that have processes. An empty cgroup is charged only for page cache, which no eviction frees sooner,
- * and a pod that was just killed must not rank as the largest.
- */
-function populatedUsage(
-  root: NodeRoot,
-  layout: CgroupLayout,
-  pods: readonly Pod[],
-  detail: UsageDetail,
-): UsageByUid {
-  const populated = pods.filter((pod) => !isFinished(pod) && isPopulated(root, layout, pod));
-  const swap = swapUseIn(readMeminfo(root.files));
-  return readCgroupUsage(root.cgroups, layout, populated, { swap, detail }).usage;
-}
-
-/** An unreadable cgroup counts as populated; a pod without UID has no cgroup. */
-function isPopulated(root: NodeRoot, layout: CgroupLayout, pod: Pod): boolean {
-  const cgroup = cgroupOf(layout, pod);
-  if (cgroup === undefined) return false;
-  const events = root.cgroups.readFile(`${cgroup}/cgroup.events`);
-  return events.kind !== 'read' || !/^populated 0$/m.test(events.text);
 }
 
 function cgroupOf(layout: CgroupLayout, pod: Pod): string | undefined {

@@ -66,7 +66,7 @@ export function unlistedPodCount(pods: readonly Pod[], where: PodTree): number {
 }
 
 /** An unreadable cgroup counts as populated. */
-function isPopulated(tree: PodTree['tree'], cgroup: string): boolean {
+export function isPopulated(tree: PodTree['tree'], cgroup: string): boolean {
   const events = tree.readFile(`${cgroup}/cgroup.events`);
   return events.kind !== 'read' || parseCgroupEvents(events.text).populated !== false;
 }

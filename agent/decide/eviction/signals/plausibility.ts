@@ -1,5 +1,5 @@
 import type { Readings } from '../../../model/node.ts';
-import { type Pod, type UsageByUid } from '../../../model/pod.ts';
+import { type Pod, type PodUsage, type UsageByUid } from '../../../model/pod.ts';
 import { humanBytes } from '../../../text/human.ts';
 import { podName } from '../../pods/pod.ts';
 import { amountText } from './usage.ts';
@@ -33,36 +33,39 @@ export interface PlausiblePodUsage {
   readonly unavailableReasons: readonly string[];
 }
 
-/** The same rule for pods: one whose working set is more than twice the node's memory counts as unmeasured. */
+/**
+ * The same rule for pods: one whose working set is more than twice the node's memory counts as unmeasured. So does one that a
+ * summary shows without processes and memory, as it does if the runtime keeps them elsewhere.
+ */
 export function plausiblePodUsage(
   usage: UsageByUid,
   pods: readonly Pod[],
   capacityBytes: bigint | undefined,
 ): PlausiblePodUsage {
-  if (capacityBytes === undefined || capacityBytes <= 0n) return { usage, unavailableReasons: [] };
-  const maxBytes = 2n * capacityBytes;
-  if (!hasWorkingSetAbove(usage, maxBytes)) return { usage, unavailableReasons: [] };
-  const wrong = pods.filter(
-    ({ cgroupUid = '' }) => (usage.get(cgroupUid)?.memoryWorkingSetBytes ?? 0n) > maxBytes,
-  );
-  const plausible = new Map(usage);
-  for (const { cgroupUid = '' } of wrong) {
-    const rest = { ...usage.get(cgroupUid) };
+  let plausible: Map<string, PodUsage> | undefined;
+  const unavailableReasons: string[] = [];
+  for (const pod of pods) {
+    const { cgroupUid = '' } = pod;
+    const ofPod = usage.get(cgroupUid);
+    const why = ofPod && whyImplausible(ofPod, capacityBytes ?? 0n);
+    if (why === undefined) continue;
+    const rest = { ...ofPod };
     delete rest.memoryWorkingSetBytes;
-    plausible.set(cgroupUid, rest);
+    plausible = (plausible ?? new Map(usage)).set(cgroupUid, rest);
+    unavailableReasons.push(`pod ${podName(pod)} is unmeasured: ${why}`);
   }
-  return {
-    usage: plausible,
-    unavailableReasons: wrong.map(
-      (pod) =>
-        `pod ${podName(pod)} is unmeasured: its working set would be more than twice the node's memory of ${humanBytes(capacityBytes)}, which cannot be right`,
-    ),
-  };
+  return { usage: plausible ?? usage, unavailableReasons };
 }
 
-function hasWorkingSetAbove(usage: UsageByUid, bytes: bigint): boolean {
-  for (const { memoryWorkingSetBytes = 0n } of usage.values()) if (memoryWorkingSetBytes > bytes) return true;
-  return false;
+function whyImplausible(
+  { memoryWorkingSetBytes: bytes, processCount, taskCount }: PodUsage,
+  capacityBytes: bigint,
+): string | undefined {
+  if (bytes === 0n && processCount === 0n && taskCount === undefined)
+    return 'the statistics show neither a process nor memory in its cgroup';
+  return bytes !== undefined && capacityBytes > 0n && bytes > 2n * capacityBytes
+    ? `its working set would be more than twice the node's memory of ${humanBytes(capacityBytes)}, which cannot be right`
+    : undefined;
 }
 
 /** The node's memory capacity according to its readings. */

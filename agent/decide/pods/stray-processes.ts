@@ -1,0 +1,39 @@
+import { type Warning, warning } from '../../../cgroup/warning.ts';
+
+/** Processes of pods that are not in their pods' cgroups. */
+export interface StrayProcesses {
+  readonly cause: 'runtime-driver' | 'kata';
+  /** One of the cgroups that hold them. */
+  readonly cgroup: string;
+}
+
+interface StrayText {
+  readonly found: string;
+  readonly consequence: string;
+  readonly remedy: string;
+}
+
+/** The cause, what follows from it and how to end it, for a warning and for `doctor`. */
+export function strayText({ cause, cgroup }: StrayProcesses): StrayText {
+  const consequence =
+    'pods whose own cgroups are empty are unmeasured, and no limit written there reaches them';
+  return cause === 'kata'
+    ? {
+        found: `Kata Containers keeps the virtual machines of pods in ${cgroup}`,
+        consequence,
+        remedy: "set sandbox_cgroup_only = true in Kata's configuration.toml",
+      }
+    : {
+        found: `the runtime uses the cgroupfs driver and the kubelet systemd, so containers run in cgroups such as ${cgroup}`,
+        consequence,
+        remedy:
+          'switch the runtime to systemd (containerd: SystemdCgroup = true; Docker: native.cgroupdriver=systemd)',
+      };
+}
+
+/** None if all processes of pods are where they belong. */
+export function strayWarnings(stray: StrayProcesses | undefined): readonly Warning[] {
+  if (stray === undefined) return [];
+  const { found, consequence, remedy } = strayText(stray);
+  return [warning('processes-outside-pods', `${found}: ${consequence}; ${remedy}`)];
+}
