@@ -1,6 +1,7 @@
+import { once } from 'node:events';
 import { type BigIntStats, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { type FSWatcher, watch } from 'chokidar';
+import { watch } from 'chokidar';
 
 /** Debounces the writes of one change, such as a file replaced together with a drop-in. */
 const DEBOUNCE_MS = 150;
@@ -11,12 +12,13 @@ const DEPTH = 5;
 
 /**
  * Calls `onChange`, debounced, when files or directories at the paths are created, changed or removed. The paths need not
- * exist. Resolves when the signal aborts; rejects if watching fails.
+ * exist. Resolves when the signal aborts. If inotify fails, `onDegraded` is told why, once, and polling goes on alone.
  */
 export async function watchFiles(
   paths: readonly string[],
   onChange: () => void,
   signal: AbortSignal,
+  onDegraded: (why: string) => void,
 ): Promise<void> {
   if (signal.aborted) {
     return;
@@ -32,12 +34,20 @@ export async function watchFiles(
   };
   const watcher = watch([...paths], { ignoreInitial: true, depth: DEPTH });
   watcher.on('all', changed);
+  let isDegraded = false;
+  watcher.on('error', (error) => {
+    if (!isDegraded)
+      onDegraded(
+        inotifyFailure(error instanceof Error && 'code' in error ? String(error.code) : String(error)),
+      );
+    isDegraded = true;
+  });
   // inotify watches inodes, not names, so it misses a file that is removed and recreated.
   const poll = setInterval(() => {
     if (paths.map(pathSignature).join('\n') !== known) changed();
   }, POLL_INTERVAL_MS);
   try {
-    await untilAborted(watcher, signal);
+    await once(signal, 'abort');
   } finally {
     clearInterval(poll);
     clearTimeout(debounce);
@@ -91,17 +101,14 @@ function orCode(path: string, read: () => string): string {
   }
 }
 
-function untilAborted(watcher: FSWatcher, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve, reject) => {
-    signal.addEventListener(
-      'abort',
-      () => {
-        resolve();
-      },
-      { once: true },
-    );
-    watcher.on('error', (error) => {
-      reject(error instanceof Error ? error : new Error(String(error)));
-    });
-  });
+/** Root shares these limits with the kubelet and the runtime. */
+const SYSCTLS: Readonly<Record<string, string>> = {
+  EMFILE: 'fs.inotify.max_user_instances',
+  ENOSPC: 'fs.inotify.max_user_watches',
+};
+
+/** The failure of inotify with this errno name, and the sysctl that mends it. */
+export function inotifyFailure(code: string): string {
+  const sysctl = SYSCTLS[code];
+  return `inotify failed (${code})${sysctl === undefined ? '' : `; raise the sysctl ${sysctl}`}`;
 }

@@ -71,6 +71,9 @@ async function check(args: CheckArguments, io: Io): Promise<ExitStatus> {
       });
     },
     io.readerGone === undefined ? io.signal : AbortSignal.any([io.signal, io.readerGone]),
+    (why) => {
+      io.warn(`changes are noticed only by polling, once a second: ${why}`);
+    },
   );
   await running;
   return status;

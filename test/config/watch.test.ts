@@ -25,6 +25,7 @@ describe('watchFiles', () => {
         changes += 1;
       },
       stop.signal,
+      () => undefined,
     );
     await vi.waitFor(
       () => {
@@ -69,6 +70,7 @@ describe('watchFiles', () => {
         changes += 1;
       },
       stop.signal,
+      () => undefined,
     );
     const steps: readonly (() => void)[] = [
       () => {
@@ -112,6 +114,13 @@ describe('watchFiles', () => {
   });
 
   it('does nothing where it is stopped already', async () => {
-    await expect(watchFiles([folder], () => undefined, AbortSignal.abort())).resolves.toBeUndefined();
+    await expect(
+      watchFiles(
+        [folder],
+        () => undefined,
+        AbortSignal.abort(),
+        () => undefined,
+      ),
+    ).resolves.toBeUndefined();
   });
 });

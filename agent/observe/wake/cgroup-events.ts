@@ -1,6 +1,7 @@
 import { closeSync, constants, openSync, readSync } from 'node:fs';
 import { posix } from 'node:path';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { inotifyFailure } from '../../../config/watch.ts';
 import type { Native } from '../../native/native.ts';
 import type { WakeSource } from '../../ports.ts';
 import { CgroupWatches } from './cgroup-watches.ts';
@@ -45,7 +46,7 @@ export function cgroupWake(
             if (tiers.has(cgroup)) files.open(cgroup);
           },
           onFailure: (code) => {
-            problem ??= `changes in the cgroup tree are not noticed between ticks: inotify failed (${code})`;
+            problem ??= `changes in the cgroup tree are not noticed between ticks: ${inotifyFailure(code)}`;
           },
         },
         native,

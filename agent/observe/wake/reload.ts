@@ -3,7 +3,7 @@ import type { WakeSource } from '../../ports.ts';
 
 /**
  * Wakes the loop when one of the paths changes; they need not exist yet. A later failure, such as running out of inotify
- * watches, is passed to `failed`; the loop still polls.
+ * watches, is passed to `failed`; the paths are still polled.
  */
 export function filesWake(
   name: string,
@@ -14,9 +14,8 @@ export function filesWake(
     name,
     start: (wake, signal) => {
       if (paths.length > 0) {
-        watchFiles(paths, wake, signal).catch((error: unknown) => {
-          const why = error instanceof Error ? error.message : String(error);
-          failed(`changes of ${paths.join(', ')} are not noticed between ticks: ${why}`);
+        void watchFiles(paths, wake, signal, (why) => {
+          failed(`changed files are noticed only by polling, once a second: ${why}`);
         });
       }
       return undefined;
