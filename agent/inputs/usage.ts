@@ -32,7 +32,7 @@ import type { LoadContext } from './question.ts';
 export interface UsageStatistics {
   readonly usage: UsageByUid;
   readonly layout: FilesystemLayout;
-  /** The node's numbers from the same source, unchecked. */
+  /** The node's numbers from the same source. */
   readonly readings: Readings;
   readonly warnings: readonly Warning[];
 }
@@ -45,13 +45,13 @@ export function loadUsage(node: LoadedNode, compat: Compatibility = 'nodeqos'): 
   const { capacityBytes, ...read } = readUsage(node, compat);
   if (compat === 'kubelet') return read;
   const { usage, unavailableReasons } = plausiblePodUsage(read.usage, node.pods, capacityBytes);
-  const ofNode = plausibleReadings(read.readings).unavailableReasons.map(
-    (whyUnavailable) => `${whyUnavailable}; the agent evicts no pod for it`,
-  );
+  const { readings, unavailableReasons: rejected } = plausibleReadings(read.readings);
+  const ofNode = rejected.map((whyUnavailable) => `${whyUnavailable}; the agent evicts no pod for it`);
   const stray = strayWarnings(node.root && findStrayProcesses(node.root.cgroups));
   return {
     ...read,
     usage,
+    readings,
     warnings: [...read.warnings, ...stray, ...[...ofNode, ...unavailableReasons].map(impossible)],
   };
 }

@@ -12,18 +12,23 @@ export interface PlausibleReadings {
 
 /**
  * Rejects signals that imply usage above twice the capacity. A working set can slightly exceed the capacity (available
- * is then negative), but this much means a broken counter or another machine's capacity, and would evict every pod.
+ * is then negative), but this much means a broken counter or another machine's capacity, and would evict every pod. A
+ * capacity of 0 is how a source says that it has no number, as for the inodes of btrfs, so that is left out without a message.
  */
 export function plausibleReadings(readings: Readings): PlausibleReadings {
-  const wrong = [...readings].filter(([, { available, capacity }]) => available < -capacity);
+  const wrong = [...readings].filter(
+    ([, { available, capacity }]) => capacity === 0n || available < -capacity,
+  );
   if (wrong.length === 0) return { readings, unavailableReasons: [] };
   const left = new Set(wrong.map(([signal]) => signal));
   return {
     readings: new Map([...readings].filter(([signal]) => !left.has(signal))),
-    unavailableReasons: wrong.map(
-      ([signal, { capacity }]) =>
-        `${signal} is not observed: more than twice its capacity of ${amountText(signal, capacity)} would be in use, which cannot be right`,
-    ),
+    unavailableReasons: wrong
+      .filter(([, { capacity }]) => capacity !== 0n)
+      .map(
+        ([signal, { capacity }]) =>
+          `${signal} is not observed: more than twice its capacity of ${amountText(signal, capacity)} would be in use, which cannot be right`,
+      ),
   };
 }
 
