@@ -121,6 +121,8 @@ export interface NodeReader {
   memAvailableBytes?(): bigint | undefined;
   pods(nowMs: number): CachedPods;
   usage(pods: readonly Pod[], detail?: UsageDetail): UsageByUid;
+  /** Its usage never includes local storage, so limits on that cannot be checked. */
+  readonly isWithoutStorage?: boolean;
   /** How many pods have processes here but are not in this list; absent without a cgroup tree. */
   unlistedPods?(pods: readonly Pod[]): number;
   /** Whether the pod's cgroup exists and has a process, as far as can be determined. */

@@ -39,6 +39,9 @@ export function deriveSettings(
       memoryReservationPolicy:
         text('memoryReservationPolicy') === 'TieredReservation' ? 'TieredReservation' : 'None',
       ...gateSettings(configuration, minor),
+      ...(configuration['localStorageCapacityIsolation'] === false
+        ? { storageIsolationStatedFalse: true }
+        : {}),
       cgroupDriver: text('cgroupDriver') === 'systemd' ? 'systemd' : 'cgroupfs',
       cgroupDriverStated: stated.some((record) => textAt(record, 'cgroupDriver') !== ''),
       cgroupRoot: text('cgroupRoot') || '/',

@@ -32,6 +32,8 @@ export interface KubeletSettings {
   readonly memoryQosGateStatedTrue?: true;
   /** HugepageAwareEviction is explicitly disabled: memory.available counts huge pages as available, as before 1.37. */
   readonly hugepageGateStatedFalse?: true;
+  /** localStorageCapacityIsolation is false: no limit on local storage is enforced. */
+  readonly storageIsolationStatedFalse?: true;
   readonly cgroupDriver: CgroupDriver;
   readonly cgroupDriverStated: boolean;
   readonly cgroupRoot: string;

@@ -68,6 +68,7 @@ function summaryReader(
   };
   return {
     ...reader,
+    isWithoutStorage: false,
     pods: (nowMs) => {
       const cached = reader.pods(nowMs);
       pods = cached.pods ?? [];

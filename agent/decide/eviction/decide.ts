@@ -79,9 +79,8 @@ export function decideEviction(
 }
 
 /**
- * The pod statistics that this tick's decision needs, if any: a threshold is past its grace period or within the lookahead, an
- * evicted pod is not gone yet, or a pod has a measurable local storage limit. A quiet tick skips them, since they are expensive. Only
- * a ranking by process IDs needs more than totals.
+ * The pod statistics that this tick's decision needs, if any: a threshold is past its grace period or within the lookahead, or an
+ * evicted pod is not gone yet. A quiet tick skips them, since they are expensive. Only a ranking by process IDs needs more than totals.
  */
 export function neededUsage(
   state: EvictionState,
@@ -91,7 +90,7 @@ export function neededUsage(
 ): UsageDetail | undefined {
   const { past, memory } = evaluateThresholds(state, { readings, atMs }, policy);
   if (past.some(({ signal }) => signal === 'pid.available')) return 'full';
-  if (past.length > 0 || (state.storage.isMeasured && state.storage.limited.length > 0)) return 'totals';
+  if (past.length > 0) return 'totals';
   const isAnyTerminating = state.pending.some(({ goneAtMs }) => goneAtMs === undefined);
   const forLookahead = usageToSample(state.usageSamples, memory.trend, { readings, atMs }, policy);
   return forLookahead ?? (isAnyTerminating ? 'memory' : undefined);

@@ -11,7 +11,7 @@ import {
 import type { PressureOrder, StorageLimit } from '../../model/eviction.ts';
 import type { FilesystemLayout } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
-import type { ContainerStorage, Pod, PodUsage, UsageByUid } from '../../model/pod.ts';
+import type { ContainerStorage, ContainerType, Pod, PodUsage, UsageByUid } from '../../model/pod.ts';
 import { byText, orderedBy } from '../../text/ordered-by.ts';
 import { oncePerPod } from '../pods/per-pod.ts';
 import { isFinished } from '../pods/pod.ts';
@@ -29,11 +29,13 @@ import {
 } from './state/state.ts';
 
 /** Refreshes the cached local storage limits for this tick. */
-export function updateStorageHistory(history: StorageHistory, { pods, usage }: Observation): StorageHistory {
-  const limited = history.listed === pods ? history.limited : pods.flatMap(ifLimited);
-  const isMeasured =
-    usage === undefined ? history.isMeasured : limited.some(({ pod }) => isStorageMeasured(pod, usage));
-  return { listed: pods, limited, isMeasured };
+export function updateStorageHistory(history: StorageHistory, { pods }: Observation): StorageHistory {
+  return history.listed === pods ? history : { listed: pods, limited: pods.flatMap(ifLimited) };
+}
+
+/** Whether any pod has a limit on local storage that is enforced, so that a tick needs its usage. */
+export function hasStorageLimits(pods: readonly Pod[], { storageLimits }: EvictionPolicy): boolean {
+  return storageLimits !== 'none' && pods.some((pod) => ifLimited(pod).length > 0);
 }
 
 /**
@@ -48,9 +50,7 @@ export function storageOrders(
 ): readonly PressureOrder[] {
   const { usage, podsAgeMs = 0 } = observation;
   if (usage === undefined || podsAgeMs > policy.maxPodListAgeMs) return [];
-  const broken = limited.flatMap((one) =>
-    breachOf(one, usage, { layout: observation.layout, compat: policy.compat }),
-  );
+  const broken = limited.flatMap((one) => breachOf(one, usage, { layout: observation.layout, policy }));
   if (broken.length === 0) return [];
   const rules = eligibilityRules(policy, pending);
   const orders = broken
@@ -69,11 +69,6 @@ const byIdentity = orderedBy<PressureOrder>(
   byText(({ pod }) => pod.name),
   byText(({ pod }) => pod.uid ?? ''),
 );
-
-function isStorageMeasured(pod: Pod, usage: UsageByUid): boolean {
-  const own = usageOf(pod, usage);
-  return own !== undefined && hasStorageStats(own);
-}
 
 function breachOf(
   limited: LimitedPod,
@@ -110,7 +105,15 @@ const ifLimited = oncePerPod((pod): readonly LimitedPod[] => {
   const total = totalLimit(pod);
   return emptyDirs.length === 0 && total === undefined
     ? []
-    : [{ pod, emptyDirs, total, containers: containerLimits(pod) }];
+    : [
+        {
+          pod,
+          emptyDirs,
+          total,
+          containers: containerLimits(pod, 'regular'),
+          sidecars: containerLimits(pod, 'sidecar'),
+        },
+      ];
 });
 
 /**
@@ -120,21 +123,14 @@ const ifLimited = oncePerPod((pod): readonly LimitedPod[] => {
 function storageBreach(
   limited: LimitedPod,
   usage: PodUsage,
-  rules: { readonly layout: FilesystemLayout; readonly compat: Compatibility },
+  { layout, policy }: { readonly layout: FilesystemLayout; readonly policy: EvictionPolicy },
 ): StorageBreach | undefined {
+  if (policy.storageLimits === 'none') return undefined;
   return (
     emptyDirBreach(limited, usage) ??
-    totalBreach(limited, usage, rules.compat) ??
-    containerBreach(limited, usage, rules.layout)
-  );
-}
-
-/** Whether the statistics include any local storage usage. */
-function hasStorageStats(usage: PodUsage): boolean {
-  return (
-    totalBytes(usage, 'nodeqos') !== undefined ||
-    usage.volumeBytes !== undefined ||
-    usage.containerStorage !== undefined
+    totalBreach(limited, usage, policy.compat) ??
+    (policy.storageLimits === 'all' ? containerBreach(limited.sidecars, usage, layout) : undefined) ??
+    containerBreach(limited.containers, usage, layout)
   );
 }
 
@@ -157,11 +153,10 @@ function totalLimit(pod: Pod): ByteLimit | undefined {
   return limitOf(isPositive(sum) ? addQuantities(sum, pod.overhead.get(STORAGE) ?? ZERO) : sum);
 }
 
-/** Regular containers only: sidecars and init containers are ignored. */
-function containerLimits({ containers }: Pod): readonly NamedByteLimit[] {
+function containerLimits({ containers }: Pod, ofType: ContainerType): readonly NamedByteLimit[] {
   return containers.flatMap(({ type, name, limits }) => {
     const limit = limits.get(STORAGE) ?? ZERO;
-    return type === 'regular' && isPositive(limit) ? [{ name, ...limitOf(limit) }] : [];
+    return type === ofType && isPositive(limit) ? [{ name, ...limitOf(limit) }] : [];
   });
 }
 
@@ -204,7 +199,7 @@ function totalBytes(usage: PodUsage, compat: Compatibility): bigint | undefined 
 }
 
 function containerBreach(
-  { containers }: LimitedPod,
+  containers: readonly NamedByteLimit[],
   { containerStorage }: PodUsage,
   layout: FilesystemLayout,
 ): StorageBreach | undefined {

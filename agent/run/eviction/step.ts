@@ -20,6 +20,7 @@ import {
   podKey,
   usageOf,
 } from '../../decide/eviction/state/state.ts';
+import { hasStorageLimits } from '../../decide/eviction/storage-limits.ts';
 import { reactionMs } from '../../decide/eviction/thresholds/evaluate.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import type {
@@ -229,7 +230,9 @@ export class EvictionStep {
     const { atMs, signals, pods } = input;
     const readings = freshReadings(signals.readings, atMs, rules.maxSampleAgeMs);
     const { pods: list } = pods;
-    const detail = rules.isTraced ? 'full' : neededUsage(this.#state, readings, rules.policy, atMs);
+    const needed = rules.isTraced ? 'full' : neededUsage(this.#state, readings, rules.policy, atMs);
+    const checksStorage = reader.isWithoutStorage !== true && hasStorageLimits(list ?? [], rules.policy);
+    const detail = checksStorage && needed !== 'full' ? 'totals' : needed;
     const readsUsage = detail !== undefined && list !== undefined;
     const unanswered = this.#running.unanswered?.order.pod;
     const unlistedPods = readsUsage && detail !== 'memory' ? (reader.unlistedPods?.(list) ?? 0) : 0;

@@ -31,6 +31,8 @@ export interface EvictionPolicy {
   readonly backOffMs: number;
   /** No pod is evicted from a pod list older than this. */
   readonly maxPodListAgeMs: number;
+  /** Which limits on local storage are enforced. Default: all but those of sidecars. */
+  readonly storageLimits?: 'none' | 'without-sidecars' | 'all';
   /** nodeqos' own rules, or the kubelet's with its known bugs. */
   readonly compat: Compatibility;
 }
@@ -56,6 +58,18 @@ export function evictionPolicy(
     groups: nodeqos.eviction.groups,
     backOffMs: nodeqos.eviction.backOffMs,
     maxPodListAgeMs: nodeqos.pods.maxAgeMs,
+    storageLimits: enforcedStorageLimits(kubelet),
     compat,
   };
+}
+
+const SIDECAR_LIMITS_SINCE_MINOR = 37;
+
+/** A release that is unknown counts as an older one here: no pod is evicted on a guess. */
+function enforcedStorageLimits({
+  storageIsolationStatedFalse,
+  version,
+}: KubeletSettings): NonNullable<EvictionPolicy['storageLimits']> {
+  if (storageIsolationStatedFalse === true) return 'none';
+  return (version?.minor ?? 0) >= SIDECAR_LIMITS_SINCE_MINOR ? 'all' : 'without-sidecars';
 }

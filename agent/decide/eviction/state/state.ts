@@ -22,6 +22,7 @@ export interface LimitedPod {
   readonly emptyDirs: readonly NamedByteLimit[];
   readonly total: ByteLimit | undefined;
   readonly containers: readonly NamedByteLimit[];
+  readonly sidecars: readonly NamedByteLimit[];
 }
 
 /** Cached local storage limits, which are too expensive to compute every tick. */
@@ -29,8 +30,6 @@ export interface StorageHistory {
   /** The pod list they were computed from. */
   readonly listed: readonly Pod[];
   readonly limited: readonly LimitedPod[];
-  /** Whether the last statistics included storage usage; true until the first arrive. */
-  readonly isMeasured: boolean;
 }
 
 /** The last attempt to evict a pod, which did not succeed. */
@@ -105,7 +104,7 @@ export const INITIAL_EVICTION_STATE: EvictionState = {
   outage: undefined,
   recent: [],
   layout: 'single',
-  storage: { listed: [], limited: [], isMeasured: true },
+  storage: { listed: [], limited: [] },
   memory: NO_MEMORY_HISTORY,
   usageSamples: [],
 };

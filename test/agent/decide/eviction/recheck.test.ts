@@ -135,25 +135,6 @@ describe('whether statistics of pods are needed', () => {
     story.end(1, { kind: 'gone' });
     expect([story.state.pending.length, needs(story, '16Gi', 2)]).toEqual([1, false]);
   });
-  it('where a pod has a local storage limit, unless the statistics do not report storage', () => {
-    const spec = { containers: [container('c', {}, { 'ephemeral-storage': '1Gi' })] };
-    const told = (usage: Parameters<typeof used>[1]): boolean => {
-      const story = new Story(policy);
-      story.look(0, {}, { pods: [used('a', { spec, ...usage })] });
-      return needs(story, '16Gi', 1);
-    };
-    expect(told({ usage: { ephemeralStorageBytes: 1n } })).toBe(true);
-    expect(told({ usage: { logsBytes: 1n } })).toBe(true);
-    expect(told({ usage: { volumeBytes: new Map() } })).toBe(true);
-    expect(told({ usage: { containerStorage: new Map() } })).toBe(true);
-    expect(told({ usage: { memoryWorkingSetBytes: 1n } })).toBe(false);
-    expect(told({})).toBe(false);
-    const story = new Story(policy);
-    story.look(0, {}, { pods: [used('a', { spec })], hasUsage: false });
-    expect(needs(story, '16Gi', 1)).toBe(true);
-    story.look(1, {}, { pods: [A] });
-    expect(needs(story, '16Gi', 2)).toBe(false);
-  });
   it('not before anything was seen', () => {
     expect(neededUsage(INITIAL_EVICTION_STATE, new Map(), policy, 0)).toBeUndefined();
   });

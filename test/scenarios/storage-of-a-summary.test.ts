@@ -1,0 +1,85 @@
+import { renameSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { runProgram } from '../../agent/cli/program.ts';
+import type { PlainRecord } from '../../config/text/plain-value.ts';
+import { container, sidecar } from '../fakes/cluster/pods.ts';
+import { BuiltNode, GI, runningPod } from '../fakes/node/built-node.ts';
+import { RecordingIo } from '../fakes/program/recording-io.ts';
+
+const BUILD = runningPod('build', '1Gi', {
+  spec: {
+    initContainers: [sidecar('log', {}, { 'ephemeral-storage': '1Gi' })],
+    containers: [container('app', {}, { 'ephemeral-storage': '10Gi' })],
+    volumes: [{ name: 'scratch', emptyDir: { sizeLimit: '1Gi' } }],
+  },
+});
+const FULL_VOLUME = { volume: [{ name: 'scratch', usedBytes: 2 * GI }] };
+const FULL_SIDECAR = { containers: [{ name: 'log', logs: { usedBytes: 2 * GI } }] };
+
+/** Replaces the node's summary, and returns the option that names it. */
+function stats(node: BuiltNode, ofPod: object | undefined, ofNode: object = {}): string {
+  const memory = { time: new Date().toISOString(), availableBytes: 8 * GI, workingSetBytes: 8 * GI };
+  const pods = ofPod === undefined ? [] : [{ podRef: { uid: 'build' }, ...ofPod }];
+  renameSync(
+    node.json('new.json', { node: { nodeName: 'n1', memory, ...ofNode }, pods }),
+    node.path('summary.json'),
+  );
+  return `--stats=summary:${node.path('summary.json')}`;
+}
+
+const built = (kubelet: PlainRecord = {}) => BuiltNode.of({ pods: [BUILD], kubelet });
+
+describe('a limit on local storage', () => {
+  it('is enforced by a single tick', async () => {
+    const node = await built();
+    expect(await node.eviction(stats(node, FULL_VOLUME))).toMatchObject({ name: 'build' });
+  });
+
+  it('is not enforced without localStorageCapacityIsolation', async () => {
+    const node = await built({ localStorageCapacityIsolation: false });
+    const all = { ...FULL_VOLUME, ...FULL_SIDECAR, 'ephemeral-storage': { usedBytes: 20 * GI } };
+    expect(await node.eviction(stats(node, all), '--kubelet-version', '1.37')).toBeUndefined();
+  });
+
+  it.each([
+    [['--kubelet-version', '1.37'], 'Container log exceeded its local ephemeral storage limit "1Gi". '],
+    [['--kubelet-version', '1.36'], undefined],
+    [[], undefined],
+  ])('of a sidecar, with %j', async (argv, message) => {
+    const node = await built();
+    expect((await node.eviction(stats(node, FULL_SIDECAR), ...argv))?.['message']).toBe(message);
+  });
+
+  it('is still enforced after summaries that lacked the pod', async () => {
+    const node = await built();
+    const io = new RecordingIo();
+    const argv = ['--root', node.root, '--listen', 'none', '--interval', '100ms', stats(node, undefined)];
+    const agent = runProgram(['run', ...argv], io);
+    const log = () => expect.poll(() => io.stdout + io.stderr, { timeout: 20_000 });
+    try {
+      await log().toContain('statistics of no pod');
+      await log().toContain('is older than');
+      stats(node, FULL_VOLUME);
+      await log().toContain('would evict default/build');
+    } finally {
+      io.stop.abort();
+      await agent;
+    }
+  });
+});
+
+describe('a filesystem', () => {
+  const MEASURED = { 'ephemeral-storage': { usedBytes: 1, inodesUsed: 1 } };
+
+  it.each([
+    ['nodefs.available', 'availableBytes', 'capacityBytes'],
+    ['nodefs.inodesFree', 'inodesFree', 'inodes'],
+  ])('gives no %s with a capacity of 0', async (signal, free, capacity) => {
+    const node = await built({ evictionHard: { [signal]: '1000' } });
+    const withCapacity = (amount: number) => stats(node, MEASURED, { fs: { [free]: 0, [capacity]: amount } });
+    expect(await node.eviction(withCapacity(5000))).toMatchObject({ signal });
+    expect(await node.eviction(withCapacity(0))).toBeUndefined();
+    const { signals } = await node.ask('status', withCapacity(0));
+    expect(signals.find((one) => one.signal === signal)?.available ?? null).toBeNull();
+  });
+});
