@@ -36,10 +36,12 @@ export function machineOf(
   const observed: MachineObservation =
     root === undefined ? { pageSizeBytes: DEFAULT_PAGE_SIZE_BYTES, warnings: [] } : observeMachine(root);
   const { memoryCapacityBytes, ...rest } = observed;
-  const capacity = statedCapacityBytes(overrides, nodeObject, captured) ?? memoryCapacityBytes;
+  const stated = statedCapacityBytes(overrides, nodeObject, captured);
+  const capacity = stated ?? memoryCapacityBytes;
   const nodeHugepagesBytes = nodeObject?.hugepagesCapacityBytes ?? 0n;
   const machine = {
     ...rest,
+    ...(stated === undefined && root !== undefined ? { followsMemTotal: true as const } : {}),
     ...(nodeHugepagesBytes === 0n ? {} : { nodeHugepagesBytes }),
     // A capacity of 0 means unknown.
     ...(capacity === undefined || capacity <= 0n ? {} : { memoryCapacityBytes: capacity }),

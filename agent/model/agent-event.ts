@@ -59,6 +59,15 @@ export interface ReportedEvictionMode {
   readonly taints?: { readonly evictions: 'on' | 'dry'; readonly because?: string };
 }
 
+/** A fact of the machine that is no longer what it was; `from` is null if it was unknown. */
+export type MachineChange =
+  | {
+      readonly fact: 'memoryCapacityBytes' | 'swapTotalBytes';
+      readonly from: bigint | null;
+      readonly to: bigint;
+    }
+  | { readonly fact: 'cgroupDriver'; readonly from: string; readonly to: string };
+
 /**
  * Something the agent did, decided or failed to do. Each event becomes a log line, an audit record and a metrics
  * update. State, such as a reading, is not an event.
@@ -81,6 +90,7 @@ export type AgentEvent =
       readonly changes: readonly string[];
       readonly error?: string;
     }
+  | { readonly kind: 'machine'; readonly changes: readonly MachineChange[] }
   | {
       readonly kind: 'condition';
       readonly type: NodeCondition;

@@ -60,6 +60,10 @@ const KINDS: Kinds = {
     when: 'In enforce mode, evictions become `on`, `dry` or `off`',
     events: [{ kind: 'standing', ...MODE }],
   },
+  machine: {
+    when: 'Memory or swap was added or taken, or the cgroup driver has changed',
+    events: [{ kind: 'machine', changes: [] }],
+  },
   reload: {
     when: 'A configuration is reloaded or rejected',
     events: [{ kind: 'reload', ok: false, changes: [], error: '' }],

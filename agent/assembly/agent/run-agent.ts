@@ -13,6 +13,7 @@ import { type Assembly, assemble } from './assembly.ts';
 import { evictionModeCheck } from './eviction-mode.ts';
 import { healthInput } from './http.ts';
 import { lockProgram } from './lock-program.ts';
+import { machineCheck } from './machine-check.ts';
 import { reliefUpdate } from './relief.ts';
 import { closeClients } from './setup.ts';
 import { closeCluster, drain, resetsOnStop, restoreLimits, startClusterDeadline } from './shutdown.ts';
@@ -89,6 +90,7 @@ async function runUntilStopped(assembly: Assembly, takeHangup: (() => boolean) |
   const { env, first, agent, wakeup, manager, stopping, reload, access } = assembly;
   const { signal } = stopping;
   const checkEvictionMode = evictionModeCheck(assembly);
+  const checkMachine = machineCheck(assembly);
   const updateRelief = reliefUpdate(assembly);
   assembly.pressureTrigger.isArmed = await startWakeSources(env, first, { ...assembly, signal });
   if (takeHangup?.() === true) reload.request();
@@ -104,6 +106,7 @@ async function runUntilStopped(assembly: Assembly, takeHangup: (() => boolean) |
     signal,
     isHealthy: () => health(healthInput(assembly.httpDeps)).ok,
     betweenTicks: async () => {
+      await checkMachine();
       const isReloaded = await reload.applyIfRequested();
       if (assembly.evictions.pending.length === 0) closeFormerClients(assembly);
       await readChangedFiles(assembly);

@@ -12,6 +12,8 @@ import type { NodeRoot } from './root.ts';
 export interface Machine {
   /** MemTotal of /proc/meminfo in bytes: what the kubelet reports as the node's capacity. */
   readonly memoryCapacityBytes?: bigint;
+  /** No capacity is stated, so it changes with MemTotal. */
+  readonly followsMemTotal?: true;
   /** MemAvailable of /proc/meminfo in bytes. */
   readonly memAvailableBytes?: bigint;
   /** SwapTotal of /proc/meminfo in bytes. */
@@ -83,6 +85,12 @@ export function readMeminfo(files: FileTree | undefined): Meminfo {
   return { get, has: (key) => get(key) !== undefined };
 }
 
+/** The capacity right now: memory can be plugged in, and a balloon takes it away. A stated capacity stays. */
+export function memoryCapacityOf(meminfo: Meminfo, machine: Machine): bigint | undefined {
+  const totalBytes = machine.followsMemTotal === true ? (meminfo.get('MemTotal') ?? 0n) : 0n;
+  return totalBytes > 0n ? totalBytes : machine.memoryCapacityBytes;
+}
+
 /** `Hugetlb` (Linux 4.16) covers all page sizes, the older lines only the default one. */
 function hugepagesIn(meminfo: Meminfo): bigint | undefined {
   const pages = meminfo.get('HugePages_Total');
@@ -103,14 +111,14 @@ function larger(a: bigint | undefined, b: bigint | undefined): bigint | undefine
  * counts only where /proc/meminfo is missing (`files` is undefined offline), lacks the total or is another machine's.
  */
 export function hugepagesBytesOf(meminfo: Meminfo, machine: Machine): bigint | undefined {
-  const isComplete = meminfo.has('Hugetlb') && meminfo.get('MemTotal') === machine.memoryCapacityBytes;
+  const isComplete = meminfo.has('Hugetlb') && meminfo.get('MemTotal') === memoryCapacityOf(meminfo, machine);
   return larger(hugepagesIn(meminfo), isComplete ? undefined : machine.nodeHugepagesBytes);
 }
 
 /** What memory.available has to exclude right now; undefined if that is nothing. */
 export function hugepageReservation(meminfo: Meminfo, machine: Machine): HugepageReservation | undefined {
-  const { memoryCapacityBytes, hugepagesCountAsAvailable } = machine;
-  if (memoryCapacityBytes === undefined || hugepagesCountAsAvailable === true) return undefined;
+  const memoryCapacityBytes = memoryCapacityOf(meminfo, machine);
+  if (memoryCapacityBytes === undefined || machine.hugepagesCountAsAvailable === true) return undefined;
   const reservedBytes = hugepagesBytesOf(meminfo, machine) ?? 0n;
   // A capacity below the pools, such as a container's, does not include them; subtracting would meet every threshold for ever.
   return reservedBytes === 0n || reservedBytes > memoryCapacityBytes

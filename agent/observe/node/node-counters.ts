@@ -7,7 +7,7 @@ import type { KubepodsMemory, NodeCounters } from '../../decide/eviction/signals
 import type { MemoryTotals, NodeFilesystems, Pressure } from '../../model/node.ts';
 import { CgroupReader } from './cgroup-reader.ts';
 import { filesystemsOf } from './disk.ts';
-import { hugepageReservation, type Machine, readMeminfo } from './machine.ts';
+import { hugepageReservation, type Machine, memoryCapacityOf, readMeminfo } from './machine.ts';
 import type { NodeRoot } from './root.ts';
 
 /** The numbers behind the signals of a node, and what could not be read for them. */
@@ -34,7 +34,7 @@ export function readNodeCounters(root: NodeRoot, layout: CgroupLayout, machine: 
         ? undefined
         : stat.file + stat.pgsteal * BigInt(machine.pageSizeBytes),
     unreclaimableBytes: unreclaimableIn(meminfo),
-    memTotalBytes: machine.memoryCapacityBytes,
+    memTotalBytes: memoryCapacityOf(meminfo, machine),
     hugepages: hugepageReservation(meminfo, machine),
     root: { anonBytes: stat.anon, fileBytes: stat.file, inactiveFileBytes: stat.inactive_file },
     ...readKubepods(root, layout.kubepods, reader),

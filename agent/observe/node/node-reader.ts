@@ -7,7 +7,7 @@ import type { Pod } from '../../model/pod.ts';
 import type { CachedPods, CgroupIdentity, NodeReader, PodCache, SignalObservation } from '../../ports.ts';
 import { isPopulated, unlistedPodCount } from '../pods/pods-in-tree.ts';
 import { readCgroupUsage } from './cgroup-usage.ts';
-import { type Machine, readMeminfo } from './machine.ts';
+import { type Machine, memoryCapacityOf, readMeminfo } from './machine.ts';
 import { readNodeCounters, swapUseIn } from './node-counters.ts';
 import type { NodeRoot } from './root.ts';
 
@@ -26,10 +26,11 @@ export function nodeReader({ root, layout, machine, pods }: NodeReaderOptions): 
     pods: (nowMs): CachedPods => pods.read(nowMs),
     unlistedPods: (list) => unlistedPodCount(list, { tree: root.cgroups, layout }),
     usage: (list, detail = 'full') => {
-      const swap = swapUseIn(readMeminfo(root.files));
-      const { usage } = readCgroupUsage(root.cgroups, layout, list, { swap, detail });
-      return plausiblePodUsage(usage, list, machine.memoryCapacityBytes).usage;
+      const meminfo = readMeminfo(root.files);
+      const { usage } = readCgroupUsage(root.cgroups, layout, list, { swap: swapUseIn(meminfo), detail });
+      return plausiblePodUsage(usage, list, memoryCapacityOf(meminfo, machine)).usage;
     },
+    isWithoutStorage: true,
     isRunning: (pod) => {
       const place = placeOf(root, layout, pod);
       return place !== undefined && isPopulated(root.cgroups, place.cgroup);

@@ -58,6 +58,8 @@ function fieldsOf(event: AgentEvent): object {
       return evictionModeFields(event);
     case 'reload':
       return reloadFields(event);
+    case 'machine':
+      return { changes: event.changes };
     case 'trouble':
       return { part: event.part, sentence: event.sentence, over: event.over };
     case 'stop':

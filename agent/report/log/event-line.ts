@@ -14,7 +14,7 @@ import {
   type TimedEvent,
 } from '../../model/agent-event.ts';
 import type { Confirmation, EvictionCause, EvictionOrder } from '../../model/eviction.ts';
-import { humanDuration } from '../../text/human.ts';
+import { humanBytes, humanDuration } from '../../text/human.ts';
 import { withClauses, withoutFullStop } from '../../text/sentences.ts';
 import { visible } from '../../text/visible.ts';
 import { oomText } from '../oom-text.ts';
@@ -74,6 +74,11 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
       return evictionModeLine(event);
     case 'reload':
       return reloadLine(event);
+    case 'machine':
+      return {
+        level: 'notice',
+        text: `the machine has changed: ${event.changes.map(changeText).join('; ')}`,
+      };
     case 'trouble':
       return troubleLine(event);
     case 'stop':
@@ -106,6 +111,12 @@ function evictionModeText(evictions: ReportedEvictionMode['evictions'], because:
   if (evictions === 'on') return 'enabled';
   const mode = evictions === 'dry' ? 'dry-run only' : 'disabled';
   return because === undefined ? mode : `${mode} (${because})`;
+}
+
+function changeText({ fact, from, to }: EventOf<'machine'>['changes'][number]): string {
+  if (fact === 'cgroupDriver') return `the cgroup driver is ${to}, and was ${from}`;
+  const what = fact === 'memoryCapacityBytes' ? 'memory' : 'swap';
+  return `it has ${humanBytes(to)} of ${what}${from === null ? '' : `, and had ${humanBytes(from)}`}`;
 }
 
 function reloadLine({ ok, changes, error }: EventOf<'reload'>): Line {
