@@ -119,6 +119,8 @@ export interface NodeReader {
   signals(nowMs: number): SignalObservation;
   /** MemAvailable by itself, for the time between ticks; undefined if it cannot be read. */
   memAvailableBytes?(): bigint | undefined;
+  /** The same for memory.current of kubepods. */
+  podsUsageBytes?(): bigint | undefined;
   pods(nowMs: number): CachedPods;
   usage(pods: readonly Pod[], detail?: UsageDetail): UsageByUid;
   /** Its usage never includes local storage, so limits on that cannot be checked. */

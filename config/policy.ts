@@ -1,3 +1,4 @@
+import { derivedThresholds, type NodeFacts } from './eviction/derived.ts';
 import { FORMER_THROTTLING_FACTOR } from './kubelet/defaults.ts';
 import type { KubeletSettings, MemoryReservationPolicy } from './kubelet/settings.ts';
 import { NEWEST_MINOR, rulesMinor } from './kubelet/version.ts';
@@ -100,11 +101,30 @@ export function protectsRequests(policy: Reservation): boolean {
   return policy.memoryReservationPolicy !== 'None' || policy.protectsByDefault === true;
 }
 
+/** The thresholds in force on a node. */
+export function evictionThresholds(
+  kubelet: KubeletSettings,
+  nodeqos: NodeQosSettings,
+  node: NodeFacts,
+): readonly Threshold[] {
+  return derivesThresholds(nodeqos)
+    ? derivedThresholds(kubelet.evictionThresholds, node, nodeqos.eviction.availability)
+    : statedThresholds(kubelet, nodeqos);
+}
+
+/** Whether the profile supplies the thresholds. */
+export function derivesThresholds({
+  profile,
+  eviction,
+}: Pick<NodeQosSettings, 'profile' | 'eviction'>): boolean {
+  return profile === 'protect' && eviction.thresholds === undefined;
+}
+
 /**
- * The thresholds in force: nodeqos' own replace all of the kubelet's. Their copies on allocatableMemory.available count where
+ * The thresholds of the two configurations: nodeqos' own replace all of the kubelet's. Their copies on allocatableMemory.available count where
  * the kubelet enforces allocatable on pods, as its own do.
  */
-export function evictionThresholds(kubelet: KubeletSettings, nodeqos: NodeQosSettings): readonly Threshold[] {
+export function statedThresholds(kubelet: KubeletSettings, nodeqos: NodeQosSettings): readonly Threshold[] {
   const own = nodeqos.eviction.thresholds;
   if (own === undefined) {
     return kubelet.evictionThresholds;

@@ -69,6 +69,7 @@ function valuesInForce(kubelet: KubeletSettings, nodeqos: NodeQosSettings): Reco
     'stuckContainers.mode': nodeqos.stuckContainers.mode,
     'eviction.availability': nodeqos.eviction.availability,
     'eviction.withinRequests': nodeqos.eviction.withinRequests,
+    'eviction.alongsideKubelet': nodeqos.eviction.alongsideKubelet,
     'loop.pollMemory': nodeqos.loop.pollMemory,
     'forecast.announce': nodeqos.forecast.announce,
   };

@@ -56,4 +56,19 @@ export interface Threshold {
   readonly minReclaim: Amount | null;
   /** True for the copy of a hard memory.available threshold on allocatableMemory.available. */
   readonly derived: boolean;
+  /** Set if the profile protect supplies it. */
+  readonly basis?: ThresholdBasis;
+}
+
+/** What a threshold of the profile is made of: the larger of `kubeletBytes` and `kernelBytes`, plus `marginBytes`. */
+export interface ThresholdBasis {
+  /** Absent: not known, so the threshold is that of no node in particular. */
+  readonly capacityBytes?: bigint;
+  /** The kubelet's hard threshold; 0 if it has none. */
+  readonly kubeletBytes: bigint;
+  /** The kernel's memory that the kubelet counts as available, rounded up; absent if it is not known or is counted. */
+  readonly kernelBytes?: bigint;
+  readonly marginBytes: bigint;
+  /** Down to here only memory that is running out, or a stall of the node, meets the threshold. */
+  readonly restingBytes: bigint;
 }

@@ -8,6 +8,7 @@ import {
   checkConfiguration,
   type EffectiveConfiguration,
 } from '../assembly/commands/check.ts';
+import { basisSentences } from '../decide/eviction/thresholds/basis-text.ts';
 import { headroomRemedy, headroomText } from '../decide/eviction/thresholds/memory-headroom.ts';
 import { EXIT, type ExitStatus, Failure } from '../exit.ts';
 import { type Io, interruptibly } from '../io.ts';
@@ -162,13 +163,16 @@ function effectiveText(configuration: EffectiveConfiguration): string {
     thresholdAmountText(threshold.value, threshold.signal),
     threshold.type === 'soft' ? formatDuration(threshold.gracePeriodMs) : '-',
     threshold.minReclaim === null ? '-' : thresholdAmountText(threshold.minReclaim, threshold.signal),
-    threshold.derived ? 'copy of memory.available' : '',
+    threshold.derived ? 'copy of memory.available' : threshold.basis === undefined ? '' : 'from the profile',
   ]);
   const thresholds =
     rows.length === 0
       ? 'No eviction thresholds: nothing is evicted under pressure.\n'
       : drawTable(['SIGNAL', 'TYPE', 'BELOW', 'GRACE', 'MIN RECLAIM', ''], rows, { right: [2] });
-  return `${thresholds}\n${drawTable(['SETTING', 'VALUE'], settingRows(configuration))}`;
+  const reasons = basisSentences(configuration.evictionThresholds).map(
+    (text) => `\n${text.replaceAll('. ', '.\n')}\n`,
+  );
+  return `${thresholds}${reasons.join('')}\n${drawTable(['SETTING', 'VALUE'], settingRows(configuration))}`;
 }
 
 function settingRows(configuration: EffectiveConfiguration): readonly (readonly string[])[] {

@@ -13,6 +13,7 @@ import {
 import { present } from '../observe/files/present.ts';
 import { type KubeletInputs, kubeletInputs, readKubeletInputs } from './kubelet-configuration.ts';
 import { type ConfigurationFiles, type LoadContext, type OnNodeQuestion } from './question.ts';
+import { knowsApi } from './remote-clients.ts';
 import { type InputRoot } from './root.ts';
 
 export interface Configuration {
@@ -36,7 +37,11 @@ export function loadConfiguration(
 ): Configuration {
   const nodeqosTexts = nodeqosConfigurationTexts(files, root);
   const nodeqosReading = readNodeQosConfiguration(nodeqosTexts.main, nodeqosTexts.dropIns);
-  const nodeqos = validSettings(nodeqosReading.settings, nodeqosReading.errors);
+  const nodeqos = withPodsFromApi(
+    validSettings(nodeqosReading.settings, nodeqosReading.errors),
+    root,
+    context.env,
+  );
 
   const kubeletTexts = kubeletInputs(files, root, nodeqos, node);
   const kubeletReading = readKubeletInputs(kubeletTexts, 'lenient');
@@ -56,6 +61,21 @@ export function loadConfiguration(
     files: { ...present('kubelet', kubeletTexts.main?.file), ...present('nodeqos', nodeqosTexts.main?.file) },
     texts: { kubelet: kubeletTexts, nodeqos: nodeqosTexts },
   };
+}
+
+/** Under `protect`, `pods.source: auto` is the API server if one is known, since evictions go there. */
+export function withPodsFromApi(
+  nodeqos: NodeQosSettings,
+  root: InputRoot | undefined,
+  env: LoadContext['env'],
+): NodeQosSettings {
+  const { profile, pods, api } = nodeqos;
+  if (profile !== 'protect' || pods.source !== 'auto' || root === undefined || root.capture !== undefined)
+    return nodeqos;
+  // The cluster that this process runs in says nothing about a fake node.
+  return knowsApi(api, root.kind === 'host' && !root.isFake ? env : {})
+    ? { ...nodeqos, pods: { ...pods, source: 'api' } }
+    : nodeqos;
 }
 
 /** nodeqos.yaml alone, without its warnings. Throws Failure 65, 66 and 77. */

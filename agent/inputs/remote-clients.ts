@@ -25,6 +25,11 @@ export interface RemoteClientOptions {
   readonly clock: Clock;
 }
 
+/** Whether there is an API server to ask: that of a kubeconfig, or of the pod that nodeqos runs in. */
+export function knowsApi({ kubeconfig }: NodeQosSettings['api'], env: RemoteClientOptions['env']): boolean {
+  return kubeconfig !== undefined || env['KUBERNETES_SERVICE_HOST'] !== undefined;
+}
+
 /** The clients of the kubelet, the API server and the container runtime. Each is created on first use. */
 export class RemoteClients {
   readonly options: RemoteClientOptions;
@@ -89,7 +94,7 @@ export class RemoteClients {
   /** The evictors that have no endpoint, each with a remedy. */
   get unavailableReasons(): UnavailableEvictors {
     const { nodeqos, env } = this.options;
-    const hasApi = nodeqos.api.kubeconfig !== undefined || env['KUBERNETES_SERVICE_HOST'] !== undefined;
+    const hasApi = knowsApi(nodeqos.api, env);
     const api = 'no API server is known; name a kubeconfig in api.kubeconfig';
     const cri = 'no socket of a container runtime is known; name one in runtime.endpoint';
     return { ...(hasApi ? {} : { api }), ...(this.runtimeSocket === undefined ? { cri } : {}) };

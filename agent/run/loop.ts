@@ -1,4 +1,4 @@
-import { greatest } from '../../config/numbers/bytes.ts';
+import { greatest, least } from '../../config/numbers/bytes.ts';
 import { childController } from '../deadline.ts';
 import { type MemoryPoll, memoryPoll } from '../decide/eviction/thresholds/memory-poll.ts';
 import type { TickRecord } from '../model/tick.ts';
@@ -49,24 +49,35 @@ export async function runLoop(deps: LoopDependencies): Promise<void> {
     // At most half the watchdog timeout, whatever the configured interval is.
     const maxSleepMs = (manager.watchdogMs ?? Number.POSITIVE_INFINITY) / 2;
     const sleepMs = Math.min(Math.max(record.nextInMs - spentMs, recoveryMs), maxSleepMs);
-    const poll = intervals.pollMemory === true ? memoryPoll(record, intervals.minIntervalMs) : undefined;
+    const poll = intervals.pollMemory === true ? memoryPoll(record) : undefined;
     const polling = poll && pollMemory(poll, deps);
     await wakeup.sleep(sleepMs, intervals.minIntervalMs, signal, recoveryMs);
     polling?.abort();
   }
 }
 
-/** Wakes the loop once MemAvailable has fallen. Polls until then, or until it is aborted. */
+/** Wakes the loop once memory has fallen. Polls until that is urgent, or until it is aborted. */
 function pollMemory(poll: MemoryPoll, { agent, clock, wakeup, signal }: LoopDependencies): AbortController {
+  const { reader } = agent.config;
   const polling = childController(signal);
-  const next = async (peakBytes: bigint): Promise<void> => {
-    await clock.sleep(poll.intervalMs, polling.signal);
-    if (polling.signal.aborted) return;
-    const bytes = agent.config.reader.memAvailableBytes?.() ?? peakBytes;
-    if (peakBytes - bytes > poll.fallBytes) wakeup.wake();
-    else void next(greatest(peakBytes, bytes));
+  const podsBytes = (): bigint | undefined => (poll.watchesPods ? reader.podsUsageBytes?.() : undefined);
+  const run = async (): Promise<void> => {
+    let peakBytes = poll.startBytes;
+    let leastUsedBytes = podsBytes();
+    for (;;) {
+      await clock.sleep(poll.intervalMs, polling.signal);
+      if (polling.signal.aborted) return;
+      const [bytes = peakBytes, usedBytes] = [reader.memAvailableBytes?.(), podsBytes()];
+      peakBytes = greatest(peakBytes, bytes);
+      if (usedBytes !== undefined) leastUsedBytes = least(usedBytes, leastUsedBytes ?? usedBytes);
+      const riseBytes = usedBytes === undefined ? 0n : usedBytes - (leastUsedBytes ?? usedBytes);
+      const fallBytes = greatest(peakBytes - bytes, riseBytes);
+      if (fallBytes > poll.urgentFallBytes) break;
+      if (fallBytes > poll.fallBytes) wakeup.wake();
+    }
+    wakeup.wakeNow();
   };
-  void next(poll.startBytes);
+  void run();
   return polling;
 }
 

@@ -6,6 +6,8 @@ export class Wakeup {
   #isRequested = false;
   #isUrgent = false;
   #isRecovering = false;
+  /** Whether the part of a sleep that only `wakeNow` ends is under way. */
+  #isFixed = false;
   #end: (() => void) | undefined;
 
   constructor(clock: Clock) {
@@ -16,6 +18,12 @@ export class Wakeup {
   wake(): void {
     this.#isRequested = true;
     this.#isUrgent = true;
+    if (!this.#isFixed) this.#end?.();
+  }
+
+  /** Ends the current sleep even in its first part: memory is running out. */
+  wakeNow(): void {
+    this.wake();
     this.#end?.();
   }
 
@@ -26,14 +34,16 @@ export class Wakeup {
   }
 
   /**
-   * Sleeps `ms`, or until it is woken or the signal aborts. No wake-up ends the first `leastMs` of it, so that a storm of them
+   * Sleeps `ms`, or until it is woken or the signal aborts. Only `wakeNow` ends the first `minMs` of it, so that a storm of wake-ups
    * costs a few ticks and not a hundred, and no routine one ends the first `recoveryMs`.
    */
   async sleep(ms: number, minMs: number, signal: AbortSignal, recoveryMs = 0): Promise<void> {
     const fixedMs = Math.min(ms, minMs);
     const recoveredMs = Math.min(ms, Math.max(fixedMs, recoveryMs));
     this.#isRecovering = true;
-    await this.#clock.sleep(fixedMs, signal);
+    this.#isFixed = true;
+    await this.#rest(fixedMs, signal);
+    this.#isFixed = false;
     if (!this.#isUrgent) await this.#rest(recoveredMs - fixedMs, signal);
     this.#isRecovering = false;
     if (!this.#isRequested) await this.#rest(ms - recoveredMs, signal);

@@ -75,19 +75,37 @@ function impossibleNamespaces(names: readonly string[], section: KeyPath): reado
   );
 }
 
-function crossFaults({ eviction, forecast, loop, kubelet }: NodeQosDocument): readonly Fault[] {
+/** What a stated `alongsideKubelet: act` cannot go with. */
+export function actFaults({ profile, eviction }: NodeQosDocument): readonly Fault[] {
+  if (eviction.alongsideKubelet !== 'act') return [];
   const faults: Fault[] = [];
   const path = ['eviction', 'alongsideKubelet'];
-  if (eviction.alongsideKubelet === 'act' && eviction.thresholds === undefined) {
+  if (eviction.thresholds === undefined && profile !== 'protect') {
     const message =
-      'act needs eviction.thresholds, so that two agents do not act on the same ones; give them or write observe';
+      'act needs thresholds of its own, so that two agents do not act on the same ones; set profile: protect, give eviction.thresholds, or write observe';
     faults.push({ path, message });
   }
-  if (eviction.alongsideKubelet === 'act' && eviction.evictor === 'cgroup') {
+  if (eviction.evictor === 'cgroup') {
     const message =
-      'act needs an evictor other than cgroup, since a kubelet restarts pods killed that way; write api or cri, or observe';
+      'act needs an evictor other than cgroup, since a kubelet restarts pods killed that way; write api, or observe';
     faults.push({ path, message });
   }
+  return faults;
+}
+
+/** What it should not go with; released configurations have it, and keep starting. */
+export function actWarnings({ eviction, pods }: NodeQosDocument): readonly Fault[] {
+  if (eviction.alongsideKubelet !== 'act') return [];
+  const harm = 'a kubelet restarts what is stopped through the runtime, so a leak comes back';
+  if (eviction.evictor === 'cri') return [{ path: ['eviction', 'evictor'], message: `${harm}; write api` }];
+  const message = `makes the evictor cri, and ${harm}; write api`;
+  return eviction.evictor === 'auto' && pods.source.startsWith('cri:')
+    ? [{ path: ['pods', 'source'], message }]
+    : [];
+}
+
+function crossFaults({ forecast, loop, kubelet }: NodeQosDocument): readonly Fault[] {
+  const faults: Fault[] = [];
   if ((kubelet.clientCertificateFile === undefined) !== (kubelet.clientKeyFile === undefined)) {
     const has = kubelet.clientKeyFile === undefined ? 'clientCertificateFile' : 'clientKeyFile';
     const missing = kubelet.clientKeyFile === undefined ? 'clientKeyFile' : 'clientCertificateFile';

@@ -19,7 +19,8 @@ kind: NodeQosConfiguration
 #  # dropInDir: /etc/kubernetes/kubelet.conf.d
 
 #pods:
-#  # auto: the local kubelet if it is reachable, else the container runtime plus the static pod manifests,
+#  # auto: under profile protect the API server, if there are credentials for it. Otherwise the local kubelet if it is
+#  # reachable, else the container runtime plus the static pod manifests,
 #  # else those manifests alone (staticPodPath of KubeletConfiguration), which are an incomplete pod list.
 #  # api: the API server; kubelet:https://HOST:10250; cri:/run/containerd/containerd.sock; file:PATH, a list that you
 #  # rewrite whenever it changes (kubectl get pods -o json); dir:PATH, manifests.
@@ -79,7 +80,8 @@ kind: NodeQosConfiguration
 
 #eviction:
 #  enabled: true
-#  # If set, this replaces all thresholds of KubeletConfiguration.
+#  # If set, this replaces all thresholds of KubeletConfiguration. Profile protect derives the hard memory thresholds from the
+#  # kubelet's and the node's size instead; nodeqos check shows them.
 #  # thresholds:
 #  #   hard: {memory.available: 100Mi}
 #  #   soft: {memory.available: 500Mi}
@@ -88,7 +90,7 @@ kind: NodeQosConfiguration
 #  # pressureTransitionPeriod: 5m
 #  # maxPodGracePeriodSeconds: 60
 #  # kubelet: active page cache counts as used. honest: memory thresholds are compared with what could really be freed,
-#  # and a hard one evicts once the node stalls or is running out. Profile protect: honest.
+#  # and a hard one evicts once the node stalls or is running out. Profile protect, or alongsideKubelet act: honest.
 #  availability: kubelet
 #  # count: swapped memory is part of a pod's usage, and a hard threshold waits while pods can swap without a stall.
 #  swap: ignore
@@ -98,7 +100,8 @@ kind: NodeQosConfiguration
 #    duration: 5s
 #  # With honest: evict a leaking pod this long before it would cross a hard memory threshold. It might have stopped in time.
 #  lookahead: 0s
-#  # With a live kubelet on the node: observe keeps evictions dry-run only, act evicts.
+#  # With a live kubelet on the node: observe keeps evictions dry-run only, act evicts. Profile protect: act, if it can
+#  # evict through the API server; outside a pod, that takes api.kubeconfig.
 #  alongsideKubelet: observe
 #  # api, cri, cgroup, or dry, which only reports. auto: api for pods from the API server or a kubelet, cri for pods from the
 #  # runtime, cgroup for pods from files. With auto, at a hard memory threshold, a pod is killed through the runtime or its
@@ -110,7 +113,7 @@ kind: NodeQosConfiguration
 #  budgetRefused: pass-over
 #  # Pods without statistics: skip or evict.
 #  unmeasured: skip
-#  # Pods within their requests: last, as in the kubelet, or never. Profile protect: never.
+#  # Pods within their requests: last, as in the kubelet, or never. Profile protect, or alongsideKubelet act: never.
 #  withinRequests: last
 #  # Rate limits. To stop all evictions at once, create the file stop-evictions in stateDir.
 #  limits:
@@ -190,8 +193,8 @@ kind: NodeQosConfiguration
 #  # Longest time between ticks, at most 1h; shorter while memory runs out.
 #  interval: 1s
 #  minInterval: 100ms
-#  # Poll MemAvailable between ticks, so that a sudden leak starts one at once. Profile protect: true.
-#  pollMemory: false
+#  # Poll memory between ticks, so that a sudden leak starts one at once, even before minInterval is over.
+#  pollMemory: true
 
 # ADDR:PORT, unix:PATH or none.
 #listen: 127.0.0.1:9477

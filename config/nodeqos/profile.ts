@@ -6,11 +6,14 @@ import { forecastHasTicks, pointlessPolling } from './consistency.ts';
 import type { NodeQosDocument } from './schema.ts';
 import type { Profile } from './settings.ts';
 
+/** Thresholds above the kubelet's are met by page cache alone, and the kubelet remains for pods within their requests. */
+const BESIDE_KUBELET = { availability: 'honest', withinRequests: 'never' } as const;
+
 /** The defaults of `protect`, by section and key. */
 export const PROTECT = {
   memoryQos: { reservationPolicy: 'TieredReservation', protection: 'safe', throttlingFactor: 0.9 },
   stuckContainers: { mode: 'enforce' },
-  eviction: { availability: 'honest', withinRequests: 'never' },
+  eviction: { ...BESIDE_KUBELET, alongsideKubelet: 'act' },
   loop: { pollMemory: true },
   forecast: { announce: true },
 } as const;
@@ -21,11 +24,10 @@ export function profileOption(profile: Profile): TextFile {
 }
 
 /**
- * The document with its profile's defaults for the keys that are not in `stated`. A default that other settings rule out
- * is left away, so that a profile never makes a valid configuration invalid.
+ * The document with the defaults that follow from its profile and other settings, for the keys that are not in `stated`. A
+ * default that other settings rule out is left away, so that a profile never makes a valid configuration invalid.
  */
 export function withProfile(document: NodeQosDocument, stated: PlainRecord): NodeQosDocument {
-  if (document.profile !== 'protect') return document;
   const section = <Name extends keyof typeof PROTECT>(
     name: Name,
     defaults: Partial<NodeQosDocument[Name]>,
@@ -33,13 +35,23 @@ export function withProfile(document: NodeQosDocument, stated: PlainRecord): Nod
     ...document[name],
     ...Object.fromEntries(Object.entries(defaults).filter(([key]) => !isStated(stated, name, key))),
   });
+  const loop = section('loop', { pollMemory: pointlessPolling(document) === undefined });
+  if (document.profile !== 'protect') {
+    const acts = document.eviction.alongsideKubelet === 'act';
+    return { ...document, loop, eviction: section('eviction', acts ? BESIDE_KUBELET : {}) };
+  }
   return {
     ...document,
     memoryQos: section('memoryQos', { protection: PROTECT.memoryQos.protection }),
     eviction: section('eviction', PROTECT.eviction),
-    loop: section('loop', pointlessPolling(document) === undefined ? PROTECT.loop : {}),
+    loop,
     forecast: section('forecast', forecastHasTicks(document) ? PROTECT.forecast : {}),
   };
+}
+
+/** Whether `alongsideKubelet: act` is only the profile's, which never keeps the agent from starting. */
+export function actsByProfile({ profile }: NodeQosDocument, stated: PlainRecord): boolean {
+  return profile === 'protect' && !isStated(stated, 'eviction', 'alongsideKubelet');
 }
 
 function isStated(stated: PlainRecord, section: string, key: string): boolean {

@@ -18,9 +18,9 @@ import {
   valueAt,
 } from '../text/plain-value.ts';
 import { formatPath, type KeyPath } from '../text/position.ts';
-import { conflictingSettings, ineffectiveSettings } from './consistency.ts';
+import { actFaults, actWarnings, conflictingSettings, ineffectiveSettings } from './consistency.ts';
 import { overrideSettings } from './overrides-schema.ts';
-import { halfProfileFaults, PROTECT, withProfile } from './profile.ts';
+import { actsByProfile, halfProfileFaults, PROTECT, withProfile } from './profile.ts';
 import { reliefSettings } from './relief.ts';
 import { KIND, NODEQOS_SCHEMA, type NodeQosDocument } from './schema.ts';
 import type { NodeQosSettings } from './settings.ts';
@@ -114,13 +114,19 @@ function derive(configuration: PlainRecord): Derived {
   }
   const document = withProfile(result.data, configuration);
   const reading = thresholdsOf(document);
-  const errors = [...(reading?.errors ?? []), ...conflictingSettings(document)];
+  const isActDefault = actsByProfile(document, configuration);
+  const errors = [
+    ...(reading?.errors ?? []),
+    ...conflictingSettings(document),
+    ...(isActDefault ? [] : actFaults(document)),
+  ];
   const warnings = [
     ...(reading?.warnings ?? []),
     ...ineffectiveSettings(document),
+    ...(isActDefault ? [] : actWarnings(document)),
     ...halfProfileFaults(document, configuration),
   ];
-  return { errors, warnings, settings: settingsOf(document, reading) };
+  return { errors, warnings, settings: settingsOf(document, reading, isActDefault) };
 }
 
 const PATHS: ThresholdPaths = {
@@ -144,7 +150,11 @@ function thresholdsOf({ eviction: { thresholds } }: NodeQosDocument): ThresholdR
       );
 }
 
-function settingsOf(document: NodeQosDocument, reading: ThresholdReading | undefined): NodeQosSettings {
+function settingsOf(
+  document: NodeQosDocument,
+  reading: ThresholdReading | undefined,
+  isActDefault: boolean,
+): NodeQosSettings {
   const { kubeletConfiguration, memoryQos, eviction, forecast, audit } = document;
   const { protected: guarded } = eviction;
   const thresholds =
@@ -173,6 +183,7 @@ function settingsOf(document: NodeQosDocument, reading: ThresholdReading | undef
       stall: { share: eviction.stall.share, durationMs: eviction.stall.duration },
       lookaheadMs: eviction.lookahead,
       alongsideKubelet: eviction.alongsideKubelet,
+      ...(isActDefault && { actsByProfile: true }),
       evictor: eviction.evictor,
       budgetRefused: eviction.budgetRefused,
       unmeasured: eviction.unmeasured,

@@ -26,7 +26,7 @@ const pods = z.strictObject({
   )
     .default('auto')
     .describe(
-      'Where pods come from: auto (the local kubelet if it is reachable, else the container runtime, else the static pod manifests), api, kubelet:URL, cri:SOCKET, file:PATH (kubectl get pods -o json) or dir:PATH (manifests)',
+      'Where pods come from: auto (under profile protect the API server if there are credentials for it; else the local kubelet if it is reachable, else the container runtime, else the static pod manifests), api, kubelet:URL, cri:SOCKET, file:PATH (kubectl get pods -o json) or dir:PATH (manifests)',
     ),
   maxAge: duration('above-zero')
     .prefault('5m')
@@ -140,7 +140,9 @@ const thresholds = z
       'Signal to how much more than the threshold has to be free again',
     ),
   })
-  .describe('As in KubeletConfiguration; replaces all of its thresholds');
+  .describe(
+    'As in KubeletConfiguration; replaces all of its thresholds, and those that profile protect derives',
+  );
 
 const protectedPods = z.strictObject({
   namespaces: z.array(TEXT).default([]).describe('All pods of these namespaces'),
@@ -192,7 +194,7 @@ const eviction = z.strictObject({
     .enum(['kubelet', 'honest'])
     .default('kubelet')
     .describe(
-      "What memory thresholds are compared with: the kubelet's number, in which active page cache is used, or what could really be freed; honest under profile protect",
+      "What memory thresholds are compared with: the kubelet's number, in which active page cache is used, or what could really be freed; honest under profile protect or alongsideKubelet: act",
     ),
   swap: z
     .enum(['ignore', 'count'])
@@ -218,7 +220,9 @@ const eviction = z.strictObject({
   alongsideKubelet: z
     .enum(['observe', 'act'])
     .default('observe')
-    .describe('With a live kubelet on the node: observe keeps evictions dry-run only, act evicts'),
+    .describe(
+      'With a live kubelet on the node: observe keeps evictions dry-run only, act evicts; under profile protect act, if it can evict through the API server',
+    ),
   evictor: z
     .enum(['auto', 'dry', 'cgroup', 'cri', 'api'])
     .default('auto')
@@ -233,7 +237,7 @@ const eviction = z.strictObject({
     .enum(['last', 'never'])
     .default('last')
     .describe(
-      'Pods within their requests: evicted last, as by the kubelet, or never; never under profile protect',
+      'Pods within their requests: evicted last, as by the kubelet, or never; never under profile protect or alongsideKubelet: act',
     ),
   limits: limits.prefault({}).describe('Rate limits on evictions'),
   budgetRefused: z
@@ -275,12 +279,14 @@ const loop = z.strictObject({
   interval: duration('above-zero', MAX_INTERVAL)
     .prefault('1s')
     .describe('Longest time between ticks, at most 1h; shorter while memory runs out'),
-  minInterval: duration('above-zero').prefault('100ms').describe('Shortest time between ticks'),
+  minInterval: duration('above-zero')
+    .prefault('100ms')
+    .describe('Shortest time between ticks, unless pollMemory sees memory run out sooner'),
   pollMemory: z
     .boolean()
-    .default(false)
+    .default(true)
     .describe(
-      'Whether MemAvailable is polled between ticks, so that a sudden leak starts one at once; it costs some CPU on a node with little headroom; true under profile protect',
+      'Whether memory is polled between ticks, so that a sudden leak starts one at once; it costs some CPU on a node with little headroom',
     ),
 });
 

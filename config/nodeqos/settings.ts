@@ -41,6 +41,8 @@ export interface NodeQosSettings extends ReliefSettings {
     readonly pressureTransitionPeriodMs?: number;
     readonly maxPodGracePeriodSeconds?: number;
     readonly alongsideKubelet: 'observe' | 'act';
+    /** `act` is the profile's and not stated: beside a kubelet it evicts through the API server, or not at all. */
+    readonly actsByProfile?: true;
     readonly evictor: 'auto' | 'dry' | 'cgroup' | 'cri' | 'api';
     readonly budgetRefused: 'pass-over' | 'retry' | 'delete';
     readonly unmeasured: 'skip' | 'evict';

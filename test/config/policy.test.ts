@@ -4,10 +4,10 @@ import type { KubeletSettings } from '../../config/kubelet/settings.ts';
 import { readNodeQosConfiguration } from '../../config/nodeqos/read.ts';
 import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
 import {
-  evictionThresholds,
   maxPodGracePeriodSeconds,
   memoryQosPolicy,
   pressureTransitionPeriodMs,
+  statedThresholds,
 } from '../../config/policy.ts';
 
 function kubelet(text: string): KubeletSettings {
@@ -74,14 +74,14 @@ describe('eviction settings in force', () => {
   );
 
   it("are the kubelet's where nodeqos.yaml says nothing", () => {
-    expect(evictionThresholds(ofKubelet, nodeqos(''))).toBe(ofKubelet.evictionThresholds);
+    expect(statedThresholds(ofKubelet, nodeqos(''))).toBe(ofKubelet.evictionThresholds);
     expect(pressureTransitionPeriodMs(ofKubelet, nodeqos(''))).toBe(7000);
     expect(maxPodGracePeriodSeconds(ofKubelet, nodeqos(''))).toBe(7);
   });
 
   it('are those of nodeqos.yaml, zeros too, with copies where pods are enforced', () => {
     const ids = (settings: KubeletSettings): readonly string[] =>
-      evictionThresholds(settings, own).map(({ id }) => id);
+      statedThresholds(settings, own).map(({ id }) => id);
     expect(ids(ofKubelet)).toEqual(['allocatableMemory.available hard 1Gi', 'memory.available hard 1Gi']);
     expect(ids(kubelet('enforceNodeAllocatable: []'))).toEqual(['memory.available hard 1Gi']);
     expect(pressureTransitionPeriodMs(ofKubelet, own)).toBe(0);

@@ -1,8 +1,17 @@
 import { isDeepStrictEqual } from 'node:util';
+import { derivesThresholds } from '../../../config/policy.ts';
+import { MEMORY_SIGNALS } from '../../decide/eviction/signals/memory-trend.ts';
+import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
 import type { ReportedEvictionMode } from '../../model/agent-event.ts';
 import type { ActiveConfiguration, Agent } from '../../run/agent.ts';
 import type { EventReporter } from '../../run/event-reporter.ts';
-import { type AgentEnvironment, type AgentInputs, currentEvictionMode, evictionRules } from './setup.ts';
+import {
+  type AgentEnvironment,
+  type AgentInputs,
+  currentEvictionMode,
+  evictionRules,
+  readerFor,
+} from './setup.ts';
 import type { NodeWriteAccess } from './write-access.ts';
 
 /** The eviction mode of a configuration, as events carry it. */
@@ -57,17 +66,21 @@ interface ModeCheckDependencies {
 
 /**
  * Periodically checks whether a kubelet has started or stopped, and updates the eviction mode: an agent that started alone must
- * not evict a second victim alongside a kubelet that started later.
+ * not evict a second victim alongside a kubelet that started later. Derived thresholds follow the node here too.
  */
 export function evictionModeCheck({ env, current, agent, access }: ModeCheckDependencies): () => void {
   let checkedAtMs = env.clock.nowMs();
+  let lastCapacities: string | undefined;
   return () => {
     const nowMs = env.clock.nowMs();
     const { inputs } = current;
     const { from } = inputs.pods.list.read(nowMs);
     // The pod source determines the evictor, so a new source is handled at once.
     const hasNewSource = from !== undefined && from !== inputs.resolvedMode.podSource;
-    if (nowMs - checkedAtMs < CHECK_INTERVAL_MS && !hasNewSource) return;
+    const capacities = MEMORY_SIGNALS.map((signal) => agent.last?.readings.get(signal)?.capacity).join();
+    const isResized = derivesThresholds(inputs.settings) && capacities !== lastCapacities;
+    lastCapacities = capacities;
+    if (nowMs - checkedAtMs < CHECK_INTERVAL_MS && !hasNewSource && !isResized) return;
     checkedAtMs = nowMs;
     const resolvedMode = currentEvictionMode(inputs, env);
     current.inputs = { ...inputs, resolvedMode };
@@ -79,8 +92,14 @@ export function evictionModeCheck({ env, current, agent, access }: ModeCheckDepe
       resolvedMode.because === config.evictionsBecause &&
       (config.eviction.taints === undefined ||
         config.eviction.taints.because === resolvedMode.taints.because);
-    if (isSame) return;
-    const eviction = evictionRules(inputs, env, access, resolvedMode);
-    agent.use({ ...config, eviction, evictionsBecause: resolvedMode.because });
+    const policy = evictionPolicy(inputs.node.kubelet, inputs.settings, 'nodeqos', resolvedMode.node);
+    const hasSameThresholds = isDeepStrictEqual(policy.thresholds, config.eviction.policy.thresholds);
+    if (isSame && hasSameThresholds) return;
+    // Evictors that stay keep their connections.
+    const eviction = isSame
+      ? { ...config.eviction, policy }
+      : evictionRules(inputs, env, access, resolvedMode);
+    const reader = hasSameThresholds ? config.reader : readerFor(inputs, env, eviction);
+    agent.use({ ...config, reader, eviction, evictionsBecause: resolvedMode.because });
   };
 }

@@ -81,7 +81,9 @@ function reliefRules(
   const { reclaim, stuckContainers, eviction } = settings;
   // A single tick cannot wait for a result.
   const canReclaim = node.stats.kind === 'cgroup' && !question.once;
-  const isBesideKubelet = resolvedMode.kubelet !== undefined || eviction.alongsideKubelet === 'act';
+  const isBesideKubelet =
+    resolvedMode.kubelet !== undefined ||
+    (eviction.actsByProfile === true ? resolvedMode.node.hasKubelet : eviction.alongsideKubelet === 'act');
   return {
     reclaim: ladderInForce(reclaim, canReclaim ? resolvedMode.evictions : 'off'),
     stuckContainers,

@@ -1,5 +1,6 @@
+import type { NodeFacts } from '../../../config/eviction/derived.ts';
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
-import { evictionThresholds } from '../../../config/policy.ts';
+import { statedThresholds } from '../../../config/policy.ts';
 import { dryEvictor } from '../../act/eviction/evict-dry.ts';
 import type { Processes } from '../../act/eviction/processes.ts';
 import {
@@ -7,6 +8,7 @@ import {
   chooseEvictor,
   type EvictionMode,
   evictionMode,
+  evictorSetting,
   fallbackEvictors,
 } from '../../decide/eviction/mode.ts';
 import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
@@ -19,6 +21,7 @@ import { type RunQuestion } from '../../inputs/question.ts';
 import type { RemoteClients } from '../../inputs/remote-clients.ts';
 import type { InputRoot } from '../../inputs/root.ts';
 import { type WatchedSummary, watchedSummary } from '../../inputs/stats-source.ts';
+import { readNodeFacts } from '../../inputs/thresholds.ts';
 import { type WatchedPods, watchedPods } from '../../inputs/watched-pods.ts';
 import { WatchedTaints } from '../../inputs/watched-taints.ts';
 import type { Io } from '../../io.ts';
@@ -87,6 +90,8 @@ export interface AgentEvictionMode extends EvictionMode {
   readonly kubelet: string | undefined;
   /** The name of the source that the pods are from, as far as that is known. */
   readonly podSource: string;
+  /** What the thresholds are derived from. */
+  readonly node: NodeFacts;
 }
 
 /** A sample older than this many intervals is stale. */
@@ -142,19 +147,17 @@ export function currentEvictionMode(
   const podSource = from ?? named;
   // `auto` has not chosen a source yet.
   const isOpen = pods.isRemote && named === 'auto' && from === undefined;
-  const evictor = chooseEvictor(
-    settings.eviction.evictor,
-    isOpen ? undefined : podSource,
-    peers.unavailableReasons,
-  );
   const { eviction, mode } = settings;
+  const facts = readNodeFacts(node, kubelet !== undefined);
+  const setting = evictorSetting(eviction, kubelet !== undefined || /^(?:api$|kubelet:)/.test(podSource));
+  const evictor = chooseEvictor(setting, isOpen ? undefined : podSource, peers.unavailableReasons);
   const resolvedMode = evictionMode({ eviction, mode, kubelet, evictor });
   const taints = taintEvictionMode(resolvedMode, { kubelet, podSource });
-  const fallbacks = fallbackEvictors(eviction.evictor, evictor.name, {
+  const fallbacks = fallbackEvictors(setting, evictor.name, {
     hasRuntime: peers.unavailableReasons.cri === undefined,
     hasKubelet: kubelet !== undefined,
   });
-  return { ...resolvedMode, taints, evictor: evictor.name, fallbacks, kubelet, podSource };
+  return { ...resolvedMode, taints, evictor: evictor.name, fallbacks, kubelet, podSource, node: facts };
 }
 
 /** The reconciler's rules for these inputs. */
@@ -163,7 +166,7 @@ export function memoryQosRules(
   { root, question }: AgentEnvironment,
 ): MemoryQosRules {
   const { kubelet, policy, machine, nodeObject, layout } = node;
-  const thresholds = evictionThresholds(kubelet, settings);
+  const thresholds = statedThresholds(kubelet, settings);
   return {
     mode: settings.mode,
     // A single tick does all that there is to do.
@@ -187,10 +190,9 @@ export function activeConfiguration(
   const { node, settings, resolvedMode } = inputs;
   const { root } = env;
   const eviction = evictionRules(inputs, env, access, resolvedMode);
-  const reader = countingOwnPages(withStrayNotice(createReader(inputs, env), root.cgroups), root);
   return {
     mode: settings.mode,
-    reader: withHonestMemory(reader, { ...node, root }, { ...eviction.policy, isTraced: eviction.isTraced }),
+    reader: readerFor(inputs, env, eviction),
     eviction,
     forecast: settings.forecast,
     evictionsBecause: resolvedMode.because,
@@ -199,6 +201,20 @@ export function activeConfiguration(
     memoryQos: settings.memoryQos.enabled ? memoryQos : undefined,
     tiers: tierReader(root, node.layout),
   };
+}
+
+/** The node's reader; how often it surveys depends on the thresholds. */
+export function readerFor(
+  inputs: AgentInputs,
+  env: AgentEnvironment,
+  { policy, isTraced }: EvictionRules,
+): NodeReader {
+  const { root } = env;
+  return withHonestMemory(
+    countingOwnPages(withStrayNotice(createReader(inputs, env), root.cgroups), root),
+    { ...inputs.node, root },
+    { ...policy, isTraced },
+  );
 }
 
 /** Statistics come from the cgroup tree, a saved summary or a kubelet. */
@@ -224,7 +240,7 @@ export function evictionRules(
   inputs: AgentInputs,
   env: AgentEnvironment,
   access: NodeWriteAccess,
-  { evictions, because, evictor, fallbacks, taints: ofTaints }: AgentEvictionMode,
+  { evictions, because, evictor, fallbacks, taints: ofTaints, node: facts }: AgentEvictionMode,
 ): EvictionRules {
   const { node, settings, taints } = inputs;
   const forTaints = { ...ofTaints, read: (nowMs: number) => taints.read(nowMs) };
@@ -233,7 +249,7 @@ export function evictionRules(
   const signalsThroughRuntime = settings.eviction.evictor === 'auto';
   return {
     ...(settings.taints.evict ? { taints: forTaints } : {}),
-    policy: evictionPolicy(node.kubelet, settings, 'nodeqos'),
+    policy: evictionPolicy(node.kubelet, settings, 'nodeqos', facts),
     evictor: evictions === 'on' ? evictorNamed(evictor, { ...deps, signalsThroughRuntime }) : dryEvictor,
     fallbacks: fallbacks.map((name) => evictorNamed(name, deps)),
     evictions,

@@ -1,10 +1,14 @@
 import { statSync } from 'node:fs';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
-import { evictionThresholds, type MemoryQosPolicy, protectsRequests } from '../../../config/policy.ts';
+import {
+  evictionThresholds,
+  type MemoryQosPolicy,
+  protectsRequests,
+  statedThresholds,
+} from '../../../config/policy.ts';
 import type { Signal } from '../../../config/signal.ts';
 import { thawLeftBehind } from '../../act/eviction/terminate.ts';
-import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
 import { alwaysMetWarnings } from '../../decide/eviction/thresholds/thresholds.ts';
 import { planWarnings } from '../../decide/memory-qos/plan-warnings.ts';
 import { podGroupWarnings } from '../../decide/pods/group-priority.ts';
@@ -43,7 +47,7 @@ function startWarnings(
     pods: pods.list.read(clock.nowMs()).pods ?? [],
     kubelet,
     policy,
-    thresholds: evictionThresholds(kubelet, settings),
+    thresholds: statedThresholds(kubelet, settings),
     machine,
     nodeObject,
     layout,
@@ -73,7 +77,9 @@ function startWarnings(
     ...kubeletRestartWarning(resolvedMode),
     ...taints.warnings(),
     ...(settings.taints.evict ? inputs.pods.flatMap(tolerationWarnings) : []),
-    ...(settings.eviction.enabled ? alwaysMetWarnings(inputs.thresholds, capacityOf) : []),
+    ...(settings.eviction.enabled
+      ? alwaysMetWarnings(evictionThresholds(kubelet, settings, resolvedMode.node), capacityOf)
+      : []),
   ];
 }
 
@@ -119,11 +125,11 @@ function capacityWarning(capacityBytes: bigint | undefined): readonly Warning[] 
 
 /** The host and the main settings, for the start record. */
 async function startFacts(
-  { node, settings }: AgentInputs,
+  { node, settings, resolvedMode }: AgentInputs,
   { root }: AgentEnvironment,
 ): Promise<Readonly<Record<string, unknown>>> {
   const { machine, layout } = node;
-  const { thresholds } = evictionPolicy(node.kubelet, settings, 'nodeqos');
+  const thresholds = evictionThresholds(node.kubelet, settings, resolvedMode.node);
   return {
     root: root.name,
     ...present('kernelRelease', machine.kernelRelease),

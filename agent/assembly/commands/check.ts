@@ -1,5 +1,6 @@
 import { cgroupLayout, detectDriver } from '../../../cgroup/tree/layout.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
+import type { NodeFacts } from '../../../config/eviction/derived.ts';
 import { type Finding } from '../../../config/finding.ts';
 import { isGateOn } from '../../../config/kubelet/gates.ts';
 import { type KubeletReading } from '../../../config/kubelet/read.ts';
@@ -22,11 +23,12 @@ import {
   memoryHeadroom,
 } from '../../decide/eviction/thresholds/memory-headroom.ts';
 import { Failure } from '../../exit.ts';
-import { configurationPaths, warnWithoutKubelet } from '../../inputs/configuration.ts';
+import { configurationPaths, warnWithoutKubelet, withPodsFromApi } from '../../inputs/configuration.ts';
 import { kubeletInputs, readKubeletInputs } from '../../inputs/kubelet-configuration.ts';
-import { nodeObjectOf } from '../../inputs/machine.ts';
+import { machineOf, nodeObjectOf } from '../../inputs/machine.ts';
 import { type LoadContext, type OnNodeQuestion } from '../../inputs/question.ts';
 import { type InputRoot, loadRoot } from '../../inputs/root.ts';
+import { readNodeFacts } from '../../inputs/thresholds.ts';
 import { WatchedTaints } from '../../inputs/watched-taints.ts';
 import { type ConfigurationTexts } from '../../observe/files/configuration-files.ts';
 import { OversizedInput } from '../../observe/files/input-file.ts';
@@ -107,7 +109,8 @@ function checkFiles(question: CheckQuestion, root: InputRoot, context: LoadConte
   const { files, nodeqos: own } = checkInputs(question.path, question.files, root);
   const nodeqosReading = readNodeQosConfiguration(own.main, own.dropIns);
   const nodeqos = nodeqosReading.settings ?? defaultSettings();
-  const inputs = kubeletInputs(files, root, nodeqos, nodeObjectOf(question.machine, root.captured));
+  const nodeObject = nodeObjectOf(question.machine, root.captured);
+  const inputs = kubeletInputs(files, root, nodeqos, nodeObject);
   warnWithoutKubelet(inputs, context);
   const kubelet = readKubeletInputs(inputs, 'strict');
   const driver = detectDriver(root.cgroups, kubelet.settings?.cgroupRoot ?? '/');
@@ -117,6 +120,13 @@ function checkFiles(question: CheckQuestion, root: InputRoot, context: LoadConte
     driver === undefined || kubelet.settings === undefined
       ? []
       : missingCgroups(kubelet.settings, driver, root);
+  const facts = readNodeFacts({
+    root: isNode ? root : undefined,
+    layout: cgroupLayout(driver ?? 'systemd', kubelet.settings?.cgroupRoot ?? '/'),
+    machine: machineOf(question.machine, isNode ? root : undefined, nodeObject, root.captured),
+    nodeqos: withPodsFromApi(nodeqos, root, context.env),
+    nodeObject,
+  });
   const report = configReport(
     { ...kubelet, warnings: [...kubelet.warnings, ...missing] },
     {
@@ -124,6 +134,7 @@ function checkFiles(question: CheckQuestion, root: InputRoot, context: LoadConte
       warnings: [...nodeqosReading.warnings, ...taintWarnings(nodeqos.taints, root, own)],
     },
     isNode ? readHiddenMemory(root) : undefined,
+    facts,
   );
   return {
     report: {
@@ -194,6 +205,7 @@ export function configReport(
   kubelet: KubeletReading,
   nodeqos: NodeQosReading,
   hidden?: HiddenMemory,
+  node: NodeFacts = { hasKubelet: true },
 ): ConfigReport {
   const errors = [...nodeqos.errors, ...kubelet.errors].map(ordered);
   const warnings = [...nodeqos.warnings, ...kubelet.warnings].map(ordered);
@@ -202,7 +214,7 @@ export function configReport(
   if (kubelet.settings === undefined || nodeqos.settings === undefined) {
     return { ...head, valid: false, errors, warnings, ...notes };
   }
-  const thresholds = evictionThresholds(kubelet.settings, nodeqos.settings);
+  const thresholds = evictionThresholds(kubelet.settings, nodeqos.settings, node);
   const room = hidden === undefined ? {} : { memoryRoom: memoryHeadroom(thresholds, hidden) };
   return {
     ...head,
@@ -210,7 +222,7 @@ export function configReport(
     errors,
     warnings,
     ...notes,
-    effective: effective(kubelet.settings, nodeqos.settings),
+    effective: effective(kubelet.settings, nodeqos.settings, thresholds),
     profile: profileReport(kubelet.settings, nodeqos.settings, nodeqos.statedAt),
     ...room,
   };
@@ -227,17 +239,22 @@ function ordered({ file, line, column, path, message }: Finding): Finding {
   };
 }
 
-function effective(kubelet: KubeletSettings, nodeqos: NodeQosSettings): EffectiveConfiguration {
+function effective(
+  kubelet: KubeletSettings,
+  nodeqos: NodeQosSettings,
+  thresholds: readonly Threshold[],
+): EffectiveConfiguration {
   const policy = memoryQosPolicy(kubelet, nodeqos);
   return {
-    evictionThresholds: evictionThresholds(kubelet, nodeqos).map(
-      ({ signal, type, value, gracePeriodMs, minReclaim, derived }) => ({
+    evictionThresholds: thresholds.map(
+      ({ signal, type, value, gracePeriodMs, minReclaim, derived, basis }) => ({
         signal,
         type,
         value,
         gracePeriodMs,
         minReclaim,
         derived,
+        ...present('basis', basis),
       }),
     ),
     evictionPressureTransitionPeriodMs: pressureTransitionPeriodMs(kubelet, nodeqos),

@@ -1,5 +1,5 @@
 import { type Warning, warning } from '../../../cgroup/warning.ts';
-import { evictionThresholds } from '../../../config/policy.ts';
+import { atRest } from '../../../config/eviction/derived.ts';
 import { thresholdsMet } from '../../decide/eviction/thresholds/thresholds.ts';
 import {
   closestThreshold,
@@ -14,6 +14,7 @@ import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import { listClusterNodes } from '../../inputs/cluster-nodes.ts';
 import { loadNode } from '../../inputs/load-node.ts';
 import type { ClusterAccess, LoadContext, NodeQuestion } from '../../inputs/question.ts';
+import { thresholdsOf } from '../../inputs/thresholds.ts';
 import { loadReadings } from '../../inputs/usage.ts';
 import { planOfNode } from '../limits/plan.ts';
 import { rankLoadedNode } from './rank.ts';
@@ -115,7 +116,7 @@ async function readNode(
     context,
   );
   const { readings, warnings } = loadReadings(node);
-  const thresholds = evictionThresholds(node.kubelet, node.nodeqos);
+  const thresholds = thresholdsOf(node, readings);
   const closest = closestThreshold(thresholds, readings);
   const signal = closest?.signal ?? 'memory.available';
   const ranking = rankLoadedNode(node, { signal, compat: 'nodeqos', groups: undefined }, context);
@@ -123,7 +124,7 @@ async function readNode(
   const { plan } = planOfNode({ ...node, policy: { ...node.policy, memoryThrottlingFactor } });
   return {
     name: node.nodeName ?? node.pods.find(({ nodeName }) => nodeName !== undefined)?.nodeName ?? name,
-    conditions: conditionsOf(thresholdsMet(thresholds, readings)),
+    conditions: conditionsOf(thresholdsMet(thresholds.map(atRest), readings)),
     metForKubelet: metOnlyForKubelet(thresholds, readings),
     closest,
     pods: node.pods.length,

@@ -1,5 +1,4 @@
 import { TraceFileWriter } from '../../capture/trace-file-writer.ts';
-import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
 import { incompleteList } from '../../decide/pods/list-coverage.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { loadConfiguration } from '../../inputs/configuration.ts';
@@ -10,6 +9,7 @@ import { createClients } from '../../inputs/pods.ts';
 import { type OnNodeQuestion } from '../../inputs/question.ts';
 import { loadRoot } from '../../inputs/root.ts';
 import { type WatchedSummary, watchedSummary } from '../../inputs/stats-source.ts';
+import { policyOf } from '../../inputs/thresholds.ts';
 import { loadReadings, loadUsage } from '../../inputs/usage.ts';
 import { type WatchedPods, watchedPods } from '../../inputs/watched-pods.ts';
 import type { Io } from '../../io.ts';
@@ -154,13 +154,9 @@ type Sampler = (
 ) => Pick<Observation, 'readings' | 'usage' | 'layout' | 'unlistedPods'>;
 
 /** Samples the same way as the agent. */
-function treeSampler(
-  root: NodeRoot,
-  { layout, machine, kubelet, nodeqos }: NodeSetup,
-  pods: PodCache,
-): Sampler {
-  const node = { root, layout, machine };
-  const rules = { ...evictionPolicy(kubelet, nodeqos, 'nodeqos'), isTraced: true };
+function treeSampler(root: NodeRoot, setup: NodeSetup, pods: PodCache): Sampler {
+  const node = { root, layout: setup.layout, machine: setup.machine };
+  const rules = { ...policyOf(setup, new Map(), 'nodeqos'), isTraced: true };
   const reader = withHonestMemory(countingOwnPages(nodeReader({ ...node, pods }), root), node, rules);
   return (list, nowMs) => {
     const { readings, layout: filesystems } = reader.signals(nowMs);

@@ -1,17 +1,19 @@
 import { hasLadder } from '../../../config/nodeqos/relief.ts';
+import { derivesThresholds } from '../../../config/policy.ts';
 import {
   memoryCapacityIn,
   plausiblePodUsage,
   plausibleReadings,
 } from '../../decide/eviction/signals/plausibility.ts';
-import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
+import { type EvictionPolicy, evictionPolicy } from '../../decide/eviction/state/policy.ts';
+import { withCapacities } from '../../decide/eviction/thresholds/thresholds.ts';
 import { incompleteList } from '../../decide/pods/list-coverage.ts';
 import { type Compatibility } from '../../decide/pods/resources.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { loadConfiguration } from '../../inputs/configuration.ts';
 import { type ConfigurationFiles } from '../../inputs/question.ts';
 import { type Io } from '../../io.ts';
-import { type Observation } from '../../model/observation.ts';
+import type { Observation } from '../../model/observation.ts';
 import { LazyMap } from '../../observe/trace/lazy-map.ts';
 import { type TraceLines, traceLines } from '../../observe/trace/trace-file.ts';
 import { TraceReader } from '../../observe/trace/trace-reader.ts';
@@ -84,11 +86,14 @@ function replayer(files: ConfigurationFiles, { compare, compat }: ReplayQuestion
       `${files.nodeqos ?? 'nodeqos.yaml'}: its eviction.thresholds override those of both KubeletConfigurations`,
     );
   }
-  const policy = evictionPolicy(kubelet, nodeqos, compat);
+  const policyAt = ({ readings }: Pick<Observation, 'readings'>): EvictionPolicy =>
+    evictionPolicy(kubelet, nodeqos, compat, withCapacities({ hasKubelet: false }, readings));
+  const policy = policyAt({ readings: new Map() });
   const hasRelief = hasLadder(nodeqos.reclaim) || nodeqos.stuckContainers.withoutRoom === 'evict-first';
   if (hasRelief && compat === 'nodeqos') io.warn(NO_RELIEF);
   const replay = new Replay(policy, nodeqos.forecast);
   return (observation, onDecided) => {
+    if (derivesThresholds(nodeqos)) replay.use(policyAt(observation));
     const tick = replay.tick(observation, onDecided);
     const memory = policy.accounting && observation.readings.get('memory.available');
     if (memory !== undefined && memory.honestBytes === undefined) io.warn(NO_HONEST_NUMBERS);

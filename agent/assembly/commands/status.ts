@@ -1,5 +1,4 @@
 import { type Warning, warning } from '../../../cgroup/warning.ts';
-import { evictionThresholds } from '../../../config/policy.ts';
 import type { GapEvidence } from '../../decide/node/memory-gap.ts';
 import {
   type NodeMemoryPressure,
@@ -10,6 +9,7 @@ import {
 import { coverageWarnings } from '../../decide/pods/list-coverage.ts';
 import { coverageOf, type LoadedNode, loadNode } from '../../inputs/load-node.ts';
 import { type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
+import { thresholdsOf } from '../../inputs/thresholds.ts';
 import { loadReadings, warnIfStale } from '../../inputs/usage.ts';
 import type { HostFacts } from '../../model/host.ts';
 import { addressInLock, findRunningAgent } from '../../observe/agent/running-agent.ts';
@@ -46,7 +46,7 @@ export async function readNodeStatus(
   const { readings, usage, warnings } = loadReadings(node);
   warnIfStale(node, readings, context);
   const ofList = node.podSnapshot === undefined ? [] : coverageWarnings(coverageOf(node, usage));
-  const thresholds = evictionThresholds(node.kubelet, node.nodeqos);
+  const thresholds = thresholdsOf(node, readings);
   const observed = nodeStatus(readings, thresholds, nodeMemoryPressure(node));
   const known = await withAgent(observed, node, question.listen);
   // An outage of the pod source is when the agent's state is needed most.

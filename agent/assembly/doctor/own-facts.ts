@@ -1,10 +1,11 @@
 import { readLockStatus } from '../../../cgroup/disk/lock-owner.ts';
-import { evictionThresholds, memoryQosPolicy, protectsRequests } from '../../../config/policy.ts';
+import { memoryQosPolicy, protectsRequests } from '../../../config/policy.ts';
 import type { Signal } from '../../../config/signal.ts';
 import type { NodeqosFacts } from '../../decide/doctor/facts.ts';
 import { plausibleReadings } from '../../decide/eviction/signals/plausibility.ts';
 import { signalReadings } from '../../decide/eviction/signals/signals.ts';
 import { memoryHeadroom } from '../../decide/eviction/thresholds/memory-headroom.ts';
+import { thresholdsOf } from '../../inputs/thresholds.ts';
 import { isNative, type Native, type NativeUnavailable } from '../../native/native.ts';
 import { probeStateDirectory } from '../../observe/doctor/access.ts';
 import { readConfinement } from '../../observe/doctor/confinement.ts';
@@ -34,7 +35,7 @@ export function ownFacts(context: DoctorContext, { machine, native, ...inputs }:
   const { readings } = plausibleReadings(signalReadings(counters));
   const stateDirectory = stateDirectoryOf(context);
   const pods = probePodSource(context, inputs);
-  const thresholds = evictionThresholds(kubelet, nodeqos);
+  const thresholds = thresholdsOf({ root, layout, machine, kubelet, nodeqos }, readings);
   const hidden = readHiddenMemory(root);
   const isHost = root.kind === 'host';
   return {

@@ -4,7 +4,7 @@ import { CAPACITY_NOT_KNOWN } from '../../../cgroup/memory-qos/throttling.ts';
 import { type CgroupSnapshot, readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
 import { warning } from '../../../cgroup/warning.ts';
 import type { Profile } from '../../../config/nodeqos/settings.ts';
-import { evictionThresholds } from '../../../config/policy.ts';
+import { statedThresholds } from '../../../config/policy.ts';
 import { type MemoryQosPlan, memoryQosPlan } from '../../decide/memory-qos/plan.ts';
 import { foreignListWarnings } from '../../decide/pods/list-coverage.ts';
 import { Failure } from '../../exit.ts';
@@ -98,7 +98,7 @@ export function planOfNode(node: LoadedNode): PlanOfNode {
     pods: node.pods,
     kubelet,
     policy,
-    thresholds: evictionThresholds(kubelet, nodeqos),
+    thresholds: statedThresholds(kubelet, nodeqos),
     machine,
     nodeObject: node.nodeObject,
     layout,

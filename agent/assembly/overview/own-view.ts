@@ -1,9 +1,9 @@
-import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
 import type { OverviewInputs } from '../../decide/overview/overview.ts';
 import { coverageWarnings } from '../../decide/pods/list-coverage.ts';
 import { coverageOf, type LoadedNode, loadNode } from '../../inputs/load-node.ts';
 import { podsNotKnown } from '../../inputs/pod-files.ts';
 import type { LoadContext, NodeQuestion } from '../../inputs/question.ts';
+import { policyOf } from '../../inputs/thresholds.ts';
 import { loadReadings, loadUsage, warnIfStale } from '../../inputs/usage.ts';
 import type { NodeOverview } from '../../model/overview.ts';
 import { readMemoryPressure } from '../../observe/node/node-counters.ts';
@@ -29,7 +29,7 @@ export async function ownOverview(
 
 /** Samples the signals and the pods' usage. Throws Failure. */
 export function ownInputs(node: LoadedNode, context: LoadContext): OverviewInputs {
-  const { root, pods, nodeqos } = node;
+  const { root, pods } = node;
   const { readings, warnings: ofSignals } = loadReadings(node);
   const { usage, layout, warnings: ofUsage } = loadUsage(node);
   warnIfStale(node, readings, context);
@@ -45,7 +45,7 @@ export function ownInputs(node: LoadedNode, context: LoadContext): OverviewInput
       layout,
       unlistedPods: coverage.unlisted.length,
     },
-    policy: evictionPolicy(node.kubelet, nodeqos, 'nodeqos'),
+    policy: policyOf(node, readings, 'nodeqos'),
     wallMs: systemClock.wallMs(),
     psi: root && readMemoryPressure(root.files),
     warnings: [...ofList, ...ofSignals, ...ofUsage, ...node.warnings].map(({ message }) => message),

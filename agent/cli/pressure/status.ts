@@ -2,6 +2,7 @@ import { API_VERSION } from '../../../config/api-version.ts';
 import { readStatusWithHost } from '../../assembly/commands/status.ts';
 import { availableInForce } from '../../decide/eviction/signals/own-pages.ts';
 import { amountText, valueText } from '../../decide/eviction/signals/usage.ts';
+import { basisSentences } from '../../decide/eviction/thresholds/basis-text.ts';
 import { thresholdDistance } from '../../decide/eviction/thresholds/thresholds.ts';
 import { forecastText } from '../../decide/forecast/describe.ts';
 import { type GapEvidence, memoryGapNote } from '../../decide/node/memory-gap.ts';
@@ -71,6 +72,7 @@ export function statusTable(view: StatusView): string {
   const { status } = view;
   const parts = [
     signalTable(view),
+    ...basisSentences(status.thresholds).map((text) => line(view, text)),
     ...unobserved(status).map((text) => line(view, text)),
     `Conditions: ${status.conditions.length === 0 ? 'none' : status.conditions.join(', ')}\n`,
     ...status.taints.map((taint) => `Taint that follows: ${taint.key}:${taint.effect}\n`),

@@ -38,18 +38,15 @@ export function evictionMode({ eviction, mode, kubelet, evictor }: EvictionModeI
 
 function kubeletConflict(
   kubelet: string,
-  { alongsideKubelet, thresholds }: NodeQosSettings['eviction'],
+  { alongsideKubelet, actsByProfile }: NodeQosSettings['eviction'],
   evictor: ChosenEvictor,
 ): string | undefined {
-  if (alongsideKubelet === 'observe') {
+  if (alongsideKubelet === 'observe' || actsByProfile === true) {
     return undefined;
   }
   const asked = `${kubelet}, and eviction.alongsideKubelet is act`;
-  if (thresholds === undefined) {
-    return `${asked}: that needs eviction.thresholds, since two agents on the same thresholds evict two pods`;
-  }
   return evictor.name === 'cgroup'
-    ? `${asked}: that needs an evictor other than cgroup, since the kubelet restarts what is killed behind its back`
+    ? `${asked}: that needs an evictor other than cgroup, since the kubelet restarts what is killed behind its back; set pods.source: api`
     : undefined;
 }
 
@@ -60,7 +57,31 @@ function dryRunReason({ eviction, mode, kubelet, evictor }: EvictionModeInputs):
   if (kubelet !== undefined && eviction.alongsideKubelet === 'observe') {
     return `${kubelet}, which evicts by itself (eviction.alongsideKubelet: observe)`;
   }
+  if (kubelet !== undefined && eviction.evictor !== 'dry') {
+    const remedy = apiRemedy(eviction, evictor);
+    if (remedy !== undefined)
+      return `${kubelet}, and beside it pods are evicted through the API server only; ${remedy}`;
+  }
   return evictor.unavailable ?? (evictor.name === 'dry' ? 'eviction.evictor is dry' : undefined);
+}
+
+/** What keeps evictions from going through the API server, where they have to. */
+function apiRemedy(
+  { actsByProfile, evictor: setting }: NodeQosSettings['eviction'],
+  { name, unavailable }: ChosenEvictor,
+): string | undefined {
+  if (name === 'api') return unavailable;
+  return actsByProfile === true ? `delete eviction.evictor: ${setting}` : undefined;
+}
+
+/**
+ * The evictor setting that counts. Beside a kubelet the profile's `auto` is the API server, wherever the pods come from.
+ */
+export function evictorSetting(
+  { actsByProfile, evictor }: NodeQosSettings['eviction'],
+  hasKubelet: boolean,
+): NodeQosSettings['eviction']['evictor'] {
+  return actsByProfile === true && hasKubelet && evictor === 'auto' ? 'api' : evictor;
 }
 
 /** The evictor that a configuration resolves to. */

@@ -4,6 +4,7 @@ import {
   type NodeCondition,
   type Signal,
   type Threshold,
+  type ThresholdBasis,
 } from '../../../config/signal.ts';
 import type { AgentView, ReportedAgentState, ReportedThreshold } from '../../model/agent-view.ts';
 import type { ForecastEntry } from '../../model/forecast.ts';
@@ -31,6 +32,8 @@ export interface ThresholdEntry {
   readonly inGrace: boolean;
   /** Not met although the signal is below it, since nothing confirms a shortage. */
   readonly deferred?: true;
+  /** Set if the profile supplies it. */
+  readonly basis?: ThresholdBasis;
 }
 
 /** NodeStatus without its envelope, in output order. */
@@ -70,12 +73,19 @@ export function nodeStatus(
     signals: [...readings]
       .map(([signal, reading]) => ({ signal, ...amountsOf(reading), source: reading.source }))
       .toSorted(byText((entry) => entry.signal)),
-    thresholds: thresholds.map((threshold) => thresholdEntry(threshold, readings)),
+    thresholds: thresholds.map((threshold) => ({
+      ...thresholdEntry(threshold, readings),
+      ...basisOf(threshold),
+    })),
     conditions,
     taints: pressureTaints(conditions),
     ...pressure,
     agent: null,
   };
+}
+
+function basisOf({ basis }: Pick<Threshold, 'basis'>): Pick<Threshold, 'basis'> {
+  return basis === undefined ? {} : { basis };
 }
 
 function thresholdEntry(threshold: Threshold, readings: Readings): ThresholdEntry {
@@ -108,12 +118,16 @@ function withReportedState(entry: ThresholdEntry, memory: readonly ReportedThres
   const { signal, type, value } = entry;
   // Only the agent can see that a stall lasts.
   const met = entry.met || entry.deferred === true;
+  // A derived value may have moved since the agent took it.
   const own = memory.find(
-    (other) => other.signal === signal && other.type === type && isSameValue(value, other.value),
+    (other) =>
+      other.signal === signal &&
+      other.type === type &&
+      (entry.basis !== undefined || isSameValue(value, other.value)),
   );
   return !met || own === undefined || own.metSinceMs === null
     ? entry
-    : { signal, type, value, met, metSinceMs: own.metSinceMs, inGrace: own.inGrace };
+    : { signal, type, value, met, metSinceMs: own.metSinceMs, inGrace: own.inGrace, ...basisOf(entry) };
 }
 
 function isSameValue(value: Amount, other: ReportedThreshold['value']): boolean {

@@ -1,3 +1,4 @@
+import { atRest } from '../../../config/eviction/derived.ts';
 import { least, MIB } from '../../../config/numbers/bytes.ts';
 import type { Threshold } from '../../../config/signal.ts';
 import type { Readings, SignalReading } from '../../model/node.ts';
@@ -19,11 +20,7 @@ export function roomBytes(
   if (reading === undefined) return 0n;
   // A hard threshold is only confirmed once the reserve is spent too.
   const ofType = (type: Threshold['type'], amount: (reading: SignalReading) => bigint): readonly bigint[] =>
-    marginsBytes(
-      thresholds.own.filter((threshold) => threshold.type === type),
-      readings,
-      amount,
-    );
+    marginsBytes(thresholds.own.filter((threshold) => threshold.type === type).map(atRest), readings, amount);
   return least(
     usableWithReserve(reading) - RESERVE_BYTES,
     ...ofType('hard', usableWithReserve),

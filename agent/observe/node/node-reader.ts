@@ -1,4 +1,5 @@
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { parseCounter } from '../../../cgroup/tree/parse.ts';
 import { plausiblePodUsage, plausibleReadings } from '../../decide/eviction/signals/plausibility.ts';
 import { filesystemLayout, signalReadings } from '../../decide/eviction/signals/signals.ts';
 import { qosClassInForce } from '../../decide/pods/qos-class.ts';
@@ -23,6 +24,10 @@ export function nodeReader({ root, layout, machine, pods }: NodeReaderOptions): 
   return {
     signals: (nowMs) => readSignals({ root, layout, machine }, nowMs),
     memAvailableBytes: () => readMeminfo(root.files).get('MemAvailable'),
+    podsUsageBytes: () => {
+      const read = root.cgroups.readFile(`${layout.kubepods}/memory.current`);
+      return read.kind === 'read' ? parseCounter(read.text) : undefined;
+    },
     pods: (nowMs): CachedPods => pods.read(nowMs),
     unlistedPods: (list) => unlistedPodCount(list, { tree: root.cgroups, layout }),
     usage: (list, detail = 'full') => {

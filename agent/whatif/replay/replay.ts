@@ -52,13 +52,18 @@ export interface ReplayedTick {
  * the trace no longer lists the pod; it does not affect later measurements.
  */
 export class Replay {
-  readonly #policy: EvictionPolicy;
+  #policy: EvictionPolicy;
   #state: EvictionState = INITIAL_EVICTION_STATE;
   readonly #warnings: Warnings | undefined;
 
   constructor(policy: EvictionPolicy, forecast?: ForecastSettings) {
     if (forecast?.announce === true && policy.compat === 'nodeqos')
       this.#warnings = warnings(policy, forecast);
+    this.#policy = policy;
+  }
+
+  /** Takes a policy whose thresholds have followed the node. */
+  use(policy: EvictionPolicy): void {
     this.#policy = policy;
   }
 
@@ -88,14 +93,14 @@ export class Replay {
 
 type Warnings = (observation: Observation, decision: EvictionDecision) => readonly ForecastEntry[];
 
-function warnings({ accounting, thresholds }: EvictionPolicy, settings: ForecastSettings): Warnings {
+function warnings({ accounting }: EvictionPolicy, settings: ForecastSettings): Warnings {
   const forecaster = new Forecaster({ ...settings, accounting });
   const announcer = new Announcer();
   return (observation, decision) => {
     const readings = countedReadings(observation.readings, accounting);
     const forecasts = forecaster.update(
       { ...observation, readings, usage: () => observation.usage },
-      thresholds,
+      decision.thresholds.map(({ threshold }) => threshold),
     );
     return announcer
       .update(observation.atMs, forecasts, decision.thresholds, settings)

@@ -24,6 +24,7 @@ class Scene {
   readonly done: Promise<void>;
 
   memAvailableMib: (ms: number) => number | undefined = () => 900;
+  podsMib: (ms: number) => number = () => 0;
   readonly pollsAtMs: number[] = [];
 
   constructor(watchdogMs?: number, pollMemory = false) {
@@ -33,6 +34,7 @@ class Scene {
         config: {
           intervals: { intervalMs: 1000, minIntervalMs: 100, pollMemory },
           reader: {
+            podsUsageBytes: () => BigInt(this.podsMib(this.clock.nowMs())) * MI,
             memAvailableBytes: () => {
               this.pollsAtMs.push(this.clock.nowMs());
               return this.#memAvailableBytes();
@@ -67,7 +69,7 @@ class Scene {
 
   #memAvailableBytes(): bigint | undefined {
     const mib = this.memAvailableMib(this.clock.nowMs());
-    return mib === undefined ? undefined : BigInt(mib) * MI;
+    return mib === undefined ? undefined : BigInt(Math.round(mib)) * MI;
   }
 
   async end(): Promise<void> {
@@ -180,6 +182,7 @@ describe('loop.pollMemory', () => {
     readonly headroomMib?: number;
     readonly mibAt?: (ms: number) => number | undefined;
     readonly threshold?: ReturnType<typeof hard>;
+    readonly podsMibAt?: (ms: number) => number;
     readonly isOn?: boolean;
   }
 
@@ -187,11 +190,13 @@ describe('loop.pollMemory', () => {
   async function run({
     headroomMib = 400,
     mibAt,
+    podsMibAt = () => 0,
     threshold = hard('memory.available', '100Mi'),
     isOn = true,
   }: Node) {
     const scene = new Scene(undefined, isOn);
     scene.memAvailableMib = mibAt ?? (() => headroomMib + 100);
+    scene.podsMib = podsMibAt;
     scene.parts = {
       readings: readingsOf({ [threshold.signal]: { available: BigInt(headroomMib + 100) * MI } }),
       decision: { ...tickRecord().decision, thresholds: [{ threshold, met: false }] },
@@ -199,18 +204,30 @@ describe('loop.pollMemory', () => {
     await scene.clock.advance(950);
     await scene.end();
     await scene.clock.advance(1000);
-    return { ticks: scene.ticksAtMs, polls: scene.pollsAtMs.map(Math.round) };
+    return { ticks: scene.ticksAtMs.map(Math.round), polls: scene.pollsAtMs.map(Math.round) };
   }
 
   it.each<[string, Node, number[]]>([
-    ['a fall by more than an eighth of the headroom', { mibAt: (ms) => (ms < 250 ? 500 : 449) }, [0, 300]],
+    ['a fall by more than an eighth of the headroom', { mibAt: (ms) => (ms < 250 ? 500 : 449) }, [0, 280]],
     ['a smaller one', { mibAt: (ms) => (ms < 250 ? 500 : 450) }, [0]],
-    ['a steady leak', { mibAt: (ms) => 900 - ms / 5 }, [0, 300, 600, 900]],
+    ['a steady leak', { mibAt: (ms) => 900 - ms / 5 }, [0, 280, 559, 839]],
     [
       'a leak into memory that was just freed',
       { mibAt: (ms) => (ms === 0 ? 500 : 900 - ms / 2) },
-      [0, 300, 500, 700, 900],
+      [0, 210, 350, 489, 629, 769, 909],
     ],
+    [
+      'a fall that cannot wait for the shortest interval',
+      { headroomMib: 64, mibAt: (ms) => (ms < 30 ? 164 : 147) },
+      [0, 40],
+    ],
+    ['one that can', { headroomMib: 64, mibAt: (ms) => (ms < 30 ? 164 : 150) }, [0, 100]],
+    [
+      'a leak towards the limit of kubepods that MemAvailable does not show',
+      { threshold: hard('allocatableMemory.available', '100Mi'), podsMibAt: (ms) => (ms < 250 ? 0 : 51) },
+      [0, 280],
+    ],
+    ['page cache of pods that are far from that limit', { podsMibAt: (ms) => (ms < 250 ? 0 : 300) }, [0]],
     ['noise below the threshold', { headroomMib: -20, mibAt: (ms) => (ms === 0 ? 80 : 72) }, [0]],
     ['a file that cannot be read', { mibAt: (ms) => (ms === 0 ? 500 : undefined) }, [0]],
     ['a leak while it is off', { isOn: false, mibAt: (ms) => 900 - ms / 5 }, [0]],
@@ -219,7 +236,11 @@ describe('loop.pollMemory', () => {
   });
 
   it.each<[string, Node, number[]]>([
-    ['at the shortest interval with little headroom', {}, [100, 200, 300, 400, 500, 600, 700, 800, 900]],
+    [
+      'every 20 ms with little headroom',
+      { headroomMib: 64 },
+      Array.from({ length: 47 }, (_, index) => 20 * (index + 1)),
+    ],
     ['less often with more', { headroomMib: 2048 }, [358, 716]],
     ['not at all with gigabytes to spare', { headroomMib: 8192 }, []],
     ['not for a soft threshold', { threshold: soft('memory.available', '100Mi', 1) }, []],

@@ -200,14 +200,14 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
   'acting without thresholds': [
     'eviction: {alongsideKubelet: act}',
     [
-      'f:3:12: eviction.alongsideKubelet: act needs eviction.thresholds, so that two agents do not act on the same ones; give them or write observe',
+      'f:3:12: eviction.alongsideKubelet: act needs thresholds of its own, so that two agents do not act on the same ones; set profile: protect, give eviction.thresholds, or write observe',
     ],
     [],
   ],
   'acting with the cgroup evictor': [
     'eviction: {alongsideKubelet: act, evictor: cgroup, thresholds: {hard: {memory.available: 1Gi}}}',
     [
-      'f:3:12: eviction.alongsideKubelet: act needs an evictor other than cgroup, since a kubelet restarts pods killed that way; write api or cri, or observe',
+      'f:3:12: eviction.alongsideKubelet: act needs an evictor other than cgroup, since a kubelet restarts pods killed that way; write api, or observe',
     ],
     [],
   ],

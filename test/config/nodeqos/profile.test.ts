@@ -34,15 +34,20 @@ function kubelet(fields: object = {}, { minor = 0, isConfigz = false } = {}) {
 }
 
 describe('profile protect', () => {
-  it('changes five defaults of nodeqos.yaml, and not the mode', () => {
+  it('changes the defaults of nodeqos.yaml, and not the mode', () => {
     const { settings: plain } = read(HEAD);
     expect(protect()).toMatchObject({ warnings: [] });
     expect(protect().settings).toEqual({
       ...plain,
       profile: 'protect',
       memoryQos: { ...plain.memoryQos, protection: 'safe' },
-      eviction: { ...plain.eviction, availability: 'honest', withinRequests: 'never' },
-      loop: { ...plain.loop, pollMemory: true },
+      eviction: {
+        ...plain.eviction,
+        availability: 'honest',
+        withinRequests: 'never',
+        alongsideKubelet: 'act',
+        actsByProfile: true,
+      },
       forecast: { ...plain.forecast, announce: true },
     });
   });
@@ -169,6 +174,7 @@ describe('the Memory QoS of profile protect', () => {
       ['stuckContainers.mode', 'enforce', 'profile', undefined],
       ['eviction.availability', 'honest', 'profile', undefined],
       ['eviction.withinRequests', 'never', 'profile', undefined],
+      ['eviction.alongsideKubelet', 'act', 'profile', undefined],
       ['loop.pollMemory', true, 'stated', 6],
       ['forecast.announce', true, 'profile', undefined],
     ]);

@@ -81,7 +81,7 @@ describe('readNodeQosConfiguration', () => {
         },
         taints: { evict: false, extra: [] },
         forecast: { announce: false, horizonMs: 900_000, windowMs: 300_000 },
-        loop: { intervalMs: 1000, minIntervalMs: 100, pollMemory: false },
+        loop: { intervalMs: 1000, minIntervalMs: 100, pollMemory: true },
         listen: '127.0.0.1:9477',
         page: { listen: 'none' },
         stateDir: '/var/lib/nodeqos',
@@ -189,13 +189,13 @@ describe('readNodeQosConfiguration', () => {
         maxPodGracePeriodSeconds: -1,
         alongsideKubelet: 'act',
         evictor: 'api',
-        availability: 'kubelet',
+        availability: 'honest',
         swap: 'ignore',
         stall: { share: 0.1, durationMs: 5000 },
         lookaheadMs: 0,
         budgetRefused: 'delete',
         unmeasured: 'evict',
-        withinRequests: 'last',
+        withinRequests: 'never',
         limits: { perMinute: 60, perHour: 300, perOwner: 5, ownerWindowMs: 600_000 },
         groups: 'count',
         protected: { namespaces: ['kube-system'], labels: new Map([['a', 'b']]), priorityAtLeast: 5 },
@@ -255,7 +255,7 @@ describe('readNodeQosConfiguration', () => {
     );
     expect(errors).toEqual([]);
     expect(settings?.mode).toBe('dry-run');
-    expect(settings?.loop).toEqual({ intervalMs: 5000, minIntervalMs: 1000, pollMemory: false });
+    expect(settings?.loop).toEqual({ intervalMs: 5000, minIntervalMs: 1000, pollMemory: true });
     expect(settings?.eviction.protected).toEqual({ namespaces: ['c'], labels: new Map([['z', 'w']]) });
     expect(settings?.listen).toBe('none');
   });

@@ -1,9 +1,12 @@
+import type { NodeFacts } from '../../../../config/eviction/derived.ts';
 import type { KubeletSettings } from '../../../../config/kubelet/settings.ts';
 import type { NodeQosSettings } from '../../../../config/nodeqos/settings.ts';
 import {
+  derivesThresholds,
   evictionThresholds,
   maxPodGracePeriodSeconds,
   pressureTransitionPeriodMs,
+  statedThresholds,
 } from '../../../../config/policy.ts';
 import type { Threshold } from '../../../../config/signal.ts';
 import type { Compatibility } from '../../pods/resources.ts';
@@ -42,11 +45,16 @@ export function evictionPolicy(
   kubelet: KubeletSettings,
   nodeqos: NodeQosSettings,
   compat: Compatibility,
+  node: NodeFacts,
 ): EvictionPolicy {
-  const { lookaheadMs } = nodeqos.eviction;
+  const { lookaheadMs, availability, swap, stall } = nodeqos.eviction;
   return {
-    thresholds: evictionThresholds(kubelet, nodeqos),
-    ...accountingRules(nodeqos.eviction, compat),
+    thresholds:
+      compat === 'kubelet' ? statedThresholds(kubelet, nodeqos) : evictionThresholds(kubelet, nodeqos, node),
+    // A margin needs the trend and the stalls, whichever number counts.
+    ...(compat === 'nodeqos' && derivesThresholds(nodeqos)
+      ? { accounting: { availability, swap, stall } }
+      : accountingRules(nodeqos.eviction, compat)),
     ...(lookaheadMs > 0 && compat === 'nodeqos' ? { lookaheadMs } : {}),
     pressureTransitionPeriodMs: pressureTransitionPeriodMs(kubelet, nodeqos),
     maxPodGracePeriodSeconds: maxPodGracePeriodSeconds(kubelet, nodeqos),

@@ -1,9 +1,11 @@
+import { atRest } from '../../../../config/eviction/derived.ts';
+import { greatest } from '../../../../config/numbers/bytes.ts';
 import { amountIn } from '../../../../config/numbers/percent.ts';
 import type { Threshold } from '../../../../config/signal.ts';
 import type { Confirmation } from '../../../model/eviction.ts';
 import type { Readings, SignalReading } from '../../../model/node.ts';
 import type { MemoryAccounting } from '../signals/accounting.ts';
-import { type MemoryTrend, timeLeftMs, withSamples } from '../signals/memory-trend.ts';
+import { type MemoryTrend, NOISE_BYTES, timeLeftMs, withSamples } from '../signals/memory-trend.ts';
 import { usableWithReserve } from '../signals/own-pages.ts';
 
 /** What confirming a shortage needs of earlier ticks. */
@@ -68,8 +70,10 @@ function nextStall(
 }
 
 /** Whether being below the threshold is not enough. A soft threshold has its grace period instead. */
-export function needsConfirmation({ type }: Threshold, { reserveBytes }: SignalReading): boolean {
-  return type === 'hard' && reserveBytes !== undefined;
+export function needsConfirmation(threshold: Threshold, reading: SignalReading): boolean {
+  if (threshold.type !== 'hard') return false;
+  if (threshold.basis === undefined) return reading.reserveBytes !== undefined;
+  return reading.isHonest === true || usableWithReserve(reading) >= threshold.basis.restingBytes;
 }
 
 /** What shows that a signal below its threshold is a real shortage; undefined while the node copes. */
@@ -80,10 +84,22 @@ export function confirmation(
 ): Confirmation | undefined {
   if (isStalled) return 'stall';
   const leftBytes = usableWithReserve(reading);
-  const thresholdBytes = amountIn(threshold.value, reading.capacity);
-  if (leftBytes >= thresholdBytes) return undefined;
+  if (leftBytes >= amountIn(threshold.value, reading.capacity)) return undefined;
+  const restingBytes = amountIn(atRest(threshold).value, reading.capacity);
+  if (leftBytes >= restingBytes) {
+    const peakBytes = greatest(leftBytes, ...(trend.get(threshold.signal) ?? []).map(({ bytes }) => bytes));
+    return peakBytes - leftBytes > marginFallBytes(leftBytes) ? 'running-out' : undefined;
+  }
   if (reading.isHonest !== true) return 'no-swap';
   if (reading.stallUs === undefined) return 'no-psi';
   if (timeLeftMs(trend, threshold.signal) < RUNNING_OUT_MS) return 'running-out';
-  return leftBytes * 2n < thresholdBytes ? 'floor' : undefined;
+  return leftBytes * 2n < restingBytes ? 'floor' : undefined;
+}
+
+/**
+ * Within a margin, the fall in one window by which memory is running out: at that rate it lasts 20 s. A rate will not do here,
+ * since any small step between two quick ticks is a high one.
+ */
+export function marginFallBytes(leftBytes: bigint): bigint {
+  return greatest(NOISE_BYTES, leftBytes / 4n);
 }

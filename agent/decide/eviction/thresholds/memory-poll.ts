@@ -1,33 +1,57 @@
-// loop.pollMemory: between ticks only MemAvailable is read, so that a sudden leak is noticed without the cost of fast ticks.
+// loop.pollMemory: between ticks only a number or two are read, so that a sudden leak is noticed without the cost of fast ticks.
 import { greatest, least } from '../../../../config/numbers/bytes.ts';
 import type { TickRecord } from '../../../model/tick.ts';
 import { NOISE_BYTES } from '../signals/memory-trend.ts';
-import { hardMemoryThresholds } from './thresholds.ts';
+import { usableWithReserve } from '../signals/own-pages.ts';
+import { type HardMemoryThreshold, hardMemoryThresholds } from './thresholds.ts';
 
-/** How MemAvailable is polled until the next tick. */
+/** How memory is polled until the next tick. */
 export interface MemoryPoll {
   readonly intervalMs: number;
   /** MemAvailable at the tick. */
   readonly startBytes: bigint;
   /** A larger fall from its peak since then calls for a tick. */
   readonly fallBytes: bigint;
+  /** After a larger one, that tick cannot wait for loop.minInterval. */
+  readonly urgentFallBytes: bigint;
+  /**
+   * The limit of kubepods is the nearer one, so a rise of its usage counts as a fall too. MemAvailable misses what pods take while
+   * others free as much; that usage misses what they take from their own page cache.
+   */
+  readonly watchesPods: boolean;
 }
 
 /** The fastest leak that is allowed for: several cores that do nothing but fault pages in. */
 const FASTEST_BYTES_PER_MS = 6_000_000;
+const SHORTEST_INTERVAL_MS = 20;
 /** A leak causes a tick for each such part of the headroom. */
 const HEADROOM_PARTS = 8n;
 
 /** undefined without a hard memory threshold, or if no leak could reach one before the next tick. */
-export function memoryPoll(
-  { readings, decision, memAvailableBytes: startBytes, nextInMs }: TickRecord,
-  minIntervalMs: number,
-): MemoryPoll | undefined {
+export function memoryPoll({
+  readings,
+  decision,
+  memAvailableBytes: startBytes,
+  nextInMs,
+}: TickRecord): MemoryPoll | undefined {
   const thresholds = decision.thresholds.map(({ threshold }) => threshold);
-  const headrooms = hardMemoryThresholds(thresholds, readings).map(({ headroomBytes }) => headroomBytes);
-  if (startBytes === undefined || headrooms.length === 0) return undefined;
-  const headroomBytes = least(startBytes, ...headrooms);
-  const intervalMs = Math.max(minIntervalMs, Number(headroomBytes) / FASTEST_BYTES_PER_MS);
-  const fallBytes = greatest(NOISE_BYTES, headroomBytes / HEADROOM_PARTS);
-  return intervalMs < nextInMs ? { intervalMs, startBytes, fallBytes } : undefined;
+  const hard = hardMemoryThresholds(thresholds, readings);
+  if (startBytes === undefined || hard.length === 0) return undefined;
+  const headroomBytes = least(startBytes, ...hard.map(distanceBytes));
+  const intervalMs = Math.max(SHORTEST_INTERVAL_MS, Number(headroomBytes) / FASTEST_BYTES_PER_MS);
+  if (intervalMs >= nextInMs) return undefined;
+  return {
+    intervalMs,
+    startBytes,
+    fallBytes: greatest(NOISE_BYTES, headroomBytes / HEADROOM_PARTS),
+    urgentFallBytes: greatest(NOISE_BYTES, headroomBytes / 4n),
+    watchesPods: hard.some(
+      (one) => one.threshold.signal === 'allocatableMemory.available' && distanceBytes(one) <= headroomBytes,
+    ),
+  };
+}
+
+/** A node can rest below a threshold, and its noise must not call for a tick at every poll: there, a part of what is left counts. */
+function distanceBytes({ headroomBytes, reading }: HardMemoryThreshold): bigint {
+  return headroomBytes >= 0n ? headroomBytes : usableWithReserve(reading) / 4n;
 }

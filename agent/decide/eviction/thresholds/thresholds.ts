@@ -1,4 +1,5 @@
 import { type Warning, warning } from '../../../../cgroup/warning.ts';
+import type { NodeFacts } from '../../../../config/eviction/derived.ts';
 import { amountIn } from '../../../../config/numbers/percent.ts';
 import { type Amount, conditionOf, type Signal, type Threshold } from '../../../../config/signal.ts';
 import type { Readings, SignalAmounts, SignalReading } from '../../../model/node.ts';
@@ -35,6 +36,17 @@ export function thresholdsMet(
 /** How far available is above a threshold, in bytes or counts; below 0 once it is met, and 0 just before. */
 export function thresholdDistance(value: Amount, reading: SignalAmounts): bigint {
   return availableInForce(reading) - amountIn(value, reading.capacity);
+}
+
+/** The facts with the capacities of these readings, where they have any. */
+export function withCapacities(node: NodeFacts, readings: Readings): NodeFacts {
+  const capacityBytes = readings.get('memory.available')?.capacity;
+  const podsLimitBytes = readings.get('allocatableMemory.available')?.capacity;
+  return {
+    ...node,
+    ...(capacityBytes === undefined ? {} : { capacityBytes }),
+    ...(podsLimitBytes === undefined ? {} : { podsLimitBytes }),
+  };
 }
 
 /** A threshold at which a leak ends. */

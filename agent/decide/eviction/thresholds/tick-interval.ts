@@ -1,3 +1,4 @@
+import { atRest } from '../../../../config/eviction/derived.ts';
 import { amountIn } from '../../../../config/numbers/percent.ts';
 import type { Threshold } from '../../../../config/signal.ts';
 import type { ThresholdStatus } from '../../../model/eviction.ts';
@@ -8,7 +9,7 @@ import { usable, usableWithReserve } from '../signals/own-pages.ts';
 export interface TickIntervals {
   readonly intervalMs: number;
   readonly minIntervalMs: number;
-  /** Whether a fall of MemAvailable ends that time early. */
+  /** Whether a fall of memory ends that time early. */
   readonly pollMemory?: boolean;
 }
 
@@ -54,7 +55,9 @@ function waitFor(status: ThresholdStatus, samples: LastTwoSamples, rules: TickIn
   }
   // A node can live on its reserve for days.
   const reserveBytes = status.isDeferred === true ? (reading.reserveBytes ?? 0n) : 0n;
-  const headroom = headroomOf(threshold, reading) + Number(reserveBytes);
+  // And within a margin.
+  const headroom =
+    headroomOf(status.isDeferred === true ? atRest(threshold) : threshold, reading) + Number(reserveBytes);
   const narrow = headroom < NARROW_SHARE * Number(reading.capacity) ? rules.intervalMs / 4 : rules.intervalMs;
   return Math.min(narrow, timeToCrossMs(threshold, headroom, samples) / TICKS_BEFORE_CROSSING);
 }

@@ -18,7 +18,7 @@ function rulesOf({ taints, ...standing }: ReportedEvictionMode): EvictionRules {
   if (kubelet === undefined || nodeqos === undefined) throw new Error('the defaults are refused');
   return {
     ...standing,
-    policy: evictionPolicy(kubelet, nodeqos, 'nodeqos'),
+    policy: evictionPolicy(kubelet, nodeqos, 'nodeqos', { hasKubelet: false }),
     evictor: dryEvictor,
     maxSampleAgeMs: 1000,
     isTraced: false,

@@ -42,12 +42,11 @@ function standing(parts: {
   });
 }
 
-const NO_THRESHOLDS =
-  `${KUBELET}, and eviction.alongsideKubelet is act: that needs eviction.thresholds, since two agents on the same ` +
-  'thresholds evict two pods';
+const API_ONLY = `${KUBELET}, and beside it pods are evicted through the API server only`;
+const BY_PROFILE = { alongsideKubelet: 'act', actsByProfile: true } as const;
 const BY_CGROUP =
   `${KUBELET}, and eviction.alongsideKubelet is act: that needs an evictor other than cgroup, since the kubelet restarts ` +
-  'what is killed behind its back';
+  'what is killed behind its back; set pods.source: api';
 
 describe('evictions', () => {
   it.each<[string, Parameters<typeof standing>[0], EvictionMode]>([
@@ -101,10 +100,21 @@ describe('evictions', () => {
       { evictions: 'on' },
     ],
     [
-      'are refused beside a kubelet on its own thresholds',
-      { kubelet: KUBELET, eviction: { alongsideKubelet: 'act' }, evictor: { name: 'api' } },
-      { evictions: 'dry', because: NO_THRESHOLDS, refusal: NO_THRESHOLDS },
+      'are on beside a kubelet by the profile, through the API server',
+      { kubelet: KUBELET, eviction: BY_PROFILE, evictor: { name: 'api' } },
+      { evictions: 'on' },
     ],
+    [
+      'are dry there with the cgroup evictor, and not refused',
+      { kubelet: KUBELET, eviction: { ...BY_PROFILE, evictor: 'cgroup' } },
+      { evictions: 'dry', because: `${API_ONLY}; delete eviction.evictor: cgroup` },
+    ],
+    [
+      'are dry there with the runtime',
+      { kubelet: KUBELET, eviction: { ...BY_PROFILE, evictor: 'cri' }, evictor: { name: 'cri' } },
+      { evictions: 'dry', because: `${API_ONLY}; delete eviction.evictor: cri` },
+    ],
+    ['are on by the profile without a kubelet, by cgroups', { eviction: BY_PROFILE }, { evictions: 'on' }],
     [
       'are refused beside a kubelet by cgroups',
       { kubelet: KUBELET, eviction: { alongsideKubelet: 'act', thresholds: [] } },
@@ -131,7 +141,7 @@ describe('evictions', () => {
         eviction: { alongsideKubelet: 'act', thresholds: [] },
         evictor: { name: 'api', unavailable: 'no api here' },
       },
-      { evictions: 'dry', because: 'no api here' },
+      { evictions: 'dry', because: `${API_ONLY}; no api here` },
     ],
   ])('%s', (_, parts, expected) => {
     expect(standing(parts)).toEqual(expected);

@@ -17,7 +17,7 @@ function policy(
   const ofKubelet = readKubeletConfiguration({ file: 'k', text: KUBELET + kubelet }, []).settings;
   const own = readNodeQosConfiguration({ file: 'n', text: NODEQOS + nodeqos }, []).settings;
   if (ofKubelet === undefined || own === undefined) throw new Error('refused');
-  return evictionPolicy(ofKubelet, own, compat);
+  return evictionPolicy(ofKubelet, own, compat, { hasKubelet: false });
 }
 
 const ids = (one: ReturnType<typeof policy>): readonly string[] => one.thresholds.map(({ id }) => id);

@@ -1,0 +1,115 @@
+// The hard memory thresholds of the profile protect: ahead of the kubelet's by a margin that fits the node.
+import { GIB, greatest, least, MIB } from '../numbers/bytes.ts';
+import { amountIn } from '../numbers/percent.ts';
+import type { Signal, Threshold, ThresholdBasis } from '../signal.ts';
+import { sortThresholds } from './thresholds.ts';
+
+/** What derived thresholds depend on besides the configuration. An absent amount is not known. */
+export interface NodeFacts {
+  readonly hasKubelet: boolean;
+  readonly capacityBytes?: bigint;
+  /** The memory.max of kubepods. */
+  readonly podsLimitBytes?: bigint;
+  /** The kernel's own memory, which the kubelet's memory.available counts as free. */
+  readonly kernelBytes?: bigint;
+}
+
+export const MARGIN = { percent: 2n, leastBytes: 200n * MIB, mostBytes: 2n * GIB } as const;
+/** 200Mi would be most of a small node. */
+const MARGIN_PARTS = 8n;
+/** The kernel's memory moves all the time, and the threshold should not. */
+const KERNEL_STEP_BYTES = 32n * MIB;
+/** The kubelet's default for memory.available. */
+const LOW_BYTES = 100n * MIB;
+
+/**
+ * Takes the place of the kubelet's hard memory thresholds. Its other ones hold only where no kubelet acts on them, since two
+ * agents on one threshold evict two pods.
+ */
+export function derivedThresholds(
+  ofKubelet: readonly Threshold[],
+  node: NodeFacts,
+  availability: 'kubelet' | 'honest',
+): readonly Threshold[] {
+  const hardOf = (signal: Signal): readonly Threshold[] =>
+    ofKubelet.filter((one) => one.signal === signal && one.type === 'hard');
+  const [ofNode, ofPods] = [hardOf('memory.available'), hardOf('allocatableMemory.available')];
+  const kernelBytes = node.kernelBytes && roundedUp(node.kernelBytes, KERNEL_STEP_BYTES);
+  // What the kernel holds for pods is charged to kubepods, and so counted in that signal.
+  const forPods = basisOf(ofPods, node.podsLimitBytes ?? node.capacityBytes, undefined, availability);
+  const hasLimit = node.podsLimitBytes !== undefined || ofPods.length > 0;
+  return sortThresholds([
+    threshold('memory.available', ofNode, basisOf(ofNode, node.capacityBytes, kernelBytes, availability)),
+    ...(hasLimit ? [threshold('allocatableMemory.available', ofPods, forPods)] : []),
+    ...(node.hasKubelet ? [] : ofKubelet.filter((one) => !ofNode.includes(one) && !ofPods.includes(one))),
+  ]);
+}
+
+function basisOf(
+  replaced: readonly Threshold[],
+  capacityBytes: bigint | undefined,
+  kernelBytes: bigint | undefined,
+  availability: 'kubelet' | 'honest',
+): ThresholdBasis {
+  const amounts = replaced.map(({ value }) => amountIn(value, capacityBytes ?? 0n));
+  const kubeletBytes = greatest(0n, ...amounts);
+  // The honest number has the kernel's memory taken off already: a large kernel is no reason to evict from a node at rest.
+  const hiddenBytes = availability === 'honest' ? least(kernelBytes ?? 0n, LOW_BYTES) : (kernelBytes ?? 0n);
+  return {
+    ...(capacityBytes === undefined ? {} : { capacityBytes }),
+    kubeletBytes,
+    ...(kernelBytes === undefined ? {} : { kernelBytes }),
+    marginBytes: marginOf(capacityBytes),
+    restingBytes: greatest(kubeletBytes, hiddenBytes),
+  };
+}
+
+function marginOf(capacityBytes: bigint | undefined): bigint {
+  if (capacityBytes === undefined) return MARGIN.leastBytes;
+  const share = greatest(MARGIN.leastBytes, (capacityBytes * MARGIN.percent) / 100n);
+  return roundedUp(least(share, MARGIN.mostBytes, capacityBytes / MARGIN_PARTS), MIB);
+}
+
+function threshold(signal: Signal, replaced: readonly Threshold[], basis: ThresholdBasis): Threshold {
+  const { kubeletBytes, kernelBytes = 0n, marginBytes } = basis;
+  return {
+    // Without the value, so that its state outlasts a change of the node.
+    id: `${signal} hard derived`,
+    signal,
+    type: 'hard',
+    value: { quantity: roundedUp(greatest(kubeletBytes, kernelBytes), MIB) + marginBytes },
+    gracePeriodMs: 0,
+    minReclaim: replaced[0]?.minReclaim ?? null,
+    derived: false,
+    basis,
+  };
+}
+
+function roundedUp(bytes: bigint, stepBytes: bigint): bigint {
+  return ((bytes + stepBytes - 1n) / stepBytes) * stepBytes;
+}
+
+/** The threshold that counts for a node at rest: a derived one without its margin, any other as it is. */
+export function atRest(threshold: Threshold): Threshold {
+  const { basis } = threshold;
+  return basis === undefined ? threshold : { ...threshold, value: { quantity: basis.restingBytes } };
+}
+
+/** The thresholds of nodeqos.yaml that a hard one of the kubelet always meets no later, each with that one. */
+export function behindKubelet(
+  own: readonly Threshold[],
+  ofKubelet: readonly Threshold[],
+  capacityBytes: bigint | undefined,
+): readonly { readonly own: Threshold; readonly kubelet: Threshold }[] {
+  const isBehind = (a: Threshold, { signal, type, value }: Threshold): boolean => {
+    if (a.signal !== signal || type !== 'hard') return false;
+    if ('percentage' in a.value && 'percentage' in value) return a.value.percentage <= value.percentage;
+    if ('quantity' in a.value && 'quantity' in value) return a.value.quantity <= value.quantity;
+    if (signal !== 'memory.available' || capacityBytes === undefined) return false;
+    return amountIn(a.value, capacityBytes) <= amountIn(value, capacityBytes);
+  };
+  return own.flatMap((one) => {
+    const kubelet = one.derived ? undefined : ofKubelet.find((other) => isBehind(one, other));
+    return kubelet === undefined ? [] : [{ own: one, kubelet }];
+  });
+}
