@@ -13,6 +13,8 @@ export interface Observation {
   readonly podsAgeMs?: number;
   /** Why there is no newer list: its source does not answer, or the answer was rejected. */
   readonly podsError?: string;
+  /** How old the node's taints are, where they evict. */
+  readonly taintsAgeMs?: number;
   /** undefined: there are no pod statistics yet, so pods cannot be ranked. */
   readonly usage: UsageByUid | undefined;
   readonly layout: FilesystemLayout;

@@ -1,16 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import {
-  type Candidate,
-  candidateOf,
-  type RankingRules,
-} from '../../agent/decide/eviction/ranking/candidate.ts';
-import { evictionOrder, rankPods } from '../../agent/decide/eviction/ranking/rank.ts';
+import { type Candidate, candidateOf } from '../../agent/decide/eviction/ranking/candidate.ts';
+import { evictionOrder } from '../../agent/decide/eviction/ranking/rank.ts';
 import type { Pod, PodUsage } from '../../agent/model/pod.ts';
 import { quantityOf } from '../../config/numbers/quantity.ts';
 import { SIGNALS } from '../../config/signal.ts';
 import { podOf } from '../fakes/cluster/pods.ts';
-import { rules } from '../fakes/eviction/ranking.ts';
+import { type RankingRules, rankPods, rules } from '../fakes/eviction/ranking.ts';
 
 // Small ranges, so that ties and near ties are common.
 const small = fc.bigInt({ min: 0n, max: 3n });

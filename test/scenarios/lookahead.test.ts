@@ -210,9 +210,9 @@ describe('eviction.lookahead of 2 s', () => {
     [400, false],
   ])('rechecked with %i MiB left, goes ahead: %s', (leftMib, isWarranted) => {
     const readings = countedReadings(readingsOf({ [SIGNAL]: { honestBytes: mi(leftMib) } }), accounting);
-    expect(recheckEviction(order, { readings, atMs: 8200 }, INITIAL_EVICTION_STATE, POLICY)).toMatchObject({
-      isWarranted,
-    });
+    const observation = { readings, atMs: 8200, pods: [], usage: undefined, layout: 'single' } as const;
+    const hold = recheckEviction(order, { state: INITIAL_EVICTION_STATE, observation, policy: POLICY });
+    expect(hold?.kind).toBe(isWarranted ? undefined : 'recovered');
   });
 
   it('waits for the threshold before it falls back to another evictor', () => {

@@ -1,8 +1,10 @@
 import { effectiveProtection } from '../../../cgroup/memory-qos/effective.ts';
 import { type Warning } from '../../../cgroup/warning.ts';
 import { type Signal } from '../../../config/signal.ts';
-import { type RankedPod, rankPods } from '../../decide/eviction/ranking/rank.ts';
-import { accountingRules } from '../../decide/eviction/signals/accounting.ts';
+import { type RankedPod, rankingEntries } from '../../decide/eviction/ranking/entries.ts';
+import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
+import { INITIAL_EVICTION_STATE } from '../../decide/eviction/state/state.ts';
+import { verdict } from '../../decide/eviction/verdict/verdict.ts';
 import {
   belongsTo,
   cgroupsOfPod,
@@ -103,21 +105,16 @@ function podNamed(wanted: string, pods: readonly Pod[]): Pod {
 }
 
 function rankingsOf(pod: Pod, node: LoadedNode, usage: UsageStatistics): PodFacts['rankings'] {
-  const { unmeasured, withinRequests, groups, protected: protectedPods } = node.nodeqos.eviction;
+  const policy = evictionPolicy(node.kubelet, node.nodeqos, 'nodeqos');
+  const observation = { ...usage, atMs: 0, pods: node.pods };
   const rankings: Partial<Record<Signal, RankedPod>> = {};
   for (const signal of EXPLAINED_SIGNALS) {
-    const order = rankPods(node.pods, usage.usage, {
-      signal,
-      layout: usage.layout,
-      compat: 'nodeqos',
-      unmeasured,
-      withinRequests,
-      groups,
-      protected: protectedPods,
-      ...accountingRules(node.nodeqos.eviction, 'nodeqos'),
-      overrides: node.nodeqos.overrides,
+    const { queue, rules } = verdict(signal, undefined, {
+      state: INITIAL_EVICTION_STATE,
+      observation,
+      policy,
     });
-    const own = order.find((entry) => isSamePod(entry, pod));
+    const own = rankingEntries(queue, rules).find((entry) => isSamePod(entry, pod));
     if (own !== undefined) rankings[signal] = own;
   }
   return rankings;

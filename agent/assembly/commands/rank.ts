@@ -1,8 +1,10 @@
 import { type Warning } from '../../../cgroup/warning.ts';
 import { type Signal } from '../../../config/signal.ts';
-import { type RankedPod, rankPods } from '../../decide/eviction/ranking/rank.ts';
-import { accountingRules } from '../../decide/eviction/signals/accounting.ts';
+import { type RankedPod, rankingEntries } from '../../decide/eviction/ranking/entries.ts';
 import { starvedResource } from '../../decide/eviction/signals/usage.ts';
+import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
+import { INITIAL_EVICTION_STATE } from '../../decide/eviction/state/state.ts';
+import { verdict } from '../../decide/eviction/verdict/verdict.ts';
 import { podGroupWarnings } from '../../decide/pods/group-priority.ts';
 import { coverageWarnings } from '../../decide/pods/list-coverage.ts';
 import { type Compatibility } from '../../decide/pods/resources.ts';
@@ -40,21 +42,13 @@ export function rankLoadedNode(node: LoadedNode, question: RankQuestion, context
   const { signal, compat } = question;
   const { usage, layout, warnings, readings } = loadUsage(node, compat);
   warnIfStale(node, readings, context);
-  const { unmeasured, withinRequests, groups, protected: protectedPods } = node.nodeqos.eviction;
-  const rules = {
-    signal,
-    layout,
-    compat,
-    unmeasured,
-    withinRequests,
-    groups: question.groups ?? groups,
-    protected: protectedPods,
-    ...accountingRules(node.nodeqos.eviction, compat),
-    overrides: node.nodeqos.overrides,
-  };
+  const stated = evictionPolicy(node.kubelet, node.nodeqos, compat);
+  const policy = { ...stated, groups: question.groups ?? stated.groups };
+  const observation = { atMs: 0, readings, pods: node.pods, usage, layout };
+  const { queue, rules } = verdict(signal, undefined, { state: INITIAL_EVICTION_STATE, observation, policy });
   const resource = starvedResource(signal);
   return {
-    order: rankPods(node.pods, usage, rules),
+    order: rankingEntries(queue, rules),
     warnings: [
       ...node.warnings,
       ...coverageWarnings(coverageOf(node, usage)),

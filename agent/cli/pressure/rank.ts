@@ -1,7 +1,7 @@
 import { API_VERSION } from '../../../config/api-version.ts';
 import { SIGNALS, type Signal } from '../../../config/signal.ts';
 import { rankNodePods } from '../../assembly/commands/rank.ts';
-import { type RankedPod } from '../../decide/eviction/ranking/rank.ts';
+import { type RankedPod } from '../../decide/eviction/ranking/entries.ts';
 import { starvedResource } from '../../decide/eviction/signals/usage.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { reportWarnings, type Screen } from '../../io.ts';

@@ -63,7 +63,7 @@ export function decideEviction(
     usageSamples: withUsageSample(state.usageSamples, seen.memory.trend, observation, policy),
   };
   const context = { state: current, observation, policy };
-  const served = serve(seen.past, storageOrders(storage.limited, observation, pending, policy), context);
+  const served = serve(seen.past, storageOrders(storage.limited, observation, policy), context);
   const early = served.evictions.length === 0 ? earlyEviction(context) : undefined;
   return {
     state: { ...current, lastSampleMs: lastSamples(state, observation.readings, policy) },

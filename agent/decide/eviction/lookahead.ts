@@ -6,10 +6,6 @@ import type { PressureOrder } from '../../model/eviction.ts';
 import type { Readings, SignalReading } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod, UsageDetail } from '../../model/pod.ts';
-import type { ChoiceContext } from './innocence.ts';
-import { eligibilityRules } from './pending/pending.ts';
-import { candidateExclusion } from './ranking/eligibility.ts';
-import { rankCandidates } from './ranking/rank.ts';
 import { serve } from './serve.ts';
 import {
   isFalling,
@@ -24,6 +20,8 @@ import type { EvictionPolicy } from './state/policy.ts';
 import { podKey, type UsageSample, usageOf } from './state/state.ts';
 import { RUNNING_OUT_MS } from './thresholds/confirmation.ts';
 import { type HardMemoryThreshold, hardMemoryThresholds } from './thresholds/thresholds.ts';
+import type { Context } from './verdict/case.ts';
+import { verdict } from './verdict/verdict.ts';
 
 /** Pods are sampled once a threshold is this many lookaheads away, so that their growth is known in time. */
 const SAMPLED_LOOKAHEADS = 2;
@@ -115,7 +113,7 @@ function thresholdsAhead(
 }
 
 /** The eviction of the pod that is first in line, if it is among those that are about to use up the headroom. */
-export function earlyEviction(context: ChoiceContext): PressureOrder | undefined {
+export function earlyEviction(context: Context): PressureOrder | undefined {
   const { state, observation, policy } = context;
   if (state.usageSamples.at(-1)?.atMs !== observation.atMs) return undefined;
   for (const { threshold, reading, headroomBytes } of thresholdsAhead(
@@ -125,7 +123,7 @@ export function earlyEviction(context: ChoiceContext): PressureOrder | undefined
     // A slower leak leaves time enough after the crossing.
     if (timeLeftMs(state.memory.trend, threshold.signal) >= RUNNING_OUT_MS) continue;
     const fallenBytes = recentFallBytes(threshold.signal, state.usageSamples);
-    const leak = fallenBytes > headroomBytes ? leakOfFirstInLine(threshold.signal, context) : undefined;
+    const leak = fallenBytes > headroomBytes ? leakOfFirstInLine(threshold, context) : undefined;
     const expectedGrowthBytes = least(leak?.growthBytes ?? 0n, fallenBytes);
     if (expectedGrowthBytes <= headroomBytes) continue;
     const order = evictionAt(threshold, { ...reading, expectedGrowthBytes }, context);
@@ -136,16 +134,17 @@ export function earlyEviction(context: ChoiceContext): PressureOrder | undefined
 
 /** The pod that is first in line, if it is one of the leakers, and the growth of all pods above their requests. */
 function leakOfFirstInLine(
-  signal: Signal,
-  { state, observation: { pods, usage = new Map(), layout }, policy }: ChoiceContext,
+  threshold: Threshold,
+  context: Context,
 ): { readonly pod: Pod; readonly growthBytes: bigint } | undefined {
-  const rules = { ...eligibilityRules(policy, state), signal, layout };
+  const { state } = context;
+  const { queue, next } = verdict(threshold.signal, threshold, context);
+  if (next?.exceeds !== true) return undefined;
+  const { pod } = next;
   const evicted = new Set(state.pending.map(podKey));
-  const overRequest = rankCandidates(pods, usage, rules).filter(
-    ({ pod, exceeds }) => exceeds && !evicted.has(podKey(pod)),
-  );
-  const pod = overRequest.find((one) => candidateExclusion(one, rules) === undefined)?.pod;
-  if (pod === undefined) return undefined;
+  const overRequest = queue
+    .map(({ candidate }) => candidate)
+    .filter((one) => one.exceeds && !evicted.has(podKey(one.pod)));
   const growth = overRequest.map((one) => recentGrowthBytes(one.pod, state.usageSamples));
   const isLeaking = recentGrowthBytes(pod, state.usageSamples) * MAX_SLOWER >= greatest(0n, ...growth);
   return isLeaking ? { pod, growthBytes: growth.reduce((sum, bytes) => sum + bytes, 0n) } : undefined;
@@ -155,7 +154,7 @@ function leakOfFirstInLine(
 function evictionAt(
   threshold: Threshold,
   reading: SignalReading,
-  context: ChoiceContext,
+  context: Context,
 ): PressureOrder | undefined {
   const readings = new Map(context.observation.readings).set(threshold.signal, reading);
   const observation = { ...context.observation, readings };

@@ -1,43 +1,33 @@
 import type { PressureOrder } from '../../model/eviction.ts';
-import type { Readings } from '../../model/node.ts';
-import { isCovered, isOverdue } from './pending/pending.ts';
-import type { EvictionPolicy } from './state/policy.ts';
-import type { EvictionState } from './state/state.ts';
+import type { Hold } from '../../model/hold.ts';
+import { isOverdue } from './pending/pending.ts';
 import { isMet } from './thresholds/thresholds.ts';
-import { coveredBy } from './withheld.ts';
-
-/** Whether a decided eviction is still warranted. */
-export type RecheckResult =
-  | { readonly isWarranted: true }
-  | { readonly isWarranted: false; readonly why: string };
+import type { Context } from './verdict/case.ts';
+import { beingFreed } from './verdict/node-checks.ts';
 
 /**
- * Rechecks an eviction against fresh readings right before it starts. It holds if the threshold is still met after
- * counting pending evictions or, if it was for minimum reclaim, while that is still outstanding. An unreadable signal
- * cancels it. An early eviction keeps the growth that it expected. Local storage limits are not rechecked.
+ * Rechecks an eviction against fresh readings right before it starts; undefined if it stands. It does if the threshold is still
+ * met after counting pending evictions or, if it was for minimum reclaim, while that is still outstanding. An early eviction
+ * keeps the growth that it expected. Local storage limits are not rechecked.
  */
 export function recheckEviction(
   { cause }: PressureOrder,
-  fresh: { readonly readings: Readings; readonly atMs: number },
-  { pending, layout }: EvictionState,
-  policy: EvictionPolicy,
-): RecheckResult {
-  if (cause.kind === 'storage-limit') return { isWarranted: true };
+  { state, observation, policy }: Context,
+): Hold | undefined {
+  if (cause.kind === 'storage-limit') return undefined;
   const { threshold, expectedGrowthBytes = 0n } = cause;
-  const reread = fresh.readings.get(threshold.signal);
-  if (reread === undefined) return cancelled(`${threshold.signal} could not be read again`);
+  const { signal } = threshold;
+  const reread = observation.readings.get(signal);
+  if (reread === undefined) return { kind: 'unreadable', signal };
   const reading = { ...reread, expectedGrowthBytes };
   const isForReclaim = !isMet(threshold, cause);
-  if (!isMet(threshold, reading, isForReclaim)) {
-    return cancelled(`${threshold.signal} was read again and the threshold is not met any more`);
-  }
-  const stillPending =
-    policy.compat === 'kubelet' ? [] : pending.filter((one) => !isOverdue(one, fresh.atMs));
-  return isCovered(threshold, { reading, pending: stillPending, layout, accounting: policy.accounting })
-    ? cancelled(coveredBy(stillPending))
-    : { isWarranted: true };
-}
-
-function cancelled(why: string): RecheckResult {
-  return { isWarranted: false, why };
+  if (!isMet(threshold, reading, isForReclaim)) return { kind: 'recovered', signal };
+  if (policy.compat === 'kubelet') return undefined;
+  return beingFreed({
+    signal,
+    threshold,
+    state: { ...state, pending: state.pending.filter((one) => !isOverdue(one, observation.atMs)) },
+    observation: { ...observation, readings: new Map([[signal, reading]]) },
+    policy,
+  });
 }

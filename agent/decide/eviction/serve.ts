@@ -1,31 +1,20 @@
 import { conditionOf, type Threshold } from '../../../config/signal.ts';
 import type { EvictionCandidate, PressureOrder, Withheld } from '../../model/eviction.ts';
+import type { Hold } from '../../model/hold.ts';
 import type { SignalReading } from '../../model/node.ts';
-import type { Pod, PodUsage } from '../../model/pod.ts';
+import type { Pod } from '../../model/pod.ts';
 import { type Comparator, orderedBy, whereFirst } from '../../text/ordered-by.ts';
 import { podName } from '../pods/pod.ts';
 import { graceSeconds } from './grace.ts';
-import { blockedBecause, type Choice, type ChoiceContext, chooseVictim } from './innocence.ts';
 import { evictionMessage } from './message.ts';
-import { nodeLimit, ownerLimit } from './pending/limits.ts';
-import { eligibilityRules, isCovered } from './pending/pending.ts';
-import { waitingForPeer } from './pending/retry.ts';
-import type { Candidate, RankingRules } from './ranking/candidate.ts';
-import { candidateExclusion } from './ranking/eligibility.ts';
-import { type RankedPod, rankCandidates, rankingEntries } from './ranking/rank.ts';
+import { type RankedPod, rankingEntries } from './ranking/entries.ts';
 import { amountsOf } from './signals/accounting.ts';
-import type { EvictionPolicy } from './state/policy.ts';
 import { usageOf } from './state/state.ts';
 import { isNewSample } from './thresholds/evaluate.ts';
 import { servingOrder } from './thresholds/thresholds.ts';
-import {
-  coveredBy,
-  exclusionSummary,
-  NO_STATISTICS,
-  oncePerSignal,
-  outdatedList,
-  UNCHANGED_SAMPLE,
-} from './withheld.ts';
+import type { Context } from './verdict/case.ts';
+import { withheldFor } from './verdict/reasons.ts';
+import { holdOf, type Verdict, verdict } from './verdict/verdict.ts';
 
 /** How many ranked pods an eviction record lists. */
 const SHOWN_CANDIDATES = 10;
@@ -43,13 +32,16 @@ export interface Served {
 export function serve(
   past: readonly Threshold[],
   overLimit: readonly PressureOrder[],
-  context: ChoiceContext,
+  context: Context,
 ): Served {
   const isKubelet = context.policy.compat === 'kubelet';
-  if (isKubelet && overLimit.length > 0) return { evictions: overLimit, withheld: [] };
+  if (isKubelet) {
+    const evictions = overLimit.flatMap((order) => serveStorageLimit(order, context).evictions);
+    if (evictions.length > 0) return { evictions, withheld: [] };
+  }
   const thresholds = past.toSorted(isKubelet ? memoryFirst : servingOrder);
-  const queue =
-    context.state.outage === undefined ? [...overLimit, ...thresholds] : [...thresholds, ...overLimit];
+  const limits = isKubelet ? [] : overLimit;
+  const queue = context.state.outage === undefined ? [...limits, ...thresholds] : [...thresholds, ...limits];
   const reasons: Withheld[] = [];
   for (const next of queue) {
     const { evictions, withheld } =
@@ -76,136 +68,71 @@ const memoryFirst: Comparator<Threshold> = orderedBy(
   servingOrder,
 );
 
-function serveStorageLimit(order: PressureOrder, { state, observation, policy }: ChoiceContext): Served {
-  const ofOwner = ownerLimit(state.recent, order.pod, observation.atMs, policy);
-  const reason =
-    waitingForPeer(state, observation) ??
-    nodeLimit(state.recent, observation, policy) ??
-    (ofOwner && { ...ofOwner, pod: podName(order.pod) });
-  return reason === undefined
-    ? { evictions: [order], withheld: [] }
-    : noEviction({ signal: signalOf(order), ...reason });
+/** Keeps the first reason for each signal, plus one for each pod that a limit holds back. */
+function oncePerSignal(reasons: readonly Withheld[]): readonly Withheld[] {
+  return reasons.filter(
+    (one, index) =>
+      reasons.findIndex(({ signal, pod }) => signal === one.signal && pod === one.pod) === index,
+  );
 }
 
-function serveThreshold(threshold: Threshold, context: ChoiceContext): Served {
-  const { state, observation, policy } = context;
-  const { signal } = threshold;
-  const { readings, layout, usage } = observation;
-  const reading = readings.get(signal);
-  if (reading === undefined || !isNewSample(reading, state.lastSampleMs.get(signal))) {
-    return noEviction({ signal, why: UNCHANGED_SAMPLE, waitsFor: 'sample' });
-  }
-  const reason = nodeWideBlocker(threshold, reading, context);
-  if (reason !== undefined) return noEviction({ signal, ...reason });
-  if (usage === undefined) return noEviction({ signal, why: NO_STATISTICS });
+/** A pod that is exempt or on its way out is passed over without a word. */
+function serveStorageLimit(order: PressureOrder, context: Context): Served {
+  const hold = holdOf(order.pod, 'storage-limit', context);
+  if (hold === undefined) return { evictions: [order], withheld: [] };
+  const reason = withheld(signalOf(order), hold, order.pod);
+  return { evictions: [], withheld: (reason.limit ?? reason.waitsFor) === undefined ? [] : [reason] };
+}
 
-  const rules = { ...eligibilityRules(policy, state), signal, layout };
-  const ranking = rankCandidates(observation.pods, usage, rules);
-  const choice =
-    policy.compat === 'kubelet' ? firstEvictable(ranking, rules) : chooseVictim(ranking, rules, context);
-  const { victim, blockedBy } = choice;
-  const ahead = victim === undefined ? ranking : ranking.slice(0, ranking.indexOf(victim));
-  const limited = choice.held.flatMap(({ candidate, by }) =>
-    typeof by === 'object' && ahead.includes(candidate)
-      ? [{ signal, ...by, pod: podName(candidate.pod) }]
-      : [],
+function serveThreshold(threshold: Threshold, context: Context): Served {
+  const { signal } = threshold;
+  const reading = context.observation.readings.get(signal);
+  if (reading === undefined || !isNewSample(reading, context.state.lastSampleMs.get(signal)))
+    return { evictions: [], withheld: [withheld(signal, { kind: 'same-sample' })] };
+  const judged = verdict(signal, threshold, context);
+  const { queue, next, hold } = judged;
+  if (hold !== undefined && judged.isNodeHeld) return { evictions: [], withheld: [withheld(signal, hold)] };
+  const turn = queue.findIndex(({ candidate }) => candidate === next);
+  const limited = (turn < 0 ? queue : queue.slice(0, turn)).flatMap((place) =>
+    place.hold?.kind === 'owner-limit' ? [withheld(signal, place.hold, place.candidate.pod)] : [],
   );
-  if (victim !== undefined) {
-    const cause = { threshold, reading, pod: victim.pod, usage: usageOf(victim.pod, usage) };
-    const heldBack = skipReasons(victim, { ahead, limited, rules });
+  if (next !== undefined)
     return {
-      evictions: [{ ...thresholdOrder(cause, ranking, { ...rules, heldBack }, policy), podUsage: usage }],
+      evictions: [thresholdOrder(next.pod, { threshold, reading }, judged, context)],
       withheld: limited,
     };
-  }
-  if (typeof blockedBy === 'object' && typeof blockedBy.by === 'object') return noEviction(...limited);
-  const why =
-    blockedBy === undefined
-      ? exclusionSummary(ranking, rules, observation)
-      : blockedBecause(blockedBy, state);
-  return noEviction({ signal, why }, ...limited);
-}
-
-/** What keeps every pod from being evicted for a threshold, whatever the ranking. */
-function nodeWideBlocker(
-  threshold: Threshold,
-  reading: SignalReading,
-  { state, observation, policy }: ChoiceContext,
-): Omit<Withheld, 'signal'> | undefined {
-  const { pending } = state;
-  const { layout } = observation;
-  const waiting = waitingForPeer(state, observation);
-  if (waiting !== undefined) return waiting;
-  if (isCovered(threshold, { reading, pending, layout, accounting: policy.accounting }))
-    return { why: coveredBy(pending), waitsFor: 'release' };
-  if ((observation.podsAgeMs ?? 0) > policy.maxPodListAgeMs)
-    return { why: outdatedList(policy.maxPodListAgeMs, observation) };
-  return nodeLimit(state.recent, observation, policy);
-}
-
-function noEviction(...withheld: readonly Withheld[]): Served {
-  return { evictions: [], withheld };
-}
-
-function firstEvictable(ranking: readonly Candidate[], rules: RankingRules): Choice {
-  const victim = ranking.find((candidate) => candidateExclusion(candidate, rules) === undefined);
-  return { victim, held: [], blockedBy: undefined };
-}
-
-/** For the record of an eviction: why each pod that ranks before the victim was not taken. */
-function skipReasons(
-  victim: Candidate,
-  {
-    ahead,
-    limited,
-    rules,
-  }: { ahead: readonly Candidate[]; limited: readonly Withheld[]; rules: RankingRules },
-): (pod: Pod) => string | undefined {
-  const skipped = new Set(
-    ahead.filter((one) => candidateExclusion(one, rules) === undefined).map(({ pod }) => pod),
-  );
-  return (pod) => {
-    if (pod === victim.pod) return undefined;
-    if (!skipped.has(pod)) return rules.heldBack?.(pod);
-    return limited.some((one) => one.pod === podName(pod))
-      ? 'its owner keeps replacing evicted pods here (eviction.limits.perOwner)'
-      : 'it does not stand in for a pod whose eviction is held up';
+  const reason = hold && withheld(signal, hold);
+  return {
+    evictions: [],
+    withheld: reason === undefined || reason.limit === 'perOwner' ? limited : [reason, ...limited],
   };
 }
 
-interface Cause {
-  readonly threshold: Threshold;
-  readonly reading: SignalReading;
-  readonly pod: Pod;
-  readonly usage: PodUsage | undefined;
+function withheld(signal: Withheld['signal'], hold: Hold, pod?: Pod): Withheld {
+  const whose = pod !== undefined && hold.kind === 'owner-limit' ? { pod: podName(pod) } : {};
+  return { signal, ...withheldFor(hold), ...whose };
 }
 
 function thresholdOrder(
-  { threshold, reading, pod, usage }: Cause,
-  ranking: readonly Candidate[],
-  rules: RankingRules,
-  policy: EvictionPolicy,
+  pod: Pod,
+  { threshold, reading }: { readonly threshold: Threshold; readonly reading: SignalReading },
+  { queue, rules }: Verdict,
+  { observation: { usage: podUsage = new Map() }, policy }: Context,
 ): PressureOrder {
+  const usage = usageOf(pod, podUsage);
+  const turn = queue.findIndex(({ candidate }) => candidate.pod === pod);
+  const shown = rankingEntries(queue.slice(0, Math.max(SHOWN_CANDIDATES, turn + 1)), rules).filter(
+    (_, index) => index < SHOWN_CANDIDATES || index === turn,
+  );
   return {
     pod,
     cause: { kind: 'threshold', threshold, ...amountsOf(reading) },
     gracePeriodSeconds: graceSeconds(threshold, pod, policy.maxPodGracePeriodSeconds),
     usage,
-    candidates: recordedRanking(ranking, pod, rules).map(evictionCandidate),
+    candidates: shown.map(evictionCandidate),
     message: evictionMessage(threshold, reading, { pod, usage }, rules.compat),
+    podUsage,
   };
-}
-
-/** The top of the ranking, and the victim wherever it stands. */
-function recordedRanking(
-  ranking: readonly Candidate[],
-  victim: Pod,
-  rules: RankingRules,
-): readonly RankedPod[] {
-  const at = ranking.findIndex(({ pod }) => pod === victim);
-  return rankingEntries(ranking.slice(0, Math.max(SHOWN_CANDIDATES, at + 1)), rules).filter(
-    (_, index) => index < SHOWN_CANDIDATES || index === at,
-  );
 }
 
 function evictionCandidate(entry: RankedPod): EvictionCandidate {

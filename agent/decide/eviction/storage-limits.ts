@@ -17,8 +17,6 @@ import { oncePerPod } from '../pods/per-pod.ts';
 import { isFinished } from '../pods/pod.ts';
 import { aggregateResource, type Compatibility } from '../pods/resources.ts';
 import { IMMEDIATE_GRACE_SECONDS } from './grace.ts';
-import { eligibilityRules, type PendingUpdate } from './pending/pending.ts';
-import { exclusionOf } from './ranking/eligibility.ts';
 import type { EvictionPolicy } from './state/policy.ts';
 import {
   type ByteLimit,
@@ -45,17 +43,12 @@ export function hasStorageLimits(pods: readonly Pod[], { storageLimits }: Evicti
 export function storageOrders(
   limited: readonly LimitedPod[],
   observation: Observation,
-  pending: PendingUpdate,
   policy: EvictionPolicy,
 ): readonly PressureOrder[] {
-  const { usage, podsAgeMs = 0 } = observation;
-  if (usage === undefined || podsAgeMs > policy.maxPodListAgeMs) return [];
+  const { usage } = observation;
+  if (usage === undefined) return [];
   const broken = limited.flatMap((one) => breachOf(one, usage, { layout: observation.layout, policy }));
-  if (broken.length === 0) return [];
-  const rules = eligibilityRules(policy, pending);
-  const orders = broken
-    .filter(({ pod }) => !isFinished(pod) && exclusionOf(pod, true, rules) === undefined)
-    .map(storageOrder);
+  const orders = broken.filter(({ pod }) => !isFinished(pod)).map(storageOrder);
   return policy.compat === 'kubelet' ? orders : orders.toSorted(byIdentity);
 }
 

@@ -3,7 +3,7 @@ import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
 import type { Signal } from '../../../config/signal.ts';
 import type { Pod, QosClass } from '../../model/pod.ts';
 import { humanBytes } from '../../text/human.ts';
-import type { RankedPod } from '../eviction/ranking/rank.ts';
+import type { RankedPod } from '../eviction/ranking/entries.ts';
 import type { ThrottlingOutlook } from '../memory-qos/outlook.ts';
 import { verdictSentences } from '../memory-qos/outlook-text.ts';
 import type { ContainerEntry, PodEntry } from '../pods/pod-entry.ts';

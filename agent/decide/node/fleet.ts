@@ -5,7 +5,7 @@ import { amountIn } from '../../../config/numbers/percent.ts';
 import type { NodeCondition, Signal, Threshold } from '../../../config/signal.ts';
 import type { Readings } from '../../model/node.ts';
 import { byNumber, byText, orderedBy, whereFirst } from '../../text/ordered-by.ts';
-import type { RankedPod } from '../eviction/ranking/rank.ts';
+import type { RankedPod } from '../eviction/ranking/entries.ts';
 import { usable } from '../eviction/signals/own-pages.ts';
 import type { MemoryQosPlan } from '../memory-qos/plan.ts';
 

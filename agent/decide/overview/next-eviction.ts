@@ -1,69 +1,48 @@
 import type { Signal } from '../../../config/signal.ts';
 import type { Readings } from '../../model/node.ts';
-import type { Pod } from '../../model/pod.ts';
 import { humanDuration } from '../../text/human.ts';
 import { whereFirst } from '../../text/ordered-by.ts';
-import { blockedBecause, type ChoiceContext, chooseVictim } from '../eviction/innocence.ts';
-import { eligibilityRules } from '../eviction/pending/pending.ts';
 import type { Candidate, RankingRules } from '../eviction/ranking/candidate.ts';
-import { candidateExclusion } from '../eviction/ranking/eligibility.ts';
-import { rankCandidates, rankingEntries } from '../eviction/ranking/rank.ts';
+import { rankingEntries } from '../eviction/ranking/entries.ts';
 import { amountText, isInBytes } from '../eviction/signals/usage.ts';
 import type { EvictionPolicy } from '../eviction/state/policy.ts';
-import { exclusionSummary } from '../eviction/withheld.ts';
+import type { Context } from '../eviction/verdict/case.ts';
+import { withheldFor } from '../eviction/verdict/reasons.ts';
+import { type Verdict, verdict } from '../eviction/verdict/verdict.ts';
 import type { ThresholdOutlook } from './signals.ts';
 
 /** The pods in the order in which the agent would take them for one signal. */
-export interface EvictionQueue {
+export interface EvictionQueue extends Verdict {
   /** undefined: no observed signal has a threshold. */
   readonly outlook: ThresholdOutlook | undefined;
-  readonly rules: RankingRules;
-  readonly victim: Candidate | undefined;
-  /** The victim first. */
-  readonly evictable: readonly Candidate[];
-  readonly exempt: readonly Candidate[];
   /** Why the victim is first, or why there is none. */
   readonly why: string;
 }
 
 /** The queue of the most urgent threshold. Like the agent, it goes on to the next one if that can evict no pod. */
-export function evictionQueue(outlooks: readonly ThresholdOutlook[], context: ChoiceContext): EvictionQueue {
+export function evictionQueue(outlooks: readonly ThresholdOutlook[], context: Context): EvictionQueue {
   const [mostUrgent] = outlooks;
   const first = queueFor(mostUrgent, context);
-  if (first.victim !== undefined) return first;
+  if (first.next !== undefined) return first;
   const tried = new Set([first.rules.signal]);
   for (const outlook of outlooks) {
     const { signal } = outlook.threshold;
     if (tried.has(signal) || (outlook.severity === 'ok' && signal !== 'memory.available')) continue;
     tried.add(signal);
     const queue = queueFor(outlook, context);
-    if (queue.victim !== undefined) return queue;
+    if (queue.next !== undefined) return queue;
   }
   return first;
 }
 
-function queueFor(outlook: ThresholdOutlook | undefined, context: ChoiceContext): EvictionQueue {
-  const { state, observation, policy } = context;
-  const signal = outlook?.threshold.signal ?? 'memory.available';
-  const general = { ...eligibilityRules(policy, state), signal, layout: observation.layout };
-  const ranking = rankCandidates(observation.pods, observation.usage ?? new Map(), general);
-  const { victim, held, blockedBy } = chooseVictim(ranking, general, context);
-  const limited = new Map(
-    held.flatMap(({ candidate, by }) => (typeof by === 'object' ? [[candidate.pod, by.why]] : [])),
+function queueFor(outlook: ThresholdOutlook | undefined, context: Context): EvictionQueue {
+  const judged = verdict(outlook?.threshold.signal ?? 'memory.available', outlook?.threshold, context);
+  const { queue, next, hold, rules } = judged;
+  if (next === undefined) return { ...judged, outlook, why: hold === undefined ? '' : withheldFor(hold).why };
+  const others = queue.flatMap((one) =>
+    one.hold === undefined && one.candidate !== next ? one.candidate : [],
   );
-  // A pod whose eviction was refused can be the victim again during its backoff.
-  const heldBack = (pod: Pod): string | undefined =>
-    pod === victim?.pod ? undefined : (limited.get(pod) ?? general.heldBack?.(pod));
-  const rules = { ...general, heldBack };
-  const exempt = new Set(ranking.filter((one) => candidateExclusion(one, rules) !== undefined));
-  const others = ranking.filter((one) => one !== victim && !exempt.has(one));
-  const queue = { outlook, rules, victim, exempt: [...exempt] };
-  if (victim !== undefined)
-    return { ...queue, evictable: [victim, ...others], why: whyFirst(victim, others, rules) };
-  if (blockedBy === undefined)
-    return { ...queue, evictable: others, why: exclusionSummary(ranking, rules, observation) };
-  const limit = blockedBy === 'unlisted' ? undefined : limited.get(blockedBy.candidate.pod);
-  return { ...queue, evictable: others, why: limit ?? blockedBecause(blockedBy, state) };
+  return { ...judged, outlook, why: whyFirst(next, others, rules) };
 }
 
 /** Names what sets the victim apart from the other evictable pods. Where no single number does, it is the sentence of `rank`. */
@@ -71,7 +50,7 @@ function whyFirst(victim: Candidate, others: readonly Candidate[], rules: Rankin
   const { usage, request = 0n } = victim;
   const distinction = victim.firstBecause ?? distinctionOf(victim, others);
   if (usage === undefined || !isInBytes(rules.signal) || distinction === undefined)
-    return rankingEntries([victim], rules)[0]?.why ?? '';
+    return rankingEntries([{ candidate: victim, hold: undefined }], rules)[0]?.why ?? '';
   const text = (amount: bigint): string => amountText(rules.signal, amount);
   if (request === 0n) return `uses ${text(usage)} without a request; ${distinction}`;
   const excess = victim.exceeds ? `${text(usage - request)} over` : `${text(usage)}, within`;

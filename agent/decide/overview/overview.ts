@@ -9,10 +9,9 @@ import type {
   RecentActions,
 } from '../../model/overview.ts';
 import type { Pod } from '../../model/pod.ts';
-import { nodeLimit } from '../eviction/pending/limits.ts';
+import { orderedBy, whereFirst } from '../../text/ordered-by.ts';
 import { candidateOf } from '../eviction/ranking/candidate.ts';
-import { candidateExclusion } from '../eviction/ranking/eligibility.ts';
-import { rankingEntries } from '../eviction/ranking/rank.ts';
+import { rankingEntries } from '../eviction/ranking/entries.ts';
 import {
   countedMemoryBytes,
   countedReadings,
@@ -23,6 +22,8 @@ import { starvedResource } from '../eviction/signals/usage.ts';
 import type { EvictionPolicy } from '../eviction/state/policy.ts';
 import { type EvictionState, INITIAL_EVICTION_STATE } from '../eviction/state/state.ts';
 import { evaluateThresholds } from '../eviction/thresholds/evaluate.ts';
+import type { Place } from '../eviction/verdict/case.ts';
+import { holdLabel, withheldFor } from '../eviction/verdict/reasons.ts';
 import { podName } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 import { type MemoryTree, numberOrNull, overviewCgroups, overviewTiers } from './cgroups.ts';
@@ -69,7 +70,7 @@ export function nodeOverview(inputs: OverviewInputs): NodeOverview {
     next: {
       signal: queue.rules.signal,
       severity: queue.outlook?.severity ?? 'ok',
-      pod: queue.victim === undefined ? null : podName(queue.victim.pod),
+      pod: queue.next === undefined ? null : podName(queue.next.pod),
       why: queue.why,
       when: `${whenText(queue.outlook, inputs.state !== undefined)}${lookaheadText(queue.outlook, observation.readings, policy)}`,
       caveat: joinedCaveats(kubeletCaveat(outlooks, observation.readings), caveatOf(queue, inputs)),
@@ -103,30 +104,37 @@ function givenFields(
   };
 }
 
-function caveatOf({ rules, why }: EvictionQueue, inputs: OverviewInputs): string | null {
-  const { agent, state = INITIAL_EVICTION_STATE, observation, policy, withheld = [] } = inputs;
+function caveatOf(
+  { rules, why, hold }: EvictionQueue,
+  { agent, withheld = [] }: OverviewInputs,
+): string | null {
   if (agent !== undefined && agent.evictions !== 'on') {
     const mode = agent.evictions === 'dry' ? 'nodeqos only logs it' : 'nodeqos evicts no pod';
     return agent.evictionsBecause === null ? mode : `${mode}: ${agent.evictionsBecause}`;
   }
   const obstacle =
-    nodeLimit(state.recent, observation, policy) ??
+    (hold && withheldFor(hold)) ??
     withheld.find((one) => one.signal === rules.signal && one.pod === undefined && one.waitsFor !== 'sample');
   return obstacle === undefined || obstacle.why === why ? null : obstacle.why;
 }
 
 function overviewPods(
-  { evictable, exempt, rules }: EvictionQueue,
+  { queue, next, rules }: EvictionQueue,
   cgroups: ReadonlyMap<string, OverviewCgroup>,
   { observation: { usage = new Map() }, tree, samples = [] }: OverviewInputs,
 ): readonly OverviewPod[] {
-  const ranking = [...evictable, ...exempt];
+  const ranking = queue.toSorted(
+    orderedBy<Place>(
+      whereFirst(({ candidate }) => candidate === next),
+      whereFirst(({ hold }) => hold === undefined),
+    ),
+  );
   const reasons = rankingEntries(ranking, rules).map(({ why }) => why);
   const memoryRules =
     starvedResource(rules.signal) === 'memory'
       ? undefined
       : ({ ...rules, signal: 'memory.available' } as const);
-  return ranking.map((candidate, index) => {
+  return ranking.map(({ candidate, hold }, index) => {
     const { pod, priority } = candidate;
     const memory = memoryRules === undefined ? candidate : candidateOf(pod, usage, memoryRules);
     return {
@@ -135,8 +143,8 @@ function overviewPods(
       uid: pod.uid ?? null,
       qosClass: qosClassInForce(pod),
       priority,
-      turn: index < evictable.length ? index + 1 : null,
-      exemption: candidateExclusion(candidate, rules)?.kind ?? null,
+      turn: hold === undefined ? index + 1 : null,
+      exemption: hold === undefined ? null : holdLabel(hold),
       why: reasons[index] ?? '',
       workingSetBytes: numberOrNull(memory.usage),
       requestBytes: Number(memory.request ?? 0n),

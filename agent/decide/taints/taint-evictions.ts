@@ -1,13 +1,14 @@
-import { formatDuration } from '../../../config/numbers/duration.ts';
 import type { EvictionOrder, TaintCause, WithheldForTaint } from '../../model/eviction.ts';
+import type { Hold } from '../../model/hold.ts';
 import type { Taint } from '../../model/node.ts';
 import type { Pod } from '../../model/pod.ts';
 import type { WaitingForTaint } from '../../model/tick.ts';
 import { byNumber, byText, orderedBy } from '../../text/ordered-by.ts';
 import { deletionGraceSeconds } from '../eviction/grace.ts';
-import { type EligibilityRules, exclusionOf } from '../eviction/ranking/eligibility.ts';
-import type { RecheckResult } from '../eviction/recheck.ts';
 import { podKey } from '../eviction/state/state.ts';
+import type { Context } from '../eviction/verdict/case.ts';
+import { withheldFor } from '../eviction/verdict/reasons.ts';
+import { holdOf } from '../eviction/verdict/verdict.ts';
 import { isFinished, podName } from '../pods/pod.ts';
 import { taintText } from './taint.ts';
 import { noExecuteOutcome } from './tolerations.ts';
@@ -106,9 +107,7 @@ function identityOf(pod: Pod): string {
 /** The rules for choosing among the pods that are due. */
 export interface TaintChoiceRules {
   readonly taints: readonly Taint[];
-  readonly victims: EligibilityRules;
-  /** Why no pod at all may be evicted at this tick; undefined if evictions are allowed. */
-  readonly because: string | undefined;
+  readonly context: Context;
   /** False for a pod that does not run here or has already been reported. */
   isWanted(order: EvictionOrder<TaintCause>): boolean;
 }
@@ -122,20 +121,20 @@ export interface TaintChoice {
   readonly isMoreDue: boolean;
 }
 
-/**
- * Picks the first due pod that may be evicted. The usual eligibility rules apply, except that no statistics are needed.
- * Pods with a pending or recent eviction are skipped silently.
- */
+/** What the eviction's own records have told. */
+const SILENT: readonly Hold['kind'][] = ['evicted', 'backoff', 'refused', 'still-there'];
+
+/** Picks the first due pod that nothing spares. */
 export function chooseForTaints(due: readonly Pod[], rules: TaintChoiceRules): TaintChoice {
   const withheld: WithheldForTaint[] = [];
   const orders: EvictionOrder<TaintCause>[] = [];
   for (const pod of due) {
     const order = taintOrder(pod, rules.taints);
-    if (order === undefined || !rules.isWanted(order) || rules.victims.heldBack?.(pod) !== undefined)
-      continue;
-    const why = exclusionOf(pod, true, rules.victims)?.why ?? rules.because;
-    if (why === undefined) orders.push(order);
-    else withheld.push({ pod, taint: order.cause.taint, why });
+    if (order === undefined || !rules.isWanted(order)) continue;
+    const hold = holdOf(pod, 'taint', rules.context);
+    if (hold === undefined) orders.push(order);
+    else if (!SILENT.includes(hold.kind))
+      withheld.push({ pod, taint: order.cause.taint, ...withheldFor(hold) });
   }
   return { order: orders[0], withheld, isMoreDue: orders.length > 1 };
 }
@@ -167,25 +166,18 @@ export interface FreshTaints {
 }
 
 /**
- * Rechecks a taint eviction right before it starts. It holds if the pod still exists, is not terminating, and a
+ * Rechecks a taint eviction right before it starts; undefined if it stands. It does if the pod still exists, is not terminating, and a
  * NoExecute taint still evicts it. As with the deadline, a toleration extended since then changes nothing.
  */
-export function recheckTaintEviction({ pod }: EvictionOrder<TaintCause>, fresh: FreshTaints): RecheckResult {
+export function recheckTaintEviction(
+  { pod }: EvictionOrder<TaintCause>,
+  fresh: FreshTaints,
+): Hold | undefined {
   const { taints, pods } = fresh;
-  if (taints === undefined || pods === undefined) return cancelled('taints and pods could not be read again');
+  const kind = 'taint-lapsed';
+  if (taints === undefined || pods === undefined) return { kind, found: 'nothing' };
   const now = pods.find((one) => podKey(one) === podKey(pod));
-  if (now === undefined || isFinished(now)) return cancelled('it was gone on recheck');
-  if (now.terminating) return cancelled('it was already terminating on recheck');
-  return noExecuteOutcome(now, taints).noExecute === 'stay'
-    ? cancelled('no taint evicts it on recheck')
-    : { isWarranted: true };
-}
-
-/** The reason for withholding evictions while the taints are stale. */
-export function outdatedTaints(maxAgeMs: number): string {
-  return `the taints of the node could not be read for longer than ${formatDuration(maxAgeMs)}`;
-}
-
-function cancelled(why: string): RecheckResult {
-  return { isWarranted: false, why };
+  if (now === undefined || isFinished(now)) return { kind, found: 'gone' };
+  if (now.terminating) return { kind, found: 'terminating' };
+  return noExecuteOutcome(now, taints).noExecute === 'stay' ? { kind, found: 'tolerated' } : undefined;
 }

@@ -1,7 +1,7 @@
 import { conditionOf, type NodeCondition } from '../../../config/signal.ts';
-import { stoppedBy } from '../../decide/eviction/pending/limits.ts';
 import { signalOf } from '../../decide/eviction/serve.ts';
 import { type EvictionState, podKey } from '../../decide/eviction/state/state.ts';
+import { withheldFor } from '../../decide/eviction/verdict/reasons.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import type {
   EvictionDecision,
@@ -63,7 +63,10 @@ export class EvictionNotices {
     { outage, failures, backOffUntilMs, pending, pastGrace }: EvictionState,
     stopFile: string | undefined,
   ): Promise<void> {
-    await this.#reporter.trouble('stop-file', stopFile === undefined ? undefined : stoppedBy(stopFile).why);
+    await this.#reporter.trouble(
+      'stop-file',
+      stopFile === undefined ? undefined : withheldFor({ kind: 'stop-file', path: stopFile }).why,
+    );
     await this.#reporter.trouble(
       'evictor',
       outage &&

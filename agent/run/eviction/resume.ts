@@ -1,12 +1,13 @@
 // Evictions that an earlier run of the agent started and did not finish. Their pods were asked to terminate, and unless the API
 // server knows of it, nothing else will kill them. Only the original pod is touched, never a successor with the same name.
 import { adoptPending } from '../../decide/eviction/pending/lifecycle.ts';
-import { stoppedBy } from '../../decide/eviction/pending/limits.ts';
 import { isOverdue } from '../../decide/eviction/pending/pending.ts';
-import { exclusionOf } from '../../decide/eviction/ranking/eligibility.ts';
 import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
 import { type EvictionState, podKey } from '../../decide/eviction/state/state.ts';
+import { withheldFor } from '../../decide/eviction/verdict/reasons.ts';
+import { holdOf } from '../../decide/eviction/verdict/verdict.ts';
 import type { EvictionOutcome, PendingEviction } from '../../model/eviction.ts';
+import type { Observation } from '../../model/observation.ts';
 import type { Pod } from '../../model/pod.ts';
 import type { Evictor, NodeReader } from '../../ports.ts';
 import type { EvictionRules, PodListAt } from './rules.ts';
@@ -22,11 +23,10 @@ interface ResumedEviction {
 }
 
 interface ResumeContext {
-  readonly atMs: number;
-  readonly pods: readonly Pod[];
+  readonly state: EvictionState;
+  readonly observation: Observation;
   readonly reader: NodeReader;
   readonly rules: EvictionRules;
-  readonly stopFile: string | undefined;
 }
 
 /** Each passes two stages, once: it enters the state with the first pod list, and is resumed when evictions are enabled. */
@@ -51,10 +51,10 @@ export class InheritedEvictions {
   }
 
   /** Yields one at a time, so that each pod's cgroup is looked up right before its eviction continues. */
-  *resume(state: EvictionState, context: ResumeContext): Generator<ResumedEviction> {
+  *resume(context: ResumeContext): Generator<ResumedEviction> {
     // Evictions may have been dry-run only until now: one that has ended meanwhile is not started again.
     const stillPending = this.#awaitingResume.filter((inherited) =>
-      state.pending.some((pending) => podKey(pending) === podKey(inherited)),
+      context.state.pending.some((pending) => podKey(pending) === podKey(inherited)),
     );
     this.#awaitingResume = [];
     for (const pending of stillPending) {
@@ -66,14 +66,14 @@ export class InheritedEvictions {
 
 /** Undefined: it stays pending, since its pod has left, it is overdue, or nothing shows whether this is the same pod. */
 function resumeEviction(pending: PendingEviction, context: ResumeContext): ResumedEviction | undefined {
-  const { atMs, pods, reader } = context;
+  const { atMs, pods } = context.observation;
   const { evictor } = context.rules;
   const { usage, gracePeriodSeconds, unfinished, evictedAtMs } = pending;
   const pod = pods.find((candidate) => podKey(candidate) === podKey(pending));
   if (pod === undefined || unfinished === undefined) return undefined;
   if (isOverdue(pending, atMs) || pending.goneAtMs !== undefined) return undefined;
 
-  const place = reader.placeOf(pod);
+  const place = context.reader.placeOf(pod);
   const eviction: StartedEviction = {
     order: {
       pod,
@@ -104,13 +104,12 @@ function resumeEviction(pending: PendingEviction, context: ResumeContext): Resum
 /** Why the pod may no longer be evicted: an operator may have stopped the agent in order to protect it. */
 function refusalReason(
   pod: Pod,
-  { rules: { evictor, policy }, stopFile }: ResumeContext,
+  { rules: { evictor, policy }, state, observation }: ResumeContext,
 ): string | undefined {
   // The API server is deleting it already, so resuming only means waiting.
   if (evictor.name === 'api' && pod.terminating && pod.uid !== undefined) return undefined;
-  const stopped = stopFile === undefined ? undefined : stoppedBy(stopFile).why;
-  // Its owner may have deleted it meanwhile, which does not cancel the eviction.
-  return stopped ?? exclusionOf({ ...pod, terminating: false }, true, policy)?.why;
+  const hold = holdOf(pod, 'resumed', { state, observation, policy });
+  return hold && withheldFor(hold).why;
 }
 
 /** A pod that is not terminating at the API server never got the earlier run's request, so it keeps its full grace period. */

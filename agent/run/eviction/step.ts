@@ -9,8 +9,9 @@ import {
 } from '../../decide/eviction/pending/lifecycle.ts';
 import { evictionCounted } from '../../decide/eviction/pending/limits.ts';
 import { usageWithPending } from '../../decide/eviction/pending/pending.ts';
-import { planAttempt, waitingForPeer } from '../../decide/eviction/pending/retry.ts';
+import { planAttempt } from '../../decide/eviction/pending/retry.ts';
 import { recheckEviction } from '../../decide/eviction/recheck.ts';
+import { signalOf } from '../../decide/eviction/serve.ts';
 import { diskBudgetMs, type MemoryTrend, withSamples } from '../../decide/eviction/signals/memory-trend.ts';
 import { freshReadings } from '../../decide/eviction/signals/plausibility.ts';
 import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
@@ -22,6 +23,8 @@ import {
 } from '../../decide/eviction/state/state.ts';
 import { hasStorageLimits } from '../../decide/eviction/storage-limits.ts';
 import { reactionMs } from '../../decide/eviction/thresholds/evaluate.ts';
+import { unanswered } from '../../decide/eviction/verdict/node-checks.ts';
+import { withheldFor } from '../../decide/eviction/verdict/reasons.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import type {
   EvictionDecision,
@@ -152,17 +155,10 @@ export class EvictionStep {
     await this.#notices.obstacles(this.#state, stopFile);
 
     // 7. Evict for a taint, unless node pressure has used this tick's eviction.
+    const context = { state: this.#state, observation, policy };
     const isSlotTaken =
-      rules.evictions === 'on' &&
-      (result.evictions.length > 0 || waitingForPeer(state, observation) !== undefined);
-    const order = await this.taints.run({
-      ...input,
-      reader,
-      rules,
-      state: this.#state,
-      isSlotTaken,
-      stopFile,
-    });
+      rules.evictions === 'on' && (result.evictions.length > 0 || unanswered(context) !== undefined);
+    const order = await this.taints.run({ ...input, reader, rules, context, isSlotTaken });
     if (order !== undefined) await this.#start(order, reader, rules, []);
     return result;
   }
@@ -190,12 +186,13 @@ export class EvictionStep {
     rules: EvictionRules,
     stopFile: string | undefined,
   ): void {
-    const { pods } = input.pods;
-    if (pods === undefined) return;
+    if (input.pods.pods === undefined) return;
     this.#state = this.#inherited.mergeInto(this.#state, podList(input), rules.policy);
     if (rules.evictions !== 'on') return;
-    const context = { atMs: input.atMs, pods, reader, rules, stopFile };
-    for (const { eviction, outcome } of this.#inherited.resume(this.#state, context)) {
+    const { readings, layout } = input.signals;
+    const observation = { ...podList(input), readings, layout, usage: undefined, stopFile };
+    const context = { state: this.#state, observation, reader, rules };
+    for (const { eviction, outcome } of this.#inherited.resume(context)) {
       if (outcome === undefined) this.#running.start(eviction, this.#trend);
       else this.#running.end(eviction, outcome);
     }
@@ -234,12 +231,12 @@ export class EvictionStep {
     const checksStorage = reader.isWithoutStorage !== true && hasStorageLimits(list ?? [], rules.policy);
     const detail = checksStorage && needed !== 'full' ? 'totals' : needed;
     const readsUsage = detail !== undefined && list !== undefined;
-    const unanswered = this.#running.unanswered?.order.pod;
+    const asked = this.#running.unanswered?.order.pod;
     const unlistedPods = readsUsage && detail !== 'memory' ? (reader.unlistedPods?.(list) ?? 0) : 0;
     return {
       ...podList(input),
       readings,
-      ...(unanswered === undefined ? {} : { unanswered: podName(unanswered) }),
+      ...(asked === undefined ? {} : { unanswered: podName(asked) }),
       ...(unlistedPods === 0 ? {} : { unlistedPods }),
       usage: readsUsage
         ? usageWithPending(this.markStuck(reader.usage(list, detail)), this.#state.pending)
@@ -265,25 +262,16 @@ export class EvictionStep {
     const withheld = [...decision.withheld];
     for (const order of decision.evictions) {
       const atMs = this.#deps.clock.nowMs();
+      const readings = freshReadings(reader.signals(atMs).readings, atMs, rules.maxSampleAgeMs);
       const fresh = {
-        readings: freshReadings(reader.signals(atMs).readings, atMs, rules.maxSampleAgeMs),
-        atMs,
-      };
-      const recheck = recheckEviction(order, fresh, this.#state, rules.policy);
-      if (!recheck.isWarranted) {
-        if (order.cause.kind === 'threshold')
-          withheld.push({ signal: order.cause.threshold.signal, why: recheck.why });
-        continue;
-      }
-      const waiting = this.#deps.relief?.holdBack(order, {
-        decision,
-        observation: { ...observation, ...fresh },
         state: this.#state,
+        observation: { ...observation, readings, atMs },
         policy: rules.policy,
-        reader,
-      });
-      if (waiting !== undefined) {
-        withheld.push(waiting);
+      };
+      const hold =
+        recheckEviction(order, fresh) ?? this.#deps.relief?.holdBack(order, { ...fresh, decision, reader });
+      if (hold !== undefined) {
+        withheld.push({ signal: signalOf(order), ...withheldFor(hold) });
         continue;
       }
       confirmed.push(order);

@@ -1,14 +1,12 @@
-import { stoppedBy } from '../../decide/eviction/pending/limits.ts';
-import { eligibilityRules } from '../../decide/eviction/pending/pending.ts';
-import { type EvictionState, podKey } from '../../decide/eviction/state/state.ts';
-import { outdatedList } from '../../decide/eviction/withheld.ts';
+import { podKey } from '../../decide/eviction/state/state.ts';
+import type { Context } from '../../decide/eviction/verdict/case.ts';
+import { withheldFor } from '../../decide/eviction/verdict/reasons.ts';
 import { type KnownTaints, knownTaints } from '../../decide/taints/known-taints.ts';
 import type { TaintEvictionMode } from '../../decide/taints/mode.ts';
 import { taintText } from '../../decide/taints/taint.ts';
 import {
   chooseForTaints,
   NO_TAINT_EVICTIONS,
-  outdatedTaints,
   recheckTaintEviction,
   type TaintChoice,
   type TaintEvictionState,
@@ -33,10 +31,9 @@ interface TaintDependencies {
 export interface TaintStepInput extends TickInput {
   readonly reader: NodeReader;
   readonly rules: EvictionRules;
-  readonly state: EvictionState;
+  readonly context: Context;
   /** An eviction has started in this tick or is waiting for its peer, so no other may start. */
   readonly isSlotTaken: boolean;
-  readonly stopFile: string | undefined;
 }
 
 type TaintOrder = EvictionOrder<TaintCause>;
@@ -118,21 +115,15 @@ export class TaintEvictionStep {
     taintsAgeMs: number,
     input: TaintStepInput,
   ): TaintChoice {
-    const { policy, taints: rules } = input.rules;
-    const { pending, backOffUntilMs } = input.state;
-    const stopped = input.stopFile === undefined ? undefined : stoppedBy(input.stopFile);
-    const choice = chooseForTaints(due, {
+    const { context, rules } = input;
+    return chooseForTaints(due, {
       taints,
-      victims: eligibilityRules(policy, { pending, backOffUntilMs }),
-      because: stopped?.why ?? outdated(input.pods, taintsAgeMs, policy.maxPodListAgeMs),
+      context: { ...context, observation: { ...context.observation, taintsAgeMs } },
       isWanted: (order) =>
         input.reader.isRunning(order.pod) &&
-        (rules?.evictions === 'on' || this.#reported.get(podKey(order.pod)) !== taintText(order.cause.taint)),
+        (rules.taints?.evictions === 'on' ||
+          this.#reported.get(podKey(order.pod)) !== taintText(order.cause.taint)),
     });
-    return {
-      ...choice,
-      withheld: choice.withheld.map((one) => (one.why === stopped?.why ? { ...one, ...stopped } : one)),
-    };
   }
 
   async #act(
@@ -153,12 +144,11 @@ export class TaintEvictionStep {
     const fresh = rules.read(nowMs);
     const { pods } = input.reader.pods(nowMs);
     const { taints } = taintsHere(fresh, pods, input.rules);
-    const recheck = recheckTaintEviction(order, { taints, pods });
-    const cancelled = recheck.isWarranted
-      ? []
-      : [{ pod: order.pod, taint: order.cause.taint, why: recheck.why }];
+    const hold = recheckTaintEviction(order, { taints, pods });
+    const cancelled =
+      hold === undefined ? [] : [{ pod: order.pod, taint: order.cause.taint, ...withheldFor(hold) }];
     await this.#reportWithheld([...withheld, ...cancelled]);
-    return recheck.isWarranted ? order : undefined;
+    return hold === undefined ? order : undefined;
   }
 
   async #wouldEvict(order: TaintOrder, because: string | undefined): Promise<void> {
@@ -205,17 +195,6 @@ function statusOf(
     taints: taints.filter(({ effect }) => effect === 'NoExecute'),
     waiting,
   };
-}
-
-/** Why the pod list or the taints are too stale to act on, if they are. */
-function outdated(
-  { ageMs, whyUnavailable }: TaintStepInput['pods'],
-  taintsAgeMs: number,
-  maxAgeMs: number,
-): string | undefined {
-  if (ageMs > maxAgeMs)
-    return outdatedList(maxAgeMs, whyUnavailable === undefined ? {} : { podsError: whyUnavailable });
-  return taintsAgeMs > maxAgeMs ? outdatedTaints(maxAgeMs) : undefined;
 }
 
 /** Now if another pod is due already, else the next deadline. Pods that are due but not eligible do not count. */

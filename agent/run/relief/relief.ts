@@ -3,19 +3,18 @@ import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
 import { formatLimit } from '../../../cgroup/tree/memory-files.ts';
 import { hasLadder, type ReliefSettings, type StuckSettings } from '../../../config/nodeqos/relief.ts';
 import type { Threshold } from '../../../config/signal.ts';
-import { eligibilityRules } from '../../decide/eviction/pending/pending.ts';
 import { candidateOf } from '../../decide/eviction/ranking/candidate.ts';
-import { candidateExclusion } from '../../decide/eviction/ranking/eligibility.ts';
-import { rankCandidates } from '../../decide/eviction/ranking/rank.ts';
 import { residentOnly } from '../../decide/eviction/signals/accounting.ts';
 import { withSample } from '../../decide/eviction/signals/memory-trend.ts';
 import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
 import type { EvictionState } from '../../decide/eviction/state/state.ts';
+import { verdict } from '../../decide/eviction/verdict/verdict.ts';
 import { isForMemory } from '../../decide/relief/amounts.ts';
 import { type GrowthSample, growthBytesPerMs } from '../../decide/relief/growth.ts';
 import { roomBytes } from '../../decide/relief/room.ts';
 import type { AgentMode } from '../../model/agent-event.ts';
-import { type EvictionDecision, isEarly, type PressureOrder, type Withheld } from '../../model/eviction.ts';
+import { type EvictionDecision, isEarly, type PressureOrder } from '../../model/eviction.ts';
+import type { Hold } from '../../model/hold.ts';
 import type { MemoryTotals } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { UsageByUid } from '../../model/pod.ts';
@@ -98,7 +97,7 @@ export class Relief {
   }
 
   /** In place of an eviction: why it has to wait for the ladder, or undefined if it goes ahead. */
-  holdBack({ pod, cause, evidence }: PressureOrder, tick: EvictingTick): Withheld | undefined {
+  holdBack({ pod, cause, evidence }: PressureOrder, tick: EvictingTick): Hold | undefined {
     const { reclaim } = this.#settings;
     if (
       cause.kind !== 'threshold' ||
@@ -110,22 +109,20 @@ export class Relief {
     )
       return undefined;
     const { signal } = cause.threshold;
-    const { pods, usage = new Map(), layout, readings } = tick.observation;
-    const rules = { ...eligibilityRules(tick.policy, tick.state), signal, layout };
+    const { usage = new Map(), readings } = tick.observation;
+    const { queue, rules } = verdict(signal, cause.threshold, tick);
     const resident = { ...rules, accounting: residentOnly(rules.accounting) };
     const node = {
       readings,
       thresholdsMet: tick.decision.thresholdsMet,
       memAvailableBytes: evidence?.memAvailableBytes,
       growthBytesPerMs: growthBytesPerMs(this.#growth),
-      candidates: rankCandidates(pods, usage, rules)
-        .filter((one) => candidateExclusion(one, rules) === undefined)
-        .map((one) => candidateOf(one.pod, usage, resident)),
+      candidates: queue
+        .filter(({ hold }) => hold === undefined)
+        .map(({ candidate }) => candidateOf(candidate.pod, usage, resident)),
       victim: pod,
     };
-    return this.#ladder.round(node, signal, reclaim, tick.reader)
-      ? { signal, why: 'memory is being reclaimed first', waitsFor: 'reclaim' }
-      : undefined;
+    return this.#ladder.round(node, signal, reclaim, tick.reader) ? { kind: 'reclaiming' } : undefined;
   }
 
   /** After a tick's eviction has started, if it has one. */

@@ -1,9 +1,13 @@
-import type { RankingRules } from '../../../agent/decide/eviction/ranking/candidate.ts';
-import { type RankedPod, rankPods } from '../../../agent/decide/eviction/ranking/rank.ts';
-import type { GroupPriority, Pod, PodUsage } from '../../../agent/model/pod.ts';
+import type { RankingRules as Order } from '../../../agent/decide/eviction/ranking/candidate.ts';
+import { type RankedPod, rankingEntries } from '../../../agent/decide/eviction/ranking/entries.ts';
+import type { EvictionPolicy } from '../../../agent/decide/eviction/state/policy.ts';
+import { INITIAL_EVICTION_STATE } from '../../../agent/decide/eviction/state/state.ts';
+import { verdict } from '../../../agent/decide/eviction/verdict/verdict.ts';
+import type { GroupPriority, Pod, PodUsage, UsageByUid } from '../../../agent/model/pod.ts';
 import type { Signal } from '../../../config/signal.ts';
 import type { PlainRecord } from '../../../config/text/plain-value.ts';
 import { container, podOf } from '../cluster/pods.ts';
+import { policyOf } from './eviction.ts';
 
 export const MI = 1024n * 1024n;
 export const GI = 1024n * MI;
@@ -62,19 +66,22 @@ export function memoryPod(name: string, mebibytes: number, parts: RankedParts = 
   return used(name, { ...parts, usage: { memoryWorkingSetBytes: BigInt(mebibytes) * MI } });
 }
 
-const NO_PROTECTION: RankingRules['protected'] = { namespaces: [], labels: new Map() };
+export type RankingRules = Order & EvictionPolicy;
 
 /** Rules with nothing special about them. */
 export function rules(signal: Signal, more: Partial<RankingRules> = {}): RankingRules {
-  return {
-    signal,
-    layout: 'single',
-    compat: 'nodeqos',
-    unmeasured: 'skip',
-    groups: 'ignore',
-    protected: NO_PROTECTION,
-    ...more,
-  };
+  return { ...policyOf([]), signal, layout: 'single', ...more };
+}
+
+/** The queue of a node without a history. */
+export function rankPods(
+  pods: readonly Pod[],
+  usage: UsageByUid,
+  policy: RankingRules,
+): readonly RankedPod[] {
+  const observation = { atMs: 0, readings: new Map(), pods, usage, layout: policy.layout };
+  const { queue } = verdict(policy.signal, undefined, { state: INITIAL_EVICTION_STATE, observation, policy });
+  return rankingEntries(queue, policy);
 }
 
 /** The ranking of these pods. */

@@ -5,7 +5,6 @@ import type { FilesystemLayout, SignalReading } from '../../../model/node.ts';
 import type { Observation } from '../../../model/observation.ts';
 import { type Pod, type PodUsage, USAGE_NUMBERS, type UsageByUid } from '../../../model/pod.ts';
 import { isFinished } from '../../pods/pod.ts';
-import type { EligibilityRules } from '../ranking/eligibility.ts';
 import { countedMemoryBytes, type MemoryAccounting, residentOnly } from '../signals/accounting.ts';
 import { availableInForce, usable, usableWithReserve } from '../signals/own-pages.ts';
 import { measuredUsage, starvedResource } from '../signals/usage.ts';
@@ -225,21 +224,4 @@ function larger(before: PodUsage | undefined, now: PodUsage): PodUsage {
     raised.activeFileBytes = peakBytes - peakWith((one) => -(one.activeFileBytes ?? 0n));
   if (swapBytes !== undefined) raised.swapBytes = peakWith((one) => one.swapBytes ?? 0n) - peakBytes;
   return raised;
-}
-
-/** The policy's eligibility rules, extended to exclude pods with a pending eviction or in backoff. */
-export function eligibilityRules(
-  policy: EvictionPolicy,
-  { pending, backOffUntilMs }: Omit<PendingUpdate, 'failed'>,
-): EligibilityRules {
-  const terminating = new Set(pending.filter(({ goneAtMs }) => goneAtMs === undefined).map(podKey));
-  const settling = new Set(pending.filter(({ goneAtMs }) => goneAtMs !== undefined).map(podKey));
-  const heldBack = (pod: Pod): string | undefined => {
-    if (terminating.has(podKey(pod))) return 'it was evicted and is still terminating';
-    return backOffUntilMs.has(podKey(pod)) || settling.has(podKey(pod))
-      ? 'it is in backoff after an eviction (eviction.backOff)'
-      : undefined;
-  };
-  const { compat, unmeasured, withinRequests, protected: guarded, overrides, groups, accounting } = policy;
-  return { compat, unmeasured, withinRequests, protected: guarded, overrides, groups, accounting, heldBack };
 }

@@ -1,4 +1,4 @@
-import { type EvictionOrder, type EvictionOutcome, isEarly, type Withheld } from '../../../model/eviction.ts';
+import { type EvictionOrder, type EvictionOutcome, isEarly } from '../../../model/eviction.ts';
 import type { Observation } from '../../../model/observation.ts';
 import { podName } from '../../pods/pod.ts';
 import { starvedResource } from '../signals/usage.ts';
@@ -150,17 +150,6 @@ export function currentFailures(
     atMs - outage.retryAtMs >= STALE_AFTER_MS &&
     !pending.some((eviction) => podKey(eviction) === outage.key);
   return { failures: current, outage: isStale ? undefined : outage };
-}
-
-/** Why no request may be made now: one is in flight, or the retry backoff has not expired. */
-export function waitingForPeer(
-  { outage }: Pick<EvictionState, 'outage'>,
-  { atMs, unanswered }: Pick<Observation, 'atMs' | 'unanswered'>,
-): Omit<Withheld, 'signal'> | undefined {
-  const pod = unanswered ?? (outage !== undefined && atMs < outage.retryAtMs ? outage.pod : undefined);
-  return pod === undefined
-    ? undefined
-    : { why: `the request to evict ${pod} has not been accepted yet`, waitsFor: 'peer' };
 }
 
 /** Whether a refused eviction may be requested again before its backoff is over: a budget can recover at any time. */

@@ -1,22 +1,29 @@
+import type { OverrideSettings } from '../../../../config/nodeqos/overrides.ts';
 import type { Signal } from '../../../../config/signal.ts';
 import type { FilesystemLayout } from '../../../model/node.ts';
 import type { GroupPriority, Pod, PodUsage, UsageByUid } from '../../../model/pod.ts';
 import { overrideOf } from '../../overrides/resolve.ts';
-import { effectiveGroup, rankingPriority } from '../../pods/group-priority.ts';
+import { effectiveGroup, type GroupRules, rankingPriority } from '../../pods/group-priority.ts';
 import { hasUnresolvedClass } from '../../pods/priority.ts';
-import type { Compatibility } from '../../pods/resources.ts';
+import type { MemoryAccounting } from '../signals/accounting.ts';
 import { measuredUsage, requestFor, starvedResource, storageRequest } from '../signals/usage.ts';
-import type { EligibilityRules, PodConsumption } from './eligibility.ts';
 
 /** The parameters of a ranking. */
-export interface RankingRules extends EligibilityRules {
+export interface RankingRules extends GroupRules {
   readonly signal: Signal;
   readonly layout: FilesystemLayout;
-  readonly compat: Compatibility;
+  readonly accounting?: MemoryAccounting | undefined;
+  readonly overrides?: OverrideSettings | undefined;
 }
 
 /** A pod with the values that determine its rank. */
-export interface Candidate extends PodConsumption {
+export interface Candidate {
+  readonly pod: Pod;
+  /** Of the starved resource; undefined: not measured. */
+  readonly usage: bigint | undefined;
+  /** undefined: the resource cannot be requested. */
+  readonly request: bigint | undefined;
+  readonly exceeds: boolean;
   /** Its group's priority, if groups count and it has one. */
   readonly priority: number;
   /** Its class could not be resolved, so `priority` is a guess; absent in the kubelet's mode, which takes 0. */
@@ -55,6 +62,11 @@ export function candidateOf(pod: Pod, usageByUid: UsageByUid, rules: RankingRule
     ...(exceeds ? promotionOf(pod, podUsage, rules) : {}),
     over: usage === undefined ? 0n : usage - (subtracted(pod, rules) ?? request ?? 0n),
   };
+}
+
+/** Whether it is known to use no more than its request; never true for PIDs, which have no request. */
+export function isWithinRequest({ usage, request, exceeds }: Candidate): boolean {
+  return usage !== undefined && request !== undefined && !exceeds;
 }
 
 function promotionOf(

@@ -10,7 +10,6 @@ import {
 } from '../../../../config/policy.ts';
 import type { Threshold } from '../../../../config/signal.ts';
 import type { Compatibility } from '../../pods/resources.ts';
-import type { EligibilityRules } from '../ranking/eligibility.ts';
 import { accountingRules, type MemoryAccounting } from '../signals/accounting.ts';
 
 /** The settings that govern evictions; constant between reloads. */
@@ -23,13 +22,13 @@ export interface EvictionPolicy {
   readonly pressureTransitionPeriodMs: number;
   /** The maximum grace period of a soft eviction; negative: the pod's own. */
   readonly maxPodGracePeriodSeconds: number;
-  readonly unmeasured: EligibilityRules['unmeasured'];
+  readonly unmeasured: NodeQosSettings['eviction']['unmeasured'];
   readonly withinRequests: NodeQosSettings['eviction']['withinRequests'];
   readonly limits: NodeQosSettings['eviction']['limits'];
-  readonly protected: EligibilityRules['protected'];
-  readonly overrides?: EligibilityRules['overrides'];
+  readonly protected: NodeQosSettings['eviction']['protected'];
+  readonly overrides?: NodeQosSettings['overrides'] | undefined;
   /** Whether a pod in a group counts with the priority of its group. */
-  readonly groups: EligibilityRules['groups'];
+  readonly groups: NodeQosSettings['eviction']['groups'];
   /** How long a pod is skipped after an attempt to evict it has ended. */
   readonly backOffMs: number;
   /** No pod is evicted from a pod list older than this. */

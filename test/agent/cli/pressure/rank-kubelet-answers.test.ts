@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { runProgram } from '../../../../agent/cli/program.ts';
-import type { RankedPod } from '../../../../agent/decide/eviction/ranking/rank.ts';
+import type { RankedPod } from '../../../../agent/decide/eviction/ranking/entries.ts';
 import { RecordingIo } from '../../../fakes/program/recording-io.ts';
 
 const fixtures = process.env['NODEQOS_FIXTURES'];

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { runProgram } from '../../../../agent/cli/program.ts';
-import type { RankedPod } from '../../../../agent/decide/eviction/ranking/rank.ts';
+import type { RankedPod } from '../../../../agent/decide/eviction/ranking/entries.ts';
 import { NodeFolder } from '../../../fakes/node/node-folder.ts';
 import { nodeUnderPressure } from '../../../fakes/node/node-under-pressure.ts';
 import { RecordingIo } from '../../../fakes/program/recording-io.ts';

@@ -3,17 +3,26 @@ import { neededUsage } from '../../../../agent/decide/eviction/decide.ts';
 import { recheckEviction } from '../../../../agent/decide/eviction/recheck.ts';
 import { freshReadings } from '../../../../agent/decide/eviction/signals/plausibility.ts';
 import { INITIAL_EVICTION_STATE } from '../../../../agent/decide/eviction/state/state.ts';
+import type { Readings } from '../../../../agent/model/node.ts';
 import { container } from '../../../fakes/cluster/pods.ts';
 import { type Available, hard, policyOf, readingsOf, Story, soft } from '../../../fakes/eviction/eviction.ts';
 import { GI, memoryPod, used } from '../../../fakes/eviction/ranking.ts';
 
 const A = memoryPod('a', 500);
 const B = memoryPod('b', 400);
-const STANDS = { isWarranted: true };
-const NOT_MET = {
-  isWarranted: false,
-  why: 'memory.available was read again and the threshold is not met any more',
-};
+const STANDS = undefined;
+const NOT_MET = { kind: 'recovered', signal: 'memory.available' };
+
+function recheck(
+  [order]: Story['orders'],
+  fresh: { readings: Readings; atMs: number },
+  state: Story['state'],
+  policy: Story['policy'],
+) {
+  if (order === undefined) throw new Error('nothing was decided');
+  const observation = { ...fresh, pods: [], usage: undefined, layout: state.layout };
+  return recheckEviction(order, { state, observation, policy });
+}
 
 /** Looks again at what the last look decided, at a time in seconds. */
 function again(
@@ -22,10 +31,8 @@ function again(
   atSeconds = 100,
   state = story.state,
 ): unknown {
-  const [order] = story.orders;
-  if (order === undefined) throw new Error('nothing was decided');
   const readings = readingsOf(available === undefined ? {} : { 'memory.available': available });
-  return recheckEviction(order, { readings, atMs: atSeconds * 1000 }, state, story.policy);
+  return recheck(story.orders, { readings, atMs: atSeconds * 1000 }, state, story.policy);
 }
 
 describe('the recheck', () => {
@@ -42,8 +49,8 @@ describe('the recheck', () => {
   });
   it('does not hold where the signal cannot be read again', () => {
     expect(again(decided(), undefined)).toEqual({
-      isWarranted: false,
-      why: 'memory.available could not be read again',
+      kind: 'unreadable',
+      signal: 'memory.available',
     });
   });
   it('minimum reclaim does not uphold an eviction for the threshold itself', () => {
@@ -68,15 +75,14 @@ describe('the recheck', () => {
     ]);
     expect(again(story, '499Mi', 1, before)).toEqual(STANDS);
     expect(again(story, '500Mi', 30.999, before)).toEqual({
-      isWarranted: false,
-      why: 'default/a: evicted and still terminating, and enough will be freed',
+      kind: 'being-freed',
+      pods: ['default/a'],
+      areGone: false,
     });
     expect(again(story, '500Mi', 31, before)).toEqual(STANDS);
-    const [order] = story.orders;
-    if (order === undefined) throw new Error('nothing was decided');
     const readings = readingsOf({ 'memory.available': '500Mi' });
     const kubelet = policyOf([], { compat: 'kubelet' });
-    expect(recheckEviction(order, { readings, atMs: 0 }, before, kubelet)).toEqual(STANDS);
+    expect(recheck(story.orders, { readings, atMs: 0 }, before, kubelet)).toEqual(STANDS);
   });
   it('uses the layout of the last tick', () => {
     const story = new Story(policyOf([hard('imagefs.available', '2Gi')]));
@@ -88,12 +94,10 @@ describe('the recheck', () => {
     story.look(0, { 'imagefs.available': '1Gi' }, { pods, layout });
     const before = story.state;
     story.look(1, { 'imagefs.available': '1023Mi' }, { pods, layout });
-    const [order] = story.orders;
-    if (order === undefined) throw new Error('nothing was decided');
     const fresh = { readings: readingsOf({ 'imagefs.available': '1023Mi' }), atMs: 1000 };
-    expect(recheckEviction(order, fresh, before, story.policy)).toEqual(STANDS);
-    expect(recheckEviction(order, fresh, { ...before, layout: 'single' }, story.policy).isWarranted).toBe(
-      false,
+    expect(recheck(story.orders, fresh, before, story.policy)).toEqual(STANDS);
+    expect(recheck(story.orders, fresh, { ...before, layout: 'single' }, story.policy)?.kind).toBe(
+      'being-freed',
     );
   });
   it('a local storage limit is not rechecked', () => {

@@ -1,6 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import type { RankingRules } from '../../../../agent/decide/eviction/ranking/candidate.ts';
-import { rankPods } from '../../../../agent/decide/eviction/ranking/rank.ts';
 import { qosPods } from '../../../../agent/decide/memory-qos/qos-pods.ts';
 import { annotationWarnings } from '../../../../agent/decide/overrides/warnings.ts';
 import type { Pod } from '../../../../agent/model/pod.ts';
@@ -13,6 +11,7 @@ import { OVERRIDES_SCHEMA, overrideSettings } from '../../../../config/nodeqos/o
 import type { MemoryQosPolicy } from '../../../../config/policy.ts';
 import type { PlainRecord } from '../../../../config/text/plain-value.ts';
 import { container, podOf } from '../../../fakes/cluster/pods.ts';
+import { type RankingRules, rankPods, rules as rulesOf } from '../../../fakes/eviction/ranking.ts';
 
 const MIB = 1n << 20n;
 const APP = container('app', { memory: '100Mi' }, { memory: '500Mi' });
@@ -215,12 +214,7 @@ describe('evict', () => {
     ],
   ])('%s', (_, rules, order) => {
     const ranked = rankPods([...used.keys()], usage, {
-      signal: 'memory.available',
-      layout: 'single',
-      compat: 'nodeqos',
-      unmeasured: 'skip',
-      groups: 'ignore',
-      protected: { namespaces: [], labels: new Map() },
+      ...rulesOf('memory.available'),
       overrides: policy().overrides,
       ...rules,
     });

@@ -1,23 +1,37 @@
 import { describe, expect, it } from 'vitest';
+import { INITIAL_EVICTION_STATE, podKey } from '../../../../agent/decide/eviction/state/state.ts';
 import {
   chooseForTaints,
-  outdatedTaints,
   recheckTaintEviction,
   type TaintChoiceRules,
 } from '../../../../agent/decide/taints/taint-evictions.ts';
 import type { Taint } from '../../../../agent/model/node.ts';
 import type { Pod } from '../../../../agent/model/pod.ts';
 import { podOf } from '../../../fakes/cluster/pods.ts';
-import { rules } from '../../../fakes/eviction/ranking.ts';
+import { policyOf } from '../../../fakes/eviction/eviction.ts';
 import { GONE, pod, tolerates } from '../../../fakes/eviction/tainted-node.ts';
 
 const VALUED: Taint = { key: 'maintenance', value: 'now', effect: 'NoExecute' };
 
+function contextOf(state = {}, observation = {}): TaintChoiceRules['context'] {
+  return {
+    state: { ...INITIAL_EVICTION_STATE, ...state },
+    observation: {
+      atMs: 0,
+      readings: new Map(),
+      pods: [],
+      usage: undefined,
+      layout: 'single',
+      ...observation,
+    },
+    policy: policyOf([]),
+  };
+}
+
 function choose(due: readonly Pod[], more: Partial<TaintChoiceRules> = {}) {
   const all = {
     taints: [GONE],
-    victims: rules('memory.available'),
-    because: undefined,
+    context: contextOf(),
     isWanted: () => true,
     ...more,
   };
@@ -52,18 +66,21 @@ describe('the pod that is evicted for a taint', () => {
     [
       'is not one that is held back, of which nothing is said',
       choose([pod('a'), pod('b')], {
-        victims: rules('memory.available', {
-          heldBack: ({ name }) => (name === 'a' ? 'for now' : undefined),
-        }),
+        context: contextOf({ backOffUntilMs: new Map([[podKey(pod('a')), 1000]]) }),
       }),
       { order: 'b', withheld: [], isMoreDue: false },
     ],
     [
       'is nobody where there is a reason for all; those with a reason of their own keep it',
-      choose([pod('s', [], { isMirror: true }), pod('b')], { because: 'too old' }),
+      choose([pod('s', [], { isMirror: true }), pod('b')], {
+        context: contextOf({}, { taintsAgeMs: 60_001 }),
+      }),
       {
         order: undefined,
-        withheld: ['s: it is the mirror of a static pod, which the kubelet would restart', 'b: too old'],
+        withheld: [
+          's: it is the mirror of a static pod, which the kubelet would restart',
+          'b: the taints of the node could not be read for longer than 1m0s',
+        ],
         isMoreDue: false,
       },
     ],
@@ -114,9 +131,5 @@ it('a recheck does not mind other pods, nor other taints', () => {
   const { order } = choose([pod('a')]);
   if (order === undefined) throw new Error('nobody goes');
   const pods = [pod('b', [tolerates()]), pod('a'), pod('c', [], { terminating: true })];
-  expect(recheckTaintEviction(order, { taints: [VALUED], pods })).toEqual({ isWarranted: true });
-});
-
-it('taints that are too old have a sentence', () => {
-  expect(outdatedTaints(300_000)).toBe('the taints of the node could not be read for longer than 5m0s');
+  expect(recheckTaintEviction(order, { taints: [VALUED], pods })).toBeUndefined();
 });

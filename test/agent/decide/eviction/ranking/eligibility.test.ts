@@ -1,7 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import type { RankingRules } from '../../../../../agent/decide/eviction/ranking/candidate.ts';
-import { exclusionOf } from '../../../../../agent/decide/eviction/ranking/eligibility.ts';
-import { memoryPod, type RankedParts, rankOf, rules, used } from '../../../../fakes/eviction/ranking.ts';
+import {
+  memoryPod,
+  type RankedParts,
+  type RankingRules,
+  rankOf,
+  type UsedPod,
+  used,
+} from '../../../../fakes/eviction/ranking.ts';
 
 type Row = readonly [string, RankedParts, Partial<RankingRules>, string | undefined];
 
@@ -95,6 +100,10 @@ const ROWS: readonly Row[] = [
   ],
 ];
 
+/** Why the pod is skipped, if it is. */
+const reasonOf = (one: UsedPod, more: Partial<RankingRules>) =>
+  /^skipped: ([^;]*)/.exec(rankOf([one], 'memory.available', more)[0]?.why ?? '')?.[1];
+
 describe('eligible pods', () => {
   it.each(ROWS)('%s', (_what, parts, rules, reason) => {
     const [entry] = rankOf([memoryPod('web', 5, parts)], 'memory.available', rules);
@@ -109,10 +118,8 @@ describe('eligible pods', () => {
     [NODEQOS, 'it may be critical, since the container runtime does not know its priority'],
     [KUBELET, undefined],
   ])('a pod whose priority its source does not know, under %o', (more, reason) => {
-    const { pod } = memoryPod('web', 5, { terminating: true });
-    expect(exclusionOf({ ...pod, mayBeCritical: true }, true, rules('memory.available', more))?.why).toBe(
-      reason,
-    );
+    const { pod, usage } = memoryPod('web', 5, { terminating: true });
+    expect(reasonOf({ pod: { ...pod, mayBeCritical: true }, usage }, more)).toBe(reason);
   });
   it('skips an unmeasured pod by default; the kubelet evicts it', () => {
     const evictable = (rules: Partial<RankingRules>): unknown =>
@@ -186,8 +193,6 @@ describe('eligible pods of a group', () => {
       undefined,
     ],
   ])('%s', (_who, parts, more, reason) => {
-    expect(exclusionOf(memoryPod('web', 5, parts).pod, true, rules('memory.available', more))?.why).toBe(
-      reason,
-    );
+    expect(reasonOf(memoryPod('web', 5, parts), more)).toBe(reason);
   });
 });

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import type { RankingRules } from '../../../../../agent/decide/eviction/ranking/candidate.ts';
 import type { PodUsage } from '../../../../../agent/model/pod.ts';
 import type { Signal } from '../../../../../config/signal.ts';
 import { container } from '../../../../fakes/cluster/pods.ts';
@@ -8,6 +7,7 @@ import {
   MI,
   namesOf,
   type RankedParts,
+  type RankingRules,
   rankOf,
   type UsedPod,
   used,

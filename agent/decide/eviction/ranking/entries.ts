@@ -1,0 +1,163 @@
+// A queue as people and programs read it.
+import type { Hold } from '../../../model/hold.ts';
+import type { QosClass } from '../../../model/pod.ts';
+import { counted, humanBytes, ordinal } from '../../../text/human.ts';
+import { isCritical } from '../../pods/pod.ts';
+import { priorityOf } from '../../pods/priority.ts';
+import { qosClassInForce } from '../../pods/qos-class.ts';
+import { type StarvedResource, starvedResource } from '../signals/usage.ts';
+import type { Place } from '../verdict/case.ts';
+import { skipText } from '../verdict/reasons.ts';
+import type { Candidate, RankingRules } from './candidate.ts';
+
+/** An entry of `order` in EvictionRanking. Amounts are bytes or counts; null if unmeasured or not applicable. */
+export interface RankedPod {
+  /** 1-based, including skipped pods. */
+  readonly rank: number;
+  readonly namespace: string;
+  readonly name: string;
+  readonly uid: string | null;
+  readonly qosClass: QosClass;
+  /** Its group's priority, if groups count and it has one. */
+  readonly priority: number;
+  /** `namespace/name` of its PodGroup, and the pod's own priority; absent if groups do not count, or it is in none. */
+  readonly group?: string;
+  readonly ownPriority?: number;
+  readonly usage: bigint | null;
+  readonly request: bigint | null;
+  readonly exceedsRequest: boolean | null;
+  readonly overRequest: bigint | null;
+  /** Why it ranks before the other pods that exceed their requests, whatever its priority. */
+  readonly firstBecause?: string;
+  readonly critical: boolean;
+  readonly evictable: boolean;
+  readonly why: string;
+}
+
+/** Report entries, with reasons, for a queue or a prefix of one. */
+export function rankingEntries(queue: readonly Place[], rules: RankingRules): readonly RankedPod[] {
+  let evictableCount = 0;
+  return queue.map(({ candidate, hold }, index) => {
+    if (hold === undefined) evictableCount += 1;
+    const why =
+      hold === undefined ? rankReason(candidate, rules, evictableCount) : skipReason(candidate, rules, hold);
+    return rankedPod(candidate, index + 1, hold === undefined, why);
+  });
+}
+
+function rankedPod(candidate: Candidate, rank: number, evictable: boolean, why: string): RankedPod {
+  const { pod, usage, request } = candidate;
+  const hasExcess = usage !== undefined && request !== undefined;
+  return {
+    rank,
+    namespace: pod.namespace,
+    name: pod.name,
+    uid: pod.uid ?? null,
+    qosClass: qosClassInForce(pod),
+    priority: candidate.priority,
+    ...groupFields(candidate),
+    usage: usage ?? null,
+    request: request ?? null,
+    exceedsRequest: hasExcess ? candidate.exceeds : null,
+    overRequest: hasExcess ? candidate.over : null,
+    ...(candidate.firstBecause === undefined ? {} : { firstBecause: candidate.firstBecause }),
+    critical: isCritical(pod),
+    evictable,
+    why,
+  };
+}
+
+function groupFields({ pod, group }: Candidate): Pick<RankedPod, 'group' | 'ownPriority'> {
+  return group === undefined ? {} : { group: group.name, ownPriority: priorityOf(pod) };
+}
+
+/** Explains an evictable pod's rank. `turn` is its 1-based position among the evictable pods. */
+function rankReason(candidate: Candidate, rules: RankingRules, turn: number): string {
+  const promotion = candidate.firstBecause === undefined ? '' : `; ${candidate.firstBecause}`;
+  return `${consumption(candidate, rules)}${promotion}; ${priorityText(candidate)}; ${ordinal(turn)} to be evicted`;
+}
+
+/** Explains why a pod is skipped, with its usage. "unmeasured" is not repeated when it is the reason itself. */
+function skipReason(candidate: Candidate, rules: RankingRules, hold: Hold): string {
+  const isUnmeasured = candidate.usage === undefined;
+  const numbers = isUnmeasured ? 'unmeasured' : consumption(candidate, rules);
+  const known = hold.kind === 'unmeasured' ? [] : [numbers];
+  return [`skipped: ${skipText(hold)}`, ...known, priorityText(candidate)].join('; ');
+}
+
+/** Shows both priorities for a pod in a group, since its spec shows only its own. */
+function priorityText({ pod, priority, isPriorityUnknown, group }: Candidate): string {
+  if (isPriorityUnknown === true) {
+    return `priority unknown (class ${pod.priorityClassName ?? ''}), which ranks after every known one`;
+  }
+  return group === undefined
+    ? `priority ${priority}`
+    : `priority ${priority} of its group ${group.root} (its own is ${priorityOf(pod)})`;
+}
+
+function consumption(candidate: Candidate, rules: RankingRules): string {
+  const resource = starvedResource(rules.signal);
+  const { usage, request } = candidate;
+  if (usage === undefined) return unmeasured(resource);
+  switch (resource) {
+    case 'pids':
+      return `runs ${processesText(usage, candidate)}`;
+    case 'inodes':
+      return `uses ${counted(usage, 'inode', 'inodes')}${inodeBugText(candidate)}`;
+    case 'memory':
+      return `uses ${humanBytes(usage)}${cacheText(usage, candidate, rules)}${swapText(candidate, rules)}${comparison(usage, request ?? 0n)}`;
+    case 'disk':
+      return `uses ${humanBytes(usage)} of disk${comparison(usage, request ?? 0n)}`;
+  }
+}
+
+function processesText(usage: bigint, { processCount = usage }: Candidate): string {
+  const threads = counted(usage, 'thread', 'threads');
+  if (processCount === null) return threads;
+  const processes = counted(processCount, 'process', 'processes');
+  return processCount === usage ? processes : `${threads} in ${processes}`;
+}
+
+/** PIDs rank by priority first, so an unmeasured pod leads only within its priority. */
+function unmeasured(resource: StarvedResource): string {
+  switch (resource) {
+    case 'pids':
+      return 'is unmeasured, so it ranks first within its priority';
+    case 'memory':
+    case 'disk':
+    case 'inodes':
+      return 'is unmeasured, and such pods rank before all others';
+  }
+}
+
+function comparison(usage: bigint, request: bigint): string {
+  if (request === 0n) return usage === 0n ? ' and requests none' : ', all of it over, since it requests none';
+  if (usage > request) return `, ${humanBytes(usage - request)} over its request of ${humanBytes(request)}`;
+  if (usage === request) return ', which is exactly its request and not over it';
+  return `, within its request of ${humanBytes(request)}`;
+}
+
+/** Flags usage that is mostly page cache: such a pod only looks like a memory hog. */
+function cacheText(usage: bigint, { pod, pageCache = 0n }: Candidate, { accounting }: RankingRules): string {
+  if (accounting?.availability === 'honest') {
+    return pageCache > usage ? ` (not counting ${humanBytes(pageCache)} of active page cache)` : '';
+  }
+  const unless = qosClassInForce(pod) === 'Guaranteed' ? ' unless memory.min protects it' : '';
+  const cache = pageCache < usage ? pageCache : usage;
+  return cache > 0n && cache * 2n >= usage
+    ? ` (${humanBytes(cache)} of it active page cache, which the kernel can reclaim${unless})`
+    : '';
+}
+
+function swapText({ swapBytes = 0n }: Candidate, { accounting }: RankingRules): string {
+  if (swapBytes === 0n) return '';
+  const swap = humanBytes(swapBytes);
+  return accounting?.swap === 'count' ? ` (${swap} of it in swap)` : ` (not counting ${swap} in swap)`;
+}
+
+function inodeBugText(candidate: Candidate): string {
+  const taken = (candidate.usage ?? 0n) - candidate.over;
+  return taken === 0n
+    ? ''
+    : `, from which the kubelet subtracts its storage request of ${humanBytes(taken)}, giving ${candidate.over}`;
+}

@@ -1,0 +1,172 @@
+// Holds in words. A sentence stays the same from tick to tick, so that it is logged once.
+import { formatDuration } from '../../../../config/numbers/duration.ts';
+import type { Withheld } from '../../../model/eviction.ts';
+import type { Criticality, Hold, Protection } from '../../../model/hold.ts';
+import { withoutFullStop } from '../../../text/sentences.ts';
+
+interface Wording extends Pick<Withheld, 'why' | 'limit' | 'waitsFor'> {
+  /** Said of the pod in a ranking, where that is not `why`. */
+  readonly ofPod?: string;
+  /** As in "no pod may be evicted (2 critical, 1 protected)". */
+  readonly label?: string;
+}
+
+type HoldOf<K extends Hold['kind']> = Hold & { readonly kind: K };
+
+const JUST_EVICTED = 'evicted a moment ago';
+const IN_BACKOFF = 'it is in backoff after an eviction (eviction.backOff)';
+const NO_STAND_IN = 'it does not stand in for a pod whose eviction is held up';
+
+const WORDINGS: { readonly [K in Hold['kind']]: (hold: HoldOf<K>) => Wording } = {
+  unanswered: ({ pod }) => ({
+    why: `the request to evict ${pod} has not been accepted yet`,
+    waitsFor: 'peer',
+  }),
+  'being-freed': ({ pods, areGone }) => ({
+    why: `${pods.join(', ')}: ${areGone ? 'evicted' : 'evicted and still terminating'}, and enough will be freed`,
+    waitsFor: 'release',
+  }),
+  'stale-pod-list': ({ hasList, maxAgeMs, error }) => {
+    const what = hasList
+      ? `the list of pods is older than ${formatDuration(maxAgeMs)}`
+      : 'there is no usable list of pods';
+    return { why: error === undefined ? what : `${what}: ${error}` };
+  },
+  'stale-taints': ({ maxAgeMs }) => ({
+    why: `the taints of the node could not be read for longer than ${formatDuration(maxAgeMs)}`,
+  }),
+  'stop-file': ({ path }) => ({
+    why: `${path} exists; remove it to allow evictions again`,
+    limit: 'stopFile',
+  }),
+  'rate-limit': ({ limit, count }) => ({
+    why: `the limit of ${count} per ${limit === 'perHour' ? 'hour' : 'minute'} is reached; raise eviction.limits.${limit} if the shortage is real`,
+    limit,
+  }),
+  'no-statistics': () => ({ why: 'there are no pod statistics yet' }),
+  'all-spared': (hold) => ({ why: allSpared(hold) }),
+
+  critical: ({ by }) => ({ why: criticalText(by), label: 'critical' }),
+  'unknown-priority': () => ({
+    why: 'it may be critical, since the container runtime does not know its priority',
+    label: 'of unknown priority',
+  }),
+  protected: ({ by }) => ({ why: protectionText(by), label: 'protected' }),
+  refused: failure,
+  'still-there': failure,
+  evicted: () => ({ why: 'it was evicted and is still terminating', label: JUST_EVICTED }),
+  backoff: () => ({ why: IN_BACKOFF, label: JUST_EVICTED }),
+  terminating: () => ({ why: 'it is already terminating', label: 'terminating' }),
+  unmeasured: () => ({
+    why: 'it is unmeasured (eviction.unmeasured: evict would allow it)',
+    label: 'unmeasured',
+  }),
+  'within-request': () => ({
+    why: 'eviction.withinRequests is never',
+    label: 'spared by eviction.withinRequests: never',
+  }),
+  'owner-limit': ({ owner, count, windowMs }) => ({
+    why:
+      `the pods of ${owner} keep coming back to this node after eviction (eviction.limits.perOwner: ` +
+      `${count} in ${formatDuration(windowMs)}); taint the node to keep them away ` +
+      '(api.taints: true does so under pressure), or correct their requests',
+    ofPod: 'its owner keeps replacing evicted pods here (eviction.limits.perOwner)',
+    label: 'held by eviction.limits.perOwner',
+    limit: 'perOwner',
+  }),
+  'stand-in': ({ pod, behind }) => ({
+    ...(behind.kind === 'evicted' || behind.kind === 'backoff'
+      ? {
+          why: `${pod} was evicted and still uses more than its request; pods within their requests are spared`,
+        }
+      : wordingOf(behind)),
+    ofPod: NO_STAND_IN,
+    label: 'no stand-in',
+  }),
+  'unlisted-pods': () => ({
+    why: 'the pod list is incomplete, and the cause may be a pod that it lacks; check pods.source',
+    ofPod: 'the cause may be a pod that the list lacks',
+    label: 'spared while the list is incomplete',
+  }),
+
+  'same-sample': () => ({ why: 'no new sample since the last tick', waitsFor: 'sample' }),
+  reclaiming: () => ({ why: 'memory is being reclaimed first', waitsFor: 'reclaim' }),
+  recovered: ({ signal }) => ({ why: `${signal} was read again and the threshold is not met any more` }),
+  unreadable: ({ signal }) => ({ why: `${signal} could not be read again` }),
+  'taint-lapsed': ({ found }) => ({ why: TAINT_RECHECKS[found] }),
+};
+
+const TAINT_RECHECKS = {
+  nothing: 'taints and pods could not be read again',
+  gone: 'it was gone on recheck',
+  terminating: 'it was already terminating on recheck',
+  tolerated: 'no taint evicts it on recheck',
+} as const;
+
+function wordingOf<K extends Hold['kind']>(hold: HoldOf<K>): Wording {
+  const kind: K = hold.kind;
+  return WORDINGS[kind](hold);
+}
+
+/** Why no pod is evicted, with the remedy, as records carry it. */
+export function withheldFor(hold: Hold): Pick<Withheld, 'why' | 'limit' | 'waitsFor'> {
+  const { why, limit, waitsFor } = wordingOf(hold);
+  return { why, ...(limit && { limit }), ...(waitsFor && { waitsFor }) };
+}
+
+/** Why a pod is passed over, as the rest of a sentence that starts with "skipped: ". */
+export function skipText(hold: Hold): string {
+  const { ofPod, why } = wordingOf(hold);
+  return ofPod ?? why;
+}
+
+/** The same in a few words. */
+export function holdLabel(hold: Hold): string {
+  return wordingOf(hold).label ?? hold.kind;
+}
+
+function failure({ pod, why }: HoldOf<'refused' | 'still-there'>): Wording {
+  return {
+    why: `${pod} is first in line, and no other pod is evicted in its place, even if the kernel has to step in: ${withoutFullStop(why)}`,
+    ofPod: IN_BACKOFF,
+    label: JUST_EVICTED,
+  };
+}
+
+function allSpared({ holds, unlistedPods }: HoldOf<'all-spared'>): string {
+  if (holds.length === 0)
+    return unlistedPods === 0
+      ? 'there is no pod on this node'
+      : 'the list names none of the pods that run here';
+  const labels = holds.map(holdLabel);
+  const counts = [...new Set(labels)].map(
+    (label) => `${labels.filter((one) => one === label).length} ${label}`,
+  );
+  return `no pod may be evicted (${counts.toSorted().join(', ')})`;
+}
+
+function criticalText(by: Criticality): string {
+  switch (by.kind) {
+    case 'mirror':
+      return 'it is the mirror of a static pod, which the kubelet would restart';
+    case 'static':
+      return 'it is a static pod, which the kubelet would restart';
+    case 'priority':
+      return `it is critical, its priority ${by.priority} being at least 2000000000`;
+    case 'group':
+      return `its group ${by.group} is critical, its priority being ${by.priority}`;
+  }
+}
+
+function protectionText({ kind, value }: Protection): string {
+  switch (kind) {
+    case 'override':
+      return `${value} says never`;
+    case 'namespace':
+      return `the configuration protects the namespace ${value}`;
+    case 'label':
+      return `the configuration protects pods with the label ${value}`;
+    case 'priority':
+      return `the configuration protects priorities of at least ${value}`;
+  }
+}
