@@ -73,11 +73,21 @@ async function endedAfter(written: number, signal: NodeJS.Signals): Promise<read
   return (await ended) as readonly unknown[];
 }
 
+/** The same, but begins again if this process was held up for so long that apply had finished. */
+async function interruptedAfter(written: number, signal: NodeJS.Signals): Promise<readonly unknown[]> {
+  for (let attempt = 1; ; attempt += 1) {
+    const ended = await endedAfter(written, signal);
+    const hasFinished = ended[0] === 0 || (ended[1] === signal && !existsSync(join(node.state, 'lock')));
+    if (!hasFinished || attempt === 10) return ended;
+    expect(nodeqos(['reset', '--root', node.root]).status).toBe(0);
+  }
+}
+
 describe('an apply that is ended while it writes', () => {
   it('by SIGKILL, again and again, is undone by reset to the byte', async () => {
     const before = node.cgroups();
     for (const written of [0, 90, 200]) {
-      expect(await endedAfter(written, 'SIGKILL')).toEqual([null, 'SIGKILL']);
+      expect(await interruptedAfter(written, 'SIGKILL')).toEqual([null, 'SIGKILL']);
       expect(existsSync(join(node.state, 'lock'))).toBe(true);
     }
     expect(node.cgroups()).not.toEqual(before);
@@ -89,7 +99,7 @@ describe('an apply that is ended while it writes', () => {
 
   it('by SIGTERM lets go of the lock, says 74, and is undone by reset', async () => {
     const before = node.cgroups();
-    expect(await endedAfter(5, 'SIGTERM')).toEqual([74, null]);
+    expect(await interruptedAfter(5, 'SIGTERM')).toEqual([74, null]);
     expect(existsSync(join(node.state, 'lock'))).toBe(false);
     expect(nodeqos(['reset', '--root', node.root]).status).toBe(0);
     expect(node.cgroups()).toEqual(before);

@@ -79,7 +79,7 @@ describe('a trace that the binary records', () => {
       said += chunk.toString();
     });
     const ended = new Promise<number | null>((done) => child.on('close', done));
-    await expect.poll(() => sizeOf(out), { timeout: 20_000 }).toBeGreaterThan(0);
+    await expect.poll(() => sizeOf(out)).toBeGreaterThan(0);
     child.kill('SIGINT');
     expect(await ended).toBe(0);
     const text = readFileSync(out, 'utf8');

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { existsSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import {
@@ -33,10 +33,8 @@ function hostilePod(name: string, index: number): object {
 
 /** Puts pods before those of the node. */
 function addPods(on: AgentOnNode, pods: readonly object[]): void {
-  const path = on.node.path('pods.json');
-  const list = JSON.parse(readFileSync(path, 'utf8')) as { items: object[] };
-  writeFileSync(`${path}.fresh`, JSON.stringify({ ...list, items: [...pods, ...list.items] }));
-  renameSync(`${path}.fresh`, path);
+  const list = JSON.parse(readFileSync(on.node.path('pods.json'), 'utf8')) as { items: object[] };
+  on.node.write('pods.json', JSON.stringify({ ...list, items: [...pods, ...list.items] }));
 }
 
 /** A port that nobody listens at for the moment, and the server that holds it meanwhile. */
@@ -85,12 +83,7 @@ describe.concurrent('an agent that is asked', () => {
     'tells its state with the fields of the contract, and who it is',
     onCalmNode(async (on) => {
       const agent = await on.started(['--enforce']);
-      await on.state(
-        agent,
-        ({ memoryQos }) => memoryQos?.write === 0 && memoryQos.inFlight === 0,
-        'nothing left to write',
-      );
-      const state = JSON.parse((await on.ask('/state')).text) as State & Record<string, unknown>;
+      const state = await on.written(agent);
       expect(state).toMatchObject({
         apiVersion: 'nodeqos.dev/v1alpha1',
         kind: 'AgentState',
@@ -126,8 +119,8 @@ describe.concurrent('an agent that is asked', () => {
       );
       const agent = await on.started([]);
       on.kernel.use(FLOUR.leaf, 230);
-      const seen = await on.state(agent, ({ conditions }) => conditions.length > 0, 'a condition');
-      const since = seen.thresholds.find(({ met, type }) => met && type === 'soft')?.metSinceMs;
+      await on.state(agent, ({ conditions }) => conditions.length > 0, 'a condition');
+      const seenMs = Date.now();
       const status = await stateWithAnswer(['status', '--root', on.node.root, '-o', 'json']);
       const top = await stateWithAnswer(['top', '--root', on.node.root, '--count', '1']);
       for (const document of [status, top]) {
@@ -139,8 +132,9 @@ describe.concurrent('an agent that is asked', () => {
         });
         expect(document.conditions).toEqual(['MemoryPressure']);
         const told = document.thresholds.find(({ met, type }) => met && type === 'soft')?.metSinceMs;
-        // The clocks are read one after the other, and rounded.
-        expect(Math.abs((told ?? 0) - (since ?? 0))).toBeLessThanOrEqual(2);
+        // Only the agent can know of a time before these commands began. Its clocks are rounded.
+        expect(told).toBeLessThanOrEqual(seenMs + 2);
+        expect(told).toBeGreaterThan(Date.parse(String(document.agent['startedAt'])));
       }
       await agent.kill('SIGTERM');
       const after = await beside(['status', '--root', on.node.root, '-o', 'json']);
@@ -155,7 +149,11 @@ describe.concurrent('an agent that is asked', () => {
       await free();
       const agent = on.start(['--listen', `127.0.0.1:${port}`]);
       const where = { host: '127.0.0.1', port };
-      await on.recorded(agent, 'plan-applied');
+      await agent.untilState(
+        () => answerOf(where, '/state'),
+        () => true,
+        'a first tick',
+      );
       expect(await answerOf(where, '/readyz')).toMatchObject({ status: 200 });
       expect(await answerOf(where, '/state', 'GET', 'evil.example')).toMatchObject({ status: 403 });
     }),

@@ -1,13 +1,18 @@
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { RunningNodeqos } from '../../fakes/program/running-nodeqos.ts';
+import { stateWithAnswer } from '../support/agent-on-node.ts';
 import { canMount, withRun } from '../support/broken-run.ts';
 
 if (!canMount) console.warn('skipped in part: mount namespaces need root and unshare -m');
 
 const FULL_STATE =
   'mkdir -p "$STATE"; mount -t tmpfs -o size=64k none "$STATE"; head -c 65536 /dev/zero > "$STATE/filler" || :';
+
+/** Without `protection`, which is added once values have been missing for a minute. */
+function partsOf(troubles: readonly string[]): readonly string[] {
+  return troubles.map((one) => one.replace(/:.*/s, '')).filter((part) => part !== 'protection');
+}
 
 describe.skipIf(!canMount).concurrent('run (needs root and unshare -m)', () => {
   it(
@@ -20,13 +25,12 @@ describe.skipIf(!canMount).concurrent('run (needs root and unshare -m)', () => {
       await run.evicts();
       expect(run.node.changed()).toEqual([]);
       // An urgent eviction does not wait for the disk, so the failure is in the state of a later tick.
-      await run.untilTrouble('pending:');
-      const { troubles } = await run.state();
-      expect(troubles.map((one) => one.split(':')[0])).toEqual(['audit', 'lock', 'pending']);
-      expect((await run.ask('/metrics')).body).toMatch(/^nodeqos_trouble\{part="lock"\} 1$/m);
+      const { troubles } = await run.untilTrouble('pending:');
+      expect(partsOf(troubles)).toEqual(['audit', 'lock', 'pending']);
+      expect((await run.ask('/metrics')).text).toMatch(/^nodeqos_trouble\{part="lock"\} 1$/m);
       expect((await run.ask('/healthz')).status).toBe(200);
       const { root } = run.node;
-      const status = new RunningNodeqos([
+      const status = await stateWithAnswer([
         'status',
         '--root',
         root,
@@ -35,19 +39,16 @@ describe.skipIf(!canMount).concurrent('run (needs root and unshare -m)', () => {
         '-o',
         'json',
       ]);
-      await status.ended;
-      expect(JSON.parse(status.stdout)).toMatchObject({
-        agent: {
-          mode: 'enforce',
-          troubles: troubles.map((one) => expect.stringContaining(one.slice(0, 4)) as string),
-        },
+      expect(partsOf(status.agent['troubles'] as string[])).toEqual(partsOf(troubles));
+      expect(status).toMatchObject({
+        agent: { mode: 'enforce' },
         warnings: expect.arrayContaining([
           expect.objectContaining({ code: 'agent-without-lock' }),
         ]) as unknown,
       });
       expect([run.lines('no limit is written without the lock'), run.lines('records wait')]).toEqual([1, 1]);
       rmSync(run.seen(join(run.node.state, 'filler')));
-      await run.untilWritten(20_000);
+      await run.untilWritten();
       run.expectJournalled();
       expect(run.node.changed().length).toBeGreaterThan(20);
       await run.evicts();
@@ -83,14 +84,14 @@ describe.skipIf(!canMount).concurrent('run (needs root and unshare -m)', () => {
       await run.untilWritten();
       await run.evicts();
       run.expectJournalled();
-      await run.untilTrouble('records wait');
+      await run.untilTrouble('; records wait');
       expect(run.lines('records wait')).toBe(1);
       run.inside('rm "$ROOT/log/filler"; mount -o remount,size=8m "$ROOT/log"');
       await run.untilState(({ troubles }) => troubles.length === 0, 'no trouble is left');
       // The successor's values are being written meanwhile, and the log and the file each lag by a moment.
       const records = () => run.audit(`${log}/audit.jsonl`);
       const missing = () => run.lines('wrote memory.') - records().filter((kind) => kind === 'write').length;
-      await expect.poll(missing, { timeout: 30_000 }).toBe(0);
+      await run.agent.until(() => missing() === 0, 'every write is on record');
       expect([records()[0], records().includes('lost')]).toEqual(['start', false]);
       await run.stop();
     }),
@@ -111,7 +112,7 @@ describe.skipIf(!canMount).concurrent('run (needs root and unshare -m)', () => {
       expect(run.node.changed().filter((key) => !written.includes(key))).toEqual([]);
       run.expectJournalled();
       run.inside(`umount ${journal}`);
-      await run.untilWritten(20_000);
+      await run.untilWritten();
       run.expectJournalled();
       await run.untilState(({ troubles }) => troubles.length === 0, 'no trouble is left');
       await run.stop();
@@ -129,7 +130,7 @@ describe.skipIf(!canMount).concurrent('run (needs root and unshare -m)', () => {
       expect([run.node.killed, run.node.changed()]).toEqual([[], []]);
       expect((await run.ask('/healthz')).status).toBe(200);
       run.inside('mount -o remount,rw,bind "$MOUNT"');
-      await run.untilWritten(30_000);
+      await run.untilWritten();
       run.expectJournalled();
       await run.stop();
     }),
@@ -143,7 +144,7 @@ describe.concurrent('run on a node of which something goes away', () => {
       run.start();
       await run.untilWritten();
       const file = run.node.path('var/lib/kubelet/config.yaml');
-      let error: string | undefined;
+      const errors: (string | undefined)[] = [];
       for (const change of [
         () => {
           rmSync(file);
@@ -156,17 +157,17 @@ describe.concurrent('run on a node of which something goes away', () => {
           mkdirSync(file);
         },
       ]) {
-        change();
+        run.agent.whileStopped(change);
         const { agent } = await run.untilState(
           ({ agent: { configurationError } }) =>
-            configurationError !== undefined && configurationError !== error,
+            configurationError !== undefined && !errors.includes(configurationError),
           'the configuration is refused',
         );
-        error = agent.configurationError;
+        errors.push(agent.configurationError);
         await run.evicts();
       }
-      expect(run.lines('configuration rejected')).toBe(3);
-      expect((await run.ask('/metrics')).body).toMatch(/^nodeqos_config_last_reload_successful 0$/m);
+      for (const error of errors) expect(run.agent.stderr).toContain(`stays in force: ${error ?? '?'}`);
+      expect((await run.ask('/metrics')).text).toMatch(/^nodeqos_config_last_reload_successful 0$/m);
       rmSync(file, { recursive: true });
       run.node.setPolicy(0.5);
       await run.untilState(({ agent }) => agent.configurationValid, 'the configuration is good again');
@@ -194,7 +195,7 @@ describe.concurrent('run on a node of which something goes away', () => {
           mkdirSync(file);
         },
       ]) {
-        change();
+        run.agent.whileStopped(change);
         await run.untilTrouble('pods:');
         const hog = run.node.hunger();
         await run.agent.until(() => !run.node.isShort, 'the pod is evicted');
@@ -216,16 +217,19 @@ describe.concurrent('run on a node of which something goes away', () => {
       run.start();
       await run.untilWritten();
       const stat = join(run.node.mount, 'memory.stat');
-      rmSync(stat);
-      mkdirSync(stat);
+      run.agent.whileStopped(() => {
+        rmSync(stat);
+        mkdirSync(stat);
+      });
       await run.untilState(({ agent }) => agent.blindTicks >= 5, 'it is blind');
       const health = await run.ask('/healthz');
       expect(health.status).toBe(503);
-      expect(health.body).toContain('memory.stat');
+      expect(health.text).toContain('memory.stat');
       expect(run.node.killed).toEqual([]);
       expect(run.lines('memory.available is not observed')).toBe(1);
       rmSync(stat, { recursive: true });
       await run.evicts();
+      await run.untilState(({ agent }) => agent.blindTicks === 0, 'it sees again');
       expect((await run.ask('/healthz')).status).toBe(200);
       await run.stop();
     }),

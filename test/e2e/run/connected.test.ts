@@ -85,7 +85,6 @@ describe.concurrent('run with the pods of a kubelet', () => {
       rmSync(join(on.node.mount, RECIPES_POD), { recursive: true });
       await agent.until(() => reads(on, lowOfBurstable) === ORDERS_ALONE, 'the sum without recipes again');
     }),
-    60_000,
   );
 
   it(
@@ -95,8 +94,7 @@ describe.concurrent('run with the pods of a kubelet', () => {
       const agent = await on.started(['--enforce']);
       await agent.until(() => reads(on, lowOfBurstable) === BOTH, 'the first values');
       kubelet.tokens.clear();
-      const state = await on.state(agent, ({ troubles }) => troubles.length > 0, 'a trouble');
-      expect(state.troubles.join()).toContain('etc/nodeqos/token');
+      await on.state(agent, ({ troubles }) => troubles.join().includes('etc/nodeqos/token'), 'a trouble');
       on.node.writeCgroup(lowOfBurstable, '0\n');
       await agent.until(() => reads(on, lowOfBurstable) === BOTH, 'what somebody changed, again');
       kubelet.tokens.add('another');
@@ -104,7 +102,6 @@ describe.concurrent('run with the pods of a kubelet', () => {
       await on.state(agent, ({ troubles }) => troubles.length === 0, 'no trouble with the new token');
       expect(`${agent.stdout}${agent.stderr}${JSON.stringify(on.records())}`).not.toContain(TOKEN);
     }),
-    60_000,
   );
 
   it(
@@ -113,12 +110,11 @@ describe.concurrent('run with the pods of a kubelet', () => {
       askingKubelet(on, kubelet);
       kubelet.tokens.clear();
       const agent = on.start(['--enforce']);
-      await agent.says('etc/nodeqos/token', 30_000);
+      await agent.says('etc/nodeqos/token');
       expect(reads(on, lowOfBurstable)).toBe('0');
       kubelet.tokens.add(TOKEN);
-      await agent.until(() => reads(on, lowOfBurstable) === BOTH, 'values', 60_000);
+      await agent.until(() => reads(on, lowOfBurstable) === BOTH, 'values');
     }),
-    120_000,
   );
 
   it(
@@ -137,7 +133,6 @@ describe.concurrent('run with the pods of a kubelet', () => {
         expect(run.stderr).not.toContain(TOKEN);
       }
     }),
-    60_000,
   );
 
   it(
@@ -164,7 +159,6 @@ describe.concurrent('run with the pods of a kubelet', () => {
         evictor: 'cgroup',
       });
     }),
-    60_000,
   );
 });
 
@@ -211,7 +205,7 @@ function kubeconfigOf(server: ApiServer): object {
   };
 }
 
-const FROM_API = ['pods: {source: api}', 'api: {kubeconfig: /etc/nodeqos/kubeconfig, deadline: 3s}'];
+const FROM_API = ['pods: {source: api}', 'api: {kubeconfig: /etc/nodeqos/kubeconfig, deadline: 20s}'];
 
 describe.concurrent('run with the pods of an API server', () => {
   it(
@@ -229,13 +223,8 @@ describe.concurrent('run with the pods of an API server', () => {
       server.compact();
       rmSync(join(on.node.mount, RECIPES_POD), { recursive: true });
       await server.start();
-      await agent.until(
-        () => reads(on, lowOfBurstable) === ORDERS_ALONE,
-        'the sum after it came back',
-        60_000,
-      );
+      await agent.until(() => reads(on, lowOfBurstable) === ORDERS_ALONE, 'the sum after it came back');
     }),
-    120_000,
   );
 
   it(
@@ -254,9 +243,8 @@ describe.concurrent('run with the pods of an API server', () => {
       expect(ready.text).toContain('the API server');
       await manager.hears(agent, /^WATCHDOG=1$/, manager.listen().length);
       await server.start();
-      await agent.until(() => reads(on, lowOfBurstable) === BOTH, 'values', 60_000);
+      await agent.until(() => reads(on, lowOfBurstable) === BOTH, 'values');
     }),
-    120_000,
   );
 
   it(
@@ -270,18 +258,17 @@ describe.concurrent('run with the pods of an API server', () => {
       const [refused] = await on.recorded(agent, 'eviction');
       expect(refused).toMatchObject({ evictor: 'api', outcome: 'refused', controller: null });
       expect(refused).toMatchObject({ namespace: 'bakery', name: 'flour-report-28841760-kk8dp' });
-      await agent.until(() => on.records('evicting').length > 1, 'the next one', 30_000);
-      await agent.until(() => evictions.told.length > 0, 'the next one told', 30_000);
+      await agent.until(() => on.records('evicting').length > 1, 'the next one');
+      await agent.until(() => evictions.told.length > 0, 'the next one told');
       // The next pod may be evicted at any moment after the refusal, so check which pods were, and not when.
       expect(evictions.told.map(({ pod }) => pod)).not.toContain(name);
       const reasons = () => server.store.all('events').map((event) => event['reason']);
-      await agent.until(() => reasons().includes('EvictionRefused'), 'an Event of the refusal', 30_000);
+      await agent.until(() => reasons().includes('EvictionRefused'), 'an Event of the refusal');
       expect(server.requests.every(({ user }) => user === 'system:serviceaccount:nodeqos:nodeqos')).toBe(
         true,
       );
       expect(`${agent.stdout}${agent.stderr}`).not.toContain('secret-of-the-agent');
     }),
-    120_000,
   );
 });
 
@@ -305,6 +292,5 @@ describe.concurrent('run with the pods of a container runtime', () => {
         runtime.remove();
       }
     }),
-    60_000,
   );
 });

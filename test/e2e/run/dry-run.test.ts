@@ -42,7 +42,7 @@ beforeAll(async () => {
   const ended = await agent.kill('SIGTERM');
   expect(ended, agent.stderr).toEqual({ code: 0, signal: null });
   after = on.node.traces();
-}, 60_000);
+});
 afterAll(async () => {
   await on.remove();
 });

@@ -22,11 +22,7 @@ describe.concurrent('run that is told to end', () => {
     async (signal) => {
       await onCalmNode(async (on) => {
         const agent = await on.started(['--enforce']);
-        await on.state(
-          agent,
-          ({ memoryQos }) => memoryQos?.write === 0 && memoryQos.inFlight === 0,
-          'nothing left to write',
-        );
+        await on.written(agent);
         const written = limits(on);
         expect(await agent.kill(signal)).toEqual({ code: 0, signal: null });
         expect(limits(on)).toEqual(written);
@@ -48,11 +44,7 @@ describe.concurrent('run that is told to end', () => {
       const before = limits(on);
       on.configure(`memoryQos: {${QOS}, onStop: reset}`);
       const agent = await on.started(['--enforce']);
-      await on.state(
-        agent,
-        ({ memoryQos }) => memoryQos?.write === 0 && memoryQos.inFlight === 0,
-        'nothing left to write',
-      );
+      await on.written(agent);
       expect(limits(on)).not.toEqual(before);
       expect(await agent.kill('SIGTERM')).toEqual({ code: 0, signal: null });
       expect(limits(on)).toEqual(before);
@@ -76,11 +68,7 @@ describe.concurrent('run that is told to end', () => {
       on.configure(`memoryQos: {${QOS}, onStop: keep}`);
       const before = limits(on);
       const agent = await on.started(['--enforce']);
-      await on.state(
-        agent,
-        ({ memoryQos }) => memoryQos?.write === 0 && memoryQos.inFlight === 0,
-        'nothing left to write',
-      );
+      await on.written(agent);
       expect(limits(on)).not.toEqual(before);
       on.configure(`memoryQos: {${QOS}, onStop: reset}`);
       const [reload] = await on.recorded(agent, 'reload');
@@ -149,7 +137,7 @@ describe.concurrent('run under a service manager', () => {
       const agent = on.start(['--enforce'], { NOTIFY_SOCKET: manager.socket, WATCHDOG_USEC: '2000000' });
       await manager.hears(agent, /^WATCHDOG=1$/);
       expect(manager.told[0]).toMatch(
-        /^READY=1\nSTATUS=enforce; no pressure; 5 pods; 40 values, \d+ to write/,
+        /^READY=1\nSTATUS=enforce; no pressure; (slow: [^;]+; )?5 pods; 40 values, \d+ to write/,
       );
       expect(manager.told.filter((text) => text.startsWith('READY'))).toHaveLength(1);
       await manager.hears(agent, /^STATUS=enforce; no pressure; 5 pods; 40 values, 0 to write$/);
@@ -200,6 +188,7 @@ describe.concurrent('run under a service manager', () => {
       const seeing = manager.told.length;
       renameSync(on.node.path('memory.stat.away'), stat);
       await manager.hears(agent, /^WATCHDOG=1$/, seeing);
+      await on.state(agent, ({ agent: { blindTicks } }) => blindTicks === 0, 'a tick that sees');
       expect((await on.ask('/healthz')).status).toBe(200);
       await agent.says('statistics: recovered');
       manager.receiver.close();

@@ -127,11 +127,14 @@ describe.concurrent('run with pending evictions', () => {
       const { node } = run;
       const hog = node.hunger();
       const file = join(node.state, 'pending.json');
+      const pending = () => new PendingFile(node.state, BOOT_ID).read().pending.map(({ name }) => name);
       run.start();
-      await run.agent.until(() => node.killed.length > 0, 'the pod is killed');
+      node.deathsWaitFor = run.agent.ended;
+      // An urgent eviction does not wait for its file.
+      await run.agent.until(() => node.killed.length > 0 && pending().length > 0, 'the pod is killed');
       await run.agent.kill();
       const left = readFileSync(file, 'utf8');
-      expect(new PendingFile(node.state, BOOT_ID).read().pending.map(({ name }) => name)).toEqual([hog.name]);
+      expect(pending()).toEqual([hog.name]);
       run.start();
       await run.agent.says(`evicted shop/${hog.name}`);
       expect([node.killed, node.isShort]).toEqual([[hog.name], false]);
@@ -179,10 +182,14 @@ describe.concurrent('beside run', () => {
       const wanted = node.read(place);
       let storms = 0;
       while (!run.agent.stdout.includes('left alone')) {
+        const writes = run.lines('wrote memory.high');
         node.write(place, `${1_000_000_000 + 4096 * storms}\n`);
         storms += 1;
+        // A change before the repair is on record would not count as drift.
         await run.agent.until(
-          () => node.read(place) === wanted || run.agent.stdout.includes('left alone'),
+          () =>
+            (run.lines('wrote memory.high') > writes && node.read(place) === wanted) ||
+            run.agent.stdout.includes('left alone'),
           'it is repaired or left alone',
         );
       }
@@ -190,7 +197,7 @@ describe.concurrent('beside run', () => {
       const now = node.read(place);
       await new Promise((resolve) => setTimeout(resolve, 500));
       expect(node.read(place)).toBe(now);
-      const metrics = (await run.ask('/metrics')).body;
+      const metrics = (await run.ask('/metrics')).text;
       expect(metrics).toMatch(/^nodeqos_memory_qos_drifts_total(\{.*\})? 4$/m);
       expect(metrics).toMatch(/^nodeqos_memory_qos_left_alone_total(\{.*\})? 1$/m);
       run.expectJournalled();
@@ -220,7 +227,8 @@ describe.concurrent('beside run', () => {
         expect(writes).toBeGreaterThan(3000);
         // Some 300 files; it is written anew when a thousand lines more than there are files say nothing new.
         expect(largest).toBeLessThan(2000);
-        expect(descriptors()).toBeLessThanOrEqual(before + 1);
+        // A tick has some open for a moment.
+        await run.agent.until(() => descriptors() <= before + 1, 'no more descriptors than before');
         run.expectJournalled();
         await run.stop();
       },

@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
@@ -22,10 +22,8 @@ function podsFile(on: AgentOnNode): { items: PodObject[] } {
   return JSON.parse(readFileSync(on.node.path('pods.json'), 'utf8')) as { items: PodObject[] };
 }
 
-/** Replaces the list of pods in one step. */
 function setPods(on: AgentOnNode, items: readonly object[]): void {
-  writeFileSync(on.node.path('pods.fresh'), JSON.stringify({ ...podsFile(on), items }));
-  renameSync(on.node.path('pods.fresh'), on.node.path('pods.json'));
+  on.node.write('pods.json', JSON.stringify({ ...podsFile(on), items }));
 }
 
 const NEWCOMER = {
@@ -88,11 +86,7 @@ describe.concurrent('run --enforce and the limits of cgroups', () => {
         'memoryQos: {throttlingFactor: 0.9, reservationPolicy: TieredReservation, maxWritesPerTick: 2}',
       );
       const agent = await on.started(['--enforce']);
-      await on.state(
-        agent,
-        ({ memoryQos }) => memoryQos?.write === 0 && memoryQos.inFlight === 0,
-        'nothing left to write',
-      );
+      await on.written(agent);
       const steps = on.records('plan-applied').map(({ written }) => Number(written));
       // What two ticks have begun may end together; a single tick would have begun all of it.
       expect(steps.length).toBeGreaterThan(1);
@@ -106,32 +100,29 @@ describe.concurrent('run --enforce and the limits of cgroups', () => {
     'plans a new pod at once when its cgroups come, and forgets one that goes',
     onCalmNode(async (on) => {
       const agent = await on.started(['--enforce', '--interval', '1s']);
-      await on.state(
-        agent,
-        ({ memoryQos }) => memoryQos?.write === 0 && memoryQos.inFlight === 0,
-        'nothing left to write',
-      );
+      await on.written(agent);
       const { items } = podsFile(on);
       // The API tells of a pod before its cgroups are there.
       setPods(on, [...items, NEWCOMER]);
-      const missing = await on.state(agent, ({ pods }) => pods.count === items.length + 1, 'the new pod');
-      expect(missing.memoryQos).toMatchObject({ missing: 6 });
-      makeCgroups(on);
-      // One tick may be under way. The next has to find them.
+      await on.state(agent, ({ memoryQos }) => memoryQos?.missing === 6, 'the new pod');
+      agent.whileStopped(() => {
+        makeCgroups(on);
+      });
+      // One tick may be under way, and those that come before the interval is over need not read limits.
+      await sleep(1000);
       const ticksBefore = await tickCount(on);
-      while ((await tickCount(on)) < ticksBefore + 2) await sleep(50);
+      await agent.until(async () => (await tickCount(on)) >= ticksBefore + 2, 'two more ticks');
       expect((await on.state(agent, () => true, 'any state')).memoryQos).toMatchObject({ missing: 0 });
-      await agent.until(
-        () => read(on, `${NEW_LEAF}/memory.high`) !== 'max' && read(on, `${NEW_POD}/memory.low`) !== '0',
-        'values of the new pod',
-      );
+      await on.written(agent);
       expect(read(on, `${NEW_LEAF}/memory.high`)).toBe(String(127_504_384));
       expect(read(on, `${NEW_LEAF}/memory.low`)).toBe(String(64 * 2 ** 20));
       const lowWithIt = read(on, 'kubepods.slice/memory.low');
       expect(lowWithIt).toBe(String(838_860_800 + 64 * 2 ** 20));
 
-      setPods(on, items);
-      rmSync(join(on.node.mount, NEW_POD), { recursive: true });
+      agent.whileStopped(() => {
+        setPods(on, items);
+        rmSync(join(on.node.mount, NEW_POD), { recursive: true });
+      });
       await on.state(
         agent,
         ({ pods, memoryQos }) => pods.count === items.length && memoryQos?.write === 0,
@@ -152,11 +143,7 @@ describe.concurrent('run --enforce and the limits of cgroups', () => {
     'repairs what somebody else changed, and counts it',
     onCalmNode(async (on) => {
       const agent = await on.started(['--enforce']);
-      await on.state(
-        agent,
-        ({ memoryQos }) => memoryQos?.write === 0 && memoryQos.inFlight === 0,
-        'nothing left to write',
-      );
+      await on.written(agent);
       expect(read(on, HIGH)).toBe(PLANNED_HIGH);
       somebodyWrites(on, '104857600');
       const [drift] = await on.recorded(agent, 'drift');
@@ -180,15 +167,21 @@ describe.concurrent('run --enforce and the limits of cgroups', () => {
       const low = 'kubepods.slice/memory.low';
       const agent = await on.started(['--enforce', '--interval', '1h']);
       const isProtected = (): boolean => read(on, low) === '838860800';
-      // Each follows the agent's own write at once.
-      for (let resets = 0; resets < 6; resets += 1) {
+      const counted = async (): Promise<number> =>
+        Number(
+          /^nodeqos_memory_qos_resets_total\{file="memory.low"\} (\d+)$/m.exec(
+            (await on.ask('/metrics')).text,
+          )?.[1],
+        );
+      // Each follows the agent's own write at once. One that overtakes the write's result is repaired, but not counted.
+      for (let resets = 0; resets < 100 && (await counted()) < 5; resets += 1) {
         await agent.until(isProtected, `the value is back after ${resets} resets`);
         // As long as the value, so that a plain file never holds a mixture.
         writeFileSync(join(on.node.mount, low), '000000000\n', { flag: 'r+' });
       }
       await agent.until(isProtected, 'the value is back');
       const { text } = await on.ask('/metrics');
-      expect(text).toMatch(/^nodeqos_memory_qos_resets_total\{file="memory.low"\} [4-6]$/m);
+      expect(await counted()).toBeGreaterThanOrEqual(5);
       expect(text).toContain('\nnodeqos_memory_qos_drifts_total{file="memory.low"} 0\n');
       expect(on.records('drift')).toMatchObject([{ cgroup: 'kubepods.slice', reset: { count: 1 } }]);
       expect(on.records('write').filter(({ cgroup, file }) => [cgroup, file].join('/') === low)).toHaveLength(
@@ -204,11 +197,7 @@ describe.concurrent('run --enforce and the limits of cgroups', () => {
     'leaves alone for a while what somebody keeps changing, and says who it may be',
     onCalmNode(async (on) => {
       const agent = await on.started(['--enforce']);
-      await on.state(
-        agent,
-        ({ memoryQos }) => memoryQos?.write === 0 && memoryQos.inFlight === 0,
-        'nothing left to write',
-      );
+      await on.written(agent);
       const repaired = (): number => on.records('write').filter(isOfHigh).length;
       for (let round = 1; round <= 4; round += 1) {
         const before = repaired();
@@ -226,7 +215,8 @@ describe.concurrent('run --enforce and the limits of cgroups', () => {
       await new Promise((resolve) => setTimeout(resolve, 400));
       expect(read(on, HIGH)).toBe(found);
       expect(found).not.toBe(PLANNED_HIGH);
-      expect((await on.state(agent, () => true, 'a state')).memoryQos).toMatchObject({
+      const { memoryQos } = await on.state(agent, (state) => state.memoryQos?.leftAlone === 1, 'its state');
+      expect(memoryQos).toMatchObject({
         write: 1,
         keep: VALUES - 1,
         leftAlone: 1,

@@ -1,4 +1,4 @@
-import { readFileSync, renameSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { expect, it } from 'vitest';
 import { FakeCriServer } from '../../fakes/peers/cri-server.ts';
@@ -15,8 +15,7 @@ function writeSummary(on: AgentOnNode, ageMs: number, availableBytes = 100 * MIB
   const time = new Date(Date.now() - ageMs).toISOString();
   const node = { memory: { time, availableBytes, workingSetBytes: 1900 * MIB } };
   const pods = [{ podRef: { uid: FLOUR_UID }, memory: { time, workingSetBytes: 500 * MIB } }];
-  renameSync(on.node.write('summary.new', JSON.stringify({ node, pods })), on.node.path('summary.json'));
-  return ['--stats', `summary:${on.node.path('summary.json')}`];
+  return ['--stats', `summary:${on.node.write('summary.json', JSON.stringify({ node, pods }))}`];
 }
 
 it(
@@ -43,9 +42,7 @@ it(
     ]);
     // Without --listen: the lock names the address.
     const status = async () => (await beside(['status', '--root', on.node.root])).stdout;
-    await expect
-      .poll(status, { timeout: 30_000 })
-      .toMatch(/trouble with blindness: .*trouble with statistics: the sample/s);
+    await expect.poll(status).toMatch(/trouble with blindness: .*trouble with statistics: the sample/s);
     expect(on.records('eviction')).toEqual([]);
 
     for (let sample = 0; sample < 3; sample += 1) {

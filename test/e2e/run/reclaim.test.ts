@@ -24,7 +24,7 @@ it(
     expect(lowered).toMatchObject({ cgroup: FLOUR.pod, from: 'max', to: high(), outcome: 'written' });
 
     on.configure(...SETTINGS);
-    await on.recorded(agent, 'write', 2);
+    await agent.until(() => on.records('write').at(-1)?.['to'] === 'max', 'the old value is back');
     expect(high()).toBe('max');
     expect(on.records('evicting')).toEqual([]);
   }),

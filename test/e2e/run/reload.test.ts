@@ -1,4 +1,4 @@
-import { renameSync, rmSync, writeFileSync } from 'node:fs';
+import { renameSync, rmSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import type { RunningNodeqos } from '../../fakes/program/running-nodeqos.ts';
 import {
@@ -34,8 +34,17 @@ async function everywhere(on: AgentOnNode) {
   };
 }
 
-async function reloaded(on: AgentOnNode, agent: RunningNodeqos, count: number) {
-  return (await on.recorded(agent, 'reload', count))[count - 1];
+/** Makes a change, and gives the next reload with this result. A busy agent can notice one change twice, so none are counted. */
+async function reloaded(on: AgentOnNode, agent: RunningNodeqos, ok: boolean, change: () => unknown) {
+  const from = on.records('reload').length;
+  change();
+  const next = () =>
+    on
+      .records('reload')
+      .slice(from)
+      .find((record) => record['ok'] === ok);
+  await agent.until(() => next() !== undefined, ok ? 'a reload' : 'a refused reload');
+  return next();
 }
 
 describe.concurrent('run whose nodeqos.yaml changes', () => {
@@ -44,8 +53,9 @@ describe.concurrent('run whose nodeqos.yaml changes', () => {
     onCalmNode(async (on) => {
       on.configure(NO_SOFT);
       const agent = await on.started([]);
-      on.configure(NO_SOFT.replace('200Mi', '300Mi'), 'mode: enforce');
-      const reload = await reloaded(on, agent, 1);
+      const reload = await reloaded(on, agent, true, () => {
+        on.configure(NO_SOFT.replace('200Mi', '300Mi'), 'mode: enforce');
+      });
       expect(reload).toMatchObject({ ok: true, mode: 'enforce' });
       expect(reload?.['changes']).toEqual([
         expect.stringMatching(/^eviction\.thresholds: .*hard 200Mi.* -> .*hard 300Mi/),
@@ -68,8 +78,13 @@ describe.concurrent('run whose nodeqos.yaml changes', () => {
     onCalmNode(async (on) => {
       on.configure(NO_SOFT);
       const agent = await on.started([]);
-      on.configure(NO_SOFT, 'profile: protect');
-      expect((await reloaded(on, agent, 1))?.['changes']).toEqual(
+      expect(
+        (
+          await reloaded(on, agent, true, () => {
+            on.configure(NO_SOFT, 'profile: protect');
+          })
+        )?.['changes'],
+      ).toEqual(
         expect.arrayContaining([
           'profile: "kubelet" -> "protect"',
           'eviction.withinRequests: "last" -> "never"',
@@ -83,8 +98,9 @@ describe.concurrent('run whose nodeqos.yaml changes', () => {
     onCalmNode(async (on) => {
       on.configure(NO_SOFT, 'mode: enforce');
       const agent = await on.started([]);
-      on.configure('eviction: {thresholds: {hard: {memory.available: 1}}}');
-      const refused = await reloaded(on, agent, 1);
+      const refused = await reloaded(on, agent, false, () => {
+        on.configure('eviction: {thresholds: {hard: {memory.available: 1}}}');
+      });
       expect(refused).toMatchObject({ ok: false, mode: 'enforce', changes: [] });
       expect(refused?.['error']).toContain(`${on.node.path(CONFIG)}:3:`);
       await agent.says('error: configuration rejected, the previous one stays in force: ');
@@ -95,7 +111,7 @@ describe.concurrent('run whose nodeqos.yaml changes', () => {
         status: false,
         metric: '0',
         successes: '0',
-        failures: '1',
+        failures: expect.stringMatching(/^[1-9]/) as string,
         mode: 'enforce',
       });
       // A command that reads the same file names the same line.
@@ -105,18 +121,22 @@ describe.concurrent('run whose nodeqos.yaml changes', () => {
       on.kernel.use(FLOUR.leaf, 290);
       expect((await on.recorded(agent, 'eviction'))[0]).toMatchObject({ outcome: 'gone' });
 
-      on.configure(NO_SOFT, 'mode: enforce', 'eviction: {}');
-      const doubled = await reloaded(on, agent, 2);
+      const doubled = await reloaded(on, agent, false, () => {
+        on.configure(NO_SOFT, 'mode: enforce', 'eviction: {}');
+      });
       expect(doubled).toMatchObject({ ok: false });
-      on.configure(NO_SOFT.replace('200Mi', '150Mi'), 'mode: enforce');
-      expect(await reloaded(on, agent, 3)).toMatchObject({ ok: true });
+      expect(
+        await reloaded(on, agent, true, () => {
+          on.configure(NO_SOFT.replace('200Mi', '150Mi'), 'mode: enforce');
+        }),
+      ).toMatchObject({ ok: true });
       await on.state(agent, (state) => state.agent['configurationValid'] === true, 'the mended one');
       expect(await everywhere(on)).toMatchObject({
         state: true,
         status: true,
         metric: '1',
-        successes: '1',
-        failures: '2',
+        successes: expect.stringMatching(/^[1-9]/) as string,
+        failures: expect.stringMatching(/^[2-9]/) as string,
       });
     }),
   );
@@ -126,14 +146,21 @@ describe.concurrent('run whose nodeqos.yaml changes', () => {
     onCalmNode(async (on) => {
       rmSync(on.node.path(CONFIG));
       const agent = await on.started([]);
-      on.configure(NO_SOFT, 'mode: enforce');
-      expect(await reloaded(on, agent, 1)).toMatchObject({ ok: true, mode: 'enforce' });
-      rmSync(on.node.path(CONFIG));
-      const refused = await reloaded(on, agent, 2);
+      expect(
+        await reloaded(on, agent, true, () => {
+          on.configure(NO_SOFT, 'mode: enforce');
+        }),
+      ).toMatchObject({ ok: true, mode: 'enforce' });
+      const refused = await reloaded(on, agent, false, () => {
+        rmSync(on.node.path(CONFIG));
+      });
       expect(refused).toMatchObject({ ok: false, mode: 'enforce' });
       expect(refused?.['error']).toContain(`${on.node.path(CONFIG)} is gone; the settings in force stay`);
-      on.configure(NO_SOFT, 'mode: enforce');
-      expect(await reloaded(on, agent, 3)).toMatchObject({ ok: true, mode: 'enforce', changes: [] });
+      expect(
+        await reloaded(on, agent, true, () => {
+          on.configure(NO_SOFT, 'mode: enforce');
+        }),
+      ).toMatchObject({ ok: true, mode: 'enforce', changes: [] });
       await agent.says('info: configuration reloaded; nothing changed');
     }),
   );
@@ -144,8 +171,11 @@ describe.concurrent('run whose nodeqos.yaml changes', () => {
       on.configure(NO_SOFT);
       const agent = await on.started([]);
       const fresh = on.node.write('etc/nodeqos/fresh', `${head}${NO_SOFT}\nmode: enforce\n`);
-      renameSync(fresh, on.node.path(CONFIG));
-      expect(await reloaded(on, agent, 1)).toMatchObject({ ok: true, mode: 'enforce' });
+      expect(
+        await reloaded(on, agent, true, () => {
+          renameSync(fresh, on.node.path(CONFIG));
+        }),
+      ).toMatchObject({ ok: true, mode: 'enforce' });
       on.node.write('etc/nodeqos/nodeqos.yaml.d/10-calm.yaml', 'mode: dry-run\n');
       // The new directory and its file can be two changes.
       const reloadedTo = (mode: string) =>
@@ -163,10 +193,14 @@ describe.concurrent('run that is told to read its configuration again', () => {
     'by SIGHUP says so even when nothing changed',
     onCalmNode(async (on) => {
       const agent = await on.started(['--enforce']);
-      agent.child.kill('SIGHUP');
-      expect(await reloaded(on, agent, 1)).toMatchObject({ ok: true, changes: [], mode: 'enforce' });
-      agent.child.kill('SIGHUP');
-      await reloaded(on, agent, 2);
+      expect(
+        await reloaded(on, agent, true, () => {
+          agent.child.kill('SIGHUP');
+        }),
+      ).toMatchObject({ ok: true, changes: [], mode: 'enforce' });
+      await reloaded(on, agent, true, () => {
+        agent.child.kill('SIGHUP');
+      });
       expect(agent.isRunning).toBe(true);
     }),
   );
@@ -176,13 +210,14 @@ describe.concurrent('run that is told to read its configuration again', () => {
     onCalmNode(async (on) => {
       const agent = await on.started(['--dry-run', '--throttling-factor', '0.5']);
       await on.recorded(agent, 'plan-applied');
-      const kubelet = on.node.path('var/lib/kubelet/config.yaml');
-      writeFileSync(
+      const kubelet = 'var/lib/kubelet/config.yaml';
+      on.node.write(
         kubelet,
         'apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\ncgroupDriver: systemd\nfeatureGates: {MemoryQoS: false}\nevictionHard: {memory.available: 600Mi}\n',
       );
-      on.configure('mode: enforce');
-      const reload = await reloaded(on, agent, 1);
+      const reload = await reloaded(on, agent, true, () => {
+        on.configure('mode: enforce');
+      });
       await on.recorded(agent, 'eviction');
       expect(reload).toMatchObject({ ok: true, mode: 'dry-run' });
       expect(
@@ -193,13 +228,13 @@ describe.concurrent('run that is told to read its configuration again', () => {
       ).toContain('relieved: it would stall under the planned value of 671088640');
       expect(on.kernel.killed).toEqual([]);
       // Half an edit is no configuration: the kubelet's is as closely looked at as nodeqos' own.
-      writeFileSync(
-        kubelet,
-        'apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\nevictionHard: {memory.avai',
+      const refused = await reloaded(on, agent, false, () =>
+        on.node.write(
+          kubelet,
+          'apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\nevictionHard: {memory.avai',
+        ),
       );
-      const refused = await on.recorded(agent, 'reload', on.records('reload').length + 1);
-      expect(refused.at(-1)).toMatchObject({ ok: false });
-      expect(String(refused.at(-1)?.['error'])).toContain(`${kubelet}:3:`);
+      expect(String(refused?.['error'])).toContain(`${on.node.path(kubelet)}:3:`);
     }),
   );
 
@@ -208,13 +243,10 @@ describe.concurrent('run that is told to read its configuration again', () => {
     onCalmNode(async (on) => {
       on.configure(NO_SOFT, 'mode: enforce', 'memoryQos: {throttlingFactor: 0.9}');
       const agent = await on.started([]);
-      await on.state(
-        agent,
-        ({ memoryQos }) => memoryQos?.write === 0 && memoryQos.inFlight === 0,
-        'nothing left to write',
-      );
-      on.configure(NO_SOFT, 'mode: dry-run', 'memoryQos: {throttlingFactor: 0.5}');
-      await reloaded(on, agent, 1);
+      await on.written(agent);
+      await reloaded(on, agent, true, () => {
+        on.configure(NO_SOFT, 'mode: dry-run', 'memoryQos: {throttlingFactor: 0.5}');
+      });
       const cgroups = on.node.cgroups();
       on.kernel.use(FLOUR.leaf, 290);
       expect((await on.recorded(agent, 'eviction'))[0]).toMatchObject({
@@ -233,10 +265,11 @@ describe.concurrent('run that is told to read its configuration again', () => {
     onCalmNode(async (on) => {
       on.configure(NO_SOFT, 'mode: enforce');
       const agent = await on.started([]);
-      writeFileSync(on.node.path('pods.json'), '{"kind": "List", "items": [');
+      on.node.write('pods.json', '{"kind": "List", "items": [');
       await agent.says(/crit: pods: /);
-      agent.child.kill('SIGHUP');
-      await reloaded(on, agent, 1);
+      await reloaded(on, agent, true, () => {
+        agent.child.kill('SIGHUP');
+      });
       on.kernel.use(FLOUR.leaf, 290);
       expect((await on.recorded(agent, 'eviction'))[0]).toMatchObject({ outcome: 'gone' });
     }),

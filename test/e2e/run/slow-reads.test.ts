@@ -32,7 +32,7 @@ describe.skipIf(!canSlowDown)('run where reads take seconds', () => {
       await expect.poll(probe('/readyz'), patience).toBe('ok\n');
       expect((await on.ask('/state')).status).toBe(200);
     })();
-  }, 180_000);
+  });
 
   it.concurrent.each([
     ['/proc', (on: AgentOnNode) => `${on.node.root}/proc/meminfo`],
@@ -52,24 +52,23 @@ describe.skipIf(!canSlowDown)('run where reads take seconds', () => {
         const signs = (): number => listen().filter((text) => text === 'WATCHDOG=1').length;
         const env = { NOTIFY_SOCKET: socket, WATCHDOG_USEC: '60000000' };
         const agent = on.start(['--enforce'], env, slowedDown(file(on)));
-        await agent.until(() => signs() > 0, 'a first sign of life', 60_000);
+        await agent.until(() => signs() > 0, 'a first sign of life');
         const [signsBefore, beginMs] = [signs(), performance.now()];
-        await agent.until(() => signs() >= signsBefore + 2, 'signs of life go on', 60_000);
+        await agent.until(() => signs() >= signsBefore + 2, 'signs of life go on');
         // Each look opens the file once at least, so that more signs than this would be told by somebody who has not looked.
         const most = Math.floor((performance.now() - beginMs) / SLOW_MS) + 1;
         expect(signs() - signsBefore).toBeLessThanOrEqual(most);
         const slow = /^STATUS=enforce; no pressure; slow: the last tick took \d+ s; /m;
         expect(listen().some((text) => slow.test(text))).toBe(true);
         on.kernel.use(FLOUR.leaf, SHORT_MIB);
-        await agent.until(() => on.records('eviction').length > 0, 'an eviction', 60_000);
+        await agent.until(() => on.records('eviction').length > 0, 'an eviction');
         expect(on.records('eviction')).toMatchObject([
           { outcome: 'gone', name: 'flour-report-28841760-kk8dp' },
         ]);
         const signsAtEviction = signs();
-        await agent.until(() => signs() > signsAtEviction, 'a sign of life after it', 60_000);
+        await agent.until(() => signs() > signsAtEviction, 'a sign of life after it');
         manager.close();
       })();
     },
-    180_000,
   );
 });

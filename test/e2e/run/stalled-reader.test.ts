@@ -46,12 +46,12 @@ it('goes on deciding when nobody reads its lines, and ends when it is told to', 
     stdio: ['ignore', pipe, pipe],
   });
   const ended = new Promise<number | null>((resolve) => child?.on('exit', resolve));
-  await expect.poll(() => recorded(audit), { timeout: 20_000 }).toContain('"kind":"condition"');
+  await expect.poll(() => recorded(audit)).toContain('"kind":"condition"');
   await sleep(300);
   child.kill('SIGTERM');
   expect(await ended).toBe(0);
   expect(recorded(audit)).toContain('"kind":"stop"');
-}, 40_000);
+});
 
 function recorded(file: string): string {
   try {

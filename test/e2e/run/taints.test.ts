@@ -50,10 +50,12 @@ describe.concurrent('run on a node with a NoExecute taint', () => {
       await agent.says(/would evict|evicted bakery\/flour-report-28841760-kk8dp: gone/);
       const metrics = (await on.ask('/metrics')).text;
       expect(metrics).toContain('nodeqos_evictions_total{signal="taint",outcome="gone"} 1');
-      const state = JSON.parse((await on.ask('/state')).text) as { taintEvictions: object };
-      expect(state.taintEvictions).toMatchObject({
-        evictions: 'on',
-        taints: [{ key: 'maintenance', value: 'now', effect: 'NoExecute' }],
+      const state = await on.state(agent, (one) => JSON.stringify(one).includes('maintenance'), 'the taint');
+      expect(state).toMatchObject({
+        taintEvictions: {
+          evictions: 'on',
+          taints: [{ key: 'maintenance', value: 'now', effect: 'NoExecute' }],
+        },
       });
       on.node.write(NODE_FILE, 'kind: Pod\n');
       await on.state(
@@ -135,16 +137,24 @@ describe.concurrent('run on a node with a NoExecute taint', () => {
       on.node.write('pods-of-mill-1.json', tolerant('maintenance', 600));
       on.configure('taints: {evict: true, extra: ["maintenance=now:NoExecute"]}');
       const first = await on.started(['--enforce', '--pods', pods]);
-      const before = await evictAtMs(on);
+      const changedMs = Date.now();
       on.configure(
         'taints: {evict: true, extra: ["maintenance=now:NoExecute"]}',
         'loop: {minInterval: 90ms}',
       );
       await on.recorded(first, 'reload');
-      expect(Math.abs((await evictAtMs(on)) - before)).toBeLessThan(50);
+      const reloadedMs = Date.now();
+      await on.state(
+        first,
+        ({ agent }) => Date.parse(String(agent['lastTickAt'])) > reloadedMs,
+        'a tick after the reload',
+      );
+      // The agent's clocks are rounded.
+      expect(await evictAtMs(on)).toBeLessThanOrEqual(changedMs + 600_000 + 2);
       await first.kill('SIGKILL');
+      const killedMs = Date.now();
       await on.started(['--enforce', '--pods', pods]);
-      expect((await evictAtMs(on)) - before).toBeGreaterThan(200);
+      expect(await evictAtMs(on)).toBeGreaterThan(killedMs + 600_000);
       expect(on.records('evicting')).toEqual([]);
     }),
   );

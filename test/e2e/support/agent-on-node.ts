@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { LiveKernel } from '../../fakes/kernel/live-kernel.ts';
 import { FixtureNode } from '../../fakes/node/fixture-node.ts';
-import { RunningNodeqos } from '../../fakes/program/running-nodeqos.ts';
+import { PATIENCE_MS, RunningNodeqos } from '../../fakes/program/running-nodeqos.ts';
 import type { BinaryRun } from './binary.ts';
 import { type Answer, answerOf } from './http-answer.ts';
 
@@ -30,11 +30,16 @@ export interface State {
     readonly keep: number;
     readonly missing: number;
     readonly inFlight: number;
+    readonly leftAlone: number;
   } | null;
   readonly pods: { readonly count: number };
   readonly troubles: readonly string[];
   readonly pending: readonly unknown[];
   readonly tick: { readonly nextInMs: number };
+}
+
+export function isWritten({ memoryQos }: Pick<State, 'memoryQos'>): boolean {
+  return memoryQos !== null && memoryQos.write === 0 && memoryQos.keep > 0 && memoryQos.inFlight === 0;
 }
 
 /** The fixture's node with a kernel, and an agent on it that is asked at a socket. */
@@ -95,18 +100,12 @@ export class AgentOnNode {
 
   /** Waits for a state of the agent in which something holds; gives it. */
   async state(agent: RunningNodeqos, isMet: (state: State) => boolean, what: string): Promise<State> {
-    const endMs = performance.now() + 150_000;
-    for (;;) {
-      const answer = await this.ask('/state').catch(() => undefined);
-      const state = answer?.status === 200 ? (JSON.parse(answer.text) as State) : undefined;
-      if (state !== undefined && isMet(state)) return state;
-      if (performance.now() > endMs || !agent.isRunning) {
-        throw new Error(
-          `not seen: ${what}\n${answer?.text ?? 'no answer'}\n${agent.stdout}\n${agent.stderr}`,
-        );
-      }
-      await new Promise((resolve) => setTimeout(resolve, 20));
-    }
+    return await agent.untilState(() => this.ask('/state'), isMet, what);
+  }
+
+  /** Waits until every limit is written and on record. */
+  async written(agent: RunningNodeqos): Promise<State> {
+    return await this.state(agent, isWritten, 'nothing left to write');
   }
 
   /** Ends every agent that still runs, and removes the node. */
@@ -152,7 +151,7 @@ export async function beside(args: readonly string[]): Promise<BinaryRun> {
 
 /** The state that `status` or `top` prints with the agent's answer. They wait a second for it, which a busy machine can miss. */
 export async function stateWithAnswer(args: readonly string[]): Promise<State> {
-  const endMs = performance.now() + 150_000;
+  const endMs = performance.now() + PATIENCE_MS;
   for (;;) {
     const { status, stdout, stderr } = await beside(args);
     if (status !== 0) throw new Error(`status ${status}: ${stderr}`);

@@ -1,12 +1,13 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { get } from 'node:http';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { readJournalFile } from '../../../cgroup/disk/journal-file.ts';
 import { LivingNode, type LivingPod } from '../../fakes/node/living-node.ts';
 import { RunningNodeqos } from '../../fakes/program/running-nodeqos.ts';
 import { SimRandom } from '../../fakes/simulation/sim-random.ts';
+import { isWritten, type State as NodeState } from './agent-on-node.ts';
+import { type Answer, answerOf } from './http-answer.ts';
 
 /** Whether a mount namespace can be made. */
 export const canMount: boolean =
@@ -15,14 +16,7 @@ export const canMount: boolean =
 /** How soon the loop looks, and with that how soon a test is done. */
 const QUICK = 'loop: {interval: 100ms, minInterval: 20ms}\n';
 
-interface Answer {
-  readonly status: number;
-  readonly body: string;
-}
-
-interface State {
-  readonly troubles: readonly string[];
-  readonly memoryQos: { readonly write: number; readonly keep: number; readonly inFlight: number } | null;
+interface State extends Pick<NodeState, 'troubles' | 'memoryQos'> {
   readonly pending: readonly { readonly name: string }[];
   readonly agent: {
     readonly blindTicks: number;
@@ -76,47 +70,21 @@ export class BrokenRun {
 
   /** Asks the agent at its socket. */
   async ask(path: string): Promise<Answer> {
-    return await new Promise((resolve, reject) => {
-      const request = get({ socketPath: `${this.node.root}/socket`, path }, (response) => {
-        let body = '';
-        response.setEncoding('utf8').on('data', (text: string) => {
-          body += text;
-        });
-        response.on('end', () => {
-          resolve({ status: response.statusCode ?? 0, body });
-        });
-      });
-      request.on('error', reject);
-    });
-  }
-
-  async state(): Promise<State> {
-    return JSON.parse((await this.ask('/state')).body) as State;
+    return await answerOf({ socketPath: `${this.node.root}/socket` }, path);
   }
 
   /** Waits until something can be said of the agent's state. */
-  async untilState(isMet: (state: State) => boolean, what: string, timeoutMs = 150_000): Promise<State> {
-    const endMs = performance.now() + timeoutMs;
-    for (;;) {
-      const state = await this.state().catch(() => undefined);
-      if (state !== undefined && isMet(state)) return state;
-      if (performance.now() > endMs || !this.agent.isRunning) {
-        const { stdout, stderr } = this.agent;
-        throw new Error(`not in time: ${what}\n${JSON.stringify(state)}\n${stdout}\n${stderr}`);
-      }
-      await new Promise((resolve) => setTimeout(resolve, 20));
-    }
+  async untilState(isMet: (state: State) => boolean, what: string): Promise<State> {
+    return await this.agent.untilState(() => this.ask('/state'), isMet, what);
   }
 
   /** Waits until a trouble is on record. */
-  async untilTrouble(text: string): Promise<void> {
-    await this.untilState(({ troubles }) => troubles.some((one) => one.includes(text)), text);
+  async untilTrouble(text: string): Promise<State> {
+    return await this.untilState(({ troubles }) => troubles.some((one) => one.includes(text)), text);
   }
 
-  async untilWritten(timeoutMs?: number): Promise<void> {
-    const isDone = ({ memoryQos }: State): boolean =>
-      memoryQos !== null && memoryQos.write === 0 && memoryQos.keep > 0 && memoryQos.inFlight === 0;
-    await this.untilState(isDone, 'everything is written', timeoutMs);
+  async untilWritten(): Promise<void> {
+    await this.untilState(isWritten, 'everything is written');
   }
 
   /** Lets memory run short and waits until the right pod, and only that one, was killed. */
@@ -131,9 +99,11 @@ export class BrokenRun {
 
   /** Every value that is not as it was is in the journal, with what it was. */
   expectJournalled(): void {
+    // The agent writes the journal first, so it is read last.
+    const changed = this.node.changed();
     const read = readJournalFile(this.seen(this.node.state));
     const records = read.kind === 'read' ? read.reading.journal.records : new Map<string, never>();
-    for (const key of this.node.changed()) {
+    for (const key of changed) {
       const original = this.node.originals.get(key);
       const record = records.get(key);
       expect([key, record?.before, record?.inode]).toEqual([key, original?.text, original?.inode]);

@@ -18,7 +18,7 @@ export async function answerOf(
 ): Promise<Answer> {
   return await new Promise((resolve, reject) => {
     const headers = { Host: host };
-    const asking = request({ ...where, path, method, headers, agent: false, timeout: 5000 }, (response) => {
+    const asking = request({ ...where, path, method, headers, agent: false, timeout: 60_000 }, (response) => {
       const parts: Buffer[] = [];
       response.on('data', (part: Buffer) => parts.push(part));
       response.on('error', reject);

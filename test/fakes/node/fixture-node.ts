@@ -6,6 +6,7 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   writeFileSync,
 } from 'node:fs';
@@ -45,16 +46,20 @@ export class FixtureNode {
     return join(this.root, name);
   }
 
-  /** Writes below the root. */
+  /** Writes below the root, in one step: a running agent never finds the file empty. */
   write(name: string, text: string | Buffer): string {
     mkdirSync(dirname(this.path(name)), { recursive: true });
-    writeFileSync(this.path(name), text);
+    const fresh = this.path('.fresh');
+    writeFileSync(fresh, text);
+    renameSync(fresh, this.path(name));
     return this.path(name);
   }
 
-  /** Writes below the cgroup mount. */
+  /** Writes below the cgroup mount, in place, since an agent watches those files by their inode. */
   writeCgroup(name: string, text: string): void {
-    this.write(`sys/fs/cgroup/${name}`, text);
+    const path = join(this.mount, name);
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, text);
   }
 
   /** The cgroup of a pod's one container that has this name in the pods' list. */

@@ -64,6 +64,8 @@ export class LivingNode {
   /** Names of the pods that somebody wanted dead, in order. */
   readonly killed: string[] = [];
   pods: LivingPod[] = [];
+  /** Pods that are killed do not die before this has resolved. */
+  deathsWaitFor: Promise<unknown> = Promise.resolve();
   readonly #parts: LivingNodeParts;
   #made = 0;
   #timer: NodeJS.Timeout | undefined;
@@ -203,7 +205,7 @@ evictionHard: {memory.available: ${THRESHOLD_MI}Mi}
   #kill(pod: LivingPod): void {
     pod.state = 'killed';
     this.killed.push(pod.name);
-    setTimeout(() => {
+    const die = (): void => {
       if (!this.pods.includes(pod)) return;
       pod.state = 'dead';
       pod.usageMi = 0;
@@ -212,7 +214,9 @@ evictionHard: {memory.available: ${THRESHOLD_MI}Mi}
         this.#writeControl(one, 'cgroup.procs', '');
         this.#writeControl(one, 'cgroup.events', 'populated 0\nfrozen 0\n');
       }
-    }, this.#parts.diesInMs()).unref();
+    };
+    const diesInMs = this.#parts.diesInMs();
+    void this.deathsWaitFor.then(() => setTimeout(die, diesInMs).unref());
   }
 
   #addPod(): void {
