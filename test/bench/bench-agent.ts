@@ -35,9 +35,9 @@ export function usageOf({ pid = Number.NaN }: { readonly pid?: number | undefine
 }
 
 /** Node.js in the environment of the service. NODE_EXTRA_CA_CERTS, for one, would make an empty process larger. */
-export function startNode(args: readonly string[]): ChildProcess {
+export function startNode(binary: string, args: readonly string[]): ChildProcess {
   const env = { NODE_OPTIONS: '--max-old-space-size=128' };
-  return spawn(process.execPath, args, { env, stdio: ['ignore', 'ignore', 'inherit'] });
+  return spawn(binary, args, { env, stdio: ['ignore', 'ignore', 'inherit'] });
 }
 
 /** More of Node's options, such as --cpu-prof to see where the time goes. */
@@ -52,28 +52,18 @@ export class BenchAgent {
   readonly #process: ChildProcess;
   readonly #exited: Promise<unknown>;
 
-  constructor(node: BenchNode, interval: string, settings = '') {
+  constructor(node: BenchNode, options: readonly string[], settings = '', binary = process.execPath) {
     this.#node = node;
     this.#socketPath = join(node.root, 'agent.sock');
     const config = join(node.root, 'nodeqos.yaml');
     writeFileSync(config, `apiVersion: ${API_VERSION}\nkind: NodeQosConfiguration\n${settings}`);
-    const options = [
-      '--enforce',
-      '--config',
-      config,
-      '--interval',
-      interval,
-      '--listen',
-      `unix:${this.#socketPath}`,
-    ];
-    this.#process = startNode([
+    const places = ['--root', node.root, '--config', config, '--listen', `unix:${this.#socketPath}`];
+    this.#process = startNode(binary, [
       ...NODE_OPTIONS,
       'dist/nodeqos.mjs',
       'run',
-      '--root',
-      node.root,
-      '--pods',
-      node.pods,
+      '--enforce',
+      ...places,
       ...options,
     ]);
     this.#exited = once(this.#process, 'exit');
@@ -83,8 +73,8 @@ export class BenchAgent {
     return usageOf(this.#process);
   }
 
-  async scrape(): Promise<void> {
-    await answerOf({ socketPath: this.#socketPath }, '/metrics');
+  async ask(path: string): Promise<void> {
+    await answerOf({ socketPath: this.#socketPath }, path);
   }
 
   /** Resolves when the agent has found all cgroups of this many pods, and written their limits. */

@@ -3,6 +3,8 @@ import { existsSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
+export const NODE_NAME = 'bench';
+
 const CLASSES = [
   { requests: { cpu: '100m', memory: '64Mi' }, limits: { cpu: '100m', memory: '64Mi' } },
   { requests: { cpu: '50m', memory: '48Mi' }, limits: { memory: '256Mi' } },
@@ -20,7 +22,7 @@ function podList(count: number, containers: number): string {
       uid: `00000000-0000-4000-8000-${pod.toString(16).padStart(12, '0')}`,
     },
     spec: {
-      nodeName: 'bench',
+      nodeName: NODE_NAME,
       priority: pod % 5,
       containers: Array.from({ length: containers }, (__, container) => ({
         name: `c${container}`,

@@ -39,7 +39,7 @@ function firstReactionMs(root: string): number {
 const runs: { readonly reactionMs: number; readonly bareMs: number }[] = [];
 for (let run = 0; run < RUNS; run++) {
   const node = benchNode(PODS, 2);
-  const agent = new BenchAgent(node, '1s');
+  const agent = new BenchAgent(node, ['--pods', node.pods]);
   try {
     await agent.reconciled(PODS, 1000);
     const bareMs = bareReadMs(`${node.root}/sys/fs/cgroup`);

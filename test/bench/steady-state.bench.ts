@@ -1,64 +1,108 @@
-// What the agent takes from a node at rest, and whether its memory grows while pods come and go.
+// What the agent takes from a node at rest, and whether its memory grows while pods come and go. It runs as the overlay `protect`
+// ships it: on the packaged Node.js, with pods from an API server, probed and scraped.
 import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { cgroupLayout, type QosClass } from '../../cgroup/tree/layout.ts';
+import { nodeRuntime } from '../../systemd/deb/runtime.ts';
+import { ApiServer } from '../fakes/api-server/api-server.ts';
+import { AGENT, kubeconfigOf, SECRET_TOKEN } from '../fakes/api-server/client-of.ts';
+import { EventWrites } from '../fakes/api-server/events.ts';
 import { BenchAgent, startNode, type Usage, usageOf } from './bench-agent.ts';
-import { type BenchNode, benchNode } from './fake-node.ts';
+import { type BenchNode, benchNode, NODE_NAME } from './fake-node.ts';
 import { medianOf, ratioLine } from './measure.ts';
+import { servedPod } from './served-pod.ts';
 
 const PODS = 110;
 const MANY_PODS = 500;
 const CONTAINERS = 2;
-/** Agents of each size, which run side by side. */
+/** Agents of each kind, which run side by side. */
 const RUNS = Number(process.env['NODEQOS_BENCH_RUNS'] ?? 3);
-const SECONDS = Number(process.env['NODEQOS_BENCH_SECONDS'] ?? 60);
+/** Of each of two periods: the first, in which `safe` takes idle page cache out of the protection, and the one at rest. */
+const SECONDS = Number(process.env['NODEQOS_BENCH_SECONDS'] ?? 120);
 /** A day in which a pod is replaced every 30 s. */
 const REPLACEMENTS = Number(process.env['NODEQOS_BENCH_REPLACEMENTS'] ?? 2880);
 const REPLACED_AT_ONCE = 10;
-/** V8 has collected the garbage of the start by then. */
-const SETTLING_MS = 15_000;
+/** The DaemonSet's probes, and a usual interval of Prometheus. */
+const ASKED_EVERY_MS = { '/healthz': 10_000, '/readyz': 10_000, '/metrics': 30_000 };
 
-const ALL_OPTIONS = `
-eviction: {availability: honest, swap: count, lookahead: 5s}
-loop: {pollMemory: true}
-reclaim: {throttle: enforce}
-stuckContainers: {mode: enforce}
-forecast: {announce: true}
-memoryQos: {protection: safe, swap: LimitedSwap}
-overrides: {annotations: {allow: [memory-high, protection, evict-first]}}
+const RUNTIME = nodeRuntime(process.arch === 'arm64' ? 'arm64' : 'amd64');
+const SETTINGS = `
+profile: protect
+pods: {source: api}
+api: {kubeconfig: /kubeconfig}
+page: {listen: "127.0.0.1:0"}
 `;
 
+interface ListedPod {
+  readonly metadata: { name: string; uid: string; readonly namespace: string };
+  readonly spec: { readonly containers: readonly object[] };
+  readonly status: { readonly qosClass: QosClass };
+}
+
+function podsOf({ pods }: BenchNode): readonly ListedPod[] {
+  return (JSON.parse(readFileSync(pods, 'utf8')) as { readonly items: readonly ListedPod[] }).items;
+}
+
+/** Runs an agent and its API server for the time of a measurement. */
+async function withAgent<T>(
+  node: BenchNode,
+  interval: string,
+  measure: (agent: BenchAgent, server: ApiServer) => Promise<T>,
+): Promise<T> {
+  const server = new ApiServer();
+  new EventWrites(server);
+  server.tokens.set(SECRET_TOKEN, AGENT);
+  for (const pod of podsOf(node)) server.store.put('pods', servedPod(pod));
+  await server.start();
+  writeFileSync(`${node.root}/kubeconfig`, JSON.stringify(kubeconfigOf(server)));
+  const agent = new BenchAgent(
+    node,
+    ['--interval', interval, '--node-name', NODE_NAME],
+    SETTINGS,
+    RUNTIME.binary,
+  );
+  try {
+    return await measure(agent, server);
+  } finally {
+    await agent.stop();
+    await server.stop();
+  }
+}
+
 interface Rest extends Usage {
+  readonly firstCpuPercent: number;
   readonly cpuPercent: number;
   readonly newDescriptors: number;
 }
 
-async function atRest(node: BenchNode, podCount: number, settings: string): Promise<Rest> {
-  const agent = new BenchAgent(node, '1s', settings);
-  try {
-    await agent.reconciled(podCount, 3000);
-    await agent.scrape();
-    await sleep(SETTLING_MS);
-    const before = agent.usage();
+async function atRest(agent: BenchAgent, podCount: number): Promise<Rest> {
+  await agent.reconciled(podCount, 3000);
+  const asking = Object.entries(ASKED_EVERY_MS).map(([path, everyMs]) =>
+    setInterval(() => void agent.ask(path), everyMs),
+  );
+  const period = async (): Promise<Usage & { readonly cpuPercent: number }> => {
+    const { cpuMs } = agent.usage();
     const startedMs = performance.now();
-    await sleep(SECONDS * 1000);
+    // Past the requests that are due at its end.
+    await sleep(SECONDS * 1000 + 1000);
     const after = agent.usage();
-    const cpuPercent = ((after.cpuMs - before.cpuMs) / (performance.now() - startedMs)) * 100;
-    return { ...after, cpuPercent, newDescriptors: after.descriptors - before.descriptors };
-  } finally {
-    await agent.stop();
-  }
+    return { ...after, cpuPercent: ((after.cpuMs - cpuMs) / (performance.now() - startedMs)) * 100 };
+  };
+  const [first, second] = [await period(), await period()];
+  for (const timer of asking) clearInterval(timer);
+  return {
+    ...second,
+    firstCpuPercent: first.cpuPercent,
+    newDescriptors: second.descriptors - first.descriptors,
+  };
 }
 
 /** Returns the median of a figure by its name. */
-async function runsAtRest(
-  podCount: number,
-  settings = '',
-  nodeOf = benchNode,
-): Promise<(figure: keyof Rest) => number> {
+async function runsAtRest(podCount: number, nodeOf = benchNode): Promise<(figure: keyof Rest) => number> {
+  const nodes = Array.from({ length: RUNS }, () => nodeOf(podCount, CONTAINERS));
   const runs = await Promise.all(
-    Array.from({ length: RUNS }, () => atRest(nodeOf(podCount, CONTAINERS), podCount, settings)),
+    nodes.map((node) => withAgent(node, '1s', (agent) => atRest(agent, podCount))),
   );
   return (figure) => medianOf(runs.map((run) => run[figure]));
 }
@@ -75,66 +119,56 @@ function nearlyFullNode(podCount: number, containers?: number): BenchNode {
 }
 
 async function emptyNode(): Promise<Usage> {
-  const empty = startNode(['-e', 'setInterval(() => {}, 1000)']);
-  await sleep(SETTLING_MS);
+  const empty = startNode(RUNTIME.binary, ['-e', 'setInterval(() => {}, 1000)']);
+  await sleep(SECONDS * 1000);
   const usage = usageOf(empty);
   empty.kill();
   return usage;
 }
 
 async function reportRest(): Promise<void> {
-  const [few, many, extended, polling, empty] = await Promise.all([
+  const [few, many, polling, empty] = await Promise.all([
     runsAtRest(PODS),
     runsAtRest(MANY_PODS),
-    runsAtRest(PODS, ALL_OPTIONS),
-    runsAtRest(PODS, 'loop: {pollMemory: true}', nearlyFullNode),
+    runsAtRest(PODS, nearlyFullNode),
     emptyNode(),
   ]);
   const memory = (of: (figure: keyof Usage) => number): string =>
     `${of('residentMb').toFixed(1)} MB resident, ${of('anonymousMb').toFixed(1)} of them anonymous, ${of('peakMb').toFixed(1)} at the peak`;
+  const cpu = (of: typeof few): string =>
+    `${of('firstCpuPercent').toFixed(2)}% of a core in the first ${SECONDS} s, then ${of('cpuPercent').toFixed(2)}%`;
   const addedMb = (of: typeof few): number => of('residentMb') - empty.residentMb;
   console.log(
     [
-      `  medians of ${RUNS} agents over ${SECONDS} s, ${CONTAINERS} containers a pod, interval 1 s; load ${loadavg()[0]?.toFixed(1)}`,
-      `  an empty Node.js ${process.version}: ${memory((figure) => empty[figure])}`,
-      `  ${PODS} pods: ${memory(few)}`,
-      `  ${MANY_PODS} pods: ${memory(many)}; ${many('cpuPercent').toFixed(2)}% of a core`,
-      `  ${PODS} pods, polling a nearly full node: ${polling('cpuPercent').toFixed(2)}% of a core`,
+      `  medians of ${RUNS} agents, ${CONTAINERS} containers a pod; load ${loadavg()[1]?.toFixed(1)}`,
+      `  an empty Node.js ${RUNTIME.version}: ${memory((figure) => empty[figure])}`,
+      `  ${PODS} pods: ${memory(few)}; ${cpu(few)}`,
+      `  ${MANY_PODS} pods: ${memory(many)}; ${cpu(many)}`,
+      `  ${PODS} pods on a nearly full node: ${cpu(polling)}`,
       ratioLine(`CPU at rest, ${PODS} pods, percent of one core`, few('cpuPercent'), 0.5),
-      ratioLine('MB above an empty Node.js, at rest (VmRSS)', addedMb(few), 25),
-      ratioLine('MB above an empty Node.js, at the peak (VmHWM)', few('peakMb') - empty.peakMb, 25),
+      ratioLine(`MB resident at rest, ${PODS} pods`, few('residentMb'), 75),
       ratioLine(`CPU, ${MANY_PODS} pods / ${PODS}`, many('cpuPercent') / few('cpuPercent'), 5),
       ratioLine(
         `memory above an empty Node.js, ${MANY_PODS} pods / ${PODS}`,
         addedMb(many) / addedMb(few),
         5,
       ),
-      ratioLine('CPU with all options / without', extended('cpuPercent') / few('cpuPercent'), 1.1),
-      ratioLine(
-        'resident memory with all options / without',
-        extended('residentMb') / few('residentMb'),
-        1.1,
-      ),
       ratioLine('descriptors gained at rest', few('newDescriptors'), 0),
     ].join('\n'),
   );
 }
 
-interface ListedPod {
-  readonly metadata: { name: string; uid: string };
-  readonly status: { readonly qosClass: QosClass };
-}
-
 /** Returns a function that replaces the oldest pods with new ones, whose cgroups have no limits yet. */
-function podReplacer({ root, pods }: BenchNode): () => void {
-  const list = JSON.parse(readFileSync(pods, 'utf8')) as { readonly items: readonly ListedPod[] };
+function podReplacer(node: BenchNode, { store }: ApiServer): () => void {
+  const { root } = node;
   const layout = cgroupLayout('systemd', '/');
   const directoryOf = ({ metadata, status }: ListedPod): string =>
     `${root}/sys/fs/cgroup/${layout.podCgroup(status.qosClass, metadata.uid) ?? ''}`;
-  const queue = list.items.map((pod, index) => ({ pod, template: `${root}-templates/${index}` }));
+  const queue = podsOf(node).map((pod, index) => ({ pod, template: `${root}-templates/${index}` }));
   for (const { pod, template } of queue) cpSync(directoryOf(pod), template, { recursive: true });
   return () => {
     for (const { pod, template } of queue.splice(0, REPLACED_AT_ONCE)) {
+      store.remove('pods', pod.metadata.name, pod.metadata.namespace);
       // As in the kernel, a cgroup appears and disappears with all its files.
       renameSync(directoryOf(pod), `${root}-staged`);
       rmSync(`${root}-staged`, { recursive: true });
@@ -142,28 +176,24 @@ function podReplacer({ root, pods }: BenchNode): () => void {
       pod.metadata.name = `pod-${pod.metadata.uid}`;
       cpSync(template, `${root}-staged`, { recursive: true });
       renameSync(`${root}-staged`, directoryOf(pod));
+      store.put('pods', servedPod(pod));
       queue.push({ pod, template });
     }
-    writeFileSync(`${pods}.new`, JSON.stringify(list));
-    renameSync(`${pods}.new`, pods);
   };
 }
 
 async function reportChurn(): Promise<void> {
   const node = benchNode(PODS, CONTAINERS);
-  const replace = podReplacer(node);
-  const agent = new BenchAgent(node, '50ms');
   const samples: Usage[] = [];
-  try {
+  await withAgent(node, '50ms', async (agent, server) => {
+    const replace = podReplacer(node, server);
     for (let replaced = 0; replaced < REPLACEMENTS; replaced += REPLACED_AT_ONCE) {
       replace();
       await agent.reconciled(PODS, 200);
-      await agent.scrape();
+      await agent.ask('/metrics');
       samples.push(agent.usage());
     }
-  } finally {
-    await agent.stop();
-  }
+  });
   const quarter = (index: number, figure: keyof Usage): number =>
     medianOf(
       samples

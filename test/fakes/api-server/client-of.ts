@@ -28,7 +28,7 @@ export async function clientOf(server: ApiServer, clock: Clock, deadlineMs = 500
   return { client, forget };
 }
 
-function kubeconfigOf(server: ApiServer): object {
+export function kubeconfigOf(server: ApiServer): object {
   const authority = Buffer.from(server.authority.certificate).toString('base64');
   return {
     apiVersion: 'v1',
