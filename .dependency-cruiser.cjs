@@ -93,10 +93,9 @@ module.exports = {
     },
     {
       name: 'clients-of-peers-are-loaded-late',
-      comment:
-        'A command that makes no request must not pay for their libraries. The one file that may is itself loaded late.',
+      comment: 'A command that makes no request must not pay for their libraries.',
       severity: 'error',
-      from: { path: '^(config|cgroup|agent)/', pathNot: '^agent/peers/api/kube-config\\.ts$' },
+      from: { path: '^(config|cgroup|agent)/' },
       to: { path: 'node_modules/(@kubernetes|@grpc)/', dependencyTypesNot: ['type-only'], dynamic: false },
     },
     {

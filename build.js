@@ -65,8 +65,6 @@ const { metafile, outputFiles } = await build({
   // Native code cannot be bundled; without it the agent says what it lacks and goes on.
   // A library asks for supports-color if it is there, and here it is for tools alone: what those bring is no part of the program.
   external: ['koffi', 'supports-color'],
-  // node-fetch's fallback for a Node.js without URL. It would load punycode, which prints a deprecation warning.
-  alias: { 'whatwg-url': 'node:url' },
   define: {
     NODEQOS_VERSION: JSON.stringify(values.version ?? version),
     // Leaves out winston's debugging aids.

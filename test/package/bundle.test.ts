@@ -16,14 +16,11 @@ interface Output {
 }
 
 /** What only some commands and settings need, each large or slow to start. */
-const LATE = ['@kubernetes/client-node', '@grpc/grpc-js', '@grpc/proto-loader', '@jellybrick/dbus-next'];
+const LATE = ['@grpc/grpc-js', '@grpc/proto-loader', '@jellybrick/dbus-next'];
 const LATE_TOO = ['prom-client', 'systeminformation'];
 
-/**
- * All of @kubernetes/client-node are 14 MB, which a node would read and compile for the little that is used. Imported by name
- * in a module that is itself imported late, the rest of it stays out.
- */
-const LARGEST_CHUNK_BYTES = 6_000_000;
+/** A node reads and compiles all of a chunk, however little of it is used. */
+const LARGEST_CHUNK_BYTES = 2_000_000;
 
 describe('the bundle', () => {
   let folder = '';

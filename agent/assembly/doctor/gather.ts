@@ -60,7 +60,7 @@ export async function gatherFacts(question: OnNodeQuestion, env: Io['env']): Pro
     captured,
     env,
     nodeName: nodeNameOf({ named: question.pods.nodeName ?? node?.name, env, hostname: hostname() }),
-    kubeconfigError: await kubeconfigError(context),
+    kubeconfigError: kubeconfigError(context),
   });
   return {
     root: { kind: kindOf(root), name: root.name },

@@ -272,11 +272,11 @@ export function credentialsOf({
  * The error that `run` would report for api.kubeconfig or a file that it names; no request is made. undefined if it is
  * valid or unset, and for a capture.
  */
-export async function kubeconfigError({ root, configuration }: DoctorContext): Promise<string | undefined> {
+export function kubeconfigError({ root, configuration }: DoctorContext): string | undefined {
   const { kubeconfig } = configuration.nodeqos.api;
   if (kubeconfig === undefined || root.capture !== undefined || root.kind === 'archive') return undefined;
   try {
-    await readApiCredentials({
+    readApiCredentials({
       access: { kubeconfig: hostPath(root, kubeconfig) },
       env: {},
     });

@@ -28,8 +28,10 @@ export interface ApiClientOptions extends CredentialSources {
  * A client for the API server of a kubeconfig, or of the in-cluster service account. Makes no request yet, but reads the
  * credentials: rejects with Failure 66 if they are missing, 77 if not permitted, 65 if malformed.
  */
-export async function apiClient(parts: ApiClientOptions): Promise<ApiClient> {
-  return new HttpsApiClient(parts, await readApiCredentials(parts));
+export function apiClient(parts: ApiClientOptions): Promise<ApiClient> {
+  return new Promise((resolve) => {
+    resolve(new HttpsApiClient(parts, readApiCredentials(parts)));
+  });
 }
 
 /** A pod has at most 1.5 MB in etcd, and several times that as JSON. */
@@ -108,10 +110,10 @@ class HttpsApiClient implements ApiClient {
     signal: AbortSignal,
     consume: Consume<T>,
   ): Promise<T> {
-    const first = await readApiCredentials(this.#options);
+    const first = readApiCredentials(this.#options);
     const answer = await this.#send({ ...parts, credentials: first }, signal, consume);
     if (answer.status !== 401) return answer;
-    const now = await readApiCredentials(this.#options);
+    const now = readApiCredentials(this.#options);
     return isSame(first, now) ? answer : await this.#send({ ...parts, credentials: now }, signal, consume);
   }
 

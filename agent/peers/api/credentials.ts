@@ -4,6 +4,7 @@ import { createSecureContext } from 'node:tls';
 import type { ApiAccess } from '../../../config/nodeqos/settings.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { readInputFile } from '../../observe/files/input-file.ts';
+import { present } from '../../observe/files/present.ts';
 import { PEM_CERTIFICATE, SERVICE_ACCOUNT_FOLDER } from '../https.ts';
 import { type ApiAccount, type FileOrText, inClusterAccount } from './account.ts';
 import { readKubeconfig } from './kubeconfig.ts';
@@ -29,42 +30,20 @@ export interface CredentialSources {
 
 /**
  * Rereads all credentials for each request, since rotation replaces the files: tokens last about an hour, client
- * certificates months. The client library caches a token file for a minute, so it gets the content instead. Throws Failure:
- * 66 if missing, 77 if not permitted, 65 if malformed.
+ * certificates months. Throws Failure: 66 if missing, 77 if not permitted, 65 if malformed.
  */
-export async function readApiCredentials(sources: CredentialSources): Promise<ApiCredentials> {
+export function readApiCredentials(sources: CredentialSources): ApiCredentials {
   const account = accountOf(sources);
-  const { token, ca, client, server, serverName } = account;
-  const bearer = token === undefined ? undefined : tokenOf(token, account);
-  const caText = ca === undefined ? undefined : textOf(ca);
-  const certificate = client === undefined ? undefined : textOf(client.certificate);
-  const key = client === undefined ? undefined : textOf(client.key);
-  const { KubeConfig } = await import('./kube-config.ts');
-  const config = new KubeConfig();
-  config.loadFromClusterAndUser(
-    {
-      name: 'cluster',
-      server,
-      skipTLSVerify: false,
-      ...(caText === undefined ? {} : { caData: base64(caText) }),
-      ...(serverName === undefined ? {} : { tlsServerName: serverName }),
-    },
-    {
-      name: 'user',
-      ...(bearer === undefined ? {} : { token: bearer }),
-      ...(certificate === undefined ? {} : { certData: base64(certificate) }),
-      ...(key === undefined ? {} : { keyData: base64(key) }),
-    },
-  );
-  const options: RequestOptions = {};
-  await config.applyToHTTPSOptions(options);
-  const { ca: trusted, cert, key: own, servername, headers } = options;
-  const tls = Object.fromEntries(
-    Object.entries({ ca: trusted, cert, key: own, servername }).filter(([, value]) => value !== undefined),
-  ) as ApiCredentials['tls'];
+  const { token, ca, client, serverName } = account;
+  const headers = token === undefined ? {} : { authorization: `Bearer ${tokenOf(token, account)}` };
+  const tls = {
+    ...present('ca', ca && textOf(ca)),
+    ...(client === undefined ? {} : { cert: textOf(client.certificate), key: textOf(client.key) }),
+    ...present('servername', serverName),
+  };
   requireUsable(account, tls);
   const system = ca === undefined ? { systemAuthorities: readSystemAuthorities(sources.env) } : {};
-  return { account, headers: textHeaders(headers), tls, ...system };
+  return { account, headers, tls, ...system };
 }
 
 function accountOf({ access, env, serviceAccountDirectory }: CredentialSources): ApiAccount {
@@ -93,15 +72,6 @@ function tokenOf(source: FileOrText, account: ApiAccount): string {
 /** Where something is from, for messages. */
 export function nameOf(source: FileOrText, account: ApiAccount): string {
   return 'file' in source ? source.file : account.from;
-}
-
-function base64(text: string): string {
-  return Buffer.from(text).toString('base64');
-}
-
-function textHeaders(headers: RequestOptions['headers']): Readonly<Record<string, string>> {
-  const entries = Object.entries(headers ?? {}).filter(([, value]) => typeof value === 'string');
-  return Object.fromEntries(entries) as Record<string, string>;
 }
 
 /** Node.js silently skips an invalid CA, and its error for a damaged key may quote the key. */
