@@ -2,7 +2,6 @@ import { effectiveProtection } from '../../../cgroup/memory-qos/effective.ts';
 import { type Warning } from '../../../cgroup/warning.ts';
 import { type Signal } from '../../../config/signal.ts';
 import { type RankedPod, rankingEntries } from '../../decide/eviction/ranking/entries.ts';
-import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
 import { INITIAL_EVICTION_STATE } from '../../decide/eviction/state/state.ts';
 import { verdict } from '../../decide/eviction/verdict/verdict.ts';
 import {
@@ -19,6 +18,7 @@ import { podTaintEntry } from '../../decide/taints/tolerations.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { type LoadedNode, loadNode } from '../../inputs/load-node.ts';
 import { type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
+import { policyOf } from '../../inputs/thresholds.ts';
 import { loadUsage, storageWarning, type UsageStatistics, warnIfStale } from '../../inputs/usage.ts';
 import { type Pod } from '../../model/pod.ts';
 import { nearNames } from '../../text/near-names.ts';
@@ -105,7 +105,7 @@ function podNamed(wanted: string, pods: readonly Pod[]): Pod {
 }
 
 function rankingsOf(pod: Pod, node: LoadedNode, usage: UsageStatistics): PodFacts['rankings'] {
-  const policy = evictionPolicy(node.kubelet, node.nodeqos, 'nodeqos');
+  const policy = policyOf(node, usage.readings, 'nodeqos');
   const observation = { ...usage, atMs: 0, pods: node.pods };
   const rankings: Partial<Record<Signal, RankedPod>> = {};
   for (const signal of EXPLAINED_SIGNALS) {

@@ -2,7 +2,6 @@ import { type Warning } from '../../../cgroup/warning.ts';
 import { type Signal } from '../../../config/signal.ts';
 import { type RankedPod, rankingEntries } from '../../decide/eviction/ranking/entries.ts';
 import { starvedResource } from '../../decide/eviction/signals/usage.ts';
-import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
 import { INITIAL_EVICTION_STATE } from '../../decide/eviction/state/state.ts';
 import { verdict } from '../../decide/eviction/verdict/verdict.ts';
 import { podGroupWarnings } from '../../decide/pods/group-priority.ts';
@@ -10,6 +9,7 @@ import { coverageWarnings } from '../../decide/pods/list-coverage.ts';
 import { type Compatibility } from '../../decide/pods/resources.ts';
 import { coverageOf, type LoadedNode, loadNode } from '../../inputs/load-node.ts';
 import { type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
+import { policyOf } from '../../inputs/thresholds.ts';
 import { loadUsage, storageWarning, warnIfStale } from '../../inputs/usage.ts';
 
 interface RankQuestion {
@@ -42,7 +42,7 @@ export function rankLoadedNode(node: LoadedNode, question: RankQuestion, context
   const { signal, compat } = question;
   const { usage, layout, warnings, readings } = loadUsage(node, compat);
   warnIfStale(node, readings, context);
-  const stated = evictionPolicy(node.kubelet, node.nodeqos, compat);
+  const stated = policyOf(node, readings, compat);
   const policy = { ...stated, groups: question.groups ?? stated.groups };
   const observation = { atMs: 0, readings, pods: node.pods, usage, layout };
   const { queue, rules } = verdict(signal, undefined, { state: INITIAL_EVICTION_STATE, observation, policy });
