@@ -58,6 +58,7 @@ const CAPTURED_PROC_FILES = [
   'proc/loadavg',
   'proc/meminfo',
   'proc/pressure/memory',
+  'proc/vmstat',
   'proc/sys/kernel/osrelease',
   'proc/sys/kernel/pid_max',
   'proc/sys/kernel/random/boot_id',

@@ -23,6 +23,7 @@ export function procFiles(machine: FakeMachine): ReadonlyMap<string, string> {
     ['sys/kernel/random/boot_id', `${uuidOf('the one boot of a fake node')}\n`],
     ['sys/kernel/threads-max', '127246\n'],
     ['version', `Linux version ${kernelRelease} (a fake node of nodeqos) #1 SMP\n`],
+    ['vmstat', 'allocstall_normal 0\nallocstall_movable 0\npgscan_kswapd 0\npgscan_direct 0\n'],
   ]);
 }
 

@@ -16,6 +16,8 @@ export interface MemoryDetails {
   readonly swappableBytes?: bigint;
   /** The node's total of full memory stalls; absent without PSI. */
   readonly stallUs?: bigint;
+  /** Rises while the kernel reclaims because this signal's memory is short, and not for the limit of one pod or container. */
+  readonly reclaimCount?: bigint;
 }
 
 export const MEMORY_DETAILS = [
@@ -24,6 +26,7 @@ export const MEMORY_DETAILS = [
   'lowProtectedBytes',
   'swappableBytes',
   'stallUs',
+  'reclaimCount',
 ] as const satisfies readonly (keyof MemoryDetails)[];
 
 /** One sample of a signal. `available` can be negative (working set above capacity). */

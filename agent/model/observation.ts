@@ -1,3 +1,4 @@
+import type { NodeFacts } from '../../config/eviction/derived.ts';
 import type { FilesystemLayout, Readings } from './node.ts';
 import type { Pod, UsageByUid } from './pod.ts';
 
@@ -22,6 +23,8 @@ export interface Observation {
   readonly unlistedPods?: number;
   /** `namespace/name` of a pod whose eviction the API server or the runtime has not answered yet. */
   readonly unanswered?: string;
+  /** What derived thresholds depend on besides the readings, so that a replay has the same ones. */
+  readonly node?: Pick<NodeFacts, 'hasKubelet' | 'kernelBytes'> | undefined;
   /** The path of the operator's stop file, while it exists. */
   readonly stopFile?: string | undefined;
 }

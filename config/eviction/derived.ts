@@ -94,22 +94,3 @@ export function atRest(threshold: Threshold): Threshold {
   const { basis } = threshold;
   return basis === undefined ? threshold : { ...threshold, value: { quantity: basis.restingBytes } };
 }
-
-/** The thresholds of nodeqos.yaml that a hard one of the kubelet always meets no later, each with that one. */
-export function behindKubelet(
-  own: readonly Threshold[],
-  ofKubelet: readonly Threshold[],
-  capacityBytes: bigint | undefined,
-): readonly { readonly own: Threshold; readonly kubelet: Threshold }[] {
-  const isBehind = (a: Threshold, { signal, type, value }: Threshold): boolean => {
-    if (a.signal !== signal || type !== 'hard') return false;
-    if ('percentage' in a.value && 'percentage' in value) return a.value.percentage <= value.percentage;
-    if ('quantity' in a.value && 'quantity' in value) return a.value.quantity <= value.quantity;
-    if (signal !== 'memory.available' || capacityBytes === undefined) return false;
-    return amountIn(a.value, capacityBytes) <= amountIn(value, capacityBytes);
-  };
-  return own.flatMap((one) => {
-    const kubelet = one.derived ? undefined : ofKubelet.find((other) => isBehind(one, other));
-    return kubelet === undefined ? [] : [{ own: one, kubelet }];
-  });
-}

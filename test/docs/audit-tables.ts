@@ -35,6 +35,7 @@ const FOR_PRESSURE: EvictionOrder = {
     lowProtectedBytes: 1n,
     swappableBytes: 0n,
     stallUs: 0n,
+    reclaimCount: 0n,
     isHonest: true,
   },
   evidence: { memAvailableBytes: 0n, psi: null, metSinceMs: 0, confirmedBy: 'stall' },

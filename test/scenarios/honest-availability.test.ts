@@ -73,6 +73,25 @@ describe('honest availability', () => {
       (s) => ({ honestBytes: 0n, lowProtectedBytes: mi(900), stallUs: stalled(s) }),
     ],
     [
+      'a stall while the kernel reclaims for the node',
+      'leaker at 5 s',
+      (s) => ({ honestBytes: mi(150), stallUs: stalled(s), reclaimCount: BigInt(s * 400) }),
+    ],
+    [
+      'one container that stalls at its own limit',
+      'nobody',
+      (s) => ({ honestBytes: 0n, lowProtectedBytes: mi(900), stallUs: stalled(s), reclaimCount: 7n }),
+    ],
+    [
+      'such a container, and a burst of reclaim now and then',
+      'nobody',
+      (s) => ({
+        honestBytes: mi(150),
+        stallUs: stalled(s),
+        reclaimCount: BigInt(Math.floor(Math.min(s, 12) / 3)),
+      }),
+    ],
+    [
       'a fast leak without a stall',
       'leaker at 2.25 s',
       (s) => ({ honestBytes: mi(400 - 100 * s), stallUs: 0n }),

@@ -12,6 +12,7 @@ import type { Observation } from '../../model/observation.ts';
 import { loadNative } from '../../native/load-native.ts';
 import { isNative, type Native, type NativeUnavailable } from '../../native/native.ts';
 import { findStopFile } from '../../observe/agent/stop-file.ts';
+import { KubeletSighting } from '../../observe/node/kubelet-sighting.ts';
 import { InotifyLimitWatch } from '../../observe/node/limit-watch.ts';
 import { readBootId } from '../../observe/node/machine.ts';
 import { OomKills } from '../../observe/node/oom-kills.ts';
@@ -98,6 +99,7 @@ export async function assemble(question: RunQuestion, root: InputRoot, io: Io): 
     io,
     clock,
     times: new SampleTimes(),
+    kubelet: new KubeletSighting(root, clock),
     processes,
     wake: wakeup.wakeSoon.bind(wakeup),
   };

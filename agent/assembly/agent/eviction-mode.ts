@@ -54,7 +54,7 @@ export class EvictionModeReporter {
   }
 }
 
-/** A kubelet that starts or stops is noticed within this time. One check costs a few milliseconds. */
+/** A kubelet that starts is noticed within this time, and before any eviction. One check costs a few milliseconds. */
 const CHECK_INTERVAL_MS = 30_000;
 
 interface ModeCheckDependencies {
@@ -80,12 +80,14 @@ export function evictionModeCheck({ env, current, agent, access }: ModeCheckDepe
     const capacities = MEMORY_SIGNALS.map((signal) => agent.last?.readings.get(signal)?.capacity).join();
     const isResized = derivesThresholds(inputs.settings) && capacities !== lastCapacities;
     lastCapacities = capacities;
-    if (nowMs - checkedAtMs < CHECK_INTERVAL_MS && !hasNewSource && !isResized) return;
+    const hasNewKubelet = inputs.resolvedMode.kubelet === undefined && env.kubelet.isRemembered;
+    if (nowMs - checkedAtMs < CHECK_INTERVAL_MS && !hasNewSource && !isResized && !hasNewKubelet) return;
     checkedAtMs = nowMs;
     const resolvedMode = currentEvictionMode(inputs, env);
     current.inputs = { ...inputs, resolvedMode };
     const { config } = agent;
     const isSame =
+      (resolvedMode.kubelet === undefined) === (inputs.resolvedMode.kubelet === undefined) &&
       resolvedMode.evictor === inputs.resolvedMode.evictor &&
       resolvedMode.fallbacks.join() === inputs.resolvedMode.fallbacks.join() &&
       resolvedMode.evictions === config.eviction.evictions &&
@@ -94,10 +96,10 @@ export function evictionModeCheck({ env, current, agent, access }: ModeCheckDepe
         config.eviction.taints.because === resolvedMode.taints.because);
     const policy = evictionPolicy(inputs.node.kubelet, inputs.settings, 'nodeqos', resolvedMode.node);
     const hasSameThresholds = isDeepStrictEqual(policy.thresholds, config.eviction.policy.thresholds);
-    if (isSame && hasSameThresholds) return;
+    if (isSame && hasSameThresholds && !config.eviction.isTraced) return;
     // Evictors that stay keep their connections.
     const eviction = isSame
-      ? { ...config.eviction, policy }
+      ? { ...config.eviction, policy, node: resolvedMode.node }
       : evictionRules(inputs, env, access, resolvedMode);
     const reader = hasSameThresholds ? config.reader : readerFor(inputs, env, eviction);
     agent.use({ ...config, reader, eviction, evictionsBecause: resolvedMode.because });

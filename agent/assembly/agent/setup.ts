@@ -27,8 +27,10 @@ import { WatchedTaints } from '../../inputs/watched-taints.ts';
 import type { Io } from '../../io.ts';
 import { withHonestMemory } from '../../observe/node/honest-memory.ts';
 import { liveKubelet } from '../../observe/node/kubelet-process.ts';
+import type { KubeletSighting } from '../../observe/node/kubelet-sighting.ts';
 import { nodeReader } from '../../observe/node/node-reader.ts';
 import { countingOwnPages } from '../../observe/node/own-memory.ts';
+import { withReclaimCounts } from '../../observe/node/reclaim-counts.ts';
 import { tierReader } from '../../observe/node/tiers.ts';
 import { withMissingListNotice } from '../../observe/pods/list-guards.ts';
 import { withStrayNotice } from '../../observe/pods/stray-processes.ts';
@@ -58,6 +60,7 @@ export interface AgentEnvironment {
   readonly clock: Clock;
   /** When the samples of a summary were taken. */
   readonly times: SampleTimes;
+  readonly kubelet: KubeletSighting;
   /** undefined on a fake tree, whose PIDs are not processes of this machine. */
   readonly processes: Processes | undefined;
   /** Ends the sleep of the loop: something has changed. */
@@ -136,12 +139,12 @@ export function closeClients({
   peers.close();
 }
 
-/** The eviction mode for these settings, the current pod source, and the kubelet if one is running now. */
+/** The eviction mode for these settings, the current pod source, and the kubelet if the node has one. */
 export function currentEvictionMode(
   { node, settings, peers, pods }: Pick<AgentInputs, 'node' | 'settings' | 'peers' | 'pods'>,
-  { question, root, clock }: AgentEnvironment,
+  { question, clock, kubelet: sighting }: AgentEnvironment,
 ): AgentEvictionMode {
-  const kubelet = liveKubelet(root);
+  const kubelet = sighting.look();
   const named = question.pods.source ?? node.nodeqos.pods.source;
   const { from } = pods.list.read(clock.nowMs());
   const podSource = from ?? named;
@@ -210,11 +213,14 @@ export function readerFor(
   { policy, isTraced }: EvictionRules,
 ): NodeReader {
   const { root } = env;
-  return withHonestMemory(
+  const reader = withHonestMemory(
     countingOwnPages(withStrayNotice(createReader(inputs, env), root.cgroups), root),
     { ...inputs.node, root },
     { ...policy, isTraced },
   );
+  return policy.accounting !== undefined || isTraced
+    ? withReclaimCounts(reader, root, inputs.node.layout)
+    : reader;
 }
 
 /** Statistics come from the cgroup tree, a saved summary or a kubelet. */
@@ -240,7 +246,7 @@ export function evictionRules(
   inputs: AgentInputs,
   env: AgentEnvironment,
   access: NodeWriteAccess,
-  { evictions, because, evictor, fallbacks, taints: ofTaints, node: facts }: AgentEvictionMode,
+  { evictions, because, evictor, fallbacks, taints: ofTaints, kubelet, node: facts }: AgentEvictionMode,
 ): EvictionRules {
   const { node, settings, taints } = inputs;
   const forTaints = { ...ofTaints, read: (nowMs: number) => taints.read(nowMs) };
@@ -254,7 +260,9 @@ export function evictionRules(
     fallbacks: fallbacks.map((name) => evictorNamed(name, deps)),
     evictions,
     ...(because === undefined ? {} : { because }),
+    ...(evictions === 'on' && kubelet === undefined && { newKubelet: () => env.kubelet.glance() }),
     isTraced: settings.trace.enabled,
+    node: facts,
     maxSampleAgeMs: Math.max(
       settings.loop.intervalMs * MAX_SAMPLE_AGE_INTERVALS,
       inputs.summary === undefined ? 0 : KUBELET_SAMPLE_AGE_MS,

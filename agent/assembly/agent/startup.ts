@@ -9,6 +9,7 @@ import {
 } from '../../../config/policy.ts';
 import type { Signal } from '../../../config/signal.ts';
 import { thawLeftBehind } from '../../act/eviction/terminate.ts';
+import { thresholdsBehindKubelet } from '../../decide/eviction/thresholds/behind-kubelet.ts';
 import { alwaysMetWarnings } from '../../decide/eviction/thresholds/thresholds.ts';
 import { planWarnings } from '../../decide/memory-qos/plan-warnings.ts';
 import { podGroupWarnings } from '../../decide/pods/group-priority.ts';
@@ -75,6 +76,9 @@ function startWarnings(
     ...ofPlan,
     ...dryTaintsWarning(settings, resolvedMode),
     ...kubeletRestartWarning(resolvedMode),
+    ...thresholdsBehindKubelet(kubelet, settings, resolvedMode.node).map(({ path, message }) =>
+      warning('threshold-behind-kubelet', `${path}: ${message}`),
+    ),
     ...taints.warnings(),
     ...(settings.taints.evict ? inputs.pods.flatMap(tolerationWarnings) : []),
     ...(settings.eviction.enabled

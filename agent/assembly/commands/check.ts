@@ -17,6 +17,7 @@ import {
 } from '../../../config/policy.ts';
 import { type ProfileReport, profileReport } from '../../../config/profile-report.ts';
 import { type Threshold } from '../../../config/signal.ts';
+import { thresholdsBehindKubelet } from '../../decide/eviction/thresholds/behind-kubelet.ts';
 import {
   type HiddenMemory,
   type MemoryHeadroom,
@@ -127,11 +128,17 @@ function checkFiles(question: CheckQuestion, root: InputRoot, context: LoadConte
     nodeqos: withPodsFromApi(nodeqos, root, context.env),
     nodeObject,
   });
+  const useless =
+    kubelet.settings === undefined ? [] : thresholdsBehindKubelet(kubelet.settings, nodeqos, facts);
   const report = configReport(
     { ...kubelet, warnings: [...kubelet.warnings, ...missing] },
     {
       ...nodeqosReading,
-      warnings: [...nodeqosReading.warnings, ...taintWarnings(nodeqos.taints, root, own)],
+      warnings: [
+        ...nodeqosReading.warnings,
+        ...taintWarnings(nodeqos.taints, root, own),
+        ...useless.map((one) => ({ ...one, file: own.main?.file ?? own.dropIns[0]?.file ?? 'nodeqos.yaml' })),
+      ],
     },
     isNode ? readHiddenMemory(root) : undefined,
     facts,
@@ -215,7 +222,8 @@ export function configReport(
     return { ...head, valid: false, errors, warnings, ...notes };
   }
   const thresholds = evictionThresholds(kubelet.settings, nodeqos.settings, node);
-  const room = hidden === undefined ? {} : { memoryRoom: memoryHeadroom(thresholds, hidden) };
+  const room =
+    hidden === undefined ? {} : { memoryRoom: memoryHeadroom(thresholds, hidden, nodeqos.settings.eviction) };
   return {
     ...head,
     valid: true,

@@ -9,7 +9,7 @@ import { createClients } from '../../inputs/pods.ts';
 import { type OnNodeQuestion } from '../../inputs/question.ts';
 import { loadRoot } from '../../inputs/root.ts';
 import { type WatchedSummary, watchedSummary } from '../../inputs/stats-source.ts';
-import { policyOf } from '../../inputs/thresholds.ts';
+import { policyOf, readNodeFacts } from '../../inputs/thresholds.ts';
 import { loadReadings, loadUsage } from '../../inputs/usage.ts';
 import { type WatchedPods, watchedPods } from '../../inputs/watched-pods.ts';
 import type { Io } from '../../io.ts';
@@ -17,9 +17,11 @@ import { interruptibly, reportWarnings } from '../../io.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod } from '../../model/pod.ts';
 import { readInputFile } from '../../observe/files/input-file.ts';
+import { present } from '../../observe/files/present.ts';
 import { withHonestMemory } from '../../observe/node/honest-memory.ts';
 import { nodeReader } from '../../observe/node/node-reader.ts';
-import { countingOwnPages } from '../../observe/node/own-memory.ts';
+import { countingOwnPages, readHiddenMemory } from '../../observe/node/own-memory.ts';
+import { withReclaimCounts } from '../../observe/node/reclaim-counts.ts';
 import { type NodeRoot, requireCgroup2 } from '../../observe/node/root.ts';
 import { systemClock } from '../../observe/node/system-clock.ts';
 import { unlistedPodCount } from '../../observe/pods/pods-in-tree.ts';
@@ -112,6 +114,7 @@ async function recorder(question: OnNodeQuestion, io: Io, nowMs: number): Promis
   reportWarnings(io, [...setup.machineWarnings, ...watched.warnings(), ...setup.driverWarnings]);
   await summary?.first();
   const pods = watched.list;
+  const { hasKubelet } = readNodeFacts(setup);
   const sample = source.kind === 'cgroup' ? treeSampler(root, setup, pods) : summarySampler(setup, summary);
   return {
     close,
@@ -128,6 +131,7 @@ async function recorder(question: OnNodeQuestion, io: Io, nowMs: number): Promis
         ...observed,
         atMs: nowMs,
         pods: list,
+        node: { hasKubelet, ...present('kernelBytes', readHiddenMemory(root)?.kernelBytes) },
         ...(unlistedPods === 0 ? {} : { unlistedPods }),
         ...(ageMs === 0 ? {} : { podsAgeMs: ageMs }),
       };
@@ -157,7 +161,8 @@ type Sampler = (
 function treeSampler(root: NodeRoot, setup: NodeSetup, pods: PodCache): Sampler {
   const node = { root, layout: setup.layout, machine: setup.machine };
   const rules = { ...policyOf(setup, new Map(), 'nodeqos'), isTraced: true };
-  const reader = withHonestMemory(countingOwnPages(nodeReader({ ...node, pods }), root), node, rules);
+  const honest = withHonestMemory(countingOwnPages(nodeReader({ ...node, pods }), root), node, rules);
+  const reader = withReclaimCounts(honest, root, setup.layout);
   return (list, nowMs) => {
     const { readings, layout: filesystems } = reader.signals(nowMs);
     const unlistedPods = reader.unlistedPods?.(list) ?? 0;

@@ -86,8 +86,11 @@ function replayer(files: ConfigurationFiles, { compare, compat }: ReplayQuestion
       `${files.nodeqos ?? 'nodeqos.yaml'}: its eviction.thresholds override those of both KubeletConfigurations`,
     );
   }
-  const policyAt = ({ readings }: Pick<Observation, 'readings'>): EvictionPolicy =>
-    evictionPolicy(kubelet, nodeqos, compat, withCapacities({ hasKubelet: false }, readings));
+  const policyAt = ({
+    readings,
+    node = { hasKubelet: false },
+  }: Pick<Observation, 'readings' | 'node'>): EvictionPolicy =>
+    evictionPolicy(kubelet, nodeqos, compat, withCapacities(node, readings));
   const policy = policyAt({ readings: new Map() });
   const hasRelief = hasLadder(nodeqos.reclaim) || nodeqos.stuckContainers.withoutRoom === 'evict-first';
   if (hasRelief && compat === 'nodeqos') io.warn(NO_RELIEF);

@@ -8,6 +8,7 @@ import { SystemBus } from '../../act/systemd/system-bus.ts';
 import { polkitSupport, serviceUser, systemdVersion } from '../../act/systemd/unit-manager.ts';
 import type { DoctorFacts, SystemdFacts } from '../../decide/doctor/facts.ts';
 import { nodeNameOf } from '../../decide/node/node-name.ts';
+import { withPodsFromApi } from '../../inputs/configuration.ts';
 import { driverOf, machineOf, nodeObjectOf } from '../../inputs/machine.ts';
 import { type OnNodeQuestion } from '../../inputs/question.ts';
 import { loadRoot } from '../../inputs/root.ts';
@@ -39,7 +40,8 @@ export async function gatherFacts(question: OnNodeQuestion, env: Io['env']): Pro
   const root = await loadRoot(question.location);
   const { captured } = root;
   const node = nodeObjectOf(question.machine, captured);
-  const configuration = readConfigurations(question.files, root, node);
+  const read = readConfigurations(question.files, root, node);
+  const configuration = { ...read, nodeqos: withPodsFromApi(read.nodeqos, root, env) };
   const { kubelet } = configuration;
   const machine = machineOf(question.machine, root, node, captured);
   const { driver, found } = driverOf(question.machine, root, kubelet);

@@ -50,7 +50,7 @@ export function ownFacts(context: DoctorContext, { machine, native, ...inputs }:
       throttles: policy.memoryThrottlingFactor !== null,
       protects: protectsRequests(policy),
     },
-    ...present('memoryRoom', hidden && memoryHeadroom(thresholds, hidden)),
+    ...present('memoryRoom', hidden && memoryHeadroom(thresholds, hidden, nodeqos.eviction)),
     signals: {
       wanted: sorted(thresholds.map(({ signal }) => signal)),
       observed: sorted([...readings.keys()]),

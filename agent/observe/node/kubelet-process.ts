@@ -19,12 +19,16 @@ export function liveKubelet(root: Pick<NodeRoot, 'kind' | 'files'>): string | un
   if (root.kind !== 'host') {
     return undefined;
   }
-  const socket = listeningSocket(root.files);
-  if (socket !== undefined) {
-    return `a kubelet listens on ${socket}`;
-  }
+  const listening = listeningKubelet(root);
+  if (listening !== undefined) return listening;
   const [pid] = kubeletPids(root.files);
   return pid === undefined ? undefined : `process ${pid} is a kubelet`;
+}
+
+/** The same by its sockets alone. */
+export function listeningKubelet(root: Pick<NodeRoot, 'kind' | 'files'>): string | undefined {
+  const socket = root.kind === 'host' ? listeningSocket(root.files) : undefined;
+  return socket === undefined ? undefined : `a kubelet listens on ${socket}`;
 }
 
 /**

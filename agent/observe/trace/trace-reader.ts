@@ -105,6 +105,7 @@ export class TraceReader {
       pods: this.#pods ?? NO_PODS,
       ...(podsAgeMs === undefined ? {} : { podsAgeMs }),
       ...(unlistedPods === undefined ? {} : { unlistedPods: Number(unlistedPods) }),
+      ...nodeOf(asRecord(valueAt(record, 'node'))),
       usage: this.#usage,
       layout: 'single',
     };
@@ -152,6 +153,13 @@ const NO_PODS: readonly Pod[] = [];
 const NO_PODS_YET =
   'begins without a list of pods, so none can be evicted until a line has one; when you cut a trace, start at a line with "pods"';
 const UNKNOWN_SIGNALS = 'has signals that nodeqos does not know; they are ignored';
+
+function nodeOf(record: ReturnType<typeof asRecord>): Pick<Observation, 'node'> {
+  const hasKubelet = valueAt(record, 'hasKubelet');
+  if (typeof hasKubelet !== 'boolean') return {};
+  const kernelBytes = signedInteger(valueAt(record, 'kernelBytes') ?? null);
+  return { node: kernelBytes === undefined ? { hasKubelet } : { hasKubelet, kernelBytes } };
+}
 
 function stepBack(last: number, atMs: number): string {
   return `time steps back from ${last} to ${atMs}; a trace is of one boot of one machine, in order`;

@@ -24,10 +24,12 @@ export interface TraceLine {
 export function traceLine(observation: Observation, before: TraceLine | undefined): TraceLine {
   const pods = podsOf(observation, before);
   const usage = usageOf(observation, before);
+  const { node } = observation;
   const head = {
     atMs: observation.atMs,
     ...(observation.unlistedPods === undefined ? {} : { unlistedPods: observation.unlistedPods }),
     ...(observation.podsAgeMs === undefined ? {} : { podsAgeMs: observation.podsAgeMs }),
+    ...(node === undefined ? {} : { node: { hasKubelet: node.hasKubelet, kernelBytes: node.kernelBytes } }),
     signals: signalsDocument(observation.readings),
   };
   const parts = [

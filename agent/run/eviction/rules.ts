@@ -1,3 +1,4 @@
+import type { NodeFacts } from '../../../config/eviction/derived.ts';
 import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
 import type { TaintEvictionMode } from '../../decide/taints/mode.ts';
 import type { Observation } from '../../model/observation.ts';
@@ -23,6 +24,10 @@ export interface EvictionRules {
   readonly maxSampleAgeMs: number;
   /** Whether observations are traced, in which case pod usage is read on every tick. */
   readonly isTraced: boolean;
+  /** What the thresholds were derived from, for the trace. */
+  readonly node?: NodeFacts;
+  /** Set if these rules are for a node without a kubelet: the evidence of one that has started since. No eviction begins then. */
+  newKubelet?(): string | undefined;
 }
 
 /** What every tick reads first. Pod usage is read later, and only if needed. */

@@ -159,7 +159,8 @@ export class EvictionStep {
     const isSlotTaken =
       rules.evictions === 'on' && (result.evictions.length > 0 || unanswered(context) !== undefined);
     const order = await this.taints.run({ ...input, reader, rules, context, isSlotTaken });
-    if (order !== undefined) await this.#start(order, reader, rules, []);
+    if (order !== undefined && rules.newKubelet?.() === undefined)
+      await this.#start(order, reader, rules, []);
     return result;
   }
 
@@ -242,6 +243,7 @@ export class EvictionStep {
         ? usageWithPending(this.markStuck(reader.usage(list, detail)), this.#state.pending)
         : undefined,
       layout: signals.layout,
+      node: rules.node,
     };
   }
 
@@ -274,6 +276,7 @@ export class EvictionStep {
         withheld.push({ signal: signalOf(order), ...withheldFor(hold) });
         continue;
       }
+      if (rules.newKubelet?.() !== undefined) continue;
       confirmed.push(order);
       if (rules.evictions !== 'on') continue;
       this.#state = evictionCounted(this.#state, order.pod, observation, rules.policy);

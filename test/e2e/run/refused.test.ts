@@ -205,7 +205,7 @@ describe.skipIf(!isRoot)('run beside a live kubelet', () => {
     );
     expect([status, stdout]).toEqual([78, '']);
     expect(stderr).toMatch(
-      /nodeqos: .*kubelet.*, and eviction\.alongsideKubelet is act: that needs an evictor other than cgroup, since the kubelet restarts what is killed behind its back\n$/,
+      /nodeqos: .*kubelet.*, and eviction\.alongsideKubelet is act: that needs an evictor other than cgroup, since the kubelet restarts what is killed behind its back; set pods\.source: api\n$/,
     );
   });
 

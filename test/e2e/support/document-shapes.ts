@@ -25,6 +25,13 @@ const signal = z.enum([
 ]);
 const qosClass = z.enum(['Guaranteed', 'Burstable', 'BestEffort']);
 const amount = z.union([fields({ quantity: bytes }), fields({ percentage: z.number() })]);
+const basis = fields({
+  capacityBytes: bytes.optional(),
+  kubeletBytes: bytes,
+  kernelBytes: bytes.optional(),
+  marginBytes: bytes,
+  restingBytes: bytes,
+});
 const finding = fields({
   file: text,
   line: z.int().positive().optional(),
@@ -53,6 +60,7 @@ const CONFIG_REPORT = fields({
         gracePeriodMs: z.number().nonnegative(),
         minReclaim: amount.nullable(),
         derived: z.boolean(),
+        basis: basis.optional(),
       }),
     ),
     evictionPressureTransitionPeriodMs: z.number().nonnegative(),
@@ -86,6 +94,8 @@ const CONFIG_REPORT = fields({
     kernelBytes: z.number().optional(),
     ownProtectedBytes: z.number().optional(),
     roomBytes: z.number(),
+    isHonest: z.literal(true).optional(),
+    growsForMs: z.number().optional(),
   }).nullish(),
 });
 
@@ -237,6 +247,7 @@ const NODE_STATUS = z.looseObject({
       signal,
       type: z.enum(['hard', 'soft']),
       value: amount,
+      basis: basis.optional(),
       met: z.boolean(),
       metSinceMs: z.number().nullable().optional(),
       inGrace: z.boolean(),

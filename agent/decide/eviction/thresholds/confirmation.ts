@@ -1,22 +1,36 @@
 import { atRest } from '../../../../config/eviction/derived.ts';
 import { greatest } from '../../../../config/numbers/bytes.ts';
 import { amountIn } from '../../../../config/numbers/percent.ts';
-import type { Threshold } from '../../../../config/signal.ts';
+import type { Signal, Threshold } from '../../../../config/signal.ts';
 import type { Confirmation } from '../../../model/eviction.ts';
 import type { Readings, SignalReading } from '../../../model/node.ts';
 import type { MemoryAccounting } from '../signals/accounting.ts';
-import { type MemoryTrend, NOISE_BYTES, timeLeftMs, withSamples } from '../signals/memory-trend.ts';
+import {
+  MEMORY_SIGNALS,
+  type MemoryTrend,
+  NOISE_BYTES,
+  timeLeftMs,
+  withSamples,
+} from '../signals/memory-trend.ts';
 import { usableWithReserve } from '../signals/own-pages.ts';
+
+/** The counters at the end of the last slice, and how long a signal's memory had been stalling the node by then. */
+interface Stall {
+  readonly atMs: number;
+  readonly totalUs: bigint;
+  readonly reclaimCount: bigint | undefined;
+  readonly lastedMs: number;
+}
 
 /** What confirming a shortage needs of earlier ticks. */
 export interface MemoryHistory {
   readonly trend: MemoryTrend;
-  /** The PSI total at the end of the last slice, and how long the node had been stalling by then. */
-  readonly stall?: { readonly atMs: number; readonly totalUs: bigint; readonly lastedMs: number } | undefined;
-  readonly isStalled: boolean;
+  readonly stalls: ReadonlyMap<Signal, Stall>;
+  /** The signals whose stall has lasted long enough. */
+  readonly stalled: readonly Signal[];
 }
 
-export const NO_MEMORY_HISTORY: MemoryHistory = { trend: new Map(), isStalled: false };
+export const NO_MEMORY_HISTORY: MemoryHistory = { trend: new Map(), stalls: new Map(), stalled: [] };
 
 /** Stalls come in bursts, so they are judged in slices. The kernel's avg10 would outlast a stall by many seconds. */
 const SLICE_MS = 900;
@@ -31,13 +45,18 @@ export function withMemorySample(
   accounting: MemoryAccounting | undefined,
 ): MemoryHistory {
   if (accounting === undefined) return NO_MEMORY_HISTORY;
-  const totalUs = stallTotalUs(readings);
-  const stall =
-    totalUs === undefined ? undefined : nextStall(history.stall, { atMs, totalUs }, accounting.stall.share);
+  const stalls = new Map<Signal, Stall>();
+  for (const signal of MEMORY_SIGNALS) {
+    const now = stallSample(readings.get(signal), atMs);
+    if (now !== undefined)
+      stalls.set(signal, nextStall(history.stalls.get(signal), now, accounting.stall.share));
+  }
   return {
     trend: withSamples(history.trend, readings, atMs, TREND_WINDOW_MS),
-    stall,
-    isStalled: stall !== undefined && stall.lastedMs >= accounting.stall.durationMs,
+    stalls,
+    stalled: MEMORY_SIGNALS.filter(
+      (signal) => (stalls.get(signal)?.lastedMs ?? 0) >= accounting.stall.durationMs,
+    ),
   };
 }
 
@@ -47,26 +66,30 @@ export function afterRelease(
   { readings, atMs }: { readonly readings: Readings; readonly atMs: number },
   accounting: MemoryAccounting | undefined,
 ): MemoryHistory {
-  const totalUs = stallTotalUs(readings);
-  if (!history.isStalled || accounting === undefined || totalUs === undefined) return history;
+  if (history.stalled.length === 0 || accounting === undefined) return history;
   const lastedMs = accounting.stall.durationMs - SLICE_MS;
-  return { ...history, stall: { atMs, totalUs, lastedMs }, isStalled: false };
+  const stalls = new Map(history.stalls);
+  for (const signal of history.stalled) {
+    const now = stallSample(readings.get(signal), atMs);
+    if (now !== undefined) stalls.set(signal, { ...now, lastedMs });
+  }
+  return { ...history, stalls, stalled: [] };
 }
 
-function stallTotalUs(readings: Readings): bigint | undefined {
-  return [...readings.values()].find(({ stallUs }) => stallUs !== undefined)?.stallUs;
+function stallSample(reading: SignalReading | undefined, atMs: number): Stall | undefined {
+  return reading?.stallUs === undefined
+    ? undefined
+    : { atMs, totalUs: reading.stallUs, reclaimCount: reading.reclaimCount, lastedMs: 0 };
 }
 
-function nextStall(
-  before: MemoryHistory['stall'],
-  now: { readonly atMs: number; readonly totalUs: bigint },
-  share: number,
-): MemoryHistory['stall'] {
-  if (before === undefined) return { ...now, lastedMs: 0 };
+/** A stall without reclaim for this signal is that of one cgroup at its own limit, which no eviction ends. Old traces cannot tell. */
+function nextStall(before: Stall | undefined, now: Stall, share: number): Stall {
+  if (before === undefined) return now;
   const sliceMs = now.atMs - before.atMs;
   if (sliceMs < SLICE_MS) return before;
   const isStalling = Number(now.totalUs - before.totalUs) / 1000 > sliceMs * share;
-  return { ...now, lastedMs: isStalling ? before.lastedMs + sliceMs : 0 };
+  const hasReclaimed = now.reclaimCount === undefined || now.reclaimCount !== before.reclaimCount;
+  return isStalling && hasReclaimed ? { ...now, lastedMs: before.lastedMs + sliceMs } : now;
 }
 
 /** Whether being below the threshold is not enough. A soft threshold has its grace period instead. */
@@ -80,9 +103,9 @@ export function needsConfirmation(threshold: Threshold, reading: SignalReading):
 export function confirmation(
   threshold: Threshold,
   reading: SignalReading,
-  { trend, isStalled }: MemoryHistory,
+  { trend, stalled }: MemoryHistory,
 ): Confirmation | undefined {
-  if (isStalled) return 'stall';
+  if (stalled.includes(threshold.signal)) return 'stall';
   const leftBytes = usableWithReserve(reading);
   if (leftBytes >= amountIn(threshold.value, reading.capacity)) return undefined;
   const restingBytes = amountIn(atRest(threshold).value, reading.capacity);
@@ -100,6 +123,6 @@ export function confirmation(
  * Within a margin, the fall in one window by which memory is running out: at that rate it lasts 20 s. A rate will not do here,
  * since any small step between two quick ticks is a high one.
  */
-export function marginFallBytes(leftBytes: bigint): bigint {
+function marginFallBytes(leftBytes: bigint): bigint {
   return greatest(NOISE_BYTES, leftBytes / 4n);
 }

@@ -1,4 +1,5 @@
-import { MIB } from '../../../../config/numbers/bytes.ts';
+import type { NodeQosSettings } from '../../../../config/nodeqos/settings.ts';
+import { greatest, MIB } from '../../../../config/numbers/bytes.ts';
 import { amountIn } from '../../../../config/numbers/percent.ts';
 import type { Threshold } from '../../../../config/signal.ts';
 import { humanBytes, humanDuration } from '../../../text/human.ts';
@@ -17,12 +18,18 @@ export interface MemoryHeadroom extends Omit<HiddenMemory, 'capacityBytes'> {
   readonly thresholdBytes: bigint;
   /** An upper bound: drivers hold memory that /proc/meminfo does not list. */
   readonly roomBytes: bigint;
+  /** The threshold is compared with a number that has the kernel's memory taken off. */
+  readonly isHonest?: true;
+  /** How long an evicted pod can go on growing; absent if nodeqos stops it at once. */
+  readonly growsForMs?: number;
 }
 
 /** The reference leak rate: 100 MB/s. */
 const LEAK_BYTES_PER_MS = 100_000;
 /** A third of a second of that leak: a tick to notice it, the records, and the kill. */
 const MIN_HEADROOM_BYTES = 32n * MIB;
+/** A kubelet grants at least 2 s, takes a moment to see the eviction and another to end the pod. */
+const KUBELET_ENDS_POD_MS = 4000;
 const ADVISED_HEADROOM_BYTES = 200n * MIB;
 
 /**
@@ -32,37 +39,61 @@ const ADVISED_HEADROOM_BYTES = 200n * MIB;
 export function memoryHeadroom(
   thresholds: readonly Threshold[],
   { capacityBytes, ...hidden }: HiddenMemory,
+  eviction?: Pick<NodeQosSettings['eviction'], 'availability' | 'evictor'>,
 ): MemoryHeadroom | null {
   const hard = thresholds.find(({ signal, type }) => signal === 'memory.available' && type === 'hard');
   if (hard === undefined) return null;
   const thresholdBytes = amountIn(hard.value, capacityBytes);
-  const left = thresholdBytes - (hidden.kernelBytes ?? 0n);
-  return { thresholdBytes, ...hidden, roomBytes: left > 0n ? left : 0n };
+  const isHonest = eviction?.availability === 'honest';
+  return {
+    thresholdBytes,
+    ...hidden,
+    roomBytes: greatest(0n, thresholdBytes - (isHonest ? 0n : (hidden.kernelBytes ?? 0n))),
+    ...(isHonest && { isHonest }),
+    ...(eviction?.evictor === 'api' && { growsForMs: KUBELET_ENDS_POD_MS }),
+  };
 }
 
 /** Describes the headroom and its components. */
-export function headroomText({
-  thresholdBytes,
-  kernelBytes,
-  ownProtectedBytes,
-  roomBytes,
-}: MemoryHeadroom): string {
+export function headroomText(headroom: MemoryHeadroom): string {
+  const { thresholdBytes, roomBytes, growsForMs } = headroom;
   const lasts = humanDuration(Math.round(Number(roomBytes) / LEAK_BYTES_PER_MS));
   const room = roomBytes === 0n ? 'no room' : `at most ${humanBytes(roomBytes)} (${lasts} at 100 MB/s)`;
   return [
     `the hard memory threshold of ${humanBytes(thresholdBytes)} leaves ${room} before the kernel's OOM killer`,
+    ...hiddenParts(headroom),
+    ...(growsForMs === undefined
+      ? []
+      : [
+          `with the evictor api a pod can grow for ${humanDuration(growsForMs)} until the kubelet has ended it, so a leak above ${Math.floor(Number(roomBytes) / growsForMs / 1000)} MB/s gets there first`,
+        ]),
+  ].join('; ');
+}
+
+function hiddenParts({ kernelBytes, ownProtectedBytes, isHonest }: MemoryHeadroom): readonly string[] {
+  if (isHonest === true) return ["honest availability has the kernel's own memory taken off already"];
+  return [
     kernelBytes === undefined
       ? "the kernel's own memory is not known"
       : `the kernel holds ${humanBytes(kernelBytes)} that count as available`,
     ...(ownProtectedBytes === undefined
       ? []
       : [`nodeqos acts up to ${humanBytes(ownProtectedBytes)} earlier for its own protected pages`]),
-  ].join('; ');
+  ];
 }
 
 /** The remedy for too little headroom; undefined if there is enough. */
-export function headroomRemedy({ roomBytes, kernelBytes = 0n }: MemoryHeadroom): string | undefined {
-  if (roomBytes >= MIN_HEADROOM_BYTES) return undefined;
-  const hundreds = Math.ceil(Number((kernelBytes + ADVISED_HEADROOM_BYTES) / MIB) / 100);
-  return `raise memory.available to ${hundreds * 100}Mi in evictionHard, or in eviction.thresholds.hard of nodeqos.yaml`;
+export function headroomRemedy({
+  roomBytes,
+  kernelBytes = 0n,
+  isHonest,
+  growsForMs,
+}: MemoryHeadroom): string | undefined {
+  const growthBytes = BigInt((growsForMs ?? 0) * LEAK_BYTES_PER_MS);
+  if (roomBytes >= greatest(MIN_HEADROOM_BYTES, growthBytes)) return undefined;
+  const advisedBytes = (isHonest === true ? 0n : kernelBytes) + greatest(ADVISED_HEADROOM_BYTES, growthBytes);
+  const amount = `${Math.ceil(Number(advisedBytes / MIB) / 100) * 100}Mi`;
+  return growsForMs === undefined
+    ? `raise memory.available to ${amount} in evictionHard, or in eviction.thresholds.hard of nodeqos.yaml`
+    : `write eviction.evictor: auto, which stops the pod's growth at once, or raise memory.available to ${amount} in eviction.thresholds.hard`;
 }

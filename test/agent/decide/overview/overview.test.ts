@@ -121,7 +121,10 @@ describe('the next eviction', () => {
         { atMs: -1000, bytes: beforeMib * MI },
         { atMs: 0, bytes: 2000n * MI },
       ];
-      const memory = { trend: new Map([['memory.available', samples] as const]), isStalled: false };
+      const memory = {
+        ...INITIAL_EVICTION_STATE.memory,
+        trend: new Map([['memory.available', samples] as const]),
+      };
       const state = { ...INITIAL_EVICTION_STATE, memory };
       const { next } = nodeOverview({ ...overviewInputs(PODS, '2000Mi'), policy: policyOf([HARD]), state });
       expect(next).toMatchObject({ severity, when });

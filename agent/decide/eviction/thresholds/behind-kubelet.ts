@@ -1,0 +1,59 @@
+import type { NodeFacts } from '../../../../config/eviction/derived.ts';
+import type { KubeletSettings } from '../../../../config/kubelet/settings.ts';
+import type { NodeQosSettings } from '../../../../config/nodeqos/settings.ts';
+import { amountIn } from '../../../../config/numbers/percent.ts';
+import type { Threshold } from '../../../../config/signal.ts';
+import { amountText } from '../signals/usage.ts';
+
+/** A threshold of nodeqos.yaml that gains nothing: its key, and why. */
+export interface UselessThreshold {
+  readonly path: string;
+  readonly message: string;
+}
+
+/** The stated thresholds that are to act beside a kubelet, although a hard one of the kubelet is met no later. */
+export function thresholdsBehindKubelet(
+  kubelet: KubeletSettings,
+  { profile, eviction }: NodeQosSettings,
+  { hasKubelet, capacityBytes }: NodeFacts,
+): readonly UselessThreshold[] {
+  const acts = eviction.actsByProfile === true ? hasKubelet : eviction.alongsideKubelet === 'act';
+  if (!acts || !eviction.enabled) return [];
+  return (eviction.thresholds ?? []).flatMap((own) => {
+    const first = kubelet.evictionThresholds.find(
+      (other) => !own.derived && covers(other, own, capacityBytes),
+    );
+    if (first === undefined) return [];
+    const forMemory =
+      profile === 'protect'
+        ? 'delete eviction.thresholds'
+        : 'set profile: protect in place of eviction.thresholds';
+    const remedy =
+      own.signal === 'memory.available'
+        ? `${forMemory} to have one derived`
+        : 'leave this signal to the kubelet';
+    return {
+      path: `eviction.thresholds.${own.type}`,
+      message: `${own.signal} of ${statedText(own)} is useless beside the kubelet, whose own ${statedText(first)} is met no later; raise it, or ${remedy}`,
+    };
+  });
+}
+
+/** An amount and a percentage can be compared for the node's memory only. */
+function covers(
+  { signal, type, value }: Threshold,
+  own: Threshold,
+  capacityBytes: bigint | undefined,
+): boolean {
+  if (signal !== own.signal || type !== 'hard') return false;
+  if ('percentage' in value && 'percentage' in own.value) return value.percentage >= own.value.percentage;
+  if ('quantity' in value && 'quantity' in own.value) return value.quantity >= own.value.quantity;
+  if (signal !== 'memory.available' || capacityBytes === undefined) return false;
+  return amountIn(value, capacityBytes) >= amountIn(own.value, capacityBytes);
+}
+
+function statedText({ signal, value }: Threshold): string {
+  return 'quantity' in value
+    ? amountText(signal, value.quantity)
+    : `${Number((value.percentage * 100).toFixed(3))}%`;
+}

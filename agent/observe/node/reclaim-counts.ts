@@ -1,0 +1,49 @@
+// /proc/pressure/memory also books the sleep at one cgroup's memory.high, and the thrashing at its memory.max. These counters move
+// only when the node, or all pods together, run short.
+import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { flatKeyedValue } from '../../../cgroup/tree/parse.ts';
+import type { Signal } from '../../../config/signal.ts';
+import type { NodeReader } from '../../ports.ts';
+import type { NodeRoot } from './root.ts';
+
+/** Pages that kswapd scanned, and entries into direct reclaim by zone. Reclaim for a cgroup's limit is in neither (mm/vmscan.c). */
+const NODE_RECLAIM = /^(?:pgscan_kswapd|allocstall\w*) (\d+)$/gm;
+
+/** Adds `reclaimCount` to the memory signals of a kernel with PSI. */
+export function withReclaimCounts(
+  reader: NodeReader,
+  root: NodeRoot,
+  { kubepods }: CgroupLayout,
+): NodeReader {
+  const counters = new Map<Signal, () => bigint | undefined>([
+    ['memory.available', () => nodeReclaims(root.files)],
+    ['allocatableMemory.available', () => limitHits(root.cgroups, kubepods)],
+  ]);
+  return {
+    ...reader,
+    signals: (nowMs) => {
+      const signals = reader.signals(nowMs);
+      const readings = new Map(signals.readings);
+      for (const [signal, read] of counters) {
+        const reading = readings.get(signal);
+        if (reading?.stallUs === undefined) continue;
+        const reclaimCount = read();
+        if (reclaimCount !== undefined) readings.set(signal, { ...reading, reclaimCount });
+      }
+      return { ...signals, readings };
+    },
+  };
+}
+
+function nodeReclaims(files: FileTree): bigint | undefined {
+  const read = files.readFile('proc/vmstat');
+  const counts = read.kind === 'read' ? [...read.text.matchAll(NODE_RECLAIM)] : [];
+  return counts.length === 0 ? undefined : counts.reduce((sum, [, count = '0']) => sum + BigInt(count), 0n);
+}
+
+/** memory.events would count the limits of pods and containers too. */
+function limitHits(cgroups: FileTree, cgroup: string): bigint | undefined {
+  const read = cgroups.readFile(`${cgroup}/memory.events.local`);
+  return read.kind === 'read' ? flatKeyedValue(read.text, 'max') : undefined;
+}
