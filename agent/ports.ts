@@ -145,6 +145,26 @@ export interface EvictionTarget {
   readonly timeoutMs?: number | undefined;
   /** Called by an evictor with a peer once that has answered; until then no other eviction begins. */
   readonly onAnswer?: () => void;
+  /** Called by the API evictor once the pod's deletion is accepted, now or earlier. */
+  readonly onAccepted?: () => void;
+  /** Called with what went wrong without ending the eviction. */
+  readonly onWarning?: (sentence: string) => void;
+}
+
+/** A pod with its cgroup. */
+export interface PlacedPod {
+  readonly pod: Pod;
+  readonly place: CgroupIdentity;
+}
+
+/** Stops pods on the node while the API server has the last word. Failures are returned as messages. */
+export interface Freezer {
+  /** Puts the pod on record, then freezes it until `release` aborts, and those of other calls for the same pod. */
+  freeze(target: PlacedPod, release: AbortSignal): Promise<string | undefined>;
+  /** Kills its containers, and leaves the sandbox to the kubelet. Does not wait for them to exit. */
+  kill(target: PlacedPod): Promise<string | undefined>;
+  /** Whether a container of it has a process, or that cannot be told. */
+  isRunning(target: PlacedPod): boolean;
 }
 
 /** Evicts pods. Failures of the machine or of a peer are outcomes and are never thrown. */

@@ -1,7 +1,7 @@
 import type { LimitWriter } from '../../cgroup/tree/limit-port.ts';
 import type { MemoryFile } from '../../cgroup/tree/memory-files.ts';
 import type { NodeCondition } from '../../config/signal.ts';
-import type { EvictionOrder, EvictionOutcome, Withheld, WithheldForTaint } from './eviction.ts';
+import type { Enforced, EvictionOrder, EvictionOutcome, Withheld, WithheldForTaint } from './eviction.ts';
 import type { ForecastNotice } from './forecast.ts';
 import type { Pod, QosClass } from './pod.ts';
 import type { ReliefEvent } from './relief.ts';
@@ -28,6 +28,7 @@ export type AgentComponent =
   | 'events'
   | 'eviction'
   | 'evictor'
+  | 'freezer'
   | 'journal'
   | 'listen'
   | 'lock'
@@ -150,6 +151,11 @@ export type AgentEvent =
       readonly tookMs: number;
       /** The grace period actually granted, which memory pressure can cut short. */
       readonly graceGrantedMs?: number | undefined;
+      readonly enforced?: Enforced | undefined;
+      /** The kernel's OOM killer struck in the pod before the eviction had ended it. */
+      readonly isOomKilled?: boolean;
+      /** What went wrong without ending the eviction. */
+      readonly warnings?: readonly string[];
       /** The agent stopped first: the eviction has not failed, it stays pending for the next run. */
       readonly isHandedOver?: boolean;
       /** The evictor stood in for the configured one. */

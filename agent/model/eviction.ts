@@ -129,6 +129,24 @@ export type EvictionOutcome =
   /** Nothing was done, by configuration; `because` names the cause, if known. */
   | { readonly kind: 'dry-run'; readonly because?: string };
 
+/** That nodeqos killed the containers of a pod whose deletion the API server had accepted. */
+export interface Kill {
+  /** Memory would not have lasted; it was terminating already and its last second is over; or the kubelet has not ended it. */
+  readonly because: 'running-out' | 'grace-cut' | 'overdue';
+  /** How long it could run after the acceptance. */
+  readonly graceMs: number;
+}
+
+/** What nodeqos did on the node to hasten an eviction through the API server. */
+export interface Enforced {
+  readonly frozenMs?: number;
+  readonly killed?: Kill;
+  /** Pods next in line that were leaking too. */
+  readonly alsoFrozen: readonly { readonly pod: Pod; readonly frozenMs: number }[];
+  /** Why a freeze or a kill did not happen. */
+  readonly failures: readonly string[];
+}
+
 /** Why a hard memory threshold counts as met under honest availability or counted swap. */
 export type Confirmation = 'stall' | 'running-out' | 'floor' | 'no-psi' | 'no-swap';
 

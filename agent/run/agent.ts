@@ -118,9 +118,9 @@ export class Agent {
     const signals = reader.signals(atMs);
     const pods = reader.pods(atMs);
     await this.#visibility.update({ atMs, signals, pods }, eviction, this.#config.remoteInputs);
-    const decision = await evictions.run({ atMs, signals, pods }, reader, eviction);
-    const kills = this.#deps.oomKills?.(pods.pods ?? []) ?? [];
-    await reporter.events(kills.map((kill) => ({ kind: 'oom-kill', ...kill })));
+    const oomKills = this.#deps.oomKills?.(pods.pods ?? []) ?? [];
+    const decision = await evictions.run({ atMs, signals, pods, oomKills }, reader, eviction);
+    await reporter.events(oomKills.map((kill) => ({ kind: 'oom-kill', ...kill })));
     await this.#reconcile(pods, atMs);
     if (this.#config.memoryQos === undefined) await this.#reportUnlisted(pods, atMs);
     const forecasts = await this.#forecasts.run({ atMs, signals, pods }, decision, this.#config);

@@ -1,7 +1,7 @@
 import type { LimitFailure, LimitVanished } from './limit-port.ts';
 
 /** Control files that may be read. */
-export type ReadableControlFile = 'cgroup.events' | 'cgroup.freeze' | 'cgroup.procs';
+export type ReadableControlFile = 'cgroup.events' | 'cgroup.freeze' | 'cgroup.procs' | 'memory.current';
 
 /** Control files that may be written: `cgroup.kill` takes 1 only. */
 export type WritableControlFile = 'cgroup.freeze' | 'cgroup.kill';

@@ -17,6 +17,7 @@ const MINE = '/api/v1/nodes/mine';
 const LABELS = { 'app.kubernetes.io/managed-by': 'nodeqos' };
 const NOT_READY = { key: 'node.kubernetes.io/not-ready', effect: 'NoSchedule' };
 const PRESSURE = { key: 'nodeqos.dev/memory-pressure', effect: 'NoSchedule' };
+const DISRUPTION = { type: 'DisruptionTarget', status: 'True' };
 const READY = { type: 'Ready', status: 'True' };
 
 type Request = readonly [method: string, path: string, body?: object];
@@ -84,6 +85,10 @@ function setStatus(status: object): Request {
   return ['PATCH', `${MINE}/status`, { status }];
 }
 
+function markPod(name: string, status: object): Request {
+  return ['PATCH', `${PODS}/${name}/status`, { status }];
+}
+
 /** The server loads policies in the background. */
 async function policiesLoaded(token: string): Promise<void> {
   const requests = { pods: evict('other'), node: evict('mine', {}), fields: taint() };
@@ -138,6 +143,7 @@ describe('overlays/evict', () => {
   it.each<[string, Request]>([
     ['evict its pod', evict('mine')],
     ['delete its pod', ['DELETE', `${PODS}/mine`]],
+    ['mark its pod as disrupted', markPod('mine', { conditions: [DISRUPTION] })],
     ['add its taint', taint(NOT_READY, PRESSURE)],
     [
       'add its condition',
@@ -154,6 +160,9 @@ describe('overlays/evict', () => {
     ['evict an unscheduled pod', evict('unscheduled'), 'may evict only'],
     ['evict without its label', evict('other', {}), 'must be labelled'],
     ['delete a pod of another node', ['DELETE', `${PODS}/other`], 'may delete only'],
+    ['mark a pod of another node', markPod('other', { conditions: [DISRUPTION] }), 'and mark no others'],
+    ['call its pod ready', markPod('mine', { conditions: [READY] }), 'DisruptionTarget of a pod'],
+    ['call its pod failed', markPod('mine', { phase: 'Failed' }), 'the conditions of a pod'],
     [
       'taint another Node',
       ['PATCH', '/api/v1/nodes/other', { spec: { taints: [NOT_READY, PRESSURE] } }],
@@ -206,6 +215,7 @@ describe('overlays/evict', () => {
         await story.hogReplaced();
         const writes = [
           'create pods/eviction',
+          'patch pods/status',
           'delete pods',
           'create events',
           'patch nodes',

@@ -50,6 +50,14 @@ const ENDED = {
   graceGrantedMs: 0,
   isHandedOver: true,
   isFallback: true,
+  enforced: {
+    frozenMs: 0,
+    killed: { because: 'running-out', graceMs: 0 },
+    alsoFrozen: [{ pod: FOR_PRESSURE.pod, frozenMs: 0 }],
+    failures: [],
+  },
+  isOomKilled: true,
+  warnings: [],
 } as const;
 
 const KINDS: Kinds = {
@@ -116,7 +124,7 @@ const KINDS: Kinds = {
     })),
   },
   eviction: {
-    when: 'Its outcome is known; `handedOver` if the agent stopped first',
+    when: 'Its outcome is known; `handedOver` if the agent stopped first; see also [what was done to the pod](../evictors.md#records)',
     events: [
       { ...ENDED, order: FOR_PRESSURE, outcome: { kind: 'refused', why: '' } },
       { ...ENDED, order: FOR_TAINT, outcome: { kind: 'dry-run', because: '' } },

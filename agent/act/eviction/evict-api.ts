@@ -21,6 +21,8 @@ const FIRST_POLL_MS = 200;
 const MAX_POLL_MS = 2000;
 /** The minimum timeout of the last request before a deadline. */
 const MIN_REQUEST_TIMEOUT_MS = 500;
+/** How long a deletion waits for the pod's condition to be set. */
+const CONDITION_TIMEOUT_MS = 1000;
 const MS_PER_SECOND = 1000;
 const BUDGET_REMEDY =
   "eviction.budgetRefused: delete would end it, as the kubelet's own evictions ignore budgets";
@@ -95,15 +97,16 @@ class ApiEviction {
   async run(): Promise<EvictionOutcome> {
     const outcome = this.#target.pod.terminating ? undefined : await this.#requestEviction();
     if (outcome !== undefined) return outcome;
+    this.#target.onAccepted?.();
     this.#answered();
     return await this.#untilGone();
   }
 
   /** Returns undefined once the server has accepted the eviction. */
   async #requestEviction(): Promise<EvictionOutcome | undefined> {
-    const asked = this.#signal.aborted ? undefined : await this.#send('eviction');
-    const isOverridden = asked?.kind === 'budget' && this.#options.budgetRefused === 'delete';
-    const verdict = isOverridden ? await this.#send('deletion') : asked;
+    const first = this.#signal.aborted ? undefined : await this.#send('eviction');
+    const isOverridden = first?.kind === 'budget' && this.#options.budgetRefused === 'delete';
+    const verdict = isOverridden ? await this.#delete() : first;
     if (verdict === undefined || (this.#signal.aborted && verdict.kind === 'unreachable')) {
       return stillThere('the agent stopped before the API server had answered');
     }
@@ -127,6 +130,38 @@ class ApiEviction {
         return status.kind === 'gone' ? status : { kind: 'unreachable', why: verdict.why };
       }
     }
+  }
+
+  /** Sets the condition that the Eviction API would have set, by which a Job tells a disruption from a failure. */
+  async #delete(): Promise<Verdict> {
+    const { client, clock } = this.#options;
+    const condition = {
+      type: 'DisruptionTarget',
+      status: 'True',
+      reason: 'DeletionByNodeqos',
+      message: 'nodeqos: deleting despite a PodDisruptionBudget',
+      lastTransitionTime: new Date(clock.wallMs()).toISOString().replace(/\.\d+Z$/, 'Z'),
+    };
+    // A UID cannot be changed, so a new pod of the same name rejects the patch.
+    const body = { metadata: { uid: this.#target.uid }, status: { conditions: [condition] } };
+    const request = { body, contentType: 'application/strategic-merge-patch+json' } as const;
+    const answer = await withDeadline({ clock, ms: CONDITION_TIMEOUT_MS, parent: this.#signal }, (over) =>
+      asked(client.request('PATCH', `${this.#path}/status`, request, over)),
+    );
+    const marked: Verdict =
+      typeof answer === 'string'
+        ? { kind: 'unreachable', why: answer }
+        : readVerdict(answer, { client, verb: 'patch', resource: 'pods/status' });
+    const verdict = await this.#send('deletion');
+    if (verdict.kind === 'accepted' && 'why' in marked) {
+      this.#target.onWarning?.(`it was deleted without the condition DisruptionTarget: ${marked.why}`);
+    }
+    return verdict;
+  }
+
+  get #path(): string {
+    const { namespace, name } = this.#target.pod;
+    return `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods/${encodeURIComponent(name)}`;
   }
 
   /** The server has said something about the pod. */
@@ -208,8 +243,7 @@ class ApiEviction {
 
   /** The answer, or why there is none. */
   async #request(method: string, end: string, body?: PlainRecord): Promise<ApiAnswer | string> {
-    const { namespace, name } = this.#target.pod;
-    const path = `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods/${encodeURIComponent(name)}${end}`;
+    const path = `${this.#path}${end}`;
     const sent = body === undefined ? {} : { body };
     const { client, clock } = this.#options;
     if (this.#target.timeoutMs === undefined)

@@ -61,15 +61,41 @@ export function openPodCgroup(control: ControlFiles, pod: Pod, place: CgroupIden
  * container's ID too, but is not the container.
  */
 function containerNames(names: readonly string[], pod: Pod): readonly string[] {
-  const ids = pod.containers.flatMap(({ containerId }) => (containerId?.id ? [containerId.id] : []));
-  const known = names.filter((name) => {
-    const bare = name.replace(/\.scope$/, '');
-    return (
-      !bare.includes('conmon') &&
-      ids.some((id) => bare === id || bare.endsWith(`-${id}`) || bare.endsWith(`:${id}`))
-    );
-  });
+  const known = names.filter((name) => !isConmon(name) && hasContainerId(name, pod));
   return known.length > 0 ? known : names;
+}
+
+function isConmon(name: string): boolean {
+  return name.includes('conmon');
+}
+
+function hasContainerId(name: string, { containers }: Pod): boolean {
+  const bare = name.replace(/\.scope$/, '');
+  const ids = containers.flatMap(({ containerId }) => (containerId?.id ? [containerId.id] : []));
+  return ids.some((id) => bare === id || bare.endsWith(`-${id}`) || bare.endsWith(`:${id}`));
+}
+
+/** A sandbox that only holds the pod's namespaces uses less than 1Mi. */
+const MAX_SANDBOX_BYTES = 16 * 1024 * 1024;
+
+/**
+ * Opens the children that have processes and hold the pod's memory: the containers that its status names, and whatever
+ * else is too large for a sandbox, such as a container that has just been restarted. The caller releases them.
+ */
+export function containersToKill(whole: CgroupHandle, pod: Pod): readonly CgroupHandle[] {
+  const children = whole.children();
+  return (children.kind === 'read' ? children.names : []).flatMap((name) => {
+    const child = isConmon(name) ? undefined : whole.child(name);
+    if (child?.kind !== 'held') return [];
+    if (!isEmpty(child.held) && (hasContainerId(name, pod) || isLarge(child.held))) return [child.held];
+    child.held.release();
+    return [];
+  });
+}
+
+function isLarge(cgroup: CgroupHandle): boolean {
+  const current = cgroup.read('memory.current');
+  return current.kind === 'read' && Number(current.text) > MAX_SANDBOX_BYTES;
 }
 
 /** Whether a cgroup is removed or unpopulated. An unreadable one counts as populated. */

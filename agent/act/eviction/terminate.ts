@@ -82,7 +82,7 @@ const ROUND_MS = 200;
  * killed individually. Returns an error message if nothing could be killed. Does not wait for the pod to disappear.
  */
 export async function killPod(
-  { whole, containers }: PodCgroup,
+  { whole, containers }: Pick<PodCgroup, 'whole' | 'containers'>,
   processes: Processes | undefined,
   clock: Clock,
 ): Promise<string | undefined> {
@@ -177,9 +177,9 @@ export async function thawLeftBehind(
   control: ControlFiles,
   place: CgroupIdentity,
 ): Promise<string | undefined> {
-  const opened = control.isCgroup2 ? control.hold(place.cgroup, place.inode) : undefined;
-  if (opened?.kind !== 'held') {
-    return opened?.kind === 'failed' ? opened.error : undefined;
+  const opened = control.hold(place.cgroup, place.inode);
+  if (opened.kind !== 'held') {
+    return opened.kind === 'failed' ? opened.error : undefined;
   }
   try {
     const frozen = opened.held.read('cgroup.freeze');

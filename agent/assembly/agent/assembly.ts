@@ -1,4 +1,6 @@
 import { setMaxListeners } from 'node:events';
+import { CgroupFreezer } from '../../act/eviction/freezer.ts';
+import { FrozenRecords } from '../../act/eviction/frozen-records.ts';
 import { PendingFile } from '../../act/eviction/pending-file.ts';
 import { hostProcesses } from '../../act/eviction/processes.ts';
 import { runningPodsOnly } from '../../decide/pods/list-coverage.ts';
@@ -7,7 +9,7 @@ import { type RunQuestion } from '../../inputs/question.ts';
 import type { RemoteClients } from '../../inputs/remote-clients.ts';
 import type { InputRoot } from '../../inputs/root.ts';
 import { statsSource } from '../../inputs/stats-source.ts';
-import { type Io, interruptibly } from '../../io.ts';
+import { type Io, interruptibly, reportWarnings } from '../../io.ts';
 import type { Observation } from '../../model/observation.ts';
 import { loadNative } from '../../native/load-native.ts';
 import { isNative, type Native, type NativeUnavailable } from '../../native/native.ts';
@@ -28,6 +30,7 @@ import type { Relief } from '../../run/relief/relief.ts';
 import { Reload } from '../../run/reload.ts';
 import { Wakeup } from '../../run/wakeup.ts';
 import { VERSION } from '../../version.ts';
+import { thawLeftovers } from '../limits/thaw.ts';
 import { type WritablePaths, writablePaths } from '../limits/write-session.ts';
 import { EvictionModeReporter } from './eviction-mode.ts';
 import { type HttpDependencies, type HttpEndpoint, lazyOverviews, prepareHttp } from './http.ts';
@@ -151,6 +154,7 @@ async function assembleFrom(
   const relief = createRelief({ env, current, access, reporter });
   const evictions = new EvictionStep({
     relief,
+    freezer: createFreezer(env, paths, access, reporter),
     clock,
     reporter,
     pending,
@@ -205,7 +209,11 @@ async function assembleFrom(
   );
   const formerClients: RemoteClients[] = [];
   const longLived = { access, memoryQos, current, formerClients };
-  const load = () => interruptibly(io, () => reloadConfiguration(env, longLived));
+  const load = () => {
+    // Loading may block, and a signal ends it without cleaning up.
+    evictions.thaw();
+    return interruptibly(io, () => reloadConfiguration(env, longLived));
+  };
   const reload: Reload = new Reload({ agent, reporter, manager, clock, load }, comparable(first));
   return {
     ...outputs,
@@ -227,6 +235,22 @@ async function assembleFrom(
     agent,
     pressureTrigger,
   };
+}
+
+function createFreezer(
+  { root, clock, processes }: AgentEnvironment,
+  { stateDirectory }: WritablePaths,
+  access: NodeWriteAccess,
+  reporter: EventReporter,
+): CgroupFreezer {
+  return new CgroupFreezer({
+    control: () => access.control,
+    records: new FrozenRecords(stateDirectory, readBootId(root.files) ?? null),
+    processes,
+    clock,
+    onThawFailure: (why) =>
+      void reporter.trouble('freezer', `a pod stays frozen (${why}); run nodeqos reset --thaw-only`),
+  });
 }
 
 /** The trace writer, sized by the settings at startup. It returns an error message when a write fails. */
@@ -257,6 +281,10 @@ function tracing(
 async function initialInputs(env: AgentEnvironment): Promise<AgentInputs> {
   const read = readAgentInputs(env);
   try {
+    // Before any peer is waited for: a frozen pod neither terminates nor serves.
+    const { mode, stateDir } = read.settings;
+    const { warnings } = await thawLeftovers(env.root, writablePaths(env.root, stateDir), mode !== 'enforce');
+    reportWarnings(env.io, warnings);
     const [failure] = await Promise.all([read.pods.first(), read.summary?.first()]);
     if (failure !== undefined && (env.question.once || !read.pods.isRemote)) throw failure;
     const { pods, whyUnavailable } = read.pods.list.read(env.clock.nowMs());

@@ -39,6 +39,8 @@ export async function runAgent(question: RunQuestion, io: Io): Promise<ExitStatu
     stopping.abort();
   };
   io.signal.addEventListener('abort', stop, { once: true });
+  // It thaws frozen pods, which a crash or a second signal must not skip.
+  process.once('exit', stop);
   io.signals?.waiveDeadlineWhile(() => resetsOnStop(assembly));
   io.signals?.catch();
 
@@ -58,6 +60,7 @@ export async function runAgent(question: RunQuestion, io: Io): Promise<ExitStatu
     // 5. Stop working. Started evictions are on disk, and the next run resumes them.
     manager.stopping();
     stop();
+    process.off('exit', stop);
     memoryQos.halt();
     const clusterDeadline = startClusterDeadline(io);
     await drain(assembly);

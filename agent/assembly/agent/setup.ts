@@ -258,6 +258,7 @@ export function evictionRules(
     policy: evictionPolicy(node.kubelet, settings, 'nodeqos', facts),
     evictor: evictions === 'on' ? evictorNamed(evictor, { ...deps, signalsThroughRuntime }) : dryEvictor,
     fallbacks: fallbacks.map((name) => evictorNamed(name, deps)),
+    mayKill: evictions === 'on' && evictor === 'api' && settings.eviction.evictor === 'auto',
     evictions,
     ...(because === undefined ? {} : { because }),
     ...(evictions === 'on' && kubelet === undefined && { newKubelet: () => env.kubelet.glance() }),

@@ -8,7 +8,6 @@ import {
   statedThresholds,
 } from '../../../config/policy.ts';
 import type { Signal } from '../../../config/signal.ts';
-import { thawLeftBehind } from '../../act/eviction/terminate.ts';
 import { thresholdsBehindKubelet } from '../../decide/eviction/thresholds/behind-kubelet.ts';
 import { alwaysMetWarnings } from '../../decide/eviction/thresholds/thresholds.ts';
 import { planWarnings } from '../../decide/memory-qos/plan-warnings.ts';
@@ -20,7 +19,7 @@ import { reportWarnings } from '../../io.ts';
 import { present } from '../../observe/files/present.ts';
 import { hostFactsOf } from '../../observe/node/host.ts';
 import type { NodeRoot } from '../../observe/node/root.ts';
-import type { CgroupIdentity, NodeReader } from '../../ports.ts';
+import type { NodeReader } from '../../ports.ts';
 import { humanDuration } from '../../text/human.ts';
 import { VERSION } from '../../version.ts';
 import { chooseLimitWriter, type LimitWriterChoice } from '../limits/limit-writer.ts';
@@ -161,12 +160,8 @@ async function writerFacts(
   return await chooseLimitWriter(root, node.layout.kubepods, memoryQos.writer);
 }
 
-/**
- * Loads the evictions that an earlier run left pending, for run/eviction/resume.ts to continue. A run that was killed may
- * have left a pod frozen. It is thawed first, since a frozen pod neither terminates nor serves.
- */
+/** Loads the evictions that an earlier run left pending, for run/eviction/resume.ts to continue. */
 export async function loadPendingEvictions({
-  env,
   pending,
   evictions,
   reporter,
@@ -176,26 +171,5 @@ export async function loadPendingEvictions({
   const left = pending.read();
   evictions.adopt(left.pending, left.recent);
   await access.ensure(agent.config.mode);
-  const problems = left.trouble === undefined ? [] : [left.trouble];
-  for (const { unfinished } of left.pending) {
-    const place = unfinished?.place;
-    if (place === undefined) continue;
-    const { control } = access;
-    const problem =
-      control === undefined ? stillFrozen(place, env.root.cgroups) : await thawLeftBehind(control, place);
-    if (problem !== undefined) problems.push(problem);
-  }
-  await reporter.trouble('pending', problems.length === 0 ? undefined : problems.join('; '));
-}
-
-/** Dry-run thaws nothing, but warns. */
-function stillFrozen(
-  { cgroup, inode }: CgroupIdentity,
-  tree: Assembly['env']['root']['cgroups'],
-): string | undefined {
-  const frozen = tree.readFile(`${cgroup}/cgroup.freeze`);
-  const isFrozen = tree.inodeOf(cgroup) === inode && frozen.kind === 'read' && frozen.text.trim() === '1';
-  return isFrozen
-    ? `${tree.nameOf(cgroup)} was left frozen by a run that was killed; write 0 to its cgroup.freeze, or run with --enforce`
-    : undefined;
+  await reporter.trouble('pending', left.trouble);
 }

@@ -140,6 +140,7 @@ function pretendCgroups(): ControlFiles {
       'cgroup.events': `populated ${Number(isPopulated)}\nfrozen 1\n`,
       'cgroup.freeze': '0\n',
       'cgroup.procs': '2\n',
+      'memory.current': '0\n',
     });
     return {
       ...PLACE,

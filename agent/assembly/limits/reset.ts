@@ -16,13 +16,15 @@ import {
 } from '../../../cgroup/write/reset.ts';
 import { readLimits, restoreJournal } from '../../act/memory-qos/restore.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
-import { loadConfiguration } from '../../inputs/configuration.ts';
+import { loadConfiguration, loadNodeqosSettings } from '../../inputs/configuration.ts';
 import { driverOf } from '../../inputs/machine.ts';
 import { type OnNodeQuestion } from '../../inputs/question.ts';
-import { loadRoot } from '../../inputs/root.ts';
-import { type Io } from '../../io.ts';
+import { type InputRoot, loadRoot } from '../../inputs/root.ts';
+import { type Io, reportWarnings } from '../../io.ts';
 import { type NodeRoot, requireCgroup2 } from '../../observe/node/root.ts';
 import { type ApplyReport, applyResult, dryRunResult, statusOfResults } from './apply-result.ts';
+import { DEFAULT_STATE_DIRECTORY } from './state-directory.ts';
+import { thawLeftovers } from './thaw.ts';
 import {
   mountOf,
   openJournal,
@@ -37,11 +39,36 @@ interface ResetQuestion extends OnNodeQuestion {
   /** Write the kernel's defaults instead of the journalled values. */
   readonly neutral: boolean;
   readonly dryRun: boolean;
+  /** Restore no limits. */
+  readonly thawOnly?: boolean;
 }
 
 /** `nodeqos reset`. Reads no pods, so that it works while their source is down. Throws Failure. */
 export async function resetLimits(question: ResetQuestion, io: Io): Promise<ApplyReport> {
   const root = await loadRoot(question.location);
+  const thawed = await thawLeftovers(root, writablePaths(root, stateDirOf(question, root)), question.dryRun);
+  const thawStatus = thawed.hasFailed ? EXIT.ioError : EXIT.ok;
+  if (question.thawOnly === true) {
+    const result = (question.dryRun ? dryRunResult : applyResult)([], {}, thawed.warnings);
+    return { result, status: thawStatus };
+  }
+  // At once, since what follows may fail.
+  reportWarnings(io, thawed.warnings);
+  const { result, status } = await restoreLimits(question, root, io);
+  return { result, status: status === EXIT.ok ? thawStatus : status };
+}
+
+/** A mistake in the configuration must not keep a pod frozen. */
+function stateDirOf({ files }: ResetQuestion, root: InputRoot): string {
+  try {
+    return loadNodeqosSettings(files, root).stateDir;
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error;
+    return DEFAULT_STATE_DIRECTORY;
+  }
+}
+
+async function restoreLimits(question: ResetQuestion, root: InputRoot, io: Io): Promise<ApplyReport> {
   const { kubelet, nodeqos } = loadConfiguration(question.files, root, io);
   const paths = writablePaths(root, nodeqos.stateDir);
   requireCgroup2(root);

@@ -1,6 +1,6 @@
 import type { NodeRoot } from '../../observe/node/root.ts';
 
-const DEFAULT_STATE_DIRECTORY = '/var/lib/nodeqos';
+export const DEFAULT_STATE_DIRECTORY = '/var/lib/nodeqos';
 
 /** Resolves `stateDir` inside the root; undefined for a capture, which has no state. */
 export function stateDirectoryIn(

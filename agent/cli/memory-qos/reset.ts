@@ -18,11 +18,16 @@ export const resetCommand = defineCommand({
       default: false,
       describe: 'Set min and low to 0 and high to max on every kubepods cgroup, with or without a journal',
     },
+    'thaw-only': {
+      type: 'boolean',
+      default: false,
+      describe: 'Only thaw the pods that a killed agent left frozen',
+    },
     'dry-run': { type: 'boolean', default: false, describe: 'Print what would be written, write nothing' },
   },
   run: async (args, io) => {
-    const { neutral, dryRun } = args;
-    const { result, status } = await resetLimits({ ...onNodeQuestion(args), neutral, dryRun }, io);
+    const { neutral, dryRun, thawOnly } = args;
+    const { result, status } = await resetLimits({ ...onNodeQuestion(args), neutral, dryRun, thawOnly }, io);
     printApplyResult(io, args.output, result);
     return status;
   },

@@ -1,7 +1,13 @@
-import type { Threshold } from '../../../config/signal.ts';
-import type { EvictionCause } from '../../model/eviction.ts';
+import type { Signal, Threshold } from '../../../config/signal.ts';
+import type { EvictionCause, Kill } from '../../model/eviction.ts';
 import type { Pod } from '../../model/pod.ts';
-import { bytesLeft, type MemoryTrend, NOISE_BYTES, timeLeftMs } from './signals/memory-trend.ts';
+import {
+  bytesLeft,
+  MEMORY_SIGNALS,
+  type MemoryTrend,
+  NOISE_BYTES,
+  timeLeftMs,
+} from './signals/memory-trend.ts';
 
 /** The grace period for a hard threshold or a local storage limit (kubelet: immediateEvictionGracePeriodSeconds). */
 export const IMMEDIATE_GRACE_SECONDS = 1;
@@ -41,6 +47,78 @@ export function mustCutGrace({ cause, remainingMs, atStart }: RunningGrace, tren
   const [before, now] = [bytesLeft(atStart, signal), bytesLeft(trend, signal)];
   const hasFallen = before !== undefined && now !== undefined && before - now > NOISE_BYTES;
   return hasFallen || timeLeftMs(trend, signal) < remainingMs + KILL_MARGIN_MS;
+}
+
+/** The signal of a hard memory threshold; undefined for every other cause. */
+export function hardMemorySignal(cause: EvictionCause): Signal | undefined {
+  return cause.kind === 'threshold' && isHardMemory(cause.threshold) ? cause.threshold.signal : undefined;
+}
+
+export function isHardMemory({ type, signal }: Threshold): boolean {
+  return type === 'hard' && MEMORY_SIGNALS.includes(signal);
+}
+
+/** The kubelet grants no container less (minimumGracePeriodInSeconds). */
+const KUBELET_MIN_GRACE_SECONDS = 2;
+
+/** The time that a pod evicted through the API was allowed; undefined if an earlier deletion has set it. */
+export function apiGraceMs(pod: Pod, askedSeconds: number, killed: Kill | undefined): number | undefined {
+  if (killed !== undefined) return killed.graceMs;
+  return pod.terminating ? undefined : Math.max(askedSeconds, KUBELET_MIN_GRACE_SECONDS) * 1000;
+}
+
+/** How long the kubelet may take to end a pod with a grace period of 1 s: a preStop hook, its 2 s, and its own delays. */
+const KUBELET_ENDS_WITHIN_MS = 5000;
+/** How long memory must last in any case, for the next tick and for a kill to free it. */
+const MIN_LASTING_MS = 1500;
+/** A fall counts as spread over this long at least. The signal moves in steps, and starting a hook takes memory too. */
+const FALL_SPAN_MS = 1000;
+
+/** A frozen pod is released if the API server has not answered by then. */
+export const ANSWER_WITHIN_MS = 2000;
+
+/** Whether memory would run out before the kubelet has ended a pod, of whose eviction it learned that long ago. */
+export function wouldNotLast(trend: MemoryTrend, signal: Signal, sinceAcceptedMs = 0): boolean {
+  const samples = trend.get(signal) ?? [];
+  const now = samples.at(-1);
+  if (now === undefined) return false;
+  const neededMs = Math.max(MIN_LASTING_MS, KUBELET_ENDS_WITHIN_MS - sinceAcceptedMs);
+  return samples.some(({ atMs, bytes }) => {
+    const fallBytes = bytes - now.bytes;
+    const spanMs = Math.max(FALL_SPAN_MS, now.atMs - atMs);
+    return fallBytes > NOISE_BYTES && (Number(fallBytes) * neededMs) / spanMs > Number(now.bytes);
+  });
+}
+
+/** A pod whose deletion the API server has accepted, at a hard memory threshold. */
+export interface AcceptedEviction {
+  readonly signal: Signal;
+  readonly sinceAcceptedMs: number;
+  /** It is frozen, so that memory has stopped falling and the pod cannot act on SIGTERM. */
+  readonly isFrozen: boolean;
+  /** It was terminating before, so the kubelet goes by another grace period. */
+  readonly cutsGrace: boolean;
+}
+
+/** Why nodeqos has to kill the pod's containers itself now; undefined: that is left to the kubelet. */
+export function killReason(eviction: AcceptedEviction, trend: MemoryTrend): Kill['because'] | undefined {
+  const { signal, sinceAcceptedMs, isFrozen, cutsGrace } = eviction;
+  if (isFrozen || wouldNotLast(trend, signal, sinceAcceptedMs)) return 'running-out';
+  if (sinceAcceptedMs < killDueAfterMs(cutsGrace)) return undefined;
+  return cutsGrace ? 'grace-cut' : 'overdue';
+}
+
+/** How long after the acceptance containers are killed, however long memory would last. */
+export function killDueAfterMs(cutsGrace: boolean): number {
+  return cutsGrace ? IMMEDIATE_GRACE_SECONDS * 1000 : KUBELET_ENDS_WITHIN_MS;
+}
+
+/** The share of the remaining memory that a pod may take while another is frozen. */
+const ALONGSIDE_SHARE = 8n;
+
+/** Whether a pod that is next in line has grown so much, since the first was frozen, that freezing one is not enough. */
+export function leaksAlongside(grownBytes: bigint, leftBytes: bigint): boolean {
+  return grownBytes > NOISE_BYTES && grownBytes * ALONGSIDE_SHARE > leftBytes;
 }
 
 /** The grace period the API grants when a delete request specifies none. */

@@ -2,7 +2,7 @@ import { amountsOf } from '../../decide/eviction/signals/accounting.ts';
 import { forecastEntry } from '../../decide/forecast/describe.ts';
 import { podMemoryLimitBytes } from '../../decide/pods/resources.ts';
 import type { AgentEvent, ReportedEvictionMode, TimedEvent } from '../../model/agent-event.ts';
-import type { EvictionEvidence, EvictionOrder, EvictionOutcome } from '../../model/eviction.ts';
+import type { Enforced, EvictionEvidence, EvictionOrder, EvictionOutcome } from '../../model/eviction.ts';
 import type { Pod } from '../../model/pod.ts';
 
 /**
@@ -138,6 +138,9 @@ function evictionFields({
   graceGrantedMs,
   tookMs,
   isHandedOver,
+  enforced,
+  isOomKilled,
+  warnings,
 }: EventOf<'eviction'>): object {
   return {
     ...orderFields(order),
@@ -148,6 +151,18 @@ function evictionFields({
     ...(reactionMs === undefined ? {} : { reactionMs: Math.round(reactionMs) }),
     tookMs: Math.round(tookMs),
     ...(graceGrantedMs === undefined ? {} : { graceGrantedMs: Math.round(graceGrantedMs) }),
+    ...(enforced === undefined ? {} : enforcedFields(enforced)),
+    ...(isOomKilled === true ? { oomKilled: true } : {}),
+    ...(warnings === undefined ? {} : { warnings }),
+  };
+}
+
+function enforcedFields({ frozenMs, killed, alsoFrozen }: Enforced): object {
+  const others = alsoFrozen.map((one) => ({ ...nameFields(one.pod), frozenMs: Math.round(one.frozenMs) }));
+  return {
+    ...(frozenMs === undefined ? {} : { frozenMs: Math.round(frozenMs) }),
+    ...(killed === undefined ? {} : { killedBecause: killed.because }),
+    ...(others.length === 0 ? {} : { alsoFrozen: others }),
   };
 }
 

@@ -13,7 +13,7 @@ import {
   type ReportedEvictionMode,
   type TimedEvent,
 } from '../../model/agent-event.ts';
-import type { Confirmation, EvictionCause, EvictionOrder } from '../../model/eviction.ts';
+import type { Confirmation, Enforced, EvictionCause, EvictionOrder, Kill } from '../../model/eviction.ts';
 import { humanBytes, humanDuration } from '../../text/human.ts';
 import { withClauses, withoutFullStop } from '../../text/sentences.ts';
 import { visible } from '../../text/visible.ts';
@@ -221,7 +221,31 @@ function evictingLine({ order, evictor, insteadOf }: EventOf<'evicting'>): Line 
       };
 }
 
-function evictionLine({
+function evictionLine(event: EventOf<'eviction'>): Line {
+  const { enforced, warnings = [] } = event;
+  const { level, text } = outcomeLine(event);
+  const clauses = [...(enforced === undefined ? [] : enforcedClauses(enforced)), ...warnings];
+  const isRaised = clauses.length > 0 && (level === 'debug' || (level === 'notice' && warnings.length > 0));
+  return { level: isRaised ? 'warning' : level, text: [text, ...clauses].join('; ') };
+}
+
+const KILLS: Readonly<Record<Kill['because'], string>> = {
+  'running-out': 'as memory would not have lasted',
+  'grace-cut': 'to cut its longer grace period short',
+  overdue: 'as its kubelet had not ended it',
+};
+
+function enforcedClauses({ frozenMs, killed, alsoFrozen }: Enforced): readonly string[] {
+  return [
+    ...(frozenMs === undefined ? [] : [`it was frozen for ${humanDuration(frozenMs)}`]),
+    ...(killed === undefined ? [] : [`nodeqos killed its containers ${KILLS[killed.because]}`]),
+    ...alsoFrozen.map(
+      (one) => `${podName(one.pod)} was growing too, and was frozen for ${humanDuration(one.frozenMs)}`,
+    ),
+  ];
+}
+
+function outcomeLine({
   order,
   evictor,
   outcome,
@@ -229,6 +253,8 @@ function evictionLine({
   tookMs,
   isHandedOver,
   isFallback,
+  isOomKilled,
+  enforced,
 }: EventOf<'eviction'>): Line {
   const name = podName(order.pod);
   if (isHandedOver === true) {
@@ -238,11 +264,16 @@ function evictionLine({
     };
   }
   switch (outcome.kind) {
-    case 'gone':
-      return {
-        level: 'notice',
-        text: `evicted ${name}: gone after ${humanDuration(tookMs)}${graceText(order, graceGrantedMs)} (evictor ${evictor})`,
-      };
+    case 'gone': {
+      const grace = enforced === undefined ? graceText(order, graceGrantedMs) : '';
+      const gone = `gone after ${humanDuration(tookMs)}${grace} (evictor ${evictor})`;
+      return isOomKilled === true
+        ? {
+            level: 'warning',
+            text: `the kernel's OOM killer struck ${name} before its eviction could end it: ${gone}`,
+          }
+        : { level: 'notice', text: `evicted ${name}: ${gone}` };
+    }
     case 'dry-run':
       return { level: 'notice', text: `would evict ${orderText(order)}` };
     case 'still-there':

@@ -1,6 +1,7 @@
 import type { NodeFacts } from '../../../config/eviction/derived.ts';
 import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
 import type { TaintEvictionMode } from '../../decide/taints/mode.ts';
+import type { OomKill } from '../../model/agent-event.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { CachedPods, Evictor, SignalObservation, TaintReading } from '../../ports.ts';
 
@@ -15,6 +16,8 @@ export interface EvictionRules {
   readonly evictor: Evictor;
   /** Tried in this order while the evictor's peer is unreachable at a hard memory threshold. */
   readonly fallbacks?: readonly Evictor[];
+  /** Whether an eviction through the API server may freeze and kill at a hard memory threshold. */
+  readonly mayKill?: boolean;
   readonly evictions: 'on' | 'dry' | 'off';
   /** Why evictions are dry-run only or disabled. */
   readonly because?: string;
@@ -35,6 +38,8 @@ export interface TickInput {
   readonly atMs: number;
   readonly signals: SignalObservation;
   readonly pods: CachedPods;
+  /** Since the tick before. */
+  readonly oomKills?: readonly OomKill[];
 }
 
 /** The pod list as decisions take it. */

@@ -1,7 +1,11 @@
-import { mustCutGrace } from '../../decide/eviction/grace.ts';
+import { childController } from '../../deadline.ts';
+import { apiGraceMs, mustCutGrace } from '../../decide/eviction/grace.ts';
 import type { MemoryTrend } from '../../decide/eviction/signals/memory-trend.ts';
-import type { EvictionCause, EvictionOrder, EvictionOutcome } from '../../model/eviction.ts';
-import type { CgroupIdentity, Clock, Evictor } from '../../ports.ts';
+import { podKey } from '../../decide/eviction/state/state.ts';
+import type { OomKill } from '../../model/agent-event.ts';
+import type { Enforced, EvictionCause, EvictionOrder, EvictionOutcome } from '../../model/eviction.ts';
+import type { CgroupIdentity, Clock, EvictionTarget, Evictor } from '../../ports.ts';
+import type { Enforcement } from './enforcement.ts';
 
 /** An eviction that is handed to an evictor. */
 export interface StartedEviction {
@@ -25,6 +29,11 @@ export interface EndedEviction extends StartedEviction {
   readonly endedAtMs: number;
   /** undefined: the pod was not asked to terminate. */
   readonly graceGrantedMs: number | undefined;
+  readonly enforced?: Enforced | undefined;
+  readonly isOomKilled?: boolean;
+  /** `takeEmptied` has returned it. */
+  readonly isEmptied?: boolean;
+  readonly warnings?: readonly string[];
 }
 
 export interface RunningDependencies {
@@ -35,68 +44,128 @@ export interface RunningDependencies {
   readonly signal: AbortSignal;
 }
 
+/** An eviction whose evictor has not returned yet. */
+interface Run {
+  readonly started: StartedEviction;
+  /** Aborted when a more urgent eviction of the same pod takes over. */
+  readonly over: AbortController;
+  readonly grace: GraceTimer | undefined;
+  readonly enforcement: Enforcement | undefined;
+  readonly warnings: string[];
+  isAnswered: boolean;
+  isOomKilled: boolean;
+  isEmptied: boolean;
+}
+
 /** Evictions that run in the background, since a pod may take its whole grace period to terminate. */
 export class RunningEvictions {
   readonly #deps: RunningDependencies;
-  readonly #running = new Map<Promise<void>, StartedEviction>();
-  readonly #unanswered = new Set<StartedEviction>();
-  readonly #graces = new Map<StartedEviction, GraceTimer>();
+  /** By pod. */
+  readonly #runs = new Map<string, Run>();
+  readonly #work = new Set<Promise<void>>();
   #ended: EndedEviction[] = [];
+  /** The pods in which this tick has found an OOM kill. */
+  #oomKilled: ReadonlySet<string> = new Set();
 
   constructor(deps: RunningDependencies) {
     this.#deps = deps;
   }
 
-  /** Calls the evictor without waiting for it. */
-  start(started: StartedEviction, trend: MemoryTrend): void {
-    const { evictor, order, place, gracePeriodSeconds, timeoutMs } = started;
-    if (evictor.name === 'api' || evictor.name === 'cri') this.#unanswered.add(started);
-    const onAnswer = (): void => {
-      this.#unanswered.delete(started);
+  /** Calls the evictor without waiting for it. An earlier eviction of the same pod ends without an outcome of its own. */
+  start(started: StartedEviction, trend: MemoryTrend, enforcement?: Enforcement): void {
+    const { evictor, order, gracePeriodSeconds } = started;
+    const key = podKey(order.pod);
+    this.#runs.get(key)?.over.abort();
+    const run: Run = {
+      started,
+      enforcement,
+      over: childController(this.#deps.signal),
+      // Through the API the kubelet terminates the pod, and it accepts no grace period below one second.
+      grace:
+        evictor.name === 'api'
+          ? undefined
+          : new GraceTimer(order.cause, gracePeriodSeconds * 1000, trend, this.#deps.clock),
+      warnings: [],
+      isAnswered: evictor.name !== 'api' && evictor.name !== 'cri',
+      isOomKilled: this.#oomKilled.has(key),
+      isEmptied: false,
     };
-    // Through the API the kubelet terminates the pod, and it accepts no grace period below one second.
-    const grace =
-      evictor.name === 'api'
-        ? undefined
-        : new GraceTimer(order.cause, gracePeriodSeconds * 1000, trend, this.#deps.clock);
-    if (grace !== undefined) this.#graces.set(started, grace);
-    const graceCut = grace === undefined ? {} : { graceCut: grace.cut };
-    const running = evictor
-      .evict(
-        { pod: order.pod, place, gracePeriodSeconds, timeoutMs, onAnswer, ...graceCut },
-        this.#deps.signal,
-      )
-      .catch((error: unknown) => failed(evictor, error))
-      .then((outcome) => {
-        onAnswer();
-        const grantedMs = grace?.grantedMs ?? gracePeriodSeconds * 1000;
-        const wasAsked = outcome.kind === 'gone' || outcome.kind === 'still-there';
-        this.end(started, outcome, wasAsked ? grantedMs : undefined);
-        this.#graces.delete(started);
-        this.#running.delete(running);
-        this.#deps.wake();
-      });
-    this.#running.set(running, started);
+    this.#runs.set(key, run);
+    const work = this.#evict(run).then(() => {
+      this.#work.delete(work);
+    });
+    this.#work.add(work);
+  }
+
+  async #evict(run: Run): Promise<void> {
+    const { started, grace, enforcement, over, warnings } = run;
+    const { evictor, order, place, gracePeriodSeconds, timeoutMs } = started;
+    const target: EvictionTarget = {
+      ...{ pod: order.pod, place, gracePeriodSeconds, timeoutMs },
+      ...(grace === undefined ? {} : { graceCut: grace.cut }),
+      onAnswer: () => {
+        run.isAnswered = true;
+      },
+      onAccepted: () => enforcement?.accepted(),
+      onWarning: (sentence) => warnings.push(sentence),
+    };
+    const outcome = await evictor
+      .evict(target, over.signal)
+      .catch((error: unknown) => failed(evictor, error));
+    over.abort();
+    const enforced = enforcement === undefined ? undefined : await enforcement.end();
+    if (this.#runs.get(podKey(order.pod)) !== run) return;
+    this.#runs.delete(podKey(order.pod));
+    const wasAsked = outcome.kind === 'gone' || outcome.kind === 'still-there';
+    const grantedMs = grace?.grantedMs ?? apiGraceMs(order.pod, gracePeriodSeconds, enforced?.killed);
+    this.#ended.push({
+      ...{ ...started, outcome, enforced, isOomKilled: run.isOomKilled, isEmptied: run.isEmptied },
+      warnings: [...warnings, ...(enforced?.failures ?? [])],
+      graceGrantedMs: wasAsked ? grantedMs : undefined,
+      endedAtMs: this.#deps.clock.nowMs(),
+    });
+    this.#deps.wake();
   }
 
   /** Cuts short each grace period that memory no longer allows. */
   reviewGraces(trend: MemoryTrend): void {
-    for (const grace of this.#graces.values()) grace.update(trend);
+    for (const { grace } of this.#runs.values()) grace?.update(trend);
   }
 
-  /** The evictions in progress. */
+  /** Marks the evictions whose pods the kernel has struck since the tick before, and those that this tick starts. */
+  noteOomKills(kills: readonly OomKill[]): void {
+    const struck = new Set(kills.flatMap(({ pod }) => (pod === undefined ? [] : podKey(pod))));
+    this.#oomKilled = struck;
+    for (const [key, run] of this.#runs) run.isOomKilled ||= struck.has(key);
+    this.#ended = this.#ended.map((one) =>
+      struck.has(podKey(one.order.pod)) ? { ...one, isOomKilled: true } : one,
+    );
+  }
+
+  /** The evictions in progress, but for those that `takeEmptied` has returned. */
   get started(): readonly StartedEviction[] {
-    return [...this.#running.values()];
+    return [...this.#runs.values()].flatMap(({ started, isEmptied }) => (isEmptied ? [] : started));
+  }
+
+  /** Those whose containers were killed and have exited since the previous call: only the kubelet's confirmation is missing. */
+  takeEmptied(): readonly (StartedEviction & { readonly emptiedAtMs: number })[] {
+    return [...this.#runs.values()].flatMap((run) => {
+      const emptiedAtMs = run.enforcement?.emptiedAtMs;
+      if (run.isEmptied || emptiedAtMs === undefined) return [];
+      run.isEmptied = true;
+      return { ...run.started, emptiedAtMs };
+    });
   }
 
   /** One whose peer has not answered yet, or whose failure has not been taken yet. */
   get unanswered(): StartedEviction | undefined {
-    return [...this.#unanswered][0] ?? this.#ended.find(({ outcome }) => outcome.kind !== 'gone');
+    const asking = [...this.#runs.values()].find(({ isAnswered }) => !isAnswered);
+    return asking?.started ?? this.#ended.find(({ outcome }) => outcome.kind !== 'gone');
   }
 
-  /** Queues an outcome for `take`. */
-  end(started: StartedEviction, outcome: EvictionOutcome, graceGrantedMs?: number): void {
-    this.#ended.push({ ...started, outcome, graceGrantedMs, endedAtMs: this.#deps.clock.nowMs() });
+  /** Queues the outcome of an eviction that needed no evictor. */
+  end(started: StartedEviction, outcome: EvictionOutcome): void {
+    this.#ended.push({ ...started, outcome, graceGrantedMs: undefined, endedAtMs: this.#deps.clock.nowMs() });
   }
 
   /** The evictions that have ended since the previous call. */
@@ -108,7 +177,7 @@ export class RunningEvictions {
 
   /** Resolves when no eviction is in progress. */
   async idle(): Promise<void> {
-    await Promise.all(this.#running.keys());
+    await Promise.all(this.#work);
   }
 }
 

@@ -1,5 +1,6 @@
 import { finishesWithin } from '../../deadline.ts';
 import { decideEviction, neededUsage } from '../../decide/eviction/decide.ts';
+import { isHardMemory, wouldNotLast } from '../../decide/eviction/grace.ts';
 import { withContainerUsage } from '../../decide/eviction/message.ts';
 import {
   evictionEnded,
@@ -40,6 +41,7 @@ import type { NodeReader } from '../../ports.ts';
 import type { EventReporter } from '../event-reporter.ts';
 import type { Relief } from '../relief/relief.ts';
 import { DeferredTrace } from './deferred-trace.ts';
+import { Enforcements, type EnforcementsDependencies } from './enforcements.ts';
 import { withEvidence } from './evidence.ts';
 import { EvictionNotices } from './notices.ts';
 import { InheritedEvictions } from './resume.ts';
@@ -53,7 +55,7 @@ interface PendingStore {
   save(pending: readonly PendingEviction[], recent: readonly RecentEviction[]): Promise<string | undefined>;
 }
 
-export interface EvictionDependencies extends RunningDependencies {
+export interface EvictionDependencies extends RunningDependencies, EnforcementsDependencies {
   readonly reporter: EventReporter;
   readonly pending: PendingStore;
   /** The reclaim ladder and the stuck detector, if they are in use. */
@@ -76,6 +78,7 @@ export class EvictionStep {
   readonly #deps: EvictionDependencies;
   readonly #notices: EvictionNotices;
   readonly #running: RunningEvictions;
+  readonly #enforcements: Enforcements;
   /** Evictions for NoExecute taints. */
   readonly taints: TaintEvictionStep;
   #inherited = new InheritedEvictions([]);
@@ -85,6 +88,7 @@ export class EvictionStep {
     this.#trace = new DeferredTrace((observation) => deps.trace(observation));
     this.#notices = new EvictionNotices(deps.reporter);
     this.#running = new RunningEvictions(deps);
+    this.#enforcements = new Enforcements(deps);
     this.taints = new TaintEvictionStep(deps);
   }
 
@@ -107,6 +111,11 @@ export class EvictionStep {
     return this.#deps.relief?.markStuck(usage) ?? usage;
   }
 
+  /** Releases every frozen pod at once. Its eviction goes on. */
+  thaw(): void {
+    this.#enforcements.thaw();
+  }
+
   /** Takes the evictions that an earlier run of the agent stored. */
   adopt(pending: readonly PendingEviction[], recent: readonly RecentEviction[] = []): void {
     this.#state = { ...this.#state, recent };
@@ -120,9 +129,11 @@ export class EvictionStep {
 
     // 1. React to falling memory, before anything is awaited.
     const isUrgent = this.#followMemory(input, rules);
+    const stopFile = this.#deps.stopFile?.();
+    this.#enforcements.review({ trend: this.#trend, pods: input.pods.pods ?? [], reader, rules, stopFile });
 
     // 2. Catch up on evictions that are under way, an earlier run's included.
-    const stopFile = this.#deps.stopFile?.();
+    this.#running.noteOomKills(input.oomKills ?? []);
     this.#resumeInherited(input, reader, rules, stopFile);
     await this.#recordOutcomes(policy);
     this.#state = syncRunningEvictions(this.#state, this.#running.started, podList(input), policy);
@@ -137,6 +148,7 @@ export class EvictionStep {
     const { state, decision, failed } = decideEviction(this.#state, observation, policy);
     this.#state = state;
     this.#observation = observation;
+    this.#enforcements.follow(decision.thresholds);
     await this.#notices.overdue(this.#withoutRunning(failed), state);
     if (failed.length > 0) await this.#save();
     await this.#notices.conditions(decision);
@@ -173,11 +185,16 @@ export class EvictionStep {
   }
 
   /** Shortens grace periods and waits for the disk as memory falls. Returns whether it is running out. */
-  #followMemory({ atMs, signals }: TickInput, { maxSampleAgeMs, evictions, policy }: EvictionRules): boolean {
+  #followMemory({ atMs, signals }: TickInput, rules: EvictionRules): boolean {
+    const { maxSampleAgeMs, evictions, policy, mayKill } = rules;
     this.#trend = withSamples(this.#trend, freshReadings(signals.readings, atMs, maxSampleAgeMs), atMs);
     this.#running.reviewGraces(this.#trend);
     const budgetMs = evictions === 'on' ? diskBudgetMs(this.#trend, policy.thresholds) : undefined;
-    this.#deps.reporter.hurry(budgetMs);
+    // Nothing waits for the disk before a freeze.
+    const mayFreeze =
+      mayKill === true &&
+      policy.thresholds.some((one) => isHardMemory(one) && wouldNotLast(this.#trend, one.signal));
+    this.#deps.reporter.hurry(mayFreeze ? 0 : budgetMs);
     return budgetMs !== undefined;
   }
 
@@ -194,18 +211,29 @@ export class EvictionStep {
     const observation = { ...podList(input), readings, layout, usage: undefined, stopFile };
     const context = { state: this.#state, observation, reader, rules };
     for (const { eviction, outcome } of this.#inherited.resume(context)) {
-      if (outcome === undefined) this.#running.start(eviction, this.#trend);
-      else this.#running.end(eviction, outcome);
+      if (outcome !== undefined) this.#running.end(eviction, outcome);
+      else this.#running.start(eviction, this.#trend, this.#enforcements.begin(eviction, true)?.enforcement);
     }
   }
 
   async #recordOutcomes(policy: EvictionPolicy): Promise<void> {
     const { reporter, signal } = this.#deps;
+    // Their memory is back, and must not count as coming back while the kubelet cleans up.
+    const emptied = this.#running.takeEmptied();
+    for (const { order, startedAtMs, emptiedAtMs: atMs } of emptied) {
+      this.#state = evictionEnded(
+        this.#state,
+        order,
+        { outcome: { kind: 'gone' }, atMs, startedAtMs },
+        policy,
+      );
+    }
     const ended = this.#running.take();
     for (const eviction of ended) {
       const { order, outcome, startedAtMs, endedAtMs, isFallback = false } = eviction;
+      const { enforced, isOomKilled = false, warnings = [] } = eviction;
       // An eviction that a shutdown interrupts has not failed: the next run resumes it.
-      if (!signal.aborted) {
+      if (!signal.aborted && eviction.isEmptied !== true) {
         const end = { outcome, atMs: endedAtMs, startedAtMs, isFallback };
         this.#state = evictionEnded(this.#state, order, end, policy);
       }
@@ -217,6 +245,9 @@ export class EvictionStep {
         reactionMs: eviction.reactionMs,
         tookMs: endedAtMs - startedAtMs,
         graceGrantedMs: eviction.graceGrantedMs,
+        ...(enforced === undefined ? {} : { enforced }),
+        ...(isOomKilled ? { isOomKilled } : {}),
+        ...(warnings.length === 0 ? {} : { warnings }),
         ...(isFallback ? { isFallback } : {}),
         ...(signal.aborted && outcome.kind === 'still-there' ? { isHandedOver: true } : {}),
       });
@@ -288,7 +319,7 @@ export class EvictionStep {
   async #start(
     decided: EvictionOrder,
     reader: NodeReader,
-    { evictor: configured, fallbacks = [] }: EvictionRules,
+    { evictor: configured, fallbacks = [], policy, mayKill }: EvictionRules,
     thresholds: readonly ThresholdStatus[],
   ): Promise<void> {
     const { clock, reporter } = this.#deps;
@@ -301,6 +332,11 @@ export class EvictionStep {
     const isFallback = fallback !== undefined;
     const evictor = (isFallback ? fallbacks[fallback] : undefined) ?? configured;
     this.#state = withResumeInfo(evictionStarted(this.#state, order, startedAtMs), order, place);
+    const { enforcement, frozen } = this.#enforcements.begin({ order, evictor, place }) ?? {};
+    if (mayKill === true) {
+      await frozen;
+      reporter.hurry(diskBudgetMs(this.#trend, policy.thresholds));
+    }
     // The audit record comes first: the next run resumes whatever is pending on disk, but no longer has the ranking.
     await reporter.event({
       kind: 'evicting',
@@ -318,6 +354,7 @@ export class EvictionStep {
         reactionMs: order.retry === undefined ? reactionMs(order, thresholds, clock.nowMs()) : undefined,
       },
       this.#trend,
+      enforcement,
     );
   }
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { createCgroupEvictor } from '../../../agent/act/eviction/evict-cgroup.ts';
-import type { Evictor, NodeReader } from '../../../agent/ports.ts';
+import type { NodeReader } from '../../../agent/ports.ts';
 import { auditRecord } from '../../../agent/report/audit/audit-record.ts';
 import { eventLine } from '../../../agent/report/log/event-line.ts';
 import { EventReporter } from '../../../agent/run/event-reporter.ts';
@@ -22,7 +22,6 @@ interface Leak {
   readonly threshold?: Threshold;
   /** How long each write to disk takes. */
   readonly diskMs?: number;
-  readonly evictor?: Evictor['name'];
 }
 
 /** A node with one pod that ignores SIGTERM. */
@@ -88,7 +87,7 @@ async function run(leak: Leak) {
     },
   });
   const { control, processes } = kernel;
-  const evictor = { ...createCgroupEvictor({ control, processes, clock }), name: leak.evictor ?? 'cgroup' };
+  const evictor = createCgroupEvictor({ control, processes, clock });
   const policy = policyOf([leak.threshold ?? hard('memory.available', '100Mi')], {
     maxPodGracePeriodSeconds: 3,
   });
@@ -142,7 +141,6 @@ describe('a leaker that ignores SIGTERM', () => {
       { availableMib: steady, threshold: soft('memory.available', '150Mi', 0.5) },
       3000,
     ],
-    ['it is evicted through the API', { availableMib: steady, evictor: 'api' }, 1000],
   ])('keeps all of its grace where %s', async (_, leak, graceGrantedMs) => {
     const { termMs = Number.NaN, killMs, records } = await run(leak);
     expect(killMs).toBe(termMs + graceGrantedMs);

@@ -36,6 +36,7 @@ export const DYING = there({ deletionTimestamp: '2026-03-04T05:06:08Z' });
 export interface Scene {
   readonly tell?: readonly ScriptedAnswer[];
   readonly look?: readonly ScriptedAnswer[];
+  readonly mark?: readonly ScriptedAnswer[];
   readonly remove?: readonly ScriptedAnswer[];
   readonly metadata?: PlainRecord;
   readonly grace?: number;
@@ -48,6 +49,7 @@ export interface Played {
   /** `method end` at seconds. */
   readonly asked: readonly string[];
   readonly api: ScriptedApi;
+  readonly warnings: readonly string[];
   readonly endedAtMs: number | undefined;
 }
 
@@ -57,6 +59,7 @@ export async function play(scene: Scene, forMs = 120_000): Promise<Played> {
   const answers = {
     POST: [...(scene.tell ?? [TOLD])],
     GET: [...(scene.look ?? [GONE])],
+    PATCH: [...(scene.mark ?? [there()])],
     DELETE: [...(scene.remove ?? [TOLD])],
   };
   const api = new ScriptedApi(clock, ({ method }) => {
@@ -65,7 +68,9 @@ export async function play(scene: Scene, forMs = 120_000): Promise<Played> {
   });
   const evictor = createApiEvictor({ client: api, clock, budgetRefused: scene.budgetRefused ?? 'pass-over' });
   const parts: PodParts = { metadata: { namespace: 'shop', name: 'cache', uid: 'u1', ...scene.metadata } };
-  const target = { pod: podOf(parts), place: undefined, gracePeriodSeconds: scene.grace ?? 1 };
+  const warnings: string[] = [];
+  const onWarning = (sentence: string) => warnings.push(sentence);
+  const target = { pod: podOf(parts), place: undefined, gracePeriodSeconds: scene.grace ?? 1, onWarning };
   const end = new AbortController();
   let outcome: EvictionOutcome | undefined;
   let endedAtMs: number | undefined;
@@ -82,5 +87,5 @@ export async function play(scene: Scene, forMs = 120_000): Promise<Played> {
   const asked = api.requests.map(
     ({ method, path, atMs }) => `${method}${path.slice(POD.length)} ${atMs / 1000}`,
   );
-  return { outcome, asked, api, endedAtMs };
+  return { outcome, asked, api, warnings, endedAtMs };
 }

@@ -45,6 +45,8 @@ export interface KernelLimits {
  */
 export class FakeKernel implements Clock {
   readonly log: string[] = [];
+  /** memory.current by cgroup. */
+  readonly usedBytes = new Map<string, number>();
   readonly #limits: KernelLimits;
   readonly #cgroups = new Map<string, Cgroup>();
   readonly #processes = new Map<number, FakeProcess & { held: boolean }>();
@@ -94,6 +96,10 @@ export class FakeKernel implements Clock {
 
   isFrozen(path: string): boolean {
     return this.#cgroups.get(path)?.freeze === '1';
+  }
+
+  isPopulated(path: string): boolean {
+    return this.#below(path).length > 0;
   }
 
   at(atMs: number, happen: () => void): this {
@@ -180,6 +186,8 @@ export class FakeKernel implements Clock {
     switch (file) {
       case 'cgroup.procs':
         return { kind: 'read', text: [...cgroup.pids].map((pid) => `${pid}\n`).join('') };
+      case 'memory.current':
+        return { kind: 'read', text: `${this.usedBytes.get(path) ?? 0}\n` };
       case 'cgroup.freeze':
         return this.#limits.hasFreeze === false
           ? { kind: 'missing' }

@@ -10,7 +10,7 @@ spec:
       - apiGroups: [""]
         apiVersions: [v1]
         operations: [UPDATE]
-        resources: [nodes, nodes/status]
+        resources: [nodes, nodes/status, pods/status]
       - apiGroups: [""]
         apiVersions: [v1]
         operations: [DELETE]
@@ -37,7 +37,7 @@ spec:
       message: an agent may change only its own Node
       reason: Forbidden
     - expression: request.kind.kind != 'Pod' || dyn(oldObject).spec.?nodeName.orValue('') == variables.node
-      message: an agent may delete only the pods of its own node
+      message: an agent may delete only the pods of its own node, and mark no others
       reason: Forbidden
     - expression: >-
         request.kind.kind != 'Event' ||
@@ -115,7 +115,7 @@ spec:
       - apiGroups: [""]
         apiVersions: [v1]
         operations: [UPDATE]
-        resources: [nodes, nodes/status]
+        resources: [nodes, nodes/status, pods/status]
   matchConditions:
     - name: is-agent
       expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:nodeqos$')
@@ -128,7 +128,7 @@ spec:
         variables.pairs.all(pair, ['metadata', 'spec', 'status'].all(part, pair[0][part].all(field,
         field in ['managedFields', 'resourceVersion', 'taints', 'conditions'] ||
         (field in pair[1][part] && pair[0][part][field] == pair[1][part][field]))))
-      message: an agent may change only the taints and conditions of a Node
+      message: an agent may change only the taints and conditions of a Node, and the conditions of a pod
       reason: Forbidden
     - expression: >-
         variables.pairs.all(pair, pair[0].spec.?taints.orValue([]).all(taint,
@@ -138,8 +138,9 @@ spec:
       reason: Forbidden
     - expression: >-
         variables.pairs.all(pair, pair[0].status.?conditions.orValue([]).all(condition,
-        condition.type.startsWith('nodeqos.dev/') || condition in pair[1].status.?conditions.orValue([])))
-      message: an agent may change only conditions under nodeqos.dev/
+        (request.kind.kind == 'Pod' ? condition.type == 'DisruptionTarget' : condition.type.startsWith('nodeqos.dev/')) ||
+        condition in pair[1].status.?conditions.orValue([])))
+      message: an agent may change only conditions under nodeqos.dev/, and DisruptionTarget of a pod
       reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -52,13 +52,37 @@ describe('a budget that refuses', () => {
   it('delete: is not asked a second time, and the pod is deleted with its grace and its UID', async () => {
     const { outcome, api, asked } = await play({ tell: [BUDGET], budgetRefused: 'delete', grace: 20 });
     expect(outcome).toEqual({ kind: 'gone' });
-    expect(asked).toEqual(['POST/eviction 0', 'DELETE 0', 'GET 0']);
-    expect(api.requests[1]).toEqual({
+    expect(asked).toEqual(['POST/eviction 0', 'PATCH/status 0', 'DELETE 0', 'GET 0']);
+    expect(api.requests[2]).toEqual({
       atMs: 0,
       method: 'DELETE',
       path: POD,
       body: { apiVersion: 'v1', kind: 'DeleteOptions', gracePeriodSeconds: 20, preconditions: { uid: 'u1' } },
     });
+  });
+
+  it('delete: first marks that very pod as the target of a disruption', async () => {
+    const { api, warnings } = await play({ tell: [BUDGET], budgetRefused: 'delete' });
+    expect(api.requests[1]).toMatchObject({
+      contentType: 'application/strategic-merge-patch+json',
+      body: {
+        metadata: { uid: 'u1' },
+        status: { conditions: [{ type: 'DisruptionTarget', status: 'True' }] },
+      },
+    });
+    expect(warnings).toEqual([]);
+  });
+
+  it.each([
+    ['the role lacks the right', refusal(403), 'allow it the verb "patch" on pods/status'],
+    ['the server does not answer that', 'hangs' as const, 'it was broken off'],
+  ])('delete: deletes without the mark, and says so, where %s', async (_, mark, why) => {
+    const { outcome, warnings } = await play({ tell: [BUDGET], mark: [mark], budgetRefused: 'delete' });
+    expect(outcome).toEqual({ kind: 'gone' });
+    expect(warnings).toEqual([
+      expect.stringContaining('it was deleted without the condition DisruptionTarget'),
+    ]);
+    expect(warnings[0]).toContain(why);
   });
 
   it('delete: names what the role lacks', async () => {

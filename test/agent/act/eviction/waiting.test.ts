@@ -88,13 +88,11 @@ describe('a pod that an agent left frozen', () => {
     expect(kernel.held).toBe(0);
   });
 
-  it.each([
-    ['is not touched where it is another one by now', new FakeKernel(), 1n],
-    ['is not touched on a fake tree', new FakeKernel({ isCgroup2: false }), 0n],
-  ])('%s', async (_, kernel, otherBy) => {
+  it('is not touched where it is another one by now', async () => {
+    const kernel = new FakeKernel();
     const inode = kernel.cgroup('pod');
     kernel.freeze('pod');
-    expect(await thawLeftBehind(kernel.control, { cgroup: 'pod', inode: inode + otherBy })).toBeUndefined();
+    expect(await thawLeftBehind(kernel.control, { cgroup: 'pod', inode: inode + 1n })).toBeUndefined();
     expect(kernel.log).toEqual([]);
   });
 

@@ -1,0 +1,142 @@
+import type { CgroupHandle, ControlFiles } from '../../../cgroup/tree/control-port.ts';
+import type { Clock, Freezer, PlacedPod } from '../../ports.ts';
+import type { FrozenRecords } from './frozen-records.ts';
+import { containersToKill, isCgroupOf, processesIn } from './pod-cgroup.ts';
+import type { Processes } from './processes.ts';
+import { killPod } from './terminate.ts';
+
+export interface FreezerOptions {
+  /** undefined while the cgroup mount is not open. */
+  control(): ControlFiles | undefined;
+  readonly records: Pick<FrozenRecords, 'add' | 'remove'>;
+  /** undefined on a fake tree. */
+  readonly processes: Processes | undefined;
+  readonly clock: Clock;
+  /** Called for a pod that stays frozen. */
+  onThawFailure(sentence: string): void;
+}
+
+/** A pod that is frozen, or about to be. */
+interface Frozen {
+  readonly whole: CgroupHandle;
+  /** The release signals of those who want it frozen. */
+  readonly holders: Set<AbortSignal>;
+  /** Why it was not frozen. */
+  readonly failure: Promise<string | undefined>;
+}
+
+/**
+ * Freezes the pod's cgroup, not those of its containers. So the runtime sees no paused container, which would fail probes
+ * and `exec` instead of delaying them, and a container that the kubelet restarts is frozen from its start.
+ */
+export class CgroupFreezer implements Freezer {
+  readonly #options: FreezerOptions;
+  readonly #frozen = new Map<bigint, Frozen>();
+  /** The removal of a pod's last record, which must not overtake its next one. */
+  readonly #removals = new Map<bigint, Promise<void>>();
+
+  constructor(options: FreezerOptions) {
+    this.#options = options;
+  }
+
+  async freeze(target: PlacedPod, release: AbortSignal): Promise<string | undefined> {
+    const frozen = this.#frozen.get(target.place.inode) ?? this.#begin(target, release);
+    if (typeof frozen === 'string') return frozen;
+    frozen.holders.add(release);
+    return await frozen.failure;
+  }
+
+  async kill(target: PlacedPod): Promise<string | undefined> {
+    const { processes, clock } = this.#options;
+    const whole = this.#open(target);
+    if (typeof whole === 'string') return whole;
+    const containers = containersToKill(whole, target.pod);
+    try {
+      const failures = await Promise.all(
+        containers.map((container) => killPod({ whole: container, containers: [] }, processes, clock)),
+      );
+      return failures.find((failure) => failure !== undefined);
+    } finally {
+      for (const held of [...containers, whole]) held.release();
+    }
+  }
+
+  isRunning({ pod, place }: PlacedPod): boolean {
+    const opened = this.#options.control()?.hold(place.cgroup, place.inode);
+    if (opened?.kind !== 'held') return opened?.kind !== 'vanished';
+    const containers = containersToKill(opened.held, pod);
+    for (const held of [...containers, opened.held]) held.release();
+    return containers.length > 0;
+  }
+
+  #open({ pod, place }: PlacedPod): CgroupHandle | string {
+    const { processes } = this.#options;
+    if (!isCgroupOf(place.cgroup, pod)) return `${place.cgroup} does not carry the UID of the pod`;
+    const opened = this.#options.control()?.hold(place.cgroup, place.inode);
+    if (opened?.kind !== 'held') return opened?.error ?? 'the cgroup mount cannot be opened';
+    if (processes === undefined || !processesIn(opened.held).includes(processes.ownPid)) return opened.held;
+    opened.held.release();
+    return 'nodeqos itself runs in this pod';
+  }
+
+  #begin(target: PlacedPod, release: AbortSignal): Frozen | string {
+    const whole = this.#open(target);
+    if (typeof whole === 'string') return whole;
+    const before = whole.read('cgroup.freeze');
+    if (before.kind !== 'read' || before.text.trim() !== '0') {
+      whole.release();
+      return before.kind === 'read'
+        ? 'another program has frozen it'
+        : `${whole.cgroup} has no cgroup.freeze`;
+    }
+    const holders = new Set([release]);
+    const frozen = { whole, holders, failure: this.#recordAndFreeze(whole, holders) };
+    this.#frozen.set(whole.inode, frozen);
+    return frozen;
+  }
+
+  async #recordAndFreeze(whole: CgroupHandle, holders: Set<AbortSignal>): Promise<string | undefined> {
+    await this.#removals.get(whole.inode);
+    const failure = (await this.#options.records.add(whole)) ?? (await freezeUnlessReleased(whole, holders));
+    if (failure === undefined) this.#thawWhenReleased(whole, holders);
+    else this.#forget(whole, true);
+    return failure;
+  }
+
+  /** The write that thaws is made within the last abort, since the process may be about to exit. */
+  #thawWhenReleased(whole: CgroupHandle, holders: Set<AbortSignal>): void {
+    const holder = [...holders].find(({ aborted }) => !aborted);
+    if (holder !== undefined) {
+      holder.addEventListener('abort', () => this.#thawWhenReleased(whole, holders), { once: true });
+      return;
+    }
+    const thawing = whole.write('cgroup.freeze', '0');
+    this.#frozen.delete(whole.inode);
+    void thawing.then((thawed) => {
+      if (thawed.kind === 'failed') this.#options.onThawFailure(thawed.error);
+      this.#forget(whole, thawed.kind !== 'failed');
+    });
+  }
+
+  #forget(whole: CgroupHandle, isThawed: boolean): void {
+    const { inode } = whole;
+    if (this.#frozen.get(inode)?.whole === whole) this.#frozen.delete(inode);
+    whole.release();
+    // A freeze that has begun since keeps the record.
+    if (!isThawed || this.#frozen.has(inode)) return;
+    const removal = this.#options.records.remove(whole).then(() => {
+      if (this.#removals.get(inode) === removal) this.#removals.delete(inode);
+    });
+    this.#removals.set(inode, removal);
+  }
+}
+
+async function freezeUnlessReleased(
+  whole: CgroupHandle,
+  holders: Set<AbortSignal>,
+): Promise<string | undefined> {
+  if ([...holders].every(({ aborted }) => aborted)) return 'its record was not written in time';
+  const written = await whole.write('cgroup.freeze', '1');
+  if (written.kind === 'written') return undefined;
+  return written.kind === 'missing' ? `${whole.cgroup} has no cgroup.freeze` : written.error;
+}

@@ -1,0 +1,84 @@
+import { controlFiles } from '../../../cgroup/disk/control-files.ts';
+import { closeMount, openMount } from '../../../cgroup/disk/mount.ts';
+import { type Warning, warning } from '../../../cgroup/warning.ts';
+import { FrozenRecords } from '../../act/eviction/frozen-records.ts';
+import { PendingFile } from '../../act/eviction/pending-file.ts';
+import { thawLeftBehind } from '../../act/eviction/terminate.ts';
+import { readBootId } from '../../observe/node/machine.ts';
+import type { NodeRoot } from '../../observe/node/root.ts';
+import type { CgroupIdentity } from '../../ports.ts';
+import type { WritablePaths } from './write-session.ts';
+
+/** A warning for each pod that was found frozen. */
+export interface ThawReport {
+  readonly warnings: readonly Warning[];
+  readonly hasFailed: boolean;
+}
+
+/**
+ * Thaws the pods that a killed agent left frozen. It needs no lock, journal or free disk, so that none of them can keep a
+ * pod frozen. A dry run only names them.
+ */
+export async function thawLeftovers(
+  root: NodeRoot,
+  paths: WritablePaths,
+  isDryRun: boolean,
+): Promise<ThawReport> {
+  const bootId = readBootId(root.files) ?? null;
+  const store = new FrozenRecords(paths.stateDirectory, bootId);
+  const { records, problems } = store.list();
+  // The cgroup evictor freezes a pod for a moment too, once its eviction is pending.
+  const { pending } = new PendingFile(paths.stateDirectory, bootId).read();
+  const places = [
+    ...records.map(({ place }) => place),
+    ...pending.map(({ unfinished }) => unfinished?.place),
+  ];
+  const warnings = problems.map((problem) => warning('frozen-pods-unknown', problem));
+  const stillFrozen = new Set<bigint>();
+  for (const place of places) {
+    if (place === undefined || stillFrozen.has(place.inode) || !isFrozen(root, place)) continue;
+    const why = isDryRun ? 'this is a dry run' : await thaw(root, paths, place);
+    if (why !== undefined) stillFrozen.add(place.inode);
+    warnings.push(frozenWarning(root, place, why));
+  }
+  if (isDryRun) return { warnings, hasFailed: false };
+  for (const { path, place } of records) {
+    if (place === undefined || !stillFrozen.has(place.inode)) await store.discard(path);
+  }
+  return { warnings, hasFailed: stillFrozen.size > 0 };
+}
+
+function isFrozen({ cgroups }: NodeRoot, { cgroup, inode }: CgroupIdentity): boolean {
+  const frozen = cgroups.readFile(`${cgroup}/cgroup.freeze`);
+  return frozen.kind === 'read' && frozen.text.trim() === '1' && cgroups.inodeOf(cgroup) === inode;
+}
+
+async function thaw(
+  root: NodeRoot,
+  paths: WritablePaths,
+  place: CgroupIdentity,
+): Promise<string | undefined> {
+  const mount = openMount(paths.cgroupMountPath, root.kind !== 'host' || root.isFake);
+  if (!mount.ok) return mount.message;
+  try {
+    return await thawLeftBehind(controlFiles(mount.value), place);
+  } finally {
+    closeMount(mount.value);
+  }
+}
+
+function frozenWarning(
+  { cgroups }: NodeRoot,
+  { cgroup }: CgroupIdentity,
+  whyNotThawed: string | undefined,
+): Warning {
+  const left = `${cgroups.nameOf(cgroup)} was left frozen by a run that was killed`;
+  const found =
+    whyNotThawed === undefined
+      ? warning('pod-thawed', `${left}; it is thawed now`)
+      : warning(
+          'pod-frozen',
+          `${left}, and is not thawed (${whyNotThawed}); run nodeqos reset --thaw-only, or write 0 to its cgroup.freeze`,
+        );
+  return { ...found, cgroup };
+}

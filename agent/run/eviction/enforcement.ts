@@ -1,0 +1,223 @@
+import type { Signal } from '../../../config/signal.ts';
+import { childController, finishesWithin } from '../../deadline.ts';
+import {
+  ANSWER_WITHIN_MS,
+  killDueAfterMs,
+  killReason,
+  leaksAlongside,
+  wouldNotLast,
+} from '../../decide/eviction/grace.ts';
+import { bytesLeft, type MemoryTrend } from '../../decide/eviction/signals/memory-trend.ts';
+import type { Enforced, Kill } from '../../model/eviction.ts';
+import type { Pod } from '../../model/pod.ts';
+import type { Clock, Freezer, PlacedPod } from '../../ports.ts';
+
+/** How long the request waits for the freeze, which waits for its record. A later freeze still takes effect. */
+const RECORD_WITHIN_MS = 100;
+/** How often other leakers and killed containers are looked at. */
+const WATCH_INTERVAL_MS = 20;
+/** How long killed containers may take to exit before other leakers are thawed regardless. */
+const EXIT_WITHIN_MS = 1000;
+
+export interface EnforcementDependencies {
+  readonly freezer: Freezer;
+  readonly clock: Clock;
+  /** Aborted on shutdown. */
+  readonly signal: AbortSignal;
+  wake(): void;
+}
+
+/** The pods that could be evicted next. */
+export interface NextInLine {
+  readonly pods: readonly Pod[];
+  /** undefined: it has no cgroup. */
+  placed(pod: Pod): PlacedPod | undefined;
+  /** What each of them uses now. */
+  usedBytes(): ReadonlyMap<Pod, bigint>;
+}
+
+/** An eviction through the API server at a hard memory threshold. */
+export interface EnforcedEviction extends PlacedPod {
+  readonly signal: Signal;
+  /** The pod was terminating before, with a longer grace period. */
+  readonly cutsGrace: boolean;
+  readonly next: NextInLine;
+  /** Whether the pod may be frozen; asking uses up its one freeze. */
+  takeFreeze(): boolean;
+}
+
+interface Freeze {
+  readonly pod: Pod;
+  readonly sinceMs: number;
+  untilMs?: number;
+}
+
+/**
+ * Gets one pod's memory back in time, where the kubelet would be too slow: freezes the pod while the API server is asked, and
+ * kills its containers once that has accepted. The rules are in decide/eviction/grace.ts.
+ */
+export class Enforcement {
+  readonly #eviction: EnforcedEviction;
+  readonly #deps: EnforcementDependencies;
+  readonly #over: AbortController;
+  /** Aborting them thaws the pod, and the other leakers. */
+  #own: AbortController | undefined;
+  #others: AbortController | undefined;
+  #trend: MemoryTrend = new Map();
+  #isAllowed = true;
+  #acceptedAtMs: number | undefined;
+  #killed: Kill | undefined;
+  #killing: Promise<void> | undefined;
+  #emptiedAtMs: number | undefined;
+  readonly #freezes: Freeze[] = [];
+  readonly #failures = new Set<string>();
+
+  constructor(eviction: EnforcedEviction, deps: EnforcementDependencies) {
+    this.#eviction = eviction;
+    this.#deps = deps;
+    this.#over = childController(deps.signal);
+  }
+
+  get isOver(): boolean {
+    return this.#over.signal.aborted;
+  }
+
+  /** When the killed containers had exited. */
+  get emptiedAtMs(): number | undefined {
+    return this.#emptiedAtMs;
+  }
+
+  /** Judges by the memory of a tick. Resolves when the pod is frozen, if it has to be. */
+  async review(trend: MemoryTrend, isAllowed: boolean): Promise<void> {
+    this.#trend = trend;
+    this.#isAllowed = isAllowed;
+    if (!isAllowed) this.thaw();
+    else if (this.#acceptedAtMs !== undefined) this.#killIfDue();
+    else if (
+      wouldNotLast(trend, this.#eviction.signal) &&
+      !this.#over.signal.aborted &&
+      this.#eviction.takeFreeze()
+    )
+      await finishesWithin(this.#freeze(), RECORD_WITHIN_MS, this.#deps.clock);
+  }
+
+  /** The API server has accepted the pod's deletion. */
+  accepted(): void {
+    const { clock } = this.#deps;
+    this.#acceptedAtMs = clock.nowMs();
+    this.#killIfDue();
+    const dueMs = killDueAfterMs(this.#eviction.cutsGrace);
+    void clock.sleep(dueMs, this.#over.signal).then(() => {
+      this.#killIfDue(dueMs);
+    });
+  }
+
+  /** Releases whatever is frozen, within this call. */
+  thaw(): void {
+    this.#own?.abort();
+    this.#others?.abort();
+  }
+
+  /** Thaws, and returns what was done. */
+  async end(): Promise<Enforced> {
+    this.#over.abort();
+    await this.#killing;
+    const msOf = ({ sinceMs, untilMs = this.#deps.clock.nowMs() }: Freeze): number => untilMs - sinceMs;
+    const own = this.#freezes.find(({ pod }) => pod === this.#eviction.pod);
+    const others = this.#freezes.filter((one) => one !== own);
+    return {
+      ...(own === undefined ? {} : { frozenMs: msOf(own) }),
+      ...(this.#killed === undefined ? {} : { killed: this.#killed }),
+      alsoFrozen: others.map((one) => ({ pod: one.pod, frozenMs: msOf(one) })),
+      failures: [...this.#failures],
+    };
+  }
+
+  async #freeze(): Promise<void> {
+    const [own, others] = [childController(this.#over.signal), childController(this.#over.signal)];
+    this.#own = own;
+    this.#others = others;
+    void this.#deps.clock.sleep(ANSWER_WITHIN_MS, own.signal).then(() => {
+      if (this.#killing === undefined) this.thaw();
+    });
+    const failure = await this.#freezeUntil(this.#eviction, own.signal);
+    if (failure === undefined) void this.#freezeOtherLeakers(others.signal);
+    else this.#failures.add(`it was not frozen: ${failure}`);
+  }
+
+  async #freezeUntil(target: PlacedPod, release: AbortSignal): Promise<string | undefined> {
+    const { freezer, clock } = this.#deps;
+    const failure = await freezer.freeze(target, release);
+    if (failure !== undefined || release.aborted) return failure;
+    const freeze: Freeze = { pod: target.pod, sinceMs: clock.nowMs() };
+    this.#freezes.push(freeze);
+    release.addEventListener('abort', () => {
+      freeze.untilMs = clock.nowMs();
+    });
+    return undefined;
+  }
+
+  /** They are not evicted for it: whether another pod has to go shows only when this one's memory is back. */
+  async #freezeOtherLeakers(release: AbortSignal): Promise<void> {
+    const { next, signal } = this.#eviction;
+    if (next.pods.length === 0) return;
+    const leftBytes = bytesLeft(this.#trend, signal) ?? 0n;
+    const before = new Map(next.usedBytes());
+    for (;;) {
+      await this.#deps.clock.sleep(WATCH_INTERVAL_MS, release);
+      if (release.aborted || before.size === 0) return;
+      for (const [pod, bytes] of next.usedBytes()) {
+        if (!leaksAlongside(bytes - (before.get(pod) ?? bytes), leftBytes)) continue;
+        before.delete(pod);
+        const target = next.placed(pod);
+        if (target !== undefined) void this.#freezeUntil(target, release);
+      }
+    }
+  }
+
+  /** A timer may fire a moment early by the clock, so it says how long it has waited. */
+  #killIfDue(waitedMs = 0): void {
+    const { clock, freezer } = this.#deps;
+    if (this.#acceptedAtMs === undefined || !this.#isAllowed) return;
+    if (this.#over.signal.aborted || this.#killing !== undefined) return;
+    const { signal, cutsGrace } = this.#eviction;
+    const sinceAcceptedMs = Math.max(waitedMs, clock.nowMs() - this.#acceptedAtMs);
+    const isFrozen = this.#own?.signal.aborted === false;
+    // After a kill, whatever runs was restarted by a kubelet that had not seen the deletion yet.
+    const because =
+      this.#killed?.because ?? killReason({ signal, cutsGrace, sinceAcceptedMs, isFrozen }, this.#trend);
+    if (because === undefined) return;
+    if (!freezer.isRunning(this.#eviction)) {
+      if (this.#killed !== undefined) this.#emptiedAtMs ??= clock.nowMs();
+      this.thaw();
+      return;
+    }
+    this.#killing = this.#kill({ because, graceMs: isFrozen ? 0 : sinceAcceptedMs }).finally(() => {
+      this.#killing = undefined;
+    });
+  }
+
+  async #kill(killed: Kill): Promise<void> {
+    const { clock, freezer } = this.#deps;
+    const failure = await freezer.kill(this.#eviction);
+    // The sandbox has to run for the runtime to clean up.
+    this.#own?.abort();
+    if (failure === undefined) {
+      this.#killed ??= killed;
+      const endMs = clock.nowMs() + EXIT_WITHIN_MS;
+      while (!this.#hasExited() && clock.nowMs() < endMs && !this.#over.signal.aborted) {
+        await clock.sleep(WATCH_INTERVAL_MS, this.#over.signal);
+      }
+    } else {
+      this.#failures.add(`it was not killed: ${failure}`);
+    }
+    this.thaw();
+  }
+
+  #hasExited(): boolean {
+    if (this.#deps.freezer.isRunning(this.#eviction)) return false;
+    this.#emptiedAtMs ??= this.#deps.clock.nowMs();
+    this.#deps.wake();
+    return true;
+  }
+}

@@ -1,0 +1,131 @@
+import { hardMemorySignal, isHardMemory } from '../../decide/eviction/grace.ts';
+import { countedMemoryBytes } from '../../decide/eviction/signals/accounting.ts';
+import type { MemoryTrend } from '../../decide/eviction/signals/memory-trend.ts';
+import { podKey, usageOf } from '../../decide/eviction/state/state.ts';
+import type { EvictionOrder, ThresholdStatus } from '../../model/eviction.ts';
+import type { Pod } from '../../model/pod.ts';
+import type { CgroupIdentity, Evictor, Freezer, NodeReader } from '../../ports.ts';
+import { Enforcement, type EnforcementDependencies, type NextInLine } from './enforcement.ts';
+import type { EvictionRules } from './rules.ts';
+
+/** A shortage is over when no hard memory threshold has been crossed for this long. Freezing alone can end one for a moment. */
+const SHORTAGE_OVER_AFTER_MS = 30_000;
+
+export interface EnforcementsDependencies extends Omit<EnforcementDependencies, 'freezer'> {
+  /** Absent: nothing is frozen or killed. */
+  readonly freezer?: Freezer;
+}
+
+/** What a tick knows before it decides. */
+export interface EnforcementTick {
+  readonly trend: MemoryTrend;
+  readonly pods: readonly Pod[];
+  readonly reader: NodeReader;
+  readonly rules: EvictionRules;
+  readonly stopFile: string | undefined;
+}
+
+interface Candidate {
+  readonly order: EvictionOrder;
+  readonly evictor: Evictor;
+  readonly place: CgroupIdentity | undefined;
+}
+
+/** Which evictions may freeze and kill, and which pods have had their one freeze of this shortage. */
+export class Enforcements {
+  readonly #deps: EnforcementsDependencies;
+  readonly #running = new Set<Enforcement>();
+  readonly #frozenOnce = new Set<string>();
+  #shortAtMs = Number.NEGATIVE_INFINITY;
+  #tick: EnforcementTick | undefined;
+
+  constructor(deps: EnforcementsDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Judges every running one anew. */
+  review(tick: EnforcementTick): void {
+    this.#tick = tick;
+    for (const enforcement of this.#running) {
+      if (enforcement.isOver) this.#running.delete(enforcement);
+      else void enforcement.review(tick.trend, isAllowed(tick));
+    }
+  }
+
+  /** Follows the shortage by a tick's thresholds. */
+  follow(thresholds: readonly ThresholdStatus[]): void {
+    const nowMs = this.#deps.clock.nowMs();
+    const isShort = thresholds.some(
+      ({ threshold, met, isDeferred }) => isHardMemory(threshold) && (met === true || isDeferred === true),
+    );
+    if (isShort || this.#running.size > 0) this.#shortAtMs = nowMs;
+    else if (nowMs - this.#shortAtMs >= SHORTAGE_OVER_AFTER_MS) this.#frozenOnce.clear();
+  }
+
+  /**
+   * undefined for an eviction that is left to its evictor. `frozen` resolves once the pod is frozen, if it has to be. A resumed
+   * eviction has not found its pod terminating: it made it so.
+   */
+  begin(
+    { order, evictor, place }: Candidate,
+    isResumed = false,
+  ): { readonly enforcement: Enforcement; readonly frozen: Promise<void> } | undefined {
+    const { freezer } = this.#deps;
+    const tick = this.#tick;
+    const signal = hardMemorySignal(order.cause);
+    if (freezer === undefined || tick === undefined || !isAllowed(tick)) return undefined;
+    if (evictor.name !== 'api' || signal === undefined || place === undefined) return undefined;
+    const { pod } = order;
+    const key = podKey(pod);
+    const takeFreeze = (): boolean => !this.#frozenOnce.has(key) && this.#frozenOnce.add(key).has(key);
+    const enforcement = new Enforcement(
+      {
+        pod,
+        place,
+        signal,
+        takeFreeze,
+        cutsGrace: pod.terminating && !isResumed,
+        next: this.#nextInLine(order, tick),
+      },
+      { ...this.#deps, freezer },
+    );
+    this.#running.add(enforcement);
+    return { enforcement, frozen: enforcement.review(tick.trend, true) };
+  }
+
+  /** Releases every frozen pod, within this call. */
+  thaw(): void {
+    for (const enforcement of this.#running) enforcement.thaw();
+  }
+
+  /** The other pods of the ranking that exceed their requests and may be evicted. */
+  #nextInLine({ pod: victim, candidates }: EvictionOrder, tick: EnforcementTick): NextInLine {
+    const { reader, rules } = tick;
+    const keys = new Set(
+      candidates.flatMap(({ uid, evictable, overRequest }) =>
+        evictable && overRequest !== null && overRequest > 0n && uid !== victim.uid ? [uid] : [],
+      ),
+    );
+    const pods = tick.pods.filter((pod) => keys.has(podKey(pod)) && !this.#frozenOnce.has(podKey(pod)));
+    return {
+      pods,
+      placed: (pod) => {
+        const place = reader.placeOf(pod);
+        return place && { pod, place };
+      },
+      usedBytes: () => {
+        const usage = reader.usage(pods, 'memory');
+        return new Map(
+          pods.flatMap((pod) => {
+            const bytes = countedMemoryBytes(usageOf(pod, usage) ?? {}, rules.policy.accounting);
+            return bytes === undefined ? [] : [[pod, bytes] as const];
+          }),
+        );
+      },
+    };
+  }
+}
+
+function isAllowed({ rules, stopFile }: EnforcementTick): boolean {
+  return rules.mayKill === true && stopFile === undefined;
+}

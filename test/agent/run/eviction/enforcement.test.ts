@@ -1,0 +1,292 @@
+import { describe, expect, it } from 'vitest';
+import { policyOf, soft } from '../../../fakes/eviction/eviction.ts';
+import { type Racer, RacingNode } from '../../../fakes/eviction/racing-node.ts';
+import type { KernelLimits } from '../../../fakes/kernel/fake-kernel.ts';
+
+const DATABASE: Racer = { name: 'database', usedMib: 400, requestMib: 500, mibPerSecond: 0 };
+const FROZEN = ['record leaker', 'freeze leaker', 'POST leaker'];
+const KILLED = ['accept leaker', 'kill leaker/app', 'thaw leaker'];
+
+/** The threshold is crossed after one second. */
+function leakAt(mibPerSecond: number, limits?: KernelLimits): RacingNode {
+  return new RacingNode(
+    300 + mibPerSecond,
+    [{ name: 'leaker', usedMib: 500, mibPerSecond }, DATABASE],
+    limits,
+  );
+}
+
+async function untilRecorded(node: RacingNode): Promise<object | undefined> {
+  await node.runUntil(() => node.records.length > 0);
+  return node.records[0];
+}
+
+async function untilAsked(node: RacingNode): Promise<void> {
+  await node.runUntil(() => node.done.includes('POST leaker'));
+}
+
+describe('a leak that the kubelet would end too late', () => {
+  it.each([100, 3000])('at %d MiB/s is recorded, frozen, evicted, and only then killed', async (rate) => {
+    const node = leakAt(rate);
+    expect(await untilRecorded(node)).toMatchObject({
+      outcome: 'gone',
+      frozenMs: 300,
+      killedBecause: 'running-out',
+      graceGrantedMs: 0,
+    });
+    expect(node.done).toEqual([...FROZEN, ...KILLED]);
+    expect(node.leastLeftMib).toBeGreaterThan(100);
+    expect(node.lines.at(-1)).toContain(
+      'it was frozen for 300 ms; nodeqos killed its containers as memory would not have lasted',
+    );
+    expect([node.kernel.held, node.onRecord.size]).toEqual([0, 0]);
+  });
+
+  it('is frozen as early where the disk hangs', async () => {
+    const [quick, slow] = [leakAt(3000), leakAt(3000)];
+    slow.diskMs = 60_000;
+    await Promise.all([untilRecorded(quick), untilRecorded(slow)]);
+    expect(slow.timeOf('freeze leaker')).toBe(quick.timeOf('freeze leaker'));
+  });
+
+  it('is frozen late where it speeds up during the request', async () => {
+    const node = leakAt(10);
+    node.answerMs = 1500;
+    await untilAsked(node);
+    node.pod('leaker').racer.mibPerSecond = 1000;
+    await untilRecorded(node);
+    expect(node.done).toEqual(['POST leaker', 'record leaker', 'freeze leaker', ...KILLED]);
+    expect(node.leastLeftMib).toBeGreaterThan(100);
+  });
+
+  it('is killed where it speeds up during its grace', async () => {
+    const node = leakAt(10);
+    await node.runUntil(() => node.done.includes('accept leaker'));
+    await node.runFor(500);
+    node.pod('leaker').racer.mibPerSecond = 1000;
+    expect(await untilRecorded(node)).toMatchObject({ killedBecause: 'running-out', graceGrantedMs: 550 });
+    expect(node.done).toEqual(['POST leaker', 'accept leaker', 'kill leaker/app']);
+  });
+
+  it('is killed again where the kubelet restarts it under an ID that is not known yet', async () => {
+    const node = leakAt(1000);
+    const { cgroup } = node.pod('leaker');
+    await node.runUntil(() => node.done.includes('thaw leaker'));
+    await node.runFor(500);
+    node.kernel.cgroup(`${cgroup}/restarted`, { pid: 99 });
+    node.kernel.usedBytes.set(`${cgroup}/restarted`, 50 * 2 ** 20);
+    await untilRecorded(node);
+    expect(node.done).toEqual([...FROZEN, ...KILLED, 'kill leaker/restarted']);
+  });
+
+  it('is not frozen without its record, but still killed', async () => {
+    const node = leakAt(100);
+    node.recordFailure = 'the disk is full';
+    const record = await untilRecorded(node);
+    expect(record).toMatchObject({
+      killedBecause: 'running-out',
+      warnings: ['it was not frozen: the disk is full'],
+    });
+    expect(record).not.toHaveProperty('frozenMs');
+    expect(node.done).not.toContain('freeze leaker');
+  });
+
+  it('is left to the kubelet where cgroups cannot be written', async () => {
+    const node = leakAt(100, { writes: 'read-only' });
+    const record = await untilRecorded(node);
+    expect(record).toMatchObject({
+      outcome: 'gone',
+      graceGrantedMs: 2000,
+      warnings: ['it was not frozen: read-only', 'it was not killed: read-only'],
+    });
+    expect(record).not.toHaveProperty('killedBecause');
+    expect([node.kernel.held, node.onRecord.size]).toEqual([0, 0]);
+  });
+
+  it('is killed process by process before Linux 5.14', async () => {
+    const node = leakAt(1000, { hasKill: false });
+    await untilRecorded(node);
+    expect(node.done.filter((what) => what.startsWith('SIG'))).toEqual(['SIGKILL 20']);
+  });
+
+  it('is not thawed where another program has frozen it', async () => {
+    const node = new RacingNode(400, [
+      { name: 'leaker', usedMib: 900, mibPerSecond: 0 },
+      { ...DATABASE, requestMib: 5000, mibPerSecond: 100 },
+    ]);
+    node.protectedPods.add('leaker');
+    node.kernel.freeze(node.pod('leaker').cgroup);
+    await untilRecorded(node);
+    expect(node.done).toEqual(['POST leaker']);
+  });
+
+  it('is neither frozen nor killed where nodeqos runs in it', async () => {
+    const node = leakAt(100);
+    node.kernel.cgroup(`${node.pod('leaker').cgroup}/agent`, { pid: node.kernel.processes.ownPid });
+    await untilRecorded(node);
+    expect(node.done).toEqual(['POST leaker', 'accept leaker']);
+  });
+});
+
+describe('a pod is left to its kubelet', () => {
+  it.each<[string, number, (node: RacingNode) => void]>([
+    ['where memory lasts', 10, () => undefined],
+    ['under a stated evictor', 1000, (node) => (node.mayKill = false)],
+    ['at a soft threshold', 1000, (node) => (node.policy = policyOf([soft('memory.available', '300Mi', 0)]))],
+  ])('%s, which grants two seconds', async (_, rate, arrange) => {
+    const node = leakAt(rate);
+    arrange(node);
+    expect(await untilRecorded(node)).toMatchObject({ outcome: 'gone', graceGrantedMs: 2000 });
+    expect(node.done.filter((what) => what.includes('leaker'))).toEqual(['POST leaker', 'accept leaker']);
+  });
+
+  it('although its preStop hook takes some memory at once', async () => {
+    const node = leakAt(10);
+    await node.runUntil(() => node.done.includes('accept leaker'));
+    node.pod('leaker').racer.usedMib += 30;
+    expect(await untilRecorded(node)).not.toHaveProperty('killedBecause');
+  });
+
+  it('until five seconds have passed without the kubelet ending it', async () => {
+    const node = leakAt(10);
+    node.kubeletMs = Number.POSITIVE_INFINITY;
+    expect(await untilRecorded(node)).toMatchObject({
+      outcome: 'still-there',
+      killedBecause: 'overdue',
+      graceGrantedMs: 5000,
+    });
+    expect(node.done).toEqual(['POST leaker', 'accept leaker', 'kill leaker/app']);
+  });
+});
+
+describe('a frozen pod is released untouched', () => {
+  it('when a budget refuses, and is not frozen again in that shortage', async () => {
+    const node = leakAt(100);
+    node.protectedPods.add('leaker');
+    expect(await untilRecorded(node)).toMatchObject({ outcome: 'refused', frozenMs: 300 });
+    node.pod('leaker').racer.mibPerSecond = 40;
+    await node.runUntil(() => node.records.length > 1);
+    expect(node.done).toEqual([...FROZEN, 'thaw leaker', 'POST leaker']);
+  });
+
+  it('and is frozen again in the next shortage', async () => {
+    const node = leakAt(100);
+    node.protectedPods.add('leaker');
+    await untilRecorded(node);
+    Object.assign(node.pod('leaker').racer, { usedMib: 100, mibPerSecond: 0 });
+    await node.runFor(61_000);
+    node.pod('leaker').racer.mibPerSecond = 1000;
+    await node.runUntil(() => node.records.length > 1);
+    expect(node.done).toEqual([...FROZEN, 'thaw leaker', ...FROZEN, 'thaw leaker']);
+  });
+
+  it('after two seconds without an answer, and is killed if the API accepts later', async () => {
+    const node = leakAt(100);
+    node.answerMs = 3000;
+    expect(await untilRecorded(node)).toMatchObject({ frozenMs: 2000, killedBecause: 'running-out' });
+    expect(node.done).toEqual([...FROZEN, 'thaw leaker', 'accept leaker', 'kill leaker/app']);
+  });
+
+  it('within the signal that stops the agent', async () => {
+    const node = leakAt(100);
+    await untilAsked(node);
+    node.stopping.abort();
+    expect(node.done).toEqual([...FROZEN, 'thaw leaker']);
+    await node.runFor(6000);
+    expect(node.done).toEqual([...FROZEN, 'thaw leaker']);
+  });
+
+  it('before a reload', async () => {
+    const node = leakAt(100);
+    await untilAsked(node);
+    node.step.thaw();
+    expect(node.done).toEqual([...FROZEN, 'thaw leaker']);
+  });
+
+  it.each<[string, (node: RacingNode) => void]>([
+    ['the stop file appears', (node) => (node.stopFile = '/var/lib/nodeqos/stop')],
+    ['the settings no longer allow a kill', (node) => (node.mayKill = false)],
+  ])('when %s', async (_, change) => {
+    const node = leakAt(100);
+    await untilAsked(node);
+    change(node);
+    await untilRecorded(node);
+    expect(node.done).toEqual([...FROZEN, 'thaw leaker', 'accept leaker']);
+  });
+
+  it('unless budgets are overridden', async () => {
+    const node = leakAt(1000);
+    node.protectedPods.add('leaker');
+    node.budgetRefused = 'delete';
+    await untilRecorded(node);
+    expect(node.done).toEqual([...FROZEN, 'PATCH leaker', 'DELETE leaker', ...KILLED]);
+  });
+});
+
+describe('several leakers', () => {
+  const leakers = (mibPerSecond: number) =>
+    ['a', 'b', 'c'].map((name, index) => ({ name, usedMib: 300 - index * 20, mibPerSecond }));
+
+  it.each([100, 1000])(
+    'at %d MiB/s each are all stopped in time, and no other pod is touched',
+    async (rate) => {
+      const idle = { name: 'idle', usedMib: 60, mibPerSecond: 1 };
+      const node = new RacingNode(300 + 3 * rate, [...leakers(rate), DATABASE, idle]);
+      await node.runUntil(() => node.records.length === 3);
+      expect(node.done.filter((what) => what.startsWith('kill'))).toEqual([
+        'kill a/app',
+        'kill b/app',
+        'kill c/app',
+      ]);
+      expect(node.done.filter((what) => /idle|database/.test(what))).toEqual([]);
+      expect(node.leastLeftMib).toBeGreaterThan(20);
+      expect([node.kernel.held, node.onRecord.size]).toEqual([0, 0]);
+    },
+  );
+
+  it('lose only the first where that is enough', async () => {
+    const node = new RacingNode(1300, leakers(500));
+    await node.runUntil(() => node.done.includes('freeze c'));
+    for (const name of ['b', 'c']) node.pod(name).racer.mibPerSecond = 0;
+    expect(await untilRecorded(node)).toMatchObject({
+      name: 'a',
+      alsoFrozen: [{ name: 'b' }, { name: 'c' }],
+    });
+    await node.runFor(5000);
+    expect(node.done.filter((what) => /POST|thaw/.test(what))).toEqual([
+      'POST a',
+      'thaw a',
+      'thaw b',
+      'thaw c',
+    ]);
+  });
+
+  it('are not frozen for another where they are protected or within their requests', async () => {
+    const [a, b] = leakers(100);
+    const node = new RacingNode(
+      500,
+      [a, b && { ...b, requestMib: 5000 }].flatMap((one) => one ?? []),
+    );
+    node.answerMs = 1000;
+    await untilRecorded(node);
+    expect(node.done.filter((what) => what.startsWith('freeze'))).toEqual(['freeze a']);
+  });
+});
+
+describe('a kill by the kernel during the eviction', () => {
+  it('is recorded as that, and not as an eviction by nodeqos', async () => {
+    const node = leakAt(100);
+    node.mayKill = false;
+    await untilAsked(node);
+    const { uid, cgroup } = node.pod('leaker');
+    const pod = { namespace: 'shop', name: 'leaker', uid };
+    node.oomKills = [
+      { pod, cgroup, processes: 1, qosClass: 'Burstable', container: 'app', isInferred: false },
+    ];
+    expect(await untilRecorded(node)).toMatchObject({ outcome: 'gone', oomKilled: true });
+    expect(node.lines.filter((line) => line.startsWith('evicted'))).toEqual([]);
+    expect(node.lines.join('\n')).toContain(
+      "the kernel's OOM killer struck shop/leaker before its eviction could end it",
+    );
+  });
+});
