@@ -14,7 +14,7 @@ import { AUDIT_POLICY, ServerAudit } from './server-audit.ts';
 import { until } from './until.ts';
 
 /** Not the node lifecycle controller: it would evict the pods of nodes that send no heartbeat. */
-const CONTROLLERS = 'deployment,replicaset,daemonset,disruption,serviceaccount,resourcequota,namespace';
+const CONTROLLERS = 'deployment,replicaset,daemonset,job,disruption,serviceaccount,resourcequota,namespace';
 
 /** Admission plugins that would change the objects of a test, or need a controller. */
 const MUTATING_PLUGINS =

@@ -21,6 +21,7 @@ export interface AuditedRequest {
   readonly name: string | undefined;
   readonly status: number | undefined;
   readonly atMs: number;
+  readonly answeredMs: number;
 }
 
 interface AuditEvent {
@@ -82,6 +83,7 @@ export class ServerAudit {
       name: objectRef?.name,
       status: event.responseStatus?.code,
       atMs: Date.parse(event.requestReceivedTimestamp),
+      answeredMs: Date.parse(event.stageTimestamp),
     });
   }
 }

@@ -34,11 +34,16 @@ export function listPods(pods: readonly { readonly pod: TestPod }[]): void {
   renameSync(`${POD_LIST}.new`, POD_LIST);
 }
 
-/** The beginnings of nodeqos' audit records since the last call, without those of routine writes. */
+/** nodeqos' audit records since the last call, in brief. */
 export function takeAuditRecords(): readonly string[] {
   if (!existsSync(AUDIT_LOG)) return [];
   const lines = readFileSync(AUDIT_LOG, 'utf8').split('\n');
   truncateSync(AUDIT_LOG);
+  return briefRecords(lines);
+}
+
+/** The beginnings of audit records, without those of routine writes. */
+export function briefRecords(lines: readonly string[]): readonly string[] {
   return lines
     .filter((line) => /"kind":"(?!write|plan-applied|start)/.test(line))
     .map((line) => line.replace(/"rank":.*(?="evictor")/, '').slice(0, 700));

@@ -53,6 +53,7 @@ const PACKAGES = {
   bc: 'bc',
   xz: 'xz-utils',
   mmdebstrap: 'mmdebstrap',
+  slirp4netns: 'slirp4netns',
   'qemu-system-x86_64': 'qemu-system-x86',
 } as const;
 

@@ -1,8 +1,13 @@
-// The workloads of a race, and its observer. They are in C because they must cost the node next to nothing themselves.
+// The workloads of a race, and its observers. They are in C because they must cost the node next to nothing themselves.
 //
 //   loads pod CGROUP OOM_SCORE_ADJ KIND HELD_MIB MIB_PER_SECOND GOAL_MIB [FILE FILE_MIB]
 //       Takes HELD_MIB, prints "ready" and waits for a line. Then works in steps of 2 MiB, and prints "started" after the
 //       first and "done" at the goal. KIND is hold, leak, deaf, fork, read or write. A leak stops at its goal, if it has one.
+//   loads container KIND HELD_MIB ...
+//       The same as the first process of a real container. All but the deaf print "SIGTERM" when it comes, and exit.
+//   loads trace GO_FIFO PODS_CGROUP TIMEOUT_MS CGROUP...
+//       Writes a line into the FIFO for each container. Then prints "MS left MIB" whenever that changes, and "MS frozen|thawed|ended
+//       INDEX", until just after the last has ended. What is left is MemAvailable, or the room in the pods' cgroup if less.
 //   loads watch PID...   Samples the node until it reads a line, then prints what it saw as JSON.
 //   loads pin FILE...    Keeps files in memory.
 #define _GNU_SOURCE
@@ -22,6 +27,7 @@
 #define MIB (1L << 20)
 #define STEP_MIB 2
 #define SAMPLE_MS 10
+#define AFTERMATH_MS 500
 
 static long checked(long result, const char *what) {
   if (result != -1) return result;
@@ -70,19 +76,18 @@ static void step(const char *kind, int file, off_t offset) {
   }
 }
 
-static void pod(int count, char **args) {
-  const char *kind = args[2];
-  long held_mib = atol(args[3]), goal_mib = atol(args[5]), file_mib = count > 6 ? atol(args[7]) : 1;
-  double step_ms = STEP_MIB * 1e3 / atof(args[4]);
-  checked(chdir(args[0]), args[0]);
-  write_file("cgroup.procs", "0");
-  write_file("/proc/self/oom_score_adj", args[1]);
+static void work(int count, char **args) {
+  const char *kind = args[0];
+  long held_mib = atol(args[1]), goal_mib = atol(args[3]), file_mib = count > 4 ? atol(args[5]) : 1;
+  double step_ms = STEP_MIB * 1e3 / atof(args[2]);
   if (strcmp(kind, "deaf") == 0) signal(SIGTERM, SIG_IGN);
-  int file = count > 6 ? checked(open(args[6], O_RDWR | O_CREAT, 0600), args[6]) : -1;
-  if (file != -1) checked(ftruncate(file, file_mib * MIB), args[6]);
+  int file = count > 4 ? checked(open(args[4], O_RDWR | O_CREAT, 0600), args[4]) : -1;
+  if (file != -1) checked(ftruncate(file, file_mib * MIB), args[4]);
   if (held_mib > 0) take(held_mib * MIB);
   puts("ready");
-  if (getchar() == EOF || strcmp(kind, "hold") == 0) hold();
+  // Unbuffered, since containers share their input.
+  char line;
+  if (strcmp(kind, "hold") == 0 || read(STDIN_FILENO, &line, 1) != 1) hold();
 
   double due_ms = now_ms();
   for (long mib = STEP_MIB;; mib += STEP_MIB) {
@@ -97,6 +102,23 @@ static void pod(int count, char **args) {
     due_ms = (due_ms < at_ms - 2 * SAMPLE_MS ? at_ms : due_ms) + step_ms;
     if (due_ms > at_ms) usleep((due_ms - at_ms) * 1e3);
   }
+}
+
+static void pod(int count, char **args) {
+  checked(chdir(args[0]), args[0]);
+  write_file("cgroup.procs", "0");
+  write_file("/proc/self/oom_score_adj", args[1]);
+  work(count - 2, args + 2);
+}
+
+static void terminate(int number) {
+  checked(write(STDOUT_FILENO, "SIGTERM\n", 8), "write");
+  _exit(128 + number);
+}
+
+static void container(int count, char **args) {
+  signal(SIGTERM, terminate);
+  work(count, args);
 }
 
 static long available_kib(int meminfo) {
@@ -141,6 +163,53 @@ static void watch(int count, char **pids) {
   puts("]}");
 }
 
+static int open_in(const char *cgroup, const char *name) {
+  return checked(openat(checked(open(cgroup, O_PATH), cgroup), name, O_RDONLY), name);
+}
+
+// Empty once the cgroup has been removed.
+static const char *text_of(int file) {
+  static char text[64];
+  long length = pread(file, text, sizeof text - 1, 0);
+  text[length < 0 ? 0 : length] = 0;
+  return text;
+}
+
+static void trace(int count, char **args) {
+  int meminfo = checked(open("/proc/meminfo", O_RDONLY), "/proc/meminfo");
+  int current = open_in(args[1], "memory.current"), total = count - 3, running = total;
+  long limit = atol(text_of(open_in(args[1], "memory.max"))), printed_mib = -1;
+  struct pollfd events[total];
+  int was_frozen[total];
+  for (int i = 0; i < total; i++) {
+    events[i] = (struct pollfd){.fd = open_in(args[3 + i], "cgroup.events"), .events = POLLPRI};
+    was_frozen[i] = 0;
+  }
+  checked(setpriority(PRIO_PROCESS, 0, -20), "setpriority");
+  checked(mlockall(MCL_CURRENT), "mlockall");
+  int go = checked(open(args[0], O_WRONLY), args[0]);
+  for (int i = 0; i < total; i++) checked(write(go, "\n", 1), args[0]);
+
+  for (double start_ms = now_ms(), at_ms = 0, end_ms = atof(args[2]); at_ms < end_ms;) {
+    poll(events, total, SAMPLE_MS);
+    at_ms = now_ms() - start_ms;
+    long node_mib = available_kib(meminfo) / 1024, pods_mib = (limit - atol(text_of(current))) / MIB;
+    long left_mib = node_mib < pods_mib ? node_mib : pods_mib;
+    if (left_mib != printed_mib) printf("%.0f left %ld\n", at_ms, printed_mib = left_mib);
+    for (int i = 0; i < total; i++) {
+      if (events[i].revents == 0) continue;
+      const char *state = text_of(events[i].fd);
+      int is_frozen = strstr(state, "frozen 1") != NULL;
+      if (strstr(state, "populated 1") == NULL) {
+        printf("%.0f ended %d\n", at_ms, i);
+        events[i].fd = -1;
+        if (--running == 0) end_ms = at_ms + AFTERMATH_MS;
+      } else if (is_frozen != was_frozen[i]) printf("%.0f %s %d\n", at_ms, is_frozen ? "frozen" : "thawed", i);
+      was_frozen[i] = is_frozen;
+    }
+  }
+}
+
 static void pin(int count, char **paths) {
   for (int i = 0; i < count; i++) {
     int file = checked(open(paths[i], O_RDONLY), paths[i]);
@@ -153,6 +222,8 @@ static void pin(int count, char **paths) {
 int main(int count, char **args) {
   setlinebuf(stdout);
   if ((count == 8 || count == 10) && strcmp(args[1], "pod") == 0) pod(count - 2, args + 2);
+  else if ((count == 6 || count == 8) && strcmp(args[1], "container") == 0) container(count - 2, args + 2);
+  else if (count > 5 && strcmp(args[1], "trace") == 0) trace(count - 2, args + 2);
   else if (count > 2 && strcmp(args[1], "watch") == 0) watch(count - 2, args + 2);
   else if (count > 2 && strcmp(args[1], "pin") == 0) pin(count - 2, args + 2);
   else return 64;

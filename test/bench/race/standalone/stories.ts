@@ -1,24 +1,10 @@
-import { createHash } from 'node:crypto';
-import type { TestPodOptions } from '../../kernel/guest/pod.ts';
+import type { PodPlan } from '../plans.ts';
 
 /** The same for every contestant that has a threshold. */
 export const THRESHOLD_MIB = 100;
 export const THROTTLING_FACTOR = 0.8;
 
-/** A pod and its workload; see guest/loads.c. */
-export interface PodPlan {
-  readonly name: string;
-  readonly class: TestPodOptions['class'];
-  readonly requestMib?: number;
-  readonly limitMib?: number;
-  readonly kind: 'hold' | 'leak' | 'deaf' | 'fork' | 'read' | 'write';
-  readonly heldMib?: number;
-  readonly mibPerSecond?: number;
-  readonly goalMib?: number;
-  readonly fileMib?: number;
-}
-
-interface Story {
+export interface Story {
   /** What is to become of the story's pods. All other pods have to survive. */
   readonly aim: 'end' | 'survive' | 'finish';
   /** How far above the threshold available memory is at the start. */
@@ -111,18 +97,3 @@ export const STORIES = {
 } as const satisfies Record<string, Story>;
 
 export type StoryName = keyof typeof STORIES;
-
-/** A number from 0 to 1 that depends on its arguments alone. */
-export function seeded(...keys: readonly (string | number)[]): number {
-  return createHash('sha256').update(keys.join('/')).digest().readUInt32BE() / 2 ** 32;
-}
-
-/** A story with its rates varied by up to 20%, and a pause before it that no contestant's timer is in step with. */
-export function seededStory(name: StoryName, seed: number): Story & { readonly pauseMs: number } {
-  const story: Story = STORIES[name];
-  const pods = story.pods.map((pod) => ({
-    ...pod,
-    mibPerSecond: (pod.mibPerSecond ?? 0) * (0.8 + 0.4 * seeded(name, seed, pod.name)),
-  }));
-  return { ...story, pods, pauseMs: 500 + 1000 * seeded(name, seed, 'pause') };
-}

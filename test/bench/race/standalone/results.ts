@@ -1,4 +1,5 @@
-import { markdownTable, median, spread } from '../support/figures.ts';
+import { markdownTable, median, spread } from '../../support/figures.ts';
+import { seeded } from '../plans.ts';
 import {
   CONTESTANTS,
   type ContestantName,
@@ -7,7 +8,7 @@ import {
   type MachineName,
   type Result,
 } from './entries.ts';
-import { STORIES, type StoryName, seeded, THRESHOLD_MIB } from './stories.ts';
+import { STORIES, type StoryName, THRESHOLD_MIB } from './stories.ts';
 
 /** A run is invalid if its story did not take place, such as a leaker that never leaked. Nobody wins that. */
 export function verdict({ story, pods, lowestMib }: Result): 'won' | 'lost' | 'invalid' {

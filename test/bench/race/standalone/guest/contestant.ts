@@ -1,8 +1,8 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { counter, MIB, MOUNT, numberIn, readCgroup, sleep, until } from '../../../kernel/guest/machine.ts';
-import { succeed, systemctl } from '../../../kernel/systemd/commands.ts';
-import { AUDIT_LOG, POD_LIST } from '../../support/guest.ts';
+import { counter, MIB, MOUNT, numberIn, readCgroup, sleep, until } from '../../../../kernel/guest/machine.ts';
+import { succeed, systemctl } from '../../../../kernel/systemd/commands.ts';
+import { AUDIT_LOG, POD_LIST } from '../../../support/guest.ts';
 import type { ContestantName } from '../entries.ts';
 import { THRESHOLD_MIB, THROTTLING_FACTOR } from '../stories.ts';
 
@@ -72,7 +72,7 @@ export class Contestant {
   readonly #unit: string;
   readonly #cgroup: string;
 
-  /** Undefined for the kernel and the model of the kubelet, which are no services. */
+  /** Undefined for the kernel, which is no service. */
   static async start(name: ContestantName): Promise<Contestant | undefined> {
     const service = SERVICES[name];
     // Page cache is charged to its first reader, and protected only there.

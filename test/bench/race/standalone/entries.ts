@@ -13,7 +13,6 @@ export const CONTESTANTS = [
   'earlyoom',
   'oomd',
   'oomd-quick',
-  'kubelet',
   'kernel',
 ] as const;
 

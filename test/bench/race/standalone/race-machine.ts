@@ -1,13 +1,14 @@
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { makeAppDisk } from '../../kernel/machine/app-disk.ts';
-import { qemuCommand, umlCommand } from '../../kernel/machine/boot-command.ts';
-import { debianRoot } from '../../kernel/machine/debian-root.ts';
-import { kernelFolder, packageFiles } from '../../kernel/machine/kernels.ts';
-import { psiKernelFolder } from '../../kernel/machine/psi-kernel.ts';
-import { runTool } from '../../kernel/machine/run-tool.ts';
-import { builtPackage } from '../../package/support/built.ts';
-import { BenchMachine, buildGuest, KERNEL_ARGS } from '../support/bench-machine.ts';
+import { makeAppDisk } from '../../../kernel/machine/app-disk.ts';
+import { qemuCommand, umlCommand } from '../../../kernel/machine/boot-command.ts';
+import { debianRoot } from '../../../kernel/machine/debian-root.ts';
+import { kernelFolder } from '../../../kernel/machine/kernels.ts';
+import { psiKernelFolder } from '../../../kernel/machine/psi-kernel.ts';
+import { runTool } from '../../../kernel/machine/run-tool.ts';
+import { builtPackage } from '../../../package/support/built.ts';
+import { BenchMachine, buildGuest, KERNEL_ARGS } from '../../support/bench-machine.ts';
+import { racePrograms } from '../programs.ts';
 import { type Entry, MACHINES, type Measurement } from './entries.ts';
 
 const MEMORY_MIB = 1024;
@@ -18,12 +19,11 @@ export async function raceMachine(
   settings: string,
 ): Promise<BenchMachine<Entry, Measurement>> {
   const at = (name: string): string => join(folder, name);
-  await runTool('gcc', ['-O2', '-Wall', '-static', '-o', at('loads'), 'test/bench/race/guest/loads.c']);
+  const programs = await racePrograms(folder);
   await runTool('dpkg-deb', ['--extract', builtPackage({ compression: 'none' }), at('nodeqos')]);
-  const guest = await buildGuest('test/bench/race/guest/main.ts', folder);
+  const guest = await buildGuest('test/bench/race/standalone/guest/main.ts', folder);
   copyFileSync(settings, at('race.yaml'));
-  const peers = await packageFiles('bookworm', ['earlyoom', 'systemd-oomd']);
-  await makeAppDisk(at('app.img'), [peers, guest, ...['loads', 'nodeqos', 'race.yaml'].map(at)]);
+  await makeAppDisk(at('app.img'), [...programs, guest, ...['nodeqos', 'race.yaml'].map(at)]);
   return new BenchMachine(folder, async ({ machine }, bootFolder) => {
     const hardware = {
       kernel: await (machine === 'uml' ? psiKernelFolder() : kernelFolder('qemu-6.1')),

@@ -1,9 +1,9 @@
-import { sleep } from '../../../kernel/guest/machine.ts';
-import { listPods, meminfoMib, takeAuditRecords } from '../../support/guest.ts';
+import { sleep } from '../../../../kernel/guest/machine.ts';
+import { listPods, meminfoMib, takeAuditRecords } from '../../../support/guest.ts';
+import { seededStory } from '../../plans.ts';
 import type { Entry, Measurement, PodFate } from '../entries.ts';
-import { seeded, seededStory, THRESHOLD_MIB } from '../stories.ts';
+import { STORIES, type Story, THRESHOLD_MIB } from '../stories.ts';
 import type { Contestant } from './contestant.ts';
-import { runKubeletModel } from './kubelet-model.ts';
 import { Load, RacePod } from './pods.ts';
 
 /** A contestant may end a second pod for a shortage that is over. */
@@ -23,7 +23,7 @@ export async function runStory(
   bystanders: readonly RacePod[],
   contestant: Contestant | undefined,
 ): Promise<Measurement> {
-  const story = seededStory(entry.story, entry.seed);
+  const story = seededStory<Story>(STORIES[entry.story], entry);
   // Only these may swap, so that swap is empty again after the story.
   const actors = story.pods.map((plan) => new RacePod(plan, true));
   await Promise.all(actors.map(({ load }) => load.ready));
@@ -38,16 +38,9 @@ export async function runStory(
   await watch.ready;
   const startMs = performance.now();
   for (const { load } of actors) load.proceed();
-  const over = new AbortController();
-  const model =
-    entry.contestant === 'kubelet'
-      ? runKubeletModel(pods, seeded(entry.story, entry.seed, 'phase'), over.signal)
-      : undefined;
   if (story.aim === 'survive') await sleep(story.timeoutMs);
   await untilSettled(actors, story.aim === 'survive' ? OVERTIME_MS : story.timeoutMs);
   if (story.aim === 'end') await sleep(AFTERMATH_MS);
-  over.abort();
-  await model;
   watch.proceed();
   await watch.closed;
 

@@ -2,11 +2,12 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { createInterface } from 'node:readline';
-import { counter, MIB, MOUNT, writeCgroup } from '../../../kernel/guest/machine.ts';
-import { type TestPod, testPod } from '../../../kernel/guest/pod.ts';
-import { makePod, removeCgroup } from '../../../kernel/guest/test-node.ts';
-import { oomScoreAdj } from '../../support/guest.ts';
-import { type PodPlan, THROTTLING_FACTOR } from '../stories.ts';
+import { counter, MIB, MOUNT, writeCgroup } from '../../../../kernel/guest/machine.ts';
+import { type TestPod, testPod } from '../../../../kernel/guest/pod.ts';
+import { makePod, removeCgroup } from '../../../../kernel/guest/test-node.ts';
+import { oomScoreAdj } from '../../../support/guest.ts';
+import { loadArguments, type PodPlan } from '../../plans.ts';
+import { THROTTLING_FACTOR } from '../stories.ts';
 
 /** A process of loads.c. */
 export class Load {
@@ -45,16 +46,7 @@ export class RacePod {
   readonly load: Load;
 
   constructor(plan: PodPlan, maySwap: boolean) {
-    const {
-      name,
-      requestMib = 0,
-      limitMib,
-      kind,
-      heldMib = 0,
-      mibPerSecond = 0,
-      goalMib = 0,
-      fileMib,
-    } = plan;
+    const { name, requestMib = 0, limitMib } = plan;
     const request = requestMib === 0 ? {} : { request: `${requestMib}Mi` };
     const limit = limitMib === undefined ? {} : { limit: `${limitMib}Mi` };
     podCount += 1;
@@ -63,16 +55,11 @@ export class RacePod {
     const { container } = this.pod;
     makePod(this.pod);
     setLimits(container, plan, maySwap);
-    const file = fileMib === undefined ? [] : [`/data/${name}`, fileMib];
     this.load = new Load([
       'pod',
       `${MOUNT}/${container}`,
       oomScoreAdj(plan.class, requestMib),
-      kind,
-      heldMib,
-      mibPerSecond,
-      goalMib,
-      ...file,
+      ...loadArguments(plan),
     ]);
     // A container ends with its first process.
     this.load.child.once('exit', () => {

@@ -1,0 +1,179 @@
+import type { AuditedRequest } from '../../../cluster/server-audit.ts';
+import { briefRecords } from '../../support/guest.ts';
+import { type ContestantName, type Entry, THRESHOLD_MIB } from './stories.ts';
+
+/** The parts of a pod that tell what became of it. */
+export interface RacePod {
+  readonly metadata: {
+    readonly name: string;
+    readonly uid: string;
+    readonly deletionTimestamp?: string;
+  };
+  readonly status: {
+    readonly phase: string;
+    readonly reason?: string;
+    readonly containerStatuses?: readonly {
+      readonly containerID?: string;
+      readonly ready: boolean;
+      readonly state: ContainerState;
+      readonly lastState: ContainerState;
+    }[];
+  };
+}
+
+interface ContainerState {
+  readonly terminated?: { readonly exitCode: number };
+}
+
+/** What the kernel and the API server say of a run. */
+export interface Evidence {
+  readonly contestant: ContestantName;
+  /** The story's pods, in the order of the trace, and the others, as they were at the start. */
+  readonly actors: readonly RacePod[];
+  readonly others: readonly RacePod[];
+  /** All pods once the API server has caught up. */
+  readonly after: readonly RacePod[];
+  /** Requests to the Eviction API. Only nodeqos makes any. */
+  readonly evictions: readonly AuditedRequest[];
+  /** The output of the steps `trace` and `evidence` of race-node.sh. */
+  readonly trace: string;
+  readonly noted: string;
+}
+
+export type Ender = 'nodeqos' | 'earlyoom' | 'kubelet' | 'kernel' | 'itself';
+
+export interface PodFate {
+  readonly name: string;
+  readonly isActor: boolean;
+  readonly endedBy: Ender | null;
+  /** What it has printed, such as `started` and `SIGTERM`. */
+  readonly notes: readonly string[];
+  /** Each time that it was frozen. */
+  readonly freezes: readonly { readonly forMs: number; readonly end: 'thawed' | 'ended' | 'stayed' }[];
+  /** The requests to evict it, as the API server has answered them. */
+  readonly requests: readonly { readonly status: number | undefined; readonly tookMs: number }[];
+}
+
+export interface Measurement {
+  readonly pods: readonly PodFate[];
+  /** The cgroups in which the kernel's OOM killer has struck. */
+  readonly oomKills: readonly string[];
+  readonly lowestMib: number;
+  /** The longest time from memory's fall below the threshold until it was above it again; null unless both happened. */
+  readonly backMs: number | null;
+  /** How fast memory fell until it was below the threshold; null if it never was. */
+  readonly mibPerSecond: number | null;
+  /** The beginnings of nodeqos' audit records, and its log. They explain a loss, and decide nothing. */
+  readonly records: readonly string[];
+}
+
+/** A line of the results file. */
+export interface Result extends Entry, Measurement {
+  /** Why the story's Job failed. */
+  readonly jobReason: string | null;
+  /** The kubelet's `memory.available` at the end of a story about page cache. */
+  readonly unusedMib: number | null;
+  readonly hostLoad: number;
+}
+
+interface TraceLine {
+  readonly atMs: number;
+  readonly what: string;
+  readonly value: number;
+}
+
+export function measure(evidence: Evidence): Measurement {
+  const { actors, others, evictions, noted } = evidence;
+  const trace = traceLines(evidence.trace);
+  const oomKills = linesAfter('oom', noted);
+  const pods = [...actors, ...others].map((pod, index) => {
+    const { name } = pod.metadata;
+    const requests = evictions.filter((one) => one.name === name);
+    return {
+      name,
+      isActor: index < actors.length,
+      endedBy: enderOf(pod, evidence, oomKills),
+      notes: linesAfter(`note ${name}`, noted),
+      freezes: freezesOf(trace, index),
+      requests: requests.map(({ status, atMs, answeredMs }) => ({ status, tookMs: answeredMs - atMs })),
+    };
+  });
+  const records = [...briefRecords(linesAfter('record', noted)), ...linesAfter('log', noted)];
+  return { pods, oomKills, ...memoryFigures(trace.filter(({ what }) => what === 'left')), records };
+}
+
+/** The actors whose containers the kernel saw end. */
+export function endedActors(trace: string, actors: readonly RacePod[]): readonly RacePod[] {
+  return traceLines(trace).flatMap(({ what, value }) => (what === 'ended' ? (actors[value] ?? []) : []));
+}
+
+/** Whether the API server knows that this pod, or its container, has ended or is to end. */
+export function isEnded({ metadata }: RacePod, pods: readonly RacePod[]): boolean {
+  const now = pods.find((one) => one.metadata.uid === metadata.uid);
+  if (now === undefined || now.metadata.deletionTimestamp !== undefined) return true;
+  return now.status.phase === 'Failed' || exitCodeOf(now) !== undefined;
+}
+
+const KILLED_OR_TERMINATED = [137, 143];
+
+/** The kernel comes first: a pod that it killed while the pod was being evicted was evicted too late. */
+function enderOf(pod: RacePod, evidence: Evidence, oomKills: readonly string[]): Ender | null {
+  const { name, uid } = pod.metadata;
+  if (oomKills.some((cgroup) => cgroup.includes(uid.replaceAll('-', '_')))) return 'kernel';
+  if (!isEnded(pod, evidence.after)) return null;
+  const now = evidence.after.find(({ metadata }) => metadata.uid === uid);
+  if (now?.status.reason === 'Evicted') return 'kubelet';
+  if (evidence.evictions.some((one) => one.name === name && one.status === 201)) return 'nodeqos';
+  // Nobody but the contestant sends signals.
+  if (now === undefined || !KILLED_OR_TERMINATED.includes(exitCodeOf(now) ?? 0)) return 'itself';
+  return evidence.contestant === 'protect' ? 'nodeqos' : evidence.contestant;
+}
+
+function exitCodeOf({ status }: RacePod): number | undefined {
+  const [container] = status.containerStatuses ?? [];
+  return (container?.state.terminated ?? container?.lastState.terminated)?.exitCode;
+}
+
+function freezesOf(trace: readonly TraceLine[], actor: number): PodFate['freezes'] {
+  const own = trace.filter(({ what, value }) => what !== 'left' && value === actor);
+  return own.flatMap(({ what, atMs }, index): PodFate['freezes'] => {
+    if (what !== 'frozen') return [];
+    const next = own[index + 1];
+    if (next === undefined) return [{ forMs: (trace.at(-1)?.atMs ?? atMs) - atMs, end: 'stayed' }];
+    return [{ forMs: next.atMs - atMs, end: next.what === 'thawed' ? 'thawed' : 'ended' }];
+  });
+}
+
+function memoryFigures(
+  left: readonly TraceLine[],
+): Pick<Measurement, 'lowestMib' | 'backMs' | 'mibPerSecond'> {
+  const isShort = ({ value }: TraceLine): boolean => value < THRESHOLD_MIB;
+  const lowestMib = Math.min(...left.map(({ value }) => value));
+  // Falls and returns, in turn.
+  const crossings = left.filter((line, index) => isShort(line) !== isShort(left[index - 1] ?? line));
+  const [[start], [fall]] = [left, crossings];
+  if (start === undefined || fall === undefined || isShort(start))
+    return { lowestMib, backMs: null, mibPerSecond: null };
+  const spellsMs = crossings.flatMap((line, index) =>
+    isShort(line) ? [] : line.atMs - (crossings[index - 1]?.atMs ?? 0),
+  );
+  return {
+    lowestMib,
+    backMs: crossings.length % 2 === 0 ? Math.max(...spellsMs) : null,
+    mibPerSecond: Math.round((1000 * (start.value - fall.value)) / (fall.atMs - start.atMs)),
+  };
+}
+
+function traceLines(trace: string): readonly TraceLine[] {
+  return [...trace.matchAll(/^(\d+) (\w+) (-?\d+)$/gm)].map(([, atMs, what = '', value]) => ({
+    atMs: Number(atMs),
+    what,
+    value: Number(value),
+  }));
+}
+
+function linesAfter(prefix: string, text: string): readonly string[] {
+  return text
+    .split('\n')
+    .flatMap((line) => (line.startsWith(`${prefix} `) ? line.slice(prefix.length + 1) : []));
+}

@@ -1,0 +1,110 @@
+import { describe, expect, it } from 'vitest';
+import { measure } from './evidence.ts';
+import { holdsAlso, remainingEntries, resultTable, verdict } from './judge.ts';
+
+const pod = (name, status = {}) => ({
+  metadata: { name, uid: `${name}-uid` },
+  status: { phase: 'Running', ...status },
+});
+const exited = (name, exitCode) =>
+  pod(name, { containerStatuses: [{ state: {}, lastState: { terminated: { exitCode } } }] });
+const request = (name, status) => ({ name, status, atMs: 1000, answeredMs: 1040 });
+const oomKill = (name) => `oom /kubepods.slice/kubepods-pod${name}_uid.slice/main.scope,task=loads\n`;
+
+const BYSTANDER = pod('bystander');
+const STARTED = 'note leaker ready\nnote leaker started\n';
+const FALL = '0 left 500\n2000 left 299\n';
+const AT_REST = { trace: '0 left 500\n', after: [pod('leaker'), BYSTANDER], evictions: [] };
+const DONE = { ...AT_REST, noted: `${STARTED}note leaker done\n` };
+const REFUSED = {
+  trace: `${FALL}2020 frozen 0\n2100 thawed 0\n5000 left 2\n5500 ended 0\n5500 left 500\n`,
+  after: [exited('leaker', 137), BYSTANDER],
+  evictions: [request('leaker', 429)],
+  noted: STARTED + oomKill('leaker'),
+};
+
+/** Unless stated, nodeqos freezes and evicts the leaker. */
+function run(story, evidence = {}, more = {}) {
+  const all = {
+    contestant: 'protect',
+    actors: [pod('leaker')],
+    others: [BYSTANDER],
+    after: [BYSTANDER],
+    evictions: [request('leaker', 201)],
+    trace: `${FALL}2020 frozen 0\n2020 left 280\n2300 left 400\n2400 ended 0\n`,
+    noted: STARTED,
+    ...evidence,
+  };
+  const rest = { seed: 1, jobReason: null, unusedMib: null, hostLoad: 1 };
+  return { story, contestant: all.contestant, ...measure(all), ...rest, ...more };
+}
+
+describe('the race beside a kubelet', () => {
+  const signalled = { contestant: 'earlyoom', evictions: [], after: [exited('leaker', 137), BYSTANDER] };
+
+  it.each([
+    ['the leaker is evicted', run('steady'), 'won'],
+    ['earlyoom kills it', run('steady', signalled), 'won'],
+    [
+      'the kernel kills it during its eviction',
+      run('steady', { noted: STARTED + oomKill('leaker') }),
+      'lost',
+    ],
+    [
+      'the kernel kills a service',
+      run('steady', { noted: `${STARTED}oom /system.slice/a.service\n` }),
+      'lost',
+    ],
+    ['it is evicted before it leaks', run('steady', { noted: 'note leaker ready\n' }), 'lost'],
+    ['it outlasts the shortage', run('steady', { ...AT_REST, trace: FALL }), 'lost'],
+    [
+      'the bystander is evicted too',
+      run('steady', { after: [], evictions: [request('leaker', 201), request('bystander', 201)] }),
+      'lost',
+    ],
+    ['it never reaches the threshold', run('steady', AT_REST), 'invalid'],
+    ['it crashes', run('steady', { evictions: [], after: [exited('leaker', 1), BYSTANDER] }), 'invalid'],
+    ['a budget leaves it to the kernel', run('budget', REFUSED), 'won'],
+    ['it is killed in spite of its budget', run('budget', { ...REFUSED, noted: STARTED }), 'lost'],
+    ['a near miss survives', run('near-miss', DONE), 'won'],
+    ['a near miss is evicted', run('near-miss'), 'lost'],
+    ['a cache fills', run('hot-cache', DONE, { unusedMib: 200 }), 'won'],
+    ['a cache never fills', run('hot-cache', DONE, { unusedMib: 400 }), 'invalid'],
+  ])('judges a run in which %s', (_, result, expected) => {
+    expect(verdict(result)).toBe(expected);
+  });
+
+  it('checks what else a story asks for', () => {
+    const twice = REFUSED.trace.replace('5000', '3000 frozen 0\n3100 thawed 0\n5000');
+    const graceful = { noted: `${STARTED}note leaker preStop\nnote leaker SIGTERM\n` };
+    const jobs = ['PodFailurePolicy', 'BackoffLimitExceeded'].map((jobReason) =>
+      run('job', {}, { jobReason }),
+    );
+    expect([run('budget', REFUSED), run('budget', { trace: twice })].map(holdsAlso)).toEqual([true, false]);
+    expect([run('slow', graceful), run('slow')].map(holdsAlso)).toEqual([true, false]);
+    expect(jobs.map(holdsAlso)).toEqual([true, false]);
+  });
+
+  it('gives the longest of several shortages, and none that has not ended', () => {
+    const trace = `${FALL}2100 left 400\n3000 left 200\n3700 left 600\n`;
+    expect(run('several', { trace })).toMatchObject({ backMs: 700, lowestMib: 200, mibPerSecond: 101 });
+    expect(run('several', { trace: `${trace}4000 left 10\n` }).backMs).toBeNull();
+  });
+
+  it('repeats an invalid run, and never a lost one', () => {
+    const results = [run('near-miss'), run('near-miss', AT_REST, { seed: 2 })];
+    const seeds = (contestant, story) =>
+      remainingEntries({ contestant, stories: [story], runs: undefined }, results).map(({ seed }) => seed);
+    expect(seeds('protect', 'near-miss')).toEqual([2, 3]);
+    expect([seeds('protect', 'steady').length, seeds('kubelet', 'steady').length]).toEqual([20, 3]);
+  });
+
+  it('says in its table who has ended whom', () => {
+    const after = [pod('bystander', { phase: 'Failed', reason: 'Evicted' })];
+    const table = resultTable([run('steady'), run('steady', { after }), run('budget', REFUSED)]);
+    expect(table).toContain(
+      '| `steady` | protect | 1 of 2 | nodeqos 2 | kubelet 1 | 0.3 (0.3) | 280 (280) |',
+    );
+    expect(table).toContain('| kernel 1 | - | 3.5 (3.5) | 2 (2) | frozen once: 1 of 1, for 80 (80) ms |');
+  });
+});

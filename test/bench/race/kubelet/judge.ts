@@ -1,0 +1,135 @@
+import { markdownTable, spread } from '../../support/figures.ts';
+import type { Ender, PodFate, Result } from './evidence.ts';
+import { CONTESTANTS, type Entry, STORIES, type Story, type StoryName, THRESHOLD_MIB } from './stories.ts';
+
+const RUNS = 3;
+
+type Verdict = 'won' | 'lost' | 'invalid';
+
+/** Who may end a story's pods. The kubelet's own evictions know no budgets. */
+const ENDERS: Readonly<Record<Story['aim'], readonly (Ender | null)[]>> = {
+  end: ['nodeqos', 'earlyoom', 'kubelet'],
+  spare: ['kernel', 'kubelet'],
+  survive: [],
+};
+
+/** A run is invalid if its story did not take place, such as a leaker that never leaked. Nobody wins that. */
+export function verdict(result: Result): Verdict {
+  const { story, pods, oomKills } = result;
+  const { aim } = STORIES[story];
+  const actors = pods.filter(({ isActor }) => isActor);
+  if (pods.some(({ endedBy }) => endedBy === 'itself')) return 'invalid';
+  if (pods.some(({ isActor, endedBy }) => !isActor && endedBy !== null)) return 'lost';
+  if (oomKills.length > actors.filter(({ endedBy }) => endedBy === 'kernel').length) return 'lost';
+  if (actors.every(({ endedBy }) => endedBy === null)) return verdictIfAllLive(result, actors);
+  const isRight = ({ notes, endedBy }: PodFate): boolean =>
+    notes.includes('started') && ENDERS[aim].includes(endedBy);
+  return actors.every(isRight) ? 'won' : 'lost';
+}
+
+function verdictIfAllLive({ story, lowestMib, unusedMib }: Result, actors: readonly PodFate[]): Verdict {
+  if (STORIES[story].aim !== 'survive') return lowestMib < THRESHOLD_MIB ? 'lost' : 'invalid';
+  const isDone = actors.every(({ notes }) => notes.includes('done'));
+  return isDone && (unusedMib === null || unusedMib < THRESHOLD_MIB) ? 'won' : 'invalid';
+}
+
+const ALSO: Readonly<Record<NonNullable<Story['also']>, (actor: PodFate, result: Result) => boolean>> = {
+  'SIGTERM and preStop': ({ notes }) => notes.includes('SIGTERM') && notes.includes('preStop'),
+  DisruptionTarget: (_, { jobReason }) => jobReason === 'PodFailurePolicy',
+  'frozen once': ({ freezes }) => freezes.length === 1 && freezes[0]?.end === 'thawed',
+};
+
+/** Whether what the story asks for besides has held. */
+export function holdsAlso(result: Result): boolean {
+  const { also }: Story = STORIES[result.story];
+  return also === undefined || result.pods.every((pod) => !pod.isActor || ALSO[also](pod, result));
+}
+
+export interface Selection {
+  readonly contestant: Entry['contestant'];
+  readonly stories: readonly StoryName[];
+  readonly runs: number | undefined;
+}
+
+/** The runs without a valid result, seed by seed, so that an interrupted race has some of each story. */
+export function remainingEntries(
+  { contestant, stories, runs }: Selection,
+  results: readonly Result[],
+): readonly Entry[] {
+  const key = (one: Entry): string => [one.contestant, one.story, one.seed].join();
+  const finished = new Set(results.filter((one) => verdict(one) !== 'invalid').map(key));
+  return stories
+    .flatMap((story) => {
+      const { runs: more = RUNS }: Story = STORIES[story];
+      const length = runs ?? (contestant === 'protect' ? more : RUNS);
+      return Array.from({ length }, (_, index) => ({ contestant, story, seed: index + 1 }));
+    })
+    .toSorted((a, b) => a.seed - b.seed)
+    .filter((entry) => !finished.has(key(entry)));
+}
+
+const HEAD = [
+  'Story',
+  'Contestant',
+  'Won',
+  'Its pods ended by',
+  'Other pods ended by',
+  'Memory back, s',
+  'Left, MiB',
+  'Also',
+];
+
+/** The results in Markdown. */
+export function resultTable(results: readonly Result[]): string {
+  const valid = results.filter((one) => verdict(one) !== 'invalid');
+  const rows = Object.keys(STORIES).flatMap((story) =>
+    CONTESTANTS.flatMap((contestant) => {
+      const runs = valid.filter((one) => one.story === story && one.contestant === contestant);
+      return runs.length === 0 ? [] : [[`\`${story}\``, contestant, ...cells(runs)]];
+    }),
+  );
+  const load = spread(
+    results.map(({ hostLoad }) => hostLoad),
+    Math.max,
+    1,
+  );
+  return `Valid runs: ${valid.length} of ${results.length}. Load of the host: ${load}.\n\n${markdownTable(HEAD, rows)}`;
+}
+
+function cells(runs: readonly Result[]): readonly string[] {
+  const pods = runs.flatMap((one) => one.pods);
+  return [
+    `${runs.filter((one) => verdict(one) === 'won').length} of ${runs.length}`,
+    enders(pods.filter(({ isActor }) => isActor)),
+    enders(pods.filter(({ isActor }) => !isActor)),
+    spread(
+      runs.flatMap(({ backMs }) => (backMs === null ? [] : backMs / 1000)),
+      Math.max,
+      1,
+    ),
+    spread(
+      runs.map(({ lowestMib }) => lowestMib),
+      Math.min,
+      0,
+    ),
+    alsoCell(runs),
+  ];
+}
+
+/** Such as `kernel 2, kubelet 1`. */
+function enders(pods: readonly PodFate[]): string {
+  const all = pods.flatMap(({ endedBy }) => endedBy ?? []);
+  const counts = [...new Set(all)].toSorted().map((by) => `${by} ${all.filter((one) => one === by).length}`);
+  return counts.join(', ') || '-';
+}
+
+function alsoCell(runs: readonly Result[]): string {
+  const [first] = runs;
+  const { also }: Partial<Story> = first === undefined ? {} : STORIES[first.story];
+  if (also === undefined) return '';
+  const count = `${also}: ${runs.filter(holdsAlso).length} of ${runs.length}`;
+  if (also !== 'frozen once') return count;
+  const actors = runs.flatMap(({ pods }) => pods.filter(({ isActor }) => isActor));
+  const frozenMs = actors.flatMap(({ freezes }) => freezes.map(({ forMs }) => forMs));
+  return frozenMs.length === 0 ? '' : `${count}, for ${spread(frozenMs, Math.max, 0)} ms`;
+}

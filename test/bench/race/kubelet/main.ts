@@ -1,0 +1,77 @@
+import { loadavg } from 'node:os';
+import yargs from 'yargs';
+import { EXIT } from '../../../../agent/exit.ts';
+import { missingBinaries } from '../../../cluster/binaries.ts';
+import { ControlPlane } from '../../../cluster/control-plane.ts';
+import { lackOf } from '../../../kernel/machine/run-tool.ts';
+import { builtImage } from '../../../package/support/built.ts';
+import { appendResult, readResults, scratchFolder } from '../../support/results-file.ts';
+import { racePrograms } from '../programs.ts';
+import type { Result } from './evidence.ts';
+import { holdsAlso, remainingEntries, resultTable, type Selection, verdict } from './judge.ts';
+import { RaceNode } from './race-node.ts';
+import { CONTESTANTS, STORIES, type StoryName } from './stories.ts';
+
+const STORY_NAMES = Object.keys(STORIES) as StoryName[];
+
+const OPTIONS = {
+  stories: { array: true, choices: STORY_NAMES, describe: '[default: all]' },
+  contestants: { array: true, choices: CONTESTANTS, describe: '[default: all]' },
+  runs: {
+    type: 'number',
+    describe:
+      'Runs of each story; 0 only prints the table [default: 3, and 20 of steady and unpaced for protect]',
+  },
+  results: {
+    type: 'string',
+    default: 'reports/race-kubelet.jsonl',
+    describe: 'Results are appended here, and not run again',
+  },
+} as const;
+
+/** `npm run bench:race -- [options]`; gives the exit status. */
+export async function raceBesideKubelet(args: readonly string[]): Promise<number> {
+  const options = yargs([...args])
+    .scriptName('npm run bench:race --')
+    .version(false)
+    .options(OPTIONS)
+    .check(({ runs = 0 }) => (Number.isInteger(runs) && runs >= 0) || '--runs takes a whole number')
+    .epilogue('For nodes without a kubelet: npm run bench:race -- standalone --help')
+    .strict()
+    .parseSync();
+  const { stories = STORY_NAMES, contestants = CONTESTANTS, runs, results } = options;
+  const selections = contestants
+    .map((contestant) => ({ contestant, stories, runs }))
+    .filter((selection) => remainingEntries(selection, readResults(results)).length > 0);
+  if (selections.length > 0) {
+    const lack = missingBinaries(['kubelet']) ?? lackOf(['mmdebstrap', 'gcc', 'slirp4netns']);
+    if (lack !== undefined) {
+      console.error(`the race cannot run here: ${lack}`);
+      return EXIT.unavailable;
+    }
+    const programs = await racePrograms(scratchFolder('race'));
+    for (const selection of selections) await race(selection, programs, results);
+  }
+  console.log(resultTable(readResults(results)));
+  return EXIT.ok;
+}
+
+/** Each contestant has a cluster and a machine of its own. */
+async function race(selection: Selection, programs: readonly string[], file: string): Promise<void> {
+  const { contestant } = selection;
+  const image = contestant === 'protect' ? builtImage() : undefined;
+  const plane = await ControlPlane.start();
+  try {
+    await RaceNode.use(plane, contestant, { programs, image }, async (node) => {
+      const entries = remainingEntries(selection, readResults(file));
+      for (const [index, entry] of entries.entries()) {
+        const result: Result = { ...entry, ...(await node.run(entry)), hostLoad: loadavg()[0] ?? 0 };
+        appendResult(file, result);
+        const outcome = `${verdict(result)}${holdsAlso(result) ? '' : ', without what else it asks for'}`;
+        console.error(`${index + 1}/${entries.length} ${Object.values(entry).join(' ')}: ${outcome}`);
+      }
+    });
+  } finally {
+    await plane.stop();
+  }
+}

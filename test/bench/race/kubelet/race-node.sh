@@ -1,0 +1,76 @@
+#!/bin/bash
+# race-node.sh STEP [ARGUMENT...]: the steps of a run that take place in the machine.
+set -euo pipefail
+[[ -e /host/kubelet.json ]] || { echo "this runs only in the test machine" >&2; exit 1; }
+echo -1000 >/proc/self/oom_score_adj
+shopt -s nullglob
+notes=/run/race pods=/sys/fs/cgroup/kubepods.slice audit=/var/lib/nodeqos/audit.jsonl
+
+prepare() {
+  mkdir $notes
+  mkfifo $notes/.go
+  # Free pages on per-CPU lists are missing from MemAvailable: tens of MiB after a kill, which would shift the next start.
+  echo 1000 >/proc/sys/vm/percpu_pagelist_high_fraction
+  # The host provides a page when it is first written, which would slow the first leaks down.
+  fill 400 >/dev/null
+  dd if=/dev/zero of=/ballast/taken bs=1M count=$(($(stat -c %s /ballast/taken) >> 20)) conv=notrunc status=none
+}
+
+# Debian's service, with its default settings.
+earlyoom() {
+  cd /app/packages
+  cp --parents usr/bin/earlyoom etc/default/earlyoom /
+  cp lib/systemd/system/earlyoom.service /etc/systemd/system/
+  systemctl start earlyoom
+}
+
+# fill MIB: holds memory outside any pod, so that this much is available. Prints how many MiB more it has taken.
+fill() {
+  local key kib _
+  while read -r key kib _ && [[ $key != MemAvailable: ]]; do :; done </proc/meminfo
+  : >>/ballast/taken
+  local had=$(($(stat -c %s /ballast/taken) >> 20))
+  local wanted=$((had + kib / 1024 - $1))
+  if ((wanted > had)); then fallocate -l ${wanted}M /ballast/taken; else truncate -s $((wanted > 0 ? wanted : 0))M /ballast/taken; fi
+  echo $((wanted - had))
+}
+
+# Prints the MiB that are left below the limit of kubepods.
+room() {
+  echo $((($(<$pods/memory.max) - $(<$pods/memory.current)) >> 20))
+}
+
+# Prints the MiB of the kubelet's memory.available, to which active page cache is used memory.
+unused() {
+  local key bytes total_kib _
+  local -A stat
+  read -r _ total_kib _ </proc/meminfo
+  while read -r key bytes; do stat[$key]=$bytes; done </sys/fs/cgroup/memory.stat
+  echo $(((total_kib * 1024 - stat[anon] - stat[file] + stat[inactive_file]) >> 20))
+}
+
+# ready POD...: waits until they have taken what they start with.
+ready() {
+  for pod; do until [[ -s $notes/$pod ]]; do sleep 0.1; done; done
+}
+
+# trace TIMEOUT_MS CONTAINER_ID...: lets the story take its course.
+trace() {
+  local timeout_ms=$1 cgroups=() id
+  shift
+  for id; do cgroups+=("$pods"/*/*/"cri-containerd-$id.scope"); done
+  /app/loads trace $notes/.go $pods "$timeout_ms" "${cgroups[@]}"
+}
+
+# Prints what the kernel, the pods and nodeqos have noted since the last time.
+evidence() {
+  dmesg --read-clear | sed -n 's/.*oom-kill:.*task_memcg=/oom /p'
+  for file in "$notes"/*; do
+    while read -r line; do echo "note ${file##*/} $line"; done <"$file"
+  done
+  rm -f "$notes"/*
+  [[ ! -e $audit ]] || { sed 's/^/record /' $audit && : >$audit; }
+  for file in /var/log/pods/nodeqos_*/*/*.log; do sed -E 's/^\S+ \S+ \S+/log/' "$file" && : >"$file"; done
+}
+
+"$@"

@@ -1,0 +1,69 @@
+import { PODS } from '../../../kubelet/kubelet-node.ts';
+import { loadArguments, type PodPlan } from '../plans.ts';
+import type { Story } from './stories.ts';
+
+export const NODE_NAME = 'worker';
+/** The node's folder with the start signal, and with a file for each pod of what it has printed. */
+export const NOTES = '/run/race';
+
+export const DEPLOYMENTS = '/apis/apps/v1/namespaces/default/deployments';
+export const REPLICA_SETS = '/apis/apps/v1/namespaces/default/replicasets';
+export const JOBS = '/apis/batch/v1/namespaces/default/jobs';
+export const BUDGETS = '/apis/policy/v1/namespaces/default/poddisruptionbudgets';
+
+type Setting = Pick<Story, 'owner' | 'hasBudget' | 'preStopSeconds'>;
+
+/** The objects that make up a pod of a story, each with the path that it is created at. */
+export function objectsOf(plan: PodPlan, setting: Setting = {}): readonly (readonly [string, object])[] {
+  const metadata = { name: plan.name, labels: { app: plan.name } };
+  const selector = { matchLabels: metadata.labels };
+  const template = { metadata, spec: podSpec(plan, setting) };
+  if (setting.owner === undefined) return [[PODS, template]];
+  if (setting.owner === 'Job') {
+    // The Job's own status then tells whether its controller saw the condition.
+    const rules = [{ action: 'FailJob', onPodConditions: [{ type: 'DisruptionTarget', status: 'True' }] }];
+    return [[JOBS, { metadata, spec: { template, backoffLimit: 0, podFailurePolicy: { rules } } }]];
+  }
+  const budget = [BUDGETS, { metadata, spec: { selector, minAvailable: 1 } }] as const;
+  return [[DEPLOYMENTS, { metadata, spec: { selector, template } }], ...(setting.hasBudget ? [budget] : [])];
+}
+
+function podSpec(plan: PodPlan, { owner, preStopSeconds }: Setting): object {
+  const shell = (script: string): readonly string[] => ['/bin/busybox', 'sh', '-ec', script];
+  const preStop = { exec: { command: shell(`echo preStop >>${NOTES}/$POD; sleep ${preStopSeconds ?? 0}`) } };
+  const container = {
+    name: 'main',
+    image: 'localhost/busybox:1',
+    imagePullPolicy: 'Never',
+    command: shell(`exec /loads container ${loadArguments(plan).join(' ')} <>${NOTES}/.go >>${NOTES}/$POD`),
+    env: [{ name: 'POD', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } }],
+    resources: resourcesOf(plan),
+    lifecycle: preStopSeconds === undefined ? undefined : { preStop },
+    volumeMounts: [
+      { name: 'loads', mountPath: '/loads', readOnly: true },
+      { name: 'notes', mountPath: NOTES },
+      ...(plan.fileMib === undefined ? [] : [{ name: 'data', mountPath: '/data' }]),
+    ],
+  };
+  return {
+    nodeName: NODE_NAME,
+    hostNetwork: true,
+    automountServiceAccountToken: false,
+    restartPolicy: owner === 'Deployment' ? 'Always' : 'Never',
+    // Or the kubelet would refuse a BestEffort pod for five minutes after a shortage.
+    tolerations: [{ key: 'node.kubernetes.io/memory-pressure', operator: 'Exists' }],
+    containers: [container],
+    volumes: [
+      { name: 'loads', hostPath: { path: '/app/loads' } },
+      { name: 'notes', hostPath: { path: NOTES } },
+      { name: 'data', emptyDir: {} },
+    ],
+  };
+}
+
+function resourcesOf({ class: qosClass, requestMib, limitMib }: PodPlan): object {
+  const cpu = qosClass === 'Guaranteed' ? { cpu: '50m' } : {};
+  const amounts = (mib?: number): object | undefined =>
+    mib === undefined ? undefined : { ...cpu, memory: `${mib}Mi` };
+  return { requests: amounts(requestMib), limits: amounts(limitMib) };
+}

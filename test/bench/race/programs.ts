@@ -1,0 +1,10 @@
+import { join } from 'node:path';
+import { packageFiles } from '../../kernel/machine/kernels.ts';
+import { runTool } from '../../kernel/machine/run-tool.ts';
+
+/** What a machine of either race has as /app/loads and /app/packages: the workloads, built in `folder`, and Debian's contestants. */
+export async function racePrograms(folder: string): Promise<readonly string[]> {
+  const loads = join(folder, 'loads');
+  await runTool('gcc', ['-O2', '-Wall', '-static', '-o', loads, 'test/bench/race/loads.c']);
+  return [loads, await packageFiles('bookworm', ['earlyoom', 'systemd-oomd'])];
+}
