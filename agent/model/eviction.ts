@@ -1,4 +1,5 @@
 import type { NodeCondition, Signal, Threshold } from '../../config/signal.ts';
+import type { Hold } from './hold.ts';
 import type { Pressure, SignalAmounts, Taint } from './node.ts';
 import type { Pod, PodUsage, UsageByUid } from './pod.ts';
 
@@ -184,6 +185,7 @@ export interface RecentEviction {
 /** Why no pod is evicted although a threshold is past its grace period. */
 export interface Withheld {
   readonly signal: Signal | StorageLimit;
+  readonly reason: Hold['kind'];
   readonly why: string;
   /** Set if a safety limit blocks the eviction. */
   readonly limit?: EvictionLimit;
@@ -197,6 +199,7 @@ export interface Withheld {
 export interface WithheldForTaint {
   readonly pod: Pick<Pod, 'namespace' | 'name' | 'uid'>;
   readonly taint: Taint;
+  readonly reason: Hold['kind'];
   readonly why: string;
   readonly limit?: EvictionLimit;
 }

@@ -15,7 +15,7 @@ type NodeHold =
   | { readonly kind: 'stale-taints'; readonly maxAgeMs: number }
   | { readonly kind: 'stop-file'; readonly path: string }
   | { readonly kind: 'rate-limit'; readonly limit: 'perMinute' | 'perHour'; readonly count: number }
-  | { readonly kind: 'no-statistics' }
+  | { readonly kind: 'no-statistics' | 'page-cache' }
   /** Each pod has a reason of its own. */
   | { readonly kind: 'all-spared'; readonly holds: readonly Hold[]; readonly unlistedPods: number };
 
@@ -23,8 +23,8 @@ type PodHold =
   | { readonly kind: 'critical'; readonly by: Criticality }
   | { readonly kind: 'unknown-priority' }
   | { readonly kind: 'protected'; readonly by: Protection }
-  /** The last attempt to evict it failed, as `why` says. */
-  | { readonly kind: 'refused' | 'still-there'; readonly pod: string; readonly why: string }
+  /** The last attempt to evict it failed, as `why` says. `retrying`: a budget refused, and is being asked again. */
+  | { readonly kind: 'refused' | 'retrying' | 'still-there'; readonly pod: string; readonly why: string }
   | { readonly kind: 'evicted' | 'backoff' | 'terminating' | 'unmeasured' | 'within-request' }
   | {
       readonly kind: 'owner-limit';
@@ -34,6 +34,10 @@ type PodHold =
     }
   /** It would go in place of `pod`, which ranks before it and has the hold `behind`. */
   | { readonly kind: 'stand-in'; readonly pod: string; readonly behind: Hold }
+  /** It would free far less than `pod`, which cannot go now, takes or holds. */
+  | { readonly kind: 'too-small'; readonly pod: string; readonly behind: Hold }
+  /** The API server accepted the eviction of `pod`, and nobody has ended it. */
+  | { readonly kind: 'not-carried-out'; readonly pod: string }
   | { readonly kind: 'unlisted-pods' };
 
 /** Why the agent does not ask for a verdict, or does not carry one out. */

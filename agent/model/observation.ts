@@ -25,6 +25,8 @@ export interface Observation {
   readonly unanswered?: string;
   /** What derived thresholds depend on besides the readings, so that a replay has the same ones. */
   readonly node?: Pick<NodeFacts, 'hasKubelet' | 'kernelBytes'> | undefined;
+  /** Whether evictions go through the API server, which leaves it to the kubelet to end a pod. */
+  readonly evictsThroughApi?: true;
   /** The path of the operator's stop file, while it exists. */
   readonly stopFile?: string | undefined;
 }

@@ -161,6 +161,7 @@ describe('an eviction that a former run had begun through the API server', () =>
         return Promise.resolve({ kind: 'gone' });
       },
     }));
+    node.available = '15Gi';
     node.pods = [pod('web', { terminating: true })];
     node.used = new Map([['uid-web', 300n * MI]]);
     node.turn.adopt([left]);

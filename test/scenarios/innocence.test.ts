@@ -20,6 +20,7 @@ class Shop {
   #seconds = 0;
 
   constructor() {
+    this.node.policy = { ...this.node.policy, neverKills: true };
     this.add('db', 900, { request: '1Gi' });
     this.api.pods = () => this.node.pods;
     this.api.terminate = (pod) => {
@@ -317,4 +318,57 @@ it('does not report a resumed eviction as failed while it is pending', async () 
     expect(failures().length + shop.node.turn.pending.length).toBeLessThan(2);
   }
   expect([failures().length, shop.requests]).toEqual([1, []]);
+});
+
+describe('an eviction that the kubelet does not carry out', () => {
+  it('is followed by no other, until that pod has ended', async () => {
+    const shop = new Shop().add('a', 4000).add('b', 2000).add('c', 1100);
+    shop.api.terminate = ({ name }) => {
+      shop.node.pods = shop.node.pods.map((pod) => (pod.name === name ? { ...pod, terminating: true } : pod));
+    };
+    await shop.run(200);
+    expect(shop.requests).toEqual(['a']);
+    expect(shop.log.join('\n')).toContain('the eviction of shop/a was accepted, and it still runs');
+    shop.node.pods = shop.node.pods.filter(({ name }) => name !== 'a');
+    await shop.run(1);
+    expect(shop.requests).toEqual(['a', 'b']);
+  });
+});
+
+describe('budgetRefused: retry', () => {
+  const refused = async () => {
+    const shop = new Shop().add('hog', 9000).add('other', 5000);
+    shop.node.policy = { ...shop.node.policy, retriesBudgets: true };
+    shop.api.budgets.add('hog');
+    await shop.run(5);
+    return shop;
+  };
+
+  it('asks again, and takes no other pod meanwhile', async () => {
+    const shop = await refused();
+    shop.api.budgets.clear();
+    await shop.run(8);
+    expect(shop.ended).toEqual(['hog']);
+  });
+  it('passes the pod over in the end', async () => {
+    const shop = await refused();
+    await shop.run(20);
+    expect(shop.ended).toEqual(['other']);
+  });
+  it.each<[string, (shop: Shop) => unknown]>([
+    ['the shortage has ended', ({ node }) => (node.available = '15Gi')],
+    ['the stop file exists', ({ node }) => (node.stopFile = '/state/stop-evictions')],
+    [
+      'the pod is protected',
+      ({ node }) =>
+        (node.policy = { ...node.policy, protected: { namespaces: ['shop'], labels: new Map() } }),
+    ],
+  ])('does not ask again once %s', async (_, change) => {
+    const shop = await refused();
+    const asked = shop.requests.length;
+    change(shop);
+    shop.api.budgets.clear();
+    await shop.run(30);
+    expect([shop.requests.length, shop.ended]).toEqual([asked, []]);
+  });
 });

@@ -10,6 +10,7 @@ import { INITIAL_EVICTION_STATE } from '../../agent/decide/eviction/state/state.
 import type { SignalReading } from '../../agent/model/node.ts';
 import { eventLine } from '../../agent/report/log/event-line.ts';
 import { readNodeQosConfiguration } from '../../config/nodeqos/read.ts';
+import { container } from '../fakes/cluster/pods.ts';
 import { hard, policyOf, readingsOf, Story, soft } from '../fakes/eviction/eviction.ts';
 import { MI, type RankedParts, used } from '../fakes/eviction/ranking.ts';
 import { pod, TaintedNode } from '../fakes/eviction/tainted-node.ts';
@@ -81,6 +82,10 @@ function run({ taken = (second) => 100 * second, lost = taken, ...leak }: Leak =
   return { result: 'nobody', sampled, ranked, story, tick };
 }
 
+const limited = (memory: string): RankedParts => ({
+  spec: { containers: [container('main', { memory: '1Mi' }, { memory })] },
+});
+
 const TWO_LEAKS: Leak = { taken: (s) => 50 * s, batchTaken: (s) => 50 * s, lost: (s) => 100 * s };
 
 describe('eviction.lookahead of 2 s', () => {
@@ -91,6 +96,12 @@ describe('eviction.lookahead of 2 s', () => {
       'leaker at 11.25 s',
       { reading: { lowProtectedBytes: mi(300) } },
     ],
+    [
+      'growth that its limit ends in time',
+      'nobody',
+      { taken: (s) => Math.min(100 * s, 950), leaker: limited('1050Mi') },
+    ],
+    ['growth that its limit ends too late', 'leaker at 8.25 s', { leaker: limited('1200Mi') }],
     ['growth that ends in time', 'nobody', { taken: (s) => Math.min(100 * s, 790) }],
     [
       'one large allocation amid slow growth',

@@ -146,7 +146,9 @@ describe('which threshold is served', () => {
 
 describe('excluded pods', () => {
   it('says how many of which kind there are', () => {
-    const story = new Story(policyOf([MEMORY], { protected: { namespaces: ['vital'], labels: new Map() } }));
+    const story = new Story(
+      policyOf([MEMORY], { protected: { namespaces: ['vital'], labels: new Map() }, neverKills: true }),
+    );
     const unknown = memoryPod('unknown', 9);
     const pods = [
       memoryPod('static', 9, { annotations: { 'kubernetes.io/config.source': 'file' } }),

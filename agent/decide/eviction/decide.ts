@@ -3,6 +3,7 @@ import type { EvictionDecision, PendingEviction } from '../../model/eviction.ts'
 import type { Readings } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { UsageDetail } from '../../model/pod.ts';
+import { needsGrowthSample, withGrowthSample } from './growth.ts';
 import { earlyEviction, usageToSample, withUsageSample } from './lookahead.ts';
 import { updatePending } from './pending/pending.ts';
 import { currentFailures } from './pending/retry.ts';
@@ -61,6 +62,7 @@ export function decideEviction(
     storage,
     memory: seen.memory,
     usageSamples: withUsageSample(state.usageSamples, seen.memory.trend, observation, policy),
+    growthSamples: withGrowthSample(state.growthSamples, observation),
   };
   const context = { state: current, observation, policy };
   const served = serve(seen.past, storageOrders(storage.limited, observation, policy), context);
@@ -79,7 +81,7 @@ export function decideEviction(
 }
 
 /**
- * The pod statistics that this tick's decision needs, if any: a threshold is past its grace period or within the lookahead, or an
+ * The pod statistics that this tick's decision needs, if any: a threshold is past its grace period or about to be crossed, or an
  * evicted pod is not gone yet. A quiet tick skips them, since they are expensive. Only a ranking by process IDs needs more than totals.
  */
 export function neededUsage(
@@ -93,5 +95,6 @@ export function neededUsage(
   if (past.length > 0) return 'totals';
   const isAnyTerminating = state.pending.some(({ goneAtMs }) => goneAtMs === undefined);
   const forLookahead = usageToSample(state.usageSamples, memory.trend, { readings, atMs }, policy);
-  return forLookahead ?? (isAnyTerminating ? 'memory' : undefined);
+  const isNear = needsGrowthSample(state.growthSamples, memory.trend, { readings, atMs }, policy);
+  return forLookahead ?? (isAnyTerminating || isNear ? 'memory' : undefined);
 }

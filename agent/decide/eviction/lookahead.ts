@@ -6,6 +6,7 @@ import type { PressureOrder } from '../../model/eviction.ts';
 import type { Readings, SignalReading } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod, UsageDetail } from '../../model/pod.ts';
+import { MAX_SLOWER, roomToLimitBytes } from './growth.ts';
 import { serve } from './serve.ts';
 import {
   isFalling,
@@ -30,8 +31,6 @@ const SUDDEN_PARTS = 8n;
 const SAMPLES_PER_LOOKAHEAD = 8;
 /** A leak that starts within a lookahead of the threshold is sampled faster, so that it shows before the crossing. */
 const SAMPLES_BEFORE_CROSSING = 4;
-/** A pod that grows more than this many times slower than another only drifts, and is not to pay for that one's leak. */
-const MAX_SLOWER = 4n;
 
 /** When the usage of pods is next due for the lookahead: 0 at this tick, Infinity while no threshold is near. */
 export function nextSampleInMs(
@@ -177,8 +176,8 @@ function recentFallBytes(signal: Signal, samples: readonly Pick<UsageSample, 're
 }
 
 /**
- * What a pod has taken over the samples. The lookahead expects as much again at most: less if the pod has slowed down, or if
- * most of it was one allocation.
+ * What a pod has taken over the samples. The lookahead expects as much again at most: less if the pod has slowed down, if
+ * most of it was one allocation, or if its limit is near.
  */
 function recentGrowthBytes(pod: Pod, samples: readonly UsageSample[]): bigint {
   const held = samples.flatMap((sample) => heldBytes(pod, sample) ?? []);
@@ -186,7 +185,9 @@ function recentGrowthBytes(pod: Pod, samples: readonly UsageSample[]): bigint {
   const atLatestPaceBytes = (steps.at(-1) ?? 0n) * BigInt(steps.length);
   const grownBytes = steps.reduce((sum, step) => sum + step, 0n);
   const withoutLargestBytes = grownBytes - greatest(0n, ...steps);
-  return greatest(0n, least(grownBytes, 2n * atLatestPaceBytes, 2n * withoutLargestBytes));
+  const latest = samples.at(-1);
+  const roomBytes = roomToLimitBytes(pod, latest && usageOf(pod, latest.usage)) ?? grownBytes;
+  return greatest(0n, least(grownBytes, roomBytes, 2n * atLatestPaceBytes, 2n * withoutLargestBytes));
 }
 
 /** A pod's memory without its page cache; undefined if the statistics do not tell them apart. */

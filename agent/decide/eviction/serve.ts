@@ -81,7 +81,8 @@ function serveStorageLimit(order: PressureOrder, context: Context): Served {
   const hold = holdOf(order.pod, 'storage-limit', context);
   if (hold === undefined) return { evictions: [order], withheld: [] };
   const reason = withheld(signalOf(order), hold, order.pod);
-  return { evictions: [], withheld: (reason.limit ?? reason.waitsFor) === undefined ? [] : [reason] };
+  const isTold = (reason.limit ?? reason.waitsFor) !== undefined || hold.kind === 'not-carried-out';
+  return { evictions: [], withheld: isTold ? [reason] : [] };
 }
 
 function serveThreshold(threshold: Threshold, context: Context): Served {

@@ -122,7 +122,7 @@ export interface TaintChoice {
 }
 
 /** What the eviction's own records have told. */
-const SILENT: readonly Hold['kind'][] = ['evicted', 'backoff', 'refused', 'still-there'];
+const SILENT: readonly Hold['kind'][] = ['evicted', 'backoff', 'refused', 'retrying', 'still-there'];
 
 /** Picks the first due pod that nothing spares. */
 export function chooseForTaints(due: readonly Pod[], rules: TaintChoiceRules): TaintChoice {

@@ -24,6 +24,7 @@ interface SurveyedNode {
 }
 
 interface SurveyRules {
+  readonly hasOwnThresholds?: boolean;
   readonly accounting?: MemoryAccounting | undefined;
   readonly thresholds: readonly Threshold[];
   /** A trace may be replayed under any accounting. */
@@ -79,9 +80,9 @@ function isOld(past: PastSurvey, readings: Readings, nowMs: number): boolean {
 export function withHonestMemory(
   reader: NodeReader,
   node: SurveyedNode,
-  { accounting, thresholds, isTraced }: SurveyRules,
+  { accounting, thresholds, hasOwnThresholds = false, isTraced }: SurveyRules,
 ): NodeReader {
-  const watched = accounting !== undefined || isTraced ? thresholds : [];
+  const watched = accounting !== undefined || hasOwnThresholds || isTraced ? thresholds : [];
   const isSwapOnlyReported = accounting?.swap !== 'count' && !isTraced;
   let last: PastSurvey | undefined;
   /** The last one that did not skip swap. */

@@ -118,11 +118,12 @@ function withheldFields(event: EventOf<'no-eviction'>): object {
       signal: event.signal,
       ...limit,
       ...(event.pod === undefined ? {} : { pod: event.pod }),
+      reason: event.reason,
       why: event.why,
     };
   }
-  const { pod, taint, why } = event;
-  return { ...nameFields(pod), signal: null, taint, ...limit, why };
+  const { pod, taint, reason, why } = event;
+  return { ...nameFields(pod), signal: null, taint, ...limit, reason, why };
 }
 
 function nameFields({ namespace, name, uid }: Pick<Pod, 'namespace' | 'name' | 'uid'>): object {

@@ -269,6 +269,7 @@ export class EvictionStep {
       ...podList(input),
       readings,
       ...(asked === undefined ? {} : { unanswered: podName(asked) }),
+      ...(rules.evictor.name === 'api' ? { evictsThroughApi: true } : {}),
       ...(unlistedPods === 0 ? {} : { unlistedPods }),
       usage: readsUsage
         ? usageWithPending(this.markStuck(reader.usage(list, detail)), this.#state.pending)

@@ -10,7 +10,7 @@ import type { EvictionPolicy } from '../state/policy.ts';
 import { type EvictionState, podKey } from '../state/state.ts';
 import { uncounted } from './limits.ts';
 import { isOverdue, listedKeys } from './pending.ts';
-import { type AttemptEnd, failuresAfter, isEvictorFailure, outageAfter } from './retry.ts';
+import { type AttemptEnd, failuresAfter, isEvictorFailure, outageAfter, overdueFailure } from './retry.ts';
 
 /** Records a started eviction: until the pod is gone, its usage counts as being freed. Not for dry-run or kubelet compat. */
 export function evictionStarted(state: EvictionState, order: EvictionOrder, atMs: number): EvictionState {
@@ -146,7 +146,13 @@ function syncRunning(
   if (isBack && !isOverdue(again, atMs)) {
     return withResumeInfo(evictionStarted(state, order, again.evictedAtMs), order, place);
   }
-  return { ...state, backOffUntilMs: new Map(state.backOffUntilMs).set(key, atMs + policy.backOffMs) };
+  const backOffUntilMs = new Map(state.backOffUntilMs).set(key, atMs + policy.backOffMs);
+  if (!isBack || state.failures.has(key)) return { ...state, backOffUntilMs };
+  return {
+    ...state,
+    backOffUntilMs,
+    failures: new Map(state.failures).set(key, overdueFailure(order.pod, atMs)),
+  };
 }
 
 /**

@@ -127,19 +127,15 @@ function overdueAtMs({ evictedAtMs, gracePeriodSeconds }: PendingEviction): numb
 }
 
 /** A low signal, and the pending evictions that may relieve it. */
-export interface Shortage {
+interface Outlook {
   readonly reading: SignalReading;
   readonly pending: readonly PendingEviction[];
   readonly layout: FilesystemLayout;
   readonly accounting?: MemoryAccounting | undefined;
 }
 
-/**
- * Whether the pending evictions will lift the signal to the threshold, ignoring minimum reclaim. False if none is
- * pending. An unmeasured pod counts as 0.
- */
-export function isCovered(threshold: Threshold, { reading, pending, layout, accounting }: Shortage): boolean {
-  if (pending.length === 0) return false;
+/** What the signal lacks of the threshold after the pending evictions, ignoring minimum reclaim. An unmeasured pod counts as 0. */
+export function shortfall(threshold: Threshold, { reading, pending, layout, accounting }: Outlook): bigint {
   const rules = { signal: threshold.signal, layout, compat: 'nodeqos', accounting } as const;
   const pendingAmount = pending.reduce((sum, eviction) => {
     const owed = unfreedUsage(eviction, measuredUsage(eviction.usage, rules) ?? 0n, rules.signal);
@@ -149,7 +145,7 @@ export function isCovered(threshold: Threshold, { reading, pending, layout, acco
   }, 0n);
   // With a reserve there is time to see what one eviction does before the next.
   const left = threshold.type === 'hard' ? usableWithReserve(reading) : usable(reading);
-  return left + pendingAmount >= amountIn(threshold.value, reading.capacity);
+  return amountIn(threshold.value, reading.capacity) - left - pendingAmount;
 }
 
 /**

@@ -1,5 +1,6 @@
 import { type EvictionOrder, type EvictionOutcome, isEarly } from '../../../model/eviction.ts';
 import type { Observation } from '../../../model/observation.ts';
+import type { Pod } from '../../../model/pod.ts';
 import { podName } from '../../pods/pod.ts';
 import { starvedResource } from '../signals/usage.ts';
 import { type EvictionFailure, type EvictionState, type Outage, podKey } from '../state/state.ts';
@@ -10,6 +11,10 @@ export const FALLBACK_AFTER_MS = 15_000;
 /** The retry backoff doubles from the initial value to the maximum, which also applies after a refusal. */
 const INITIAL_BACKOFF_MS = 500;
 const MAX_BACKOFF_MS = 5000;
+/** `budgetRefused: retry` asks for the grace period, and at least this long: budgets recover in seconds. */
+const MIN_BUDGET_RETRY_MS = 15_000;
+/** Used if the server sends no Retry-After. */
+const BUDGET_RETRY_DELAY_MS = 3000;
 /** The minimum request timeout, however long the outage has lasted. */
 const MIN_TIMEOUT_MS = 2000;
 /** A failure that is older than this says nothing about the next request. */
@@ -114,7 +119,7 @@ export function outageAfter(
 /** The failures by pod after an attempt. */
 export function failuresAfter(
   before: EvictionState['failures'],
-  { pod, retry }: EvictionOrder,
+  { pod, retry, gracePeriodSeconds }: EvictionOrder,
   end: AttemptEnd,
 ): EvictionState['failures'] {
   const { outcome, atMs } = end;
@@ -124,13 +129,11 @@ export function failuresAfter(
     return failures;
   }
   const kind = isEvictorFailure(end) ? 'unreachable' : outcome.kind;
-  return failures.set(podKey(pod), {
-    kind,
-    pod: podName(pod),
-    why: outcome.why,
-    atMs,
-    attempts: retry?.attempt ?? 1,
-  });
+  const failure = { kind, pod: podName(pod), why: outcome.why, atMs, attempts: retry?.attempt ?? 1 };
+  const budget = outcome.kind === 'refused' ? outcome.budget : undefined;
+  const delayMs = Math.max(1000, budget?.retryAfterMs ?? BUDGET_RETRY_DELAY_MS);
+  const hasTime = failure.attempts * delayMs <= Math.max(gracePeriodSeconds * 1000, MIN_BUDGET_RETRY_MS);
+  return failures.set(podKey(pod), budget && hasTime ? { ...failure, retryAtMs: atMs + delayMs } : failure);
 }
 
 /** Failures and the outage as of this tick: overdue evictions have failed, and what is gone or stale is forgotten. */
@@ -141,15 +144,17 @@ export function currentFailures(
 ): Pick<EvictionState, 'failures' | 'outage'> {
   const listed = failures.size === 0 ? undefined : listedKeys(pods);
   const current = new Map([...failures].filter(([key]) => listed?.has(key)));
-  for (const eviction of failed) {
-    const why = 'it is still there 30 s after its grace period';
-    current.set(podKey(eviction), { kind: 'still-there', pod: podName(eviction), why, atMs, attempts: 1 });
-  }
+  for (const eviction of failed) current.set(podKey(eviction), overdueFailure(eviction, atMs));
   const isStale =
     outage !== undefined &&
     atMs - outage.retryAtMs >= STALE_AFTER_MS &&
     !pending.some((eviction) => podKey(eviction) === outage.key);
   return { failures: current, outage: isStale ? undefined : outage };
+}
+
+export function overdueFailure(pod: Pick<Pod, 'namespace' | 'name'>, atMs: number): EvictionFailure {
+  const why = 'it is still there 30 s after its grace period';
+  return { kind: 'still-there', pod: podName(pod), why, atMs, attempts: 1 };
 }
 
 /** Whether a refused eviction may be requested again before its backoff is over: a budget can recover at any time. */

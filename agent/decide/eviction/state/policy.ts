@@ -15,6 +15,8 @@ import { accountingRules, type MemoryAccounting } from '../signals/accounting.ts
 /** The settings that govern evictions; constant between reloads. */
 export interface EvictionPolicy {
   readonly thresholds: readonly Threshold[];
+  /** They are not the kubelet's, so its rule for page cache was not asked for. */
+  readonly hasOwnThresholds?: true;
   readonly accounting?: MemoryAccounting;
   /** Absent: no pod is evicted before a threshold is met. */
   readonly lookaheadMs?: number;
@@ -29,6 +31,10 @@ export interface EvictionPolicy {
   readonly overrides?: NodeQosSettings['overrides'] | undefined;
   /** Whether a pod in a group counts with the priority of its group. */
   readonly groups: NodeQosSettings['eviction']['groups'];
+  /** `eviction.budgetRefused: retry`. */
+  readonly retriesBudgets?: true;
+  /** `eviction.evictor: api`: only the kubelet ends pods, and it does not cut a grace period that has begun. */
+  readonly neverKills?: true;
   /** How long a pod is skipped after an attempt to evict it has ended. */
   readonly backOffMs: number;
   /** No pod is evicted from a pod list older than this. */
@@ -46,7 +52,7 @@ export function evictionPolicy(
   compat: Compatibility,
   node: NodeFacts,
 ): EvictionPolicy {
-  const { lookaheadMs, availability, swap, stall } = nodeqos.eviction;
+  const { lookaheadMs, availability, swap, stall, thresholds, budgetRefused, evictor } = nodeqos.eviction;
   return {
     thresholds:
       compat === 'kubelet' ? statedThresholds(kubelet, nodeqos) : evictionThresholds(kubelet, nodeqos, node),
@@ -63,6 +69,9 @@ export function evictionPolicy(
     protected: nodeqos.eviction.protected,
     overrides: nodeqos.overrides,
     groups: nodeqos.eviction.groups,
+    ...(derivesThresholds(nodeqos) || thresholds !== undefined ? { hasOwnThresholds: true } : {}),
+    ...(budgetRefused === 'retry' ? { retriesBudgets: true } : {}),
+    ...(evictor === 'api' ? { neverKills: true } : {}),
     backOffMs: nodeqos.eviction.backOffMs,
     maxPodListAgeMs: nodeqos.pods.maxAgeMs,
     storageLimits: enforcedStorageLimits(kubelet),

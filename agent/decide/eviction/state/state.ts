@@ -41,6 +41,8 @@ export interface EvictionFailure {
   readonly atMs: number;
   /** Attempts in a row. */
   readonly attempts: number;
+  /** When `budgetRefused: retry` asks again; absent unless a budget refused, and once it has been asked long enough. */
+  readonly retryAtMs?: number;
 }
 
 /** The API server or the runtime does not take eviction requests. */
@@ -90,6 +92,8 @@ export interface EvictionState {
   readonly memory: MemoryHistory;
   /** For the lookahead, oldest first. */
   readonly usageSamples: readonly UsageSample[];
+  /** For telling which pods grow, oldest first. */
+  readonly growthSamples: readonly UsageSample[];
 }
 
 /** The state before the first tick. */
@@ -107,6 +111,7 @@ export const INITIAL_EVICTION_STATE: EvictionState = {
   storage: { listed: [], limited: [] },
   memory: NO_MEMORY_HISTORY,
   usageSamples: [],
+  growthSamples: [],
 };
 
 /** Identifies a pod by UID, so that a replacement with the same name is a different pod; by name if it has no UID. */

@@ -44,7 +44,8 @@ export function withMemorySample(
   { readings, atMs }: { readonly readings: Readings; readonly atMs: number },
   accounting: MemoryAccounting | undefined,
 ): MemoryHistory {
-  if (accounting === undefined) return NO_MEMORY_HISTORY;
+  const trend = withSamples(history.trend, readings, atMs, TREND_WINDOW_MS);
+  if (accounting === undefined) return { ...NO_MEMORY_HISTORY, trend };
   const stalls = new Map<Signal, Stall>();
   for (const signal of MEMORY_SIGNALS) {
     const now = stallSample(readings.get(signal), atMs);
@@ -52,7 +53,7 @@ export function withMemorySample(
       stalls.set(signal, nextStall(history.stalls.get(signal), now, accounting.stall.share));
   }
   return {
-    trend: withSamples(history.trend, readings, atMs, TREND_WINDOW_MS),
+    trend,
     stalls,
     stalled: MEMORY_SIGNALS.filter(
       (signal) => (stalls.get(signal)?.lastedMs ?? 0) >= accounting.stall.durationMs,

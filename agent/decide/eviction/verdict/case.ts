@@ -1,5 +1,6 @@
 // What the checks of a verdict look at.
 import type { Signal, Threshold } from '../../../../config/signal.ts';
+import type { PendingEviction } from '../../../model/eviction.ts';
 import type { Hold } from '../../../model/hold.ts';
 import type { Observation } from '../../../model/observation.ts';
 import type { Candidate } from '../ranking/candidate.ts';
@@ -29,8 +30,18 @@ export interface Place {
   readonly hold: Hold | undefined;
 }
 
+export type PassedOver = Place & { readonly hold: Hold };
+
+/** What the evictions under way do for a threshold. */
+export interface Outlook {
+  /** Those that it can wait for. */
+  readonly awaited: readonly PendingEviction[];
+  /** What it lacks after them, or less than 0; undefined without a threshold or a reading. */
+  readonly missing: bigint | undefined;
+}
+
 /** A pod's turn in the queue. */
-export interface Turn extends Shortage {
+export interface Turn extends Shortage, Outlook {
   /** The pods before it that are spared. */
-  readonly passedOver: readonly (Place & { readonly hold: Hold })[];
+  readonly passedOver: readonly PassedOver[];
 }

@@ -1,9 +1,11 @@
 // What keeps every pod from being evicted. verdict.ts has their order.
 import type { Hold } from '../../../model/hold.ts';
 import { podName } from '../../pods/pod.ts';
+import { comesInTime } from '../pending/in-time.ts';
 import { HOUR_MS, MINUTE_MS, within } from '../pending/limits.ts';
-import { isCovered } from '../pending/pending.ts';
-import type { Context, Shortage } from './case.ts';
+import { shortfall } from '../pending/pending.ts';
+import { isMet } from '../thresholds/thresholds.ts';
+import type { Context, Outlook, Shortage } from './case.ts';
 
 /** A request is in flight, or the backoff after a failed one has not expired. */
 export function unanswered({ state: { outage }, observation }: Context): Hold | undefined {
@@ -13,14 +15,40 @@ export function unanswered({ state: { outage }, observation }: Context): Hold | 
 }
 
 export function beingFreed(shortage: Omit<Shortage, 'ranking'>): Hold | undefined {
-  const { threshold, observation, policy } = shortage;
-  const { pending } = shortage.state;
-  const reading = observation.readings.get(shortage.signal);
-  if (threshold === undefined || reading === undefined) return undefined;
-  if (!isCovered(threshold, { reading, pending, layout: observation.layout, accounting: policy.accounting }))
+  const { awaited, missing } = outlookOf(shortage);
+  if (awaited.length === 0 || missing === undefined || missing > 0n) return undefined;
+  const areGone = awaited.every(({ goneAtMs }) => goneAtMs !== undefined);
+  return { kind: 'being-freed', pods: awaited.map(podName), areGone };
+}
+
+export function outlookOf({
+  signal,
+  threshold,
+  state,
+  observation,
+  policy,
+}: Omit<Shortage, 'ranking'>): Outlook {
+  const { atMs, layout, readings } = observation;
+  const now = { trend: state.memory.trend, atMs };
+  const awaited = state.pending.filter((one) => comesInTime(one, threshold ?? { signal, type: 'hard' }, now));
+  const reading = readings.get(signal);
+  const { accounting } = policy;
+  return {
+    awaited,
+    missing: threshold && reading && shortfall(threshold, { reading, pending: awaited, layout, accounting }),
+  };
+}
+
+/** The kubelet's number counts active page cache as used. It stays after its pod, so pod after pod would go for it. */
+export function pageCache({ signal, threshold, state, observation, policy }: Shortage): Hold | undefined {
+  const reading = observation.readings.get(signal);
+  if (policy.hasOwnThresholds !== true || threshold === undefined || reading?.honestBytes === undefined)
     return undefined;
-  const areGone = pending.every(({ goneAtMs }) => goneAtMs !== undefined);
-  return { kind: 'being-freed', pods: pending.map(podName), areGone };
+  const isForReclaim = !isMet(threshold, reading) && state.pastGrace.has(threshold.id);
+  const isOnlyCache =
+    isMet(threshold, reading, isForReclaim) &&
+    !isMet(threshold, { ...reading, isHonest: true }, isForReclaim);
+  return isOnlyCache ? { kind: 'page-cache' } : undefined;
 }
 
 export function stalePodList({ observation, policy: { maxPodListAgeMs } }: Context): Hold | undefined {

@@ -1,14 +1,15 @@
 // What spares a pod whatever the other pods do. verdict.ts has their order.
 import type { Hold, Protection } from '../../../model/hold.ts';
-import type { Pod } from '../../../model/pod.ts';
+import type { Pod, PodUsage } from '../../../model/pod.ts';
 import { overrideOf } from '../../overrides/resolve.ts';
 import { effectiveGroup, rankingPriority } from '../../pods/group-priority.ts';
-import { isCritical, isCriticalPriority } from '../../pods/pod.ts';
+import { isCritical, isCriticalPriority, podName } from '../../pods/pod.ts';
 import { priorityOf } from '../../pods/priority.ts';
+import { graceLeftMs } from '../pending/in-time.ts';
 import { isSuccessor, ownerOf, within } from '../pending/limits.ts';
 import { isRefusalOld } from '../pending/retry.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
-import { podKey } from '../state/state.ts';
+import { podKey, usageOf } from '../state/state.ts';
 import type { Context } from './case.ts';
 
 /** If groups count, a group's priority protects a pod just as its own does. */
@@ -44,27 +45,58 @@ function protectionOf(pod: Pod, policy: EvictionPolicy): Protection | undefined 
 }
 
 /** A peer that failed has said nothing about the pod, which keeps its turn. */
-export function failed(pod: Pod, { state, observation, isRetry = false }: Context): Hold | undefined {
+export function failed(pod: Pod, { state, observation, policy, isRetry = false }: Context): Hold | undefined {
   const failure = state.failures.get(podKey(pod));
-  if (failure === undefined || failure.kind === 'unreachable' || !state.backOffUntilMs.has(podKey(pod)))
-    return undefined;
-  if (isRetry && isRefusalOld(failure, observation.atMs)) return undefined;
-  return { kind: failure.kind, pod: failure.pod, why: failure.why };
+  if (failure === undefined || failure.kind === 'unreachable') return undefined;
+  const { kind, why, retryAtMs } = failure;
+  if (policy.retriesBudgets === true && retryAtMs !== undefined)
+    return observation.atMs < retryAtMs ? { kind: 'retrying', pod: failure.pod, why } : undefined;
+  const isDue =
+    !state.backOffUntilMs.has(podKey(pod)) || (isRetry && isRefusalOld(failure, observation.atMs));
+  return isDue ? undefined : { kind, pod: failure.pod, why };
 }
 
-/** The backoff outlasts the pod, since an older list may still name it. */
-export function evicted(pod: Pod, { state }: Context): Hold | undefined {
+/** The backoff outlasts the pod, since an older list may still name it, but not if its containers were restarted in place. */
+export function leaving(pod: Pod, context: Context): Hold | undefined {
+  const { pending, failures, backOffUntilMs, recent } = context.state;
   const key = podKey(pod);
-  const pending = state.pending.find((eviction) => podKey(eviction) === key);
-  const failure = state.failures.get(key);
-  if (pending !== undefined) return { kind: pending.goneAtMs === undefined ? 'evicted' : 'backoff' };
-  if (state.backOffUntilMs.has(key) && failure?.kind !== 'refused') return { kind: 'backoff' };
-  const isOurs = failure !== undefined || state.recent.some((one) => one.key === key);
-  return pod.terminating && isOurs ? { kind: 'evicted' } : undefined;
+  const eviction = pending.find((one) => podKey(one) === key);
+  if (eviction !== undefined) return { kind: eviction.goneAtMs === undefined ? 'evicted' : 'backoff' };
+  const runsAgain = !pod.terminating && (usageIn(context, pod)?.taskCount ?? 0n) > 0n;
+  const mayBeGone = failures.has(key) ? failures.get(key)?.kind !== 'refused' : !runsAgain;
+  if (backOffUntilMs.has(key) && mayBeGone) return { kind: 'backoff' };
+  if (!pod.terminating) return undefined;
+  return { kind: failures.has(key) || recent.some((one) => one.key === key) ? 'evicted' : 'terminating' };
 }
 
-export function terminating(pod: Pod): Hold | undefined {
-  return pod.terminating ? { kind: 'terminating' } : undefined;
+/** How long after the grace period a kubelet has ended a pod, its preStop hook included. */
+const KUBELET_LAG_MS = 5000;
+
+/** An eviction through the API server needs a kubelet. Without one it frees nothing, and neither would the next. */
+export function notCarriedOut(pod: Pod, context: Context): Hold | undefined {
+  const { state, observation } = context;
+  if (observation.evictsThroughApi !== true) return undefined;
+  const late = [
+    ...state.pending
+      .filter((one) => one.goneAtMs === undefined && graceLeftMs(one, observation.atMs) < -KUBELET_LAG_MS)
+      .map(podKey),
+    ...[...state.failures].filter(([, { kind }]) => kind !== 'refused').map(([key]) => key),
+  ];
+  if (late.length === 0 || late.includes(podKey(pod))) return undefined;
+  const first = observation.pods.find(
+    (one) => one.terminating && late.includes(podKey(one)) && isRunning(one, context),
+  );
+  return first && { kind: 'not-carried-out', pod: podName(first) };
+}
+
+/** Whether the statistics show it, and do not show it without processes. */
+export function isRunning(pod: Pod, context: Context): boolean {
+  const usage = usageIn(context, pod);
+  return usage !== undefined && (usage.taskCount ?? usage.processCount) !== 0n;
+}
+
+function usageIn({ observation: { usage } }: Context, pod: Pod): PodUsage | undefined {
+  return usage && usageOf(pod, usage);
 }
 
 /** Replicas that were here all along never count: twenty of them leaking at once are a real shortage, not a loop. */

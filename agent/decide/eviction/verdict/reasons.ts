@@ -44,6 +44,9 @@ const WORDINGS: { readonly [K in Hold['kind']]: (hold: HoldOf<K>) => Wording } =
     limit,
   }),
   'no-statistics': () => ({ why: 'there are no pod statistics yet' }),
+  'page-cache': () => ({
+    why: 'only page cache keeps it below the threshold, and the kernel can reclaim that; eviction.availability: honest does not count it',
+  }),
   'all-spared': (hold) => ({ why: allSpared(hold) }),
 
   critical: ({ by }) => ({ why: criticalText(by), label: 'critical' }),
@@ -54,6 +57,11 @@ const WORDINGS: { readonly [K in Hold['kind']]: (hold: HoldOf<K>) => Wording } =
   protected: ({ by }) => ({ why: protectionText(by), label: 'protected' }),
   refused: failure,
   'still-there': failure,
+  retrying: ({ pod, why }) => ({
+    why: `${pod} is first in line, and is asked for again (eviction.budgetRefused: retry): ${withoutFullStop(why)}`,
+    ofPod: 'its eviction was refused, and is asked for again in a moment',
+    label: 'refused',
+  }),
   evicted: () => ({ why: 'it was evicted and is still terminating', label: JUST_EVICTED }),
   backoff: () => ({ why: IN_BACKOFF, label: JUST_EVICTED }),
   terminating: () => ({ why: 'it is already terminating', label: 'terminating' }),
@@ -74,14 +82,20 @@ const WORDINGS: { readonly [K in Hold['kind']]: (hold: HoldOf<K>) => Wording } =
     label: 'held by eviction.limits.perOwner',
     limit: 'perOwner',
   }),
-  'stand-in': ({ pod, behind }) => ({
-    ...(behind.kind === 'evicted' || behind.kind === 'backoff'
-      ? {
-          why: `${pod} was evicted and still uses more than its request; pods within their requests are spared`,
-        }
-      : wordingOf(behind)),
+  'stand-in': (hold) => ({
+    ...shieldedBy(hold),
     ofPod: NO_STAND_IN,
     label: 'no stand-in',
+  }),
+  'too-small': ({ pod, behind }) => ({
+    why: `${pod} cannot be evicted now, and the pods after it are too small to help: ${causeOf(behind)}`,
+    ofPod: `it is too small to make up for ${pod}`,
+    label: 'too small to help',
+  }),
+  'not-carried-out': ({ pod }) => ({
+    why: `the eviction of ${pod} was accepted, and it still runs; no other pod is evicted until it has ended, so check the kubelet`,
+    ofPod: `the eviction of ${pod} has not been carried out`,
+    label: 'waiting for the kubelet',
   }),
   'unlisted-pods': () => ({
     why: 'the pod list is incomplete, and the cause may be a pod that it lacks; check pods.source',
@@ -109,9 +123,9 @@ function wordingOf<K extends Hold['kind']>(hold: HoldOf<K>): Wording {
 }
 
 /** Why no pod is evicted, with the remedy, as records carry it. */
-export function withheldFor(hold: Hold): Pick<Withheld, 'why' | 'limit' | 'waitsFor'> {
+export function withheldFor(hold: Hold): Pick<Withheld, 'reason' | 'why' | 'limit' | 'waitsFor'> {
   const { why, limit, waitsFor } = wordingOf(hold);
-  return { why, ...(limit && { limit }), ...(waitsFor && { waitsFor }) };
+  return { reason: hold.kind, why, ...(limit && { limit }), ...(waitsFor && { waitsFor }) };
 }
 
 /** Why a pod is passed over, as the rest of a sentence that starts with "skipped: ". */
@@ -123,6 +137,19 @@ export function skipText(hold: Hold): string {
 /** The same in a few words. */
 export function holdLabel(hold: Hold): string {
   return wordingOf(hold).label ?? hold.kind;
+}
+
+function shieldedBy({ pod, behind }: HoldOf<'stand-in'>): Wording {
+  if (behind.kind !== 'evicted' && behind.kind !== 'backoff' && behind.kind !== 'terminating')
+    return wordingOf(behind);
+  const state = behind.kind === 'terminating' ? 'is terminating' : 'was evicted';
+  return {
+    why: `${pod} ${state} and still uses more than its request; pods within their requests are spared`,
+  };
+}
+
+function causeOf(hold: Hold): string {
+  return 'why' in hold ? withoutFullStop(hold.why) : wordingOf(hold).why;
 }
 
 function failure({ pod, why }: HoldOf<'refused' | 'still-there'>): Wording {

@@ -1,10 +1,30 @@
 // What spares a pod for what it uses, and for who ranks before it. verdict.ts has their order.
 import type { Hold } from '../../../model/hold.ts';
+import type { Pod } from '../../../model/pod.ts';
 import { podName } from '../../pods/pod.ts';
+import { grownBytes, MAX_SLOWER, roomToLimitBytes } from '../growth.ts';
+import { hasLongGrace } from '../pending/in-time.ts';
 import { type Candidate, isWithinRequest } from '../ranking/candidate.ts';
+import { timeToFallMs } from '../signals/memory-trend.ts';
 import { starvedResource } from '../signals/usage.ts';
-import { usageOf } from '../state/state.ts';
-import type { Shortage, Turn } from './case.ts';
+import { podKey, usageOf } from '../state/state.ts';
+import type { PassedOver, Shortage, Turn } from './case.ts';
+import { critical, isRunning, leaving, possiblyCritical, protectedPod } from './pod-checks.ts';
+
+/** A stand-in has to put the shortage off this long: time for a budget to recover, or for a pod to finish terminating. */
+const USEFUL_MS = 60_000;
+
+/** A hard memory threshold cuts a grace period that it cannot wait for, where nodeqos may end the pod itself. */
+export function leavingInTime({ pod }: Candidate, turn: Turn): Hold | undefined {
+  const hold = leaving(pod, turn);
+  if (hold === undefined || hold.kind === 'backoff') return hold;
+  const { signal, threshold, state, observation, policy, awaited } = turn;
+  const eviction = state.pending.find((one) => podKey(one) === podKey(pod));
+  const isTooLong =
+    eviction === undefined || (hasLongGrace(eviction, observation.atMs) && !awaited.includes(eviction));
+  const isUrgent = threshold?.type !== 'soft' && starvedResource(signal) === 'memory';
+  return isUrgent && isTooLong && policy.neverKills !== true && isRunning(pod, turn) ? undefined : hold;
+}
 
 export function unmeasured({ usage }: Candidate, { policy }: Turn): Hold | undefined {
   return usage === undefined && policy.unmeasured === 'skip' ? { kind: 'unmeasured' } : undefined;
@@ -25,12 +45,66 @@ export function standIn(next: Candidate, turn: Turn): Hold | undefined {
 }
 
 /** Pods that are never evicted shield nobody. */
-function shields({ candidate: ahead, hold: { kind } }: Turn['passedOver'][number], next: Candidate): boolean {
-  if (kind === 'evicted' || kind === 'backoff') return ahead.exceeds && isWithinRequest(next);
-  if (kind !== 'refused' && kind !== 'still-there' && kind !== 'owner-limit') return false;
-  // A rate limit must not turn one eviction into many, and PIDs have no request: only a worse pod may take its place.
-  const needsWorse = kind === 'owner-limit' || (kind === 'refused' && next.request === undefined);
-  return isWithinRequest(next) || (needsWorse && next.over <= ahead.over);
+function shields({ candidate: ahead, hold: { kind } }: PassedOver, next: Candidate): boolean {
+  const isWorse = next.over > ahead.over;
+  switch (kind) {
+    case 'retrying':
+      return true;
+    case 'evicted':
+    case 'backoff':
+    case 'terminating':
+      return ahead.exceeds && isWithinRequest(next);
+    case 'still-there':
+    case 'too-small':
+      return isWithinRequest(next);
+    // PIDs have no request, and a limit must not turn one eviction into many: there, only a worse pod may go instead.
+    case 'refused':
+      return next.request === undefined ? !isWorse : isWithinRequest(next);
+    case 'owner-limit':
+      return isWithinRequest(next) || !isWorse;
+    default:
+      return false;
+  }
+}
+
+/** Behind a pod that exceeds its request and cannot go now, a pod goes only if it leaks too, or frees enough to matter. */
+export function tooSmall(next: Candidate, turn: Turn): Hold | undefined {
+  if (starvedResource(turn.signal) !== 'memory' || next.usage === undefined) return undefined;
+  const grown = (pod: Pod): bigint => grownBytes(pod, turn.state.growthSamples, turn.observation);
+  const ahead = turn.passedOver.find((one) => {
+    if (!one.candidate.exceeds || one.hold.kind === 'too-small') return false;
+    const [own, its] = [grown(next.pod), grown(one.candidate.pod)];
+    if (own > 0n && own * MAX_SLOWER >= its) return false;
+    // A pod that is never evicted is always there, so it has to be seen growing.
+    if (isExempt(one.candidate.pod, turn)) return its > 0n && isOutgrown(next, one, turn);
+    return !isAwaited(one, turn) && (isOutgrown(next, one, turn) || isBeyondStandIns(next, turn));
+  });
+  return ahead && { kind: 'too-small', pod: podName(ahead.candidate.pod), behind: ahead.hold };
+}
+
+function isExempt(pod: Pod, turn: Turn): boolean {
+  return [critical, possiblyCritical, protectedPod].some((check) => check(pod, turn) !== undefined);
+}
+
+function isAwaited({ candidate: { pod } }: PassedOver, { awaited }: Turn): boolean {
+  return awaited.some((one) => podKey(one) === podKey(pod));
+}
+
+/** Whether what `next` frees would be used up again too soon. Growth ends at the limit of the pod that is ahead. */
+function isOutgrown({ usage = 0n }: Candidate, { candidate: { pod } }: PassedOver, turn: Turn): boolean {
+  if (timeToFallMs(turn.state.memory.trend, turn.signal, Number(usage)) >= USEFUL_MS) return false;
+  const roomBytes = roomToLimitBytes(pod, turn.observation.usage && usageOf(pod, turn.observation.usage));
+  return roomBytes === undefined || roomBytes > usage;
+}
+
+/** Whether `next` and the pods that could follow it would together free less than half of what is missing. */
+function isBeyondStandIns(next: Candidate, turn: Turn): boolean {
+  let missing = (turn.missing ?? 0n) / 2n;
+  for (const { pod, usage = 0n, exceeds } of turn.ranking.slice(turn.ranking.indexOf(next))) {
+    if (missing <= 0n || !exceeds) break;
+    if (!isExempt(pod, turn)) missing -= usage;
+  }
+  return missing > 0n;
 }
 
 /** The cause of the shortage may be a pod that the list lacks. */

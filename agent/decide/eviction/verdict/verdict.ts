@@ -6,7 +6,7 @@ import type { Candidate, RankingRules } from '../ranking/candidate.ts';
 import { rankCandidates } from '../ranking/rank.ts';
 import { starvedResource } from '../signals/usage.ts';
 import { podKey } from '../state/state.ts';
-import type { Context, Place, Shortage, Turn } from './case.ts';
+import type { Context, PassedOver, Place, Shortage, Turn } from './case.ts';
 import * as ofNode from './node-checks.ts';
 import * as ofPod from './pod-checks.ts';
 import * as inTurn from './turn-checks.ts';
@@ -23,8 +23,10 @@ const CHECKS: readonly Check[] = [
   // ---- No pod goes while
   // the API server or the runtime has not answered the last request,
   { node: ofNode.unanswered, causes: PRESSURE },
-  // the pods that were evicted will free enough,
+  // the pods that were evicted will free enough, and in time,
   { shortage: ofNode.beingFreed },
+  // a threshold of nodeqos' own is met only by page cache that the kernel can reclaim,
+  { shortage: ofNode.pageCache },
   // the pod list or the node's taints are older than pods.maxAge,
   { node: ofNode.stalePodList, causes: [...ANY_NEW, 'kubelet'] },
   { node: ofNode.staleTaints, causes: ['taint'] },
@@ -43,18 +45,21 @@ const CHECKS: readonly Check[] = [
   { pod: ofPod.protectedPod, causes: ANY },
   // was refused or outlived its eviction a moment ago,
   { pod: ofPod.failed, causes: ANY_NEW },
-  // is being evicted, or just was,
-  { pod: ofPod.evicted, causes: ANY_NEW },
-  // is being deleted by somebody else,
-  { pod: ofPod.terminating, causes: ANY_NEW },
+  // is terminating or was just evicted (but a hard memory threshold cuts a grace period that it cannot wait for),
+  { pod: ofPod.leaving, causes: ['storage-limit', 'taint'] },
+  { turn: inTurn.leavingInTime },
   // is unmeasured, unless eviction.unmeasured is `evict`,
   { turn: inTurn.unmeasured },
   // is within its request, if eviction.withinRequests is `never`,
   { turn: inTurn.withinRequest },
+  // would follow a pod whose eviction the kubelet has not carried out,
+  { pod: ofPod.notCarriedOut, causes: PRESSURE },
   // has an owner that keeps sending replacements here (eviction.limits.perOwner),
   { pod: ofPod.ownerLimit, causes: PRESSURE },
   // would pay for a worse pod that cannot go now,
   { turn: inTurn.standIn },
+  // would free far less than such a pod takes,
+  { turn: inTurn.tooSmall },
   // or may pay for a pod that the list lacks.
   { turn: inTurn.unlistedPods },
 ];
@@ -131,8 +136,8 @@ function firstHold(apply: (check: Check) => Hold | undefined): Hold | undefined 
 
 function queueOf(shortage: Shortage): readonly Place[] {
   const cause = causeOf('threshold', shortage);
-  const passedOver: Turn['passedOver'][number][] = [];
-  const turn = { ...shortage, passedOver };
+  const passedOver: PassedOver[] = [];
+  const turn = { ...shortage, ...ofNode.outlookOf(shortage), passedOver };
   return shortage.ranking.map((candidate) => {
     const hold = podHold(cause, candidate.pod, shortage, [candidate, turn]);
     // Pods within their requests are many, and shield nobody.
@@ -166,7 +171,7 @@ function whyNobody(queue: readonly Place[], { observation: { unlistedPods = 0 } 
   const among = (...kinds: Hold['kind'][]): Hold | undefined =>
     holds.find(({ kind }) => kinds.includes(kind));
   return (
-    among('stand-in', 'unlisted-pods') ??
-    among('refused', 'still-there', 'owner-limit') ?? { kind: 'all-spared', holds, unlistedPods }
+    among('not-carried-out', 'stand-in', 'too-small', 'unlisted-pods') ??
+    among('refused', 'retrying', 'still-there', 'owner-limit') ?? { kind: 'all-spared', holds, unlistedPods }
   );
 }

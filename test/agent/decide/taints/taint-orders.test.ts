@@ -111,7 +111,12 @@ describe('the pod that is evicted for a taint', () => {
   it('names the taint along with why a pod stays', () => {
     const stays = pod('s', [], { isStatic: true });
     expect(choose([stays], { taints: [VALUED] }).withheld).toEqual([
-      { pod: stays, taint: VALUED, why: 'it is a static pod, which the kubelet would restart' },
+      {
+        pod: stays,
+        taint: VALUED,
+        reason: 'critical',
+        why: 'it is a static pod, which the kubelet would restart',
+      },
     ]);
   });
 

@@ -182,6 +182,7 @@ describe('running evictions', () => {
         ['uid-b', 5],
         ['uid-a', 91_007],
       ]),
+      failures: new Map([['uid-a', expect.objectContaining({ kind: 'still-there' })]]),
     });
     expect(
       syncRunningEvictions(INITIAL_EVICTION_STATE, running, { ...late, atMs: 31_006 }, POLICY).pending,

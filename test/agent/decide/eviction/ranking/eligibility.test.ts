@@ -53,7 +53,13 @@ const ROWS: readonly Row[] = [
     NODEQOS,
     undefined,
   ],
-  ['a terminating pod', { terminating: true }, NODEQOS, 'it is already terminating'],
+  ['a terminating pod, whose grace can be cut', { terminating: true }, NODEQOS, undefined],
+  [
+    'a terminating pod that only the kubelet ends',
+    { terminating: true },
+    { neverKills: true },
+    'it is already terminating',
+  ],
   ['a terminating pod, for the kubelet', { terminating: true }, KUBELET, undefined],
   [
     'a pod in a protected namespace',

@@ -43,6 +43,7 @@ describe('the policy of evictions', () => {
       protected: { namespaces: [], labels: new Map() },
       backOffMs: 60_000,
       maxPodListAgeMs: expect.any(Number) as number,
+      storageLimits: 'without-sidecars',
       compat: 'nodeqos',
     });
   });
@@ -55,6 +56,8 @@ eviction:
   unmeasured: evict
   groups: count
   backOff: 8s
+  budgetRefused: retry
+  evictor: api
   protected: {namespaces: [vital]}
 `;
     const { thresholds, ...rest } = policy('evictionMaxPodGracePeriod: 5\n', own, compat);
@@ -69,6 +72,10 @@ eviction:
       protected: { namespaces: ['vital'], labels: new Map() },
       backOffMs: 8000,
       maxPodListAgeMs: 7000,
+      hasOwnThresholds: true,
+      retriesBudgets: true,
+      neverKills: true,
+      storageLimits: 'without-sidecars',
       compat,
     });
   });

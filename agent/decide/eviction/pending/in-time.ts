@@ -1,0 +1,34 @@
+// At a hard threshold, memory counts as coming back only if it comes in time.
+import type { Threshold } from '../../../../config/signal.ts';
+import type { PendingEviction } from '../../../model/eviction.ts';
+import { IMMEDIATE_GRACE_SECONDS } from '../grace.ts';
+import { type MemoryTrend, timeLeftMs } from '../signals/memory-trend.ts';
+
+/** The longest that a hard threshold waits for the rest of a grace period. */
+const MAX_WAIT_MS = 10_000;
+/** What a kill and the release of the pages may take. */
+const RELEASE_MS = 2000;
+/** A pod that takes longer than that is no longer waited for once memory lasts less than this. */
+const LAST_MOMENT_MS = 5000;
+
+/** How much of its grace period is left; negative once it is over. */
+export function graceLeftMs({ evictedAtMs, gracePeriodSeconds }: PendingEviction, atMs: number): number {
+  return evictedAtMs + gracePeriodSeconds * 1000 - atMs;
+}
+
+/** Whether more than the grace of a hard threshold is left. */
+export function hasLongGrace(eviction: PendingEviction, atMs: number): boolean {
+  return eviction.goneAtMs === undefined && graceLeftMs(eviction, atMs) > IMMEDIATE_GRACE_SECONDS * 1000;
+}
+
+/** Whether a threshold can wait for what this eviction frees. */
+export function comesInTime(
+  eviction: PendingEviction,
+  { signal, type }: Pick<Threshold, 'signal' | 'type'>,
+  { trend, atMs }: { readonly trend: MemoryTrend; readonly atMs: number },
+): boolean {
+  if (type === 'soft' || eviction.goneAtMs !== undefined) return true;
+  const [dueInMs, lastsMs] = [graceLeftMs(eviction, atMs), timeLeftMs(trend, signal)];
+  if (hasLongGrace(eviction, atMs)) return dueInMs <= MAX_WAIT_MS && dueInMs + RELEASE_MS <= lastsMs;
+  return dueInMs >= -RELEASE_MS || lastsMs >= LAST_MOMENT_MS;
+}

@@ -1,0 +1,193 @@
+// The tenth guarantee, story by story: an eviction must help, and one that would help is not withheld.
+import { describe, expect, it } from 'vitest';
+import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
+import { container } from '../fakes/cluster/pods.ts';
+import { hard, policyOf, Story, soft } from '../fakes/eviction/eviction.ts';
+import { MI, type RankedParts, type UsedPod, used } from '../fakes/eviction/ranking.ts';
+
+const SIGNAL = 'memory.available';
+const HARD = hard(SIGNAL, '500Mi');
+const BUDGET = { kind: 'refused', why: 'a budget refuses it', budget: {} } as const;
+
+function pod(name: string, mib: number, parts: RankedParts = {}): UsedPod {
+  return used(name, { usage: { memoryWorkingSetBytes: BigInt(mib) * MI, taskCount: 1n }, ...parts });
+}
+
+const DB = pod('db', 900, { memory: '1Gi' });
+
+function storyOf(more: Partial<EvictionPolicy> = {}, thresholds = [HARD]): Story {
+  return new Story(policyOf(thresholds, more));
+}
+
+/** One tick; returns who is evicted, and with what grace. */
+function tick(story: Story, atSeconds: number, leftMib: number, pods: readonly UsedPod[]): readonly string[] {
+  story.look(atSeconds, { [SIGNAL]: `${leftMib}Mi` }, { pods });
+  return story.orders.map(({ pod: { name }, gracePeriodSeconds }) => `${name} ${gracePeriodSeconds}`);
+}
+
+describe('a pod in a long grace period', () => {
+  const evictedSoftly = (graceSeconds: number, more: Partial<EvictionPolicy> = {}): Story => {
+    const story = storyOf({ maxPodGracePeriodSeconds: graceSeconds, ...more }, [
+      soft(SIGNAL, '1Gi', 0.5),
+      HARD,
+    ]);
+    tick(story, 0, 900, [pod('slow', 2000)]);
+    expect(tick(story, 1, 900, [pod('slow', 2000)])).toEqual([`slow ${graceSeconds}`]);
+    return story;
+  };
+
+  it('covers the soft threshold, and not the hard one that another pod leaks through', () => {
+    const story = evictedSoftly(600);
+    expect(tick(story, 2, 600, [pod('slow', 2000), pod('leak', 4000)])).toEqual([]);
+    expect(tick(story, 3, 499, [pod('slow', 2000), pod('leak', 4101)])).toEqual(['leak 1']);
+  });
+  it('has its grace cut if it is first in line, once', () => {
+    const story = evictedSoftly(600);
+    expect(tick(story, 2, 499, [pod('slow', 2401), DB])).toEqual(['slow 1']);
+    expect(tick(story, 2.5, 450, [pod('slow', 2450), DB])).toEqual([]);
+  });
+  it('is waited for if its grace ends soon and memory lasts', () => {
+    const story = evictedSoftly(30);
+    const pods = [pod('slow', 2000), pod('other', 3000)];
+    tick(story, 10, 505, pods);
+    tick(story, 22, 505, pods);
+    expect(tick(story, 23, 499, pods)).toEqual([]);
+    expect(tick(story, 24, 300, [pod('slow', 2000), pod('other', 3199)])).toEqual(['other 1']);
+  });
+  it('that only the kubelet can end makes no pod within its request pay', () => {
+    const story = evictedSoftly(600, { neverKills: true });
+    expect(tick(story, 2, 499, [pod('slow', 2401), DB])).toEqual([]);
+  });
+});
+
+describe('a pod that somebody else is deleting', () => {
+  const pods = [pod('drained', 13_000, { memory: '256Mi', terminating: true }), DB];
+
+  it('has its grace cut at a hard memory threshold', () => {
+    expect(tick(storyOf(), 0, 400, pods)).toEqual(['drained 1']);
+  });
+  it.each([
+    ['where only the kubelet can end it', storyOf({ neverKills: true })],
+    ['at a soft threshold', storyOf({}, [soft(SIGNAL, '1Gi', 0.5)])],
+  ])('shields pods within their requests %s', (_, story) => {
+    expect([...tick(story, 0, 400, pods), ...tick(story, 1, 400, pods)]).toEqual([]);
+    expect(story.withheld[SIGNAL]).toMatch(/^default\/drained is terminating and still uses more/);
+  });
+});
+
+describe('a killed pod that keeps its memory', () => {
+  it.each([
+    ['is waited for while memory lasts', 0, []],
+    ['is not waited for while another pod takes the rest', 100, ['leak 1']],
+  ])('%s', (_, mibPerSecond, expected) => {
+    const story = storyOf();
+    const at = (s: number) =>
+      tick(story, s, 499 - s * mibPerSecond, [
+        pod('stuck', 5000),
+        pod('idle', 60),
+        pod('leak', 1000 + s * mibPerSecond, { priority: 10 }),
+      ]);
+    expect(at(0)).toEqual(['stuck 1']);
+    expect([1, 2, 3, 4].flatMap(at)).toEqual(expected);
+  });
+});
+
+describe('behind a pod that a budget keeps', () => {
+  /** Leaks through the threshold, is refused, and leaks on for a second. */
+  function refused(mibPerSecond: number, others: (s: number) => UsedPod[], parts: RankedParts = {}) {
+    const story = storyOf();
+    const at = (s: number) =>
+      tick(story, s, 499 - (s - 1) * mibPerSecond, [
+        pod('leak', 9000 + s * mibPerSecond, parts),
+        ...others(s),
+      ]);
+    if (mibPerSecond > 0) at(0);
+    expect(at(1)).toEqual(['leak 1']);
+    story.end(1.1, BUDGET);
+    return { story, evicted: at(2) };
+  }
+
+  it('no pod goes that the leak would make up for within a minute, and none within its request instead', () => {
+    const { story, evicted } = refused(100, () => [
+      pod('bystander', 60),
+      pod('big', 8000, { memory: '8Gi' }),
+    ]);
+    expect(evicted).toEqual([]);
+    expect(story.withheld[SIGNAL]).toBe(
+      'default/leak cannot be evicted now, and the pods after it are too small to help: a budget refuses it',
+    );
+  });
+  it.each<[string, number, (s: number) => UsedPod[], RankedParts]>([
+    ['lasts a minute', 10, () => [pod('next', 610)], {}],
+    ['ends a shortage that does not grow', 0, () => [pod('next', 60)], {}],
+    ['leaks too', 100, (s) => [pod('bystander', 400), pod('next', 100 + s * 50)], {}],
+    [
+      'covers what the leak can still take below its limit',
+      100,
+      () => [pod('next', 400)],
+      { spec: { containers: [container('main', { memory: '1Mi' }, { memory: '9500Mi' })] } },
+    ],
+  ])('a pod goes that %s', (_, rate, others, parts) => {
+    expect(refused(rate, others, parts).evicted).toEqual(['next 1']);
+  });
+  it('no pod goes for a deep shortage that all of them together would hardly ease', () => {
+    const story = storyOf();
+    const pods = [
+      pod('leak', 9000),
+      pod('a', 60),
+      pod('b', 50),
+      pod('static', 900, { priority: 2_000_000_000 }),
+    ];
+    tick(story, 0, 50, pods);
+    story.end(0.1, BUDGET);
+    expect(tick(story, 1, 50, pods)).toEqual([]);
+    expect(tick(story, 2, 50, [...pods, pod('c', 55), pod('d', 65)])).toEqual(['d 1']);
+  });
+});
+
+describe('behind a protected pod', () => {
+  const protect = { protected: { namespaces: ['vital'], labels: new Map() } };
+
+  it.each([
+    ['that leaks, a small pod stays', 100, 0, []],
+    ['that is only large, a pod that leaks goes', 0, 100, ['small 1']],
+  ])('%s', (_, vitalRate, smallRate, expected) => {
+    const story = storyOf(protect);
+    const at = (s: number) =>
+      tick(story, s, 599 - s * 100, [
+        pod('big', 9000 + s * vitalRate, { namespace: 'vital' }),
+        pod('small', 60 + s * smallRate),
+      ]);
+    expect([0, 1].flatMap(at)).toEqual(expected);
+  });
+});
+
+describe('page cache', () => {
+  const evicted = (more: Partial<EvictionPolicy>, honestMib: number) =>
+    storyOf(more).look(
+      0,
+      { [SIGNAL]: { available: 400n * MI, honestBytes: BigInt(honestMib) * MI } },
+      { pods: [DB] },
+    ).evict.length;
+
+  it("costs no pod at a threshold of nodeqos' own, and does at the kubelet's", () => {
+    const own = { hasOwnThresholds: true } as const;
+    expect([evicted(own, 2100), evicted(own, 500), evicted(own, 499), evicted({}, 2100)]).toEqual([
+      0, 0, 1, 1,
+    ]);
+  });
+});
+
+describe('a leaker that is restarted in place', () => {
+  it.each([
+    ['goes again, and no bystander', 1n, ['leak 1']],
+    ['is in backoff while only an old list has it', 0n, ['bystander 1']],
+  ])('%s', (_, taskCount, expected) => {
+    const story = storyOf();
+    tick(story, 0, 499, [pod('leak', 1400), pod('bystander', 60)]);
+    story.end(1, { kind: 'gone' });
+    const again = pod('leak', 0, { usage: { memoryWorkingSetBytes: 1400n * MI, taskCount } });
+    tick(story, 31, 500, [again]);
+    expect(tick(story, 32, 499, [again, pod('bystander', 60)])).toEqual(expected);
+  });
+});
