@@ -4,6 +4,7 @@ import { noticeText } from '../../agent/decide/forecast/describe.ts';
 import { Forecaster } from '../../agent/decide/forecast/forecaster.ts';
 import type { ForecastNotice } from '../../agent/model/forecast.ts';
 import { forecastEvents } from '../../agent/report/cluster/event-content.ts';
+import { container } from '../fakes/cluster/pods.ts';
 import { hard } from '../fakes/eviction/eviction.ts';
 import { GI, used } from '../fakes/eviction/ranking.ts';
 import { IS_FULL } from '../tools/sizes.ts';
@@ -33,11 +34,27 @@ const noise =
     mib * (Math.abs(Math.sin(second + seed / 7) * 1e6) % 1);
 const bytes = (mib: number): bigint => BigInt(Math.round(mib * 2 ** 20));
 
+const podNamed = (name: string, memory: string | undefined) =>
+  used(name, memory === undefined ? {} : { spec: { containers: [container('c', {}, { memory })] } }).pod;
+
 /** Runs a node that starts 1000Mi above its threshold. Every load but `system` is a pod. */
-function run(loads: Readonly<Record<string, Load>>, minutes: number, tickSeconds = 2) {
+function run(
+  loads: Readonly<Record<string, Load>>,
+  minutes: number,
+  tickSeconds = 2,
+  limits: Readonly<Record<string, string>> = {},
+) {
   const [forecaster, announcer] = [new Forecaster(RULES), new Announcer()];
-  const pods = Object.keys(loads).flatMap((name) => (name === 'system' ? [] : [used(name).pod]));
-  const result = { notices: [] as (ForecastNotice & { atMs: number })[], metAtMs: Infinity, podReads: 0 };
+  const pods = Object.keys(loads).flatMap((name) =>
+    name === 'system' ? [] : [podNamed(name, limits[name])],
+  );
+  const result = {
+    notices: [] as (ForecastNotice & { atMs: number })[],
+    metAtMs: Infinity,
+    podReads: 0,
+    forecastAtMs: [] as number[],
+    nearest: Infinity,
+  };
   for (let second = 0; second < minutes * 60; second += tickSeconds) {
     const atMs = second * 1000;
     const left = Object.values(loads).reduce((rest, load) => rest - load(second), 1100);
@@ -55,6 +72,8 @@ function run(loads: Readonly<Record<string, Load>>, minutes: number, tickSeconds
       );
     };
     const forecasts = forecaster.update({ atMs, readings, pods, layout: 'single', usage }, [threshold]);
+    result.nearest = Math.min(result.nearest, ...forecasts.map(({ timeLeftMs }) => timeLeftMs));
+    if (forecasts.length > 0) result.forecastAtMs.push(atMs);
     const status = { threshold, met: left < 100, metSinceMs: undefined, inGrace: false };
     for (const notice of announcer.update(atMs, forecasts, [status], RULES))
       result.notices.push({ ...notice, atMs });
@@ -135,5 +154,35 @@ describe('forecasts', () => {
       ['uid-fast', 'default/fast grows by 40Mi/min'],
     ]);
     expect(events('dry-run')).toEqual([]);
+  });
+});
+
+describe('growth that a limit stops', () => {
+  const filling =
+    (mibPerMinute: number, fullMib: number): Load =>
+    (second) =>
+      Math.min(fullMib, leak(mibPerMinute)(second));
+
+  it.each<[string, Record<string, Load>]>([
+    ['one cache', { a: filling(80, 690) }],
+    ['a slow one, in noise', { a: filling(40, 690), system: noise(30, 1) }],
+    ['two of them', { a: filling(40, 690), b: filling(40, 190) }],
+  ])('is no forecast within the horizon: %s', (_, loads) => {
+    expect(run(loads, 45).nearest).toBeLessThan(RULES.horizonMs);
+    const { notices, nearest } = run(loads, 45, 2, { a: '700Mi', b: '200Mi' });
+    expect(notices).toEqual([]);
+    expect(nearest).toBeGreaterThan(RULES.horizonMs);
+  });
+
+  it.each<[string, Record<string, Load>, Record<string, string>]>([
+    ['the limit lies beyond the threshold', { a: leak(50) }, { a: '2Gi' }],
+    ['a service goes on leaking', { a: filling(50, 400), system: leak(40) }, { a: '400Mi' }],
+    ['another pod goes on leaking', { a: filling(50, 400), b: leak(40) }, { a: '400Mi' }],
+  ])('is announced with the right time if %s', (_, loads, limits) => {
+    const { notices, metAtMs, forecastAtMs } = run(loads, 40, 2, limits);
+    const [{ atMs, forecast }] = notices as [(typeof notices)[number]];
+    expect(Math.abs(atMs + forecast.timeLeftMs - metAtMs)).toBeLessThan(30_000);
+    const gapsMs = forecastAtMs.slice(1).map((ms, index) => ms - (forecastAtMs[index] ?? ms));
+    expect(Math.max(...gapsMs)).toBeLessThanOrEqual(60_000);
   });
 });

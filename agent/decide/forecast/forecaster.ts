@@ -9,7 +9,7 @@ import { usable } from '../eviction/signals/own-pages.ts';
 import { isInBytes } from '../eviction/signals/usage.ts';
 import { isMet } from '../eviction/thresholds/thresholds.ts';
 import { GROWTH_SEGMENTS, PodGrowth } from './pod-growth.ts';
-import { BUCKETS, SEGMENTS, Trend } from './trend.ts';
+import { BUCKETS, type Decline, SEGMENTS, Trend } from './trend.ts';
 
 export interface ForecastRules {
   /** How long a signal has to fall steadily. */
@@ -22,6 +22,15 @@ export interface ForecastRules {
 export interface ForecastInput extends Pick<Observation, 'atMs' | 'readings' | 'pods' | 'layout'> {
   /** Called only while a threshold is approaching, since reading every pod is expensive. */
   readonly usage: () => UsageByUid | undefined;
+}
+
+/** A threshold that a signal falls towards, before pods are considered. */
+interface Approach {
+  readonly threshold: Threshold;
+  readonly timeLeftMs: number;
+  readonly decline: Decline;
+  /** As it is now; the decline's level assumes that it has not stopped. */
+  readonly headroom: number;
 }
 
 /** The counterpart of NOISE_BYTES for inodes and process IDs. */
@@ -51,12 +60,12 @@ export class Forecaster {
     const bucket = Math.floor(atMs / (windowMs / BUCKETS));
     if (bucket !== this.#bucket) {
       this.#bucket = bucket;
-      const forecasts = thresholds.flatMap((one) => this.#forecast(one, input, SEGMENTS) ?? []);
+      const forecasts = thresholds.flatMap((one) => this.#approach(one, input, SEGMENTS) ?? []);
       // Pods are measured from the first sign of a decline, so that their growth is known once it is confirmed.
-      const suspected = thresholds.flatMap((one) => this.#forecast(one, input, GROWTH_SEGMENTS) ?? []);
+      const suspected = thresholds.flatMap((one) => this.#approach(one, input, GROWTH_SEGMENTS) ?? []);
       this.#measurePods([...forecasts, ...suspected], input);
       this.#forecasts = forecasts
-        .map((one) => this.#withPods(one))
+        .flatMap((one) => this.#withPods(one) ?? [])
         .sort((a, b) => a.timeLeftMs - b.timeLeftMs);
     }
     return this.#forecasts.filter(({ threshold }) => {
@@ -69,7 +78,7 @@ export class Forecaster {
     });
   }
 
-  #forecast(threshold: Threshold, { readings }: ForecastInput, segments: number): Forecast | undefined {
+  #approach(threshold: Threshold, { readings }: ForecastInput, segments: number): Approach | undefined {
     const { signal, value } = threshold;
     const reading = readings.get(signal);
     if (reading === undefined || isMet(threshold, reading)) return undefined;
@@ -77,18 +86,19 @@ export class Forecaster {
       .get(signal)
       ?.decline(isInBytes(signal) ? Number(NOISE_BYTES) : NOISE_COUNT, segments);
     if (decline === undefined) return undefined;
-    const headroom = Math.max(0, decline.level - Number(amountIn(value, reading.capacity)));
+    const amount = Number(amountIn(value, reading.capacity));
     return {
       threshold,
-      timeLeftMs: Math.round(headroom / decline.perMs),
-      fallPerSecond: decline.perMs * 1000,
+      timeLeftMs: Math.max(0, decline.level - amount) / decline.perMs,
+      decline,
+      headroom: Number(usable(reading)) - amount,
     };
   }
 
-  #measurePods(forecasts: readonly Forecast[], input: ForecastInput): void {
+  #measurePods(approaches: readonly Approach[], input: ForecastInput): void {
     const { windowMs, horizonMs, accounting } = this.#rules;
     const { atMs, pods, layout } = input;
-    for (const { threshold, timeLeftMs } of forecasts) {
+    for (const { threshold, timeLeftMs } of approaches) {
       if (timeLeftMs > 2 * horizonMs) continue;
       const growth = this.#watched.get(threshold.signal)?.growth ?? new PodGrowth(windowMs);
       this.#watched.set(threshold.signal, { growth, untilMs: atMs + windowMs });
@@ -101,8 +111,18 @@ export class Forecaster {
     }
   }
 
-  #withPods(forecast: Forecast): Forecast {
-    const growing = this.#watched.get(forecast.threshold.signal)?.growth.fastest(forecast.fallPerSecond);
-    return growing === undefined ? forecast : { ...forecast, growing };
+  /** undefined: the limits of the pods that grow end the fall before the threshold. */
+  #withPods({ threshold, timeLeftMs, decline, headroom }: Approach): Forecast | undefined {
+    const growth = this.#watched.get(threshold.signal)?.growth;
+    const delayMs = growth?.delayByLimitsMs(decline, headroom) ?? 0;
+    if (delayMs === Infinity) return undefined;
+    const fallPerSecond = decline.perMs * 1000;
+    const growing = growth?.fastest(fallPerSecond);
+    return {
+      threshold,
+      timeLeftMs: Math.round(timeLeftMs + delayMs),
+      fallPerSecond,
+      ...(growing === undefined ? {} : { growing }),
+    };
   }
 }

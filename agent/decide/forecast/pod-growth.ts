@@ -1,9 +1,12 @@
 import type { GrowingPod } from '../../model/forecast.ts';
 import type { Pod, UsageByUid } from '../../model/pod.ts';
 import { byNumber, byText, orderedBy } from '../../text/ordered-by.ts';
-import { type MeasureRules, measuredUsage } from '../eviction/signals/usage.ts';
+import { residentOnly } from '../eviction/signals/accounting.ts';
+import { type MeasureRules, measuredUsage, starvedResource } from '../eviction/signals/usage.ts';
 import { podKey, usageOf } from '../eviction/state/state.ts';
-import { SEGMENTS, Trend } from './trend.ts';
+import { withStatusLimits } from '../memory-qos/limits-in-force.ts';
+import { podMemoryLimitBytes } from '../pods/resources.ts';
+import { type Decline, SEGMENTS, Trend } from './trend.ts';
 
 /** The fewest segments that tell growth from a step. */
 export const GROWTH_SEGMENTS = 3;
@@ -22,6 +25,14 @@ interface Followed {
   readonly sinceMs: number;
   readonly firstUsed: bigint;
   readonly used: bigint;
+  /** The part of it that counts against a memory limit; undefined for other resources. */
+  readonly residentBytes: bigint | undefined;
+}
+
+/** Growth that a limit will stop. */
+interface LimitedGrowth {
+  readonly perMs: number;
+  readonly roomBytes: number;
 }
 
 /** Follows each pod's usage of one resource. */
@@ -37,18 +48,20 @@ export class PodGrowth {
   /** Forgets pods that are gone or unmeasured. */
   add(atMs: number, pods: readonly Pod[], usage: UsageByUid, rules: MeasureRules): void {
     this.#atMs = atMs;
+    const isMemory = starvedResource(rules.signal) === 'memory';
+    const resident = { ...rules, accounting: residentOnly(rules.accounting) };
     this.#pods = new Map(
       pods.flatMap((pod) => {
         const used = measuredUsage(usageOf(pod, usage), rules);
         if (used === undefined) return [];
         const entry = this.#pods.get(podKey(pod)) ?? {
-          pod,
           trend: new Trend(this.#windowMs),
           sinceMs: atMs,
           firstUsed: used,
         };
         entry.trend.add(atMs, -Number(used));
-        return [[podKey(pod), { ...entry, used }] as const];
+        const residentBytes = isMemory ? measuredUsage(usageOf(pod, usage), resident) : undefined;
+        return [[podKey(pod), { ...entry, pod, used, residentBytes }] as const];
       }),
     );
   }
@@ -60,10 +73,12 @@ export class PodGrowth {
     );
     if (known.length === 0) return undefined;
     const named = known
-      .map(({ pod: { namespace, name, uid = null }, trend }) => {
-        const perMs = trend.decline(0, SEGMENTS, GROWTH_SEGMENTS)?.perMs ?? 0;
-        return { namespace, name, uid, growthPerSecond: perMs * 1000 };
-      })
+      .map(({ pod: { namespace, name, uid = null }, trend }) => ({
+        namespace,
+        name,
+        uid,
+        growthPerSecond: (trend.decline(0, SEGMENTS, GROWTH_SEGMENTS)?.perMs ?? 0) * 1000,
+      }))
       .filter(({ growthPerSecond }) => growthPerSecond >= fallPerSecond * MIN_SHARE)
       .sort(fastestFirst)
       .slice(0, MAX_NAMED);
@@ -74,7 +89,36 @@ export class PodGrowth {
     return named.length === 0 && hasSuspect ? undefined : named;
   }
 
+  /**
+   * How much longer a decline takes to use up the headroom, since each pod stops at its memory limit; Infinity if it then ends. What
+   * remains of it counts as noise if that is too small a share to name a pod for.
+   */
+  delayByLimitsMs(decline: Decline, headroomBytes: number): number {
+    const limited = [...this.#pods.values()].flatMap((one) => limitedGrowth(one, decline) ?? []);
+    let [nowMs, perMs, leftBytes] = [0, decline.perMs, headroomBytes];
+    for (const growth of limited.toSorted(byNumber(timeToLimitMs))) {
+      const untilStopBytes = (timeToLimitMs(growth) - nowMs) * perMs;
+      if (untilStopBytes >= leftBytes) break;
+      [nowMs, perMs, leftBytes] = [timeToLimitMs(growth), perMs - growth.perMs, leftBytes - untilStopBytes];
+      if (perMs < decline.perMs * MIN_SHARE) return Infinity;
+    }
+    return nowMs + leftBytes / perMs - headroomBytes / decline.perMs;
+  }
+
   #segmentsSince(sinceMs: number): number {
     return Math.round(((this.#atMs - sinceMs) * SEGMENTS) / this.#windowMs);
   }
+}
+
+function limitedGrowth({ pod, trend, residentBytes }: Followed, decline: Decline): LimitedGrowth | undefined {
+  const perMs = trend.shareOf(decline);
+  if (perMs <= 0 || residentBytes === undefined) return undefined;
+  const limitBytes = podMemoryLimitBytes(withStatusLimits(pod).pod);
+  return limitBytes === null
+    ? undefined
+    : { perMs, roomBytes: Math.max(0, Number(limitBytes - residentBytes)) };
+}
+
+function timeToLimitMs({ perMs, roomBytes }: LimitedGrowth): number {
+  return roomBytes / perMs;
 }

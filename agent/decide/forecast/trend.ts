@@ -20,6 +20,7 @@ interface Extremes {
 
 /** The extremes of the recent buckets, by their number since time 0. */
 interface Scale {
+  readonly multiple: number;
   readonly bucketMs: number;
   readonly buckets: Map<number, Extremes>;
 }
@@ -29,6 +30,8 @@ export interface Decline {
   readonly perMs: number;
   /** Where the recurring dips are by now: they reach a threshold first. */
   readonly level: number;
+  /** The multiple of the window in which it was found. */
+  readonly multiple: number;
 }
 
 /**
@@ -40,7 +43,11 @@ export class Trend {
   #last: Sample | undefined;
 
   constructor(windowMs: number) {
-    this.#scales = SCALES.map((scale) => ({ bucketMs: (windowMs * scale) / BUCKETS, buckets: new Map() }));
+    this.#scales = SCALES.map((multiple) => ({
+      multiple,
+      bucketMs: (windowMs * multiple) / BUCKETS,
+      buckets: new Map(),
+    }));
   }
 
   /** Samples come in chronological order, at any intervals. */
@@ -71,9 +78,20 @@ export class Trend {
       if (segments.length < fewest) continue;
       // The oldest segment may be incomplete, or from before the decline.
       const decline = declineOf(segments.slice(0, Math.max(fewest, segments.length - 1)), last, noise);
-      if (decline !== undefined) return decline;
+      if (decline !== undefined) return { ...decline, multiple: scale.multiple };
     }
     return undefined;
+  }
+
+  /** The median rate of fall over the segments in which another series has this decline, steady or not; 0 if none is known. */
+  shareOf({ multiple }: Decline): number {
+    const scale = this.#scales.find((one) => one.multiple === multiple);
+    if (scale === undefined || this.#last === undefined) return 0;
+    const newest = Math.floor(this.#last.atMs / scale.bucketMs);
+    const segments = Array.from({ length: SEGMENTS }, (_, age) =>
+      segmentUpTo(scale, newest - age * BUCKETS_PER_SEGMENT),
+    );
+    return medianRate(dropsOf(segments.filter((one) => one !== undefined)));
   }
 }
 
@@ -107,12 +125,30 @@ function segmentUpTo({ buckets }: Scale, lastIndex: number): Extremes | undefine
   return segment;
 }
 
-/** Medians keep a step or a spike during a leak out of its rate. */
-function declineOf(segments: readonly Extremes[], last: Sample, noise: number): Decline | undefined {
-  const drops = segments.flatMap(({ high }, age) => {
+interface Drop {
+  readonly by: number;
+  readonly inMs: number;
+}
+
+/** From each peak to the next. */
+function dropsOf(segments: readonly Extremes[]): readonly Drop[] {
+  return segments.flatMap(({ high }, age) => {
     const before = segments[age + 1]?.high;
     return before === undefined ? [] : [{ by: before.value - high.value, inMs: high.atMs - before.atMs }];
   });
+}
+
+function medianRate(drops: readonly Drop[]): number {
+  return median(drops.map(({ by, inMs }) => by / inMs));
+}
+
+/** Medians keep a step or a spike during a leak out of its rate. */
+function declineOf(
+  segments: readonly Extremes[],
+  last: Sample,
+  noise: number,
+): Omit<Decline, 'multiple'> | undefined {
+  const drops = dropsOf(segments);
   const typical = median(drops.map(({ by }) => by));
   // The peaks of noise line up by chance now and then, but not by as much as it swings.
   const swing = median(segments.map(({ high, low }) => high.value - low.value));
@@ -121,7 +157,7 @@ function declineOf(segments: readonly Extremes[], last: Sample, noise: number): 
     drops.some(({ by }) => by < typical * STEADY_SHARE)
   )
     return undefined;
-  const perMs = median(drops.map(({ by, inMs }) => by / inMs));
+  const perMs = medianRate(drops);
   const byNow = ({ atMs, value }: Sample): number => value - perMs * (last.atMs - atMs);
   const dips = median(segments.map(({ low }) => byNow(low)));
   // After a step down, the newest peak is below the earlier dips.
