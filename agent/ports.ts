@@ -117,7 +117,7 @@ export interface CgroupIdentity {
 /** The node as the loop sees it. Reading changes nothing and never throws. */
 export interface NodeReader {
   signals(nowMs: number): SignalObservation;
-  /** MemAvailable by itself, for the time between ticks; undefined if it cannot be read. */
+  /** MemAvailable and what the cache of ZFS can give back, for the time between ticks; undefined if it cannot be read. */
   memAvailableBytes?(): bigint | undefined;
   /** The same for memory.current of kubepods. */
   podsUsageBytes?(): bigint | undefined;

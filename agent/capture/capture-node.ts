@@ -18,6 +18,7 @@ import {
 import { present } from '../observe/files/present.ts';
 import { cgroupMountPoint } from '../observe/node/machine.ts';
 import { FAKE_MARKER, type NodeRoot } from '../observe/node/root.ts';
+import { ARC_STATS } from '../observe/node/zfs-arc.ts';
 import { podListText } from '../report/trace/pod-document.ts';
 import { CapturedFiles, captureCgroups } from './captured-files.ts';
 import { capturedStartup, withoutWrapper } from './kubelet-inputs.ts';
@@ -59,6 +60,7 @@ const CAPTURED_PROC_FILES = [
   'proc/meminfo',
   'proc/pressure/memory',
   'proc/vmstat',
+  ARC_STATS,
   'proc/sys/kernel/osrelease',
   'proc/sys/kernel/pid_max',
   'proc/sys/kernel/random/boot_id',

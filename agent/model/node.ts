@@ -10,6 +10,8 @@ export interface MemoryDetails {
   readonly ownProtectedBytes?: bigint;
   /** Free and reclaimable memory, less the page cache that memory.min and memory.low protect. */
   readonly honestBytes?: bigint;
+  /** What the cache of ZFS can give back: part of `honestBytes`, and not of MemAvailable. */
+  readonly arcBytes?: bigint;
   /** The page cache that only memory.low protects. */
   readonly lowProtectedBytes?: bigint;
   /** Memory of pods that could still be swapped out; absent without swap. */
@@ -23,6 +25,7 @@ export interface MemoryDetails {
 export const MEMORY_DETAILS = [
   'ownProtectedBytes',
   'honestBytes',
+  'arcBytes',
   'lowProtectedBytes',
   'swappableBytes',
   'stallUs',
@@ -130,6 +133,8 @@ export interface Pressure {
 /** The numbers behind honest availability and the ladder that every tick reads anyway. */
 export interface MemoryTotals {
   readonly memAvailableBytes?: bigint | undefined;
+  /** What the cache of ZFS can give back; undefined without ZFS. */
+  readonly arcBytes?: bigint | undefined;
   /** The counterpart of MemAvailable under the memory.max of the pods' cgroup. */
   readonly podsFreeableBytes?: bigint | undefined;
   /** Absent on a node without swap. */

@@ -151,6 +151,10 @@ export interface PodUsage {
   readonly memoryWorkingSetBytes?: bigint;
   /** active_file of the pod's cgroup: reclaimable page cache within its working set. */
   readonly activeFileBytes?: bigint;
+  /** slab_reclaimable: caches of directory entries and inodes within its working set. */
+  readonly reclaimableSlabBytes?: bigint;
+  /** Huge pages within its working set; only a mount with memory_hugetlb_accounting charges them. */
+  readonly hugetlbBytes?: bigint;
   /** It is stuck at memory.high on a node without room, and `stuckContainers.withoutRoom` is `evict-first`. */
   readonly isStuck?: true;
   /** Memory that is in swap only; absent on a node without swap. */
@@ -188,6 +192,8 @@ export type UsageDetail = 'memory' | 'totals' | 'full';
 export const USAGE_NUMBERS = [
   'memoryWorkingSetBytes',
   'activeFileBytes',
+  'reclaimableSlabBytes',
+  'hugetlbBytes',
   'swapBytes',
   'processCount',
   'taskCount',

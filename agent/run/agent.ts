@@ -1,5 +1,6 @@
 import type { ForecastSettings } from '../../config/nodeqos/settings.ts';
 import { nextSampleInMs } from '../decide/eviction/lookahead.ts';
+import { withArc } from '../decide/eviction/signals/honest.ts';
 import {
   type LastTwoSamples,
   nextTickInMs,
@@ -124,7 +125,11 @@ export class Agent {
     await this.#reconcile(pods, atMs);
     if (this.#config.memoryQos === undefined) await this.#reportUnlisted(pods, atMs);
     const forecasts = await this.#forecasts.run({ atMs, signals, pods }, decision, this.#config);
-    const now = { readings: signals.readings, memAvailableBytes: signals.memAvailableBytes, atMs };
+    const now = {
+      readings: signals.readings,
+      memAvailableBytes: withArc(signals.memAvailableBytes, signals),
+      atMs,
+    };
     const samples = this.#before === undefined ? { now } : { before: this.#before, now };
     this.#before = now;
     const { usageSamples, memory } = evictions.state;

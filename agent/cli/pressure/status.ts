@@ -161,11 +161,12 @@ function memoryNotes(view: StatusView): readonly string[] {
   return notes;
 }
 
-function honestNotes({ honestBytes, swappableBytes, isHonest }: SignalEntry): readonly string[] {
+function honestNotes({ honestBytes, arcBytes, swappableBytes, isHonest }: SignalEntry): readonly string[] {
   if (honestBytes === undefined) return [];
   const use = isHonest === true ? '; thresholds use this' : '';
+  const arc = arcBytes === undefined ? '' : ` plus ${humanBytes(arcBytes)} of ZFS cache,`;
   return [
-    `Honest availability: ${humanBytes(honestBytes)} (MemAvailable less protected page cache)${use}`,
+    `Honest availability: ${humanBytes(honestBytes)} (MemAvailable${arc} less protected page cache)${use}`,
     ...(swappableBytes === undefined ? [] : [`Swap: pods could swap out ${humanBytes(swappableBytes)} more`]),
   ];
 }

@@ -1,3 +1,4 @@
+import type { SignalAmounts } from '../../model/node.ts';
 import { humanBytes } from '../../text/human.ts';
 
 /** What can account for a gap between memory.available and MemAvailable. */
@@ -14,13 +15,16 @@ const KERNEL_MEMORY = ['SUnreclaim', 'KernelStack', 'PageTables', 'Percpu'];
  * that was measured and covers at least half of the gap.
  */
 export function memoryGapNote(
-  { available, capacity }: { readonly available: bigint; readonly capacity: bigint },
+  { available, capacity, arcBytes = 0n }: Pick<SignalAmounts, 'available' | 'capacity' | 'arcBytes'>,
   memAvailableBytes: bigint,
   evidence: GapEvidence | undefined,
 ): string | undefined {
   const gapBytes = available - memAvailableBytes;
   if (magnitude(gapBytes) * 20n <= capacity) return undefined;
-  const cause = evidence && causeOf(gapBytes, capacity, evidence);
+  const cause =
+    gapBytes > 0n && arcBytes * 2n >= gapBytes
+      ? `MemAvailable misses ${humanBytes(arcBytes)} that the cache of ZFS can give back`
+      : evidence && causeOf(gapBytes, capacity, evidence);
   return `They are ${humanBytes(magnitude(gapBytes))} apart: ${cause ?? 'the cause is not known'}.`;
 }
 

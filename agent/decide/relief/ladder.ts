@@ -6,6 +6,7 @@ import type { Readings } from '../../model/node.ts';
 import type { Pod, QosClass } from '../../model/pod.ts';
 import type { LadderOutcome } from '../../model/relief.ts';
 import type { Candidate } from '../eviction/ranking/candidate.ts';
+import { withArc } from '../eviction/signals/honest.ts';
 import { usable } from '../eviction/signals/own-pages.ts';
 import { podKey } from '../eviction/state/state.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
@@ -138,7 +139,8 @@ function isUrgent(node: LadderObservation, cacheBytes: bigint, remainingMs: numb
     return reading === undefined ? 0n : usable(reading) + cacheBytes;
   });
   // MemAvailable knows the kernel's own memory, and the signals know which cache is ours to take.
-  const leftBytes = least(memAvailableBytes ?? ofSignals[0] ?? 0n, ...ofSignals);
+  const kernelsBytes = withArc(memAvailableBytes, readings.get('memory.available'));
+  const leftBytes = least(kernelsBytes ?? ofSignals[0] ?? 0n, ...ofSignals);
   if (growthBytesPerMs === undefined) return leftBytes < MIN_LEFT_BLIND_BYTES;
   return Number(leftBytes - MIN_LEFT_BYTES) < growthBytesPerMs * (remainingMs + EVICTION_MARGIN_MS);
 }

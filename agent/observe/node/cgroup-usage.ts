@@ -122,13 +122,15 @@ function readMemory(reader: CgroupReader, pod: Pod, cgroup: string): PodUsage {
   const name = `${pod.namespace}/${pod.name}`;
   const consequence = 'the working set is not known';
   const current = reader.counter(cgroup, 'memory.current', name, consequence);
-  const keys = { needed: ['inactive_file'], wanted: ['active_file'] } as const;
+  const keys = { needed: ['inactive_file'], wanted: ['active_file', 'slab_reclaimable', 'hugetlb'] } as const;
   const stat = reader.memoryStat(cgroup, keys, name, consequence);
   return {
     ...(current === undefined || stat.inactive_file === undefined
       ? {}
       : { memoryWorkingSetBytes: workingSetBytes(current, stat.inactive_file) }),
-    ...(stat.active_file === undefined ? {} : { activeFileBytes: stat.active_file }),
+    ...present('activeFileBytes', stat.active_file),
+    ...present('reclaimableSlabBytes', stat.slab_reclaimable),
+    ...present('hugetlbBytes', stat.hugetlb),
   };
 }
 

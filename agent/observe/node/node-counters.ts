@@ -9,6 +9,7 @@ import { CgroupReader } from './cgroup-reader.ts';
 import { filesystemsOf } from './disk.ts';
 import { hugepageReservation, type Machine, memoryCapacityOf, readMeminfo } from './machine.ts';
 import type { NodeRoot } from './root.ts';
+import { readArcBytes } from './zfs-arc.ts';
 
 /** The numbers behind the signals of a node, and what could not be read for them. */
 export interface CountersRead {
@@ -28,6 +29,7 @@ export function readNodeCounters(root: NodeRoot, layout: CgroupLayout, machine: 
   const meminfo = readMeminfo(root.files);
   const counters = {
     memAvailableBytes: meminfo.get('MemAvailable'),
+    arcBytes: readArcBytes(root.files),
     swapFreeBytes: swapFreeIn(meminfo),
     cacheTurnoverBytes:
       stat.file === undefined || stat.pgsteal === undefined

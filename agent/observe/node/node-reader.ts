@@ -1,5 +1,6 @@
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { parseCounter } from '../../../cgroup/tree/parse.ts';
+import { withArc } from '../../decide/eviction/signals/honest.ts';
 import { plausiblePodUsage, plausibleReadings } from '../../decide/eviction/signals/plausibility.ts';
 import { filesystemLayout, signalReadings } from '../../decide/eviction/signals/signals.ts';
 import { qosClassInForce } from '../../decide/pods/qos-class.ts';
@@ -11,6 +12,7 @@ import { readCgroupUsage } from './cgroup-usage.ts';
 import { type Machine, memoryCapacityOf, readMeminfo } from './machine.ts';
 import { readNodeCounters, swapUseIn } from './node-counters.ts';
 import type { NodeRoot } from './root.ts';
+import { readArcBytes } from './zfs-arc.ts';
 
 export interface NodeReaderOptions {
   readonly root: NodeRoot;
@@ -23,7 +25,8 @@ export interface NodeReaderOptions {
 export function nodeReader({ root, layout, machine, pods }: NodeReaderOptions): NodeReader {
   return {
     signals: (nowMs) => readSignals({ root, layout, machine }, nowMs),
-    memAvailableBytes: () => readMeminfo(root.files).get('MemAvailable'),
+    memAvailableBytes: () =>
+      withArc(readMeminfo(root.files).get('MemAvailable'), { arcBytes: readArcBytes(root.files) }),
     podsUsageBytes: () => {
       const read = root.cgroups.readFile(`${layout.kubepods}/memory.current`);
       return read.kind === 'read' ? parseCounter(read.text) : undefined;
@@ -59,6 +62,7 @@ function readSignals(
     readings,
     psi: counters.memoryPressure ?? null,
     ...(memAvailableBytes === undefined ? {} : { memAvailableBytes }),
+    arcBytes: counters.arcBytes,
     podsFreeableBytes,
     swapFreeBytes,
     cacheTurnoverBytes,

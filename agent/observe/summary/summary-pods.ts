@@ -32,8 +32,10 @@ function podUsage(entry: PlainRecord, volumes: readonly PodVolume[]): PodUsage {
   const swapBytes = partOf(entry, 'swap', 'swapUsageBytes');
   return withoutUnknown({
     memoryWorkingSetBytes: partOf(entry, 'memory', 'workingSetBytes'),
-    // A summary does not report the active page cache separately.
+    // A summary does not report the parts of a working set.
     activeFileBytes: undefined,
+    reclaimableSlabBytes: undefined,
+    hugetlbBytes: undefined,
     isStuck: undefined,
     // A kubelet reports 0 on a node without swap too.
     swapBytes: swapBytes === 0n ? undefined : swapBytes,

@@ -70,12 +70,22 @@ export function residentOnly(accounting: MemoryAccounting | undefined): MemoryAc
   return accounting && { ...accounting, swap: 'ignore' };
 }
 
-/** What evicting a pod would free. Honest availability includes its page cache already. */
+/**
+ * What evicting a pod would free. Honest availability includes its page cache and reclaimable slab already, and its huge pages go
+ * back to their pool.
+ */
 export function countedMemoryBytes(
-  { memoryWorkingSetBytes, activeFileBytes = 0n, swapBytes = 0n }: PodUsage,
+  {
+    memoryWorkingSetBytes,
+    activeFileBytes = 0n,
+    reclaimableSlabBytes = 0n,
+    hugetlbBytes = 0n,
+    swapBytes = 0n,
+  }: PodUsage,
   accounting: MemoryAccounting | undefined,
 ): bigint | undefined {
   if (memoryWorkingSetBytes === undefined || accounting === undefined) return memoryWorkingSetBytes;
-  const resident = memoryWorkingSetBytes - (accounting.availability === 'honest' ? activeFileBytes : 0n);
+  const uncountedBytes = activeFileBytes + reclaimableSlabBytes + hugetlbBytes;
+  const resident = memoryWorkingSetBytes - (accounting.availability === 'honest' ? uncountedBytes : 0n);
   return (resident > 0n ? resident : 0n) + (accounting.swap === 'count' ? swapBytes : 0n);
 }

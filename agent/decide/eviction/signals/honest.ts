@@ -13,14 +13,24 @@ export interface Surveyed extends ProtectedCache {
 
 export type Survey = ReadonlyMap<Signal, Surveyed>;
 
+/** All that the kernel can hand out: MemAvailable misses the cache of ZFS, which fills a node and shrinks under pressure. */
+export function withArc(
+  memAvailableBytes: bigint | undefined,
+  { arcBytes = 0n }: Pick<MemoryTotals, 'arcBytes'> = {},
+): bigint | undefined {
+  return memAvailableBytes === undefined ? undefined : memAvailableBytes + arcBytes;
+}
+
 /** Adds honest availability, swap and stalls to the surveyed signals. */
 export function withMemoryDetails(readings: Readings, totals: MemoryTotals, survey: Survey): Readings {
   const detailed = new Map(readings);
   for (const [signal, surveyed] of survey) {
     const reading = readings.get(signal);
-    const freeable = signal === 'memory.available' ? totals.memAvailableBytes : totals.podsFreeableBytes;
+    const isOfNode = signal === 'memory.available';
+    const freeable = isOfNode ? withArc(totals.memAvailableBytes, totals) : totals.podsFreeableBytes;
     if (reading === undefined || freeable === undefined) continue;
-    detailed.set(signal, { ...reading, ...detailsOf(freeable, totals, surveyed) });
+    const arc = isOfNode && totals.arcBytes !== undefined ? { arcBytes: totals.arcBytes } : {};
+    detailed.set(signal, { ...reading, ...arc, ...detailsOf(freeable, totals, surveyed) });
   }
   return detailed;
 }

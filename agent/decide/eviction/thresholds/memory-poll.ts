@@ -1,6 +1,7 @@
 // loop.pollMemory: between ticks only a number or two are read, so that a sudden leak is noticed without the cost of fast ticks.
 import { greatest, least } from '../../../../config/numbers/bytes.ts';
 import type { TickRecord } from '../../../model/tick.ts';
+import { withArc } from '../signals/honest.ts';
 import { NOISE_BYTES } from '../signals/memory-trend.ts';
 import { usableWithReserve } from '../signals/own-pages.ts';
 import { type HardMemoryThreshold, hardMemoryThresholds } from './thresholds.ts';
@@ -8,7 +9,7 @@ import { type HardMemoryThreshold, hardMemoryThresholds } from './thresholds.ts'
 /** How memory is polled until the next tick. */
 export interface MemoryPoll {
   readonly intervalMs: number;
-  /** MemAvailable at the tick. */
+  /** MemAvailable at the tick, with the cache of ZFS. */
   readonly startBytes: bigint;
   /** A larger fall from its peak since then calls for a tick. */
   readonly fallBytes: bigint;
@@ -31,9 +32,10 @@ const HEADROOM_PARTS = 8n;
 export function memoryPoll({
   readings,
   decision,
-  memAvailableBytes: startBytes,
+  memAvailableBytes,
   nextInMs,
 }: TickRecord): MemoryPoll | undefined {
+  const startBytes = withArc(memAvailableBytes, readings.get('memory.available'));
   const thresholds = decision.thresholds.map(({ threshold }) => threshold);
   const hard = hardMemoryThresholds(thresholds, readings);
   if (startBytes === undefined || hard.length === 0) return undefined;
