@@ -79,7 +79,7 @@ describe('the cache of ZFS', () => {
 describe.each([
   ['slab_reclaimable', 'reclaimable slab'],
   ['hugetlb', 'huge pages'],
-])('%s of a pod', (key, _words) => {
+])('%s of a pod', (key, words) => {
   async function built(): Promise<BuiltNode> {
     const node = await BuiltNode.of({
       pods: [runningPod('other', '1Gi'), runningPod('leak', '1Gi')],
@@ -94,11 +94,15 @@ describe.each([
     const node = await built();
     const { order } = await node.ask('rank', honest(node));
     expect(order.map(({ name }) => name)).toEqual(['leak', 'other']);
+    expect(order[1]?.why).toContain(`(not counting 8Gi of ${words})`);
     expect(await node.eviction(honest(node))).toMatchObject({ name: 'leak' });
   });
 
   it("counts in the kubelet's", async () => {
-    const { order } = await (await built()).ask('rank');
+    const node = await built();
+    const { order } = await node.ask('rank');
     expect(order.map(({ name }) => name)).toEqual(['other', 'leak']);
+    expect(order[0]?.why).toContain(`(8Gi of it ${words})`);
+    expect((await node.run('rank', '--compat', 'kubelet')).stdout).not.toContain(words);
   });
 });

@@ -32,6 +32,9 @@ export interface Candidate {
   readonly group?: GroupPriority;
   /** The reclaimable page cache in its working set; undefined if not measured or not a memory signal. */
   readonly pageCache?: bigint;
+  /** Other parts of its working set that an eviction adds nothing of to honest availability. */
+  readonly reclaimableSlabBytes?: bigint | undefined;
+  readonly hugetlbBytes?: bigint | undefined;
   /** Its memory in swap; undefined if not measured. */
   readonly swapBytes?: bigint | undefined;
   /** How many processes the process IDs of `usage` belong to, where those include threads; null: not known. */
@@ -55,6 +58,8 @@ export function candidateOf(pod: Pod, usageByUid: UsageByUid, rules: RankingRule
     ...(group === undefined ? {} : { group }),
     usage,
     ...pageCacheOf(podUsage, rules),
+    reclaimableSlabBytes: podUsage?.reclaimableSlabBytes,
+    hugetlbBytes: podUsage?.hugetlbBytes,
     swapBytes: podUsage?.swapBytes,
     ...processesOf(podUsage, rules),
     request,

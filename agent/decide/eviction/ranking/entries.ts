@@ -137,16 +137,22 @@ function comparison(usage: bigint, request: bigint): string {
   return `, within its request of ${humanBytes(request)}`;
 }
 
-/** Flags usage that is mostly page cache: such a pod only looks like a memory hog. */
-function cacheText(usage: bigint, { pod, pageCache = 0n }: Candidate, { accounting }: RankingRules): string {
-  if (accounting?.availability === 'honest') {
-    return pageCache > usage ? ` (not counting ${humanBytes(pageCache)} of active page cache)` : '';
-  }
+/** Flags usage that is mostly page cache, slab or huge pages: such a pod only looks like a memory hog. */
+function cacheText(usage: bigint, candidate: Candidate, { accounting, compat }: RankingRules): string {
+  const { pod, pageCache = 0n, reclaimableSlabBytes = 0n, hugetlbBytes = 0n } = candidate;
+  const isHonest = accounting?.availability === 'honest';
   const unless = qosClassInForce(pod) === 'Guaranteed' ? ' unless memory.min protects it' : '';
-  const cache = pageCache < usage ? pageCache : usage;
-  return cache > 0n && cache * 2n >= usage
-    ? ` (${humanBytes(cache)} of it active page cache, which the kernel can reclaim${unless})`
-    : '';
+  const parts: readonly (readonly [bigint, string])[] = [
+    [pageCache, isHonest ? 'active page cache' : `active page cache, which the kernel can reclaim${unless}`],
+    [compat === 'kubelet' ? 0n : reclaimableSlabBytes, 'reclaimable slab'],
+    [compat === 'kubelet' ? 0n : hugetlbBytes, 'huge pages'],
+  ];
+  const texts = parts.flatMap(([bytes, what]) => {
+    if (isHonest) return bytes > usage ? [`${humanBytes(bytes)} of ${what}`] : [];
+    const part = bytes < usage ? bytes : usage;
+    return part > 0n && part * 2n >= usage ? [`${humanBytes(part)} of it ${what}`] : [];
+  });
+  return texts.length === 0 ? '' : ` (${isHonest ? 'not counting ' : ''}${texts.join(' and ')})`;
 }
 
 function swapText({ swapBytes = 0n }: Candidate, { accounting }: RankingRules): string {
