@@ -36,6 +36,11 @@ export class Cluster {
     return new Cluster(await ControlPlane.start(admission));
   }
 
+  /** For a real kubelet: see `ControlPlane.startWhole`. */
+  static async startWhole(): Promise<Cluster> {
+    return new Cluster(await ControlPlane.startWhole());
+  }
+
   private constructor(plane: ControlPlane) {
     this.plane = plane;
     this.kubelets = new FakeKubelets(plane.api);

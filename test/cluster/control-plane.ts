@@ -16,6 +16,12 @@ import { until } from './until.ts';
 /** Not the node lifecycle controller: it would evict the pods of nodes that send no heartbeat. */
 const CONTROLLERS = 'deployment,replicaset,daemonset,job,disruption,serviceaccount,resourcequota,namespace';
 
+/** What a real kubelet and Helm need besides. */
+const MORE_CONTROLLERS = 'job,garbagecollector,nodelifecycle,root-ca-cert-publisher';
+
+/** The one node of a whole cluster. The API server reaches a kubelet by its node's name, and this one resolves. */
+export const WHOLE_CLUSTER_NODE = 'localhost';
+
 /** Admission plugins that would change the objects of a test, or need a controller. */
 const MUTATING_PLUGINS =
   'ServiceAccount,TaintNodesByCondition,DefaultTolerationSeconds,Priority,StorageObjectInUseProtection';
@@ -24,6 +30,8 @@ const MUTATING_PLUGINS =
 const GO_ENVIRONMENT = { GOGC: '400' };
 
 type Flags = Readonly<Record<string, string | number | boolean>>;
+
+type Extent = 'bare' | 'usual' | 'whole';
 
 interface Ports {
   readonly api: number;
@@ -40,26 +48,34 @@ export class ControlPlane {
   readonly #authority = new CertificateAuthority();
   readonly #running = new Map<BinaryName, ChildProcess>();
   readonly #ports: Ports;
-  readonly #isBare: boolean;
+  readonly #extent: Extent;
   #serverFlags: Flags = {};
 
   /** `admission`: settings for admission plugins, as the `plugins` of an AdmissionConfiguration. */
   static async start(admission: readonly object[] = [], serverFlags: Flags = {}): Promise<ControlPlane> {
-    return await ControlPlane.#start(admission, false, serverFlags);
+    return await ControlPlane.#start(admission, 'usual', serverFlags);
   }
 
   /** Only etcd and an API server that stores objects as they are given: no controllers, RBAC or audit log. */
   static async startBare(): Promise<ControlPlane> {
-    return await ControlPlane.#start([], true);
+    return await ControlPlane.#start([], 'bare');
+  }
+
+  /**
+   * With a scheduler and the controllers of Jobs and Nodes, for one real kubelet. That gets the rights of a node, in the file
+   * `node-kubeconfig`, and has to trust `ca.crt` for `kubectl exec` and `kubectl logs`.
+   */
+  static async startWhole(): Promise<ControlPlane> {
+    return await ControlPlane.#start([], 'whole');
   }
 
   static async #start(
     admission: readonly object[],
-    isBare: boolean,
+    extent: Extent,
     serverFlags: Flags = {},
   ): Promise<ControlPlane> {
     const ports = { api: await freePort(), etcd: await freePort(), etcdPeers: await freePort() };
-    const plane = new ControlPlane(ports, admission, isBare);
+    const plane = new ControlPlane(ports, admission, extent);
     plane.#serverFlags = serverFlags;
     try {
       plane.#startEtcd();
@@ -71,8 +87,8 @@ export class ControlPlane {
     }
   }
 
-  private constructor(ports: Ports, plugins: readonly object[], isBare: boolean) {
-    this.#isBare = isBare;
+  private constructor(ports: Ports, plugins: readonly object[], extent: Extent) {
+    this.#extent = extent;
     this.#ports = ports;
     const token = randomUUID();
     // The last is the address of the kubernetes Service, which pods connect to.
@@ -83,10 +99,16 @@ export class ControlPlane {
       names,
     });
     const admission = { apiVersion: 'apiserver.config.k8s.io/v1', kind: 'AdmissionConfiguration', plugins };
+    const nodeToken = randomUUID();
+    const client = this.#authority.issue({ commonName: 'kube-apiserver', use: 'client' });
     const files = {
+      'ca.crt': this.#authority.certificate,
+      'client.crt': client.certificate,
+      'client.key': client.key,
+      'node-kubeconfig': this.kubeconfig({ token: nodeToken }),
       'server.crt': certificate,
       'server.key': key,
-      'tokens.csv': `${token},admin,admin,system:masters\n`,
+      'tokens.csv': `${token},admin,admin,system:masters\n${nodeToken},system:node:${WHOLE_CLUSTER_NODE},node,system:nodes\n`,
       'audit-policy.json': JSON.stringify(AUDIT_POLICY),
       'admission.json': JSON.stringify(admission),
       kubeconfig: this.kubeconfig({ token }),
@@ -176,6 +198,7 @@ export class ControlPlane {
   }
 
   async #startServers(): Promise<void> {
+    const isWhole = this.#extent === 'whole';
     this.#spawn('kube-apiserver', {
       'etcd-servers': `http://127.0.0.1:${this.#ports.etcd}`,
       'bind-address': '127.0.0.1',
@@ -191,7 +214,7 @@ export class ControlPlane {
       'token-auth-file': 'tokens.csv',
       'admission-control-config-file': 'admission.json',
       ...this.#serverFlags,
-      ...(this.#isBare
+      ...(this.#extent === 'bare'
         ? {
             'anonymous-auth': false,
             'disable-admission-plugins': MUTATING_PLUGINS,
@@ -202,9 +225,18 @@ export class ControlPlane {
             'audit-policy-file': 'audit-policy.json',
             'audit-log-path': this.audit.file,
           }),
+      ...(isWhole && {
+        'authorization-mode': 'Node,RBAC',
+        'enable-admission-plugins': 'NodeRestriction',
+        'allow-privileged': true,
+        'kubelet-client-certificate': 'client.crt',
+        'kubelet-client-key': 'client.key',
+      }),
     });
     await this.#ready();
-    if (this.#isBare) return;
+    if (this.#extent === 'bare') return;
+    if (isWhole)
+      this.#spawn('kube-scheduler', { kubeconfig: 'kubeconfig', 'leader-elect': false, 'secure-port': 0 });
     this.#spawn('kube-controller-manager', {
       kubeconfig: 'kubeconfig',
       controllers: CONTROLLERS,
@@ -212,6 +244,12 @@ export class ControlPlane {
       'secure-port': 0,
       'kube-api-qps': 200,
       'kube-api-burst': 400,
+      ...(isWhole && {
+        controllers: `${CONTROLLERS},${MORE_CONTROLLERS}`,
+        'root-ca-file': 'ca.crt',
+        // A starved machine misses heartbeats.
+        'node-monitor-grace-period': '1h',
+      }),
     });
   }
 
@@ -261,7 +299,7 @@ function hasEnded(child: ChildProcess): boolean {
 }
 
 /** Below the kernel's ephemeral range, so that no other socket is handed the port while its server is down. */
-async function freePort(): Promise<number> {
+export async function freePort(): Promise<number> {
   const port = randomInt(12_000, 30_000);
   const server = createServer().listen(port, '127.0.0.1');
   try {

@@ -1,10 +1,12 @@
 import { spawn } from 'node:child_process';
-import { existsSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import { copyFileSync, existsSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Api } from '../cluster/api.ts';
 import { binary } from '../cluster/binaries.ts';
-import type { ControlPlane } from '../cluster/control-plane.ts';
+import { type ControlPlane, freePort, WHOLE_CLUSTER_NODE } from '../cluster/control-plane.ts';
 import { until } from '../cluster/until.ts';
 import { KernelFailure } from '../kernel/machine/guest-process.ts';
 import { Machine } from '../kernel/machine/machine.ts';
@@ -54,7 +56,29 @@ interface Kubeconfig {
 }
 
 export function adminKubeconfig({ folder }: ControlPlane): Kubeconfig {
-  return JSON.parse(readFileSync(join(folder, 'kubeconfig'), 'utf8')) as Kubeconfig;
+  return readKubeconfig(join(folder, 'kubeconfig'));
+}
+
+function readKubeconfig(path: string): Kubeconfig {
+  return JSON.parse(readFileSync(path, 'utf8')) as Kubeconfig;
+}
+
+/** Has slirp4netns forward a port of the host's loopback to the same port of the machine. */
+async function forwardPort(control: string, port: number): Promise<void> {
+  const route = { proto: 'tcp', host_addr: '127.0.0.1', host_port: port, guest_port: port };
+  const socket = connect(control).end(JSON.stringify({ execute: 'add_hostfwd', arguments: route }));
+  const answer = String(await once(socket, 'data'));
+  if (!answer.includes('"return"')) throw new Error(`slirp4netns does not forward port ${port}: ${answer}`);
+}
+
+/** A kubelet that only the API server may call. */
+function servingOn(port: number): object {
+  return {
+    address: '0.0.0.0',
+    port,
+    authentication: { x509: { clientCAFile: '/host/ca.crt' }, webhook: { enabled: false } },
+    authorization: { mode: 'AlwaysAllow' },
+  };
 }
 
 /** A test machine with containerd and a real kubelet. The control plane runs on the host, where it is many times faster. */
@@ -71,6 +95,9 @@ export class KubeletNode {
     act: (node: KubeletNode) => Promise<Result>,
   ): Promise<Result> {
     const socket = join(plane.folder, `${options.name}.sock`);
+    const control = `${socket}.control`;
+    const port = options.name === WHOLE_CLUSTER_NODE ? await freePort() : undefined;
+    const configuration = { ...(port !== undefined && servingOn(port)), ...options.configuration };
     const hardware = {
       linux: options.linux ?? '6.12',
       memoryMib: options.memoryMib,
@@ -79,14 +106,25 @@ export class KubeletNode {
       kernelArgs: [`vec0:transport=bess,dst=${socket},depth=128,gro=1`],
     };
     return await Machine.use(hardware, async (machine) => {
-      const node = new KubeletNode(machine, plane.api, options);
-      rmSync(socket, { force: true });
+      const node = new KubeletNode(machine, plane.api, { ...options, configuration });
+      for (const path of [socket, control]) rmSync(path, { force: true });
       // Bound to the loopback, the machine's connections cannot leave the host.
-      const args = ['--target-type=bess', '--disable-dns', '--outbound-addr=127.0.0.1', socket];
+      const args = [
+        '--target-type=bess',
+        '--disable-dns',
+        '--outbound-addr=127.0.0.1',
+        `--api-socket=${control}`,
+        socket,
+      ];
       const network = spawn('slirp4netns', args, { stdio: 'ignore' });
       try {
         await until('slirp4netns listens', () => existsSync(socket));
-        await node.#start(adminKubeconfig(plane), options);
+        copyFileSync(join(plane.folder, 'ca.crt'), join(machine.shared, 'ca.crt'));
+        await node.#start(
+          readKubeconfig(join(plane.folder, port === undefined ? 'kubeconfig' : 'node-kubeconfig')),
+          options,
+        );
+        if (port !== undefined) await forwardPort(control, port);
         return await act(node);
       } catch (error) {
         const logs = await machine.run(
@@ -123,6 +161,14 @@ export class KubeletNode {
       allocatable: status.allocatable.memory,
       configuration: this.#configuration,
     };
+  }
+
+  /** Each as `key:effect`. */
+  async taints(): Promise<readonly string[]> {
+    const { spec } = await this.api.send<{
+      readonly spec: { readonly taints?: readonly { readonly key: string; readonly effect: string }[] };
+    }>('GET', `/api/v1/nodes/${this.name}`);
+    return (spec.taints ?? []).map(({ key, effect }) => `${key}:${effect}`);
   }
 
   /** The workloads of this node as the API server has them. */

@@ -52,6 +52,7 @@ daemon=(systemd-run --quiet --setenv=GOGC=300 --setenv=GODEBUG=asyncpreemptoff=1
 # One image serves as the sandbox and as every workload.
 cd /run/image
 cp /bin/busybox layer/bin/
+layer/bin/busybox --install layer/bin
 tar -C layer -cf layer.tar .
 digest=$(sha256sum <layer.tar)
 cat >config.json <<EOF
