@@ -20,6 +20,8 @@ const INSTALL_LOCATIONS: readonly { readonly from: string; readonly ending: stri
     { from: 'systemd', ending: '.slice', to: 'usr/lib/systemd/system' },
     { from: 'systemd', ending: '.sysusers', to: 'usr/lib/sysusers.d' },
     { from: 'systemd/polkit', ending: '.rules', to: 'usr/share/polkit-1/rules.d' },
+    { from: 'systemd/drop-ins', ending: '.conf', to: 'usr/share/nodeqos/drop-ins' },
+    // Their first place, which dpkg excludes on minimal systems.
     { from: 'systemd/drop-ins', ending: '.conf', to: `${DOCUMENTATION}/examples` },
   ];
 

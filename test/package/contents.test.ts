@@ -65,6 +65,7 @@ describe.skipIf(lackingPackage('what is in the package'))('the package for amd64
       'usr/share/man/man5',
       'usr/share/man/man8',
       'usr/share/nodeqos',
+      'usr/share/nodeqos/drop-ins',
       ...(existsSync('systemd/polkit') ? ['usr/share/polkit-1/rules.d'] : []),
       'usr/share/zsh/vendor-completions',
     ]);

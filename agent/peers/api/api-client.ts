@@ -159,7 +159,7 @@ class HttpsApiClient implements ApiClient {
     try {
       return await work();
     } catch (error) {
-      throw deadline.isMissed ? timeoutFailure(this.name, access.deadlineMs) : error;
+      throw deadline.isMissed ? timeoutFailure(this.name, access.deadlineMs, this.#credentials) : error;
     } finally {
       answered.abort();
       await late;

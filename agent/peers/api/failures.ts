@@ -1,6 +1,7 @@
 import { asRecord, asString, valueAt } from '../../../config/text/plain-value.ts';
 import type { Failure } from '../../exit.ts';
 import { codeOf, isUntrusted, notPermitted, unavailable, validityError } from '../https.ts';
+import { blockedByUnit } from '../unit-network.ts';
 import type { ApiAnswer, ApiClient } from './api-port.ts';
 import { type ApiCredentials, nameOf } from './credentials.ts';
 import { TooLong } from './transport.ts';
@@ -70,8 +71,9 @@ export function noEventFailure({ name }: RequestContext): Failure {
   return unavailable(`${name} sends something other than events; ${CHECK_ENDPOINT}`);
 }
 
-export function timeoutFailure(name: string, deadlineMs: number): Failure {
-  return unavailable(`${name} did not answer within ${deadlineMs / 1000} s; check the network, and its load`);
+export function timeoutFailure(name: string, deadlineMs: number, { account }: ApiCredentials): Failure {
+  const remedy = blockedByUnit(account.server) ?? 'check the network, and its load';
+  return unavailable(`${name} did not answer within ${deadlineMs / 1000} s; ${remedy}`);
 }
 
 /** Maps an error of node:https, node:tls or the resolver to a Failure. */
@@ -83,11 +85,16 @@ export function connectionFailure(context: RequestContext, error: unknown): Fail
   const code = codeOf(error);
   const refusal = certificateFault(context, code) ?? clientCertificateFault(context, code);
   if (refusal !== undefined) return notPermitted(`${name} ${refusal}`);
+  const blocked = UNSENT.test(code) ? blockedByUnit(context.credentials.account.server) : undefined;
+  if (blocked !== undefined) return unavailable(`${name} cannot be reached; ${blocked}`);
   const known = CONNECTION_FAULTS.find(([codes]) => codes.test(code))?.[1];
   return unavailable(
     (known ?? '% broke off before it had answered; check whether it runs').replace('%', name),
   );
 }
+
+/** How a connection or a name lookup fails if its packets are dropped. */
+const UNSENT = /^(?:ETIMEDOUT|EPERM|EAI_AGAIN)$/;
 
 /** Messages by system, TLS and HTTP error code; % stands for the server. */
 const CONNECTION_FAULTS: readonly (readonly [RegExp, string])[] = [

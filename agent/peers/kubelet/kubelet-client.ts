@@ -3,6 +3,7 @@ import type { KubeletAccess } from '../../../config/nodeqos/settings.ts';
 import { childController } from '../../deadline.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import type { Clock } from '../../ports.ts';
+import { blockedByUnit } from '../unit-network.ts';
 import { type KubeletAddress, kubeletAddress } from './address.ts';
 import { type Credentials, HOST_FILES, type KubeletFiles, readCredentials } from './credentials.ts';
 import { answerFault, connectionFault, type KubeletPath, nameOf, type RequestContext } from './failures.ts';
@@ -113,6 +114,7 @@ function namesOf(
 }
 
 function timedOut(address: KubeletAddress, path: KubeletPath, deadlineMs: number): Failure {
-  const message = `${nameOf(address)} did not answer ${path} within ${deadlineMs / 1000} s; check how busy the node is, or raise kubelet.deadline`;
+  const remedy = blockedByUnit(address.text) ?? 'check how busy the node is, or raise kubelet.deadline';
+  const message = `${nameOf(address)} did not answer ${path} within ${deadlineMs / 1000} s; ${remedy}`;
   return new Failure(EXIT.unavailable, message);
 }

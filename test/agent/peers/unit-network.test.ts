@@ -1,0 +1,54 @@
+import { mkdirSync, readFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { blockedByUnit } from '../../../agent/peers/unit-network.ts';
+import { Workplace } from '../../fakes/program/fake-nodes.ts';
+
+const NETWORK = readFileSync('systemd/drop-ins/network.conf', 'utf8');
+
+/** The verdict in the shipped unit with these drop-ins. */
+function verdict(host: string, dropIns: readonly string[], unit = 'nodeqos.service'): string | undefined {
+  const place = new Workplace();
+  onTestFinished(() => {
+    place.remove();
+  });
+  const files = [
+    ['proc/self/cgroup', `0::/nodeqos.slice/${unit}\n`],
+    [`usr/lib/systemd/system/${unit}`, readFileSync('systemd/nodeqos.service', 'utf8')],
+    ...dropIns.map((text, index) => [`etc/systemd/system/${unit}.d/${index}.conf`, text] as const),
+  ] as const;
+  for (const [path, text] of files) {
+    mkdirSync(dirname(place.path(path)), { recursive: true });
+    place.write(path, text);
+  }
+  return blockedByUnit(`https://${host}:6443`, place.folder);
+}
+
+it.each([
+  ['10.0.0.1', [], 'copy /usr/share/nodeqos/drop-ins/network.conf to /etc/systemd/system/nodeqos.service.d/'],
+  ['api.example', [], 'blocks all addresses but the loopback'],
+  ['192.0.2.1', [NETWORK], 'nodeqos.service blocks its address'],
+  ['192.0.2.1', [NETWORK, 'IPAddressAllow=192.0.2.1/99 nonsense'], 'blocks its address'],
+  ['[2001:db8::1]', [NETWORK], 'blocks its address'],
+  ['api.example', [NETWORK], 'may block its address or the name server'],
+  ['10.0.0.1', [NETWORK, 'IPAddressAllow=\nIPAddressAllow=localhost'], 'blocks all addresses'],
+])('names the unit that keeps it from %s: %#', (host, dropIns, words) => {
+  expect(verdict(host, dropIns)).toContain(words);
+});
+
+it.each([
+  ['127.0.0.1', []],
+  ['localhost', []],
+  ['172.20.0.1', [NETWORK]],
+  ['[fd00::1]', [NETWORK]],
+  ['192.0.2.1', ['IPAddressAllow = 10.0.0.0/8 \\\n  192.0.2.1']],
+  ['api.example', ['IPAddressAllow=any']],
+  ['api.example', ['IPAddressDeny=']],
+])('does not blame a unit that lets it reach %s: %#', (host, dropIns) => {
+  expect(verdict(host, dropIns)).toBeUndefined();
+});
+
+it('knows only its own two units', () => {
+  expect(verdict('10.0.0.1', [], 'nodeqos-apply.service')).toContain('nodeqos-apply.service.d/');
+  expect(verdict('10.0.0.1', [], 'other.service')).toBeUndefined();
+});
