@@ -190,3 +190,25 @@ export const OUTPUT_OPTIONS = {
     describe: 'Output format',
   },
 } as const satisfies Record<string, Options>;
+
+/** The variables by which a DaemonSet tells every command in its pod where the node is, with the option of each. */
+const NODE_VARIABLES = [
+  ['NODEQOS_CGROUP_ROOT', 'cgroup-root', 'cgroupRoot'],
+  ['NODEQOS_KUBELET_CONFIG', 'kubelet-config', 'kubeletConfig'],
+  ['NODEQOS_STATS', 'stats', 'stats'],
+] as const;
+
+/** `args` with the environment's values for the options that are not given. They describe this node, and no other. */
+export function withNodeVariables(
+  args: Readonly<Record<string, unknown>>,
+  options: Readonly<Record<string, Options>>,
+  env: Readonly<Record<string, string | undefined>>,
+): Readonly<Record<string, unknown>> {
+  const isAboutThisNode =
+    args['root'] === '/' && args['offline'] !== true && (args['fromCluster'] ?? args['file']) === undefined;
+  if (!isAboutThisNode) return args;
+  const defaults = NODE_VARIABLES.filter(
+    ([variable, option, key]) => option in options && args[key] === undefined && (env[variable] ?? '') !== '',
+  ).map(([variable, , key]) => [key, env[variable]] as const);
+  return { ...args, ...Object.fromEntries(defaults) };
+}

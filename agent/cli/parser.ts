@@ -5,6 +5,7 @@ import { VERSION } from '../version.ts';
 import type { AnyCommand, Command } from './console/command.ts';
 import { examples, optionGroups, overview } from './console/help.ts';
 import { lastOfRepeated, rejectEmptyValues, rejectFlagValues, usageMessage } from './console/usage.ts';
+import { withNodeVariables } from './options.ts';
 
 /** A command with its validated arguments. */
 export interface Invocation {
@@ -56,7 +57,7 @@ export async function parseArguments(
       (parsed) => {
         const args = lastOfRepeated(parsed, command);
         rejectEmptyValues(args, command as Command);
-        invocation = { command, args };
+        invocation = { command, args: withNodeVariables(args, (command as Command).options, io.env) };
         throw PARSED;
       },
     );

@@ -15,7 +15,7 @@ import { readNodeQosFiles } from '../../agent/observe/files/configuration-files.
 import { readNodeQosConfiguration } from '../../config/nodeqos/read.ts';
 import { unknownFields } from './support/api-fields.ts';
 import { VERSION } from './support/built.ts';
-import { type DaemonSetObject, onlyContainer, templateOf } from './support/daemonset.ts';
+import { type DaemonSetObject, expanded, onlyContainer, templateOf } from './support/daemonset.ts';
 import { kubectl, kustomized, type RenderedObject } from './support/kubectl.ts';
 import { lacking } from './support/tools.ts';
 
@@ -200,7 +200,7 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
           'nodes/stats get',
           'nodes/status patch',
         ],
-        ...['pods delete', 'pods get', 'pods/eviction create', ...READS_PODS],
+        ...['pods delete', 'pods get', 'pods/eviction create', 'pods/status patch', ...READS_PODS],
       ],
     ],
   ])('give the account these rights and no others: %s', (name, wanted) => {
@@ -281,12 +281,12 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
   });
 
   it('run it with options that it has, on the cgroups of the host', () => {
-    expect(onlyContainer(daemonSetOf(of('everything'))).args).toEqual([
+    expect(expanded(onlyContainer(daemonSetOf(of('everything')))).args).toEqual([
       'run',
-      '--node-name=$(NODE_NAME)',
+      '--node-name=node',
       '--cgroup-root=/host/sys/fs/cgroup',
       '--kubelet-config=/host/var/lib/kubelet/config.yaml',
-      '--stats=kubelet:https://$(NODE_IP):10250',
+      '--stats=kubelet:https://node:10250',
     ]);
     const [reset] = templateOf(daemonSetOf(of('reset'))).spec.initContainers ?? [];
     expect(reset?.args).toEqual([

@@ -45,13 +45,18 @@ spec:
           args:
             - run
             - --node-name=$(NODE_NAME)
-            - --cgroup-root=/host/sys/fs/cgroup
-            - --kubelet-config=/host/var/lib/kubelet/config.yaml
+            - --cgroup-root=$(NODEQOS_CGROUP_ROOT)
+            - --kubelet-config=$(NODEQOS_KUBELET_CONFIG)
           env:
             - name: NODE_NAME
               valueFrom:
                 fieldRef:
                   fieldPath: spec.nodeName
+            # Every command that is run in the pod reads these.
+            - name: NODEQOS_CGROUP_ROOT
+              value: /host/sys/fs/cgroup
+            - name: NODEQOS_KUBELET_CONFIG
+              value: /host/var/lib/kubelet/config.yaml
             - name: NODE_OPTIONS
               value: --max-old-space-size=128
           ports:

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { runProgram } from '../../../agent/cli/program.ts';
+import { parseArguments } from '../../../agent/cli/parser.ts';
+import { allCommands, runProgram } from '../../../agent/cli/program.ts';
 import { nodeQuestion } from '../../../agent/cli/question.ts';
 import { RecordingIo } from '../../fakes/program/recording-io.ts';
 
@@ -52,5 +53,37 @@ describe('--help', () => {
     await runProgram([command, '--help'], io);
     expect(io.stdout).toContain('--kubelet-config');
     expect(io.stdout).not.toContain(text);
+  });
+});
+
+describe("the variables of the agent's pod", () => {
+  const env = {
+    NODEQOS_CGROUP_ROOT: '/host/cgroup',
+    NODEQOS_KUBELET_CONFIG: '/host/k.yaml',
+    NODEQOS_STATS: 'cgroup',
+  };
+  const optionsOf = async (line: string) => {
+    const io = Object.assign(new RecordingIo(), { env });
+    const { args } = await parseArguments(line.split(' '), await allCommands(), io);
+    return [args.cgroupRoot, args.kubeletConfig, args.stats].filter((value) => value !== undefined);
+  };
+
+  it.each([
+    ['status', ['/host/cgroup', '/host/k.yaml', 'cgroup']],
+    ['reset', ['/host/cgroup', '/host/k.yaml']],
+    ['check', ['/host/cgroup', '/host/k.yaml']],
+    ['rank --kubelet-config own.yaml', ['/host/cgroup', 'own.yaml', 'cgroup']],
+  ])('stand in for the options of %s', async (line, values) => {
+    expect(await optionsOf(line)).toEqual(values);
+  });
+
+  it.each([
+    'status --root node.tar.gz',
+    'rank --offline',
+    'rank --from-cluster other',
+    'check new.yaml',
+    'replay night.jsonl',
+  ])('do not apply to %s', async (line) => {
+    expect(await optionsOf(line)).toEqual([]);
   });
 });

@@ -2,6 +2,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, symlinkSync, writeFile
 import {
   type ContainerObject,
   type DaemonSetObject,
+  expanded,
   onlyContainer,
   type PodSpecObject,
   templateOf,
@@ -63,6 +64,7 @@ export function configureImage(overlay: string, more: object): void {
 /** What a kubelet tells the runtime of a container of the DaemonSet; `more` is a folder that a case has besides. */
 function configOf(spec: PodSpecObject, container: ContainerObject, more: string): object {
   const { securityContext } = container;
+  const { args, env } = expanded(container);
   const mounts = container.volumeMounts.map(({ name, mountPath, readOnly }) => {
     const volume = spec.volumes.find((one) => one.name === name);
     const source = volume?.hostPath?.path ?? CONFIGURATION;
@@ -72,8 +74,8 @@ function configOf(spec: PodSpecObject, container: ContainerObject, more: string)
   return {
     metadata: { name: container.name, attempt: 0 },
     image: { image: container.image },
-    args: container.args.map((word) => word.replace('$(NODE_NAME)', 'node')),
-    envs: (container.env ?? []).map(({ name, value }) => ({ key: name, value: value ?? 'node' })),
+    args,
+    envs: [...env].map(([key, value]) => ({ key, value })),
     mounts: [...mounts, { container_path: more, host_path: more, readonly: true }],
     log_path: `${container.name}.log`,
     linux: {

@@ -43,6 +43,18 @@ export function templateOf(daemonSet: DaemonSetObject): { readonly spec: PodSpec
   return daemonSet.spec.template;
 }
 
+/** Its arguments and environment as the kubelet expands them. A variable that comes from a field has the value `node`. */
+export function expanded({ args, env = [] }: ContainerObject): {
+  readonly args: readonly string[];
+  readonly env: ReadonlyMap<string, string>;
+} {
+  const known = new Map<string, string>();
+  const expand = (text: string): string =>
+    text.replaceAll(/\$\((\w+)\)/g, (whole, name: string) => known.get(name) ?? whole);
+  for (const { name, value = 'node' } of env) known.set(name, expand(value));
+  return { args: args.map(expand), env: known };
+}
+
 /** The container that goes on. Throws where there is more than one. */
 export function onlyContainer(daemonSet: DaemonSetObject): ContainerObject {
   const [container, ...others] = daemonSet.spec.template.spec.containers;

@@ -95,16 +95,20 @@ spec:
           args:
             - run
             - --node-name=$(NODE_NAME)
-            - --cgroup-root=/host/sys/fs/cgroup
-            - --kubelet-config=/host/var/lib/kubelet/config.yaml
+            - --cgroup-root=$(NODEQOS_CGROUP_ROOT)
+            - --kubelet-config=$(NODEQOS_KUBELET_CONFIG)
             {{- if .Values.kubeletStats }}
-            - --stats=kubelet:https://$(NODE_IP):10250
+            - --stats=$(NODEQOS_STATS)
             {{- end }}
           env:
             - name: NODE_NAME
               valueFrom:
                 fieldRef:
                   fieldPath: spec.nodeName
+            - name: NODEQOS_CGROUP_ROOT
+              value: /host/sys/fs/cgroup
+            - name: NODEQOS_KUBELET_CONFIG
+              value: /host/var/lib/kubelet/config.yaml
             - name: NODE_OPTIONS
               value: --max-old-space-size={{ .Values.heapMib }}
             {{- if .Values.kubeletStats }}
@@ -112,6 +116,8 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: status.hostIP
+            - name: NODEQOS_STATS
+              value: kubelet:https://$(NODE_IP):10250
             {{- end }}
           ports:
             - name: metrics

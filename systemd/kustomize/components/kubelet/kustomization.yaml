@@ -17,5 +17,10 @@ patches:
             fieldRef:
               fieldPath: status.hostIP
       - op: add
+        path: /spec/template/spec/containers/0/env/-
+        value:
+          name: NODEQOS_STATS
+          value: kubelet:https://$(NODE_IP):10250
+      - op: add
         path: /spec/template/spec/containers/0/args/-
-        value: --stats=kubelet:https://$(NODE_IP):10250
+        value: --stats=$(NODEQOS_STATS)
