@@ -100,6 +100,9 @@ export interface Pod extends StatusRequests {
   /** Kind of the owner that controls it, such as DaemonSet; absent if nothing does. */
   readonly controllerKind?: string;
   readonly controllerName?: string;
+  /** What an Event about the controller needs besides. */
+  readonly controllerUid?: string;
+  readonly controllerApiVersion?: string;
   /** spec.hostNetwork. */
   readonly hostNetwork: boolean;
   /** Host ports of regular containers and sidecars; absent if there are none. */

@@ -74,6 +74,8 @@ function podOf(pod: Fields): Pod {
   const controller = metadata.maps('ownerReferences').find((owner) => owner.flag('controller') === true);
   add(read, 'controllerKind', controller?.text('kind'));
   add(read, 'controllerName', controller?.text('name'));
+  add(read, 'controllerUid', controller?.text('uid'));
+  add(read, 'controllerApiVersion', controller?.text('apiVersion'));
   add(read, 'reportedQosClass', qosClassOf(status.text('qosClass')));
   add(read, 'podLevel', podLevel);
   add(read, 'hostPorts', hostPorts.length === 0 ? undefined : hostPorts);

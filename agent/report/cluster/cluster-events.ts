@@ -15,7 +15,8 @@ import { answerFailure } from '../../peers/api/failures.ts';
 import type { Clock, EventSink } from '../../ports.ts';
 import {
   CONTAINER_ANNOTATION,
-  evictionEvent,
+  evictingEvents,
+  evictionEvents,
   forecastEvents,
   type KubernetesEvent,
   oomKillEvent,
@@ -67,6 +68,8 @@ class ClusterEvents implements ClosableSink {
   readonly name = 'events';
   readonly #deps: ClusterEventsDependencies;
   readonly #queue: KubernetesEvent[] = [];
+  /** Held until the tick is over, so that no request goes before the eviction's own. */
+  readonly #begun: KubernetesEvent[] = [];
   readonly #known = new Map<string, KnownEvent & { readonly wallMs: number }>();
   readonly #closing = new AbortController();
   #working: Promise<void> | undefined;
@@ -79,21 +82,35 @@ class ClusterEvents implements ClosableSink {
   }
 
   event(event: TimedEvent): void {
-    const content = evictionEvent(event) ?? oomKillEvent(event, this.#deps.nodeName);
-    if (content !== undefined) this.#add(content);
-    for (const warning of forecastEvents(event, this.#deps.nodeName)) this.#add(warning);
+    const { nodeName } = this.#deps;
+    this.#begun.push(...evictingEvents(event));
+    const ended = evictionEvents(event);
+    if (ended.length > 0) this.#addBegun();
+    const kill = oomKillEvent(event, nodeName);
+    for (const content of [
+      ...ended,
+      ...(kill === undefined ? [] : [kill]),
+      ...forecastEvents(event, nodeName),
+    ])
+      this.#add(content);
   }
 
   tick(record: TickRecord): void {
     const { events, reclaimed } = thresholdEvents(record, this.#deps.nodeName, this.#reclaimed);
     this.#reclaimed = reclaimed;
+    this.#addBegun();
     for (const content of events) this.#add(content);
   }
 
   async close(): Promise<void> {
+    this.#addBegun();
     this.#isClosed = true;
     if (this.#working !== undefined) await finishesWithin(this.#working, LAST_EVENTS_MS, this.#deps.clock);
     this.#closing.abort();
+  }
+
+  #addBegun(): void {
+    for (const content of this.#begun.splice(0)) this.#add(content);
   }
 
   #add(content: KubernetesEvent): void {

@@ -2,7 +2,7 @@ import { resourceName } from '../../decide/eviction/message.ts';
 import { amountText, valueText } from '../../decide/eviction/signals/usage.ts';
 import { noticeText } from '../../decide/forecast/describe.ts';
 import type { AgentEvent, TimedEvent } from '../../model/agent-event.ts';
-import type { EvictionOrder, EvictionOutcome } from '../../model/eviction.ts';
+import type { EvictionOrder, Kill } from '../../model/eviction.ts';
 import type { Pod } from '../../model/pod.ts';
 import type { TickRecord } from '../../model/tick.ts';
 import { withoutFullStop } from '../../text/sentences.ts';
@@ -11,7 +11,10 @@ import { oomText } from '../oom-text.ts';
 
 /** What a Kubernetes Event is about. */
 export interface Involved {
-  readonly kind: 'Pod' | 'Node';
+  /** Absent for v1. */
+  readonly apiVersion?: string;
+  /** Pod, Node, or the kind of a pod's controller. */
+  readonly kind: string;
   readonly name: string;
   /** Absent for a Node. */
   readonly namespace?: string;
@@ -34,24 +37,56 @@ export const CONTAINER_ANNOTATION = 'nodeqos.dev/container';
 /** The limit of an Event's message (events.k8s.io: note), in bytes. */
 const MAX_MESSAGE_BYTES = 1024;
 
-/**
- * The Event for a finished eviction; undefined for anything else, and in dry-run. An evicted pod gets the kubelet's reason
- * and message; a failed eviction gets one of nodeqos' own reasons.
- */
-export function evictionEvent({ event, mode, wallMs }: TimedEvent): KubernetesEvent | undefined {
-  if (mode !== 'enforce' || event.kind !== 'eviction' || event.outcome.kind === 'dry-run') return undefined;
-  const { order, outcome } = event;
-  const isRepeat = outcome.kind !== 'gone' && order.retry?.lastError === outcome.why;
-  if (isRepeat || event.isHandedOver === true) return undefined;
-  const [reason, message] = reasonAndMessage(order, outcome);
-  const bounded = boundedMessage(message);
-  return {
-    involved: involvedPod(order.pod),
-    reason,
-    message: bounded,
+/** The Events for an eviction that begins, while its pod can still be described; none for a retry, and in dry-run. */
+export function evictingEvents({ event, mode, wallMs }: TimedEvent): readonly KubernetesEvent[] {
+  if (mode !== 'enforce' || event.kind !== 'evicting') return [];
+  const { order, evictor } = event;
+  if (evictor === 'dry' || order.retry !== undefined) return [];
+  const message = `nodeqos is evicting this pod. ${order.message}`;
+  return aboutPodAndController(order.pod, {
+    reason: 'Evicting',
+    message,
     annotations: annotationsOf(event),
     wallMs,
-  };
+  });
+}
+
+/**
+ * The Events for a finished eviction; none in dry-run. An evicted pod gets the kubelet's reason and message; a failed
+ * eviction gets one of nodeqos' own reasons.
+ */
+export function evictionEvents({ event, mode, wallMs }: TimedEvent): readonly KubernetesEvent[] {
+  if (mode !== 'enforce' || event.kind !== 'eviction' || event.outcome.kind === 'dry-run') return [];
+  const { order, outcome } = event;
+  const isRepeat = outcome.kind !== 'gone' && order.retry?.lastError === outcome.why;
+  if (isRepeat || event.isHandedOver === true) return [];
+  const [reason, message] = reasonAndMessage(event);
+  return aboutPodAndController(order.pod, { reason, message, annotations: annotationsOf(event), wallMs });
+}
+
+/** The API deletes an evicted pod, so its owner looks at the controller. That of a mirror pod is its Node, which has its own Events. */
+function aboutPodAndController(
+  pod: Pod,
+  content: Omit<KubernetesEvent, 'involved'>,
+): readonly KubernetesEvent[] {
+  const own = { ...content, involved: involvedPod(pod), message: boundedMessage(content.message) };
+  const {
+    namespace,
+    controllerApiVersion: apiVersion,
+    controllerKind: kind,
+    controllerName: name,
+    controllerUid: uid,
+  } = pod;
+  if (
+    apiVersion === undefined ||
+    kind === undefined ||
+    name === undefined ||
+    uid === undefined ||
+    kind === 'Node'
+  )
+    return [own];
+  const message = boundedMessage(`Pod ${pod.name}: ${content.message}`);
+  return [own, { ...content, involved: { apiVersion, kind, namespace, name, uid }, message }];
 }
 
 /** The Event of a kill by the kernel, about the Node where the pod is not known; undefined for everything else, and in dry-run. */
@@ -120,10 +155,21 @@ export function thresholdEvents(
   return { events, reclaimed };
 }
 
-function reasonAndMessage(
-  order: EvictionOrder,
-  outcome: EvictionOutcome,
-): readonly [reason: string, message: string] {
+type Ended = Extract<AgentEvent, { kind: 'eviction' }>;
+
+/** Why the owner finds exit code 137. */
+const KILLED: Readonly<Record<Kill['because'], string>> = {
+  'running-out': 'nodeqos killed its containers, since memory would not have lasted for their grace period.',
+  'grace-cut': 'It was terminating already, and nodeqos cut its grace period short.',
+  overdue: 'nodeqos killed its containers, since the kubelet had not ended them in time.',
+};
+
+function reasonAndMessage({
+  order,
+  outcome,
+  isOomKilled,
+  enforced,
+}: Ended): readonly [reason: string, message: string] {
   switch (outcome.kind) {
     case 'refused':
       return [
@@ -142,7 +188,18 @@ function reasonAndMessage(
       ];
     case 'gone':
     case 'dry-run':
-      return ['Evicted', order.message];
+      if (isOomKilled === true) {
+        return [
+          'EvictionFailed',
+          `The kernel's OOM killer struck this pod before its eviction could end it. ${order.message}`,
+        ];
+      }
+      return [
+        'Evicted',
+        enforced?.killed === undefined
+          ? order.message
+          : `${order.message.trimEnd()} ${KILLED[enforced.killed.because]}`,
+      ];
   }
 }
 
@@ -150,10 +207,12 @@ function involvedPod({ namespace, name, uid }: Pick<Pod, 'namespace' | 'name' | 
   return { kind: 'Pod', namespace, name, ...(uid === undefined ? {} : { uid }) };
 }
 
-type Eviction = Extract<AgentEvent, { kind: 'eviction' }>;
+type Eviction = Extract<AgentEvent, { kind: 'evicting' | 'eviction' }>;
 
 /** Annotations with what the kubelet's message leaves out; `starved_resource` is the kubelet's own. */
-function annotationsOf({ order, evictor }: Eviction): Readonly<Record<string, string>> {
+function annotationsOf(event: Eviction): Readonly<Record<string, string>> {
+  const { order, evictor } = event;
+  const { frozenMs, killed } = (event.kind === 'eviction' ? event.enforced : undefined) ?? {};
   const { pod, cause, candidates, evidence } = order;
   const { memAvailableBytes } = evidence ?? {};
   const own = candidates.find(({ namespace, name }) => namespace === pod.namespace && name === pod.name);
@@ -164,6 +223,8 @@ function annotationsOf({ order, evictor }: Eviction): Readonly<Record<string, st
     ...(memAvailableBytes === undefined
       ? {}
       : { 'nodeqos.dev/mem-available': amountText('memory.available', memAvailableBytes) }),
+    ...(frozenMs === undefined ? {} : { 'nodeqos.dev/frozen': `${Math.round(frozenMs)}ms` }),
+    ...(killed === undefined ? {} : { 'nodeqos.dev/killed': killed.because }),
     ...thresholdOf(order),
     ...(cause.kind === 'storage-limit' ? { 'nodeqos.dev/limit': cause.limit } : {}),
   };

@@ -74,11 +74,13 @@ export function podDocument(pod: Pod): PlainRecord {
         pod.controllerKind === undefined
           ? undefined
           : [
-              {
+              withoutAbsent({
+                apiVersion: pod.controllerApiVersion,
                 kind: pod.controllerKind,
-                ...(pod.controllerName === undefined ? {} : { name: pod.controllerName }),
+                name: pod.controllerName,
+                uid: pod.controllerUid,
                 controller: true,
-              },
+              }),
             ],
     }),
     spec: withoutAbsent({

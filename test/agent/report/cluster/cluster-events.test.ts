@@ -63,7 +63,74 @@ async function requests(events = 1): Promise<readonly object[]> {
   }));
 }
 
+describe('an eviction that begins', () => {
+  const begin = (order, evictor = 'api', mode = 'enforce') =>
+    void sink.event({ event: { kind: 'evicting', order, evictor }, mode, wallMs: WALL_MS });
+  const sent = async (count) =>
+    (await requests(count)).map(({ body }) => [body.reason, body.involvedObject.kind]);
+  const job = {
+    controllerApiVersion: 'batch/v1',
+    controllerKind: 'Job',
+    controllerName: 'import',
+    controllerUid: 'uid-import',
+  };
+
+  it('is told to its pod and its controller at the end of the tick, and so is its outcome', async () => {
+    const order = { ...ORDER, pod: { ...ORDER.pod, ...job } };
+    begin(order);
+    sink.tick?.(tickRecord({ agent: { ...tickRecord().agent, evictions: 'dry' } }));
+    await expect.poll(() => troubles.length).toBe(2);
+    tell({ order });
+    expect(await sent(4)).toEqual([
+      ['Evicting', 'Pod'],
+      ['Evicting', 'Job'],
+      ['Evicted', 'Pod'],
+      ['Evicted', 'Job'],
+    ]);
+    expect(server.requests[1]?.body).toMatchObject({
+      involvedObject: { apiVersion: 'batch/v1', namespace: 'shop', name: 'import', uid: 'uid-import' },
+      message: 'Pod cache: nodeqos is evicting this pod. The node was low on resource: memory.',
+    });
+  });
+
+  it('is told before its outcome, but not for a retry, in dry-run or to a Node', async () => {
+    begin({ ...ORDER, retry: { attempt: 2, lastError: 'timeout' } });
+    begin(ORDER, 'dry');
+    begin(ORDER, 'api', 'dry-run');
+    begin({ ...ORDER, pod: { ...ORDER.pod, ...job, controllerKind: 'Node' } });
+    tell({});
+    expect(await sent(2)).toEqual([
+      ['Evicting', 'Pod'],
+      ['Evicted', 'Pod'],
+    ]);
+  });
+});
+
 describe('an eviction', () => {
+  const ended = (more) =>
+    void sink.event({
+      event: { kind: 'eviction', order: ORDER, evictor: 'api', outcome: { kind: 'gone' }, ...more },
+      mode: 'enforce',
+      wallMs: WALL_MS,
+    });
+
+  it('says that nodeqos froze and killed the pod', async () => {
+    ended({ enforced: { frozenMs: 80.4, killed: { because: 'running-out', graceMs: 0 } } });
+    const annotations = { 'nodeqos.dev/frozen': '80ms', 'nodeqos.dev/killed': 'running-out' };
+    const message = expect.stringMatching(
+      /^The node was low on resource: memory. nodeqos killed its containers/,
+    );
+    expect(await requests()).toMatchObject([
+      { body: { reason: 'Evicted', message, metadata: { annotations } } },
+    ]);
+  });
+
+  it('does not claim a pod that the kernel killed first', async () => {
+    ended({ isOomKilled: true });
+    const message = expect.stringContaining('OOM killer struck');
+    expect(await requests()).toMatchObject([{ body: { reason: 'EvictionFailed', message } }]);
+  });
+
   it('is an Event about its pod, in the kubelet’s words and with nodeqos’ reasons', async () => {
     const evidence = { memAvailableBytes: 300n * 1024n * 1024n };
     tell({ order: { ...ORDER, evidence } });
@@ -149,11 +216,6 @@ describe('an eviction', () => {
   it('that did not happen is none: in dry-run, and where evictions are dry', async () => {
     tell({ mode: 'dry-run' });
     tell({ outcome: { kind: 'dry-run' } });
-    void sink.event({
-      event: { kind: 'evicting', order: ORDER, evictor: 'api' },
-      mode: 'enforce',
-      wallMs: WALL_MS,
-    });
     expect(await requests(0)).toEqual([]);
   });
 
