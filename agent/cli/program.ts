@@ -14,6 +14,7 @@ const COMMANDS = new Map<string, () => Promise<AnyCommand>>([
   ['plan', async () => (await import('./memory-qos/plan.ts')).planCommand],
   ['apply', async () => (await import('./memory-qos/apply.ts')).applyCommand],
   ['reset', async () => (await import('./memory-qos/reset.ts')).resetCommand],
+  ['unmark', async () => (await import('./unmark.ts')).unmarkCommand],
   ['rank', async () => (await import('./pressure/rank.ts')).rankCommand],
   ['run', async () => (await import('./run.ts')).runCommand],
   ['status', async () => (await import('./pressure/status.ts')).statusCommand],

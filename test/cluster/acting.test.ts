@@ -124,7 +124,8 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
       { spec: { template: { spec } } },
     ]);
 
-    await run('uninstall', 'nodeqos');
+    // The hook needs a kubelet: test/kubelet runs it.
+    await run('uninstall', 'nodeqos', '--no-hooks');
     const kinds = 'daemonsets,configmaps,clusterroles,clusterrolebindings,validatingadmissionpolicies';
     expect((await plane.kubectl('get', kinds, '-A', '-o', 'name')).stdout).not.toContain('nodeqos');
   });
@@ -145,6 +146,7 @@ describe('overlays/evict', () => {
     ['delete its pod', ['DELETE', `${PODS}/mine`]],
     ['mark its pod as disrupted', markPod('mine', { conditions: [DISRUPTION] })],
     ['add its taint', taint(NOT_READY, PRESSURE)],
+    ['ease its taint', taint(NOT_READY, { ...PRESSURE, effect: 'PreferNoSchedule' })],
     [
       'add its condition',
       setStatus({ conditions: [READY, { type: 'nodeqos.dev/MemoryPressure', status: 'True' }] }),

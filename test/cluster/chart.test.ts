@@ -56,7 +56,18 @@ function kustomize(overlays: readonly string[], components: readonly string[]): 
 }
 
 function template(values: string, ...options: readonly string[]): Promise<string> {
-  return helm(folder, 'template', 'nodeqos', CHART, '-n', 'nodeqos', '--set', values, ...options);
+  return helm(
+    folder,
+    'template',
+    'nodeqos',
+    CHART,
+    '-n',
+    'nodeqos',
+    '--no-hooks',
+    '--set',
+    values,
+    ...options,
+  );
 }
 
 /** Objects by kind and name, without the Namespace, the ConfigMap's hash, empty drop-ins, comments and the order of mounts. */
@@ -191,16 +202,21 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     );
     const [manifest = '', notes = ''] = text.slice(text.indexOf('---\n')).split('\nNOTES:\n');
     const settings = settingsIn(manifest);
-    const { memoryQos } = settings;
+    const { memoryQos, eviction } = settings;
+    const evicts = eviction.enabled && eviction.alongsideKubelet === 'act' && eviction.evictor !== 'dry';
     const policy = memoryQosPolicy(KUBELET, settings);
     expect({
       isDry: notes.includes('in dry-run'),
       protects: /Protection +on/.test(notes),
       throttles: /Throttling +on/.test(notes),
+      evicts: /Evictions +before/.test(notes),
+      warnsOfCache: notes.includes('even for page cache'),
     }).toEqual({
       isDry: settings.mode === 'dry-run',
       protects: memoryQos.enabled && protectsRequests(policy),
       throttles: memoryQos.enabled && policy.memoryThrottlingFactor !== null,
+      evicts,
+      warnsOfCache: evicts && eviction.availability === 'kubelet',
     });
   });
 

@@ -316,7 +316,7 @@ async function openOutputs(
     settings.page.listen === 'none' || env.question.once
       ? undefined
       : (await import('../page/endpoint.ts')).preparePage(settings.page.listen, httpDeps);
-  const cluster = clusterSinks(current, env, async (part, sentence) => {
+  const cluster = clusterSinks(current, env, stateDirectory, async (part, sentence) => {
     await reporter.trouble(part, sentence);
   });
   const assembly = [...sinks.sinks, ...http.sinks, ...(page?.sinks ?? []), ...cluster.sinks];

@@ -1,5 +1,6 @@
 import { Writable } from 'node:stream';
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
+import { pressureTransitionPeriodMs } from '../../../config/policy.ts';
 import type { Io } from '../../io.ts';
 import type { AgentComponent } from '../../model/agent-event.ts';
 import type { ApiClient } from '../../peers/api/api-client.ts';
@@ -75,6 +76,7 @@ export interface ClusterSinks {
 export function clusterSinks(
   current: { readonly inputs: AgentInputs },
   { clock, question }: AgentEnvironment,
+  stateDirectory: string,
   trouble: (part: AgentComponent, sentence: string | undefined) => Promise<void>,
 ): ClusterSinks {
   const { peers, settings } = current.inputs;
@@ -89,7 +91,20 @@ export function clusterSinks(
   // A single tick would mark the Node and unmark it at once.
   if ((conditions || taints) && !question.once) {
     const onTrouble = (sentence: string | undefined): Promise<void> => trouble('node', sentence);
-    closable.push(nodeStatus({ client, nodeName, conditions, taints, clock, trouble: onTrouble }));
+    const transitionPeriodMs = (): number =>
+      pressureTransitionPeriodMs(current.inputs.node.kubelet, current.inputs.settings);
+    closable.push(
+      nodeStatus({
+        client,
+        nodeName,
+        conditions,
+        taints,
+        clock,
+        stateDirectory,
+        transitionPeriodMs,
+        trouble: onTrouble,
+      }),
+    );
   }
   return {
     sinks: closable.map((sink) => (sink.name === 'events' ? onlyWithApiServer(sink, current) : sink)),

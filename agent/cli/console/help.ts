@@ -16,7 +16,7 @@ const COMMAND_GROUPS: Groups = {
     'doctor',
     'fleet',
   ],
-  'Change a node:': ['apply', 'reset', 'run'],
+  'Change a node:': ['apply', 'reset', 'run', 'unmark'],
   'Predict:': ['preempt', 'admit', 'taints', 'replay'],
   'Save or build a node to study:': ['capture', 'record', 'fake-tree', 'view'],
 };
@@ -80,6 +80,7 @@ const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     'Show what would be restored': '--dry-run',
     "Without a journal: write the kernel's defaults": '--neutral',
   },
+  unmark: { 'After agents were removed that could not clean up': '--api-kubeconfig admin.conf' },
   run: {
     'Log what one tick would do': '--profile protect --once --dry-run',
     'Write limits and evict': '--profile protect --enforce',

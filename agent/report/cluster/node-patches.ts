@@ -1,7 +1,13 @@
-import { conditionOf, type NodeCondition } from '../../../config/signal.ts';
-import { asList, asRecord, asString, type PlainRecord } from '../../../config/text/plain-value.ts';
-import type { TickRecord } from '../../model/tick.ts';
+import type { NodeCondition } from '../../../config/signal.ts';
+import {
+  asList,
+  asRecord,
+  asString,
+  type PlainRecord,
+  type PlainValue,
+} from '../../../config/text/plain-value.ts';
 import { timestamp } from './event-document.ts';
+import type { ConditionState, DesiredConditions } from './node-conditions.ts';
 
 /** Nothing that a kubelet or a controller writes is in this domain. */
 const DOMAIN = 'nodeqos.dev';
@@ -13,7 +19,13 @@ const OWN_TAINTS: readonly (readonly [NodeCondition, string])[] = [
   ['MemoryPressure', `${DOMAIN}/memory-pressure`],
   ['PIDPressure', `${DOMAIN}/pid-pressure`],
 ];
-const EFFECT = 'NoSchedule';
+const EFFECTS: Readonly<Partial<Record<ConditionState, string>>> = {
+  True: 'NoSchedule',
+  Easing: 'PreferNoSchedule',
+};
+
+/** A condition's status in the API. */
+type ConditionStatus = Exclude<ConditionState, 'Easing'>;
 
 /**
  * The strategic merge patch of nodes/NAME/status that sets the desired conditions; undefined if nothing is due. Conditions
@@ -27,7 +39,8 @@ export function conditionPatch(
 ): PlainRecord | undefined {
   const now = timestamp(wallMs);
   const found = ownConditions(node);
-  const wanted = [...desired].map(([condition, status]) => {
+  const wanted = [...desired].map(([condition, state]) => {
+    const status = state === 'Easing' ? 'True' : state;
     const type = `${DOMAIN}/${condition}`;
     const before = found.get(type);
     const words = reasonAndMessage(condition, status);
@@ -51,16 +64,19 @@ export function conditionPatch(
  */
 export function taintPatch(node: PlainRecord, desired: DesiredConditions): PlainRecord | undefined {
   const taints = asList(asRecord(node['spec'])?.['taints']) ?? [];
-  const isOf = (key: string) => (taint: PlainRecord | undefined) =>
-    asString(taint?.['key']) === key && asString(taint?.['effect']) === EFFECT;
-  const missing = OWN_TAINTS.filter(
-    ([condition, key]) =>
-      desired.get(condition) === 'True' && !taints.map((taint) => asRecord(taint)).some(isOf(key)),
+  const isOf = (key: string, effect: string) => (taint: PlainValue) =>
+    asRecord(taint)?.['key'] === key && asRecord(taint)?.['effect'] === effect;
+  const own = OWN_TAINTS.flatMap(([condition, key]) => {
+    const state = desired.get(condition) ?? 'False';
+    if (state === 'Unknown') return [];
+    return Object.values(EFFECTS).map((effect) => ({ key, effect, isWanted: effect === EFFECTS[state] }));
+  });
+  const missing = own.filter(({ key, effect, isWanted }) => isWanted && !taints.some(isOf(key, effect)));
+  const kept = taints.filter(
+    (taint) => !own.some(({ key, effect, isWanted }) => !isWanted && isOf(key, effect)(taint)),
   );
-  const ended = OWN_TAINTS.filter(([condition]) => (desired.get(condition) ?? 'False') === 'False');
-  const kept = taints.filter((taint) => !ended.some(([, key]) => isOf(key)(asRecord(taint))));
   if (missing.length === 0 && kept.length === taints.length) return undefined;
-  const wanted = [...kept, ...missing.map(([, key]) => ({ key, effect: EFFECT }))];
+  const wanted = [...kept, ...missing.map(({ key, effect }) => ({ key, effect }))];
   const resourceVersion = asString(asRecord(node['metadata'])?.['resourceVersion']) ?? '';
   return { metadata: { resourceVersion }, spec: { taints: wanted.length === 0 ? null : wanted } };
 }
@@ -131,47 +147,3 @@ const WHAT: Readonly<Record<NodeCondition, string>> = {
   MemoryPressure: 'memory',
   PIDPressure: 'process IDs',
 };
-
-/** A condition's status in the API. */
-type ConditionStatus = 'True' | 'False' | 'Unknown';
-
-/** The conditions that the Node should have. An absent one should be removed. */
-export type DesiredConditions = ReadonlyMap<NodeCondition, ConditionStatus>;
-
-/** Since when none of a condition's signals could be read, monotonic. */
-export type UnseenSince = ReadonlyMap<NodeCondition, number>;
-
-/** Removes all of nodeqos' conditions and taints. */
-export const NO_CONDITIONS: DesiredConditions = new Map();
-
-/** One tick without readings is no reason to alert the cluster. */
-const UNKNOWN_AFTER_MS = 30_000;
-const CONDITIONS: readonly NodeCondition[] = ['DiskPressure', 'MemoryPressure', 'PIDPressure'];
-
-/**
- * The conditions that the Node should have after a tick: one for each that has thresholds. If none of its signals can be
- * read it becomes Unknown after a while, unless its transition period keeps it True.
- */
-export function desiredConditions(
-  { atMs, agent, decision }: TickRecord,
-  before: UnseenSince,
-): { readonly desired: DesiredConditions; readonly unseen: UnseenSince } {
-  const desired = new Map<NodeCondition, ConditionStatus>();
-  const unseen = new Map<NodeCondition, number>();
-  if (agent.evictions === 'off') return { desired, unseen };
-  for (const condition of CONDITIONS) {
-    const own = decision.thresholds.filter(({ threshold }) => conditionOf(threshold.signal) === condition);
-    if (own.length === 0) continue;
-    const isSeen = own.some(({ met }) => met !== undefined);
-    if (!isSeen) unseen.set(condition, before.get(condition) ?? atMs);
-    const isUnknown = !isSeen && atMs - (before.get(condition) ?? atMs) >= UNKNOWN_AFTER_MS;
-    const isTrue = decision.conditions.includes(condition);
-    desired.set(condition, isTrue ? 'True' : isUnknown ? 'Unknown' : 'False');
-  }
-  return { desired, unseen };
-}
-
-/** Whether every condition has the same status in both. */
-export function areSameConditions(one: DesiredConditions, other: DesiredConditions): boolean {
-  return CONDITIONS.every((condition) => one.get(condition) === other.get(condition));
-}

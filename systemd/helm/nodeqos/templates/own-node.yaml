@@ -136,9 +136,9 @@ spec:
       reason: Forbidden
     - expression: >-
         variables.pairs.all(pair, pair[0].spec.?taints.orValue([]).all(taint,
-        (taint.key.startsWith('nodeqos.dev/') && taint.effect == 'NoSchedule') ||
+        (taint.key.startsWith('nodeqos.dev/') && taint.effect != 'NoExecute') ||
         taint in pair[1].spec.?taints.orValue([])))
-      message: an agent may change only NoSchedule taints under nodeqos.dev/
+      message: an agent may change only NoSchedule taints and PreferNoSchedule taints under nodeqos.dev/
       reason: Forbidden
     - expression: >-
         variables.pairs.all(pair, pair[0].status.?conditions.orValue([]).all(condition,

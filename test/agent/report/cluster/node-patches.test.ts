@@ -2,12 +2,10 @@ import { describe, expect, it } from 'vitest';
 import type { TickRecord } from '../../../../agent/model/tick.ts';
 import {
   areSameConditions,
-  conditionPatch,
-  desiredConditions,
+  desiredConditions as desiredWith,
   NO_CONDITIONS,
-  taintPatch,
-  type UnseenSince,
-} from '../../../../agent/report/cluster/node-patches.ts';
+} from '../../../../agent/report/cluster/node-conditions.ts';
+import { conditionPatch, taintPatch } from '../../../../agent/report/cluster/node-patches.ts';
 import type { NodeCondition } from '../../../../config/signal.ts';
 import { MEMORY_HARD, NODEFS_SOFT, tickRecord } from '../../../fakes/program/tick-records.ts';
 
@@ -23,16 +21,17 @@ function record(
     ...('memory' in met ? [status(MEMORY_HARD, met.memory)] : []),
     ...('disk' in met ? [status(NODEFS_SOFT, met.disk)] : []),
   ];
-  return { ...base, decision: { ...base.decision, thresholds, conditions } };
+  return { ...base, wallMs: atMs, decision: { ...base.decision, thresholds, conditions } };
 }
 
-const NOTHING_UNSEEN: UnseenSince = new Map();
+const NO_HISTORY = { unseen: new Map(), lastMet: new Map() };
+const desiredConditions = (tick, history) => desiredWith(tick, history, 300_000);
 
 describe('what the Node should say', () => {
   it('is the status of each condition that has thresholds', () => {
     const { desired } = desiredConditions(
       record(0, { memory: true, disk: false }, ['MemoryPressure']),
-      NOTHING_UNSEEN,
+      NO_HISTORY,
     );
     expect([...desired]).toEqual([
       ['DiskPressure', 'False'],
@@ -41,26 +40,45 @@ describe('what the Node should say', () => {
   });
 
   it('is a condition also while only its transition period keeps it', () => {
-    const { desired } = desiredConditions(record(0, { memory: false }, ['MemoryPressure']), NOTHING_UNSEEN);
+    const { desired } = desiredConditions(record(0, { memory: false }, ['MemoryPressure']), NO_HISTORY);
     expect([...desired]).toEqual([['MemoryPressure', 'True']]);
   });
 
   it('is Unknown 30 s after the last number of a condition, and not a moment sooner', () => {
-    const first = desiredConditions(record(1000, { memory: undefined, disk: false }), NOTHING_UNSEEN);
+    const first = desiredConditions(record(1000, { memory: undefined, disk: false }), NO_HISTORY);
     expect([...first.unseen]).toEqual([['MemoryPressure', 1000]]);
-    const before = desiredConditions(record(30_999, { memory: undefined, disk: false }), first.unseen);
+    const before = desiredConditions(record(30_999, { memory: undefined, disk: false }), first);
     expect(before.desired.get('MemoryPressure')).toBe('False');
-    const then = desiredConditions(record(31_000, { memory: undefined, disk: false }), before.unseen);
+    const then = desiredConditions(record(31_000, { memory: undefined, disk: false }), before);
     expect(then.desired.get('MemoryPressure')).toBe('Unknown');
     expect(then.desired.get('DiskPressure')).toBe('False');
-    const again = desiredConditions(record(32_000, { memory: false, disk: false }), then.unseen);
+    const again = desiredConditions(record(32_000, { memory: false, disk: false }), then);
     expect([...again.unseen]).toEqual([]);
     expect(again.desired.get('MemoryPressure')).toBe('False');
   });
 
+  it('eases 30 s after memory was last short, but not after a disk was', () => {
+    const both = ['DiskPressure', 'MemoryPressure'] as const;
+    const short = desiredConditions(record(1000, { memory: true, disk: true }, both), NO_HISTORY);
+    const at = (ms: number, memory = false) => [
+      ...desiredConditions(record(ms, { memory, disk: false }, both), short).desired.values(),
+    ];
+    expect(at(30_999)).toEqual(['True', 'True']);
+    expect(at(31_000)).toEqual(['True', 'Easing']);
+    expect(at(31_000, true)).toEqual(['True', 'True']);
+  });
+
+  it('is held for one transition period at most after the clock was set back', () => {
+    const later = { unseen: new Map(), lastMet: new Map([['MemoryPressure', 86_400_000]]) };
+    const first = desiredConditions(record(0, { memory: false }), later);
+    expect([...desiredConditions(record(300_000, { memory: false }), first).desired.values()]).toEqual([
+      'False',
+    ]);
+  });
+
   it('is nothing where evictions are off', () => {
     const one = record(0, { memory: true }, ['MemoryPressure']);
-    const off = desiredConditions({ ...one, agent: { ...one.agent, evictions: 'off' } }, NOTHING_UNSEEN);
+    const off = desiredConditions({ ...one, agent: { ...one.agent, evictions: 'off' } }, NO_HISTORY);
     expect([...off.desired]).toEqual([]);
     expect(areSameConditions(off.desired, NO_CONDITIONS)).toBe(true);
     expect(areSameConditions(new Map([['PIDPressure', 'False']]), NO_CONDITIONS)).toBe(false);

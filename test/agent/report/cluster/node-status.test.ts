@@ -1,8 +1,11 @@
+import { copyFileSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { TickRecord } from '../../../../agent/model/tick.ts';
 import type { ApiClient } from '../../../../agent/peers/api/api-client.ts';
 import type { ClosableSink } from '../../../../agent/report/cluster/cluster-events.ts';
 import { type NodeStatusDependencies, nodeStatus } from '../../../../agent/report/cluster/node-status.ts';
+import { unmarkNodes } from '../../../../agent/report/cluster/unmark.ts';
 import type { NodeCondition } from '../../../../config/signal.ts';
 import { ApiServer } from '../../../fakes/api-server/api-server.ts';
 import { AGENT, clientOf, SECRET_TOKEN } from '../../../fakes/api-server/client-of.ts';
@@ -23,6 +26,7 @@ let node: NodePatches;
 let clock: FakeClock;
 let troubles: (string | undefined)[];
 let sink: ClosableSink;
+let stateDirectory: string;
 
 beforeEach(async () => {
   server = new ApiServer();
@@ -32,6 +36,7 @@ beforeEach(async () => {
   ({ client, forget } = await clientOf(server, new FakeClock()));
   clock = new FakeClock();
   troubles = [];
+  stateDirectory = mkdtempSync(`${tmpdir()}/nodeqos-marks-`);
   server.store.put('nodes', {
     metadata: { name: 'node-1', labels: { a: 'b' } },
     spec: { podCIDR: '10.0.0.0/24', taints: OTHERS },
@@ -43,13 +48,24 @@ beforeEach(async () => {
 afterEach(async () => {
   forget();
   await server.stop();
+  rmSync(stateDirectory, { recursive: true, maxRetries: 5 });
 });
 
 function sinkOf(more: Partial<NodeStatusDependencies>): ClosableSink {
   // What a sink reports late must not reach the next test's list.
   const own = troubles;
   const trouble = (sentence: string | undefined) => void own.push(sentence);
-  return nodeStatus({ client, nodeName: 'node-1', conditions: true, taints: true, clock, trouble, ...more });
+  const kept = { stateDirectory, transitionPeriodMs: () => 300_000 };
+  return nodeStatus({
+    client,
+    nodeName: 'node-1',
+    conditions: true,
+    taints: true,
+    clock,
+    trouble,
+    ...kept,
+    ...more,
+  });
 }
 
 /** A tick with these conditions, on a node that watches memory and disk. */
@@ -57,7 +73,7 @@ function recordOf(
   conditions: readonly NodeCondition[],
   agent: Partial<TickRecord['agent']> = {},
 ): TickRecord {
-  const record = tickRecord({ atMs: clock.nowMs() });
+  const record = tickRecord({ atMs: clock.nowMs(), wallMs: clock.wallMs() });
   const status = (threshold: typeof MEMORY_HARD) =>
     ({ threshold, met: false, metSinceMs: undefined, inGrace: false }) as const;
   const thresholds = [status(MEMORY_HARD), status(NODEFS_SOFT)];
@@ -282,6 +298,92 @@ describe('the Node', () => {
     await clock.advance(5000);
     await tick(['MemoryPressure']);
     expect(troubles.at(-1)).toBeUndefined();
+  });
+});
+
+describe('the taint after a shortage', () => {
+  const own = () =>
+    found()
+      .taints.slice(OTHERS.length)
+      .map(({ effect }) => effect);
+  const shortage = async (mode = 'enforce') => {
+    const record = recordOf(['MemoryPressure'], { mode });
+    const thresholds = [{ threshold: MEMORY_HARD, met: true }];
+    sink.tick?.({ ...record, decision: { ...record.decision, thresholds } });
+    await expect.poll(() => troubles.length).toBe(1);
+  };
+
+  it('keeps pods out at first, then only steers them away, and goes at a stop', async () => {
+    await shortage();
+    expect(own()).toEqual(['NoSchedule']);
+    await clock.advance(30_000);
+    await tick(['MemoryPressure']);
+    expect(own()).toEqual(['PreferNoSchedule']);
+    expect(found().conditions).toContainEqual(expect.objectContaining(MEMORY));
+    await sink.close();
+    expect(own()).toEqual([]);
+  });
+
+  it('is restored by the next run for the rest of the transition period', async () => {
+    await shortage();
+    await sink.close();
+    await clock.advance(5000);
+    sink = sinkOf({});
+    await tick([]);
+    expect(own()).toEqual(['NoSchedule']);
+    await clock.advance(294_000);
+    await tick([]);
+    expect(own()).toEqual(['PreferNoSchedule']);
+    await clock.advance(6000);
+    await tick([]);
+    expect(own()).toEqual([]);
+  });
+
+  it('is restored from a stored file of version 1', async () => {
+    copyFileSync('test/fixtures/state/conditions-1.json', `${stateDirectory}/conditions.json`);
+    sink = sinkOf({});
+    await tick([]);
+    expect(own()).toEqual(['PreferNoSchedule']);
+  });
+
+  it.each([
+    '{"schemaVersion":1,"last',
+    'null',
+    '{"schemaVersion":2,"lastMet":{"MemoryPressure":"2023-11-14T22:13:00Z"}}',
+  ])('is not restored from %s', async (text) => {
+    writeFileSync(`${stateDirectory}/conditions.json`, text);
+    sink = sinkOf({});
+    await tick([]);
+    expect(own()).toEqual([]);
+  });
+
+  it('leaves no file in dry-run', async () => {
+    await shortage('dry-run');
+    await sink.close();
+    expect(readdirSync(stateDirectory)).toEqual([]);
+  });
+});
+
+describe('unmarking', () => {
+  const unmark = () => unmarkNodes(client, clock, new AbortController().signal);
+
+  it('clears every Node, over several pages, and leaves all else alone', async () => {
+    await tick(['MemoryPressure']);
+    const eased = { key: 'nodeqos.dev/memory-pressure', effect: 'PreferNoSchedule' };
+    for (let index = 10; index < 70; index += 1)
+      server.store.put('nodes', { metadata: { name: `node-${index}` } });
+    server.store.put('nodes', { metadata: { name: 'node-99' }, spec: { taints: [eased] } });
+    expect(await unmark()).toEqual([{ name: 'node-1' }, { name: 'node-99' }]);
+    expect(found()).toEqual({ conditions: [READY], taints: OTHERS });
+    expect(await unmark()).toEqual([]);
+  });
+
+  it('names the permission that it lacks', async () => {
+    await tick(['MemoryPressure']);
+    server.forbidden.add('patch nodes');
+    expect(await unmark()).toEqual([{ name: 'node-1', error: expect.stringContaining('"patch" on nodes') }]);
+    server.forbidden.add('list nodes');
+    await expect(unmark()).rejects.toThrow('"list" on nodes');
   });
 });
 

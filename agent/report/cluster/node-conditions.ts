@@ -1,0 +1,67 @@
+import { conditionOf, type NodeCondition } from '../../../config/signal.ts';
+import type { TickRecord } from '../../model/tick.ts';
+
+/** A condition's status in the API. `Easing` is True, too: memory is no longer short, but the transition period lasts. */
+export type ConditionState = 'True' | 'Easing' | 'False' | 'Unknown';
+
+/** The conditions that the Node should have. An absent one should be removed. */
+export type DesiredConditions = ReadonlyMap<NodeCondition, ConditionState>;
+
+/** When a threshold of each condition was last met, wall clock. */
+export type LastMet = ReadonlyMap<NodeCondition, number>;
+
+/** What one tick leaves to the next. */
+export interface ConditionHistory {
+  /** Since when none of a condition's signals could be read, monotonic. */
+  readonly unseen: ReadonlyMap<NodeCondition, number>;
+  /** It may come from an earlier run. */
+  readonly lastMet: LastMet;
+}
+
+/** Removes all of nodeqos' conditions and taints. */
+export const NO_CONDITIONS: DesiredConditions = new Map();
+
+export const CONDITIONS: readonly NodeCondition[] = ['DiskPressure', 'MemoryPressure', 'PIDPressure'];
+
+/** One tick without readings is no reason to alert the cluster. */
+const UNKNOWN_AFTER_MS = 30_000;
+/** By then an evicted pod's successor has been scheduled elsewhere, if it can be: a Job waits 10 s to create it. */
+const EASING_AFTER_MS = 30_000;
+
+/**
+ * The conditions that the Node should have after a tick: one for each that has thresholds. If none of its signals can be
+ * read it becomes Unknown after a while, unless its transition period keeps it True.
+ */
+export function desiredConditions(
+  { atMs, wallMs, agent, decision }: TickRecord,
+  before: ConditionHistory,
+  transitionPeriodMs: number,
+): ConditionHistory & { readonly desired: DesiredConditions } {
+  const desired = new Map<NodeCondition, ConditionState>();
+  const unseen = new Map<NodeCondition, number>();
+  const lastMet = new Map(before.lastMet);
+  for (const condition of agent.evictions === 'off' ? [] : CONDITIONS) {
+    const own = decision.thresholds.filter(({ threshold }) => conditionOf(threshold.signal) === condition);
+    if (own.length === 0) continue;
+    if (own.every(({ met }) => met === undefined))
+      unseen.set(condition, before.unseen.get(condition) ?? atMs);
+    const metMs = own.some(({ met }) => met === true) ? wallMs : lastMet.get(condition);
+    // A clock that was set back must not prolong a taint by as much.
+    if (metMs !== undefined) lastMet.set(condition, Math.min(metMs, wallMs));
+    const calmMs = metMs === undefined ? undefined : Math.max(0, wallMs - metMs);
+    const isTrue = decision.conditions.includes(condition) || (calmMs ?? Infinity) < transitionPeriodMs;
+    const isUnknown = atMs - (unseen.get(condition) ?? atMs) >= UNKNOWN_AFTER_MS;
+    desired.set(condition, isTrue ? trueState(condition, calmMs) : isUnknown ? 'Unknown' : 'False');
+  }
+  return { desired, unseen, lastMet };
+}
+
+/** The kubelet's taints for disks and PIDs keep out all pods throughout, so only that for memory eases. */
+function trueState(condition: NodeCondition, calmMs = 0): ConditionState {
+  return condition === 'MemoryPressure' && calmMs >= EASING_AFTER_MS ? 'Easing' : 'True';
+}
+
+/** Whether every condition has the same state in both. */
+export function areSameConditions(one: DesiredConditions, other: DesiredConditions): boolean {
+  return CONDITIONS.every((condition) => one.get(condition) === other.get(condition));
+}

@@ -1,0 +1,112 @@
+{{- /*
+Helm takes the agents' role away before they have stopped, and a dead agent removes nothing anyway. So once they can no longer
+mark their Nodes, a Job removes what is left.
+*/}}
+{{- $hook := "" }}
+{{- if .Values.conditions }}
+  {{- $hook = "post-delete" }}
+{{- else if and .Release.IsUpgrade (lookup "rbac.authorization.k8s.io/v1" "ClusterRole" "" "nodeqos-node-marker") }}
+  {{- $hook = "post-upgrade" }}
+{{- end }}
+{{- define "nodeqos.hookAnnotations" }}
+  annotations:
+    helm.sh/hook: {{ . }}
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+{{- end }}
+{{- if $hook }}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: nodeqos-unmark
+  namespace: {{ .Release.Namespace | quote }}
+  {{- include "nodeqos.hookAnnotations" $hook }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: nodeqos-unmark
+  {{- include "nodeqos.hookAnnotations" $hook }}
+rules:
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [list, get, patch]
+  - apiGroups: [""]
+    resources: [nodes/status]
+    verbs: [patch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: nodeqos-unmark
+  {{- include "nodeqos.hookAnnotations" $hook }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: nodeqos-unmark
+subjects:
+  - kind: ServiceAccount
+    name: nodeqos-unmark
+    namespace: {{ .Release.Namespace | quote }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: nodeqos-unmark
+  namespace: {{ .Release.Namespace | quote }}
+  {{- include "nodeqos.hookAnnotations" $hook }}
+    helm.sh/hook-weight: "1"
+spec:
+  backoffLimit: 3
+  # Less than Helm's own timeout, so that Helm still removes the role if the image cannot be pulled.
+  activeDeadlineSeconds: 240
+  template:
+    spec:
+      serviceAccountName: nodeqos-unmark
+      restartPolicy: Never
+      enableServiceLinks: false
+      {{- with .Values.imagePullSecrets }}
+      imagePullSecrets:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.nodeSelector }}
+      nodeSelector:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.affinity }}
+      affinity:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      # Any node that works will do, also one with the taints that are to be removed.
+      tolerations:
+        {{- range list "nodeqos.dev/memory-pressure" "nodeqos.dev/disk-pressure" "nodeqos.dev/pid-pressure" "node.kubernetes.io/memory-pressure" "node-role.kubernetes.io/control-plane" }}
+        - key: {{ . }}
+          operator: Exists
+        {{- end }}
+        {{- range .Values.tolerations }}
+        {{- if .key }}
+        - {{ toJson . }}
+        {{- end }}
+        {{- end }}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65534
+        runAsGroup: 65534
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: unmark
+          image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          args: [unmark]
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          resources:
+            requests:
+              cpu: 50m
+              memory: 64Mi
+            limits:
+              memory: 256Mi
+{{- end }}
