@@ -45,12 +45,21 @@ interface ResetQuestion extends OnNodeQuestion {
 
 /** `nodeqos reset`. Reads no pods, so that it works while their source is down. Throws Failure. */
 export async function resetLimits(question: ResetQuestion, io: Io): Promise<ApplyReport> {
+  if (question.thawOnly === true && question.neutral) {
+    throw new Failure(
+      EXIT.usage,
+      '--thaw-only restores no limits, so it does not go with --neutral; give one of them',
+    );
+  }
   const root = await loadRoot(question.location);
   const thawed = await thawLeftovers(root, writablePaths(root, stateDirOf(question, root)), question.dryRun);
   const thawStatus = thawed.hasFailed ? EXIT.ioError : EXIT.ok;
   if (question.thawOnly === true) {
-    const result = (question.dryRun ? dryRunResult : applyResult)([], {}, thawed.warnings);
-    return { result, status: thawStatus };
+    const result = (question.dryRun ? dryRunResult : applyResult)([], {}, [
+      ...thawed.warnings,
+      ...thawed.unknown,
+    ]);
+    return { result, status: thawed.unknown.length > 0 ? EXIT.ioError : thawStatus };
   }
   // At once, since what follows may fail.
   reportWarnings(io, thawed.warnings);

@@ -12,6 +12,8 @@ import type { WritablePaths } from './write-session.ts';
 /** A warning for each pod that was found frozen. */
 export interface ThawReport {
   readonly warnings: readonly Warning[];
+  /** For each record that cannot be used, or for the whole state directory. */
+  readonly unknown: readonly Warning[];
   readonly hasFailed: boolean;
 }
 
@@ -33,7 +35,8 @@ export async function thawLeftovers(
     ...records.map(({ place }) => place),
     ...pending.map(({ unfinished }) => unfinished?.place),
   ];
-  const warnings = problems.map((problem) => warning('frozen-pods-unknown', problem));
+  const unknown = problems.map((problem) => warning('frozen-pods-unknown', problem));
+  const warnings: Warning[] = [];
   const stillFrozen = new Set<bigint>();
   for (const place of places) {
     if (place === undefined || stillFrozen.has(place.inode) || !isFrozen(root, place)) continue;
@@ -41,11 +44,11 @@ export async function thawLeftovers(
     if (why !== undefined) stillFrozen.add(place.inode);
     warnings.push(frozenWarning(root, place, why));
   }
-  if (isDryRun) return { warnings, hasFailed: false };
+  if (isDryRun) return { warnings, unknown, hasFailed: false };
   for (const { path, place } of records) {
     if (place === undefined || !stillFrozen.has(place.inode)) await store.discard(path);
   }
-  return { warnings, hasFailed: stillFrozen.size > 0 };
+  return { warnings, unknown, hasFailed: stillFrozen.size > 0 };
 }
 
 function isFrozen({ cgroups }: NodeRoot, { cgroup, inode }: CgroupIdentity): boolean {
