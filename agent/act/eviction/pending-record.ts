@@ -153,11 +153,12 @@ function printCause(cause: EvictionCause): Json {
   const details = CAUSE_DETAILS.flatMap((key) =>
     cause[key] === undefined ? [] : [[key, `${cause[key]}`] as const],
   );
-  const { value, minReclaim } = threshold;
+  // Only what parseThreshold reads: a derived threshold's basis is of no use to a resumed eviction.
+  const { id, signal, type, gracePeriodMs, derived, value, minReclaim } = threshold;
   return {
     kind: cause.kind,
     threshold: {
-      ...threshold,
+      ...{ id, signal, type, gracePeriodMs, derived },
       value: printAmount(value),
       minReclaim: minReclaim === null ? null : printAmount(minReclaim),
     },

@@ -71,6 +71,13 @@ describe('pending evictions on disk', () => {
     expect(readdirSync(folder)).toEqual(['pending.json']);
   });
 
+  it('are saved for a threshold that the profile has derived', async () => {
+    const basis = { kubeletBytes: 100n, marginBytes: 200n, restingBytes: 100n };
+    const unfinished = { ...WEB.unfinished, cause: { ...CAUSE, threshold: { ...THRESHOLD, basis } } };
+    expect(await new PendingFile(folder, 'boot-1').save([{ ...WEB, unfinished }])).toBeUndefined();
+    expect(new PendingFile(folder, 'boot-1').read()).toEqual({ pending: [WEB] });
+  });
+
   it('are none after another boot, whose pods ended with it', async () => {
     await new PendingFile(folder, 'boot-1').save([WEB]);
     expect(new PendingFile(folder, 'boot-2').read()).toEqual({ pending: [] });
