@@ -20,6 +20,8 @@ interface Leak {
   readonly availableMib: (ms: number) => number;
   readonly ownMib?: number;
   readonly threshold?: Threshold;
+  /** A second threshold, whose evictions grant a minute. */
+  readonly soft?: Threshold;
   /** How long each write to disk takes. */
   readonly diskMs?: number;
 }
@@ -88,9 +90,12 @@ async function run(leak: Leak) {
   });
   const { control, processes } = kernel;
   const evictor = createCgroupEvictor({ control, processes, clock });
-  const policy = policyOf([leak.threshold ?? hard('memory.available', '100Mi')], {
-    maxPodGracePeriodSeconds: 3,
-  });
+  const policy = policyOf(
+    [leak.threshold ?? hard('memory.available', '100Mi'), ...(leak.soft ? [leak.soft] : [])],
+    {
+      maxPodGracePeriodSeconds: leak.soft ? 60 : 3,
+    },
+  );
   const rules = { policy, evictor, evictions: 'on', maxSampleAgeMs: 3000, isTraced: true } as const;
   const loop = async (): Promise<void> => {
     for (let atMs = 0; atMs < 7000; atMs = clock.nowMs()) {
@@ -145,6 +150,15 @@ describe('a leaker that ignores SIGTERM', () => {
     const { termMs = Number.NaN, killMs, records } = await run(leak);
     expect(killMs).toBe(termMs + graceGrantedMs);
     expect(records).toMatchObject([{ graceGrantedMs }]);
+  });
+
+  it('loses the grace of a soft eviction at the hard threshold', async () => {
+    const result = await run({ availableMib: steady, soft: soft('memory.available', '190Mi', 0) });
+    expect(result).toMatchObject({
+      termMs: 200,
+      killMs: 1100,
+      records: [{ outcome: 'gone', graceGrantedMs: 0 }],
+    });
   });
 
   it("is evicted earlier by the agent's protected pages, and the record keeps the kubelet's number", async () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { policyOf, soft } from '../../../fakes/eviction/eviction.ts';
+import { hard, policyOf, soft } from '../../../fakes/eviction/eviction.ts';
 import { type Racer, RacingNode } from '../../../fakes/eviction/racing-node.ts';
 import type { KernelLimits } from '../../../fakes/kernel/fake-kernel.ts';
 
@@ -220,6 +220,41 @@ describe('a frozen pod is released untouched', () => {
     node.budgetRefused = 'delete';
     await untilRecorded(node);
     expect(node.done).toEqual([...FROZEN, 'PATCH leaker', 'DELETE leaker', ...KILLED]);
+  });
+});
+
+describe('a pod that is terminating with a long grace period', () => {
+  const terminating = (mibPerSecond: number): RacingNode => {
+    const node = leakAt(mibPerSecond);
+    node.pod('leaker').racer.endsAtMs = 100_000;
+    return node;
+  };
+
+  it.each([
+    [10, 'grace-cut', 1000],
+    [1000, 'running-out', 0],
+  ])(
+    'and leaks %d MiB/s is killed without another request: %s',
+    async (rate, killedBecause, graceGrantedMs) => {
+      const node = terminating(rate);
+      expect(await untilRecorded(node)).toMatchObject({ name: 'leaker', killedBecause, graceGrantedMs });
+      expect(node.done.filter((what) => /POST|kill/.test(what))).toEqual(['kill leaker/app']);
+      expect(node.leastLeftMib).toBeGreaterThan(100);
+    },
+  );
+
+  it('after a soft eviction has one outcome, that of the hard one', async () => {
+    const node = new RacingNode(410, [{ name: 'leaker', usedMib: 500, mibPerSecond: 20 }, DATABASE]);
+    const thresholds = [hard('memory.available', '300Mi'), soft('memory.available', '400Mi', 0)];
+    node.policy = policyOf(thresholds, { maxPodGracePeriodSeconds: 600, withinRequests: 'never' });
+    node.kubeletMs = 600_000;
+    await node.runUntil(() => node.done.includes('kill leaker/app'));
+    node.pod('leaker').racer.endsAtMs = node.clock.nowMs() + 500;
+    await node.runFor(10_000);
+    expect(node.done).toEqual(['POST leaker', 'accept leaker', 'kill leaker/app']);
+    expect(node.records).toMatchObject([
+      { outcome: 'gone', threshold: { type: 'hard' }, killedBecause: 'grace-cut' },
+    ]);
   });
 });
 
