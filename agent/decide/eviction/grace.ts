@@ -69,6 +69,8 @@ export function apiGraceMs(pod: Pod, askedSeconds: number, killed: Kill | undefi
 
 /** How long the kubelet may take to end a pod with a grace period of 1 s: a preStop hook, its 2 s, and its own delays. */
 const KUBELET_ENDS_WITHIN_MS = 5000;
+/** With memory to spare, a kubelet that is merely slow gets this long, so that the pod keeps its hook and its signal. */
+const OVERDUE_AFTER_MS = 8000;
 /** How long memory must last in any case, for the next tick and for a kill to free it. */
 const MIN_LASTING_MS = 1500;
 /** A fall counts as spread over this long at least. The signal moves in steps, and starting a hook takes memory too. */
@@ -110,7 +112,7 @@ export function killReason(eviction: AcceptedEviction, trend: MemoryTrend): Kill
 
 /** How long after the acceptance containers are killed, however long memory would last. */
 export function killDueAfterMs(cutsGrace: boolean): number {
-  return cutsGrace ? IMMEDIATE_GRACE_SECONDS * 1000 : KUBELET_ENDS_WITHIN_MS;
+  return cutsGrace ? IMMEDIATE_GRACE_SECONDS * 1000 : OVERDUE_AFTER_MS;
 }
 
 /** The share of the remaining memory that a pod may take while another is frozen. */

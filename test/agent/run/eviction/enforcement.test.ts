@@ -147,13 +147,13 @@ describe('a pod is left to its kubelet', () => {
     expect(await untilRecorded(node)).not.toHaveProperty('killedBecause');
   });
 
-  it('until five seconds have passed without the kubelet ending it', async () => {
+  it('until eight seconds have passed without the kubelet ending it', async () => {
     const node = leakAt(10);
     node.kubeletMs = Number.POSITIVE_INFINITY;
     expect(await untilRecorded(node)).toMatchObject({
       outcome: 'still-there',
       killedBecause: 'overdue',
-      graceGrantedMs: 5000,
+      graceGrantedMs: 8000,
     });
     expect(node.done).toEqual(['POST leaker', 'accept leaker', 'kill leaker/app']);
   });
