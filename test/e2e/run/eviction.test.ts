@@ -1,4 +1,4 @@
-import { rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { KUBEPODS } from '../../fakes/node/fixture-node.ts';
@@ -56,6 +56,19 @@ describe.concurrent('run --enforce when memory runs short', () => {
       expect(begins).toMatchObject({ type: 'MemoryPressure', status: true, signal: HARD });
       expect(ends).toMatchObject({ type: 'MemoryPressure', status: false, signal: null });
       expect(agent.stdout.match(/ evicted bakery/g)).toHaveLength(1);
+    }),
+  );
+
+  it(
+    'evicts by the threshold that the profile derives, and keeps that eviction on disk',
+    onCalmNode(async (on) => {
+      on.configure('profile: protect');
+      const agent = await on.started(['--enforce']);
+      on.node.write('proc/meminfo', 'MemTotal: 2097152 kB\nMemAvailable: 51200 kB\n');
+      on.kernel.use(FLOUR.leaf, 400);
+      const [eviction] = await on.recorded(agent, 'eviction');
+      expect(eviction).toMatchObject({ name: 'flour-report-28841760-kk8dp', outcome: 'gone' });
+      expect(readFileSync(join(on.node.state, 'pending.json'), 'utf8')).toContain('flour-report');
     }),
   );
 
