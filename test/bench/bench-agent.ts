@@ -34,10 +34,18 @@ export function usageOf({ pid = Number.NaN }: { readonly pid?: number | undefine
   };
 }
 
+const started: ChildProcess[] = [];
+// A benchmark that fails leaves no agent behind.
+process.on('exit', () => {
+  for (const child of started) child.kill('SIGKILL');
+});
+
 /** Node.js in the environment of the service. NODE_EXTRA_CA_CERTS, for one, would make an empty process larger. */
 export function startNode(binary: string, args: readonly string[]): ChildProcess {
   const env = { NODE_OPTIONS: '--max-old-space-size=128' };
-  return spawn(binary, args, { env, stdio: ['ignore', 'ignore', 'inherit'] });
+  const child = spawn(binary, args, { env, stdio: ['ignore', 'ignore', 'inherit'] });
+  started.push(child);
+  return child;
 }
 
 /** More of Node's options, such as --cpu-prof to see where the time goes. */

@@ -1,5 +1,6 @@
 // What the agent takes from a node at rest, and whether its memory grows while pods come and go. It runs as the overlay `protect`
 // ships it: on the packaged Node.js, with pods from an API server, probed and scraped.
+import { execFileSync } from 'node:child_process';
 import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -107,13 +108,13 @@ async function runsAtRest(podCount: number, nodeOf = benchNode): Promise<(figure
   return (figure) => medianOf(runs.map((run) => run[figure]));
 }
 
-/** loop.pollMemory polls it at the shortest interval. */
+/** About 500 MB above the profile's threshold, where `loop.pollMemory` polls. */
 function nearlyFullNode(podCount: number, containers?: number): BenchNode {
   const node = benchNode(podCount, containers);
   const meminfo = `${node.root}/proc/meminfo`;
   writeFileSync(
     meminfo,
-    readFileSync(meminfo, 'utf8').replace(/^MemAvailable:.*/m, 'MemAvailable: 500000 kB'),
+    readFileSync(meminfo, 'utf8').replace(/^MemAvailable:.*/m, 'MemAvailable: 2700000 kB'),
   );
   return node;
 }
@@ -217,5 +218,12 @@ async function reportChurn(): Promise<void> {
   );
 }
 
+/** A file that has just been written is cached in huge pages, which count whole: 21 MB more, in an empty Node.js too. */
+function dropFromPageCache(file: string): void {
+  execFileSync('sync', [file]);
+  execFileSync('dd', [`if=${file}`, 'iflag=nocache', 'count=0', 'status=none']);
+}
+
+dropFromPageCache(RUNTIME.binary);
 if (RUNS > 0) await reportRest();
 if (REPLACEMENTS > 0) await reportChurn();
