@@ -1,4 +1,5 @@
 // Changes memory.high for a while. The journal is the only state: whoever finds a record with `restoreTo` can undo it.
+
 import type { JournalFile } from '../../../cgroup/disk/journal-file.ts';
 import { type LimitFiles, targetKey } from '../../../cgroup/tree/limit-port.ts';
 import { limitText } from '../../../cgroup/tree/memory-files.ts';
@@ -13,6 +14,7 @@ import {
 import type { CgroupOwner, JournalRecord } from '../../../cgroup/write/journal.ts';
 import { throttleRecords } from '../../../cgroup/write/temporary.ts';
 import { finishesWithin } from '../../deadline.ts';
+import { ownerName } from '../../decide/pods/pod.ts';
 import type { Clock } from '../../ports.ts';
 import type { RequestedWrite } from '../memory-qos/limit-writes.ts';
 
@@ -141,11 +143,6 @@ export async function liftThrottles(limits: JournalledLimits, reason: string): P
 /** Whether a file holds the last value of its record, or the one before it because the last was never written. */
 export function isOurs(text: string | null, { written, previous }: JournalRecord): boolean {
   return text === written || (previous !== undefined && text !== null && text === limitText(previous));
-}
-
-/** `namespace/name`. */
-export function ownerName({ namespace, pod }: CgroupOwner): string {
-  return `${namespace}/${pod}`;
 }
 
 function namesOf(owner: CgroupOwner | undefined): Pick<RequestedWrite, 'pod' | 'container'> {

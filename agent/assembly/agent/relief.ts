@@ -1,6 +1,7 @@
 import { readJournalFile } from '../../../cgroup/disk/journal-file.ts';
 import { failed } from '../../../cgroup/disk/mount.ts';
 import { writeReclaim } from '../../../cgroup/disk/reclaim-file.ts';
+import { pruneJournal } from '../../../cgroup/write/journal.ts';
 import { throttleRecords } from '../../../cgroup/write/temporary.ts';
 import { hasLadder } from '../../../config/nodeqos/relief.ts';
 import { WriteQueue } from '../../act/relief/write-queue.ts';
@@ -63,10 +64,11 @@ export function reliefUpdate(parts: ReliefParts & { readonly relief: Relief }): 
 /** An earlier run or `apply` may have left values of memory.high, which dry-run cannot raise. */
 function warnOfThrottles({ settings, node }: AgentInputs, { root, io }: AgentEnvironment): void {
   const read = readJournalFile(writablePaths(root, settings.stateDir).stateDirectory);
-  if (read.kind !== 'read' || read.reading.journal.bootId !== (node.machine.bootId ?? null)) return;
-  const inForce = throttleRecords(read.reading.journal).filter(
-    ({ cgroup, inode, restoreTo }) => restoreTo === undefined && root.cgroups.inodeOf(cgroup) === inode,
+  if (read.kind !== 'read') return;
+  const live = pruneJournal(read.reading.journal, node.machine.bootId ?? null, (cgroup) =>
+    root.cgroups.inodeOf(cgroup),
   );
+  const inForce = throttleRecords(live).filter(({ restoreTo }) => restoreTo === undefined);
   if (inForce.length === 0) return;
   const count = counted(BigInt(inForce.length), 'container has', 'containers have');
   io.warn(

@@ -119,8 +119,14 @@ export class NodeWriteAccess {
     this.#triedAtMs = undefined;
     await this.#deps.reporter.trouble(
       'lock',
-      'the lock was removed by another process; no limit is written without it',
+      `the lock was removed by another process; ${this.#withoutLock()}`,
     );
+  }
+
+  /** Relief keeps the journal that it has had (run/relief/overrides.ts), since a stalled container cannot wait for the lock. */
+  #withoutLock(): string {
+    const exception = this.#nodeLimits === undefined ? '' : ', except to relieve or restore a memory.high';
+    return `no limit is written without the lock${exception}`;
   }
 
   #acquireLock(): Lock {
@@ -133,9 +139,7 @@ export class NodeWriteAccess {
     if (lock.kind === 'held') this.#lock = lock;
     this.#isNotPermitted = lock.kind === 'failed' && isPermission(lock.code);
     const sentence =
-      lock.kind === 'held'
-        ? undefined
-        : `${lock.message}${this.#denialHint()}; no limit is written without the lock`;
+      lock.kind === 'held' ? undefined : `${lock.message}${this.#denialHint()}; ${this.#withoutLock()}`;
     await this.#deps.reporter.trouble('lock', sentence);
   }
 

@@ -1,8 +1,8 @@
 import { readJournalFile } from '../../../cgroup/disk/journal-file.ts';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { podWarning, type Warning, warning } from '../../../cgroup/warning.ts';
-import type { Journal } from '../../../cgroup/write/journal.ts';
+import { type Journal, pruneJournal } from '../../../cgroup/write/journal.ts';
 import { raisedFromBytes, temporaryRecords } from '../../../cgroup/write/temporary.ts';
+import { ownerName } from '../../decide/pods/pod.ts';
 import type { LoadedNode } from '../../inputs/load-node.ts';
 import { humanBytes } from '../../text/human.ts';
 import { stateDirectoryIn } from './state-directory.ts';
@@ -16,9 +16,10 @@ export function journalForPlan({ root, nodeqos, machine, policy }: LoadedNode): 
   if (root === undefined || directory === undefined) return {};
   const read = readJournalFile(directory);
   if (read.kind === 'read') {
-    const { journal } = read.reading;
-    const isOfThisBoot = journal.bootId === (machine.bootId ?? null);
-    return isOfThisBoot ? { journal, warnings: reliefWarnings(journal, root.cgroups) } : {};
+    const journal = pruneJournal(read.reading.journal, machine.bootId ?? null, (cgroup) =>
+      root.cgroups.inodeOf(cgroup),
+    );
+    return { journal, warnings: reliefWarnings(journal) };
   }
   if (read.kind === 'missing' || policy.overrides === undefined) return {};
   return {
@@ -32,12 +33,12 @@ export function journalForPlan({ root, nodeqos, machine, policy }: LoadedNode): 
 }
 
 /** A plan has the formula's value also where the agent has raised it. */
-function reliefWarnings(journal: Journal, tree: FileTree): readonly Warning[] {
+function reliefWarnings(journal: Journal): readonly Warning[] {
   return temporaryRecords(journal).flatMap((record) => {
-    const { cgroup, inode, owner } = record;
+    const { owner } = record;
     const plannedBytes = raisedFromBytes(record);
-    if (plannedBytes === undefined || owner === undefined || tree.inodeOf(cgroup) !== inode) return [];
-    const pod = `${owner.namespace}/${owner.pod}`;
+    if (plannedBytes === undefined || owner === undefined) return [];
+    const pod = ownerName(owner);
     const name = owner.container === null ? pod : `${pod} (${owner.container})`;
     const message = `${name} is relieved: it stalled under a memory.high of ${humanBytes(plannedBytes)}, so nodeqos run keeps a higher one than this plan until it fits again`;
     return [podWarning('high-relieved', pod, message)];

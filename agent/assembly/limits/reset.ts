@@ -103,7 +103,7 @@ async function restoreLimits(question: ResetQuestion, root: InputRoot, io: Io): 
 
 /**
  * Limits may have to be removed while the disk is full (`apt remove`), and writing cgroups needs no disk, so the journal
- * is restored without a lock. An agent without the lock writes no limits, so the two cannot conflict.
+ * is restored without a lock. An agent without the lock writes no planned limit, so it undoes nothing of this.
  */
 function warnWithoutLock(io: Io): (why: string) => void {
   return (why) => {

@@ -1,12 +1,12 @@
 import type { Warning } from '../../../cgroup/warning.ts';
 import { counted, preciseBytes } from '../../text/human.ts';
 import { truncatedList } from '../../text/sentences.ts';
+import { ownerName } from '../pods/pod.ts';
 import {
   isStalling,
   isThrottledAtOnce,
   judgementFinder,
   NEAR_PERCENT,
-  podOf,
   type ThrottledCgroup,
   type ThrottlingOutlook,
 } from './outlook.ts';
@@ -76,7 +76,7 @@ export function stallWarnings({
       code: 'high-would-stall',
       message: `${nameOf(one)} ${prospectOf(one)}; after nodeqos apply or a plan's script nobody will relieve it: ${REMEDY}`,
       cgroup: one.cgroup,
-      pod: podOf(one),
+      pod: ownerName(one),
     }));
 }
 
@@ -120,7 +120,7 @@ function prospectOf(one: ThrottledCgroup): string {
 }
 
 function nameOf(one: Located): string {
-  const name = `${podOf(one)} (${one.container ?? 'the whole pod'})`;
+  const name = `${ownerName(one)} (${one.container ?? 'the whole pod'})`;
   return one.node === undefined ? name : `${name} on ${one.node}`;
 }
 

@@ -4,7 +4,7 @@ import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { parseCounter } from '../../../cgroup/tree/parse.ts';
 import type { MemoryUse } from '../../model/memory-use.ts';
 import { byNumber, byText, orderedBy } from '../../text/ordered-by.ts';
-import { podName } from '../pods/pod.ts';
+import { ownerName } from '../pods/pod.ts';
 import type { PlanInputs } from './plan-inputs.ts';
 
 /** What a memory.high would do at the present usage, worst first. `may-stall`: the source does not say how much is needed. */
@@ -82,13 +82,8 @@ function outcomeOf(use: MemoryUse | undefined, highBytes: bigint): ThrottlingOut
 
 export const worstOutcomeFirst = orderedBy<ThrottledCgroup>(
   byNumber(({ outcome }) => OUTCOMES.indexOf(outcome)),
-  byText((one) => `${podOf(one)}\0${one.container ?? ''}\0${one.uid ?? ''}`),
+  byText((one) => `${ownerName(one)}\0${one.container ?? ''}\0${one.uid ?? ''}`),
 );
-
-/** `namespace/name`. */
-export function podOf({ namespace, pod }: Pick<ThrottledCgroup, 'namespace' | 'pod'>): string {
-  return podName({ namespace: namespace ?? '', name: pod ?? '' });
-}
 
 export function isStalling({ outcome }: ThrottledCgroup): boolean {
   return outcome === 'stalls' || outcome === 'may-stall';

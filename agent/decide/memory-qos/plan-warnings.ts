@@ -5,12 +5,11 @@ import { type CgroupLayout, parsePodCgroup } from '../../../cgroup/tree/layout.t
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { rulesMinor } from '../../../config/kubelet/version.ts';
 import { protectsRequests, type Reservation } from '../../../config/policy.ts';
+import { isMemoryQosOn } from './likely-writer.ts';
 import { SAFE_REMEDY } from './oom-risk.ts';
 import type { PlanInputs } from './plan-inputs.ts';
 
 const FIRST_SAFE_KERNEL = { major: 5, minor: 9 } as const;
-/** The first kubelet whose MemoryQoS gate is on by default. */
-const GATE_ON_MINOR = 37;
 
 /** Warnings about the plan as a whole, in a fixed order. */
 export function planWarnings(
@@ -44,10 +43,8 @@ function kernelWarning(release: string | undefined): readonly Warning[] {
 
 function gateWarning({ kubelet }: PlanInputs): readonly Warning[] {
   const minor = rulesMinor(kubelet.version);
-  const mayWrite =
-    minor < GATE_ON_MINOR ? kubelet.memoryQosGateStatedTrue === true : !kubelet.memoryQosGateStatedFalse;
   const message = `the MemoryQoS feature gate is not stated as false: a kubelet of 1.${minor} may write the same files; set featureGates.MemoryQoS: false where nodeqos is to own them`;
-  return mayWrite ? [warning('memory-qos-gate', message)] : [];
+  return isMemoryQosOn(kubelet) ? [warning('memory-qos-gate', message)] : [];
 }
 
 /** By the rules of older releases, TieredReservation does not give Burstable pods the soft protection that it promises. */

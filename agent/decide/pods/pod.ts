@@ -5,6 +5,11 @@ export function podName(pod: Pick<Pod, 'namespace' | 'name'>): string {
   return `${pod.namespace}/${pod.name}`;
 }
 
+/** The same for the pod that a cgroup belongs to. */
+export function ownerName(owner: { readonly namespace: string | null; readonly pod: string | null }): string {
+  return podName({ namespace: owner.namespace ?? '', name: owner.pod ?? '' });
+}
+
 /** The lowest priority of a critical pod (kubelet: SystemCriticalPriority). */
 const SYSTEM_CRITICAL_PRIORITY = 2_000_000_000;
 

@@ -6,7 +6,6 @@ import {
   isOurs,
   type JournalledLimits,
   liftThrottles,
-  ownerName,
   restoreTemporary,
   type TemporaryWrite,
   temporaryHigh,
@@ -14,6 +13,7 @@ import {
   writeTemporary,
 } from '../../act/relief/temporary-high.ts';
 import type { WriteQueue } from '../../act/relief/write-queue.ts';
+import { ownerName } from '../../decide/pods/pod.ts';
 import type { Throttleable } from '../../observe/relief/relief-reader.ts';
 import type { CgroupIdentity, Clock } from '../../ports.ts';
 import type { EventReporter } from '../event-reporter.ts';

@@ -2,8 +2,7 @@ import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
 import { parseLimit } from '../../../cgroup/tree/memory-files.ts';
 import { ownerField } from '../../../cgroup/write/journal.ts';
 import type { StuckSettings } from '../../../config/nodeqos/relief.ts';
-import { ownerName } from '../../act/relief/temporary-high.ts';
-import { podName } from '../../decide/pods/pod.ts';
+import { ownerName, podName } from '../../decide/pods/pod.ts';
 import {
   decideStuck,
   hasRoom,

@@ -84,7 +84,7 @@ it('retakes the lock after its directory was removed, and reports that', async (
   ]);
 });
 
-it('writes no limit while another process holds the lock that was removed', async () => {
+it('writes no planned limit while another process holds the lock that was removed', async () => {
   const { hold, clock, events } = await holding();
   hold.acquire();
   await hold.ensure('enforce');
@@ -95,5 +95,6 @@ it('writes no limit while another process holds the lock that was removed', asyn
   await hold.ensure('enforce');
   expect(hold.limits).toBeUndefined();
   expect(hold.control).toBeDefined();
-  expect(events.at(-1)).toMatchObject({ kind: 'trouble', part: 'lock', over: false });
+  const sentence = expect.stringMatching(/without the lock, except to relieve or restore a memory\.high$/);
+  expect(events.at(-1)).toMatchObject({ kind: 'trouble', part: 'lock', over: false, sentence });
 });
