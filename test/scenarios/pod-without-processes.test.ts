@@ -50,6 +50,11 @@ describe('a pod without processes', () => {
     expect((await node.eviction()) ?? {}).not.toMatchObject({ name: 'loader' });
   });
 
+  it('is no victim for process IDs', async () => {
+    const node = await nodeWith(10 * GI);
+    expect(usageIn(await node.ask('rank', '--signal', 'pid.available'))).toBeNull();
+  });
+
   it('has its whole working set for the kubelet', async () => {
     const node = await nodeWith(0);
     expect(usageIn(await node.ask('rank', '--compat', 'kubelet'))).toBeGreaterThanOrEqual(13 * GI);

@@ -51,8 +51,9 @@ function measuredPart(usage: PodUsage, rules: MeasureRules): bigint | undefined 
     case 'memory':
       return countedMemoryBytes(usage, rules.accounting);
     case 'pids':
-      // Threads use up process IDs too, which the kubelet's ranking overlooks.
-      return rules.compat === 'kubelet' ? usage.processCount : (usage.taskCount ?? usage.processCount);
+      if (rules.compat === 'kubelet') return usage.processCount;
+      // Threads use up process IDs too, which the kubelet's ranking overlooks. A pod that holds only tmpfs has none to free.
+      return usage.taskCount === 0n ? undefined : (usage.taskCount ?? usage.processCount);
     case 'disk':
       return localStorage(rules, usage.ephemeralStorageBytes, {
         rootfs: usage.rootfsBytes,
