@@ -46,6 +46,7 @@ export interface RecordedEviction {
   readonly attempt?: number | undefined;
   readonly gracePeriodSeconds: number;
   readonly graceGrantedMs?: number | undefined;
+  readonly oomKilled?: boolean | undefined;
   /** Absent if only the start of the eviction was recorded. */
   readonly outcome?: EvictionOutcome['kind'] | undefined;
   readonly why?: string | undefined;

@@ -107,7 +107,9 @@ export class CgroupFreezer implements Freezer {
   #thawWhenReleased(whole: CgroupHandle, holders: Set<AbortSignal>): void {
     const holder = [...holders].find(({ aborted }) => !aborted);
     if (holder !== undefined) {
-      holder.addEventListener('abort', () => this.#thawWhenReleased(whole, holders), { once: true });
+      holder.addEventListener('abort', () => {
+        this.#thawWhenReleased(whole, holders);
+      });
       return;
     }
     const thawing = whole.write('cgroup.freeze', '0');

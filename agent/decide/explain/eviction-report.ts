@@ -55,8 +55,8 @@ export function evictionReport(eviction: RecordedEviction, nodeName?: string): E
   };
 }
 
-function verdict({ outcome }: RecordedEviction): string {
-  if (outcome === 'gone') return 'was evicted';
+function verdict({ outcome, oomKilled }: RecordedEviction): string {
+  if (outcome === 'gone') return oomKilled === true ? 'was OOM-killed during its eviction' : 'was evicted';
   return outcome === 'dry-run' ? 'would have been evicted' : 'was chosen for eviction';
 }
 
@@ -107,9 +107,10 @@ function outcomeSentence(eviction: RecordedEviction): string {
   }
 }
 
-function graceSentence({ gracePeriodSeconds, graceGrantedMs }: RecordedEviction): string {
+function graceSentence({ gracePeriodSeconds, graceGrantedMs, oomKilled }: RecordedEviction): string {
+  if (oomKilled === true) return "The kernel's OOM killer struck the pod before its eviction could end it.";
   if (graceGrantedMs === undefined || graceGrantedMs >= gracePeriodSeconds * 1000)
-    return `The pod was given ${gracePeriodSeconds} s to shut down, and has terminated.`;
+    return `The pod was given ${Math.max(gracePeriodSeconds, Math.floor((graceGrantedMs ?? 0) / 1000))} s to shut down, and has terminated.`;
   return graceGrantedMs === 0
     ? 'The pod was killed at once, since there was no time left for its grace period.'
     : `The pod has terminated. Its grace period was cut to ${humanDuration(graceGrantedMs)}.`;

@@ -55,6 +55,7 @@ const EVICTION = z.object({
   attempt: z.number().optional(),
   gracePeriodSeconds: z.number(),
   graceGrantedMs: z.number().optional(),
+  oomKilled: z.boolean().optional(),
   outcome: z.enum(['gone', 'still-there', 'refused', 'unreachable', 'dry-run']).optional(),
   why: z.string().optional(),
   because: z.string().optional(),

@@ -82,6 +82,11 @@ export class Enforcement {
     return this.#over.signal.aborted;
   }
 
+  /** From the decision to freeze the pod until its release. */
+  get isFrozen(): boolean {
+    return this.#own?.signal.aborted === false;
+  }
+
   /** When the killed containers had exited. */
   get emptiedAtMs(): number | undefined {
     return this.#emptiedAtMs;
@@ -182,7 +187,7 @@ export class Enforcement {
     if (this.#over.signal.aborted || this.#killing !== undefined) return;
     const { signal, cutsGrace } = this.#eviction;
     const sinceAcceptedMs = Math.max(waitedMs, clock.nowMs() - this.#acceptedAtMs);
-    const isFrozen = this.#own?.signal.aborted === false;
+    const { isFrozen } = this;
     // After a kill, whatever runs was restarted by a kubelet that had not seen the deletion yet.
     const because =
       this.#killed?.because ?? killReason({ signal, cutsGrace, sinceAcceptedMs, isFrozen }, this.#trend);

@@ -13,7 +13,12 @@ import { usageWithPending } from '../../decide/eviction/pending/pending.ts';
 import { planAttempt } from '../../decide/eviction/pending/retry.ts';
 import { recheckEviction } from '../../decide/eviction/recheck.ts';
 import { signalOf } from '../../decide/eviction/serve.ts';
-import { diskBudgetMs, type MemoryTrend, withSamples } from '../../decide/eviction/signals/memory-trend.ts';
+import {
+  diskBudgetMs,
+  type MemoryTrend,
+  MIN_DISK_BUDGET_MS,
+  withSamples,
+} from '../../decide/eviction/signals/memory-trend.ts';
 import { freshReadings } from '../../decide/eviction/signals/plausibility.ts';
 import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
 import {
@@ -336,7 +341,8 @@ export class EvictionStep {
     const { enforcement, frozen } = this.#enforcements.begin({ order, evictor, place }) ?? {};
     if (mayKill === true) {
       await frozen;
-      reporter.hurry(diskBudgetMs(this.#trend, policy.thresholds));
+      const isFrozen = enforcement?.isFrozen === true;
+      reporter.hurry(isFrozen ? MIN_DISK_BUDGET_MS : diskBudgetMs(this.#trend, policy.thresholds));
     }
     // The audit record comes first: the next run resumes whatever is pending on disk, but no longer has the ranking.
     await reporter.event({

@@ -93,7 +93,7 @@ export function timeLeftMs(trend: MemoryTrend, signal: Signal): number {
 export const URGENT_MS = 10_000;
 const DISK_SHARE = 0.1;
 /** Enough for a healthy disk, so that records still come before the signal there. */
-const MIN_DISK_BUDGET_MS = 50;
+export const MIN_DISK_BUDGET_MS = 50;
 
 /** How long one tick may wait for the disk in all while memory with a hard threshold is running out; else undefined. */
 export function diskBudgetMs(trend: MemoryTrend, thresholds: readonly Threshold[]): number | undefined {

@@ -161,6 +161,8 @@ describe('an eviction report', () => {
     [{ kind: 'dry-run' }, { controller: null }, /will not be recreated/],
     [{ kind: 'gone' }, { evictor: 'cgroup', graceGrantedMs: 0 }, /killed at once.*was not deleted/],
     [{ kind: 'gone' }, { graceGrantedMs: 250 }, /cut to 250 ms/],
+    [{ kind: 'gone' }, { graceGrantedMs: 2000 }, /given 2 s/],
+    [{ kind: 'gone' }, { oomKilled: true }, /was OOM-killed during its eviction.*OOM killer struck/s],
     [
       { kind: 'gone' },
       { isHonest: true, honestBytes: Number(MI) },

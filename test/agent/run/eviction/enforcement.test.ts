@@ -42,11 +42,12 @@ describe('a leak that the kubelet would end too late', () => {
     expect([node.kernel.held, node.onRecord.size]).toEqual([0, 0]);
   });
 
-  it('is frozen as early where the disk hangs', async () => {
-    const [quick, slow] = [leakAt(3000), leakAt(3000)];
+  it('is frozen as early, and hardly longer, where the disk hangs', async () => {
+    const [quick, slow] = [leakAt(100), leakAt(100)];
     slow.diskMs = 60_000;
     await Promise.all([untilRecorded(quick), untilRecorded(slow)]);
     expect(slow.timeOf('freeze leaker')).toBe(quick.timeOf('freeze leaker'));
+    expect(slow.records).toMatchObject([{ frozenMs: 350 }]);
   });
 
   it('is frozen late where it speeds up during the request', async () => {
