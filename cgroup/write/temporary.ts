@@ -18,7 +18,8 @@ export function throttleRecords(journal: Journal): readonly JournalRecord[] {
 }
 
 /** The original value, if the record is of a temporary one above it. */
-export function raisedFromBytes({ written, restoreTo = '' }: JournalRecord): bigint | undefined {
+export function raisedFromBytes({ written, restoreTo }: JournalRecord): bigint | undefined {
+  if (restoreTo === undefined) return undefined;
   const [raised, original] = [parseLimit(written), parseLimit(restoreTo)];
   return raised !== undefined && typeof original === 'bigint' && compareLimits(raised, original) > 0
     ? original

@@ -89,7 +89,7 @@ export function desiredLimits(configured: Configured, tree: FileTree): MemoryQos
         values,
         planned.flatMap((pod) => pod.warnings),
       ),
-      ...present('hasUsageMoved', follower?.hasMoved),
+      ...present('followUsage', follower && ((nowMs: number) => follower.follow(values, nowMs))),
     };
   };
 }

@@ -47,6 +47,8 @@ export class UsageFollower {
   readonly #tree: FileTree;
   #pods: readonly ProtectedPod[] = [];
   #values: Values = new Map();
+  /** What replaces a planned value. It stays the same object while it can, since the file of a new one is read again. */
+  readonly #replacements = new WeakMap<DesiredValue, DesiredValue>();
   #last: { readonly node: FollowedNode; readonly totals: Totals; readonly dueMs: number } | undefined;
 
   constructor(inputs: QosInputs, tree: FileTree) {
@@ -58,16 +60,30 @@ export class UsageFollower {
   adjust(values: readonly DesiredValue[], pods: readonly QosPod[], atMs: number): readonly DesiredValue[] {
     const before = this.#pods;
     this.#pods = pods.flatMap((pod) => protectedPod(pod, this.#inputs));
-    if (this.#last !== undefined && areSame(before, this.#pods)) this.hasMoved(atMs);
+    if (this.#last !== undefined && areSame(before, this.#pods)) this.#hasMoved(atMs);
     else this.#read(this.#totals(), atMs);
+    return this.#replaced(values);
+  }
+
+  /** The same for the planned values of the last `adjust`; undefined while none that follows usage has changed. */
+  follow(values: readonly DesiredValue[], atMs: number): readonly DesiredValue[] | undefined {
+    return this.#hasMoved(atMs) ? this.#replaced(values) : undefined;
+  }
+
+  #replaced(values: readonly DesiredValue[]): readonly DesiredValue[] {
     return values.map((value) => {
       const followed = this.#values.get(value.cgroup ?? '')?.[value.file];
-      return followed === undefined ? value : { ...value, ...followed };
+      if (followed === undefined) return value;
+      const known = this.#replacements.get(value);
+      if (known?.desired === followed.desired && known.reason === followed.reason) return known;
+      const replacement = { ...value, ...followed };
+      this.#replacements.set(value, replacement);
+      return replacement;
     });
   }
 
   /** Reads the pods if that is due, and returns whether a value has changed. */
-  readonly hasMoved = (atMs: number): boolean => {
+  #hasMoved(atMs: number): boolean {
     const last = this.#last;
     if (last === undefined || this.#pods.length === 0 || atMs === last.node.reading.atMs) return false;
     const totals = this.#totals();
@@ -75,7 +91,7 @@ export class UsageFollower {
     const before = fingerprint(this.#values);
     this.#read(totals, atMs);
     return fingerprint(this.#values) !== before;
-  };
+  }
 
   #read(totals: Totals, atMs: number): void {
     const minOf = (cgroup: string): bigint => parseCounter(this.#text(`${cgroup}/memory.min`)) ?? 0n;

@@ -57,8 +57,8 @@ interface Desired {
   readonly notLowered?: ReadonlySet<string>;
   /** What an operator should know about these values; reported as one trouble while it lasts. */
   readonly warnings?: readonly string[];
-  /** For values that follow the pods' usage: whether that has changed enough to compute them again. Asked on every pass. */
-  readonly hasUsageMoved?: (atMs: number) => boolean;
+  /** Asked on every pass: all values anew if one that follows the pods' usage has changed, else undefined. */
+  readonly followUsage?: (atMs: number) => readonly DesiredValue[] | undefined;
 }
 
 /** The Memory QoS configuration, until the next reload. */
@@ -248,15 +248,12 @@ export class MemoryQosReconciler {
       // Until unlisted pods are reported, the tree is read again to confirm them.
       known.atMs >= (this.#unlistedDueMs ?? known.atMs) &&
       atMs - known.atMs < DESIRED_TTL_MS;
-    if (isValid && known.hasUsageMoved?.(atMs) !== true) return known;
+    if (isValid) {
+      const values = known.followUsage?.(atMs);
+      return values === undefined ? known : { ...known, values, valueAt: lazyIndex(values) };
+    }
     const desired = this.#rules.desired(pods, atMs);
-    // Only unconfirmed writes need the index, as after a restart.
-    let byTarget: ReadonlyMap<string, string> | undefined;
-    const valueAt = (key: string): string | undefined => {
-      byTarget ??= indexByTarget(desired.values);
-      return byTarget.get(key);
-    };
-    return { ...desired, pods, rules: this.#rules, atMs, valueAt };
+    return { ...desired, pods, rules: this.#rules, atMs, valueAt: lazyIndex(desired.values) };
   }
 
   #obstacleOr({ warnings }: Differences): string | undefined {
@@ -371,6 +368,15 @@ export class MemoryQosReconciler {
     const counts = this.#totals.add(taken);
     await reporter.events(writeEvents(toReport, counts));
   }
+}
+
+/** Only unconfirmed writes need the index, as after a restart. */
+function lazyIndex(values: readonly DesiredValue[]): CachedDesired['valueAt'] {
+  let byTarget: ReadonlyMap<string, string> | undefined;
+  return (key) => {
+    byTarget ??= indexByTarget(values);
+    return byTarget.get(key);
+  };
 }
 
 function indexByTarget(values: readonly DesiredValue[]): ReadonlyMap<string, string> {

@@ -90,9 +90,10 @@ class Node {
   run(seconds: number): this {
     for (let second = 0; second < seconds; second += 1) {
       this.#atMs += 1000;
-      if (this.#wanted?.hasUsageMoved?.(this.#atMs) === false) continue;
-      this.#wanted = this.#desired(this.pods, this.#atMs);
-      for (const { cgroup, file, desired } of this.#wanted.values) {
+      const followUsage = this.#wanted?.followUsage;
+      if (followUsage === undefined) this.#wanted = this.#desired(this.pods, this.#atMs);
+      const values = followUsage === undefined ? this.#wanted?.values : followUsage(this.#atMs);
+      for (const { cgroup, file, desired } of values ?? []) {
         if (cgroup === null || this.#text(cgroup, file) === `${desired}\n`) continue;
         this.tree.write(`${cgroup}/${file}`, `${desired}\n`);
         this.writes += 1;

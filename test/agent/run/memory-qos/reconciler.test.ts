@@ -219,17 +219,23 @@ describe('what is wanted', () => {
     expect(scene.asked).toBe(4);
   });
 
-  it('is worked out again at the first pass after a change in the usage that it follows', async () => {
+  it('takes the values that follow usage at the first pass after a change, without working out the rest', async () => {
     const { rules } = scene;
     const workedOutAtMs: number[] = [];
     scene.use({
       desired: (pods, atMs) => {
         workedOutAtMs.push(atMs);
-        return { ...rules.desired(pods, atMs), hasUsageMoved: (nowMs) => nowMs === 2000 };
+        const desired = rules.desired(pods, atMs);
+        const [first, ...others] = desired.values;
+        const moved = first && [{ ...first, desired: 12288n }, ...others];
+        return { ...desired, followUsage: (nowMs) => (nowMs === 2000 ? moved : undefined) };
       },
     });
-    for (const atMs of [0, 1000, 2000, 3000]) await scene.turn(atMs);
-    expect(workedOutAtMs).toEqual([0, 2000]);
+    await scene.turn(0);
+    expect(await scene.turn(1000)).toEqual([]);
+    expect(await scene.turn(2000)).toContainEqual(expect.objectContaining({ kind: 'write', to: '12288' }));
+    expect(await scene.turn(3000)).toEqual([]);
+    expect(workedOutAtMs).toEqual([0]);
   });
 });
 
