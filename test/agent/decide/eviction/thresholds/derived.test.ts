@@ -1,0 +1,96 @@
+import { describe, expect, it } from 'vitest';
+import { roomBytes } from '../../../../../agent/decide/relief/room.ts';
+import type { SignalReading } from '../../../../../agent/model/node.ts';
+import { derivedThresholds, type NodeFacts } from '../../../../../config/eviction/derived.ts';
+import { amountIn } from '../../../../../config/numbers/percent.ts';
+import type { Threshold } from '../../../../../config/signal.ts';
+import { hard, policyOf, readingsOf, Story, soft } from '../../../../fakes/eviction/eviction.ts';
+import { MI, memoryPod } from '../../../../fakes/eviction/ranking.ts';
+
+const SIGNAL = 'memory.available';
+const PODS = 'allocatableMemory.available';
+const KUBELETS = [hard(SIGNAL, '100Mi')];
+const mi = (count: number): bigint => BigInt(Math.round(count)) * MI;
+const NODE: NodeFacts = { hasKubelet: true, capacityBytes: mi(8192), kernelBytes: mi(60) };
+
+describe('the thresholds of the profile', () => {
+  const inMib = (ofKubelet: readonly Threshold[], node: Partial<NodeFacts>) =>
+    derivedThresholds(ofKubelet, { ...NODE, ...node }, 'honest').map(
+      ({ signal, type, value }) => `${signal} ${type} ${amountIn(value, 0n) / MI}`,
+    );
+
+  it.each<[string, readonly Threshold[], Partial<NodeFacts>, number]>([
+    ['8Gi', KUBELETS, {}, 300],
+    ['50Gi', KUBELETS, { capacityBytes: mi(51_200) }, 1124],
+    ['1Ti', KUBELETS, { capacityBytes: mi(2 ** 20) }, 2148],
+    ['1Gi', KUBELETS, { capacityBytes: mi(1024) }, 228],
+    ['512Mi', KUBELETS, { capacityBytes: mi(512) }, 164],
+    ['a large kernel', KUBELETS, { kernelBytes: mi(500) }, 712],
+    ['a kubelet that evicts at 750Mi', [hard(SIGNAL, '750Mi')], { kernelBytes: mi(500) }, 950],
+    ['one that evicts at 25%', [hard(SIGNAL, '25%')], {}, 2248],
+    ['one without a memory threshold', [], {}, 264],
+  ])('on a node with %s', (_name, ofKubelet, node, expected) => {
+    expect(inMib(ofKubelet, node)).toEqual([`${SIGNAL} hard ${expected}`]);
+  });
+
+  it('guard the limit of kubepods by its own size, without the kernel', () => {
+    const node = { capacityBytes: mi(51_200), podsLimitBytes: mi(25_600), kernelBytes: mi(500) };
+    expect(inMib([...KUBELETS, hard(PODS, '100Mi')], node)).toEqual([`${PODS} hard 612`, `${SIGNAL} hard 1536`]);
+    expect(inMib(KUBELETS, node)[0]).toBe(`${PODS} hard 512`);
+  });
+
+  it("leave the kubelet's others to it, and hold them where there is none", () => {
+    const all = [...KUBELETS, soft(SIGNAL, '500Mi', 30), hard('nodefs.available', '1Gi')];
+    expect(inMib(all, {})).toEqual([`${SIGNAL} hard 300`]);
+    expect(inMib(all, { hasKubelet: false })).toEqual([
+      `${SIGNAL} hard 300`,
+      `${SIGNAL} soft 500`,
+      'nodefs.available hard 1024',
+    ]);
+  });
+
+  it('leave their margin to containers that memory.high holds', () => {
+    const own = derivedThresholds(KUBELETS, NODE, 'honest');
+    expect(roomBytes(readingsOf({ [SIGNAL]: '250Mi' }), { own, kubelet: KUBELETS })).toBe(mi(150));
+  });
+});
+
+describe('within the margin of 100Mi to 300Mi', () => {
+  type Node = (second: number) => Partial<SignalReading>;
+
+  function outcome(node: Node, availability: 'honest' | 'kubelet' = 'honest', facts = NODE): string {
+    const accounting = { availability, swap: 'ignore', stall: { share: 0.1, durationMs: 5000 } } as const;
+    const story = new Story(policyOf(derivedThresholds(KUBELETS, facts, availability), { accounting }));
+    const pods = [memoryPod('leaker', 500)];
+    for (let tick = 0; tick < 1200; tick += 1) {
+      const reading = node(tick / 10);
+      const available = reading.honestBytes ?? 0n;
+      const { conditions } = story.look(tick / 10, { [SIGNAL]: { available, ...reading } }, { pods });
+      if (story.orders.length > 0) return `evicted at ${available / MI}Mi`;
+      if (conditions.length > 0) return 'a condition';
+    }
+    return 'calm';
+  }
+
+  const stalling = (second: number): bigint => BigInt(Math.round(second * 300_000));
+
+  it.each<[string, string, Node]>([
+    ['rests', 'calm', () => ({ honestBytes: mi(110), stallUs: 0n })],
+    ['rests without PSI', 'calm', () => ({ honestBytes: mi(110) })],
+    ['moves by 40Mi from tick to tick', 'calm', (s) => ({ honestBytes: mi(s % 1 === 0 ? 200 : 240) })],
+    ['creeps into it and stays', 'calm', (s) => ({ honestBytes: mi(Math.max(150, 320 - 3 * s)) })],
+    ['has a container at its own limit', 'calm', (s) => ({ honestBytes: mi(200), stallUs: stalling(s), reclaimCount: 0n })],
+    ['thrashes', 'evicted at 200Mi', (s) => ({ honestBytes: mi(200), stallUs: stalling(s), reclaimCount: stalling(s) })],
+    ['gets a leak of 100 MiB/s', 'evicted at 290Mi', (s) => ({ honestBytes: mi(1000 - 100 * s) })],
+    ['rests, and then gets that leak', 'evicted at 190Mi', (s) => ({ honestBytes: mi(Math.min(250, 1250 - 100 * s)) })],
+    ['gets one of 10 MiB/s', 'evicted at 199Mi', (s) => ({ honestBytes: mi(400 - 10 * s), stallUs: 0n })],
+    ['creeps through it without PSI', 'evicted at 99Mi', (s) => ({ honestBytes: mi(320 - 3 * s) })],
+  ])('a node that %s: %s', (_name, expected, node) => {
+    expect(outcome(node)).toBe(expected);
+    expect(outcome(node, 'kubelet')).toBe(expected);
+  });
+
+  it('a large kernel costs no pod, since the honest number has it taken off', () => {
+    expect(outcome(() => ({ honestBytes: mi(400) }), 'honest', { ...NODE, kernelBytes: mi(2000) })).toBe('calm');
+  });
+});
