@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { type Finding, formatFinding } from '../../config/finding.ts';
 import { type KubeletSettings } from '../../config/kubelet/settings.ts';
 import { profileOption } from '../../config/nodeqos/profile.ts';
@@ -11,6 +12,7 @@ import {
   readNodeQosFiles,
 } from '../observe/files/configuration-files.ts';
 import { present } from '../observe/files/present.ts';
+import { SERVICE_ACCOUNT_FOLDER } from '../peers/https.ts';
 import { type KubeletInputs, kubeletInputs, readKubeletInputs } from './kubelet-configuration.ts';
 import { type ConfigurationFiles, type LoadContext, type OnNodeQuestion } from './question.ts';
 import { knowsApi } from './remote-clients.ts';
@@ -72,10 +74,9 @@ export function withPodsFromApi(
   const { profile, pods, api } = nodeqos;
   if (profile !== 'protect' || pods.source !== 'auto' || root === undefined || root.capture !== undefined)
     return nodeqos;
-  // The cluster that this process runs in says nothing about a fake node.
-  return knowsApi(api, root.kind === 'host' && !root.isFake ? env : {})
-    ? { ...nodeqos, pods: { ...pods, source: 'api' } }
-    : nodeqos;
+  // The cluster that this process runs in says nothing about a fake node, and a pod need not have a token.
+  const hasAccount = root.kind === 'host' && !root.isFake && existsSync(`${SERVICE_ACCOUNT_FOLDER}/token`);
+  return knowsApi(api, hasAccount ? env : {}) ? { ...nodeqos, pods: { ...pods, source: 'api' } } : nodeqos;
 }
 
 /** nodeqos.yaml alone, without its warnings. Throws Failure 65, 66 and 77. */

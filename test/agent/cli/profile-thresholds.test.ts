@@ -28,7 +28,13 @@ describe('the derived threshold', () => {
   const DERIVED = expect.objectContaining({
     signal: 'memory.available',
     value: { quantity: 840 * MI },
-    basis: { capacityBytes: 16_384 * MI, kubeletBytes: 200 * MI, kernelBytes: 512 * MI, marginBytes: 328 * MI, restingBytes: 200 * MI },
+    basis: {
+      capacityBytes: 16_384 * MI,
+      kubeletBytes: 200 * MI,
+      kernelBytes: 512 * MI,
+      marginBytes: 328 * MI,
+      restingBytes: 200 * MI,
+    },
   }) as unknown;
 
   it('is shown with its reasons by check and status, also on a capture', async () => {
@@ -58,7 +64,10 @@ describe('the derived threshold', () => {
     const node = await bigKernel();
     const config = configured(node, { eviction: { thresholds: { hard: { 'memory.available': '1Gi' } } } });
     const { effective } = await checked(node, ...config, ...PROTECT);
-    expect(effective?.evictionThresholds.map(({ value }) => value)).toEqual([{ quantity: 1024 * MI }, { quantity: 1024 * MI }]);
+    expect(effective?.evictionThresholds.map(({ value }) => value)).toEqual([
+      { quantity: 1024 * MI },
+      { quantity: 1024 * MI },
+    ]);
   });
 });
 
@@ -94,7 +103,9 @@ describe('acting beside a kubelet', () => {
     const node = await bigKernel();
     const text = async (evictor: string) =>
       (await node.run('check', ...configured(node, acting('300Mi', { evictor })))).stdout;
-    expect(await text('api')).toMatch(/at most 300Mi.*a leak above 78 MB\/s gets there first.*too little.*400Mi/s);
+    expect(await text('api')).toMatch(
+      /at most 300Mi.*a leak above 78 MB\/s gets there first.*too little.*400Mi/s,
+    );
     expect(await text('auto')).not.toContain('too little');
   });
 });

@@ -1,4 +1,4 @@
-import { readFileSync, rmSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
@@ -9,7 +9,7 @@ import { BURSTABLE, RECIPES_POD } from '../../fakes/node/fixture-node.ts';
 import { FakeCriServer } from '../../fakes/peers/cri-server.ts';
 import { KubeletHarness, TOKEN } from '../../fakes/peers/kubelet-harness.ts';
 import { KubeletServer } from '../../fakes/peers/kubelet-server.ts';
-import { type AgentOnNode, beside, FLOUR, onCalmNode } from '../support/agent-on-node.ts';
+import { type AgentOnNode, beside, FLOUR, onCalmNode, type State } from '../support/agent-on-node.ts';
 import { Manager } from '../support/manager.ts';
 
 /** What flour-report uses when the node has less than 200 MiB left. */
@@ -208,6 +208,33 @@ function kubeconfigOf(server: ApiServer): object {
 const FROM_API = ['pods: {source: api}', 'api: {kubeconfig: /etc/nodeqos/kubeconfig, deadline: 20s}'];
 
 describe.concurrent('run with the pods of an API server', () => {
+  it(
+    'needs only a kubeconfig under the profile, and evicts there at a threshold that follows the memory',
+    besideApi(async (on, _server, evictions) => {
+      on.configure('profile: protect', 'mode: enforce', 'api: {kubeconfig: /etc/nodeqos/kubeconfig}');
+      const meminfo = (totalMib: number, availableMib: number): void => {
+        const text = readFileSync(on.node.path('proc/meminfo'), 'utf8')
+          .replace(/MemTotal:.*/, `MemTotal: ${totalMib * 1024} kB`)
+          .replace(/MemAvailable:.*/, `MemAvailable: ${availableMib * 1024} kB`);
+        // In place and no shorter, so that the agent never reads half of it.
+        writeFileSync(on.node.path('proc/meminfo'), text.padEnd(4096, '\n'), { flag: 'r+' });
+      };
+      const agent = await on.started(['--node-name', 'mill-1']);
+      meminfo(51_200, 40_000);
+      const hasMargin = ({ thresholds }: State) =>
+        JSON.stringify(thresholds).includes(`"quantity":${1124 * MIB}`);
+      const { thresholds } = await on.state(agent, hasMargin, 'the margin of a larger node');
+      expect(thresholds.map(({ signal }) => signal)).toEqual([
+        'allocatableMemory.available',
+        'memory.available',
+      ]);
+      meminfo(51_200, 1000);
+      await agent.until(() => evictions.told.length > 0, 'an eviction');
+      const [evicting] = await on.recorded(agent, 'evicting');
+      expect(evicting).toMatchObject({ evictor: 'api', signal: 'memory.available' });
+    }),
+  );
+
   it(
     'follows them, over a server that breaks off and forgets',
     besideApi(async (on, server) => {

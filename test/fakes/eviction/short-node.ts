@@ -22,6 +22,7 @@ export class ShortNode {
   policy = policyOf([hard('memory.available', '100Mi')]);
   stopFile: string | undefined;
   unlistedPods = 0;
+  newKubelet: () => string | undefined = () => undefined;
   saved: readonly PendingEviction[] = [];
   readonly turn: EvictionStep;
 
@@ -57,6 +58,7 @@ export class ShortNode {
       evictions: 'on',
       maxSampleAgeMs: 3000,
       isTraced: false,
+      newKubelet: this.newKubelet,
     } as const;
     await this.turn.run({ atMs, signals: reader.signals(atMs), pods: reader.pods(atMs) }, reader, rules);
     await settled();

@@ -4,13 +4,26 @@ import { BuiltNode, runningPod } from '../../../fakes/node/built-node.ts';
 
 it("counts the reclaim for the node and for kubepods, and none for a container's limit", async () => {
   const node = await BuiltNode.of({ pods: [runningPod('web', '100Mi')] });
-  const vmstat = { allocstall_dma32: 1, allocstall_normal: 20, pgscan_kswapd: 300, pgscan_anon: 4000, pgsteal_kswapd: 50_000 };
-  node.edit('proc/vmstat', () => Object.entries(vmstat).map(([key, count]) => `${key} ${count}\n`).join(''));
+  const vmstat = {
+    allocstall_dma32: 1,
+    allocstall_normal: 20,
+    pgscan_kswapd: 300,
+    pgscan_anon: 4000,
+    pgsteal_kswapd: 50_000,
+  };
+  node.edit('proc/vmstat', () =>
+    Object.entries(vmstat)
+      .map(([key, count]) => `${key} ${count}\n`)
+      .join(''),
+  );
   node.edit('sys/fs/cgroup/kubepods/memory.events', (text) => text.replace('max 0', 'max 900'));
   node.edit('sys/fs/cgroup/kubepods/memory.events.local', (text) => text.replace('max 0', 'max 7'));
   const trace = node.path('trace.jsonl');
   await node.run('record', '--out', trace, '--duration', '0s');
   expect(JSON.parse(readFileSync(trace, 'utf8'))).toMatchObject({
-    signals: { 'memory.available': { reclaimCount: 321 }, 'allocatableMemory.available': { reclaimCount: 7 } },
+    signals: {
+      'memory.available': { reclaimCount: 321 },
+      'allocatableMemory.available': { reclaimCount: 7 },
+    },
   });
 });

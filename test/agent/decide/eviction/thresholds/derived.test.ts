@@ -35,7 +35,10 @@ describe('the thresholds of the profile', () => {
 
   it('guard the limit of kubepods by its own size, without the kernel', () => {
     const node = { capacityBytes: mi(51_200), podsLimitBytes: mi(25_600), kernelBytes: mi(500) };
-    expect(inMib([...KUBELETS, hard(PODS, '100Mi')], node)).toEqual([`${PODS} hard 612`, `${SIGNAL} hard 1536`]);
+    expect(inMib([...KUBELETS, hard(PODS, '100Mi')], node)).toEqual([
+      `${PODS} hard 612`,
+      `${SIGNAL} hard 1536`,
+    ]);
     expect(inMib(KUBELETS, node)[0]).toBe(`${PODS} hard 512`);
   });
 
@@ -79,10 +82,22 @@ describe('within the margin of 100Mi to 300Mi', () => {
     ['rests without PSI', 'calm', () => ({ honestBytes: mi(110) })],
     ['moves by 40Mi from tick to tick', 'calm', (s) => ({ honestBytes: mi(s % 1 === 0 ? 200 : 240) })],
     ['creeps into it and stays', 'calm', (s) => ({ honestBytes: mi(Math.max(150, 320 - 3 * s)) })],
-    ['has a container at its own limit', 'calm', (s) => ({ honestBytes: mi(200), stallUs: stalling(s), reclaimCount: 0n })],
-    ['thrashes', 'evicted at 200Mi', (s) => ({ honestBytes: mi(200), stallUs: stalling(s), reclaimCount: stalling(s) })],
+    [
+      'has a container at its own limit',
+      'calm',
+      (s) => ({ honestBytes: mi(200), stallUs: stalling(s), reclaimCount: 0n }),
+    ],
+    [
+      'thrashes',
+      'evicted at 200Mi',
+      (s) => ({ honestBytes: mi(200), stallUs: stalling(s), reclaimCount: stalling(s) }),
+    ],
     ['gets a leak of 100 MiB/s', 'evicted at 290Mi', (s) => ({ honestBytes: mi(1000 - 100 * s) })],
-    ['rests, and then gets that leak', 'evicted at 190Mi', (s) => ({ honestBytes: mi(Math.min(250, 1250 - 100 * s)) })],
+    [
+      'rests, and then gets that leak',
+      'evicted at 190Mi',
+      (s) => ({ honestBytes: mi(Math.min(250, 1250 - 100 * s)) }),
+    ],
     ['gets one of 10 MiB/s', 'evicted at 199Mi', (s) => ({ honestBytes: mi(400 - 10 * s), stallUs: 0n })],
     ['creeps through it without PSI', 'evicted at 99Mi', (s) => ({ honestBytes: mi(320 - 3 * s) })],
   ])('a node that %s: %s', (_name, expected, node) => {
@@ -91,6 +106,8 @@ describe('within the margin of 100Mi to 300Mi', () => {
   });
 
   it('a large kernel costs no pod, since the honest number has it taken off', () => {
-    expect(outcome(() => ({ honestBytes: mi(400) }), 'honest', { ...NODE, kernelBytes: mi(2000) })).toBe('calm');
+    expect(outcome(() => ({ honestBytes: mi(400) }), 'honest', { ...NODE, kernelBytes: mi(2000) })).toBe(
+      'calm',
+    );
   });
 });

@@ -1,0 +1,49 @@
+import { expect, it } from 'vitest';
+import { KubeletSighting } from '../../../../agent/observe/node/kubelet-sighting.ts';
+import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
+import { MI, memoryPod } from '../../../fakes/eviction/ranking.ts';
+import { ShortNode } from '../../../fakes/eviction/short-node.ts';
+import { LiteralTree } from '../../../fakes/files/literal-tree.ts';
+
+const SOCKET = '/var/lib/kubelet/device-plugins/kubelet.sock';
+const MINUTE_MS = 60_000;
+
+function node() {
+  const files = { 'proc/net/unix': '' };
+  const clock = new FakeClock();
+  return {
+    clock,
+    sighting: new KubeletSighting({ kind: 'host', files: new LiteralTree(files) }, clock),
+    runKubelet: (isRunning: boolean) => {
+      files['proc/net/unix'] = isRunning ? `0: 00000002 00000000 00010000 0001 01 12345 ${SOCKET}\n` : '';
+    },
+  };
+}
+
+it('counts a kubelet for 15 minutes after it was last seen', async () => {
+  const { clock, sighting, runKubelet } = node();
+  expect(sighting.look()).toBeUndefined();
+  runKubelet(true);
+  expect(sighting.look()).toBe(`a kubelet listens on ${SOCKET}`);
+  runKubelet(false);
+  await clock.advance(14 * MINUTE_MS);
+  expect(sighting.look()).toBe('a kubelet ran here within the last 15 minutes');
+  await clock.advance(MINUTE_MS);
+  expect(sighting.look()).toBeUndefined();
+});
+
+it.each([
+  [false, ['evicting leaker']],
+  [true, []],
+])('notices a kubelet before an eviction begins; one has started: %s', async (isRunning, expected) => {
+  const { sighting, runKubelet } = node();
+  const short = new ShortNode(() => ({ name: 'cgroup', evict: () => new Promise(() => undefined) }));
+  const { pod } = memoryPod('leaker', 500);
+  short.pods = [pod];
+  short.used = new Map([[pod.cgroupUid ?? '', 500n * MI]]);
+  short.newKubelet = () => sighting.glance();
+  runKubelet(isRunning);
+  await short.look(0);
+  expect(short.told).toEqual(expected);
+  expect(sighting.isRemembered).toBe(isRunning);
+});
