@@ -68,7 +68,8 @@ interface ModeCheckDependencies {
  * Periodically checks whether a kubelet has started or stopped, and updates the eviction mode: an agent that started alone must
  * not evict a second victim alongside a kubelet that started later. Derived thresholds follow the node here too.
  */
-export function evictionModeCheck({ env, current, agent, access }: ModeCheckDependencies): () => void {
+export function evictionModeCheck(deps: ModeCheckDependencies): () => void {
+  const { env, current, agent } = deps;
   let checkedAtMs = env.clock.nowMs();
   let lastCapacities: string | undefined;
   return () => {
@@ -83,25 +84,30 @@ export function evictionModeCheck({ env, current, agent, access }: ModeCheckDepe
     const hasNewKubelet = inputs.resolvedMode.kubelet === undefined && env.kubelet.isRemembered;
     if (nowMs - checkedAtMs < CHECK_INTERVAL_MS && !hasNewSource && !isResized && !hasNewKubelet) return;
     checkedAtMs = nowMs;
-    const resolvedMode = currentEvictionMode(inputs, env);
-    current.inputs = { ...inputs, resolvedMode };
-    const { config } = agent;
-    const isSame =
-      (resolvedMode.kubelet === undefined) === (inputs.resolvedMode.kubelet === undefined) &&
-      resolvedMode.evictor === inputs.resolvedMode.evictor &&
-      resolvedMode.fallbacks.join() === inputs.resolvedMode.fallbacks.join() &&
-      resolvedMode.evictions === config.eviction.evictions &&
-      resolvedMode.because === config.evictionsBecause &&
-      (config.eviction.taints === undefined ||
-        config.eviction.taints.because === resolvedMode.taints.because);
-    const policy = evictionPolicy(inputs.node.kubelet, inputs.settings, 'nodeqos', resolvedMode.node);
-    const hasSameThresholds = isDeepStrictEqual(policy.thresholds, config.eviction.policy.thresholds);
-    if (isSame && hasSameThresholds && !config.eviction.isTraced) return;
-    // Evictors that stay keep their connections.
-    const eviction = isSame
-      ? { ...config.eviction, policy, node: resolvedMode.node }
-      : evictionRules(inputs, env, access, resolvedMode);
-    const reader = hasSameThresholds ? config.reader : readerFor(inputs, env, eviction);
-    agent.use({ ...config, reader, eviction, evictionsBecause: resolvedMode.because });
+    follow(deps);
   };
+}
+
+/** Gives the agent the mode and the thresholds of this moment. */
+function follow({ env, current, agent, access }: ModeCheckDependencies): void {
+  const { inputs } = current;
+  const resolvedMode = currentEvictionMode(inputs, env);
+  current.inputs = { ...inputs, resolvedMode };
+  const { config } = agent;
+  const isSame =
+    (resolvedMode.kubelet === undefined) === (inputs.resolvedMode.kubelet === undefined) &&
+    resolvedMode.evictor === inputs.resolvedMode.evictor &&
+    resolvedMode.fallbacks.join() === inputs.resolvedMode.fallbacks.join() &&
+    resolvedMode.evictions === config.eviction.evictions &&
+    resolvedMode.because === config.evictionsBecause &&
+    (config.eviction.taints === undefined || config.eviction.taints.because === resolvedMode.taints.because);
+  const policy = evictionPolicy(inputs.node.kubelet, inputs.settings, 'nodeqos', resolvedMode.node);
+  const hasSameThresholds = isDeepStrictEqual(policy.thresholds, config.eviction.policy.thresholds);
+  if (isSame && hasSameThresholds && !config.eviction.isTraced) return;
+  // Evictors that stay keep their connections.
+  const eviction = isSame
+    ? { ...config.eviction, policy, node: resolvedMode.node }
+    : evictionRules(inputs, env, access, resolvedMode);
+  const reader = hasSameThresholds ? config.reader : readerFor(inputs, env, eviction);
+  agent.use({ ...config, reader, eviction, evictionsBecause: resolvedMode.because });
 }

@@ -86,8 +86,8 @@ describe('acting beside a kubelet', () => {
     const config = configured(node, acting(threshold));
     const warning = `memory.available of ${threshold} is useless beside the kubelet, whose own 200Mi`;
     for (const argv of [['check'], ['run', '--once', '--listen', 'none']]) {
-      const { stdout, stderr } = await node.run(...argv, ...config);
-      expect(`${stdout}${stderr}`.replaceAll(/\s+/g, ' ').includes(warning)).toBe(isUseless);
+      const printed = JSON.stringify(await node.run(...argv, ...config));
+      expect(printed.includes(warning), printed).toBe(isUseless);
     }
   });
 

@@ -222,7 +222,7 @@ describe.concurrent('run with the pods of an API server', () => {
       const agent = await on.started(['--node-name', 'mill-1']);
       meminfo(51_200, 40_000);
       const hasMargin = ({ thresholds }: State) =>
-        JSON.stringify(thresholds).includes(`"quantity":${1124 * MIB}`);
+        JSON.stringify(thresholds).includes(`"quantity":${1224 * MIB}`);
       const { thresholds } = await on.state(agent, hasMargin, 'the margin of a larger node');
       expect(thresholds.map(({ signal }) => signal)).toEqual([
         'allocatableMemory.available',

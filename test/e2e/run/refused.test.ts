@@ -113,7 +113,7 @@ describe('run that does not start', () => {
       'to act beside a kubelet on its own thresholds',
       '--config',
       `${head}eviction: {alongsideKubelet: act}\n`,
-      /^nodeqos: NODE\/given\.yaml:3:12: eviction\.alongsideKubelet: act needs eviction\.thresholds, /,
+      /^nodeqos: NODE\/given\.yaml:3:12: eviction\.alongsideKubelet: act needs thresholds of its own, /,
     ],
     ['YAML', '--config', 'mode: [\n', /^nodeqos: NODE\/given\.yaml:2:1: is not YAML: /],
   ])('78: a configuration that check refuses (%s)', async (_what, option, text, sentence) => {

@@ -58,7 +58,10 @@ function waitFor(status: ThresholdStatus, samples: LastTwoSamples, rules: TickIn
   // And within a margin.
   const headroom =
     headroomOf(status.isDeferred === true ? atRest(threshold) : threshold, reading) + Number(reserveBytes);
-  const narrow = headroom < NARROW_SHARE * Number(reading.capacity) ? rules.intervalMs / 4 : rules.intervalMs;
+  // Polling sees a fall of the honest number for less.
+  const isPolled = rules.pollMemory === true && threshold.type === 'hard' && reading.isHonest === true;
+  const narrow =
+    !isPolled && headroom < NARROW_SHARE * Number(reading.capacity) ? rules.intervalMs / 4 : rules.intervalMs;
   return Math.min(narrow, timeToCrossMs(threshold, headroom, samples) / TICKS_BEFORE_CROSSING);
 }
 

@@ -32,6 +32,21 @@ describe('nextTickInMs', () => {
     expect(nextTickInMs({ before, now }, [status(HARD, false)], RULES)).toBe(200);
   });
 
+  it.each([
+    [false, 250],
+    [true, 1000],
+  ])('leaves a narrow headroom of the honest number to polling: %s', (pollMemory, waitMs) => {
+    const reading = {
+      available: 900n,
+      honestBytes: 150n,
+      isHonest: true,
+      capacity: 10_000n,
+      source: 'a test',
+    } as const;
+    const now = { readings: new Map([['memory.available', reading] as const]), atMs: 0 };
+    expect(nextTickInMs({ now }, [status(HARD, false)], { ...RULES, pollMemory })).toBe(waitMs);
+  });
+
   const cases: readonly {
     readonly name: string;
     readonly before?: bigint;
