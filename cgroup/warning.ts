@@ -4,6 +4,8 @@ export interface Warning {
   readonly message: string;
   readonly cgroup: string | null;
   readonly pod: string | null;
+  /** The file below the cgroup mount, if the warning is about one that cannot be read. */
+  readonly path?: string;
 }
 
 /** A warning about the whole input. */

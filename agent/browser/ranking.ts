@@ -9,6 +9,7 @@ export function rankingPanel(): (overview: NodeOverview) => void {
   const filter = byId('filter', HTMLInputElement);
   const toggle = byId('all-pods', HTMLButtonElement);
   let pods: readonly OverviewPod[] = [];
+  let hasVictim = false;
   let isExpanded = false;
   const render = (): void => {
     const wanted = filter.value.trim().toLowerCase();
@@ -16,7 +17,9 @@ export function rankingPanel(): (overview: NodeOverview) => void {
       `${namespace}/${name}`.toLowerCase().includes(wanted),
     );
     const scale = Math.max(...pods.map((pod) => Math.max(pod.workingSetBytes ?? 0, pod.requestBytes)));
-    const rows = (isExpanded ? matching : matching.slice(0, FIRST_PODS)).map((pod) => row(pod, scale));
+    const rows = (isExpanded ? matching : matching.slice(0, FIRST_PODS)).map((pod) =>
+      row(pod, scale, hasVictim),
+    );
     const usage = h('span.legend', 'Memory', key('usage', 'within request'), key('over', 'over'));
     const head = h('thead', h('tr', h('th', 'Turn'), h('th', 'Pod'), h('th', usage), h('th', 'Why')));
     const none = pods.length === 0 ? 'No pod is known on this node.' : 'No pod matches.';
@@ -32,12 +35,13 @@ export function rankingPanel(): (overview: NodeOverview) => void {
   });
   return (overview) => {
     ({ pods } = overview);
+    hasVictim = overview.next.pod !== null;
     show('ranking-title', `Eviction order for ${overview.next.signal}`);
     render();
   };
 }
 
-function row(pod: OverviewPod, scale: number): HTMLElement {
+function row(pod: OverviewPod, scale: number, hasVictim: boolean): HTMLElement {
   const { turn, workingSetBytes, requestBytes, highHits } = pod;
   const used = workingSetBytes ?? 0;
   const change = Math.round(pod.changeBytesPerMinute ?? 0);
@@ -48,7 +52,7 @@ function row(pod: OverviewPod, scale: number): HTMLElement {
   ];
   return h(
     'tr',
-    h('td', h(turn === 1 ? 'span.turn.first' : 'span.turn', String(turn ?? 'no'))),
+    h('td', h(turn === 1 && hasVictim ? 'span.turn.first' : 'span.turn', String(turn ?? 'no'))),
     h('td', h('strong', `${pod.namespace}/${pod.name}`), h('p.note', facts.join(' · '))),
     h(
       'td',

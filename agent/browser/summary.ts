@@ -2,6 +2,7 @@ import { amountText } from '../decide/eviction/signals/usage.ts';
 import type { NodeOverview, OverviewSignal, OverviewThreshold } from '../model/overview.ts';
 import type { PageSnapshot } from '../model/page.ts';
 import { humanDuration } from '../text/human.ts';
+import { assumptionsText } from '../text/verdict.ts';
 import { visible } from '../text/visible.ts';
 import { byId, type Child, h, layer, show } from './dom.ts';
 import { bytes } from './format.ts';
@@ -34,12 +35,18 @@ export function showSummary({ origin, overview }: PageSnapshot): void {
   show('warnings', ...warnings.map((warning) => h('li', warning)));
 }
 
-function nextEviction({ next: { pod, why, when, caveat } }: NodeOverview): readonly Child[] {
+function nextEviction({ next: { pod, why, when, caveat }, assumes }: NodeOverview): readonly Child[] {
   const fact = (term: string, text: string | null): readonly Child[] =>
     text === null ? [] : [h('dt', term), h('dd', text)];
   return [
     h('p.victim', pod ?? 'No pod can be evicted'),
-    h('dl', ...fact('Why', why), ...fact('When', pod === null ? null : when), ...fact('But', caveat)),
+    h(
+      'dl',
+      ...fact('Why', why),
+      ...fact('When', pod === null ? null : when),
+      ...fact('But', caveat),
+      ...fact('Assumed', assumes.length === 0 ? null : assumptionsText(assumes)),
+    ),
   ];
 }
 

@@ -1,6 +1,8 @@
 import type { NodeCondition, Signal } from '../../config/signal.ts';
 import type { AgentMode } from './agent-event.ts';
+import type { Hold } from './hold.ts';
 import type { QosClass } from './pod.ts';
+import type { Assumption, VerdictEntry } from './verdict.ts';
 
 /**
  * A node at a glance, as `top` and the web page show it. It is for display and survives JSON: amounts are doubles, times
@@ -20,6 +22,10 @@ export interface NodeOverview {
   readonly stallPercent: number | null;
   readonly conditions: readonly NodeCondition[];
   readonly next: NextEviction;
+  /** As every command gives it. `next` is for another signal only while this evicts no pod. Absent from an older agent. */
+  readonly verdict?: VerdictEntry;
+  /** Empty in an agent's view. */
+  readonly assumes: readonly Assumption[];
   /** In eviction order for `next.signal`; pods that are not evicted come last. */
   readonly pods: readonly OverviewPod[];
   /** kubepods, then the three classes; empty without a cgroup tree. */
@@ -75,7 +81,7 @@ interface NextEviction {
   readonly why: string;
   /** Such as "in about 3 min, when memory.available falls below 500Mi". */
   readonly when: string;
-  /** What keeps nodeqos from doing it, such as dry-run or a safety limit, and whether a kubelet would evict; null: neither. */
+  /** What keeps nodeqos from doing it, such as dry-run, and whether a kubelet would evict; null: neither. */
   readonly caveat: string | null;
 }
 
@@ -103,8 +109,12 @@ export interface OverviewPod {
   readonly turn: number | null;
   /** Why it is not evicted, in a few words such as `critical`; null if it has a turn. */
   readonly exemption: string | null;
+  /** The same as its kind. Absent from an older agent, like `grounds`. */
+  readonly reason?: Hold['kind'] | null;
   /** One sentence, as `rank` gives it. */
   readonly why: string;
+  /** That sentence without the turn. */
+  readonly grounds?: string;
   /** As the ranking counts it, under `eviction.availability` and `eviction.swap`. */
   readonly workingSetBytes: number | null;
   readonly requestBytes: number;

@@ -1,21 +1,13 @@
 import { decideEviction } from '../decide/eviction/decide.ts';
 import { evictionCounted } from '../decide/eviction/pending/limits.ts';
 import { countedMemoryBytes, residentOnly } from '../decide/eviction/signals/accounting.ts';
-import type { EvictionPolicy } from '../decide/eviction/state/policy.ts';
 import { type EvictionState, INITIAL_EVICTION_STATE, podKey } from '../decide/eviction/state/state.ts';
+import type { DecisionInputs } from '../decide/overview/queue.ts';
 import { podName } from '../decide/pods/pod.ts';
 import type { EvictionDecision } from '../model/eviction.ts';
 import type { Observation } from '../model/observation.ts';
 import type { PredictedEviction } from '../model/page.ts';
 import { humanBytes } from '../text/human.ts';
-
-/** The inputs of one eviction decision. */
-export interface DecisionInputs {
-  /** Absent without an agent. */
-  readonly state?: EvictionState;
-  readonly observation: Observation;
-  readonly policy: EvictionPolicy;
-}
 
 const SIGNAL = 'memory.available';
 /** Each one costs a ranking of all pods. */

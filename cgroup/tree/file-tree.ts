@@ -53,6 +53,7 @@ export function unreadableFile(
     message: `${tree.nameOf(path)} cannot be read: ${reason === undefined ? code : `${reason} (${code})`}`,
     cgroup,
     pod: null,
+    path,
   };
 }
 
@@ -72,6 +73,7 @@ export function invalidLimit(
   text: string,
 ): Warning {
   const what = text.trim() === '' ? 'is empty' : 'is not a number of bytes';
-  const message = `${tree.nameOf(`${cgroup}/${file}`)} ${what}; its value counts as unknown`;
-  return { code: 'unreadable-file', message, cgroup, pod: null };
+  const path = `${cgroup}/${file}`;
+  const message = `${tree.nameOf(path)} ${what}; its value counts as unknown`;
+  return { code: 'unreadable-file', message, cgroup, pod: null, path };
 }

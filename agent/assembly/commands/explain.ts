@@ -1,26 +1,32 @@
 import { effectiveProtection } from '../../../cgroup/memory-qos/effective.ts';
 import { type Warning } from '../../../cgroup/warning.ts';
 import { type Signal } from '../../../config/signal.ts';
-import { type RankedPod, rankingEntries } from '../../decide/eviction/ranking/entries.ts';
-import { INITIAL_EVICTION_STATE } from '../../decide/eviction/state/state.ts';
-import { verdict } from '../../decide/eviction/verdict/verdict.ts';
+import type { RankedPod } from '../../decide/eviction/ranking/entries.ts';
 import {
   belongsTo,
   cgroupsOfPod,
   explanationSentences,
   type PodFacts,
 } from '../../decide/explain/explain.ts';
+import {
+  evictionQueue,
+  queueEntries,
+  type Situation,
+  situationOf,
+  verdictEntry,
+} from '../../decide/overview/queue.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import { podEntry } from '../../decide/pods/pod-entry.ts';
 import { priorityOf, shutdownGraceSeconds } from '../../decide/pods/priority.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
 import { podTaintEntry } from '../../decide/taints/tolerations.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import { type LoadedNode, loadNode } from '../../inputs/load-node.ts';
+import { firstTickOf } from '../../inputs/first-tick.ts';
+import { loadNode } from '../../inputs/load-node.ts';
 import { type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
-import { policyOf } from '../../inputs/thresholds.ts';
-import { loadUsage, storageWarning, type UsageStatistics, warnIfStale } from '../../inputs/usage.ts';
+import { storageWarning } from '../../inputs/usage.ts';
 import { type Pod } from '../../model/pod.ts';
+import type { VerdictEntry } from '../../model/verdict.ts';
 import { nearNames } from '../../text/near-names.ts';
 import { visible } from '../../text/visible.ts';
 import { planOfNode } from '../limits/plan.ts';
@@ -53,15 +59,14 @@ export async function explainPod(
     context,
   );
   const pod = podNamed(name, node.pods);
-  const usage = loadUsage(node);
-  warnIfStale(node, usage.readings, context);
+  const tick = firstTickOf(node, context);
   const { plan, snapshot } = planOfNode(node);
   const { memoryRecursiveProt: recursive, pageSizeBytes } = node.machine;
   const effectiveNow =
     snapshot && effectiveProtection(snapshot, { recursive, pageSizeBytes, planned: () => undefined });
   const warnings = [
     ...plan.warnings,
-    ...withoutDuplicates(usage.warnings, plan.warnings),
+    ...withoutDuplicates(tick.warnings.ofUsage, plan.warnings),
     ...storageWarning(node),
     ...tolerationWarnings(pod),
   ].filter((one) => one.pod === null || one.pod === podName(pod));
@@ -70,7 +75,8 @@ export async function explainPod(
     pod: podEntry(pod, node.machine.memoryCapacityBytes),
     cgroups: cgroupsOfPod(pod, plan.entries, plan.effective, effectiveNow),
     throttling: { ...plan.throttling, cgroups: plan.throttling.cgroups.filter((one) => belongsTo(pod, one)) },
-    rankings: rankingsOf(pod, node, usage),
+    ...rankingsOf(pod, situationOf(tick)),
+    assumes: tick.assumes,
     taints: node.nodeObject === undefined ? null : podTaintEntry(pod, node.nodeObject.taints),
     ...(graceSeconds === undefined ? {} : { shutdownGraceSeconds: graceSeconds }),
   };
@@ -79,13 +85,11 @@ export async function explainPod(
 
 /** Drops warnings about files and cgroups that `others` already cover: plan and usage read the same tree. */
 function withoutDuplicates(warnings: readonly Warning[], others: readonly Warning[]): readonly Warning[] {
-  const files = new Set(
-    others.filter(({ code }) => code === 'unreadable-file').map(({ message }) => message.split(' ', 1)[0]),
-  );
+  const paths = new Set(others.flatMap(({ path }) => path ?? []));
   const withoutCgroup = new Set(others.filter(({ code }) => code === 'pod-not-found').map(({ pod }) => pod));
   return warnings.filter(
-    ({ code, message, pod }) =>
-      !files.has(message.split(' ', 1)[0]) && !(code === 'no-cgroup' && withoutCgroup.has(pod)),
+    ({ code, path, pod }) =>
+      !(path !== undefined && paths.has(path)) && !(code === 'no-cgroup' && withoutCgroup.has(pod)),
   );
 }
 
@@ -104,20 +108,16 @@ function podNamed(wanted: string, pods: readonly Pod[]): Pod {
   );
 }
 
-function rankingsOf(pod: Pod, node: LoadedNode, usage: UsageStatistics): PodFacts['rankings'] {
-  const policy = policyOf(node, usage.readings, 'nodeqos');
-  const observation = { ...usage, atMs: 0, pods: node.pods };
+function rankingsOf(pod: Pod, situation: Situation): Pick<PodFacts, 'rankings' | 'verdicts' | 'next'> {
   const rankings: Partial<Record<Signal, RankedPod>> = {};
+  const verdicts: Partial<Record<Signal, VerdictEntry>> = {};
   for (const signal of EXPLAINED_SIGNALS) {
-    const { queue, rules } = verdict(signal, undefined, {
-      state: INITIAL_EVICTION_STATE,
-      observation,
-      policy,
-    });
-    const own = rankingEntries(queue, rules).find((entry) => isSamePod(entry, pod));
+    const queue = evictionQueue(situation, signal);
+    const own = queueEntries(queue).find((entry) => isSamePod(entry, pod));
     if (own !== undefined) rankings[signal] = own;
+    verdicts[signal] = verdictEntry(queue);
   }
-  return rankings;
+  return { rankings, verdicts, next: verdictEntry(evictionQueue(situation)) };
 }
 
 function isSamePod(entry: RankedPod, pod: Pod): boolean {

@@ -10,14 +10,14 @@ import {
   worstFirst,
 } from '../../decide/node/fleet.ts';
 import { conditionsOf } from '../../decide/node/node-status.ts';
+import { evictionQueue, queueEntries, situationOf, verdictEntry } from '../../decide/overview/queue.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import { listClusterNodes } from '../../inputs/cluster-nodes.ts';
+import { firstTickOf } from '../../inputs/first-tick.ts';
 import { loadNode } from '../../inputs/load-node.ts';
 import type { ClusterAccess, LoadContext, NodeQuestion } from '../../inputs/question.ts';
-import { thresholdsOf } from '../../inputs/thresholds.ts';
-import { loadReadings } from '../../inputs/usage.ts';
 import { planOfNode } from '../limits/plan.ts';
-import { rankLoadedNode } from './rank.ts';
+import { rankingWarnings } from './rank.ts';
 
 export interface FleetQuestion {
   /** What is asked of every node, wherever it is. */
@@ -115,11 +115,13 @@ async function readNode(
     { pods: 'required', cgroups: 'required', statistics: 'required' },
     context,
   );
-  const { readings, warnings } = loadReadings(node);
-  const thresholds = thresholdsOf(node, readings);
+  const tick = firstTickOf(node, context);
+  const { readings } = tick.observation;
+  const { thresholds } = tick.policy;
   const closest = closestThreshold(thresholds, readings);
-  const signal = closest?.signal ?? 'memory.available';
-  const ranking = rankLoadedNode(node, { signal, compat: 'nodeqos', groups: undefined }, context);
+  const situation = situationOf(tick);
+  const isShort = situation.outlooks.some(({ severity }) => severity === 'met');
+  const queue = evictionQueue(situation, isShort ? undefined : closest?.signal);
   const memoryThrottlingFactor = node.policy.memoryThrottlingFactor ?? THROTTLING_FACTOR;
   const { plan } = planOfNode({ ...node, policy: { ...node.policy, memoryThrottlingFactor } });
   return {
@@ -128,8 +130,11 @@ async function readNode(
     metForKubelet: metOnlyForKubelet(thresholds, readings),
     closest,
     pods: node.pods.length,
-    evictedFirst: ranking.order.find(({ evictable }) => evictable) ?? null,
+    evictedFirst:
+      queue.hold === undefined ? (queueEntries(queue).find(({ evictable }) => evictable) ?? null) : null,
+    verdict: verdictEntry(queue),
+    assumes: tick.assumes,
     memoryQos: memoryQosEffect(plan),
-    warnings: [...warnings, ...ranking.warnings, ...plan.warnings],
+    warnings: [...tick.warnings.ofSignals, ...rankingWarnings(node, tick, queue.rules), ...plan.warnings],
   };
 }

@@ -1,16 +1,16 @@
 import { type Warning } from '../../../cgroup/warning.ts';
 import { type Signal } from '../../../config/signal.ts';
-import { type RankedPod, rankingEntries } from '../../decide/eviction/ranking/entries.ts';
+import type { RankingRules } from '../../decide/eviction/ranking/candidate.ts';
+import type { RankedPod } from '../../decide/eviction/ranking/entries.ts';
 import { starvedResource } from '../../decide/eviction/signals/usage.ts';
-import { INITIAL_EVICTION_STATE } from '../../decide/eviction/state/state.ts';
-import { verdict } from '../../decide/eviction/verdict/verdict.ts';
+import { evictionQueue, queueEntries, situationOf, verdictEntry } from '../../decide/overview/queue.ts';
 import { podGroupWarnings } from '../../decide/pods/group-priority.ts';
-import { coverageWarnings } from '../../decide/pods/list-coverage.ts';
 import { type Compatibility } from '../../decide/pods/resources.ts';
-import { coverageOf, type LoadedNode, loadNode } from '../../inputs/load-node.ts';
+import { type FirstTick, firstTickOf } from '../../inputs/first-tick.ts';
+import { type LoadedNode, loadNode } from '../../inputs/load-node.ts';
 import { type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
-import { policyOf } from '../../inputs/thresholds.ts';
-import { loadUsage, storageWarning, warnIfStale } from '../../inputs/usage.ts';
+import { storageWarning } from '../../inputs/usage.ts';
+import type { Assumption, VerdictEntry } from '../../model/verdict.ts';
 
 interface RankQuestion {
   readonly signal: Signal;
@@ -19,8 +19,14 @@ interface RankQuestion {
   readonly groups: 'ignore' | 'count' | undefined;
 }
 
-interface Ranking {
+export interface Ranking {
   readonly order: readonly RankedPod[];
+  /** `verdict` is for the signal, `next` for the node's most urgent one. Absent for the kubelet, which takes the first pod. */
+  readonly verdicts?: {
+    readonly verdict: VerdictEntry;
+    readonly next: VerdictEntry;
+    readonly assumes: readonly Assumption[];
+  };
   readonly warnings: readonly Warning[];
 }
 
@@ -34,27 +40,31 @@ export async function rankNodePods(
     { pods: 'required', cgroups: 'unless-summary', statistics: 'required' },
     context,
   );
-  return rankLoadedNode(node, question, context);
+  const { signal, compat } = question;
+  const tick = firstTickOf(node, context, compat);
+  const situation = situationOf({
+    ...tick,
+    policy: { ...tick.policy, groups: question.groups ?? tick.policy.groups },
+  });
+  const queue = evictionQueue(situation, signal);
+  const ranking = { order: queueEntries(queue), warnings: rankingWarnings(node, tick, queue.rules) };
+  if (compat === 'kubelet') return ranking;
+  const next = verdictEntry(evictionQueue(situation));
+  return { ...ranking, verdicts: { verdict: verdictEntry(queue), next, assumes: tick.assumes } };
 }
 
-/** Throws Failure. */
-export function rankLoadedNode(node: LoadedNode, question: RankQuestion, context: LoadContext): Ranking {
-  const { signal, compat } = question;
-  const { usage, layout, warnings, readings } = loadUsage(node, compat);
-  warnIfStale(node, readings, context);
-  const stated = policyOf(node, readings, compat);
-  const policy = { ...stated, groups: question.groups ?? stated.groups };
-  const observation = { atMs: 0, readings, pods: node.pods, usage, layout };
-  const { queue, rules } = verdict(signal, undefined, { state: INITIAL_EVICTION_STATE, observation, policy });
-  const resource = starvedResource(signal);
-  return {
-    order: rankingEntries(queue, rules),
-    warnings: [
-      ...node.warnings,
-      ...coverageWarnings(coverageOf(node, usage)),
-      ...warnings,
-      ...(resource === 'disk' || resource === 'inodes' ? storageWarning(node) : []),
-      ...podGroupWarnings(node.pods, rules),
-    ],
-  };
+/** What makes a ranking doubtful. */
+export function rankingWarnings(
+  node: LoadedNode,
+  { warnings }: FirstTick,
+  rules: RankingRules,
+): readonly Warning[] {
+  const resource = starvedResource(rules.signal);
+  return [
+    ...node.warnings,
+    ...warnings.ofList,
+    ...warnings.ofUsage,
+    ...(resource === 'disk' || resource === 'inodes' ? storageWarning(node) : []),
+    ...podGroupWarnings(node.pods, rules),
+  ];
 }

@@ -6,18 +6,17 @@ import {
   nodeStatus,
   withAgentState,
 } from '../../decide/node/node-status.ts';
-import { coverageWarnings } from '../../decide/pods/list-coverage.ts';
-import { coverageOf, type LoadedNode, loadNode } from '../../inputs/load-node.ts';
+import { evictionQueue, situationOf, verdictEntry } from '../../decide/overview/queue.ts';
+import { type FirstTick, firstTickOf, stateDirectoryOf } from '../../inputs/first-tick.ts';
+import { type LoadedNode, loadNode } from '../../inputs/load-node.ts';
 import { type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
-import { thresholdsOf } from '../../inputs/thresholds.ts';
-import { loadReadings, warnIfStale } from '../../inputs/usage.ts';
 import type { HostFacts } from '../../model/host.ts';
 import { addressInLock, findRunningAgent } from '../../observe/agent/running-agent.ts';
 import { hostFactsOf } from '../../observe/node/host.ts';
 import { readMeminfo } from '../../observe/node/machine.ts';
 import { readMemoryPressure } from '../../observe/node/node-counters.ts';
 import type { NodeRoot } from '../../observe/node/root.ts';
-import { writablePaths } from '../limits/write-session.ts';
+import { fetchOverview } from '../../observe/overview/agent-overview.ts';
 
 export interface StatusQuestion extends NodeQuestion {
   /** Overrides the agent's address in its lock file and in nodeqos.yaml. */
@@ -43,19 +42,20 @@ export async function readNodeStatus(
     { pods: 'optional', cgroups: 'unless-summary', statistics: 'required' },
     context,
   );
-  const { readings, usage, warnings } = loadReadings(node);
-  warnIfStale(node, readings, context);
-  const ofList = node.podSnapshot === undefined ? [] : coverageWarnings(coverageOf(node, usage));
-  const thresholds = thresholdsOf(node, readings);
-  const observed = nodeStatus(readings, thresholds, nodeMemoryPressure(node));
+  const tick = firstTickOf(node, context);
+  const { ofList, ofSignals } = tick.warnings;
+  const observed = nodeStatus(tick.observation.readings, tick.policy.thresholds, nodeMemoryPressure(node));
   const known = await withAgent(observed, node, question.listen);
   // An outage of the pod source is when the agent's state is needed most.
   const { podsFailure } = node;
   if (podsFailure !== undefined && known.status.agent?.pid === undefined) throw podsFailure;
   const ofSource = podsFailure === undefined ? [] : [warning('pods-unavailable', podsFailure.message)];
   return {
-    status: known.status,
-    warnings: [...node.warnings, ...ofSource, ...ofList, ...warnings, ...known.warnings],
+    status: {
+      ...known.status,
+      ...((await verdictOfAgent(known, question, context)) ?? ownVerdict(node, tick)),
+    },
+    warnings: [...node.warnings, ...ofSource, ...ofList, ...ofSignals, ...known.warnings],
     root: node.root,
     hugepagesBytes: node.machine.hugepagesBytes,
     gapEvidence: node.root && {
@@ -85,26 +85,45 @@ function nodeMemoryPressure(node: LoadedNode): NodeMemoryPressure {
 interface KnownStatus {
   readonly status: NodeStatus;
   readonly warnings: readonly Warning[];
+  /** Where an agent has answered. */
+  readonly address?: string;
 }
 
-/** On a captured node, and offline, no agent runs. */
+type StatusVerdict = Pick<NodeStatus, 'verdict' | 'assumes'>;
+
+async function verdictOfAgent(
+  { address }: KnownStatus,
+  question: NodeQuestion,
+  { signal }: LoadContext,
+): Promise<StatusVerdict | undefined> {
+  if (address === undefined || replacesInputs(question)) return undefined;
+  const overview = await fetchOverview(address, signal);
+  if (typeof overview === 'string' || overview.verdict === undefined) return undefined;
+  return { verdict: overview.verdict, assumes: overview.assumes };
+}
+
+/** `status` needs no pods, and without them has no verdict. */
+function ownVerdict({ podSnapshot }: LoadedNode, tick: FirstTick): StatusVerdict {
+  if (podSnapshot === undefined) return {};
+  return { verdict: verdictEntry(evictionQueue(situationOf(tick))), assumes: tick.assumes };
+}
+
 async function withAgent(
   status: NodeStatus,
-  { root, nodeqos }: LoadedNode,
+  node: LoadedNode,
   listen: string | undefined,
 ): Promise<KnownStatus> {
-  if (root?.stateDirectory === undefined || root.capture !== undefined) return { status, warnings: [] };
-  const { stateDirectory } = writablePaths(root, nodeqos.stateDir);
-  const found = await findRunningAgent(
-    stateDirectory,
-    listen ?? addressInLock(stateDirectory) ?? nodeqos.listen,
-  );
+  const stateDirectory = stateDirectoryOf(node);
+  if (stateDirectory === undefined) return { status, warnings: [] };
+  const address = listen ?? addressInLock(stateDirectory) ?? node.nodeqos.listen;
+  const found = await findRunningAgent(stateDirectory, address);
   switch (found.kind) {
     case 'none':
       return { status, warnings: [] };
     case 'answers':
       return {
         status: withAgentState(status, found.memory),
+        address,
         warnings: found.doubt === undefined ? [] : [warning('agent-without-lock', found.doubt)],
       };
     case 'silent':
@@ -122,4 +141,19 @@ async function withAgent(
 function withoutAgent(status: NodeStatus): NodeStatus {
   const { agent, ...rest } = status;
   return agent === null ? rest : status;
+}
+
+/** Whether an option asks for other inputs than the agent's. `--config` does not count: it is how the agent is found. */
+export function replacesInputs({ files, machine, pods, stats }: NodeQuestion): boolean {
+  const given = [
+    files.kubelet,
+    files.kubeletDropIns,
+    files.kubeletMinor,
+    machine.nodeFile,
+    machine.memoryCapacityBytes,
+    machine.cgroupDriver,
+    pods.source,
+    stats,
+  ];
+  return given.some((value) => value !== undefined);
 }

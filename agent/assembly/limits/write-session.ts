@@ -9,7 +9,7 @@ import type { Io } from '../../io.ts';
 import { readBootId } from '../../observe/node/machine.ts';
 import type { NodeRoot } from '../../observe/node/root.ts';
 import { nodeLimits, type WriterSetting } from './limit-writer.ts';
-import { stateDirectoryIn } from './state-directory.ts';
+import { stateDirectoryIn } from '../../observe/agent/state-directory.ts';
 
 /** The cgroup mount and the state directory of a writable root. */
 export interface WritablePaths {

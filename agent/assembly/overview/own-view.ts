@@ -1,14 +1,11 @@
 import type { OverviewInputs } from '../../decide/overview/overview.ts';
-import { coverageWarnings } from '../../decide/pods/list-coverage.ts';
-import { coverageOf, type LoadedNode, loadNode } from '../../inputs/load-node.ts';
+import { firstTickOf, stateDirectoryOf } from '../../inputs/first-tick.ts';
+import { type LoadedNode, loadNode } from '../../inputs/load-node.ts';
 import { podsNotKnown } from '../../inputs/pod-files.ts';
 import type { LoadContext, NodeQuestion } from '../../inputs/question.ts';
-import { policyOf } from '../../inputs/thresholds.ts';
-import { loadReadings, loadUsage, warnIfStale } from '../../inputs/usage.ts';
 import type { NodeOverview } from '../../model/overview.ts';
 import { readMemoryPressure } from '../../observe/node/node-counters.ts';
 import { systemClock } from '../../observe/node/system-clock.ts';
-import { writablePaths } from '../limits/write-session.ts';
 import type { OverviewSeries } from './series.ts';
 
 /** Throws Failure. */
@@ -29,32 +26,15 @@ export async function ownOverview(
 
 /** Samples the signals and the pods' usage. Throws Failure. */
 export function ownInputs(node: LoadedNode, context: LoadContext): OverviewInputs {
-  const { root, pods } = node;
-  const { readings, warnings: ofSignals } = loadReadings(node);
-  const { usage, layout, warnings: ofUsage } = loadUsage(node);
-  warnIfStale(node, readings, context);
-  const coverage = coverageOf(node, usage);
-  const ofList =
-    node.podSnapshot === undefined ? [node.podsFailure ?? podsNotKnown()] : coverageWarnings(coverage);
+  const { warnings, ...tick } = firstTickOf(node, context);
+  const { ofList, ofSignals, ofUsage } = warnings;
+  const ofSource = node.podSnapshot === undefined ? [node.podsFailure ?? podsNotKnown()] : [];
   return {
-    observation: {
-      atMs: systemClock.nowMs(),
-      readings,
-      pods,
-      usage,
-      layout,
-      unlistedPods: coverage.unlisted.length,
-    },
-    policy: policyOf(node, readings, 'nodeqos'),
+    ...tick,
     wallMs: systemClock.wallMs(),
-    psi: root && readMemoryPressure(root.files),
-    warnings: [...ofList, ...ofSignals, ...ofUsage, ...node.warnings].map(({ message }) => message),
+    psi: node.root && readMemoryPressure(node.root.files),
+    warnings: [...ofSource, ...ofList, ...ofSignals, ...ofUsage, ...node.warnings].map(
+      ({ message }) => message,
+    ),
   };
-}
-
-/** undefined on a captured node and offline, where no agent runs. */
-export function stateDirectoryOf({ root, nodeqos }: LoadedNode): string | undefined {
-  return root?.stateDirectory === undefined || root.capture !== undefined
-    ? undefined
-    : writablePaths(root, nodeqos.stateDir).stateDirectory;
 }

@@ -1,10 +1,6 @@
 import { Forecaster } from '../../decide/forecast/forecaster.ts';
-import {
-  countedObservation,
-  nodeOverview,
-  type OverviewInputs,
-  overviewSample,
-} from '../../decide/overview/overview.ts';
+import { nodeOverview, type OverviewInputs, overviewSample } from '../../decide/overview/overview.ts';
+import { countedObservation } from '../../decide/overview/queue.ts';
 import { type Sample, withSample } from '../../decide/overview/rates.ts';
 import type { NodeSetup } from '../../inputs/load-node.ts';
 import type { Forecast } from '../../model/forecast.ts';

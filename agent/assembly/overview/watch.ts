@@ -1,10 +1,11 @@
 import { joinedCaveats } from '../../decide/overview/next-eviction.ts';
-import type { LoadContext, NodeQuestion } from '../../inputs/question.ts';
+import { stateDirectoryOf } from '../../inputs/first-tick.ts';
+import type { LoadContext } from '../../inputs/question.ts';
 import type { NodeOverview } from '../../model/overview.ts';
 import { addressInLock, findRunningAgent } from '../../observe/agent/running-agent.ts';
 import { fetchOverview } from '../../observe/overview/agent-overview.ts';
-import type { StatusQuestion } from '../commands/status.ts';
-import { loadForOverview, ownOverview, stateDirectoryOf } from './own-view.ts';
+import { replacesInputs, type StatusQuestion } from '../commands/status.ts';
+import { loadForOverview, ownOverview } from './own-view.ts';
 import { OverviewSeries } from './series.ts';
 
 const NO_AGENT = 'no agent runs here, so nodeqos evicts no pod';
@@ -56,19 +57,4 @@ export class OverviewWatch {
       ? overview
       : { ...overview, warnings: [...overview.warnings, found.doubt] };
   }
-}
-
-/** Whether an option asks for other inputs than the agent's. `--config` does not count: it is how the agent is found. */
-function replacesInputs({ files, machine, pods, stats }: NodeQuestion): boolean {
-  const given = [
-    files.kubelet,
-    files.kubeletDropIns,
-    files.kubeletMinor,
-    machine.nodeFile,
-    machine.memoryCapacityBytes,
-    machine.cgroupDriver,
-    pods.source,
-    stats,
-  ];
-  return given.some((value) => value !== undefined);
 }

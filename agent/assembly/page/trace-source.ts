@@ -2,6 +2,7 @@ import { basename } from 'node:path';
 import { countedReadings } from '../../decide/eviction/signals/accounting.ts';
 import { Forecaster } from '../../decide/forecast/forecaster.ts';
 import { nodeOverview, overviewSample } from '../../decide/overview/overview.ts';
+import type { DecisionInputs } from '../../decide/overview/queue.ts';
 import { type Sample, withSample } from '../../decide/overview/rates.ts';
 import type { NodeQuestion } from '../../inputs/question.ts';
 import type { Io } from '../../io.ts';
@@ -12,7 +13,6 @@ import { evictionDecision } from '../../report/page/content.ts';
 import { CHART_SAMPLES, isLower, MemoryHistory, memorySample } from '../../report/page/history.ts';
 import type { PageSource } from '../../report/page/routes.ts';
 import type { ReplayedTick } from '../../whatif/replay/replay.ts';
-import type { DecisionInputs } from '../../whatif/shortage.ts';
 import { type ReplayOutput, replayTrace } from '../commands/replay.ts';
 import { shortageOutcome } from './what-if.ts';
 

@@ -1,5 +1,6 @@
+import type { DecisionInputs } from '../../decide/overview/queue.ts';
 import type { PredictedEviction, ShortageOutcome } from '../../model/page.ts';
-import { type DecisionInputs, simulateShortage } from '../../whatif/shortage.ts';
+import { simulateShortage } from '../../whatif/shortage.ts';
 
 /** Runs the simulation to its end. `pause` is awaited after each eviction. */
 export async function shortageOutcome(

@@ -9,13 +9,14 @@ import {
 } from '../../decide/memory-qos/outlook.ts';
 import { usageCell, verdictLines } from '../../decide/memory-qos/outlook-text.ts';
 import type { FleetNode, ReadNode } from '../../decide/node/fleet.ts';
-import { podName } from '../../decide/pods/pod.ts';
 import type { Screen } from '../../io.ts';
 import { humanBytes } from '../../text/human.ts';
 import { truncatedList } from '../../text/sentences.ts';
+import { assumptionLines, verdictSentence } from '../../text/verdict.ts';
 import { visible } from '../../text/visible.ts';
 import { groupedBy } from '../../whatif/grouped-by.ts';
 import { drawTable } from '../console/print.ts';
+import { wrapText } from '../console/wrap.ts';
 
 const HEAD = [
   'NODE',
@@ -47,18 +48,34 @@ export function fleetText(all: readonly FleetNode[], showsWrites: boolean, scree
   );
   return [
     drawTable(HEAD, rows, { right: [3, 4, 5, 6, 7, 8, 9], fit: { column: 3, screen } }),
+    evictionNotes(read)
+      .map((line) => `${wrapText(visible(line), screen.columns, 2)}\n`)
+      .join(''),
     read.map(kubeletNote).join(''),
     read.length === 0 ? '' : legend(read),
     writes.length === 0
       ? ''
       : drawTable(WRITES_HEAD, writes, { right: [3, 4, 5], fit: { column: 1, screen } }),
-    ...[failures, verdict(read)].map((lines) => lines.map((line) => `${visible(line)}\n`).join('')),
+    ...[failures, throttlingVerdict(read)].map((lines) => lines.map((line) => `${visible(line)}\n`).join('')),
   ]
     .filter((part) => part !== '')
     .join('\n');
 }
 
-function verdict(nodes: readonly ReadNode[]): readonly string[] {
+/** The verdicts that a cell cannot tell, once for all nodes that have the same, and what they assume. */
+function evictionNotes(nodes: readonly ReadNode[]): readonly string[] {
+  const untold = nodes.filter(
+    ({ verdict, closest }) => verdict.pod === null || verdict.signal !== closest?.signal,
+  );
+  return [
+    ...[...groupedBy(untold, ({ verdict }) => verdictSentence(verdict))].map(
+      ([sentence, alike]) => `${truncatedList(alike.map(({ name }) => name))}: ${sentence}`,
+    ),
+    ...assumptionLines([...new Set(nodes.flatMap(({ assumes }) => assumes))]),
+  ];
+}
+
+function throttlingVerdict(nodes: readonly ReadNode[]): readonly string[] {
   const cgroups = nodes
     .flatMap(({ name, memoryQos }) => memoryQos.throttling.cgroups.map((one) => ({ ...one, node: name })))
     .sort(worstOutcomeFirst);
@@ -92,7 +109,7 @@ function row({
   metForKubelet,
   pods,
   memoryQos,
-  evictedFirst,
+  verdict: { pod, reason },
 }: ReadNode): readonly string[] {
   const withoutConditions = metForKubelet === null ? 'ok' : `low for kubelet (${metForKubelet.type})`;
   const pressure =
@@ -112,7 +129,7 @@ function row({
     bytesText(memoryQos.lowBytes),
     String(memoryQos.throttled),
     atOnceCell(memoryQos.throttling),
-    evictedFirst === null ? '-' : podName(evictedFirst),
+    pod ?? `none (${reason ?? '-'})`,
   ];
 }
 

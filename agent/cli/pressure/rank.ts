@@ -1,11 +1,12 @@
 import { API_VERSION } from '../../../config/api-version.ts';
 import { SIGNALS, type Signal } from '../../../config/signal.ts';
-import { rankNodePods } from '../../assembly/commands/rank.ts';
+import { type Ranking, rankNodePods } from '../../assembly/commands/rank.ts';
 import { type RankedPod } from '../../decide/eviction/ranking/entries.ts';
 import { starvedResource } from '../../decide/eviction/signals/usage.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { reportWarnings, type Screen } from '../../io.ts';
 import { humanBytes } from '../../text/human.ts';
+import { assumptionLines, occasionText, verdictSentence } from '../../text/verdict.ts';
 import { visible } from '../../text/visible.ts';
 import { defineCommand } from '../console/command.ts';
 import { drawTable, printDocument } from '../console/print.ts';
@@ -48,11 +49,23 @@ export const rankCommand = defineCommand({
       );
     }
     const { signal, compat, groups } = args;
-    const { order, warnings } = await rankNodePods({ ...nodeQuestion(args), signal, compat, groups }, io);
+    const ranking = await rankNodePods({ ...nodeQuestion(args), signal, compat, groups }, io);
+    const { order, verdicts, warnings } = ranking;
     reportWarnings(io, warnings);
-    const document = { apiVersion: API_VERSION, kind: 'EvictionRanking', signal, order, warnings };
-    const isIncomplete = warnings.some(({ code }) => code === 'pods-not-listed');
-    printDocument(io, args.output, document, () => rankingTable(signal, order, isIncomplete, io));
+    const document = {
+      apiVersion: API_VERSION,
+      kind: 'EvictionRanking',
+      signal,
+      order,
+      ...verdicts,
+      warnings,
+    };
+    printDocument(
+      io,
+      args.output,
+      document,
+      () => `${rankingTable(signal, ranking, io)}${footnotes(ranking, io)}`,
+    );
     return EXIT.ok;
   },
 });
@@ -63,17 +76,16 @@ const RIGHT = [0, 3, 4, 5, 6];
 const HEAD_WITHOUT_REQUESTS = ['EVICT', 'POD', 'CLASS', 'PRIORITY', 'PIDS'];
 const RIGHT_WITHOUT_REQUESTS = [0, 3, 4];
 const POD_COLUMN = 1;
+/** The kubelet knows all its pods. */
 const INCOMPLETE = 'The pod list is incomplete: a running pod that it lacks may be evicted first.\n';
 
 /** The numbers of each pod, then the first victim and the pods skipped before it, with reasons. */
-function rankingTable(
-  signal: Signal,
-  order: readonly RankedPod[],
-  isIncomplete: boolean,
-  screen: Screen,
-): string {
-  const caveat = isIncomplete ? INCOMPLETE : '';
-  if (order.length === 0) return 'There is no pod to evict.\n';
+function rankingTable(signal: Signal, ranking: Ranking, screen: Screen): string {
+  const { order, verdicts, warnings } = ranking;
+  const isIncomplete = warnings.some(({ code }) => code === 'pods-not-listed');
+  const caveat = isIncomplete && verdicts === undefined ? INCOMPLETE : '';
+  if (order.length === 0)
+    return verdicts === undefined ? 'There is no pod to evict.\n' : outcome(signal, ranking, screen);
   const resource = starvedResource(signal);
   const hasRequests = resource !== 'pids';
   const amount = resource === 'memory' || resource === 'disk' ? humanBytes : String;
@@ -96,8 +108,11 @@ function rankingTable(
     right: hasRequests ? RIGHT : RIGHT_WITHOUT_REQUESTS,
     fit: { column: POD_COLUMN, screen },
   });
-  if (isUnknown) return `${table}\n${notMeasured(signal)}`;
-  return `${table}\n${caveat}${legend(order, hasRequests)}\n${outcome(signal, order, screen)}`;
+  if (isUnknown) {
+    const answer = verdicts === undefined ? '' : paragraph(verdictSentence(verdicts.verdict), screen);
+    return `${table}\n${notMeasured(signal)}${answer}`;
+  }
+  return `${table}\n${caveat}${legend(order, hasRequests)}\n${outcome(signal, ranking, screen)}`;
 }
 
 function isPromoted({ evictable, firstBecause }: RankedPod): boolean {
@@ -119,18 +134,29 @@ function notMeasured(signal: Signal): string {
   ].join('\n');
 }
 
-function outcome(signal: Signal, order: readonly RankedPod[], screen: Screen): string {
+function outcome(signal: Signal, { order, verdicts }: Ranking, screen: Screen): string {
+  const verdict = verdicts?.verdict;
+  const occasion = verdict === undefined ? `When ${signal} falls below its threshold` : occasionText(verdict);
   const at = order.findIndex((pod) => pod.evictable);
-  const skipped = (at < 0 ? order : order.slice(0, at)).map((pod) => sentence(pod, screen));
+  const skipped = (at < 0 ? order : order.slice(0, at)).map((pod) => `${sentence(pod, screen)}\n`).join('');
   const first = order[at];
-  const head =
-    first === undefined
-      ? `When ${signal} falls below its threshold, no pod can be evicted:`
-      : `When ${signal} falls below its threshold, this pod is evicted first:\n${sentence(first, screen)}`;
-  if (skipped.length === 0) return `${head}\n`;
-  return first === undefined
-    ? `${[head, ...skipped].join('\n')}\n`
-    : `${[head, 'Skipped before it:', ...skipped].join('\n')}\n`;
+  if (verdict?.pod === null)
+    return `${paragraph(verdictSentence(verdict), screen)}${first === undefined ? skipped : ''}`;
+  if (first === undefined) return `${occasion}, no pod can be evicted:\n${skipped}`;
+  const before = skipped === '' ? '' : `Skipped before it:\n${skipped}`;
+  return `${occasion}, this pod is evicted first:\n${sentence(first, screen)}\n${before}`;
+}
+
+/** A shortage of another signal that comes first, and what the answer assumes. */
+function footnotes({ verdicts }: Ranking, screen: Screen): string {
+  if (verdicts === undefined) return '';
+  const { verdict, next, assumes } = verdicts;
+  const other = next.state === 'ahead' || next.signal === verdict.signal ? [] : [verdictSentence(next)];
+  return [...other, ...assumptionLines(assumes)].map((text) => paragraph(text, screen)).join('');
+}
+
+function paragraph(text: string, screen: Screen): string {
+  return `${wrapText(visible(text), screen.columns, 2)}\n`;
 }
 
 function sentence(pod: RankedPod, screen: Screen): string {

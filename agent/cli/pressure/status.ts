@@ -12,6 +12,7 @@ import { reportWarnings } from '../../io.ts';
 import type { AgentView } from '../../model/agent-view.ts';
 import type { HostFacts } from '../../model/host.ts';
 import { humanBytes, humanDuration } from '../../text/human.ts';
+import { assumptionLines, verdictSentence } from '../../text/verdict.ts';
 import { visible } from '../../text/visible.ts';
 import { defineCommand } from '../console/command.ts';
 import { drawTable, printDocument } from '../console/print.ts';
@@ -76,6 +77,7 @@ export function statusTable(view: StatusView): string {
     ...unobserved(status).map((text) => line(view, text)),
     `Conditions: ${status.conditions.length === 0 ? 'none' : status.conditions.join(', ')}\n`,
     ...status.taints.map((taint) => `Taint that follows: ${taint.key}:${taint.effect}\n`),
+    ...verdictLines(status).map((text) => line(view, text)),
     ...(status.forecasts ?? []).map((forecast) => line(view, visible(`Forecast: ${forecastText(forecast)}`))),
     ...memoryNotes(view).map((text) => line(view, text)),
     ...pressureLine(status).map((text) => line(view, text)),
@@ -127,6 +129,10 @@ function stateText({ met, metSinceMs, inGrace, deferred }: ThresholdEntry, nowMs
   const since =
     typeof metSinceMs === 'number' ? ` for ${humanDuration(Math.max(0, nowMs - metSinceMs))}` : '';
   return inGrace ? `met${since}, in its grace period` : `MET${since}`;
+}
+
+function verdictLines({ verdict, assumes = [] }: NodeStatus): readonly string[] {
+  return verdict === undefined ? [] : [visible(verdictSentence(verdict)), ...assumptionLines(assumes)];
 }
 
 /** Thresholds whose signal was not observed. */

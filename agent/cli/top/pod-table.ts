@@ -119,7 +119,7 @@ export function podTable(
       pod === selected ? styled(name, 'inverse') : name,
       (column) => column.cell(pod, largestBytes),
       // The turn has a column of its own.
-      pod.why.replace(/; \w+ to be evicted$/, ''),
+      pod.grounds ?? pod.why,
     );
     return [
       ...text(pod === selected ? '>' : ' ', 'bold'),

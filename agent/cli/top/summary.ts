@@ -10,6 +10,7 @@ import type {
 } from '../../model/overview.ts';
 import { counted } from '../../text/human.ts';
 import { byNumber } from '../../text/ordered-by.ts';
+import { assumptionsText } from '../../text/verdict.ts';
 import { bytesText, countText, isGrowing, SEVERITY_COLOURS, signedBytesText, timeText } from './amounts.ts';
 import {
   aligned,
@@ -47,7 +48,7 @@ function viewText(agent: OverviewAgent | null): string {
 }
 
 /** The answer that the screen is opened for. */
-export function nextEvictionLines({ next, pods }: NodeOverview, width: number): readonly Line[] {
+export function nextEvictionLines({ next, assumes, pods }: NodeOverview, width: number): readonly Line[] {
   const { pod, why, when, caveat, severity, signal } = next;
   const growing = severity !== 'ok' && starvedResource(signal) === 'memory' ? growingPods(pods) : [];
   const colour = SEVERITY_COLOURS[severity];
@@ -63,6 +64,9 @@ export function nextEvictionLines({ next, pods }: NodeOverview, width: number): 
       2,
     ),
     ...(caveat === null ? [] : labelled(label('but'), text(caveat, 'cyan'), width)),
+    ...(assumes.length === 0
+      ? []
+      : labelled(label('assumed'), text(assumptionsText(assumes), 'dim'), width, 2)),
     ...(growing.length === 0
       ? []
       : [[...label('growing'), ...asManyAsFit(growing, width - widthOf(badge), ', ')]]),

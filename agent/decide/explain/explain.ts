@@ -2,7 +2,9 @@ import type { EffectiveProtection } from '../../../cgroup/memory-qos/effective.t
 import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
 import type { Signal } from '../../../config/signal.ts';
 import type { Pod, QosClass } from '../../model/pod.ts';
+import type { Assumption, VerdictEntry } from '../../model/verdict.ts';
 import { humanBytes } from '../../text/human.ts';
+import { assumptionLines, verdictSentence } from '../../text/verdict.ts';
 import type { RankedPod } from '../eviction/ranking/entries.ts';
 import type { ThrottlingOutlook } from '../memory-qos/outlook.ts';
 import { verdictSentences } from '../memory-qos/outlook-text.ts';
@@ -27,6 +29,10 @@ export interface PodFacts {
   /** Of this pod's cgroups only. */
   readonly throttling: ThrottlingOutlook;
   readonly rankings: Readonly<Partial<Record<Signal, RankedPod>>>;
+  /** Who is evicted for each of those signals, and for the node's most urgent one. */
+  readonly verdicts: Readonly<Partial<Record<Signal, VerdictEntry>>>;
+  readonly next: VerdictEntry;
+  readonly assumes: readonly Assumption[];
   /** null: no node is known. */
   readonly taints: PodTaintEntry | null;
   /** For a graceful node shutdown; absent unless the kubelet configures it by priority. */
@@ -69,7 +75,9 @@ export function explanationSentences(facts: PodFacts): readonly string[] {
     ...facts.cgroups.map(cgroupSentence),
     ...protectionSentences(facts),
     ...facts.pod.containers.flatMap(oomSentence),
-    ...rankingSentences(facts.rankings),
+    ...rankingSentences(facts),
+    verdictSentence(facts.next),
+    ...assumptionLines(facts.assumes),
     ...(facts.taints === null ? [] : taintSentences(facts.taints)),
     ...shutdownSentence(facts),
     ...verdictSentences(facts.throttling),
@@ -156,10 +164,12 @@ function keptText({ min, low }: Protection): string {
 }
 
 /** Signals with the same reason share a sentence. */
-function rankingSentences(rankings: PodFacts['rankings']): readonly string[] {
+function rankingSentences({ rankings, verdicts }: PodFacts): readonly string[] {
   const signals = new Map<string, string[]>();
-  for (const [signal, entry] of Object.entries(rankings)) {
-    const place = `${entry.why}.`;
+  for (const { signal, pod, why } of Object.values(verdicts)) {
+    const entry = rankings[signal];
+    if (entry === undefined) continue;
+    const place = entry.evictable && pod === null ? `${entry.why}, but ${why}.` : `${entry.why}.`;
     signals.set(place, [...(signals.get(place) ?? []), signal]);
   }
   return [...signals].map(([place, names]) => `When ${names.join(' or ')} is low: ${place}`);

@@ -4,6 +4,7 @@ import type { Warning } from '../../../cgroup/warning.ts';
 import { amountIn } from '../../../config/numbers/percent.ts';
 import type { NodeCondition, Signal, Threshold } from '../../../config/signal.ts';
 import type { Readings } from '../../model/node.ts';
+import type { Assumption, VerdictEntry } from '../../model/verdict.ts';
 import { byNumber, byText, orderedBy, whereFirst } from '../../text/ordered-by.ts';
 import type { RankedPod } from '../eviction/ranking/entries.ts';
 import { usable } from '../eviction/signals/own-pages.ts';
@@ -45,8 +46,11 @@ export interface ReadNode extends NodeIdentity {
   /** null: no threshold has a reading. */
   readonly closest: Margin | null;
   readonly pods: number;
-  /** For the signal of `closest`; null if no pod may be evicted. */
+  /** The pod of `verdict`; null if no pod may be evicted. */
   readonly evictedFirst: RankedPod | null;
+  /** For the met threshold that the agent serves first, else for the signal of `closest`. */
+  readonly verdict: VerdictEntry;
+  readonly assumes: readonly Assumption[];
   readonly memoryQos: MemoryQosEffect;
   readonly warnings: readonly Warning[];
 }

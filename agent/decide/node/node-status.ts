@@ -9,6 +9,7 @@ import {
 import type { AgentView, ReportedAgentState, ReportedThreshold } from '../../model/agent-view.ts';
 import type { ForecastEntry } from '../../model/forecast.ts';
 import type { Pressure, Readings, SignalAmounts, Taint } from '../../model/node.ts';
+import type { Assumption, VerdictEntry } from '../../model/verdict.ts';
 import { byText } from '../../text/ordered-by.ts';
 import { amountsOf } from '../eviction/signals/accounting.ts';
 import { confirmation, NO_MEMORY_HISTORY, needsConfirmation } from '../eviction/thresholds/confirmation.ts';
@@ -49,6 +50,9 @@ export interface NodeStatus {
   readonly agent?: AgentView | null;
   /** From the running agent; absent if no threshold is being approached. */
   readonly forecasts?: readonly ForecastEntry[];
+  /** The agent's where one gives it, and then nothing is assumed. Absent where neither it nor the pods are known. */
+  readonly verdict?: VerdictEntry;
+  readonly assumes?: readonly Assumption[];
 }
 
 /** Memory indicators other than the eviction signals. */

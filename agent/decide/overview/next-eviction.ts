@@ -2,77 +2,9 @@ import type { Signal } from '../../../config/signal.ts';
 import type { Readings } from '../../model/node.ts';
 import { humanDuration } from '../../text/human.ts';
 import { whereFirst } from '../../text/ordered-by.ts';
-import type { Candidate, RankingRules } from '../eviction/ranking/candidate.ts';
-import { rankingEntries } from '../eviction/ranking/entries.ts';
-import { amountText, isInBytes } from '../eviction/signals/usage.ts';
+import { amountText } from '../eviction/signals/usage.ts';
 import type { EvictionPolicy } from '../eviction/state/policy.ts';
-import type { Context } from '../eviction/verdict/case.ts';
-import { withheldFor } from '../eviction/verdict/reasons.ts';
-import { type Verdict, verdict } from '../eviction/verdict/verdict.ts';
 import type { ThresholdOutlook } from './signals.ts';
-
-/** The pods in the order in which the agent would take them for one signal. */
-export interface EvictionQueue extends Verdict {
-  /** undefined: no observed signal has a threshold. */
-  readonly outlook: ThresholdOutlook | undefined;
-  /** Why the victim is first, or why there is none. */
-  readonly why: string;
-}
-
-/** The queue of the most urgent threshold. Like the agent, it goes on to the next one if that can evict no pod. */
-export function evictionQueue(outlooks: readonly ThresholdOutlook[], context: Context): EvictionQueue {
-  const [mostUrgent] = outlooks;
-  const first = queueFor(mostUrgent, context);
-  if (first.next !== undefined) return first;
-  const tried = new Set([first.rules.signal]);
-  for (const outlook of outlooks) {
-    const { signal } = outlook.threshold;
-    if (tried.has(signal) || (outlook.severity === 'ok' && signal !== 'memory.available')) continue;
-    tried.add(signal);
-    const queue = queueFor(outlook, context);
-    if (queue.next !== undefined) return queue;
-  }
-  return first;
-}
-
-function queueFor(outlook: ThresholdOutlook | undefined, context: Context): EvictionQueue {
-  const judged = verdict(outlook?.threshold.signal ?? 'memory.available', outlook?.threshold, context);
-  const { queue, next, hold, rules } = judged;
-  if (next === undefined) return { ...judged, outlook, why: hold === undefined ? '' : withheldFor(hold).why };
-  const others = queue.flatMap((one) =>
-    one.hold === undefined && one.candidate !== next ? one.candidate : [],
-  );
-  return { ...judged, outlook, why: whyFirst(next, others, rules) };
-}
-
-/** Names what sets the victim apart from the other evictable pods. Where no single number does, it is the sentence of `rank`. */
-function whyFirst(victim: Candidate, others: readonly Candidate[], rules: RankingRules): string {
-  const { usage, request = 0n } = victim;
-  const distinction = victim.firstBecause ?? distinctionOf(victim, others);
-  if (usage === undefined || !isInBytes(rules.signal) || distinction === undefined)
-    return rankingEntries([{ candidate: victim, hold: undefined }], rules)[0]?.why ?? '';
-  const text = (amount: bigint): string => amountText(rules.signal, amount);
-  if (request === 0n) return `uses ${text(usage)} without a request; ${distinction}`;
-  const excess = victim.exceeds ? `${text(usage - request)} over` : `${text(usage)}, within`;
-  return `uses ${excess} its request of ${text(request)}; ${distinction}`;
-}
-
-function distinctionOf(
-  { exceeds, priority, over }: Candidate,
-  others: readonly Candidate[],
-): string | undefined {
-  if (others.length === 0) return 'no other pod can be evicted';
-  if (!exceeds && others.some((one) => one.exceeds)) return undefined;
-  const rivals = others.filter((one) => one.exceeds === exceeds);
-  if (rivals.length === 0) return 'no other evictable pod is over its request';
-  const among = exceeds
-    ? ` of the ${rivals.length + 1} evictable pods over their requests`
-    : ', and no evictable pod is over its request';
-  const peers = rivals.filter((one) => one.priority <= priority);
-  if (peers.length === 0) return `has the lowest priority (${priority})${among}`;
-  if (peers.some((one) => one.priority < priority || one.over > over)) return undefined;
-  return `is ${exceeds ? 'furthest over' : 'closest to it'} at the lowest priority (${priority})${among}`;
-}
 
 /** When a threshold evicts. Only an agent knows how much of a grace period has passed. */
 export function whenText(outlook: ThresholdOutlook | undefined, knowsGrace: boolean): string {

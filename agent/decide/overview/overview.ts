@@ -9,44 +9,37 @@ import type {
   RecentActions,
 } from '../../model/overview.ts';
 import type { Pod } from '../../model/pod.ts';
+import type { Assumption } from '../../model/verdict.ts';
 import { orderedBy, whereFirst } from '../../text/ordered-by.ts';
 import { candidateOf } from '../eviction/ranking/candidate.ts';
-import { rankingEntries } from '../eviction/ranking/entries.ts';
-import {
-  countedMemoryBytes,
-  countedReadings,
-  type MemoryAccounting,
-} from '../eviction/signals/accounting.ts';
+import { groundsOf } from '../eviction/ranking/entries.ts';
+import { countedMemoryBytes, type MemoryAccounting } from '../eviction/signals/accounting.ts';
 import { usable } from '../eviction/signals/own-pages.ts';
 import { starvedResource } from '../eviction/signals/usage.ts';
-import type { EvictionPolicy } from '../eviction/state/policy.ts';
-import { type EvictionState, INITIAL_EVICTION_STATE } from '../eviction/state/state.ts';
-import { evaluateThresholds } from '../eviction/thresholds/evaluate.ts';
 import type { Place } from '../eviction/verdict/case.ts';
-import { holdLabel, withheldFor } from '../eviction/verdict/reasons.ts';
-import { podName } from '../pods/pod.ts';
+import { holdLabel } from '../eviction/verdict/reasons.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 import { type MemoryTree, numberOrNull, overviewCgroups, overviewTiers } from './cgroups.ts';
+import { joinedCaveats, kubeletCaveat, lookaheadText, whenText } from './next-eviction.ts';
 import {
+  type DecisionInputs,
   type EvictionQueue,
   evictionQueue,
-  joinedCaveats,
-  kubeletCaveat,
-  lookaheadText,
-  whenText,
-} from './next-eviction.ts';
+  queueEntries,
+  type Situation,
+  situationOf,
+  verdictEntry,
+} from './queue.ts';
 import { changePerMinute, type Sample } from './rates.ts';
-import { overviewSignals, type Trends, thresholdOutlooks } from './signals.ts';
+import { overviewSignals, type Trends } from './signals.ts';
 
 /** What an overview is made from. One line of a trace is enough; what is left out is shown as unknown. */
-export interface OverviewInputs extends Omit<Trends, 'memoryTrend'> {
-  readonly observation: Observation;
-  readonly policy: EvictionPolicy;
+export interface OverviewInputs extends DecisionInputs, Omit<Trends, 'memoryTrend'> {
   readonly wallMs: number;
   readonly nodeName?: string | undefined;
-  /** The state after the tick of this observation, and the evictions that the tick withheld. */
-  readonly state?: EvictionState;
+  /** The evictions that the agent's tick withheld. */
   readonly withheld?: readonly Withheld[];
+  readonly assumes?: readonly Assumption[];
   readonly agent?: OverviewAgent;
   readonly psi?: Pressure | null | undefined;
   readonly tree?: MemoryTree | undefined;
@@ -56,11 +49,13 @@ export interface OverviewInputs extends Omit<Trends, 'memoryTrend'> {
 
 /** A node at a glance. The next victim is chosen by the code that evicts. */
 export function nodeOverview(inputs: OverviewInputs): NodeOverview {
-  const { policy, state = INITIAL_EVICTION_STATE, tree } = inputs;
-  const observation = countedObservation(inputs);
-  const { statuses, conditions } = evaluateThresholds(state, observation, policy);
-  const outlooks = thresholdOutlooks(statuses, observation, { ...inputs, memoryTrend: state.memory.trend });
-  const queue = evictionQueue(outlooks, { state, observation, policy });
+  const { policy, tree, assumes = [] } = inputs;
+  const situation = situationOf(inputs);
+  const { observation, outlooks, conditions } = situation;
+  const served = evictionQueue(situation);
+  const verdict = verdictEntry(served);
+  const queue = shownQueue(served, situation);
+  const { signal, pod, why } = queue === served ? verdict : verdictEntry(queue);
   const cgroups = tree === undefined ? new Map<string, OverviewCgroup>() : overviewCgroups(tree);
   const pods = overviewPods(queue, cgroups, inputs);
   return {
@@ -68,26 +63,34 @@ export function nodeOverview(inputs: OverviewInputs): NodeOverview {
     signals: overviewSignals(observation.readings, outlooks, inputs),
     conditions,
     next: {
-      signal: queue.rules.signal,
+      signal,
       severity: queue.outlook?.severity ?? 'ok',
-      pod: queue.next === undefined ? null : podName(queue.next.pod),
-      why: queue.why,
+      pod,
+      why,
       when: `${whenText(queue.outlook, inputs.state !== undefined)}${lookaheadText(queue.outlook, observation.readings, policy)}`,
-      caveat: joinedCaveats(kubeletCaveat(outlooks, observation.readings), caveatOf(queue, inputs)),
+      caveat: joinedCaveats(
+        queue === served ? null : `no pod is evicted for ${verdict.signal}: ${verdict.why}`,
+        kubeletCaveat(outlooks, observation.readings),
+        caveatOf(queue, inputs),
+      ),
     },
+    verdict,
+    assumes,
     pods,
     tiers: tree === undefined ? [] : overviewTiers(pods, cgroups, tree.layout),
   };
 }
 
-/** The observation with its memory counted as the policy says. */
-export function countedObservation({ observation, policy }: OverviewInputs): Observation {
-  return { ...observation, readings: countedReadings(observation.readings, policy.accounting) };
+/** A full disk for which no pod can be evicted may last for days, and must not hide who is next for memory. */
+function shownQueue(served: EvictionQueue, situation: Situation): EvictionQueue {
+  if (served.hold === undefined || starvedResource(served.rules.signal) === 'memory') return served;
+  const memory = evictionQueue(situation, 'memory.available');
+  return memory.hold === undefined && memory.outlook !== undefined ? memory : served;
 }
 
 function givenFields(
   inputs: OverviewInputs,
-): Omit<NodeOverview, 'signals' | 'conditions' | 'next' | 'pods' | 'tiers'> {
+): Omit<NodeOverview, 'signals' | 'conditions' | 'next' | 'verdict' | 'assumes' | 'pods' | 'tiers'> {
   const memory = inputs.observation.readings.get('memory.available');
   return {
     atMs: inputs.wallMs,
@@ -104,32 +107,31 @@ function givenFields(
   };
 }
 
-function caveatOf(
-  { rules, why, hold }: EvictionQueue,
-  { agent, withheld = [] }: OverviewInputs,
-): string | null {
+function caveatOf({ rules, hold }: EvictionQueue, { agent, withheld = [] }: OverviewInputs): string | null {
   if (agent !== undefined && agent.evictions !== 'on') {
     const mode = agent.evictions === 'dry' ? 'nodeqos only logs it' : 'nodeqos evicts no pod';
     return agent.evictionsBecause === null ? mode : `${mode}: ${agent.evictionsBecause}`;
   }
-  const obstacle =
-    (hold && withheldFor(hold)) ??
-    withheld.find((one) => one.signal === rules.signal && one.pod === undefined && one.waitsFor !== 'sample');
-  return obstacle === undefined || obstacle.why === why ? null : obstacle.why;
+  if (hold !== undefined) return null;
+  const obstacle = withheld.find(
+    (one) => one.signal === rules.signal && one.pod === undefined && one.waitsFor !== 'sample',
+  );
+  return obstacle?.why ?? null;
 }
 
 function overviewPods(
-  { queue, next, rules }: EvictionQueue,
+  judged: EvictionQueue,
   cgroups: ReadonlyMap<string, OverviewCgroup>,
   { observation: { usage = new Map() }, tree, samples = [] }: OverviewInputs,
 ): readonly OverviewPod[] {
+  const { queue, next, rules } = judged;
   const ranking = queue.toSorted(
     orderedBy<Place>(
       whereFirst(({ candidate }) => candidate === next),
       whereFirst(({ hold }) => hold === undefined),
     ),
   );
-  const reasons = rankingEntries(ranking, rules).map(({ why }) => why);
+  const reasons = queueEntries({ ...judged, queue: ranking }).map(({ why }) => why);
   const memoryRules =
     starvedResource(rules.signal) === 'memory'
       ? undefined
@@ -145,7 +147,9 @@ function overviewPods(
       priority,
       turn: hold === undefined ? index + 1 : null,
       exemption: hold === undefined ? null : holdLabel(hold),
+      reason: hold?.kind ?? null,
       why: reasons[index] ?? '',
+      grounds: groundsOf({ candidate, hold }, rules),
       workingSetBytes: numberOrNull(memory.usage),
       requestBytes: Number(memory.request ?? 0n),
       overRequestBytes: memory.usage === undefined ? null : Number(memory.over),

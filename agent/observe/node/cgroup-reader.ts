@@ -19,11 +19,10 @@ export class CgroupReader {
 
   /** The text of a file; undefined if there is none. `pod` is namespace/name, for the warning. */
   text(cgroup: string, file: string, pod: string | null, consequence: string): string | undefined {
-    const path = cgroup === '' ? file : `${cgroup}/${file}`;
-    const read = this.#cgroups.readFile(path);
+    const read = this.#cgroups.readFile(pathOf(cgroup, file));
     if (read.kind === 'read') return read.text;
     const cause = read.kind === 'missing' ? 'is not there' : `could not be read (${read.code})`;
-    this.#warn('unreadable-file', cgroup, pod, `${this.#cgroups.nameOf(path)} ${cause}: ${consequence}`);
+    this.#warn('unreadable-file', { cgroup, file, pod }, `${cause}: ${consequence}`);
     return undefined;
   }
 
@@ -33,12 +32,7 @@ export class CgroupReader {
     if (text === undefined) return undefined;
     const counter = parseCounter(text);
     if (counter === undefined) {
-      this.#warn(
-        'unreadable-file',
-        cgroup,
-        pod,
-        `${this.#nameOf(cgroup, file)} holds no number: ${consequence}`,
-      );
+      this.#warn('unreadable-file', { cgroup, file, pod }, `holds no number: ${consequence}`);
     }
     return counter;
   }
@@ -62,22 +56,27 @@ export class CgroupReader {
     }
     const missing = needed.filter((key) => values[key] === undefined);
     if (missing.length > 0) {
-      const file = this.#nameOf(cgroup, 'memory.stat');
       this.#warn(
         'memory-stat-incomplete',
-        cgroup,
-        pod,
-        `${file} has no ${missing.join(', ')}: ${consequence}`,
+        { cgroup, file: 'memory.stat', pod },
+        `has no ${missing.join(', ')}: ${consequence}`,
       );
     }
     return values;
   }
 
-  #nameOf(cgroup: string, file: string): string {
-    return this.#cgroups.nameOf(cgroup === '' ? file : `${cgroup}/${file}`);
+  #warn(code: string, { cgroup, file, pod }: PodFile, fault: string): void {
+    const path = pathOf(cgroup, file);
+    this.warnings.push({ code, message: `${this.#cgroups.nameOf(path)} ${fault}`, cgroup, pod, path });
   }
+}
 
-  #warn(code: string, cgroup: string, pod: string | null, message: string): void {
-    this.warnings.push({ code, message, cgroup, pod });
-  }
+interface PodFile {
+  readonly cgroup: string;
+  readonly file: string;
+  readonly pod: string | null;
+}
+
+function pathOf(cgroup: string, file: string): string {
+  return cgroup === '' ? file : `${cgroup}/${file}`;
 }

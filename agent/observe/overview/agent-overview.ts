@@ -1,6 +1,8 @@
 import * as z from 'zod';
 import { SIGNALS } from '../../../config/signal.ts';
+import type { Hold } from '../../model/hold.ts';
 import type { NodeOverview } from '../../model/overview.ts';
+import { ASSUMPTIONS } from '../../model/verdict.ts';
 import { askAgent } from '../agent/running-agent.ts';
 
 /** The agent gathers an overview only in its spare time. */
@@ -28,6 +30,8 @@ const limit = z.union([known, z.literal('max')]);
 const signal = z.enum(SIGNALS);
 const severity = z.enum(['ok', 'near', 'met']);
 const qosClass = z.enum(['Guaranteed', 'Burstable', 'BestEffort']);
+/** A newer agent may know more kinds. */
+const reason = z.custom<Hold['kind']>((kind) => typeof kind === 'string').nullable();
 const cgroup = z.object({
   currentBytes: known,
   minBytes: limit,
@@ -52,7 +56,9 @@ const pod = z.object({
   priority: number,
   turn: known,
   exemption: text.nullable(),
+  reason: reason.exactOptional(),
   why: text,
+  grounds: text.exactOptional(),
   workingSetBytes: known,
   requestBytes: number,
   overRequestBytes: known,
@@ -89,6 +95,17 @@ const overviewSchema = z.object({
   stallPercent: known,
   conditions: z.array(z.enum(['MemoryPressure', 'DiskPressure', 'PIDPressure'])),
   next: z.object({ signal, severity, pod: text.nullable(), why: text, when: text, caveat: text.nullable() }),
+  verdict: z
+    .object({
+      signal,
+      threshold: z.enum(['hard', 'soft']).nullable(),
+      state: z.enum(['due', 'grace', 'ahead']),
+      pod: text.nullable(),
+      reason,
+      why: text,
+    })
+    .exactOptional(),
+  assumes: z.array(z.enum(ASSUMPTIONS)).default([]),
   pods: z.array(pod),
   tiers: z.array(
     cgroup.extend({ tier: z.union([z.literal('kubepods'), qosClass]), pods: number, requestBytes: number }),

@@ -11,10 +11,10 @@ import { type EvictionState, INITIAL_EVICTION_STATE } from '../../decide/evictio
 import { Announcer } from '../../decide/forecast/announcer.ts';
 import { forecastEntry } from '../../decide/forecast/describe.ts';
 import { Forecaster } from '../../decide/forecast/forecaster.ts';
+import type { DecisionInputs } from '../../decide/overview/queue.ts';
 import type { EvictionDecision, PressureOrder, StorageLimit } from '../../model/eviction.ts';
 import type { ForecastEntry } from '../../model/forecast.ts';
 import type { Observation } from '../../model/observation.ts';
-import type { DecisionInputs } from '../shortage.ts';
 
 /** A simulated eviction in the output of `replay`. */
 export interface ReplayedEviction {

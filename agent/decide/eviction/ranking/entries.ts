@@ -30,22 +30,38 @@ export interface RankedPod {
   /** Why it ranks before the other pods that exceed their requests, whatever its priority. */
   readonly firstBecause?: string;
   readonly critical: boolean;
+  /** Whether nothing of its own spares it. The verdict says whether the node as a whole is spared. */
   readonly evictable: boolean;
+  /** What spares it; null if it is evictable. */
+  readonly reason: Hold['kind'] | null;
   readonly why: string;
 }
 
-/** Report entries, with reasons, for a queue or a prefix of one. */
-export function rankingEntries(queue: readonly Place[], rules: RankingRules): readonly RankedPod[] {
-  let evictableCount = 0;
-  return queue.map(({ candidate, hold }, index) => {
-    if (hold === undefined) evictableCount += 1;
-    const why =
-      hold === undefined ? rankReason(candidate, rules, evictableCount) : skipReason(candidate, rules, hold);
-    return rankedPod(candidate, index + 1, hold === undefined, why);
+/** Report entries, with reasons, for a queue or a prefix of one. `isHeld`: no pod is evicted, whatever its turn. */
+export function rankingEntries(
+  queue: readonly Place[],
+  rules: RankingRules,
+  isHeld = false,
+): readonly RankedPod[] {
+  let turn = 0;
+  return queue.map((place, index) => {
+    const grounds = groundsOf(place, rules);
+    if (place.hold !== undefined) return rankedPod(place, index + 1, grounds);
+    turn += 1;
+    return rankedPod(
+      place,
+      index + 1,
+      `${grounds}; ${ordinal(turn)} ${isHeld ? 'in line' : 'to be evicted'}`,
+    );
   });
 }
 
-function rankedPod(candidate: Candidate, rank: number, evictable: boolean, why: string): RankedPod {
+/** An entry's `why` without the pod's turn. */
+export function groundsOf({ candidate, hold }: Place, rules: RankingRules): string {
+  return hold === undefined ? rankReason(candidate, rules) : skipReason(candidate, rules, hold);
+}
+
+function rankedPod({ candidate, hold }: Place, rank: number, why: string): RankedPod {
   const { pod, usage, request } = candidate;
   const hasExcess = usage !== undefined && request !== undefined;
   return {
@@ -62,7 +78,8 @@ function rankedPod(candidate: Candidate, rank: number, evictable: boolean, why: 
     overRequest: hasExcess ? candidate.over : null,
     ...(candidate.firstBecause === undefined ? {} : { firstBecause: candidate.firstBecause }),
     critical: isCritical(pod),
-    evictable,
+    evictable: hold === undefined,
+    reason: hold?.kind ?? null,
     why,
   };
 }
@@ -71,10 +88,9 @@ function groupFields({ pod, group }: Candidate): Pick<RankedPod, 'group' | 'ownP
   return group === undefined ? {} : { group: group.name, ownPriority: priorityOf(pod) };
 }
 
-/** Explains an evictable pod's rank. `turn` is its 1-based position among the evictable pods. */
-function rankReason(candidate: Candidate, rules: RankingRules, turn: number): string {
+function rankReason(candidate: Candidate, rules: RankingRules): string {
   const promotion = candidate.firstBecause === undefined ? '' : `; ${candidate.firstBecause}`;
-  return `${consumption(candidate, rules)}${promotion}; ${priorityText(candidate)}; ${ordinal(turn)} to be evicted`;
+  return `${consumption(candidate, rules)}${promotion}; ${priorityText(candidate)}`;
 }
 
 /** Explains why a pod is skipped, with its usage. "unmeasured" is not repeated when it is the reason itself. */

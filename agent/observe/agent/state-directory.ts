@@ -1,4 +1,4 @@
-import type { NodeRoot } from '../../observe/node/root.ts';
+import type { NodeRoot } from '../node/root.ts';
 
 export const DEFAULT_STATE_DIRECTORY = '/var/lib/nodeqos';
 

@@ -1,0 +1,133 @@
+// Which verdict a command shows: that of the threshold which the agent serves first.
+import type { NodeCondition, Signal } from '../../../config/signal.ts';
+import type { Observation } from '../../model/observation.ts';
+import type { VerdictEntry } from '../../model/verdict.ts';
+import type { Candidate, RankingRules } from '../eviction/ranking/candidate.ts';
+import { groundsOf, type RankedPod, rankingEntries } from '../eviction/ranking/entries.ts';
+import { countedReadings } from '../eviction/signals/accounting.ts';
+import { amountText, isInBytes } from '../eviction/signals/usage.ts';
+import type { EvictionPolicy } from '../eviction/state/policy.ts';
+import { type EvictionState, INITIAL_EVICTION_STATE } from '../eviction/state/state.ts';
+import { evaluateThresholds } from '../eviction/thresholds/evaluate.ts';
+import type { Context } from '../eviction/verdict/case.ts';
+import { withheldFor } from '../eviction/verdict/reasons.ts';
+import { type Verdict, verdict } from '../eviction/verdict/verdict.ts';
+import { podName } from '../pods/pod.ts';
+import { type ThresholdOutlook, type Trends, thresholdOutlooks } from './signals.ts';
+
+/** The inputs of one eviction decision. */
+export interface DecisionInputs {
+  /** The state after the tick of this observation; absent without an agent. */
+  readonly state?: EvictionState;
+  readonly observation: Observation;
+  readonly policy: EvictionPolicy;
+}
+
+/** A node at one moment, and where its thresholds stand. */
+export interface Situation extends Context {
+  readonly outlooks: readonly ThresholdOutlook[];
+  readonly conditions: readonly NodeCondition[];
+}
+
+/** Without an agent's state, the observation is taken for that of a first tick. */
+export function situationOf(inputs: DecisionInputs & Omit<Trends, 'memoryTrend'>): Situation {
+  const { policy, state: before = INITIAL_EVICTION_STATE } = inputs;
+  const observation = countedObservation(inputs);
+  const { statuses, conditions, firstSeenMs, pastGrace, memory } = evaluateThresholds(
+    before,
+    observation,
+    policy,
+  );
+  const state = inputs.state ?? { ...before, firstSeenMs, pastGrace, memory, layout: observation.layout };
+  const outlooks = thresholdOutlooks(statuses, observation, { ...inputs, memoryTrend: before.memory.trend });
+  return { state, observation, policy, outlooks, conditions };
+}
+
+/** The observation with its memory counted as the policy says. */
+export function countedObservation({ observation, policy }: DecisionInputs): Observation {
+  return { ...observation, readings: countedReadings(observation.readings, policy.accounting) };
+}
+
+/** The pods in the order in which the agent would take them at one threshold. */
+export interface EvictionQueue extends Verdict {
+  /** undefined: the signal has no threshold, or no reading. */
+  readonly outlook: ThresholdOutlook | undefined;
+}
+
+/** The queue of the most urgent threshold: of one signal, or of any. Like the agent, it goes on to the next if that evicts no pod. */
+export function evictionQueue(situation: Situation, signal?: Signal): EvictionQueue {
+  const [mostUrgent, ...others] = situation.outlooks.filter(
+    ({ threshold }) => signal === undefined || threshold.signal === signal,
+  );
+  const queueAt = (outlook: ThresholdOutlook | undefined): EvictionQueue => ({
+    ...verdict(outlook?.threshold.signal ?? signal ?? 'memory.available', outlook?.threshold, situation),
+    outlook,
+  });
+  const first = queueAt(mostUrgent);
+  if (first.hold === undefined) return first;
+  for (const outlook of others.filter((one) => isRival(one, stateOf(mostUrgent)))) {
+    const queue = queueAt(outlook);
+    if (queue.hold === undefined) return queue;
+  }
+  return first;
+}
+
+/** While a threshold is met, the answer is about that shortage and not about a later one. */
+function isRival(outlook: ThresholdOutlook, state: VerdictEntry['state']): boolean {
+  if (state !== 'ahead') return stateOf(outlook) === state;
+  return outlook.severity !== 'ok' || outlook.threshold.signal === 'memory.available';
+}
+
+function stateOf(outlook: ThresholdOutlook | undefined): VerdictEntry['state'] {
+  if (outlook?.severity !== 'met') return 'ahead';
+  return outlook.evictsInMs === 0 ? 'due' : 'grace';
+}
+
+export function verdictEntry({ queue, next, hold, rules, outlook }: EvictionQueue): VerdictEntry {
+  const occasion = { signal: rules.signal, threshold: outlook?.type ?? null, state: stateOf(outlook) };
+  if (hold !== undefined || next === undefined)
+    return {
+      ...occasion,
+      pod: null,
+      reason: hold?.kind ?? null,
+      why: hold === undefined ? '' : withheldFor(hold).why,
+    };
+  const others = queue.flatMap((one) =>
+    one.hold === undefined && one.candidate !== next ? one.candidate : [],
+  );
+  return { ...occasion, pod: podName(next.pod), reason: null, why: whyFirst(next, others, rules) };
+}
+
+/** The queue's entries. While no pod is evicted, none of them says that it will be. */
+export function queueEntries({ queue, rules, hold }: Verdict): readonly RankedPod[] {
+  return rankingEntries(queue, rules, hold !== undefined);
+}
+
+/** Names what sets the victim apart from the other evictable pods. Where no single number does, it is the sentence of `rank`. */
+function whyFirst(victim: Candidate, others: readonly Candidate[], rules: RankingRules): string {
+  const { usage, request = 0n } = victim;
+  const distinction = victim.firstBecause ?? distinctionOf(victim, others);
+  if (usage === undefined || !isInBytes(rules.signal) || distinction === undefined)
+    return groundsOf({ candidate: victim, hold: undefined }, rules);
+  const text = (amount: bigint): string => amountText(rules.signal, amount);
+  if (request === 0n) return `uses ${text(usage)} without a request; ${distinction}`;
+  const excess = victim.exceeds ? `${text(usage - request)} over` : `${text(usage)}, within`;
+  return `uses ${excess} its request of ${text(request)}; ${distinction}`;
+}
+
+function distinctionOf(
+  { exceeds, priority, over }: Candidate,
+  others: readonly Candidate[],
+): string | undefined {
+  if (others.length === 0) return 'no other pod can be evicted';
+  if (!exceeds && others.some((one) => one.exceeds)) return undefined;
+  const rivals = others.filter((one) => one.exceeds === exceeds);
+  if (rivals.length === 0) return 'no other evictable pod is over its request';
+  const among = exceeds
+    ? ` of the ${rivals.length + 1} evictable pods over their requests`
+    : ', and no evictable pod is over its request';
+  const peers = rivals.filter((one) => one.priority <= priority);
+  if (peers.length === 0) return `has the lowest priority (${priority})${among}`;
+  if (peers.some((one) => one.priority < priority || one.over > over)) return undefined;
+  return `is ${exceeds ? 'furthest over' : 'closest to it'} at the lowest priority (${priority})${among}`;
+}

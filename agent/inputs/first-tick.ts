@@ -1,0 +1,74 @@
+import type { Warning } from '../../cgroup/warning.ts';
+import type { EvictionPolicy } from '../decide/eviction/state/policy.ts';
+import { coverageWarnings, type ListCoverage } from '../decide/pods/list-coverage.ts';
+import type { Compatibility } from '../decide/pods/resources.ts';
+import type { Observation } from '../model/observation.ts';
+import type { Assumption } from '../model/verdict.ts';
+import { canSeeStopFile, findStopFile } from '../observe/agent/stop-file.ts';
+import { stateDirectoryIn } from '../observe/agent/state-directory.ts';
+import { systemClock } from '../observe/node/system-clock.ts';
+import { coverageOf, type LoadedNode } from './load-node.ts';
+import type { LoadContext } from './question.ts';
+import { policyOf } from './thresholds.ts';
+import { loadReadings, loadUsage, warnIfStale } from './usage.ts';
+
+/** A node as an agent that has just started would see it. */
+export interface FirstTick {
+  readonly observation: Observation;
+  readonly policy: EvictionPolicy;
+  readonly assumes: readonly Assumption[];
+  readonly warnings: Readonly<Record<'ofList' | 'ofSignals' | 'ofUsage', readonly Warning[]>>;
+}
+
+const WITHOUT_HISTORY: readonly Assumption[] = [
+  'no-eviction-under-way',
+  'no-eviction-refused',
+  'no-limit-reached',
+];
+
+/** Samples the signals and the pods' usage, for every command that asks for a verdict. Throws Failure. */
+export function firstTickOf(
+  node: LoadedNode,
+  context: LoadContext,
+  compat: Compatibility = 'nodeqos',
+): FirstTick {
+  const { readings, warnings: ofSignals } = loadReadings(node);
+  const { usage, layout, warnings: ofUsage } = loadUsage(node, compat);
+  warnIfStale(node, readings, context);
+  const coverage = coverageOf(node, usage);
+  const stateDirectory = stateDirectoryOf(node);
+  const seesStopFile = stateDirectory !== undefined && canSeeStopFile(stateDirectory);
+  return {
+    observation: {
+      atMs: systemClock.nowMs(),
+      readings,
+      pods: node.pods,
+      usage,
+      layout,
+      unlistedPods: coverage.unlisted.length,
+      ...(compat === 'nodeqos' && unusableList(node, coverage)),
+      stopFile: seesStopFile ? findStopFile(stateDirectory) : undefined,
+    },
+    policy: policyOf(node, readings, compat),
+    assumes: seesStopFile ? WITHOUT_HISTORY : [...WITHOUT_HISTORY, 'no-stop-file'],
+    warnings: {
+      ofList: node.podSnapshot === undefined ? [] : coverageWarnings(coverage),
+      ofSignals,
+      ofUsage,
+    },
+  };
+}
+
+/** The agent rejects the list of another node, and then has none. */
+function unusableList(
+  { podSnapshot, pods }: LoadedNode,
+  { foreign }: ListCoverage,
+): Pick<Observation, 'podsAgeMs' | 'podsError'> {
+  if (podSnapshot === undefined) return { podsAgeMs: Infinity };
+  return foreign === undefined || pods.length === 0 ? {} : { podsAgeMs: Infinity, podsError: foreign };
+}
+
+/** undefined on a captured node and offline, where no agent runs. */
+export function stateDirectoryOf({ root, nodeqos }: LoadedNode): string | undefined {
+  return root && stateDirectoryIn(root, nodeqos.stateDir);
+}

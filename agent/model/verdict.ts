@@ -1,0 +1,28 @@
+import type { Signal } from '../../config/signal.ts';
+import type { Hold } from './hold.ts';
+
+/** Who is evicted for a signal, or why nobody is, as documents carry it. */
+export interface VerdictEntry {
+  readonly signal: Signal;
+  /** The threshold that it is given for; null if the signal has none, or no reading. */
+  readonly threshold: 'hard' | 'soft' | null;
+  /** `due`: that threshold evicts now. `grace`: it is met, and in its grace period. `ahead`: it is not met. */
+  readonly state: 'due' | 'grace' | 'ahead';
+  /** `namespace/name`; null: no pod is evicted. */
+  readonly pod: string | null;
+  /** Why none is; null if one is. */
+  readonly reason: Hold['kind'] | null;
+  /** Why this pod and not the one after it, or why none. */
+  readonly why: string;
+}
+
+/** What is taken for granted where the agent would know. */
+export const ASSUMPTIONS = [
+  'no-eviction-under-way',
+  'no-earlier-eviction',
+  'no-eviction-refused',
+  'no-limit-reached',
+  'no-stop-file',
+] as const;
+
+export type Assumption = (typeof ASSUMPTIONS)[number];

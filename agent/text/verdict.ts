@@ -1,0 +1,31 @@
+import type { Assumption, VerdictEntry } from '../model/verdict.ts';
+
+const ASSUMED: Readonly<Record<Assumption, string>> = {
+  'no-eviction-under-way': 'no eviction under way',
+  'no-earlier-eviction': 'no eviction before the trace',
+  'no-eviction-refused': 'none refused',
+  'no-limit-reached': 'no limit reached',
+  'no-stop-file': 'no stop file',
+};
+
+export function assumptionsText(assumes: readonly Assumption[]): string {
+  return assumes.map((one) => ASSUMED[one]).join(', ');
+}
+
+/** One line; none where nothing is assumed. */
+export function assumptionLines(assumes: readonly Assumption[]): readonly string[] {
+  return assumes.length === 0 ? [] : [`Assumed: ${assumptionsText(assumes)}.`];
+}
+
+/** The first half of a verdict's sentence. */
+export function occasionText({ signal, threshold, state }: VerdictEntry): string {
+  if (state === 'ahead' || threshold === null) return `When ${signal} falls below its threshold`;
+  return state === 'due'
+    ? `Now that ${signal} meets its ${threshold} threshold`
+    : `If ${signal} stays below its soft threshold`;
+}
+
+export function verdictSentence(entry: VerdictEntry): string {
+  const outcome = entry.pod === null ? 'no pod is evicted' : `${entry.pod} is evicted first`;
+  return `${occasionText(entry)}, ${outcome}: ${entry.why}.`;
+}
