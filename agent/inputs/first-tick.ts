@@ -4,8 +4,8 @@ import { coverageWarnings, type ListCoverage } from '../decide/pods/list-coverag
 import type { Compatibility } from '../decide/pods/resources.ts';
 import type { Observation } from '../model/observation.ts';
 import type { Assumption } from '../model/verdict.ts';
-import { canSeeStopFile, findStopFile } from '../observe/agent/stop-file.ts';
 import { stateDirectoryIn } from '../observe/agent/state-directory.ts';
+import { canSeeStopFile, findStopFile } from '../observe/agent/stop-file.ts';
 import { systemClock } from '../observe/node/system-clock.ts';
 import { coverageOf, type LoadedNode } from './load-node.ts';
 import type { LoadContext } from './question.ts';

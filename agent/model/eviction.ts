@@ -36,9 +36,20 @@ export interface EvictionCandidate {
   readonly overRequest: bigint | null;
   /** Why it ranks before the other pods that exceed their requests, whatever its priority. */
   readonly firstBecause?: string;
+  readonly firstBy?: Promoter;
+  /** Its class could not be resolved, so `priority` is a guess. */
+  readonly isPriorityUnknown?: true;
+  /** The active page cache in `usage`, where that is half of it or more. */
+  readonly pageCacheBytes?: bigint;
+  /** Whether nothing of its own spares it. */
   readonly evictable: boolean;
+  /** What spares it; null if it is evictable. Absent from a record that has its reasons in words only. */
+  readonly reason?: Hold['kind'] | null;
   readonly why: string;
 }
+
+/** What moves a pod up the ranking: `evict: first` from either source, or a stall at memory.high. */
+export type Promoter = 'annotation' | 'rule' | 'stuck';
 
 /** The node's state when an eviction was decided, beyond the threshold's signal. */
 export interface EvictionEvidence {

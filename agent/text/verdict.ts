@@ -26,6 +26,8 @@ export function occasionText({ signal, threshold, state }: VerdictEntry): string
 }
 
 export function verdictSentence(entry: VerdictEntry): string {
+  // Its own words say that no pod is evicted.
+  if (entry.reason === 'all-spared') return `${occasionText(entry)}, ${entry.why}.`;
   const outcome = entry.pod === null ? 'no pod is evicted' : `${entry.pod} is evicted first`;
   return `${occasionText(entry)}, ${outcome}: ${entry.why}.`;
 }

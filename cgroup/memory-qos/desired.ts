@@ -109,6 +109,18 @@ function push(
 ): void {
   if (value === undefined) return;
   const { level, namespace, pod, uid, container, qosClass, cgroup } = owner;
-  const { limit: desired, reason } = value;
-  values.push({ level, namespace, pod, uid, container, qosClass, cgroup, file, desired, reason });
+  const { limit: desired, reason, needsCapacity } = value;
+  values.push({
+    level,
+    namespace,
+    pod,
+    uid,
+    container,
+    qosClass,
+    cgroup,
+    file,
+    desired,
+    reason,
+    ...(needsCapacity && { needsCapacity }),
+  });
 }

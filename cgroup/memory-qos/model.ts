@@ -80,6 +80,8 @@ export interface DesiredValue {
   readonly desired: Limit;
   /** The formula with its numbers. */
   readonly reason: string;
+  /** `desired` is `max` only because the node's capacity is not known. */
+  readonly needsCapacity?: true;
 }
 
 export interface QosInputs {

@@ -1,7 +1,7 @@
 import type { Override } from '../../config/nodeqos/overrides.ts';
 import { compareLimits, type Limit, toKernelLimit } from '../tree/memory-files.ts';
 import type { QosContainer, QosInputs, QosPod } from './model.ts';
-import { CAPACITY_NOT_KNOWN, containerThrottling, type ExplainedLimit, podThrottling } from './throttling.ts';
+import { containerThrottling, type ExplainedLimit, podThrottling } from './throttling.ts';
 
 /** memory.high of one cgroup by the formula. */
 type Formula = (inputs: QosInputs) => ExplainedLimit;
@@ -69,7 +69,7 @@ function withinBounds(
   const raised = compareLimits(value.limit, floor.limit) < 0 ? floor : value;
   if (bounds.maxThrottlingFactor === 1) return raised;
   const ceiling = formula(withFactor(inputs, bounds.maxThrottlingFactor));
-  return ceiling.reason === CAPACITY_NOT_KNOWN || compareLimits(raised.limit, ceiling.limit) > 0
+  return ceiling.needsCapacity === true || compareLimits(raised.limit, ceiling.limit) > 0
     ? withNote(ceiling, `${source}, capped by overrides.annotations.maxThrottlingFactor`)
     : raised;
 }
@@ -78,7 +78,7 @@ function withFactor(inputs: QosInputs, memoryThrottlingFactor: number): QosInput
   return { ...inputs, policy: { ...inputs.policy, memoryThrottlingFactor } };
 }
 
-/** Callers recognise an unknown value by its reason, so that one stays as it is. */
+/** An override says nothing of a value that is not known. */
 function withNote(value: ExplainedLimit, note: string): ExplainedLimit {
-  return value.reason === CAPACITY_NOT_KNOWN ? value : { ...value, reason: `${value.reason}; ${note}` };
+  return value.needsCapacity === true ? value : { ...value, reason: `${value.reason}; ${note}` };
 }

@@ -6,6 +6,8 @@ import { releaseRules } from './releases.ts';
 export interface ExplainedLimit {
   readonly limit: Limit;
   readonly reason: string;
+  /** It depends on a node capacity that is not known, so its `max` must not be written. */
+  readonly needsCapacity?: true;
 }
 
 interface ThrottlingRule {
@@ -21,9 +23,11 @@ const THROTTLED_BY_POD: ExplainedLimit = {
   limit: 'max',
   reason: "max: no limit of its own; the pod's memory.high applies",
 };
-/** The reason given when a value depends on an unknown node capacity. */
-export const CAPACITY_NOT_KNOWN = 'max: no limit, and node allocatable is not known';
-const NO_CAPACITY: ExplainedLimit = { limit: 'max', reason: CAPACITY_NOT_KNOWN };
+const NO_CAPACITY: ExplainedLimit = {
+  limit: 'max',
+  reason: 'max: no limit, and node allocatable is not known',
+  needsCapacity: true,
+};
 
 /**
  * memory.high of a container: the kubelet's value, but none in a Guaranteed pod. The kubelet looks at the container alone, and

@@ -77,6 +77,7 @@ function plannedItem(value: DesiredValue, current: Limit | undefined, action: Pl
       desired: formatLimit(desired),
       action,
       reason,
+      ...(value.needsCapacity && { needsCapacity: true }),
     },
     change: { cgroup, file, from: current ?? kernelDefault(file), to: desired },
   };

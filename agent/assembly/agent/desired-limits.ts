@@ -1,6 +1,5 @@
 import { nodeValues, podValues } from '../../../cgroup/memory-qos/desired.ts';
 import type { DesiredValue, QosPod } from '../../../cgroup/memory-qos/model.ts';
-import { CAPACITY_NOT_KNOWN } from '../../../cgroup/memory-qos/throttling.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { type CgroupSnapshot, readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
@@ -42,8 +41,8 @@ export function desiredLimits(configured: Configured, tree: FileTree): MemoryQos
     qosInputs({ ...configured, pods: [], snapshot, warnings: [] });
   const podInputs = inputsOf();
   // Without the capacity such a value would be `max`, which means unlimited and not unknown.
-  const isWritable = ({ cgroup, reason }: DesiredValue): boolean =>
-    cgroup !== machine.ownNamespaceRoot && reason !== CAPACITY_NOT_KNOWN;
+  const isWritable = ({ cgroup, needsCapacity }: DesiredValue): boolean =>
+    cgroup !== machine.ownNamespaceRoot && needsCapacity !== true;
   const plan = (listed: QosPod, readAtMs: number, before?: PlannedPod): PlannedPod => {
     const { pod: qos, warnings } = withCgroupLimits(listed, { inputs: podInputs, tree });
     const values = qos === before?.qos ? before.values : podValues(qos, podInputs).filter(isWritable);

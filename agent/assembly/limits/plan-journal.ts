@@ -4,8 +4,8 @@ import { type Journal, pruneJournal } from '../../../cgroup/write/journal.ts';
 import { raisedFromBytes, temporaryRecords } from '../../../cgroup/write/temporary.ts';
 import { ownerName } from '../../decide/pods/pod.ts';
 import type { LoadedNode } from '../../inputs/load-node.ts';
-import { humanBytes } from '../../text/human.ts';
 import { stateDirectoryIn } from '../../observe/agent/state-directory.ts';
+import { humanBytes } from '../../text/human.ts';
 
 /** The journal of this boot, from which a plan takes the original values of removed overrides. A plan also works without it. */
 export function journalForPlan({ root, nodeqos, machine, policy }: LoadedNode): {

@@ -1,6 +1,5 @@
 import { resolve } from 'node:path';
 import { reservedCgroups } from '../../../cgroup/memory-qos/allocatable.ts';
-import { CAPACITY_NOT_KNOWN } from '../../../cgroup/memory-qos/throttling.ts';
 import { type CgroupSnapshot, readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
 import { warning } from '../../../cgroup/warning.ts';
 import type { Profile } from '../../../config/nodeqos/settings.ts';
@@ -111,7 +110,7 @@ export function planOfNode(node: LoadedNode): PlanOfNode {
     warnings: [...node.warnings, ...foreignListWarnings(coverage), ...warnings],
   });
   // Without a capacity memory.high would be `max`, which would pass for a real plan.
-  if (plan.entries.some(({ reason }) => reason === CAPACITY_NOT_KNOWN)) {
+  if (plan.entries.some(({ needsCapacity }) => needsCapacity === true)) {
     requireCapacity(node);
   }
   return { plan, snapshot };

@@ -23,7 +23,7 @@ import { type InputRoot, loadRoot } from '../../inputs/root.ts';
 import { type Io, reportWarnings } from '../../io.ts';
 import { type NodeRoot, requireCgroup2 } from '../../observe/node/root.ts';
 import { type ApplyReport, applyResult, dryRunResult, statusOfResults } from './apply-result.ts';
-import { DEFAULT_STATE_DIRECTORY } from './state-directory.ts';
+import { DEFAULT_STATE_DIRECTORY } from '../../observe/agent/state-directory.ts';
 import { thawLeftovers } from './thaw.ts';
 import {
   mountOf,

@@ -6,10 +6,10 @@ import { isFullOrReadOnly, isPermission } from '../../../cgroup/disk/system-erro
 import type { LimitFiles } from '../../../cgroup/tree/limit-port.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import type { Io } from '../../io.ts';
+import { stateDirectoryIn } from '../../observe/agent/state-directory.ts';
 import { readBootId } from '../../observe/node/machine.ts';
 import type { NodeRoot } from '../../observe/node/root.ts';
 import { nodeLimits, type WriterSetting } from './limit-writer.ts';
-import { stateDirectoryIn } from '../../observe/agent/state-directory.ts';
 
 /** The cgroup mount and the state directory of a writable root. */
 export interface WritablePaths {

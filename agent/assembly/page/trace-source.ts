@@ -12,7 +12,7 @@ import type { MemorySample, PageDecision, PageSnapshot } from '../../model/page.
 import { evictionDecision } from '../../report/page/content.ts';
 import { CHART_SAMPLES, isLower, MemoryHistory, memorySample } from '../../report/page/history.ts';
 import type { PageSource } from '../../report/page/routes.ts';
-import type { ReplayedTick } from '../../whatif/replay/replay.ts';
+import { REPLAY_ASSUMES, type ReplayedTick } from '../../whatif/replay/replay.ts';
 import { type ReplayOutput, replayTrace } from '../commands/replay.ts';
 import { shortageOutcome } from './what-if.ts';
 
@@ -57,7 +57,14 @@ export async function traceSource(
     ].sort((a, b) => a.atMs - b.atMs);
     return {
       origin: { kind: 'trace', file: basename(file), momentsMs: moments.map((one) => one.atMs), moment },
-      overview: nodeOverview({ ...inputs, wallMs: atMs, nodeName, samples, warnings }),
+      overview: nodeOverview({
+        ...inputs,
+        wallMs: atMs,
+        nodeName,
+        samples,
+        warnings,
+        assumes: REPLAY_ASSUMES,
+      }),
       memory: digest.memory.samples,
       decisions: digest.decisions.toReversed(),
       plan: { unavailable: 'A trace holds no cgroup limits; a capture does.' },

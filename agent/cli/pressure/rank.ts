@@ -151,7 +151,8 @@ function outcome(signal: Signal, { order, verdicts }: Ranking, screen: Screen): 
 function footnotes({ verdicts }: Ranking, screen: Screen): string {
   if (verdicts === undefined) return '';
   const { verdict, next, assumes } = verdicts;
-  const other = next.state === 'ahead' || next.signal === verdict.signal ? [] : [verdictSentence(next)];
+  const isSame = next.state === verdict.state && next.pod === verdict.pod && next.reason === verdict.reason;
+  const other = next.state === 'ahead' || isSame ? [] : [verdictSentence(next)];
   return [...other, ...assumptionLines(assumes)].map((text) => paragraph(text, screen)).join('');
 }
 

@@ -2,7 +2,9 @@ import { formatDuration } from '../../../config/numbers/duration.ts';
 import { isSignal } from '../../../config/signal.ts';
 import { forecastText } from '../../decide/forecast/describe.ts';
 import type { Screen } from '../../io.ts';
+import type { Assumption } from '../../model/verdict.ts';
 import { counted } from '../../text/human.ts';
+import { assumptionLines } from '../../text/verdict.ts';
 import { visible } from '../../text/visible.ts';
 import {
   type ComparisonSummary,
@@ -26,6 +28,7 @@ export class ReplayTable {
   #ticks = 0;
   #evictions = 0;
   readonly #forecasts: string[] = [];
+  readonly #notes = new Notes();
 
   add(tick: ReplayedTick): void {
     this.#rows.at(tick.atMs);
@@ -35,6 +38,7 @@ export class ReplayTable {
         visible(`Forecast at ${formatDuration(this.#rows.spanMs)}: ${forecastText(forecast)}`),
       );
     }
+    this.#notes.add(tick, this.#rows.spanMs);
     this.#last = tick;
     this.#ticks += 1;
     this.#evictions += evictionsOf(tick).length;
@@ -42,7 +46,7 @@ export class ReplayTable {
 
   text(screen: Screen): string {
     const forecasts = this.#forecasts.map((text) => `${wrapText(text, screen.columns, 2)}\n`).join('');
-    const sum = `${forecasts}${ticksText(this.#ticks, this.#rows)}: ${evictionsText(this.#evictions)}.\n`;
+    const sum = `${forecasts}${this.#notes.text(screen)}${ticksText(this.#ticks, this.#rows)}: ${evictionsText(this.#evictions)}.\n`;
     return this.#rows.isEmpty
       ? `No threshold was past its grace period at any time.\n${sum}`
       : `${this.#rows.text(HEAD, screen)}\n${sum}`;
@@ -52,6 +56,7 @@ export class ReplayTable {
 /** Compares two configurations: a pair of rows whenever a difference begins or changes. */
 export class ComparisonTable {
   readonly #rows = new Rows();
+  readonly #notes = new Notes();
   readonly #names: { readonly a: string; readonly b: string };
   #last: { readonly a: ReplayedTick; readonly b: ReplayedTick } | undefined;
   #summary: ComparisonSummary = NOTHING_COMPARED;
@@ -64,6 +69,8 @@ export class ComparisonTable {
   add(a: ReplayedTick, b: ReplayedTick): void {
     this.#rows.at(a.atMs);
     this.#summary = withComparedTick(this.#summary, a, b);
+    this.#notes.add(a, this.#rows.spanMs, 'A: ');
+    this.#notes.add(b, this.#rows.spanMs, 'B: ');
     const last = this.#last;
     const isNew = last === undefined || !isSameTick(last.a, a) || !isSameTick(last.b, b);
     if (isNew && !isSameTick(a, b)) {
@@ -79,7 +86,7 @@ export class ComparisonTable {
     const { observations, differing, evictionsA, evictionsB } = this.#summary;
     const names = `A is ${this.#names.a}, B is ${this.#names.b}.\n`;
     const evictions = `A: ${evictionsText(evictionsA)}, B: ${evictionsText(evictionsB)}.\n`;
-    const ticks = ticksText(observations, this.#rows);
+    const ticks = `${this.#notes.text(screen)}${ticksText(observations, this.#rows)}`;
     return differing === 0
       ? `${names}${ticks}: the results are the same.\n${evictions}`
       : `${names}\n${this.#rows.text(COMPARED_HEAD, screen)}\n${ticks}: A and B differ in ${differing} of them.\n${evictions}`;
@@ -88,6 +95,27 @@ export class ComparisonTable {
 
 /** The state before the first observation: no pressure and no eviction. */
 const NOTHING: ReplayedTick = { atMs: 0, conditions: [], thresholdsMet: [], evict: null };
+
+/** Each reason why no pod was evicted, with the first time that it applied, and what the replay assumes. Waiting is no reason. */
+class Notes {
+  readonly #lines = new Map<string, string>();
+  #assumes: readonly Assumption[] = [];
+
+  add({ withheld = [], assumes = this.#assumes }: ReplayedTick, sinceMs: number, label = ''): void {
+    this.#assumes = assumes;
+    for (const { signal, why, waitsFor } of withheld) {
+      const key = `${label}${signal} ${why}`;
+      if (waitsFor !== undefined || this.#lines.has(key) || this.#lines.size >= MAX_ROWS) continue;
+      this.#lines.set(key, `${label}No eviction for ${signal}, first at ${formatDuration(sinceMs)}: ${why}.`);
+    }
+  }
+
+  text({ columns }: Screen): string {
+    return [...this.#lines.values(), ...assumptionLines(this.#assumes)]
+      .map((line) => `${wrapText(visible(line), columns, 2)}\n`)
+      .join('');
+  }
+}
 
 /** Timed rows, up to a limit. */
 class Rows {

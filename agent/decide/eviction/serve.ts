@@ -136,22 +136,12 @@ function thresholdOrder(
   };
 }
 
-function evictionCandidate(entry: RankedPod): EvictionCandidate {
-  const { namespace, name, uid, priority, usage, request, overRequest, evictable, why } = entry;
-  const { group, ownPriority, firstBecause } = entry;
-  const promotion = firstBecause === undefined ? {} : { firstBecause };
-  const ofGroup = group === undefined || ownPriority === undefined ? {} : { group, ownPriority };
-  return {
-    namespace,
-    name,
-    uid,
-    priority,
-    ...ofGroup,
-    usage,
-    request,
-    overRequest,
-    ...promotion,
-    evictable,
-    why,
-  };
+function evictionCandidate({
+  rank,
+  qosClass,
+  exceedsRequest,
+  critical,
+  ...recorded
+}: RankedPod): EvictionCandidate {
+  return recorded;
 }

@@ -1,6 +1,6 @@
 import { MIB } from '../../../config/numbers/bytes.ts';
 import type { Signal } from '../../../config/signal.ts';
-import type { EvictionCandidate, StorageLimit } from '../../model/eviction.ts';
+import type { EvictionCandidate, Promoter, StorageLimit } from '../../model/eviction.ts';
 import type { Taint } from '../../model/node.ts';
 import type { RecordedEviction, RecordedShortage } from '../../model/recorded-eviction.ts';
 import { humanBytes } from '../../text/human.ts';
@@ -62,15 +62,14 @@ function usageAdvice(eviction: RecordedEviction, resource: StarvedResource): rea
   return resource !== 'memory' || grew ? [USAGE_ADVICE[resource]] : [];
 }
 
-/** Undefined unless most of the usage was page cache, which records have in words only. */
-function pageCacheAdvice({ why }: EvictionCandidate): readonly Advice[] | undefined {
-  const cache = /\((\S+) of it active page cache/.exec(why)?.[1];
-  if (cache === undefined) return undefined;
+/** Undefined unless most of the usage was page cache. */
+function pageCacheAdvice({ pageCacheBytes }: EvictionCandidate): readonly Advice[] | undefined {
+  if (pageCacheBytes === undefined) return undefined;
   return [
     {
       change: 'node',
       title: "Tell the node's operator",
-      detail: `${cache} of the pod's usage was page cache, which counts as used although the kernel can reclaim it. The operator can leave it out with eviction.availability: honest, as profile: protect does, or reclaim it first with the reclaim settings.`,
+      detail: `${humanBytes(pageCacheBytes)} of the pod's usage was page cache, which counts as used although the kernel can reclaim it. The operator can leave it out with eviction.availability: honest, as profile: protect does, or reclaim it first with the reclaim settings.`,
     },
     {
       change: 'request',
@@ -100,14 +99,13 @@ function keysOf({
   usage,
   request,
   firstBecause,
-  why,
+  isPriorityUnknown,
 }: EvictionCandidate): RankKeys {
   const exceeds = usage !== null && request !== null && usage > request;
   return {
     pod: { namespace, name },
     priority,
-    // Records have this in words only.
-    ...(why.includes('; priority unknown (') ? { isPriorityUnknown: true } : {}),
+    ...(isPriorityUnknown && { isPriorityUnknown }),
     usage: usage ?? undefined,
     request: request ?? undefined,
     exceeds,
@@ -153,33 +151,31 @@ function requestAdvice(
 }
 
 function promotionAdvice(contest: Contest): readonly Advice[] {
-  const { firstBecause, ...plain } = contest.victim;
+  const { firstBecause, firstBy = 'stuck', ...plain } = contest.victim;
   const first = firstInstead(contest, keysOf(plain));
   if (firstBecause === undefined || first === null) return [];
-  const [title, cause] = promotionRemedy(firstBecause);
+  const [title, cause] = PROMOTION_REMEDIES[firstBy];
   const detail = `${cause}: ${firstBecause}. Without that, ${first} would have ranked first instead.`;
   return [{ change: 'promotion', title, detail, firstInstead: first }];
 }
 
 /** Only an annotation is the owner's to remove. */
-function promotionRemedy(firstBecause: string): readonly [title: string, cause: string] {
-  if (firstBecause.startsWith('annotation '))
-    return [
-      'Remove the annotation, unless the pod is meant to be evicted first',
-      'It moved the pod up the ranking',
-    ];
-  return firstBecause.startsWith('overrides.rules')
-    ? [
-        "Ask the node's operator about their rule",
-        "A rule in the node's nodeqos.yaml, which only the operator can change, moved the pod up the ranking",
-      ]
-    : ["Ask the node's operator about throttling", 'The node moved the pod up the ranking'];
-}
+const PROMOTION_REMEDIES: Readonly<Record<Promoter, readonly [title: string, cause: string]>> = {
+  annotation: [
+    'Remove the annotation, unless the pod is meant to be evicted first',
+    'It moved the pod up the ranking',
+  ],
+  rule: [
+    "Ask the node's operator about their rule",
+    "A rule in the node's nodeqos.yaml, which only the operator can change, moved the pod up the ranking",
+  ],
+  stuck: ["Ask the node's operator about throttling", 'The node moved the pod up the ranking'],
+};
 
 /** Empty where no priority helps, as for the only pod over its request, or where the pod's own is not known. */
 function priorityAdvice(contest: Contest): readonly Advice[] {
   const { victim, others } = contest;
-  if (keysOf(victim).isPriorityUnknown === true) return [];
+  if (victim.isPriorityUnknown === true) return [];
   const priority = Math.max(victim.priority, others[0]?.priority ?? 0) + 1;
   const first = firstInstead(contest, keysOf({ ...victim, priority }));
   if (first === null || priority > HIGHEST_USER_PRIORITY) return [];

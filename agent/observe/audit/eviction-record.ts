@@ -1,6 +1,8 @@
 import * as z from 'zod';
 import { SIGNALS } from '../../../config/signal.ts';
 import type { RecordedEviction, RecordedForecast } from '../../model/recorded-eviction.ts';
+import { holdKind } from '../agent/hold-kind.ts';
+import { withFieldsFromWords } from './worded-candidate.ts';
 
 const integer = z.union([
   z.bigint(),
@@ -16,10 +18,14 @@ const candidate = z.object({
   priority: z.number(),
   group: z.string().exactOptional(),
   firstBecause: z.string().exactOptional(),
+  firstBy: z.enum(['annotation', 'rule', 'stuck']).exactOptional(),
+  isPriorityUnknown: z.literal(true).exactOptional(),
+  pageCacheBytes: integer.exactOptional(),
   usage: integer.nullable(),
   request: integer.nullable(),
   overRequest: integer.nullable(),
   evictable: z.boolean(),
+  reason: holdKind.nullable().exactOptional(),
   why: z.string(),
 });
 
@@ -50,7 +56,7 @@ const EVICTION = z.object({
   controller: z.string().nullish(),
   memoryLimitBytes: integer.optional(),
   message: z.string(),
-  rank: z.array(candidate),
+  rank: z.array(candidate.transform(withFieldsFromWords)),
   evictor: z.string(),
   attempt: z.number().optional(),
   gracePeriodSeconds: z.number(),

@@ -1,8 +1,8 @@
 import * as z from 'zod';
 import { SIGNALS } from '../../../config/signal.ts';
-import type { Hold } from '../../model/hold.ts';
 import type { NodeOverview } from '../../model/overview.ts';
 import { ASSUMPTIONS } from '../../model/verdict.ts';
+import { holdKind } from '../agent/hold-kind.ts';
 import { askAgent } from '../agent/running-agent.ts';
 
 /** The agent gathers an overview only in its spare time. */
@@ -30,8 +30,7 @@ const limit = z.union([known, z.literal('max')]);
 const signal = z.enum(SIGNALS);
 const severity = z.enum(['ok', 'near', 'met']);
 const qosClass = z.enum(['Guaranteed', 'Burstable', 'BestEffort']);
-/** A newer agent may know more kinds. */
-const reason = z.custom<Hold['kind']>((kind) => typeof kind === 'string').nullable();
+const reason = holdKind.nullable();
 const cgroup = z.object({
   currentBytes: known,
   minBytes: limit,

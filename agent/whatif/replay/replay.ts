@@ -12,9 +12,10 @@ import { Announcer } from '../../decide/forecast/announcer.ts';
 import { forecastEntry } from '../../decide/forecast/describe.ts';
 import { Forecaster } from '../../decide/forecast/forecaster.ts';
 import type { DecisionInputs } from '../../decide/overview/queue.ts';
-import type { EvictionDecision, PressureOrder, StorageLimit } from '../../model/eviction.ts';
+import type { EvictionDecision, PressureOrder, StorageLimit, Withheld } from '../../model/eviction.ts';
 import type { ForecastEntry } from '../../model/forecast.ts';
 import type { Observation } from '../../model/observation.ts';
+import type { Assumption } from '../../model/verdict.ts';
 
 /** A simulated eviction in the output of `replay`. */
 export interface ReplayedEviction {
@@ -43,9 +44,20 @@ export interface ReplayedTick {
    * Further evictions in the same tick: only kubelet compatibility evicts several pods at once, for local storage limits.
    */
   readonly alsoEvict?: readonly ReplayedEviction[];
+  /** Why no pod is evicted for a threshold that is met, as the agent's /state has it. Absent for the kubelet. */
+  readonly withheld?: readonly Withheld[];
+  /** On the first tick only. */
+  readonly assumes?: readonly Assumption[];
   /** The warnings of `forecast.announce` at this tick. */
   readonly forecasts?: readonly ForecastEntry[];
 }
+
+/** A trace has neither the outcomes of evictions nor the stop file. */
+export const REPLAY_ASSUMES: readonly Assumption[] = [
+  'no-earlier-eviction',
+  'no-eviction-refused',
+  'no-stop-file',
+];
 
 /**
  * Feeds a trace to the agent's decision function under one policy. An eviction starts immediately and stays pending until
@@ -77,6 +89,7 @@ export class Replay {
     observation: Observation,
     onDecided?: (inputs: DecisionInputs, tick: ReplayedTick) => void,
   ): ReplayedTick {
+    const isFirst = this.#state === INITIAL_EVICTION_STATE;
     const before = withoutUnlisted(this.#state, observation, this.#policy);
     const { state, decision } = decideEviction(before, observation, this.#policy);
     // The kubelet keeps no record of the pods that it evicted.
@@ -84,7 +97,10 @@ export class Replay {
       this.#policy.compat === 'kubelet'
         ? state
         : withReleases(state, decision.evictions, observation, this.#policy);
-    const tick = replayed(observation.atMs, decision);
+    const tick = {
+      ...replayed(observation.atMs, decision),
+      ...(this.#policy.compat === 'nodeqos' && explained(decision, isFirst)),
+    };
     onDecided?.({ state, observation, policy: this.#policy }, tick);
     const forecasts = this.#warnings?.(observation, decision) ?? [];
     return forecasts.length === 0 ? tick : { ...tick, forecasts };
@@ -130,6 +146,13 @@ function replayed(atMs: number, decision: EvictionDecision): ReplayedTick {
     evict: evict ?? null,
     ...(alsoEvict.length === 0 ? {} : { alsoEvict }),
   };
+}
+
+function explained(
+  { withheld }: EvictionDecision,
+  isFirst: boolean,
+): Pick<ReplayedTick, 'withheld' | 'assumes'> {
+  return { ...(withheld.length > 0 && { withheld }), ...(isFirst && { assumes: REPLAY_ASSUMES }) };
 }
 
 function eviction({ pod, cause, gracePeriodSeconds }: PressureOrder): ReplayedEviction {

@@ -172,7 +172,7 @@ describe('fleet over a cluster', () => {
       '1Gi',
       '1',
       '0?',
-      '-',
+      'none (all-spared)',
     ]);
     expect(stdout).toMatch(/^n2: kubectl could not read the pods of n2.*\(Error from server: down\)$/m);
     expect(warnings).toContainEqual(

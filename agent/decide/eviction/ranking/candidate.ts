@@ -1,5 +1,6 @@
 import type { OverrideSettings } from '../../../../config/nodeqos/overrides.ts';
 import type { Signal } from '../../../../config/signal.ts';
+import type { Promoter } from '../../../model/eviction.ts';
 import type { FilesystemLayout } from '../../../model/node.ts';
 import type { GroupPriority, Pod, PodUsage, UsageByUid } from '../../../model/pod.ts';
 import { overrideOf } from '../../overrides/resolve.ts';
@@ -41,6 +42,7 @@ export interface Candidate {
   readonly processCount?: bigint | null;
   /** Why it ranks before the other pods that exceed their requests; absent unless it exceeds its own. */
   readonly firstBecause?: string;
+  readonly firstBy?: Promoter;
   /** Usage above the request, the last comparator's key; 0 if unmeasured. */
   readonly over: bigint;
 }
@@ -78,11 +80,15 @@ function promotionOf(
   pod: Pod,
   usage: PodUsage | undefined,
   { compat, overrides, signal }: RankingRules,
-): Pick<Candidate, 'firstBecause'> {
+): Pick<Candidate, 'firstBecause' | 'firstBy'> {
   if (usage?.isStuck === true && starvedResource(signal) === 'memory')
-    return { firstBecause: 'it is stuck at memory.high' };
+    return { firstBecause: 'it is stuck at memory.high', firstBy: 'stuck' };
   const evict = compat === 'kubelet' ? undefined : overrideOf(pod, 'evict', overrides);
-  return evict?.value === 'first' ? { firstBecause: `${evict.source} says first` } : {};
+  if (evict?.value !== 'first') return {};
+  return {
+    firstBecause: `${evict.source} says first`,
+    firstBy: evict.bounds === undefined ? 'rule' : 'annotation',
+  };
 }
 
 /** A priority that the pod has from its group is known, whatever class the pod names. */

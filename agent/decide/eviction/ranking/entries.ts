@@ -1,4 +1,5 @@
 // A queue as people and programs read it.
+import type { EvictionCandidate } from '../../../model/eviction.ts';
 import type { Hold } from '../../../model/hold.ts';
 import type { QosClass } from '../../../model/pod.ts';
 import { counted, humanBytes, ordinal } from '../../../text/human.ts';
@@ -11,30 +12,13 @@ import { skipText } from '../verdict/reasons.ts';
 import type { Candidate, RankingRules } from './candidate.ts';
 
 /** An entry of `order` in EvictionRanking. Amounts are bytes or counts; null if unmeasured or not applicable. */
-export interface RankedPod {
+export interface RankedPod extends EvictionCandidate {
   /** 1-based, including skipped pods. */
   readonly rank: number;
-  readonly namespace: string;
-  readonly name: string;
-  readonly uid: string | null;
   readonly qosClass: QosClass;
-  /** Its group's priority, if groups count and it has one. */
-  readonly priority: number;
-  /** `namespace/name` of its PodGroup, and the pod's own priority; absent if groups do not count, or it is in none. */
-  readonly group?: string;
-  readonly ownPriority?: number;
-  readonly usage: bigint | null;
-  readonly request: bigint | null;
   readonly exceedsRequest: boolean | null;
-  readonly overRequest: bigint | null;
-  /** Why it ranks before the other pods that exceed their requests, whatever its priority. */
-  readonly firstBecause?: string;
   readonly critical: boolean;
-  /** Whether nothing of its own spares it. The verdict says whether the node as a whole is spared. */
-  readonly evictable: boolean;
-  /** What spares it; null if it is evictable. */
   readonly reason: Hold['kind'] | null;
-  readonly why: string;
 }
 
 /** Report entries, with reasons, for a queue or a prefix of one. `isHeld`: no pod is evicted, whatever its turn. */
@@ -46,11 +30,12 @@ export function rankingEntries(
   let turn = 0;
   return queue.map((place, index) => {
     const grounds = groundsOf(place, rules);
-    if (place.hold !== undefined) return rankedPod(place, index + 1, grounds);
+    if (place.hold !== undefined) return rankedPod(place, index + 1, rules, grounds);
     turn += 1;
     return rankedPod(
       place,
       index + 1,
+      rules,
       `${grounds}; ${ordinal(turn)} ${isHeld ? 'in line' : 'to be evicted'}`,
     );
   });
@@ -61,8 +46,9 @@ export function groundsOf({ candidate, hold }: Place, rules: RankingRules): stri
   return hold === undefined ? rankReason(candidate, rules) : skipReason(candidate, rules, hold);
 }
 
-function rankedPod({ candidate, hold }: Place, rank: number, why: string): RankedPod {
-  const { pod, usage, request } = candidate;
+function rankedPod({ candidate, hold }: Place, rank: number, rules: RankingRules, why: string): RankedPod {
+  const { pod, usage, request, firstBecause, firstBy, isPriorityUnknown } = candidate;
+  const pageCacheBytes = rules.accounting?.availability === 'honest' ? undefined : dominantPart(candidate.pageCache ?? 0n, usage ?? 0n);
   const hasExcess = usage !== undefined && request !== undefined;
   return {
     rank,
@@ -76,7 +62,10 @@ function rankedPod({ candidate, hold }: Place, rank: number, why: string): Ranke
     request: request ?? null,
     exceedsRequest: hasExcess ? candidate.exceeds : null,
     overRequest: hasExcess ? candidate.over : null,
-    ...(candidate.firstBecause === undefined ? {} : { firstBecause: candidate.firstBecause }),
+    ...(firstBecause === undefined ? {} : { firstBecause }),
+    ...(firstBy && { firstBy }),
+    ...(isPriorityUnknown && { isPriorityUnknown }),
+    ...(pageCacheBytes === undefined ? {} : { pageCacheBytes }),
     critical: isCritical(pod),
     evictable: hold === undefined,
     reason: hold?.kind ?? null,
@@ -153,6 +142,12 @@ function comparison(usage: bigint, request: bigint): string {
   return `, within its request of ${humanBytes(request)}`;
 }
 
+/** `bytes` as far as they are in `usage`, if that is half of it or more. */
+function dominantPart(bytes: bigint, usage: bigint): bigint | undefined {
+  const part = bytes < usage ? bytes : usage;
+  return part > 0n && part * 2n >= usage ? part : undefined;
+}
+
 /** Flags usage that is mostly page cache, slab or huge pages: such a pod only looks like a memory hog. */
 function cacheText(usage: bigint, candidate: Candidate, { accounting, compat }: RankingRules): string {
   const { pod, pageCache = 0n, reclaimableSlabBytes = 0n, hugetlbBytes = 0n } = candidate;
@@ -165,8 +160,8 @@ function cacheText(usage: bigint, candidate: Candidate, { accounting, compat }: 
   ];
   const texts = parts.flatMap(([bytes, what]) => {
     if (isHonest) return bytes > usage ? [`${humanBytes(bytes)} of ${what}`] : [];
-    const part = bytes < usage ? bytes : usage;
-    return part > 0n && part * 2n >= usage ? [`${humanBytes(part)} of it ${what}`] : [];
+    const part = dominantPart(bytes, usage);
+    return part === undefined ? [] : [`${humanBytes(part)} of it ${what}`];
   });
   return texts.length === 0 ? '' : ` (${isHonest ? 'not counting ' : ''}${texts.join(' and ')})`;
 }

@@ -76,6 +76,7 @@ describe('rank', () => {
         overRequest: null,
         critical: false,
         evictable: false,
+        reason: 'unmeasured',
         why: 'skipped: it is unmeasured (eviction.unmeasured: evict would allow it); priority 0',
       },
       expect.objectContaining({
@@ -160,10 +161,11 @@ describe('rank', () => {
         '   no  shop/vital  Burstable   2000000000  350Mi     50Mi  300Mi',
         '',
         'Order: pods over their request first, then low PRIORITY, then high OVER. CLASS does not count.',
-        'When memory.available falls below its threshold, this pod is evicted first:',
+        'Now that memory.available meets its hard threshold, this pod is evicted first:',
         '  shop/cache: uses 60Mi, all of it over, since it requests none; priority -5; first to be evicted',
         'Skipped before it:',
         '  shop/new: skipped: it is unmeasured (eviction.unmeasured: evict would allow it); priority 0',
+        'Assumed: no eviction under way, none refused, no limit reached.',
         '',
       ].join('\n'),
     );
@@ -171,13 +173,13 @@ describe('rank', () => {
   it('says that no pod can be evicted, and that there is no pod', async () => {
     const protecting = await rank('--signal', 'pid.available', '--config', node.path('protect.yaml'));
     expect(protecting.io.stdout).toContain(
-      'When pid.available falls below its threshold, no pod can be evicted:\n  shop/cache: skipped',
+      'When pid.available falls below its threshold, no pod may be evicted (1 critical, 3 protected).\n  shop/cache: skipped',
     );
     expect(protecting.io.stdout).toContain('no  shop/new    BestEffort           0     -');
     const io = new RecordingIo();
     node.write({ 'none.json': '{"apiVersion":"v1","kind":"PodList","items":[]}' });
     expect(await runProgram(['rank', '--root', node.root, '--pods', node.path('none.json')], io)).toBe(0);
-    expect(io.stdout).toBe('There is no pod to evict.\n');
+    expect(io.stdout).toMatch(/^Now that memory.available .*, the list names none of the pods that run\s+here\.\n/);
   });
   it('continues where files are empty, incomplete or without a limit, and names each once', async () => {
     const broken = nodeUnderPressure();

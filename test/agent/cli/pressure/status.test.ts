@@ -88,6 +88,15 @@ describe('status', () => {
       psi: { some: { avg10: 1, avg60: 0.5, avg300: 0, totalUs: 77 } },
       memAvailableBytes: 1024 * MI,
       agent: null,
+      verdict: {
+        signal: 'allocatableMemory.available',
+        threshold: 'hard',
+        state: 'due',
+        pod: 'shop/cache',
+        reason: null,
+        why: 'uses 60Mi without a request; has the lowest priority (-5) of the 2 evictable pods over their requests',
+      },
+      assumes: ['no-eviction-under-way', 'no-eviction-refused', 'no-limit-reached'],
       warnings: [],
     });
   });
@@ -104,6 +113,9 @@ describe('status', () => {
         'Not observed, so neither met nor cleared: nodefs.available',
         'Conditions: MemoryPressure',
         'Taint that follows: node.kubernetes.io/memory-pressure:NoSchedule',
+        'Now that allocatableMemory.available meets its hard threshold, shop/cache is evicted first: uses',
+        '  60Mi without a request; has the lowest priority (-5) of the 2 evictable pods over their requests.',
+        'Assumed: no eviction under way, none refused, no limit reached.',
         'Memory available: 48Mi as the kubelet counts, 1Gi as the kernel does (MemAvailable)',
         'They are 976Mi apart: the cause is not known.',
         'Honest availability: 1Gi (MemAvailable less protected page cache)',

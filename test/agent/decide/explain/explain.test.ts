@@ -40,10 +40,23 @@ const ENTRY: PlanEntry = {
   action: 'write',
   reason: 'request + 0.9 x the rest',
 };
+const NEXT = {
+  signal: 'memory.available',
+  threshold: 'hard',
+  state: 'ahead',
+  pod: 'shop/web',
+  reason: null,
+  why: 'no other pod can be evicted',
+} as const;
+const NEXT_SENTENCE =
+  'When memory.available falls below its threshold, shop/web is evicted first: no other pod can be evicted.';
 const FACTS: PodFacts = {
   pod: POD,
   cgroups: [],
   rankings: {},
+  verdicts: {},
+  next: NEXT,
+  assumes: [],
   throttling: { relief: true, cgroups: [] },
   taints: null,
 };
@@ -73,7 +86,7 @@ describe('the entries of a pod in a plan', () => {
 const POD_IDENTITY = { namespace: 'shop', name: 'web', uid: 'u1' };
 
 describe('a pod in sentences', () => {
-  const said = (facts: Partial<PodFacts>): readonly string[] => explanationSentences({ ...FACTS, ...facts });
+  const said = (facts: Partial<PodFacts>): readonly string[] => explanationSentences({ ...FACTS, ...facts }).filter((sentence) => sentence !== NEXT_SENTENCE);
   const withoutContainers = { ...POD, containers: [] };
 
   it('starts with class, resources and oom_score_adj', () => {
@@ -153,10 +166,27 @@ describe('a pod in sentences', () => {
     if (entry === undefined) throw new Error('nothing was ranked');
     const taints = podTaintEntry(podOf(), []);
     expect(
-      said({ pod: withoutContainers, rankings: { 'memory.available': entry }, taints }).slice(2),
+      said({
+        pod: withoutContainers,
+        rankings: { 'memory.available': entry },
+        verdicts: { 'memory.available': NEXT },
+        taints,
+      }).slice(2),
     ).toEqual([
       'When memory.available is low: uses 5Mi, all of it over, since it requests none; priority 0; first to be evicted.',
       'It tolerates every taint of the node that keeps pods away.',
+    ]);
+  });
+
+  it('says so where it is first in line and the node evicts nobody, and what that assumes', () => {
+    const [entry] = rankOf([memoryPod('web', 5)], 'memory.available');
+    const next = { ...NEXT, state: 'due', pod: null, reason: 'stop-file', why: '/stop exists' } as const;
+    const rankings = entry === undefined ? {} : { 'memory.available': { ...entry, why: 'first in line' } };
+    const facts = { rankings, verdicts: { 'memory.available': next }, next, assumes: ['no-limit-reached'] } as const;
+    expect(said(facts).slice(-3)).toEqual([
+      'When memory.available is low: first in line, but /stop exists.',
+      'Now that memory.available meets its hard threshold, no pod is evicted: /stop exists.',
+      'Assumed: no limit reached.',
     ]);
   });
 

@@ -145,8 +145,17 @@ describe('the next eviction', () => {
   it('names the stop file before any threshold is met', () => {
     const inputs = { ...overviewInputs(PODS, '8Gi'), agent: ENFORCING };
     expect(nodeOverview(inputs).next.caveat).toBeNull();
-    const { next } = nodeOverview({ ...inputs, observation: { ...inputs.observation, stopFile: '/stop' } });
-    expect(next.caveat).toMatch(/^\/stop exists/);
+    const { next, verdict, pods } = nodeOverview({
+      ...inputs,
+      observation: { ...inputs.observation, stopFile: '/stop' },
+    });
+    expect(next).toMatchObject({
+      pod: null,
+      why: '/stop exists; remove it to allow evictions again',
+      caveat: null,
+    });
+    expect(verdict).toMatchObject({ state: 'ahead', pod: null, reason: 'stop-file' });
+    expect(pods[0]?.why).toBe(`${pods[0]?.grounds}; first in line`);
   });
 });
 

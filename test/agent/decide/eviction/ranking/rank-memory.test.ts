@@ -148,6 +148,7 @@ describe('the entry of a ranked pod', () => {
         overRequest: 400n * MI,
         critical: false,
         evictable: true,
+        reason: null,
         why: 'uses 500Mi, 400Mi over its request of 100Mi; priority 7; first to be evicted',
       },
     ]);
