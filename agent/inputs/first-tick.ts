@@ -1,3 +1,4 @@
+import { foreignListHere, podCgroups, unlistedPodCount } from '../observe/pods/pods-in-tree.ts';
 import type { Warning } from '../../cgroup/warning.ts';
 import type { EvictionPolicy } from '../decide/eviction/state/policy.ts';
 import { coverageWarnings, type ListCoverage } from '../decide/pods/list-coverage.ts';
@@ -45,8 +46,7 @@ export function firstTickOf(
       pods: node.pods,
       usage,
       layout,
-      unlistedPods: coverage.unlisted.length,
-      ...(compat === 'nodeqos' && unusableList(node, coverage)),
+      ...(compat === 'nodeqos' && listFaults(node, coverage)),
       stopFile: seesStopFile ? findStopFile(stateDirectory) : undefined,
     },
     policy: policyOf(node, readings, compat),
@@ -59,13 +59,18 @@ export function firstTickOf(
   };
 }
 
-/** The agent rejects the list of another node, and then has none. */
-function unusableList(
-  { podSnapshot, pods }: LoadedNode,
-  { foreign }: ListCoverage,
-): Pick<Observation, 'podsAgeMs' | 'podsError'> {
+/** The agent holds the list against the cgroup tree, and rejects one of another node. Without a tree, the statistics stand in. */
+function listFaults(
+  { root, layout, podSnapshot, pods }: LoadedNode,
+  coverage: ListCoverage,
+): Pick<Observation, 'unlistedPods' | 'podsAgeMs' | 'podsError'> {
   if (podSnapshot === undefined) return { podsAgeMs: Infinity };
-  return foreign === undefined || pods.length === 0 ? {} : { podsAgeMs: Infinity, podsError: foreign };
+  const where = root && { tree: root.cgroups, layout };
+  const [unlistedPods, foreign] =
+    where !== undefined && podCgroups(where).length > 0
+      ? [unlistedPodCount(pods, where), foreignListHere(pods, where)]
+      : [coverage.unlisted.length, pods.length === 0 ? undefined : coverage.foreign];
+  return foreign === undefined ? { unlistedPods } : { unlistedPods, podsAgeMs: Infinity, podsError: foreign };
 }
 
 /** undefined on a captured node and offline, where no agent runs. */

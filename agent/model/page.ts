@@ -1,3 +1,4 @@
+import type { Hold } from './hold.ts';
 import type { NodeOverview, OverviewLimit } from './overview.ts';
 
 /** Everything that the web page shows at one moment. Like the overview, it survives JSON and its texts are raw. */
@@ -58,6 +59,8 @@ export interface ShortageOutcome {
   readonly evictions: readonly PredictedEviction[];
   /** Why no further pod would be evicted, as a sentence. */
   readonly conclusion: string;
+  /** What spares the pods while memory stays short; else null. */
+  readonly reason: Hold['kind'] | null;
 }
 
 export interface PredictedEviction {

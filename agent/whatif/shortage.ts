@@ -1,13 +1,16 @@
 import { decideEviction } from '../decide/eviction/decide.ts';
 import { evictionCounted } from '../decide/eviction/pending/limits.ts';
-import { countedMemoryBytes, residentOnly } from '../decide/eviction/signals/accounting.ts';
+import { countedMemoryBytes, countedReadings, residentOnly } from '../decide/eviction/signals/accounting.ts';
 import { type EvictionState, INITIAL_EVICTION_STATE, podKey } from '../decide/eviction/state/state.ts';
 import type { DecisionInputs } from '../decide/overview/queue.ts';
 import { podName } from '../decide/pods/pod.ts';
 import type { EvictionDecision } from '../model/eviction.ts';
+import type { SignalReading } from '../model/node.ts';
 import type { Observation } from '../model/observation.ts';
-import type { PredictedEviction } from '../model/page.ts';
+import type { PredictedEviction, ShortageOutcome } from '../model/page.ts';
 import { humanBytes } from '../text/human.ts';
+
+type Ending = Omit<ShortageOutcome, 'evictions'>;
 
 const SIGNAL = 'memory.available';
 /** Each one costs a ranking of all pods. */
@@ -21,18 +24,19 @@ const MAX_EVICTIONS = 20;
 export function* simulateShortage(
   { state: current = INITIAL_EVICTION_STATE, observation, policy }: DecisionInputs,
   availableBytes: bigint,
-): Generator<PredictedEviction, string> {
-  const capacity = observation.readings.get(SIGNAL)?.capacity;
-  if (capacity === undefined) return `${SIGNAL} is not observed, so no pod is evicted for it.`;
+): Generator<PredictedEviction, Ending> {
+  const now = countedReadings(observation.readings, policy.accounting).get(SIGNAL);
+  if (now === undefined) return ending(`${SIGNAL} is not observed, so no pod is evicted for it.`);
   const gone = new Set(current.pending.map(podKey));
   let state: EvictionState = { ...current, pending: [], outage: undefined };
   let available = availableBytes;
+  let cacheBytes = reclaimableBytes(now);
   let { atMs } = observation;
   for (let count = 0; ; ) {
     const simulated: Observation = {
       ...observation,
       atMs,
-      readings: new Map([[SIGNAL, { available, capacity, source: 'a what-if' }]]),
+      readings: new Map([[SIGNAL, readingAt(available, cacheBytes, now)]]),
       pods: observation.pods.filter((pod) => !gone.has(podKey(pod))),
     };
     const { decision, state: next } = decideEviction(state, simulated, policy);
@@ -40,10 +44,10 @@ export function* simulateShortage(
     state = next;
     if (order === undefined) {
       atMs = nextGraceEndMs(decision);
-      if (atMs === Infinity) return conclusion(decision, available, count);
+      if (atMs === Infinity) return endingOf(decision, available, count);
       continue;
     }
-    if (count === MAX_EVICTIONS) return `More pods would follow these ${count}.`;
+    if (count === MAX_EVICTIONS) return ending(`More pods would follow these ${count}.`);
     const { pod, cause, usage } = order;
     const freed = usage && countedMemoryBytes(usage, residentOnly(policy.accounting));
     yield {
@@ -55,8 +59,23 @@ export function* simulateShortage(
     state = evictionCounted(state, pod, simulated, policy);
     gone.add(podKey(pod));
     available += freed ?? 0n;
+    cacheBytes -= usage?.activeFileBytes ?? 0n;
     count += 1;
   }
+}
+
+/** The page cache that the kubelet's number counts as used. The honest number has none in it. */
+function reclaimableBytes({ available, honestBytes = available, isHonest }: SignalReading): bigint {
+  return isHonest === true ? 0n : honestBytes - available;
+}
+
+function readingAt(available: bigint, cacheBytes: bigint, { capacity }: SignalReading): SignalReading {
+  return {
+    available,
+    capacity,
+    source: 'a what-if',
+    ...(cacheBytes > 0n && { honestBytes: available + cacheBytes }),
+  };
 }
 
 /** Infinity if no threshold is in its grace period. One millisecond late, so that rounding cannot leave it unexpired. */
@@ -68,10 +87,20 @@ function nextGraceEndMs({ thresholds }: EvictionDecision): number {
   );
 }
 
-function conclusion({ withheld }: EvictionDecision, available: bigint, evicted: number): string {
+function endingOf({ withheld, thresholds }: EvictionDecision, available: bigint, evicted: number): Ending {
+  const left = humanBytes(available);
   const blocker = withheld.find(({ signal }) => signal === SIGNAL);
-  if (blocker !== undefined) return `Memory stays short at ${humanBytes(available)}: ${blocker.why}.`;
-  return evicted === 0
-    ? 'No threshold is met, so no pod is evicted.'
-    : `Then ${humanBytes(available)} is available, and no threshold is met.`;
+  if (blocker !== undefined)
+    return { conclusion: `Memory stays short at ${left}: ${blocker.why}.`, reason: blocker.reason };
+  if (thresholds.some(({ isDeferred }) => isDeferred === true))
+    return ending(`At ${left}, a pod is evicted only once the node stalls or memory is running out.`);
+  return ending(
+    evicted === 0
+      ? 'No threshold is met, so no pod is evicted.'
+      : `Then ${left} is available, and no threshold is met.`,
+  );
+}
+
+function ending(conclusion: string): Ending {
+  return { conclusion, reason: null };
 }

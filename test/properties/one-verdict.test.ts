@@ -1,4 +1,5 @@
 // Every command names the pod that the agent's first tick evicts, or gives its reason for evicting none.
+import { EXIT } from '../../agent/exit.ts';
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
@@ -59,8 +60,11 @@ async function ask(...argv: string[]): Promise<Document> {
   return JSON.parse(await output(...argv, '-o', 'json')) as Document;
 }
 
-async function firstTick(root: string, log: string): Promise<Answer> {
-  await run('run', '--once', '--root', root, '--audit-log', log);
+/** `refused`: the agent does not start, since the list seems to be another node's. */
+async function firstTick(root: string, log: string): Promise<Answer | 'refused'> {
+  const { status, stderr } = await run('run', '--once', '--root', root, '--audit-log', log);
+  if (status === EXIT.badData) return 'refused';
+  expect(status, stderr).toBe(0);
   const records = readFileSync(log, 'utf8')
     .trim()
     .split('\n')
@@ -74,6 +78,11 @@ async function firstTick(root: string, log: string): Promise<Answer> {
 async function agreedAnswer(node: RandomNode, place: Workplace): Promise<Answer> {
   const { root, names } = await buildNode(node, place);
   const agent = await firstTick(root, place.path('audit.jsonl'));
+  if (agent === 'refused') {
+    const { next } = await ask('rank', '--root', root);
+    expect(next, 'rank').toMatchObject({ pod: null, reason: expect.stringMatching(/stale-pod-list|page-cache/) });
+    return { signal: next.signal, reason: 'stale-pod-list' };
+  }
   const signal = agent?.signal ?? 'memory.available';
 
   const rank = await ask('rank', '--root', root, '--signal', signal);

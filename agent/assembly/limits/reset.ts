@@ -21,9 +21,9 @@ import { driverOf } from '../../inputs/machine.ts';
 import { type OnNodeQuestion } from '../../inputs/question.ts';
 import { type InputRoot, loadRoot } from '../../inputs/root.ts';
 import { type Io, reportWarnings } from '../../io.ts';
+import { DEFAULT_STATE_DIRECTORY } from '../../observe/agent/state-directory.ts';
 import { type NodeRoot, requireCgroup2 } from '../../observe/node/root.ts';
 import { type ApplyReport, applyResult, dryRunResult, statusOfResults } from './apply-result.ts';
-import { DEFAULT_STATE_DIRECTORY } from '../../observe/agent/state-directory.ts';
 import { thawLeftovers } from './thaw.ts';
 import {
   mountOf,

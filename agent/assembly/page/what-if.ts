@@ -12,7 +12,7 @@ export async function shortageOutcome(
   const evictions: PredictedEviction[] = [];
   for (;;) {
     const step = simulation.next();
-    if (step.done === true) return { evictions, conclusion: step.value };
+    if (step.done === true) return { evictions, ...step.value };
     evictions.push(step.value);
     await pause?.();
   }

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { shortageOutcome } from '../../../agent/assembly/page/what-if.ts';
+import type { DecisionInputs } from '../../../agent/decide/overview/queue.ts';
 import type { Observation } from '../../../agent/model/observation.ts';
-import type { DecisionInputs } from '../../../agent/whatif/shortage.ts';
 import { amount, hard, policyOf, readingsOf, Story, soft } from '../../fakes/eviction/eviction.ts';
 import { MI, memoryPod, type UsedPod, used } from '../../fakes/eviction/ranking.ts';
 
@@ -53,6 +53,20 @@ describe('a simulated shortage', () => {
       'default/within hard threshold 0s',
       'Memory stays short at 1.4Gi: no pod may be evicted (1 critical).',
     ]);
+  });
+
+  it("spares pods for page cache at a threshold of nodeqos' own, as the agent does", async () => {
+    const memory = { available: 1024n * MI, honestBytes: 3072n * MI, capacity: 8192n * MI, source: 'a test' };
+    const observation = observed(PODS, { readings: new Map([['memory.available', memory]]) });
+    const at150Mi = (policy: DecisionInputs['policy']) => shortageOutcome({ observation, policy }, 150n * MI);
+    expect(await at150Mi(policyOf([HARD], { hasOwnThresholds: true }))).toMatchObject({
+      evictions: [],
+      reason: 'page-cache',
+    });
+    expect(await at150Mi(policyOf([HARD]))).toMatchObject({
+      evictions: [{ pod: 'default/lowly' }],
+      reason: null,
+    });
   });
 
   it("continues from the agent's state, and leaves it unchanged", async () => {

@@ -49,7 +49,9 @@ export const randomNode = fc.record({
       unmeasured: fc.constantFrom('skip', 'evict'),
       availability: fc.constantFrom('kubelet', 'honest'),
       protected: fc.constantFrom({ namespaces: ['vault'] }, { priorityAtLeast: 1000 }),
-      hard: fc.constantFrom({ 'memory.available': '3Gi' }, { 'memory.available': '800Mi' }),
+      thresholds: fc.constantFrom(
+        ...['3Gi', '800Mi'].map((amount) => ({ hard: { 'memory.available': amount } })),
+      ),
     },
     { requiredKeys: [] },
   ),
@@ -78,6 +80,7 @@ export async function buildNode(node: RandomNode, place: Workplace) {
   for (const { name } of pods.filter(({ state }) => state === 'without-processes')) vacate(root, name);
   for (const folder of ['etc/nodeqos', 'var/lib/nodeqos'])
     mkdirSync(`${root}/${folder}`, { recursive: true });
+  json('node/etc/nodeqos/pods.json', list(listed, false));
   const { profile, eviction } = node;
   const overrides = { annotations: { allow: ['evict-first', 'evict-never'] } };
   const settings = {
@@ -85,7 +88,7 @@ export async function buildNode(node: RandomNode, place: Workplace) {
     eviction,
     overrides,
     listen: 'none',
-    pods: { source: `file:${json('pods.json', list(listed, false))}` },
+    pods: { source: 'file:/etc/nodeqos/pods.json' },
   };
   json('node/etc/nodeqos/nodeqos.yaml', {
     apiVersion: 'nodeqos.dev/v1alpha1',

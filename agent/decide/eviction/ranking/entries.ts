@@ -48,7 +48,10 @@ export function groundsOf({ candidate, hold }: Place, rules: RankingRules): stri
 
 function rankedPod({ candidate, hold }: Place, rank: number, rules: RankingRules, why: string): RankedPod {
   const { pod, usage, request, firstBecause, firstBy, isPriorityUnknown } = candidate;
-  const pageCacheBytes = rules.accounting?.availability === 'honest' ? undefined : dominantPart(candidate.pageCache ?? 0n, usage ?? 0n);
+  const pageCacheBytes =
+    rules.accounting?.availability === 'honest'
+      ? undefined
+      : dominantPart(candidate.pageCache ?? 0n, usage ?? 0n);
   const hasExcess = usage !== undefined && request !== undefined;
   return {
     rank,

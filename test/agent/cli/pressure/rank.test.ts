@@ -179,7 +179,9 @@ describe('rank', () => {
     const io = new RecordingIo();
     node.write({ 'none.json': '{"apiVersion":"v1","kind":"PodList","items":[]}' });
     expect(await runProgram(['rank', '--root', node.root, '--pods', node.path('none.json')], io)).toBe(0);
-    expect(io.stdout).toMatch(/^Now that memory.available .*, the list names none of the pods that run\s+here\.\n/);
+    expect(io.stdout).toMatch(
+      /^Now that memory.available .*, the list names none of the pods that run\s+here\.\n/,
+    );
   });
   it('continues where files are empty, incomplete or without a limit, and names each once', async () => {
     const broken = nodeUnderPressure();

@@ -4,12 +4,16 @@ import { createServer, type Server as HttpServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runProgram } from '../../../../agent/cli/program.ts';
+import { nodeOverview } from '../../../../agent/decide/overview/overview.ts';
+import type { NodeOverview } from '../../../../agent/model/overview.ts';
 import type { TickRecord } from '../../../../agent/model/tick.ts';
 import { type Server, startServer } from '../../../../agent/report/http/server.ts';
 import { stateDocument } from '../../../../agent/report/http/state-document.ts';
 import { jsonText } from '../../../../agent/text/json-text.ts';
 import { acquireLock, type Lock } from '../../../../cgroup/disk/lock-file.ts';
 import { lockPath } from '../../../../cgroup/disk/lock-owner.ts';
+import { overviewInputs } from '../../../fakes/eviction/overview.ts';
+import { memoryPod } from '../../../fakes/eviction/ranking.ts';
 import type { NodeFolder } from '../../../fakes/node/node-folder.ts';
 import { nodeUnderPressure } from '../../../fakes/node/node-under-pressure.ts';
 import { RecordingIo } from '../../../fakes/program/recording-io.ts';
@@ -52,10 +56,14 @@ function ownRecord(): TickRecord {
   return { ...record, agent: { ...agent, pid: process.pid, evictions: 'on' } };
 }
 
-async function serve(record: TickRecord | undefined, dir = stateDir): Promise<string> {
+async function serve(
+  record: TickRecord | undefined,
+  dir = stateDir,
+  overview?: NodeOverview,
+): Promise<string> {
   const server = await startServer('127.0.0.1:0', {
     metrics: () => Promise.resolve({ text: '', contentType: 'text/plain' }),
-    overview: () => Promise.resolve(undefined),
+    overview: () => Promise.resolve(overview && JSON.stringify(overview)),
     state: () => Promise.resolve(record && jsonText(stateDocument(record, { stateDir: dir }), 0)),
     health: () => ({ ok: true }),
     ready: () => ({ ok: true }),
@@ -272,5 +280,24 @@ describe('status of a node on which an agent runs', () => {
     expect(seen.warnings.map(({ message }) => message)).toEqual([
       `whether an agent runs is not known: ${lockPath(stateDir)} cannot be read`,
     ]);
+  });
+});
+
+describe('the verdict of status', () => {
+  const agent = { pid: process.pid, mode: 'enforce', evictions: 'on', evictionsBecause: null } as const;
+  const overview = nodeOverview({ ...overviewInputs([memoryPod('seen-by-agent', 500)], '8Gi'), agent });
+
+  it.each([
+    ["is the agent's, which assumes nothing", overview, false, 'default/seen-by-agent', 0],
+    ['is its own where an option replaces an input of the agent', overview, true, 'shop/cache', 3],
+    ['is its own where the agent gives none', undefined, false, 'shop/cache', 3],
+  ])('%s', async (_, answer, hasPods, pod, assumptions) => {
+    lock();
+    const listen = await serve(ownRecord(), stateDir, answer);
+    const io = new RecordingIo();
+    const pods = hasPods ? ['--pods', node.path('pods.json')] : [];
+    await runProgram(['status', '--root', node.root, '--listen', listen, ...pods, '-o', 'json'], io);
+    const { verdict, assumes } = JSON.parse(io.stdout) as Partial<NodeOverview>;
+    expect([verdict?.pod, assumes?.length]).toEqual([pod, assumptions]);
   });
 });

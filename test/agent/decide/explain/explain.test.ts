@@ -86,7 +86,8 @@ describe('the entries of a pod in a plan', () => {
 const POD_IDENTITY = { namespace: 'shop', name: 'web', uid: 'u1' };
 
 describe('a pod in sentences', () => {
-  const said = (facts: Partial<PodFacts>): readonly string[] => explanationSentences({ ...FACTS, ...facts }).filter((sentence) => sentence !== NEXT_SENTENCE);
+  const said = (facts: Partial<PodFacts>): readonly string[] =>
+    explanationSentences({ ...FACTS, ...facts }).filter((sentence) => sentence !== NEXT_SENTENCE);
   const withoutContainers = { ...POD, containers: [] };
 
   it('starts with class, resources and oom_score_adj', () => {
@@ -182,7 +183,12 @@ describe('a pod in sentences', () => {
     const [entry] = rankOf([memoryPod('web', 5)], 'memory.available');
     const next = { ...NEXT, state: 'due', pod: null, reason: 'stop-file', why: '/stop exists' } as const;
     const rankings = entry === undefined ? {} : { 'memory.available': { ...entry, why: 'first in line' } };
-    const facts = { rankings, verdicts: { 'memory.available': next }, next, assumes: ['no-limit-reached'] } as const;
+    const facts = {
+      rankings,
+      verdicts: { 'memory.available': next },
+      next,
+      assumes: ['no-limit-reached'],
+    } as const;
     expect(said(facts).slice(-3)).toEqual([
       'When memory.available is low: first in line, but /stop exists.',
       'Now that memory.available meets its hard threshold, no pod is evicted: /stop exists.',

@@ -1,0 +1,63 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { BuiltNode, runningPod } from '../../../fakes/node/built-node.ts';
+import { run } from '../../../fakes/program/fake-nodes.ts';
+
+const WITHIN = [runningPod('db', '2Gi'), runningPod('web', '1Gi')];
+const OVER = ['a', 'b', 'c'].map((name) => runningPod(name, '256Mi'));
+const ASSUMED = 'Assumed: no eviction under way, none refused, no limit reached.';
+
+function shortNode(): Promise<BuiltNode> {
+  return BuiltNode.of({
+    pods: [...WITHIN, ...OVER],
+    usage: { 'db/app': '1Gi', 'web/app': '500Mi', 'a/app': '5Gi', 'b/app': '4Gi', 'c/app': '4Gi' },
+    kubelet: { evictionHard: { 'memory.available': '2Gi' }, enforceNodeAllocatable: [] },
+  });
+}
+
+const unwrapped = (text: string): string => text.replace(/\n +(?=\S)/g, ' ');
+
+describe('on a node whose listed pods are all within their requests', () => {
+  const why = 'the pod list is incomplete, and the cause may be a pod that it lacks; check pods.source.';
+
+  it.each([['rank'], ['explain', 'default/web'], ['status']])('%s names no victim', async (...command) => {
+    const node = await shortNode();
+    const text = unwrapped((await node.run(...command, '--pods', node.list(WITHIN))).stdout);
+    expect(text).toContain(`Now that memory.available meets its hard threshold, no pod is evicted: ${why}`);
+    expect(text).toContain(ASSUMED);
+    expect(text).not.toMatch(/evicted first|first to be evicted/);
+  });
+
+  it('the kubelet still takes one', async () => {
+    const node = await shortNode();
+    const { stdout } = await node.run('rank', '--compat', 'kubelet', '--pods', node.list(WITHIN));
+    expect(stdout).toContain('this pod is evicted first:\n  default/web:');
+    expect(stdout).not.toContain('Assumed');
+  });
+
+  it('replay gives the reason', async () => {
+    const node = await shortNode();
+    expect(await node.replayed('--pods', node.list(WITHIN))).toMatchObject({
+      evict: null,
+      withheld: [{ signal: 'memory.available', reason: 'unlisted-pods' }],
+      assumes: ['no-earlier-eviction', 'no-eviction-refused', 'no-stop-file'],
+    });
+    const table = await run(
+      'replay',
+      node.path('trace.jsonl'),
+      '--kubelet-config',
+      node.path('kubelet.json'),
+    );
+    expect(unwrapped(table.stdout)).toContain(`No eviction for memory.available, first at 0s: ${why}\n`);
+  });
+});
+
+it('fleet has the reason for no victim in the row, and in words below', async () => {
+  const node = await shortNode();
+  mkdirSync(`${node.root}/var/lib/nodeqos`, { recursive: true });
+  writeFileSync(`${node.root}/var/lib/nodeqos/stop-evictions`, '');
+  const text = unwrapped((await run('fleet', node.root)).stdout);
+  expect(text).toContain('none (stop-file)\n');
+  expect(text).toMatch(/n1: Now that memory.available .*, no pod is evicted: \S+stop-evictions exists/);
+  expect(text).toContain(ASSUMED);
+});

@@ -1,0 +1,23 @@
+import { expect, it } from 'vitest';
+import { withFieldsFromWords } from '../../../../agent/observe/audit/worded-candidate.ts';
+
+const ENTRY = {
+  namespace: 'shop',
+  name: 'web',
+  uid: null,
+  priority: 0,
+  usage: 1n << 31n,
+  request: 0n,
+  overRequest: 1n << 31n,
+  evictable: true,
+  firstBecause: 'overrides.rules[2] says first',
+  why: 'uses 2Gi (1.5Gi of it active page cache, which the kernel can reclaim); priority unknown (class gold), which ranks after every known one',
+};
+
+it('takes the facts of an old record from its words', () => {
+  expect(withFieldsFromWords(ENTRY)).toEqual({ ...ENTRY, firstBy: 'rule', isPriorityUnknown: true, pageCacheBytes: 1536n << 20n });
+});
+
+it('does not read the words of a new one', () => {
+  expect(withFieldsFromWords({ ...ENTRY, reason: null })).toEqual({ ...ENTRY, reason: null });
+});
