@@ -1,4 +1,3 @@
-import { foreignListHere, podCgroups, unlistedPodCount } from '../observe/pods/pods-in-tree.ts';
 import type { Warning } from '../../cgroup/warning.ts';
 import type { EvictionPolicy } from '../decide/eviction/state/policy.ts';
 import { coverageWarnings, type ListCoverage } from '../decide/pods/list-coverage.ts';
@@ -8,6 +7,7 @@ import type { Assumption } from '../model/verdict.ts';
 import { stateDirectoryIn } from '../observe/agent/state-directory.ts';
 import { canSeeStopFile, findStopFile } from '../observe/agent/stop-file.ts';
 import { systemClock } from '../observe/node/system-clock.ts';
+import { foreignListHere, podCgroups, unlistedPodCount } from '../observe/pods/pods-in-tree.ts';
 import { coverageOf, type LoadedNode } from './load-node.ts';
 import type { LoadContext } from './question.ts';
 import { policyOf } from './thresholds.ts';

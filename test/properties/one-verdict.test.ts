@@ -1,8 +1,9 @@
 // Every command names the pod that the agent's first tick evicts, or gives its reason for evicting none.
-import { EXIT } from '../../agent/exit.ts';
+
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { EXIT } from '../../agent/exit.ts';
 import type { VerdictEntry } from '../../agent/model/verdict.ts';
 import { buildNode, type RandomNode, randomNode } from '../fakes/node/random-node.ts';
 import { run, Workplace } from '../fakes/program/fake-nodes.ts';
@@ -80,7 +81,10 @@ async function agreedAnswer(node: RandomNode, place: Workplace): Promise<Answer>
   const agent = await firstTick(root, place.path('audit.jsonl'));
   if (agent === 'refused') {
     const { next } = await ask('rank', '--root', root);
-    expect(next, 'rank').toMatchObject({ pod: null, reason: expect.stringMatching(/stale-pod-list|page-cache/) });
+    expect(next, 'rank').toMatchObject({
+      pod: null,
+      reason: expect.stringMatching(/stale-pod-list|page-cache/),
+    });
     return { signal: next.signal, reason: 'stale-pod-list' };
   }
   const signal = agent?.signal ?? 'memory.available';

@@ -15,7 +15,12 @@ const ENTRY = {
 };
 
 it('takes the facts of an old record from its words', () => {
-  expect(withFieldsFromWords(ENTRY)).toEqual({ ...ENTRY, firstBy: 'rule', isPriorityUnknown: true, pageCacheBytes: 1536n << 20n });
+  expect(withFieldsFromWords(ENTRY)).toEqual({
+    ...ENTRY,
+    firstBy: 'rule',
+    isPriorityUnknown: true,
+    pageCacheBytes: 1536n << 20n,
+  });
 });
 
 it('does not read the words of a new one', () => {
