@@ -52,6 +52,7 @@ export interface CaptureSource {
   readonly nodeName?: string;
   readonly memoryCapacityBytes?: bigint;
   readonly cgroupDriver?: 'systemd' | 'cgroupfs';
+  readonly stopFile?: string | null;
 }
 
 /** The files under proc/ that any command reads, except mounts. */
@@ -138,6 +139,7 @@ function addInputs(captured: CapturedFiles, source: CaptureSource): Parsed<Captu
     ...present('nodeName', source.nodeName),
     ...present('memoryCapacityBytes', source.memoryCapacityBytes),
     ...present('cgroupDriver', source.cgroupDriver),
+    ...present('stopFile', source.stopFile),
   });
 }
 

@@ -37,8 +37,7 @@ export function firstTickOf(
   const { usage, layout, warnings: ofUsage } = loadUsage(node, compat);
   warnIfStale(node, readings, context);
   const coverage = coverageOf(node, usage);
-  const stateDirectory = stateDirectoryOf(node);
-  const seesStopFile = stateDirectory !== undefined && canSeeStopFile(stateDirectory);
+  const stopFile = stopFileOf(node);
   return {
     observation: {
       atMs: systemClock.nowMs(),
@@ -47,10 +46,10 @@ export function firstTickOf(
       usage,
       layout,
       ...(compat === 'nodeqos' && listFaults(node, coverage)),
-      stopFile: seesStopFile ? findStopFile(stateDirectory) : undefined,
+      stopFile: stopFile ?? undefined,
     },
     policy: policyOf(node, readings, compat),
-    assumes: seesStopFile ? WITHOUT_HISTORY : [...WITHOUT_HISTORY, 'no-stop-file'],
+    assumes: stopFile === undefined ? [...WITHOUT_HISTORY, 'no-stop-file'] : WITHOUT_HISTORY,
     warnings: {
       ofList: node.podSnapshot === undefined ? [] : coverageWarnings(coverage),
       ofSignals,
@@ -71,6 +70,13 @@ function listFaults(
       ? [unlistedPodCount(pods, where), foreignListHere(pods, where)]
       : [coverage.unlisted.length, pods.length === 0 ? undefined : coverage.foreign];
   return foreign === undefined ? { unlistedPods } : { unlistedPods, podsAgeMs: Infinity, podsError: foreign };
+}
+
+/** The path of the operator's stop file; null: there is none; undefined: not known. */
+export function stopFileOf(node: LoadedNode): string | null | undefined {
+  const stateDirectory = stateDirectoryOf(node);
+  if (stateDirectory === undefined) return node.root?.capture?.inputs.stopFile;
+  return canSeeStopFile(stateDirectory) ? (findStopFile(stateDirectory) ?? null) : undefined;
 }
 
 /** undefined on a captured node and offline, where no agent runs. */

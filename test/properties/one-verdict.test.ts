@@ -11,6 +11,35 @@ import { sized } from '../tools/sizes.ts';
 
 const NODES = Number(process.env['NODEQOS_VERDICT_NODES'] ?? sized(60, 400));
 
+type RandomPod = RandomNode['pods'][number];
+
+function short(...pods: Partial<RandomPod>[]): RandomNode {
+  const usual = {
+    requestMi: 4096,
+    share: 1,
+    cachePercent: 0,
+    priority: 0,
+    namespace: 'shop',
+    evict: undefined,
+    state: 'running',
+  } as const;
+  return {
+    pods: pods.map((pod) => ({ ...usual, ...pod })),
+    freeMi: 400,
+    hasStopFile: false,
+    hard: { 'memory.available': '2Gi' },
+    soft: undefined,
+    enforcesAllocatable: false,
+    profile: 'kubelet',
+    eviction: {},
+  };
+}
+
+/** Nodes on which the commands have disagreed with the agent: the pod that takes the memory is not an ordinary one. */
+const KNOWN = (['unlisted', 'without-processes', 'terminating', 'finished'] as const).map((state) =>
+  short({ state, share: 10 }, {}, {}),
+);
+
 interface Entry {
   readonly namespace: string;
   readonly name: string;
@@ -120,9 +149,8 @@ it('rank, explain, fleet and status answer as the first tick of run', { timeout:
         place.remove();
       }
     }),
-    { numRuns: NODES, endOnFailure: true },
+    { numRuns: NODES, examples: KNOWN.map((node): [RandomNode] => [node]) },
   );
-  console.log(seen);
   expect([...seen]).toEqual(
     expect.arrayContaining([
       'nothing due',

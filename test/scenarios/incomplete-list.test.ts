@@ -88,11 +88,11 @@ describe('an incomplete list', () => {
     expect(records.filter(({ part }) => part === 'unlisted')).toMatchObject([{ over: false }]);
   });
 
-  it('qualifies the victim that rank names', async () => {
+  it('is the reason why rank names no victim', async () => {
     const node = await protectedNode();
     expect((await node.run('rank')).stdout).not.toContain('incomplete');
     expect((await node.run('rank', '--pods', node.list([WEB]))).stdout).toContain(
-      'The pod list is incomplete',
+      'no pod is evicted: the pod list is incomplete',
     );
   });
 

@@ -8,6 +8,7 @@ import { type CaptureSource, captureNode } from '../../capture/capture-node.ts';
 import { withoutSecretMetadata, withoutUrlSecrets } from '../../capture/secret-fields.ts';
 import { outputFailure } from '../../capture/write-failure.ts';
 import { EXIT, Failure } from '../../exit.ts';
+import { stopFileOf } from '../../inputs/first-tick.ts';
 import { type LoadedNode, loadNode, type WithRoot } from '../../inputs/load-node.ts';
 import { type OnNodeQuestion } from '../../inputs/question.ts';
 import { type Io } from '../../io.ts';
@@ -75,6 +76,7 @@ async function sourceOf(
     ...podsAndNode(question, node, earlier),
     ...present('statsSummary', summaryOf(question, node, io)),
     ...overridesOf(question, earlier),
+    ...present('stopFile', stopFileOf(node)),
   };
 }
 

@@ -48,6 +48,8 @@ export interface CapturedInputs {
   readonly memoryCapacityBytes?: bigint;
   /** `--cgroup-driver`, if it was given and not `auto`. */
   readonly cgroupDriver?: 'systemd' | 'cgroupfs';
+  /** The path of the stop file; null: there was none. Absent: not known. */
+  readonly stopFile?: string | null;
 }
 
 /**
@@ -101,6 +103,7 @@ export function formatManifest(manifest: CaptureManifest): string {
       nodeName: inputs.nodeName,
       memoryCapacityBytes: inputs.memoryCapacityBytes,
       cgroupDriver: inputs.cgroupDriver,
+      stopFile: inputs.stopFile,
     },
     filesystems: filesystems === undefined ? undefined : Object.fromEntries(filesystems),
     host: manifest.host,
@@ -171,6 +174,7 @@ function readInputs(record: PlainRecord | undefined): CapturedInputs | undefined
     ...present('nodeName', asString(valueAt(record, 'nodeName'))),
     ...present('memoryCapacityBytes', asInteger(valueAt(record, 'memoryCapacityBytes'))),
     ...present('cgroupDriver', readDriver(valueAt(record, 'cgroupDriver'))),
+    ...present('stopFile', record?.['stopFile'] === null ? null : asString(valueAt(record, 'stopFile'))),
   };
 }
 

@@ -65,12 +65,14 @@ describe('reading differences', () => {
         message: '/node/kubepods/pody/memory.min is not a number of bytes; its value counts as unknown',
         cgroup: 'kubepods/pody',
         pod: null,
+        path: 'kubepods/pody/memory.min',
       },
       {
         code: 'unreadable-file',
         message: '/node/kubepods/pody/memory.low cannot be read: permission denied (EACCES)',
         cgroup: 'kubepods/pody',
         pod: null,
+        path: 'kubepods/pody/memory.low',
       },
     ]);
   });

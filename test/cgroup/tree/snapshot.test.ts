@@ -18,7 +18,7 @@ function reading(cgroup: string, values: Partial<CgroupReading> = {}): CgroupRea
 }
 
 function unreadable(cgroup: string, message: string) {
-  return { code: 'unreadable-file', message, cgroup, pod: null };
+  return { code: 'unreadable-file', message, cgroup, pod: null, path: /kubepods\S*/.exec(message)?.[0] };
 }
 
 function smallTree(): FakeTree {

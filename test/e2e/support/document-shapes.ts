@@ -10,7 +10,13 @@ const fields = z.strictObject;
 
 const envelope = (kind: string) => ({ apiVersion: z.literal('nodeqos.dev/v1alpha1'), kind: z.literal(kind) });
 const warnings = z.array(
-  fields({ code: text.regex(/^[a-z0-9-]+$/), message: text, cgroup: text.nullable(), pod: text.nullable() }),
+  fields({
+    code: text.regex(/^[a-z0-9-]+$/),
+    message: text,
+    cgroup: text.nullable(),
+    pod: text.nullable(),
+    path: text.optional(),
+  }),
 );
 const signal = z.enum([
   'allocatableMemory.available',
@@ -142,6 +148,7 @@ const planEntry = {
   desired: limit,
   action: z.enum(['write', 'keep', 'missing']),
   reason: text.min(1),
+  needsCapacity: z.literal(true).optional(),
 };
 const protection = { min: bytes, low: bytes };
 
@@ -202,6 +209,7 @@ const APPLY_RESULT = z.looseObject({
   warnings,
 });
 
+const code = text.regex(/^[a-z-]+$/);
 const ranked = fields({
   rank: z.int().positive(),
   namespace: text,
@@ -213,15 +221,33 @@ const ranked = fields({
   request: bytes.nullable(),
   exceedsRequest: z.boolean().nullable(),
   overRequest: bytes.nullable(),
+  firstBecause: text.optional(),
+  firstBy: z.enum(['annotation', 'rule', 'stuck']).optional(),
+  isPriorityUnknown: z.literal(true).optional(),
+  pageCacheBytes: bytes.optional(),
   critical: z.boolean(),
   evictable: z.boolean(),
+  reason: code.nullable(),
   why: text.min(1),
 });
+
+const verdict = fields({
+  signal,
+  threshold: z.enum(['hard', 'soft']).nullable(),
+  state: z.enum(['due', 'grace', 'ahead']),
+  pod: text.nullable(),
+  reason: code.nullable(),
+  why: text.min(1),
+});
+const assumes = z.array(code);
 
 const EVICTION_RANKING = fields({
   ...envelope('EvictionRanking'),
   signal,
   order: z.array(ranked),
+  verdict: verdict.optional(),
+  next: verdict.optional(),
+  assumes: assumes.optional(),
   warnings: warnings.optional(),
 });
 
@@ -258,6 +284,8 @@ const NODE_STATUS = z.looseObject({
   psi: fields({ some: pressure, full: pressure }).nullable().optional(),
   memAvailableBytes: bytes.optional(),
   agent: z.null(),
+  verdict: verdict.optional(),
+  assumes: assumes.optional(),
 });
 
 const POD_EXPLANATION = fields({
@@ -272,6 +300,9 @@ const POD_EXPLANATION = fields({
   ),
   throttling,
   rankings: z.partialRecord(signal, ranked),
+  verdicts: z.partialRecord(signal, verdict),
+  next: verdict,
+  assumes,
   taints: fields({
     namespace: text,
     name: text,

@@ -24,7 +24,16 @@ const pod = fc.record({
   priority: mostly(6, 0, -10, 1000, 2_000_000_000),
   namespace: mostly(4, 'shop', 'vault'),
   evict: mostly(8, undefined, 'first', 'never'),
-  state: mostly(6, 'running', 'terminating', 'unlisted', 'unmeasured', 'without-processes', 'finished'),
+  state: mostly(
+    8,
+    'running',
+    'terminating',
+    'unlisted',
+    'unlisted',
+    'unmeasured',
+    'without-processes',
+    'finished',
+  ),
 });
 
 /** A node of 16Gi, the settings of its agent, and what else an eviction depends on. */

@@ -149,13 +149,7 @@ describe('a capture of a node', () => {
     ): Promise<readonly unknown[]> => {
       const said = new RecordingIo();
       const status = await runProgram([...command, ...root, '-o', 'json'], said);
-      // A capture does not have the stop file.
-      return [
-        status,
-        said.stdout.replace(/,\s+"no-stop-file"|, no stop file/g, ''),
-        said.stderr,
-        said.warnings,
-      ];
+      return [status, said.stdout, said.stderr, said.warnings];
     };
     const live = ['--root', node.root, '--pods', node.path('pods.json')];
     for (const command of [

@@ -52,11 +52,12 @@ describe('on a node whose listed pods are all within their requests', () => {
   });
 });
 
-it('fleet has the reason for no victim in the row, and in words below', async () => {
+it('fleet gives the reason for no victim, such as the stop file of a captured node', async () => {
   const node = await shortNode();
   mkdirSync(`${node.root}/var/lib/nodeqos`, { recursive: true });
   writeFileSync(`${node.root}/var/lib/nodeqos/stop-evictions`, '');
-  const text = unwrapped((await run('fleet', node.root)).stdout);
+  await node.run('capture', node.path('node.tar.gz'));
+  const text = unwrapped((await run('fleet', node.path('node.tar.gz'))).stdout);
   expect(text).toContain('none (stop-file)\n');
   expect(text).toMatch(/n1: Now that memory.available .*, no pod is evicted: \S+stop-evictions exists/);
   expect(text).toContain(ASSUMED);

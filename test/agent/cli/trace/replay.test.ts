@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { runProgram } from '../../../../agent/cli/program.ts';
+import { REPLAY_ASSUMES } from '../../../../agent/whatif/replay/replay.ts';
 import { RecordingIo } from '../../../fakes/program/recording-io.ts';
 
 let folder: string;
@@ -94,16 +95,23 @@ const WEB = {
   gracePeriodSeconds: 1,
 };
 
+const WAITING = {
+  signal: 'memory.available',
+  reason: 'being-freed',
+  why: 'shop/web: evicted and still terminating, and enough will be freed',
+  waitsFor: 'release',
+};
+
 describe('replay -o jsonl', () => {
   it('has a line for every observation', async () => {
     const run = await replay(trace(), '-o', 'jsonl');
     expect([run.status, run.io.warnings, run.io.stderr]).toEqual([0, [], '']);
     const pressure = { conditions: ['MemoryPressure'], thresholdsMet: [met(100)], evict: null };
     expect(linesOf(run)).toEqual([
-      { atMs: 10_000, conditions: [], thresholdsMet: [], evict: null },
+      { atMs: 10_000, conditions: [], thresholdsMet: [], evict: null, assumes: REPLAY_ASSUMES },
       { atMs: 11_000, conditions: [], thresholdsMet: [], evict: null },
       { ...pressure, atMs: 12_000, evict: WEB },
-      { ...pressure, atMs: 13_000 },
+      { ...pressure, atMs: 13_000, withheld: [WAITING] },
       { ...pressure, atMs: 14_000, thresholdsMet: [] },
     ]);
   });
@@ -133,6 +141,7 @@ describe('replay -o jsonl', () => {
       conditions: thresholdsMet.length === 0 ? [] : ['MemoryPressure'],
       thresholdsMet,
       evict,
+      ...(thresholdsMet.length > 0 && evict === null && { withheld: [WAITING] }),
     });
     expect(linesOf(run)).toEqual([
       { a: side(11_000, [], null), b: side(11_000, [met(200)], WEB) },

@@ -98,6 +98,7 @@ describe('usage from the tree', () => {
           message: `/node/${CGROUP}/memory.stat has no inactive_file: the working set is not known`,
           cgroup: CGROUP,
           pod: 'default/web',
+          path: `${CGROUP}/memory.stat`,
         },
       ],
     });
@@ -112,12 +113,14 @@ describe('usage from the tree', () => {
           message: `/node/${CGROUP}/memory.current could not be read (EACCES): the working set is not known`,
           cgroup: CGROUP,
           pod: 'default/web',
+          path: `${CGROUP}/memory.current`,
         },
         {
           code: 'unreadable-file',
           message: `/node/${CGROUP}/memory.stat is not there: the working set is not known`,
           cgroup: CGROUP,
           pod: 'default/web',
+          path: `${CGROUP}/memory.stat`,
         },
       ],
     });
@@ -211,12 +214,14 @@ describe('counters of a node', () => {
         message: '/node/memory.stat has no file, inactive_file: memory.available is not observed',
         cgroup: '',
         pod: null,
+        path: 'memory.stat',
       },
       {
         code: 'unreadable-file',
         message: '/node/kubepods/memory.stat is not there: allocatableMemory.available is not observed',
         cgroup: 'kubepods',
         pod: null,
+        path: 'kubepods/memory.stat',
       },
     ]);
   });

@@ -1,7 +1,12 @@
 import { expect, it } from 'vitest';
 import type { Observation } from '../../../../agent/model/observation.ts';
 import type { PodUsage } from '../../../../agent/model/pod.ts';
-import { evictionsOf, Replay, type ReplayedTick } from '../../../../agent/whatif/replay/replay.ts';
+import {
+  evictionsOf,
+  REPLAY_ASSUMES,
+  Replay,
+  type ReplayedTick,
+} from '../../../../agent/whatif/replay/replay.ts';
 import { podOf } from '../../../fakes/cluster/pods.ts';
 import { hard, policyOf, readingsOf, soft } from '../../../fakes/eviction/eviction.ts';
 import { GI, MI } from '../../../fakes/eviction/ranking.ts';
@@ -51,7 +56,7 @@ it('says of each tick what is short, which thresholds are past their grace, and 
   expect(
     replayed(policy, [tick(0, '300Mi'), tick(1_000, '150Mi'), tick(31_000, '150Mi'), tick(32_000, '50Mi')]),
   ).toEqual([
-    { atMs: 0, conditions: [], thresholdsMet: [], evict: null },
+    { atMs: 0, conditions: [], thresholdsMet: [], evict: null, assumes: REPLAY_ASSUMES },
     { atMs: 1_000, conditions: ['MemoryPressure'], thresholdsMet: [], evict: null },
     {
       atMs: 31_000,
@@ -59,8 +64,13 @@ it('says of each tick what is short, which thresholds are past their grace, and 
       thresholdsMet: [MET_SOFT],
       evict: evicted('web', 'u1', 'soft', 20),
     },
-    // What the pod that goes still holds counts as coming back.
-    { atMs: 32_000, conditions: ['MemoryPressure'], thresholdsMet: [MET_HARD, MET_SOFT], evict: null },
+    // The hard threshold cannot wait for the rest of that grace period.
+    {
+      atMs: 32_000,
+      conditions: ['MemoryPressure'],
+      thresholdsMet: [MET_HARD, MET_SOFT],
+      evict: evicted('web', 'u1', 'hard', 1),
+    },
   ]);
 });
 
@@ -109,7 +119,9 @@ const overLimit = (name: string): object => ({
 
 it('names the limit of local storage that a pod is evicted for, one pod a tick', () => {
   const ticks = replayed(policyOf([]), [tick(0, '1Gi', { pods: LIMITED, usage: FULL })]);
-  expect(ticks).toEqual([{ atMs: 0, conditions: [], thresholdsMet: [], evict: overLimit('a') }]);
+  expect(ticks).toEqual([
+    { atMs: 0, conditions: [], thresholdsMet: [], evict: overLimit('a'), assumes: REPLAY_ASSUMES },
+  ]);
   expect(ticks.map(evictionsOf)).toEqual([[overLimit('a')]]);
 });
 
