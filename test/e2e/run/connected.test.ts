@@ -151,6 +151,7 @@ describe.concurrent('run with the pods of a kubelet', () => {
         ({ signals }) => signals.some(({ signal }) => signal === 'memory.available'),
         'a signal',
       );
+      on.kernel.use(FLOUR.leaf, SHORT_MIB);
       kubelet.summary = summaryOf(100);
       const [eviction] = await on.recorded(agent, 'eviction');
       expect(eviction).toMatchObject({

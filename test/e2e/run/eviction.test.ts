@@ -64,7 +64,6 @@ describe.concurrent('run --enforce when memory runs short', () => {
     onCalmNode(async (on) => {
       on.configure('profile: protect');
       const agent = await on.started(['--enforce']);
-      on.node.write('proc/meminfo', 'MemTotal: 2097152 kB\nMemAvailable: 51200 kB\n');
       on.kernel.use(FLOUR.leaf, 400);
       const [eviction] = await on.recorded(agent, 'eviction');
       expect(eviction).toMatchObject({ name: 'flour-report-28841760-kk8dp', outcome: 'gone' });

@@ -22,6 +22,7 @@ it(
   'stale statistics and blindness begin and end with one line each, and new samples repeat nothing',
   onCalmNode(async (on) => {
     on.configure(HARD_ONLY);
+    on.kernel.use(FLOUR.leaf, 290);
     // Samples are good for three intervals; ticks come sooner when pods change, and in a shortage.
     const agent = await on.started([...writeSummary(on, 3_600_000), '--interval', '20s']);
     let available = 100 * MIB;

@@ -11,6 +11,7 @@ import { join } from 'node:path';
 import { memoryStatText } from '../../../agent/fake/cgroup-files.ts';
 import { addUsage, type MemoryUsage, NO_USAGE } from '../../../agent/fake/memory-usage.ts';
 import { flatKeyedValue, parseCounter } from '../../../cgroup/tree/parse.ts';
+import { greatest } from '../../../config/numbers/bytes.ts';
 
 const MIB = 1024n * 1024n;
 const LOOK_EVERY_MS = 10;
@@ -136,11 +137,25 @@ export class LiveKernel {
       .filter(([path]) => cgroup === '' || path === cgroup || path.startsWith(`${cgroup}/`))
       .map(([, leaf]) => leaf.usage)
       .reduce(addUsage, NO_USAGE);
+    if (cgroup === '') this.#writeAvailable(usage);
     const texts = { 'memory.current': `${usage.currentBytes}\n`, 'memory.stat': memoryStatText(usage) };
     for (const file of ['memory.current', 'memory.stat'] as const) {
       const path = join(this.#mount, cgroup, file);
       if (existsSync(path)) replace(path, texts[file].padEnd(PADDED_BYTES[file], '\n'));
     }
+  }
+
+  /** The whole working set counts as needed, so a shortage is one by the kernel's number as by the kubelet's. */
+  #writeAvailable({ currentBytes, inactiveFileBytes }: MemoryUsage): void {
+    const path = join(this.#mount, '../../../proc/meminfo');
+    if (!existsSync(path)) return;
+    const text = readFileSync(path, 'latin1');
+    const totalKib = BigInt(/^MemTotal: +(\d+)/m.exec(text)?.[1] ?? 0);
+    const availableKib = greatest(totalKib - (currentBytes - inactiveFileBytes) / 1024n, 0n);
+    replace(
+      path,
+      text.replace(/(?<=^MemAvailable:) *\d+/m, (old) => ` ${availableKib}`.padStart(old.length)),
+    );
   }
 
   #usageOf(cgroup: string): MemoryUsage {
