@@ -12,6 +12,8 @@ export interface MemoryDetails {
   readonly honestBytes?: bigint;
   /** What the cache of ZFS can give back: part of `honestBytes`, and not of MemAvailable. */
   readonly arcBytes?: bigint;
+  /** The active page cache that the kubelet's number counts as used and the honest one does not; absent if there is none. */
+  readonly activeCacheBytes?: bigint;
   /** The page cache that only memory.low protects. */
   readonly lowProtectedBytes?: bigint;
   /** Memory of pods that could still be swapped out; absent without swap. */
@@ -26,6 +28,7 @@ export const MEMORY_DETAILS = [
   'ownProtectedBytes',
   'honestBytes',
   'arcBytes',
+  'activeCacheBytes',
   'lowProtectedBytes',
   'swappableBytes',
   'stallUs',
@@ -135,6 +138,8 @@ export interface MemoryTotals {
   readonly memAvailableBytes?: bigint | undefined;
   /** What the cache of ZFS can give back; undefined without ZFS. */
   readonly arcBytes?: bigint | undefined;
+  /** active_file of the root cgroup. */
+  readonly activeFileBytes?: bigint | undefined;
   /** The counterpart of MemAvailable under the memory.max of the pods' cgroup. */
   readonly podsFreeableBytes?: bigint | undefined;
   /** Absent on a node without swap. */

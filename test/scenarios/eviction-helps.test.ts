@@ -166,7 +166,7 @@ describe('page cache', () => {
   const evicted = (more: Partial<EvictionPolicy>, honestMib: number) =>
     storyOf(more).look(
       0,
-      { [SIGNAL]: { available: 400n * MI, honestBytes: BigInt(honestMib) * MI } },
+      { [SIGNAL]: { available: 400n * MI, activeCacheBytes: BigInt(honestMib - 400) * MI } },
       { pods: [DB] },
     ).evict.length;
 
@@ -175,6 +175,17 @@ describe('page cache', () => {
     expect([evicted(own, 2100), evicted(own, 500), evicted(own, 499), evicted({}, 2100)]).toEqual([
       0, 0, 1, 1,
     ]);
+  });
+});
+
+describe('tmpfs that outlives the processes of an evicted pod', () => {
+  it('does not get the pod evicted again and again', () => {
+    const story = storyOf();
+    const pods = [pod('loader', 0, { usage: { memoryWorkingSetBytes: 9000n * MI, taskCount: 0n } }), DB];
+    expect(tick(story, 0, 400, pods)).toEqual(['loader 1']);
+    story.state = { ...story.state, recent: [{ key: 'uid-loader', atMs: 0, isSuccessor: false }] };
+    story.end(1, { kind: 'gone' });
+    expect([20, 100].flatMap((s) => tick(story, s, 400, pods))).toEqual([]);
   });
 });
 

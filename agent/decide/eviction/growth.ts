@@ -4,6 +4,7 @@ import type { Observation } from '../../model/observation.ts';
 import type { Pod, PodUsage } from '../../model/pod.ts';
 import { withStatusLimits } from '../memory-qos/limits-in-force.ts';
 import { podMemoryLimitBytes } from '../pods/resources.ts';
+import { countedMemoryBytes } from './signals/accounting.ts';
 import { type MemoryTrend, NOISE_BYTES, timeToFallMs } from './signals/memory-trend.ts';
 import type { EvictionPolicy } from './state/policy.ts';
 import { type UsageSample, usageOf } from './state/state.ts';
@@ -58,6 +59,7 @@ export function roomToLimitBytes(pod: Pod, usage: PodUsage | undefined): bigint 
   return limitBytes === null ? undefined : greatest(0n, limitBytes - heldBytes(usage));
 }
 
-function heldBytes({ memoryWorkingSetBytes = 0n, activeFileBytes = 0n }: PodUsage = {}): bigint {
-  return memoryWorkingSetBytes - activeFileBytes;
+/** A pod's memory without what the kernel can reclaim of it. */
+export function heldBytes(usage: PodUsage = {}): bigint {
+  return countedMemoryBytes(usage, { availability: 'honest', swap: 'ignore' }) ?? 0n;
 }

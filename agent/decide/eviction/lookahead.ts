@@ -6,7 +6,7 @@ import type { PressureOrder } from '../../model/eviction.ts';
 import type { Readings, SignalReading } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod, UsageDetail } from '../../model/pod.ts';
-import { MAX_SLOWER, roomToLimitBytes } from './growth.ts';
+import { heldBytes, MAX_SLOWER, roomToLimitBytes } from './growth.ts';
 import { serve } from './serve.ts';
 import {
   isFalling,
@@ -180,7 +180,11 @@ function recentFallBytes(signal: Signal, samples: readonly Pick<UsageSample, 're
  * most of it was one allocation, or if its limit is near.
  */
 function recentGrowthBytes(pod: Pod, samples: readonly UsageSample[]): bigint {
-  const held = samples.flatMap((sample) => heldBytes(pod, sample) ?? []);
+  // Statistics that do not tell page cache from the rest show no growth.
+  const held = samples
+    .map(({ usage }) => usageOf(pod, usage))
+    .filter((usage) => usage?.memoryWorkingSetBytes !== undefined && usage.activeFileBytes !== undefined)
+    .map(heldBytes);
   const steps = held.slice(1).map((bytes, index) => bytes - (held[index] ?? bytes));
   const atLatestPaceBytes = (steps.at(-1) ?? 0n) * BigInt(steps.length);
   const grownBytes = steps.reduce((sum, step) => sum + step, 0n);
@@ -188,12 +192,4 @@ function recentGrowthBytes(pod: Pod, samples: readonly UsageSample[]): bigint {
   const latest = samples.at(-1);
   const roomBytes = roomToLimitBytes(pod, latest && usageOf(pod, latest.usage)) ?? grownBytes;
   return greatest(0n, least(grownBytes, roomBytes, 2n * atLatestPaceBytes, 2n * withoutLargestBytes));
-}
-
-/** A pod's memory without its page cache; undefined if the statistics do not tell them apart. */
-function heldBytes(pod: Pod, { usage }: UsageSample): bigint | undefined {
-  const { memoryWorkingSetBytes, activeFileBytes } = usageOf(pod, usage) ?? {};
-  return memoryWorkingSetBytes === undefined || activeFileBytes === undefined
-    ? undefined
-    : memoryWorkingSetBytes - activeFileBytes;
 }

@@ -22,13 +22,14 @@ export function readNodeCounters(root: NodeRoot, layout: CgroupLayout, machine: 
   const reader = new CgroupReader(root.cgroups);
   const stat = reader.memoryStat(
     '',
-    { needed: ['anon', 'file', 'inactive_file'], wanted: ['pgsteal'] },
+    { needed: ['anon', 'file', 'inactive_file'], wanted: ['active_file', 'pgsteal'] },
     null,
     'memory.available is not observed',
   );
   const meminfo = readMeminfo(root.files);
   const counters = {
     memAvailableBytes: meminfo.get('MemAvailable'),
+    activeFileBytes: stat.active_file,
     arcBytes: readArcBytes(root.files),
     swapFreeBytes: swapFreeIn(meminfo),
     cacheTurnoverBytes:

@@ -63,6 +63,7 @@ function readSignals(
     psi: counters.memoryPressure ?? null,
     ...(memAvailableBytes === undefined ? {} : { memAvailableBytes }),
     arcBytes: counters.arcBytes,
+    activeFileBytes: counters.activeFileBytes,
     podsFreeableBytes,
     swapFreeBytes,
     cacheTurnoverBytes,

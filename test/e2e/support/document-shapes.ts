@@ -262,6 +262,7 @@ const NODE_STATUS = z.looseObject({
       available: bytes,
       capacity: bytes,
       honestBytes: bytes.optional(),
+      activeCacheBytes: bytes.optional(),
       lowProtectedBytes: bytes.optional(),
       swappableBytes: bytes.optional(),
       stallUs: bytes.optional(),

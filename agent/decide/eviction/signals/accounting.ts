@@ -82,7 +82,7 @@ export function countedMemoryBytes(
     hugetlbBytes = 0n,
     swapBytes = 0n,
   }: PodUsage,
-  accounting: MemoryAccounting | undefined,
+  accounting: Omit<MemoryAccounting, 'stall'> | undefined,
 ): bigint | undefined {
   if (memoryWorkingSetBytes === undefined || accounting === undefined) return memoryWorkingSetBytes;
   const uncountedBytes = activeFileBytes + reclaimableSlabBytes + hugetlbBytes;

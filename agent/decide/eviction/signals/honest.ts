@@ -30,7 +30,16 @@ export function withMemoryDetails(readings: Readings, totals: MemoryTotals, surv
     const freeable = isOfNode ? withArc(totals.memAvailableBytes, totals) : totals.podsFreeableBytes;
     if (reading === undefined || freeable === undefined) continue;
     const arc = isOfNode && totals.arcBytes !== undefined ? { arcBytes: totals.arcBytes } : {};
-    detailed.set(signal, { ...reading, ...arc, ...detailsOf(freeable, totals, surveyed) });
+    const details = detailsOf(freeable, totals, surveyed);
+    // With a stated capacity, the node's two numbers differ for other reasons too.
+    const gapBytes = details.honestBytes - reading.available;
+    const activeCacheBytes = isOfNode ? within(gapBytes, totals.activeFileBytes ?? 0n) : gapBytes;
+    detailed.set(signal, {
+      ...reading,
+      ...arc,
+      ...details,
+      ...(activeCacheBytes > 0n ? { activeCacheBytes } : {}),
+    });
   }
   return detailed;
 }
@@ -39,7 +48,7 @@ function detailsOf(
   freeable: bigint,
   { swapFreeBytes, psi }: MemoryTotals,
   { minBytes, lowBytes, swap }: Surveyed,
-): MemoryDetails {
+): MemoryDetails & { readonly honestBytes: bigint } {
   const obtainable = within(freeable - minBytes, freeable);
   const lowProtectedBytes = within(lowBytes, obtainable);
   const details = {

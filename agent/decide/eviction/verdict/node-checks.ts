@@ -42,12 +42,11 @@ export function outlookOf({
 /** The kubelet's number counts active page cache as used. It stays after its pod, so pod after pod would go for it. */
 export function pageCache({ signal, threshold, state, observation, policy }: Shortage): Hold | undefined {
   const reading = observation.readings.get(signal);
-  if (policy.hasOwnThresholds !== true || threshold === undefined || reading?.honestBytes === undefined)
+  if (policy.hasOwnThresholds !== true || threshold === undefined || reading?.activeCacheBytes === undefined)
     return undefined;
   const isForReclaim = !isMet(threshold, reading) && state.pastGrace.has(threshold.id);
-  const isOnlyCache =
-    isMet(threshold, reading, isForReclaim) &&
-    !isMet(threshold, { ...reading, isHonest: true }, isForReclaim);
+  const withCache = { ...reading, available: reading.available + reading.activeCacheBytes };
+  const isOnlyCache = isMet(threshold, reading, isForReclaim) && !isMet(threshold, withCache, isForReclaim);
   return isOnlyCache ? { kind: 'page-cache' } : undefined;
 }
 

@@ -45,7 +45,10 @@ function protectionOf(pod: Pod, policy: EvictionPolicy): Protection | undefined 
 }
 
 /** A peer that failed has said nothing about the pod, which keeps its turn. */
-export function failed(pod: Pod, { state, observation, policy, isRetry = false }: Context): Hold | undefined {
+export function lastAttemptFailed(
+  pod: Pod,
+  { state, observation, policy, isRetry = false }: Context,
+): Hold | undefined {
   const failure = state.failures.get(podKey(pod));
   if (failure === undefined || failure.kind === 'unreachable') return undefined;
   const { kind, why, retryAtMs } = failure;
@@ -62,11 +65,14 @@ export function leaving(pod: Pod, context: Context): Hold | undefined {
   const key = podKey(pod);
   const eviction = pending.find((one) => podKey(one) === key);
   if (eviction !== undefined) return { kind: eviction.goneAtMs === undefined ? 'evicted' : 'backoff' };
-  const runsAgain = !pod.terminating && (usageIn(context, pod)?.taskCount ?? 0n) > 0n;
+  const { taskCount } = usageIn(context, pod) ?? {};
+  const runsAgain = !pod.terminating && taskCount !== undefined && taskCount > 0n;
   const mayBeGone = failures.has(key) ? failures.get(key)?.kind !== 'refused' : !runsAgain;
   if (backOffUntilMs.has(key) && mayBeGone) return { kind: 'backoff' };
-  if (!pod.terminating) return undefined;
-  return { kind: failures.has(key) || recent.some((one) => one.key === key) ? 'evicted' : 'terminating' };
+  const wasEvicted = recent.some((one) => one.key === key);
+  if (pod.terminating) return { kind: wasEvicted || failures.has(key) ? 'evicted' : 'terminating' };
+  // What is left is tmpfs, which this evictor does not free.
+  return wasEvicted && taskCount === 0n ? { kind: 'backoff' } : undefined;
 }
 
 /** How long after the grace period a kubelet has ended a pod, its preStop hook included. */
@@ -89,10 +95,10 @@ export function notCarriedOut(pod: Pod, context: Context): Hold | undefined {
   return first && { kind: 'not-carried-out', pod: podName(first) };
 }
 
-/** Whether the statistics show it, and do not show it without processes. */
+/** Whether the statistics show it, and do not show it without tasks. A summary's count of processes can be 0 for a pod that runs. */
 export function isRunning(pod: Pod, context: Context): boolean {
   const usage = usageIn(context, pod);
-  return usage !== undefined && (usage.taskCount ?? usage.processCount) !== 0n;
+  return usage !== undefined && usage.taskCount !== 0n;
 }
 
 function usageIn({ observation: { usage } }: Context, pod: Pod): PodUsage | undefined {

@@ -11,65 +11,71 @@ import * as ofNode from './node-checks.ts';
 import * as ofPod from './pod-checks.ts';
 import * as inTurn from './turn-checks.ts';
 
-/** What an eviction is for. `resumed`: a stopped agent began it. `kubelet`: any, under `--compat kubelet`. */
-type Cause = 'threshold' | 'storage-limit' | 'taint' | 'resumed' | 'kubelet';
+/** What an eviction is for: node pressure, a pod's own storage limit, a NoExecute taint, or one that a stopped agent began. */
+type Cause = 'threshold' | 'storage-limit' | 'taint' | 'resumed';
 
 const PRESSURE: readonly Cause[] = ['threshold', 'storage-limit'];
-const ANY_NEW: readonly Cause[] = [...PRESSURE, 'taint'];
-const ANY: readonly Cause[] = [...ANY_NEW, 'resumed'];
+const NEW: readonly Cause[] = [...PRESSURE, 'taint'];
+const ALL: readonly Cause[] = [...NEW, 'resumed'];
 
-/** All that can spare a pod, in order. The first that applies is the reason. */
+/**
+ * A check of the `node` spares every pod, and one of a `pod` that pod, from evictions for its `causes`. `shortage` and `turn` are
+ * the same for thresholds alone: they also see the signal, and the pods that rank earlier. `--compat kubelet` skips all checks
+ * but those marked `kubelet`.
+ */
+type Check = { readonly kubelet?: true } & (
+  | { readonly node: (context: Context) => Hold | undefined; readonly causes: readonly Cause[] }
+  | { readonly pod: (pod: Pod, context: Context) => Hold | undefined; readonly causes: readonly Cause[] }
+  | { readonly shortage: (shortage: Shortage) => Hold | undefined }
+  | { readonly turn: (candidate: Candidate, turn: Turn) => Hold | undefined }
+);
+
+/** All that can spare a pod, in order. The first check of the node that applies is its reason, and likewise for each pod. */
 const CHECKS: readonly Check[] = [
   // ---- No pod goes while
   // the API server or the runtime has not answered the last request,
   { node: ofNode.unanswered, causes: PRESSURE },
   // the pods that were evicted will free enough, and in time,
   { shortage: ofNode.beingFreed },
-  // a threshold of nodeqos' own is met only by page cache that the kernel can reclaim,
+  // only reclaimable page cache meets the threshold (unless that is the kubelet's, whose rule then stays),
   { shortage: ofNode.pageCache },
   // the pod list or the node's taints are older than pods.maxAge,
-  { node: ofNode.stalePodList, causes: [...ANY_NEW, 'kubelet'] },
+  { node: ofNode.stalePodList, causes: NEW, kubelet: true },
   { node: ofNode.staleTaints, causes: ['taint'] },
   // the operator's stop file exists,
-  { node: ofNode.stopFile, causes: ANY },
+  { node: ofNode.stopFile, causes: ALL },
   // eviction.limits.perHour or perMinute is reached,
   { node: ofNode.rateLimit, causes: PRESSURE },
   // or there are no pod statistics yet.
-  { node: ofNode.noStatistics, causes: ['threshold', 'kubelet'] },
+  { node: ofNode.noStatistics, causes: ['threshold'], kubelet: true },
 
-  // ---- A pod stays if it
-  // is static or of a critical priority, or may be,
-  { pod: ofPod.critical, causes: [...ANY, 'kubelet'] },
-  { pod: ofPod.possiblyCritical, causes: ANY },
-  // is named by eviction.protected or has `evict: never`,
-  { pod: ofPod.protectedPod, causes: ANY },
-  // was refused or outlived its eviction a moment ago,
-  { pod: ofPod.failed, causes: ANY_NEW },
-  // is terminating or was just evicted (but a hard memory threshold cuts a grace period that it cannot wait for),
+  // ---- A pod stays if
+  // it is static or of a critical priority, or may be,
+  { pod: ofPod.critical, causes: ALL, kubelet: true },
+  { pod: ofPod.possiblyCritical, causes: ALL },
+  // eviction.protected names it, or it has `evict: never`,
+  { pod: ofPod.protectedPod, causes: ALL },
+  // a moment ago its eviction was refused, or it outlived one,
+  { pod: ofPod.lastAttemptFailed, causes: NEW },
+  // it is terminating or was just evicted
   { pod: ofPod.leaving, causes: ['storage-limit', 'taint'] },
+  // (for thresholds too, but a hard memory threshold cuts a grace period that it cannot wait for),
   { turn: inTurn.leavingInTime },
-  // is unmeasured, unless eviction.unmeasured is `evict`,
+  // it is unmeasured, unless eviction.unmeasured is `evict`,
   { turn: inTurn.unmeasured },
-  // is within its request, if eviction.withinRequests is `never`,
+  // it is within its request, and eviction.withinRequests is `never`,
   { turn: inTurn.withinRequest },
-  // would follow a pod whose eviction the kubelet has not carried out,
+  // the kubelet has not carried out the eviction of another pod,
   { pod: ofPod.notCarriedOut, causes: PRESSURE },
-  // has an owner that keeps sending replacements here (eviction.limits.perOwner),
+  // its owner keeps sending replacements here (eviction.limits.perOwner),
   { pod: ofPod.ownerLimit, causes: PRESSURE },
-  // would pay for a worse pod that cannot go now,
+  // it is within its request, and would go in place of a pod before it that is refused, terminating or rate-limited,
   { turn: inTurn.standIn },
-  // would free far less than such a pod takes,
+  // it would free far less than a pod before it, which cannot go, is taking,
   { turn: inTurn.tooSmall },
-  // or may pay for a pod that the list lacks.
+  // or the cause of the shortage may be a pod that the list lacks.
   { turn: inTurn.unlistedPods },
 ];
-
-/** `node` and `pod` name their causes. `shortage` (the node) and `turn` (a pod) are for thresholds, which have a queue. */
-type Check =
-  | { readonly node: (context: Context) => Hold | undefined; readonly causes: readonly Cause[] }
-  | { readonly pod: (pod: Pod, context: Context) => Hold | undefined; readonly causes: readonly Cause[] }
-  | { readonly shortage: (shortage: Shortage) => Hold | undefined }
-  | { readonly turn: (candidate: Candidate, turn: Turn) => Hold | undefined };
 
 export interface Verdict {
   /** Every pod in eviction order, each with what spares it. */
@@ -89,58 +95,46 @@ export function verdict(signal: Signal, threshold: Threshold | undefined, contex
   const rules = { ...policy, signal, layout: observation.layout };
   const ranking = rankCandidates(observation.pods, observation.usage ?? new Map(), rules);
   const shortage = { ...context, signal, threshold, ranking };
-  const first = queueOf(shortage);
-  // A refused pod is asked for again when no other may go.
-  const queue = first.some(isFree) ? first : withRetry(first, queueOf({ ...shortage, isRetry: true }));
+  const queue = withRetry(queueOf(shortage), shortage);
   const next = nextIn(queue, shortage);
-  const general = nodeHold(causeOf('threshold', context), context, shortage);
+  const general = nodeHold('threshold', context, shortage);
   const hold = general ?? (next === undefined ? whyNobody(queue, context) : undefined);
   return { queue, next, hold, isNodeHeld: general !== undefined, rules };
 }
 
-/** What spares a pod from an eviction that needs no ranking. Its own reason comes before the node's. */
-export function holdOf(
-  pod: Pod,
-  cause: 'storage-limit' | 'taint' | 'resumed',
-  context: Context,
-): Hold | undefined {
-  const which = causeOf(cause, context);
-  return podHold(which, pod, context) ?? nodeHold(which, context);
-}
-
-function causeOf(cause: Cause, { policy }: Context): Cause {
-  return policy.compat === 'kubelet' ? 'kubelet' : cause;
+/** What spares a pod from an eviction that needs no ranking. Where both have a reason, the pod's is told, not the node's. */
+export function holdOf(pod: Pod, cause: Exclude<Cause, 'threshold'>, context: Context): Hold | undefined {
+  return podHold(cause, pod, context) ?? nodeHold(cause, context);
 }
 
 function nodeHold(cause: Cause, context: Context, shortage?: Shortage): Hold | undefined {
-  return firstHold((check) => {
+  return firstHold(context, (check) => {
     if ('node' in check) return check.causes.includes(cause) ? check.node(context) : undefined;
-    return 'shortage' in check && cause === 'threshold' ? shortage && check.shortage(shortage) : undefined;
+    return 'shortage' in check ? shortage && check.shortage(shortage) : undefined;
   });
 }
 
 function podHold(cause: Cause, pod: Pod, context: Context, ranked?: [Candidate, Turn]): Hold | undefined {
-  return firstHold((check) => {
+  return firstHold(context, (check) => {
     if ('pod' in check) return check.causes.includes(cause) ? check.pod(pod, context) : undefined;
-    return 'turn' in check && cause === 'threshold' ? ranked && check.turn(...ranked) : undefined;
+    return 'turn' in check ? ranked && check.turn(...ranked) : undefined;
   });
 }
 
-function firstHold(apply: (check: Check) => Hold | undefined): Hold | undefined {
+function firstHold({ policy }: Context, apply: (check: Check) => Hold | undefined): Hold | undefined {
   for (const check of CHECKS) {
-    const hold = apply(check);
+    const hold = policy.compat === 'nodeqos' || check.kubelet === true ? apply(check) : undefined;
     if (hold !== undefined) return hold;
   }
   return undefined;
 }
 
 function queueOf(shortage: Shortage): readonly Place[] {
-  const cause = causeOf('threshold', shortage);
   const passedOver: PassedOver[] = [];
   const turn = { ...shortage, ...ofNode.outlookOf(shortage), passedOver };
   return shortage.ranking.map((candidate) => {
-    const hold = podHold(cause, candidate.pod, shortage, [candidate, turn]);
-    // Pods within their requests are many, and shield nobody.
+    const hold = podHold('threshold', candidate.pod, shortage, [candidate, turn]);
+    // No check asks about pods within their requests, which are many.
     if (hold !== undefined && hold.kind !== 'within-request') passedOver.push({ candidate, hold });
     return { candidate, hold };
   });
@@ -150,13 +144,20 @@ function isFree({ hold }: Place): boolean {
   return hold === undefined;
 }
 
-/** The first queue, in which the refused pod that is due again has its turn. */
-function withRetry(first: readonly Place[], second: readonly Place[]): readonly Place[] {
-  const due = second.find((place, index) => isFree(place) && first[index]?.hold?.kind === 'refused');
-  return first.map((place) => (place.candidate === due?.candidate ? due : place));
+/** If no pod may go, a refused one is asked for again before its backoff is over, provided that it passes all other checks. */
+function withRetry(queue: readonly Place[], shortage: Shortage): readonly Place[] {
+  const wasRefused = (index: number): boolean => queue[index]?.hold?.kind === 'refused';
+  if (queue.some(isFree) || !queue.some((_, index) => wasRefused(index))) return queue;
+  const due = queueOf({ ...shortage, isRetry: true }).find(
+    (place, index) => isFree(place) && wasRefused(index),
+  );
+  return queue.map((place) => (place.candidate === due?.candidate ? due : place));
 }
 
-/** During an outage the pod that was asked for loses its turn only to a far worse one, so that two similar pods do not take turns. */
+/**
+ * The first free pod. While the API server or the runtime is down, the pod that was asked for loses its turn only to one that is
+ * twice as far over its request, so that two similar pods do not take turns.
+ */
 function nextIn(queue: readonly Place[], { state: { outage }, signal }: Shortage): Candidate | undefined {
   const free = queue.filter(isFree).map(({ candidate }) => candidate);
   const [first] = free;
