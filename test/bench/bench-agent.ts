@@ -82,7 +82,7 @@ export class BenchAgent {
   }
 
   async ask(path: string): Promise<void> {
-    await answerOf({ socketPath: this.#socketPath }, path);
+    await answerOf({ socketPath: this.#socketPath }, path).catch(() => undefined);
   }
 
   /** Resolves when the agent has found all cgroups of this many pods, and written their limits. */

@@ -155,7 +155,7 @@ describe.concurrent('run --enforce when memory runs short', () => {
       on.configure(HARD_ONLY);
       for (const one of [FLOUR.pod, FLOUR.leaf]) rmSync(join(on.node.mount, one, 'cgroup.kill'));
       const agent = await on.started(['--enforce']);
-      on.kernel.use(FLOUR.leaf, SHORT_MIB);
+      on.kernel.use(ORDERS.leaf, VERY_SHORT_MIB);
       const evictions = (await on.recorded(agent, 'eviction', 2)).slice(0, 2);
       expect(evictions.map(({ name, outcome }) => [name, outcome])).toEqual([
         ['flour-report-28841760-kk8dp', 'still-there'],
