@@ -18,6 +18,8 @@ export interface Observation {
   readonly taintsAgeMs?: number;
   /** undefined: there are no pod statistics yet, so pods cannot be ranked. */
   readonly usage: UsageByUid | undefined;
+  /** The same as it was read: in `usage`, a pod that is being evicted has the most that it has used since. */
+  readonly usageNow?: UsageByUid;
   readonly layout: FilesystemLayout;
   /** How many running pods are missing from the list; absent if none is known to be. */
   readonly unlistedPods?: number;

@@ -6,8 +6,8 @@ import type { Evictor } from '../../agent/ports.ts';
 import { BUDGET, NEEDED, REMEDY } from '../fakes/api-server/played-eviction.ts';
 import { answered, podNotFound, type ScriptedAnswer, ScriptedApi } from '../fakes/api-server/scripted-api.ts';
 import type { FakeClock } from '../fakes/clocks/fake-clock.ts';
-import { podOf } from '../fakes/cluster/pods.ts';
-import { hard } from '../fakes/eviction/eviction.ts';
+import { container, podOf } from '../fakes/cluster/pods.ts';
+import { hard, policyOf, soft } from '../fakes/eviction/eviction.ts';
 import { ShortNode } from '../fakes/eviction/short-node.ts';
 
 const MI = 1024n * 1024n;
@@ -101,19 +101,18 @@ describe('an eviction that a former run had begun through the API server', () =>
     expect(new Set(asked)).toEqual(new Set(['GET web']));
   });
 
-  it('that had not reached the server is requested with its full grace period', async () => {
-    const graces: unknown[] = [];
-    const node = new ShortNode(() => ({
-      name: 'api',
-      evict: ({ gracePeriodSeconds }) => {
-        graces.push(gracePeriodSeconds);
-        return Promise.resolve({ kind: 'gone' });
-      },
-    }));
+  it.each([
+    ['is not requested once the shortage is over', '15Gi', []],
+    ['is decided anew while the shortage lasts', '50Mi', ['POST web/eviction']],
+  ])('that had not reached the server %s', async (_, available, requests) => {
+    const { node, asked } = nodeWith(() => podNotFound('web'));
+    node.available = available;
     node.pods = [pod('web')];
+    node.used = new Map([['uid-web', 300n * MI]]);
     node.turn.adopt([left]);
     await node.look(5);
-    expect(graces).toEqual([20]);
+    expect(node.told[0]).toMatch(/^refused web: .* decides anew$/);
+    expect(asked).toEqual(requests);
   });
 
   it('is awaited even if its pod is protected by now, since it cannot be undone', async () => {
@@ -169,6 +168,41 @@ describe('an eviction that a former run had begun through the API server', () =>
     await node.look(6);
     expect(called).toEqual([]);
     expect(node.turn.pending.map(({ name }) => name)).toEqual(['web']);
+  });
+});
+
+describe('a pod that stays terminating', () => {
+  it('lets no other pod follow it, also when it is told again', async () => {
+    const { node } = nodeWith(() => answered({ metadata: { uid: 'uid-web' } }));
+    node.available = '-1Gi';
+    node.pods = [pod('web')];
+    node.used = new Map([
+      ['uid-web', 300n * MI],
+      ['uid-db', 200n * MI],
+    ]);
+    await node.look(0);
+    node.pods = [pod('web', { terminating: true }), pod('db')];
+    for (const second of [10, 40, 41, 110, 111]) await node.look(second);
+    expect(node.told.filter((line) => line.startsWith('evicting'))).toEqual(['evicting web', 'evicting web']);
+  });
+
+  it('keeps its grace once it is within its request, although it counts by its peak', async () => {
+    const node = new ShortNode(() => ({ name: 'cgroup', evict: () => new Promise(() => undefined) }));
+    node.policy = policyOf([soft('memory.available', '1Gi', 0), THRESHOLD], {
+      maxPodGracePeriodSeconds: 600,
+    });
+    node.available = '900Mi';
+    const { containers } = podOf({ spec: { containers: [container('main', { memory: '256Mi' })] } });
+    node.pods = [pod('web', { containers }), pod('leak')];
+    node.used = new Map([['uid-web', 3000n * MI]]);
+    await node.look(0);
+    node.available = '99Mi';
+    node.used = new Map([
+      ['uid-web', 200n * MI],
+      ['uid-leak', 2000n * MI],
+    ]);
+    await node.look(60);
+    expect(node.told).toEqual(['evicting web', 'evicting leak']);
   });
 });
 

@@ -201,4 +201,12 @@ describe('a leaker that is restarted in place', () => {
     tick(story, 31, 500, [again]);
     expect(tick(story, 32, 499, [again, pod('bystander', 60)])).toEqual(expected);
   });
+
+  it('goes again also if it has taken its memory back before the signal showed it free', () => {
+    const story = storyOf();
+    const pods = [pod('leak', 1400), pod('bystander', 60)];
+    tick(story, 0, 499, pods);
+    story.end(1, { kind: 'gone' });
+    expect(tick(story, 4, 499, pods)).toEqual(['leak 1']);
+  });
 });

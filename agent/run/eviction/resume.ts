@@ -9,12 +9,14 @@ import { holdOf } from '../../decide/eviction/verdict/verdict.ts';
 import type { EvictionOutcome, PendingEviction } from '../../model/eviction.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod } from '../../model/pod.ts';
-import type { Evictor, NodeReader } from '../../ports.ts';
+import type { NodeReader } from '../../ports.ts';
 import type { EvictionRules, PodListAt } from './rules.ts';
 import type { StartedEviction } from './running.ts';
 
 /** Stands in for the original message, which like the ranking is not stored. */
 const RESUMED_MESSAGE = 'started by an earlier run of nodeqos that did not finish it';
+
+const WITHDRAWN = 'the API server did not get the request of an earlier run, so this run decides anew';
 
 /** An eviction to continue; with an `outcome`, one that has ended and only needs to be recorded. */
 interface ResumedEviction {
@@ -85,11 +87,14 @@ function resumeEviction(pending: PendingEviction, context: ResumeContext): Resum
     },
     evictor,
     place,
-    gracePeriodSeconds: remainingGraceSeconds(pending, pod, evictor, atMs),
+    gracePeriodSeconds: Math.max(0, gracePeriodSeconds - Math.floor((atMs - evictedAtMs) / 1000)),
     evictedAtMs,
     startedAtMs: atMs,
     reactionMs: undefined,
   };
+  // Nothing has happened to the pod, and the cause may be over by now.
+  if (evictor.name === 'api' && !pod.terminating)
+    return { eviction: { ...eviction, isWithdrawn: true }, outcome: { kind: 'refused', why: WITHDRAWN } };
   const why = refusalReason(pod, context);
   if (why !== undefined) return { eviction, outcome: { kind: 'refused', why } };
 
@@ -110,11 +115,4 @@ function refusalReason(
   if (evictor.name === 'api' && pod.terminating && pod.uid !== undefined) return undefined;
   const hold = holdOf(pod, 'resumed', { state, observation, policy });
   return hold && withheldFor(hold).why;
-}
-
-/** A pod that is not terminating at the API server never got the earlier run's request, so it keeps its full grace period. */
-function remainingGraceSeconds(pending: PendingEviction, pod: Pod, evictor: Evictor, atMs: number): number {
-  const { gracePeriodSeconds, evictedAtMs } = pending;
-  if (evictor.name === 'api' && !pod.terminating) return gracePeriodSeconds;
-  return Math.max(0, gracePeriodSeconds - Math.floor((atMs - evictedAtMs) / 1000));
 }

@@ -18,6 +18,8 @@ export interface StartedEviction {
   /** Earlier than `startedAtMs` for a resumed eviction. */
   readonly evictedAtMs: number;
   readonly isFallback?: boolean;
+  /** An earlier run began it, and it never reached the pod. */
+  readonly isWithdrawn?: true;
   readonly timeoutMs?: number | undefined;
   /** From when the threshold called for it to the call of the evictor; undefined where no threshold did. */
   readonly reactionMs: number | undefined;

@@ -5,6 +5,7 @@ import { withContainerUsage } from '../../decide/eviction/message.ts';
 import {
   evictionEnded,
   evictionStarted,
+  evictionWithdrawn,
   syncRunningEvictions,
   withResumeInfo,
 } from '../../decide/eviction/pending/lifecycle.ts';
@@ -240,7 +241,10 @@ export class EvictionStep {
       // An eviction that a shutdown interrupts has not failed: the next run resumes it.
       if (!signal.aborted && eviction.isEmptied !== true) {
         const end = { outcome, atMs: endedAtMs, startedAtMs, isFallback };
-        this.#state = evictionEnded(this.#state, order, end, policy);
+        this.#state =
+          eviction.isWithdrawn === true
+            ? evictionWithdrawn(this.#state, order)
+            : evictionEnded(this.#state, order, end, policy);
       }
       await reporter.event({
         kind: 'eviction',
@@ -270,15 +274,15 @@ export class EvictionStep {
     const readsUsage = detail !== undefined && list !== undefined;
     const asked = this.#running.unanswered?.order.pod;
     const unlistedPods = readsUsage && detail !== 'memory' ? (reader.unlistedPods?.(list) ?? 0) : 0;
+    const usageNow = readsUsage ? this.markStuck(reader.usage(list, detail)) : undefined;
     return {
       ...podList(input),
       readings,
       ...(asked === undefined ? {} : { unanswered: podName(asked) }),
       ...(rules.evictor.name === 'api' ? { evictsThroughApi: true } : {}),
       ...(unlistedPods === 0 ? {} : { unlistedPods }),
-      usage: readsUsage
-        ? usageWithPending(this.markStuck(reader.usage(list, detail)), this.#state.pending)
-        : undefined,
+      usage: usageNow && usageWithPending(usageNow, this.#state.pending),
+      ...(usageNow && { usageNow }),
       layout: signals.layout,
       node: rules.node,
     };

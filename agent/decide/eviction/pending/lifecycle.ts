@@ -15,7 +15,8 @@ import { type AttemptEnd, failuresAfter, isEvictorFailure, outageAfter, overdueF
 /** Records a started eviction: until the pod is gone, its usage counts as being freed. Not for dry-run or kubelet compat. */
 export function evictionStarted(state: EvictionState, order: EvictionOrder, atMs: number): EvictionState {
   const failures = new Map(state.failures);
-  failures.delete(podKey(order.pod));
+  // A terminating pod that is told again has still not been ended.
+  if (!order.pod.terminating) failures.delete(podKey(order.pod));
   return { ...state, failures, pending: [...others(state, order.pod), pendingEviction(order, atMs)] };
 }
 
@@ -87,6 +88,12 @@ export function evictionEnded(
     outage: outageAfter(state.outage, order, end),
     recent: isUnharmed && order.cause.kind !== 'taint' ? uncounted(state.recent, order.pod) : state.recent,
   };
+}
+
+/** Takes back an eviction that never reached its pod, as if it had not been decided. */
+export function evictionWithdrawn(state: EvictionState, { pod, cause }: EvictionOrder): EvictionState {
+  const recent = cause.kind === 'taint' ? state.recent : uncounted(state.recent, pod);
+  return { ...state, pending: others(state, pod), recent };
 }
 
 /** Empty for a pod evicted for its own limit: no shortage is waiting for its usage. */

@@ -166,7 +166,10 @@ function withExpected(
   let expected = shortage.available;
   for (const [uid, atEviction] of shortage.podUsage) {
     const before = countedMemoryBytes(atEviction, resident);
-    const now = uid === cgroupUid ? undefined : countedMemoryBytes(usage?.get(uid) ?? {}, resident);
+    // What its cgroup holds after it was gone stays: tmpfs, or containers restarted in place. A summary, which has no tasks, may be old.
+    const stays = eviction.goneAtMs !== undefined && usage?.get(uid)?.taskCount !== undefined;
+    const isLeaving = uid === cgroupUid && !stays;
+    const now = isLeaving ? undefined : countedMemoryBytes(usage?.get(uid) ?? {}, resident);
     if (before !== undefined) expected += before - (now ?? 0n);
   }
   return { ...eviction, shortage: { ...shortage, expected: isEmpty ? expected : undefined } };

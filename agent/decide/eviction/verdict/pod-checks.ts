@@ -64,9 +64,10 @@ export function leaving(pod: Pod, context: Context): Hold | undefined {
   const { pending, failures, backOffUntilMs, recent } = context.state;
   const key = podKey(pod);
   const eviction = pending.find((one) => podKey(one) === key);
-  if (eviction !== undefined) return { kind: eviction.goneAtMs === undefined ? 'evicted' : 'backoff' };
+  if (eviction !== undefined && eviction.goneAtMs === undefined) return { kind: 'evicted' };
   const { taskCount } = usageIn(context, pod) ?? {};
   const runsAgain = !pod.terminating && taskCount !== undefined && taskCount > 0n;
+  if (eviction !== undefined && !runsAgain) return { kind: 'backoff' };
   const mayBeGone = failures.has(key) ? failures.get(key)?.kind !== 'refused' : !runsAgain;
   if (backOffUntilMs.has(key) && mayBeGone) return { kind: 'backoff' };
   const wasEvicted = recent.some((one) => one.key === key);
@@ -88,7 +89,7 @@ export function notCarriedOut(pod: Pod, context: Context): Hold | undefined {
       .map(podKey),
     ...[...state.failures].filter(([, { kind }]) => kind !== 'refused').map(([key]) => key),
   ];
-  if (late.length === 0 || late.includes(podKey(pod))) return undefined;
+  if (late.length === 0 || (pod.terminating && late.includes(podKey(pod)))) return undefined;
   const first = observation.pods.find(
     (one) => one.terminating && late.includes(podKey(one)) && isRunning(one, context),
   );

@@ -5,6 +5,7 @@ import { podName } from '../../pods/pod.ts';
 import { grownBytes, MAX_SLOWER, roomToLimitBytes } from '../growth.ts';
 import { hasLongGrace } from '../pending/in-time.ts';
 import { type Candidate, isWithinRequest } from '../ranking/candidate.ts';
+import { countedMemoryBytes } from '../signals/accounting.ts';
 import { timeToFallMs } from '../signals/memory-trend.ts';
 import { starvedResource } from '../signals/usage.ts';
 import { podKey, usageOf } from '../state/state.ts';
@@ -15,7 +16,8 @@ import { critical, isRunning, leaving, possiblyCritical, protectedPod } from './
 const USEFUL_MS = 60_000;
 
 /** A hard memory threshold cuts a grace period that it cannot wait for, where nodeqos may end the pod itself. */
-export function leavingInTime({ pod }: Candidate, turn: Turn): Hold | undefined {
+export function leavingInTime(candidate: Candidate, turn: Turn): Hold | undefined {
+  const { pod } = candidate;
   const hold = leaving(pod, turn);
   if (hold === undefined || hold.kind === 'backoff') return hold;
   const { signal, threshold, state, observation, policy, awaited } = turn;
@@ -23,7 +25,15 @@ export function leavingInTime({ pod }: Candidate, turn: Turn): Hold | undefined 
   const isTooLong =
     eviction === undefined || (hasLongGrace(eviction, observation.atMs) && !awaited.includes(eviction));
   const isUrgent = threshold?.type !== 'soft' && starvedResource(signal) === 'memory';
-  return isUrgent && isTooLong && policy.neverKills !== true && isRunning(pod, turn) ? undefined : hold;
+  const wouldHelp = isRunning(pod, turn) && !hasGivenBack(candidate, turn);
+  return isUrgent && isTooLong && policy.neverKills !== true && wouldHelp ? undefined : hold;
+}
+
+/** It ranks by what it once used, and is within its request by now. */
+function hasGivenBack({ pod, exceeds, request = 0n }: Candidate, { observation, policy }: Turn): boolean {
+  const usage = observation.usageNow && usageOf(pod, observation.usageNow);
+  const bytes = usage && countedMemoryBytes(usage, policy.accounting);
+  return exceeds && bytes !== undefined && bytes <= request;
 }
 
 export function unmeasured({ usage }: Candidate, { policy }: Turn): Hold | undefined {
