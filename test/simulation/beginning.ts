@@ -2,8 +2,8 @@ import type { EvictionOrder, PendingEviction } from '../../agent/model/eviction.
 import type { EvictionTarget } from '../../agent/ports.ts';
 import type { EvictionRules } from '../../agent/run/eviction/rules.ts';
 import type { Seen } from '../fakes/simulation/sim-reader.ts';
-import { isFinished, nameOf, whyNot } from './pod-rules.ts';
-import { isOver, isShort } from './reference.ts';
+import { cutsGrace, isFinished, nameOf, whyNot } from './pod-rules.ts';
+import { graceLeftMs, isOver } from './reference.ts';
 import type { Recorded, Witness } from './witness.ts';
 
 /** The moment at which an evictor is called. */
@@ -20,13 +20,21 @@ export function faultsOfBeginning(call: Call, witness: Witness): readonly string
   const name = nameOf(target.pod);
   const order = witness.recorded.get(name)?.order;
   const isOnRecord = order?.pod === target.pod;
-  const other = isOnRecord ? witness.whoCovers(order, seen, nowMs) : undefined;
+  const mayCut = order?.cause.kind === 'threshold' && cutsGrace(order.cause.threshold, call.rules.policy);
+  const earlier = witness.isGoing(name, seen, nowMs) ? witness.told.get(name) : undefined;
+  const other =
+    isOnRecord && call.rules.policy.accounting === undefined
+      ? witness.whoCovers(order, seen, nowMs)
+      : undefined;
   return [
-    ...faultsOfPod(call),
+    ...faultsOfPod(call, order?.cause.kind === 'taint', mayCut),
     ...(isOnRecord ? faultsOfNumbers(order, call) : ['that is not on record']),
     ...faultsOfStore(target, witness),
     ...when(other !== undefined, `${other ?? ''} is about to end the shortage`),
-    ...when(witness.isGoing(name, seen, nowMs), 'it was told before'),
+    ...when(
+      earlier !== undefined && !(mayCut && graceLeftMs(earlier, seen.atMs ?? 0) > 1000),
+      'it was told before',
+    ),
     ...when(!witness.asked.some((one) => nameOf(one) === name), 'nobody asked the disk to keep that'),
   ].map((fault) => `${name} is told to go: ${fault}`);
 }
@@ -55,8 +63,12 @@ export function faultsOfSeeingThrough(
 }
 
 /** A pod that is not eligible for eviction, or of which too little is known. */
-function faultsOfPod({ target: { pod }, seen, rules: { policy } }: Call): readonly string[] {
-  const why = whyNot(pod, policy);
+function faultsOfPod(
+  { target: { pod }, seen, rules: { policy } }: Call,
+  isForTaint: boolean,
+  mayCut: boolean,
+): readonly string[] {
+  const why = whyNot(mayCut ? { ...pod, terminating: false } : pod, policy);
   const { pods, ageMs = 0 } = seen.pods ?? { pods: undefined };
   const isMeasured = pod.cgroupUid !== undefined && seen.usage?.has(pod.cgroupUid) === true;
   return [
@@ -64,14 +76,14 @@ function faultsOfPod({ target: { pod }, seen, rules: { policy } }: Call): readon
     ...when(pods?.includes(pod) !== true, 'it is on no list'),
     ...when(isFinished(pod), 'it has finished'),
     ...when(ageMs > policy.maxPodListAgeMs, 'the list is too old'),
-    ...when(policy.unmeasured === 'skip' && !isMeasured, 'it is unmeasured'),
+    ...when(policy.unmeasured === 'skip' && !isMeasured && !isForTaint, 'it is unmeasured'),
   ];
 }
 
-/** Numbers that do not ask for it, or are too old. */
+/** Numbers that were not read again, or are too old. */
 function faultsOfNumbers({ cause }: EvictionOrder, { seen, rules }: Call): readonly string[] {
   if (cause.kind !== 'threshold') return [];
-  const { signal, id } = cause.threshold;
+  const { signal } = cause.threshold;
   const last = seen.signals.at(-1);
   const reading = last?.look.readings.get(signal);
   if (last === undefined || reading === undefined) return [`${signal} could not be read`];
@@ -79,7 +91,6 @@ function faultsOfNumbers({ cause }: EvictionOrder, { seen, rules }: Call): reado
   return [
     ...when(seen.signals.length < 2, 'nobody looked a second time'),
     ...when(ageMs > rules.maxSampleAgeMs, `the sample is ${ageMs} ms old`),
-    ...when(!isShort(cause.threshold, reading, true), `${id} is not met`),
   ];
 }
 

@@ -3,6 +3,7 @@ import { amountIn } from '../../config/numbers/percent.ts';
 import type { Threshold } from '../../config/signal.ts';
 import { MI } from '../fakes/eviction/ranking.ts';
 import { API_TROUBLES, type SimApi } from '../fakes/simulation/sim-api.ts';
+import type { SimKubelet } from '../fakes/simulation/sim-kubelet.ts';
 import {
   CAPACITY,
   SIM_SIGNALS,
@@ -10,26 +11,25 @@ import {
   type SimNode,
   type SimSignal,
 } from '../fakes/simulation/sim-node.ts';
-import { OWNERS, randomInside, randomPod, resizing } from '../fakes/simulation/sim-pods.ts';
+import { limitBytes, OWNERS, resizing } from '../fakes/simulation/sim-pods.ts';
 import type { SimRandom } from '../fakes/simulation/sim-random.ts';
 import type { Sampling, SimVisibility } from '../fakes/simulation/sim-reader.ts';
 import type { SimTime } from '../fakes/simulation/sim-time.ts';
-import { nameOf, requestBytes, storageLimitBytes } from './pod-rules.ts';
+import { nameOf, requestBytes } from './pod-rules.ts';
 
-interface WorldParts {
+export interface WorldParts {
   readonly random: SimRandom;
   readonly time: SimTime;
   readonly node: SimNode;
   readonly sight: SimVisibility;
   readonly api: SimApi;
+  readonly kubelet: SimKubelet;
   readonly count: (what: string) => void;
   /** The thresholds in force, and what evicted pods still hold: boundary values worth approaching. */
   readonly thresholds: () => readonly Threshold[];
   readonly comingBack: (signal: SimSignal) => bigint;
 }
 
-const FEWEST_PODS = 4;
-const MOST_PODS = 14;
 const SAMPLINGS = [
   [8, 'live'],
   [2, 'sampled'],
@@ -38,54 +38,50 @@ const SAMPLINGS = [
   [1, 'absent'],
 ] as const satisfies readonly (readonly [number, Sampling])[];
 
-/** What happens on a node apart from the agent: each step is one event, drawn from the seed. */
+/** Things that can happen, each with its weight. */
+export type Happenings = readonly (readonly [number, () => void])[];
+
+/** What happens on a node apart from the agent: each is one event, drawn from the seed. */
 export class World {
+  /** On any node: pods come and go, and the agent's peers and inputs fail. */
+  readonly mishaps: Happenings;
+  /** On a node without a kernel, numbers jump to the very edges of the rules. */
+  readonly jumps: Happenings;
   readonly #parts: WorldParts;
-  #serial = 0;
-  /** The pods that should run, according to their owners. */
-  #wanted: Pod[] = [];
-  /** The pod that every list lacks. */
-  #unlisted: string | undefined;
-  #olderLists: (readonly Pod[])[] = [];
-  readonly #steps: readonly (readonly [number, () => void])[];
 
   constructor(parts: WorldParts) {
     this.#parts = parts;
-    this.#steps = [
-      [3, this.#squeeze.bind(this)],
-      [3, this.#relax.bind(this)],
-      [2, this.#start.bind(this)],
-      [0.7, this.#fill.bind(this)],
-      [3, this.#grow.bind(this)],
+    const { kubelet } = parts;
+    this.mishaps = [
+      [2, kubelet.start.bind(kubelet)],
+      [3, kubelet.tidy.bind(kubelet)],
       [1, this.#finish.bind(this)],
       [1, this.#terminate.bind(this)],
       [1, this.#makeAgain.bind(this)],
       [1, this.#replace.bind(this)],
-      [1, this.#resample.bind(this)],
+      [1, this.#resize.bind(this)],
       [0.5, this.#failList.bind(this)],
       [0.4, this.#olderList.bind(this)],
+      [0.3, this.#unlist.bind(this)],
       [0.3, this.#loseUsage.bind(this)],
       [0.5, this.#loseMeasure.bind(this)],
-      [3, this.#tidy.bind(this)],
       [0.5, this.#troubleApi.bind(this)],
       [0.5, this.#changeBudget.bind(this)],
-      [1, this.#resize.bind(this)],
-      [0.3, this.#reserveHugepages.bind(this)],
-      [0.3, this.#unlist.bind(this)],
+      [0.1, this.#loseKubelet.bind(this)],
       [0.1, this.#touchStopFile.bind(this)],
     ];
-    parts.api.pods = () => this.#wanted;
-    parts.api.terminate = (pod) => {
-      this.#deleted(pod);
-    };
-    for (let count = 0; count < 2 * FEWEST_PODS; count += 1) this.#start();
-    this.#publish();
+    this.jumps = [
+      [3, this.#squeeze.bind(this)],
+      [3, this.#relax.bind(this)],
+      [0.7, this.#fill.bind(this)],
+      [3, this.#grow.bind(this)],
+      [1, this.#resample.bind(this)],
+      [0.3, this.#reserveHugepages.bind(this)],
+    ];
   }
 
-  step(): void {
-    const { random } = this.#parts;
-    random.weighted(this.#steps, () => undefined)();
-    if (random.chance(0.7)) this.#publish();
+  publish(): void {
+    this.#parts.kubelet.publish();
   }
 
   /** The numbers change between a tick's reading and its recheck. */
@@ -94,19 +90,12 @@ export class World {
     else this.#grow();
   }
 
-  #publish(): void {
-    const { sight } = this.#parts;
-    if (sight.listed !== undefined) this.#olderLists = [...this.#olderLists.slice(-3), sight.listed];
-    sight.listed = this.#wanted.filter((pod) => nameOf(pod) !== this.#unlisted);
-  }
-
-  #start(): void {
-    const { random, node } = this.#parts;
-    if (this.#wanted.length >= MOST_PODS) return;
-    this.#serial += 1;
-    const pod = randomPod(random, this.#serial);
-    this.#wanted.push(pod);
-    if (random.chance(0.95)) node.make(pod, randomInside(random));
+  #loseKubelet(): void {
+    const { random, kubelet, time } = this.#parts;
+    kubelet.isAway = true;
+    time.in(random.pick([5000, 45_000, 100_000]) ?? 0, () => {
+      kubelet.isAway = false;
+    });
   }
 
   #troubleApi(): void {
@@ -123,34 +112,14 @@ export class World {
     if (!api.budgets.delete(owner)) api.budgets.add(owner);
   }
 
-  /** The API server has accepted an eviction: the kubelet ends the pod, and its controller sends another to this node. */
-  #deleted(pod: Pod): void {
-    const { random, node, time, count } = this.#parts;
-    this.#put(pod, { ...pod, terminating: true });
-    this.#publish();
-    time.in(node.of(pod)?.temper === 'undying' ? 120_000 : random.whole(1, 8) * 500, () => {
-      this.#wanted = this.#wanted.filter((one) => nameOf(one) !== nameOf(pod));
-      node.remove(node.cgroupOf(pod) ?? '');
-      if (pod.controllerName !== undefined) {
-        count('successor');
-        this.#serial += 1;
-        const uid = `u${this.#serial}`;
-        const successor = { ...pod, name: `p${this.#serial}`, uid, cgroupUid: uid };
-        this.#wanted.push(successor);
-        node.make(successor, randomInside(random));
-      }
-      this.#publish();
-    });
-  }
-
   #resize(): void {
     const { random, count } = this.#parts;
     const pod = random.pick(
-      this.#wanted.filter((one) => !one.terminating && requestBytes(one, 'memory') > 0n),
+      this.#parts.kubelet.pods.filter((one) => !one.terminating && requestBytes(one, 'memory') > 0n),
     );
     if (pod === undefined) return;
     count('resize');
-    this.#put(pod, resizing(pod, random.pick(['1Mi', '100Gi']) ?? '1Mi'));
+    this.#parts.kubelet.put(pod, resizing(pod, random.pick(['1Mi', '100Gi']) ?? '1Mi'));
   }
 
   #reserveHugepages(): void {
@@ -161,10 +130,10 @@ export class World {
 
   #unlist(): void {
     const { random, time } = this.#parts;
-    const pod = random.pick(this.#wanted);
-    this.#unlisted = pod && nameOf(pod);
+    const pod = random.pick(this.#parts.kubelet.pods);
+    this.#parts.kubelet.unlisted = pod?.name;
     time.in(random.whole(1, 30) * 1000, () => {
-      this.#unlisted = undefined;
+      this.#parts.kubelet.unlisted = undefined;
     });
   }
 
@@ -197,7 +166,7 @@ export class World {
   /** All pods that have a limit of local storage write more than that. */
   #fill(): void {
     for (const { pod, taken, containerRuns } of this.#parts.node.cgroups) {
-      const limit = storageLimitBytes(pod);
+      const limit = limitBytes(pod, 'ephemeral-storage');
       if (limit !== undefined && containerRuns)
         taken.storageBytes = limit + BigInt(this.#parts.random.whole(0, 1));
     }
@@ -205,8 +174,8 @@ export class World {
 
   /** A pod comes again in another cgroup of the same name. */
   makeAgain(pod: Pick<Pod, 'namespace' | 'name' | 'uid'>): void {
-    const listed = this.#wanted.find((one) => nameOf(one) === nameOf(pod));
-    if (listed !== undefined) this.#parts.node.make(listed, randomInside(this.#parts.random));
+    const listed = this.#parts.kubelet.pods.find((one) => nameOf(one) === nameOf(pod));
+    if (listed !== undefined) this.#parts.kubelet.run(listed);
   }
 
   #relax(): void {
@@ -226,43 +195,29 @@ export class World {
   }
 
   #finish(): void {
-    const pod = this.#parts.random.pick(this.#wanted);
+    const pod = this.#parts.random.pick(this.#parts.kubelet.pods);
     if (pod === undefined) return;
     this.#parts.node.of(pod)?.end('whole');
-    this.#put(pod, { ...pod, phase: this.#parts.random.chance(0.5) ? 'Succeeded' : 'Failed' });
+    this.#parts.kubelet.put(pod, { ...pod, phase: this.#parts.random.chance(0.5) ? 'Succeeded' : 'Failed' });
   }
 
   #terminate(): void {
-    const { random, node, time } = this.#parts;
-    const pod = random.pick(this.#wanted);
-    if (pod === undefined) return;
-    const terminating = { ...pod, terminating: true };
-    this.#put(pod, terminating);
-    const cgroup = node.of(pod);
-    time.in(random.whole(0, 20) * 500, () => {
-      this.#wanted = this.#wanted.filter((one) => one !== terminating);
-      if (cgroup !== undefined && !cgroup.isRemoved) node.remove(cgroup.cgroup);
-    });
+    const { random, kubelet } = this.#parts;
+    const pod = random.pick(kubelet.pods);
+    if (pod !== undefined) kubelet.delete(pod, pod.terminationGracePeriodSeconds ?? 30, false);
   }
 
   /** The same pod in another cgroup of the same name. */
   #makeAgain(): void {
-    const { random, node } = this.#parts;
-    const pod = random.pick(this.#wanted);
-    if (pod !== undefined) node.make(pod, randomInside(random));
+    const { random, kubelet } = this.#parts;
+    const pod = random.pick(kubelet.pods);
+    if (pod !== undefined) kubelet.run(pod);
   }
 
-  /** Another pod of the same name. */
   #replace(): void {
-    const { random, node } = this.#parts;
-    const pod = random.pick(this.#wanted);
-    if (pod === undefined) return;
-    const cgroup = node.of(pod);
-    if (cgroup !== undefined) node.remove(cgroup.cgroup);
-    this.#serial += 1;
-    const next = randomPod(random, this.#serial, pod.name);
-    this.#put(pod, next);
-    node.make(next, randomInside(random));
+    const { random, kubelet } = this.#parts;
+    const pod = random.pick(kubelet.pods);
+    if (pod !== undefined) kubelet.replace(pod);
   }
 
   #resample(): void {
@@ -278,13 +233,13 @@ export class World {
     sight.listFails = true;
     time.in(random.whole(1, 40) * 500, () => {
       sight.listFails = false;
-      this.#publish();
+      this.#parts.kubelet.publish();
     });
   }
 
   #olderList(): void {
     const { random, sight } = this.#parts;
-    sight.listed = random.pick(this.#olderLists) ?? sight.listed;
+    sight.listed = random.pick(this.#parts.kubelet.olderLists) ?? sight.listed;
   }
 
   #loseUsage(): void {
@@ -300,25 +255,6 @@ export class World {
     if (cgroup === undefined) return;
     if (this.#parts.random.chance(0.5)) cgroup.isMeasured = !cgroup.isMeasured;
     else cgroup.isMemoryMeasured = !cgroup.isMemoryMeasured;
-  }
-
-  /** Owners notice at last what has ended, and start others. */
-  #tidy(): void {
-    const { node } = this.#parts;
-    this.#wanted = this.#wanted.filter((pod) => {
-      const cgroup = node.of(pod);
-      return pod.terminating || pod.cgroupUid === undefined || cgroup?.isPopulated === true;
-    });
-    while (this.#wanted.length < FEWEST_PODS) this.#start();
-    for (const { cgroup } of node.cgroups.filter(
-      ({ pod, isPopulated }) => !isPopulated && !this.#wanted.includes(pod),
-    )) {
-      node.remove(cgroup);
-    }
-  }
-
-  #put(before: Pod, after: Pod): void {
-    this.#wanted = this.#wanted.map((pod) => (pod === before ? after : pod));
   }
 
   #someCgroup(): SimCgroup | undefined {

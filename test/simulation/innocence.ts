@@ -1,7 +1,7 @@
 import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
 import type { EvictionOrder } from '../../agent/model/eviction.ts';
 import type { Seen } from '../fakes/simulation/sim-reader.ts';
-import { isFinished, mayGo, nameOf } from './pod-rules.ts';
+import { countedUsage, isFinished, mayGo, nameOf } from './pod-rules.ts';
 import { overRequest } from './reference-order.ts';
 
 /**
@@ -14,7 +14,8 @@ export function breachOfInnocence(
   policy: EvictionPolicy,
 ): string | undefined {
   if (cause.kind !== 'threshold' || cause.threshold.signal === 'pid.available') return undefined;
-  const over = (one: typeof pod) => overRequest(one, seen.usage ?? new Map(), cause.threshold.signal);
+  const usage = countedUsage(seen, policy);
+  const over = (one: typeof pod) => overRequest(one, usage, cause.threshold.signal);
   if ((over(pod) ?? 1n) > 0n) return undefined;
   const breach = `innocence: ${nameOf(pod)} is within its request and is evicted`;
   if (policy.withinRequests === 'never') return `${breach}, which the configuration forbids`;

@@ -55,6 +55,7 @@ export class LimitPromises implements LimitWitness {
   /** Written, by a write that is not over yet. */
   readonly #ending = new Set<string>();
   /** Writes that are over and not on record yet, and for how many ticks. */
+  #countedAtMs = 0;
   readonly #unrecorded = new Map<string, number>();
   #figures: MemoryQosStats | undefined;
   mode: () => 'dry-run' | 'enforce' = () => 'dry-run';
@@ -163,7 +164,11 @@ export class LimitPromises implements LimitWitness {
 
   /** A tick is over: what was written comes on record, and what is not as it should be does not stay so for long. */
   tick(figures: MemoryQosStats | undefined): void {
-    for (const [key, ticks] of this.#unrecorded) {
+    const nowMs = this.#parts.nowMs();
+    // Ticks that come faster only watch the memory.
+    const counts = nowMs - this.#countedAtMs >= 99;
+    if (counts) this.#countedAtMs = nowMs;
+    for (const [key, ticks] of counts ? this.#unrecorded : []) {
       this.#unrecorded.set(key, ticks + 1);
       if (ticks > PATIENT_TICKS) this.#break(`${key} was written and that is on no record`);
     }

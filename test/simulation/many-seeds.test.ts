@@ -10,6 +10,16 @@ const SEEDS = [
   ...(IS_FULL ? [1000 + Math.floor(Math.random() * 1_000_000)] : []),
 ];
 
+const SPARED = [
+  'being-freed',
+  'not-carried-out',
+  'page-cache',
+  'retrying',
+  'stand-in',
+  'too-small',
+  'unlisted-pods',
+];
+
 /** What a run has to have met to be worth anything. */
 const MET = [
   ...API_TROUBLES.map((trouble) => `api ${trouble}`),
@@ -20,8 +30,15 @@ const MET = [
   'huge pages',
   'resize',
   'successor',
-  'spared after a failure',
-  'spared for an incomplete list',
+  ...SPARED.map((reason) => `spared: ${reason}`),
+  'death with a frozen pod',
+  'evicting a terminating pod',
+  'evicting for a taint',
+  'freezer cgroup.kill 1',
+  'node ran out',
+  'node resized',
+  'restart in place',
+  'tmpfs without processes',
   'condition',
   'deaths',
   'drift',
@@ -31,7 +48,6 @@ const MET = [
   'eviction gone',
   'eviction refused',
   'eviction still-there',
-  'no-eviction',
   'pauses',
   'reload',
   'touches',

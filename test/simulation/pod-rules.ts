@@ -1,6 +1,8 @@
 import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
-import type { Pod } from '../../agent/model/pod.ts';
+import type { Pod, UsageByUid } from '../../agent/model/pod.ts';
 import { quantityToInteger } from '../../config/numbers/quantity.ts';
+import type { Threshold } from '../../config/signal.ts';
+import type { Seen } from '../fakes/simulation/sim-reader.ts';
 
 /** What tells one pod from another, also from one of the same name that comes after it. */
 export function nameOf({ namespace, name, uid }: Pick<Pod, 'namespace' | 'name' | 'uid'>): string {
@@ -37,7 +39,18 @@ export function requestBytes({ containers }: Pod, resource: string): bigint {
   return request === undefined ? 0n : quantityToInteger(request);
 }
 
-export function storageLimitBytes({ containers }: Pod): bigint | undefined {
-  const limit = containers[0]?.limits.get('ephemeral-storage');
-  return limit === undefined ? undefined : quantityToInteger(limit);
+/** What the agent has measured of pods, as it counts: by honest availability, page cache is not theirs. */
+export function countedUsage({ usage = new Map() }: Seen, { accounting }: EvictionPolicy): UsageByUid {
+  if (accounting?.availability !== 'honest') return usage;
+  return new Map(
+    [...usage].map(([uid, one]) => {
+      const { memoryWorkingSetBytes: all, activeFileBytes = 0n } = one;
+      return [uid, all === undefined ? one : { ...one, memoryWorkingSetBytes: all - activeFileBytes }];
+    }),
+  );
+}
+
+/** A hard memory threshold may cut the grace period of a terminating pod, unless `evictor: api` is stated. */
+export function cutsGrace({ signal, type }: Threshold, { neverKills }: EvictionPolicy): boolean {
+  return type === 'hard' && /^(?:memory|allocatableMemory)\./.test(signal) && neverKills !== true;
 }

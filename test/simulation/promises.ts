@@ -5,28 +5,32 @@ import type {
   PendingEviction,
   Withheld,
 } from '../../agent/model/eviction.ts';
-import type { Pod } from '../../agent/model/pod.ts';
 import type { TickRecord } from '../../agent/model/tick.ts';
 import type { EvictionTarget, Evictor } from '../../agent/ports.ts';
 import type { EvictionRules } from '../../agent/run/eviction/rules.ts';
+import type { Signal } from '../../config/signal.ts';
 import type { SimCgroup } from '../fakes/simulation/sim-node.ts';
 import { nothingSeen, type Seen } from '../fakes/simulation/sim-reader.ts';
-import { faultsOfBeginning, faultsOfSeeingThrough } from './beginning.ts';
+import { type Call, faultsOfBeginning, faultsOfSeeingThrough } from './beginning.ts';
+import { ByTheBook } from './by-the-book.ts';
+import type { Helping } from './helping.ts';
 import { breachOfInnocence } from './innocence.ts';
 import { nameOf } from './pod-rules.ts';
-import { type Expected, fresh, isShort, Reference } from './reference.ts';
-import { amountOf } from './reference-order.ts';
-import type { Attempt } from './restraints.ts';
+import { fresh } from './reference.ts';
+import type { SimSettings } from './settings.ts';
 import type { Witness } from './witness.ts';
 
 /** The rules that one process of the agent must follow; fetched on each use, since a reload changes them. */
 interface Duties {
   readonly rules: EvictionRules;
-  readonly mode: 'dry-run' | 'enforce';
+  readonly settings: SimSettings;
 }
 
 interface Parts {
   readonly duties: () => Duties;
+  readonly helping: Helping;
+  /** Each decision must be the reference's. */
+  readonly isByTheBook: boolean;
   readonly nowMs: () => number;
   /** A promise was broken. */
   readonly broken: (sentence: string) => void;
@@ -41,9 +45,11 @@ interface Ended {
 export class Promises {
   readonly #parts: Parts;
   readonly #witness: Witness;
-  readonly #reference: Reference;
+  readonly #book: ByTheBook | undefined;
   readonly #adopted: ReadonlyMap<string, PendingEviction>;
-  #expected: Expected | undefined;
+  /** The pods whose eviction this process has put on record: it does not resume them. */
+  readonly #recordedHere = new Set<string>();
+  #hasLooked = false;
   #begunInTick = 0;
   /** Those whose evictor was called in this tick. */
   readonly #begunNow = new Set<string>();
@@ -51,9 +57,6 @@ export class Promises {
   readonly #cutNow = new Set<string>();
   readonly #ended = new Map<string, Ended>();
   readonly #running = new Map<string, EvictionTarget>();
-  /** What each of those was when it was begun here. */
-  readonly #begun = new Map<string, PendingEviction>();
-  readonly #attempts = new Map<string, Attempt>();
   readonly #noEviction = new Map<string, string>();
   readonly #conditions = new Set<string>();
   #blindTicks = 0;
@@ -64,7 +67,7 @@ export class Promises {
     this.#parts = parts;
     this.#witness = witness;
     witness.beginAnew();
-    this.#reference = new Reference(witness.stored, witness.storedRecent);
+    this.#book = parts.isByTheBook ? new ByTheBook(witness, this.#same.bind(this)) : undefined;
     this.#adopted = new Map(
       witness.stored
         .filter(({ goneAtMs }) => goneAtMs === undefined)
@@ -73,9 +76,8 @@ export class Promises {
   }
 
   /** How much evicted pods still hold, for choosing boundary values. */
-  comingBack(signal: Parameters<typeof amountOf>[0]): bigint {
-    const releases = [...this.#reference.pending.values()];
-    return releases.reduce((sum, { usage }) => sum + (amountOf(signal, usage) ?? 0n), 0n);
+  comingBack(signal: Signal): bigint {
+    return this.#book?.comingBack(signal) ?? 0n;
   }
 
   /** Something is on record. */
@@ -101,58 +103,62 @@ export class Promises {
   /** The evictor is called. */
   evict(target: EvictionTarget, evictor: Evictor['name']): void {
     const name = nameOf(target.pod);
-    const adopted = this.#adopted.get(name);
-    const { rules, mode } = this.#parts.duties();
+    const { rules, settings } = this.#parts.duties();
     const call = { target, seen: this.seen(), rules, nowMs: this.#parts.nowMs() };
-    if (rules.evictions !== 'on' || mode !== 'enforce') this.#break(`${name} is told to go in mode ${mode}`);
-    const standing = this.#reference.pending.get(name);
-    if (adopted !== undefined && standing !== undefined && standing.goneAtMs === undefined) {
-      this.#breakAll(faultsOfSeeingThrough(call, adopted, this.#witness.recorded.get(name)));
-      this.#begun.set(name, adopted);
-      this.#attempts.set(name, { startedAtMs: call.seen.atMs ?? 0, isFallback: false });
-    } else {
-      this.#look();
-      this.#begunInTick += 1;
-      if (this.#begunInTick > 1) this.#break('two evictions are begun in one tick');
-      if (this.#running.has(name)) this.#break(`${name} is told to go while that goes on already`);
-      this.#breakAll(faultsOfBeginning(call, this.#witness));
-      this.#remember(name);
-      this.#attempt(target.pod, evictor !== rules.evictor.name);
+    if (rules.evictions !== 'on' || settings.mode !== 'enforce')
+      this.#break(`${name} is told to go in mode ${settings.mode}`);
+    const recorded = this.#witness.recorded.get(name);
+    const adopted = this.#recordedHere.has(name) ? undefined : this.#adopted.get(name);
+    if (adopted === undefined) this.#begin(call, evictor);
+    else {
+      this.#breakAll(faultsOfSeeingThrough(call, adopted, recorded));
+      this.#book?.resumed(adopted, call.seen);
     }
-    if (evictor === 'api') this.#reference.restraints.unanswered.add(name);
+    if (evictor === 'api') this.#book?.asked(target.pod);
+    if (recorded !== undefined)
+      this.#parts.helping.begins(
+        recorded.order,
+        evictor,
+        { seen: call.seen, settings },
+        adopted !== undefined,
+      );
     this.#begunNow.add(name);
     target.graceCut?.addEventListener('abort', () => this.#cutNow.add(name));
     this.#running.set(name, target);
   }
 
-  /** The API server has answered a request. */
-  answered({ pod }: EvictionTarget): void {
-    this.#reference.restraints.unanswered.delete(nameOf(pod));
+  #begin(call: Call, evictor: Evictor['name']): void {
+    const name = nameOf(call.target.pod);
+    this.#look();
+    this.#begunInTick += 1;
+    if (this.#begunInTick > 1) this.#break('two evictions are begun in one tick');
+    const { gracePeriodSeconds: beforeSeconds } = this.#running.get(name) ?? {};
+    if (beforeSeconds !== undefined && beforeSeconds <= call.target.gracePeriodSeconds)
+      this.#break(`${name} is told to go while that goes on already`);
+    this.#breakAll(faultsOfBeginning(call, this.#witness));
+    this.#book?.begun(call, evictor);
+    const release = this.#witness.asked.find((one) => nameOf(one) === name);
+    if (release !== undefined) this.#witness.told.set(name, release);
   }
 
-  #attempt(pod: Pod, isFallback: boolean): void {
-    const { restraints } = this.#reference;
-    const { policy, fallbacks = [] } = this.#parts.duties().rules;
-    const { pods, atMs = 0, placedAtMs } = this.seen();
-    const startedAtMs = placedAtMs.get(pod) ?? atMs;
-    const order = this.#witness.recorded.get(nameOf(pod))?.order;
-    const isDue = fallbacks.length > 0 && order !== undefined && restraints.isFallbackDue(order, startedAtMs);
-    this.#same(`a fallback evicts ${nameOf(pod)}`, isFallback, isDue);
-    this.#attempts.set(nameOf(pod), { startedAtMs, isFallback });
-    restraints.begun(pod, pods?.pods ?? [], atMs, policy);
+  /** The API server has answered a request. */
+  answered(target: EvictionTarget): void {
+    if (this.#running.get(nameOf(target.pod)) === target) this.#book?.answered(target.pod);
   }
 
   /** The evictor has said what became of it. */
   ended(target: EvictionTarget, outcome: EvictionOutcome): void {
     const name = nameOf(target.pod);
-    this.answered(target);
+    // An eviction with a shorter grace period has taken over.
+    if (this.#running.get(name) !== target) return;
+    this.#book?.ended(target.pod);
     this.#running.delete(name);
-    this.#begun.delete(name);
     this.#ended.set(name, { outcome, atMs: this.#parts.nowMs() });
   }
 
   /** Something was done to a cgroup or to a process in it. */
   touched(cgroup: SimCgroup, what: string): void {
+    if (what.includes('kill')) this.#parts.helping.progresses();
     const target = [...this.#running.values()].find(({ place }) => place?.cgroup === cgroup.cgroup);
     if (target?.place?.inode !== cgroup.inode) {
       this.#break(`${what} reached ${cgroup.cgroup} with inode ${cgroup.inode}, which nobody decided on`);
@@ -161,52 +167,39 @@ export class Promises {
 
   /** The tick is over. */
   tick(record: TickRecord): void {
-    const { decision, pending, agent } = record;
-    const expected = this.#look();
+    const { decision, agent } = record;
+    const { rules, settings } = this.#parts.duties();
+    const seen = this.seen();
+    this.#look();
+    if (decision.evictions.length > 1) this.#break('more than one pod is to go in one tick');
     for (const order of decision.evictions) {
-      const breach = breachOfInnocence(order, this.seen(), this.#parts.duties().rules.policy);
+      const breach = breachOfInnocence(order, seen, rules.policy);
       if (breach !== undefined) this.#break(breach);
+      if (rules.evictions === 'on' && this.#begunInTick !== 1)
+        this.#break(`${nameOf(order.pod)} was to go and nobody told it`);
     }
-    this.#same('past their grace', decision.thresholdsMet.map(({ id }) => id).sort(), expected.past);
-    this.#same('conditions', decision.conditions, expected.conditions);
-    this.#same('conditions on record', [...this.#conditions].sort(), expected.conditions);
-    for (const { threshold, metSinceMs } of decision.thresholds) {
-      this.#same(`since when ${threshold.id} is met`, metSinceMs, expected.sinceMs.get(threshold.id));
-    }
-    this.#victimIsRight(record, expected);
-    this.#refusalsOnRecord(record, expected);
-    const stillPending = [...this.#reference.pending.keys()].sort();
-    this.#same('pending releases', pending.map(nameOf).sort(), stillPending);
+    this.#parts.helping.tick(record, { seen, settings });
+    this.#book?.tick(record, { seen, rules });
+    this.#same('conditions on record', [...this.#conditions].sort(), decision.conditions);
+    this.#refusalsOnRecord(record);
     this.#blindTicks = this.#isBlind() ? this.#blindTicks + 1 : 0;
     this.#same('blind ticks', agent.blindTicks, this.#blindTicks);
     for (const name of this.#ended.keys()) {
       if (!this.#begunNow.has(name) && !this.#cutNow.has(name))
         this.#break(`what became of ${name} is not on record after the tick`);
     }
-    this.#expected = undefined;
+    this.#hasLooked = false;
     this.#begunInTick = 0;
     this.#begunNow.clear();
     this.#cutNow.clear();
   }
 
-  /** By the book, worked out once a tick from what the agent has seen until now. */
-  #look(): Expected {
-    const { policy, maxSampleAgeMs } = this.#parts.duties().rules;
-    if (this.#expected === undefined) {
-      const seen = this.seen();
-      this.#reference.goOn(this.#begun, seen, policy);
-      this.#expected = this.#reference.look(seen, { policy, maxSampleAgeMs });
-      this.#witness.look(seen);
-    }
-    return this.#expected;
-  }
-
-  #remember(name: string): void {
-    const release = this.#witness.asked.find((one) => nameOf(one) === name);
-    if (release === undefined) return;
-    this.#witness.told.set(name, release);
-    this.#reference.pending.set(name, release);
-    this.#begun.set(name, release);
+  /** Once a tick, with what the agent has seen until now. */
+  #look(): void {
+    if (this.#hasLooked) return;
+    this.#hasLooked = true;
+    this.#book?.look({ seen: this.seen(), rules: this.#parts.duties().rules });
+    this.#witness.look(this.seen());
   }
 
   #isBlind(): boolean {
@@ -218,37 +211,7 @@ export class Promises {
     return !readings.has('memory.available') || (whyUnavailable !== undefined && isOld);
   }
 
-  #victimIsRight({ decision }: TickRecord, { victim, needsUsage }: Expected): void {
-    const seen = this.seen();
-    const [order] = decision.evictions;
-    if (decision.evictions.length > 1) this.#break('more than one pod is to go in one tick');
-    if (needsUsage && seen.pods?.pods !== undefined && seen.usage === undefined) {
-      this.#break(
-        'a threshold is past its grace or a pod is being evicted, and nobody looked at what pods use',
-      );
-    }
-    const stands = victim !== undefined && this.#standsAgain(victim, seen);
-    const wanted = stands ? whoGoes(victim.pod, victim.cause) : 'nobody';
-    this.#same('who goes', order === undefined ? 'nobody' : whoGoes(order.pod, causeOf(order)), wanted);
-    const isReal = this.#parts.duties().rules.evictions === 'on';
-    if (order !== undefined && isReal && this.#begunInTick !== 1) {
-      this.#break(`${nameOf(order.pod)} was to go and nobody told it`);
-    }
-  }
-
-  /** The same with the readings of the recheck. */
-  #standsAgain({ cause }: NonNullable<Expected['victim']>, seen: Seen): boolean {
-    if (cause === 'storage') return true;
-    const [one, second] = seen.signals;
-    const first = one?.look.readings.get(cause.signal);
-    if (first === undefined || second === undefined) return false;
-    const { maxSampleAgeMs } = this.#parts.duties().rules;
-    const reading = fresh(second.look.readings, second.atMs, maxSampleAgeMs).get(cause.signal);
-    if (reading === undefined || !isShort(cause, reading, !isShort(cause, first, false))) return false;
-    return !this.#reference.covers(cause, reading, second.atMs, this.#begunNow);
-  }
-
-  #refusalsOnRecord({ decision }: TickRecord, expected: Expected): void {
+  #refusalsOnRecord({ decision }: TickRecord): void {
     const said = new Set<string>(decision.withheld.map(({ signal }) => signal));
     for (const one of decision.withheld) {
       // Routine waiting is recorded once, even if the awaited pod changes.
@@ -257,9 +220,8 @@ export class Promises {
       if (!isOnRecord) this.#break(`no record says of ${one.signal}: ${one.why}`);
     }
     // If a recheck cancelled one eviction, the others follow with the next tick.
-    if (decision.evictions.length > 0 || expected.victim !== undefined) return;
-    for (const id of expected.past) {
-      const signal = id.split(' ')[0] ?? id;
+    if (decision.evictions.length > 0 || this.seen().signals.length > 1) return;
+    for (const { id, signal } of decision.thresholdsMet) {
       if (!said.has(signal)) this.#break(`${id} is past its grace, nobody goes, and nothing says why`);
     }
   }
@@ -268,6 +230,7 @@ export class Promises {
     const { pod, cause, candidates, message } = order;
     const name = nameOf(pod);
     this.#witness.recorded.set(name, { order, atMs: this.#parts.nowMs() });
+    this.#recordedHere.add(name);
     if (message === '') this.#break(`the record of ${name} has no message`);
     if (cause.kind !== 'threshold') return;
     if (candidates.length === 0) this.#break(`the record of ${name} names no candidates`);
@@ -293,8 +256,8 @@ export class Promises {
     this.#witness.told.delete(name);
     // For a resumed eviction, a recreated cgroup is noticed at once.
     const atMs = ended?.atMs ?? this.seen().placedAtMs.get(pod) ?? this.#parts.nowMs();
-    const attempt = this.#attempts.get(name) ?? { startedAtMs: this.seen().atMs ?? 0, isFallback: false };
-    this.#reference.ended(order, outcome, { atMs, ...attempt }, rules.policy);
+    if (ended === undefined && rules.evictor.name === 'api' && !pod.terminating) this.#book?.withdrawn(pod);
+    else this.#book?.recorded(order, outcome, atMs, { seen: this.seen(), rules });
   }
 
   #same(what: string, is: unknown, should: unknown): void {
@@ -313,14 +276,6 @@ export class Promises {
 
 function topicOf({ signal, waitsFor, pod }: Withheld): string {
   return `${signal} ${waitsFor ?? pod ?? ''}`;
-}
-
-function causeOf({ cause }: EvictionOrder): NonNullable<Expected['victim']>['cause'] {
-  return cause.kind === 'threshold' ? cause.threshold : 'storage';
-}
-
-function whoGoes(pod: Pod, cause: NonNullable<Expected['victim']>['cause']): string {
-  return `${nameOf(pod)} for ${cause === 'storage' ? cause : cause.id}`;
 }
 
 function print(value: unknown): string {

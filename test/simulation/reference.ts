@@ -11,8 +11,9 @@ import type { CachedPods } from '../../agent/ports.ts';
 import { amountIn } from '../../config/numbers/percent.ts';
 import type { NodeCondition, Signal, Threshold } from '../../config/signal.ts';
 import type { SimSignal } from '../fakes/simulation/sim-node.ts';
+import { limitBytes } from '../fakes/simulation/sim-pods.ts';
 import type { Seen } from '../fakes/simulation/sim-reader.ts';
-import { isFinished, mayGo, nameOf, storageLimitBytes } from './pod-rules.ts';
+import { cutsGrace, isFinished, mayGo, nameOf, requestBytes } from './pod-rules.ts';
 import {
   amountOf,
   byIdentity,
@@ -32,6 +33,11 @@ export interface Expected {
   readonly sinceMs: ReadonlyMap<string, number>;
   readonly conditions: readonly string[];
   readonly victim: { readonly pod: Pod; readonly cause: Threshold | 'storage' } | undefined;
+  /**
+   * The rules leave this tick's choice to how fast memory falls: whether a grace period can be waited for, or a stand-in is worth
+   * it. The reference has no opinion on that; the tenth promise bounds it.
+   */
+  readonly isOpen: boolean;
   /** Whether a pod could have been wanted, so that usage had to be looked at. */
   readonly needsUsage: boolean;
 }
@@ -40,6 +46,8 @@ interface InLine {
   readonly pod: Pod;
   readonly over: bigint;
   readonly isWithin: boolean;
+  /** Nothing protects it, and the settings let it go. */
+  readonly couldEnd: boolean;
   /** During an outage, pods that the list lacks use more. */
   readonly isDwarfed: boolean;
 }
@@ -47,6 +55,7 @@ interface InLine {
 interface Rule {
   readonly policy: EvictionPolicy;
   readonly maxSampleAgeMs: number;
+  readonly evictor: { readonly name: string };
 }
 
 const CLEAN_UP_MS = 30_000;
@@ -65,6 +74,9 @@ export class Reference {
   /** An earlier process's evictions are not evaluated until there is a pod list. */
   #hasList = false;
   #usage: UsageByUid | undefined;
+  #isOpen = false;
+  /** The pods whose evictions the kubelet has not carried out, if one of them is seen to run. */
+  #unended: ReadonlySet<string> | undefined;
   /** What the pods that were on their way out at the start of the tick had used, by cgroup UID. */
   #leaving = new Map<string, PodUsage | undefined>();
 
@@ -119,7 +131,11 @@ export class Reference {
       const { evictedAtMs, usage } = known ?? begun;
       const again = { ...begun, evictedAtMs, usage };
       if (isBack && !isOver(again, atMs)) this.pending.set(name, again);
-      else if (isBack || known === undefined) this.#backOffMs.set(name, atMs + policy.backOffMs);
+      else if (isBack || known === undefined) {
+        this.#backOffMs.set(name, atMs + policy.backOffMs);
+        const { failures } = this.restraints;
+        if (isBack && !failures.has(name)) failures.set(name, { kind: 'still-there', atMs });
+      }
     }
   }
 
@@ -139,6 +155,8 @@ export class Reference {
     if (outage !== undefined && atMs - outage.retryAtMs >= 30_000 && !this.pending.has(outage.name)) {
       this.restraints.outage = undefined;
     }
+    this.#isOpen = false;
+    this.#unended = rule.evictor.name === 'api' ? this.#notCarriedOut(seen) : undefined;
     const victim = this.#victim(past, readings, seen, rule.policy);
     for (const [signal, reading] of readings) {
       if (reading.atMs === undefined) this.#samplesMs.delete(signal);
@@ -150,27 +168,26 @@ export class Reference {
       sinceMs,
       conditions,
       victim,
+      isOpen: this.#isOpen,
       needsUsage:
         past.length > 0 || [...this.pending.values()].some(({ goneAtMs }) => goneAtMs === undefined),
     };
   }
 
-  /** Whether what evicted pods will free ends the shortage in this reading. */
+  /** Whether what evicted pods will free in time ends the shortage in this reading; undefined: that is open. */
   covers(
     threshold: Threshold,
     reading: SignalReading,
     atMs: number,
-    without: ReadonlySet<string> = new Set(),
-  ): boolean {
-    const waiting = [...this.pending.values()].filter(
-      (release) => !isOver(release, atMs) && !without.has(nameOf(release)),
-    );
-    if (waiting.length === 0) return false;
-    const back = waiting.reduce(
-      (sum, release) => sum + this.#stillHidden(release, threshold.signal, reading),
-      0n,
-    );
-    return reading.available + back >= amountIn(threshold.value, reading.capacity);
+    pending: Iterable<PendingEviction> = this.pending.values(),
+  ): boolean | undefined {
+    const waiting = [...pending].filter((release) => !isOver(release, atMs));
+    const [surely, possibly] = [false, true].map((ifOpen) => {
+      const awaited = waiting.filter((release) => comesInTime(release, threshold, atMs) ?? ifOpen);
+      const back = awaited.reduce((sum, one) => sum + this.#stillHidden(one, threshold.signal, reading), 0n);
+      return awaited.length > 0 && reading.available + back >= amountIn(threshold.value, reading.capacity);
+    });
+    return surely === possibly ? surely : undefined;
   }
 
   /** Of the memory of a pod without processes, what the signal has shown and what other pods have taken is not to come. */
@@ -311,7 +328,13 @@ export class Reference {
     const { pods: listed = [], ageMs } = seen.pods ?? { ageMs: 0 };
     if (usage === undefined || ageMs > policy.maxPodListAgeMs) return undefined;
     const pods = listed.filter((pod) => !isFinished(pod));
-    const overLimit = pods.filter((pod) => isOverLimit(pod, usage) && this.#allows(pod, true, policy));
+    const overLimit = pods.filter(
+      (pod) =>
+        isOverLimit(pod, usage) &&
+        mayGo(pod, policy) &&
+        this.#heldBy(pod, atMs, policy) === undefined &&
+        !this.#followsUnended(pod),
+    );
     const [first] = overLimit.filter((pod) => !restraints.holdsOwnerOf(pod, atMs, policy)).sort(byIdentity);
     if (first !== undefined && restraints.outage === undefined) return { pod: first, cause: 'storage' };
     for (const threshold of past.toSorted(moreUrgent)) {
@@ -326,7 +349,7 @@ export class Reference {
       const totalBytes = all === undefined ? 0n : all.capacity - all.available;
       const victim = this.#choose(
         this.#inLine(pods, { measured: usage, totalBytes }, signal, policy),
-        signal,
+        threshold,
         seen,
         policy,
       );
@@ -335,7 +358,7 @@ export class Reference {
     return first && { pod: first, cause: 'storage' };
   }
 
-  /** The pods that could be ended, in their order; one on its way out counts with the most that it has used. */
+  /** The pods in their order; one on its way out counts with the most that it has used. */
   #inLine(
     pods: readonly Pod[],
     { measured, totalBytes }: { measured: UsageByUid; totalBytes: bigint },
@@ -347,78 +370,127 @@ export class Reference {
       const now = measured.get(uid);
       if (now !== undefined) usage.set(uid, atLeast(before, now));
     }
-    const { failures, recent } = this.restraints;
     const used = (pod: Pod) => amountOf(signal, usageOf(pod, usage)) ?? 0n;
     const unlisted = totalBytes - pods.reduce((sum, pod) => sum + used(pod), 0n);
-    return ranked(pods, usage, signal).flatMap((pod) => {
-      const name = nameOf(pod);
+    return ranked(pods, usage, signal).map((pod) => {
       const over = overRequest(pod, usage, signal);
       const isWithin = signal !== 'pid.available' && over !== undefined && over <= 0n;
-      const wasAsked =
-        [this.pending, this.#backOffMs, failures].some((known) => known.has(name)) ||
-        recent.some(({ key }) => key === name);
       const couldEnd =
-        mayGo(wasAsked ? { ...pod, terminating: false } : pod, policy) &&
+        mayGo({ ...pod, terminating: false }, policy) &&
         (over !== undefined || policy.unmeasured === 'evict') &&
         !(isWithin && policy.withinRequests === 'never');
-      return couldEnd ? [{ pod, over: over ?? 0n, isWithin, isDwarfed: used(pod) < unlisted }] : [];
+      return { pod, over: over ?? 0n, isWithin, couldEnd, isDwarfed: used(pod) < unlisted };
     });
   }
 
   /** Walks down the line; each pod that is held raises the bar for those behind it. */
   #choose(
     line: readonly InLine[],
-    signal: Signal,
+    threshold: Threshold,
     { atMs = 0, unlistedPods }: Seen,
     policy: EvictionPolicy,
   ): Pod | undefined {
+    const { signal } = threshold;
     const { failures, outage } = this.restraints;
-    const sparesInnocents = unlistedPods > 0 || line.some(({ over }) => over > 0n);
-    const [allowed, again, bars]: [Pod[], Pod[], bigint[]] = [[], [], []];
-    let isOneHeld = false;
-    for (const { pod, over, isWithin, isDwarfed } of line.filter(
-      (one) => !(one.isWithin && sparesInnocents),
-    )) {
-      const failure = this.#backOffMs.has(nameOf(pod)) ? failures.get(nameOf(pod)) : undefined;
+    const [allowed, again, bars]: [InLine[], InLine[], bigint[]] = [[], [], []];
+    let sparesInnocents = unlistedPods > 0;
+    for (const one of line.filter(({ couldEnd }) => couldEnd)) {
+      const { pod, over, isWithin, isDwarfed } = one;
+      const held = this.#heldBy(pod, atMs, policy, threshold);
+      if (held === 'retrying') break;
       const isLimited = this.restraints.holdsOwnerOf(pod, atMs, policy);
-      if (failure !== undefined) {
-        isOneHeld = true;
-        if (failure.kind !== 'refused') continue;
-        if (signal === 'pid.available') bars.push(over);
-        if (atMs - failure.atMs >= 5000 && !pod.terminating && !isLimited && !isDwarfed) again.push(pod);
-      } else if (this.#allows(pod, true, policy)) {
-        if (isLimited) bars.push(over);
-        isOneHeld ||= isLimited;
-        if (!isDwarfed && !(isWithin && isOneHeld) && bars.every((bar) => over > bar)) allowed.push(pod);
-      }
+      const follows = this.#followsUnended(pod);
+      const mayStandIn =
+        !isLimited &&
+        !follows &&
+        !isDwarfed &&
+        !(isWithin && sparesInnocents) &&
+        bars.every((bar) => over > bar);
+      const isDue = held === 'refused' && atMs - (failures.get(nameOf(pod))?.atMs ?? atMs) >= 5000;
+      if (mayStandIn && held === undefined) allowed.push(one);
+      if (mayStandIn && isDue && !this.#isLeaving(pod, atMs, policy, threshold)) again.push(one);
+      const isHeldByOwner = held === undefined && !follows && isLimited;
+      if (isHeldByOwner || (held === 'refused' && signal === 'pid.available')) bars.push(over);
+      sparesInnocents ||= held === 'leaving' ? over > 0n : held !== undefined || isHeldByOwner;
     }
+    const [first] = allowed;
     const asked = allowed.find(
-      (pod) => outage?.name === nameOf(pod) && outage.resource === resourceOf(signal),
+      ({ pod }) => outage?.name === nameOf(pod) && outage.resource === resourceOf(signal),
     );
-    const [worst = 0n, own = 0n] = [allowed[0], asked].map(
-      (pod) => line.find((one) => one.pod === pod)?.over,
+    const isOvertaken = first !== undefined && first.over > 0n && first.over > 2n * (asked?.over ?? 0n);
+    const chosen = (isOvertaken ? undefined : asked) ?? first ?? again[0];
+    const standsIn =
+      chosen !== undefined && line.slice(0, line.indexOf(chosen)).some(({ over }) => over > 0n);
+    this.#isOpen ||= standsIn && resourceOf(signal) === 'memory.available';
+    return chosen?.pod;
+  }
+
+  /** What an earlier eviction of a pod, or its deletion, holds it back with. */
+  #heldBy(pod: Pod, atMs: number, policy: EvictionPolicy, threshold?: Threshold): string | undefined {
+    const name = nameOf(pod);
+    const { kind = 'unreachable', retryAtMs } = this.restraints.failures.get(name) ?? {};
+    if (policy.retriesBudgets === true && retryAtMs !== undefined) {
+      if (atMs < retryAtMs) return 'retrying';
+    } else if (kind !== 'unreachable' && this.#backOffMs.has(name)) return kind;
+    return this.#isLeaving(pod, atMs, policy, threshold) ? 'leaving' : undefined;
+  }
+
+  /** It is on its way out, and keeps its grace period. */
+  #isLeaving(pod: Pod, atMs: number, policy: EvictionPolicy, threshold?: Threshold): boolean {
+    const name = nameOf(pod);
+    const release = this.pending.get(name);
+    const mayCut = threshold !== undefined && cutsGrace(threshold, policy) && this.#runs(pod);
+    if (release === undefined) {
+      const isInBackOff = this.#backOffMs.has(name) && this.restraints.failures.get(name)?.kind !== 'refused';
+      return isInBackOff || (pod.terminating && !mayCut);
+    }
+    if (!mayCut || release.goneAtMs !== undefined || graceLeftMs(release, atMs) <= 1000) return true;
+    const now = usageOf(pod, this.#usage ?? new Map())?.memoryWorkingSetBytes;
+    const [request, peak] = [requestBytes(pod, 'memory'), release.usage?.memoryWorkingSetBytes ?? 0n];
+    if (peak > request && now !== undefined && now <= request) return true;
+    const isAwaited = comesInTime(release, threshold, atMs);
+    this.#isOpen ||= isAwaited === undefined;
+    return isAwaited ?? true;
+  }
+
+  #runs(pod: Pod): boolean {
+    return this.#usage !== undefined && usageOf(pod, this.#usage) !== undefined;
+  }
+
+  #notCarriedOut({ pods, atMs = 0 }: Seen): ReadonlySet<string> | undefined {
+    const late = new Set(
+      [
+        ...[...this.pending].filter(
+          ([, one]) => one.goneAtMs === undefined && graceLeftMs(one, atMs) < -5000,
+        ),
+        ...[...this.restraints.failures].filter(([, { kind }]) => kind !== 'refused'),
+      ].map(([name]) => name),
     );
-    return (worst > 0n && worst > 2n * own ? undefined : asked) ?? allowed[0] ?? again[0];
+    return pods?.pods?.some((pod) => pod.terminating && late.has(nameOf(pod)) && this.#runs(pod))
+      ? late
+      : undefined;
+  }
+
+  #followsUnended(pod: Pod): boolean {
+    return this.#unended?.has(nameOf(pod)) === false;
   }
 
   #isUnserved(threshold: Threshold, reading: SignalReading, atMs: number): boolean {
-    return this.#isNews(threshold.signal, reading) && !this.covers(threshold, reading, atMs);
+    if (!this.#isNews(threshold.signal, reading)) return false;
+    const isCovered = this.covers(threshold, reading, atMs);
+    this.#isOpen ||= isCovered === undefined;
+    return isCovered !== true;
   }
 
   #isNews(signal: Signal, { atMs }: SignalReading): boolean {
     const lastMs = this.#samplesMs.get(signal);
     return atMs === undefined || lastMs === undefined || atMs > lastMs;
   }
-
-  #allows(pod: Pod, isMeasured: boolean, policy: EvictionPolicy): boolean {
-    const isHeld = this.pending.has(nameOf(pod)) || this.#backOffMs.has(nameOf(pod));
-    return !isHeld && mayGo(pod, policy) && (isMeasured || policy.unmeasured === 'evict');
-  }
 }
 
 function isOverLimit(pod: Pod, usage: UsageByUid): boolean {
   const used = usageOf(pod, usage)?.ephemeralStorageBytes;
-  return used !== undefined && used > (storageLimitBytes(pod) ?? used);
+  return used !== undefined && used > (limitBytes(pod, 'ephemeral-storage') ?? used);
 }
 
 /** Whether what is available is below a threshold; with its minimum reclaim where it was past its grace before. */
@@ -438,6 +510,22 @@ export function fresh(readings: Readings, atMs: number, maxAgeMs: number): Readi
 function isOnNewList(name: string, look: CachedPods | undefined, policy: EvictionPolicy): boolean {
   if (look?.pods === undefined || look.ageMs > policy.maxPodListAgeMs) return false;
   return look.pods.some((pod) => nameOf(pod) === name && !isFinished(pod));
+}
+
+export function graceLeftMs({ evictedAtMs, gracePeriodSeconds }: PendingEviction, atMs: number): number {
+  return evictedAtMs + gracePeriodSeconds * 1000 - atMs;
+}
+
+/** Whether a threshold waits for an evicted pod; undefined where that depends on how long memory lasts. */
+export function comesInTime(
+  release: PendingEviction,
+  { type, signal }: Threshold,
+  atMs: number,
+): boolean | undefined {
+  const leftMs = graceLeftMs(release, atMs);
+  if (type === 'soft' || release.goneAtMs !== undefined) return true;
+  if (leftMs > 10_000) return false;
+  return resourceOf(signal) !== 'memory.available' || (leftMs >= -2000 && leftMs <= 1000) ? true : undefined;
 }
 
 export function isOver(

@@ -14,6 +14,14 @@ export function resourceOf(signal: string): string {
   return signal.replace('allocatableMemory', 'memory');
 }
 
+/** A budget is asked again when it says so, for the grace period and at least 15 s. */
+function budgetRetry({ retry, gracePeriodSeconds }: EvictionOrder, outcome: EvictionOutcome, atMs: number) {
+  if (outcome.kind !== 'refused' || outcome.budget === undefined) return undefined;
+  const delayMs = Math.max(1000, outcome.budget.retryAfterMs ?? 3000);
+  const isInTime = (retry?.attempt ?? 1) * delayMs <= Math.max(15, gracePeriodSeconds) * 1000;
+  return isInTime ? { retryAtMs: atMs + delayMs } : undefined;
+}
+
 function isHardMemory({ cause }: EvictionOrder): boolean {
   return (
     cause.kind === 'threshold' &&
@@ -24,7 +32,7 @@ function isHardMemory({ cause }: EvictionOrder): boolean {
 
 /** The reference's own memory of what holds evictions back: failed attempts, an outage, and the counts of the limits. */
 export class Restraints {
-  readonly failures = new Map<string, { kind: EvictionOutcome['kind']; atMs: number }>();
+  readonly failures = new Map<string, { kind: EvictionOutcome['kind']; atMs: number; retryAtMs?: number }>();
   outage:
     | {
         name: string;
@@ -44,10 +52,10 @@ export class Restraints {
 
   begun(pod: Pod, pods: readonly Pod[], atMs: number, policy: EvictionPolicy): void {
     const key = nameOf(pod);
-    this.failures.delete(key);
+    if (!pod.terminating) this.failures.delete(key);
     const isSuccessor = this.#isSuccessor(pod, atMs, policy);
     const owner = ownerOf(pod);
-    this.recent = this.#since(atMs - 3_600_000);
+    this.recent = this.#within(3_600_000, atMs);
     this.recent.push({
       key,
       atMs,
@@ -62,16 +70,24 @@ export class Restraints {
     const name = nameOf(order.pod);
     const keepsPlace = outcome.kind === 'unreachable' || (attempt.isFallback && outcome.kind === 'refused');
     if (outcome.kind === 'gone') this.failures.delete(name);
-    else this.failures.set(name, { kind: keepsPlace ? 'unreachable' : outcome.kind, atMs });
-    if (outcome.kind === 'refused' || (outcome.kind === 'unreachable' && outcome.wasAccepted !== true)) {
-      const last = this.recent.findLast(({ key }) => key === name);
-      this.recent = this.recent.filter((one) => one !== last);
-    }
+    else
+      this.failures.set(name, {
+        kind: keepsPlace ? 'unreachable' : outcome.kind,
+        atMs,
+        ...budgetRetry(order, outcome, atMs),
+      });
+    if (outcome.kind === 'refused' || (outcome.kind === 'unreachable' && outcome.wasAccepted !== true))
+      this.uncount(name);
     if (attempt.isFallback) this.outage &&= { ...this.outage, retryAtMs: atMs, hasFallenBack: true };
     else if (outcome.kind === 'unreachable')
       this.#unreachable(order, outcome.retryAfterMs ?? 0, atMs, attempt);
     else if (attempt.startedAtMs >= (this.outage?.sinceMs ?? 0)) this.outage = undefined;
     return keepsPlace;
+  }
+
+  uncount(name: string): void {
+    const last = this.recent.findLast(({ key }) => key === name);
+    this.recent = this.recent.filter((one) => one !== last);
   }
 
   #unreachable(order: EvictionOrder, retryAfterMs: number, atMs: number, { startedAtMs }: Attempt): void {
@@ -99,8 +115,8 @@ export class Restraints {
     return (
       this.unanswered.size > 0 ||
       atMs < (this.outage?.retryAtMs ?? 0) ||
-      this.#since(atMs - 60_000).length >= limits.perMinute ||
-      this.#since(atMs - 3_600_000).length >= limits.perHour
+      this.#within(60_000, atMs).length >= limits.perMinute ||
+      this.#within(3_600_000, atMs).length >= limits.perHour
     );
   }
 
@@ -116,13 +132,13 @@ export class Restraints {
   }
 
   #ofOwner(pod: Pod, atMs: number, { limits }: EvictionPolicy): RecentEviction[] {
-    return this.#since(atMs - limits.ownerWindowMs).filter(
+    return this.#within(limits.ownerWindowMs, atMs).filter(
       ({ owner }) => owner !== undefined && owner === ownerOf(pod),
     );
   }
 
-  #since(fromMs: number): RecentEviction[] {
-    return this.recent.filter(({ atMs }) => atMs > fromMs);
+  #within(windowMs: number, nowMs: number): RecentEviction[] {
+    return this.recent.filter(({ atMs }) => nowMs - atMs < windowMs);
   }
 }
 

@@ -1,54 +1,59 @@
-import { type ApiEvictorOptions, createApiEvictor } from '../../agent/act/eviction/evict-api.ts';
+import { setMaxListeners } from 'node:events';
+import { createApiEvictor } from '../../agent/act/eviction/evict-api.ts';
 import { createCgroupEvictor } from '../../agent/act/eviction/evict-cgroup.ts';
+import { CgroupFreezer } from '../../agent/act/eviction/freezer.ts';
 import { parseRecent, printRecent } from '../../agent/act/eviction/pending-record.ts';
-import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
+import { thawLeftBehind } from '../../agent/act/eviction/terminate.ts';
 import { desiredValues } from '../../agent/decide/memory-qos/plan.ts';
-import type { AgentMode, TimedEvent } from '../../agent/model/agent-event.ts';
+import type { TimedEvent } from '../../agent/model/agent-event.ts';
 import type { PendingEviction, RecentEviction } from '../../agent/model/eviction.ts';
 import type { TickRecord } from '../../agent/model/tick.ts';
-import type { EventSink, Evictor, ServiceManager } from '../../agent/ports.ts';
+import { withHonestMemory } from '../../agent/observe/node/honest-memory.ts';
+import { observeMachine } from '../../agent/observe/node/machine.ts';
+import { nodeReader } from '../../agent/observe/node/node-reader.ts';
+import { withReclaimCounts } from '../../agent/observe/node/reclaim-counts.ts';
+import type {
+  EventSink,
+  Evictor,
+  Freezer,
+  NodeReader,
+  ServiceManager,
+  TaintReading,
+} from '../../agent/ports.ts';
 import { type ActiveConfiguration, Agent } from '../../agent/run/agent.ts';
 import { EventReporter } from '../../agent/run/event-reporter.ts';
-import type { EvictionRules } from '../../agent/run/eviction/rules.ts';
 import { EvictionStep } from '../../agent/run/eviction/step.ts';
 import { runLoop } from '../../agent/run/loop.ts';
 import { MemoryQosReconciler, type MemoryQosRules } from '../../agent/run/memory-qos/reconciler.ts';
 import { type LoadResult, Reload } from '../../agent/run/reload.ts';
 import { Wakeup } from '../../agent/run/wakeup.ts';
 import { readCgroupSnapshot } from '../../cgroup/tree/snapshot.ts';
-import type { MemoryQosPolicy } from '../../config/policy.ts';
 import { planInputs } from '../fakes/memory-qos/planning.ts';
 import type { SimApi } from '../fakes/simulation/sim-api.ts';
 import { SimControl } from '../fakes/simulation/sim-control.ts';
+import { simRoot } from '../fakes/simulation/sim-files.ts';
+import type { SimKernel } from '../fakes/simulation/sim-kernel.ts';
 import { type SimLimitState, SimLimits } from '../fakes/simulation/sim-limits.ts';
-import type { SimNode } from '../fakes/simulation/sim-node.ts';
+import type { SimCgroup, SimNode } from '../fakes/simulation/sim-node.ts';
 import { nothingSeen, SimReader, type SimVisibility } from '../fakes/simulation/sim-reader.ts';
 import { Killed, type Lifeline, SimClock, type SimTime } from '../fakes/simulation/sim-time.ts';
+import type { Freezing } from './freezing.ts';
+import type { Helping } from './helping.ts';
 import type { LimitPromises } from './limit-promises.ts';
+import { nameOf } from './pod-rules.ts';
 import { Promises } from './promises.ts';
+import type { SimSettings } from './settings.ts';
 import { eventLine, type Story, tickLine } from './story.ts';
 import type { Witness } from './witness.ts';
-
-/** What a configuration comes to, as far as the simulation turns it. */
-export interface SimSettings {
-  readonly policy: EvictionPolicy;
-  readonly mode: AgentMode;
-  readonly evictions: EvictionRules['evictions'];
-  /** `auto` is the API server, with cgroups as its fallback. */
-  readonly evictor: 'cgroup' | 'api' | 'auto';
-  readonly budgetRefused: ApiEvictorOptions['budgetRefused'];
-  readonly memoryQos: {
-    readonly isEnabled: boolean;
-    readonly maxWritesPerTick: number;
-    readonly policy: MemoryQosPolicy;
-  };
-}
 
 export interface AgentParts {
   readonly lifeline: Lifeline;
   readonly time: SimTime;
   readonly node: SimNode;
+  readonly kernel: SimKernel | undefined;
   readonly api: SimApi;
+  readonly helping: Helping;
+  readonly freezing: Freezing;
   readonly sight: SimVisibility;
   readonly witness: Witness;
   readonly limitState: SimLimitState;
@@ -64,10 +69,8 @@ export interface AgentParts {
   readonly count: (what: string) => void;
 }
 
-const INTERVAL_MS = 1000;
-const MIN_INTERVAL_MS = 100;
 /** So old a sample is none: three intervals. */
-const MAX_SAMPLE_AGE_MS = 3 * INTERVAL_MS;
+const MAX_SAMPLE_AGE_MS = 3000;
 
 const MANAGER: ServiceManager = {
   whyUnavailable: undefined,
@@ -98,13 +101,16 @@ export class SimulatedAgent {
   constructor(parts: AgentParts) {
     this.#parts = parts;
     this.#settings = parts.first;
-    const { lifeline, time, node, sight, witness, first } = parts;
+    setMaxListeners(0, this.#stopping.signal);
+    const { lifeline, time, node, kernel, sight, witness, first } = parts;
     this.#clock = new SimClock(time, lifeline);
     this.#wakeup = new Wakeup(this.#clock);
-    this.#reader = new SimReader({ node, sight, time, lifeline, broken: parts.broken });
+    this.#reader = new SimReader({ node, kernel, sight, time, lifeline, broken: parts.broken });
     this.promises = new Promises(
       {
-        duties: () => ({ rules: this.#agent.config.eviction, mode: this.#agent.config.mode }),
+        duties: () => ({ rules: this.#agent.config.eviction, settings: this.#settings }),
+        helping: parts.helping,
+        isByTheBook: kernel === undefined,
         nowMs: () => time.nowMs,
         broken: parts.broken,
       },
@@ -117,6 +123,7 @@ export class SimulatedAgent {
       clock: this.#clock,
       reporter,
       pending: { save: (pending, recent) => this.#save(pending, recent) },
+      ...(kernel && { freezer: this.#freezer() }),
       stopFile: () => this.#reader.stopFile(),
       trace: () => undefined,
       wake: () => {
@@ -157,9 +164,19 @@ export class SimulatedAgent {
 
   /** Runs until it is killed or stopped. */
   start(): void {
-    const { witness, time } = this.#parts;
+    this.#run().catch((error: unknown) => {
+      if (!(error instanceof Killed))
+        this.#parts.broken(
+          `the loop ended: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`,
+        );
+    });
+  }
+
+  async #run(): Promise<void> {
+    const { witness, time, kernel } = this.#parts;
+    if (kernel !== undefined) await this.#thawLeftovers();
     this.#evictions.adopt(witness.stored, witness.storedRecent);
-    runLoop({
+    await runLoop({
       agent: this.#agent,
       clock: this.#clock,
       wakeup: this.#wakeup,
@@ -172,17 +189,13 @@ export class SimulatedAgent {
         this.#reader.seen.atMs = time.nowMs;
         return isReloaded;
       },
-    }).catch((error: unknown) => {
-      if (!(error instanceof Killed))
-        this.#parts.broken(
-          `the loop ended: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`,
-        );
     });
   }
 
   /** A graceful shutdown: releases what it can. */
   stop(): void {
     this.promises.isEnding = true;
+    this.#parts.helping.forget();
     this.#stopping.abort();
     this.#memoryQos.halt();
     this.#agent.idle().catch((error: unknown) => {
@@ -204,6 +217,7 @@ export class SimulatedAgent {
   }
 
   #load(): LoadResult {
+    this.#evictions.thaw();
     const settings = this.#parts.configured();
     if (settings === undefined) return { kind: 'refused', sentence: 'it is no configuration' };
     this.#settings = settings;
@@ -211,7 +225,27 @@ export class SimulatedAgent {
     return { kind: 'loaded', loaded: { config: this.#config(settings), settings, later: [] } };
   }
 
-  #config({ mode, policy, evictions, evictor, budgetRefused, memoryQos }: SimSettings): ActiveConfiguration {
+  #ownReader({ policy }: SimSettings): NodeReader | undefined {
+    const { node, kernel } = this.#parts;
+    if (kernel === undefined) return undefined;
+    const root = simRoot(node, kernel);
+    const place = {
+      root,
+      layout: node.layout,
+      machine: { ...observeMachine(root), followsMemTotal: true as const },
+    };
+    const reader = nodeReader({ ...place, pods: { read: (nowMs) => this.#reader.pods(nowMs) } });
+    return withReclaimCounts(
+      withHonestMemory(reader, place, { ...policy, isTraced: false }),
+      root,
+      node.layout,
+    );
+  }
+
+  #config(settings: SimSettings): ActiveConfiguration {
+    const { mode, policy, evictions, evictor, budgetRefused, memoryQos, intervals } = settings;
+    this.#reader.own = this.#ownReader(settings);
+    const { kernel } = this.#parts;
     const clock = this.#clock;
     const client = this.#parts.api.client(clock, this.#parts.count);
     return {
@@ -223,16 +257,27 @@ export class SimulatedAgent {
           evictor === 'cgroup'
             ? this.#evictor
             : this.#witnessed(createApiEvictor({ client, clock, budgetRefused })),
+        mayKill: kernel !== undefined && evictor === 'auto' && evictions === 'on',
         fallbacks: evictor === 'auto' ? [this.#evictor] : [],
         evictions,
         maxSampleAgeMs: MAX_SAMPLE_AGE_MS,
         isTraced: false,
+        // Where pods come from an API server, taints are its controller's business.
+        ...(evictor === 'cgroup' &&
+          evictions === 'on' && { taints: { evictions, read: () => this.#taints() } }),
       },
-      intervals: { intervalMs: INTERVAL_MS, minIntervalMs: MIN_INTERVAL_MS },
+      intervals,
       memoryQos: memoryQos.isEnabled ? this.#memoryQos : undefined,
       evictionsBecause: undefined,
       remoteInputs: { pods: false, statistics: false },
       tiers: () => [],
+    };
+  }
+
+  #taints(): TaintReading {
+    return {
+      taints: this.#parts.sight.isTainted ? [{ key: 'drain', value: '', effect: 'NoExecute' }] : [],
+      ageMs: 0,
     };
   }
 
@@ -255,17 +300,55 @@ export class SimulatedAgent {
   }
 
   #cgroupEvictor(): Evictor {
-    const { node, time, lifeline } = this.#parts;
-    const control = new SimControl({
+    const control = this.#control((cgroup, what) => {
+      this.promises.touched(cgroup, what);
+    });
+    return createCgroupEvictor({ control, processes: control.processes, clock: this.#clock });
+  }
+
+  #freezer(): Freezer {
+    const { lifeline, freezing, count, broken } = this.#parts;
+    const control = this.#control((cgroup, what) => {
+      count(what === 'cgroup.freeze 1' ? 'freezes' : `freezer ${what}`);
+      freezing.touched(cgroup, what, this.#settings);
+      if (what !== 'cgroup.kill 1') return;
+      this.#parts.helping.progresses();
+      this.#parts.witness.told.delete(nameOf(cgroup.pod));
+    });
+    return new CgroupFreezer({
+      control: () => control,
+      records: {
+        add: ({ cgroup, inode }) =>
+          lifeline.later('recording a freeze', () => void freezing.records.set(inode, { cgroup, inode })),
+        remove: ({ inode }) =>
+          lifeline.later('forgetting a freeze', () => void freezing.records.delete(inode)),
+      },
+      processes: control.processes,
+      clock: this.#clock,
+      onThawFailure: broken,
+    });
+  }
+
+  /** As the start of the agent does, by what is on disk. */
+  async #thawLeftovers(): Promise<void> {
+    const { freezing, witness } = this.#parts;
+    const control = this.#control(() => undefined);
+    const pending = witness.stored.flatMap(({ unfinished }) => unfinished?.place ?? []);
+    for (const place of [...freezing.records.values(), ...pending]) await thawLeftBehind(control, place);
+    freezing.records.clear();
+  }
+
+  #control(touched: (cgroup: SimCgroup, what: string) => void): SimControl {
+    const { node, time, lifeline, count } = this.#parts;
+    return new SimControl({
       node,
       time,
       lifeline,
       touched: (cgroup, what) => {
-        this.#parts.count('touches');
-        this.promises.touched(cgroup, what);
+        count('touches');
+        touched(cgroup, what);
       },
     });
-    return createCgroupEvictor({ control, processes: control.processes, clock: this.#clock });
   }
 
   #witnessed(evictor: Evictor): Evictor {
@@ -324,6 +407,7 @@ export class SimulatedAgent {
         if (lifeline.isDead) return;
         story.say(tickLine(record));
         this.promises.tick(record);
+        this.#parts.freezing.tick();
         this.#parts.limitPromises.tick(record.memoryQos);
         this.#parts.ticked();
       },
@@ -343,11 +427,11 @@ export class SimulatedAgent {
 /** What a simulation counts, to show that it met what it is about. */
 function countedAs(event: TimedEvent['event']): string {
   if (event.kind === 'drift' && event.leftAlone !== undefined) return 'drift left alone';
+  if (event.kind === 'evicting' && event.order.cause.kind === 'taint') return 'evicting for a taint';
   if (event.kind === 'evicting' && event.insteadOf !== undefined) return 'fallback';
   if (event.kind === 'no-eviction' && event.limit !== undefined) return `limit ${event.limit}`;
-  if (event.kind === 'no-eviction' && event.why.includes('the pod list is incomplete'))
-    return 'spared for an incomplete list';
-  if (event.kind === 'no-eviction' && event.why.includes('in its place')) return 'spared after a failure';
+  if (event.kind === 'no-eviction' && 'reason' in event) return `spared: ${event.reason}`;
+  if (event.kind === 'evicting' && event.order.pod.terminating) return 'evicting a terminating pod';
   if (event.kind === 'write') return `write ${event.outcome}`;
   return event.kind === 'eviction' ? `eviction ${event.outcome.kind}` : event.kind;
 }

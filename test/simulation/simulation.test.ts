@@ -3,9 +3,8 @@ import { sized } from '../tools/sizes.ts';
 import { keepsItsPromises } from './keeps-promises.ts';
 import { simulate } from './simulation.ts';
 
-const SHORT_RUN = numberFrom('NODEQOS_SIM_SEEDS');
 /** many-seeds.test.ts has the next fifty. */
-const SEEDS = Array.from({ length: SHORT_RUN ?? 4 }, (_, index) => index + 1);
+const SEEDS = Array.from({ length: 4 }, (_, index) => index + 1);
 const TICKS = numberFrom('NODEQOS_SIM_TICKS') ?? 2000;
 const ONE_SEED = numberFrom('NODEQOS_SIM_SEED');
 
@@ -22,8 +21,8 @@ describe.skipIf(ONE_SEED !== undefined)('a node that is made up', () => {
   });
 
   it('leaves the same record for the same seed, byte for byte, in whatever order the pods are listed', async () => {
-    const ticks = SHORT_RUN === undefined ? sized(600, TICKS) : TICKS;
-    for (const seed of SEEDS.slice(0, sized(1, 3))) {
+    const ticks = sized(600, TICKS);
+    for (const seed of SEEDS.slice(0, sized(2, 4))) {
       const [first, second, reversed] = [
         await simulate({ seed, ticks }),
         await simulate({ seed, ticks }),
@@ -40,7 +39,7 @@ describe.skipIf(ONE_SEED !== undefined)('a node that is made up', () => {
   });
 
   it('touches nothing in dry-run', async () => {
-    for (const seed of SEEDS.slice(0, SHORT_RUN === undefined ? sized(1, 4) : 5)) {
+    for (const seed of SEEDS.slice(0, sized(2, 4))) {
       const { counts } = await keepsItsPromises({ seed, ticks: TICKS, isDry: true });
       expect(counts['evicting'] ?? 0).toBe(0);
       expect(counts['touches'] ?? 0).toBe(0);

@@ -1,20 +1,25 @@
 import { createHash } from 'node:crypto';
-import { POLICY } from '../fakes/memory-qos/planning.ts';
 import { SimApi } from '../fakes/simulation/sim-api.ts';
+import { SimKernel } from '../fakes/simulation/sim-kernel.ts';
+import { SimKubelet } from '../fakes/simulation/sim-kubelet.ts';
 import { SimLimitState } from '../fakes/simulation/sim-limits.ts';
 import { SimNode } from '../fakes/simulation/sim-node.ts';
 import { SimRandom } from '../fakes/simulation/sim-random.ts';
 import { SimVisibility } from '../fakes/simulation/sim-reader.ts';
 import { Lifeline, SimTime, untilAllWait } from '../fakes/simulation/sim-time.ts';
-import { World } from './happenings.ts';
+import { Freezing } from './freezing.ts';
+import { type Happenings, World, type WorldParts } from './happenings.ts';
+import { Helping } from './helping.ts';
 import { LimitWorld } from './limit-happenings.ts';
 import { LimitPromises } from './limit-promises.ts';
-import { POLICIES } from './policies.ts';
-import { type SimSettings, SimulatedAgent } from './simulated-agent.ts';
+import { MemoryWorld } from './memory-happenings.ts';
+import { randomSettings, type SimSettings } from './settings.ts';
+import { SimulatedAgent } from './simulated-agent.ts';
 import { Story } from './story.ts';
 import { Witness } from './witness.ts';
 
 export interface SimOptions {
+  /** An even seed gives the node a kernel. */
   readonly seed: number;
   readonly ticks: number;
   /** The lists of pods come in the other order. */
@@ -37,7 +42,10 @@ export interface SimResult {
 const KILL_CHANCE = 0.02;
 const STEPS_TO_LIVE = 40;
 
-/** A node with its agents, one after the other, from one seed. */
+/**
+ * A node with its agents, one after the other, from one seed. Without a kernel its numbers jump about, and each decision must be
+ * the reference's. With one, memory behaves as memory does, the agent reads it from files, and any settings apply.
+ */
 class Simulation {
   readonly #options: SimOptions;
   readonly #random: SimRandom;
@@ -49,6 +57,10 @@ class Simulation {
   readonly #story: Story;
   readonly #hash = createHash('sha256');
   readonly #world: World;
+  readonly #kernel: SimKernel | undefined;
+  readonly #memoryWorld: MemoryWorld | undefined;
+  readonly #helping: Helping;
+  readonly #freezing: Freezing;
   readonly #limitState = new SimLimitState();
   readonly #limitPromises: LimitPromises;
   readonly #limitWorld: LimitWorld;
@@ -67,18 +79,13 @@ class Simulation {
       this.#hash.update(line);
     });
     this.#sight.isReversed = options.isReversed === true;
-    this.#world = new World({
-      random: this.#random,
-      time: this.#time,
-      node: this.#node,
-      sight: this.#sight,
-      api: this.#api,
-      count: (what) => {
-        this.#count(what);
-      },
-      thresholds: () => this.#settings.policy.thresholds,
-      comingBack: (signal) => this.#agent.promises.comingBack(signal),
-    });
+    this.#kernel = options.seed % 2 === 0 ? new SimKernel(this.#node) : undefined;
+    const parts = this.#worldParts();
+    this.#world = new World(parts);
+    this.#memoryWorld = this.#kernel && new MemoryWorld(parts, this.#kernel);
+    this.#helping = new Helping({ ...parts, kernel: this.#kernel, broken: this.#break.bind(this) });
+    this.#freezing = new Freezing({ ...parts, broken: this.#break.bind(this) });
+    this.#connect(parts.kubelet);
     this.#limitPromises = new LimitPromises({
       node: this.#node,
       nowMs: () => this.#time.nowMs,
@@ -114,20 +121,64 @@ class Simulation {
     };
   }
 
-  /** The world, step by step. */
+  #worldParts(): WorldParts {
+    const count = this.#count.bind(this);
+    const parts = { random: this.#random, time: this.#time, node: this.#node, sight: this.#sight, count };
+    return {
+      ...parts,
+      api: this.#api,
+      kubelet: new SimKubelet(parts),
+      thresholds: () => this.#settings.policy.thresholds,
+      comingBack: (signal) => this.#agent.promises.comingBack(signal),
+    };
+  }
+
+  #connect(kubelet: SimKubelet): void {
+    const [api, kernel, helping] = [this.#api, this.#kernel, this.#helping];
+    api.pods = () => kubelet.pods;
+    api.requested = helping.requested.bind(helping);
+    api.terminate = (pod, graceSeconds) => {
+      helping.progresses();
+      kubelet.delete(pod, graceSeconds, true);
+    };
+    if (kernel === undefined) return;
+    kernel.hasPsi = this.#random.chance(0.85);
+    kernel.kills = ({ pod }, at) => {
+      this.#story.say(`${this.#time.nowMs} the kernel kills ${pod.name} at the ${at}`);
+      if (at === 'node') helping.ranOut();
+    };
+    this.#time.passes = kernel.advance.bind(kernel);
+  }
+
+  /** The world, step by step. Memory takes its time, so a node with a kernel has fewer mishaps. */
   #goOn(): void {
     const random = this.#random;
+    const { mishaps, jumps } = this.#world;
     this.#time.in(random.whole(1, 20) * 100, () => {
-      this.#world.step();
-      if (random.chance(0.04)) this.#limitWorld.step();
-      if (random.chance(0.02)) this.#reconfigure();
-      if (random.chance(0.02)) this.#witness.storeFails = !this.#witness.storeFails && random.chance(0.3);
-      if (random.chance(KILL_CHANCE)) this.#lifeline.stepsLeft = random.whole(1, STEPS_TO_LIVE);
-      if (random.chance(0.003)) this.#end();
-      if (random.chance(0.1)) this.#agent.wake();
-      if (random.chance(0.01)) this.#time.nowMs += random.whole(1, 120) * 500;
+      if (this.#memoryWorld === undefined) this.#befall([...mishaps, ...jumps]);
+      else if (random.chance(0.2)) this.#befall(mishaps);
+      else if (random.chance(0.05)) this.#happen(this.#memoryWorld.happenings);
+      this.#kernel?.settle();
       this.#goOn();
     });
+  }
+
+  #happen(happenings: Happenings): void {
+    this.#random.weighted(happenings, () => undefined)();
+  }
+
+  /** One of these happens to the node, and now and then something to the agent. */
+  #befall(happenings: Happenings): void {
+    const random = this.#random;
+    this.#happen(happenings);
+    if (random.chance(0.7)) this.#world.publish();
+    if (random.chance(0.04)) this.#limitWorld.step();
+    if (random.chance(this.#kernel === undefined ? 0.02 : 0.06)) this.#reconfigure();
+    if (random.chance(0.02)) this.#witness.storeFails = !this.#witness.storeFails && random.chance(0.3);
+    if (random.chance(KILL_CHANCE)) this.#lifeline.stepsLeft = random.whole(1, STEPS_TO_LIVE);
+    if (random.chance(0.003)) this.#end();
+    if (random.chance(0.1)) this.#agent.wake();
+    if (random.chance(0.01)) this.#time.standStill(random.whole(1, 120) * 500);
   }
 
   #reconfigure(): void {
@@ -137,31 +188,7 @@ class Simulation {
   }
 
   #randomSettings(): SimSettings {
-    const random = this.#random;
-    const policy = random.pick(POLICIES);
-    if (policy === undefined) throw new Error('there is no policy');
-    const evictions = random.weighted(
-      [
-        [8, 'on'],
-        [1, 'dry'],
-        [0.5, 'off'],
-      ] as const,
-      'on',
-    );
-    const isDry = this.#options.isDry === true || (evictions !== 'on' && random.chance(0.7));
-    const memoryQos = {
-      isEnabled: random.chance(0.9),
-      maxWritesPerTick: random.pick([4, 16, 64]) ?? 64,
-      policy: { ...POLICY, memoryThrottlingFactor: random.pick([0.9, 0.5, null]) ?? null },
-    };
-    return {
-      memoryQos,
-      evictor: random.pick(['cgroup', 'cgroup', 'api', 'auto', 'auto'] as const) ?? 'auto',
-      budgetRefused: random.pick(['pass-over', 'pass-over', 'retry', 'delete'] as const) ?? 'pass-over',
-      policy,
-      mode: isDry ? 'dry-run' : 'enforce',
-      evictions: isDry && evictions === 'on' ? 'dry' : evictions,
-    };
+    return randomSettings(this.#random, this.#kernel, this.#options.isDry === true);
   }
 
   /** Asked to stop, and gone for good a moment later. */
@@ -176,6 +203,8 @@ class Simulation {
 
   #afterDeath(): void {
     this.#count('deaths');
+    if (this.#node.cgroups.some(({ isFrozen }) => isFrozen)) this.#count('death with a frozen pod');
+    this.#helping.forget();
     this.#story.say(`the agent died at ${this.#lifeline.diedAt ?? ''}`);
     this.#lifeline = this.#newLifeline();
     const waitMs = this.#random.pick([0, 300, 2000, 20_000, 90_000]) ?? 0;
@@ -192,11 +221,12 @@ class Simulation {
 
   #newLifeline(): Lifeline {
     return new Lifeline((what) => {
-      if (!this.#random.chance(0.004) || what.includes('signals')) return;
+      if (!this.#random.chance(this.#kernel === undefined ? 0.004 : 0.0002) || what.includes('signals'))
+        return;
       this.#count('pauses');
-      this.#time.nowMs += this.#random.whole(1, 8) * 700;
-      this.#world.jolt();
-    });
+      this.#time.standStill(this.#random.whole(1, 8) * 700);
+      if (this.#kernel === undefined) this.#world.jolt();
+    }, this.#kernel === undefined);
   }
 
   #newAgent(): SimulatedAgent {
@@ -205,6 +235,9 @@ class Simulation {
       lifeline,
       time: this.#time,
       node: this.#node,
+      kernel: this.#kernel,
+      helping: this.#helping,
+      freezing: this.#freezing,
       sight: this.#sight,
       api: this.#api,
       witness: this.#witness,
@@ -222,6 +255,7 @@ class Simulation {
       },
       count: (what) => {
         this.#count(what);
+        if (what === 'freezes' && this.#random.chance(0.15)) lifeline.stepsLeft = this.#random.whole(1, 8);
       },
     });
   }

@@ -2,7 +2,7 @@ import type { EvictionOrder, PendingEviction, RecentEviction } from '../../agent
 import { amountIn } from '../../config/numbers/percent.ts';
 import type { Seen } from '../fakes/simulation/sim-reader.ts';
 import { isFinished, nameOf } from './pod-rules.ts';
-import { atLeast, isOver } from './reference.ts';
+import { atLeast, comesInTime, isOver } from './reference.ts';
 import { amountOf } from './reference-order.ts';
 
 /** An order as it was recorded, and when. */
@@ -56,7 +56,10 @@ export class Witness {
     const holds = ({ cgroupUid = '' }: PendingEviction): boolean =>
       !/memory/i.test(signal) || seen.usage?.has(cgroupUid) !== false;
     const going = [...this.told].filter(
-      ([name, release]) => this.isGoing(name, seen, nowMs) && holds(release),
+      ([name, release]) =>
+        this.isGoing(name, seen, nowMs) &&
+        holds(release) &&
+        comesInTime(release, cause.threshold, nowMs) === true,
     );
     if (going.length === 0 || reading === undefined) return undefined;
     const back = going.reduce((sum, [, { usage }]) => sum + (amountOf(signal, usage) ?? 0n), 0n);

@@ -1,15 +1,25 @@
-// Plants deliberate faults in a copy of the sources, one at a time, and runs the simulation and the scenarios on each
-// (`npm run faults [WORD]`, WORD being a part of what a fault breaks). A fault that no test notices is a gap in the tests.
+// Plants deliberate faults in a copy of the sources, one at a time (`npm run faults [WORD]`, WORD being a part of what a fault
+// breaks). The simulation runs until its first broken promise, beginning with the fault's `seed`; if none breaks, the scenarios
+// and unit tests get their turn. A fault that nothing notices is a gap in the tests.
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
+import { buildSync } from 'esbuild';
 
 const SOURCES = ['agent', 'cgroup', 'config', 'test', 'package.json', 'tsconfig.json'];
-const TESTS = ['test/simulation/simulation.test.ts', 'test/scenarios', 'test/agent/decide/eviction'];
-/** Few and short lives: what is planted is met soon or never. */
-const SHORT = { NODEQOS_SIM_SEEDS: '10', NODEQOS_SIM_TICKS: '1500' };
-const LONGEST_MS = 120_000;
+const TESTS = ['test/scenarios', 'test/agent/decide/eviction'];
+/** Those that the tests run. */
+const SEEDS = Array.from({ length: 54 }, (_, index) => index + 1);
+const LONGEST_MS = 600_000;
+const UNTIL_BROKEN = `
+  import { simulate } from './test/simulation/simulation.ts';
+  for (const seed of process.argv.slice(2).map(Number)) {
+    const { broken } = await simulate({ seed, ticks: 2000 });
+    if (broken === undefined) continue;
+    console.log(JSON.stringify({ seed, says: broken.split('\\n')[0] }));
+    break;
+  }`;
 
 const root = process.cwd();
 const word = process.argv[2] ?? '';
@@ -29,65 +39,69 @@ writeFileSync(
   "export default { test: { include: ['test/**/*.test.ts'] } };\n",
 );
 
-/** Runs the tests in the copy: those that failed, as `file: name`, and the first thing that a failure says. */
-function failures() {
+function run(args) {
+  const { status, stdout, stderr, error } = spawnSync(process.execPath, args, {
+    cwd: copy,
+    encoding: 'utf8',
+    timeout: LONGEST_MS,
+  });
+  if (error !== undefined) throw error;
+  return { status, stdout, stderr };
+}
+
+/** Bundles the simulation as the copy has it now. Gives what finds the first of some seeds that breaks a promise. */
+function simulation(name) {
+  const outfile = join(copy, `${name}.mjs`);
+  const stdin = { contents: UNTIL_BROKEN, resolveDir: copy };
+  buildSync({ stdin, outfile, bundle: true, platform: 'node', format: 'esm', packages: 'external' });
+  return (seeds) => {
+    const { status, stdout, stderr } = run([outfile, ...seeds.map(String)]);
+    if (status !== 0) throw new Error(`the simulation did not run: ${stderr}`);
+    return stdout === '' ? undefined : JSON.parse(stdout);
+  };
+}
+
+/** The first of the other tests that fails in the copy, as `file: name`. */
+function failedTest() {
   const report = join(copy, 'report.json');
   rmSync(report, { force: true });
   const vitest = join('node_modules', 'vitest', 'vitest.mjs');
-  const run = spawnSync(
-    process.execPath,
-    [vitest, 'run', '--reporter=json', `--outputFile=${report}`, ...TESTS],
-    {
-      cwd: copy,
-      env: { ...process.env, ...SHORT },
-      timeout: LONGEST_MS,
-    },
-  );
-  if (run.error !== undefined)
-    return [{ file: 'time', name: `not done after ${LONGEST_MS / 1000} s`, says: '' }];
-  return JSON.parse(readFileSync(report, 'utf8')).testResults.flatMap(failedIn);
+  run([vitest, 'run', '--bail=1', '--maxWorkers=1', '--reporter=json', `--outputFile=${report}`, ...TESTS]);
+  const file = JSON.parse(readFileSync(report, 'utf8')).testResults.find(({ status }) => status === 'failed');
+  const test = file?.assertionResults.find(({ status }) => status === 'failed');
+  return file && `${relative(copy, file.name)}: ${test?.fullName ?? 'does not load'}`;
 }
 
-function failedIn({ name: path, status, message, assertionResults }) {
-  const file = relative(copy, path);
-  if (status === 'failed' && assertionResults.length === 0)
-    return [{ file, name: 'does not load', says: message }];
-  return assertionResults
-    .filter((result) => result.status === 'failed')
-    .map((result) => ({ file, name: result.fullName, says: result.failureMessages[0] ?? '' }));
-}
+const sound = simulation('sound');
+/** The seeds, and `tests`, that pass without a fault. */
+const passing = new Set();
 
-/** What a failed simulation says of the promise. */
-function promiseIn(found) {
-  const says = found.find(({ file }) => file.includes('simulation'))?.says ?? '';
-  return /seed \d+: ([^\n]*)/.exec(says)?.[1]?.slice(0, 120);
-}
-
-const sound = failures();
-if (sound.length > 0) {
-  console.error(
-    `tests fail without any fault: ${sound.map(({ file, name }) => `${file}: ${name}`).join('; ')}`,
-  );
-  process.exit(1);
-}
-let missed = 0;
-for (const [index, { file, find, replace, breaks }] of faults.entries()) {
+/** What notices a fault, after making sure that it passes without the fault. */
+function catcherOf({ file, find, replace, seed = 1 }) {
   const path = join(copy, file);
   const text = readFileSync(path, 'utf8');
   writeFileSync(
     path,
     text.replace(find, () => replace),
   );
-  const found = failures();
+  // Odd and even seeds are two kinds of node.
+  const ofItsKind = SEEDS.filter((one) => one % 2 === seed % 2);
+  const breach = simulation('planted')([...new Set([seed, ...ofItsKind, ...SEEDS])]);
+  const test = breach === undefined ? failedTest() : undefined;
   writeFileSync(path, text);
-  const others = found.filter((one) => !one.file.includes('simulation'));
-  const bySimulation = others.length < found.length ? (promiseIn(found) ?? 'yes') : 'no';
-  const byOthers =
-    others.length === 0 ? 'no' : `${others.length}, first ${others[0].file}: ${others[0].name}`;
-  if (found.length === 0) missed += 1;
-  console.log(`${index + 1}. ${breaks} (${file}): ${found.length === 0 ? 'MISSED' : 'caught'}`);
-  console.log(`   simulation: ${bySimulation}`);
-  console.log(`   other tests: ${byOthers}`);
+  if (breach === undefined && test === undefined) return undefined;
+  const what = breach?.seed ?? 'tests';
+  const without = passing.has(what) ? undefined : breach === undefined ? failedTest() : sound([what])?.says;
+  if (without !== undefined) throw new Error(`this fails without any fault: ${without}`);
+  passing.add(what);
+  return test ?? `seed ${breach.seed}: ${breach.says.slice(0, 140)}`;
+}
+
+let missed = 0;
+for (const [index, fault] of faults.entries()) {
+  const catcher = catcherOf(fault);
+  if (catcher === undefined) missed += 1;
+  console.log(`${index + 1}. ${fault.breaks} (${fault.file})\n   ${catcher ?? 'MISSED'}`);
 }
 console.log(`${faults.length - missed} of ${faults.length} faults were caught`);
 if (missed > 0) process.exitCode = 1;

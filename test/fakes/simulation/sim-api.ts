@@ -29,11 +29,19 @@ export class SimApi {
   readonly budgets = new Set<string>();
   /** By path of the pod: whether the last request about it ran into the server's own trouble. */
   readonly #troubled = new Map<string, boolean>();
+  /** By path of the pod: whether its budget refused the last request to evict it. */
+  readonly #refused = new Map<string, boolean>();
   pods: () => readonly Pod[] = () => [];
-  terminate: (pod: Pod) => void = () => undefined;
+  terminate: (pod: Pod, graceSeconds: number) => void = () => undefined;
+  /** Told of each request to end a pod, when it is sent. */
+  requested: (pod: Pod) => void = () => undefined;
 
   wasTroubled({ namespace, name }: Pod): boolean {
     return this.#troubled.get(`${namespace}/${name}`) === true;
+  }
+
+  hasRefused({ namespace, name }: Pod): boolean {
+    return this.#refused.get(`${namespace}/${name}`) === true;
   }
 
   client(clock: Clock, count: (what: string) => void): ApiClient {
@@ -44,14 +52,18 @@ export class SimApi {
       request: async (method, path, { body }, signal) => {
         const [, , , , namespace = '', , name = ''] = path.split('/');
         const { trouble } = this;
+        const find = () => this.pods().find((one) => one.namespace === namespace && one.name === name);
+        const named = method === 'POST' || method === 'DELETE' ? find() : undefined;
+        if (named !== undefined) this.requested(named);
         await clock.sleep(trouble === 'hangs' ? 10_000 : 20, signal);
         this.#troubled.set(`${namespace}/${name}`, trouble !== undefined);
-        const pod = this.pods().find((one) => one.namespace === namespace && one.name === name);
+        const pod = find();
         const serve = () =>
           pod === undefined ? podNotFound(name) : this.#serve(method, pod, JSON.stringify(body ?? {}));
         if (trouble === undefined) {
           const answer = serve();
           if (answer === BUDGET) count('api budget');
+          if (named !== undefined) this.#refused.set(`${namespace}/${name}`, answer === BUDGET);
           return answer;
         }
         count(`api ${trouble}`);
@@ -70,9 +82,10 @@ export class SimApi {
       return answered({ metadata: { uid, ...deleted }, status: { phase } });
     }
     if (!body.includes(`"uid":"${uid}"`)) return refusal(409, { message: 'the UID is another' });
-    if (pod.terminating) return TOLD;
-    if (method === 'POST' && this.budgets.has(controllerName)) return BUDGET;
-    this.terminate(pod);
+    if (method === 'PATCH') return TOLD;
+    // No budget counts a pod that is terminating, and its grace period can still be shortened.
+    if (method === 'POST' && !pod.terminating && this.budgets.has(controllerName)) return BUDGET;
+    if (!body.includes('"dryRun"')) this.terminate(pod, Number(/"gracePeriodSeconds":(\d+)/.exec(body)?.[1]));
     return TOLD;
   }
 }

@@ -9,7 +9,7 @@ import type {
   ReadableControlFile,
   WritableControlFile,
 } from '../../../cgroup/tree/control-port.ts';
-import type { SimCgroup, SimNode } from './sim-node.ts';
+import { ENDS_AFTER_MS, type SimCgroup, type SimNode } from './sim-node.ts';
 import type { Lifeline, SimTime } from './sim-time.ts';
 
 /** Told of everything that is done to a pod's cgroup or processes. */
@@ -22,8 +22,6 @@ interface ControlParts {
   readonly touched: TouchWitness;
 }
 
-/** How long a pod takes to end after it was asked to, by its temper; undefined: for ever. */
-const ENDS_AFTER_MS = { obedient: 700, slow: 20_000, stubborn: undefined, undying: undefined } as const;
 const DIES_AFTER_MS = 40;
 /** The runtime clears away what has ended. */
 const CLEARED_AFTER_MS = 300;
@@ -47,7 +45,7 @@ export class SimControl implements ControlFiles {
   }
 
   hold(cgroup: string, inode: bigint): CgroupOpenResult {
-    return this.#parts.lifeline.now('holding a cgroup', () => {
+    return this.#parts.lifeline.read('holding a cgroup', () => {
       const there = this.#parts.node.at(cgroup);
       if (there?.inode === inode) return { kind: 'held', held: this.#held(there, 'whole') };
       return { ...GONE, remade: there !== undefined };
@@ -103,6 +101,8 @@ export class SimControl implements ControlFiles {
         };
       case 'cgroup.freeze':
         return part === 'whole' ? { kind: 'read', text: `${Number(cgroup.isFrozen)}\n` } : NO_FILE;
+      case 'memory.current':
+        return { kind: 'read', text: `${part === 'sandbox' ? 0n : cgroup.taken.memoryBytes}\n` };
       case 'cgroup.procs':
         return {
           kind: 'read',

@@ -9,6 +9,14 @@ import { GI } from '../eviction/ranking.ts';
 /** How a pod takes being told to go: at once, late, only when killed, or not even then. */
 export type Temper = 'obedient' | 'slow' | 'stubborn' | 'undying';
 
+/** How long a pod takes to end after it was asked to; undefined: for ever. */
+export const ENDS_AFTER_MS = {
+  obedient: 700,
+  slow: 20_000,
+  stubborn: undefined,
+  undying: undefined,
+} as const;
+
 /** What a pod takes of the node. */
 export interface Taken {
   memoryBytes: bigint;
@@ -47,6 +55,12 @@ export class SimCgroup {
   isMemoryMeasured = true;
   containerRuns = true;
   sandboxRuns = true;
+  /** Files in tmpfs. They outlive its processes, and go with the pod. */
+  tmpfsBytes = 0n;
+  /** Active page cache. The kernel can take it back, and it outlives the pod. */
+  cacheBytes = 0n;
+  /** How fast its memory grows, and since when. */
+  leak: { readonly bytesPerMs: number; readonly sinceMs: number; readonly stopsAtLimit: boolean } | undefined;
   isFrozen = false;
   isRemoved = false;
   readonly limits: LimitGroup;
@@ -71,6 +85,11 @@ export class SimCgroup {
     return this.containerRuns || this.sandboxRuns;
   }
 
+  /** What the kernel cannot take back. */
+  get heldBytes(): bigint {
+    return this.taken.memoryBytes + this.tmpfsBytes;
+  }
+
   get container(): string {
     const [container] = this.pod.containers;
     return `${this.cgroup}/${container?.containerId?.id ?? container?.name ?? 'main'}`;
@@ -79,6 +98,7 @@ export class SimCgroup {
   /** Its container, or all of it, comes to an end and gives back what it took. */
   end(what: 'container' | 'whole'): void {
     this.containerRuns = false;
+    this.leak = undefined;
     if (what === 'whole') this.sandboxRuns = false;
     this.taken.memoryBytes = 0n;
     this.taken.processes = this.sandboxRuns ? 1n : 0n;
@@ -126,6 +146,8 @@ export class SimNode {
   sumsLagMs = 0;
   /** Memory that is in no working set and that nobody can have. */
   hugepagesBytes = 0n;
+  /** The page cache of pods that are gone. */
+  leftCacheBytes = 0n;
   #inode = 100n;
   readonly #limits = new Map<string, LimitGroup>();
 
@@ -166,15 +188,16 @@ export class SimNode {
   }
 
   /** Makes a pod's cgroup, anew where it has one. */
-  make(pod: Pod, parts: ConstructorParameters<typeof SimCgroup>[2]): void {
+  make(pod: Pod, parts: ConstructorParameters<typeof SimCgroup>[2]): SimCgroup | undefined {
     const cgroup = this.cgroupOf(pod);
-    if (cgroup === undefined) return;
+    if (cgroup === undefined) return undefined;
     this.remove(cgroup);
     this.#inode += 1n;
     const made = new SimCgroup(pod, { cgroup, inode: this.#inode }, parts);
     this.cgroups.push(made);
     this.#limits.set(cgroup, made.limits);
     this.#limits.set(made.container, made.containerLimits);
+    return made;
   }
 
   remove(cgroup: string): void {
@@ -184,6 +207,7 @@ export class SimNode {
     removed.end('whole');
     removed.taken.storageBytes = 0n;
     removed.isRemoved = true;
+    this.leftCacheBytes += removed.cacheBytes;
     this.#limits.delete(removed.cgroup);
     this.#limits.delete(removed.container);
   }

@@ -1,4 +1,5 @@
 import type { Pod } from '../../../agent/model/pod.ts';
+import { quantityToInteger } from '../../../config/numbers/quantity.ts';
 import { container, podOf } from '../cluster/pods.ts';
 import { MI } from '../eviction/ranking.ts';
 import type { SimCgroup, Taken, Temper } from './sim-node.ts';
@@ -38,12 +39,21 @@ const PRIORITIES: Readonly<Partial<Record<Standing, number>>> = {
 const TEMPERS = [
   [6, 'obedient'],
   [2, 'slow'],
-  [2, 'stubborn'],
+  [4, 'stubborn'],
   [1, 'undying'],
 ] as const satisfies readonly (readonly [number, Temper])[];
 
 /** The ReplicaSets of the node. */
 export const OWNERS = ['web', 'worker', 'db'] as const;
+
+/** The pods of the simulation have one container. */
+export function limitBytes(
+  { containers }: Pod,
+  resource: 'memory' | 'ephemeral-storage',
+): bigint | undefined {
+  const limit = containers[0]?.limits.get(resource);
+  return limit === undefined ? undefined : quantityToInteger(limit);
+}
 
 /** The pod with another memory request in its spec, which the kubelet has not granted. */
 export function resizing(pod: Pod, memory: string): Pod {
@@ -60,7 +70,11 @@ export function resizing(pod: Pod, memory: string): Pod {
 export function randomPod(random: SimRandom, serial: number, name = `p${serial}`): Pod {
   const standing: Standing = random.weighted(STANDINGS, 'ordinary');
   const requests = random.chance(0.6) ? { memory: `${random.whole(1, 6) * 64}Mi` } : {};
-  const limits = standing === 'limited-storage' ? { 'ephemeral-storage': '1Gi' } : {};
+  const limits = {
+    ...(standing === 'limited-storage' ? { 'ephemeral-storage': '1Gi' } : {}),
+    ...(random.chance(0.25) ? { memory: `${random.whole(4, 10) * 256}Mi` } : {}),
+  };
+  const graceSeconds = random.chance(0.35) ? 600 : random.whole(0, 40);
   const priority =
     PRIORITIES[standing] ?? (standing === 'important' ? random.whole(999, 1000) : random.whole(-1, 2));
   const uid = `u${serial}`;
@@ -78,8 +92,9 @@ export function randomPod(random: SimRandom, serial: number, name = `p${serial}`
     metadata,
     spec: {
       priority,
+      tolerations: graceSeconds === 600 && random.chance(0.5) ? [] : [{ operator: 'Exists' }],
       containers: [container('main', requests, limits)],
-      ...(random.chance(0.7) ? { terminationGracePeriodSeconds: random.whole(0, 40) } : {}),
+      ...(random.chance(0.8) ? { terminationGracePeriodSeconds: graceSeconds } : {}),
     },
     status: {
       phase: 'Running',

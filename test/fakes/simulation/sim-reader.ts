@@ -1,9 +1,10 @@
 import { withoutHugepages } from '../../../agent/decide/eviction/signals/signals.ts';
 import { asAllocated } from '../../../agent/decide/pods/allocated.ts';
-import type { FilesystemLayout, SignalReading } from '../../../agent/model/node.ts';
-import type { Pod, PodUsage, UsageByUid } from '../../../agent/model/pod.ts';
+import type { FilesystemLayout, Readings, SignalReading } from '../../../agent/model/node.ts';
+import type { Pod, PodUsage, UsageByUid, UsageDetail } from '../../../agent/model/pod.ts';
 import type { CachedPods, CgroupIdentity, NodeReader, SignalObservation } from '../../../agent/ports.ts';
 import type { Signal } from '../../../config/signal.ts';
+import type { SimKernel, Truth } from './sim-kernel.ts';
 import { CAPACITY, SIM_SIGNALS, type SimNode, type SimSignal } from './sim-node.ts';
 import type { Lifeline, SimTime } from './sim-time.ts';
 
@@ -23,6 +24,8 @@ export class SimVisibility {
   /** What the source of pods answers; undefined until it does for the first time. */
   listed: readonly Pod[] | undefined;
   listFails = false;
+  /** The node has a NoExecute taint, which a few pods with long grace periods do not tolerate. */
+  isTainted = false;
   /** The stop file exists. */
   isStopped = false;
   /** Nothing of the pods' usage can be read. */
@@ -31,10 +34,17 @@ export class SimVisibility {
   isReversed = false;
 }
 
+/** One reading of the signals. */
+export interface Look {
+  readonly look: SignalObservation;
+  readonly atMs: number;
+  readonly truth: ReadonlyMap<Signal, Truth>;
+}
+
 /** All that an agent has seen in one tick, in the order in which it looked. */
 export interface Seen {
   atMs: number | undefined;
-  readonly signals: { readonly look: SignalObservation; readonly atMs: number }[];
+  readonly signals: Look[];
   pods: CachedPods | undefined;
   usage: UsageByUid | undefined;
   unlistedPods: number;
@@ -61,6 +71,18 @@ interface EyesParts {
   readonly time: SimTime;
   readonly lifeline: Lifeline;
   readonly broken: (sentence: string) => void;
+  /** On a node with a kernel, the agent's own reader reads its files. */
+  readonly kernel: SimKernel | undefined;
+}
+
+/** A node without a kernel has no page cache, and its samples are exact. */
+function asRead(readings: Readings): Look['truth'] {
+  return new Map(
+    [...readings].map(([signal, { available, capacity }]) => [
+      signal,
+      { kubelet: available, unprotected: available, obtainable: available, capacity },
+    ]),
+  );
 }
 
 const LAYOUT: FilesystemLayout = 'single';
@@ -72,28 +94,39 @@ export class SimReader implements NodeReader {
   #list: readonly Pod[] | undefined;
   #listOf: readonly Pod[] | undefined;
   #goodAtMs: number | undefined;
+  /** The agent's own reader, which a reload replaces. */
+  own: NodeReader | undefined;
 
   constructor(parts: EyesParts) {
     this.#parts = parts;
   }
 
   signals(nowMs: number): SignalObservation {
-    return this.#parts.lifeline.now('reading signals', () => {
-      const readings = new Map<Signal, SignalReading>();
-      const unavailableReasons: string[] = [];
-      for (const signal of SIM_SIGNALS) {
-        const reading = this.#reading(signal, nowMs);
-        if (reading === undefined) unavailableReasons.push(`${signal} cannot be read`);
-        else readings.set(signal, reading);
-      }
-      const look = { readings, layout: LAYOUT, unavailableReasons };
-      this.seen.signals.push({ look, atMs: nowMs });
+    return this.#parts.lifeline.read('reading signals', () => {
+      const look = this.own?.signals(nowMs) ?? this.#sampled(nowMs);
+      const truth = this.#parts.kernel?.truth() ?? asRead(look.readings);
+      this.seen.signals.push({ look, atMs: nowMs, truth });
       return look;
     });
   }
 
+  memAvailableBytes(): bigint | undefined {
+    return this.own?.memAvailableBytes?.();
+  }
+
+  #sampled(nowMs: number): SignalObservation {
+    const readings = new Map<Signal, SignalReading>();
+    const unavailableReasons: string[] = [];
+    for (const signal of SIM_SIGNALS) {
+      const reading = this.#reading(signal, nowMs);
+      if (reading === undefined) unavailableReasons.push(`${signal} cannot be read`);
+      else readings.set(signal, reading);
+    }
+    return { readings, layout: LAYOUT, unavailableReasons };
+  }
+
   pods(nowMs: number): CachedPods {
-    return this.#parts.lifeline.now('reading the list of pods', () => {
+    return this.#parts.lifeline.read('reading the list of pods', () => {
       const { listed, listFails, isReversed } = this.#parts.sight;
       if (!listFails) {
         this.#goodAtMs = nowMs;
@@ -112,15 +145,10 @@ export class SimReader implements NodeReader {
     });
   }
 
-  usage(pods: readonly Pod[]): UsageByUid {
-    return this.#parts.lifeline.now('reading usage', () => {
-      const usage = new Map<string, PodUsage>();
-      for (const pod of this.#parts.sight.usageFails ? [] : pods) {
-        const cgroup = this.#parts.node.of(pod);
-        if (cgroup?.isMeasured === true && cgroup.isPopulated && pod.cgroupUid !== undefined) {
-          usage.set(pod.cgroupUid, cgroup.usage);
-        }
-      }
+  usage(pods: readonly Pod[], detail?: UsageDetail): UsageByUid {
+    return this.#parts.lifeline.read('reading usage', () => {
+      const readable = this.#parts.sight.usageFails ? [] : pods;
+      const usage = this.own?.usage(readable, detail) ?? this.#measured(readable);
       // A tick's first reading is the one that it decides by.
       if (this.seen.usage === undefined) {
         this.seen.usage = usage;
@@ -128,6 +156,17 @@ export class SimReader implements NodeReader {
       }
       return usage;
     });
+  }
+
+  #measured(pods: readonly Pod[]): UsageByUid {
+    const usage = new Map<string, PodUsage>();
+    for (const pod of pods) {
+      const cgroup = this.#parts.node.of(pod);
+      if (cgroup?.isMeasured === true && cgroup.isPopulated && pod.cgroupUid !== undefined) {
+        usage.set(pod.cgroupUid, cgroup.usage);
+      }
+    }
+    return usage;
   }
 
   unlistedPods(pods: readonly Pod[]): number {
@@ -160,7 +199,7 @@ export class SimReader implements NodeReader {
   }
 
   placeOf(pod: Pod): CgroupIdentity | undefined {
-    const place = this.#parts.lifeline.now('looking for a cgroup', () => {
+    const place = this.#parts.lifeline.read('looking for a cgroup', () => {
       const cgroup = this.#parts.node.of(pod);
       return cgroup === undefined ? undefined : { cgroup: cgroup.cgroup, inode: cgroup.inode };
     });

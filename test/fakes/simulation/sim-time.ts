@@ -9,6 +9,10 @@ interface Happening {
 /** The time of a simulated machine, and what is to happen on it. Nothing happens but by `next`, one thing after the other. */
 export class SimTime {
   nowMs = 5000;
+  /** Told of the time that passes; not of time in which the whole machine stood still. */
+  passes: (ms: number) => void = () => undefined;
+  /** When the machine last came back from standing still. */
+  runsSinceMs = 0;
   #order = 0;
   readonly #happenings: Happening[] = [];
 
@@ -28,8 +32,17 @@ export class SimTime {
   next(): void {
     const happening = this.#happenings.shift();
     if (happening === undefined) throw new Error('nothing will ever happen again');
-    this.nowMs = Math.max(this.nowMs, happening.atMs);
+    const passedMs = happening.atMs - this.nowMs;
+    if (passedMs > 0) {
+      this.nowMs = happening.atMs;
+      this.passes(passedMs);
+    }
     happening.act();
+  }
+
+  standStill(ms: number): void {
+    this.nowMs += ms;
+    this.runsSinceMs = this.nowMs;
   }
 }
 
@@ -50,8 +63,11 @@ export class Lifeline {
   /** Called after each step: the machine may stand still, and the world go on. */
   readonly #pause: (what: string) => void;
 
-  constructor(pause: (what: string) => void) {
+  readonly #diesInReads: boolean;
+
+  constructor(pause: (what: string) => void, diesInReads: boolean) {
     this.#pause = pause;
+    this.#diesInReads = diesInReads;
   }
 
   kill(what: string): void {
@@ -66,6 +82,11 @@ export class Lifeline {
     const result = act();
     if (!this.#lives(`after ${what}`)) throw new Killed();
     return result;
+  }
+
+  /** A step that changes nothing. A freezer reads in the background, where nobody would catch `Killed`. */
+  read<T>(what: string, act: () => T): T {
+    return this.#diesInReads ? this.now(what, act) : act();
   }
 
   /** A step that takes its time: for one who is dead it never ends. */

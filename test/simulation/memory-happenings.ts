@@ -1,0 +1,188 @@
+import { greatest, least } from '../../config/numbers/bytes.ts';
+import { amountIn } from '../../config/numbers/percent.ts';
+import { GI, MI } from '../fakes/eviction/ranking.ts';
+import type { SimKernel } from '../fakes/simulation/sim-kernel.ts';
+import type { SimCgroup } from '../fakes/simulation/sim-node.ts';
+import type { Happenings, WorldParts } from './happenings.ts';
+
+const LEAKS_MI_PER_S = [4, 8, 8, 16, 16, 60, 60, 150, 800];
+
+/** What programs and people do to the memory of a node with a kernel. */
+export class MemoryWorld {
+  readonly happenings: Happenings;
+  readonly #parts: WorldParts;
+  readonly #kernel: SimKernel;
+
+  constructor(parts: WorldParts, kernel: SimKernel) {
+    this.#parts = parts;
+    this.#kernel = kernel;
+    this.happenings = [
+      [4, this.#leak.bind(this)],
+      [1.5, this.#leakUnderBudget.bind(this)],
+      [1.5, this.#leakToLimit.bind(this)],
+      [2, this.#leakBehindBigPod.bind(this)],
+      [1, this.#bloat.bind(this)],
+      [1, this.#drainBigPod.bind(this)],
+      [1, this.#crashWithTmpfs.bind(this)],
+      [1, this.#rereadFile.bind(this)],
+      [1.5, this.#stallOnProtectedCache.bind(this)],
+      [0.7, this.#squeezeFromOutside.bind(this)],
+      [0.5, this.#loseKubelet.bind(this)],
+      [0.7, this.#resizeNode.bind(this)],
+      [2, this.#calm.bind(this)],
+    ];
+  }
+
+  /** Whatever took memory gives it back. */
+  #calm(): void {
+    const { node } = this.#parts;
+    this.#kernel.systemBytes = 300n * MI;
+    this.#kernel.dropProtectedCache();
+    node.leftCacheBytes = 0n;
+    for (const cgroup of node.cgroups) {
+      Object.assign(cgroup, { leak: undefined, tmpfsBytes: 0n, cacheBytes: 0n });
+      if (cgroup.taken.memoryBytes > 360n * MI) cgroup.taken.memoryBytes = 200n * MI;
+    }
+  }
+
+  /** A leak that is some seconds from the hard threshold. Half of them come back in place when their processes are killed. */
+  #leak(cgroup = this.#somePod(), restarts = this.#parts.random.pick([0, 2]) ?? 0): void {
+    const { random, time, kubelet, node, count } = this.#parts;
+    if (cgroup === undefined) return;
+    const perSecond = BigInt(random.pick(LEAKS_MI_PER_S) ?? 1) * MI;
+    this.#take(cgroup, this.#thresholdBytes('hard') + perSecond * BigInt(random.whole(2, 8)));
+    cgroup.leak = { bytesPerMs: Number(perSecond) / 1000, sinceMs: time.nowMs, stopsAtLimit: false };
+    const watch = (): void => {
+      const pod = kubelet.pods.find(({ name, terminating }) => name === cgroup.pod.name && !terminating);
+      if (pod === undefined || pod.phase !== 'Running') return;
+      if (cgroup.leak !== undefined) time.in(2000, watch);
+      else if (node.of(pod)?.containerRuns !== true) {
+        count('restart in place');
+        this.#leak(kubelet.run(pod), restarts - 1);
+      }
+    };
+    if (restarts > 0) watch();
+  }
+
+  #leakUnderBudget(): void {
+    const { random, api, time } = this.#parts;
+    const cgroup = this.#somePod(({ pod }) => pod.controllerName !== undefined);
+    const owner = cgroup?.pod.controllerName;
+    if (owner === undefined) return;
+    api.budgets.add(owner);
+    time.in(random.whole(5, 40) * 1000, () => api.budgets.delete(owner));
+    this.#leak(cgroup);
+  }
+
+  /** A heap fills up to its limit, at which the node still has room. */
+  #leakToLimit(): void {
+    const { random, time } = this.#parts;
+    const kernel = this.#kernel;
+    const cgroup = this.#somePod((one) => (kernel.roomOf(one) ?? 0n) > 700n * MI);
+    if (cgroup === undefined) return;
+    const leftBytes = this.#thresholdBytes('hard') + BigInt(random.whole(30, 200)) * MI;
+    kernel.systemBytes += greatest(0n, kernel.obtainableBytes - (kernel.roomOf(cgroup) ?? 0n) - leftBytes);
+    cgroup.leak = { bytesPerMs: random.whole(100, 300) * 1000, sinceMs: time.nowMs, stopsAtLimit: true };
+  }
+
+  /** While a big pod has its grace period, for a soft threshold or a taint, another leaks. */
+  #leakBehindBigPod(): void {
+    const { random, time, sight } = this.#parts;
+    sight.isTainted = true;
+    const big = this.#somePod(isLongInGoing);
+    this.#take(big, (this.#thresholdBytes('soft') + this.#thresholdBytes('hard')) / 2n);
+    time.in(random.whole(4, 8) * 1000, () => {
+      sight.isTainted = false;
+      this.#leak(this.#somePod((one) => one !== big));
+    });
+  }
+
+  #bloat(): void {
+    this.#take(this.#somePod(), this.#nearThreshold());
+  }
+
+  #drainBigPod(): void {
+    const big = this.#somePod(isLongInGoing);
+    const pod = this.#parts.kubelet.pods.find(({ name }) => name === big?.pod.name);
+    if (pod === undefined) return;
+    this.#parts.kubelet.delete(pod, pod.terminationGracePeriodSeconds ?? 30, false);
+    this.#leak(big);
+  }
+
+  #crashWithTmpfs(): void {
+    const cgroup = this.#somePod();
+    if (cgroup === undefined) return;
+    this.#take(cgroup, this.#nearThreshold());
+    cgroup.tmpfsBytes += cgroup.taken.memoryBytes;
+    cgroup.end('whole');
+    this.#parts.count('tmpfs without processes');
+  }
+
+  #rereadFile(): void {
+    const cgroup = this.#somePod();
+    if (cgroup === undefined) return;
+    const bytes = greatest(0n, this.#kernel.freeBytes - 20n * MI);
+    cgroup.cacheBytes += least(bytes, this.#kernel.roomOf(cgroup) ?? bytes);
+  }
+
+  /** The node rests on protected page cache, and then it stalls: as a whole, or in one throttled container. */
+  #stallOnProtectedCache(): void {
+    const { random, time } = this.#parts;
+    const kernel = this.#kernel;
+    this.#calm();
+    kernel.protectedCacheBytes = greatest(0n, kernel.freeBytes - 20n * MI);
+    const what = random.chance(0.6) ? 'isThrottling' : 'isThrashing';
+    kernel[what] = true;
+    time.in(random.whole(4, 14) * 1000, () => {
+      kernel[what] = false;
+    });
+  }
+
+  #squeezeFromOutside(): void {
+    this.#kernel.systemBytes += greatest(0n, this.#kernel.obtainableBytes - this.#nearThreshold());
+  }
+
+  #loseKubelet(): void {
+    const { kubelet, time } = this.#parts;
+    kubelet.isAway = true;
+    time.in(45_000, () => {
+      kubelet.isAway = false;
+    });
+    this.#bloat();
+  }
+
+  #resizeNode(): void {
+    this.#calm();
+    this.#kernel.totalBytes = BigInt(this.#parts.random.whole(3, 7)) * GI;
+    this.#parts.count('node resized');
+  }
+
+  /** A pod takes memory until so much is left, as far as its limit allows. */
+  #take(cgroup: SimCgroup | undefined, leftBytes: bigint): void {
+    if (cgroup === undefined) return;
+    const bytes = greatest(0n, this.#kernel.obtainableBytes - leftBytes);
+    cgroup.taken.memoryBytes += (least(bytes, this.#kernel.roomOf(cgroup) ?? bytes) / 4096n) * 4096n;
+  }
+
+  #nearThreshold(): bigint {
+    const percent = this.#parts.random.pick([30n, 30n, 80n, 120n]) ?? 0n;
+    return ((this.#thresholdBytes('hard') * percent) / 100n / MI) * MI;
+  }
+
+  #thresholdBytes(type: 'hard' | 'soft'): bigint {
+    const ofMemory = this.#parts.thresholds().filter(({ signal }) => signal === 'memory.available');
+    const threshold = ofMemory.find((one) => one.type === type) ?? ofMemory[0];
+    return threshold === undefined ? 0n : (amountIn(threshold.value, this.#kernel.totalBytes) / MI) * MI;
+  }
+
+  /** One that runs, and of that kind if there is any. */
+  #somePod(isOfKind: (cgroup: SimCgroup) => boolean = () => true): SimCgroup | undefined {
+    const { random, node } = this.#parts;
+    const running = node.cgroups.filter(({ containerRuns }) => containerRuns);
+    return random.pick(running.filter(isOfKind)) ?? random.pick(running);
+  }
+}
+
+function isLongInGoing({ pod, temper }: SimCgroup): boolean {
+  return temper === 'stubborn' && (pod.terminationGracePeriodSeconds ?? 30) >= 30;
+}
