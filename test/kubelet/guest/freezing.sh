@@ -1,0 +1,81 @@
+#!/bin/bash
+# freezing.sh STEP [ARGUMENT...]: the steps of freezing.test.ts that take place in the machine.
+set -euo pipefail
+[[ -e /host/kubelet.json ]] || { echo "this runs only in the test machine" >&2; exit 1; }
+shopt -s nullglob
+notes=/run/leaks pods=/sys/fs/cgroup/kubepods.slice
+
+prepare() {
+  mkdir -p $notes
+  mkfifo $notes/.never
+  cp $pods/memory.max $notes/.allocatable
+  # Free pages on per-CPU lists are missing from MemAvailable.
+  echo 1000 >/proc/sys/vm/percpu_pagelist_high_fraction
+}
+
+# Without a new process, which takes long here.
+nap() { read -r -t "$1" <>$notes/.never || true; }
+
+# fill MIB: holds memory outside any pod, so that this much is available.
+fill() {
+  local key kib _
+  while read -r key kib _ && [[ $key != MemAvailable: ]]; do :; done </proc/meminfo
+  : >>/ballast/taken
+  local had=$(($(stat -c %s /ballast/taken) >> 20))
+  local wanted=$((had + kib / 1024 - $1))
+  if ((wanted > had)); then fallocate -l ${wanted}M /ballast/taken; else truncate -s $((wanted > 0 ? wanted : 0))M /ballast/taken; fi
+}
+
+# leak STEP_MIB PAUSE_SECONDS GOAL_MIB POD...
+leak() {
+  for pod in "${@:4}"; do echo "$1 $2 $3" >"$notes/$pod.go"; done
+}
+
+until_full() {
+  until [[ -e $notes/$1.full ]]; do nap 0.1; done
+}
+
+# squeeze MIB: leaves the pods this much. To the agent that is a fall of memory whose speed does not depend on the host's load.
+squeeze() {
+  read -r used <$pods/memory.current
+  limit=$((used + ($1 << 20)))
+  echo $limit >$pods/memory.max
+}
+
+unsqueeze() {
+  read -r allocatable <$notes/.allocatable
+  echo "$allocatable" >$pods/memory.max
+}
+
+# Prints the cgroups of the pods that are frozen.
+frozen() {
+  local file value
+  for file in "$pods"/*/*/cgroup.freeze; do
+    { read -r value <"$file"; } 2>/dev/null || continue
+    [[ $value == 0 ]] || echo "${file%/*}"
+  done
+}
+
+# After squeeze.
+until_frozen() {
+  for ((polls = 0; polls < 2400; polls++)); do
+    frozen >$notes/.frozen
+    [[ ! -s $notes/.frozen ]] || return 0
+    # The fall is repeated, since an agent that has just started or been refused may miss one, and the kubelet restores its limit.
+    if ((polls % 80 < 50)); then echo $limit >$pods/memory.max; else unsqueeze; fi
+    nap 0.05
+  done
+  echo "no pod was frozen" >&2
+  exit 1
+}
+
+# Only the agent in a pod reaches the API server through this proxy.
+proxy=/sys/fs/cgroup/system.slice/kubernetes-service.service/cgroup.freeze
+hang_api() { echo 1 >$proxy; }
+free_api() { echo 0 >$proxy; }
+
+find_agent() { agent=$(pgrep -of 'nodeqos(.mjs)? run'); }
+signal_agent() { kill "-$1" "$agent"; }
+
+# Several steps in one process, since a freeze lasts two seconds at most.
+for step; do $step; done
