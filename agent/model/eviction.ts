@@ -1,5 +1,4 @@
 import type { NodeCondition, Signal, Threshold } from '../../config/signal.ts';
-import type { Hold } from './hold.ts';
 import type { Pressure, SignalAmounts, Taint } from './node.ts';
 import type { Pod, PodUsage, UsageByUid } from './pod.ts';
 
@@ -44,7 +43,7 @@ export interface EvictionCandidate {
   /** Whether nothing of its own spares it. */
   readonly evictable: boolean;
   /** What spares it; null if it is evictable. Absent from a record that has its reasons in words only. */
-  readonly reason?: Hold['kind'] | null;
+  readonly reason?: string | null;
   readonly why: string;
 }
 
@@ -196,7 +195,7 @@ export interface RecentEviction {
 /** Why no pod is evicted although a threshold is past its grace period. */
 export interface Withheld {
   readonly signal: Signal | StorageLimit;
-  readonly reason: Hold['kind'];
+  readonly reason: string;
   readonly why: string;
   /** Set if a safety limit blocks the eviction. */
   readonly limit?: EvictionLimit;
@@ -210,7 +209,7 @@ export interface Withheld {
 export interface WithheldForTaint {
   readonly pod: Pick<Pod, 'namespace' | 'name' | 'uid'>;
   readonly taint: Taint;
-  readonly reason: Hold['kind'];
+  readonly reason: string;
   readonly why: string;
   readonly limit?: EvictionLimit;
 }

@@ -1,6 +1,5 @@
 import type { NodeCondition, Signal } from '../../config/signal.ts';
 import type { AgentMode } from './agent-event.ts';
-import type { Hold } from './hold.ts';
 import type { QosClass } from './pod.ts';
 import type { Assumption, VerdictEntry } from './verdict.ts';
 
@@ -110,7 +109,7 @@ export interface OverviewPod {
   /** Why it is not evicted, in a few words such as `critical`; null if it has a turn. */
   readonly exemption: string | null;
   /** The same as its kind. Absent from an older agent, like `grounds`. */
-  readonly reason?: Hold['kind'] | null;
+  readonly reason?: string | null;
   /** One sentence, as `rank` gives it. */
   readonly why: string;
   /** That sentence without the turn. */

@@ -1,4 +1,3 @@
-import type { Hold } from './hold.ts';
 import type { NodeOverview, OverviewLimit } from './overview.ts';
 
 /** Everything that the web page shows at one moment. Like the overview, it survives JSON and its texts are raw. */
@@ -60,7 +59,7 @@ export interface ShortageOutcome {
   /** Why no further pod would be evicted, as a sentence. */
   readonly conclusion: string;
   /** What spares the pods while memory stays short; else null. */
-  readonly reason: Hold['kind'] | null;
+  readonly reason: string | null;
 }
 
 export interface PredictedEviction {

@@ -1,5 +1,4 @@
 import type { Signal } from '../../config/signal.ts';
-import type { Hold } from './hold.ts';
 
 /** Who is evicted for a signal, or why nobody is, as documents carry it. */
 export interface VerdictEntry {
@@ -11,7 +10,7 @@ export interface VerdictEntry {
   /** `namespace/name`; null: no pod is evicted. */
   readonly pod: string | null;
   /** Why none is; null if one is. */
-  readonly reason: Hold['kind'] | null;
+  readonly reason: string | null;
   /** Why this pod and not the one after it, or why none. */
   readonly why: string;
 }

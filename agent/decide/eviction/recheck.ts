@@ -1,9 +1,9 @@
 import type { PressureOrder } from '../../model/eviction.ts';
-import type { Hold } from '../../model/hold.ts';
 import { isOverdue } from './pending/pending.ts';
 import { isMet } from './thresholds/thresholds.ts';
 import type { Context } from './verdict/case.ts';
 import { beingFreed } from './verdict/node-checks.ts';
+import type { Hold } from './verdict/reasons.ts';
 
 /**
  * Rechecks an eviction against fresh readings right before it starts; undefined if it stands. It does if the threshold is still

@@ -1,6 +1,5 @@
 import { conditionOf, type Threshold } from '../../../config/signal.ts';
 import type { EvictionCandidate, PressureOrder, Withheld } from '../../model/eviction.ts';
-import type { Hold } from '../../model/hold.ts';
 import type { SignalReading } from '../../model/node.ts';
 import type { Pod } from '../../model/pod.ts';
 import { type Comparator, orderedBy, whereFirst } from '../../text/ordered-by.ts';
@@ -13,6 +12,7 @@ import { usageOf } from './state/state.ts';
 import { isNewSample } from './thresholds/evaluate.ts';
 import { servingOrder } from './thresholds/thresholds.ts';
 import type { Context } from './verdict/case.ts';
+import type { Hold } from './verdict/reasons.ts';
 import { withheldFor } from './verdict/reasons.ts';
 import { holdOf, type Verdict, verdict } from './verdict/verdict.ts';
 

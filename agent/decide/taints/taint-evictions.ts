@@ -1,5 +1,4 @@
 import type { EvictionOrder, TaintCause, WithheldForTaint } from '../../model/eviction.ts';
-import type { Hold } from '../../model/hold.ts';
 import type { Taint } from '../../model/node.ts';
 import type { Pod } from '../../model/pod.ts';
 import type { WaitingForTaint } from '../../model/tick.ts';
@@ -7,6 +6,7 @@ import { byNumber, byText, orderedBy } from '../../text/ordered-by.ts';
 import { deletionGraceSeconds } from '../eviction/grace.ts';
 import { podKey } from '../eviction/state/state.ts';
 import type { Context } from '../eviction/verdict/case.ts';
+import type { Hold } from '../eviction/verdict/reasons.ts';
 import { withheldFor } from '../eviction/verdict/reasons.ts';
 import { holdOf } from '../eviction/verdict/verdict.ts';
 import { isFinished, podName } from '../pods/pod.ts';

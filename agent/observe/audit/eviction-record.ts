@@ -1,7 +1,6 @@
 import * as z from 'zod';
 import { SIGNALS } from '../../../config/signal.ts';
 import type { RecordedEviction, RecordedForecast } from '../../model/recorded-eviction.ts';
-import { holdKind } from '../agent/hold-kind.ts';
 import { withFieldsFromWords } from './worded-candidate.ts';
 
 const integer = z.union([
@@ -25,7 +24,7 @@ const candidate = z.object({
   request: integer.nullable(),
   overRequest: integer.nullable(),
   evictable: z.boolean(),
-  reason: holdKind.nullable().exactOptional(),
+  reason: z.string().nullable().exactOptional(),
   why: z.string(),
 });
 

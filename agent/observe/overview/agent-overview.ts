@@ -2,7 +2,6 @@ import * as z from 'zod';
 import { SIGNALS } from '../../../config/signal.ts';
 import type { NodeOverview } from '../../model/overview.ts';
 import { ASSUMPTIONS } from '../../model/verdict.ts';
-import { holdKind } from '../agent/hold-kind.ts';
 import { askAgent } from '../agent/running-agent.ts';
 
 /** The agent gathers an overview only in its spare time. */
@@ -30,7 +29,7 @@ const limit = z.union([known, z.literal('max')]);
 const signal = z.enum(SIGNALS);
 const severity = z.enum(['ok', 'near', 'met']);
 const qosClass = z.enum(['Guaranteed', 'Burstable', 'BestEffort']);
-const reason = holdKind.nullable();
+const reason = z.string().nullable();
 const cgroup = z.object({
   currentBytes: known,
   minBytes: limit,

@@ -1,4 +1,4 @@
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { KUBEPODS } from '../../fakes/node/fixture-node.ts';
@@ -64,10 +64,15 @@ describe.concurrent('run --enforce when memory runs short', () => {
     onCalmNode(async (on) => {
       on.configure('profile: protect');
       const agent = await on.started(['--enforce']);
+      on.kernel.dies(FLOUR.pod, 'never');
       on.kernel.use(FLOUR.leaf, 400);
-      const [eviction] = await on.recorded(agent, 'eviction');
-      expect(eviction).toMatchObject({ name: 'flour-report-28841760-kk8dp', outcome: 'gone' });
-      expect(readFileSync(join(on.node.state, 'pending.json'), 'utf8')).toContain('flour-report');
+      const [eviction] = await on.recorded(agent, 'evicting');
+      expect(eviction).toMatchObject({ name: 'flour-report-28841760-kk8dp' });
+      const file = join(on.node.state, 'pending.json');
+      await agent.until(
+        () => existsSync(file) && readFileSync(file, 'utf8').includes('flour-report'),
+        'it is saved',
+      );
     }),
   );
 

@@ -60,24 +60,11 @@ export class LiveKernel {
     this.#countAll();
   }
 
-  /**
-   * Lets a leaf use so many MiB of anonymous memory, and nothing else. The others' working sets stay, with no page cache in them
-   * that the kernel could give back.
-   */
+  /** Lets a leaf use so many MiB of anonymous memory, and nothing else. */
   use(leaf: string, mebibytes: number): void {
     const known = this.#leaves.get(leaf);
     if (known === undefined) throw new Error(`${leaf} is no cgroup with processes`);
     const bytes = BigInt(mebibytes) * MIB;
-    for (const [path, other] of this.#leaves) {
-      const { anonBytes, fileBytes, inactiveFileBytes } = other.usage;
-      if (fileBytes === inactiveFileBytes) continue;
-      other.usage = {
-        ...other.usage,
-        anonBytes: anonBytes + fileBytes - inactiveFileBytes,
-        fileBytes: inactiveFileBytes,
-      };
-      this.#count(path);
-    }
     known.usage = { currentBytes: bytes, anonBytes: bytes, fileBytes: 0n, inactiveFileBytes: 0n };
     this.#count(leaf);
   }

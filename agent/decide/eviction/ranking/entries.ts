@@ -1,6 +1,5 @@
 // A queue as people and programs read it.
 import type { EvictionCandidate } from '../../../model/eviction.ts';
-import type { Hold } from '../../../model/hold.ts';
 import type { QosClass } from '../../../model/pod.ts';
 import { counted, humanBytes, ordinal } from '../../../text/human.ts';
 import { isCritical } from '../../pods/pod.ts';
@@ -8,6 +7,7 @@ import { priorityOf } from '../../pods/priority.ts';
 import { qosClassInForce } from '../../pods/qos-class.ts';
 import { type StarvedResource, starvedResource } from '../signals/usage.ts';
 import type { Place } from '../verdict/case.ts';
+import type { Hold } from '../verdict/reasons.ts';
 import { skipText } from '../verdict/reasons.ts';
 import type { Candidate, RankingRules } from './candidate.ts';
 

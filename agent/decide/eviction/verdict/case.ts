@@ -1,11 +1,11 @@
 // What the checks of a verdict look at.
 import type { Signal, Threshold } from '../../../../config/signal.ts';
 import type { PendingEviction } from '../../../model/eviction.ts';
-import type { Hold } from '../../../model/hold.ts';
 import type { Observation } from '../../../model/observation.ts';
 import type { Candidate } from '../ranking/candidate.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import type { EvictionState } from '../state/state.ts';
+import type { Hold } from './reasons.ts';
 
 /** The node at one moment. Without an agent's history, `state` is INITIAL_EVICTION_STATE. */
 export interface Context {

@@ -1,11 +1,12 @@
 // What keeps every pod from being evicted. verdict.ts has their order.
-import type { Hold } from '../../../model/hold.ts';
+
 import { podName } from '../../pods/pod.ts';
 import { comesInTime } from '../pending/in-time.ts';
 import { HOUR_MS, MINUTE_MS, within } from '../pending/limits.ts';
 import { shortfall } from '../pending/pending.ts';
 import { isMet } from '../thresholds/thresholds.ts';
 import type { Context, Outlook, Shortage } from './case.ts';
+import type { Hold } from './reasons.ts';
 
 /** A request is in flight, or the backoff after a failed one has not expired. */
 export function unanswered({ state: { outage }, observation }: Context): Hold | undefined {

@@ -1,5 +1,5 @@
 // What spares a pod whatever the other pods do. verdict.ts has their order.
-import type { Hold, Protection } from '../../../model/hold.ts';
+
 import type { Pod, PodUsage } from '../../../model/pod.ts';
 import { overrideOf } from '../../overrides/resolve.ts';
 import { effectiveGroup, rankingPriority } from '../../pods/group-priority.ts';
@@ -11,6 +11,7 @@ import { isRefusalOld } from '../pending/retry.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { podKey, usageOf } from '../state/state.ts';
 import type { Context } from './case.ts';
+import type { Hold, Protection } from './reasons.ts';
 
 /** If groups count, a group's priority protects a pod just as its own does. */
 export function critical(pod: Pod, { policy }: Context): Hold | undefined {

@@ -1,5 +1,5 @@
 // What spares a pod for what it uses, and for who ranks before it. verdict.ts has their order.
-import type { Hold } from '../../../model/hold.ts';
+
 import type { Pod } from '../../../model/pod.ts';
 import { podName } from '../../pods/pod.ts';
 import { grownBytes, MAX_SLOWER, roomToLimitBytes } from '../growth.ts';
@@ -11,6 +11,7 @@ import { starvedResource } from '../signals/usage.ts';
 import { podKey, usageOf } from '../state/state.ts';
 import type { PassedOver, Shortage, Turn } from './case.ts';
 import { critical, isRunning, leaving, possiblyCritical, protectedPod } from './pod-checks.ts';
+import type { Hold } from './reasons.ts';
 
 /** A stand-in has to put the shortage off this long: time for a budget to recover, or for a pod to finish terminating. */
 const USEFUL_MS = 60_000;

@@ -1,6 +1,5 @@
 // Who is evicted, and why the others are not. The agent and every command ask here; reasons.ts has the sentences.
 import type { Signal, Threshold } from '../../../../config/signal.ts';
-import type { Hold } from '../../../model/hold.ts';
 import type { Pod } from '../../../model/pod.ts';
 import type { Candidate, RankingRules } from '../ranking/candidate.ts';
 import { rankCandidates } from '../ranking/rank.ts';
@@ -9,6 +8,7 @@ import { podKey } from '../state/state.ts';
 import type { Context, PassedOver, Place, Shortage, Turn } from './case.ts';
 import * as ofNode from './node-checks.ts';
 import * as ofPod from './pod-checks.ts';
+import type { Hold } from './reasons.ts';
 import * as inTurn from './turn-checks.ts';
 
 /** What an eviction is for: node pressure, a pod's own storage limit, a NoExecute taint, or one that a stopped agent began. */
