@@ -146,15 +146,10 @@ export async function killedAtRandom(node: LeakingNode, seed: number, pods: numb
   const kill = async (): Promise<void> => {
     const runs = (await node.records('start')).length;
     const seconds = (2 * random.share() ** 2).toFixed(3);
-    const begin = random.chance(0.25) ? [SQUEEZE] : ['hang_api', SQUEEZE, 'until_frozen', 'free_api'];
-    const frozen = await node.steps(
-      'find_agent',
-      ...begin,
-      `nap ${seconds}`,
-      'signal_agent KILL',
-      'frozen',
-      'unsqueeze',
-    );
+    const answer = random.chance(0.4) ? ['free_api'] : [];
+    const begin = random.chance(0.25) ? [SQUEEZE] : ['hang_api', SQUEEZE, 'until_frozen', ...answer];
+    const end = [`nap ${seconds}`, 'signal_agent KILL', 'frozen', 'unsqueeze', 'free_api'];
+    const frozen = await node.steps('find_agent', ...begin, ...end);
     await node.until('the agent is back', async () => (await node.records('start')).length > runs);
     assert.equal(await node.steps('frozen'), '');
     console.log(
