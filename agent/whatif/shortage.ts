@@ -4,7 +4,7 @@ import { countedMemoryBytes, countedReadings, residentOnly } from '../decide/evi
 import { type EvictionState, INITIAL_EVICTION_STATE, podKey } from '../decide/eviction/state/state.ts';
 import type { DecisionInputs } from '../decide/overview/queue.ts';
 import { podName } from '../decide/pods/pod.ts';
-import type { EvictionDecision } from '../model/eviction.ts';
+import type { EvictionDecision, PressureOrder } from '../model/eviction.ts';
 import type { SignalReading } from '../model/node.ts';
 import type { Observation } from '../model/observation.ts';
 import type { PredictedEviction, ShortageOutcome } from '../model/page.ts';
@@ -59,14 +59,14 @@ export function* simulateShortage(
     state = evictionCounted(state, pod, simulated, policy);
     gone.add(podKey(pod));
     available += freed ?? 0n;
-    cacheBytes -= usage?.activeFileBytes ?? 0n;
+    cacheBytes -= cacheOf(order);
     count += 1;
   }
 }
 
 /** The page cache that the kubelet's number counts as used. The honest number has none in it. */
-function reclaimableBytes({ available, honestBytes = available, isHonest }: SignalReading): bigint {
-  return isHonest === true ? 0n : honestBytes - available;
+function reclaimableBytes({ activeCacheBytes = 0n, isHonest }: SignalReading): bigint {
+  return isHonest === true ? 0n : activeCacheBytes;
 }
 
 function readingAt(available: bigint, cacheBytes: bigint, { capacity }: SignalReading): SignalReading {
@@ -74,8 +74,12 @@ function readingAt(available: bigint, cacheBytes: bigint, { capacity }: SignalRe
     available,
     capacity,
     source: 'a what-if',
-    ...(cacheBytes > 0n && { honestBytes: available + cacheBytes }),
+    ...(cacheBytes > 0n && { activeCacheBytes: cacheBytes }),
   };
+}
+
+function cacheOf({ usage }: PressureOrder): bigint {
+  return usage?.activeFileBytes ?? 0n;
 }
 
 /** Infinity if no threshold is in its grace period. One millisecond late, so that rounding cannot leave it unexpired. */

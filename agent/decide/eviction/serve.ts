@@ -136,12 +136,23 @@ function thresholdOrder(
   };
 }
 
-function evictionCandidate({
-  rank,
-  qosClass,
-  exceedsRequest,
-  critical,
-  ...recorded
-}: RankedPod): EvictionCandidate {
-  return recorded;
+function evictionCandidate(entry: RankedPod): EvictionCandidate {
+  const { namespace, name, uid, priority, usage, request, overRequest, evictable, reason, why } = entry;
+  const { group, ownPriority, firstBecause, firstBy, isPriorityUnknown, pageCacheBytes } = entry;
+  return {
+    namespace,
+    name,
+    uid,
+    priority,
+    ...(group === undefined || ownPriority === undefined ? {} : { group, ownPriority }),
+    usage,
+    request,
+    overRequest,
+    ...(firstBecause === undefined || firstBy === undefined ? {} : { firstBecause, firstBy }),
+    ...(isPriorityUnknown && { isPriorityUnknown }),
+    ...(pageCacheBytes === undefined ? {} : { pageCacheBytes }),
+    evictable,
+    reason,
+    why,
+  };
 }

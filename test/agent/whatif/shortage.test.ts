@@ -56,7 +56,12 @@ describe('a simulated shortage', () => {
   });
 
   it("spares pods for page cache at a threshold of nodeqos' own, as the agent does", async () => {
-    const memory = { available: 1024n * MI, honestBytes: 3072n * MI, capacity: 8192n * MI, source: 'a test' };
+    const memory = {
+      available: 1024n * MI,
+      activeCacheBytes: 2048n * MI,
+      capacity: 8192n * MI,
+      source: 'a test',
+    };
     const observation = observed(PODS, { readings: new Map([['memory.available', memory]]) });
     const at150Mi = (policy: DecisionInputs['policy']) => shortageOutcome({ observation, policy }, 150n * MI);
     expect(await at150Mi(policyOf([HARD], { hasOwnThresholds: true }))).toMatchObject({

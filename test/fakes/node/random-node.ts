@@ -69,7 +69,10 @@ export const randomNode = fc.record({
 export type RandomNode = typeof randomNode extends fc.Arbitrary<infer T> ? T : never;
 
 /** Builds it in `place`, and returns its root and the names of its listed, active pods. */
-export async function buildNode(node: RandomNode, place: Workplace) {
+export async function buildNode(
+  node: RandomNode,
+  place: Workplace,
+): Promise<{ root: string; names: string[] }> {
   const root = place.path('node');
   const json = (name: string, document: unknown): string => place.write(name, JSON.stringify(document));
   const pods = node.pods.map((one, index) => ({ ...one, name: `p${index}` }));
