@@ -227,6 +227,7 @@ describe('overlays/evict', () => {
           writes.every((one) => node.requests(one).length > 0),
         );
         expect(node.requests(...writes).filter(({ status }) => status === 403 || status === 422)).toEqual([]);
+        expect(node.requests('patch pods/status')[0]).toMatchObject({ status: 200 });
       }),
     ));
 });
