@@ -18,7 +18,7 @@ import { amountIn } from '../../config/numbers/percent.ts';
 import { quantityOf } from '../../config/numbers/quantity.ts';
 import type { Signal, Threshold } from '../../config/signal.ts';
 import { podOf } from '../fakes/cluster/pods.ts';
-import { policyOf } from '../fakes/eviction/eviction.ts';
+import { policyOf } from '../fakes/eviction/policy.ts';
 
 // Few values, so that thresholds are met often, ties are common and releases cover shortages by a hair.
 const small = fc.bigInt({ min: 0n, max: 6n });

@@ -7,7 +7,8 @@ import { BUDGET, NEEDED, REMEDY } from '../fakes/api-server/played-eviction.ts';
 import { answered, podNotFound, type ScriptedAnswer, ScriptedApi } from '../fakes/api-server/scripted-api.ts';
 import type { FakeClock } from '../fakes/clocks/fake-clock.ts';
 import { container, podOf } from '../fakes/cluster/pods.ts';
-import { hard, policyOf, soft } from '../fakes/eviction/eviction.ts';
+import { hard, soft } from '../fakes/eviction/eviction.ts';
+import { policyOf } from '../fakes/eviction/policy.ts';
 import { ShortNode } from '../fakes/eviction/short-node.ts';
 
 const MI = 1024n * 1024n;

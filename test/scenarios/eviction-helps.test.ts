@@ -2,7 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
 import { container } from '../fakes/cluster/pods.ts';
-import { hard, policyOf, Story, soft } from '../fakes/eviction/eviction.ts';
+import { hard, Story, soft } from '../fakes/eviction/eviction.ts';
+import { policyOf } from '../fakes/eviction/policy.ts';
 import { MI, type RankedParts, type UsedPod, used } from '../fakes/eviction/ranking.ts';
 
 const SIGNAL = 'memory.available';

@@ -2,7 +2,8 @@ import { describe, expect, it } from 'vitest';
 import type { PodUsage } from '../../agent/model/pod.ts';
 import type { PlainRecord } from '../../config/text/plain-value.ts';
 import { container, sidecar } from '../fakes/cluster/pods.ts';
-import { hard, policyOf, Story } from '../fakes/eviction/eviction.ts';
+import { hard, Story } from '../fakes/eviction/eviction.ts';
+import { policyOf } from '../fakes/eviction/policy.ts';
 import { GI, MI, type RankedParts, type UsedPod, used } from '../fakes/eviction/ranking.ts';
 
 const BOTH = ['nodeqos', 'kubelet'] as const;

@@ -11,7 +11,8 @@ import type { SignalReading } from '../../agent/model/node.ts';
 import { eventLine } from '../../agent/report/log/event-line.ts';
 import { readNodeQosConfiguration } from '../../config/nodeqos/read.ts';
 import { container } from '../fakes/cluster/pods.ts';
-import { hard, policyOf, readingsOf, Story, soft } from '../fakes/eviction/eviction.ts';
+import { hard, readingsOf, Story, soft } from '../fakes/eviction/eviction.ts';
+import { policyOf } from '../fakes/eviction/policy.ts';
 import { MI, type RankedParts, used } from '../fakes/eviction/ranking.ts';
 import { pod, TaintedNode } from '../fakes/eviction/tainted-node.ts';
 

@@ -4,7 +4,8 @@ import type { EvictionOutcome, PendingEviction } from '../../agent/model/evictio
 import type { Pod } from '../../agent/model/pod.ts';
 import type { Evictor } from '../../agent/ports.ts';
 import { podOf } from '../fakes/cluster/pods.ts';
-import { hard, policyOf, Story } from '../fakes/eviction/eviction.ts';
+import { hard, Story } from '../fakes/eviction/eviction.ts';
+import { policyOf } from '../fakes/eviction/policy.ts';
 import { MI, memoryPod } from '../fakes/eviction/ranking.ts';
 import { ShortNode } from '../fakes/eviction/short-node.ts';
 

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { hard, policyOf, Story, soft } from '../fakes/eviction/eviction.ts';
+import { hard, Story, soft } from '../fakes/eviction/eviction.ts';
+import { policyOf } from '../fakes/eviction/policy.ts';
 import { MI, memoryPod, used } from '../fakes/eviction/ranking.ts';
 
 const BOTH = ['nodeqos', 'kubelet'] as const;

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Taint } from '../../agent/model/node.ts';
-import { hard, policyOf, readingsOf } from '../fakes/eviction/eviction.ts';
+import { hard, readingsOf } from '../fakes/eviction/eviction.ts';
+import { policyOf } from '../fakes/eviction/policy.ts';
 import { GONE, pod, TaintedNode, tolerates } from '../fakes/eviction/tainted-node.ts';
 
 const SOFT: Taint = { ...GONE, effect: 'NoSchedule' };

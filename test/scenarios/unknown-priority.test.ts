@@ -7,7 +7,8 @@ import { podListText } from '../../agent/report/trace/pod-document.ts';
 import { traceLine } from '../../agent/report/trace/trace-line.ts';
 import { Replay } from '../../agent/whatif/replay/replay.ts';
 import { podOf } from '../fakes/cluster/pods.ts';
-import { amount, hard, policyOf, readingsOf } from '../fakes/eviction/eviction.ts';
+import { amount, hard, readingsOf } from '../fakes/eviction/eviction.ts';
+import { policyOf } from '../fakes/eviction/policy.ts';
 
 const LARGE = podOf({ name: 'large', metadata: { uid: 'u1' } });
 const SMALL = podOf({ name: 'small', metadata: { uid: 'u2' } });

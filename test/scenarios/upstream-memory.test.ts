@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { hard, policyOf, Story, soft, type Told } from '../fakes/eviction/eviction.ts';
+import { hard, Story, soft, type Told } from '../fakes/eviction/eviction.ts';
+import { policyOf } from '../fakes/eviction/policy.ts';
 import { memoryPod, type UsedPod } from '../fakes/eviction/ranking.ts';
 
 /** The pods of the node: two without requests, one within and one over its request, one guaranteed. */

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { hard, policyOf, Story, soft, type Told } from '../fakes/eviction/eviction.ts';
+import { hard, Story, soft, type Told } from '../fakes/eviction/eviction.ts';
+import { policyOf } from '../fakes/eviction/policy.ts';
 import { used } from '../fakes/eviction/ranking.ts';
 
 const pidPod = (name: string, priority: number, processCount: bigint): ReturnType<typeof used> =>

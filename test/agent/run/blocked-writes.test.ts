@@ -21,7 +21,8 @@ import { closeMount, type Mount, openMount } from '../../../cgroup/disk/mount.ts
 import { SYSTEM_CALLS } from '../../../cgroup/disk/system-calls.ts';
 import type { DesiredValue } from '../../../cgroup/memory-qos/model.ts';
 import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { hard, policyOf } from '../../fakes/eviction/eviction.ts';
+import { hard } from '../../fakes/eviction/eviction.ts';
+import { policyOf } from '../../fakes/eviction/policy.ts';
 import { BOOT_ID, LivingNode, type LivingPod } from '../../fakes/node/living-node.ts';
 import { SimRandom } from '../../fakes/simulation/sim-random.ts';
 

@@ -7,7 +7,8 @@ import { EventReporter } from '../../../agent/run/event-reporter.ts';
 import { EvictionStep } from '../../../agent/run/eviction/step.ts';
 import type { Threshold } from '../../../config/signal.ts';
 import { FakeClock } from '../../fakes/clocks/fake-clock.ts';
-import { hard, policyOf, readingsOf, soft } from '../../fakes/eviction/eviction.ts';
+import { hard, readingsOf, soft } from '../../fakes/eviction/eviction.ts';
+import { policyOf } from '../../fakes/eviction/policy.ts';
 import { MI, used } from '../../fakes/eviction/ranking.ts';
 import { FakeKernel } from '../../fakes/kernel/fake-kernel.ts';
 

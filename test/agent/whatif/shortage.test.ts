@@ -2,7 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { shortageOutcome } from '../../../agent/assembly/page/what-if.ts';
 import type { DecisionInputs } from '../../../agent/decide/overview/queue.ts';
 import type { Observation } from '../../../agent/model/observation.ts';
-import { amount, hard, policyOf, readingsOf, Story, soft } from '../../fakes/eviction/eviction.ts';
+import { amount, hard, readingsOf, Story, soft } from '../../fakes/eviction/eviction.ts';
+import { policyOf } from '../../fakes/eviction/policy.ts';
 import { MI, memoryPod, type UsedPod, used } from '../../fakes/eviction/ranking.ts';
 
 const PODS = [

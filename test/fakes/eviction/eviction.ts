@@ -31,27 +31,6 @@ export function soft(signal: Signal, value: string, graceSeconds: number, minRec
   return threshold({ signal, type: 'soft', value, gracePeriodMs: graceSeconds * 1000 }, minReclaim);
 }
 
-/** A policy of these thresholds with nothing special about it: 5m of transition, no grace, nobody protected. */
-export function policyOf(
-  thresholds: readonly Threshold[],
-  more: Partial<EvictionPolicy> = {},
-): EvictionPolicy {
-  return {
-    thresholds,
-    pressureTransitionPeriodMs: 300_000,
-    maxPodGracePeriodSeconds: 0,
-    unmeasured: 'skip',
-    withinRequests: 'last',
-    limits: { perMinute: 60, perHour: 300, perOwner: 5, ownerWindowMs: 600_000 },
-    groups: 'ignore',
-    protected: { namespaces: [], labels: new Map() },
-    backOffMs: 60_000,
-    maxPodListAgeMs: 60_000,
-    compat: 'nodeqos',
-    ...more,
-  };
-}
-
 /** What is available, as a quantity, or a reading in parts; one can have no time at all. */
 export type Available = string | (Partial<SignalReading> & { readonly isUntimed?: boolean });
 

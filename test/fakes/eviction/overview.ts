@@ -1,6 +1,7 @@
 import type { OverviewInputs } from '../../../agent/decide/overview/overview.ts';
 import type { OverviewAgent } from '../../../agent/model/overview.ts';
-import { type Available, hard, policyOf, readingsOf, soft } from './eviction.ts';
+import { type Available, hard, readingsOf, soft } from './eviction.ts';
+import { policyOf } from './policy.ts';
 import type { UsedPod } from './ranking.ts';
 
 export const HARD = hard('memory.available', '500Mi');

@@ -13,7 +13,8 @@ import { answered, noAnswer, podNotFound } from '../api-server/scripted-api.ts';
 import { FakeClock } from '../clocks/fake-clock.ts';
 import { container, podOf } from '../cluster/pods.ts';
 import { FakeKernel, type KernelLimits } from '../kernel/fake-kernel.ts';
-import { hard, policyOf, readingsOf } from './eviction.ts';
+import { hard, readingsOf } from './eviction.ts';
+import { policyOf } from './policy.ts';
 
 const MIB = 2 ** 20;
 const STEP_MS = 10;

@@ -7,7 +7,7 @@ import type { GroupPriority, Pod, PodUsage, UsageByUid } from '../../../agent/mo
 import type { Signal } from '../../../config/signal.ts';
 import type { PlainRecord } from '../../../config/text/plain-value.ts';
 import { container, podOf } from '../cluster/pods.ts';
-import { policyOf } from './eviction.ts';
+import { policyOf } from './policy.ts';
 
 export const MI = 1024n * 1024n;
 export const GI = 1024n * MI;

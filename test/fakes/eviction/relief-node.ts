@@ -22,7 +22,8 @@ import type { ReclaimResult } from '../../../cgroup/disk/reclaim-file.ts';
 import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { RELIEF_SECTIONS, reliefSettings } from '../../../config/nodeqos/relief.ts';
 import { FakeClock, settled } from '../clocks/fake-clock.ts';
-import { hard, policyOf, readingsOf } from './eviction.ts';
+import { hard, readingsOf } from './eviction.ts';
+import { policyOf } from './policy.ts';
 import { type RankedParts, used } from './ranking.ts';
 
 export const MIB = 2 ** 20;

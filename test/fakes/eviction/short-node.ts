@@ -5,7 +5,8 @@ import type { CgroupIdentity, Evictor, NodeReader } from '../../../agent/ports.t
 import { EventReporter } from '../../../agent/run/event-reporter.ts';
 import { EvictionStep } from '../../../agent/run/eviction/step.ts';
 import { FakeClock, settled } from '../clocks/fake-clock.ts';
-import { hard, policyOf, readingsOf } from './eviction.ts';
+import { hard, readingsOf } from './eviction.ts';
+import { policyOf } from './policy.ts';
 
 /** A node that is short of memory, with the agent's evictions on it and an evictor that a test gives. */
 export class ShortNode {

@@ -12,7 +12,7 @@ import type { EvictionRules } from '../../../agent/run/eviction/rules.ts';
 import { EvictionStep } from '../../../agent/run/eviction/step.ts';
 import { FakeClock, settled } from '../clocks/fake-clock.ts';
 import { podOf } from '../cluster/pods.ts';
-import { policyOf } from './eviction.ts';
+import { policyOf } from './policy.ts';
 
 export const GONE: Taint = { key: 'gone', value: '', effect: 'NoExecute' };
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { OverviewSeries } from '../../../../agent/assembly/overview/series.ts';
-import { policyOf } from '../../../fakes/eviction/eviction.ts';
 import { HARD, overviewInputs } from '../../../fakes/eviction/overview.ts';
+import { policyOf } from '../../../fakes/eviction/policy.ts';
 import { used } from '../../../fakes/eviction/ranking.ts';
 
 const NO_FILES = { node: {}, auditFile: undefined } as Parameters<OverviewSeries['next']>[1];

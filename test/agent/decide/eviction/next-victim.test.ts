@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { hard, policyOf, Story } from '../../../fakes/eviction/eviction.ts';
+import { hard, Story } from '../../../fakes/eviction/eviction.ts';
+import { policyOf } from '../../../fakes/eviction/policy.ts';
 import { memoryPod, type UsedPod, used } from '../../../fakes/eviction/ranking.ts';
 
 const DATABASE = memoryPod('database', 300, { memory: '400Mi' });

@@ -5,7 +5,8 @@ import { freshReadings } from '../../../../agent/decide/eviction/signals/plausib
 import { INITIAL_EVICTION_STATE } from '../../../../agent/decide/eviction/state/state.ts';
 import type { Readings } from '../../../../agent/model/node.ts';
 import { container } from '../../../fakes/cluster/pods.ts';
-import { type Available, hard, policyOf, readingsOf, Story, soft } from '../../../fakes/eviction/eviction.ts';
+import { type Available, hard, readingsOf, Story, soft } from '../../../fakes/eviction/eviction.ts';
+import { policyOf } from '../../../fakes/eviction/policy.ts';
 import { GI, memoryPod, used } from '../../../fakes/eviction/ranking.ts';
 
 const A = memoryPod('a', 500);

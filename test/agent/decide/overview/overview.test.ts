@@ -5,8 +5,9 @@ import { INITIAL_EVICTION_STATE } from '../../../../agent/decide/eviction/state/
 import { nodeOverview, overviewSample } from '../../../../agent/decide/overview/overview.ts';
 import { changePerMinute, type Sample, withSample } from '../../../../agent/decide/overview/rates.ts';
 import { podName } from '../../../../agent/decide/pods/pod.ts';
-import { hard, policyOf, Story } from '../../../fakes/eviction/eviction.ts';
+import { hard, Story } from '../../../fakes/eviction/eviction.ts';
 import { ENFORCING, HARD, overviewInputs, SOFT } from '../../../fakes/eviction/overview.ts';
+import { policyOf } from '../../../fakes/eviction/policy.ts';
 import { MI, memoryPod, type UsedPod } from '../../../fakes/eviction/ranking.ts';
 
 const pod = (name: string, usageMi: number, priority = 0): UsedPod =>

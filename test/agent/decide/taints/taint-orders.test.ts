@@ -8,7 +8,7 @@ import {
 import type { Taint } from '../../../../agent/model/node.ts';
 import type { Pod } from '../../../../agent/model/pod.ts';
 import { podOf } from '../../../fakes/cluster/pods.ts';
-import { policyOf } from '../../../fakes/eviction/eviction.ts';
+import { policyOf } from '../../../fakes/eviction/policy.ts';
 import { GONE, pod, tolerates } from '../../../fakes/eviction/tainted-node.ts';
 
 const VALUED: Taint = { key: 'maintenance', value: 'now', effect: 'NoExecute' };

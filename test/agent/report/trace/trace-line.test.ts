@@ -7,7 +7,8 @@ import { type TraceLine, traceLine } from '../../../../agent/report/trace/trace-
 import { Replay } from '../../../../agent/whatif/replay/replay.ts';
 import { SIGNALS, type Signal } from '../../../../config/signal.ts';
 import { container, podOf } from '../../../fakes/cluster/pods.ts';
-import { amount, hard, policyOf, readingsOf } from '../../../fakes/eviction/eviction.ts';
+import { amount, hard, readingsOf } from '../../../fakes/eviction/eviction.ts';
+import { policyOf } from '../../../fakes/eviction/policy.ts';
 
 const WEB = podOf({ name: 'web', metadata: { uid: 'u1' }, spec: { containers: [{ name: 'main' }] } });
 

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { hard, policyOf, soft } from '../../../fakes/eviction/eviction.ts';
+import { hard, soft } from '../../../fakes/eviction/eviction.ts';
+import { policyOf } from '../../../fakes/eviction/policy.ts';
 import { type Racer, RacingNode } from '../../../fakes/eviction/racing-node.ts';
 import type { KernelLimits } from '../../../fakes/kernel/fake-kernel.ts';
 

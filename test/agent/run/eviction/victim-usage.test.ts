@@ -5,7 +5,8 @@ import { EventReporter } from '../../../../agent/run/event-reporter.ts';
 import { EvictionStep } from '../../../../agent/run/eviction/step.ts';
 import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
 import { container } from '../../../fakes/cluster/pods.ts';
-import { hard, policyOf, readingsOf } from '../../../fakes/eviction/eviction.ts';
+import { hard, readingsOf } from '../../../fakes/eviction/eviction.ts';
+import { policyOf } from '../../../fakes/eviction/policy.ts';
 import { MI, used } from '../../../fakes/eviction/ranking.ts';
 
 const pods = ['small', 'large'].map(

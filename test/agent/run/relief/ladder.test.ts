@@ -2,7 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { restoreJournal } from '../../../../agent/act/memory-qos/restore.ts';
 import { decideLadder } from '../../../../agent/decide/relief/ladder.ts';
 import type { SignalReading } from '../../../../agent/model/node.ts';
-import { hard, policyOf, readingsOf } from '../../../fakes/eviction/eviction.ts';
+import { hard, readingsOf } from '../../../fakes/eviction/eviction.ts';
+import { policyOf } from '../../../fakes/eviction/policy.ts';
 import { MI, used } from '../../../fakes/eviction/ranking.ts';
 import { MIB, ReliefNode, settingsOf } from '../../../fakes/eviction/relief-node.ts';
 

@@ -8,7 +8,8 @@ import {
   type ReplayedTick,
 } from '../../../../agent/whatif/replay/replay.ts';
 import { podOf } from '../../../fakes/cluster/pods.ts';
-import { hard, policyOf, readingsOf, soft } from '../../../fakes/eviction/eviction.ts';
+import { hard, readingsOf, soft } from '../../../fakes/eviction/eviction.ts';
+import { policyOf } from '../../../fakes/eviction/policy.ts';
 import { GI, MI } from '../../../fakes/eviction/ranking.ts';
 
 const WEB = podOf({ name: 'web', metadata: { namespace: 'shop', uid: 'u1' } });

@@ -4,7 +4,8 @@ import type { SignalReading } from '../../../../../agent/model/node.ts';
 import { derivedThresholds, type NodeFacts } from '../../../../../config/eviction/derived.ts';
 import { amountIn } from '../../../../../config/numbers/percent.ts';
 import type { Threshold } from '../../../../../config/signal.ts';
-import { hard, policyOf, readingsOf, Story, soft } from '../../../../fakes/eviction/eviction.ts';
+import { hard, readingsOf, Story, soft } from '../../../../fakes/eviction/eviction.ts';
+import { policyOf } from '../../../../fakes/eviction/policy.ts';
 import { MI, memoryPod } from '../../../../fakes/eviction/ranking.ts';
 
 const SIGNAL = 'memory.available';
