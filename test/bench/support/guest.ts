@@ -45,6 +45,6 @@ export function takeAuditRecords(): readonly string[] {
 /** The beginnings of audit records, without those of routine writes. */
 export function briefRecords(lines: readonly string[]): readonly string[] {
   return lines
-    .filter((line) => /"kind":"(?!write|plan-applied|start)/.test(line))
+    .filter((line) => /"kind":"(?!write|drift|plan-applied|start)/.test(line))
     .map((line) => line.replace(/"rank":.*(?="evictor")/, '').slice(0, 700));
 }

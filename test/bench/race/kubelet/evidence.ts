@@ -63,7 +63,7 @@ export interface Measurement {
   readonly backMs: number | null;
   /** How fast memory fell until it was below the threshold; null if it never was. */
   readonly mibPerSecond: number | null;
-  /** The beginnings of nodeqos' audit records, and its log. They explain a loss, and decide nothing. */
+  /** The beginnings of nodeqos' audit records, and its log's warnings and errors. They explain a loss, and decide nothing. */
   readonly records: readonly string[];
 }
 
@@ -98,7 +98,10 @@ export function measure(evidence: Evidence): Measurement {
       requests: requests.map(({ status, atMs, answeredMs }) => ({ status, tookMs: answeredMs - atMs })),
     };
   });
-  const records = [...briefRecords(linesAfter('record', noted)), ...linesAfter('log', noted)];
+  const records = [
+    ...briefRecords(linesAfter('record', noted)),
+    ...linesAfter('log', noted).filter((line) => !line.includes(' info: ')),
+  ];
   return { pods, oomKills, ...memoryFigures(trace.filter(({ what }) => what === 'left')), records };
 }
 

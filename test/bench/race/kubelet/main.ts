@@ -5,7 +5,7 @@ import { missingBinaries } from '../../../cluster/binaries.ts';
 import { ControlPlane } from '../../../cluster/control-plane.ts';
 import { lackOf } from '../../../kernel/machine/run-tool.ts';
 import { builtImage } from '../../../package/support/built.ts';
-import { appendResult, readResults, scratchFolder } from '../../support/results-file.ts';
+import { appendResult, readResults } from '../../support/results-file.ts';
 import { racePrograms } from '../programs.ts';
 import type { Result } from './evidence.ts';
 import { holdsAlso, remainingEntries, resultTable, type Selection, verdict } from './judge.ts';
@@ -49,22 +49,30 @@ export async function raceBesideKubelet(args: readonly string[]): Promise<number
       console.error(`the race cannot run here: ${lack}`);
       return EXIT.unavailable;
     }
-    const programs = await racePrograms(scratchFolder('race'));
-    for (const selection of selections) await race(selection, programs, results);
+    // A race is often interrupted, and its servers would outlive a plain exit. So it ends after the run under way.
+    const interrupt = new AbortController();
+    for (const signal of ['SIGINT', 'SIGTERM'])
+      process.once(signal, () => {
+        interrupt.abort();
+      });
+    for (const selection of selections)
+      if (!interrupt.signal.aborted) await race(selection, results, interrupt.signal);
   }
   console.log(resultTable(readResults(results)));
   return EXIT.ok;
 }
 
 /** Each contestant has a cluster and a machine of its own. */
-async function race(selection: Selection, programs: readonly string[], file: string): Promise<void> {
+async function race(selection: Selection, file: string, interrupt: AbortSignal): Promise<void> {
   const { contestant } = selection;
   const image = contestant === 'protect' ? builtImage() : undefined;
   const plane = await ControlPlane.start();
   try {
+    const programs = await racePrograms(plane.folder);
     await RaceNode.use(plane, contestant, { programs, image }, async (node) => {
       const entries = remainingEntries(selection, readResults(file));
       for (const [index, entry] of entries.entries()) {
+        if (interrupt.aborted) return;
         const result: Result = { ...entry, ...(await node.run(entry)), hostLoad: loadavg()[0] ?? 0 };
         appendResult(file, result);
         const outcome = `${verdict(result)}${holdsAlso(result) ? '' : ', without what else it asks for'}`;
