@@ -14,7 +14,7 @@ import { AUDIT_POLICY, ServerAudit } from './server-audit.ts';
 import { until } from './until.ts';
 
 /** Not the node lifecycle controller: it would evict the pods of nodes that send no heartbeat. */
-const CONTROLLERS = 'deployment,replicaset,daemonset,job,disruption,serviceaccount,resourcequota,namespace';
+const CONTROLLERS = 'deployment,replicaset,daemonset,disruption,serviceaccount,resourcequota,namespace';
 
 /** What a real kubelet and Helm need besides. */
 const MORE_CONTROLLERS = 'job,garbagecollector,nodelifecycle,root-ca-cert-publisher';

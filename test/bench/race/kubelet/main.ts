@@ -66,7 +66,7 @@ export async function raceBesideKubelet(args: readonly string[]): Promise<number
 async function race(selection: Selection, file: string, interrupt: AbortSignal): Promise<void> {
   const { contestant } = selection;
   const image = contestant === 'protect' ? builtImage() : undefined;
-  const plane = await ControlPlane.start();
+  const plane = await ControlPlane.startWhole();
   try {
     const programs = await racePrograms(plane.folder);
     await RaceNode.use(plane, contestant, { programs, image }, async (node) => {

@@ -1,8 +1,8 @@
 import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ControlPlane } from '../../../cluster/control-plane.ts';
+import { type ControlPlane, WHOLE_CLUSTER_NODE } from '../../../cluster/control-plane.ts';
 import { CHART, helm } from '../../../cluster/helm.ts';
-import { adminKubeconfig, KubeletNode, PODS } from '../../../kubelet/kubelet-node.ts';
+import { KubeletNode, PODS } from '../../../kubelet/kubelet-node.ts';
 import { type PodPlan, seededStory } from '../plans.ts';
 import { endedActors, isEnded, measure, type RacePod, type Result } from './evidence.ts';
 import {
@@ -15,9 +15,9 @@ import {
   type Story,
   THRESHOLD_MIB,
 } from './stories.ts';
-import { BUDGETS, DEPLOYMENTS, JOBS, NODE_NAME, objectsOf, REPLICA_SETS } from './workloads.ts';
+import { BUDGETS, DEPLOYMENTS, JOBS, objectsOf, REPLICA_SETS } from './workloads.ts';
 
-const AGENTS = '/api/v1/namespaces/nodeqos';
+const AGENTS = '/api/v1/namespaces/nodeqos/pods';
 const POLL_MS = 250;
 /** nodeqos remembers a fall of memory for this long, so an earlier one would give it a head start. */
 const QUIET_MS = 5000;
@@ -44,7 +44,7 @@ export class RaceNode {
     act: (node: RaceNode) => Promise<void>,
   ): Promise<void> {
     const options = {
-      name: NODE_NAME,
+      name: WHOLE_CLUSTER_NODE,
       linux: '6.1',
       memoryMib: NODE_MIB,
       driver: 'systemd',
@@ -97,24 +97,18 @@ export class RaceNode {
     return { ...measurement, jobReason, unusedMib };
   }
 
-  /** As docs/helm.md has it. The race stands in for the scheduler, and for the controller that publishes the cluster's authority. */
+  /** As docs/helm.md has it. */
   async #installChart(image: string): Promise<void> {
     const { api, folder } = this.#plane;
     await this.#node.machine.succeed(`ctr -n k8s.io images import /app/${basename(image)}`);
     await this.#plane.kubectl('apply', '-f', 'systemd/kustomize/base/namespace.yaml');
+    // A machine that broke has left its release and its agent behind.
+    await api.send('DELETE', `${AGENTS}?gracePeriodSeconds=0`);
     const values = ['--set', 'profile=protect', '--set', 'mode=enforce'];
     await helm(folder, 'upgrade', '--install', 'nodeqos', CHART, '-n', 'nodeqos', ...values);
-    const name = 'kube-root-ca.crt';
-    const authority = atob(adminKubeconfig(this.#plane).clusters[0].cluster['certificate-authority-data']);
-    if ((await api.status(`${AGENTS}/configmaps/${name}`)) !== 200)
-      await api.send('POST', `${AGENTS}/configmaps`, { metadata: { name }, data: { 'ca.crt': authority } });
-    // A machine that broke has left its agent behind.
-    await api.send('DELETE', `${AGENTS}/pods?gracePeriodSeconds=0&fieldSelector=spec.nodeName=${NODE_NAME}`);
-    const agent = async (): Promise<RacePod | undefined> => (await api.list<RacePod>(`${AGENTS}/pods`))[0];
-    const { metadata } = await this.#node.until('the DaemonSet has a pod', agent);
-    const binding = { metadata: { name: metadata.name }, target: { name: NODE_NAME } };
-    await api.send('POST', `${AGENTS}/pods/${metadata.name}/binding`, binding);
-    await this.#node.until('the agent is ready', async () => isRunning(await agent()));
+    await this.#node.until('the agent is ready', async () =>
+      (await api.list<RacePod>(AGENTS)).some(isRunning),
+    );
   }
 
   /** Starts those that the last run has ended, or all at first. */
@@ -188,7 +182,7 @@ export class RaceNode {
     return await this.#node.until('the Job has failed', reason, POLL_MS);
   }
 
-  /** No garbage collector runs here. */
+  /** Sooner than the garbage collector would. */
   async #removeActors(): Promise<void> {
     for (const path of [DEPLOYMENTS, REPLICA_SETS, JOBS, BUDGETS])
       await this.#plane.api.send('DELETE', `${path}?propagationPolicy=Background`);
@@ -230,6 +224,6 @@ function isNeighbour({ metadata }: RacePod): boolean {
   return NEIGHBOURS.some(({ name }) => name === metadata.name);
 }
 
-function isRunning(pod: RacePod | undefined): boolean {
-  return pod?.status.containerStatuses?.[0]?.ready === true;
+function isRunning(pod: RacePod): boolean {
+  return pod.status.containerStatuses?.[0]?.ready === true;
 }

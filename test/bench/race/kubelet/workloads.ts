@@ -1,10 +1,10 @@
+import { WHOLE_CLUSTER_NODE } from '../../../cluster/control-plane.ts';
 import { PODS } from '../../../kubelet/kubelet-node.ts';
 import { loadArguments, type PodPlan } from '../plans.ts';
 import type { Story } from './stories.ts';
 
-export const NODE_NAME = 'worker';
 /** The node's folder with the start signal, and with a file for each pod of what it has printed. */
-export const NOTES = '/run/race';
+const NOTES = '/run/race';
 
 export const DEPLOYMENTS = '/apis/apps/v1/namespaces/default/deployments';
 export const REPLICA_SETS = '/apis/apps/v1/namespaces/default/replicasets';
@@ -46,7 +46,8 @@ function podSpec(plan: PodPlan, { owner, preStopSeconds }: Setting): object {
     ],
   };
   return {
-    nodeName: NODE_NAME,
+    // Past the scheduler, which would keep it off a node that is tainted from the last run.
+    nodeName: WHOLE_CLUSTER_NODE,
     hostNetwork: true,
     automountServiceAccountToken: false,
     restartPolicy: owner === 'Deployment' ? 'Always' : 'Never',
