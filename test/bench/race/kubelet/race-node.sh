@@ -14,6 +14,8 @@ prepare() {
   # The host provides a page when it is first written, which would slow the first leaks down.
   fill 400 >/dev/null
   dd if=/dev/zero of=/ballast/taken bs=1M count=$(($(stat -c %s /ballast/taken) >> 20)) conv=notrunc status=none
+  # The import of an image is no part of a story.
+  sync
 }
 
 # Debian's service, with its default settings.
