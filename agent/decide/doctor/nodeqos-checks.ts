@@ -103,6 +103,12 @@ function userCheck({ user }: NodeqosFacts): DoctorCheck {
   const missing = NEEDED.filter((capability) => !user.capabilities.includes(capability));
   const who = user.uid === 0 ? 'root' : `user ${user.uid}`;
   if (missing.length === 0) return ok(USER, `${who}, with ${[...user.capabilities].toSorted().join(', ')}`);
+  if (user.uid === 0) {
+    return ok(
+      USER,
+      `root, without ${missing.join(' and ')}: enough to write limits and to evict through the API server`,
+    );
+  }
   return problem(USER, 'warning', `${who}, without ${missing.join(' and ')}`, {
     consequence: 'this user can read and plan, but neither write limits nor evict pods',
     remedy:

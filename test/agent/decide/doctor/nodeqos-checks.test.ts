@@ -78,7 +78,7 @@ describe('nodeqos itself', () => {
       'root without capabilities',
       'user',
       { own: { user: { uid: 0, capabilities: [] } } },
-      'warning: root, without CAP_DAC_OVERRIDE and CAP_KILL | this user can read and plan, but neither write limits nor evict pods | run as root, or as nodeqos.service does, which has these capabilities; the doctor then sees more as well',
+      'ok: root, without CAP_DAC_OVERRIDE and CAP_KILL: enough to write limits and to evict through the API server',
     ],
     [
       'a user with capabilities',
