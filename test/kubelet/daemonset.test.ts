@@ -1,26 +1,19 @@
-import { basename } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { beforeAll, expect, it } from 'vitest';
 import { Cluster } from '../cluster/cluster.ts';
-import { builtImage } from '../package/support/built.ts';
-import { adminKubeconfig, KubeletNode, type NodeOptions } from './kubelet-node.ts';
-import { isReady, MIB, type Pod, type Resources, type Workload } from './objects.ts';
+import { ChartOnNode } from './chart.ts';
+import type { KubeletNode } from './kubelet-node.ts';
+import { MIB, type Resources, type Workload } from './objects.ts';
 import { readValues } from './read-values.ts';
 import { expectResetsRepaired } from './resets.ts';
 import { IS_FULL, NODE_TIMEOUT_MS } from './scope.ts';
 import { takeMemory } from './shortages.ts';
+import { useWholeCluster } from './whole-cluster.ts';
 
 const NAMESPACE = '/api/v1/namespaces/nodeqos';
 const SYS_RESOURCE_AND_IPC_LOCK = '0000000001004000';
 
-const NODE: NodeOptions = {
-  name: 'worker',
-  linux: '6.1',
-  memoryMib: 2048,
-  driver: 'systemd',
-  runtime: 'runc',
-  configuration: { featureGates: { MemoryQoS: false } },
-};
+const MEMORY_MIB = 2048;
 
 /** The settings of an operator's own kustomization. */
 const OWN = {
@@ -63,7 +56,7 @@ const ENFORCED_MIB = {
 
 let cluster: Cluster;
 beforeAll(async () => {
-  cluster = await Cluster.start();
+  cluster = await Cluster.startWhole();
   return () => cluster.stop();
 });
 
@@ -81,36 +74,18 @@ async function limitsMib(node: KubeletNode): Promise<Readonly<Record<string, num
   return Object.fromEntries(limits.filter(([, mib]) => mib > 0));
 }
 
-/** Applies the manifests and waits until a new agent passes its readiness probe. It stands in for the scheduler. */
-async function rollOut(
-  node: KubeletNode,
-  overlay: string,
-  components: readonly string[],
-  own: object = OWN,
-): Promise<void> {
-  const agents = (): Promise<readonly Pod[]> => node.api.list<Pod>(`${NAMESPACE}/pods`);
-  const earlier = (await agents()).map(({ metadata }) => metadata.uid);
-  await cluster.install(overlay, components, own);
-  await publishAuthority();
-  const agent = async (): Promise<Pod | undefined> =>
-    (await agents()).find(({ metadata }) => !earlier.includes(metadata.uid));
-  const { name } = (await node.until('the DaemonSet has a new pod', agent)).metadata;
-  await node.api.send('POST', `${NAMESPACE}/pods/${name}/binding`, {
-    metadata: { name },
-    target: { name: node.name },
-  });
-  await node.until(`${name} is ready`, async () =>
-    isReady(await node.api.send<Pod>('GET', `${NAMESPACE}/pods/${name}`)),
-  );
+/** Applies the manifests and waits until a new agent passes its readiness probe. */
+async function rollOut(node: KubeletNode, overlay: string, components: readonly string[]): Promise<void> {
+  await node.rollOut(() => cluster.install(overlay, components, OWN));
 }
 
-/** A service account's volume needs this ConfigMap, whose controller does not run here. */
-async function publishAuthority(): Promise<void> {
-  const { api } = cluster.plane;
-  const name = 'kube-root-ca.crt';
-  if ((await api.status(`${NAMESPACE}/configmaps/${name}`)) === 200) return;
-  const authority = atob(adminKubeconfig(cluster.plane).clusters[0].cluster['certificate-authority-data']);
-  await api.send('POST', `${NAMESPACE}/configmaps`, { metadata: { name }, data: { 'ca.crt': authority } });
+/** A machine whose kernel failed leaves its objects behind. */
+async function removeLeftovers(node: KubeletNode, chart: ChartOnNode): Promise<void> {
+  await chart.helm('uninstall', 'nodeqos', '--ignore-not-found', '--no-hooks');
+  await cluster.plane.kubectl('delete', 'deployments,jobs,poddisruptionbudgets', '--all');
+  await node.api.send('DELETE', '/apis/apps/v1/namespaces/nodeqos/daemonsets');
+  await node.api.send('DELETE', `${NAMESPACE}/pods?gracePeriodSeconds=0`);
+  await cluster.plane.kubectl('delete', '-k', 'systemd/kustomize/overlays/evict', '--ignore-not-found');
 }
 
 /** What the kernel says of the agent's process. */
@@ -145,25 +120,30 @@ async function expectEviction(node: KubeletNode): Promise<void> {
 }
 
 it(
-  'the image and the manifests write limits, keep them, evict and reset beside the kubelet, without privilege',
+  'the chart and the manifests write limits, keep them, evict only what helps, and leave nothing, without privilege',
   async () => {
-    const image = builtImage();
-    await KubeletNode.use(cluster.plane, { ...NODE, files: [image] }, async (node) => {
+    await useWholeCluster(cluster.plane, MEMORY_MIB, async (node) => {
       const isEnforced = async (): Promise<boolean> => isDeepStrictEqual(await limitsMib(node), ENFORCED_MIB);
-      // A machine whose kernel failed leaves its DaemonSet behind.
-      await node.api.send('DELETE', '/apis/apps/v1/namespaces/nodeqos/daemonsets');
-      await node.api.send('DELETE', `${NAMESPACE}/pods?gracePeriodSeconds=0`);
-      await node.machine.succeed(`ctr -n k8s.io images import /app/${basename(image)}`);
+      const chart = new ChartOnNode(cluster.plane, node);
+      await removeLeftovers(node, chart);
       await node.startPods(WORKLOADS);
+
+      await chart.install('mode=enforce,evict.enabled=true,evict.memoryAvailable=1Gi');
+      expect(await limitsMib(node)).toEqual({});
+      await chart.expectPageCacheHarmless(1024);
+
+      await chart.install('profile=protect,mode=enforce,conditions=true');
+      await chart.expectPageCacheHarmless();
+      await expectResetsRepaired(node, 'report');
+      await chart.expectCommandsToSeeTheNode();
+      await chart.expectNoStandInForBudget();
+      await chart.expectJobEvicted();
+      await chart.expectCleanRemoval();
+
       if (IS_FULL) {
         await rollOut(node, 'dry-run', []);
         await expectUnprivileged(node, 'ro');
       }
-      expect(await limitsMib(node)).toEqual({});
-
-      await rollOut(node, 'protect', [], {});
-      await expectResetsRepaired(node, 'report');
-
       await rollOut(node, 'enforce', ['evict']);
       await expectUnprivileged(node, 'rw');
       await node.until('the limits are written', isEnforced, 2000);

@@ -222,6 +222,16 @@ export class KubeletNode {
     else await this.api.send('POST', PODS, pod);
   }
 
+  /** Waits until the agent that `install` leads to passes its readiness probe, and gives its pod. */
+  async rollOut(install: () => Promise<unknown>): Promise<Pod> {
+    const agents = (): Promise<readonly Pod[]> =>
+      this.api.list<Pod>('/api/v1/namespaces/nodeqos/pods?labelSelector=app.kubernetes.io/name=nodeqos');
+    const earlier = (await agents()).map(({ metadata }) => metadata.uid);
+    await install();
+    const isNew = (pod: Pod): boolean => !earlier.includes(pod.metadata.uid) && isReady(pod);
+    return await this.until('a new agent is ready', async () => (await agents()).find(isNew));
+  }
+
   /** The JSON document of a nodeqos command that runs on the node. */
   async nodeqos<Document>(args: string): Promise<Document> {
     return JSON.parse(await this.machine.succeed(`${NODEQOS} ${args} -o json`)) as Document;

@@ -49,6 +49,7 @@ export interface Pod {
   readonly spec: PodSpec;
   readonly status: {
     readonly phase: string;
+    readonly podIP?: string;
     readonly reason?: string;
     readonly qosClass: string;
     readonly conditions?: readonly {
