@@ -47,7 +47,6 @@ export class NodeTree {
     this.root = root;
     this.write('sys/fs/cgroup/.nodeqos-fake', '');
     this.write('sys/fs/cgroup/cgroup.controllers', 'cpu memory pids\n');
-    this.write('proc/meminfo', `MemTotal: ${CAPACITY_MIB * 1024} kB\nMemAvailable: 1048576 kB\n`);
     this.write('proc/sys/kernel/random/boot_id', `${BOOT_ID}\n`);
     this.write('var/lib/kubelet/config.yaml', KUBELET_CONFIGURATION);
     for (const tier of Object.values(TIERS)) makeCgroup(this.#folder(tier));
@@ -121,6 +120,8 @@ export class NodeTree {
     for (const tier of Object.values(TIERS)) this.#writeUsage(tier, this.#usageMibOf(tier));
     const anonBytes = (CAPACITY_MIB - this.availableMib) * MIB;
     this.write('sys/fs/cgroup/memory.stat', `anon ${anonBytes}\nfile 0\ninactive_file 0\n`);
+    const availableKib = this.availableMib * 1024;
+    this.write('proc/meminfo', `MemTotal: ${CAPACITY_MIB * 1024} kB\nMemAvailable: ${availableKib} kB\n`);
   }
 
   #writeUsage(cgroup: string, usageMib: number): void {
