@@ -1,6 +1,6 @@
 import { readTextFile } from '../../../cgroup/disk/bounded-read.ts';
 import { failureOf, replaceDurably } from '../../../cgroup/disk/state-files.ts';
-import { asRecord, asString } from '../../../config/text/plain-value.ts';
+import { asRecord, asString, type PlainValue } from '../../../config/text/plain-value.ts';
 import { CONDITIONS, type LastMet } from './node-conditions.ts';
 
 const SCHEMA_VERSION = 1;
@@ -25,7 +25,7 @@ export class ConditionsFile {
   /** What an earlier run saved; nothing if the file is missing, damaged or of another version. */
   read(): LastMet {
     try {
-      const content = asRecord(JSON.parse(readTextFile(this.#path)));
+      const content = asRecord(JSON.parse(readTextFile(this.#path)) as PlainValue);
       const times = content?.['schemaVersion'] === SCHEMA_VERSION ? asRecord(content['lastMet']) : undefined;
       const entries = CONDITIONS.map((name) => [name, Date.parse(asString(times?.[name]) ?? '')] as const);
       this.#saved = new Map(entries.filter(([, wallMs]) => !Number.isNaN(wallMs)));
