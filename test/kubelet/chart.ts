@@ -140,11 +140,17 @@ export class ChartOnNode {
     await this.#leak();
     await node.until("the Job's description has the eviction", async () => {
       const { stdout } = await this.#plane.kubectl('describe', 'job/import');
-      return /Evicting .* Pod import-.*Evicted .* Pod import-/s.test(stdout);
+      return /Evicting .* Pod import-/.test(stdout);
     });
+    // Not the outcome in the agent's records: a starved kubelet confirms later than the agent waits.
+    const names = async (): Promise<readonly string[]> =>
+      (await node.pods()).map(({ metadata }) => metadata.name);
+    await node.until(
+      "the Job's pod is gone",
+      async () => !(await names()).some((name) => name.startsWith('import-')),
+    );
     await node.machine.succeed('rm /ballast/taken');
-    const gone = (await this.#evictions()).filter(({ outcome }) => outcome === 'gone');
-    expect(gone.map(({ name }) => name)).toEqual([expect.stringMatching(/^import-/)]);
+    expect(await names()).toEqual(['database', 'report']);
   }
 
   /** The Node is still marked, and Helm takes the role away before the agent has stopped. */
