@@ -4,32 +4,62 @@ import { GI, MI } from '../fakes/eviction/ranking.ts';
 import type { SimKernel } from '../fakes/simulation/sim-kernel.ts';
 import type { SimCgroup } from '../fakes/simulation/sim-node.ts';
 import type { Happenings, WorldParts } from './happenings.ts';
+import type { SimSettings } from './settings.ts';
 
-const LEAKS_MI_PER_S = [4, 8, 8, 16, 16, 60, 60, 150, 800];
+/** In Mi a second. A slow leak leaves the agent time to wait too long, a fast one outgrows any stand-in. */
+const SLOW = [12, 16];
+const FAST = [150, 300];
+const ANY = [4, 8, ...SLOW, 60, 60, ...FAST, 800];
 
 /** What programs and people do to the memory of a node with a kernel. */
 export class MemoryWorld {
-  readonly happenings: Happenings;
+  #quietUntilMs = 0;
   readonly #parts: WorldParts;
   readonly #kernel: SimKernel;
 
   constructor(parts: WorldParts, kernel: SimKernel) {
     this.#parts = parts;
     this.#kernel = kernel;
-    this.happenings = [
-      [4, this.#leak.bind(this)],
-      [1.5, this.#leakUnderBudget.bind(this)],
-      [1.5, this.#leakToLimit.bind(this)],
-      [2, this.#leakBehindBigPod.bind(this)],
+  }
+
+  /** Nothing else happens, so that a story can run its course. */
+  get isQuiet(): boolean {
+    return this.#parts.time.nowMs < this.#quietUntilMs;
+  }
+
+  step(settings: SimSettings): void {
+    const { random, time } = this.#parts;
+    if (random.chance(0.6)) {
+      this.#calm();
+      this.#quietUntilMs = time.nowMs + 35_000;
+    }
+    random.weighted(this.#happenings(settings), () => undefined)();
+  }
+
+  /** Anything can happen, and what these settings could get wrong happens most. */
+  #happenings({ policy, evictor, hasOwnThresholds }: SimSettings): Happenings {
+    const isHonest = policy.accounting?.availability === 'honest';
+    const weight = (matters: boolean, often: number): number => (matters ? often : 0.3);
+    return [
+      [3, this.#leak.bind(this)],
+      [weight(evictor !== 'cgroup', 4), this.#leakUnderBudget.bind(this)],
+      [weight(policy.lookaheadMs !== undefined, 5), this.#leakToLimit.bind(this)],
+      [2.5, this.#leakBehindBigPod.bind(this)],
       [1, this.#bloat.bind(this)],
-      [1, this.#drainBigPod.bind(this)],
-      [1, this.#crashWithTmpfs.bind(this)],
-      [1, this.#rereadFile.bind(this)],
-      [1.5, this.#stallOnProtectedCache.bind(this)],
-      [0.7, this.#squeezeFromOutside.bind(this)],
-      [0.5, this.#loseKubelet.bind(this)],
-      [0.7, this.#resizeNode.bind(this)],
-      [2, this.#calm.bind(this)],
+      [2, this.#drainBigPod.bind(this)],
+      [weight(policy.withinRequests === 'last', 2), this.#crashWithTmpfs.bind(this)],
+      [weight(!isHonest, hasOwnThresholds ? 8 : 1), this.#rereadFile.bind(this)],
+      [weight(isHonest, 2), this.#stallOnProtectedCache.bind(this)],
+      [
+        weight(
+          policy.thresholds.some(({ basis }) => basis !== undefined),
+          3,
+        ),
+        this.#squeezeFromOutside.bind(this),
+      ],
+      [weight(evictor === 'api', 4), this.#loseKubelet.bind(this)],
+      [1, this.#resizeNode.bind(this)],
+      [1, this.#calm.bind(this)],
     ];
   }
 
@@ -46,11 +76,11 @@ export class MemoryWorld {
   }
 
   /** A leak that is some seconds from the hard threshold. Half of them come back in place when their processes are killed. */
-  #leak(cgroup = this.#somePod(), restarts = this.#parts.random.pick([0, 2]) ?? 0): void {
+  #leak(cgroup = this.#somePod(), rates = ANY, restarts = this.#parts.random.pick([0, 2]) ?? 0): void {
     const { random, time, kubelet, node, count } = this.#parts;
     if (cgroup === undefined) return;
-    const perSecond = BigInt(random.pick(LEAKS_MI_PER_S) ?? 1) * MI;
-    this.#take(cgroup, this.#thresholdBytes('hard') + perSecond * BigInt(random.whole(2, 8)));
+    const perSecond = BigInt(random.pick(rates) ?? 1) * MI;
+    this.#take(cgroup, this.#thresholdBytes('hard') + perSecond * BigInt(random.whole(2, 6)));
     cgroup.leak = { bytesPerMs: Number(perSecond) / 1000, sinceMs: time.nowMs, stopsAtLimit: false };
     const watch = (): void => {
       const pod = kubelet.pods.find(({ name, terminating }) => name === cgroup.pod.name && !terminating);
@@ -58,7 +88,7 @@ export class MemoryWorld {
       if (cgroup.leak !== undefined) time.in(2000, watch);
       else if (node.of(pod)?.containerRuns !== true) {
         count('restart in place');
-        this.#leak(kubelet.run(pod), restarts - 1);
+        this.#leak(kubelet.run(pod), rates, restarts - 1);
       }
     };
     if (restarts > 0) watch();
@@ -66,19 +96,19 @@ export class MemoryWorld {
 
   #leakUnderBudget(): void {
     const { random, api, time } = this.#parts;
-    const cgroup = this.#somePod(({ pod }) => pod.controllerName !== undefined);
+    const cgroup = this.#parts.kubelet.startExposed({ priority: -2, tolerates: true });
     const owner = cgroup?.pod.controllerName;
     if (owner === undefined) return;
     api.budgets.add(owner);
     time.in(random.whole(5, 40) * 1000, () => api.budgets.delete(owner));
-    this.#leak(cgroup);
+    this.#leak(cgroup, random.pick([SLOW, FAST, FAST]));
   }
 
   /** A heap fills up to its limit, at which the node still has room. */
   #leakToLimit(): void {
     const { random, time } = this.#parts;
     const kernel = this.#kernel;
-    const cgroup = this.#somePod((one) => (kernel.roomOf(one) ?? 0n) > 700n * MI);
+    const cgroup = this.#parts.kubelet.startExposed({ priority: -2, limit: '1536Mi', tolerates: true });
     if (cgroup === undefined) return;
     const leftBytes = this.#thresholdBytes('hard') + BigInt(random.whole(30, 200)) * MI;
     kernel.systemBytes += greatest(0n, kernel.obtainableBytes - (kernel.roomOf(cgroup) ?? 0n) - leftBytes);
@@ -87,13 +117,13 @@ export class MemoryWorld {
 
   /** While a big pod has its grace period, for a soft threshold or a taint, another leaks. */
   #leakBehindBigPod(): void {
-    const { random, time, sight } = this.#parts;
+    const { random, time, sight, kubelet } = this.#parts;
     sight.isTainted = true;
-    const big = this.#somePod(isLongInGoing);
+    const big = kubelet.startExposed({ priority: -3, tolerates: false });
     this.#take(big, (this.#thresholdBytes('soft') + this.#thresholdBytes('hard')) / 2n);
     time.in(random.whole(4, 8) * 1000, () => {
       sight.isTainted = false;
-      this.#leak(this.#somePod((one) => one !== big));
+      this.#leak(kubelet.startExposed({ priority: -2, tolerates: true }), SLOW);
     });
   }
 
@@ -102,11 +132,11 @@ export class MemoryWorld {
   }
 
   #drainBigPod(): void {
-    const big = this.#somePod(isLongInGoing);
+    const big = this.#parts.kubelet.startExposed({ priority: -2, tolerates: true });
     const pod = this.#parts.kubelet.pods.find(({ name }) => name === big?.pod.name);
     if (pod === undefined) return;
     this.#parts.kubelet.delete(pod, pod.terminationGracePeriodSeconds ?? 30, false);
-    this.#leak(big);
+    this.#leak(big, SLOW);
   }
 
   #crashWithTmpfs(): void {
@@ -148,13 +178,14 @@ export class MemoryWorld {
     time.in(45_000, () => {
       kubelet.isAway = false;
     });
-    this.#bloat();
+    this.#take(this.#somePod(), this.#thresholdBytes('hard') / 4n);
   }
 
   #resizeNode(): void {
     this.#calm();
     this.#kernel.totalBytes = BigInt(this.#parts.random.whole(3, 7)) * GI;
     this.#parts.count('node resized');
+    this.#take(this.#somePod(), BigInt(this.#parts.random.pick([60, 1000]) ?? 0) * MI);
   }
 
   /** A pod takes memory until so much is left, as far as its limit allows. */
@@ -175,14 +206,8 @@ export class MemoryWorld {
     return threshold === undefined ? 0n : (amountIn(threshold.value, this.#kernel.totalBytes) / MI) * MI;
   }
 
-  /** One that runs, and of that kind if there is any. */
-  #somePod(isOfKind: (cgroup: SimCgroup) => boolean = () => true): SimCgroup | undefined {
+  #somePod(): SimCgroup | undefined {
     const { random, node } = this.#parts;
-    const running = node.cgroups.filter(({ containerRuns }) => containerRuns);
-    return random.pick(running.filter(isOfKind)) ?? random.pick(running);
+    return random.pick(node.cgroups.filter(({ containerRuns }) => containerRuns));
   }
-}
-
-function isLongInGoing({ pod, temper }: SimCgroup): boolean {
-  return temper === 'stubborn' && (pod.terminationGracePeriodSeconds ?? 30) >= 30;
 }

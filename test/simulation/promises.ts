@@ -57,6 +57,8 @@ export class Promises {
   readonly #cutNow = new Set<string>();
   readonly #ended = new Map<string, Ended>();
   readonly #running = new Map<string, EvictionTarget>();
+  /** Those that only wait for the kubelet, since the freezer has killed their containers. */
+  readonly #killed = new WeakSet<EvictionTarget>();
   readonly #noEviction = new Map<string, string>();
   readonly #conditions = new Set<string>();
   #blindTicks = 0;
@@ -132,8 +134,12 @@ export class Promises {
     this.#look();
     this.#begunInTick += 1;
     if (this.#begunInTick > 1) this.#break('two evictions are begun in one tick');
-    const { gracePeriodSeconds: beforeSeconds } = this.#running.get(name) ?? {};
-    if (beforeSeconds !== undefined && beforeSeconds <= call.target.gracePeriodSeconds)
+    const before = this.#running.get(name);
+    if (
+      before !== undefined &&
+      !this.#killed.has(before) &&
+      before.gracePeriodSeconds <= call.target.gracePeriodSeconds
+    )
       this.#break(`${name} is told to go while that goes on already`);
     this.#breakAll(faultsOfBeginning(call, this.#witness));
     this.#book?.begun(call, evictor);
@@ -163,6 +169,14 @@ export class Promises {
     if (target?.place?.inode !== cgroup.inode) {
       this.#break(`${what} reached ${cgroup.cgroup} with inode ${cgroup.inode}, which nobody decided on`);
     }
+  }
+
+  /** The freezer kills a pod's containers. Whatever runs there later can be evicted anew. */
+  killed({ pod }: SimCgroup): void {
+    const target = this.#running.get(nameOf(pod));
+    if (target !== undefined) this.#killed.add(target);
+    this.#witness.told.delete(nameOf(pod));
+    this.#parts.helping.progresses();
   }
 
   /** The tick is over. */

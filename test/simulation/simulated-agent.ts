@@ -40,7 +40,6 @@ import { Killed, type Lifeline, SimClock, type SimTime } from '../fakes/simulati
 import type { Freezing } from './freezing.ts';
 import type { Helping } from './helping.ts';
 import type { LimitPromises } from './limit-promises.ts';
-import { nameOf } from './pod-rules.ts';
 import { Promises } from './promises.ts';
 import type { SimSettings } from './settings.ts';
 import { eventLine, type Story, tickLine } from './story.ts';
@@ -311,9 +310,7 @@ export class SimulatedAgent {
     const control = this.#control((cgroup, what) => {
       count(what === 'cgroup.freeze 1' ? 'freezes' : `freezer ${what}`);
       freezing.touched(cgroup, what, this.#settings);
-      if (what !== 'cgroup.kill 1') return;
-      this.#parts.helping.progresses();
-      this.#parts.witness.told.delete(nameOf(cgroup.pod));
+      if (what === 'cgroup.kill 1') this.promises.killed(cgroup);
     });
     return new CgroupFreezer({
       control: () => control,

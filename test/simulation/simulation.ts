@@ -156,24 +156,22 @@ class Simulation {
     const { mishaps, jumps } = this.#world;
     this.#time.in(random.whole(1, 20) * 100, () => {
       if (this.#memoryWorld === undefined) this.#befall([...mishaps, ...jumps]);
-      else if (random.chance(0.2)) this.#befall(mishaps);
-      else if (random.chance(0.05)) this.#happen(this.#memoryWorld.happenings);
+      else if (!this.#memoryWorld.isQuiet) {
+        if (random.chance(0.1)) this.#memoryWorld.step(this.#settings);
+        else if (random.chance(0.6)) this.#befall(mishaps);
+      }
       this.#kernel?.settle();
       this.#goOn();
     });
   }
 
-  #happen(happenings: Happenings): void {
-    this.#random.weighted(happenings, () => undefined)();
-  }
-
   /** One of these happens to the node, and now and then something to the agent. */
   #befall(happenings: Happenings): void {
     const random = this.#random;
-    this.#happen(happenings);
+    random.weighted(happenings, () => undefined)();
     if (random.chance(0.7)) this.#world.publish();
     if (random.chance(0.04)) this.#limitWorld.step();
-    if (random.chance(this.#kernel === undefined ? 0.02 : 0.06)) this.#reconfigure();
+    if (random.chance(this.#kernel === undefined ? 0.02 : 0.08)) this.#reconfigure();
     if (random.chance(0.02)) this.#witness.storeFails = !this.#witness.storeFails && random.chance(0.3);
     if (random.chance(KILL_CHANCE)) this.#lifeline.stepsLeft = random.whole(1, STEPS_TO_LIVE);
     if (random.chance(0.003)) this.#end();

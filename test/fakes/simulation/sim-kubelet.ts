@@ -1,6 +1,6 @@
 import type { Pod } from '../../../agent/model/pod.ts';
 import { ENDS_AFTER_MS, type SimCgroup, type SimNode } from './sim-node.ts';
-import { randomInside, randomPod } from './sim-pods.ts';
+import { exposedPod, randomInside, randomPod } from './sim-pods.ts';
 import type { SimRandom } from './sim-random.ts';
 import type { SimVisibility } from './sim-reader.ts';
 import type { SimTime } from './sim-time.ts';
@@ -58,6 +58,21 @@ export class SimKubelet {
     const pod = randomPod(random, this.#serial);
     this.pods = [...this.pods, pod];
     if (random.chance(0.95)) this.run(pod);
+  }
+
+  /** Starts a pod that is early in line and ignores SIGTERM, in place of the oldest one if the node is full. */
+  startExposed(traits: Parameters<typeof exposedPod>[1]): SimCgroup | undefined {
+    const [oldest] = this.pods;
+    if (oldest !== undefined && this.pods.length >= MOST_PODS) this.#end(oldest, false);
+    this.#serial += 1;
+    const pod = exposedPod(this.#serial, traits);
+    this.pods = [...this.pods, pod];
+    this.publish();
+    return this.#parts.node.make(pod, {
+      ...randomInside(this.#parts.random),
+      temper: 'stubborn',
+      isMeasured: true,
+    });
   }
 
   /** Runs a pod in a new cgroup. */

@@ -103,6 +103,31 @@ export function randomPod(random: SimRandom, serial: number, name = `p${serial}`
   });
 }
 
+/** A pod that nothing protects and that is early in line, with a long grace period. */
+export function exposedPod(
+  serial: number,
+  {
+    priority,
+    limit,
+    tolerates,
+  }: { readonly priority: number; readonly limit?: string; readonly tolerates: boolean },
+): Pod {
+  const ownerReferences = [{ kind: 'ReplicaSet', name: `owner${serial}`, controller: true }];
+  return podOf({
+    metadata: { name: `p${serial}`, namespace: 'n1', uid: `u${serial}`, ownerReferences },
+    spec: {
+      priority,
+      tolerations: tolerates ? [{ operator: 'Exists' }] : [],
+      containers: [container('main', { memory: '64Mi' }, limit === undefined ? {} : { memory: limit })],
+      terminationGracePeriodSeconds: 600,
+    },
+    status: {
+      phase: 'Running',
+      containerStatuses: [{ name: 'main', containerID: `containerd://c${serial}` }],
+    },
+  });
+}
+
 function annotationsOf(standing: Standing, uid: string): Readonly<Record<string, string>> {
   if (standing === 'static') return { 'kubernetes.io/config.source': 'file' };
   if (standing === 'mirror') return { 'kubernetes.io/config.mirror': uid, 'kubernetes.io/config.hash': uid };
