@@ -148,6 +148,8 @@ export interface OverviewEviction {
   readonly cause: string;
   /** That of its audit record, or `evicting` while there is none. */
   readonly outcome: string;
+  /** The kernel's OOM killer was first. */
+  readonly oomKilled?: boolean | undefined;
 }
 
 export interface OverviewWrite {

@@ -8,6 +8,7 @@ import { aligned, cut, type Line, type Style, text, widthOf } from './lines.ts';
 const OUTCOMES: ReadonlyMap<string, readonly [string, Style]> = new Map([
   ['evicting', ['evicting', 'red']],
   ['gone', ['evicted', 'red']],
+  ['oom-killed', ['OOM-killed first', 'red']],
   ['dry-run', ['would evict', 'cyan']],
   ['refused', ['eviction refused', 'yellow']],
   ['still-there', ['eviction overdue', 'yellow']],
@@ -27,7 +28,12 @@ export function recentLines(
   if (recent === null) return [text(' unknown: there is no audit log that can be read', 'dim')];
   const evictions = recent.evictions.slice(0, Math.max(1, count - Math.min(1, recent.writes.length)));
   const actions = [
-    ...evictions.map((one) => ({ ...one, target: one.pod, detail: `for ${one.cause}` })),
+    ...evictions.map((one) => ({
+      ...one,
+      outcome: one.oomKilled === true ? 'oom-killed' : one.outcome,
+      target: one.pod,
+      detail: `for ${one.cause}`,
+    })),
     ...recent.writes.map((one) => ({
       ...one,
       detail: `${one.file} ${fileValueText(one.file, one.from, bytesText)} -> ${fileValueText(one.file, one.to, bytesText)}`,

@@ -63,9 +63,9 @@ function withForecast(
 function addRecord(evictions: RecordedEviction[], record: RecordedEviction): void {
   const last = evictions.at(-1);
   const isOpen = last?.uid === record.uid && (last.outcome === undefined || last.handedOver === true);
-  const { outcome, why, handedOver, graceGrantedMs } = record;
+  const { outcome, why, handedOver, graceGrantedMs, oomKilled } = record;
   if (!isOpen || outcome === undefined || outcome === 'dry-run') evictions.push(record);
-  else evictions[evictions.length - 1] = { ...last, outcome, why, handedOver, graceGrantedMs };
+  else evictions[evictions.length - 1] = { ...last, outcome, why, handedOver, graceGrantedMs, oomKilled };
 }
 
 function parsedOrUndefined(line: string): unknown {

@@ -71,7 +71,14 @@ const agent = z.object({
   evictions: z.enum(['on', 'dry', 'off']),
   evictionsBecause: text.nullable(),
 });
-const eviction = z.object({ atMs: time, pod: text, uid: text.nullable(), cause: text, outcome: text });
+const eviction = z.object({
+  atMs: time,
+  pod: text,
+  uid: text.nullable(),
+  cause: text,
+  outcome: text,
+  oomKilled: z.boolean().optional(),
+});
 const write = z.object({ atMs: time, target: text, file: text, from: limit, to: limit, outcome: text });
 
 const overviewSchema = z.object({

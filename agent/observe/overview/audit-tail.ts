@@ -73,6 +73,7 @@ export class AuditTail {
 interface AuditFields {
   readonly atMs: number;
   readonly text: (...path: readonly string[]) => string | undefined;
+  readonly isTrue: (key: string) => boolean;
 }
 
 function fieldsOf(line: string): AuditFields | undefined {
@@ -80,7 +81,8 @@ function fieldsOf(line: string): AuditFields | undefined {
   const text: AuditFields['text'] = (...path) =>
     asString(path.reduce((value, key) => valueAt(asRecord(value), key), record));
   const atMs = Date.parse(text('time') ?? '');
-  return Number.isNaN(atMs) ? undefined : { atMs, text };
+  const isTrue = (key: string): boolean => valueAt(asRecord(record), key) === true;
+  return Number.isNaN(atMs) ? undefined : { atMs, text, isTrue };
 }
 
 function evictionOf(line: string): OverviewEviction | undefined {
@@ -93,6 +95,7 @@ function evictionOf(line: string): OverviewEviction | undefined {
     uid: text('uid') ?? null,
     cause: text('signal') ?? ['taint', text('taint', 'key')].join(' '),
     outcome: text('outcome') ?? 'evicting',
+    ...(fields.isTrue('oomKilled') ? { oomKilled: true } : {}),
   };
 }
 

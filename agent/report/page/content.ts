@@ -19,14 +19,16 @@ export function evictionDecision(
     pod,
     cause,
     outcome,
+    oomKilled,
     insteadOf,
   }: Omit<OverviewEviction, 'uid'> & { readonly insteadOf?: string | undefined },
   report?: string,
 ): PageDecision {
   const instead = insteadOf === undefined ? '' : `, instead of ${insteadOf}`;
+  const what = oomKilled === true ? 'was OOM-killed during its eviction' : OUTCOMES.get(outcome);
   return {
     atMs,
-    text: `${OUTCOMES.get(outcome) ?? `could not be evicted (${outcome})`} for ${cause}${instead}`,
+    text: `${what ?? `could not be evicted (${outcome})`} for ${cause}${instead}`,
     eviction: report === undefined ? { pod } : { pod, report },
   };
 }

@@ -34,7 +34,7 @@ export class DecisionRecorder {
       this.evictions.delete(podKey(pod));
       this.evictions.set(podKey(pod), {
         ...(event.kind === 'eviction'
-          ? { atMs: wallMs - event.tookMs, outcome: event.outcome.kind }
+          ? { atMs: wallMs - event.tookMs, outcome: event.outcome.kind, oomKilled: event.isOomKilled }
           : { atMs: wallMs, outcome: 'evicting' }),
         pod: podName(pod),
         uid: pod.uid ?? null,

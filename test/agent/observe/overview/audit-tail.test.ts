@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import type { AgentEvent } from '../../../../agent/model/agent-event.ts';
+import { readAuditEvictions } from '../../../../agent/observe/audit/audit-evictions.ts';
 import { AuditTail } from '../../../../agent/observe/overview/audit-tail.ts';
 import { auditRecord } from '../../../../agent/report/audit/audit-record.ts';
 import { jsonText } from '../../../../agent/text/json-text.ts';
@@ -54,6 +55,18 @@ it('follows the log through junk, many writes, a half-written line and a rotatio
   expect((await after(gone.slice(90)))?.evictions).toMatchObject([{ outcome: 'gone' }]);
   renameSync(file, `${file}.1`);
   expect((await after(write(3)))?.writes.slice(0, 3).map(({ to }) => to)).toEqual([3, 2, 1]);
+});
+
+it('keeps it that the kernel was first, for top and for the report', async () => {
+  const file = join(directory, 'struck.jsonl');
+  const outcome = { kind: 'gone' } as const;
+  appendFileSync(file, line({ kind: 'evicting', ...started }));
+  appendFileSync(
+    file,
+    line({ kind: 'eviction', ...started, outcome, reactionMs: 1, tookMs: 1, isOomKilled: true }),
+  );
+  expect((await new AuditTail().read(file, pause))?.evictions).toMatchObject([{ oomKilled: true }]);
+  expect((await readAuditEvictions(file, 'shop/cache')).evictions).toMatchObject([{ oomKilled: true }]);
 });
 
 it.each(['missing', '.'])('knows nothing of a log that is no regular file: %s', async (name) => {
