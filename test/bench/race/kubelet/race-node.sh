@@ -9,6 +9,7 @@ notes=/run/race pods=/sys/fs/cgroup/kubepods.slice audit=/var/lib/nodeqos/audit.
 prepare() {
   mkdir $notes
   mkfifo $notes/.go
+  systemd-run --quiet --property=StandardError=append:/run/hooks busybox httpd -f -vv -p 127.0.0.1:8080 -h $notes
   # Free pages on per-CPU lists are missing from MemAvailable: tens of MiB after a kill, which would shift the next start.
   echo 1000 >/proc/sys/vm/percpu_pagelist_high_fraction
   # The host provides a page when it is first written, which would slow the first leaks down.
@@ -71,6 +72,7 @@ evidence() {
     while read -r line; do echo "note ${file##*/} $line"; done <"$file"
   done
   rm -f "$notes"/*
+  sed -n 's|.* url:/\(.*\)|note \1 preStop|p' /run/hooks && : >/run/hooks
   [[ ! -e $audit ]] || { sed 's/^/record /' $audit && : >$audit; }
   for file in /var/log/pods/nodeqos_*/*/*.log; do sed -E 's/^\S+ \S+ \S+/log/' "$file" && : >"$file"; done
 }

@@ -22,8 +22,7 @@ export interface Story {
   readonly timeoutMs: number;
   readonly owner?: 'Deployment' | 'Job';
   readonly hasBudget?: true;
-  /** A preStop hook that takes this long. */
-  readonly preStopSeconds?: number;
+  readonly preStop?: 'quick' | 'long';
   /** What has to hold as well. */
   readonly also?: 'SIGTERM and preStop' | 'DisruptionTarget' | 'frozen once';
   /** Runs of `protect`, where they are more than those of the others. */
@@ -55,10 +54,10 @@ export const STORIES = {
     ...STEADY,
     pods: [{ ...LEAKER, kind: 'leak', mibPerSecond: 10, heldMib: 128 }],
     leadMib: 40,
-    preStopSeconds: 0,
+    preStop: 'quick',
     also: 'SIGTERM and preStop',
   },
-  'pre-stop': { ...STEADY, preStopSeconds: 20 },
+  'pre-stop': { ...STEADY, preStop: 'long' },
   several: { ...STEADY, pods: [1, 2, 3].map((n) => ({ ...LEAKER, name: `leaker-${n}` })), leadMib: 600 },
   deployment: { ...STEADY, owner: 'Deployment' },
   job: { ...STEADY, owner: 'Job', also: 'DisruptionTarget' },

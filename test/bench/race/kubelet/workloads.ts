@@ -11,7 +11,7 @@ export const REPLICA_SETS = '/apis/apps/v1/namespaces/default/replicasets';
 export const JOBS = '/apis/batch/v1/namespaces/default/jobs';
 export const BUDGETS = '/apis/policy/v1/namespaces/default/poddisruptionbudgets';
 
-type Setting = Pick<Story, 'owner' | 'hasBudget' | 'preStopSeconds'>;
+type Setting = Pick<Story, 'owner' | 'hasBudget' | 'preStop'>;
 
 /** The objects that make up a pod of a story, each with the path that it is created at. */
 export function objectsOf(plan: PodPlan, setting: Setting = {}): readonly (readonly [string, object])[] {
@@ -28,9 +28,13 @@ export function objectsOf(plan: PodPlan, setting: Setting = {}): readonly (reado
   return [[DEPLOYMENTS, { metadata, spec: { selector, template } }], ...(setting.hasBudget ? [budget] : [])];
 }
 
-function podSpec(plan: PodPlan, { owner, preStopSeconds }: Setting): object {
+function podSpec(plan: PodPlan, { owner, preStop }: Setting): object {
   const shell = (script: string): readonly string[] => ['/bin/busybox', 'sh', '-ec', script];
-  const preStop = { exec: { command: shell(`echo preStop >>${NOTES}/$POD; sleep ${preStopSeconds ?? 0}`) } };
+  const hooks = {
+    // A web server of the node notes it. To start a process in a container can take this machine all of the second that a hook has.
+    quick: { httpGet: { host: '127.0.0.1', port: 8080, path: `/${plan.name}` } },
+    long: { exec: { command: shell('sleep 20') } },
+  };
   const container = {
     name: 'main',
     image: 'localhost/busybox:1',
@@ -38,7 +42,7 @@ function podSpec(plan: PodPlan, { owner, preStopSeconds }: Setting): object {
     command: shell(`exec /loads container ${loadArguments(plan).join(' ')} <>${NOTES}/.go >>${NOTES}/$POD`),
     env: [{ name: 'POD', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } }],
     resources: resourcesOf(plan),
-    lifecycle: preStopSeconds === undefined ? undefined : { preStop },
+    lifecycle: preStop === undefined ? undefined : { preStop: hooks[preStop] },
     volumeMounts: [
       { name: 'loads', mountPath: '/loads', readOnly: true },
       { name: 'notes', mountPath: NOTES },
