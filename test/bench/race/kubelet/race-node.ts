@@ -101,10 +101,9 @@ export class RaceNode {
   async #installChart(image: string): Promise<void> {
     const { api, folder } = this.#plane;
     await this.#node.machine.succeed(`ctr -n k8s.io images import /app/${basename(image)}`);
-    await this.#plane.kubectl('apply', '-f', 'systemd/kustomize/base/namespace.yaml');
     // A machine that broke has left its release and its agent behind.
     await api.send('DELETE', `${AGENTS}?gracePeriodSeconds=0`);
-    const values = ['--set', 'profile=protect', '--set', 'mode=enforce'];
+    const values = ['--create-namespace', '--set', 'profile=protect', '--set', 'mode=enforce'];
     await helm(folder, 'upgrade', '--install', 'nodeqos', CHART, '-n', 'nodeqos', ...values);
     await this.#node.until('the agent is ready', async () =>
       (await api.list<RacePod>(AGENTS)).some(isRunning),
