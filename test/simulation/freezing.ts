@@ -40,7 +40,8 @@ export class Freezing {
       const why = whyNot({ ...pod, terminating: false }, settings.policy);
       if (why !== undefined) fault(why);
       if (!this.records.has(inode)) fault('no record says so');
-    } else if (!kubelet.deletions.has(pod.name)) fault('the API server has not accepted its eviction');
+    } else if (kubelet.deletions.has(pod.name)) kubelet.noticeKill(pod);
+    else fault('the API server has not accepted its eviction');
   }
 
   /** At each tick: whoever froze a pod, this process or one that was killed, it has been thawed in time. */

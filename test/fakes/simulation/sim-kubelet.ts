@@ -114,6 +114,17 @@ export class SimKubelet {
     time.in(endsMs + random.whole(0, 5) * 100, end);
   }
 
+  /** The containers of a pod are being killed: if it is being deleted, the rest of its grace period is not waited for. */
+  noticeKill(pod: Pod): void {
+    const { node, time } = this.#parts;
+    time.in(1500, () => {
+      const deletion = this.deletions.get(pod.name);
+      if (deletion === undefined || node.of(pod)?.containerRuns !== false) return;
+      if (this.isAway) this.noticeKill(pod);
+      else this.#end(pod, deletion.isEviction);
+    });
+  }
+
   /** Owners notice at last what has ended, and start others. */
   tidy(): void {
     const { node } = this.#parts;
