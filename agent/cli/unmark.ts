@@ -21,6 +21,7 @@ export const unmarkCommand = defineCommand({
       ...CONFIGURATION_OPTIONS.config,
       describe: 'nodeqos configuration file [default: /etc/nodeqos/nodeqos.yaml if present]',
     },
+    profile: CONFIGURATION_OPTIONS.profile,
     ...OUTPUT_OPTIONS,
   },
   run: async (args, io) => {

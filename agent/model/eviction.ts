@@ -177,7 +177,7 @@ export interface ThresholdStatus {
 
 /** The safety limits: those of `eviction.limits`, and the stop file. */
 export const EVICTION_LIMITS = ['perMinute', 'perHour', 'perOwner', 'stopFile'] as const;
-export type EvictionLimit = (typeof EVICTION_LIMITS)[number];
+type EvictionLimit = (typeof EVICTION_LIMITS)[number];
 
 /** An eviction as it counts towards the limits. */
 export interface RecentEviction {

@@ -105,7 +105,7 @@ describe('over the wire, the API evictor', () => {
   it('deletes with the same grace and the same UID, where the operator says so', async () => {
     evictions.budgets.push({ name: 'b', needed: 2, healthy: 2, pods: ['shop/cache'] });
     expect(await evicted({ budgetRefused: 'delete' }, 20)).toEqual({ kind: 'gone' });
-    expect(writes()).toEqual([`POST ${POD}/eviction`, `DELETE ${POD}`]);
+    expect(writes()).toEqual([`POST ${POD}/eviction`, `PATCH ${POD}/status`, `DELETE ${POD}`]);
     expect(evictions.told).toEqual([
       { pod: 'shop/cache', uid: 'u1', way: 'deleted', gracePeriodSeconds: 20 },
     ]);

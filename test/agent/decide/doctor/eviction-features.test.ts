@@ -217,7 +217,7 @@ describe('what of evictions will work', () => {
         kubelet: { alive: ALIVE },
         own: { settings: settings(ACT.replace(', evictor: cri', '')), podsSource: 'dir:/manifests' },
       },
-      'no: process 812 is a kubelet, and eviction.alongsideKubelet is act: that needs an evictor other than cgroup, since the kubelet restarts what is killed behind its back',
+      'no: process 812 is a kubelet, and eviction.alongsideKubelet is act: that needs an evictor other than cgroup, since the kubelet restarts what is killed behind its back; set pods.source: api',
     ],
     [
       'alone with pods of an API without credentials',
