@@ -112,7 +112,7 @@ async function agreedAnswer(node: RandomNode, place: Workplace): Promise<Answer>
     const { next } = await ask('rank', '--root', root);
     expect(next, 'rank').toMatchObject({
       pod: null,
-      reason: expect.stringMatching(/stale-pod-list|page-cache/),
+      reason: expect.stringMatching(/stale-pod-list|page-cache/) as unknown,
     });
     return { signal: next.signal, reason: 'stale-pod-list' };
   }

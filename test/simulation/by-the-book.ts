@@ -110,7 +110,7 @@ export class ByTheBook {
       this.#same('usage is read', seen.usage !== undefined, true);
     const [order] = decision.evictions;
     const stands = victim !== undefined && this.#standsAgain(victim, tick);
-    const wanted = stands === true && victim !== undefined ? whoGoes(victim.pod, victim.cause) : 'nobody';
+    const wanted = stands === true ? whoGoes(victim.pod, victim.cause) : 'nobody';
     if (!isOpen && stands !== undefined)
       this.#same('who goes', order === undefined ? 'nobody' : whoGoes(order.pod, causeOf(order)), wanted);
     this.#same('pending releases', pending.map(nameOf).sort(), [...this.#reference.pending.keys()].sort());

@@ -64,8 +64,9 @@ describe("the variables of the agent's pod", () => {
   };
   const optionsOf = async (line: string) => {
     const io = Object.assign(new RecordingIo(), { env });
-    const { args } = await parseArguments(line.split(' '), await allCommands(), io);
-    return [args.cgroupRoot, args.kubeletConfig, args.stats].filter((value) => value !== undefined);
+    const invocation = await parseArguments(line.split(' '), await allCommands(), io);
+    const args: Record<string, unknown> = { ...invocation?.args };
+    return [args['cgroupRoot'], args['kubeletConfig'], args['stats']].filter((value) => value !== undefined);
   };
 
   it.each([

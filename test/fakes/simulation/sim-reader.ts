@@ -35,7 +35,7 @@ export class SimVisibility {
 }
 
 /** One reading of the signals. */
-export interface Look {
+interface Look {
   readonly look: SignalObservation;
   readonly atMs: number;
   readonly truth: ReadonlyMap<Signal, Truth>;

@@ -2,16 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { createApiEvictor } from '../../../../agent/act/eviction/evict-api.ts';
 import type { ApiAnswer } from '../../../../agent/peers/api/api-client.ts';
 import type { PlainRecord } from '../../../../config/text/plain-value.ts';
-import {
-  BUDGET,
-  BUSY,
-  DYING,
-  GONE,
-  POD,
-  play,
-  TOLD,
-  there,
-} from '../../../fakes/api-server/played-eviction.ts';
+import { BUSY, DYING, GONE, POD, play, TOLD, there } from '../../../fakes/api-server/played-eviction.ts';
 import {
   answered,
   noAnswer,

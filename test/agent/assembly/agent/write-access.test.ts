@@ -95,6 +95,8 @@ it('writes no planned limit while another process holds the lock that was remove
   await hold.ensure('enforce');
   expect(hold.limits).toBeUndefined();
   expect(hold.control).toBeDefined();
-  const sentence = expect.stringMatching(/without the lock, except to relieve or restore a memory\.high$/);
+  const sentence: unknown = expect.stringMatching(
+    /without the lock, except to relieve or restore a memory\.high$/,
+  );
   expect(events.at(-1)).toMatchObject({ kind: 'trouble', part: 'lock', over: false, sentence });
 });

@@ -68,14 +68,28 @@ describe('a pod that a killed agent left frozen', () => {
   });
 
   it.each<[string, number, () => void]>([
-    ['the journal is damaged', 65, () => writeFileSync(join(node.state, 'journal.jsonl'), 'damaged\n{}\n')],
-    ['nodeqos.yaml has a mistake', 65, () => node.write({ 'etc/nodeqos/nodeqos.yaml': 'mode: [' })],
+    [
+      'the journal is damaged',
+      65,
+      () => {
+        writeFileSync(join(node.state, 'journal.jsonl'), 'damaged\n{}\n');
+      },
+    ],
+    [
+      'nodeqos.yaml has a mistake',
+      65,
+      () => {
+        node.write({ 'etc/nodeqos/nodeqos.yaml': 'mode: [' });
+      },
+    ],
     [
       'a hung agent holds the lock',
       75,
       () => {
         const lock = acquireLock(node.state, 'run', 0);
-        onTestFinished(() => (lock.kind === 'held' ? lock.release() : undefined));
+        onTestFinished(() => {
+          lock.kind === 'held' ? lock.release() : undefined;
+        });
       },
     ],
   ])('is thawed although %s', async (_, status, arrange) => {

@@ -64,10 +64,12 @@ async function requests(events = 1): Promise<readonly object[]> {
 }
 
 describe('an eviction that begins', () => {
-  const begin = (order, evictor = 'api', mode = 'enforce') =>
+  const begin = (order: EvictionOrder, evictor = 'api', mode = 'enforce') =>
     void sink.event({ event: { kind: 'evicting', order, evictor }, mode, wallMs: WALL_MS });
-  const sent = async (count) =>
-    (await requests(count)).map(({ body }) => [body.reason, body.involvedObject.kind]);
+  const sent = async (count: number) =>
+    ((await requests(count)) as { body: { reason: string; involvedObject: { kind: string } } }[]).map(
+      ({ body }) => [body.reason, body.involvedObject.kind],
+    );
   const job = {
     controllerApiVersion: 'batch/v1',
     controllerKind: 'Job',
@@ -107,7 +109,7 @@ describe('an eviction that begins', () => {
 });
 
 describe('an eviction', () => {
-  const ended = (more) =>
+  const ended = (more: object) =>
     void sink.event({
       event: { kind: 'eviction', order: ORDER, evictor: 'api', outcome: { kind: 'gone' }, ...more },
       mode: 'enforce',
@@ -117,7 +119,7 @@ describe('an eviction', () => {
   it('says that nodeqos froze and killed the pod', async () => {
     ended({ enforced: { frozenMs: 80.4, killed: { because: 'running-out', graceMs: 0 } } });
     const annotations = { 'nodeqos.dev/frozen': '80ms', 'nodeqos.dev/killed': 'running-out' };
-    const message = expect.stringMatching(
+    const message: unknown = expect.stringMatching(
       /^The node was low on resource: memory. nodeqos killed its containers/,
     );
     expect(await requests()).toMatchObject([
@@ -127,7 +129,7 @@ describe('an eviction', () => {
 
   it('does not claim a pod that the kernel killed first', async () => {
     ended({ isOomKilled: true });
-    const message = expect.stringContaining('OOM killer struck');
+    const message: unknown = expect.stringContaining('OOM killer struck');
     expect(await requests()).toMatchObject([{ body: { reason: 'EvictionFailed', message } }]);
   });
 

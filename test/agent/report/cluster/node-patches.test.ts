@@ -25,7 +25,8 @@ function record(
 }
 
 const NO_HISTORY = { unseen: new Map(), lastMet: new Map() };
-const desiredConditions = (tick, history) => desiredWith(tick, history, 300_000);
+const desiredConditions = (tick: TickRecord, history: Parameters<typeof desiredWith>[1]) =>
+  desiredWith(tick, history, 300_000);
 
 describe('what the Node should say', () => {
   it('is the status of each condition that has thresholds', () => {

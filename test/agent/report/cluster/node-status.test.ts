@@ -302,10 +302,7 @@ describe('the Node', () => {
 });
 
 describe('the taint after a shortage', () => {
-  const own = () =>
-    found()
-      .taints.slice(OTHERS.length)
-      .map(({ effect }) => effect);
+  const own = () => (found().taints as { effect: string }[]).slice(OTHERS.length).map(({ effect }) => effect);
   const shortage = async (mode = 'enforce') => {
     const record = recordOf(['MemoryPressure'], { mode });
     const thresholds = [{ threshold: MEMORY_HARD, met: true }];
@@ -381,7 +378,9 @@ describe('unmarking', () => {
   it('names the permission that it lacks', async () => {
     await tick(['MemoryPressure']);
     server.forbidden.add('patch nodes');
-    expect(await unmark()).toEqual([{ name: 'node-1', error: expect.stringContaining('"patch" on nodes') }]);
+    expect(await unmark()).toEqual([
+      { name: 'node-1', error: expect.stringContaining('"patch" on nodes') as unknown },
+    ]);
     server.forbidden.add('list nodes');
     await expect(unmark()).rejects.toThrow('"list" on nodes');
   });

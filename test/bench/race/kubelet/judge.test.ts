@@ -2,13 +2,13 @@ import { describe, expect, it } from 'vitest';
 import { measure } from './evidence.ts';
 import { holdsAlso, remainingEntries, resultTable, verdict } from './judge.ts';
 
-const pod = (name, status = {}) => ({
+const pod = (name: string, status = {}) => ({
   metadata: { name, uid: `${name}-uid` },
   status: { phase: 'Running', ...status },
 });
-const exited = (name, exitCode) =>
+const exited = (name: string, exitCode: number) =>
   pod(name, { containerStatuses: [{ state: {}, lastState: { terminated: { exitCode } } }] });
-const request = (name, status) => ({ name, status, atMs: 1000, answeredMs: 1040 });
+const request = (name: string, status: number) => ({ name, status, atMs: 1000, answeredMs: 1040 });
 const oomKill = (name) => `oom /kubepods.slice/kubepods-pod${name}_uid.slice/main.scope,task=loads\n`;
 
 const BYSTANDER = pod('bystander');
@@ -24,7 +24,7 @@ const REFUSED = {
 };
 
 /** Unless stated, nodeqos freezes and evicts the leaker. */
-function run(story, evidence = {}, more = {}) {
+function run(story: string, evidence = {}, more = {}) {
   const all = {
     contestant: 'protect',
     actors: [pod('leaker')],
@@ -93,7 +93,7 @@ describe('the race beside a kubelet', () => {
 
   it('repeats an invalid run, and never a lost one', () => {
     const results = [run('near-miss'), run('near-miss', AT_REST, { seed: 2 })];
-    const seeds = (contestant, story) =>
+    const seeds = (contestant: string, story: string) =>
       remainingEntries({ contestant, stories: [story], runs: undefined }, results).map(({ seed }) => seed);
     expect(seeds('protect', 'near-miss')).toEqual([2, 3]);
     expect([seeds('protect', 'steady').length, seeds('kubelet', 'steady').length]).toEqual([20, 3]);
