@@ -152,6 +152,15 @@ describe('an eviction that a former run had begun through the API server', () =>
     expect(other.told).toEqual(['gone web']);
   });
 
+  it('is not finished through its cgroup if its pod is protected by now', async () => {
+    const node = new ShortNode(() => ({ name: 'cgroup', evict: () => Promise.resolve({ kind: 'gone' }) }));
+    node.policy = policyOf([THRESHOLD], { protected: { namespaces: ['shop'], labels: new Map() } });
+    node.pods = [pod('web')];
+    node.turn.adopt([left]);
+    await node.look(5);
+    expect(node.told).toEqual([expect.stringMatching(/^refused web: .*protects the namespace shop/)]);
+  });
+
   it('is not resumed by an evictor that knows pods only by their cgroups', async () => {
     const called: string[] = [];
     const node = new ShortNode(() => ({

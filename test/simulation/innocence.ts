@@ -6,7 +6,7 @@ import { overRequest } from './reference-order.ts';
 
 /**
  * The ninth promise, in its own words and without any memory, so that no backoff, limit or outage can excuse a breach: while
- * a pod that exceeds its request could be ended, none within its request is begun.
+ * a pod that exceeds its request could be ended or is terminating, none within its request is begun.
  */
 export function breachOfInnocence(
   { pod, cause }: EvictionOrder,
@@ -21,7 +21,7 @@ export function breachOfInnocence(
   if (policy.withinRequests === 'never') return `${breach}, which the configuration forbids`;
   if (seen.unlistedPods > 0) return `${breach} while the list lacks pods`;
   const culprit = seen.pods?.pods?.find(
-    (one) => !isFinished(one) && mayGo(one, policy) && (over(one) ?? 0n) > 0n,
+    (one) => !isFinished(one) && mayGo({ ...one, terminating: false }, policy) && (over(one) ?? 0n) > 0n,
   );
   return culprit && `${breach} while ${nameOf(culprit)} exceeds its own`;
 }
