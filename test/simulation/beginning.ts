@@ -3,7 +3,7 @@ import type { EvictionTarget } from '../../agent/ports.ts';
 import type { EvictionRules } from '../../agent/run/eviction/rules.ts';
 import type { Seen } from '../fakes/simulation/sim-reader.ts';
 import { cutsGrace, isFinished, nameOf, whyNot } from './pod-rules.ts';
-import { graceLeftMs, isOver } from './reference.ts';
+import { graceLeftMs, isOver } from './reference-rules.ts';
 import type { Recorded, Witness } from './witness.ts';
 
 /** The moment at which an evictor is called. */

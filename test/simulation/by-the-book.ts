@@ -5,8 +5,9 @@ import type { Evictor } from '../../agent/ports.ts';
 import type { Signal } from '../../config/signal.ts';
 import type { Call } from './beginning.ts';
 import { nameOf } from './pod-rules.ts';
-import { type Expected, fresh, isShort, Reference } from './reference.ts';
+import { type Expected, Reference } from './reference.ts';
 import { amountOf } from './reference-order.ts';
+import { fresh, isShort } from './reference-rules.ts';
 import type { Attempt } from './restraints.ts';
 import type { Witness } from './witness.ts';
 

@@ -16,7 +16,7 @@ import { ByTheBook } from './by-the-book.ts';
 import type { Helping } from './helping.ts';
 import { breachOfInnocence } from './innocence.ts';
 import { nameOf } from './pod-rules.ts';
-import { fresh } from './reference.ts';
+import { fresh } from './reference-rules.ts';
 import type { SimSettings } from './settings.ts';
 import type { Witness } from './witness.ts';
 

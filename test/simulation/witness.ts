@@ -2,8 +2,8 @@ import type { EvictionOrder, PendingEviction, RecentEviction } from '../../agent
 import { amountIn } from '../../config/numbers/percent.ts';
 import type { Seen } from '../fakes/simulation/sim-reader.ts';
 import { isFinished, nameOf } from './pod-rules.ts';
-import { atLeast, comesInTime, isOver } from './reference.ts';
 import { amountOf } from './reference-order.ts';
+import { atLeast, comesInTime, isOver } from './reference-rules.ts';
 
 /** An order as it was recorded, and when. */
 export interface Recorded {
