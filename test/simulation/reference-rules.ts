@@ -1,12 +1,13 @@
 import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
 import type { PendingEviction } from '../../agent/model/eviction.ts';
 import type { Readings, SignalReading } from '../../agent/model/node.ts';
-import type { PodUsage } from '../../agent/model/pod.ts';
+import type { Pod, PodUsage, UsageByUid } from '../../agent/model/pod.ts';
 import type { CachedPods } from '../../agent/ports.ts';
 import { amountIn } from '../../config/numbers/percent.ts';
 import type { Signal, Threshold } from '../../config/signal.ts';
+import { limitBytes } from '../fakes/simulation/sim-pods.ts';
 import { isFinished, nameOf } from './pod-rules.ts';
-import { amountOf } from './reference-order.ts';
+import { amountOf, usageOf } from './reference-order.ts';
 import { resourceOf } from './restraints.ts';
 
 // The reference's rules that need no memory.
@@ -74,4 +75,9 @@ export function stillOwed({ usage, shortage, goneAtMs }: PendingEviction, signal
   const used = amountOf(signal, usage) ?? 0n;
   if (goneAtMs === undefined || shortage?.signal !== signal) return used;
   return shortage.back >= used ? 0n : used - shortage.back;
+}
+
+export function isOverLimit(pod: Pod, usage: UsageByUid): boolean {
+  const used = usageOf(pod, usage)?.ephemeralStorageBytes;
+  return used !== undefined && used > (limitBytes(pod, 'ephemeral-storage') ?? used);
 }

@@ -11,7 +11,6 @@ import type { CachedPods } from '../../agent/ports.ts';
 import { amountIn } from '../../config/numbers/percent.ts';
 import type { NodeCondition, Signal, Threshold } from '../../config/signal.ts';
 import type { SimSignal } from '../fakes/simulation/sim-node.ts';
-import { limitBytes } from '../fakes/simulation/sim-pods.ts';
 import type { Seen } from '../fakes/simulation/sim-reader.ts';
 import { cutsGrace, isFinished, mayGo, nameOf, requestBytes } from './pod-rules.ts';
 import {
@@ -32,6 +31,7 @@ import {
   graceLeftMs,
   isOnNewList,
   isOver,
+  isOverLimit,
   isShort,
   stillOwed,
 } from './reference-rules.ts';
@@ -495,9 +495,4 @@ export class Reference {
     const lastMs = this.#samplesMs.get(signal);
     return atMs === undefined || lastMs === undefined || atMs > lastMs;
   }
-}
-
-function isOverLimit(pod: Pod, usage: UsageByUid): boolean {
-  const used = usageOf(pod, usage)?.ephemeralStorageBytes;
-  return used !== undefined && used > (limitBytes(pod, 'ephemeral-storage') ?? used);
 }
