@@ -8,6 +8,7 @@ export interface RacePod {
     readonly name: string;
     readonly uid: string;
     readonly deletionTimestamp?: string;
+    readonly deletionGracePeriodSeconds?: number;
   };
   readonly status: {
     readonly phase: string;

@@ -191,7 +191,8 @@ export class RaceNode {
   async #remove(isMeant: (pod: RacePod) => boolean): Promise<void> {
     const isGone = async (): Promise<boolean> => {
       const pods = (await this.#pods()).filter(isMeant);
-      for (const { metadata } of pods.filter((pod) => pod.metadata.deletionTimestamp === undefined))
+      // The garbage collector grants a pod its whole grace period.
+      for (const { metadata } of pods.filter((pod) => (pod.metadata.deletionGracePeriodSeconds ?? 30) > 1))
         await this.#plane.api.send(
           'DELETE',
           `${PODS}?gracePeriodSeconds=1&fieldSelector=metadata.name=${metadata.name}`,
