@@ -35,7 +35,10 @@ async function beginEvicting(story: Story): Promise<void> {
   await story.until('an eviction is begun', () => story.node.records('evicting').length > 0);
 }
 
-/** The cache exceeds its request, so it may go in the place of a hog that a budget protects. Its successor does not. */
+/**
+ * The cache exceeds its request and holds more than half of what is missing, so it may go in the place of a hog that a budget
+ * protects. Its successor does not.
+ */
 async function beginWithBudgets(
   story: Story,
   budgets: readonly string[],
@@ -43,8 +46,11 @@ async function beginWithBudgets(
 ): Promise<void> {
   await story.start({ eviction: { ...API_ONLY, backOff: '4s', ...eviction } });
   for (const name of budgets) await story.protectHog(name);
-  for (const cache of story.node.running('cache')) story.mayGo.add(cache);
-  await story.beginShortage();
+  for (const cache of story.node.running('cache')) {
+    story.mayGo.add(cache);
+    story.node.tree.grow(cache, 130);
+  }
+  await story.beginShortage(story.random.whole(20, 80));
 }
 
 describe.each(BATCHES.map((seeds) => [seeds.join(' '), seeds] as const))('seeds %s', (_, seeds) => {
@@ -96,9 +102,10 @@ describe.each(BATCHES.map((seeds) => [seeds.join(' '), seeds] as const))('seeds 
       play(cluster, seeds, (each) =>
         each(async (story) => {
           await beginWithBudgets(story, ['one'], { budgetRefused: 'retry' });
-          await story.until('one round of retries has failed', () => /asked \d+ times/.test(story.node.log));
-          const refusals = story.node.requests(EVICT).filter(({ status }) => status === 429).length;
-          await story.hogAnswered(429, refusals + 1);
+          await story.hogAnswered(429, 3);
+          expect(story.node.records('no-eviction')).toContainEqual(
+            expect.objectContaining({ reason: 'retrying' }),
+          );
           await story.removeBudgets();
           await story.hogReplaced();
         }),

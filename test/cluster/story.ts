@@ -46,12 +46,12 @@ export class Story {
   }
 
   /** The hog grows until less is left than the threshold of components/evict; only its own end makes up for that. */
-  async beginShortage(): Promise<void> {
+  async beginShortage(leftMib = this.random.whole(60, 200)): Promise<void> {
     const { node, random } = this;
     await sleep(random.whole(0, 1000));
     [this.hog = ''] = node.running('hog');
     this.mayGo.add(this.hog);
-    node.tree.grow(this.hog, node.tree.availableMib - random.whole(60, 200));
+    node.tree.grow(this.hog, node.tree.availableMib - leftMib);
   }
 
   /** A PodDisruptionBudget that never lets the hog go. */

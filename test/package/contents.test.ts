@@ -132,7 +132,9 @@ describe.skipIf(lackingPackage('what is in the package'))('the package for amd64
     const pages = ['man8/nodeqos.8.gz', 'man5/nodeqos.yaml.5.gz'].map((name) =>
       gunzipSync(readFileSync(`${root}/usr/share/man/${name}`)).toString('utf8'),
     );
-    const named = pages.flatMap((text) => text.match(/\/(?:etc|usr)\/[\w./-]*\w/g) ?? []);
+    const named = pages.flatMap(
+      (text) => text.replaceAll('\\-', '-').match(/\/(?:etc|usr)\/[\w./-]*\w/g) ?? [],
+    );
     // Made by whoever wants drop-ins.
     const paths = [...new Set(named)].filter((path) => !path.startsWith('/etc/nodeqos/nodeqos.yaml.d'));
     expect(paths.length).toBeGreaterThan(3);

@@ -39,6 +39,7 @@ const FILES: readonly string[] = [
   'config',
   'pods',
   'node',
+  'api-kubeconfig',
   'audit-log',
   'out',
   'compare',

@@ -88,7 +88,7 @@ describe('a pod that a killed agent left frozen', () => {
       () => {
         const lock = acquireLock(node.state, 'run', 0);
         onTestFinished(() => {
-          lock.kind === 'held' ? lock.release() : undefined;
+          if (lock.kind === 'held') lock.release();
         });
       },
     ],
