@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import type { GapEvidence } from '../../decide/node/memory-gap.ts';
 import {
@@ -10,6 +11,7 @@ import { evictionQueue, situationOf, verdictEntry } from '../../decide/overview/
 import { type FirstTick, firstTickOf, stateDirectoryOf } from '../../inputs/first-tick.ts';
 import { type LoadedNode, loadNode } from '../../inputs/load-node.ts';
 import { type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
+import { parseStatsSource } from '../../inputs/stats-source.ts';
 import type { HostFacts } from '../../model/host.ts';
 import { addressInLock, findRunningAgent } from '../../observe/agent/running-agent.ts';
 import { hostFactsOf } from '../../observe/node/host.ts';
@@ -94,9 +96,9 @@ type StatusVerdict = Pick<NodeStatus, 'verdict' | 'assumes'>;
 async function verdictOfAgent(
   { address }: KnownStatus,
   question: NodeQuestion,
-  { signal }: LoadContext,
+  { signal, env }: LoadContext,
 ): Promise<StatusVerdict | undefined> {
-  if (address === undefined || replacesInputs(question)) return undefined;
+  if (address === undefined || replacesInputs(question, env)) return undefined;
   const overview = await fetchOverview(address, signal);
   if (typeof overview === 'string' || overview.verdict === undefined) return undefined;
   return { verdict: overview.verdict, assumes: overview.assumes };
@@ -143,17 +145,26 @@ function withoutAgent(status: NodeStatus): NodeStatus {
   return agent === null ? rest : status;
 }
 
-/** Whether an option asks for other inputs than the agent's. `--config` does not count: it is how the agent is found. */
-export function replacesInputs({ files, machine, pods, stats }: NodeQuestion): boolean {
+/**
+ * Whether an option asks for other inputs than the agent's. `--config` does not count: it is how the agent is found. Nor does what
+ * the variables of the agent's pod name.
+ */
+export function replacesInputs(
+  { files, machine, pods, stats }: NodeQuestion,
+  env: LoadContext['env'],
+): boolean {
+  const { NODEQOS_KUBELET_CONFIG: podsKubelet, NODEQOS_STATS: podsStats = '' } = env;
+  const isPodsStats =
+    podsStats !== '' && isDeepStrictEqual(stats, parseStatsSource(podsStats, 'NODEQOS_STATS'));
   const given = [
-    files.kubelet,
+    files.kubelet === podsKubelet ? undefined : files.kubelet,
     files.kubeletDropIns,
     files.kubeletMinor,
     machine.nodeFile,
     machine.memoryCapacityBytes,
     machine.cgroupDriver,
     pods.source,
-    stats,
+    isPodsStats ? undefined : stats,
   ];
   return given.some((value) => value !== undefined);
 }

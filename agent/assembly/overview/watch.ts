@@ -23,7 +23,7 @@ export class OverviewWatch {
 
   /** Throws Failure. */
   async next(context: Omit<LoadContext, 'warn'>): Promise<NodeOverview> {
-    let answer = await this.#askAgent(context.signal);
+    let answer = await this.#askAgent(context);
     if (typeof answer === 'object') return answer;
     const messages: string[] = [];
     const collecting = { ...context, warn: (message: string) => void messages.push(message) };
@@ -31,7 +31,7 @@ export class OverviewWatch {
     const stateDirectory = stateDirectoryOf(node);
     this.#agentPlace =
       stateDirectory === undefined ? undefined : { stateDirectory, listen: node.nodeqos.listen };
-    answer ??= await this.#askAgent(context.signal);
+    answer ??= await this.#askAgent(context);
     if (typeof answer === 'object') return answer;
     const own = await ownOverview(node, this.#series, collecting);
     return {
@@ -42,7 +42,7 @@ export class OverviewWatch {
   }
 
   /** The agent's overview, or why there is none; undefined if there is no place to ask. */
-  async #askAgent(signal: AbortSignal): Promise<NodeOverview | string | undefined> {
+  async #askAgent({ signal, env }: Omit<LoadContext, 'warn'>): Promise<NodeOverview | string | undefined> {
     if (this.#agentPlace === undefined) return undefined;
     const { stateDirectory } = this.#agentPlace;
     const listen = this.#question.listen ?? addressInLock(stateDirectory) ?? this.#agentPlace.listen;
@@ -50,7 +50,8 @@ export class OverviewWatch {
     if (found.kind === 'none') return NO_AGENT;
     if (found.kind !== 'answers') return found.why;
     const agent = `the agent (PID ${found.memory.view.pid})`;
-    if (replacesInputs(this.#question)) return `this follows your options; ${agent} may decide otherwise`;
+    if (replacesInputs(this.#question, env))
+      return `this follows your options; ${agent} may decide otherwise`;
     const overview = await fetchOverview(listen, signal);
     if (typeof overview === 'string') return `${agent} gives no overview: ${overview}`;
     return found.doubt === undefined

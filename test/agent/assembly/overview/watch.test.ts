@@ -5,6 +5,7 @@ import { loadForOverview } from '../../../../agent/assembly/overview/own-view.ts
 import { OverviewSeries } from '../../../../agent/assembly/overview/series.ts';
 import { OverviewWatch } from '../../../../agent/assembly/overview/watch.ts';
 import { nodeOverview } from '../../../../agent/decide/overview/overview.ts';
+import { parseStatsSource } from '../../../../agent/inputs/stats-source.ts';
 import { type Server, startServer } from '../../../../agent/report/http/server.ts';
 import { stateDocument } from '../../../../agent/report/http/state-document.ts';
 import { jsonText } from '../../../../agent/text/json-text.ts';
@@ -95,6 +96,14 @@ it("keeps its own view where an option replaces the agent's inputs", async () =>
   );
   expect(next.pod).toBe('shop/cache');
   expect(next.caveat).toMatch(/^this follows your options/);
+});
+
+it("shows the agent's view where the variables of its pod name the inputs", async () => {
+  await serve(OF_AGENT);
+  const kubelet = node.path('var/lib/kubelet/config.yaml');
+  const env = { NODEQOS_KUBELET_CONFIG: kubelet, NODEQOS_STATS: 'cgroup' };
+  const inPod = watch({ files: { kubelet }, stats: parseStatsSource('cgroup', '--stats') });
+  expect((await inPod.next({ ...CONTEXT, env })).next.pod).toBe('default/theirs');
 });
 
 it('keeps its own view where the answer is no overview', async () => {
