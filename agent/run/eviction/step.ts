@@ -160,8 +160,14 @@ export class EvictionStep {
     await this.#notices.conditions(decision);
 
     // 5. Recheck and evict, unless the ladder reclaims first.
+    const { memAvailableBytes } = input.signals;
+    const withheld = decision.withheld.map((one) => {
+      const tick = { state, observation, policy, decision, reader, memAvailableBytes };
+      const hold = one.reason === 'page-cache' ? relief?.reclaimCache(one.signal, tick) : undefined;
+      return hold === undefined ? one : { signal: one.signal, ...withheldFor(hold) };
+    });
     const result = await this.#recheckAndEvict(
-      withEvidence(withVictimsInFull(decision, reader, policy), input, clock),
+      withEvidence(withVictimsInFull({ ...decision, withheld }, reader, policy), input, clock),
       observation,
       reader,
       rules,

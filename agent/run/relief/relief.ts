@@ -14,10 +14,10 @@ import { isForMemory } from '../../decide/relief/amounts.ts';
 import { type GrowthSample, growthBytesPerMs } from '../../decide/relief/growth.ts';
 import { roomBytes } from '../../decide/relief/room.ts';
 import type { AgentMode } from '../../model/agent-event.ts';
-import { type EvictionDecision, isEarly, type PressureOrder } from '../../model/eviction.ts';
+import { type EvictionDecision, isEarly, type PressureOrder, type Withheld } from '../../model/eviction.ts';
 import type { MemoryTotals } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
-import type { UsageByUid } from '../../model/pod.ts';
+import type { Pod, UsageByUid } from '../../model/pod.ts';
 import type { NodeReader } from '../../ports.ts';
 import type { ReliefDependencies } from './dependencies.ts';
 import { Ladder } from './ladder.ts';
@@ -41,6 +41,8 @@ interface EvictingTick {
   readonly policy: EvictionPolicy;
   readonly reader: NodeReader;
 }
+
+type ReclaimingTick = EvictingTick & Pick<MemoryTotals, 'memAvailableBytes'>;
 
 /** What is tried short of an eviction: the reclaim ladder and the stuck detector, as the eviction step calls them. */
 export class Relief {
@@ -98,29 +100,37 @@ export class Relief {
 
   /** In place of an eviction: why it has to wait for the ladder, or undefined if it goes ahead. */
   holdBack({ pod, cause, evidence }: PressureOrder, tick: EvictingTick): Hold | undefined {
+    // A pod that is evicted early leaks too fast for the ladder.
+    if (cause.kind !== 'threshold' || isEarly(cause)) return undefined;
+    return this.#round(cause.threshold, { ...tick, memAvailableBytes: evidence?.memAvailableBytes }, pod);
+  }
+
+  /** Page cache that meets a threshold costs no pod, but the ladder may take it, which ends the pressure. */
+  reclaimCache(signal: Withheld['signal'], tick: ReclaimingTick): Hold | undefined {
+    const threshold = tick.decision.thresholdsMet.find((one) => one.signal === signal);
+    return threshold === undefined || tick.observation.stopFile !== undefined
+      ? undefined
+      : this.#round(threshold, tick);
+  }
+
+  #round(threshold: Threshold, tick: ReclaimingTick, chosen?: Pod): Hold | undefined {
     const { reclaim } = this.#settings;
-    if (
-      cause.kind !== 'threshold' ||
-      !isForMemory(cause.threshold) ||
-      // A pod that is evicted early leaks too fast for the ladder.
-      isEarly(cause) ||
-      !hasLadder(reclaim) ||
-      this.#ladder.isSpent
-    )
-      return undefined;
-    const { signal } = cause.threshold;
+    if (!isForMemory(threshold) || !hasLadder(reclaim) || this.#ladder.isSpent) return undefined;
+    const { signal } = threshold;
     const { usage = new Map(), readings } = tick.observation;
-    const { queue, rules } = verdict(signal, cause.threshold, tick);
+    const { queue, next, rules } = verdict(signal, threshold, tick);
+    const victim = chosen ?? next?.pod;
+    if (victim === undefined) return undefined;
     const resident = { ...rules, accounting: residentOnly(rules.accounting) };
     const node = {
       readings,
       thresholdsMet: tick.decision.thresholdsMet,
-      memAvailableBytes: evidence?.memAvailableBytes,
+      memAvailableBytes: tick.memAvailableBytes,
       growthBytesPerMs: growthBytesPerMs(this.#growth),
       candidates: queue
         .filter(({ hold }) => hold === undefined)
         .map(({ candidate }) => candidateOf(candidate.pod, usage, resident)),
-      victim: pod,
+      victim,
     };
     return this.#ladder.round(node, signal, reclaim, tick.reader) ? { kind: 'reclaiming' } : undefined;
   }

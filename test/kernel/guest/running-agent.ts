@@ -13,7 +13,11 @@ export interface AuditRecord {
 /** What a case looks at in /state. */
 export interface AgentState {
   readonly conditions: readonly string[];
-  readonly signals: readonly { readonly signal: string; readonly available: number }[];
+  readonly signals: readonly {
+    readonly signal: string;
+    readonly available: number;
+    readonly activeCacheBytes?: number;
+  }[];
   readonly memAvailableBytes: number;
   readonly agent: Readonly<Record<string, unknown>>;
   readonly memoryQos: {

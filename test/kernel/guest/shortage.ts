@@ -21,6 +21,8 @@ export const WATCH_MS = 3000;
 export interface ShortageOptions {
   /** The threshold is a soft one, of little patience, so that pods have a grace of their own. */
   readonly isSoft?: boolean;
+  /** The hard threshold is the kubelet's, so that its rule for page cache holds. */
+  readonly isKubelets?: boolean;
   /** Of a soft threshold. */
   readonly softGracePeriod?: string;
   readonly settings?: object;
@@ -50,16 +52,19 @@ export class Shortage {
       ? { soft: amount, softGracePeriod: { [SIGNAL]: softGracePeriod } }
       : { hard: amount };
     const patience = { pressureTransitionPeriod: '0s', maxPodGracePeriodSeconds: GRACE_SECONDS };
-    const eviction = { thresholds, ...patience, ...wish.eviction };
+    if (wish.isKubelets === true) node.configureKubelet({ evictionHard: amount });
+    const eviction = { ...(wish.isKubelets === true ? {} : { thresholds }), ...patience, ...wish.eviction };
     node.configure({ memoryQos: { enabled: false }, eviction, ...settings });
     const agent = await node.startAgentAs(wish.agent ?? {}, ...options);
     assert.equal(agent.records('evicting').length, 0, 'the threshold was crossed before the case began');
     return new Shortage(agent, mib);
   }
 
-  /** How much has to be taken until the threshold is crossed for sure. */
+  /** How much has to be taken until the threshold is crossed for sure, and not by page cache alone. */
   async missingMib(): Promise<number> {
-    return (await this.marginMib()) + BELOW_MIB;
+    const state = await this.agent.state(() => true, 'a state');
+    const cacheBytes = state.signals.find(({ signal }) => signal === SIGNAL)?.activeCacheBytes ?? 0;
+    return this.marginMibOf(state) + Math.ceil(cacheBytes / MIB) + BELOW_MIB;
   }
 
   /** How much the agent sees above the threshold. */

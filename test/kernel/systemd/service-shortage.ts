@@ -29,7 +29,9 @@ export async function nearThreshold(service: Service, settings: object): Promise
 
 /** Has a process take memory until somebody is evicted. */
 export async function crossThreshold(service: Service, process: Workload): Promise<void> {
-  process.order(ROOM_MIB + BELOW_MIB);
+  const { signals } = await service.state(() => true, 'a state');
+  const cacheBytes = signals.find(({ signal }) => signal === SIGNAL)?.activeCacheBytes ?? 0;
+  process.order(ROOM_MIB + BELOW_MIB + Math.ceil(cacheBytes / MIB));
   await service.recorded('evicting');
 }
 

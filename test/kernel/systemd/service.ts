@@ -36,6 +36,7 @@ export interface ServiceState extends AgentState {
     readonly signal: string;
     readonly available: number;
     readonly ownProtectedBytes?: number;
+    readonly activeCacheBytes?: number;
   }[];
   readonly thresholds: readonly object[];
   readonly pods: { readonly count: number };

@@ -28,6 +28,14 @@ describe('the reclaim ladder', () => {
     ]);
   });
 
+  it('takes page cache for which no pod would be evicted', async () => {
+    const { node, batch } = shortNode();
+    node.policy = { ...node.policy, hasOwnThresholds: true };
+    node.details = { activeCacheBytes: 400n * MI };
+    await node.ticks(4);
+    expect([batch.active, outcomes(node), node.events('evicting')]).toEqual([350, ['cleared'], []]);
+  });
+
   it('takes from BestEffort pods first, then down to requests, and never from a critical pod', async () => {
     const node = new ReliefNode({ reclaim: CACHE });
     const pods = [

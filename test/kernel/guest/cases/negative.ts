@@ -47,7 +47,7 @@ async function readerIsShown(node: TestNode, notes: Notes): Promise<void> {
   const batch = node.add({ name: 'batch', class: 'BestEffort' });
   // A pod in which nothing runs is not measured: nobody's end would bring its page cache back.
   await hog(batch.container, 1);
-  const shortage = await Shortage.near(node, { options: ['--dry-run'] });
+  const shortage = await Shortage.near(node, { options: ['--dry-run'], isKubelets: true });
   const { agent } = shortage;
   const before = await agent.state(() => true, 'a state');
   const seen = before.signals.find(({ signal }) => signal === 'memory.available')?.available ?? Number.NaN;

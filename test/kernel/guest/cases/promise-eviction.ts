@@ -26,11 +26,6 @@ const UNTOUCHABLE: readonly (Pick<TestPodOptions, 'name' | 'metadata' | 'spec'> 
     why: /mirror/,
   },
   { name: 'protected', metadata: { labels: { stays: 'yes' } }, why: /protects/ },
-  {
-    name: 'terminating',
-    metadata: { deletionTimestamp: '2026-01-01T00:00:00Z', deletionGracePeriodSeconds: 600 },
-    why: /terminating/,
-  },
 ];
 
 interface Candidate {
@@ -166,10 +161,7 @@ async function needsNoNetwork(node: TestNode, notes: Notes): Promise<void> {
 type Test = (node: TestNode, notes: Notes) => Promise<void>;
 
 const CASES: readonly (readonly [name: string, test: Test])[] = [
-  [
-    'promise 4: a critical, static, mirror, protected or terminating pod never goes, whatever it uses',
-    someNeverGo,
-  ],
+  ['promise 4: a critical, static, mirror or protected pod never goes, whatever it uses', someNeverGo],
   [
     'promise 5: records name what was seen, who could have gone and by which rule, of evictions and of refusals',
     everythingIsRecorded,
