@@ -154,8 +154,7 @@ export function replacesInputs(
   env: LoadContext['env'],
 ): boolean {
   const { NODEQOS_KUBELET_CONFIG: podsKubelet, NODEQOS_STATS: podsStats = '' } = env;
-  const isPodsStats =
-    podsStats !== '' && isDeepStrictEqual(stats, parseStatsSource(podsStats, 'NODEQOS_STATS'));
+  const isPodsStats = podsStats !== '' && isDeepStrictEqual(stats, parseStatsSource(podsStats, '--stats'));
   const given = [
     files.kubelet === podsKubelet ? undefined : files.kubelet,
     files.kubeletDropIns,
