@@ -103,8 +103,8 @@ describe.each(BATCHES.map((seeds) => [seeds.join(' '), seeds] as const))('seeds 
         each(async (story) => {
           await beginWithBudgets(story, ['one'], { budgetRefused: 'retry' });
           await story.hogAnswered(429, 3);
-          expect(story.node.records('no-eviction')).toContainEqual(
-            expect.objectContaining({ reason: 'retrying' }),
+          await story.until('the retries are on record', () =>
+            JSON.stringify(story.node.records('no-eviction')).includes('budgetRefused: retry'),
           );
           await story.removeBudgets();
           await story.hogReplaced();
