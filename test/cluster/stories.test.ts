@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { beside } from '../e2e/support/agent-on-node.ts';
 import { BINDINGS, Cluster, SERVICE_ACCOUNT } from './cluster.ts';
-import { EVICT, play, type Story } from './story.ts';
+import { play, type Story } from './story.ts';
 import { until } from './until.ts';
 
 const FIRST_SEED = Number(process.env['NODEQOS_SEED'] ?? 1);
