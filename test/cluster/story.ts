@@ -6,7 +6,7 @@ import type { Cluster } from './cluster.ts';
 import { ClusterNode, type Workload } from './cluster-node.ts';
 import { until } from './until.ts';
 
-export const EVICT = 'create pods/eviction';
+const EVICT = 'create pods/eviction';
 
 /**
  * One seed's node: a `hog` that will cause the shortage, a `cache` a little above its request, and the innocent: a Guaranteed

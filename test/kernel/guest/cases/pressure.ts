@@ -33,7 +33,8 @@ function take(process: Workload, { thresholdMib }: Shortage): void {
 async function pressureWakes(node: TestNode, notes: Notes): Promise<void> {
   const batch = node.add({ name: 'batch', class: 'BestEffort' });
   const process = await hog(batch.container, 20);
-  const shortage = await Shortage.near(node, { options: ['--enforce', '--interval', '1h'] });
+  const settings = { loop: { pollMemory: false } };
+  const shortage = await Shortage.near(node, { settings, options: ['--enforce', '--interval', '1h'] });
   const { agent, thresholdMib } = shortage;
   take(process, shortage);
   await until(() => availableMib() < thresholdMib - BELOW_MIB / 2, 'a shortage');

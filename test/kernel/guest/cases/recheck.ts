@@ -21,7 +21,8 @@ async function calledOff(node: TestNode): Promise<void> {
   const visitor = await hog('system.slice', 10);
   const shortage = await Shortage.near(node);
   const { agent, thresholdMib } = shortage;
-  await withGate(`${MOUNT}/${batch.cgroup}/memory.current`, async (gate) => {
+  // Only a ranking reads this file. Memory is also sampled on the way to the threshold.
+  await withGate(`${MOUNT}/${batch.cgroup}/pids.current`, async (gate) => {
     visitor.order(await shortage.missingMib());
     const opener = await gate.held('an agent that reads what a pod uses, since memory is short');
     assert.equal(opener.pid, agent.child.pid);
