@@ -91,6 +91,7 @@ function spread(latencies: readonly Latencies[], key: keyof Latencies): string {
 /** Nothing of it is asserted but that each round evicts the one it has to. */
 async function latencies(node: TestNode, isNative: boolean, notes: Notes): Promise<void> {
   const shortage = await Shortage.near(node, {
+    settings: { loop: { pollMemory: false } },
     options: ['--enforce', '--interval', INTERVAL],
     agent: { isNative },
   });
