@@ -104,7 +104,9 @@ describe('over the wire, the API evictor', () => {
 
   it('deletes with the same grace and the same UID, where the operator says so', async () => {
     evictions.budgets.push({ name: 'b', needed: 2, healthy: 2, pods: ['shop/cache'] });
-    expect(await evicted({ budgetRefused: 'delete' }, 20)).toEqual({ kind: 'gone' });
+    // Setting the condition has a short deadline, which must not pass on a busy machine.
+    const slow = new FastClock(0.1);
+    expect(await evicted({ budgetRefused: 'delete', clock: slow }, 20)).toEqual({ kind: 'gone' });
     expect(writes()).toEqual([`POST ${POD}/eviction`, `PATCH ${POD}/status`, `DELETE ${POD}`]);
     expect(evictions.told).toEqual([
       { pod: 'shop/cache', uid: 'u1', way: 'deleted', gracePeriodSeconds: 20 },
