@@ -65,7 +65,8 @@ function applyDropIns(base: PlainRecord, dropIns: readonly PlainRecord[], minor:
   const patched = dropIns.reduce<PlainRecord>(mergePatch, Object.fromEntries(kept));
   // The former default matters here only because it outranks a factor whose key has the wrong case.
   const hasFactor = Object.keys(patched).some((key) => key.toLowerCase() === 'memorythrottlingfactor');
-  const former = minor < 37 && hasFactor ? { memoryThrottlingFactor: FORMER_THROTTLING_FACTOR } : {};
+  const former: PlainRecord =
+    minor < 37 && hasFactor ? { memoryThrottlingFactor: FORMER_THROTTLING_FACTOR } : {};
   return asRecord(foldCase({ ...former, ...patched }, struct(KUBELET_FIELDS))) ?? {};
 }
 

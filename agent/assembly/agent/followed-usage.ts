@@ -190,7 +190,7 @@ function sumValues(guaranteed: Followed, burstable: Followed, inputs: QosInputs)
   };
   const ofBurstable = value('Burstable', burstable);
   if (isTiered) {
-    const low = hasRootLow ? { 'memory.low': ofBurstable } : {};
+    const low: Record<string, FollowedValue> = hasRootLow ? { 'memory.low': ofBurstable } : {};
     return new Map([[layout.kubepods, { 'memory.min': value('Guaranteed', guaranteed), ...low }]]);
   }
   return new Map([

@@ -139,7 +139,7 @@ function keyLine({ page, isTyping, filter }: View, { maxScroll }: Extent, column
     const prompt = [...text(' Filter: ', 'bold'), ...text(filter), ...glyph('█', 1)];
     return asManyAsFit([prompt, ...hints({ Enter: 'keep', Esc: 'clear' })], columns);
   }
-  const own =
+  const own: Record<string, string> =
     page === 'list'
       ? { 'Up/Down': 'select', Enter: 'explain', s: 'sort', '/': 'filter', n: 'node' }
       : { Esc: 'back', ...(maxScroll > 0 ? { 'Up/Down': 'scroll' } : {}) };

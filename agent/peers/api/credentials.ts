@@ -35,7 +35,8 @@ export interface CredentialSources {
 export function readApiCredentials(sources: CredentialSources): ApiCredentials {
   const account = accountOf(sources);
   const { token, ca, client, serverName } = account;
-  const headers = token === undefined ? {} : { authorization: `Bearer ${tokenOf(token, account)}` };
+  const headers: Record<string, string> =
+    token === undefined ? {} : { authorization: `Bearer ${tokenOf(token, account)}` };
   const tls = {
     ...present('ca', ca && textOf(ca)),
     ...(client === undefined ? {} : { cert: textOf(client.certificate), key: textOf(client.key) }),

@@ -143,7 +143,7 @@ function containerSpec(container: Container): PlainRecord {
 }
 
 function resizeConditions(pod: Pod): readonly PlainValue[] | undefined {
-  return unlessEmpty([
+  return unlessEmpty<readonly PlainValue[]>([
     ...(pod.isResizeInfeasible === true ? [{ type: 'PodResizePending', reason: 'Infeasible' }] : []),
     ...(pod.isResizeDeferred === true ? [{ type: 'PodResizePending', reason: 'Deferred' }] : []),
     ...(pod.isResizeInProgress === true ? [{ type: 'PodResizeInProgress' }] : []),
