@@ -1,3 +1,4 @@
+import { humanLimit } from '../../config/numbers/bytes.ts';
 import { type MemoryFile, toKernelLimit } from '../tree/memory-files.ts';
 import type { DesiredValue, QosInputs, QosPod } from './model.ts';
 import { oomGroup, swapMax } from './optional-files.ts';
@@ -35,7 +36,7 @@ export function nodeValues(pods: readonly QosPod[], inputs: QosInputs): readonly
   push(values, { ...NO_POD, level: 'node', cgroup: kubepods }, 'memory.low', rootLow);
   for (const { name, cgroup, bytes } of inputs.node.reserved) {
     const limit = toKernelLimit(bytes, inputs.node.pageSizeBytes);
-    const reason = `floor_page(${name} memory ${bytes}) = ${limit}`;
+    const reason = `the ${humanLimit(bytes)} of ${name}`;
     push(values, { ...NO_POD, level: 'node', cgroup }, 'memory.min', { limit, reason });
   }
   const tier = { ...NO_POD, level: 'qos', qosClass: 'Burstable', cgroup: burstable } as const;
@@ -63,7 +64,7 @@ function pushLeftover(
   inputs: QosInputs,
 ): void {
   if ((inputs.node.current?.get(tier.cgroup)?.[kind] ?? 0n) === 0n) return;
-  const reason = `0: this tier has no memory.${kind}; an older kubelet or another agent left the value`;
+  const reason = `this tier needs no memory.${kind}; an older kubelet or another agent set it`;
   push(values, tier, `memory.${kind}`, { limit: 0n, reason });
 }
 

@@ -78,7 +78,7 @@ export interface DesiredValue {
   readonly cgroup: string | null;
   readonly file: MemoryFile;
   readonly desired: Limit;
-  /** The formula with its numbers. */
+  /** For people: the rule or formula, with rounded amounts. It does not repeat `desired`. */
   readonly reason: string;
   /** `desired` is `max` only because the node's capacity is not known. */
   readonly needsCapacity?: true;

@@ -1,3 +1,4 @@
+import { humanLimit } from '../../config/numbers/bytes.ts';
 import { compareLimits, toKernelLimit } from '../tree/memory-files.ts';
 import type { QosContainer, QosInputs, QosPod } from './model.ts';
 import type { ExplainedLimit } from './throttling.ts';
@@ -8,8 +9,8 @@ export function oomGroup({ overrides }: QosPod): ExplainedLimit | undefined {
   const group = overrides?.['oom-group'];
   if (group === undefined) return undefined;
   return group.value
-    ? { limit: 1n, reason: `1: an OOM kill ends the whole container (${group.source})` }
-    : { limit: 0n, reason: `0: an OOM kill ends one process (${group.source})` };
+    ? { limit: 1n, reason: `an OOM kill ends the whole container (${group.source})` }
+    : { limit: 0n, reason: `an OOM kill ends one process (${group.source})` };
 }
 
 /** memory.swap.max of a container; undefined leaves it to the runtime. */
@@ -34,7 +35,7 @@ function limitedSwap(
   if (pod.qosClass !== 'Burstable') return noSwap(`a ${pod.qosClass} pod does not swap`);
   if (pod.isCritical === true) return noSwap('a critical pod does not swap');
   if (requestBytes === 0n) return noSwap('no memory request');
-  if (requestBytes === limitBytes) return noSwap(`request equals limit (${requestBytes})`);
+  if (requestBytes === limitBytes) return noSwap(`request equals limit (${humanLimit(requestBytes)})`);
   const { capacityBytes, swapTotalBytes, pageSizeBytes } = node;
   if (capacityBytes === undefined || swapTotalBytes === undefined) return undefined;
   if (requestBytes > capacityBytes) return noSwap("the request exceeds the node's memory");
@@ -42,10 +43,10 @@ function limitedSwap(
   const limit = toKernelLimit(BigInt(bytes), pageSizeBytes);
   return {
     limit,
-    reason: `floor_page(request ${requestBytes} / capacity ${capacityBytes} x swap ${swapTotalBytes}) = ${limit}`,
+    reason: `request ${humanLimit(requestBytes)} / capacity ${humanLimit(capacityBytes)} × swap ${humanLimit(swapTotalBytes)}`,
   };
 }
 
 function noSwap(why: string): ExplainedLimit {
-  return { limit: 0n, reason: `0: ${why}` };
+  return { limit: 0n, reason: why };
 }

@@ -1,19 +1,20 @@
+import { humanLimit } from '../../config/numbers/bytes.ts';
 import { protectsRequests } from '../../config/policy.ts';
 import { greatestLimitBytes, toKernelLimit } from '../tree/memory-files.ts';
 import type { QosContainer, QosInputs, QosPod } from './model.ts';
 import { type ReleaseRules, releaseRules } from './releases.ts';
 import type { ExplainedLimit } from './throttling.ts';
 
-export const NO_POLICY: ExplainedLimit = { limit: 0n, reason: '0: memoryReservationPolicy is None' };
-const NO_REQUEST: ExplainedLimit = { limit: 0n, reason: '0: no memory request' };
-const BEST_EFFORT: ExplainedLimit = { limit: 0n, reason: '0: a BestEffort pod is not protected' };
+export const NO_POLICY: ExplainedLimit = { limit: 0n, reason: 'memoryReservationPolicy is None' };
+const NO_REQUEST: ExplainedLimit = { limit: 0n, reason: 'no memory request' };
+const BEST_EFFORT: ExplainedLimit = { limit: 0n, reason: 'a BestEffort pod is not protected' };
 const LOW_OF_GUARANTEED: ExplainedLimit = {
   limit: 0n,
-  reason: '0: a Guaranteed pod is protected by memory.min',
+  reason: 'a Guaranteed pod is protected by memory.min',
 };
 const MIN_OF_BURSTABLE: ExplainedLimit = {
   limit: 0n,
-  reason: '0: a Burstable pod is protected by memory.low',
+  reason: 'a Burstable pod is protected by memory.low',
 };
 
 /** The request and limit of a pod or container. */
@@ -57,8 +58,11 @@ function hardProtection(
   const spared = BigInt(Math.floor(Number(limitBytes) * (1 - headroom)));
   const bytes = spared < requestBytes ? spared : requestBytes;
   const limit = toKernelLimit(bytes, inputs.node.pageSizeBytes);
-  const formula = `floor_page(min(${what} ${requestBytes}, limit ${limitBytes} x (1 - ${headroom})))`;
-  return { limit, reason: `${formula} = ${limit}` };
+  const reason =
+    spared < requestBytes
+      ? `limit ${humanLimit(limitBytes)} less ${Number((headroom * 100).toFixed(6))}% headroom`
+      : `${what} ${humanLimit(requestBytes)}`;
+  return { limit, reason };
 }
 
 /** memory.low of a pod or container: the request of a Burstable one under TieredReservation (KEP-2570). */
@@ -77,7 +81,7 @@ export function lowProtection(pod: QosPod, claimant: Claimant, inputs: QosInputs
 }
 
 export function noLow({ name }: ReleaseRules): ExplainedLimit {
-  return { limit: 0n, reason: `0: ${name} protects by memory.min only` };
+  return { limit: 0n, reason: `${name} protects by memory.min only` };
 }
 
 function unprotected(pod: QosPod, claimant: Claimant, inputs: QosInputs): ExplainedLimit | undefined {
@@ -85,7 +89,7 @@ function unprotected(pod: QosPod, claimant: Claimant, inputs: QosInputs): Explai
     return NO_POLICY;
   }
   if (pod.overrides?.protection?.value === 'none') {
-    return { limit: 0n, reason: `0: ${pod.overrides.protection.source} says none` };
+    return { limit: 0n, reason: `${pod.overrides.protection.source} says none` };
   }
   // The kubelet writes a BestEffort pod's overhead as its protection. That has no effect under an unprotected tier, so it is
   // only planned to match an older release.
@@ -98,7 +102,7 @@ function unprotected(pod: QosPod, claimant: Claimant, inputs: QosInputs): Explai
 
 export function floored(what: string, bytes: bigint, inputs: QosInputs): ExplainedLimit {
   const limit = toKernelLimit(bytes, inputs.node.pageSizeBytes);
-  return { limit, reason: `floor_page(${what} ${bytes}) = ${limit}` };
+  return { limit, reason: `${what} ${humanLimit(bytes)}` };
 }
 
 /** The request and limit of a whole pod. */

@@ -1,6 +1,6 @@
 // `protection: safe` from one reading. Without a history a plan cannot tell needed page cache from idle, so it leaves a value
 // alone that a running agent may have arrived at (followed.ts).
-import { least } from '../../config/numbers/bytes.ts';
+import { humanLimit, least } from '../../config/numbers/bytes.ts';
 import { floorToPage, type Limit, toKernelLimit } from '../tree/memory-files.ts';
 import { SPARE_BYTES, STEPS, TOLERATED_STEPS } from './followed.ts';
 import type { QosInputs, QosPod } from './model.ts';
@@ -21,7 +21,7 @@ export function safeRootMin(pods: readonly QosPod[], inputs: QosInputs): Explain
   const neededBytes = used.reduce((sum, ofClass) => sum + ofClass.neededBytes, 0n);
   const mostBytes = used.reduce((sum, ofClass) => sum + ofClass.mostBytes, 0n);
   const target = floorToPage(neededBytes, node.pageSizeBytes);
-  const reason = `floor_page(sum of min(working set, memory.min) of ${classes.join(' and ')} pods ${neededBytes}) = ${target}`;
+  const reason = `${classes.join(' and ')} pods use ${humanLimit(neededBytes)} of their memory.min`;
   const planned = { limit: toKernelLimit(neededBytes, node.pageSizeBytes), reason };
   return keptBetween(planned, node.currentRootMin, target, mostBytes);
 }
@@ -99,7 +99,7 @@ function keptBetween(
   const fits =
     typeof current === 'bigint' && current >= neededBytes - tolerance(neededBytes) && current <= mostBytes;
   return fits
-    ? { limit: current, reason: `${planned.reason}; ${current} fits the usage and stays` }
+    ? { limit: current, reason: `${planned.reason}; the current value fits the usage and stays` }
     : planned;
 }
 

@@ -1,4 +1,5 @@
 import type { Override } from '../../config/nodeqos/overrides.ts';
+import { humanLimit } from '../../config/numbers/bytes.ts';
 import { compareLimits, type Limit, toKernelLimit } from '../tree/memory-files.ts';
 import type { QosContainer, QosInputs, QosPod } from './model.ts';
 import { containerThrottling, type ExplainedLimit, podThrottling } from './throttling.ts';
@@ -17,7 +18,10 @@ export function containerHigh(pod: QosPod, container: QosContainer, inputs: QosI
   const why = whyUnusableHigh(stated.limit, container);
   return why === undefined
     ? withinBounds(stated, high, formula, inputs)
-    : withNote(byFactor(pod, formula, inputs), `${stated.limit} of ${high.source} is ${why}`);
+    : withNote(
+        byFactor(pod, formula, inputs),
+        `${humanLimit(stated.limit)} from ${high.source} is ignored: it is ${why}`,
+      );
 }
 
 /** memory.high of a pod's own cgroup with its overrides. A size is for containers, but `max` lifts this value too. */
@@ -44,7 +48,7 @@ export function whyUnusableHigh(
 /** The size that an override states, in whole pages. */
 export function statedLimit({ value, source }: Override<Limit>, { node }: QosInputs): ExplainedLimit {
   const limit = value === 'max' ? value : toKernelLimit(value, node.pageSizeBytes);
-  return { limit, reason: `${limit}: ${source}` };
+  return { limit, reason: source };
 }
 
 function byFactor(pod: QosPod, formula: Formula, inputs: QosInputs): ExplainedLimit {

@@ -1,8 +1,9 @@
+import { humanLimit } from '../../config/numbers/bytes.ts';
 import { floorToPage, type Limit, toKernelLimit } from '../tree/memory-files.ts';
 import type { QosContainer, QosInputs, QosPod } from './model.ts';
 import { releaseRules } from './releases.ts';
 
-/** A limit and its explanation. */
+/** A limit and its explanation, which does not repeat it. */
 export interface ExplainedLimit {
   readonly limit: Limit;
   readonly reason: string;
@@ -15,17 +16,17 @@ interface ThrottlingRule {
   readonly pageSizeBytes: number;
 }
 
-const NO_FACTOR: ExplainedLimit = { limit: 'max', reason: 'max: no memoryThrottlingFactor' };
-const GUARANTEED: ExplainedLimit = { limit: 'max', reason: 'max: a Guaranteed pod is not throttled' };
-const NO_POD_LEVEL: ExplainedLimit = { limit: 'max', reason: 'max: the pod has no pod-level resources' };
-const NO_POD_LIMIT: ExplainedLimit = { limit: 'max', reason: 'max: the pod declares no memory limit' };
+const NO_FACTOR: ExplainedLimit = { limit: 'max', reason: 'memoryThrottlingFactor is not set' };
+const GUARANTEED: ExplainedLimit = { limit: 'max', reason: 'a Guaranteed pod is not throttled' };
+const NO_POD_LEVEL: ExplainedLimit = { limit: 'max', reason: 'the pod has no pod-level resources' };
+const NO_POD_LIMIT: ExplainedLimit = { limit: 'max', reason: 'the pod declares no memory limit' };
 const THROTTLED_BY_POD: ExplainedLimit = {
   limit: 'max',
-  reason: "max: no limit of its own; the pod's memory.high applies",
+  reason: "no limit of its own; the pod's memory.high applies",
 };
 const NO_CAPACITY: ExplainedLimit = {
   limit: 'max',
-  reason: 'max: no limit, and node allocatable is not known',
+  reason: 'no limit, and node allocatable is not known',
   needsCapacity: true,
 };
 
@@ -45,7 +46,7 @@ export function containerThrottling(pod: QosPod, container: QosContainer, inputs
   if (ofKubelet.limit === 'max') {
     return GUARANTEED;
   }
-  const departure = `a deliberate departure from the kubelet, which writes ${ofKubelet.limit}`;
+  const departure = `the kubelet would write ${humanLimit(ofKubelet.limit)}`;
   return { limit: 'max', reason: `${GUARANTEED.reason} (${departure})` };
 }
 
@@ -58,7 +59,7 @@ function kubeletThrottling(
 ): ExplainedLimit {
   const { requestBytes, limitBytes } = container;
   if (limitBytes === requestBytes) {
-    return { limit: 'max', reason: `max: request equals limit (${requestBytes})` };
+    return { limit: 'max', reason: `request equals limit (${humanLimit(requestBytes)})` };
   }
   const rule = { factor, pageSizeBytes: inputs.node.pageSizeBytes };
   if (limitBytes !== null) {
@@ -69,12 +70,12 @@ function kubeletThrottling(
     return THROTTLED_BY_POD;
   }
   if (requestBytes === 0n && !throttlesWithoutResources) {
-    return { limit: 'max', reason: `max: ${name} does not throttle without a memory request or limit` };
+    return { limit: 'max', reason: `${name} does not throttle without a memory request or limit` };
   }
   const { allocatableBytes } = inputs.node;
   return allocatableBytes === undefined
     ? NO_CAPACITY
-    : throttlingLimit(requestBytes, allocatableBytes, rule, ' (no limit: node allocatable)');
+    : throttlingLimit(requestBytes, allocatableBytes, rule, '; no limit, so node allocatable');
 }
 
 /**
@@ -97,7 +98,7 @@ export function podThrottling(pod: QosPod, inputs: QosInputs): ExplainedLimit {
   }
   const { name, throttlesPods } = releaseRules(inputs.policy);
   if (!throttlesPods) {
-    return { limit: 'max', reason: `max: ${name} throttles containers only` };
+    return { limit: 'max', reason: `${name} throttles containers only` };
   }
   const rule = { factor, pageSizeBytes: inputs.node.pageSizeBytes };
   return throttlingLimit(pod.requestBytes, pod.limitBytes, rule, '');
@@ -138,11 +139,12 @@ function throttlingLimit(
 ): ExplainedLimit {
   const { factor, pageSizeBytes } = rule;
   const value = throttlingBytes(requestBytes, limitBytes, factor, pageSizeBytes);
-  const formula = `floor_page(${requestBytes} + ${factor} x (${limitBytes} - ${requestBytes})) = ${value}${basis}`;
+  const request = humanLimit(requestBytes);
+  const formula = `${request} + ${factor} × (${humanLimit(limitBytes)} − ${request})`;
   const high = memoryHighBytes(requestBytes, limitBytes, factor, pageSizeBytes);
   if (high === undefined) {
-    const why = value > 0n ? `not above the request ${requestBytes}` : 'nothing to run in';
-    return { limit: 'max', reason: `${formula}, ${why}: max` };
+    const why = value > 0n ? 'is not above the request' : 'is less than a page';
+    return { limit: 'max', reason: `${formula} ${why}${basis}` };
   }
-  return { limit: toKernelLimit(high, pageSizeBytes), reason: formula };
+  return { limit: toKernelLimit(high, pageSizeBytes), reason: `${formula}${basis}` };
 }

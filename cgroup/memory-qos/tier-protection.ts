@@ -1,3 +1,4 @@
+import { humanLimit } from '../../config/numbers/bytes.ts';
 import { protectsRequests } from '../../config/policy.ts';
 import { toKernelLimit } from '../tree/memory-files.ts';
 import type { QosInputs, QosPod } from './model.ts';
@@ -36,7 +37,7 @@ export function tierProtection(all: readonly QosPod[], inputs: QosInputs): TierP
   }
   const rootLow = rules.hasRootLow
     ? keptBurstableSum(pods, burstable, node.current?.get(layout.kubepods)?.low, inputs)
-    : { limit: 0n, reason: `0: ${rules.name} gives kubepods no memory.low` };
+    : { limit: 0n, reason: `${rules.name} gives kubepods no memory.low` };
   return { rootMin, rootLow, burstableLow: burstable };
 }
 
@@ -44,7 +45,7 @@ function summedRootMin(pods: readonly QosPod[], inputs: QosInputs): ExplainedLim
   const guaranteedBytes = requestsBytes(pods, 'Guaranteed');
   const burstableBytes = requestsBytes(pods, 'Burstable');
   const limit = toKernelLimit(guaranteedBytes + burstableBytes, inputs.node.pageSizeBytes);
-  const reason = `floor_page(Guaranteed requests ${guaranteedBytes} + Burstable requests ${burstableBytes}) = ${limit}`;
+  const reason = `Guaranteed requests ${humanLimit(guaranteedBytes)} + Burstable requests ${humanLimit(burstableBytes)}`;
   return { limit, reason };
 }
 

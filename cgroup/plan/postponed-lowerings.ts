@@ -52,7 +52,7 @@ export function postponeLowerings(
 export function raisesOnly(entries: readonly PlanEntry[]): readonly PlanEntry[] {
   return entries.map((entry) =>
     entry.action === 'write' && isProtectionFile(entry.file) && mayLower(entry)
-      ? { ...entry, action: 'keep', reason: `${entry.reason}; not lowered by an incomplete pod list` }
+      ? { ...entry, action: 'keep', reason: `${entry.reason}; not lowered while the pod list is incomplete` }
       : entry,
   );
 }

@@ -25,7 +25,7 @@ export function withRestoredValues(
     if (owner === undefined || managed.has(targetKey(record))) return [];
     const original = valueToRestore(record, tree);
     if (original === undefined) return [];
-    const reason = `${original}: no longer configured, so the value before nodeqos' first write`;
+    const reason = 'no longer configured, so the original value is restored';
     return [{ ...owner, file: record.file, desired: original, reason }];
   });
   return restored.length === 0 ? desired : [...desired, ...restored];

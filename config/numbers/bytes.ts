@@ -9,3 +9,34 @@ export function least(first: bigint, ...others: readonly bigint[]): bigint {
 export function greatest(first: bigint, ...others: readonly bigint[]): bigint {
   return others.reduce((a, b) => (b > a ? b : a), first);
 }
+
+const UNITS = ['Ki', 'Mi', 'Gi', 'Ti', 'Pi', 'Ei'] as const;
+
+/** Formats bytes: 400Mi, 22.1Mi, -1.5Gi, 512 bytes. Rounded to one decimal, which is omitted if it is 0. */
+export function humanBytes(bytes: bigint): string {
+  if (bytes < 0n) return `-${humanBytes(-bytes)}`;
+  if (bytes === 1n) return '1 byte';
+  if (bytes < 1024n) return `${bytes} bytes`;
+  let unit = 0;
+  while (unit < UNITS.length - 1 && tenths(bytes, unit) >= 10240n) unit += 1;
+  const rounded = tenths(bytes, unit);
+  const fraction = rounded % 10n === 0n ? '' : `.${rounded % 10n}`;
+  return `${rounded / 10n}${fraction}${UNITS[unit] ?? ''}`;
+}
+
+/** Whole Mi up to 10Gi, where a tenth of a Gi would hide the difference between two amounts. 2Gi and 1.5Gi stay so. */
+export function preciseBytes(bytes: bigint): string {
+  const mebibytes = (bytes + MIB / 2n) / MIB;
+  const isRound = bytes % (GIB / 2n) === 0n;
+  return mebibytes >= 100n && mebibytes < 10_240n && !isRound ? `${mebibytes}Mi` : humanBytes(bytes);
+}
+
+/** A request, a limit or the value of a cgroup's memory file: 0, 1894Mi, 2Gi, max. */
+export function humanLimit(limit: bigint | 'max'): string {
+  return limit === 'max' || limit === 0n ? String(limit) : preciseBytes(limit);
+}
+
+function tenths(bytes: bigint, unit: number): bigint {
+  const size = 1024n ** BigInt(unit + 1);
+  return (bytes * 20n + size) / (size * 2n);
+}

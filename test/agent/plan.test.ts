@@ -208,7 +208,7 @@ describe('memoryQosPlan', () => {
       current: '0',
       desired: '536870912',
       action: 'write',
-      reason: 'floor_page(kube-reserved memory 536870912) = 536870912',
+      reason: 'the 512Mi of kube-reserved',
     });
   });
 
@@ -228,7 +228,7 @@ describe('memoryQosPlan', () => {
     const root = plan.entries.find(({ cgroup, file }) => cgroup === 'kubepods' && file === 'memory.min');
     expect(root).toMatchObject({ current: '28672', desired: '28672', action: 'keep' });
     expect(root?.reason).toBe(
-      'floor_page(sum of min(working set, memory.min) of Guaranteed pods 28672) = 28672; 28672 fits the usage and stays',
+      'Guaranteed pods use 28Ki of their memory.min; the current value fits the usage and stays',
     );
   });
 });

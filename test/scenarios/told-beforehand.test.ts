@@ -91,8 +91,8 @@ describe('on a node', () => {
 
   it('plan shows usage beside memory.high, and ends with the verdict', async () => {
     const { stdout } = await (await busyNode()).run('plan', ...FACTOR);
-    expect(stdout).toMatch(/high +max -> 1048576000 +1110Mi \(111%\) +floor_page/);
-    expect(stdout).toMatch(/high +max -> 1048576000 +not known +floor_page/);
+    expect(stdout).toMatch(/high +max -> 1048576000 +1110Mi \(111%\) +\S+ \+ 0\.\d+ ×/);
+    expect(stdout).toMatch(/high +max -> 1048576000 +not known +\S+ \+ 0\.\d+ ×/);
     expect(stdout.split('\n\n').at(-1)).toBe(`4 containers would be throttled at once:
   default/mapped (app) would stall: it uses 1200Mi and needs 1100Mi, so it cannot reclaim its way below a memory.high of 1000Mi
   default/over (app) would stall: it uses 1110Mi and needs 1100Mi, so it cannot reclaim its way below a memory.high of 1000Mi

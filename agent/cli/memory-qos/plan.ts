@@ -227,14 +227,8 @@ function rowOf(entry: PlanEntry, used: string): Row {
     file: file.slice('memory.'.length),
     change: changeText(action, current, desired),
     used,
-    formula: withoutResult(reason, desired),
+    formula: reason,
   };
-}
-
-/** The reason without the value itself, which stands in the column before it. */
-function withoutResult(reason: string, desired: string): string {
-  const prefix = `${desired}: `;
-  return reason.startsWith(prefix) ? reason.slice(prefix.length) : reason.replace(` = ${desired}`, '');
 }
 
 function changeText(action: PlanEntry['action'], current: string | null, desired: string): string {

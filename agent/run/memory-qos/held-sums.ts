@@ -29,7 +29,7 @@ export class HeldSums {
       const written = parseLimit(record.written);
       return written === undefined || compareLimits(written, value.desired) <= 0
         ? value
-        : { ...value, desired: written, reason: `${written}: not lowered by an incomplete pod list` };
+        : { ...value, desired: written, reason: 'not lowered while the pod list is incomplete' };
     });
     this.#last = { values, journal, held };
     return held;

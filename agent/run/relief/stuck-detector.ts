@@ -12,6 +12,7 @@ import {
 } from '../../decide/relief/stuck.ts';
 import type { Pod, UsageByUid } from '../../model/pod.ts';
 import type { Throttleable } from '../../observe/relief/relief-reader.ts';
+import { humanLimit } from '../../text/human.ts';
 import type { ReliefDependencies } from './dependencies.ts';
 import type { Override } from './overrides.ts';
 
@@ -91,7 +92,7 @@ export class StuckDetector {
     const sample = reader.sample({ owner, cgroup });
     const to = sample && relievedStart(sample, planned, overrides.isRaised(cgroup));
     if (sample === undefined || to === undefined) return undefined;
-    const reason = `relieved: it would stall under the planned value of ${planned}`;
+    const reason = `relieved: it would stall under the planned value of ${humanLimit(planned)}`;
     return { owner, cgroup, inode: sample.inode, from: sample.high, to, restoreTo: planned, reason };
   }
 

@@ -119,9 +119,9 @@ describe('node and tier (7.3)', () => {
 
   it('T9: the gate is not asked; what policy None says is what it would reset to', () => {
     expect(lines([], inputs({ policy: { memoryReservationPolicy: 'None' } }))).toEqual([
-      'kubepods.slice memory.min 0: 0: memoryReservationPolicy is None',
-      'kubepods.slice memory.low 0: 0: memoryReservationPolicy is None',
-      'kubepods.slice/kubepods-burstable.slice memory.low 0: 0: memoryReservationPolicy is None',
+      'kubepods.slice memory.min 0: memoryReservationPolicy is None',
+      'kubepods.slice memory.low 0: memoryReservationPolicy is None',
+      'kubepods.slice/kubepods-burstable.slice memory.low 0: memoryReservationPolicy is None',
     ]);
   });
 
@@ -129,18 +129,16 @@ describe('node and tier (7.3)', () => {
     const odd = { requestBytes: 6000n };
     const pods = [pod('Burstable', 0n, odd), pod('Guaranteed', 0n, odd)];
     expect(lines(pods, inputs()).slice(0, 3)).toEqual([
-      'kubepods.slice memory.min 8192: floor_page(Guaranteed requests 6000 + Burstable requests 6000) = 8192',
-      'kubepods.slice memory.low 4096: floor_page(Burstable requests 6000) = 4096',
-      'kubepods.slice/kubepods-burstable.slice memory.low 4096: floor_page(Burstable requests 6000) = 4096',
+      'kubepods.slice memory.min 8192: Guaranteed requests 5.9Ki + Burstable requests 5.9Ki',
+      'kubepods.slice memory.low 4096: Burstable requests 5.9Ki',
+      'kubepods.slice/kubepods-burstable.slice memory.low 4096: Burstable requests 5.9Ki',
     ]);
   });
 
   it('T15: an enforced reservation is protected whatever the policy', () => {
     const reserved = [{ name: 'kube-reserved', cgroup: 'kube.slice', bytes: 536870913n }] as const;
     const given = inputs({ node: { reserved }, policy: { memoryReservationPolicy: 'None' } });
-    expect(lines([], given)[2]).toBe(
-      'kube.slice memory.min 536870912: floor_page(kube-reserved memory 536870913) = 536870912',
-    );
+    expect(lines([], given)[2]).toBe('kube.slice memory.min 536870912: the 512Mi of kube-reserved');
   });
 
   it('a sum beyond what a kernel can hold is max', () => {
@@ -157,70 +155,68 @@ describe('pods and containers, each value with its reason', () => {
 
   it('a Burstable pod with a limit', () => {
     expect(of(withLimit('Burstable', 256n, 1024n))).toEqual([
-      'pod memory.min 0: 0: a Burstable pod is protected by memory.low',
-      'pod memory.low 268435456: floor_page(pod request 268435456) = 268435456',
-      'pod memory.high max: max: the pod has no pod-level resources',
-      'pod/app memory.min 0: 0: a Burstable pod is protected by memory.low',
-      'pod/app memory.low 268435456: floor_page(request 268435456) = 268435456',
-      'pod/app memory.high 993210368: floor_page(268435456 + 0.9 x (1073741824 - 268435456)) = 993210368',
+      'pod memory.min 0: a Burstable pod is protected by memory.low',
+      'pod memory.low 268435456: pod request 256Mi',
+      'pod memory.high max: the pod has no pod-level resources',
+      'pod/app memory.min 0: a Burstable pod is protected by memory.low',
+      'pod/app memory.low 268435456: request 256Mi',
+      'pod/app memory.high 993210368: 256Mi + 0.9 × (1Gi − 256Mi)',
     ]);
   });
 
   it('a Guaranteed pod', () => {
     expect(of(withLimit('Guaranteed', 1n, 1n))).toEqual([
-      'pod memory.min 1048576: floor_page(pod request 1048576) = 1048576',
-      'pod memory.low 0: 0: a Guaranteed pod is protected by memory.min',
-      'pod memory.high max: max: a Guaranteed pod is not throttled',
-      'pod/app memory.min 1048576: floor_page(request 1048576) = 1048576',
-      'pod/app memory.low 0: 0: a Guaranteed pod is protected by memory.min',
-      'pod/app memory.high max: max: a Guaranteed pod is not throttled',
+      'pod memory.min 1048576: pod request 1Mi',
+      'pod memory.low 0: a Guaranteed pod is protected by memory.min',
+      'pod memory.high max: a Guaranteed pod is not throttled',
+      'pod/app memory.min 1048576: request 1Mi',
+      'pod/app memory.low 0: a Guaranteed pod is protected by memory.min',
+      'pod/app memory.high max: a Guaranteed pod is not throttled',
     ]);
   });
 
   it('a BestEffort pod', () => {
     expect(of(pod('BestEffort', 0n))).toEqual([
-      'pod memory.min 0: 0: a BestEffort pod is not protected',
-      'pod memory.low 0: 0: a BestEffort pod is not protected',
-      'pod memory.high max: max: the pod has no pod-level resources',
-      'pod/app memory.min 0: 0: a BestEffort pod is not protected',
-      'pod/app memory.low 0: 0: a BestEffort pod is not protected',
-      'pod/app memory.high 14495514624: floor_page(0 + 0.9 x (16106127360 - 0)) = 14495514624 (no limit: node allocatable)',
+      'pod memory.min 0: a BestEffort pod is not protected',
+      'pod memory.low 0: a BestEffort pod is not protected',
+      'pod memory.high max: the pod has no pod-level resources',
+      'pod/app memory.min 0: a BestEffort pod is not protected',
+      'pod/app memory.low 0: a BestEffort pod is not protected',
+      'pod/app memory.high 14495514624: 0 + 0.9 × (15Gi − 0); no limit, so node allocatable',
     ]);
   });
 
   it('a Burstable pod without a memory request', () => {
     expect(of(pod('Burstable', 0n)).slice(0, 2)).toEqual([
-      'pod memory.min 0: 0: no memory request',
-      'pod memory.low 0: 0: no memory request',
+      'pod memory.min 0: no memory request',
+      'pod memory.low 0: no memory request',
     ]);
   });
 
   it('policy None without a factor says so everywhere', () => {
     const policy = { memoryReservationPolicy: 'None', memoryThrottlingFactor: null } as const;
     expect(of(withLimit('Burstable', 1n, 2n), { policy })).toEqual([
-      'pod memory.min 0: 0: memoryReservationPolicy is None',
-      'pod memory.low 0: 0: memoryReservationPolicy is None',
-      'pod memory.high max: max: no memoryThrottlingFactor',
-      'pod/app memory.min 0: 0: memoryReservationPolicy is None',
-      'pod/app memory.low 0: 0: memoryReservationPolicy is None',
-      'pod/app memory.high max: max: no memoryThrottlingFactor',
+      'pod memory.min 0: memoryReservationPolicy is None',
+      'pod memory.low 0: memoryReservationPolicy is None',
+      'pod memory.high max: memoryThrottlingFactor is not set',
+      'pod/app memory.min 0: memoryReservationPolicy is None',
+      'pod/app memory.low 0: memoryReservationPolicy is None',
+      'pod/app memory.high max: memoryThrottlingFactor is not set',
     ]);
   });
 
   const high = (given: QosPod, changes: Parameters<typeof inputs>[0] = {}) => of(given, changes).at(-1);
 
   it('why there is no memory.high', () => {
-    expect(high(withLimit('Burstable', 1n, 1n))).toBe(
-      'pod/app memory.high max: max: request equals limit (1048576)',
-    );
+    expect(high(withLimit('Burstable', 1n, 1n))).toBe('pod/app memory.high max: request equals limit (1Mi)');
     expect(high(pod('Burstable', 1n), { node: { allocatableBytes: undefined } })).toBe(
-      'pod/app memory.high max: max: no limit, and node allocatable is not known',
+      'pod/app memory.high max: no limit, and node allocatable is not known',
     );
     expect(high(pod('Burstable', 1n), { node: { allocatableBytes: 0n } })).toBe(
-      'pod/app memory.high max: floor_page(1048576 + 0.9 x (0 - 1048576)) = 102400 (no limit: node allocatable), not above the request 1048576: max',
+      'pod/app memory.high max: 1Mi + 0.9 × (0 − 1Mi) is not above the request; no limit, so node allocatable',
     );
     expect(high(pod('BestEffort', 0n), { node: { allocatableBytes: 4096n } })).toBe(
-      'pod/app memory.high max: floor_page(0 + 0.9 x (4096 - 0)) = 0 (no limit: node allocatable), nothing to run in: max',
+      'pod/app memory.high max: 0 + 0.9 × (4Ki − 0) is less than a page; no limit, so node allocatable',
     );
   });
 
@@ -233,22 +229,22 @@ describe('pods and containers, each value with its reason', () => {
     ];
     const given = pod('Burstable', 512n, { ...podLevel, containers });
     expect(of(given).filter((line) => line.includes('memory.high'))).toEqual([
-      'pod memory.high 1020051456: floor_page(536870912 + 0.9 x (1073741824 - 536870912)) = 1020051456',
-      "pod/a memory.high max: max: no limit of its own; the pod's memory.high applies",
-      'pod/b memory.high 496603136: floor_page(134217728 + 0.9 x (536870912 - 134217728)) = 496603136',
-      "pod/c memory.high max: max: no limit of its own; the pod's memory.high applies",
+      'pod memory.high 1020051456: 512Mi + 0.9 × (1Gi − 512Mi)',
+      "pod/a memory.high max: no limit of its own; the pod's memory.high applies",
+      'pod/b memory.high 496603136: 128Mi + 0.9 × (512Mi − 128Mi)',
+      "pod/c memory.high max: no limit of its own; the pod's memory.high applies",
     ]);
     expect(of({ ...given, qosClass: 'Guaranteed' }).filter((line) => line.includes('memory.high '))).toEqual([
-      'pod memory.high max: max: a Guaranteed pod is not throttled',
-      'pod/a memory.high max: max: a Guaranteed pod is not throttled',
-      'pod/b memory.high max: max: a Guaranteed pod is not throttled (a deliberate departure from the kubelet, which writes 496603136)',
-      'pod/c memory.high max: max: a Guaranteed pod is not throttled',
+      'pod memory.high max: a Guaranteed pod is not throttled',
+      'pod/a memory.high max: a Guaranteed pod is not throttled',
+      'pod/b memory.high max: a Guaranteed pod is not throttled (the kubelet would write 474Mi)',
+      'pod/c memory.high max: a Guaranteed pod is not throttled',
     ]);
   });
 
   it('pod-level resources without a memory limit do not throttle the pod', () => {
     expect(of(pod('Burstable', 1n, { podLevel: true }))[2]).toBe(
-      'pod memory.high max: max: the pod declares no memory limit',
+      'pod memory.high max: the pod declares no memory limit',
     );
   });
 

@@ -39,33 +39,27 @@ function minOf(pods: readonly QosPod[], cgroup: string, currentRootMin?: Limit):
 
 describe('protection safe', () => {
   it('leaves the headroom of the limit unprotected in container and pod', () => {
-    const formula = '389120: floor_page(min(request 409600, limit 409600 x (1 - 0.05))) = 389120';
+    const formula = '389120: limit 400Ki less 5% headroom';
     expect(minOf([guaranteed()], 'pod/app')).toBe(formula);
     expect(minOf([guaranteed()], 'pod')).toBe(formula.replace('request', 'pod request'));
   });
 
   it('a limit far above the request leaves the request whole', () => {
     const pod = guaranteed({ limitBytes: 200n * PAGE });
-    expect(minOf([pod], 'pod')).toBe(
-      '409600: floor_page(min(pod request 409600, limit 819200 x (1 - 0.05))) = 409600',
-    );
+    expect(minOf([pod], 'pod')).toBe('409600: pod request 400Ki');
   });
 
   it('the result is floored to a page', () => {
     const pod = guaranteed({ requestBytes: 8191n, limitBytes: 100n * PAGE });
-    expect(minOf([pod], 'pod')).toBe(
-      '4096: floor_page(min(pod request 8191, limit 409600 x (1 - 0.05))) = 4096',
-    );
+    expect(minOf([pod], 'pod')).toBe('4096: pod request 8Ki');
   });
 
   it('a pod-level limit stands in for the container, and without any limit the request counts', () => {
     const containers = [{ name: 'app', requestBytes: 100n * PAGE, limitBytes: null, cgroup: 'pod/app' }];
     expect(minOf([guaranteed({ containers, podLevelLimitBytes: 100n * PAGE })], 'pod/app')).toBe(
-      '389120: floor_page(min(request 409600, limit 409600 x (1 - 0.05))) = 389120',
+      '389120: limit 400Ki less 5% headroom',
     );
-    expect(minOf([guaranteed({ containers })], 'pod/app')).toBe(
-      '409600: floor_page(request 409600) = 409600',
-    );
+    expect(minOf([guaranteed({ containers })], 'pod/app')).toBe('409600: request 400Ki');
   });
 
   it('the root follows the working sets of Guaranteed pods, at most their own memory.min', () => {
@@ -74,22 +68,18 @@ describe('protection safe', () => {
       guaranteed({ workingSetBytes: 300n * PAGE }),
       guaranteed({ qosClass: 'Burstable', workingSetBytes: 5n * PAGE }),
     ];
-    expect(minOf(pods, 'kubepods')).toBe(
-      '430080: floor_page(sum of min(working set, memory.min) of Guaranteed pods 430087) = 430080',
-    );
+    expect(minOf(pods, 'kubepods')).toBe('430080: Guaranteed pods use 420Ki of their memory.min');
   });
 
   it('a working set that is not known counts in full', () => {
-    expect(minOf([guaranteed()], 'kubepods')).toBe(
-      '389120: floor_page(sum of min(working set, memory.min) of Guaranteed pods 389120) = 389120',
-    );
+    expect(minOf([guaranteed()], 'kubepods')).toBe('389120: Guaranteed pods use 380Ki of their memory.min');
   });
 
-  const target = 'floor_page(sum of min(working set, memory.min) of Guaranteed pods 389120) = 389120';
+  const target = 'Guaranteed pods use 380Ki of their memory.min';
 
   it.each([
-    [405504n, `405504: ${target}; 405504 fits the usage and stays`],
-    [372736n, `372736: ${target}; 372736 fits the usage and stays`],
+    [405504n, `405504: ${target}; the current value fits the usage and stays`],
+    [372736n, `372736: ${target}; the current value fits the usage and stays`],
     [409600n, `389120: ${target}`],
     [368640n, `389120: ${target}`],
     [0n, `389120: ${target}`],

@@ -54,15 +54,15 @@ throttling factor 0.9, reservation policy TieredReservation, protection kubelet
 
          FILE  NOW -> WANTED        WHY
 kubepods.slice
-         min   0 -> 268435456       floor_page(Guaranteed requests 0 + Burstable requests 268435456)
-         low   0 -> 268435456       floor_page(Burstable requests 268435456)
+         min   0 -> 268435456       Guaranteed requests 0 + Burstable requests 256Mi
+         low   0 -> 268435456       Burstable requests 256Mi
 kubepods.slice/kubepods-burstable.slice
-         low   268435456            floor_page(Burstable requests 268435456)
+         low   268435456            Burstable requests 256Mi
 shop/web  Burstable
-  (pod)  low   0 -> 268435456       floor_page(pod request 268435456)
+  (pod)  low   0 -> 268435456       pod request 256Mi
   app    min   (missing) 0          a Burstable pod is protected by memory.low
-  app    low   (missing) 268435456  floor_page(request 268435456)
-  app    high  (missing) 993210368  floor_page(268435456 + 0.9 x (1073741824 - 268435456))
+  app    low   (missing) 268435456  request 256Mi
+  app    high  (missing) 993210368  256Mi + 0.9 × (1Gi − 256Mi)
 
 3 to write, 3 to keep (2 of them defaults, not shown), 3 missing
 `);
