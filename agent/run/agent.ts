@@ -55,6 +55,8 @@ export interface AgentDependencies {
   readonly reporter: EventReporter;
   readonly evictions: EvictionStep;
   processStatus(): ProcessStatus;
+  /** Follows the memory of each container. */
+  watchContainers?(pods: readonly Pod[], atMs: number): void;
   /** OOM kills since the previous call. */
   oomKills?(pods: readonly Pod[]): readonly OomKill[];
 }
@@ -119,6 +121,7 @@ export class Agent {
     const signals = reader.signals(atMs);
     const pods = reader.pods(atMs);
     await this.#visibility.update({ atMs, signals, pods }, eviction, this.#config.remoteInputs);
+    if (pods.pods !== undefined) this.#deps.watchContainers?.(pods.pods, atMs);
     const oomKills = this.#deps.oomKills?.(pods.pods ?? []) ?? [];
     const decision = await evictions.run({ atMs, signals, pods, oomKills }, reader, eviction);
     await reporter.events(oomKills.map((kill) => ({ kind: 'oom-kill', ...kill })));

@@ -19,6 +19,7 @@ import { InotifyLimitWatch } from '../../observe/node/limit-watch.ts';
 import { readBootId } from '../../observe/node/machine.ts';
 import { OomKills } from '../../observe/node/oom-kills.ts';
 import { systemClock } from '../../observe/node/system-clock.ts';
+import { ContainerWatch } from '../../observe/sizing/container-watch.ts';
 import type { ServiceManager } from '../../ports.ts';
 import { serviceManager } from '../../report/sd-notify.ts';
 import { TraceRing } from '../../report/trace/trace-ring.ts';
@@ -79,6 +80,7 @@ export interface Assembly extends Outputs {
   readonly evictions: EvictionStep;
   readonly memoryQos: MemoryQosReconciler;
   readonly relief: Relief;
+  readonly containers: ContainerWatch;
   readonly reload: Reload;
   readonly agent: Agent;
   readonly pressureTrigger: { isArmed: boolean };
@@ -197,12 +199,17 @@ async function assembleFrom(
     ...reload.status,
   });
   const kills = new OomKills(root.cgroups);
+  const containers = new ContainerWatch();
   const agent: Agent = new Agent(
     {
       clock,
       reporter,
       evictions,
       processStatus,
+      watchContainers: (pods, atMs) => {
+        const { layout, machine } = current.inputs.node;
+        containers.update({ tree: root.cgroups, layout, pageSizeBytes: machine.pageSizeBytes }, pods, atMs);
+      },
       oomKills: (pods) => kills.take(pods, current.inputs.node.layout),
     },
     activeConfiguration(first, env, access, memoryQos),
@@ -231,6 +238,7 @@ async function assembleFrom(
     evictions,
     memoryQos,
     relief,
+    containers,
     reload,
     agent,
     pressureTrigger,

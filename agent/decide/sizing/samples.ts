@@ -1,0 +1,60 @@
+import { greatest } from '../../../config/numbers/bytes.ts';
+import type { ContainerSample, WatchedContainer } from '../../model/sizing.ts';
+
+export const MINUTE_MS = 60_000;
+/** A minute of every second's sample would take megabytes on a busy node. */
+const KEPT_EVERY_MS = 5000;
+
+/** The memory that reclaim cannot take, or only to swap. */
+export function heldBytes({ anonBytes, sharedBytes, kernelBytes, swapBytes }: ContainerSample): bigint {
+  return anonBytes + sharedBytes + kernelBytes + swapBytes;
+}
+
+/** The samples of the last minute after another one. */
+export function withSample(
+  minute: readonly ContainerSample[],
+  sample: ContainerSample,
+): readonly ContainerSample[] {
+  const [older, last] = [minute.at(-2), minute.at(-1)];
+  const isCrowded = older !== undefined && last !== undefined && sample.atMs - older.atMs < KEPT_EVERY_MS;
+  const kept = isCrowded ? minute.slice(0, -1) : minute;
+  return [...kept.slice(startOfMinute(kept, sample.atMs)), sample];
+}
+
+/** By how much the counters of a container have risen. */
+export interface Rise {
+  /** A minute, or as long as it was watched. */
+  readonly overMs: number;
+  readonly refaultedBytes: bigint;
+  readonly reclaimedBytes: bigint;
+  readonly stalledUs?: bigint;
+  readonly highEvents?: bigint;
+}
+
+/** The rise in about the minute before `nowMs`. */
+export function lastMinute(
+  { minute, latest }: Pick<WatchedContainer, 'minute' | 'latest'>,
+  nowMs: number,
+): Rise {
+  const first = minute[startOfMinute(minute, nowMs)] ?? latest;
+  return { ...riseBetween(first, latest), overMs: Math.min(MINUTE_MS, nowMs - first.atMs) };
+}
+
+export function riseBetween(before: ContainerSample, after: ContainerSample): Rise {
+  const rise = (from: bigint | undefined, to: bigint | undefined): bigint | undefined =>
+    from === undefined || to === undefined ? undefined : greatest(to - from, 0n);
+  return {
+    overMs: after.atMs - before.atMs,
+    refaultedBytes: greatest(after.refaultedBytes - before.refaultedBytes, 0n),
+    reclaimedBytes: greatest(after.reclaimedBytes - before.reclaimedBytes, 0n),
+    stalledUs: rise(before.stalledUs, after.stalledUs),
+    highEvents: rise(before.highEvents, after.highEvents),
+  };
+}
+
+function startOfMinute(samples: readonly ContainerSample[], nowMs: number): number {
+  return Math.max(
+    0,
+    samples.findLastIndex(({ atMs }) => atMs <= nowMs - MINUTE_MS),
+  );
+}

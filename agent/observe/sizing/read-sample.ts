@@ -1,0 +1,107 @@
+import { parseCacheUse } from '../../../cgroup/memory-qos/need.ts';
+import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { flatKeyedValue, parseCounter, parsePressure } from '../../../cgroup/tree/parse.ts';
+import { greatest } from '../../../config/numbers/bytes.ts';
+import { isFinished } from '../../decide/pods/pod.ts';
+import { qosClassInForce } from '../../decide/pods/qos-class.ts';
+import type { Container, Pod } from '../../model/pod.ts';
+import type { ContainerSample, WatchedContainer } from '../../model/sizing.ts';
+
+/** Where containers are read. */
+export interface SampledNode {
+  readonly tree: FileTree;
+  readonly layout: CgroupLayout;
+  readonly pageSizeBytes: number;
+}
+
+/** A running container, and each name that its runtime may have given its cgroup. */
+export interface PlacedContainer {
+  readonly pod: Pod;
+  readonly container: Container;
+  readonly cgroups: readonly string[];
+}
+
+export function placedContainers(pod: Pod, layout: CgroupLayout): readonly PlacedContainer[] {
+  const parent = layout.podCgroup(qosClassInForce(pod), pod.cgroupUid ?? '');
+  if (parent === undefined || isFinished(pod)) return [];
+  return pod.containers.flatMap((container) => {
+    const { containerId, terminated } = container;
+    if (containerId === undefined || terminated) return [];
+    const leaves = layout.containerLeafNames(containerId.runtime, containerId.id);
+    return [{ pod, container, cgroups: leaves.map((leaf) => `${parent}/${leaf}`) }];
+  });
+}
+
+/** One reading of every running container. */
+export function readContainers(
+  node: SampledNode,
+  pods: readonly Pod[],
+  atMs: number,
+): readonly WatchedContainer[] {
+  return pods
+    .flatMap((pod) => placedContainers(pod, node.layout))
+    .flatMap((one) => firstReading(node, one, atMs) ?? []);
+}
+
+/** undefined if it has no cgroup, or one without memory, as a container in a sandbox of gVisor or Kata. */
+export function firstReading(
+  node: SampledNode,
+  { pod, container, cgroups }: PlacedContainer,
+  atMs: number,
+): WatchedContainer | undefined {
+  for (const cgroup of cgroups) {
+    const latest = readSample(node, cgroup, atMs);
+    if (latest !== undefined && latest.currentBytes > 0n)
+      return { pod, container, cgroup, latest, minute: [latest] };
+  }
+  return undefined;
+}
+
+export function readCurrentBytes({ tree }: SampledNode, cgroup: string): bigint | undefined {
+  return parseCounter(textOf(tree, `${cgroup}/memory.current`));
+}
+
+/** undefined if the cgroup is gone, or its statistics cannot be read. */
+export function readSample(
+  { tree, pageSizeBytes }: SampledNode,
+  cgroup: string,
+  atMs: number,
+): ContainerSample | undefined {
+  const text = (file: string): string => textOf(tree, `${cgroup}/${file}`);
+  const stat = text('memory.stat');
+  const anonBytes = flatKeyedValue(stat, 'anon');
+  const use =
+    anonBytes === undefined ? undefined : parseCacheUse(text('memory.current'), stat, pageSizeBytes);
+  if (anonBytes === undefined || use === undefined) return undefined;
+  const { activeBytes, ...cache } = use;
+  const events = text('memory.events');
+  return {
+    atMs,
+    ...cache,
+    activeCacheBytes: activeBytes,
+    anonBytes,
+    sharedBytes: flatKeyedValue(stat, 'shmem') ?? 0n,
+    kernelBytes: kernelBytesIn(stat),
+    // Only reclaim puts pages in swap.
+    swapBytes: use.reclaimedBytes === 0n ? 0n : (parseCounter(text('memory.swap.current')) ?? 0n),
+    stalledUs: parsePressure(text('memory.pressure'))?.some?.totalUs,
+    highEvents: flatKeyedValue(events, 'high'),
+    maxEvents: flatKeyedValue(events, 'max'),
+  };
+}
+
+/** The key `kernel` came with Linux 5.18. */
+function kernelBytesIn(stat: string): bigint {
+  const bytes = (key: string): bigint => flatKeyedValue(stat, key) ?? 0n;
+  const kernel =
+    flatKeyedValue(stat, 'kernel') ??
+    bytes('kernel_stack') + bytes('pagetables') + bytes('percpu') + bytes('slab');
+  return greatest(kernel - bytes('slab_reclaimable'), 0n) + bytes('sock');
+}
+
+/** Empty if it cannot be read, which every parser takes as unknown. */
+function textOf(tree: FileTree, path: string): string {
+  const read = tree.readFile(path);
+  return read.kind === 'read' ? read.text : '';
+}
