@@ -1,9 +1,8 @@
-// Bundles the program and every library, since a node has no node_modules: a small launcher, and chunks beside it in
+// Bundles the program and every library, since a node has no node_modules: an entry file, and chunks beside it in
 // FILE-chunks/. docs/development/packaging.md gives the reasons.
-//   --out FILE     the launcher
+//   --out FILE     the entry file
 //   --meta FILE    esbuild's metafile, for the list of licences
 //   --version V    in place of that in package.json
-//   --no-cache     no code cache, for a bundle that another Node.js will run
 //   --prune        removes the chunks of all earlier builds
 import {
   chmodSync,
@@ -17,11 +16,8 @@ import {
   utimesSync,
   writeFileSync,
 } from 'node:fs';
-import Module from 'node:module';
 import { basename, dirname, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { setFlagsFromString } from 'node:v8';
-import { Script } from 'node:vm';
 import { build, transform } from 'esbuild';
 
 /** Whoever runs a bundle while the next one is built may still ask for its chunks. */
@@ -30,21 +26,18 @@ const MAIN = 'agent/main.ts';
 const TARGET = { platform: 'node', target: 'node20.19', legalComments: 'none', logLevel: 'warning' };
 /** Slow to initialise and often unused. The program's named imports of these are evaluated at their first use. */
 const DEFERRED = /^(?:node:(?:child_process|crypto|https?|tls|zlib)|yaml|tar-stream|chokidar)$/;
-/** The modules that `deferImports` makes. */
-const STAND_IN = /^deferred[\w-]*:/;
 
 const { values } = parseArgs({
   options: {
     out: { type: 'string', default: 'dist/nodeqos.mjs' },
     meta: { type: 'string' },
     version: { type: 'string' },
-    'no-cache': { type: 'boolean', default: false },
     prune: { type: 'boolean', default: false },
   },
 });
 const { version } = JSON.parse(readFileSync(new URL('package.json', import.meta.url), 'utf8'));
-const launcher = resolve(values.out);
-const chunkFolder = join(dirname(launcher), `${basename(launcher, '.mjs')}-chunks`);
+const entry = resolve(values.out);
+const chunkFolder = join(dirname(entry), `${basename(entry, '.mjs')}-chunks`);
 
 const page = await bundlePage();
 const { metafile, outputFiles } = await build({
@@ -80,11 +73,10 @@ const chunks = new Map(
     outputFiles.map(async ({ path, text }) => [readable(path), await commonJs(readable(text))]),
   ),
 );
-const files = new Map([...chunks, ...(values['no-cache'] ? [] : codeCaches())]);
 mkdirSync(chunkFolder, { recursive: true });
-for (const [path, content] of files) writeWhole(path, content, 0o644);
+for (const [path, content] of chunks) writeWhole(path, content, 0o644);
 // Last, so that it is never there without its chunks.
-writeWhole(launcher, await launcherText(), 0o755);
+writeWhole(entry, entryText(), 0o755);
 removeOlder();
 if (values.meta !== undefined)
   writeFileSync(values.meta, JSON.stringify({ ...metafile, inputs: { ...metafile.inputs, ...page.inputs } }));
@@ -206,54 +198,12 @@ function linkedByValue(text) {
     );
 }
 
-/**
- * V8's bytecode for each chunk that a command loads at its start and for the deferred libraries, under the name that
- * agent/launcher.ts looks for.
- */
-function codeCaches() {
-  const deferred = Object.entries(metafile.inputs).flatMap(([source, { imports }]) =>
-    STAND_IN.test(source) ? imports.map(({ path }) => path) : [],
-  );
-  const atStart = new Set(
-    outputsOf((source) => source === MAIN || source.startsWith('agent/cli/') || deferred.includes(source)),
-  );
-  for (const output of atStart) {
-    for (const { path, kind, external } of metafile.outputs[output].imports) {
-      if (kind === 'import-statement' && external !== true) atStart.add(path);
-    }
-  }
-  const paths = [...atStart].map((path) => readable(resolve(path)));
-  // A cache holds only what has been compiled, and is valid only under the flags with which it was serialised.
-  setFlagsFromString('--no-lazy');
-  const scripts = paths.map((path) => [
-    path,
-    new Script(Module.wrap(chunks.get(path)), { filename: basename(path) }),
-  ]);
-  setFlagsFromString('--lazy');
-  return scripts.map(([path, script]) => [
-    `${path}.${process.version}-${process.arch}`,
-    script.createCachedData(),
-  ]);
-}
-
-function outputsOf(isWanted) {
-  return Object.keys(metafile.outputs).filter((path) => isWanted(metafile.outputs[path].entryPoint ?? ''));
-}
-
-async function launcherText() {
-  const chunkOf = (entry) => JSON.stringify(`./${basename(outputsOf((source) => source === entry)[0])}`);
-  const { code } = await transform(readFileSync('agent/launcher.ts', 'utf8'), {
-    ...TARGET,
-    loader: 'ts',
-    format: 'esm',
-    banner: '#!/usr/bin/env node',
-    define: {
-      NODEQOS_CHUNKS: JSON.stringify(basename(chunkFolder)),
-      NODEQOS_MAIN: chunkOf(MAIN),
-      NODEQOS_PARSER: chunkOf('agent/cli/parser.ts'),
-    },
-  });
-  return code;
+function entryText() {
+  const [main] = Object.entries(metafile.outputs).find(([, { entryPoint }]) => entryPoint === MAIN);
+  return `#!/usr/bin/env node
+const require = process.getBuiltinModule('node:module').createRequire(import.meta.url);
+await require('./${basename(chunkFolder)}/${basename(main)}').main();
+`;
 }
 
 /** Nobody ever finds half a file. An unchanged one is only touched, which spares the disk a flush. */
@@ -272,6 +222,6 @@ function writeWhole(path, content, mode) {
 function removeOlder() {
   for (const path of readdirSync(chunkFolder).map((file) => join(chunkFolder, file))) {
     const { mtimeMs } = statSync(path, { throwIfNoEntry: false }) ?? { mtimeMs: Date.now() };
-    if (!files.has(path) && (values.prune || Date.now() - mtimeMs > KEPT_MS)) rmSync(path, { force: true });
+    if (!chunks.has(path) && (values.prune || Date.now() - mtimeMs > KEPT_MS)) rmSync(path, { force: true });
   }
 }

@@ -18,7 +18,7 @@ export function builtBundle(version: string): BuiltBundle {
     const out = join(directory, 'program');
     const meta = join(directory, 'meta.json');
     const options = ['--out', join(out, 'nodeqos.mjs'), '--meta', meta, '--version', version];
-    execFileSync(process.execPath, ['build.js', '--no-cache', ...options], {
+    execFileSync(process.execPath, ['build.js', ...options], {
       stdio: ['ignore', 'ignore', 'inherit'],
     });
     const names = readdirSync(out, { recursive: true, encoding: 'utf8' }).filter((name) =>

@@ -78,26 +78,6 @@ describe('the bundle', () => {
     expect(loadedWith(command).filter((path) => unused.test(path))).toEqual([]);
   });
 
-  /** Whether V8 rejected the cache of each chunk of `qos --help`. */
-  const rejections = (...flags: readonly string[]): ReadonlySet<unknown> => {
-    const spy = `import vm from 'node:vm';
-      vm.Script = class extends vm.Script {
-        constructor(...args) { super(...args); console.error(String(this.cachedDataRejected)); }
-      };`;
-    const options = [...flags, '--import', `data:text/javascript,${encodeURIComponent(spy)}`];
-    const run = spawnSync(process.execPath, [...options, join(folder, 'one/nodeqos.mjs'), 'qos', '--help'], {
-      encoding: 'utf8',
-      env: {},
-    });
-    expect([run.status, run.stdout]).toEqual([0, expect.stringContaining('--pods')]);
-    return new Set(run.stderr.trim().split('\n'));
-  };
-
-  it('starts from its code cache, and from the source where V8 rejects that', () => {
-    expect(rejections()).toEqual(new Set(['false']));
-    expect(rejections('--no-opt')).toEqual(new Set(['true']));
-  });
-
   it('holds no library that is here for tools alone, so that it is the same without those', () => {
     const allowed = inlinedFolders();
     const inputs = Object.values(meta.outputs).flatMap(({ inputs: its }) => Object.keys(its));

@@ -1,10 +1,7 @@
 /** Bytes of bytecode that a function runs before it is optimised; about fifteen times V8's default. */
 const INTERRUPT_BUDGET = 2_000_000;
 
-/**
- * Node.js 20 optimises functions so early that a command pays for compiling code that it will hardly run again. Call this
- * once the command is loaded: after a change of flags V8 rejects the code cache.
- */
+/** Node.js 20 optimises functions so early that a command pays for compiling code that it will hardly run again. */
 export function optimiseOnlyHotCode(): void {
   // Later versions have no such flag.
   if (!process.versions.node.startsWith('20.')) return;
