@@ -1,4 +1,4 @@
-const { inlinedDependencies } = require('./package.json');
+const { dependencies: bundled } = require('./systemd/bundled/package.json');
 
 /** The architecture as rules: imports go one way, and the deciding code cannot touch the machine. */
 module.exports = {
@@ -33,7 +33,7 @@ module.exports = {
         path: '^(config/|cgroup/|agent/(model|text|decide|whatif)/)',
         pathNot: '^(config/watch\\.ts|cgroup/disk/)',
       },
-      to: { path: 'node_modules/(winston|chokidar|systeminformation|yargs|tar-stream|cli-table3)/' },
+      to: { path: 'node_modules/(winston|chokidar|yargs|tar-stream|cli-table3)/' },
     },
     {
       name: 'model-holds-nouns-only',
@@ -132,7 +132,7 @@ module.exports = {
       to: {
         dependencyTypes: ['npm-dev'],
         dependencyTypesNot: ['type-only'],
-        pathNot: inlinedDependencies.map((name) => `node_modules/${name}/`),
+        pathNot: Object.keys(bundled).map((name) => `node_modules/${name}/`),
       },
     },
     { name: 'nothing-unresolved', severity: 'error', from: {}, to: { couldNotResolve: true } },

@@ -74,10 +74,7 @@ export default tseslint.config(
         { object: 'Date', property: 'now', message: 'Time is part of the observation.' },
         { object: 'Math', property: 'random', message: 'Same input, same output.' },
       ],
-      'no-restricted-imports': [
-        'error',
-        { patterns: ['node:*', 'winston', 'chokidar', 'systeminformation'] },
-      ],
+      'no-restricted-imports': ['error', { patterns: ['node:*', 'winston', 'chokidar'] }],
     },
   },
   {

@@ -41,6 +41,5 @@ export default defineConfig({
     hookTimeout: 600_000,
     expect: { poll: { timeout: 30_000 } },
     reporters: ['default', ['json', { outputFile: REPORT }]],
-    coverage: { provider: 'v8', include: ['config/**', 'cgroup/**', 'agent/**'] },
   },
 });

@@ -146,7 +146,7 @@ async function startFacts(
     memoryQos: settings.memoryQos.enabled,
     intervalMs: settings.loop.intervalMs,
     ...(await writerFacts({ node, settings }, root)),
-    ...present('system', await hostFactsOf(root)),
+    ...present('system', hostFactsOf(root)),
   };
 }
 

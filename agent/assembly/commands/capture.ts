@@ -32,7 +32,7 @@ export async function writeCapture(question: CaptureQuestion, io: Io): Promise<v
     { pods: 'if-known', cgroups: 'required', statistics: 'optional' },
     io,
   );
-  const captured = captureNode(await sourceOf(question, node, io));
+  const captured = captureNode(sourceOf(question, node, io));
   if (!captured.ok) {
     throw new Failure(EXIT.badData, captured.message);
   }
@@ -57,11 +57,7 @@ export async function writeCapture(question: CaptureQuestion, io: Io): Promise<v
   }
 }
 
-async function sourceOf(
-  question: CaptureQuestion,
-  node: WithRoot<LoadedNode>,
-  io: Io,
-): Promise<CaptureSource> {
+function sourceOf(question: CaptureQuestion, node: WithRoot<LoadedNode>, io: Io): CaptureSource {
   const { root, kubelet } = node;
   const layouts = [cgroupLayout('systemd', kubelet.cgroupRoot), cgroupLayout('cgroupfs', kubelet.cgroupRoot)];
   const earlier = root.captured;
@@ -71,7 +67,7 @@ async function sourceOf(
     reserved: layouts.flatMap((layout) => reservedCgroups(kubelet, layout)).map(({ cgroup }) => cgroup),
     pageSizeBytes: node.machine.pageSizeBytes,
     filesystems: filesystemsOf(root),
-    host: await hostFactsOf(root),
+    host: hostFactsOf(root),
     ...node.texts,
     ...podsAndNode(question, node, earlier),
     ...present('statsSummary', summaryOf(question, node, io)),

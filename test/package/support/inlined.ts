@@ -3,19 +3,18 @@ import { dirname, join } from 'node:path';
 
 type Locked = Partial<Record<'dependencies' | 'optionalDependencies' | 'peerDependencies', object>>;
 
-/** The folders of `inlinedDependencies` in package.json, and of all that they depend on. */
+/** The folders of the libraries that systemd/bundled/package.json names, and of all that they depend on. */
 export function inlinedFolders(): ReadonlySet<string> {
   const { packages } = JSON.parse(readFileSync('package-lock.json', 'utf8')) as {
     packages: Record<string, Locked>;
-  };
-  const { inlinedDependencies } = JSON.parse(readFileSync('package.json', 'utf8')) as {
-    inlinedDependencies: string[];
   };
   const resolved = (name: string, from: string): string => {
     const folder = join(from, 'node_modules', name);
     return folder in packages || from === '.' ? folder : resolved(name, dirname(from));
   };
-  const folders = new Set(inlinedDependencies.map((name) => resolved(name, '.')));
+  const folders = new Set(
+    Object.keys(packages['systemd/bundled']?.dependencies ?? {}).map((name) => resolved(name, '.')),
+  );
   for (const folder of folders) {
     const { dependencies, optionalDependencies, peerDependencies } = packages[folder] ?? {};
     for (const name of Object.keys({ ...dependencies, ...optionalDependencies, ...peerDependencies }))
