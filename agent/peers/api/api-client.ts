@@ -6,16 +6,17 @@ import { asRecord, asString, valueAt } from '../../../config/text/plain-value.ts
 import { childController } from '../../deadline.ts';
 import { Failure } from '../../exit.ts';
 import type { Clock } from '../../ports.ts';
+import { readBody, withTimeout } from '../transport.ts';
 import type { ApiAnswer, ApiClient, ApiRequest, WatchEnd, WatchListener } from './api-port.ts';
 import { type ApiCredentials, type CredentialSources, nameOf, readApiCredentials } from './credentials.ts';
 import {
-  connectionFailure,
   noEventFailure,
   type RequestContext,
   redirectFailure,
+  requestFailure,
   timeoutFailure,
 } from './failures.ts';
-import { bodyText, LineSplitter, type Outgoing, send } from './transport.ts';
+import { LineSplitter, type Outgoing, sendToApi } from './transport.ts';
 
 export type * from './api-port.ts';
 
@@ -122,9 +123,9 @@ class HttpsApiClient implements ApiClient {
     this.#credentials = credentials;
     const context = { name: nameOfServer(credentials), credentials };
     try {
-      return await consume(await send(outgoing, signal), context);
+      return await consume(await sendToApi(outgoing, signal), context);
     } catch (error) {
-      throw error instanceof Failure ? error : connectionFailure(context, error);
+      throw error instanceof Failure ? error : requestFailure(context, error);
     }
   }
 
@@ -134,7 +135,7 @@ class HttpsApiClient implements ApiClient {
       response.destroy();
       throw redirectFailure(context);
     }
-    const body = parseJson(await bodyText(response));
+    const body = parseJson((await readBody(response)).toString('utf8'));
     const retryAfterMs = this.#retryAfterMs(headers['retry-after']);
     return { status, body, ...(retryAfterMs === undefined ? {} : { retryAfterMs }) };
   };
@@ -147,23 +148,10 @@ class HttpsApiClient implements ApiClient {
     return Number.isFinite(ms) ? Math.max(0, ms) : undefined;
   }
 
-  /** Aborts the request where `work` misses the deadline. */
-  async #withTimeout<T>(request: AbortController, work: () => Promise<T>): Promise<T> {
+  #withTimeout<T>(request: AbortController, work: () => Promise<T>): Promise<T> {
     const { access, clock } = this.#options;
-    const answered = childController(request.signal);
-    const deadline = { isMissed: false };
-    const late = clock.sleep(access.deadlineMs, answered.signal).then(() => {
-      deadline.isMissed = !answered.signal.aborted;
-      if (deadline.isMissed) request.abort();
-    });
-    try {
-      return await work();
-    } catch (error) {
-      throw deadline.isMissed ? timeoutFailure(this.name, access.deadlineMs, this.#credentials) : error;
-    } finally {
-      answered.abort();
-      await late;
-    }
+    const timedOut = (): Failure => timeoutFailure(this.name, access.deadlineMs, this.#credentials);
+    return withTimeout(request, { clock, ms: access.deadlineMs, timedOut }, work);
   }
 }
 

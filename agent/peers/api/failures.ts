@@ -1,10 +1,10 @@
 import { asRecord, asString, valueAt } from '../../../config/text/plain-value.ts';
 import type { Failure } from '../../exit.ts';
-import { codeOf, isUntrusted, notPermitted, unavailable, validityError } from '../https.ts';
+import { connectionFailure } from '../connection-failure.ts';
+import { notPermitted, unavailable } from '../https.ts';
 import { blockedByUnit } from '../unit-network.ts';
 import type { ApiAnswer, ApiClient } from './api-port.ts';
 import { type ApiCredentials, nameOf } from './credentials.ts';
-import { TooLong } from './transport.ts';
 
 /** A request in RBAC terms, as a ClusterRole would allow it. */
 export interface RbacRequest {
@@ -76,61 +76,23 @@ export function timeoutFailure(name: string, deadlineMs: number, { account }: Ap
   return unavailable(`${name} did not answer within ${deadlineMs / 1000} s; ${remedy}`);
 }
 
-/** Maps an error of node:https, node:tls or the resolver to a Failure. */
-export function connectionFailure(context: RequestContext, error: unknown): Failure {
-  const { name } = context;
-  if (error instanceof TooLong) {
-    return unavailable(`${name} answers with more than ${error.megabytes} MB; ${CHECK_ENDPOINT}`);
-  }
-  const code = codeOf(error);
-  const refusal = certificateFault(context, code) ?? clientCertificateFault(context, code);
-  if (refusal !== undefined) return notPermitted(`${name} ${refusal}`);
-  const blocked = UNSENT.test(code) ? blockedByUnit(context.credentials.account.server) : undefined;
-  if (blocked !== undefined) return unavailable(`${name} cannot be reached; ${blocked}`);
-  const known = CONNECTION_FAULTS.find(([codes]) => codes.test(code))?.[1];
-  return unavailable(
-    (known ?? '% broke off before it had answered; check whether it runs').replace('%', name),
-  );
-}
-
-/** How a connection or a name lookup fails if its packets are dropped. */
-const UNSENT = /^(?:ETIMEDOUT|EPERM|EAI_AGAIN)$/;
-
-/** Messages by system, TLS and HTTP error code; % stands for the server. */
-const CONNECTION_FAULTS: readonly (readonly [RegExp, string])[] = [
-  [/^ECONNREFUSED$/, '% does not listen there; check the address, and whether it runs'],
-  [/^(?:ENOTFOUND|EAI_AGAIN)$/, 'the name of % is not known here; check the URL and the name servers'],
-  [
-    /^(?:ETIMEDOUT|EHOSTUNREACH|ENETUNREACH|EADDRNOTAVAIL)$/,
-    '% cannot be reached; check the address and the network',
-  ],
-  [
-    /^(?:EPROTO|ERR_SSL_WRONG_VERSION_NUMBER|ERR_SSL_PACKET_LENGTH_TOO_LONG)$/,
-    '% does not speak TLS; check the URL',
-  ],
-  [/^HPE_/, '% does not speak HTTP; check the URL'],
-];
-
-/** The server's certificate is untrusted, outside its validity period, or for another name. */
-function certificateFault({ credentials }: RequestContext, code: string): string | undefined {
-  const { account } = credentials;
-  const { ca } = account;
-  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
-    return `has a certificate of another name; name the server as its certificate does, or give tls-server-name in ${account.from}`;
-  }
-  const untimely = validityError(code);
-  if (untimely !== undefined || !isUntrusted(code)) return untimely;
-  if (ca === undefined) {
-    return `has a certificate from an authority that this system does not trust; set certificate-authority in ${account.from}, or add it to the system's store or SSL_CERT_FILE`;
-  }
-  return `has a certificate that does not come from ${nameOf(ca, account)}; name the authority of the cluster there`;
-}
-
-/** TLS alerts for a rejected or missing client certificate. */
-function clientCertificateFault({ credentials }: RequestContext, code: string): string | undefined {
-  if (!/^ERR_SSL_.*ALERT/.test(code)) return undefined;
-  const { account } = credentials;
-  return account.client === undefined
-    ? `requires a client certificate; add one to ${account.from}`
-    : `does not accept the client certificate of ${nameOf(account.client.certificate, account)}; put one there that its cluster has issued`;
+/** For a request that got no response, or a broken one. */
+export function requestFailure({ name, credentials: { account } }: RequestContext, error: unknown): Failure {
+  const { server: url, ca, client, from } = account;
+  const peer = {
+    name,
+    url,
+    checkEndpoint: CHECK_ENDPOINT,
+    noTls: 'does not speak TLS; check the URL',
+    otherName: `has a certificate of another name; name the server as its certificate does, or give tls-server-name in ${from}`,
+    untrusted:
+      ca === undefined
+        ? `has a certificate from an authority that this system does not trust; set certificate-authority in ${from}, or add it to the system's store or SSL_CERT_FILE`
+        : `has a certificate that does not come from ${nameOf(ca, account)}; name the authority of the cluster there`,
+    clientCertificate:
+      client === undefined
+        ? `requires a client certificate; add one to ${from}`
+        : `does not accept the client certificate of ${nameOf(client.certificate, account)}; put one there that its cluster has issued`,
+  };
+  return connectionFailure(peer, error);
 }

@@ -1,5 +1,6 @@
 import type { IncomingMessage } from 'node:http';
-import { Agent, type RequestOptions, request } from 'node:https';
+import { Agent } from 'node:https';
+import { send } from '../transport.ts';
 import type { ApiCredentials } from './credentials.ts';
 import { contextTrusting } from './system-authorities.ts';
 
@@ -13,90 +14,35 @@ export interface Outgoing {
   readonly body?: { readonly text: string; readonly contentType: string };
 }
 
-/** A page of pods has a few megabytes; anything larger is not from an API server and would not fit the agent's memory. */
-const MAX_BODY_BYTES = 64 * 1024 * 1024;
 /** The idle time before the first TCP keep-alive probe, as in client-go. */
 const KEEP_ALIVE_MS = 30_000;
 
-/** A response or watch line exceeds its size limit. */
-export class TooLong extends Error {
-  readonly megabytes: number;
-
-  constructor(bytes: number) {
-    super('too long');
-    this.megabytes = bytes / 1024 / 1024;
-  }
-}
-
-/**
- * Sends a request on a new connection and resolves when the headers arrive. Ignores proxy variables, always verifies
- * certificates and follows no redirect. Rejects with the error of node:https.
- */
-export function send(outgoing: Outgoing, signal: AbortSignal): Promise<IncomingMessage> {
-  return new Promise((resolve, reject) => {
-    const { body } = outgoing;
-    const sent = request(optionsOf(outgoing, signal));
-    let isAnswered = false;
-    sent.on('response', (response) => {
-      isAnswered = true;
-      response.socket.setKeepAlive(true, KEEP_ALIVE_MS);
-      // A reader still sees the error; an abandoned response must not crash the process.
-      response.on('error', () => undefined);
-      resolve(response);
-    });
-    sent.on('error', reject);
-    // Closed without response or error, such as after an unsolicited protocol upgrade.
-    sent.on('close', () => {
-      if (!isAnswered) reject(new Error('the connection was closed'));
-    });
-    sent.end(body?.text);
-  });
-}
-
-function optionsOf(
+/** Sends a request on a new connection, and resolves when the headers arrive. */
+export async function sendToApi(
   { method, path, query, credentials, body }: Outgoing,
   signal: AbortSignal,
-): RequestOptions {
+): Promise<IncomingMessage> {
   const { account, headers, tls, systemAuthorities } = credentials;
   const { hostname, port, pathname } = new URL(account.server);
   const search = new URLSearchParams(query).toString();
-  return {
+  const content = body && {
+    'content-type': body.contentType,
+    'content-length': String(Buffer.byteLength(body.text)),
+  };
+  const options = {
     ...tls,
-    ...(systemAuthorities === undefined ? {} : { secureContext: contextTrusting(systemAuthorities, tls) }),
+    secureContext: systemAuthorities === undefined ? undefined : contextTrusting(systemAuthorities, tls),
     method,
     host: hostname.replace(/^\[(.*)\]$/, '$1'),
     port: port === '' ? 443 : Number(port),
     path: `${pathname.replace(/\/$/, '')}${path}${search === '' ? '' : `?${search}`}`,
-    // Explicit, since the default comes from the environment.
-    rejectUnauthorized: true,
     agent: new Agent({ keepAlive: false, maxCachedSessions: 0 }),
-    headers: {
-      ...headers,
-      accept: 'application/json',
-      // A compressed response could expand far beyond the size limit.
-      'accept-encoding': 'identity',
-      'user-agent': 'nodeqos',
-      ...(body === undefined
-        ? {}
-        : { 'content-type': body.contentType, 'content-length': String(Buffer.byteLength(body.text)) }),
-    },
+    headers: { ...headers, ...content },
     signal,
   };
-}
-
-/** The whole body as text. Rejects where it breaks off, and with TooLong. */
-export async function bodyText(response: IncomingMessage, longest = MAX_BODY_BYTES): Promise<string> {
-  const chunks: Buffer[] = [];
-  let length = 0;
-  for await (const chunk of response as AsyncIterable<Buffer>) {
-    length += chunk.length;
-    if (length > longest) {
-      response.destroy();
-      throw new TooLong(longest);
-    }
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks, length).toString('utf8');
+  const response = await send('https', options, body?.text);
+  response.socket.setKeepAlive(true, KEEP_ALIVE_MS);
+  return response;
 }
 
 /** Splits a byte stream into lines; an unterminated line is buffered, and dropped if the stream ends. */

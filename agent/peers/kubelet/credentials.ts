@@ -119,7 +119,7 @@ function trustedCertificates(
   const which = found.length === 0 ? 'is there' : 'holds a certificate';
   throw new Failure(
     EXIT.noInput,
-    `no CA determines which certificate the kubelet at ${address.text} may have: ${neither(usual)} ${which}; name the CA that signed it as kubelet.caFile`,
+    `there is no CA to verify the kubelet at ${address.text} with: ${neither(usual)} ${which}; name the CA that signed it as kubelet.caFile`,
   );
 }
 

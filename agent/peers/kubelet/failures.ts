@@ -1,8 +1,9 @@
 import type { Failure } from '../../exit.ts';
-import { codeOf, isUntrusted, notPermitted, unavailable, validityError } from '../https.ts';
+import { connectionFailure } from '../connection-failure.ts';
+import { notPermitted, unavailable } from '../https.ts';
 import type { KubeletAddress } from './address.ts';
 import type { Credentials } from './credentials.ts';
-import { type Reply, TooLong } from './transport.ts';
+import type { Reply } from './transport.ts';
 
 /** Identifies a request in messages. */
 export interface RequestContext {
@@ -21,7 +22,7 @@ const RIGHTS = {
 } as const;
 
 /** Maps any response other than 200 with JSON to a Failure. */
-export function answerFault(
+export function answerFailure(
   context: RequestContext,
   { status, contentType, contentEncoding }: Reply,
 ): Failure | undefined {
@@ -78,60 +79,22 @@ function notAuthenticated({ address, path, credentials }: RequestContext): Failu
   );
 }
 
-/** Maps an error of node:https, node:tls or the resolver to a Failure. */
-export function connectionFault(context: RequestContext, error: unknown): Failure {
-  const { address, path } = context;
-  const who = nameOf(address);
-  if (error instanceof TooLong) {
-    return unavailable(`${who} answers ${path} with more than ${error.megabytes} MB; ${CHECK_ENDPOINT}`);
-  }
-  const code = codeOf(error);
-  const message = certificateFault(context, error, code) ?? clientCertificateFault(context, code);
-  if (message !== undefined) return notPermitted(`${who} ${message}`);
-  if (code === 'ENOTFOUND' || code === 'EAI_AGAIN') {
-    const remedy = 'check the URL, or name an address';
-    return unavailable(`the name ${address.host} of the kubelet is not known here; ${remedy}`);
-  }
-  const known = NOT_CONNECTED.find(([codes]) => codes.test(code));
-  return unavailable(
-    known === undefined
-      ? `${who} broke off before ${path} was answered; check whether the kubelet runs`
-      : `${who} ${known[1]}`,
-  );
-}
-
-/** Messages by error code of the system, OpenSSL and Node's HTTP parser. */
-const NOT_CONNECTED: readonly (readonly [codes: RegExp, message: string])[] = [
-  [/^ECONNREFUSED$/, 'does not listen there; check the URL, and whether the kubelet runs'],
-  [
-    /^(?:ETIMEDOUT|EHOSTUNREACH|ENETUNREACH|EADDRNOTAVAIL)$/,
-    'cannot be reached; check the URL and the network',
-  ],
-  [
-    /^(?:EPROTO|ERR_SSL_WRONG_VERSION_NUMBER|ERR_SSL_PACKET_LENGTH_TOO_LONG)$/,
-    'does not speak TLS; check the URL, and whether it wants http',
-  ],
-  [/^HPE_/, 'does not speak HTTP; check the URL'],
-];
-
-/** The server's certificate is untrusted, outside its validity period, or for another name. */
-function certificateFault({ credentials }: RequestContext, error: unknown, code: string): string | undefined {
-  const trusted = credentials?.trustedFiles.join(' or ') ?? '';
-  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
-    return `has a certificate of another name${namesOf(error)}; name the one that it has to bear as kubelet.serverName`;
-  }
-  const untimely = validityError(code);
-  if (untimely !== undefined || !isUntrusted(code)) return untimely;
-  return `has a certificate that does not come from ${trusted}; name the CA that signed it as kubelet.caFile: that of the cluster, or /var/lib/kubelet/pki/kubelet.crt of the kubelet's machine where it signs for itself`;
-}
-
-/** TLS alerts for a rejected or missing client certificate. */
-function clientCertificateFault({ credentials }: RequestContext, code: string): string | undefined {
-  if (!/^ERR_SSL_.*ALERT/.test(code)) return undefined;
-  const client = credentials?.client;
-  return client === undefined
-    ? 'requires a client certificate; name one as kubelet.clientCertificateFile'
-    : `does not accept the client certificate of ${client.file}; name one that the kubelet's clientCAFile has signed as kubelet.clientCertificateFile`;
+/** For a request that got no response, or a broken one. */
+export function requestFailure({ address, credentials }: RequestContext, error: unknown): Failure {
+  const { client, trustedFiles = [] } = credentials ?? {};
+  const peer = {
+    name: nameOf(address),
+    url: address.text,
+    checkEndpoint: CHECK_ENDPOINT,
+    noTls: 'does not speak TLS; check the URL, and whether it wants http',
+    otherName: `has a certificate of another name${namesOf(error)}; name the one that it has to bear as kubelet.serverName`,
+    untrusted: `has a certificate that does not come from ${trustedFiles.join(' or ')}; name the CA that signed it as kubelet.caFile: that of the cluster, or /var/lib/kubelet/pki/kubelet.crt of the kubelet's machine where it signs for itself`,
+    clientCertificate:
+      client === undefined
+        ? 'requires a client certificate; name one as kubelet.clientCertificateFile'
+        : `does not accept the client certificate of ${client.file}; name one that the kubelet's clientCAFile has signed as kubelet.clientCertificateFile`,
+  };
+  return connectionFailure(peer, error);
 }
 
 /** ` (node-1, 10.0.0.7)`: the certificate's subject alternative names, which are untrusted input. */

@@ -3,10 +3,11 @@ import type { KubeletAccess } from '../../../config/nodeqos/settings.ts';
 import { childController } from '../../deadline.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import type { Clock } from '../../ports.ts';
+import { withTimeout } from '../transport.ts';
 import { blockedByUnit } from '../unit-network.ts';
 import { type KubeletAddress, kubeletAddress } from './address.ts';
 import { type Credentials, HOST_FILES, type KubeletFiles, readCredentials } from './credentials.ts';
-import { answerFault, connectionFault, type KubeletPath, nameOf, type RequestContext } from './failures.ts';
+import { answerFailure, type KubeletPath, nameOf, type RequestContext, requestFailure } from './failures.ts';
 import { get, KubeletConnections, type Reply } from './transport.ts';
 
 /** A client of the kubelet API. */
@@ -64,7 +65,7 @@ export function kubeletClient({
     try {
       return await get({ ...context, connections }, signal);
     } catch (error) {
-      throw error instanceof Failure ? error : connectionFault(context, error);
+      throw error instanceof Failure ? error : requestFailure(context, error);
     }
   }
 
@@ -73,18 +74,12 @@ export function kubeletClient({
     name: nameOf(address),
     deadlineMs,
     get: async (path, signal) => {
-      const over = childController(signal);
-      const late = new AbortController();
-      void clock.sleep(deadlineMs, over.signal).then(() => {
-        if (!over.signal.aborted) late.abort();
-        over.abort();
-      });
+      const request = childController(signal);
+      const timeout = { clock, ms: deadlineMs, timedOut: () => timedOut(address, path, deadlineMs) };
       try {
-        return await ask(path, over.signal);
-      } catch (error) {
-        throw late.signal.aborted ? timedOut(address, path, deadlineMs) : error;
+        return await withTimeout(request, timeout, () => ask(path, request.signal));
       } finally {
-        over.abort();
+        request.abort();
       }
     },
     close: () => {
@@ -94,7 +89,7 @@ export function kubeletClient({
 }
 
 function bodyOf(context: RequestContext, reply: Reply): Buffer {
-  const fault = answerFault(context, reply);
+  const fault = answerFailure(context, reply);
   if (fault !== undefined) throw fault;
   return reply.body;
 }

@@ -1,7 +1,7 @@
 import { createServer, type Server } from 'node:net';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { kubeletAddress } from '../../../../agent/peers/kubelet/address.ts';
-import { connectionFault } from '../../../../agent/peers/kubelet/failures.ts';
+import { requestFailure } from '../../../../agent/peers/kubelet/failures.ts';
 import { kubeletPods } from '../../../../agent/peers/kubelet/kubelet-pods.ts';
 import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
 import { KubeletHarness, never, refusalOf, TOKEN } from '../../../fakes/peers/kubelet-harness.ts';
@@ -132,18 +132,12 @@ describe('an answer that is none', () => {
       response.write('{"kind":"PodList","items":[]');
       setTimeout(() => response.socket?.destroy(), 50);
     };
-    expect(await ask()).toEqual([
-      69,
-      `${who} broke off before /pods was answered; check whether the kubelet runs`,
-    ]);
+    expect(await ask()).toEqual([69, `${who} broke off before it had answered; check whether it runs`]);
   });
 
   it('69: a connection that is closed instead', async () => {
     server.instead = (response) => response.socket?.destroy();
-    expect(await ask()).toEqual([
-      69,
-      `${who} broke off before /pods was answered; check whether the kubelet runs`,
-    ]);
+    expect(await ask()).toEqual([69, `${who} broke off before it had answered; check whether it runs`]);
     expect(server.asked).toHaveLength(1);
   });
 
@@ -153,10 +147,7 @@ describe('an answer that is none', () => {
         'HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: spdy\r\n\r\n',
       );
     };
-    expect(await ask()).toEqual([
-      69,
-      `${who} broke off before /pods was answered; check whether the kubelet runs`,
-    ]);
+    expect(await ask()).toEqual([69, `${who} broke off before it had answered; check whether it runs`]);
   });
 
   it('69: a length of more than can be held, of which nothing is read', async () => {
@@ -164,7 +155,7 @@ describe('an answer that is none', () => {
       response.writeHead(200, { 'content-type': 'application/json', 'content-length': String(2 ** 40) });
       response.flushHeaders();
     };
-    expect(await ask()).toEqual([69, `${who} answers /pods with more than 64 MB; ${CHECK_WHO}`]);
+    expect(await ask()).toEqual([69, `${who} answers with more than 64 MB; ${CHECK_WHO}`]);
   });
 
   it('69: a body that does not end', async () => {
@@ -177,7 +168,7 @@ describe('an answer that is none', () => {
       response.on('drain', more);
       more();
     };
-    expect(await ask()).toEqual([69, `${who} answers /pods with more than 64 MB; ${CHECK_WHO}`]);
+    expect(await ask()).toEqual([69, `${who} answers with more than 64 MB; ${CHECK_WHO}`]);
   });
 
   it.each([
@@ -237,7 +228,7 @@ describe('a place where no kubelet answers', () => {
     await server.stop();
     expect(await refusalOf(scene.client(url).get('/pods', never()))).toEqual([
       69,
-      `${who} does not listen there; check the URL, and whether the kubelet runs`,
+      `${who} does not listen there; check the address, and whether it runs`,
     ]);
     server = await KubeletServer.start({});
   });
@@ -245,7 +236,7 @@ describe('a place where no kubelet answers', () => {
   it('69: the host name does not resolve', async () => {
     expect(await refusalOf(scene.client('https://no-such-node.invalid').get('/pods', never()))).toEqual([
       69,
-      'the name no-such-node.invalid of the kubelet is not known here; check the URL, or name an address',
+      'the name of the kubelet at https://no-such-node.invalid:10250 is not known here; check the URL and the name servers',
     ]);
   });
 
@@ -282,20 +273,20 @@ describe('a place where no kubelet answers', () => {
   });
 
   it.each([
-    ['EHOSTUNREACH', 69, 'cannot be reached; check the URL and the network'],
-    ['ETIMEDOUT', 69, 'cannot be reached; check the URL and the network'],
+    ['EHOSTUNREACH', 69, 'cannot be reached; check the address and the network'],
+    ['ETIMEDOUT', 69, 'cannot be reached; check the address and the network'],
     ['CERT_NOT_YET_VALID', 77, 'has a certificate that is not valid yet; set the clock right'],
     [
       'ERR_SSL_TLSV1_ALERT_UNKNOWN_CA',
       77,
       "does not accept the client certificate of /c.pem; name one that the kubelet's clientCAFile has signed as kubelet.clientCertificateFile",
     ],
-    ['ERR_OTHER', 69, 'broke off before /pods was answered; check whether the kubelet runs'],
+    ['ERR_OTHER', 69, 'broke off before it had answered; check whether it runs'],
   ])('%s: %i', (code, status, sentence) => {
     const client = { certificate: '', key: '', file: '/c.pem', keyFile: '/c.key' };
     const credentials = { client, trusted: [], trustedFiles: ['/ca.crt'] };
     const asked = { address: kubeletAddress('https://node-1'), path: '/pods', credentials } as const;
-    const failure = connectionFault(asked, Object.assign(new Error('secret'), { code }));
+    const failure = requestFailure(asked, Object.assign(new Error('secret'), { code }));
     expect([failure.status, failure.message]).toEqual([
       status,
       `the kubelet at https://node-1:10250 ${sentence}`,

@@ -168,7 +168,7 @@ describe('credentials that are none', () => {
     const why = (address: string, files: string): Failure =>
       new Failure(
         66,
-        `no CA determines which certificate the kubelet at ${address} may have: ${files} is there; name the CA that signed it as kubelet.caFile`,
+        `there is no CA to verify the kubelet at ${address} with: ${files} is there; name the CA that signed it as kubelet.caFile`,
       );
     expect(() => read({})).toThrow(why(HERE.text, `neither ${serviceAccountCa} nor ${ownCertificate}`));
     expect(() => read({}, ELSEWHERE)).toThrow(why(ELSEWHERE.text, `no file ${serviceAccountCa}`));
@@ -180,7 +180,7 @@ describe('credentials that are none', () => {
     expect(() => read({}, ELSEWHERE, files)).toThrow(
       new Failure(
         66,
-        `no CA determines which certificate the kubelet at ${ELSEWHERE.text} may have: no file ${files.serviceAccountCa} holds a certificate; name the CA that signed it as kubelet.caFile`,
+        `there is no CA to verify the kubelet at ${ELSEWHERE.text} with: no file ${files.serviceAccountCa} holds a certificate; name the CA that signed it as kubelet.caFile`,
       ),
     );
   });

@@ -1,0 +1,58 @@
+import type { Failure } from '../exit.ts';
+import { notPermitted, unavailable } from './https.ts';
+import { MAX_BODY_MB, TooLong } from './transport.ts';
+import { blockedByUnit } from './unit-network.ts';
+
+/** A server, and the messages that name its own settings. Each continues a sentence that starts with `name`. */
+export interface Peer {
+  readonly name: string;
+  readonly url: string;
+  /** The remedy for a response that this server would not send. */
+  readonly checkEndpoint: string;
+  readonly noTls: string;
+  /** Its certificate is for another name. */
+  readonly otherName: string;
+  readonly untrusted: string;
+  /** It rejects the client certificate, or misses one. */
+  readonly clientCertificate: string;
+}
+
+/** What OpenSSL finds wrong with a chain of certificates (X509_V_ERR_*, as Node names them). */
+const UNTRUSTED =
+  /^(?:UNABLE_TO_|SELF_SIGNED_|DEPTH_ZERO_|CERT_|CRL_|INVALID_(?:CA|PURPOSE)|PATH_LENGTH_|HOSTNAME_MISMATCH|ERROR_IN_CERT)/;
+
+/** How a connection or a name lookup fails if its packets are dropped. */
+const UNSENT = /^(?:ETIMEDOUT|EPERM|EAI_AGAIN)$/;
+
+/** Maps an error of node:https, node:tls or the resolver to a Failure. */
+export function connectionFailure(peer: Peer, error: unknown): Failure {
+  const { name } = peer;
+  if (error instanceof TooLong)
+    return unavailable(`${name} answers with more than ${MAX_BODY_MB} MB; ${peer.checkEndpoint}`);
+  const code = error instanceof Error && 'code' in error ? String(error.code) : '';
+  const refusal = handshakeFault(peer, code);
+  if (refusal !== undefined) return notPermitted(`${name} ${refusal}`);
+  const blocked = UNSENT.test(code) ? blockedByUnit(peer.url) : undefined;
+  if (blocked !== undefined) return unavailable(`${name} cannot be reached; ${blocked}`);
+  if (code === 'ENOTFOUND' || code === 'EAI_AGAIN')
+    return unavailable(`the name of ${name} is not known here; check the URL and the name servers`);
+  return unavailable(`${name} ${networkFault(peer, code)}`);
+}
+
+function handshakeFault(peer: Peer, code: string): string | undefined {
+  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return peer.otherName;
+  if (code === 'CERT_HAS_EXPIRED') return 'has an expired certificate; renew it, or set the clock right';
+  if (code === 'CERT_NOT_YET_VALID') return 'has a certificate that is not valid yet; set the clock right';
+  if (UNTRUSTED.test(code)) return peer.untrusted;
+  return /^ERR_SSL_.*ALERT/.test(code) ? peer.clientCertificate : undefined;
+}
+
+function networkFault(peer: Peer, code: string): string {
+  if (code === 'ECONNREFUSED') return 'does not listen there; check the address, and whether it runs';
+  if (/^(?:ETIMEDOUT|EHOSTUNREACH|ENETUNREACH|EADDRNOTAVAIL)$/.test(code))
+    return 'cannot be reached; check the address and the network';
+  if (/^(?:EPROTO|ERR_SSL_WRONG_VERSION_NUMBER|ERR_SSL_PACKET_LENGTH_TOO_LONG)$/.test(code))
+    return peer.noTls;
+  if (code.startsWith('HPE_')) return 'does not speak HTTP; check the URL';
+  return 'broke off before it had answered; check whether it runs';
+}

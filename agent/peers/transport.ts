@@ -1,0 +1,94 @@
+// What requests to the kubelet and to the API server share.
+import { request as httpRequest, type IncomingMessage } from 'node:http';
+import { request as httpsRequest, type RequestOptions } from 'node:https';
+import { childController } from '../deadline.ts';
+import type { Failure } from '../exit.ts';
+import type { Clock } from '../ports.ts';
+
+/** 250 large pods take about 5 MB. Anything over this limit is from some other server, and would not fit the agent's memory. */
+export const MAX_BODY_MB = 64;
+
+/** A response exceeds the size limit. */
+export class TooLong extends Error {}
+
+/** A keep-alive connection turned out to be closed. */
+export class StaleConnection extends Error {}
+
+/**
+ * Sends a request and resolves when the headers arrive. Follows no redirect. Rejects with the error of node:https, or with
+ * StaleConnection. The caller passes its own agent, so that no proxy is used.
+ */
+export function send(
+  scheme: 'http' | 'https',
+  options: RequestOptions & { readonly headers: Readonly<Record<string, string>> },
+  body?: string,
+): Promise<IncomingMessage> {
+  return new Promise((resolve, reject) => {
+    const sent = (scheme === 'https' ? httpsRequest : httpRequest)({
+      ...options,
+      // Explicit, since the default comes from the environment.
+      rejectUnauthorized: true,
+      headers: {
+        ...options.headers,
+        accept: 'application/json',
+        // A compressed response could expand far beyond the size limit.
+        'accept-encoding': 'identity',
+        'user-agent': 'nodeqos',
+      },
+    });
+    sent.on('response', (response) => {
+      // A reader still sees the error; an abandoned response must not crash the process.
+      response.on('error', () => undefined);
+      resolve(response);
+    });
+    sent.on('error', (error: NodeJS.ErrnoException) => {
+      const isStale = sent.reusedSocket && (error.code === 'ECONNRESET' || error.code === 'EPIPE');
+      reject(isStale ? new StaleConnection(error.message, { cause: error }) : error);
+    });
+    // Counts only without a response or an error, such as after an unsolicited protocol upgrade.
+    sent.on('close', () => {
+      reject(new Error('the connection was closed'));
+    });
+    sent.end(body);
+  });
+}
+
+/** The whole body. Rejects where it breaks off, and with TooLong. */
+export async function readBody(response: IncomingMessage): Promise<Buffer> {
+  const requireFits = (bytes: number): void => {
+    if (bytes <= MAX_BODY_MB * 1024 * 1024) return;
+    response.destroy();
+    throw new TooLong();
+  };
+  requireFits(Number(response.headers['content-length'] ?? 0));
+  const chunks: Buffer[] = [];
+  let length = 0;
+  for await (const chunk of response as AsyncIterable<Buffer>) {
+    length += chunk.length;
+    requireFits(length);
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks, length);
+}
+
+/** Aborts the request where `work` misses the deadline, and then rejects with `timedOut`. The request may outlive `work`. */
+export async function withTimeout<T>(
+  request: AbortController,
+  { clock, ms, timedOut }: { readonly clock: Clock; readonly ms: number; readonly timedOut: () => Failure },
+  work: () => Promise<T>,
+): Promise<T> {
+  const answered = childController(request.signal);
+  const deadline = { isMissed: false };
+  const late = clock.sleep(ms, answered.signal).then(() => {
+    deadline.isMissed = !answered.signal.aborted;
+    if (deadline.isMissed) request.abort();
+  });
+  try {
+    return await work();
+  } catch (error) {
+    throw deadline.isMissed ? timedOut() : error;
+  } finally {
+    answered.abort();
+    await late;
+  }
+}
