@@ -2,6 +2,7 @@ import { closeSync, fstatSync, openSync, readSync, type Stats, statSync } from '
 import { errorCode } from '../../../cgroup/disk/system-error.ts';
 import type { TextFile } from '../../../config/finding.ts';
 import { parseJson } from '../../../config/text/document.ts';
+import { MAX_FRAME_BYTES, startOfItems } from '../../../config/text/json-list.ts';
 import { JsonListScanner } from '../../../config/text/json-list-scanner.ts';
 import { MAX_JSON_LIST_BYTES, MAX_YAML_BYTES } from '../../../config/text/limits.ts';
 import { asList, type PlainValue } from '../../../config/text/plain-value.ts';
@@ -17,11 +18,9 @@ export interface ListFile extends TextFile {
 }
 
 const CHUNK_BYTES = 1024 * 1024;
-/** What a List may have before its items, and after them: apiVersion, kind, metadata. */
-const MAX_FRAME_BYTES = 64 * 1024;
+const BATCH_BYTES = 32 * 1024;
 /** Finding the items takes about this share of the time, and parsing them the rest. */
 const SCAN_SHARE = 0.2;
-const ITEMS_KEY = /^\s*\{.*?"items"\s*:\s*\[/s;
 
 /**
  * Reads a file as `readInputFile` does, but leaves the items of a large JSON List on disk: the pods of a large cluster are
@@ -60,10 +59,9 @@ function largeFileStats(path: string): Stats | undefined {
 function openList(path: string, stats: Stats, onProgress: TextFile['onProgress']): ListFile | undefined {
   aboutToRead(stats.size);
   const read = rangeReader(path, stats);
-  const headBytes = ITEMS_KEY.exec(read(0, MAX_FRAME_BYTES).toString('latin1'))?.[0].length ?? 0;
+  const headBytes = startOfItems(read(0, MAX_FRAME_BYTES).toString('latin1'));
+  if (headBytes === undefined) return undefined;
   const head = read(0, headBytes).toString('utf8');
-  // Parses only if the key is at the top level.
-  if (parseJson(`${head}]}`) === undefined) return undefined;
   const cuts = findCuts(path, stats, headBytes, onProgress);
   const end = cuts.at(-1) ?? 0;
   if (stats.size - end > MAX_FRAME_BYTES) return undefined;
@@ -71,8 +69,8 @@ function openList(path: string, stats: Stats, onProgress: TextFile['onProgress']
   // A second list of that name would replace the first.
   if (tail.includes('"items"')) return undefined;
   if (parseJson(head + tail) === undefined) throw damaged(path, end);
-  function* items(): Generator<PlainValue> {
-    let start = headBytes;
+  function* items(first: number): Generator<PlainValue> {
+    let start = first;
     for (const cut of cuts) {
       if (cut - start > MAX_YAML_BYTES) {
         throw new Failure(
@@ -87,7 +85,7 @@ function openList(path: string, stats: Stats, onProgress: TextFile['onProgress']
       onProgress?.(SCAN_SHARE + ((1 - SCAN_SHARE) * cut) / end);
     }
   }
-  return { file: path, text: head + tail, items: { [Symbol.iterator]: items } };
+  return { file: path, text: head + tail, items: { [Symbol.iterator]: () => items(headBytes) } };
 }
 
 function findCuts(
@@ -97,14 +95,14 @@ function findCuts(
   onProgress: TextFile['onProgress'],
 ): readonly number[] {
   const read = rangeReader(path, stats);
-  const scanner = new JsonListScanner(start);
+  const scanner = new JsonListScanner(start, BATCH_BYTES);
   for (let at = start; at < stats.size; at += CHUNK_BYTES) {
     const chunk = read(at, at + CHUNK_BYTES);
     if (chunk.includes(0)) throw damaged(path, at + chunk.indexOf(0));
     onProgress?.((SCAN_SHARE * at) / stats.size);
-    const state = scanner.scan(chunk);
+    const state = scanner.scan(chunk.toString('latin1'));
+    if (scanner.isTooDeep) throw new Failure(EXIT.badData, `${path}: ${TOO_DEEP}`);
     if (state === 'closed') return scanner.cuts;
-    if (state === 'too-deep') throw new Failure(EXIT.badData, `${path}: ${TOO_DEEP}`);
   }
   throw damaged(path, stats.size);
 }

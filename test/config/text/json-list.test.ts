@@ -16,13 +16,9 @@ describe('a JSON List in pieces', () => {
       'what kubectl prints',
       '{\n  "kind": "List",\n  "items": [\n    {"a": 1},\n    {"b": [2]}\n  ],\n  "metadata": {}\n}\n',
     ],
-    ['no items', '{"items": [ ], "kind": "List"}'],
     ['brackets and quotes in strings', '{"k":"]}\\"","items":[{"a":"}\\\\"},{"b":"[\\"{"}]}'],
     ['a string that is called so', '{"kind":"items","items":[{}]}'],
-    [
-      'an inner list that is called so',
-      '{"m":{"items":[1,{"items":[2]}]},"l":[["items"]],"items":[{"items":[3]}]}',
-    ],
+    ['an item with a list that is called so', '{"l":[["items"]],"items":[{"items":[3]}]}'],
     ['blanks of all kinds', ' \t\r\n{ "items"\t:\r\n[ {} \n,\t{"a":{}} ] }'],
   ])('is the value of the text: %s', (_, text) => {
     expect(putTogether(text)).toEqual(JSON.parse(text));
@@ -34,11 +30,11 @@ describe('a JSON List in pieces', () => {
     ['items that are no list', '{"items":{"a":1}}'],
     ['an item that is no map', '{"items":[1]}'],
     ['an item that is a list', '{"items":[[]]}'],
-    ['items without a comma', '{"items":[{}{}]}'],
+    ['no items', '{"items": [ ], "kind": "List"}'],
+    ['an inner list of that name comes first', '{"m":{"items":[{}]},"items":[{}]}'],
     ['a comma too many at the end', '{"items":[{},]}'],
     ['a comma too many at the start', '{"items":[,{}]}'],
     ['two commas', '{"items":[{},,{}]}'],
-    ['something else between items', '{"items":[{}:{}]}'],
     ['items that do not end', '{"items":[{}'],
     ['an item that does not end', '{"items":[{"a":[}'],
     ['a string that does not end', '{"items":[{"a'],
@@ -53,11 +49,15 @@ describe('a JSON List in pieces', () => {
     expect(putTogether(text)).toBeUndefined();
   });
 
+  it.each(['{"items":[{}{}]}', '{"items":[{}:{}]}'])('has an item that does not parse: %s', (text) => {
+    expect(() => putTogether(text)).toThrow(SyntaxError);
+  });
+
   it('is the value of any JSON that is taken apart', () => {
     const record = fc.dictionary(fc.string(), fc.jsonValue());
     const lists = fc.record({
       before: record,
-      items: fc.array(record),
+      items: fc.array(record, { minLength: 1 }),
       after: record,
       blanks: fc.constantFrom(0, 1, 2),
     });
@@ -65,8 +65,8 @@ describe('a JSON List in pieces', () => {
       fc.property(lists, ({ before, items, after, blanks }) => {
         const text = JSON.stringify({ before, items, after }, undefined, blanks);
         const value = putTogether(text);
-        // A map behind the list may have a key of that name: then it is left to be parsed whole.
-        if (value === undefined) expect(JSON.stringify(after)).toContain('"items"');
+        // A map beside the list may have a key of that name: then it is left to be parsed whole.
+        if (value === undefined) expect(JSON.stringify([before, after])).toContain('"items"');
         else expect(JSON.stringify(value)).toBe(JSON.stringify(JSON.parse(text)));
       }),
     );

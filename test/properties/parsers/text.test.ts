@@ -27,14 +27,14 @@ describe('the JSON scanners agree with JSON.parse', () => {
     fc.assert(
       fc.property(fc.array(padded), indent, sizes, (items, blanks, chunkSizes) => {
         const bytes = Buffer.from(JSON.stringify(items, undefined, blanks));
-        const scanner = new JsonListScanner(1);
+        const scanner = new JsonListScanner(1, 32 * 1024);
         let at = 1;
         for (const size of chunkSizes) {
           if (at + size >= bytes.length) break;
-          expect(scanner.scan(bytes.subarray(at, at + size))).toBe('open');
+          expect(scanner.scan(bytes.subarray(at, at + size).toString('latin1'))).toBe('open');
           at += size;
         }
-        expect(scanner.scan(bytes.subarray(at))).toBe('closed');
+        expect(scanner.scan(bytes.subarray(at).toString('latin1'))).toBe('closed');
         const batches = scanner.cuts.map((end, index) =>
           bytes.subarray((scanner.cuts[index - 1] ?? 0) + 1, end),
         );

@@ -48,13 +48,13 @@ describe('a JSON List of more than 64 MB', () => {
   });
 
   it('is scanned alike wherever a chunk ends', () => {
-    const bytes = Buffer.from(JSON.stringify([{ a: '\\"]', b: ['\\', ''] }, ']']).slice(1));
-    for (let at = 1; at < bytes.length; at += 1) {
-      const scanner = new JsonListScanner(0);
-      expect([scanner.scan(bytes.subarray(0, at)), scanner.scan(bytes.subarray(at)), scanner.cuts]).toEqual([
+    const text = JSON.stringify([{ a: '\\"]', b: ['\\', ''] }, ']']).slice(1);
+    for (let at = 1; at < text.length; at += 1) {
+      const scanner = new JsonListScanner(0, Infinity);
+      expect([scanner.scan(text.slice(0, at)), scanner.scan(text.slice(at)), scanner.cuts]).toEqual([
         'open',
         'closed',
-        [bytes.length - 1],
+        [text.length - 1],
       ]);
     }
   });
