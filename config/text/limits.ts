@@ -1,4 +1,4 @@
-/** Sizes above which an input is rejected. docs/inputs/limits.md explains them. */
+/** Sizes above which an input is rejected. docs/reference/inputs.md explains them. */
 const MIB = 1024 * 1024;
 
 export const MAX_YAML_BYTES: number = 64 * MIB;

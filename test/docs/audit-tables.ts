@@ -126,7 +126,7 @@ const KINDS: Kinds = {
     })),
   },
   eviction: {
-    when: 'Its outcome is known; `handedOver` if the agent stopped first; see also [what was done to the pod](../evictors.md#records)',
+    when: 'Its outcome is known; `handedOver` if the agent stopped first; see also [what was done to the pod](evictors.md#records)',
     events: [
       { ...ENDED, order: FOR_PRESSURE, outcome: { kind: 'refused', why: '' } },
       { ...ENDED, order: FOR_TAINT, outcome: { kind: 'dry-run', because: '' } },
@@ -165,7 +165,7 @@ const KINDS: Kinds = {
     ],
   },
   reclaim: {
-    when: 'A step of the [reclaim ladder](../reclaim.md) takes memory from a pod, or would',
+    when: 'A step of the [reclaim ladder](eviction.md#the-reclaim-ladder) takes memory from a pod, or would',
     events: [
       {
         kind: 'reclaim',
@@ -193,7 +193,7 @@ const KINDS: Kinds = {
     ],
   },
   stuck: {
-    when: 'A container is [stuck](../stuck-containers.md) at `memory.high`',
+    when: 'A container is [stalled](memory-qos.md#relief) at `memory.high`',
     events: [
       {
         kind: 'stuck',

@@ -10,11 +10,11 @@ const FENCED_BLOCK = /^```.*?^```$/gms;
 
 /** Every Markdown file of the project. */
 export function readPages(): readonly Page[] {
-  const nested = ['docs', 'test'].flatMap((directory) =>
+  const nested = ['docs', 'systemd', 'test'].flatMap((directory) =>
     readdirSync(directory, { recursive: true, encoding: 'utf8' }).map((name) => `${directory}/${name}`),
   );
   return [...readdirSync('.'), ...nested]
-    .filter((path) => path.endsWith('.md'))
+    .filter((path) => path.endsWith('.md') && !path.includes('/node_modules/'))
     .toSorted()
     .map((path) => ({ path, text: readFileSync(path, 'utf8') }));
 }

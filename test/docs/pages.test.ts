@@ -1,6 +1,6 @@
 /** Whatever the documentation names must exist. */
 
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { COMMON_OPTIONS } from '../../agent/cli/completion/command-tree.ts';
@@ -64,7 +64,7 @@ function unknownMetrics(page: Page): readonly string[] {
 describe('the documentation', () => {
   describe.each([
     { fault: 'broken link', find: brokenLinks, example: '[a](docs/none.md)' },
-    { fault: 'broken anchor', find: brokenLinks, example: '[a](docs/eviction.md#none)' },
+    { fault: 'broken anchor', find: brokenLinks, example: '[a](docs/guide/eviction.md#none)' },
     { fault: 'missing source path', find: missingPaths, example: '`agent/none.ts`' },
     { fault: 'unknown command or option', find: invalidCommands, example: '    nodeqos plan --none' },
     { fault: 'unknown npm script', find: unknownScripts, example: '`npm run none`' },
@@ -77,10 +77,24 @@ describe('the documentation', () => {
     });
   });
 
-  it('lists every page of docs/ in the README', () => {
-    const linked = localLinks(readFileSync('README.md', 'utf8'));
-    const paths = PAGES.map(({ path }) => path).filter((path) => path.startsWith('docs/'));
-    expect(paths).toContain('docs/reference/settings.md');
+  it.each([
+    { index: 'README.md', folder: 'docs/guide/' },
+    { index: 'docs/README.md', folder: 'docs/' },
+  ])('lists every page of $folder in $index', ({ index, folder }) => {
+    const linked = localLinks(readFileSync(index, 'utf8')).map((link) => join(dirname(index), link));
+    const paths = PAGES.map(({ path }) => path).filter((path) => path.startsWith(folder) && path !== index);
+    expect(paths).toContain('docs/guide/install.md');
     expect(paths.filter((path) => !linked.includes(path))).toEqual([]);
+  });
+
+  it('is named in source, manifests and man pages only by pages that exist', () => {
+    const files = ['agent', 'cgroup', 'config', 'systemd'].flatMap((folder) =>
+      readdirSync(folder, { recursive: true, withFileTypes: true })
+        .filter((entry) => entry.isFile() && !entry.parentPath.includes('/node_modules'))
+        .map((entry) => join(entry.parentPath, entry.name)),
+    );
+    const named = files.flatMap((file) => captures(readFileSync(file, 'utf8'), /\b(docs\/[\w/-]+\.md)/g));
+    expect(named).toContain('docs/reference/inputs.md');
+    expect(named.filter((path) => !existsSync(path))).toEqual([]);
   });
 });

@@ -3,7 +3,11 @@
 import { Registry } from 'prom-client';
 import { vi } from 'vitest';
 import { z } from 'zod';
-import { type CommandDescription, type OptionDescription } from '../../agent/cli/completion/command-tree.ts';
+import {
+  type ArgumentDescription,
+  type CommandDescription,
+  type OptionDescription,
+} from '../../agent/cli/completion/command-tree.ts';
 import { createMetrics } from '../../agent/report/metrics/metrics.ts';
 import { COMMAND_TREE } from '../../systemd/command-tree.ts';
 import { exitStatuses } from '../../systemd/man/exit-statuses.ts';
@@ -65,16 +69,11 @@ export async function metricsTable(): Promise<string> {
 }
 
 export function commandTables(): string {
-  const commands = COMMAND_TREE;
-  const shared = sharedOptions(commands.flatMap(({ options }) => options));
+  const shared = sharedOptions(COMMAND_TREE.flatMap(({ options }) => options));
   return [
-    table(
-      ['Command', 'Purpose'],
-      commands.map(({ name, summary }) => [`[${name}](#${name})`, escaped(summary)]),
-    ),
+    ...COMMAND_TREE.flatMap((command) => commandSection(command, shared)),
     '## Shared options',
     table(OPTION_COLUMNS, shared.map(optionRow)),
-    ...commands.flatMap((command) => commandSection(command, shared)),
   ].join('\n\n');
 }
 
@@ -92,25 +91,33 @@ function commandSection(
   command: CommandDescription,
   shared: readonly OptionDescription[],
 ): readonly string[] {
-  const isShared = (option: OptionDescription): boolean => shared.some((other) => isSame(option, other));
-  const names = command.options.filter(isShared).map(({ name }) => `--${name}`);
   const rows = [
-    ...command.arguments.map(({ name, describe }) => [
-      `\`${name.toUpperCase()}\` (argument)`,
-      escaped(describe),
-      'required',
-    ]),
-    ...command.options.filter((option) => !isShared(option)).map(optionRow),
+    ...command.arguments.map(argumentRow),
+    ...command.options.filter((option) => !shared.some((other) => isSame(option, other))).map(optionRow),
   ];
-  const parts = [
+  return [
+    `## ${command.name}`,
+    `${escaped(command.summary)}.`,
     ...(rows.length === 0 ? [] : [table(OPTION_COLUMNS, rows)]),
-    ...(names.length === 0 ? [] : [`[Shared options](#shared-options): ${codeList(names)}.`]),
   ];
-  return [`## ${command.name}`, ...(parts.length === 0 ? ['No options.'] : parts)];
+}
+
+function argumentRow({ name, describe, isOptional }: ArgumentDescription): readonly string[] {
+  const { meaning, describedDefault } = splitDefault(describe);
+  return [
+    `\`${name.toUpperCase()}\` (argument)`,
+    escaped(meaning),
+    isOptional ? escaped(describedDefault ?? 'none') : 'required',
+  ];
+}
+
+function splitDefault(describe: string): { meaning: string; describedDefault: string | undefined } {
+  const [, meaning = '', describedDefault] = /^(.*?)(?: \[default: (.*)\])?$/s.exec(describe) ?? [];
+  return { meaning, describedDefault };
 }
 
 function optionRow(option: OptionDescription): readonly string[] {
-  const [, meaning = '', describedDefault] = /^(.*?)(?: \[default: (.*)\])?$/s.exec(option.describe) ?? [];
+  const { meaning, describedDefault } = splitDefault(option.describe);
   const choices = option.value?.choices ?? [];
   const fallback = option.value === undefined ? 'off' : '';
   return [

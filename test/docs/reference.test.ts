@@ -24,4 +24,19 @@ describe('docs/reference', () => {
       expect(readFileSync(path, 'utf8')).toBe(expected);
     },
   );
+
+  it('calls an argument required only if its command refuses to run without it', () => {
+    const rows = commandTables().split('\n');
+    const defaultOf = (name: string) =>
+      rows
+        .find((row) => row.startsWith(`| \`${name}\` (argument)`))
+        ?.split(' | ')
+        .at(-1);
+    expect(['FILE', 'CAPTURES', 'TAINT', 'TRACE'].map(defaultOf)).toEqual([
+      "this node's |",
+      'none |',
+      'none |',
+      'required |',
+    ]);
+  });
 });

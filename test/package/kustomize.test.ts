@@ -300,7 +300,7 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
   });
 
   it('are removed completely by the documented steps: reset first, then the deletion of what was applied', () => {
-    const removal = /\n## Removal\n(.*)/s.exec(readFileSync('docs/cluster.md', 'utf8'))?.[1];
+    const removal = /\n## Removal\n(.*)/s.exec(readFileSync('docs/guide/install.md', 'utf8'))?.[1];
     expect(removal).toMatch(
       /apply `overlays\/reset`.*`kubectl delete -k` the kustomization that you had applied/s,
     );
@@ -332,7 +332,8 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
   it('take the kustomization of the documentation, and reset with its image from a layer above', () => {
     const above = mkdtempSync(join(folder, 'above-'));
     const own = join(above, 'own');
-    const [, example = ''] = /```yaml\n(.*?)```/s.exec(readFileSync('docs/cluster.md', 'utf8')) ?? [];
+    const [, example = ''] =
+      /```yaml\n(resources:.*?)```/s.exec(readFileSync('docs/guide/install.md', 'utf8')) ?? [];
     mkdirSync(own);
     writeFileSync(
       join(own, 'kustomization.yaml'),

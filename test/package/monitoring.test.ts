@@ -78,7 +78,7 @@ describe('the shipped alerts and dashboard', () => {
   });
 
   it('has every alert documented', () => {
-    const page = readFileSync('docs/monitoring.md', 'utf8').replaceAll('\\|', '|');
+    const page = readFileSync('docs/guide/watching.md', 'utf8').replaceAll('\\|', '|');
     for (const { expr } of RULES) expect(page).toContain(`\`${expr}\``);
   });
 });

@@ -97,7 +97,7 @@ export class RaceNode {
     return { ...measurement, jobReason, unusedMib };
   }
 
-  /** As docs/helm.md has it. */
+  /** As docs/guide/install.md has it. */
   async #installChart(image: string): Promise<void> {
     const { api, folder } = this.#plane;
     await this.#node.machine.succeed(`ctr -n k8s.io images import /app/${basename(image)}`);
