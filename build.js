@@ -1,5 +1,5 @@
 // Bundles the program and every library, since a node has no node_modules: an entry file, and chunks beside it in
-// FILE-chunks/. systemd/packaging.md gives the reasons.
+// FILE-chunks/. systemd/README.md gives the reasons.
 //   --out FILE     the entry file
 //   --meta FILE    esbuild's metafile, for the list of licences
 //   --version V    in place of that in package.json
