@@ -8,6 +8,7 @@ import {
   chooseEvictor,
   type EvictionMode,
   evictionMode,
+  evictorOf,
   evictorSetting,
   fallbackEvictors,
 } from '../../decide/eviction/mode.ts';
@@ -152,7 +153,7 @@ export function currentEvictionMode(
   const isOpen = pods.isRemote && named === 'auto' && from === undefined;
   const { eviction, mode } = settings;
   const facts = readNodeFacts(node, kubelet !== undefined);
-  const setting = evictorSetting(eviction, kubelet !== undefined || /^(?:api$|kubelet:)/.test(podSource));
+  const setting = evictorSetting(eviction, kubelet !== undefined || evictorOf(podSource) === 'api');
   const evictor = chooseEvictor(setting, isOpen ? undefined : podSource, peers.unavailableReasons);
   const resolvedMode = evictionMode({ eviction, mode, kubelet, evictor });
   const taints = taintEvictionMode(resolvedMode, { kubelet, podSource });

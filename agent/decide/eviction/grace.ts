@@ -54,7 +54,7 @@ export function hardMemorySignal(cause: EvictionCause): Signal | undefined {
   return cause.kind === 'threshold' && isHardMemory(cause.threshold) ? cause.threshold.signal : undefined;
 }
 
-export function isHardMemory({ type, signal }: Threshold): boolean {
+export function isHardMemory({ type, signal }: Pick<Threshold, 'type' | 'signal'>): boolean {
   return type === 'hard' && MEMORY_SIGNALS.includes(signal);
 }
 

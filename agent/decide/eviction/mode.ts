@@ -136,7 +136,8 @@ export function fallbackEvictors(
   ];
 }
 
-function evictorOf(podSource: string): 'cgroup' | 'cri' | 'api' {
+/** What `auto` means for a pod source. */
+export function evictorOf(podSource: string): 'cgroup' | 'cri' | 'api' {
   if (podSource === 'api' || podSource.startsWith('kubelet:')) {
     return 'api';
   }

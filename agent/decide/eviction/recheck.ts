@@ -2,7 +2,7 @@ import type { PressureOrder } from '../../model/eviction.ts';
 import { isOverdue } from './pending/pending.ts';
 import { isMet } from './thresholds/thresholds.ts';
 import type { Context } from './verdict/case.ts';
-import { beingFreed } from './verdict/node-checks.ts';
+import { beingFreed, outlookOf } from './verdict/node-checks.ts';
 import type { Hold } from './verdict/reasons.ts';
 
 /**
@@ -23,11 +23,10 @@ export function recheckEviction(
   const isForReclaim = !isMet(threshold, cause);
   if (!isMet(threshold, reading, isForReclaim)) return { kind: 'recovered', signal };
   if (policy.compat === 'kubelet') return undefined;
-  return beingFreed({
-    signal,
-    threshold,
+  const outlook = outlookOf(signal, threshold, {
     state: { ...state, pending: state.pending.filter((one) => !isOverdue(one, observation.atMs)) },
     observation: { ...observation, readings: new Map([[signal, reading]]) },
     policy,
   });
+  return beingFreed(outlook);
 }

@@ -1,5 +1,6 @@
 // Evictions that an earlier run of the agent started and did not finish. Their pods were asked to terminate, and unless the API
 // server knows of it, nothing else will kill them. Only the original pod is touched, never a successor with the same name.
+import { graceLeftMs } from '../../decide/eviction/pending/in-time.ts';
 import { adoptPending } from '../../decide/eviction/pending/lifecycle.ts';
 import { isOverdue } from '../../decide/eviction/pending/pending.ts';
 import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
@@ -46,6 +47,11 @@ export class InheritedEvictions {
     return this.#awaitingPodList;
   }
 
+  /** Whether all have passed both stages. */
+  get areResumed(): boolean {
+    return this.#awaitingResume.length === 0;
+  }
+
   mergeInto(state: EvictionState, list: PodListAt, policy: EvictionPolicy): EvictionState {
     const merged = adoptPending(state, this.#awaitingPodList, list, policy);
     this.#awaitingPodList = [];
@@ -87,7 +93,7 @@ function resumeEviction(pending: PendingEviction, context: ResumeContext): Resum
     },
     evictor,
     place,
-    gracePeriodSeconds: Math.max(0, gracePeriodSeconds - Math.floor((atMs - evictedAtMs) / 1000)),
+    gracePeriodSeconds: Math.max(0, Math.ceil(graceLeftMs(pending, atMs) / 1000)),
     evictedAtMs,
     startedAtMs: atMs,
     reactionMs: undefined,

@@ -79,6 +79,7 @@ const SAVE_TIMEOUT_MS = 1000;
 export class EvictionStep {
   #state: EvictionState = INITIAL_EVICTION_STATE;
   #observation: Observation | undefined;
+  /** Of the last second, and known before the tick awaits anything. The state's own trend is longer, and of counted readings. */
   #trend: MemoryTrend = new Map();
   readonly #trace: DeferredTrace;
   readonly #deps: EvictionDependencies;
@@ -161,11 +162,8 @@ export class EvictionStep {
 
     // 5. Recheck and evict, unless the ladder reclaims first.
     const { memAvailableBytes } = input.signals;
-    const withheld = decision.withheld.map((one) => {
-      const tick = { state, observation, policy, decision, reader, memAvailableBytes };
-      const hold = one.reason === 'page-cache' ? relief?.reclaimCache(one.signal, tick) : undefined;
-      return hold === undefined ? one : { signal: one.signal, ...withheldFor(hold) };
-    });
+    const tick = { state, observation, policy, decision, reader, memAvailableBytes };
+    const withheld = relief?.reclaimInstead(tick) ?? decision.withheld;
     const result = await this.#recheckAndEvict(
       withEvidence(withVictimsInFull({ ...decision, withheld }, reader, policy), input, clock),
       observation,
@@ -216,7 +214,7 @@ export class EvictionStep {
     rules: EvictionRules,
     stopFile: string | undefined,
   ): void {
-    if (input.pods.pods === undefined) return;
+    if (this.#inherited.areResumed || input.pods.pods === undefined) return;
     this.#state = this.#inherited.mergeInto(this.#state, podList(input), rules.policy);
     if (rules.evictions !== 'on') return;
     const { readings, layout } = input.signals;

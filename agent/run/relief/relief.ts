@@ -8,7 +8,7 @@ import { residentOnly } from '../../decide/eviction/signals/accounting.ts';
 import { withSample } from '../../decide/eviction/signals/memory-trend.ts';
 import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
 import type { EvictionState } from '../../decide/eviction/state/state.ts';
-import type { Hold } from '../../decide/eviction/verdict/reasons.ts';
+import { type Hold, withheldFor } from '../../decide/eviction/verdict/reasons.ts';
 import { verdict } from '../../decide/eviction/verdict/verdict.ts';
 import { isForMemory } from '../../decide/relief/amounts.ts';
 import { type GrowthSample, growthBytesPerMs } from '../../decide/relief/growth.ts';
@@ -105,12 +105,15 @@ export class Relief {
     return this.#round(cause.threshold, { ...tick, memAvailableBytes: evidence?.memAvailableBytes }, pod);
   }
 
-  /** Page cache that meets a threshold costs no pod, but the ladder may take it, which ends the pressure. */
-  reclaimCache(signal: Withheld['signal'], tick: ReclaimingTick): Hold | undefined {
-    const threshold = tick.decision.thresholdsMet.find((one) => one.signal === signal);
-    return threshold === undefined || tick.observation.stopFile !== undefined
-      ? undefined
-      : this.#round(threshold, tick);
+  /** The decision's reasons for not evicting. Where page cache is one, the ladder may take it, which ends the pressure. */
+  reclaimInstead(tick: ReclaimingTick): readonly Withheld[] {
+    const { decision, observation } = tick;
+    return decision.withheld.map((one) => {
+      if (one.reason !== 'page-cache' || observation.stopFile !== undefined) return one;
+      const threshold = decision.thresholdsMet.find(({ signal }) => signal === one.signal);
+      const hold = threshold && this.#round(threshold, tick);
+      return hold === undefined ? one : { signal: one.signal, ...withheldFor(hold) };
+    });
   }
 
   #round(threshold: Threshold, tick: ReclaimingTick, chosen?: Pod): Hold | undefined {

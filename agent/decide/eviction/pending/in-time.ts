@@ -13,7 +13,7 @@ const LAST_MOMENT_MS = 5000;
 
 /** How much of its grace period is left; negative once it is over. */
 export function graceLeftMs({ evictedAtMs, gracePeriodSeconds }: PendingEviction, atMs: number): number {
-  return evictedAtMs + gracePeriodSeconds * 1000 - atMs;
+  return gracePeriodSeconds * 1000 - (atMs - evictedAtMs);
 }
 
 /** Whether more than the grace of a hard threshold is left. */

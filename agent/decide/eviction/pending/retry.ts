@@ -2,6 +2,7 @@ import { type EvictionOrder, type EvictionOutcome, isEarly } from '../../../mode
 import type { Observation } from '../../../model/observation.ts';
 import type { Pod } from '../../../model/pod.ts';
 import { podName } from '../../pods/pod.ts';
+import { hardMemorySignal } from '../grace.ts';
 import { starvedResource } from '../signals/usage.ts';
 import { type EvictionFailure, type EvictionState, type Outage, podKey } from '../state/state.ts';
 import { listedKeys, type PendingUpdate } from './pending.ts';
@@ -45,7 +46,7 @@ export function planAttempt(
   const order = isRetry
     ? { ...decided, retry: { attempt: last.attempts + 1, lastError: last.why } }
     : decided;
-  if (fallbackCount === 0 || !isAtHardMemoryThreshold(order)) {
+  if (fallbackCount === 0 || hardMemorySignal(order.cause) === undefined) {
     return { order, fallback: undefined, timeoutMs: undefined };
   }
   const leftMs = (outage?.sinceMs ?? atMs) + FALLBACK_AFTER_MS - atMs;
@@ -56,14 +57,6 @@ export function planAttempt(
     fallback: isDue && !isEarly(order.cause) ? outage.fallbacksTried : undefined,
     timeoutMs: Math.max(MIN_TIMEOUT_MS, leftMs),
   };
-}
-
-function isAtHardMemoryThreshold({ cause }: EvictionOrder): boolean {
-  return (
-    cause.kind === 'threshold' &&
-    cause.threshold.type === 'hard' &&
-    starvedResource(cause.threshold.signal) === 'memory'
-  );
 }
 
 /** How and when an attempt ended. */
@@ -103,7 +96,7 @@ export function outageAfter(
   const fallbackAtMs = sinceMs + FALLBACK_AFTER_MS;
   const isFallbackAhead = startedAtMs < fallbackAtMs || before?.key !== key;
   const latestMs =
-    isFallbackAhead && isAtHardMemoryThreshold(order) ? fallbackAtMs : Number.POSITIVE_INFINITY;
+    isFallbackAhead && hardMemorySignal(order.cause) !== undefined ? fallbackAtMs : Number.POSITIVE_INFINITY;
   return {
     key,
     pod: podName(order.pod),

@@ -2,6 +2,7 @@
 import type { Signal, Threshold } from '../../../../config/signal.ts';
 import type { PendingEviction } from '../../../model/eviction.ts';
 import type { Observation } from '../../../model/observation.ts';
+import type { Pod } from '../../../model/pod.ts';
 import type { Candidate } from '../ranking/candidate.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import type { EvictionState } from '../state/state.ts';
@@ -16,8 +17,21 @@ export interface Context {
   readonly isRetry?: boolean;
 }
 
+/** The evictions that the kubelet is late with. */
+export interface Backlog {
+  /** Their pods, by `podKey`. */
+  readonly keys: ReadonlySet<string>;
+  /** The first of them that still runs. */
+  readonly running: Pod | undefined;
+}
+
+/** The context with what is worked out once for all pods. */
+export interface PodContext extends Context {
+  readonly backlog: Backlog;
+}
+
 /** A signal that is low, or is taken to be. */
-export interface Shortage extends Context {
+export interface Shortage extends Context, Outlook {
   readonly signal: Signal;
   readonly threshold: Threshold | undefined;
   readonly ranking: readonly Candidate[];
@@ -41,7 +55,7 @@ export interface Outlook {
 }
 
 /** A pod's turn in the queue. */
-export interface Turn extends Shortage, Outlook {
+export interface Turn extends Shortage, PodContext {
   /** The pods before it that are spared. */
   readonly passedOver: readonly PassedOver[];
 }

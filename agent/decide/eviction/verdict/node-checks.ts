@@ -1,5 +1,6 @@
 // What keeps every pod from being evicted. verdict.ts has their order.
 
+import type { Signal, Threshold } from '../../../../config/signal.ts';
 import { podName } from '../../pods/pod.ts';
 import { comesInTime } from '../pending/in-time.ts';
 import { HOUR_MS, MINUTE_MS, within } from '../pending/limits.ts';
@@ -15,20 +16,17 @@ export function unanswered({ state: { outage }, observation }: Context): Hold | 
   return pod === undefined ? undefined : { kind: 'unanswered', pod };
 }
 
-export function beingFreed(shortage: Omit<Shortage, 'ranking'>): Hold | undefined {
-  const { awaited, missing } = outlookOf(shortage);
+export function beingFreed({ awaited, missing }: Outlook): Hold | undefined {
   if (awaited.length === 0 || missing === undefined || missing > 0n) return undefined;
   const areGone = awaited.every(({ goneAtMs }) => goneAtMs !== undefined);
   return { kind: 'being-freed', pods: awaited.map(podName), areGone };
 }
 
-export function outlookOf({
-  signal,
-  threshold,
-  state,
-  observation,
-  policy,
-}: Omit<Shortage, 'ranking'>): Outlook {
+export function outlookOf(
+  signal: Signal,
+  threshold: Threshold | undefined,
+  { state, observation, policy }: Context,
+): Outlook {
   const { atMs, layout, readings } = observation;
   const now = { trend: state.memory.trend, atMs };
   const awaited = state.pending.filter((one) => comesInTime(one, threshold ?? { signal, type: 'hard' }, now));

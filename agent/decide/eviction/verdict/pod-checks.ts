@@ -10,7 +10,7 @@ import { isSuccessor, ownerOf, within } from '../pending/limits.ts';
 import { isRefusalOld } from '../pending/retry.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { podKey, usageOf } from '../state/state.ts';
-import type { Context } from './case.ts';
+import type { Backlog, Context, PodContext } from './case.ts';
 import type { Hold, Protection } from './reasons.ts';
 
 /** If groups count, a group's priority protects a pod just as its own does. */
@@ -81,20 +81,24 @@ export function leaving(pod: Pod, context: Context): Hold | undefined {
 const KUBELET_LAG_MS = 5000;
 
 /** An eviction through the API server needs a kubelet. Without one it frees nothing, and neither would the next. */
-export function notCarriedOut(pod: Pod, context: Context): Hold | undefined {
+export function notCarriedOut(pod: Pod, { backlog: { keys, running } }: PodContext): Hold | undefined {
+  if (running === undefined || (pod.terminating && keys.has(podKey(pod)))) return undefined;
+  return { kind: 'not-carried-out', pod: podName(running) };
+}
+
+export function backlogOf(context: Context): Backlog {
   const { state, observation } = context;
-  if (observation.evictsThroughApi !== true) return undefined;
-  const late = [
+  if (observation.evictsThroughApi !== true) return { keys: new Set(), running: undefined };
+  const keys = new Set([
     ...state.pending
       .filter((one) => one.goneAtMs === undefined && graceLeftMs(one, observation.atMs) < -KUBELET_LAG_MS)
       .map(podKey),
     ...[...state.failures].filter(([, { kind }]) => kind !== 'refused').map(([key]) => key),
-  ];
-  if (late.length === 0 || (pod.terminating && late.includes(podKey(pod)))) return undefined;
-  const first = observation.pods.find(
-    (one) => one.terminating && late.includes(podKey(one)) && isRunning(one, context),
+  ]);
+  const running = observation.pods.find(
+    (one) => one.terminating && keys.has(podKey(one)) && isRunning(one, context),
   );
-  return first && { kind: 'not-carried-out', pod: podName(first) };
+  return { keys, running };
 }
 
 /** Whether the statistics show it, and do not show it without tasks. A summary's count of processes can be 0 for a pod that runs. */
@@ -103,7 +107,7 @@ export function isRunning(pod: Pod, context: Context): boolean {
   return usage !== undefined && usage.taskCount !== 0n;
 }
 
-function usageIn({ observation: { usage } }: Context, pod: Pod): PodUsage | undefined {
+export function usageIn({ observation: { usage } }: Context, pod: Pod): PodUsage | undefined {
   return usage && usageOf(pod, usage);
 }
 

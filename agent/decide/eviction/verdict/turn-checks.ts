@@ -2,6 +2,7 @@
 
 import type { Pod } from '../../../model/pod.ts';
 import { podName } from '../../pods/pod.ts';
+import { isHardMemory } from '../grace.ts';
 import { grownBytes, MAX_SLOWER, roomToLimitBytes } from '../growth.ts';
 import { hasLongGrace } from '../pending/in-time.ts';
 import { type Candidate, isWithinRequest } from '../ranking/candidate.ts';
@@ -10,7 +11,7 @@ import { timeToFallMs } from '../signals/memory-trend.ts';
 import { starvedResource } from '../signals/usage.ts';
 import { podKey, usageOf } from '../state/state.ts';
 import type { PassedOver, Shortage, Turn } from './case.ts';
-import { critical, isRunning, leaving, possiblyCritical, protectedPod } from './pod-checks.ts';
+import { critical, isRunning, leaving, possiblyCritical, protectedPod, usageIn } from './pod-checks.ts';
 import type { Hold } from './reasons.ts';
 
 /** A stand-in has to put the shortage off this long: time for a budget to recover, or for a pod to finish terminating. */
@@ -25,7 +26,7 @@ export function leavingInTime(candidate: Candidate, turn: Turn): Hold | undefine
   const eviction = state.pending.find((one) => podKey(one) === podKey(pod));
   const isTooLong =
     eviction === undefined || (hasLongGrace(eviction, observation.atMs) && !awaited.includes(eviction));
-  const isUrgent = threshold?.type !== 'soft' && starvedResource(signal) === 'memory';
+  const isUrgent = isHardMemory(threshold ?? { signal, type: 'hard' });
   const wouldHelp = isRunning(pod, turn) && !hasGivenBack(candidate, turn);
   return isUrgent && isTooLong && policy.neverKills !== true && wouldHelp ? undefined : hold;
 }
@@ -104,7 +105,7 @@ function isAwaited({ candidate: { pod } }: PassedOver, { awaited }: Turn): boole
 /** Whether what `next` frees would be used up again too soon. Growth ends at the limit of the pod that is ahead. */
 function isOutgrown({ usage = 0n }: Candidate, { candidate: { pod } }: PassedOver, turn: Turn): boolean {
   if (timeToFallMs(turn.state.memory.trend, turn.signal, Number(usage)) >= USEFUL_MS) return false;
-  const roomBytes = roomToLimitBytes(pod, turn.observation.usage && usageOf(pod, turn.observation.usage));
+  const roomBytes = roomToLimitBytes(pod, usageIn(turn, pod));
   return roomBytes === undefined || roomBytes > usage;
 }
 

@@ -5,7 +5,7 @@ import type { Candidate, RankingRules } from '../ranking/candidate.ts';
 import { rankCandidates } from '../ranking/rank.ts';
 import { starvedResource } from '../signals/usage.ts';
 import { podKey } from '../state/state.ts';
-import type { Context, PassedOver, Place, Shortage, Turn } from './case.ts';
+import type { Context, PassedOver, Place, PodContext, Shortage, Turn } from './case.ts';
 import * as ofNode from './node-checks.ts';
 import * as ofPod from './pod-checks.ts';
 import type { Hold } from './reasons.ts';
@@ -25,7 +25,7 @@ const ALL: readonly Cause[] = [...NEW, 'resumed'];
  */
 type Check = { readonly kubelet?: true } & (
   | { readonly node: (context: Context) => Hold | undefined; readonly causes: readonly Cause[] }
-  | { readonly pod: (pod: Pod, context: Context) => Hold | undefined; readonly causes: readonly Cause[] }
+  | { readonly pod: (pod: Pod, context: PodContext) => Hold | undefined; readonly causes: readonly Cause[] }
   | { readonly shortage: (shortage: Shortage) => Hold | undefined }
   | { readonly turn: (candidate: Candidate, turn: Turn) => Hold | undefined }
 );
@@ -94,7 +94,13 @@ export function verdict(signal: Signal, threshold: Threshold | undefined, contex
   const { observation, policy } = context;
   const rules = { ...policy, signal, layout: observation.layout };
   const ranking = rankCandidates(observation.pods, observation.usage ?? new Map(), rules);
-  const shortage = { ...context, signal, threshold, ranking };
+  const shortage = {
+    ...context,
+    signal,
+    threshold,
+    ranking,
+    ...ofNode.outlookOf(signal, threshold, context),
+  };
   const queue = withRetry(queueOf(shortage), shortage);
   const next = nextIn(queue, shortage);
   const general = nodeHold('threshold', context, shortage);
@@ -104,7 +110,7 @@ export function verdict(signal: Signal, threshold: Threshold | undefined, contex
 
 /** What spares a pod from an eviction that needs no ranking. Where both have a reason, the pod's is told, not the node's. */
 export function holdOf(pod: Pod, cause: Exclude<Cause, 'threshold'>, context: Context): Hold | undefined {
-  return podHold(cause, pod, context) ?? nodeHold(cause, context);
+  return podHold(cause, pod, { ...context, backlog: ofPod.backlogOf(context) }) ?? nodeHold(cause, context);
 }
 
 function nodeHold(cause: Cause, context: Context, shortage?: Shortage): Hold | undefined {
@@ -114,7 +120,7 @@ function nodeHold(cause: Cause, context: Context, shortage?: Shortage): Hold | u
   });
 }
 
-function podHold(cause: Cause, pod: Pod, context: Context, ranked?: [Candidate, Turn]): Hold | undefined {
+function podHold(cause: Cause, pod: Pod, context: PodContext, ranked?: [Candidate, Turn]): Hold | undefined {
   return firstHold(context, (check) => {
     if ('pod' in check) return check.causes.includes(cause) ? check.pod(pod, context) : undefined;
     return 'turn' in check ? ranked && check.turn(...ranked) : undefined;
@@ -131,9 +137,9 @@ function firstHold({ policy }: Context, apply: (check: Check) => Hold | undefine
 
 function queueOf(shortage: Shortage): readonly Place[] {
   const passedOver: PassedOver[] = [];
-  const turn = { ...shortage, ...ofNode.outlookOf(shortage), passedOver };
+  const turn = { ...shortage, backlog: ofPod.backlogOf(shortage), passedOver };
   return shortage.ranking.map((candidate) => {
-    const hold = podHold('threshold', candidate.pod, shortage, [candidate, turn]);
+    const hold = podHold('threshold', candidate.pod, turn, [candidate, turn]);
     // No check asks about pods within their requests, which are many.
     if (hold !== undefined && hold.kind !== 'within-request') passedOver.push({ candidate, hold });
     return { candidate, hold };
