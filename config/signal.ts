@@ -18,7 +18,10 @@ export function isSignal(text: string): text is Signal {
   return (SIGNALS as readonly string[]).includes(text);
 }
 
-export type NodeCondition = 'MemoryPressure' | 'DiskPressure' | 'PIDPressure';
+/** The conditions that thresholds set, by name. */
+export const NODE_CONDITIONS = ['DiskPressure', 'MemoryPressure', 'PIDPressure'] as const;
+
+export type NodeCondition = (typeof NODE_CONDITIONS)[number];
 
 /** The node condition that a signal below its threshold stands for (kubelet: signalToNodeCondition). */
 export function conditionOf(signal: Signal): NodeCondition {

@@ -2,7 +2,7 @@ import { type RequestOptions, request } from 'node:http';
 import * as z from 'zod';
 import { type LockStatus, lockPath, readLockStatus } from '../../../cgroup/disk/lock-owner.ts';
 import { parseListen } from '../../../config/nodeqos/listen-address.ts';
-import { isSignal, type Signal } from '../../../config/signal.ts';
+import { isSignal, NODE_CONDITIONS, type Signal } from '../../../config/signal.ts';
 import { withDeadline } from '../../deadline.ts';
 import type { AgentView, ReportedAgentState } from '../../model/agent-view.ts';
 import { systemClock } from '../node/system-clock.ts';
@@ -147,7 +147,7 @@ const forecastSchema = z.object({
 
 const agentStateSchema = z.object({
   kind: z.literal('AgentState'),
-  conditions: z.array(z.enum(['MemoryPressure', 'DiskPressure', 'PIDPressure'])),
+  conditions: z.array(z.enum(NODE_CONDITIONS)),
   thresholds: z.array(
     z.object({
       signal: signalSchema,

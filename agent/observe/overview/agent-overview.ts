@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { SIGNALS } from '../../../config/signal.ts';
+import { NODE_CONDITIONS, SIGNALS } from '../../../config/signal.ts';
 import type { NodeOverview } from '../../model/overview.ts';
 import { ASSUMPTIONS } from '../../model/verdict.ts';
 import { askAgent } from '../agent/running-agent.ts';
@@ -98,7 +98,7 @@ const overviewSchema = z.object({
   kubeletAvailableBytes: known,
   honestAvailableBytes: known,
   stallPercent: known,
-  conditions: z.array(z.enum(['MemoryPressure', 'DiskPressure', 'PIDPressure'])),
+  conditions: z.array(z.enum(NODE_CONDITIONS)),
   next: z.object({ signal, severity, pod: text.nullable(), why: text, when: text, caveat: text.nullable() }),
   verdict: z
     .object({

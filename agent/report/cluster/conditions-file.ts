@@ -1,7 +1,8 @@
 import { readTextFile } from '../../../cgroup/disk/bounded-read.ts';
 import { failureOf, replaceDurably } from '../../../cgroup/disk/state-files.ts';
+import { NODE_CONDITIONS } from '../../../config/signal.ts';
 import { asRecord, asString, type PlainValue } from '../../../config/text/plain-value.ts';
-import { CONDITIONS, type LastMet } from './node-conditions.ts';
+import type { LastMet } from './node-conditions.ts';
 
 const SCHEMA_VERSION = 1;
 /** A time is saved this much later than it is, so that a lasting shortage needs a write only this often. */
@@ -27,7 +28,9 @@ export class ConditionsFile {
     try {
       const content = asRecord(JSON.parse(readTextFile(this.#path)) as PlainValue);
       const times = content?.['schemaVersion'] === SCHEMA_VERSION ? asRecord(content['lastMet']) : undefined;
-      const entries = CONDITIONS.map((name) => [name, Date.parse(asString(times?.[name]) ?? '')] as const);
+      const entries = NODE_CONDITIONS.map(
+        (name) => [name, Date.parse(asString(times?.[name]) ?? '')] as const,
+      );
       this.#saved = new Map(entries.filter(([, wallMs]) => !Number.isNaN(wallMs)));
     } catch {
       this.#saved = new Map();

@@ -1,4 +1,4 @@
-import { conditionOf, type NodeCondition } from '../../../config/signal.ts';
+import { conditionOf, NODE_CONDITIONS, type NodeCondition } from '../../../config/signal.ts';
 import type { TickRecord } from '../../model/tick.ts';
 
 /** A condition's status in the API. `Easing` is True, too: memory is no longer short, but the transition period lasts. */
@@ -21,8 +21,6 @@ export interface ConditionHistory {
 /** Removes all of nodeqos' conditions and taints. */
 export const NO_CONDITIONS: DesiredConditions = new Map();
 
-export const CONDITIONS: readonly NodeCondition[] = ['DiskPressure', 'MemoryPressure', 'PIDPressure'];
-
 /** One tick without readings is no reason to alert the cluster. */
 const UNKNOWN_AFTER_MS = 30_000;
 /** By then an evicted pod's successor has been scheduled elsewhere, if it can be: a Job waits 10 s to create it. */
@@ -40,7 +38,7 @@ export function desiredConditions(
   const desired = new Map<NodeCondition, ConditionState>();
   const unseen = new Map<NodeCondition, number>();
   const lastMet = new Map(before.lastMet);
-  for (const condition of agent.evictions === 'off' ? [] : CONDITIONS) {
+  for (const condition of agent.evictions === 'off' ? [] : NODE_CONDITIONS) {
     const own = decision.thresholds.filter(({ threshold }) => conditionOf(threshold.signal) === condition);
     if (own.length === 0) continue;
     if (own.every(({ met }) => met === undefined))
@@ -63,5 +61,5 @@ function trueState(condition: NodeCondition, calmMs = 0): ConditionState {
 
 /** Whether every condition has the same state in both. */
 export function areSameConditions(one: DesiredConditions, other: DesiredConditions): boolean {
-  return CONDITIONS.every((condition) => one.get(condition) === other.get(condition));
+  return NODE_CONDITIONS.every((condition) => one.get(condition) === other.get(condition));
 }

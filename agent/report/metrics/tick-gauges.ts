@@ -1,5 +1,5 @@
 import { amountIn } from '../../../config/numbers/percent.ts';
-import type { NodeCondition } from '../../../config/signal.ts';
+import { NODE_CONDITIONS } from '../../../config/signal.ts';
 import { isInBytes, valueText } from '../../decide/eviction/signals/usage.ts';
 import type { ThresholdStatus } from '../../model/eviction.ts';
 import type { SignalReading } from '../../model/node.ts';
@@ -20,8 +20,6 @@ interface GaugeValue {
   readonly labels: Readonly<Record<string, string>>;
   readonly value: number;
 }
-
-const CONDITIONS: readonly NodeCondition[] = ['DiskPressure', 'MemoryPressure', 'PIDPressure'];
 
 const signalGauges: readonly TickGauge[] = [
   ofSignals('nodeqos_signal_available_bytes', 'What is available of a signal, in bytes.', {
@@ -135,7 +133,7 @@ const pressureGauges: readonly TickGauge[] = [
     help: 'Whether a node condition holds, with its transition period.',
     labelNames: ['condition'],
     valuesOf: ({ decision }) =>
-      CONDITIONS.map((condition) => ({
+      NODE_CONDITIONS.map((condition) => ({
         labels: { condition },
         value: Number(decision.conditions.includes(condition)),
       })),

@@ -1,4 +1,5 @@
 import { ZERO } from '../../../config/numbers/quantity.ts';
+import { NODE_CONDITIONS } from '../../../config/signal.ts';
 import { isCritical, isFinished, isStaticOrMirror } from '../../decide/pods/pod.ts';
 import { qosClassInForce } from '../../decide/pods/qos-class.ts';
 import { tolerates } from '../../decide/taints/tolerations.ts';
@@ -42,7 +43,6 @@ export interface AdmissionAnswer {
 }
 
 const ADMITTED: AdmissionAnswer = { admit: true, reason: null, message: null, preempts: [] };
-const PRESSURES = ['DiskPressure', 'MemoryPressure', 'PIDPressure'];
 const MEMORY_PRESSURE: Taint = { key: 'node.kubernetes.io/memory-pressure', value: '', effect: 'NoSchedule' };
 
 /**
@@ -95,7 +95,7 @@ function rejectedFor(rejection: Rejection | undefined): AdmissionAnswer {
  * taint; disk and PID pressure reject all other pods.
  */
 function pressureRejection(pod: Pod, node: NodeObject): Rejection | undefined {
-  const pressures = PRESSURES.filter((type) =>
+  const pressures = NODE_CONDITIONS.filter((type) =>
     node.conditions.some((condition) => condition.type === type && condition.status === 'True'),
   );
   if (pressures.length === 0 || isCritical(pod)) return undefined;
