@@ -17,7 +17,10 @@ export async function hasPreviousRelease(): Promise<boolean> {
   );
 }
 
-/** The package of the previous release, built from the repository's history with the libraries that are installed now. */
+/**
+ * The package of the previous release, built from the repository's history with the libraries that are installed now.
+ * `systeminformation` is among them for this alone.
+ */
 export async function previousPackage(): Promise<string> {
   const folder = await cached(
     'previous-release',
