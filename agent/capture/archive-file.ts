@@ -12,6 +12,7 @@ import { basename, dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { pack } from 'tar-stream';
 import { compareBytewise } from '../../cgroup/byte-order.ts';
+import { codeOf } from '../../cgroup/disk/system-error.ts';
 import type { CapturedFiles } from './captured-files.ts';
 
 /** A compressed archive and its uncompressed sizes. */
@@ -88,7 +89,7 @@ function linkIfAbsent(temporary: string, path: string): boolean {
     linkSync(temporary, path);
     return true;
   } catch (error) {
-    const code = error instanceof Error && 'code' in error ? error.code : undefined;
+    const code = codeOf(error);
     if (code === 'EEXIST' || existsSync(path)) {
       return false;
     }

@@ -1,3 +1,4 @@
+import { codeOf } from '../../cgroup/disk/system-error.ts';
 import type { Native, NativeUnavailable } from './native.ts';
 import { nativeOver } from './native-calls.ts';
 import { bindSystem } from './system.ts';
@@ -13,7 +14,7 @@ export async function loadNative(): Promise<Native | NativeUnavailable> {
 }
 
 function unavailableMessage(error: unknown): string {
-  const code = error instanceof Error && 'code' in error ? error.code : undefined;
+  const code = codeOf(error);
   const why =
     code === 'MODULE_NOT_FOUND'
       ? 'the library koffi is not installed beside nodeqos'

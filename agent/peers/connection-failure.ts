@@ -1,3 +1,4 @@
+import { codeOf } from '../../cgroup/disk/system-error.ts';
 import type { Failure } from '../exit.ts';
 import { notPermitted, unavailable } from './https.ts';
 import { MAX_BODY_MB, TooLong } from './transport.ts';
@@ -29,7 +30,7 @@ export function connectionFailure(peer: Peer, error: unknown): Failure {
   const { name } = peer;
   if (error instanceof TooLong)
     return unavailable(`${name} answers with more than ${MAX_BODY_MB} MB; ${peer.checkEndpoint}`);
-  const code = error instanceof Error && 'code' in error ? String(error.code) : '';
+  const code = codeOf(error) ?? '';
   const refusal = handshakeFault(peer, code);
   if (refusal !== undefined) return notPermitted(`${name} ${refusal}`);
   const blocked = UNSENT.test(code) ? blockedByUnit(peer.url) : undefined;

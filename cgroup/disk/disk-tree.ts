@@ -1,6 +1,7 @@
 import { closeSync, constants, openSync, readdirSync, readSync, readvSync, statSync } from 'node:fs';
 import type { DirectoryRead, FileRead, FileTree } from '../tree/file-tree.ts';
 import { readToEnd } from './bounded-read.ts';
+import { codeOf } from './system-error.ts';
 
 /** Kernel files of interest are far smaller than this; larger ones are read in several rounds. */
 const BUFFER_BYTES = 64 * 1024;
@@ -131,7 +132,6 @@ function hasLeafLinks(name: string): boolean {
 function failure(
   error: unknown,
 ): { readonly kind: 'missing' } | { readonly kind: 'failed'; readonly code: string } {
-  const code =
-    error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : 'EIO';
+  const code = codeOf(error) ?? 'EIO';
   return code === 'ENOENT' || code === 'ENOTDIR' ? MISSING : { kind: 'failed', code };
 }

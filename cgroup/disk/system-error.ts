@@ -1,9 +1,13 @@
+/** The code of a Node.js error, such as ENOENT. */
+export function codeOf(error: unknown): string | undefined {
+  return error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : undefined;
+}
+
 /** The errno name of a node:fs error. An error without one is a bug and is rethrown. */
 export function errorCode(error: unknown): string {
-  if (error instanceof Error && 'code' in error && typeof error.code === 'string') {
-    return error.code;
-  }
-  throw error;
+  const code = codeOf(error);
+  if (code === undefined) throw error;
+  return code;
 }
 
 /** Whether the code is a permission error. */

@@ -1,4 +1,5 @@
 import { stringify } from 'yaml';
+import { codeOf } from '../../../cgroup/disk/system-error.ts';
 import { reservedCgroups } from '../../../cgroup/memory-qos/allocatable.ts';
 import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { formatFinding, type TextFile } from '../../../config/finding.ts';
@@ -134,7 +135,7 @@ function writeArchive({ archive, force }: CaptureQuestion, bytes: Uint8Array): b
   try {
     return writeAtomically(archive, bytes, force);
   } catch (error) {
-    const code = error instanceof Error && 'code' in error ? String(error.code) : 'EIO';
+    const code = codeOf(error) ?? 'EIO';
     throw outputFailure(archive, code, 'node.tar.gz');
   }
 }

@@ -1,4 +1,5 @@
 import { join, resolve } from 'node:path';
+import { codeOf } from '../../../cgroup/disk/system-error.ts';
 import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { formatFinding, type TextFile } from '../../../config/finding.ts';
 import { readKubeletConfiguration } from '../../../config/kubelet/read.ts';
@@ -126,7 +127,7 @@ function attempt<T>(name: string, action: () => T): T {
   try {
     return action();
   } catch (error) {
-    const code = error instanceof Error && 'code' in error ? String(error.code) : undefined;
+    const code = codeOf(error);
     if (code === undefined) {
       throw error;
     }

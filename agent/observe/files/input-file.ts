@@ -1,6 +1,7 @@
 import { constants, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { readStandardInput, readTextFile } from '../../../cgroup/disk/bounded-read.ts';
+import { codeOf } from '../../../cgroup/disk/system-error.ts';
 import type { DirectoryRead, FileRead, FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { Finding, TextFile } from '../../../config/finding.ts';
 import { EXIT, Failure } from '../../exit.ts';
@@ -113,7 +114,7 @@ function sortedNames(entries: readonly { readonly name: string }[]): readonly st
 }
 
 function missingOrFailed(error: unknown): { kind: 'missing' } | { kind: 'failed'; code: string } {
-  const code = error instanceof Error && 'code' in error ? String(error.code) : undefined;
+  const code = codeOf(error);
   if (code === undefined) {
     throw error;
   }
