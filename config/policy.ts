@@ -1,7 +1,7 @@
 import { derivedThresholds, type NodeFacts } from './eviction/derived.ts';
 import { FORMER_THROTTLING_FACTOR } from './kubelet/defaults.ts';
-import type { KubeletSettings, MemoryReservationPolicy } from './kubelet/settings.ts';
-import { NEWEST_MINOR, rulesMinor } from './kubelet/version.ts';
+import type { KubeletSettings, MemoryReservationPolicy, UnmodelledFiles } from './kubelet/settings.ts';
+import { DEFAULT_MINOR, rulesMinor } from './kubelet/version.ts';
 import type { OverrideSettings } from './nodeqos/overrides.ts';
 import { PROTECT } from './nodeqos/profile.ts';
 import type { NodeQosSettings, SwapBehavior } from './nodeqos/settings.ts';
@@ -30,15 +30,18 @@ export interface MemoryQosPolicy {
   /** Absent: memory.swap.max is left to the runtime. */
   readonly swap?: SwapBehavior;
   readonly overrides?: OverrideSettings;
-  /** The kubelet release whose rules apply, 34 for 1.34; absent for the newest. */
+  /** The kubelet release whose rules apply, 34 for 1.34; absent for the default one. */
   readonly kubeletMinor?: number;
   /** That release protects requests without a memoryReservationPolicy, and nothing has turned it off. */
   readonly protectsByDefault?: true;
+  /** Files that get no value, although they would by these settings. Absent if there are none. */
+  readonly leftToKubelet?: readonly UnmodelledFiles[];
 }
 
 /**
  * The policy in force: the command line, then nodeqos.yaml, then KubeletConfiguration, then the defaults of the profile and of
- * the release. The profile's reservation policy goes before the kubelet's None, which every /configz shows.
+ * the release. The profile's reservation policy goes before the kubelet's None, which every /configz shows, but not before
+ * Soft, Hard or an unknown one: that kubelet would undo another layout every minute.
  */
 export function memoryQosPolicy(
   kubelet: KubeletSettings,
@@ -47,21 +50,30 @@ export function memoryQosPolicy(
 ): MemoryQosPolicy {
   const own = nodeqos.memoryQos;
   const protection = whatIf.protection ?? own.protection;
-  const suppliesPolicy = nodeqos.profile === 'protect' && protection === 'safe';
+  const { unmodelled = [] } = kubelet;
+  const hasOwnLayout =
+    unmodelled.includes('protection') || ['Soft', 'Hard'].includes(kubelet.memoryReservationPolicy);
+  const suppliesPolicy = nodeqos.profile === 'protect' && protection === 'safe' && !hasOwnLayout;
   const ownReservation =
     whatIf.reservationPolicy ??
     own.reservationPolicy ??
     (suppliesPolicy ? PROTECT.memoryQos.reservationPolicy : undefined);
+  const memoryReservationPolicy = ownReservation ?? kubelet.memoryReservationPolicy;
+  const leftToKubelet = unmodelled.filter((files) =>
+    files === 'swap' ? own.swap !== undefined : ownReservation === undefined,
+  );
   const policy = {
     memoryThrottlingFactor: throttlingFactor(kubelet, nodeqos, whatIf),
-    memoryReservationPolicy: ownReservation ?? kubelet.memoryReservationPolicy,
-    protection,
+    memoryReservationPolicy,
+    // Soft has no memory.min, which is what `safe` keeps from doing harm.
+    protection: memoryReservationPolicy === 'Soft' ? 'kubelet' : protection,
     headroom: own.headroom,
-    ...(own.swap === undefined ? {} : { swap: own.swap }),
+    ...(own.swap === undefined || leftToKubelet.includes('swap') ? {} : { swap: own.swap }),
+    ...(leftToKubelet.length > 0 && { leftToKubelet }),
     ...(nodeqos.overrides === undefined ? {} : { overrides: nodeqos.overrides }),
   };
   const kubeletMinor = memoryQosMinor(kubelet);
-  if (kubeletMinor === NEWEST_MINOR) return policy;
+  if (kubeletMinor === DEFAULT_MINOR) return policy;
   return {
     ...policy,
     kubeletMinor,
@@ -79,7 +91,7 @@ function throttlingFactor(kubelet: KubeletSettings, nodeqos: NodeQosSettings, wh
     if (nodeqos.stuckContainers.mode === PROTECT.stuckContainers.mode)
       return kubelet.memoryThrottlingFactor ?? PROTECT.memoryQos.throttlingFactor;
   }
-  const ofRelease = memoryQosMinor(kubelet) === NEWEST_MINOR ? null : FORMER_THROTTLING_FACTOR;
+  const ofRelease = memoryQosMinor(kubelet) >= DEFAULT_MINOR ? null : FORMER_THROTTLING_FACTOR;
   return kubelet.memoryThrottlingFactor ?? ofRelease;
 }
 
@@ -88,9 +100,10 @@ function throttlingFactor(kubelet: KubeletSettings, nodeqos: NodeQosSettings, wh
  * nothing to agree with, and its defaults would turn on throttling and hard protection that nobody configured.
  */
 function memoryQosMinor({ version, memoryQosGateStatedTrue }: KubeletSettings): number {
+  const minor = rulesMinor(version);
   return version?.source === 'option' || memoryQosGateStatedTrue === true
-    ? rulesMinor(version)
-    : NEWEST_MINOR;
+    ? minor
+    : Math.max(minor, DEFAULT_MINOR);
 }
 
 /** The part of a policy that turns protection on. */

@@ -82,6 +82,9 @@ function isKubelets(
   kubelet: KubeletSettings,
   nodeqos: NodeQosSettings,
 ): boolean {
+  if (key === 'memoryQos.protection') return value === 'kubelet';
+  if (key === 'memoryQos.reservationPolicy' && kubelet.unmodelled?.includes('protection') === true)
+    return true;
   const without = valuesInForce(kubelet, { ...nodeqos, profile: 'kubelet' })[key];
   const isShared = key === 'memoryQos.reservationPolicy' || key === 'memoryQos.throttlingFactor';
   return isShared && value === without && value !== null && value !== 'None';

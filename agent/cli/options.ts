@@ -32,7 +32,7 @@ export const CONFIGURATION_OPTIONS = {
     type: 'string',
     requiresArg: true,
     describe:
-      "Kubelet release whose rules apply, 1.33 to 1.37 [default: the Node's, the running kubelet's, the newest]",
+      "Kubelet release whose rules apply, 1.33 to 1.38 [default: the Node's, the running kubelet's, the newest]",
   },
   config: {
     type: 'string',

@@ -66,6 +66,7 @@ export function kubeletInputs(
     ...texts,
     ...present('main', files.kubeletText),
     version,
+    hasKubelet: running !== undefined,
     isRedacted: captured !== undefined && !isNamed,
   };
 }

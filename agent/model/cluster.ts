@@ -74,6 +74,7 @@ export interface ClusterNode {
   readonly taints: readonly Taint[];
   /** It is cordoned, but spec.taints does not say so yet. */
   readonly isCordonUnlisted?: boolean;
+  readonly kubeletVersion?: string | undefined;
   /** status.allocatable, or the capacity where it is not stated (API defaulting); without both nothing is known to fit. */
   readonly allocatable?: Resources;
   readonly conditions: readonly ReportedCondition[];
@@ -83,8 +84,11 @@ export interface ClusterNode {
 export interface PodDisruptionBudget {
   readonly namespace: string;
   readonly name: string;
-  /** Absent if the budget has none or an empty one: to the scheduler that matches nothing. */
+  /** Absent if the budget has none or an empty one: to a scheduler before 1.38 that matches nothing. */
   readonly selector?: LabelSelector;
+  readonly hasEmptySelector?: true;
+  /** As to a scheduler of 1.38: an empty selector matches every pod, and a pod without labels can match. */
+  readonly isLiteral?: true;
   /** status.disruptionsAllowed; 0 where there is no status. */
   readonly disruptionsAllowed: number;
   /** Names in status.disruptedPods: pods whose disruption is already counted. */

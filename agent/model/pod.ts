@@ -30,7 +30,13 @@ export interface StatusRequests {
   readonly actualLimits?: Resources;
 }
 
-export interface Container extends ResourceRequirements, StatusRequests {
+/** What DRA claims add to the spec of a container or of a whole pod (KEP-5517). */
+export interface Claiming {
+  /** From the pod's status; absent without any. A container's limits include what it shares with others, its requests do not. */
+  readonly claimed?: ResourceRequirements;
+}
+
+export interface Container extends ResourceRequirements, StatusRequests, Claiming {
   readonly name: string;
   readonly type: ContainerType;
   /** Absent while the status names none. */
@@ -73,7 +79,7 @@ export interface PodVolume {
  * and sidecars in spec order, then regular ones, then ephemeral ones. The pod's own status requests are the total of
  * its containers, including overhead.
  */
-export interface Pod extends StatusRequests {
+export interface Pod extends StatusRequests, Claiming {
   readonly namespace: string;
   readonly name: string;
   /** metadata.uid; absent in a manifest that the API has not seen. */
@@ -118,6 +124,8 @@ export interface Pod extends StatusRequests {
   readonly containers: readonly Container[];
   /** spec.resources, if set and not empty. */
   readonly podLevel?: ResourceRequirements;
+  /** `claimed` is from the status field of 1.37, whose kubelet does not count it when it ranks pods. */
+  readonly hasUnrankedClaims?: true;
   readonly overhead: Resources;
   readonly tolerations: readonly Toleration[];
   readonly volumes: readonly PodVolume[];

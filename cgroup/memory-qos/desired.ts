@@ -1,7 +1,7 @@
 import { humanLimit } from '../../config/numbers/bytes.ts';
-import { type MemoryFile, toKernelLimit } from '../tree/memory-files.ts';
+import { isProtectionFile, type MemoryFile, toKernelLimit } from '../tree/memory-files.ts';
 import type { DesiredValue, QosInputs, QosPod } from './model.ts';
-import { oomGroup, swapMax } from './optional-files.ts';
+import { oomGroup, podSwapMax, swapMax } from './optional-files.ts';
 import { containerClaimant, lowProtection, minProtection, podClaimant } from './protection.ts';
 import { keptPodMin } from './safe-plan.ts';
 import type { ExplainedLimit } from './throttling.ts';
@@ -17,14 +17,14 @@ export function desiredMemoryQos(pods: readonly QosPod[], inputs: QosInputs): re
   for (const pod of pods) {
     pushPod(values, pod, inputs);
   }
-  return values;
+  return managed(values, inputs);
 }
 
 /** The values of one pod and its containers. They depend on no other pod. */
 export function podValues(pod: QosPod, inputs: QosInputs): readonly DesiredValue[] {
   const values: DesiredValue[] = [];
   pushPod(values, pod, inputs);
-  return values;
+  return managed(values, inputs);
 }
 
 /** The values of kubepods, the reserved cgroups and the tiers. */
@@ -46,7 +46,12 @@ export function nodeValues(pods: readonly QosPod[], inputs: QosInputs): readonly
   const unprotected = { ...tier, qosClass: 'BestEffort', cgroup: besteffort } as const;
   pushLeftover(values, unprotected, 'min', inputs);
   pushLeftover(values, unprotected, 'low', inputs);
-  return values;
+  return managed(values, inputs);
+}
+
+function managed(values: readonly DesiredValue[], { policy }: QosInputs): readonly DesiredValue[] {
+  const leavesProtection = policy.leftToKubelet?.includes('protection') === true;
+  return leavesProtection ? values.filter(({ file }) => !isProtectionFile(file)) : values;
 }
 
 type Owner = Pick<DesiredValue, 'level' | 'namespace' | 'pod' | 'uid' | 'container' | 'qosClass' | 'cgroup'>;
@@ -83,6 +88,7 @@ function pushPod(values: DesiredValue[], pod: QosPod, inputs: QosInputs): void {
   push(values, owner, 'memory.min', keptPodMin(pod, minProtection(pod, claimant, inputs), inputs));
   push(values, owner, 'memory.low', lowProtection(pod, claimant, inputs));
   push(values, owner, 'memory.high', podHigh(pod, inputs));
+  push(values, owner, 'memory.swap.max', podSwapMax(pod, inputs));
   for (const container of pod.containers) {
     const inside: Owner = {
       level: 'container',

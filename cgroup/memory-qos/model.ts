@@ -28,6 +28,8 @@ export interface QosPod {
   readonly podLevel: boolean;
   /** The pod-level limit without overhead, which a container without a limit inherits. */
   readonly podLevelLimitBytes: bigint | null;
+  /** The part of `requestBytes` that is RuntimeClass overhead. */
+  readonly overheadBytes?: bigint | undefined;
   readonly cgroup: string | null;
   readonly containers: readonly QosContainer[];
   readonly workingSetBytes?: bigint;

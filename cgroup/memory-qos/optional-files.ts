@@ -1,6 +1,7 @@
 import { humanLimit } from '../../config/numbers/bytes.ts';
 import { compareLimits, toKernelLimit } from '../tree/memory-files.ts';
 import type { QosContainer, QosInputs, QosPod } from './model.ts';
+import { releaseRules } from './releases.ts';
 import type { ExplainedLimit } from './throttling.ts';
 import { statedLimit } from './throttling-overrides.ts';
 
@@ -23,18 +24,46 @@ export function swapMax(pod: QosPod, container: QosContainer, inputs: QosInputs)
   }
   const { swap } = inputs.policy;
   if (swap === undefined) return undefined;
-  return swap === 'NoSwap' ? noSwap('memoryQos.swap is NoSwap') : limitedSwap(pod, container, inputs);
+  if (swap === 'NoSwap') return NO_SWAP;
+  const ofPod = hasPodSwap(pod, inputs) ? limitedSwap(pod, podLevelOf(pod), inputs) : undefined;
+  if (ofPod?.limit === 0n) return ofPod;
+  return ofPod !== undefined && container.requestBytes === 0n
+    ? { limit: 'max', reason: "no request of its own; the pod's memory.swap.max applies" }
+    : limitedSwap(pod, container, inputs);
+}
+
+/** memory.swap.max of a pod's own cgroup; undefined leaves it to the kubelet. */
+export function podSwapMax(pod: QosPod, inputs: QosInputs): ExplainedLimit | undefined {
+  if (!hasPodSwap(pod, inputs)) return undefined;
+  const stated = pod.overrides?.['swap-max'];
+  // The kubelet's value would cap those of the containers.
+  if (stated !== undefined) return { limit: 'max', reason: `${stated.source} limits each container` };
+  const { swap } = inputs.policy;
+  if (swap === undefined) return undefined;
+  return swap === 'NoSwap' ? NO_SWAP : limitedSwap(pod, podLevelOf(pod), inputs);
+}
+
+const NO_SWAP = noSwap('memoryQos.swap is NoSwap');
+
+type Amounts = Pick<QosContainer, 'requestBytes' | 'limitBytes'>;
+
+function hasPodSwap({ podLevel }: QosPod, { policy }: QosInputs): boolean {
+  return podLevel && releaseRules(policy).limitsSwapOfPods;
+}
+
+function podLevelOf({ requestBytes, overheadBytes = 0n, podLevelLimitBytes }: QosPod): Amounts {
+  return { requestBytes: requestBytes - overheadBytes, limitBytes: podLevelLimitBytes };
 }
 
 /** The share of swap that the request has of memory, in float64 like the kubelet (KEP-2400); undefined if a total is unknown. */
 function limitedSwap(
   pod: QosPod,
-  { requestBytes, limitBytes }: QosContainer,
+  { requestBytes, limitBytes }: Amounts,
   { node }: QosInputs,
 ): ExplainedLimit | undefined {
   if (pod.qosClass !== 'Burstable') return noSwap(`a ${pod.qosClass} pod does not swap`);
   if (pod.isCritical === true) return noSwap('a critical pod does not swap');
-  if (requestBytes === 0n) return noSwap('no memory request');
+  if (requestBytes <= 0n) return noSwap('no memory request');
   if (requestBytes === limitBytes) return noSwap(`request equals limit (${humanLimit(requestBytes)})`);
   const { capacityBytes, swapTotalBytes, pageSizeBytes } = node;
   if (capacityBytes === undefined || swapTotalBytes === undefined) return undefined;

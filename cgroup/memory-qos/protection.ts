@@ -1,11 +1,13 @@
+import { DEFAULT_MINOR } from '../../config/kubelet/version.ts';
 import { humanLimit } from '../../config/numbers/bytes.ts';
 import { protectsRequests } from '../../config/policy.ts';
 import { greatestLimitBytes, toKernelLimit } from '../tree/memory-files.ts';
 import type { QosContainer, QosInputs, QosPod } from './model.ts';
-import { type ReleaseRules, releaseRules } from './releases.ts';
+import { releaseRules } from './releases.ts';
 import type { ExplainedLimit } from './throttling.ts';
 
 export const NO_POLICY: ExplainedLimit = { limit: 0n, reason: 'memoryReservationPolicy is None' };
+export const ONLY_LOW: ExplainedLimit = { limit: 0n, reason: 'Soft protects by memory.low only' };
 const NO_REQUEST: ExplainedLimit = { limit: 0n, reason: 'no memory request' };
 const BEST_EFFORT: ExplainedLimit = { limit: 0n, reason: 'a BestEffort pod is not protected' };
 const LOW_OF_GUARANTEED: ExplainedLimit = {
@@ -27,7 +29,7 @@ export interface Claimant {
 }
 
 /**
- * memory.min of a pod or container: the request of a Guaranteed one, and before 1.36 of a Burstable one too (KEP-2570).
+ * memory.min of a pod or container: the request of a Guaranteed one, and under Hard or before 1.36 of a Burstable one too (KEP-2570).
  * With `protection: safe` at most the limit less the headroom, since min equal to max leaves page cache no room and ends in
  * OOM kills.
  */
@@ -36,6 +38,7 @@ export function minProtection(pod: QosPod, claimant: Claimant, inputs: QosInputs
   if (without !== undefined) {
     return without;
   }
+  if (inputs.policy.memoryReservationPolicy === 'Soft') return ONLY_LOW;
   if (pod.qosClass !== 'Guaranteed' && releaseRules(inputs.policy).isTiered) {
     return pod.qosClass === 'Burstable' ? MIN_OF_BURSTABLE : BEST_EFFORT;
   }
@@ -65,22 +68,22 @@ function hardProtection(
   return { limit, reason };
 }
 
-/** memory.low of a pod or container: the request of a Burstable one under TieredReservation (KEP-2570). */
+/** memory.low of a pod or container: the request of a Burstable one, and under Soft of a Guaranteed one too (KEP-2570). */
 export function lowProtection(pod: QosPod, claimant: Claimant, inputs: QosInputs): ExplainedLimit {
   const without = unprotected(pod, claimant, inputs);
   if (without !== undefined) {
     return without;
   }
-  const rules = releaseRules(inputs.policy);
-  if (!rules.isTiered) {
-    return noLow(rules);
+  if (!releaseRules(inputs.policy).isTiered) {
+    return noLow(inputs);
   }
-  return pod.qosClass === 'Guaranteed'
+  return pod.qosClass === 'Guaranteed' && inputs.policy.memoryReservationPolicy !== 'Soft'
     ? LOW_OF_GUARANTEED
     : floored(claimant.what, claimant.requestBytes, inputs);
 }
 
-export function noLow({ name }: ReleaseRules): ExplainedLimit {
+export function noLow({ policy }: QosInputs): ExplainedLimit {
+  const name = policy.memoryReservationPolicy === 'Hard' ? 'Hard' : releaseRules(policy).name;
   return { limit: 0n, reason: `${name} protects by memory.min only` };
 }
 
@@ -93,7 +96,8 @@ function unprotected(pod: QosPod, claimant: Claimant, inputs: QosInputs): Explai
   }
   // The kubelet writes a BestEffort pod's overhead as its protection. That has no effect under an unprotected tier, so it is
   // only planned to match an older release.
-  const matchesOverhead = claimant.requestBytes > 0n && inputs.policy.kubeletMinor !== undefined;
+  const matchesOverhead =
+    claimant.requestBytes > 0n && (inputs.policy.kubeletMinor ?? DEFAULT_MINOR) < DEFAULT_MINOR;
   if (pod.qosClass === 'BestEffort' && !matchesOverhead) {
     return BEST_EFFORT;
   }

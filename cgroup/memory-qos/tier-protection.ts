@@ -2,7 +2,7 @@ import { humanLimit } from '../../config/numbers/bytes.ts';
 import { protectsRequests } from '../../config/policy.ts';
 import { toKernelLimit } from '../tree/memory-files.ts';
 import type { QosInputs, QosPod } from './model.ts';
-import { floored, NO_POLICY, noLow } from './protection.ts';
+import { floored, NO_POLICY, noLow, ONLY_LOW } from './protection.ts';
 import { releaseRules } from './releases.ts';
 import { keptBurstableSum, safeRootMin } from './safe-plan.ts';
 import type { ExplainedLimit } from './throttling.ts';
@@ -28,12 +28,13 @@ export function tierProtection(all: readonly QosPod[], inputs: QosInputs): TierP
   const rules = releaseRules(inputs.policy);
   const pods = all.filter(({ overrides }) => overrides?.protection?.value !== 'none');
   const burstable = floored('Burstable requests', requestsBytes(pods, 'Burstable'), inputs);
-  const rootMin =
-    inputs.policy.protection === 'safe' ? safeRootMin(pods, inputs) : summedRootMin(pods, inputs);
+  if (inputs.policy.memoryReservationPolicy === 'Soft')
+    return { rootMin: ONLY_LOW, rootLow: allRequests(pods, inputs), burstableLow: burstable };
+  const rootMin = inputs.policy.protection === 'safe' ? safeRootMin(pods, inputs) : allRequests(pods, inputs);
   const { layout, node } = inputs;
   if (!rules.isTiered) {
     const burstableMin = keptBurstableSum(pods, burstable, node.current?.get(layout.burstable)?.min, inputs);
-    return { rootMin, rootLow: noLow(rules), burstableMin, burstableLow: noLow(rules) };
+    return { rootMin, rootLow: noLow(inputs), burstableMin, burstableLow: noLow(inputs) };
   }
   const rootLow = rules.hasRootLow
     ? keptBurstableSum(pods, burstable, node.current?.get(layout.kubepods)?.low, inputs)
@@ -41,7 +42,7 @@ export function tierProtection(all: readonly QosPod[], inputs: QosInputs): TierP
   return { rootMin, rootLow, burstableLow: burstable };
 }
 
-function summedRootMin(pods: readonly QosPod[], inputs: QosInputs): ExplainedLimit {
+function allRequests(pods: readonly QosPod[], inputs: QosInputs): ExplainedLimit {
   const guaranteedBytes = requestsBytes(pods, 'Guaranteed');
   const burstableBytes = requestsBytes(pods, 'Burstable');
   const limit = toKernelLimit(guaranteedBytes + burstableBytes, inputs.node.pageSizeBytes);

@@ -2,13 +2,13 @@ import type { Fault } from '../finding.ts';
 import { parseDuration } from '../numbers/duration.ts';
 import { asInteger, asList, asRecord, asString, type PlainRecord, valueAt } from '../text/plain-value.ts';
 import { readEviction } from './eviction.ts';
-import { withoutLaterFields } from './fields.ts';
+import { addedAfter, withoutLaterFields } from './fields.ts';
 import { configuredGate } from './gates.ts';
 import { checkRules, enforcedKeys, readReserved } from './rules/node.ts';
-import type { KubeletSettings } from './settings.ts';
+import type { KubeletSettings, UnmodelledFiles } from './settings.ts';
 import { textAt } from './values.ts';
 
-interface Derived {
+export interface Derived {
   readonly errors: readonly Fault[];
   readonly warnings: readonly Fault[];
   readonly settings: KubeletSettings;
@@ -36,8 +36,7 @@ export function deriveSettings(
       evictionPressureTransitionPeriodMs: period.ok ? period.value : 0,
       evictionMaxPodGracePeriodSeconds: number('evictionMaxPodGracePeriod') ?? 0,
       memoryThrottlingFactor: number('memoryThrottlingFactor') ?? null,
-      memoryReservationPolicy:
-        text('memoryReservationPolicy') === 'TieredReservation' ? 'TieredReservation' : 'None',
+      ...reservationAndSwap(configuration, minor),
       ...gateSettings(configuration, minor),
       ...(configuration['localStorageCapacityIsolation'] === false
         ? { storageIsolationStatedFalse: true }
@@ -61,6 +60,24 @@ export function deriveSettings(
 
 function optional<K extends string>(key: K, value: string): Partial<Record<K, string>> {
   return value === '' ? {} : ({ [key]: value } as Partial<Record<K, string>>);
+}
+
+const RESERVATION_POLICIES = ['None', 'TieredReservation', 'Soft', 'Hard'] as const;
+
+function reservationAndSwap(
+  configuration: PlainRecord,
+  minor: number,
+): Pick<KubeletSettings, 'memoryReservationPolicy' | 'unmodelled'> {
+  const stated = textAt(configuration, 'memoryReservationPolicy');
+  // A kubelet without the field drops it; TieredReservation is then still what nodeqos is asked for.
+  const isDropped =
+    addedAfter('memoryReservationPolicy', minor) !== undefined && stated !== 'TieredReservation';
+  const policy = isDropped ? 'None' : RESERVATION_POLICIES.find((known) => known === stated);
+  const swap = textAt(configuration, 'memorySwap.swapBehavior');
+  const unmodelled: UnmodelledFiles[] = [];
+  if (policy === undefined && stated !== '') unmodelled.push('protection');
+  if (!['', 'NoSwap', 'LimitedSwap'].includes(swap)) unmodelled.push('swap');
+  return { memoryReservationPolicy: policy ?? 'None', ...(unmodelled.length > 0 && { unmodelled }) };
 }
 
 /** 0 means unset. */

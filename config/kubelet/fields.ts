@@ -40,7 +40,7 @@ const LOGGING = struct({
   options: struct({ text: LOG_OPTIONS, json: LOG_OPTIONS }),
 });
 
-/** Every field of KubeletConfiguration v1beta1 up to Kubernetes 1.37, in the order of its types file. */
+/** Every field of KubeletConfiguration v1beta1 up to Kubernetes 1.37, in the order of its types file, and those known of 1.38. */
 export const KUBELET_FIELDS: Fields = {
   kind: STRING,
   apiVersion: STRING,
@@ -170,12 +170,14 @@ export const KUBELET_FIELDS: Fields = {
   imageServiceEndpoint: STRING,
   failCgroupV1: BOOLEAN,
   userNamespaces: struct({ idsPerPod: INT64 }),
+  serverCertificateKeyAlgorithm: STRING,
 };
 
 const ADDED_IN_MINOR = new Map([
   ['memoryReservationPolicy', 36],
   ['tlsCurvePreferences', 36],
   ['defaultPodSysctls', 37],
+  ['serverCertificateKeyAlgorithm', 38],
 ]);
 
 /** The release that adds a top-level field, if the kubelet of `minor` does not have it yet. */

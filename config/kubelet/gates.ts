@@ -1,8 +1,10 @@
 import type { Fault } from '../finding.ts';
 import { asBoolean, asRecord, type PlainRecord, valueAt } from '../text/plain-value.ts';
-import DEPENDENCIES from './gate-dependencies.json' with { type: 'json' };
-import STAGES from './gate-stages.json' with { type: 'json' };
+import { ANNOUNCED_DEPENDENCIES, ANNOUNCED_STAGES } from './announced-gates.ts';
+import GENERATED_DEPENDENCIES from './gate-dependencies.json' with { type: 'json' };
+import GENERATED_STAGES from './gate-stages.json' with { type: 'json' };
 import { entriesAt } from './values.ts';
+import { NEWEST_MINOR } from './version.ts';
 
 /** For each gate, the minor releases in which its entry changes. test/tools/kubelet-gates.js generates both tables. */
 type Table = Readonly<Record<string, Readonly<Record<string, string>>>>;
@@ -14,8 +16,22 @@ interface GateSpec {
   readonly isLocked: boolean;
 }
 
+const STAGES = withAnnounced(GENERATED_STAGES, ANNOUNCED_STAGES);
+const DEPENDENCIES = withAnnounced(GENERATED_DEPENDENCIES, ANNOUNCED_DEPENDENCIES);
 const REMOVED = 'removed';
 const STAGE_SWITCHES: Readonly<Record<string, string>> = { alpha: 'AllAlpha', beta: 'AllBeta' };
+
+function withAnnounced(table: Table, announced: Readonly<Record<string, string>>): Table {
+  const changed = Object.entries(announced).map(
+    ([gate, entry]) => [gate, { ...table[gate], [NEWEST_MINOR]: entry }] as const,
+  );
+  return { ...table, ...Object.fromEntries(changed) };
+}
+
+/** The first release for which the tables cannot vouch for a gate's default. */
+export function gateDoubtfulFrom(gate: string): number {
+  return Object.hasOwn(ANNOUNCED_STAGES, gate) ? NEWEST_MINOR + 1 : NEWEST_MINOR;
+}
 
 function history(table: Table, gate: string): readonly (readonly [string, string])[] {
   return Object.hasOwn(table, gate) ? Object.entries(table[gate] ?? {}) : [];
@@ -52,10 +68,19 @@ export function isGateOn(configuration: PlainRecord, gate: string, minor: number
 export function unknownGates(configuration: PlainRecord, minor: number): readonly Fault[] {
   return entriesAt(configuration, 'featureGates')
     .filter(([gate]) => gateSpec(gate, minor) === undefined)
-    .map(([gate]) => ({
-      path: ['featureGates', gate],
-      message: `unknown feature gate, with which kubelet 1.${minor} does not start; ${unknownGateRemedy(gate, minor)}`,
-    }));
+    .map(([gate]) => {
+      const path = ['featureGates', gate];
+      if (minor === NEWEST_MINOR && gateInAnyCase(gate) === undefined) {
+        const message = 'is no feature gate that nodeqos knows; check its name';
+        return { path, message, doubtfulFromMinor: NEWEST_MINOR };
+      }
+      const message = `unknown feature gate, with which kubelet 1.${minor} does not start; ${unknownGateRemedy(gate, minor)}`;
+      return { path, message };
+    });
+}
+
+function gateInAnyCase(gate: string): string | undefined {
+  return Object.keys(STAGES).find((name) => name.toLowerCase() === gate.toLowerCase());
 }
 
 function unknownGateRemedy(gate: string, minor: number): string {
@@ -64,7 +89,7 @@ function unknownGateRemedy(gate: string, minor: number): string {
   if (added !== undefined) return `it is new in 1.${added}: remove it or upgrade the kubelet`;
   if (releases.length > 0)
     return `1.${Math.max(...releases) - 1} is the last release that has it: remove it for later ones`;
-  const meant = Object.keys(STAGES).find((name) => name.toLowerCase() === gate.toLowerCase());
+  const meant = gateInAnyCase(gate);
   return meant === undefined ? 'remove it' : `names are case sensitive: write ${meant}`;
 }
 
@@ -95,6 +120,7 @@ function unmetDependencies(configuration: PlainRecord, minor: number): readonly 
         .map((needed) => ({
           path: ['featureGates', statedGate(configuration, needed) === undefined ? gate : needed],
           message: `${gate} is on and depends on ${needed} in kubelet 1.${minor}; set both to true or both to false`,
+          doubtfulFromMinor: Math.min(gateDoubtfulFrom(gate), gateDoubtfulFrom(needed)),
         })),
     );
 }

@@ -1,10 +1,19 @@
 import type { Fault, Finding, TextFile } from '../finding.ts';
 import { findingIn, type Source, sortFindings } from '../source.ts';
+import type { PlainRecord } from '../text/plain-value.ts';
 import { formatPath } from '../text/position.ts';
-import { FORMER_THROTTLING_FACTOR } from './defaults.ts';
-import { deriveSettings } from './derive.ts';
+import { FORMER_THROTTLING_FACTOR, withDefaults } from './defaults.ts';
+import { type Derived, deriveSettings } from './derive.ts';
 import { KUBELET_FIELDS } from './fields.ts';
 import type { KubeletFlags } from './flags.ts';
+import {
+  asKnownApiVersion,
+  doubtsAll,
+  inDoubt,
+  isDoubted,
+  type Reader,
+  withoutPaths,
+} from './later-releases.ts';
 import { type Layers, mergeLayers } from './merge.ts';
 import type { KubeletSettings } from './settings.ts';
 import { checkShape } from './shape.ts';
@@ -30,13 +39,16 @@ export interface KubeletReadOptions {
   readonly hasDropInDirectory?: boolean;
   /** For commands that use the settings rather than judge them: see `startupFaults`. */
   readonly isLenient?: boolean;
+  /** A kubelet runs on this node, whether or not `flags` and `version` could be taken from it. */
+  readonly hasKubelet?: boolean;
   /** The files come from a capture. */
   readonly isRedacted?: boolean;
 }
 
 /**
  * Reads a KubeletConfiguration, its drop-ins and flags like a kubelet of the given version. What that kubelet would reject
- * is an error; an evident mistake that it accepts is a warning. Without any input the kubelet's defaults apply.
+ * is an error; an evident mistake that it accepts is a warning, and so is what a release may have changed
+ * (later-releases.ts). Without any input the kubelet's defaults apply.
  */
 export function readKubeletConfiguration(
   main: TextFile | undefined,
@@ -45,17 +57,20 @@ export function readKubeletConfiguration(
 ): KubeletReading {
   const { version, flags, isLenient = false, isRedacted = false } = options;
   const minor = rulesMinor(version);
-  const mainFile: CheckedFile =
-    main === undefined ? { errors: [], warnings: [] } : checkFile(main, 'main', minor);
-  const dropInFiles = dropIns.map((file) => checkFile(file, 'drop-in', minor));
+  const hasKubelet = options.hasKubelet === true || flags !== undefined;
+  const takesAnyApiVersion = doubtsAll({ version, isLenient, hasKubelet });
+  const checked = (file: TextFile, role: 'main' | 'drop-in'): CheckedFile =>
+    takesAnyApiVersion ? checkInAnyApiVersion(file, role, minor) : checkFile(file, role, minor);
+  const mainFile: CheckedFile = main === undefined ? { errors: [], warnings: [] } : checked(main, 'main');
+  const dropInFiles = dropIns.map((file) => checked(file, 'drop-in'));
   const files = [mainFile, ...dropInFiles];
   const sources = files.flatMap(({ source }) => source ?? []);
 
   const layers = layersOf(mainFile, dropInFiles, options);
-  const stated = [...sources.map(({ record }) => record), layers.flags];
-  const derived = deriveSettings(mergeLayers(layers, minor).configuration, stated, minor);
   // Files may have been edited since the kubelet started, so `check` does not take its word for them.
   const isRunning = isLenient && (flags !== undefined || mainFile.wrapper?.holds === 'running');
+  const reader: Reader = { version, isLenient, hasKubelet: hasKubelet || isRunning };
+  const derived = derivedFor(reader, layers, [...sources.map(({ record }) => record), layers.flags]);
   const startup = startupFaults(layers, { version, isLenient, isRunning, isRedacted });
 
   const order = [main, ...dropIns, flags].flatMap((input) => input?.file ?? []);
@@ -66,11 +81,14 @@ export function readKubeletConfiguration(
   const broken = startup.errors.filter(
     ({ path }) => !typeErrors.some((error) => isWithin(formatPath(path), error.path)),
   );
-  const errors = findings(typeErrors, [
-    ...checkShape(layers.flags, KUBELET_FIELDS, 'exact').errors,
-    ...derived.errors,
-    ...broken,
-  ]);
+  const faults = [...checkShape(layers.flags, KUBELET_FIELDS, 'exact').errors, ...derived.errors, ...broken];
+  const doubted = faults.filter((fault) => isDoubted(fault, reader));
+  // No release starts with a file that cannot be parsed.
+  const doubtedTypes = doubtsAll(reader) ? files.flatMap((file) => (file.source ? file.errors : [])) : [];
+  const errors = findings(
+    typeErrors.filter((error) => !doubtedTypes.includes(error)),
+    faults.filter((fault) => !doubted.includes(fault)),
+  );
   const mayBeDefault =
     mainFile.wrapper?.holds === 'running' &&
     derived.settings.memoryThrottlingFactor === FORMER_THROTTLING_FACTOR;
@@ -82,12 +100,38 @@ export function readKubeletConfiguration(
   return {
     errors,
     warnings: findings(
-      files.flatMap((file) => file.warnings),
-      [...derived.warnings, ...startup.warnings],
+      [...files.flatMap((file) => file.warnings), ...doubtedTypes.map((error) => inDoubt(error, reader))],
+      [...derived.warnings, ...startup.warnings, ...doubted.map((fault) => inDoubt(fault, reader))],
     ),
     notes: [...wrapperNotes(mainFile), ...flagNotes(flags)],
     ...(errors.length === 0 ? { settings } : {}),
   };
+}
+
+function checkInAnyApiVersion(file: TextFile, role: 'main' | 'drop-in', minor: number): CheckedFile {
+  const stated = checkFile(file, role, minor);
+  const known = asKnownApiVersion(file);
+  if (stated.source !== undefined || known === file) return stated;
+  const checked = checkFile(known, role, minor);
+  const message = 'is not known to nodeqos, so the file is read as kubelet.config.k8s.io/v1beta1';
+  return { ...checked, warnings: [{ file: file.file, path: 'apiVersion', message }, ...checked.warnings] };
+}
+
+/** The faults of the whole configuration, and the settings without the values that are in doubt. */
+function derivedFor(reader: Reader, layers: Layers, stated: readonly PlainRecord[]): Derived {
+  const minor = rulesMinor(reader.version);
+  const { configuration } = mergeLayers(layers, minor);
+  const derived = deriveSettings(configuration, stated, minor);
+  const paths = [...derived.errors, ...checkShape(configuration, KUBELET_FIELDS, 'exact').errors]
+    .filter((fault) => isDoubted(fault, reader))
+    .map(({ path }) => path);
+  if (paths.length === 0) return derived;
+  const { settings } = deriveSettings(
+    withDefaults(withoutPaths(configuration, paths), () => false),
+    stated.map((record) => withoutPaths(record, paths)),
+    minor,
+  );
+  return { ...derived, settings };
 }
 
 function isWithin(path: string, parent: string): boolean {

@@ -2,7 +2,9 @@ import type { Quantity } from '../numbers/quantity.ts';
 import type { Threshold } from '../signal.ts';
 import type { KubeletVersion } from './version.ts';
 
-export type MemoryReservationPolicy = 'None' | 'TieredReservation';
+export type MemoryReservationPolicy = 'None' | 'TieredReservation' | 'Soft' | 'Hard';
+/** Files that the kubelet sets by a rule that nodeqos does not have: memory.min and memory.low, or memory.swap.max. */
+export type UnmodelledFiles = 'protection' | 'swap';
 /** How the kubelet and the runtime name cgroups: as systemd units, or as plain directories. */
 export type CgroupDriver = 'systemd' | 'cgroupfs';
 
@@ -25,6 +27,8 @@ export interface KubeletSettings {
   /** The factor is the 0.9 of a /configz, which shows that default of kubelets before 1.37 like a stated value. */
   readonly memoryThrottlingFactorMayBeDefault?: true;
   readonly memoryReservationPolicy: MemoryReservationPolicy;
+  /** Absent if there are none. With `protection`, memoryReservationPolicy says None. */
+  readonly unmodelled?: readonly UnmodelledFiles[];
   /** True unless explicitly disabled. */
   readonly memoryQosGate: boolean;
   readonly memoryQosGateStatedFalse: boolean;

@@ -5,6 +5,7 @@ import { isList, isRecord, type PlainValue, typeName } from '../text/plain-value
 import { formatPath, type KeyPath } from '../text/position.ts';
 import { type Fields, type FieldType, fieldInAnyCase } from './field-type.ts';
 import { fieldOfFlag, flagPairs } from './flags.ts';
+import { NEWEST_MINOR } from './version.ts';
 
 export interface Shape {
   readonly errors: readonly Fault[];
@@ -78,21 +79,29 @@ function checkEntries(
 function fieldOf(fields: Fields, key: string, parent: KeyPath, sink: Sink): FieldType | undefined {
   if (Object.hasOwn(fields, key)) return fields[key];
   const field = sink.names === 'any-case' ? fieldInAnyCase(fields, key) : undefined;
-  const message =
-    field === undefined
-      ? `unknown field, which the kubelet drops; ${unknownFieldRemedy(key, fields, parent)}`
-      : `is read in a drop-in despite its letter case, but can lose to the main file or a default; write ${field.name}`;
-  sink.unknown.push({ path: [...parent, key], message });
-  return field?.type;
+  const path = [...parent, key];
+  if (field === undefined) {
+    const spelling = spellingRemedy(key, fields, parent);
+    const place = `${parent.length === 0 ? 'KubeletConfiguration' : formatPath(parent)} has no such key: remove it or move it to where it belongs`;
+    const message = `unknown field, which the kubelet drops; ${spelling ?? place}`;
+    sink.unknown.push({
+      path,
+      message,
+      doubtfulFromMinor: spelling === undefined ? NEWEST_MINOR : undefined,
+    });
+    return undefined;
+  }
+  const message = `is read in a drop-in despite its letter case, but can lose to the main file or a default; write ${field.name}`;
+  sink.unknown.push({ path, message });
+  return field.type;
 }
 
-function unknownFieldRemedy(key: string, fields: Fields, parent: KeyPath): string {
+function spellingRemedy(key: string, fields: Fields, parent: KeyPath): string | undefined {
   const meant = fieldInAnyCase(fields, key);
   if (meant !== undefined) return `names are case sensitive: write ${meant.name}`;
   const isTop = parent.length === 0;
   const flag = isTop ? fieldOfFlag(key) : fieldInAnyCase(fields, key.replace(/[-_]/g, ''));
-  if (flag !== undefined) return `fields are not named like flags: write ${flag.name}`;
-  return `${isTop ? 'KubeletConfiguration' : formatPath(parent)} has no such key: remove it or move it to where it belongs`;
+  return flag && `fields are not named like flags: write ${flag.name}`;
 }
 
 type ScalarType = Exclude<FieldType, { kind: 'list' | 'map' | 'struct' }>;

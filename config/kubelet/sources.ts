@@ -45,10 +45,20 @@ export function checkFile(input: TextFile, role: 'main' | 'drop-in', minor: numb
     errors: [...shape.errors.map(locate), ...(isMain ? [] : duplicates)],
     warnings: [
       ...opened.warnings,
-      ...[...shape.unknown, ...laterFields(typed, minor), ...lateSwitch].map(locate),
+      ...[
+        ...shape.unknown.map((fault) => unknownField(fault, minor)),
+        ...laterFields(typed, minor),
+        ...lateSwitch,
+      ].map(locate),
       ...(isMain ? duplicates : []),
     ],
   };
+}
+
+/** The newest release has fields that the table lacks, so its kubelet may well read one. */
+function unknownField(fault: Fault, minor: number): Fault {
+  const message = 'is no field that nodeqos knows, and is ignored; check its name and place';
+  return minor >= (fault.doubtfulFromMinor ?? Infinity) ? { ...fault, message } : fault;
 }
 
 function laterFields(record: PlainRecord, minor: number): readonly Fault[] {

@@ -1,6 +1,8 @@
 /** The minor releases of Kubernetes 1 whose rules are modelled. */
 export const OLDEST_MINOR = 33;
-export const NEWEST_MINOR = 37;
+export const NEWEST_MINOR = 38;
+/** The newest release whose tables are complete. Its rules apply where the release is not known. */
+export const DEFAULT_MINOR = 37;
 
 /** The release of the kubelet that a configuration is for. */
 export interface KubeletVersion {
@@ -16,7 +18,7 @@ export function parseMinor(text: string): number | undefined {
   return minor === undefined ? undefined : Number(minor);
 }
 
-/** The release whose rules apply: the nearest modelled one, and the newest if the version is unknown. */
+/** The release whose rules apply: the nearest modelled one, and the default one if the version is unknown. */
 export function rulesMinor(version: KubeletVersion | undefined): number {
-  return Math.min(NEWEST_MINOR, Math.max(OLDEST_MINOR, version?.minor ?? NEWEST_MINOR));
+  return Math.min(NEWEST_MINOR, Math.max(OLDEST_MINOR, version?.minor ?? DEFAULT_MINOR));
 }

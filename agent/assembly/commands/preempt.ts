@@ -6,6 +6,11 @@ import { readSnapshot, type SnapshotRead } from '../../observe/cluster/read-snap
 import { type GroupQuestion, planGroupPreemption } from '../../whatif/group/plan-group.ts';
 import { hierarchyWarnings } from '../../whatif/group/warnings.ts';
 import { planKubeletPreemption } from '../../whatif/kubelet/plan-preemption.ts';
+import {
+  asNewerSchedulerReads,
+  hasNewerScheduler,
+  newerSchedulerWarnings,
+} from '../../whatif/preempt/newer-scheduler.ts';
 import { type PodReference } from '../../whatif/preempt/pending-pod.ts';
 import { planPodPreemption } from '../../whatif/preempt/plan-pod.ts';
 import { type PreemptionPlan, type SchedulerRelease } from '../../whatif/preempt/preemption-plan.ts';
@@ -21,15 +26,21 @@ export type PreemptionQuestion =
   | ({ readonly kind: 'group' } & GroupQuestion)
   | { readonly kind: 'kubelet'; readonly pod: PodReference; readonly node: string };
 
-/** `nodeqos preempt`: plans on a cluster snapshot, whose warnings are added to the plan's. Throws Failure 65, 66 and 77. */
+/**
+ * `nodeqos preempt`: plans on a cluster snapshot, whose warnings are added to the plan's.
+ * Without `compat` the nodes tell whether the scheduler is of 1.38.
+ * Throws Failure 65, 66 and 77.
+ */
 export function simulatePreemption(
   question: PreemptionQuestion,
   snapshotFiles: readonly string[],
   onProgress?: (done: number) => void,
+  compat?: string,
 ): PreemptionPlan {
   const read = readSnapshot(snapshotFiles, undefined, onProgress);
   const snapshot = question.kind === 'group' ? read.snapshot : withTemplate(read, question.pod);
-  const plan = planFor(question, snapshot);
+  const isNewer = compat === undefined ? hasNewerScheduler(snapshot) : compat === '1.38';
+  const plan = planFor(question, isNewer ? asNewerSchedulerReads(snapshot) : snapshot);
   if (!plan.ok) throw new Failure(EXIT.badData, `${snapshotFiles.join(', ')}: ${plan.message}`);
   return {
     ...plan.value,
@@ -38,6 +49,7 @@ export function simulatePreemption(
       ...read.warnings,
       ...plan.value.warnings,
       ...groupWarnings(question, snapshot),
+      ...(isNewer && question.kind !== 'kubelet' ? newerSchedulerWarnings(snapshot) : []),
     ],
   };
 }

@@ -130,7 +130,10 @@ function reservationOf({ kubelet, kubeletFacts }: LenientConfiguration): {
   readonly reservesMemory?: boolean;
 } {
   return kubeletFacts.kind === 'valid'
-    ? { reservesMemory: kubelet.memoryReservationPolicy === 'TieredReservation' }
+    ? {
+        reservesMemory:
+          kubelet.memoryReservationPolicy !== 'None' || kubelet.unmodelled?.includes('protection') === true,
+      }
     : {};
 }
 

@@ -31,7 +31,7 @@ function featureNotes(
     ...(policy.memoryThrottlingFactor === null
       ? [{ part: 'Throttling (memory.high)', option: '--throttling-factor 0.9' }]
       : []),
-    ...(protectsRequests(policy)
+    ...(protectsRequests(policy) || policy.leftToKubelet?.includes('protection') === true
       ? []
       : [{ part: 'Protection (memory.min, memory.low)', option: '--reservation-policy TieredReservation' }]),
   ];

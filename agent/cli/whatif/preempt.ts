@@ -55,10 +55,10 @@ export const preemptCommand = defineCommand({
       describe: 'Simulate preemption for --pod by the kubelet of this node instead of the scheduler',
     },
     compat: {
-      choices: ['1.37', '1.36'],
+      choices: ['1.38', '1.37', '1.36'],
       requiresArg: true,
       describe:
-        'Scheduler version; 1.36 (or older) does not honour groups when single pods preempt [default: 1.37]',
+        'Scheduler version; 1.36 (or older) does not honour groups when single pods preempt, 1.38 honours a budget with an empty selector [default: 1.38 if a node has it, else 1.37]',
     },
     'scheduler-name': {
       type: 'string',
@@ -83,7 +83,7 @@ export const preemptCommand = defineCommand({
 function runPreempt(args: PreemptArguments, io: Io): ExitStatus {
   const question = preemptionQuestion(args);
   const plan = withProgress(io, 'Reading the snapshot', (show) =>
-    simulatePreemption(question, args.snapshot, show),
+    simulatePreemption(question, args.snapshot, show, args.compat),
   );
   reportWarnings(io, plan.warnings);
   const document = { apiVersion: API_VERSION, kind: 'PreemptionPlan', ...plan };

@@ -127,7 +127,7 @@ export interface KubeletFacts {
   readonly version?: string;
   /** featureGates.MemoryQoS; absent: not stated. */
   readonly gate?: boolean;
-  /** Whether its own memoryReservationPolicy is TieredReservation; absent: its configuration could not be read. */
+  /** Whether its own memoryReservationPolicy is other than None; absent: its configuration could not be read. */
   readonly reservesMemory?: boolean;
   /** Absent: off. */
   readonly readOnlyPort?: number;

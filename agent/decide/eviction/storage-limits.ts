@@ -15,7 +15,7 @@ import type { ContainerStorage, ContainerType, Pod, PodUsage, UsageByUid } from 
 import { byText, orderedBy } from '../../text/ordered-by.ts';
 import { oncePerPod } from '../pods/per-pod.ts';
 import { isFinished } from '../pods/pod.ts';
-import { aggregateResource, type Compatibility } from '../pods/resources.ts';
+import { aggregateResource, type Compatibility, withClaimed } from '../pods/resources.ts';
 import { IMMEDIATE_GRACE_SECONDS } from './grace.ts';
 import type { EvictionPolicy } from './state/policy.ts';
 import {
@@ -142,13 +142,14 @@ function emptyDirLimits({ volumes }: Pod): readonly NamedByteLimit[] {
 function totalLimit(pod: Pod): ByteLimit | undefined {
   const counted = pod.containers.filter(({ type }) => type !== 'ephemeral');
   if (!counted.some(({ limits }) => limits.has(STORAGE))) return undefined;
-  const sum = aggregateResource(counted, 'limits', STORAGE);
+  const sum = withClaimed(aggregateResource(counted, 'limits', STORAGE), pod, 'limits', STORAGE);
   return limitOf(isPositive(sum) ? addQuantities(sum, pod.overhead.get(STORAGE) ?? ZERO) : sum);
 }
 
 function containerLimits({ containers }: Pod, ofType: ContainerType): readonly NamedByteLimit[] {
-  return containers.flatMap(({ type, name, limits }) => {
-    const limit = limits.get(STORAGE) ?? ZERO;
+  return containers.flatMap((container) => {
+    const { type, name, limits } = container;
+    const limit = withClaimed(limits.get(STORAGE) ?? ZERO, container, 'limits', STORAGE);
     return type === ofType && isPositive(limit) ? [{ name, ...limitOf(limit) }] : [];
   });
 }

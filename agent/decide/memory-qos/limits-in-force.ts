@@ -8,7 +8,7 @@ import { podWarning, type Warning } from '../../../cgroup/warning.ts';
 import { isPositive, type Quantity, quantityToInteger } from '../../../config/numbers/quantity.ts';
 import type { Pod, ResourceRequirements, StatusRequests } from '../../model/pod.ts';
 import { humanBytes } from '../../text/human.ts';
-import { podLevelWithStatus } from '../pods/allocated.ts';
+import { podLevelWithStatus, unclaimedLimits } from '../pods/allocated.ts';
 import { podName } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 
@@ -31,7 +31,7 @@ export function withStatusLimits(pod: Pod): InForce<Pod> {
     whose: string,
     isRunning: boolean,
   ): T => {
-    const [asked, reported] = [memoryLimit(part.limits), memoryLimit(part.actualLimits)];
+    const [asked, reported] = [memoryLimit(part.limits), memoryLimit(unclaimedLimits(part))];
     const isKnown = reported !== undefined || (isRunning && saysNoLimit(pod, part));
     // No resize removes a limit. A container without one may report the pod-level limit that it inherits.
     if (asked === undefined || !isKnown || isSameLimit(asked, reported)) return part;

@@ -20,6 +20,7 @@ export function planWarnings(
     ...kernelWarning(inputs.machine.kernelRelease),
     ...gateWarning(inputs),
     ...releaseWarning(inputs),
+    ...leftToKubeletWarnings(inputs),
     ...safeWarning(inputs),
     ...swapWarning(inputs),
     ...treeWarnings(inputs),
@@ -56,6 +57,18 @@ function releaseWarning({ policy }: PlanInputs): readonly Warning[] {
     : 'has no TieredReservation, so Burstable pods get the hard protection of memory.min';
   const remedy = 'for the newest rules, turn its MemoryQoS gate off and omit --kubelet-version';
   return [warning('older-kubelet-rules', `${name} ${effect}; ${remedy}`)];
+}
+
+const LEFT_TO_KUBELET = {
+  protection:
+    "nodeqos does not know the kubelet's memoryReservationPolicy, so it leaves memory.min and memory.low to the kubelet; upgrade nodeqos",
+  swap: "the kubelet's swapBehavior is neither NoSwap nor LimitedSwap, so memory.swap.max is left to the kubelet; delete memoryQos.swap",
+} as const;
+
+function leftToKubeletWarnings({ policy }: PlanInputs): readonly Warning[] {
+  return (policy.leftToKubelet ?? []).map((files) =>
+    warning(`${files}-left-to-kubelet`, LEFT_TO_KUBELET[files]),
+  );
 }
 
 function safeWarning({ policy }: PlanInputs): readonly Warning[] {

@@ -39,9 +39,13 @@ interface PlannedNode {
 interface PlannedPolicy
   extends Pick<
     MemoryQosPolicy,
-    'memoryThrottlingFactor' | 'memoryReservationPolicy' | 'protection' | 'protectsByDefault'
+    | 'memoryThrottlingFactor'
+    | 'memoryReservationPolicy'
+    | 'protection'
+    | 'protectsByDefault'
+    | 'leftToKubelet'
   > {
-  /** The release whose rules apply, such as `1.34`; absent for the newest. */
+  /** The release whose rules apply, such as `1.34`; absent for the default one. */
   readonly kubeletVersion?: string;
 }
 
@@ -101,6 +105,7 @@ function plannedPolicy(policy: MemoryQosPolicy): PlannedPolicy {
     protection,
     ...(kubeletMinor === undefined ? {} : { kubeletVersion: `1.${kubeletMinor}` }),
     ...(protectsByDefault === undefined ? {} : { protectsByDefault }),
+    ...(policy.leftToKubelet && { leftToKubelet: policy.leftToKubelet }),
   };
 }
 

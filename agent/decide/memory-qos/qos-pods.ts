@@ -10,6 +10,7 @@ import { isCritical, podName } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 import {
   memoryLimitBytes,
+  memoryOverheadBytes,
   memoryRequestBytes,
   podLevelMemoryLimitBytes,
   podMemoryLimitBytes,
@@ -78,6 +79,7 @@ function qosPod(allocated: Pod, context: Context): QosPod {
     limitBytes: podMemoryLimitBytes(pod),
     podLevel: pod.podLevel !== undefined,
     podLevelLimitBytes: podLevelMemoryLimitBytes(pod),
+    overheadBytes: memoryOverheadBytes(pod),
     cgroup,
     containers: planned,
     ...(isCritical(pod) ? { isCritical: true } : {}),

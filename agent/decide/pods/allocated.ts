@@ -6,13 +6,13 @@ import {
   subtractQuantities,
   ZERO,
 } from '../../../config/numbers/quantity.ts';
-import type { Pod, ResourceRequirements, Resources, StatusRequests } from '../../model/pod.ts';
+import type { Claiming, Pod, ResourceRequirements, Resources, StatusRequests } from '../../model/pod.ts';
 
 /** The resources that can be resized in place (KEP-1287). */
 const RESIZABLE = ['cpu', 'memory'] as const;
 
 /** The resources of a container, or of a pod as a whole, with what the status reports of them. */
-type Resizable = ResourceRequirements & StatusRequests;
+type Resizable = ResourceRequirements & StatusRequests & Claiming;
 
 /**
  * The pod with the resources that the kubelet has allocated in place of those that its spec asks for: a resize that is
@@ -59,11 +59,21 @@ function allocation(part: Resizable): ResourceRequirements {
  */
 function allocatedLimit(part: Resizable, name: string): Quantity | undefined {
   const request = part.allocatedRequests?.get(name);
-  const limit = (part.actualLimits ?? part.limits).get(name);
+  const limit = (unclaimedLimits(part) ?? part.limits).get(name);
   if (request === undefined || limit === undefined || !isPositive(limit)) return undefined;
   const followsRequest =
     part.actualLimits === undefined && compareQuantities(limit, part.requests.get(name) ?? ZERO) === 0;
   return followsRequest ? request : maxQuantity(limit, request);
+}
+
+/** The limits in force as a spec would state them: a container's status includes what its DRA claims add. */
+export function unclaimedLimits({ actualLimits, claimed }: StatusRequests & Claiming): Resources | undefined {
+  if (actualLimits === undefined || claimed === undefined) return actualLimits;
+  return resized(actualLimits, (name) => {
+    const limit = actualLimits.get(name);
+    const own = limit && subtractQuantities(limit, claimed.limits.get(name) ?? ZERO);
+    return own !== undefined && isPositive(own) ? own : limit;
+  });
 }
 
 /** A pod's own status includes its overhead and what only its containers state; `spec.resources` includes neither. */

@@ -2,7 +2,7 @@ import { isPositive, quantityToInteger, ZERO } from '../../../config/numbers/qua
 import type { Container, Pod } from '../../model/pod.ts';
 import { isCritical } from './pod.ts';
 import { qosClassInForce } from './qos-class.ts';
-import { aggregateResource, memoryRequestBytes } from './resources.ts';
+import { aggregateResource, memoryRequestBytes, withClaimed } from './resources.ts';
 
 const GUARANTEED = -997;
 const BEST_EFFORT = 1000;
@@ -62,7 +62,9 @@ function shareOfPodLevelBytes(pod: Pod): bigint {
   if (!isPositive(request) || sharers === 0) {
     return 0n;
   }
-  const ofContainers = quantityToInteger(aggregateResource(pod.containers, 'requests', 'memory'));
+  const ofContainers = quantityToInteger(
+    withClaimed(aggregateResource(pod.containers, 'requests', 'memory'), pod, 'requests', 'memory'),
+  );
   return (quantityToInteger(request) - ofContainers) / BigInt(sharers);
 }
 

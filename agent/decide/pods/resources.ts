@@ -6,7 +6,7 @@ import {
   quantityToInteger,
   ZERO,
 } from '../../../config/numbers/quantity.ts';
-import type { Container, Pod } from '../../model/pod.ts';
+import type { Claiming, Container, Pod } from '../../model/pod.ts';
 
 /** Selects nodeqos' own behaviour, or the kubelet's with its known bugs. */
 export type Compatibility = 'nodeqos' | 'kubelet';
@@ -51,8 +51,21 @@ export function aggregateResource(
   return maxQuantity(addQuantities(regular, sidecars), startPeak);
 }
 
+/** An amount of a container, or the containers' aggregate, with what DRA claims add. They raise a limit, but create none. */
+export function withClaimed(
+  amount: Quantity,
+  { claimed }: Claiming,
+  kind: ResourceKind,
+  resource: string,
+): Quantity {
+  const extra = claimed?.[kind].get(resource);
+  return extra === undefined || (kind === 'limits' && !isPositive(amount))
+    ? amount
+    : addQuantities(amount, extra);
+}
+
 /**
- * The pod's exact request: the pod-level one if set, else the containers' aggregate, always plus RuntimeClass overhead
+ * The pod's exact request: the pod-level one if set, else the containers' aggregate and its claims, always plus RuntimeClass overhead
  * (kubelet: PodRequests). The pod must be defaulted.
  */
 export function podRequest(pod: Pod, resource: string): Quantity {
@@ -72,10 +85,18 @@ export function podMemoryRequestBytes(pod: Pod): bigint {
  */
 export function podMemoryLimitBytes(pod: Pod): bigint | null {
   const stated = pod.podLevel?.limits.get('memory') ?? ZERO;
-  const limit = isPositive(stated) ? stated : aggregateLimit(pod.containers, 'memory');
-  return limit === undefined
-    ? null
-    : quantityToInteger(addQuantities(limit, pod.overhead.get('memory') ?? ZERO));
+  const limit = isPositive(stated)
+    ? stated
+    : withClaimed(aggregateLimit(pod.containers, 'memory') ?? ZERO, pod, 'limits', 'memory');
+  return isPositive(limit)
+    ? quantityToInteger(addQuantities(limit, pod.overhead.get('memory') ?? ZERO))
+    : null;
+}
+
+/** The RuntimeClass overhead in bytes, rounded up; undefined without any. */
+export function memoryOverheadBytes({ overhead }: Pod): bigint | undefined {
+  const amount = overhead.get('memory');
+  return amount && quantityToInteger(amount);
 }
 
 /** The sum of the containers' limits of a resource, or undefined unless every one but ephemeral ones has a positive one. */
@@ -90,21 +111,27 @@ export function aggregateLimit(containers: readonly Container[], resource: strin
  * resources the kubelet ignores the containers, and so misses their ephemeral-storage requests; nodeqos counts them.
  */
 export function rankingRequest(pod: Pod, resource: string, compatibility: Compatibility): Quantity {
-  const request =
-    compatibility === 'kubelet' && pod.podLevel !== undefined
-      ? (pod.podLevel.requests.get(resource) ?? ZERO)
-      : statedRequest(pod, resource);
+  const request = compatibility === 'kubelet' ? rankedByKubelet(pod, resource) : statedRequest(pod, resource);
   return isPositive(request) ? addQuantities(request, pod.overhead.get(resource) ?? ZERO) : request;
 }
 
-/** The container's own memory request in bytes, rounded up; 0 where it has none. */
-export function memoryRequestBytes(container: Container): bigint {
-  return quantityToInteger(container.requests.get('memory') ?? ZERO);
+function rankedByKubelet(pod: Pod, resource: string): Quantity {
+  if (pod.podLevel !== undefined) return pod.podLevel.requests.get(resource) ?? ZERO;
+  return pod.hasUnrankedClaims === true
+    ? aggregateResource(pod.containers, 'requests', resource)
+    : statedRequest(pod, resource);
 }
 
-/** The container's own memory limit in bytes, rounded up; null if it has none. A limit of 0 is none. */
+/** The container's own memory request with its claims in bytes, rounded up; 0 where it has none. */
+export function memoryRequestBytes(container: Container): bigint {
+  return quantityToInteger(
+    withClaimed(container.requests.get('memory') ?? ZERO, container, 'requests', 'memory'),
+  );
+}
+
+/** The container's own memory limit with its claims in bytes, rounded up; null if it has none. A limit of 0 is none. */
 export function memoryLimitBytes(container: Container): bigint | null {
-  const limit = container.limits.get('memory') ?? ZERO;
+  const limit = withClaimed(container.limits.get('memory') ?? ZERO, container, 'limits', 'memory');
   return isPositive(limit) ? quantityToInteger(limit) : null;
 }
 
@@ -115,7 +142,10 @@ export function podLevelMemoryLimitBytes(pod: Pod): bigint | null {
 }
 
 function statedRequest(pod: Pod, resource: string): Quantity {
-  return pod.podLevel?.requests.get(resource) ?? aggregateResource(pod.containers, 'requests', resource);
+  return (
+    pod.podLevel?.requests.get(resource) ??
+    withClaimed(aggregateResource(pod.containers, 'requests', resource), pod, 'requests', resource)
+  );
 }
 
 /** Whether the resource is defined outside Kubernetes, such as nvidia.com/gpu (API: IsExtendedResourceName). */

@@ -197,6 +197,7 @@ function readBudget(budget: Fields): PodDisruptionBudget {
   return {
     ...namespacedName(budget, 'PodDisruptionBudget'),
     ...(selector === undefined || isEmptySelector(selector) ? {} : { selector }),
+    ...(selector !== undefined && isEmptySelector(selector) && { hasEmptySelector: true }),
     disruptionsAllowed: Number(status.integer('disruptionsAllowed', 32) ?? 0n),
     disruptedPods: new Set(status.map('disruptedPods').keys()),
   };

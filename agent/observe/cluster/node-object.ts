@@ -201,6 +201,7 @@ export function readClusterNode(node: Fields): ClusterNode {
     labels: node.map('metadata').texts('labels'),
     taints: readTaints(node.map('spec')),
     ...(isCordonUnlisted(node.map('spec')) ? { isCordonUnlisted: true } : {}),
+    kubeletVersion: status.map('nodeInfo').text('kubeletVersion'),
     ...(allocatable === undefined ? {} : { allocatable }),
     conditions: status
       .maps('conditions')

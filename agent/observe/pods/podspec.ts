@@ -6,6 +6,7 @@ import type { Pod, PodVolume, QosClass, ResourceRequirements, Toleration } from 
 import { ANNOTATION_PREFIX } from '../../model/pod.ts';
 import { FieldFault, Fields, type SharedAmounts } from '../files/fields.ts';
 import { present } from '../files/present.ts';
+import { withClaimedResources } from './claimed-resources.ts';
 import {
   isResizeInProgress,
   pendingResizeReason,
@@ -86,7 +87,7 @@ function podOf(pod: Fields): Pod {
   add(read, 'actualRequests', statusRequests.actualRequests);
   add(read, 'actualLimits', statusRequests.actualLimits);
   add(read, 'terminationGracePeriodSeconds', grace === undefined ? undefined : Number(grace));
-  return read;
+  return withClaimedResources(read, pod);
 }
 
 type Unfinished<T> = { -readonly [key in keyof T]: T[key] };

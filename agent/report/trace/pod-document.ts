@@ -61,7 +61,11 @@ export function podDocument(pod: Pod): PlainRecord {
     apiVersion: 'v1',
     kind: 'Pod',
     // Not an annotation: the owner of a pod could set one, and so exempt it from eviction. The API drops unknown fields.
-    ...(pod.mayBeCritical === true ? { nodeqos: { mayBeCritical: true } } : {}),
+    ...withoutAbsent({
+      nodeqos: unlessEmpty(
+        withoutAbsent({ mayBeCritical: pod.mayBeCritical, hasUnrankedClaims: pod.hasUnrankedClaims }),
+      ),
+    }),
     metadata: withoutAbsent({
       name: pod.name,
       namespace: pod.namespace,
@@ -107,6 +111,7 @@ export function podDocument(pod: Pod): PlainRecord {
       qosClass: pod.reportedQosClass,
       startTime: pod.startTime,
       ...statusRequests(pod),
+      extraNodeAllocatableResources: unlessEmpty(claimedEntries(pod)),
       conditions: resizeConditions(pod),
       initContainerStatuses: unlessEmpty(statuses(ofTypes(pod, 'init', 'sidecar'))),
       containerStatuses: unlessEmpty(statuses(ofTypes(pod, 'regular'))),
@@ -140,6 +145,12 @@ function containerSpec(container: Container): PlainRecord {
     restartPolicy: container.type === 'sidecar' ? 'Always' : undefined,
     resources: unlessEmpty(requirements(container)),
   });
+}
+
+function claimedEntries(pod: Pod): readonly PlainRecord[] {
+  return [{ name: undefined, claimed: pod.claimed }, ...pod.containers].flatMap(({ name, claimed }) =>
+    claimed === undefined ? [] : [withoutAbsent({ containerName: name, ...requirements(claimed) })],
+  );
 }
 
 function resizeConditions(pod: Pod): readonly PlainValue[] | undefined {

@@ -10,7 +10,7 @@ import {
   ZERO,
 } from '../../../config/numbers/quantity.ts';
 import { isFinished } from '../../decide/pods/pod.ts';
-import { aggregateResource, podRequest } from '../../decide/pods/resources.ts';
+import { aggregateResource, podRequest, withClaimed } from '../../decide/pods/resources.ts';
 import type { SchedulingPod } from '../../model/cluster.ts';
 import type { Container, ContainerType, HostPort, Pod, Resources } from '../../model/pod.ts';
 import { podList } from './filter.ts';
@@ -62,6 +62,7 @@ export class Loads {
     const isPlain =
       pod.hostPorts === undefined &&
       pod.podLevel === undefined &&
+      pod.claimed === undefined &&
       pod.overhead.size === 0 &&
       isAsSpecified(pod);
     const load = isPlain ? this.#sharedLoad(pod) : this.#compute(pod);
@@ -107,7 +108,7 @@ export function toAmount(name: string, quantity: Quantity): bigint {
 
 function namedBy(pod: Pod): readonly string[] {
   const containers = pod.containers.filter(({ type }) => type !== 'ephemeral');
-  const stated = [...containers, ...(pod.podLevel === undefined ? [] : [pod.podLevel])];
+  const stated = [...containers, ...[pod.podLevel, pod.claimed].filter((part) => part !== undefined)];
   return [...stated.flatMap(({ requests }) => [...requests.keys()]), ...pod.overhead.keys()];
 }
 
@@ -229,7 +230,7 @@ function aggregateOf(view: StatusView, pod: Pod, resource: string, fallback: Fal
       requests: inView(view, container) ?? fallback(pod, container.requests),
     }),
   );
-  return aggregateResource(containers, 'requests', resource);
+  return withClaimed(aggregateResource(containers, 'requests', resource), pod, 'requests', resource);
 }
 
 /** Falls back to the allocation until the requests are actuated. */

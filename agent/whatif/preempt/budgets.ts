@@ -65,12 +65,11 @@ export class Budgets {
   }
 }
 
-/** A pod without labels matches no budget, and one in disruptedPods has been counted already. */
-function counts({ selector, disruptedPods }: PodDisruptionBudget, { labels, name }: SchedulingPod): boolean {
-  return (
-    selector !== undefined &&
-    labels.size > 0 &&
-    matchesLabelSelector(selector, labels) &&
-    !disruptedPods.has(name)
-  );
+/** Before 1.38 a pod without labels matches no budget. One in disruptedPods has been counted already. */
+function counts(budget: PodDisruptionBudget, { labels, name }: SchedulingPod): boolean {
+  const { selector, isLiteral, hasEmptySelector, disruptedPods } = budget;
+  if (disruptedPods.has(name) || (labels.size === 0 && isLiteral !== true)) return false;
+  return selector === undefined
+    ? isLiteral === true && hasEmptySelector === true
+    : matchesLabelSelector(selector, labels);
 }

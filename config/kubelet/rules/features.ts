@@ -3,7 +3,7 @@ import type { PlainRecord } from '../../text/plain-value.ts';
 import { FORMER_THROTTLING_FACTOR } from '../defaults.ts';
 import { isGateOn, statedGate } from '../gates.ts';
 import { asQuantity, durationMsAt, entriesAt, fieldAt, listAt, textAt } from '../values.ts';
-import { faultIf, needsGate } from './rule.ts';
+import { choiceFaults, faultIf, needsGate } from './rule.ts';
 
 type IsUsed = (configuration: PlainRecord, field: string) => boolean;
 
@@ -35,12 +35,29 @@ const GATED_FIELDS: readonly (readonly [string, string, IsUsed])[] = [
   ['tracing', 'KubeletTracing', isPresent],
 ];
 
-/** Settings whose feature gate is off. */
+/** The values of an enum field: those that every release has, and those that 1.38 adds behind a gate. */
+const GATED_CHOICES = [
+  ['memoryReservationPolicy', ['None', 'TieredReservation'], ['Soft', 'Hard'], 'NodeMemoryReservationPolicy'],
+  [
+    'memorySwap.swapBehavior',
+    ['NoSwap', 'LimitedSwap'],
+    ['WorkloadControlledSwap'],
+    'WorkloadControlledSwap',
+  ],
+] as const;
+
+/** Settings whose feature gate is off, or that the release does not have. */
 export function featureFaults(configuration: PlainRecord, minor: number): readonly Fault[] {
   return [
     ...GATED_FIELDS.filter(([field, , isUsed]) => isUsed(configuration, field)).flatMap(([field, gate]) =>
       needsGate(configuration, minor, field, gate),
     ),
+    ...GATED_CHOICES.flatMap(([field, always, added, gate]) => {
+      if (!added.some((choice) => choice === textAt(configuration, field)))
+        return choiceFaults(configuration, { [field]: minor < 38 ? always : [...always, ...added] });
+      const message = `${textAt(configuration, field)} is new in 1.38; write ${always.join(' or ')}, or upgrade the kubelet`;
+      return minor < 38 ? faultIf(true, field, message) : needsGate(configuration, minor, field, gate);
+    }),
     ...(isGateOn(configuration, 'MemoryQoS', minor) ? [] : memoryQosFaults(configuration, minor)),
   ];
 }

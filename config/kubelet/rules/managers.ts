@@ -9,6 +9,7 @@ import {
 } from '../../numbers/quantity.ts';
 import { asRecord, asString, type PlainRecord, type PlainValue } from '../../text/plain-value.ts';
 import { asQuantity, entriesAt, fieldAt, listAt, numberAt, parseBoolean, textAt } from '../values.ts';
+import { NEWEST_MINOR } from '../version.ts';
 import { choiceFaults, faultIf, needsGate } from './rule.ts';
 
 /** A policy option: the minor releases from which it is beta and stable, and for a number its minimum. */
@@ -94,7 +95,13 @@ function optionFaults(
     const path = [field, name];
     const option = options.get(name);
     if (option === undefined)
-      return [{ path, message: `is not a policy option; the options are ${[...options.keys()].join(', ')}` }];
+      return [
+        {
+          path,
+          message: `is not a policy option; the options are ${[...options.keys()].join(', ')}`,
+          doubtfulFromMinor: NEWEST_MINOR,
+        },
+      ];
     const { beta = Infinity, stable = Infinity, minimum } = option;
     const text = asString(value) ?? '';
     const gate = `${gatePrefix}${minor < beta ? 'Alpha' : 'Beta'}Options`;

@@ -3,6 +3,7 @@ import type { Fault, Faults } from '../../finding.ts';
 import { parseQuantity, type Quantity } from '../../numbers/quantity.ts';
 import { asList, asRecord, type PlainRecord, type PlainValue } from '../../text/plain-value.ts';
 import { textAt } from '../values.ts';
+import { NEWEST_MINOR } from '../version.ts';
 import { numberFaults } from './numbers.ts';
 import { choiceFaults, faultIf } from './rule.ts';
 
@@ -11,7 +12,6 @@ const CHOICES: Readonly<Record<string, readonly string[]>> = {
   cgroupDriver: ['cgroupfs', 'systemd'],
   configMapAndSecretChangeDetectionStrategy: ['Get', 'Cache', 'Watch'],
   hairpinMode: ['none', 'hairpin-veth', 'promiscuous-bridge'],
-  memoryReservationPolicy: ['None', 'TieredReservation'],
   topologyManagerPolicy: ['none', 'best-effort', 'restricted', 'single-numa-node'],
   topologyManagerScope: ['container', 'pod'],
 };
@@ -168,7 +168,12 @@ export function readReserved(
     const path = [field, resource];
     if (!RESERVABLE.includes(resource)) {
       const message = `cannot reserve ${JSON.stringify(resource)}; what can be reserved is ${RESERVABLE.join(', ')}`;
-      errors.push({ path, message });
+      // KEP-6252 adds huge pages, behind a gate that the tables lack.
+      errors.push({
+        path,
+        message,
+        doubtfulFromMinor: resource.startsWith('hugepages-') ? NEWEST_MINOR : undefined,
+      });
     } else if (typeof value === 'string' || value === null) {
       const quantity = parseQuantity(value ?? '');
       if (!quantity.ok) {

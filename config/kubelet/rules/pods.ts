@@ -6,7 +6,6 @@ import { choiceFaults, faultIf } from './rule.ts';
 
 const ALLOWLIST_POLICY = 'NeverVerifyAllowlistedImages';
 const CHOICES = {
-  'memorySwap.swapBehavior': ['NoSwap', 'LimitedSwap'],
   imagePullCredentialsVerificationPolicy: [
     'NeverVerify',
     'NeverVerifyPreloadedImages',

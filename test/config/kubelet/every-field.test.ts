@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { KUBELET_FIELDS } from '../../../config/kubelet/fields.ts';
+import { addedAfter, KUBELET_FIELDS } from '../../../config/kubelet/fields.ts';
 import { readKubeletConfiguration } from '../../../config/kubelet/read.ts';
+import { DEFAULT_MINOR, NEWEST_MINOR } from '../../../config/kubelet/version.ts';
 import { lines } from '../text/documents.ts';
 
 const text = readFileSync(new URL('../../fixtures/config/every-field.yaml', import.meta.url), 'utf8');
@@ -15,7 +16,11 @@ describe('a KubeletConfiguration with every field', () => {
 
   it('has every field', () => {
     const named = [...text.matchAll(/^(\w+):/gm)].map(([, name]) => name);
-    expect(named.toSorted()).toEqual(Object.keys(KUBELET_FIELDS).toSorted());
+    expect(named.toSorted()).toEqual(
+      Object.keys(KUBELET_FIELDS)
+        .filter((name) => addedAfter(name, DEFAULT_MINOR) === undefined)
+        .toSorted(),
+    );
   });
 
   it.each(Object.entries(KUBELET_FIELDS).filter(([name]) => name !== 'kind' && name !== 'apiVersion'))(
@@ -23,7 +28,9 @@ describe('a KubeletConfiguration with every field', () => {
     (name, type) => {
       const wrong = type.kind === 'list' ? 'x' : '[[]]';
       const head = 'apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n';
-      const { errors } = readKubeletConfiguration({ file: 'f', text: `${head}${name}: ${wrong}` }, []);
+      const { errors } = readKubeletConfiguration({ file: 'f', text: `${head}${name}: ${wrong}` }, [], {
+        version: { minor: NEWEST_MINOR, source: 'option' },
+      });
       expect(errors.map(({ line, path }) => `${line ?? 0} ${path}`)).toContain(`3 ${name}`);
     },
   );

@@ -5,7 +5,7 @@ import {
   type KubeletReadOptions,
   readKubeletConfiguration,
 } from '../../../config/kubelet/read.ts';
-import { NEWEST_MINOR, OLDEST_MINOR, parseMinor } from '../../../config/kubelet/version.ts';
+import { DEFAULT_MINOR, OLDEST_MINOR, parseMinor } from '../../../config/kubelet/version.ts';
 import { lines } from '../text/documents.ts';
 
 function read(fields: string, options: KubeletReadOptions = {}): KubeletReading {
@@ -64,7 +64,7 @@ describe('the releases that accept a configuration', () => {
 
   it('are those of the gate table', () => {
     const minors = Object.values(STAGES).flatMap((changes) => Object.keys(changes).map(Number));
-    expect([Math.min(...minors), Math.max(...minors)]).toEqual([OLDEST_MINOR, NEWEST_MINOR]);
+    expect([Math.min(...minors), Math.max(...minors)]).toEqual([OLDEST_MINOR, DEFAULT_MINOR]);
   });
 });
 

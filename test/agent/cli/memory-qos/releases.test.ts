@@ -162,3 +162,44 @@ it('shows a limit that comes from the pod as such', async () => {
     expect.stringContaining('default/shared'),
   ]);
 });
+
+describe('Kubernetes 1.38', () => {
+  const V38 = ['--kubelet-version', '1.38'];
+  const PROTECT = ['--profile', 'protect'];
+  const policy = (name: string): string =>
+    `featureGates: {NodeMemoryReservationPolicy: true}\nmemoryReservationPolicy: ${name}`;
+  const protection = (planned: MemoryQosPlan): object =>
+    Object.fromEntries(Object.entries(valuesMib(planned)).filter(([key]) => !key.endsWith('high')));
+  const SOFT = { 'node low': 250, 'guaranteed low': 50, 'guaranteed/a low': 50, ...burstableBy('low') };
+
+  it('plans TieredReservation and throttling as 1.37 does', async () => {
+    for (const kubelet of ['', 'memoryReservationPolicy: TieredReservation\nmemoryThrottlingFactor: 0.8'])
+      expect((await plan(kubelet, ...V38)).entries).toEqual((await plan(kubelet)).entries);
+  });
+
+  it.each([
+    ['Soft', V38, SOFT],
+    ['Soft', [], SOFT],
+    ['Soft', [...V38, ...PROTECT], SOFT],
+    ['Hard', V38, { ...HARD, ...burstableBy('min') }],
+    ['Soft', [...V38, ...TIERED], { ...HARD, 'node low': 200, ...burstableBy('low') }],
+  ])('protects by %s with %j', async (name, args, expected) => {
+    expect(protection(await plan(policy(name), ...args))).toEqual(expected);
+  });
+
+  it('keeps Hard under the profile, with room for page cache', async () => {
+    const values = valuesMib(await plan(policy('Hard'), ...V38, ...PROTECT));
+    expect(values).toMatchObject(burstableBy('min'));
+    expect(values['guaranteed/a min']).toBeLessThan(50);
+  });
+
+  it.each([[['--throttling-factor', '0.9']], [PROTECT]])(
+    'leaves protection to an unknown policy and still throttles: %j',
+    async (args) => {
+      const planned = await plan(policy('New'), ...args);
+      expect(new Set(planned.entries.map(({ file }) => file))).toEqual(new Set(['memory.high']));
+      expect(valuesMib(planned)).toMatchObject({ 'burstable/a high': 190 });
+      expect(codes(planned)).toContain('protection-left-to-kubelet');
+    },
+  );
+});

@@ -15,11 +15,25 @@ const PODS = [
 const BUDGET = budgetFor('web', { app: 'web' }, 0);
 const WAITING = [counted('p', { priority: 'high' }), ...job(2, 'high')];
 
+/** `bare` has no labels and the lower priority, in a namespace whose budget has an empty selector. */
+function withEmptySelector(kubeletVersion: string): readonly PlainRecord[] {
+  const node = roomy('n1', 2);
+  return [
+    { ...node, status: { ...(node['status'] as PlainRecord), nodeInfo: { kubeletVersion } } },
+    counted('bare', { node: 'n1', priority: 1, namespace: 'guarded' }),
+    counted('other', { node: 'n1', priority: 5 }),
+    counted('p', { priority: 'high' }),
+    { ...budgetFor('all', {}, 0, { namespace: 'guarded' }), spec: { selector: {} } },
+  ];
+}
+
 let files: NodeFolder;
 beforeAll(() => {
   const lists: Readonly<Record<string, readonly PlainRecord[]>> = {
     'all.json': [...NODES, ...PODS, BUDGET, ...WAITING],
     'nodes.json': NODES,
+    '1.37.json': withEmptySelector('v1.37.3'),
+    '1.38.json': withEmptySelector('v1.38.0-eks-1'),
     'pods.json': [...PODS, ...WAITING],
     'critical.json': [
       nodeNamed('n1'),
@@ -321,4 +335,14 @@ describe('what preempt refuses', () => {
     const { status, stderr } = await preempt('none.json', '--pod', 'default/p');
     expect([status, stderr.split('\n').length]).toEqual([66, 2]);
   });
+});
+
+it.each([
+  ['1.37.json', [], 'bare'],
+  ['1.38.json', [], 'other'],
+  ['1.37.json', ['--compat', '1.38'], 'other'],
+  ['1.38.json', ['--compat', '1.37'], 'bare'],
+])('a budget with an empty selector counts from 1.38: %s %j preempts %s', async (file, args, victim) => {
+  const { stdout } = await preempt(file, '--pod', 'default/p', '-o', 'json', ...args);
+  expect(JSON.parse(stdout) as object).toMatchObject({ victims: [{ name: victim }] });
 });

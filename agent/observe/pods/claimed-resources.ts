@@ -1,0 +1,83 @@
+import { addQuantities, type Quantity } from '../../../config/numbers/quantity.ts';
+import type { Pod, ResourceRequirements, Resources } from '../../model/pod.ts';
+import type { Fields } from '../files/fields.ts';
+
+/** By container name; the totals of the pod have the empty name. */
+type Claimed = ReadonlyMap<string, ResourceRequirements>;
+
+const WHOLE_POD = '';
+
+/** The pod with the memory and other resources that its status says it has through DRA. Throws FieldFault. */
+export function withClaimedResources(pod: Pod, document: Fields): Pod {
+  const status = document.map('status');
+  const entries = status.maps('extraNodeAllocatableResources');
+  const claims = status.maps('nodeAllocatableResourceClaimStatuses');
+  if (entries.length + claims.length === 0) return pod;
+  const claimed = entries.length > 0 ? ofEntries(entries) : ofClaims(claims);
+  const withOwn = <T>(part: T, name: string): T => {
+    const own = claimed.get(name);
+    return own === undefined || own.requests.size + own.limits.size === 0 ? part : { ...part, claimed: own };
+  };
+  const whole = withOwn(
+    { ...pod, containers: pod.containers.map((one) => withOwn(one, one.name)) },
+    WHOLE_POD,
+  );
+  // The flag is only in traces and captures, which have the newer field: see report/trace/pod-document.ts.
+  const isUnranked = entries.length === 0 || document.map('nodeqos').flag('hasUnrankedClaims') === true;
+  return isUnranked && whole.claimed !== undefined ? { ...whole, hasUnrankedClaims: true } : whole;
+}
+
+/** The field of 1.38 has the sums already. Where the pod's own entry is missing, those of its containers stand in. */
+function ofEntries(entries: readonly Fields[]): Claimed {
+  const claimed = new Map(
+    entries.map((entry) => [
+      entry.text('containerName') ?? WHOLE_POD,
+      { requests: entry.quantities('requests'), limits: entry.quantities('limits') },
+    ]),
+  );
+  if (!claimed.has(WHOLE_POD)) claimed.set(WHOLE_POD, [...claimed.values()].reduce(added));
+  return claimed;
+}
+
+/** The field of 1.37 has an entry for each claim. What its containers share counts once for the pod, and in each one's limit. */
+function ofClaims(claims: readonly Fields[]): Claimed {
+  const claimed = new Map<string, ResourceRequirements>();
+  const add = (name: string, requests: Resources, limits: Resources): void => {
+    claimed.set(name, added(claimed.get(name) ?? { requests: NONE, limits: NONE }, { requests, limits }));
+  };
+  for (const claim of claims) {
+    const overhead = claim.maps('overhead');
+    const shared = sum([...amounts(claim.maps('mapping'), 'quantity'), ...amounts(overhead, 'perPod')]);
+    const each = sum(amounts(overhead, 'perContainer'));
+    add(WHOLE_POD, shared, shared);
+    for (const name of claim.textItems('containers')) {
+      add(WHOLE_POD, each, each);
+      add(name, NONE, sum([...shared, ...each]));
+    }
+  }
+  return claimed;
+}
+
+const NONE: Resources = new Map();
+
+type Amount = readonly [resource: string, amount: Quantity];
+
+function amounts(items: readonly Fields[], key: string): readonly Amount[] {
+  return items.flatMap((item): Amount[] => {
+    const [name, amount] = [item.text('name'), item.quantity(key)];
+    return name === undefined || amount === undefined ? [] : [[name, amount]];
+  });
+}
+
+function added(a: ResourceRequirements, b: ResourceRequirements): ResourceRequirements {
+  return { requests: sum([...a.requests, ...b.requests]), limits: sum([...a.limits, ...b.limits]) };
+}
+
+function sum(all: readonly Amount[]): Resources {
+  const sums = new Map<string, Quantity>();
+  for (const [name, amount] of all) {
+    const before = sums.get(name);
+    sums.set(name, before === undefined ? amount : addQuantities(before, amount));
+  }
+  return sums;
+}

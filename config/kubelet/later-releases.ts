@@ -1,0 +1,56 @@
+// A kubelet may be newer than the tables, and accept what they refuse. That must not take the agent off a node.
+import type { Fault, Finding, TextFile } from '../finding.ts';
+import { isList, isRecord, type PlainRecord, type PlainValue } from '../text/plain-value.ts';
+import type { KeyPath } from '../text/position.ts';
+import { DEFAULT_MINOR, type KubeletVersion, NEWEST_MINOR } from './version.ts';
+
+export interface Reader {
+  readonly version: KubeletVersion | undefined;
+  /** It uses the settings rather than judging them. */
+  readonly isLenient: boolean;
+  /** A kubelet runs on the node. Without one, the thresholds are meant for nodeqos, and a mistake in them is one. */
+  readonly hasKubelet: boolean;
+}
+
+/** Whether every fault of a value may be a change in a release that is not modelled. */
+export function doubtsAll({ version, isLenient, hasKubelet }: Reader): boolean {
+  return isLenient && (version === undefined ? hasKubelet : version.minor > NEWEST_MINOR);
+}
+
+/** Whether a fault is only a warning, since the kubelet may know better. */
+export function isDoubted({ doubtfulFromMinor }: Fault, reader: Reader): boolean {
+  if (doubtsAll(reader)) return true;
+  if (doubtfulFromMinor === undefined) return false;
+  const { version, isLenient } = reader;
+  if (version === undefined) return isLenient;
+  return isLenient ? version.minor > DEFAULT_MINOR : version.minor >= doubtfulFromMinor;
+}
+
+/** An error as a warning. */
+export function inDoubt<T extends Fault | Finding>(fault: T, { version }: Reader): T {
+  const kubelet = version === undefined ? 'a newer kubelet' : `kubelet 1.${version.minor}`;
+  return { ...fault, message: `${fault.message} (${kubelet} may accept it, so nodeqos ignores it)` };
+}
+
+/** A file of another API version, to be read like the known one. The same object if it has that one. */
+export function asKnownApiVersion(input: TextFile): TextFile {
+  const text = input.text.replace(/(?<=apiVersion"?: *["']?kubelet\.config\.k8s\.io\/)v\w+/g, 'v1beta1');
+  return text === input.text ? input : { ...input, text };
+}
+
+/** A configuration without the values at these paths. */
+export function withoutPaths(record: PlainRecord, paths: readonly KeyPath[]): PlainRecord {
+  return Object.fromEntries(keptEntries(Object.entries(record), paths));
+}
+
+function keptEntries<Key extends KeyPath[number]>(
+  entries: readonly (readonly [Key, PlainValue])[],
+  paths: readonly KeyPath[],
+): readonly (readonly [Key, PlainValue])[] {
+  return entries.flatMap(([key, value]): (readonly [Key, PlainValue])[] => {
+    const below = paths.filter(([first]) => first === key).map((path) => path.slice(1));
+    if (below.some(({ length }) => length === 0)) return [];
+    if (isList(value)) return [[key, keptEntries([...value.entries()], below).map(([, item]) => item)]];
+    return [[key, isRecord(value) ? withoutPaths(value, below) : value]];
+  });
+}

@@ -1,0 +1,95 @@
+import { describe, expect, it } from 'vitest';
+import {
+  type KubeletReading,
+  type KubeletReadOptions,
+  readKubeletConfiguration,
+} from '../../../config/kubelet/read.ts';
+import { lines } from '../text/documents.ts';
+
+const HEAD = 'apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n';
+const SOFT = 'featureGates: {NodeMemoryReservationPolicy: true}\nmemoryReservationPolicy: Soft';
+const OWN_SWAP =
+  'featureGates: {WorkloadControlledSwap: true}\nmemorySwap: {swapBehavior: WorkloadControlledSwap}';
+const MERGED = 'mergeDefaultEvictionSettings: true\n';
+
+function read(fields: string, options: KubeletReadOptions, head = HEAD): KubeletReading {
+  return readKubeletConfiguration({ file: 'f', text: head + fields }, [], options);
+}
+
+const checkOf = (minor: number): KubeletReadOptions => ({ version: { minor, source: 'node' } });
+const agentOf = (minor: number): KubeletReadOptions => ({ ...checkOf(minor), isLenient: true });
+
+function verdict({ errors, warnings }: KubeletReading): string {
+  if (errors.length > 0) return 'error';
+  return warnings.length > 0 ? 'warning' : 'ok';
+}
+
+describe('a configuration in check of 1.37 and 1.38, and in the agent of 1.38, 1.39, an unknown release and a node without a kubelet', () => {
+  it.each([
+    [SOFT, 'error ok ok ok warning warning'],
+    [OWN_SWAP, 'error ok ok ok warning warning'],
+    ['memoryReservationPolicy: Hard', 'error error warning warning warning warning'],
+    [
+      'featureGates: {NodeMemoryReservationPolicy: true, MemoryQoS: false}',
+      'error error warning warning warning warning',
+    ],
+    ['featureGates: {KubeletTracing: true}', 'ok error error warning ok ok'],
+    ['featureGates: {EnvFiles: false}', 'ok error error warning ok ok'],
+    ['featureGates: {memoryqos: true}', 'error error error warning warning warning'],
+    ['serverCertificateKeyAlgorithm: RSA-2048', 'warning ok ok ok warning warning'],
+    // Of these the tables of 1.38 know nothing.
+    ['featureGates: {New: true}', 'error warning warning warning warning warning'],
+    ['newField: 1', 'warning warning warning warning warning warning'],
+    ['defaultPodSysctls: {net.a: "1"}', 'error warning warning warning warning warning'],
+    ['kubeReserved: {hugepages-2Mi: 2Mi}', 'error warning warning warning warning warning'],
+    [
+      'topologyManagerPolicy: restricted\ntopologyManagerPolicyOptions: {new: "true"}',
+      'error warning warning warning warning warning',
+    ],
+    ['memoryReservationPolicy: New', 'error error warning warning warning warning'],
+    ['hairpinMode: new', 'error error warning warning warning warning'],
+    ['hairpinMode: None', 'error error error warning warning error'],
+    [`${MERGED}evictionHard: {swap.available: 1Gi}`, 'error error error warning warning error'],
+    ['maxPods: auto', 'error error error warning warning error'],
+    ['runOnce: true', 'error error error warning warning error'],
+    ['a: [', 'error error error error error error'],
+  ])('%j: %s', (fields, expected) => {
+    const readers = [
+      checkOf(37),
+      checkOf(38),
+      agentOf(38),
+      agentOf(39),
+      { isLenient: true, hasKubelet: true },
+      { isLenient: true },
+    ];
+    expect(readers.map((reader) => verdict(read(fields, reader))).join(' ')).toBe(expected);
+  });
+});
+
+describe('a release newer than the tables', () => {
+  it('keeps the settings that are understood, and has the defaults for the rest', () => {
+    const known = `${MERGED}evictionHard: {memory.available: 1Gi}\nkubeReserved: {memory: 1Gi}\nenforceNodeAllocatable: [pods]`;
+    const changed = `${MERGED}evictionHard: {memory.available: 1Gi, swap.available: 5%}\nkubeReserved: {memory: 1Gi, gpu: "1"}
+enforceNodeAllocatable: [new, pods]\nmemoryThrottlingFactor: 7\ncgroupDriver: auto\nevictionPressureTransitionPeriod: {}`;
+    const reading = read(changed, agentOf(40));
+    expect(reading.settings).toEqual(read(known, agentOf(40)).settings);
+    expect(reading.warnings).toHaveLength(6);
+    expect(lines(reading.warnings)).toContain(
+      'f:8:1: cgroupDriver: "auto" is not supported; write cgroupfs or systemd (kubelet 1.40 may accept it, so nodeqos ignores it)',
+    );
+  });
+
+  it('may have another API version', () => {
+    const head = HEAD.replace('v1beta1', 'v1');
+    expect(read('memoryThrottlingFactor: 0.8', agentOf(39), head)).toMatchObject({
+      settings: { memoryThrottlingFactor: 0.8 },
+      warnings: [{ path: 'apiVersion' }],
+    });
+    expect(verdict(read('', agentOf(38), head))).toBe('error');
+  });
+});
+
+it('Soft counts where the release cannot be told, and not for one that drops the field', () => {
+  expect(read(SOFT, { isLenient: true }).settings?.memoryReservationPolicy).toBe('Soft');
+  expect(read('memoryReservationPolicy: Soft', agentOf(35)).settings?.memoryReservationPolicy).toBe('None');
+});
