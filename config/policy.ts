@@ -1,4 +1,4 @@
-import { derivedThresholds, type NodeFacts } from './eviction/derived.ts';
+import { derivedThresholds, type NodeFacts, underLimit } from './eviction/derived.ts';
 import { FORMER_THROTTLING_FACTOR } from './kubelet/defaults.ts';
 import type { KubeletSettings, MemoryReservationPolicy, UnmodelledFiles } from './kubelet/settings.ts';
 import { DEFAULT_MINOR, rulesMinor } from './kubelet/version.ts';
@@ -120,9 +120,10 @@ export function evictionThresholds(
   nodeqos: NodeQosSettings,
   node: NodeFacts,
 ): readonly Threshold[] {
+  const { availability } = nodeqos.eviction;
   return derivesThresholds(nodeqos)
-    ? derivedThresholds(kubelet.evictionThresholds, node, nodeqos.eviction.availability)
-    : statedThresholds(kubelet, nodeqos);
+    ? derivedThresholds(kubelet.evictionThresholds, node, availability)
+    : underLimit(statedThresholds(kubelet, nodeqos), availability === 'honest' ? node.limitBytes : undefined);
 }
 
 /** Whether the profile supplies the thresholds. */

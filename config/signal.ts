@@ -67,7 +67,9 @@ export interface Threshold {
 export interface ThresholdBasis {
   /** Absent: not known, so the threshold is that of no node in particular. */
   readonly capacityBytes?: bigint;
-  /** The kubelet's hard threshold; 0 if it has none. */
+  /** The limit of a node that is a container. The margin is then a share of it. */
+  readonly limitBytes?: bigint;
+  /** The kubelet's hard threshold, less the memory beyond that limit; 0 if it has none. */
   readonly kubeletBytes: bigint;
   /** The kernel's memory that the kubelet counts as available, rounded up; absent if it is not known or is counted. */
   readonly kernelBytes?: bigint;

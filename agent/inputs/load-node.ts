@@ -16,7 +16,7 @@ import { requireCgroup2 } from '../observe/node/root.ts';
 import { podsInTree } from '../observe/pods/pods-in-tree.ts';
 import { kubeletSummaryText } from '../peers/kubelet/kubelet-summary.ts';
 import { type Configuration, loadConfiguration } from './configuration.ts';
-import { driverOf, machineOf, nodeObjectOf, systemWarnings } from './machine.ts';
+import { driverOf, machineOf, nodeObjectOf, systemWarnings, withKubeletsCapacity } from './machine.ts';
 import { type PodSetup, podOrigin, podsInText, podsNotKnown } from './pod-files.ts';
 import { countedPods, listPodsOnce, withClients } from './pods.ts';
 import { type LoadContext, type NodeQuestion, type OnNodeQuestion } from './question.ts';
@@ -170,8 +170,10 @@ export function loadSetup(
   const nodeObject = nodeObjectOf(question.machine, root?.captured);
   const configuration = configurationFor(nodeObject);
   const { kubelet, nodeqos } = configuration;
-  const machine = machineOf(question.machine, root, nodeObject, root?.captured);
   const { driver, warnings: driverWarnings } = driverOf(question.machine, root, kubelet);
+  const layout = cgroupLayout(driver, kubelet.cgroupRoot);
+  const observed = machineOf(question.machine, root, nodeObject, root?.captured);
+  const machine = withKubeletsCapacity(observed, { root, layout, kubelet });
   return {
     ...configuration,
     ...podOrigin(question.pods, root, nodeObject),
@@ -179,7 +181,7 @@ export function loadSetup(
     nodeObject,
     machine:
       kubelet.hugepageGateStatedFalse === true ? { ...machine, hugepagesCountAsAvailable: true } : machine,
-    layout: cgroupLayout(driver, kubelet.cgroupRoot),
+    layout,
     stats: statsSource(question.stats, { root, nodeqos }),
     machineWarnings: [...machine.warnings, ...systemWarnings(nodeObject)],
     driverWarnings,

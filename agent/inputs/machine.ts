@@ -1,6 +1,16 @@
-import { chooseDriver, type DriverChoice, detectDriver } from '../../cgroup/tree/layout.ts';
+import { absoluteAllocatableBytes } from '../../cgroup/memory-qos/allocatable.ts';
+import {
+  chooseDriver,
+  type DriverChoice,
+  detectDriver,
+  findCgroupRoot,
+  liveDrivers,
+} from '../../cgroup/tree/driver.ts';
+import type { CgroupLayout } from '../../cgroup/tree/layout.ts';
+import { parseCounter } from '../../cgroup/tree/parse.ts';
 import { type Warning, warning } from '../../cgroup/warning.ts';
-import type { KubeletSettings } from '../../config/kubelet/settings.ts';
+import type { CgroupDriver, KubeletSettings } from '../../config/kubelet/settings.ts';
+import { type Misplaced, misplacedWarnings } from '../decide/node/misplaced-pods.ts';
 import type { NodeObject } from '../model/node.ts';
 import { type CapturedTexts } from '../observe/captured/captured-inputs.ts';
 import { readNodeFile, readNodeText } from '../observe/cluster/node-object.ts';
@@ -8,6 +18,7 @@ import { present } from '../observe/files/present.ts';
 import {
   DEFAULT_PAGE_SIZE_BYTES,
   hugepagesBytesOf,
+  type Machine,
   type MachineObservation,
   observeMachine,
   readMeminfo,
@@ -63,12 +74,48 @@ function statedCapacityBytes(
   return given ?? captured?.memoryCapacityBytes ?? nodeObject?.memoryCapacityBytes;
 }
 
+/** k3d gives its kubelet a MemTotal that is 2.4% above the limit. */
+const NEAR_LIMIT_PERCENT = 3n;
+
+/**
+ * The machine with the capacity that its kubelet sees. In k3d and LXC that kubelet reads the container's limit from an imitated
+ * /proc/meminfo, while a pod has the host's. The limit that it has given kubepods shows this.
+ */
+export function withKubeletsCapacity<Observed extends Machine>(
+  machine: Observed,
+  {
+    root,
+    layout,
+    kubelet,
+  }: {
+    readonly root: NodeRoot | undefined;
+    readonly layout: CgroupLayout;
+    readonly kubelet: KubeletSettings;
+  },
+): Observed {
+  const { memoryCapacityBytes: totalBytes, nesting, followsMemTotal } = machine;
+  const limitBytes = nesting?.limitBytes;
+  if (followsMemTotal !== true || totalBytes === undefined || limitBytes === undefined) return machine;
+  const read = root?.cgroups.readFile(`${layout.kubepods}/memory.max`);
+  const podsBytes = read?.kind === 'read' ? parseCounter(read.text) : undefined;
+  if (podsBytes === undefined) return machine;
+  const capacityBytes = podsBytes + totalBytes - absoluteAllocatableBytes(totalBytes, kubelet);
+  const isOwn = capacityBytes < totalBytes - BigInt(machine.pageSizeBytes);
+  const gapBytes = capacityBytes > limitBytes ? capacityBytes - limitBytes : limitBytes - capacityBytes;
+  return isOwn && gapBytes * 100n <= limitBytes * NEAR_LIMIT_PERCENT
+    ? { ...machine, memoryCapacityBytes: capacityBytes, followsMemTotal: undefined }
+    : machine;
+}
+
 /** The cgroup driver to use, and the one that was detected in the tree. */
 export function driverOf(
   overrides: MachineOverrides,
   root: InputRoot | undefined,
   kubelet: KubeletSettings,
-): DriverChoice & { readonly found: ReturnType<typeof detectDriver> } {
+): DriverChoice & {
+  readonly found: ReturnType<typeof detectDriver>;
+  readonly misplaced: Misplaced | undefined;
+} {
   const found = root && detectDriver(root.cgroups, kubelet.cgroupRoot);
   const choice = chooseDriver({
     asked: overrides.cgroupDriver ?? root?.captured?.cgroupDriver,
@@ -76,7 +123,21 @@ export function driverOf(
     configured: kubelet.cgroupDriver,
     configuredIsStated: kubelet.cgroupDriverStated,
   });
-  return { ...choice, found };
+  const misplaced = misplacedPods(root, kubelet, choice.driver);
+  return { ...choice, found, misplaced, warnings: [...choice.warnings, ...misplacedWarnings(misplaced)] };
+}
+
+function misplacedPods(
+  root: InputRoot | undefined,
+  kubelet: KubeletSettings,
+  driver: CgroupDriver,
+): Misplaced | undefined {
+  if (kubelet.hasNoPodCgroups === true) return { cause: 'no-pod-cgroups' };
+  if (root === undefined) return undefined;
+  const { length } = liveDrivers(root.cgroups, kubelet.cgroupRoot);
+  if (length > 0) return length > 1 ? { cause: 'both-drivers', driver } : undefined;
+  const cgroupRoot = findCgroupRoot(root.cgroups);
+  return cgroupRoot === undefined ? undefined : { cause: 'other-root', cgroupRoot };
 }
 
 /** A cluster may have Windows nodes. */

@@ -10,6 +10,10 @@ export interface MemoryDetails {
   readonly ownProtectedBytes?: bigint;
   /** Free and reclaimable memory, less the page cache that memory.min and memory.low protect. */
   readonly honestBytes?: bigint;
+  /** The limit of a node that is a container, where it is below the capacity. The kubelet does not know of it. */
+  readonly limitBytes?: bigint;
+  /** What `honestBytes` would be on a host with room; only while others leave the host of such a node with less. */
+  readonly honestAloneBytes?: bigint;
   /** What the cache of ZFS can give back: part of `honestBytes`, and not of MemAvailable. */
   readonly arcBytes?: bigint;
   /** The active page cache that the kubelet's number counts as used and the honest one does not; absent if there is none. */
@@ -27,6 +31,8 @@ export interface MemoryDetails {
 export const MEMORY_DETAILS = [
   'ownProtectedBytes',
   'honestBytes',
+  'limitBytes',
+  'honestAloneBytes',
   'arcBytes',
   'activeCacheBytes',
   'lowProtectedBytes',
@@ -133,6 +139,32 @@ export interface Pressure {
   readonly full?: PressureAverages;
 }
 
+/** A node that is itself a container, as in kind. */
+export interface Nesting {
+  /** Undefined if the container shows none. */
+  readonly limitBytes: bigint | undefined;
+  /** The container has a memory.min or memory.low. Without one, nothing in it is protected from the host's reclaim. */
+  readonly isProtected: boolean;
+  /** /proc/meminfo is an imitation, as that of lxcfs is, and says nothing about the host. */
+  readonly hasOwnMeminfo: boolean;
+}
+
+/** What reclaim cannot free on the host of a nested node: of that node, and of all else. */
+export interface HostUse {
+  readonly ownBytes: bigint;
+  readonly othersBytes: bigint;
+}
+
+/** The memory of a nested node. */
+export interface NestedMemory {
+  /** Only if it is below the capacity. */
+  readonly limitBytes: bigint | undefined;
+  /** The counterpart of MemAvailable under that limit, or under the capacity. */
+  readonly freeableBytes: bigint;
+  /** Undefined if /proc/meminfo does not describe the host. */
+  readonly host: HostUse | undefined;
+}
+
 /** The numbers behind honest availability and the ladder that every tick reads anyway. */
 export interface MemoryTotals {
   readonly memAvailableBytes?: bigint | undefined;
@@ -142,6 +174,8 @@ export interface MemoryTotals {
   readonly activeFileBytes?: bigint | undefined;
   /** The counterpart of MemAvailable under the memory.max of the pods' cgroup. */
   readonly podsFreeableBytes?: bigint | undefined;
+  /** Absent unless the node is a container. */
+  readonly nested?: NestedMemory | undefined;
   /** Absent on a node without swap. */
   readonly swapFreeBytes?: bigint | undefined;
   /** What is neither page cache nor free. */

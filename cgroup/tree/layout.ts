@@ -1,6 +1,4 @@
 import type { CgroupDriver } from '../../config/kubelet/settings.ts';
-import { type Warning, warning } from '../warning.ts';
-import type { FileTree } from './file-tree.ts';
 
 type ContainerRuntime = 'containerd' | 'cri-o' | 'docker' | 'other';
 
@@ -139,49 +137,4 @@ function podOf(above: readonly string[], name: string): PodCgroupName | undefine
     return { qosClass: 'Burstable', cgroupUid };
   }
   return { qosClass: tier === 'besteffort' ? 'BestEffort' : 'Guaranteed', cgroupUid };
-}
-
-/** The driver whose kubepods directory exists; undefined if neither or both do. */
-export function detectDriver(tree: FileTree, cgroupRoot: string): CgroupDriver | undefined {
-  const systemd = hasKubepods(tree, 'systemd', cgroupRoot);
-  const cgroupfs = hasKubepods(tree, 'cgroupfs', cgroupRoot);
-  if (systemd === cgroupfs) {
-    return undefined;
-  }
-  return systemd ? 'systemd' : 'cgroupfs';
-}
-
-function hasKubepods(tree: FileTree, driver: CgroupDriver, cgroupRoot: string): boolean {
-  return tree.readDirectory(cgroupLayout(driver, cgroupRoot).kubepods).kind === 'read';
-}
-
-export interface DriverChoice {
-  readonly driver: CgroupDriver;
-  readonly warnings: readonly Warning[];
-}
-
-/**
- * Chooses the driver: the requested one, then the detected one, then KubeletConfiguration (default `cgroupfs`). Warns if
- * they disagree.
- */
-export function chooseDriver(sources: {
-  readonly asked: CgroupDriver | undefined;
-  readonly found: CgroupDriver | undefined;
-  readonly configured: CgroupDriver;
-  readonly configuredIsStated: boolean;
-}): DriverChoice {
-  const { asked, found, configured, configuredIsStated } = sources;
-  const driver = asked ?? found ?? configured;
-  const others: string[] = [];
-  if (found !== undefined && found !== driver) {
-    others.push(`the cgroup tree is laid out by ${found}`);
-  }
-  if (configuredIsStated && configured !== driver) {
-    others.push(`KubeletConfiguration says ${configured}`);
-  }
-  if (others.length === 0) {
-    return { driver, warnings: [] };
-  }
-  const message = `cgroup driver ${driver} is used, but ${others.join(' and ')}`;
-  return { driver, warnings: [warning('cgroup-driver-disagreement', message)] };
 }

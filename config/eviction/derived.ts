@@ -1,13 +1,15 @@
 // The hard memory thresholds of the profile protect: ahead of the kubelet's by a margin that fits the node.
 import { GIB, greatest, least, MIB } from '../numbers/bytes.ts';
 import { amountIn } from '../numbers/percent.ts';
-import type { Signal, Threshold, ThresholdBasis } from '../signal.ts';
+import type { Amount, Signal, Threshold, ThresholdBasis } from '../signal.ts';
 import { sortThresholds } from './thresholds.ts';
 
 /** What derived thresholds depend on besides the configuration. An absent amount is not known. */
 export interface NodeFacts {
   readonly hasKubelet: boolean;
   readonly capacityBytes?: bigint;
+  /** The limit of a node that is a container, where it is below the capacity. */
+  readonly limitBytes?: bigint;
   /** The memory.max of kubepods. */
   readonly podsLimitBytes?: bigint;
   /** The kernel's own memory, which the kubelet's memory.available counts as free. */
@@ -36,10 +38,16 @@ export function derivedThresholds(
   const [ofNode, ofPods] = [hardOf('memory.available'), hardOf('allocatableMemory.available')];
   const kernelBytes = node.kernelBytes && roundedUp(node.kernelBytes, KERNEL_STEP_BYTES);
   // What the kernel holds for pods is charged to kubepods, and so counted in that signal.
-  const forPods = basisOf(ofPods, node.podsLimitBytes ?? node.capacityBytes, undefined, availability);
+  const forPods = basisOf(ofPods, { capacityBytes: node.podsLimitBytes ?? node.capacityBytes }, availability);
+  const limitBytes = availability === 'honest' ? node.limitBytes : undefined;
+  const forNode = basisOf(
+    ofNode,
+    { capacityBytes: node.capacityBytes, limitBytes, kernelBytes },
+    availability,
+  );
   const hasLimit = node.podsLimitBytes !== undefined || ofPods.length > 0;
   return sortThresholds([
-    threshold('memory.available', ofNode, basisOf(ofNode, node.capacityBytes, kernelBytes, availability)),
+    threshold('memory.available', ofNode, forNode),
     ...(hasLimit ? [threshold('allocatableMemory.available', ofPods, forPods)] : []),
     ...(node.hasKubelet ? [] : ofKubelet.filter((one) => !ofNode.includes(one) && !ofPods.includes(one))),
   ]);
@@ -47,19 +55,22 @@ export function derivedThresholds(
 
 function basisOf(
   replaced: readonly Threshold[],
-  capacityBytes: bigint | undefined,
-  kernelBytes: bigint | undefined,
+  { capacityBytes, limitBytes, kernelBytes }: Pick<NodeFacts, 'capacityBytes' | 'limitBytes' | 'kernelBytes'>,
   availability: 'kubelet' | 'honest',
 ): ThresholdBasis {
   const amounts = replaced.map(({ value }) => amountIn(value, capacityBytes ?? 0n));
-  const kubeletBytes = greatest(0n, ...amounts);
+  // The kubelet counts what lies beyond the limit as available, so it acts that much later, if at all.
+  const beyondBytes =
+    capacityBytes === undefined || limitBytes === undefined ? 0n : capacityBytes - limitBytes;
+  const kubeletBytes = greatest(0n, ...amounts.map((bytes) => bytes - beyondBytes));
   // The honest number has the kernel's memory taken off already: a large kernel is no reason to evict from a node at rest.
   const hiddenBytes = availability === 'honest' ? least(kernelBytes ?? 0n, LOW_BYTES) : (kernelBytes ?? 0n);
   return {
     ...(capacityBytes === undefined ? {} : { capacityBytes }),
+    ...(limitBytes === undefined ? {} : { limitBytes }),
     kubeletBytes,
     ...(kernelBytes === undefined ? {} : { kernelBytes }),
-    marginBytes: marginOf(capacityBytes),
+    marginBytes: marginOf(limitBytes ?? capacityBytes),
     restingBytes: greatest(kubeletBytes, hiddenBytes),
   };
 }
@@ -87,6 +98,23 @@ function threshold(signal: Signal, replaced: readonly Threshold[], basis: Thresh
 
 function roundedUp(bytes: bigint, stepBytes: bigint): bigint {
   return ((bytes + stepBytes - 1n) / stepBytes) * stepBytes;
+}
+
+/**
+ * Stated thresholds as they hold for honest availability under a container's limit: a percentage is of that limit. One of the
+ * host's memory could exceed it, and be met for ever.
+ */
+export function underLimit(
+  thresholds: readonly Threshold[],
+  limitBytes: bigint | undefined,
+): readonly Threshold[] {
+  if (limitBytes === undefined) return thresholds;
+  const fixed = (amount: Amount): Amount => ({ quantity: amountIn(amount, limitBytes) });
+  return thresholds.map((one) =>
+    one.signal === 'memory.available'
+      ? { ...one, value: fixed(one.value), minReclaim: one.minReclaim && fixed(one.minReclaim) }
+      : one,
+  );
 }
 
 /** The threshold that counts for a node at rest: a derived one without its margin, any other as it is. */

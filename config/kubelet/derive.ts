@@ -44,6 +44,7 @@ export function deriveSettings(
       cgroupDriver: text('cgroupDriver') === 'systemd' ? 'systemd' : 'cgroupfs',
       cgroupDriverStated: stated.some((record) => textAt(record, 'cgroupDriver') !== ''),
       cgroupRoot: text('cgroupRoot') || '/',
+      ...(configuration['cgroupsPerQOS'] === false && { hasNoPodCgroups: true }),
       kubeReserved: kubeReserved.amounts,
       systemReserved: systemReserved.amounts,
       ...optional('kubeReservedCgroup', text('kubeReservedCgroup')),

@@ -41,6 +41,8 @@ export interface KubeletSettings {
   readonly cgroupDriver: CgroupDriver;
   readonly cgroupDriverStated: boolean;
   readonly cgroupRoot: string;
+  /** cgroupsPerQOS is false. */
+  readonly hasNoPodCgroups?: true;
   readonly kubeReserved: ReadonlyMap<string, Quantity>;
   readonly systemReserved: ReadonlyMap<string, Quantity>;
   readonly kubeReservedCgroup?: string;

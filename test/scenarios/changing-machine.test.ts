@@ -2,6 +2,7 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { runProgram } from '../../agent/cli/program.ts';
 import { BuiltNode, GI, runningPod } from '../fakes/node/built-node.ts';
+import { nestedNode, putFiles, setMemory } from '../fakes/node/nested-node.ts';
 import { RecordingIo } from '../fakes/program/recording-io.ts';
 
 const PATIENT = { timeout: 20_000, interval: 20 };
@@ -94,6 +95,29 @@ describe('a running agent', () => {
       renameSync(away, kubepods);
       await expect.poll(() => node.cgroupValue('burstable/poddb/c1/memory.high'), PATIENT).toBe(8.5 * GI);
       expect(log()).toContain('the cgroup driver is cgroupfs, and was systemd');
+    });
+  });
+
+  it('leaves the empty tree of the former driver once pods run in the other', async () => {
+    const node = await built();
+    const [kubepods, away] = [`${node.root}/sys/fs/cgroup/kubepods`, node.path('kubepods')];
+    putFiles(node, { 'sys/fs/cgroup/kubepods.slice/cgroup.events': 'populated 0\nfrozen 0\n' });
+    renameSync(kubepods, away);
+    await besideAgent(node, ['--enforce'], async () => {
+      renameSync(away, kubepods);
+      await expect.poll(() => node.cgroupValue('burstable/poddb/c1/memory.high'), PATIENT).toBe(8.5 * GI);
+    });
+  });
+});
+
+describe('an agent on a node that is a container', () => {
+  it('evicts for a leak of its own on a host where others hold more', async () => {
+    const node = await nestedNode({ anon: 1000, host: 3000 });
+    await besideAgent(node, ['--profile', 'protect'], async (log) => {
+      // The first plan shows that a tick has sampled the host.
+      await expect.poll(log, PATIENT).toContain('would write');
+      setMemory(node, { anon: 3980, host: 20 });
+      await expect.poll(log, PATIENT).toContain('would evict default/web');
     });
   });
 });

@@ -78,8 +78,10 @@ export function evictionModeCheck(deps: ModeCheckDependencies): () => void {
     const { from } = inputs.pods.list.read(nowMs);
     // The pod source determines the evictor, so a new source is handled at once.
     const hasNewSource = from !== undefined && from !== inputs.resolvedMode.podSource;
-    const capacities = MEMORY_SIGNALS.map((signal) => agent.last?.readings.get(signal)?.capacity).join();
-    const isResized = derivesThresholds(inputs.settings) && capacities !== lastCapacities;
+    const readings = MEMORY_SIGNALS.map((signal) => agent.last?.readings.get(signal));
+    const capacities = readings.flatMap((one) => [one?.capacity, one?.limitBytes]).join();
+    const followsSize = derivesThresholds(inputs.settings) || inputs.node.machine.nesting !== undefined;
+    const isResized = followsSize && capacities !== lastCapacities;
     lastCapacities = capacities;
     const hasNewKubelet = inputs.resolvedMode.kubelet === undefined && env.kubelet.isRemembered;
     if (nowMs - checkedAtMs < CHECK_INTERVAL_MS && !hasNewSource && !isResized && !hasNewKubelet) return;

@@ -15,6 +15,7 @@ import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { floorToPage } from '../../../cgroup/tree/memory-files.ts';
 import { flatKeyedValue, parseCounter } from '../../../cgroup/tree/parse.ts';
 import { greatest, least, MIB } from '../../../config/numbers/bytes.ts';
+import { rootLimitBytes } from '../../observe/node/nested-root.ts';
 
 /** On a node whose memory rests, the pods are read this often. */
 const REST_MS = 30_000;
@@ -132,6 +133,7 @@ export class UsageFollower {
     const limitBytes = parseCounter(this.#text(`${layout.kubepods}/memory.max`));
     return [
       room(node.capacityBytes, takenBytes),
+      room(rootLimitBytes(this.#tree), takenBytes),
       room(limitBytes, kubepods && kubepods.currentBytes - kubepods.cacheBytes),
     ];
   }

@@ -1,4 +1,5 @@
-import { driverOf, machineOf } from '../../inputs/machine.ts';
+import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { driverOf, machineOf, withKubeletsCapacity } from '../../inputs/machine.ts';
 import type { MachineChange } from '../../model/agent-event.ts';
 import { type Machine, memoryCapacityOf, readMeminfo } from '../../observe/node/machine.ts';
 import type { Assembly } from './assembly.ts';
@@ -26,7 +27,8 @@ export function machineCheck(assembly: Assembly): () => Promise<void> {
     if (ofDriver.length > 0) reload.request();
     if (ofMemory.length > 0) {
       const observed = machineOf(env.question.machine, env.root, node.nodeObject, env.root.captured);
-      current.inputs = { ...current.inputs, node: { ...node, machine: { ...node.machine, ...observed } } };
+      const machine = withKubeletsCapacity({ ...node.machine, ...observed }, node);
+      current.inputs = { ...current.inputs, node: { ...node, machine } };
       memoryQos.use(memoryQosRules(current.inputs, env));
       agent.use(activeConfiguration(current.inputs, env, access, memoryQos));
     }
@@ -46,12 +48,13 @@ function memoryChanges(machine: Machine, { root }: AgentEnvironment): readonly M
   });
 }
 
-/** An agent that starts before the kubelet finds no kubepods to tell the driver by. */
+/** An agent that starts before the kubelet finds no kubepods to tell the driver by, or only that of the former one. */
 function driverChanges(
   { layout, kubelet }: AgentInputs['node'],
   { question, root }: AgentEnvironment,
 ): readonly MachineChange[] {
-  if (root.cgroups.inodeOf(layout.kubepods) !== undefined) return [];
+  const other = cgroupLayout(layout.driver === 'systemd' ? 'cgroupfs' : 'systemd', kubelet.cgroupRoot);
+  if (root.cgroups.inodeOf(other.kubepods) === undefined) return [];
   const { driver, found } = driverOf(question.machine, root, kubelet);
   return driver === layout.driver || driver !== found
     ? []

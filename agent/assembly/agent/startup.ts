@@ -64,6 +64,7 @@ function startWarnings(
     : [];
   const { readings } = reader.signals(clock.nowMs());
   const capacityOf = (signal: Signal): bigint | undefined =>
+    (settings.eviction.availability === 'honest' ? readings.get(signal)?.limitBytes : undefined) ??
     readings.get(signal)?.capacity ??
     (signal === 'memory.available' ? machine.memoryCapacityBytes : undefined);
   return [

@@ -1,4 +1,5 @@
-import { cgroupLayout, detectDriver } from '../../../cgroup/tree/layout.ts';
+import { detectDriver } from '../../../cgroup/tree/driver.ts';
+import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
 import type { NodeFacts } from '../../../config/eviction/derived.ts';
 import { type Finding } from '../../../config/finding.ts';

@@ -96,7 +96,8 @@ function replayer(files: ConfigurationFiles, { compare, compat }: ReplayQuestion
   if (hasRelief && compat === 'nodeqos') io.warn(NO_RELIEF);
   const replay = new Replay(policy, nodeqos.forecast);
   return (observation, onDecided) => {
-    if (derivesThresholds(nodeqos)) replay.use(policyAt(observation));
+    const hasLimit = observation.readings.get('memory.available')?.limitBytes !== undefined;
+    if (derivesThresholds(nodeqos) || hasLimit) replay.use(policyAt(observation));
     const tick = replay.tick(observation, onDecided);
     const memory = policy.accounting && observation.readings.get('memory.available');
     if (memory !== undefined && memory.honestBytes === undefined) io.warn(NO_HONEST_NUMBERS);

@@ -62,6 +62,7 @@ export async function readNodeStatus(
     hugepagesBytes: node.machine.hugepagesBytes,
     gapEvidence: node.root && {
       meminfo: readMeminfo(node.root.files),
+      isNested: node.machine.nesting?.hasOwnMeminfo === false,
       isFromSummary: node.summary !== undefined,
     },
   };
@@ -79,7 +80,7 @@ export async function readStatusWithHost(
 function nodeMemoryPressure(node: LoadedNode): NodeMemoryPressure {
   const { root, machine } = node;
   return {
-    ...(root === undefined ? {} : { psi: readMemoryPressure(root.files) ?? null }),
+    ...(root === undefined ? {} : { psi: readMemoryPressure(root, machine) ?? null }),
     ...(machine.memAvailableBytes === undefined ? {} : { memAvailableBytes: machine.memAvailableBytes }),
   };
 }

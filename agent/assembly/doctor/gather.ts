@@ -9,7 +9,7 @@ import { polkitSupport, serviceUser, systemdVersion } from '../../act/systemd/un
 import type { DoctorFacts, SystemdFacts } from '../../decide/doctor/facts.ts';
 import { nodeNameOf } from '../../decide/node/node-name.ts';
 import { withPodsFromApi } from '../../inputs/configuration.ts';
-import { driverOf, machineOf, nodeObjectOf } from '../../inputs/machine.ts';
+import { driverOf, machineOf, nodeObjectOf, withKubeletsCapacity } from '../../inputs/machine.ts';
 import { type OnNodeQuestion } from '../../inputs/question.ts';
 import { loadRoot } from '../../inputs/root.ts';
 import type { Io } from '../../io.ts';
@@ -43,9 +43,13 @@ export async function gatherFacts(question: OnNodeQuestion, env: Io['env']): Pro
   const read = readConfigurations(question.files, root, node);
   const configuration = { ...read, nodeqos: withPodsFromApi(read.nodeqos, root, env) };
   const { kubelet } = configuration;
-  const machine = machineOf(question.machine, root, node, captured);
-  const { driver, found } = driverOf(question.machine, root, kubelet);
+  const { driver, found, misplaced } = driverOf(question.machine, root, kubelet);
   const layout = cgroupLayout(driver, kubelet.cgroupRoot);
+  const machine = withKubeletsCapacity(machineOf(question.machine, root, node, captured), {
+    root,
+    layout,
+    kubelet,
+  });
   const native = await loadNative();
   const user = readOwnUser(diskTree('/'));
   const context: DoctorContext = {
@@ -82,6 +86,7 @@ export async function gatherFacts(question: OnNodeQuestion, env: Io['env']): Pro
         configured: kubelet.cgroupDriver,
         isStated: kubelet.cgroupDriverStated,
         used: driver,
+        misplaced,
       },
       ...(await busOf(root)),
     },

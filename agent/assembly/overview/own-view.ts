@@ -32,7 +32,7 @@ export function ownInputs(node: LoadedNode, context: LoadContext): OverviewInput
   return {
     ...tick,
     wallMs: systemClock.wallMs(),
-    psi: node.root && readMemoryPressure(node.root.files),
+    psi: node.root && readMemoryPressure(node.root, node.machine),
     warnings: [...ofSource, ...ofList, ...ofSignals, ...ofUsage, ...node.warnings].map(
       ({ message }) => message,
     ),

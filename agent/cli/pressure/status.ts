@@ -11,7 +11,7 @@ import { EXIT } from '../../exit.ts';
 import { reportWarnings } from '../../io.ts';
 import type { AgentView } from '../../model/agent-view.ts';
 import type { HostFacts } from '../../model/host.ts';
-import { humanBytes, humanDuration } from '../../text/human.ts';
+import { counted, humanBytes, humanDuration } from '../../text/human.ts';
 import { assumptionLines, verdictSentence } from '../../text/verdict.ts';
 import { visible } from '../../text/visible.ts';
 import { defineCommand } from '../console/command.ts';
@@ -156,8 +156,8 @@ function memoryNotes(view: StatusView): readonly string[] {
     );
     const gap = memoryGapNote(memory, kernels, view.gapEvidence);
     if (gap !== undefined && memory.isHonest !== true) notes.push(gap);
-    notes.push(...honestNotes(memory));
   }
+  if (memory !== undefined) notes.push(...honestNotes(memory, view.gapEvidence?.isNested === true));
   const hugepages = view.hugepagesBytes ?? 0n;
   if (hugepages > 0n) {
     notes.push(
@@ -167,12 +167,17 @@ function memoryNotes(view: StatusView): readonly string[] {
   return notes;
 }
 
-function honestNotes({ honestBytes, arcBytes, swappableBytes, isHonest }: SignalEntry): readonly string[] {
+function honestNotes(memory: SignalEntry, isNested: boolean): readonly string[] {
+  const { honestBytes, limitBytes, arcBytes, swappableBytes, isHonest } = memory;
   if (honestBytes === undefined) return [];
   const use = isHonest === true ? '; thresholds use this' : '';
   const arc = arcBytes === undefined ? '' : ` plus ${humanBytes(arcBytes)} of ZFS cache,`;
+  const room = limitBytes === undefined ? 'capacity' : `limit of ${humanBytes(limitBytes)}`;
+  const what = isNested
+    ? `the node is a container: what is left of its ${room}, or on its host if that is less`
+    : `MemAvailable${arc} less protected page cache`;
   return [
-    `Honest availability: ${humanBytes(honestBytes)} (MemAvailable${arc} less protected page cache)${use}`,
+    `Honest availability: ${humanBytes(honestBytes)} (${what})${use}`,
     ...(swappableBytes === undefined ? [] : [`Swap: pods could swap out ${humanBytes(swappableBytes)} more`]),
   ];
 }
@@ -221,10 +226,10 @@ function hostLine(host: HostFacts | undefined): readonly string[] {
     host.operatingSystem,
     host.kernel === undefined ? undefined : `kernel ${host.kernel}`,
     host.architecture,
-    host.cpuCount === undefined ? undefined : `${host.cpuCount} CPUs`,
+    host.cpuCount === undefined ? undefined : counted(BigInt(host.cpuCount), 'CPU', 'CPUs'),
     host.virtualisation === undefined || host.virtualisation === 'none'
       ? undefined
-      : `on ${host.virtualisation}`,
+      : `on ${host.virtualisation === 'unknown' ? 'a virtual machine' : host.virtualisation}`,
   ].filter((fact) => fact !== undefined && fact !== '');
   return facts.length === 0 ? [] : [`Host: ${visible(facts.join(', '))}`];
 }

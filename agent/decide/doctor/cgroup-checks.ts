@@ -1,3 +1,4 @@
+import { controllerRemedy } from '../node/controller-remedy.ts';
 import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
 import type { CgroupFacts, CgroupFile, CgroupLevel, DoctorFacts, Hierarchy } from './facts.ts';
 import { isAtLeast, type KernelVersion, kernelVersion } from './kernel-checks.ts';
@@ -12,9 +13,9 @@ const DELEGATION: Subject = { id: 'nsdelegate', group, title: 'nsdelegate' };
 const UNIFIED_REMEDY = 'boot with systemd.unified_cgroup_hierarchy=1';
 
 /** Checks the node's cgroup v2 mount, controllers and interface files. */
-export function cgroupChecks({ cgroup, kernel }: DoctorFacts): readonly DoctorCheck[] {
+export function cgroupChecks({ cgroup, kernel, own }: DoctorFacts): readonly DoctorCheck[] {
   return [
-    mountCheck(cgroup),
+    mountCheck(cgroup, own.settings.mode === 'dry-run'),
     controllerCheck(cgroup),
     subtreeControlCheck(cgroup),
     recursiveCheck(cgroup),
@@ -28,7 +29,7 @@ const ON_V1: Readonly<Record<'hybrid' | 'v1', string>> = {
   v1: 'a cgroup v1 host: the memory controller is on the v1 hierarchy, and no cgroup2 is mounted',
 };
 
-function mountCheck(cgroup: CgroupFacts): DoctorCheck {
+function mountCheck(cgroup: CgroupFacts, isDryRun: boolean): DoctorCheck {
   const { hierarchy, fault, mountPoint, options, rootRead } = cgroup;
   const consequence =
     'memory.high, memory.min and memory.low are files of cgroup v2: nothing can be planned or written';
@@ -46,7 +47,11 @@ function mountCheck(cgroup: CgroupFacts): DoctorCheck {
       remedy: `mount cgroup2 at /sys/fs/cgroup (${UNIFIED_REMEDY}), or name the mount with --cgroup-root`,
     });
   }
-  return options?.includes('ro') === true
+  const isReadOnly = options?.includes('ro') === true;
+  // A pod in dry-run is given the node's mount this way on purpose.
+  if (isReadOnly && isDryRun && mountPoint !== '/sys/fs/cgroup')
+    return ok(MOUNT, `${mountPoint} is a read-only cgroup2 mount, which is enough for dry-run`);
+  return isReadOnly
     ? problem(MOUNT, 'warning', `${mountPoint} is mounted read-only`, {
         consequence: 'no limit can be written and no pod can be evicted through it from here',
         remedy:
@@ -65,7 +70,7 @@ function isOnV1(hierarchy: Hierarchy | undefined): hierarchy is 'hybrid' | 'v1' 
   return hierarchy === 'hybrid' || hierarchy === 'v1';
 }
 
-function controllerCheck({ hierarchy, levels }: CgroupFacts): DoctorCheck {
+function controllerCheck({ hierarchy, levels, isNested }: CgroupFacts): DoctorCheck {
   const consequence = 'without it no cgroup has a memory file';
   if (isOnV1(hierarchy)) {
     return problem(CONTROLLER, 'missing', 'on the v1 hierarchy', { consequence, remedy: UNIFIED_REMEDY });
@@ -83,7 +88,7 @@ function controllerCheck({ hierarchy, levels }: CgroupFacts): DoctorCheck {
     ? ok(CONTROLLER, `available; the root has ${all}`)
     : problem(CONTROLLER, 'missing', `not among those of the root: ${all === '' ? 'it has none' : all}`, {
         consequence,
-        remedy: 'boot without cgroup_disable=memory, or with cgroup_enable=memory',
+        remedy: controllerRemedy(isNested === true),
       });
 }
 

@@ -2,7 +2,9 @@ import type { Shortfall } from '../../../cgroup/memory-qos/ancestors.ts';
 import type { CgroupDriver } from '../../../config/kubelet/settings.ts';
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
 import type { Signal } from '../../../config/signal.ts';
+import type { Nesting } from '../../model/node.ts';
 import type { MemoryHeadroom } from '../eviction/thresholds/memory-headroom.ts';
+import type { Misplaced } from '../node/misplaced-pods.ts';
 import type { StrayProcesses } from '../pods/stray-processes.ts';
 import type { Confinement } from './confinement.ts';
 
@@ -28,6 +30,8 @@ interface RootFacts {
 export interface KernelFacts {
   readonly release?: string;
   readonly memoryCapacityBytes?: bigint;
+  /** Absent unless the node is itself a container. */
+  readonly nesting?: Nesting;
   readonly pageSizeBytes?: number;
   /** SwapTotal of /proc/meminfo. */
   readonly swapTotalBytes?: bigint;
@@ -48,6 +52,8 @@ export interface CgroupFacts {
   readonly fault?: string;
   /** The result of reading the root's cgroup.controllers. */
   readonly rootRead: 'read' | 'missing' | { readonly code: string };
+  /** The root is the cgroup of a container. */
+  readonly isNested?: boolean;
   /** The root cgroup, the ancestors of kubepods, kubepods and its QoS tiers, in tree order. */
   readonly levels: readonly CgroupLevel[];
   /** The pods' cgroup, relative to the mount. */
@@ -105,6 +111,7 @@ export interface SystemdFacts {
     readonly isStated: boolean;
     /** The driver nodeqos uses. */
     readonly used: CgroupDriver;
+    readonly misplaced?: Misplaced;
   };
   /** Whether systemd answers on the system bus. Absent: not asked. */
   readonly bus?: { readonly version: string } | { readonly error: string };

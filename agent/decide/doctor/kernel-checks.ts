@@ -1,6 +1,7 @@
 import { humanBytes } from '../../text/human.ts';
+import { EXPOSED, isExposed } from '../node/exposed-node.ts';
 import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
-import type { DoctorFacts, KernelFacts } from './facts.ts';
+import type { DoctorFacts, KernelFacts, NodeqosFacts } from './facts.ts';
 
 /** Major and minor number of a kernel. */
 export type KernelVersion = readonly [major: number, minor: number];
@@ -8,6 +9,7 @@ export type KernelVersion = readonly [major: number, minor: number];
 const group = 'kernel' as const;
 const RELEASE: Subject = { id: 'kernel-release', group, title: 'Kernel' };
 const MEMORY: Subject = { id: 'memory-capacity', group, title: 'Memory' };
+const CONTAINER: Subject = { id: 'node-container', group, title: 'Node in a container' };
 const PAGE_SIZE: Subject = { id: 'page-size', group, title: 'Page size' };
 const SWAP: Subject = { id: 'swap', group, title: 'Swap' };
 const PIDFD: Subject = { id: 'pidfd', group, title: 'pidfd' };
@@ -27,6 +29,7 @@ export function kernelChecks({ kernel, own, root }: DoctorFacts): readonly Docto
   return [
     releaseCheck(kernel),
     memoryCheck(kernel),
+    ...containerChecks(kernel, own),
     pageSizeCheck(kernel),
     swapCheck(kernel),
     pidfdCheck(kernel, own.nativeError !== undefined, root.kind === 'host'),
@@ -70,6 +73,33 @@ function memoryCheck({ memoryCapacityBytes }: KernelFacts): DoctorCheck {
         remedy: 'give --memory-capacity Q or --node FILE, or make /proc/meminfo readable',
       })
     : ok(MEMORY, humanBytes(memoryCapacityBytes));
+}
+
+/** Most nodes are no containers, and have nothing to check. */
+function containerChecks(
+  { nesting, memoryCapacityBytes = 0n }: KernelFacts,
+  own: NodeqosFacts,
+): readonly DoctorCheck[] {
+  if (nesting === undefined) return [];
+  if (own.policy.protects && isExposed(nesting))
+    return [problem(CONTAINER, 'warning', EXPOSED.found, EXPOSED)];
+  const { limitBytes } = nesting;
+  if (limitBytes === undefined) return [ok(CONTAINER, 'it shows no memory limit')];
+  const found = `it has a memory limit of ${humanBytes(limitBytes)}`;
+  // The tolerance is that of a kubelet which reads the limit as its MemTotal.
+  if (own.settings.eviction.availability === 'honest' || limitBytes * 103n >= memoryCapacityBytes * 100n)
+    return [ok(CONTAINER, found)];
+  return [
+    problem(
+      CONTAINER,
+      'warning',
+      `${found}, and the kubelet counts with ${humanBytes(memoryCapacityBytes)}`,
+      {
+        consequence: "the kernel's OOM killer can come before a threshold of memory.available",
+        remedy: 'set profile: protect, or eviction.availability: honest, which count under the limit',
+      },
+    ),
+  ];
 }
 
 function pageSizeCheck({ pageSizeBytes }: KernelFacts): DoctorCheck {

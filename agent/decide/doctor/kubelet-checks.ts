@@ -1,5 +1,6 @@
 import { configurationCheck, type DoctorCheck, notObservable, ok, problem, type Subject } from './check.ts';
 import type { DoctorFacts, KubeletFacts } from './facts.ts';
+import { kubeletRewrites } from './writer-checks.ts';
 
 const group = 'kubelet' as const;
 const ALIVE: Subject = { id: 'kubelet', group, title: 'Kubelet' };
@@ -37,8 +38,11 @@ function aliveCheck({ alive }: KubeletFacts, isHost: boolean): DoctorCheck {
   return ok(ALIVE, alive ?? 'not running');
 }
 
-function versionCheck({ version, alive }: KubeletFacts): DoctorCheck {
+function versionCheck(kubelet: KubeletFacts): DoctorCheck {
+  const { version, alive, gate } = kubelet;
   if (version === undefined && alive === null) return ok(VERSION, 'no kubelet is running');
+  if (version === undefined && (gate === false || !kubeletRewrites(kubelet)))
+    return ok(VERSION, 'not reported; with this configuration no release keeps rewriting the limits');
   return version === undefined
     ? problem(VERSION, 'not-known', 'no Node object reports it', {
         consequence:

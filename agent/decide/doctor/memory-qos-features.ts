@@ -1,4 +1,5 @@
 import { unitNameOf } from '../../../cgroup/write/systemd-unit.ts';
+import { EXPOSED, isExposed } from '../node/exposed-node.ts';
 import { unprotectedAncestors } from './ancestor-checks.ts';
 import { type DoctorFeature, type Feature, no, partly, yes } from './check.ts';
 import { writeDenial } from './confinement.ts';
@@ -68,6 +69,8 @@ function writerFeature({ systemd, cgroup, own, root }: DoctorFacts): DoctorFeatu
   }
   if (bus !== undefined && 'version' in bus)
     return yes(WRITES, `through systemd ${bus.version}, as properties of its units`);
+  if (bus === undefined && writer === 'auto')
+    return yes(WRITES, 'to files; the agent restores what a daemon-reload of systemd resets');
   const why = bus?.error ?? 'systemd was not asked';
   return writer === 'systemd'
     ? no(WRITES, `${why}, and memoryQos.writer is systemd`)
@@ -105,6 +108,7 @@ function protectionFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFea
       `${open} above the pods has memory.min and memory.low 0, which disables protection below it`,
     );
   }
+  if (isExposed(facts.kernel.nesting)) return no(PROTECTION, `${EXPOSED.found}, so ${EXPOSED.consequence}`);
   const [short] = cgroup.shortfalls ?? [];
   if (short !== undefined)
     return partly(

@@ -1,5 +1,5 @@
 import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
-import type { DoctorFacts, SocketFacts } from './facts.ts';
+import type { DoctorFacts, NodeqosFacts, SocketFacts } from './facts.ts';
 
 const group = 'runtime' as const;
 const SOCKET: Subject = { id: 'runtime-socket', group, title: 'Container runtime' };
@@ -9,7 +9,7 @@ const NO_RUNTIME =
   'pods cannot come from the runtime (pods.source: cri:SOCKET), nor be evicted through it (eviction.evictor: cri)';
 
 /** Checks where the container runtime listens and whether this user may connect. No request is made. */
-export function runtimeChecks({ runtime }: DoctorFacts): readonly DoctorCheck[] {
+export function runtimeChecks({ runtime, own }: DoctorFacts): readonly DoctorCheck[] {
   const { sockets } = runtime;
   if (sockets === undefined) {
     const advice = { consequence: NO_RUNTIME, remedy: 'run the doctor on the node' };
@@ -18,7 +18,14 @@ export function runtimeChecks({ runtime }: DoctorFacts): readonly DoctorCheck[] 
     );
   }
   const chosen = chosenSocket(sockets);
+  if (chosen?.state !== 'open' && chosen?.from !== 'nodeqos.yaml' && !needsRuntime(own))
+    return [SOCKET, ACCESS].map((subject) => ok(subject, `not needed: pods come from ${own.podsSource}`));
   return [socketCheck(chosen, sockets), accessCheck(chosen)];
+}
+
+/** Pods of a cluster are listed and evicted through its servers. */
+function needsRuntime({ podsSource, settings }: NodeqosFacts): boolean {
+  return settings.eviction.evictor === 'cri' || !/^(?:api$|kubelet:)/.test(podsSource);
 }
 
 /** The configured socket, whatever its state, else the first one that exists. */

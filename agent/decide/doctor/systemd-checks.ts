@@ -1,4 +1,5 @@
 import { unitNameOf } from '../../../cgroup/write/systemd-unit.ts';
+import { misplacedText } from '../node/misplaced-pods.ts';
 import { strayText } from '../pods/stray-processes.ts';
 import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
 import type { DoctorFacts } from './facts.ts';
@@ -37,7 +38,11 @@ function driverCheck({ systemd, cgroup }: DoctorFacts): DoctorCheck {
     const { found: where, ...advice } = strayText(cgroup.stray);
     return problem(DRIVER, 'warning', where, advice);
   }
-  const { found, configured, isStated, used } = systemd.driver;
+  const { found, configured, isStated, used, misplaced } = systemd.driver;
+  if (misplaced !== undefined) {
+    const text = misplacedText(misplaced);
+    return problem(DRIVER, 'warning', text.found, text);
+  }
   if (found !== undefined && isStated && found !== configured) {
     return problem(
       DRIVER,
@@ -76,6 +81,10 @@ function busCheck({ systemd, own, cgroup, root }: DoctorFacts): DoctorCheck {
   if (unitNameOf(cgroup.kubepods) === undefined) {
     return ok(BUS, `not needed: ${cgroup.kubepods} is not a systemd unit`);
   }
+  if (writer === 'cgroupfs') return ok(BUS, 'not needed: memoryQos.writer is cgroupfs');
+  // systemd is asked only about the machine's own mount, which a pod does not have.
+  if (bus === undefined && writer === 'auto')
+    return ok(BUS, `not needed: limits are written to the files in ${cgroup.mountPoint}`);
   return problem(BUS, writer === 'systemd' ? 'missing' : 'warning', bus?.error ?? 'it was not asked', {
     consequence: withoutSystemd(writer),
     remedy: 'let nodeqos reach /run/dbus/system_bus_socket, or set memoryQos.writer: cgroupfs',

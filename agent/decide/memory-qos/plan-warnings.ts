@@ -5,6 +5,7 @@ import { type CgroupLayout, parsePodCgroup } from '../../../cgroup/tree/layout.t
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { rulesMinor } from '../../../config/kubelet/version.ts';
 import { protectsRequests, type Reservation } from '../../../config/policy.ts';
+import { exposedWarnings } from '../node/exposed-node.ts';
 import { isMemoryQosOn } from './likely-writer.ts';
 import { SAFE_REMEDY } from './oom-risk.ts';
 import type { PlanInputs } from './plan-inputs.ts';
@@ -24,6 +25,7 @@ export function planWarnings(
     ...safeWarning(inputs),
     ...swapWarning(inputs),
     ...treeWarnings(inputs),
+    ...(protectsRequests(inputs.policy) ? exposedWarnings(inputs.machine.nesting) : []),
     ...[unlistedPods(inputs)].filter((found) => found !== undefined),
     ...leakWarning(inputs, effective),
   ];

@@ -6,6 +6,8 @@ export interface GapEvidence {
   /** The numbers of /proc/meminfo, in bytes. */
   readonly meminfo: Pick<ReadonlyMap<string, bigint>, 'get'>;
   readonly isFromSummary: boolean;
+  /** The node is a container. */
+  readonly isNested?: boolean;
 }
 
 const KERNEL_MEMORY = ['SUnreclaim', 'KernelStack', 'PageTables', 'Percpu'];
@@ -31,9 +33,10 @@ export function memoryGapNote(
 function causeOf(
   gapBytes: bigint,
   capacityBytes: bigint,
-  { meminfo, isFromSummary }: GapEvidence,
+  { meminfo, isFromSummary, isNested }: GapEvidence,
 ): string | undefined {
   const covers = (bytes: bigint): boolean => bytes * 2n >= magnitude(gapBytes);
+  if (isNested === true) return "the first counts only the node's container, the second its whole host";
   if (isFromSummary)
     return "the first is from the kubelet's summary, the second from /proc/meminfo at another time";
   const totalBytes = meminfo.get('MemTotal') ?? capacityBytes;

@@ -9,7 +9,14 @@ import type {
   Hierarchy,
 } from '../../decide/doctor/facts.ts';
 import { present } from '../files/present.ts';
-import { cgroup2Fault, cgroup2MountAt, type Mount, memoryIsOnV1, parseMounts } from '../node/cgroup2.ts';
+import {
+  cgroup2Fault,
+  cgroup2MountAt,
+  isNestedRoot,
+  type Mount,
+  memoryIsOnV1,
+  parseMounts,
+} from '../node/cgroup2.ts';
 import { cgroupMountPoint } from '../node/machine.ts';
 import type { NodeRoot } from '../node/root.ts';
 import { findStrayProcesses } from '../pods/stray-processes.ts';
@@ -29,6 +36,7 @@ export function cgroupFacts(root: NodeRoot, layout: CgroupLayout, overrides: boo
     ...present('options', mount?.options),
     ...present('fault', cgroup2Fault(root)?.message),
     rootRead: rootRead.kind === 'failed' ? { code: rootRead.code } : rootRead.kind,
+    isNested: isNestedRoot(cgroups),
     levels: levelsOf(cgroups, layout),
     kubepods,
     files: rootRead.kind === 'read' ? filesOf(root, kubepods) : {},

@@ -26,6 +26,7 @@ export function kernelFacts(
   return {
     ...present('release', machine.kernelRelease),
     ...present('memoryCapacityBytes', machine.memoryCapacityBytes),
+    nesting: machine.nesting,
     ...present('pageSizeBytes', isKnown ? machine.pageSizeBytes : undefined),
     ...present('swapTotalBytes', readSwapTotal(root.files)),
     ...present('pidfd', root.kind === 'host' && isNative(native) ? tryPidfd(native) : undefined),

@@ -1,5 +1,6 @@
 import { statfsSync } from 'node:fs';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { controllerRemedy } from '../../decide/node/controller-remedy.ts';
 import { EXIT, Failure } from '../../exit.ts';
 
 /** CGROUP2_SUPER_MAGIC of linux/magic.h: "cgrp". */
@@ -49,8 +50,13 @@ function withoutMemory(root: Cgroup2Candidate, file: string, isThere: boolean): 
     );
   }
   return isThere
-    ? `${file} does not name the memory controller; boot without cgroup_disable=memory, or with cgroup_enable=memory`
+    ? `${file} does not name the memory controller; ${controllerRemedy(isNestedRoot(root.cgroups))}`
     : `${file} is not there, so this is not a cgroup v2 node; check the directory that you gave`;
+}
+
+/** Whatever its controllers, every cgroup but the kernel's own root has this file. */
+export function isNestedRoot(cgroups: FileTree): boolean {
+  return cgroups.readFile('cgroup.events').kind === 'read';
 }
 
 function isCgroup2(path: string | undefined): boolean {

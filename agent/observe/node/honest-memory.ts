@@ -11,6 +11,7 @@ import {
   type Surveyed,
   withMemoryDetails,
 } from '../../decide/eviction/signals/honest.ts';
+import { type HostSample, withHostSample } from '../../decide/eviction/signals/host-share.ts';
 import { type MemoryTrend, withSamples } from '../../decide/eviction/signals/memory-trend.ts';
 import type { MemoryTotals, Readings } from '../../model/node.ts';
 import type { NodeReader } from '../../ports.ts';
@@ -90,16 +91,19 @@ export function withHonestMemory(
   let previous: { readonly totals: MemoryTotals; readonly atMs: number } | undefined;
   let displacedBytes = 0;
   let trend: MemoryTrend = new Map();
+  let ofHost: readonly HostSample[] = [];
   return {
     ...reader,
     signals: (nowMs) => {
       const signals = reader.signals(nowMs);
       trend = withSamples(trend, signals.readings, nowMs);
+      const host = signals.nested?.host;
+      if (host !== undefined) ofHost = withHostSample(ofHost, { ...host, atMs: nowMs });
       if (previous !== undefined)
         displacedBytes += displacedBytesIn(nowMs - previous.atMs, previous.totals, signals);
       previous = { totals: signals, atMs: nowMs };
       const readingsBy = (survey: Survey): Readings =>
-        countedReadings(withMemoryDetails(signals.readings, signals, survey), accounting);
+        countedReadings(withMemoryDetails(signals.readings, signals, survey, ofHost), accounting);
       let swapOf: Survey | undefined;
       if (last !== undefined && whole !== undefined) {
         const [then, readings, ageMs] = [last.readings, readingsBy(last.survey), nowMs - last.atMs];

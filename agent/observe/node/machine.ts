@@ -2,9 +2,10 @@ import { readFileSync } from 'node:fs';
 import { endianness } from 'node:os';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
-import type { HugepageReservation } from '../../model/node.ts';
+import type { HugepageReservation, Nesting } from '../../model/node.ts';
 import { present } from '../files/present.ts';
 import { cgroup2MountAt, type Mount, parseMounts } from './cgroup2.ts';
+import { observeNesting } from './nested-root.ts';
 import { ownNamespaceRoot } from './own-cgroup.ts';
 import type { NodeRoot } from './root.ts';
 
@@ -32,6 +33,8 @@ export interface Machine {
   readonly memoryLocalEvents?: true;
   /** The cgroup whose limits nodeqos may not write, since it is the root of its own cgroup namespace. */
   readonly ownNamespaceRoot?: string;
+  /** Absent unless the node is itself a container. */
+  readonly nesting?: Nesting;
   readonly bootId?: string;
 }
 
@@ -50,7 +53,9 @@ export const DEFAULT_PAGE_SIZE_BYTES = 4096;
 export function observeMachine(root: NodeRoot): MachineObservation {
   const meminfo = readMeminfo(root.files);
   const pageSize = observePageSize(root);
-  const mount = observeMount(root);
+  const mounts = readMounts(root);
+  // A mount of another namespace may carry other options, so a root without the file tells nothing.
+  const mount = cgroup2MountAt(mounts, cgroupMountPoint(root));
   return {
     ...present('memoryCapacityBytes', meminfo.get('MemTotal')),
     ...present('memAvailableBytes', meminfo.get('MemAvailable')),
@@ -60,6 +65,7 @@ export function observeMachine(root: NodeRoot): MachineObservation {
     ...present('memoryRecursiveProt', mount?.options.includes('memory_recursiveprot')),
     ...(mount?.options.includes('memory_localevents') === true && { memoryLocalEvents: true }),
     ...present('ownNamespaceRoot', observeOwnNamespaceRoot(root, mount)),
+    ...present('nesting', observeNesting(root.cgroups, mounts)),
     ...present('bootId', readBootId(root.files)),
     ...pageSize,
   };
@@ -137,10 +143,9 @@ function readWord(files: FileTree, path: string): string | undefined {
   return word === '' ? undefined : word;
 }
 
-/** A mount of another namespace may carry other options, so a root without the file tells nothing. */
-function observeMount(root: NodeRoot): Mount | undefined {
+function readMounts(root: NodeRoot): readonly Mount[] {
   const read = root.files.readFile('proc/mounts');
-  return read.kind === 'read' ? cgroup2MountAt(parseMounts(read.text), cgroupMountPoint(root)) : undefined;
+  return read.kind === 'read' ? parseMounts(read.text) : [];
 }
 
 function observeOwnNamespaceRoot(root: NodeRoot, mount: Mount | undefined): string | undefined {

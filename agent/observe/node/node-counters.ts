@@ -3,11 +3,14 @@ import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { parseLimit } from '../../../cgroup/tree/memory-files.ts';
 import { parseCounter, parsePressure } from '../../../cgroup/tree/parse.ts';
 import type { Warning } from '../../../cgroup/warning.ts';
+import { greatest, least } from '../../../config/numbers/bytes.ts';
+import { withArc } from '../../decide/eviction/signals/honest.ts';
 import type { KubepodsMemory, NodeCounters } from '../../decide/eviction/signals/signals.ts';
 import type { MemoryTotals, NodeFilesystems, Pressure } from '../../model/node.ts';
 import { CgroupReader } from './cgroup-reader.ts';
 import { filesystemsOf } from './disk.ts';
 import { hugepageReservation, type Machine, memoryCapacityOf, readMeminfo } from './machine.ts';
+import { rootLimitBytes, swapFreeWithin } from './nested-root.ts';
 import type { NodeRoot } from './root.ts';
 import { readArcBytes } from './zfs-arc.ts';
 
@@ -22,7 +25,7 @@ export function readNodeCounters(root: NodeRoot, layout: CgroupLayout, machine: 
   const reader = new CgroupReader(root.cgroups);
   const stat = reader.memoryStat(
     '',
-    { needed: ['anon', 'file', 'inactive_file'], wanted: ['active_file', 'pgsteal'] },
+    { needed: ['anon', 'file', 'inactive_file'], wanted: ['active_file', 'pgsteal', 'slab_reclaimable'] },
     null,
     'memory.available is not observed',
   );
@@ -44,7 +47,57 @@ export function readNodeCounters(root: NodeRoot, layout: CgroupLayout, machine: 
     ...readProc(root.files),
     filesystems: filesystemsOf(root),
   };
-  return { counters, warnings: reader.warnings };
+  if (machine.nesting === undefined) return { counters, warnings: reader.warnings };
+  const hostBytes = machine.nesting.hasOwnMeminfo ? undefined : meminfo.get('MemTotal');
+  const ofContainer = readContainer(root.cgroups, reader, { counters, stat, hostBytes });
+  return { counters: { ...counters, ...ofContainer }, warnings: reader.warnings };
+}
+
+type CacheStat = { readonly [Key in 'inactive_file' | 'active_file' | 'slab_reclaimable']?: bigint };
+
+interface ReadSoFar {
+  readonly counters: CountersRead['counters'];
+  readonly stat: CacheStat;
+  /** The host's memory, if /proc/meminfo describes the host. */
+  readonly hostBytes: bigint | undefined;
+}
+
+/** What a node that is a container has in its root cgroup, in place of the host's numbers in /proc. */
+function readContainer(
+  cgroups: FileTree,
+  reader: CgroupReader,
+  { counters, stat, hostBytes }: ReadSoFar,
+): Partial<CountersRead['counters']> {
+  const { memTotalBytes: capacityBytes, swapFreeBytes } = counters;
+  const currentBytes = reader.counter('', 'memory.current', null, 'memory.available is not observed');
+  const ownBytes = takenBytes(currentBytes, stat);
+  if (ownBytes === undefined || capacityBytes === undefined) return { root: undefined };
+  const sizeBytes = least(capacityBytes, rootLimitBytes(cgroups) ?? capacityBytes);
+  const hostFreeBytes = withArc(counters.memAvailableBytes, counters);
+  return {
+    root: { ...counters.root, currentBytes },
+    nested: {
+      limitBytes: sizeBytes < capacityBytes ? sizeBytes : undefined,
+      freeableBytes: greatest(sizeBytes - ownBytes, 0n),
+      host:
+        hostBytes === undefined || hostFreeBytes === undefined
+          ? undefined
+          : { ownBytes, othersBytes: hostBytes - hostFreeBytes - ownBytes },
+    },
+    unreclaimableBytes: ownBytes,
+    swapFreeBytes: swapFreeBytes === undefined ? undefined : swapFreeWithin(cgroups, swapFreeBytes),
+    memoryPressure: pressureIn(cgroups, 'memory.pressure') ?? counters.memoryPressure,
+  };
+}
+
+/** What reclaim cannot free of a cgroup. Part of the reclaimable slab is in use; MemAvailable discounts up to half of it too. */
+function takenBytes(
+  currentBytes: bigint | undefined,
+  { inactive_file: inactive, active_file: active = 0n, slab_reclaimable: slab = 0n }: CacheStat,
+): bigint | undefined {
+  return currentBytes === undefined || inactive === undefined
+    ? undefined
+    : currentBytes - inactive - active - slab / 2n;
 }
 
 function readKubepods(
@@ -69,12 +122,11 @@ function readKubepods(
   const currentBytes = reader.counter(cgroup, 'memory.current', null, consequence);
   const keys = { needed: ['inactive_file'], wanted: ['active_file', 'slab_reclaimable'] } as const;
   const stat = reader.memoryStat(cgroup, keys, null, consequence);
-  const { inactive_file: inactive, active_file: active, slab_reclaimable: slab = 0n } = stat;
-  const kubepods = { max, currentBytes, inactiveFileBytes: inactive };
-  if (typeof max !== 'bigint' || currentBytes === undefined || inactive === undefined || active === undefined)
+  const kubepods = { max, currentBytes, inactiveFileBytes: stat.inactive_file };
+  const usedBytes = takenBytes(currentBytes, stat);
+  if (typeof max !== 'bigint' || usedBytes === undefined || stat.active_file === undefined)
     return { kubepods };
-  // Part of the reclaimable slab is in use; MemAvailable discounts up to half of it too.
-  return { kubepods, podsFreeableBytes: max - currentBytes + inactive + active + slab / 2n };
+  return { kubepods, podsFreeableBytes: max - usedBytes };
 }
 
 /** What leaks and fork bombs fill, besides AnonPages. */
@@ -118,7 +170,7 @@ export function readProc(files: FileTree): ProcNumbers {
     pidMax: counterOf(files, 'proc/sys/kernel/pid_max'),
     threadsMax: counterOf(files, 'proc/sys/kernel/threads-max'),
     tasks: loadavg === undefined ? undefined : parseTasks(loadavg),
-    memoryPressure: readMemoryPressure(files),
+    memoryPressure: pressureIn(files, MACHINE_PRESSURE),
   };
 }
 
@@ -131,12 +183,16 @@ export function parseTasks(loadavg: string): bigint | undefined {
   return total === undefined ? undefined : BigInt(total);
 }
 
-/**
- * Pressure of the whole machine. A file that is missing, and one that opens and then answers EOPNOTSUPP (psi=0), both mean
- * that there is none: absent, never 0.
- */
-export function readMemoryPressure(files: FileTree): Pressure | undefined {
-  const text = textOf(files, 'proc/pressure/memory');
+const MACHINE_PRESSURE = 'proc/pressure/memory';
+
+/** Pressure of the whole node, which for a container is not that of the machine. */
+export function readMemoryPressure({ files, cgroups }: NodeRoot, { nesting }: Machine): Pressure | undefined {
+  return (nesting && pressureIn(cgroups, 'memory.pressure')) ?? pressureIn(files, MACHINE_PRESSURE);
+}
+
+/** A file that is missing, and one that opens and then answers EOPNOTSUPP (psi=0), both mean that there is none: absent, never 0. */
+function pressureIn(files: FileTree, path: string): Pressure | undefined {
+  const text = textOf(files, path);
   const { some, full } = (text === undefined ? undefined : parsePressure(text)) ?? {};
   if (some === undefined) return undefined;
   return full === undefined ? { some } : { some, full };

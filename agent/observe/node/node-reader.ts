@@ -65,6 +65,7 @@ function readSignals(
     arcBytes: counters.arcBytes,
     activeFileBytes: counters.activeFileBytes,
     podsFreeableBytes,
+    nested: counters.nested,
     swapFreeBytes,
     cacheTurnoverBytes,
     unreclaimableBytes,

@@ -12,6 +12,7 @@ import type { HiddenMemory } from '../../decide/eviction/thresholds/memory-headr
 import type { NodeReader } from '../../ports.ts';
 import { present } from '../files/present.ts';
 import { readMeminfo } from './machine.ts';
+import { observeNesting } from './nested-root.ts';
 import { ownNamespaceRoot } from './own-cgroup.ts';
 import type { NodeRoot } from './root.ts';
 
@@ -88,10 +89,13 @@ export function readHiddenMemory(root: NodeRoot): HiddenMemory | undefined {
     (sum, key) => sum + (meminfo.get(key) ?? 0n),
     (reserveKib ?? 0n) * 1024n,
   );
+  const ofMachine = meminfo.has('SUnreclaim') ? kernelBytes : undefined;
   const own = readOwnMemory(root.cgroups, agentCgroup(root));
+  // The memory.current of a container includes what the kernel holds for it, and /proc/meminfo has that of the whole host.
+  const ofNode = observeNesting(root.cgroups, []) === undefined ? ofMachine : 0n;
   return {
     capacityBytes,
-    ...present('kernelBytes', meminfo.has('SUnreclaim') ? kernelBytes : undefined),
+    ...present('kernelBytes', ofNode),
     ...present('ownProtectedBytes', own && protectedCacheBytes(own)),
   };
 }

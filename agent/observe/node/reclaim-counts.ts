@@ -16,8 +16,8 @@ export function withReclaimCounts(
   root: NodeRoot,
   { kubepods }: CgroupLayout,
 ): NodeReader {
-  const counters = new Map<Signal, () => bigint | undefined>([
-    ['memory.available', () => nodeReclaims(root.files)],
+  const counters = new Map<Signal, (isNested: boolean) => bigint | undefined>([
+    ['memory.available', (isNested) => nodeReclaims(root, isNested)],
     ['allocatableMemory.available', () => limitHits(root.cgroups, kubepods)],
   ]);
   return {
@@ -28,7 +28,7 @@ export function withReclaimCounts(
       for (const [signal, read] of counters) {
         const reading = readings.get(signal);
         if (reading?.stallUs === undefined) continue;
-        const reclaimCount = read();
+        const reclaimCount = read(signals.nested !== undefined);
         if (reclaimCount !== undefined) readings.set(signal, { ...reading, reclaimCount });
       }
       return { ...signals, readings };
@@ -36,7 +36,18 @@ export function withReclaimCounts(
   };
 }
 
-function nodeReclaims(files: FileTree): bigint | undefined {
+/** A node that is a container also runs short at its own limit. The kernel's root cgroup has no such events. */
+function nodeReclaims({ files, cgroups }: NodeRoot, isNested: boolean): bigint | undefined {
+  const ofMachine = machineReclaims(files);
+  const events = isNested ? cgroups.readFile('memory.events.local') : undefined;
+  if (events?.kind !== 'read') return ofMachine;
+  return ['max', 'high'].reduce(
+    (sum, key) => sum + (flatKeyedValue(events.text, key) ?? 0n),
+    ofMachine ?? 0n,
+  );
+}
+
+function machineReclaims(files: FileTree): bigint | undefined {
   const read = files.readFile('proc/vmstat');
   const counts = read.kind === 'read' ? [...read.text.matchAll(NODE_RECLAIM)] : [];
   return counts.length === 0 ? undefined : counts.reduce((sum, [, count = '0']) => sum + BigInt(count), 0n);

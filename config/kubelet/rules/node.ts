@@ -27,6 +27,7 @@ export function checkRules(configuration: PlainRecord): Faults {
     ],
     warnings: [
       ...unitWarnings(configuration),
+      ...rootWarnings(configuration),
       ...milliWarnings(configuration),
       ...graceWarnings(configuration),
     ],
@@ -53,6 +54,17 @@ function unitWarnings(configuration: PlainRecord): readonly Fault[] {
       `with the systemd driver the kubelet looks for ${unit}.slice, and cannot enforce the reservation without it; move ${unit} into a slice (Slice=) and name that`,
     );
   });
+}
+
+/** The systemd driver appends `.slice` to every part of cgroupRoot, also to one that has it. */
+function rootWarnings(configuration: PlainRecord): readonly Fault[] {
+  const root = textAt(configuration, 'cgroupRoot');
+  const bare = root.replace(/\.slice(?=\/|$)/g, '');
+  return faultIf(
+    configuration['cgroupDriver'] === 'systemd' && bare !== root,
+    'cgroupRoot',
+    `with the systemd driver the kubelet adds .slice itself, and does not start since it finds no such cgroup; write ${bare}`,
+  );
 }
 
 function milliWarnings(configuration: PlainRecord): readonly Fault[] {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { chooseDriver, detectDriver } from '../../../cgroup/tree/layout.ts';
+import { chooseDriver, detectDriver } from '../../../cgroup/tree/driver.ts';
 import { FakeTree } from '../../fakes/files/tree.ts';
 
 describe('detectDriver', () => {

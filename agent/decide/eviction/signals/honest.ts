@@ -1,7 +1,8 @@
 import { type ProtectedCache, within } from '../../../../cgroup/tree/reclaimable.ts';
 import { amountIn } from '../../../../config/numbers/percent.ts';
 import type { Signal, Threshold } from '../../../../config/signal.ts';
-import type { MemoryDetails, MemoryTotals, Readings } from '../../../model/node.ts';
+import type { HostUse, MemoryDetails, MemoryTotals, Readings } from '../../../model/node.ts';
+import { isOthersDoing } from './host-share.ts';
 import { type MemoryTrend, NOISE_BYTES, timeLeftMs, URGENT_MS } from './memory-trend.ts';
 import { usable } from './own-pages.ts';
 
@@ -21,22 +22,24 @@ export function withArc(
   return memAvailableBytes === undefined ? undefined : memAvailableBytes + arcBytes;
 }
 
-/** Adds honest availability, swap and stalls to the surveyed signals. */
-export function withMemoryDetails(readings: Readings, totals: MemoryTotals, survey: Survey): Readings {
+/** Adds honest availability, swap and stalls to the surveyed signals. `hostBefore` is the recent past of a nested node's host. */
+export function withMemoryDetails(
+  readings: Readings,
+  totals: MemoryTotals,
+  survey: Survey,
+  hostBefore: readonly HostUse[] = [],
+): Readings {
   const detailed = new Map(readings);
   for (const [signal, surveyed] of survey) {
     const reading = readings.get(signal);
     const isOfNode = signal === 'memory.available';
-    const freeable = isOfNode ? withArc(totals.memAvailableBytes, totals) : totals.podsFreeableBytes;
-    if (reading === undefined || freeable === undefined) continue;
-    const arc = isOfNode && totals.arcBytes !== undefined ? { arcBytes: totals.arcBytes } : {};
-    const details = detailsOf(freeable, totals, surveyed);
+    const details = isOfNode ? nodeDetails(totals, surveyed, hostBefore) : podsDetails(totals, surveyed);
+    if (reading === undefined || details === undefined) continue;
     // With a stated capacity, the node's two numbers differ for other reasons too.
     const gapBytes = details.honestBytes - reading.available;
     const activeCacheBytes = isOfNode ? within(gapBytes, totals.activeFileBytes ?? 0n) : gapBytes;
     detailed.set(signal, {
       ...reading,
-      ...arc,
       ...details,
       ...(activeCacheBytes > 0n ? { activeCacheBytes } : {}),
     });
@@ -44,11 +47,46 @@ export function withMemoryDetails(readings: Readings, totals: MemoryTotals, surv
   return detailed;
 }
 
+type Details = MemoryDetails & { readonly honestBytes: bigint };
+
+function podsDetails(totals: MemoryTotals, surveyed: Surveyed): Details | undefined {
+  const { podsFreeableBytes } = totals;
+  return podsFreeableBytes === undefined ? undefined : detailsOf(podsFreeableBytes, totals, surveyed);
+}
+
+/** A node that is a container has what is left under its limit, or what its host has left if that is less. */
+function nodeDetails(
+  totals: MemoryTotals,
+  surveyed: Surveyed,
+  hostBefore: readonly HostUse[],
+): Details | undefined {
+  const { nested, arcBytes } = totals;
+  const machineBytes = withArc(totals.memAvailableBytes, totals);
+  const arc = arcBytes === undefined ? {} : { arcBytes };
+  if (nested === undefined)
+    return machineBytes === undefined ? undefined : { ...arc, ...detailsOf(machineBytes, totals, surveyed) };
+  const limit = nested.limitBytes === undefined ? {} : { limitBytes: nested.limitBytes };
+  const alone = detailsOf(nested.freeableBytes, totals, surveyed);
+  if (nested.host === undefined || machineBytes === undefined) return { ...limit, ...alone };
+  const spareBytes = machineBytes - alone.honestBytes;
+  if (spareBytes >= 0n) {
+    const low = alone.lowProtectedBytes;
+    return { ...limit, ...alone, ...(low !== undefined && { lowProtectedBytes: within(low, spareBytes) }) };
+  }
+  return {
+    ...limit,
+    ...arc,
+    // Protection within the container does not hold against the host's reclaim.
+    ...detailsOf(machineBytes, totals, { ...surveyed, minBytes: 0n, lowBytes: 0n }),
+    ...(isOthersDoing(nested.host, hostBefore) && { honestAloneBytes: alone.honestBytes }),
+  };
+}
+
 function detailsOf(
   freeable: bigint,
   { swapFreeBytes, psi }: MemoryTotals,
   { minBytes, lowBytes, swap }: Surveyed,
-): MemoryDetails & { readonly honestBytes: bigint } {
+): Details {
   const obtainable = within(freeable - minBytes, freeable);
   const lowProtectedBytes = within(lowBytes, obtainable);
   const details = {

@@ -4,6 +4,7 @@ import type {
   FilesystemLayout,
   FilesystemStats,
   HugepageReservation,
+  NestedMemory,
   NodeFilesystems,
   Readings,
   SignalReading,
@@ -11,6 +12,8 @@ import type {
 
 /** The fields of the root cgroup's memory.stat that make up the node's usage. */
 interface RootMemory {
+  /** Only the root of a container has a memory.current, and the kubelet then takes that. */
+  readonly currentBytes?: bigint | undefined;
   readonly anonBytes?: bigint | undefined;
   readonly fileBytes?: bigint | undefined;
   readonly inactiveFileBytes?: bigint | undefined;
@@ -29,6 +32,7 @@ export interface NodeCounters {
   readonly memTotalBytes?: bigint | undefined;
   readonly hugepages?: HugepageReservation | undefined;
   readonly root?: RootMemory | undefined;
+  readonly nested?: NestedMemory | undefined;
   readonly kubepods?: KubepodsMemory | undefined;
   readonly pidMax?: bigint | undefined;
   readonly threadsMax?: bigint | undefined;
@@ -49,7 +53,7 @@ export function signalReadings(counters: NodeCounters): Readings {
   const add = (signal: Signal, reading: SignalReading | undefined): void => {
     if (reading !== undefined) readings.set(signal, reading);
   };
-  add('memory.available', nodeMemory(counters.memTotalBytes, counters.root));
+  add('memory.available', nodeMemory(counters));
   add('allocatableMemory.available', podsMemory(counters.kubepods));
   add('pid.available', processIds(counters));
   for (const name of ['nodefs', 'imagefs', 'containerfs'] as const) {
@@ -94,15 +98,18 @@ function sameInodes(a: PartialFilesystemStats, b: PartialFilesystemStats): boole
   return a.inodes === b.inodes && a.inodesFree === b.inodesFree;
 }
 
-function nodeMemory(capacity: bigint | undefined, root: RootMemory | undefined): SignalReading | undefined {
-  const { anonBytes, fileBytes, inactiveFileBytes } = root ?? {};
+/** The capacity is MemTotal even under a container's limit (cAdvisor: the raw handler's spec of the root). */
+function nodeMemory({ memTotalBytes: capacity, root, nested }: NodeCounters): SignalReading | undefined {
+  const { currentBytes, anonBytes, fileBytes, inactiveFileBytes } = root ?? {};
   if (capacity === undefined || anonBytes === undefined || fileBytes === undefined) return undefined;
   if (inactiveFileBytes === undefined) return undefined;
-  const workingSet = workingSetBytes(rootUsageBytes(anonBytes, fileBytes), inactiveFileBytes);
+  const workingSet = workingSetBytes(currentBytes ?? rootUsageBytes(anonBytes, fileBytes), inactiveFileBytes);
+  const usage = currentBytes === undefined ? 'anon + file' : 'memory.current';
   return {
     available: capacity - workingSet,
     capacity,
-    source: 'MemTotal - (anon + file - inactive_file) of the root cgroup',
+    ...(nested?.limitBytes !== undefined && { limitBytes: nested.limitBytes }),
+    source: `MemTotal - (${usage} - inactive_file) of the root cgroup`,
   };
 }
 

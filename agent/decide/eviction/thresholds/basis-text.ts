@@ -9,7 +9,7 @@ export function basisSentences(
 ): readonly string[] {
   return thresholds.toReversed().flatMap(({ signal, value, basis }) => {
     if (basis === undefined) return [];
-    const { capacityBytes, kubeletBytes, kernelBytes, marginBytes, restingBytes } = basis;
+    const { capacityBytes, limitBytes, kubeletBytes, kernelBytes, marginBytes, restingBytes } = basis;
     if (capacityBytes === undefined) {
       const range = `${MARGIN.percent}% of the memory, between ${humanBytes(MARGIN.leastBytes)} and ${humanBytes(MARGIN.mostBytes)}`;
       return signal === 'memory.available'
@@ -18,10 +18,11 @@ export function basisSentences(
     }
     const kubelet =
       kubeletBytes === 0n ? 'the kubelet has none' : `the kubelet's is ${humanBytes(kubeletBytes)}`;
+    const where = limitBytes === undefined ? '' : " under the limit of the node's container";
     const kernel =
-      kernelBytes === undefined
+      kernelBytes === undefined || kernelBytes === 0n
         ? ''
         : `, the kernel holds up to ${humanBytes(kernelBytes)} that it does not count`;
-    return `The threshold of ${signal} is ${humanBytes(amountIn(value, capacityBytes))}: ${kubelet}${kernel}, and the margin for ${humanBytes(capacityBytes)} of memory is ${humanBytes(marginBytes)}. Above ${humanBytes(restingBytes)}, only memory that is running out or a stall of the node evicts.`;
+    return `The threshold of ${signal} is ${humanBytes(amountIn(value, capacityBytes))}: ${kubelet}${where}${kernel}, and the margin for ${humanBytes(limitBytes ?? capacityBytes)} of memory is ${humanBytes(marginBytes)}. Above ${humanBytes(restingBytes)}, only memory that is running out or a stall of the node evicts.`;
   });
 }

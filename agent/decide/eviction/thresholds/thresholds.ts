@@ -40,11 +40,12 @@ export function thresholdDistance(value: Amount, reading: SignalAmounts): bigint
 
 /** The facts with the capacities of these readings, where they have any. */
 export function withCapacities(node: NodeFacts, readings: Readings): NodeFacts {
-  const capacityBytes = readings.get('memory.available')?.capacity;
+  const { capacity: capacityBytes, limitBytes } = readings.get('memory.available') ?? {};
   const podsLimitBytes = readings.get('allocatableMemory.available')?.capacity;
   return {
     ...node,
     ...(capacityBytes === undefined ? {} : { capacityBytes }),
+    ...(limitBytes === undefined ? {} : { limitBytes }),
     ...(podsLimitBytes === undefined ? {} : { podsLimitBytes }),
   };
 }

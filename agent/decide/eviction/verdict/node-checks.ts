@@ -49,6 +49,16 @@ export function pageCache({ signal, threshold, state, observation, policy }: Sho
   return isOnlyCache ? { kind: 'page-cache' } : undefined;
 }
 
+/** The node is a container, and others have taken the memory of its host. Pod after pod would go for them. */
+export function hostShort({ signal, threshold, observation }: Shortage): Hold | undefined {
+  const reading = observation.readings.get(signal);
+  if (threshold === undefined || reading?.honestAloneBytes === undefined) return undefined;
+  const alone = { ...reading, honestBytes: reading.honestAloneBytes };
+  return isMet(threshold, reading, true) && !isMet(threshold, alone, true)
+    ? { kind: 'host-short' }
+    : undefined;
+}
+
 export function stalePodList({ observation, policy: { maxPodListAgeMs } }: Context): Hold | undefined {
   const { podsAgeMs = 0, podsError: error } = observation;
   return podsAgeMs > maxPodListAgeMs

@@ -19,7 +19,7 @@ type NodeHold =
   | { readonly kind: 'stale-taints'; readonly maxAgeMs: number }
   | { readonly kind: 'stop-file'; readonly path: string }
   | { readonly kind: 'rate-limit'; readonly limit: 'perMinute' | 'perHour'; readonly count: number }
-  | { readonly kind: 'no-statistics' | 'page-cache' }
+  | { readonly kind: 'no-statistics' | 'page-cache' | 'host-short' }
   /** Each pod has a reason of its own. */
   | { readonly kind: 'all-spared'; readonly holds: readonly Hold[]; readonly unlistedPods: number };
 
@@ -103,6 +103,9 @@ const WORDINGS: { readonly [K in Hold['kind']]: (hold: HoldOf<K>) => Wording } =
   'no-statistics': () => ({ why: 'there are no pod statistics yet' }),
   'page-cache': () => ({
     why: 'only page cache keeps it below the threshold, and the kernel can reclaim that; eviction.availability: honest does not count it',
+  }),
+  'host-short': () => ({
+    why: 'this node is a container with room of its own, and it is others that have taken the memory of its host',
   }),
   'all-spared': (hold) => ({ why: allSpared(hold) }),
 

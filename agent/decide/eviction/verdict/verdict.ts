@@ -39,6 +39,8 @@ const CHECKS: readonly Check[] = [
   { shortage: ofNode.beingFreed },
   // only reclaimable page cache meets the threshold (unless that is the kubelet's, whose rule then stays),
   { shortage: ofNode.pageCache },
+  // the node is a container with room, on a host that others have filled,
+  { shortage: ofNode.hostShort },
   // the pod list or the node's taints are older than pods.maxAge,
   { node: ofNode.stalePodList, causes: NEW, kubelet: true },
   { node: ofNode.staleTaints, causes: ['taint'] },

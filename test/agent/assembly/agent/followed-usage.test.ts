@@ -227,6 +227,12 @@ describe('page cache', () => {
     expectBetween(node.root, 623, 650);
   });
 
+  it('that was read once gives way at the limit of a node that is a container', () => {
+    const node = loaded();
+    node.tree.write('memory.max', `${2000 * MIB}\n`);
+    expectBetween(node.taken(800).run(1).taken(1000).run(1).min('db'), 50, 75);
+  });
+
   it('does not give way to what the protected pods themselves take', () => {
     const node = loaded().taken(15_000).run(1).taken(15_200).use('db', { anon: 250 }).run(1);
     expect([node.root, node.min('db')]).toEqual([900, 900]);

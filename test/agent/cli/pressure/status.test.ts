@@ -196,6 +196,9 @@ describe('the table of a status', () => {
       'Host: Debian 13, kernel 6.12, x64, 4 CPUs, on kvm',
       '',
     ]);
+    expect(lines(status, { host: { cpuCount: 1, virtualisation: 'unknown' } })).toContain(
+      'Host: 1 CPU, on a virtual machine',
+    );
     expect(lines(status, { host: { virtualisation: 'none' } })).toHaveLength(3);
     const long = { ...averages, avg10: 12.34, avg60: 12.34, avg300: 12.34 };
     expect(lines({ ...status, psi: { some: long, full: long } }).slice(1, 3)).toEqual([

@@ -69,6 +69,12 @@ describe('cgroup v2', () => {
       'warning: /sys/fs/cgroup is mounted read-only | no limit can be written and no pod can be evicted through it from here | in a container, mount /sys/fs/cgroup of the host writable; on a host, mount -o remount,rw /sys/fs/cgroup',
     ],
     [
+      'the read-only mount of a pod in dry-run',
+      'cgroup-mount',
+      { cgroup: { options: ['ro'], mountPoint: '/host/sys/fs/cgroup' } },
+      'ok: /host/sys/fs/cgroup is a read-only cgroup2 mount, which is enough for dry-run',
+    ],
+    [
       'a mount of unknown options',
       'cgroup-mount',
       { cgroup: { options: undefined } },

@@ -67,6 +67,12 @@ describe('the kubelet', () => {
       'not-known: no Node object reports it | from 1.37 on a kubelet writes memory.min, memory.low and memory.high itself unless its gate is off | give --node FILE (kubectl get node NAME -o yaml)',
     ],
     [
+      'no version, as in a pod, and a configuration under which it does not matter',
+      'kubelet-version',
+      { kubelet: { version: undefined, alive: 'process 812 is a kubelet', reservesMemory: false } },
+      'ok: not reported; with this configuration no release keeps rewriting the limits',
+    ],
+    [
       'no version, and no kubelet',
       'kubelet-version',
       { kubelet: { version: undefined } },

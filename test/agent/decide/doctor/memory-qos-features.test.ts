@@ -83,7 +83,7 @@ describe('what of Memory QoS will work', () => {
       'writes without having asked systemd',
       'memory-qos-writes',
       { systemd: { bus: undefined } },
-      'partly: to files, which systemd resets at each daemon-reload: systemd was not asked',
+      'yes: to files; the agent restores what a daemon-reload of systemd resets',
     ],
     [
       'no writes through a systemd that does not answer',

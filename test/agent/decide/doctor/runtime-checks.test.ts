@@ -32,6 +32,12 @@ describe('the container runtime', () => {
       { runtime: { sockets: [{ ...CONTAINERD, state: 'missing' }] } },
       'missing: no socket at the default paths of containerd, CRI-O, cri-dockerd, k3s and microk8s | pods cannot come from the runtime (pods.source: cri:SOCKET), nor be evicted through it (eviction.evictor: cri) | start the runtime, or set runtime.endpoint in nodeqos.yaml; without a runtime nothing is lost',
     ],
+    ...['runtime-socket', 'runtime-access'].map((id): [string, string, FactsChange, string] => [
+      'none, in the pod of the chart',
+      id,
+      { runtime: { sockets: [{ ...STATED, state: 'missing' }] }, own: { podsSource: 'api' } },
+      'ok: not needed: pods come from api',
+    ]),
     [
       'what is no socket is none',
       'runtime-socket',

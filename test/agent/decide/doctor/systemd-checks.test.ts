@@ -45,10 +45,16 @@ describe('the driver and systemd', () => {
       'missing: systemd does not answer | memoryQos.writer is systemd, so no limit of a unit can be written | let nodeqos reach /run/dbus/system_bus_socket, or set memoryQos.writer: cgroupfs',
     ],
     [
-      'systemd was not asked',
+      'in a pod, where systemd is never asked',
       'systemd-bus',
-      { systemd: { bus: undefined } },
-      'warning: it was not asked | limits are written to files, and systemd resets them at each daemon-reload | let nodeqos reach /run/dbus/system_bus_socket, or set memoryQos.writer: cgroupfs',
+      { systemd: { bus: undefined }, cgroup: { mountPoint: '/host/sys/fs/cgroup' } },
+      'ok: not needed: limits are written to the files in /host/sys/fs/cgroup',
+    ],
+    [
+      'systemd does not answer, and is not to write',
+      'systemd-bus',
+      { systemd: { bus: { error: 'no' } }, own: { settings: settings('memoryQos: {writer: cgroupfs}') } },
+      'ok: not needed: memoryQos.writer is cgroupfs',
     ],
     [
       'systemd has none of the pods',

@@ -46,6 +46,7 @@ describe('what cgroup v2 is', () => {
     expect(facts).toEqual({
       mountPoint: '/node/',
       hierarchy: 'unified',
+      isNested: false,
       options: ['rw', 'nsdelegate'],
       rootRead: 'read',
       levels: [

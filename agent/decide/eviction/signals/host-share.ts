@@ -1,0 +1,27 @@
+// Whose doing it is when the host of a nested node runs short. The nodes of a kind cluster share one host, and each of them sees
+// a leak on another as a shortage of its own.
+import { least } from '../../../../config/numbers/bytes.ts';
+import type { HostUse } from '../../../model/node.ts';
+import { NOISE_BYTES, withSample } from './memory-trend.ts';
+
+export interface HostSample extends HostUse {
+  readonly atMs: number;
+}
+
+/** Outlasts the wait for a stall to be confirmed. */
+const WINDOW_MS = 60_000;
+const STEP_MS = 1000;
+
+/** Adds a sample, unless the last one is recent: ticks can be 20 ms apart. */
+export function withHostSample(samples: readonly HostSample[], now: HostSample): readonly HostSample[] {
+  const last = samples.at(-1);
+  return last !== undefined && now.atMs - last.atMs < STEP_MS ? samples : withSample(samples, now, WINDOW_MS);
+}
+
+/** Whether the rest of the host has grown by more than this node, or, while neither has grown, holds more. */
+export function isOthersDoing(now: HostUse, earlier: readonly HostUse[]): boolean {
+  const grown = (key: keyof HostUse): bigint => now[key] - least(now[key], ...earlier.map((one) => one[key]));
+  const [ownBytes, othersBytes] = [grown('ownBytes'), grown('othersBytes')];
+  const isAtRest = ownBytes <= NOISE_BYTES && othersBytes <= NOISE_BYTES;
+  return isAtRest ? now.othersBytes > now.ownBytes : othersBytes > ownBytes;
+}

@@ -1,0 +1,6 @@
+/** How to get the memory controller into a root cgroup that lacks it. That of a container has only what its host delegates. */
+export function controllerRemedy(isNested: boolean): string {
+  return isNested
+    ? 'delegate it on the host to the container that this node is (Delegate=yes in the unit that runs it)'
+    : 'boot without cgroup_disable=memory, or with cgroup_enable=memory';
+}

@@ -1,0 +1,72 @@
+// Which driver has laid out the tree, and where.
+import type { CgroupDriver } from '../../config/kubelet/settings.ts';
+import { type Warning, warning } from '../warning.ts';
+import type { FileTree } from './file-tree.ts';
+import { cgroupLayout } from './layout.ts';
+import { parseCgroupEvents } from './parse.ts';
+
+const DRIVERS: readonly CgroupDriver[] = ['systemd', 'cgroupfs'];
+
+/**
+ * The driver whose kubepods exists. That of a former driver stays until the next boot, so of two it is the one with processes.
+ * Undefined if that does not decide it.
+ */
+export function detectDriver(tree: FileTree, cgroupRoot: string): CgroupDriver | undefined {
+  const existing = existingDrivers(tree, cgroupRoot);
+  const [driver, other] = existing.length > 1 ? liveDrivers(tree, cgroupRoot) : existing;
+  return other === undefined ? driver : undefined;
+}
+
+/** The drivers whose kubepods has processes, or does not tell. */
+export function liveDrivers(tree: FileTree, cgroupRoot: string): readonly CgroupDriver[] {
+  return existingDrivers(tree, cgroupRoot).filter((driver) => {
+    const events = tree.readFile(`${cgroupLayout(driver, cgroupRoot).kubepods}/cgroup.events`);
+    return events.kind !== 'read' || parseCgroupEvents(events.text).populated !== false;
+  });
+}
+
+function existingDrivers(tree: FileTree, cgroupRoot: string): readonly CgroupDriver[] {
+  return DRIVERS.filter(
+    (driver) => tree.readDirectory(cgroupLayout(driver, cgroupRoot).kubepods).kind === 'read',
+  );
+}
+
+/** A cgroupRoot of at most one part under which pods run. Deeper ones may be those of a cluster in a container. */
+export function findCgroupRoot(tree: FileTree): string | undefined {
+  const top = tree.readDirectory('');
+  const names = top.kind === 'read' ? top.directories : [];
+  return ['', ...names]
+    .map((name) => `/${name.replace(/\.slice$/, '')}`)
+    .find((cgroupRoot) => liveDrivers(tree, cgroupRoot).length > 0);
+}
+
+export interface DriverChoice {
+  readonly driver: CgroupDriver;
+  readonly warnings: readonly Warning[];
+}
+
+/**
+ * Chooses the driver: the requested one, then the detected one, then KubeletConfiguration (default `cgroupfs`). Warns if
+ * they disagree.
+ */
+export function chooseDriver(sources: {
+  readonly asked: CgroupDriver | undefined;
+  readonly found: CgroupDriver | undefined;
+  readonly configured: CgroupDriver;
+  readonly configuredIsStated: boolean;
+}): DriverChoice {
+  const { asked, found, configured, configuredIsStated } = sources;
+  const driver = asked ?? found ?? configured;
+  const others: string[] = [];
+  if (found !== undefined && found !== driver) {
+    others.push(`the cgroup tree is laid out by ${found}`);
+  }
+  if (configuredIsStated && configured !== driver) {
+    others.push(`KubeletConfiguration says ${configured}`);
+  }
+  if (others.length === 0) {
+    return { driver, warnings: [] };
+  }
+  const message = `cgroup driver ${driver} is used, but ${others.join(' and ')}`;
+  return { driver, warnings: [warning('cgroup-driver-disagreement', message)] };
+}

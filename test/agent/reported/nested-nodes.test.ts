@@ -1,0 +1,235 @@
+// What people reported about nodes that are containers, and about nodes with a past: the smallest node of each.
+import { cpSync, readFileSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { type Answer, BuiltNode, codesOf, GI, MI, runningPod } from '../../fakes/node/built-node.ts';
+import { nestedNode, putFiles, setMemory } from '../../fakes/node/nested-node.ts';
+
+const PROTECT = ['--profile', 'protect'];
+const CGROUPS = 'sys/fs/cgroup';
+const EMPTY = 'populated 0\nfrozen 0\n';
+const LIVE = 'populated 1\nfrozen 0\n';
+
+interface Status extends Answer {
+  readonly signals: readonly {
+    readonly signal: string;
+    readonly available: number;
+    readonly capacity: number;
+    readonly honestBytes?: number;
+  }[];
+}
+
+/** memory.available in Mi. */
+async function memoryOf(answer: Promise<Answer>) {
+  const { signals } = (await answer) as Status;
+  const {
+    available = 0,
+    capacity = 0,
+    honestBytes = 0,
+  } = signals.find(({ signal }) => signal === 'memory.available') ?? {};
+  return { available: available / MI, capacity: capacity / MI, honest: honestBytes / MI };
+}
+
+async function checkOf(node: BuiltNode, id: string, ...argv: readonly string[]): Promise<string> {
+  const { checks } = (await node.ask('doctor', ...argv)) as unknown as {
+    readonly checks: readonly Readonly<Record<'id' | 'state' | 'found' | 'remedy', string>>[];
+  };
+  const check = checks.find((one) => one.id === id);
+  return `${check?.state}: ${check?.found}; ${check?.remedy}`;
+}
+
+function messageOf({ warnings }: Answer, code: string): string | undefined {
+  return warnings.find((one) => one.code === code)?.message;
+}
+
+function withSettings(node: BuiltNode, eviction: object): readonly string[] {
+  return [
+    '--config',
+    node.json('nodeqos.json', { apiVersion: 'nodeqos.dev/v1alpha1', kind: 'NodeQosConfiguration', eviction }),
+  ];
+}
+
+describe("the kubelet does not see its container's limit", () => {
+  it("memory.available stays the kubelet's, with the kernel's memory in it, and honest availability is under the limit", async () => {
+    const node = await nestedNode({ limit: 2048, anon: 1000, cache: 900, kernel: 100 });
+    const expected = { available: 16_384 - 1100, capacity: 16_384, honest: 948 };
+    expect(await memoryOf(node.ask('status'))).toEqual(expected);
+    expect(await memoryOf(node.askCapture('status'))).toEqual(expected);
+    expect(await checkOf(node, 'node-container')).toMatch(
+      /^warning: .* limit of 2Gi, and the kubelet counts with 16Gi/,
+    );
+    expect(await checkOf(node, 'node-container', ...PROTECT)).toMatch(/^ok/);
+  });
+
+  it.each([{ 'memory.available': '10%' }, { 'memory.available': '1Gi' }, { 'nodefs.available': '0%' }])(
+    "under protect a node at rest loses no pod to the host's size or kernel, with evictionHard %j",
+    async (evictionHard) => {
+      const node = await nestedNode({ limit: 2048, anon: 1900, cache: 140 }, { evictionHard });
+      expect((await node.run('status', ...PROTECT)).stdout.replace(/\s+/g, ' ')).toContain(
+        "memory.available is 200Mi: the kubelet has none under the limit of the node's container, and the margin for 2Gi",
+      );
+      expect(await node.eviction(...PROTECT)).toBeUndefined();
+    },
+  );
+
+  it('protect stays ahead of a kubelet whose threshold lies within the limit', async () => {
+    const evictionHard = { 'memory.available': '1Gi' };
+    const node = await nestedNode({ limit: 16_000, anon: 15_700, host: 400 }, { evictionHard });
+    expect((await node.run('status', ...PROTECT)).stdout).toContain('memory.available is 960Mi');
+    expect(await node.eviction(...PROTECT)).toMatchObject({ name: 'web' });
+  });
+
+  it('a stated percentage is of the limit where availability is honest', async () => {
+    const node = await nestedNode({ limit: 2048, anon: 1700 });
+    const settings = withSettings(node, {
+      availability: 'honest',
+      thresholds: { hard: { 'memory.available': '10%' } },
+    });
+    expect(await node.eviction(...settings)).toBeUndefined();
+    expect(await node.replayed(...settings)).not.toHaveProperty('evictions.0');
+    setMemory(node, { limit: 2048, anon: 1990 });
+    expect(await node.eviction(...settings)).toMatchObject({ name: 'web' });
+  });
+});
+
+describe('the nodes of a cluster share one host', () => {
+  it('a host that others have filled costs no pod, and one that this node has filled does', async () => {
+    const node = await nestedNode({ anon: 1000, host: 20 });
+    expect((await memoryOf(node.ask('status'))).honest).toBe(20);
+    expect(await node.eviction(...PROTECT)).toBeUndefined();
+    expect((await node.run('rank', ...PROTECT)).stdout.replace(/\s+/g, ' ')).toContain(
+      'others that have taken the memory of its host',
+    );
+    setMemory(node, { anon: 12_000, host: 20 });
+    expect(await node.eviction(...PROTECT)).toMatchObject({ name: 'web' });
+  });
+
+  it("protection is said not to hold against the host's reclaim, until the container has a limit", async () => {
+    const node = await nestedNode({ anon: 1000 });
+    expect(codesOf(await node.ask('plan', ...PROTECT))).toContain('container-without-limit');
+    expect(codesOf(await node.ask('plan'))).not.toContain('container-without-limit');
+    expect(await checkOf(node, 'node-container', ...PROTECT)).toMatch(/^warning: .*no memory limit/);
+    setMemory(node, { anon: 1000, limit: 4096 });
+    expect(codesOf(await node.ask('plan', ...PROTECT))).not.toContain('container-without-limit');
+  });
+});
+
+describe('the limit or /proc/meminfo is not what it seems', () => {
+  it("a pod has the host's meminfo, and its kubelet one with the limit in kB of 1000", async () => {
+    const node = await nestedNode({ limit: 2000, anon: 1000 }, { kubeReserved: { memory: '100Mi' } });
+    expect((await memoryOf(node.ask('status'))).capacity).toBe(16_384);
+    putFiles(node, { [`${CGROUPS}/kubepods/memory.max`]: `${1948 * MI}\n` });
+    expect(await memoryOf(node.ask('status'))).toEqual({ available: 1048, capacity: 2048, honest: 1000 });
+    expect((await memoryOf(node.ask('status', '--memory-capacity', '3Gi'))).capacity).toBe(3072);
+  });
+
+  it("lxcfs counts page cache as used, and the host's ZFS cache is not the node's", async () => {
+    const node = await nestedNode({ anon: 500, cache: 1500 });
+    putFiles(node, {
+      'proc/meminfo': 'MemTotal: 2097152 kB\nMemAvailable: 10240 kB\n',
+      'proc/mounts': 'lxcfs /proc/meminfo fuse.lxcfs rw 0 0\n',
+      'proc/spl/kstat/zfs/arcstats': `c_min 4 0\nsize 4 ${8 * GI}\n`,
+    });
+    expect(await memoryOf(node.ask('status'))).toEqual({ available: 1548, capacity: 2048, honest: 1548 });
+    expect(await node.eviction(...PROTECT)).toBeUndefined();
+  });
+
+  it('a container stalls at a memory.high below its memory.max', async () => {
+    const node = await nestedNode({ limit: 2048, anon: 1800 });
+    putFiles(node, { [`${CGROUPS}/memory.high`]: `${1843 * MI}\n` });
+    expect((await memoryOf(node.ask('status'))).honest).toBe(43);
+  });
+
+  it("swap and stalls are the container's, not the host's", async () => {
+    const node = await nestedNode({ limit: 2048, anon: 1000 });
+    const stalled = (total: number) =>
+      ['some', 'full'].map((kind) => `${kind} avg10=0.00 avg60=0.00 avg300=0.00 total=${total}\n`).join('');
+    node.edit('proc/meminfo', (text) =>
+      text.replace('SwapTotal: 0 kB', 'SwapTotal: 4194304 kB\nSwapFree: 4194304 kB'),
+    );
+    putFiles(node, {
+      'proc/pressure/memory': stalled(900),
+      'proc/vmstat': 'pgscan_kswapd 100\n',
+      [`${CGROUPS}/memory.pressure`]: stalled(7),
+      [`${CGROUPS}/memory.events.local`]: 'high 2\nmax 30\n',
+      [`${CGROUPS}/memory.swap.max`]: '0\n',
+    });
+    const trace = node.path('trace.jsonl');
+    await node.run('record', '--out', trace, '--duration', '0s');
+    const { signals } = JSON.parse(readFileSync(trace, 'utf8')) as { signals: Record<string, object> };
+    expect(signals['memory.available']).toMatchObject({ stallUs: 7, reclaimCount: 132, limitBytes: 2 * GI });
+    expect(signals['memory.available']).not.toHaveProperty('swappableBytes');
+  });
+
+  it('a rootless container lacks the memory controller, and no boot option helps', async () => {
+    const node = await BuiltNode.of({ pods: [] });
+    putFiles(node, { [`${CGROUPS}/cgroup.controllers`]: 'pids\n' });
+    expect((await node.run('plan')).stderr).toContain('cgroup_enable=memory');
+    putFiles(node, { [`${CGROUPS}/cgroup.events`]: LIVE });
+    expect((await node.run('plan')).stderr).toContain('Delegate=yes');
+    expect(await checkOf(node, 'memory-controller')).toContain('Delegate=yes');
+  });
+});
+
+describe('the pods are not where they are looked for', () => {
+  const pods = [runningPod('web', '100Mi')];
+  const usage = { 'web/app': '600Mi' };
+
+  it('under a cgroupRoot that the configuration does not have', async () => {
+    const node = await BuiltNode.of({ pods, usage, kubelet: { cgroupRoot: '/kubelet' } });
+    expect(codesOf(await node.ask('plan'))).not.toContain('pods-misplaced');
+    node.edit('var/lib/kubelet/config.yaml', (text) => text.replace('/kubelet"', '/"'));
+    expect(messageOf(await node.ask('plan'), 'pods-misplaced')).toContain('run under cgroupRoot /kubelet,');
+    expect(await checkOf(node, 'cgroup-driver')).toMatch(
+      /^warning: the pods run under cgroupRoot \/kubelet,/,
+    );
+  });
+
+  it('with cgroupsPerQOS: false they have no cgroups', async () => {
+    const node = await BuiltNode.of({
+      pods,
+      kubelet: { cgroupsPerQOS: false, enforceNodeAllocatable: ['none'] },
+    });
+    expect(messageOf(await node.ask('rank'), 'pods-misplaced')).toContain('cgroupsPerQOS: false');
+  });
+
+  it('a cgroupRoot that ends in .slice stops a kubelet with the systemd driver', async () => {
+    const node = await BuiltNode.of({ pods: [] });
+    const said = async (cgroupDriver: string): Promise<string> => {
+      const configuration = { apiVersion: 'kubelet.config.k8s.io/v1beta1', kind: 'KubeletConfiguration' };
+      const file = node.json('root.json', { ...configuration, cgroupDriver, cgroupRoot: '/pods.slice' });
+      const { stdout, stderr } = await node.run('check', '--kubelet-config', file);
+      return stdout + stderr;
+    };
+    expect(await said('systemd')).toMatch(/cgroupRoot: .*does not start.*; write \/pods$/m);
+    expect(await said('cgroupfs')).not.toContain('does not start');
+  });
+
+  it('the tree of the former driver stays beside the live one', async () => {
+    const node = await BuiltNode.of({ pods, usage, kubelet: { cgroupDriver: 'systemd' } });
+    putFiles(node, { [`${CGROUPS}/kubepods.slice/cgroup.events`]: EMPTY });
+    expect((await node.ask('rank')).order).toMatchObject([
+      { name: 'web', usage: expect.closeTo(600 * MI, -7) as number },
+    ]);
+    putFiles(node, { [`${CGROUPS}/kubepods.slice/cgroup.events`]: LIVE });
+    expect(messageOf(await node.ask('rank'), 'pods-misplaced')).toContain(
+      'only those under systemd are seen',
+    );
+  });
+
+  it('the cgroup of a pod that was removed behind the kubelet stays, and counts for nothing', async () => {
+    const node = await BuiltNode.of({ pods, usage });
+    const tier = `${CGROUPS}/kubepods/burstable`;
+    cpSync(`${node.root}/${tier}/podweb`, `${node.root}/${tier}/podgone`, { recursive: true });
+    expect(codesOf(await node.ask('rank'))).toContain('pods-not-listed');
+    putFiles(node, { [`${tier}/podgone/cgroup.events`]: EMPTY });
+    expect(codesOf(await node.ask('rank'))).toEqual([]);
+    await node.tick('--enforce', '--reservation-policy', 'TieredReservation');
+    expect(node.cgroupValue('burstable/memory.low')).toBe(100 * MI);
+  });
+
+  it('a runtime that replaced Docker was left on the other driver', async () => {
+    const node = await BuiltNode.of({ pods, usage });
+    putFiles(node, { [`${CGROUPS}/kubepods-burstable-podweb.slice:cri-containerd:c1/cgroup.events`]: LIVE });
+    expect(await checkOf(node, 'cgroup-driver')).toMatch(/^warning: .*SystemdCgroup/);
+  });
+});
