@@ -1,7 +1,8 @@
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { NodeFolder } from '../fakes/node/node-folder.ts';
 import { CommandInputs } from '../fakes/program/command-inputs.ts';
 import { type Answers, compare, DEPARTURES, offlineArguments } from '../kubelet/compare.ts';
-import { podList } from '../kubelet/objects.ts';
+import { MIB, podList } from '../kubelet/objects.ts';
 import { type Cgroup, type RecordedShortage, type RecordedValues, recorded } from '../kubelet/recording.ts';
 
 const VALUES = recorded('values');
@@ -94,11 +95,32 @@ describe('the cgroups that a real kubelet made', () => {
       }
       const differing = compare(later, answers).differences.map((text) => text.slice(0, text.indexOf(':')));
       expect(differing.filter((file) => !changed.has(file))).toEqual([
-        expect.stringMatching(/^memory.low of kubepods(.slice)?$/),
+        expect.stringMatching(/^memory.low of \S*kubepods(.slice)?$/),
       ]);
     },
   );
 });
+
+it.each(recorded('signals'))(
+  'the files of %s give the memory.available of its kubelet',
+  async (_name, { files, memory }) => {
+    const node = new NodeFolder({}, files);
+    onTestFinished(() => {
+      node.remove();
+    });
+    const { signals } = (await inputs.document(['status', '--root', node.root])) as {
+      readonly signals: readonly {
+        readonly signal: string;
+        readonly available: number;
+        readonly capacity: number;
+      }[];
+    };
+    const ours = signals.find(({ signal }) => signal === 'memory.available');
+    expect(ours?.capacity).toBe(memory.availableBytes + memory.workingSetBytes);
+    // The kubelet's sample is some seconds older than the files.
+    expect(Math.abs((ours?.available ?? 0) - memory.availableBytes)).toBeLessThan(24 * MIB);
+  },
+);
 
 describe.each(SHORTAGES)('the shortage on %s', (_name, recording) => {
   it.each(['nodeqos', 'kubelet'])('is ranked as by the real kubelet, with --compat %s', async (compat) => {

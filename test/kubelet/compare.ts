@@ -100,7 +100,7 @@ export function compare(recording: RecordedValues, answers: Answers): Comparison
 
 /** A tier's file that is not in the plan has to hold the kernel's default. */
 function tierPairs(tier: Cgroup, { plan }: Answers): readonly Pair[] {
-  const max = limitText(tier.path.includes('/') ? null : plan.node.memoryAllocatableBytes);
+  const max = limitText(/burstable|besteffort/.test(tier.path) ? null : plan.node.memoryAllocatableBytes);
   return filePairs(tier, plan, {
     'memory.min': '0',
     'memory.low': '0',

@@ -32,6 +32,7 @@ export interface NodeOptions {
   /** Fields of the KubeletConfiguration. */
   readonly configuration: object;
   readonly flags?: readonly string[];
+  readonly kernelArgs?: readonly string[];
   /** Files of the host, which the machine has in /app. */
   readonly files?: readonly string[];
 }
@@ -103,7 +104,7 @@ export class KubeletNode {
       memoryMib: options.memoryMib,
       files: ['test/kubelet/guest', ...(options.files ?? [])],
       mounts: { '/k8s': dirname(realpathSync(binary('kubelet'))) },
-      kernelArgs: [`vec0:transport=bess,dst=${socket},depth=128,gro=1`],
+      kernelArgs: [`vec0:transport=bess,dst=${socket},depth=128,gro=1`, ...(options.kernelArgs ?? [])],
     };
     return await Machine.use(hardware, async (machine) => {
       const node = new KubeletNode(machine, plane.api, { ...options, configuration });

@@ -44,7 +44,16 @@ export interface RecordedShortage extends NodeFacts {
   readonly pods: readonly { readonly pod: Pod; readonly stats: Summary['pods'][number] | undefined }[];
 }
 
+/** What a kubelet measured of its node, and the files that it had for that. */
+export interface RecordedSignals extends NodeFacts {
+  /** By their paths below the node's root. */
+  readonly files: Readonly<Record<string, string>>;
+  readonly memory: Summary['node']['memory'];
+  readonly pods: readonly [];
+}
+
 interface Recordings {
+  readonly signals: RecordedSignals;
   readonly values: RecordedValues;
   readonly shortages: RecordedShortage;
 }

@@ -1,13 +1,14 @@
 import { basename } from 'node:path';
 import { type ControlPlane, WHOLE_CLUSTER_NODE } from '../cluster/control-plane.ts';
 import { builtImage } from '../package/support/built.ts';
-import { KubeletNode } from './kubelet-node.ts';
+import { KubeletNode, type NodeOptions } from './kubelet-node.ts';
 
 /** Boots the node of a control plane from `startWhole` for `act`. It has the image of nodeqos, and takes pods from the scheduler. */
 export async function useWholeCluster<Result>(
   plane: ControlPlane,
   memoryMib: number,
   act: (node: KubeletNode) => Promise<Result>,
+  { configuration, kernelArgs }: Partial<Pick<NodeOptions, 'configuration' | 'kernelArgs'>> = {},
 ): Promise<Result> {
   const image = builtImage();
   const options = {
@@ -16,7 +17,8 @@ export async function useWholeCluster<Result>(
     memoryMib,
     driver: 'systemd',
     runtime: 'runc',
-    configuration: { featureGates: { MemoryQoS: false } },
+    configuration: { featureGates: { MemoryQoS: false }, ...configuration },
+    kernelArgs,
     files: [image],
   } as const;
   return await KubeletNode.use(plane, options, async (node) => {
