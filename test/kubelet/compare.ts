@@ -1,4 +1,5 @@
 import type { PlanEntry } from '../../cgroup/plan/plan.ts';
+import { humanLimit } from '../../config/numbers/bytes.ts';
 import type { Cgroup, NodeFacts, RecordedPod, RecordedValues } from './recording.ts';
 
 const PAGE_BYTES = 4096;
@@ -45,7 +46,7 @@ export const DEPARTURES: readonly { readonly reason: string; covers(pair: Pair):
       of.pod.spec.resources !== undefined &&
       file === 'memory.high' &&
       nodeqos === 'max' &&
-      reason.endsWith(`which writes ${kubelet})`),
+      reason.endsWith(`would write ${humanLimit(BigInt(kubelet))})`),
   },
   {
     reason:
