@@ -1,5 +1,6 @@
 import { compareBytewise } from '../../cgroup/byte-order.ts';
 import type { CgroupLayout } from '../../cgroup/tree/layout.ts';
+import { RUNTIMES } from '../../cgroup/tree/runtimes.ts';
 import { KIB, MIB } from '../../config/numbers/bytes.ts';
 import { isFinished } from '../decide/pods/pod.ts';
 import { qosClassInForce } from '../decide/pods/qos-class.ts';
@@ -101,7 +102,8 @@ function addPod(tree: CgroupSums, pod: Pod, inputs: FakeCgroupInputs): void {
 function sandboxLeaf(pod: Pod, layout: CgroupLayout): string | undefined {
   const started = pod.containers.find(({ containerId }) => containerId !== undefined);
   const runtime = started?.containerId?.runtime ?? 'containerd';
-  return runtime === 'cri-o' ? undefined : layout.containerLeafNames(runtime, sandboxId(pod))[0];
+  const hasPause = runtime !== 'other' && RUNTIMES[runtime].hasPauseContainer;
+  return hasPause ? layout.containerLeafNames(runtime, sandboxId(pod))[0] : undefined;
 }
 
 /** A container that has ended has no cgroup any more. */

@@ -1,4 +1,5 @@
 import type { QosClass } from '../../cgroup/tree/layout.ts';
+import type { ContainerRuntime } from '../../cgroup/tree/runtimes.ts';
 import type { Warning } from '../../cgroup/warning.ts';
 import type { Quantity } from '../../config/numbers/quantity.ts';
 
@@ -15,7 +16,7 @@ export interface ResourceRequirements {
 
 /** A container's `runtime://id` from its status. */
 export interface ContainerId {
-  readonly runtime: 'containerd' | 'cri-o' | 'docker' | 'other';
+  readonly runtime: ContainerRuntime;
   readonly id: string;
 }
 
@@ -93,6 +94,7 @@ export interface Pod extends StatusRequests, Claiming {
   /** spec.priority; absent when the spec has none. Ranking reads that as 0. */
   readonly priority?: number;
   readonly priorityClassName?: string;
+  readonly runtimeClassName?: string;
   /** spec.schedulingGroup.podGroupName, a PodGroup of the pod's own namespace. */
   readonly podGroupName?: string;
   /** Absent if it is in no group, or the input does not hold the group that it names. */

@@ -1,6 +1,6 @@
 import { humanLimit } from '../../config/numbers/bytes.ts';
 import { isProtectionFile, type MemoryFile, toKernelLimit } from '../tree/memory-files.ts';
-import type { DesiredValue, QosInputs, QosPod } from './model.ts';
+import type { DesiredValue, QosContainer, QosInputs, QosPod } from './model.ts';
 import { oomGroup, podSwapMax, swapMax } from './optional-files.ts';
 import { containerClaimant, lowProtection, minProtection, podClaimant } from './protection.ts';
 import { keptPodMin } from './safe-plan.ts';
@@ -89,23 +89,63 @@ function pushPod(values: DesiredValue[], pod: QosPod, inputs: QosInputs): void {
   push(values, owner, 'memory.low', lowProtection(pod, claimant, inputs));
   push(values, owner, 'memory.high', podHigh(pod, inputs));
   push(values, owner, 'memory.swap.max', podSwapMax(pod, inputs));
-  for (const container of pod.containers) {
-    const inside: Owner = {
-      level: 'container',
-      namespace,
-      pod: name,
-      uid,
-      container: container.name,
-      qosClass,
-      cgroup: container.cgroup,
-    };
-    const own = containerClaimant(pod, container);
-    push(values, inside, 'memory.min', minProtection(pod, own, inputs));
-    push(values, inside, 'memory.low', lowProtection(pod, own, inputs));
-    push(values, inside, 'memory.high', containerHigh(pod, container, inputs));
-    push(values, inside, 'memory.swap.max', swapMax(pod, container, inputs));
-    push(values, inside, 'memory.oom.group', oomGroup(pod));
+  if (pod.sandbox === undefined) {
+    for (const container of pod.containers) {
+      const inner = containerValues(pod, container, inputs);
+      const { outerCgroup } = container;
+      if (outerCgroup !== undefined) values.push(...inner.flatMap((value) => outerValue(value, outerCgroup)));
+      values.push(...inner);
+    }
+  } else if (pod.sandbox !== pod.cgroup) {
+    // No memory.high: a sandbox cannot give back what the programs inside regard as page cache, so it would only stall.
+    const sandbox: Owner = { ...owner, level: 'container', container: SANDBOX, cgroup: pod.sandbox };
+    push(values, sandbox, 'memory.min', minProtection(pod, claimant, inputs));
+    push(values, sandbox, 'memory.low', lowProtection(pod, claimant, inputs));
   }
+}
+
+/** In place of a container's name, which it cannot be. A sandbox has all memory of its pod, overhead included. */
+const SANDBOX = '(sandbox)';
+
+/** The values of the cgroup that has a container's processes. */
+export function containerValues(
+  pod: QosPod,
+  container: QosContainer,
+  inputs: QosInputs,
+): readonly DesiredValue[] {
+  const { namespace, name, uid, qosClass } = pod;
+  const owner: Owner = {
+    level: 'container',
+    namespace,
+    pod: name,
+    uid,
+    container: container.name,
+    qosClass,
+    cgroup: container.cgroup,
+  };
+  const claimant = containerClaimant(pod, container);
+  const values: DesiredValue[] = [];
+  push(values, owner, 'memory.min', minProtection(pod, claimant, inputs));
+  push(values, owner, 'memory.low', lowProtection(pod, claimant, inputs));
+  push(values, owner, 'memory.high', containerHigh(pod, container, inputs));
+  push(values, owner, 'memory.swap.max', swapMax(pod, container, inputs));
+  push(values, owner, 'memory.oom.group', oomGroup(pod));
+  return values;
+}
+
+/**
+ * What the cgroup around crun's sub-cgroup needs for a value to hold inside. Protection and swap pass through it, and a group
+ * kill at either level ends the container. It never throttles, so that relief has one value to raise.
+ */
+function outerValue(value: DesiredValue, cgroup: string): readonly DesiredValue[] {
+  const outer = { ...value, cgroup, isOuter: true } as const;
+  if (value.file === 'memory.high')
+    return [
+      { ...outer, desired: 'max', reason: "throttling is in crun's sub-cgroup", needsCapacity: undefined },
+    ];
+  // systemd would write 0 over it along with any other value.
+  if (value.file === 'memory.oom.group' && value.desired !== 0n) return [];
+  return [{ ...outer, reason: `as in crun's sub-cgroup: ${value.reason}` }];
 }
 
 function push(

@@ -9,8 +9,10 @@ export interface QosContainer {
   readonly requestBytes: bigint;
   /** Its own limit; null for none, and a limit of 0 is none. */
   readonly limitBytes: bigint | null;
-  /** Relative to the mount; null while it is unknown. */
+  /** The one with its processes, relative to the mount; null while it is unknown, and in a sandbox. */
   readonly cgroup: string | null;
+  /** The cgroup that bears its name, if `cgroup` is crun's sub-cgroup of that. */
+  readonly outerCgroup?: string;
 }
 
 /** The pod fields that Memory QoS needs. */
@@ -32,6 +34,8 @@ export interface QosPod {
   readonly overheadBytes?: bigint | undefined;
   readonly cgroup: string | null;
   readonly containers: readonly QosContainer[];
+  /** The cgroup in which gVisor or Kata runs all containers; it may be the pod's own. */
+  readonly sandbox?: string;
   readonly workingSetBytes?: bigint;
   /** Static, mirror or of a system priority. */
   readonly isCritical?: true;
@@ -84,6 +88,8 @@ export interface DesiredValue {
   readonly reason: string;
   /** `desired` is `max` only because the node's capacity is not known. */
   readonly needsCapacity?: true;
+  /** For the cgroup around the one with the container's processes, which has a value of its own for this file. */
+  readonly isOuter?: true;
 }
 
 export interface QosInputs {

@@ -77,7 +77,8 @@ function plannedItem(value: DesiredValue, current: Limit | undefined, action: Pl
       desired: formatLimit(desired),
       action,
       reason,
-      ...(value.needsCapacity && { needsCapacity: true }),
+      needsCapacity: value.needsCapacity,
+      isOuter: value.isOuter,
     },
     change: { cgroup, file, from: current ?? kernelDefault(file), to: desired },
   };
@@ -106,6 +107,11 @@ function limitOf(reading: CgroupReading, file: MemoryFile): Limit | undefined {
     case 'memory.oom.group':
       return undefined;
   }
+}
+
+/** The container's name, marked in an entry for the cgroup around its own; null for any other level. */
+export function containerLabel({ container, isOuter }: PlanEntry): string | null {
+  return container !== null && isOuter === true ? `${container} (outer)` : container;
 }
 
 /** How many entries there are of each action. */

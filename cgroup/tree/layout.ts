@@ -1,6 +1,5 @@
 import type { CgroupDriver } from '../../config/kubelet/settings.ts';
-
-type ContainerRuntime = 'containerd' | 'cri-o' | 'docker' | 'other';
+import { type ContainerRuntime, RUNTIMES } from './runtimes.ts';
 
 export type QosClass = 'Guaranteed' | 'Burstable' | 'BestEffort';
 
@@ -79,25 +78,12 @@ function isNamePart(text: string): boolean {
   return text !== '' && !text.includes('/') && !text.includes('\0') && text !== '.' && text !== '..';
 }
 
-/** Container directories of the three runtimes (containerd, CRI-O, cri-dockerd under both drivers). */
 function leafNames(driver: CgroupDriver, runtime: ContainerRuntime, id: string): readonly string[] {
-  const prefix = LEAF_PREFIXES[runtime];
-  if (prefix === undefined) {
-    return [];
-  }
-  if (driver === 'systemd') {
-    return [`${prefix}-${id}.scope`];
-  }
-  // CRI-O has used both names under cgroupfs; the one that exists wins.
-  return runtime === 'cri-o' ? [`crio-${id}`, id] : [id];
+  if (runtime === 'other') return [];
+  const { prefix, mayPrefixDirectories } = RUNTIMES[runtime];
+  if (driver === 'systemd') return [`${prefix}-${id}.scope`];
+  return mayPrefixDirectories ? [`${prefix}-${id}`, id] : [id];
 }
-
-const LEAF_PREFIXES: Readonly<Record<ContainerRuntime, string | undefined>> = {
-  containerd: 'cri-containerd',
-  'cri-o': 'crio',
-  docker: 'docker',
-  other: undefined,
-};
 
 /** Base name under systemd, expanded to the slice's directory; the whole path under cgroupfs (kubelet: CgroupName). */
 function reservedCgroup(driver: CgroupDriver, name: string): string | undefined {

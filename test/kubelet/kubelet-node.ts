@@ -29,6 +29,8 @@ export interface NodeOptions {
   readonly memoryMib: number;
   readonly driver: 'systemd' | 'cgroupfs';
   readonly runtime: 'runc' | 'crun';
+  /** If it is not the kubelet's. */
+  readonly runtimeDriver?: 'systemd' | 'cgroupfs';
   /** Fields of the KubeletConfiguration. */
   readonly configuration: object;
   readonly flags?: readonly string[];
@@ -276,14 +278,17 @@ export class KubeletNode {
     return `${PODS}?fieldSelector=spec.nodeName=${this.name}`;
   }
 
-  async #start(kubeconfig: Kubeconfig, { driver, runtime, flags = [] }: NodeOptions): Promise<void> {
+  async #start(
+    kubeconfig: Kubeconfig,
+    { driver, runtimeDriver = driver, runtime, flags = [] }: NodeOptions,
+  ): Promise<void> {
     const [entry] = kubeconfig.clusters;
     const { port } = new URL(entry.cluster.server);
     const cluster = { ...entry.cluster, server: `https://10.0.2.2:${port}`, 'tls-server-name': 'localhost' };
     this.#share('kubeconfig', { ...kubeconfig, clusters: [{ ...entry, cluster }] });
     this.#share('kubelet.json', this.#configuration);
     await this.machine.succeed(
-      `hostname ${this.name}; bash /app/guest/start-node.sh ${port} ${driver} ${runtime} ${flags.join(' ')}`,
+      `hostname ${this.name}; bash /app/guest/start-node.sh ${port} ${runtimeDriver} ${runtime} ${flags.join(' ')}`,
     );
     for (const path of [`nodes/${this.name}`, 'namespaces/default/serviceaccounts/default']) {
       await this.until(`${path} exists`, async () => (await this.api.status(`/api/v1/${path}`)) === 200);

@@ -1,7 +1,7 @@
 import type { CgroupHandle, ControlFiles } from '../../../cgroup/tree/control-port.ts';
 import type { Clock, Freezer, PlacedPod } from '../../ports.ts';
 import type { FrozenRecords } from './frozen-records.ts';
-import { containersToKill, isCgroupOf, processesIn } from './pod-cgroup.ts';
+import { containersToKill, holdsProcesses, isCgroupOf, processesIn } from './pod-cgroup.ts';
 import type { Processes } from './processes.ts';
 import { killPod } from './terminate.ts';
 
@@ -52,8 +52,9 @@ export class CgroupFreezer implements Freezer {
     if (typeof whole === 'string') return whole;
     const containers = containersToKill(whole, target.pod);
     try {
+      const doomed = holdsProcesses(whole) ? [whole] : containers;
       const failures = await Promise.all(
-        containers.map((container) => killPod({ whole: container, containers: [] }, processes, clock)),
+        doomed.map((cgroup) => killPod({ whole: cgroup, containers: [] }, processes, clock)),
       );
       return failures.find((failure) => failure !== undefined);
     } finally {
@@ -65,8 +66,9 @@ export class CgroupFreezer implements Freezer {
     const opened = this.#options.control()?.hold(place.cgroup, place.inode);
     if (opened?.kind !== 'held') return opened?.kind !== 'vanished';
     const containers = containersToKill(opened.held, pod);
+    const isRunning = containers.length > 0 || holdsProcesses(opened.held);
     for (const held of [...containers, opened.held]) held.release();
-    return containers.length > 0;
+    return isRunning;
   }
 
   #open({ pod, place }: PlacedPod): CgroupHandle | string {

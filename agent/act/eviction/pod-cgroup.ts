@@ -1,6 +1,7 @@
 import type { CgroupHandle, ControlFiles } from '../../../cgroup/tree/control-port.ts';
 import { parsePodCgroup } from '../../../cgroup/tree/layout.ts';
 import { parseCgroupEvents, parseProcs } from '../../../cgroup/tree/parse.ts';
+import { isMonitor } from '../../../cgroup/tree/runtimes.ts';
 import type { Pod } from '../../model/pod.ts';
 import type { CgroupIdentity } from '../../ports.ts';
 
@@ -55,18 +56,10 @@ export function openPodCgroup(control: ControlFiles, pod: Pod, place: CgroupIden
   return { kind: 'held', podCgroup: { whole, containers, release } };
 }
 
-/**
- * Picks the container cgroups among the pod's children: their names end in the container ID (containerd, CRI-O and
- * cri-dockerd, under both drivers). The sandbox's ID is not in the pod status. CRI-O's conmon has a cgroup with the
- * container's ID too, but is not the container.
- */
+/** Picks the container cgroups among the pod's children: their names end in the container ID. The sandbox's ID is not in the pod status. */
 function containerNames(names: readonly string[], pod: Pod): readonly string[] {
-  const known = names.filter((name) => !isConmon(name) && hasContainerId(name, pod));
+  const known = names.filter((name) => !isMonitor(name) && hasContainerId(name, pod));
   return known.length > 0 ? known : names;
-}
-
-function isConmon(name: string): boolean {
-  return name.includes('conmon');
 }
 
 function hasContainerId(name: string, { containers }: Pod): boolean {
@@ -85,12 +78,18 @@ const MAX_SANDBOX_BYTES = 16 * 1024 * 1024;
 export function containersToKill(whole: CgroupHandle, pod: Pod): readonly CgroupHandle[] {
   const children = whole.children();
   return (children.kind === 'read' ? children.names : []).flatMap((name) => {
-    const child = isConmon(name) ? undefined : whole.child(name);
+    const child = isMonitor(name) ? undefined : whole.child(name);
     if (child?.kind !== 'held') return [];
     if (!isEmpty(child.held) && (hasContainerId(name, pod) || isLarge(child.held))) return [child.held];
     child.held.release();
     return [];
   });
+}
+
+/** Whether processes are in the pod's cgroup itself and in none of its children, as those of gVisor are under cgroupfs. */
+export function holdsProcesses(whole: CgroupHandle): boolean {
+  const procs = whole.read('cgroup.procs');
+  return procs.kind === 'read' && procs.text.trim() !== '';
 }
 
 function isLarge(cgroup: CgroupHandle): boolean {

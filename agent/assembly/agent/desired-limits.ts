@@ -5,6 +5,10 @@ import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { type CgroupSnapshot, readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
 import type { Warning } from '../../../cgroup/warning.ts';
 import { protectsRequests } from '../../../config/policy.ts';
+import {
+  ineffectiveValueSummaries,
+  ineffectiveValueWarnings,
+} from '../../decide/memory-qos/ineffective-values.ts';
 import { withCgroupLimits } from '../../decide/memory-qos/limits-in-force.ts';
 import { qosInputs } from '../../decide/memory-qos/plan.ts';
 import type { PlanInputs } from '../../decide/memory-qos/plan-inputs.ts';
@@ -26,6 +30,8 @@ interface PlannedPod {
   readonly readAtMs: number;
   readonly values: readonly DesiredValue[];
   readonly warnings: readonly Warning[];
+  /** Of values that cannot reach the processes. */
+  readonly ineffective: readonly Warning[];
 }
 
 /** A resize changes the pod, so only another writer's memory.max waits this long. */
@@ -53,11 +59,27 @@ export function desiredLimits(configured: Configured, tree: FileTree): MemoryQos
       readAtMs,
       values,
       warnings: listed.isResizing === true ? [] : warnings,
+      ineffective: ineffectiveValueWarnings(qos, {
+        inputs: podInputs,
+        tree,
+        isRecursive: machine.memoryRecursiveProt,
+      }),
     };
   };
   const resolve = (pod: Pod, snapshot?: CgroupSnapshot) => {
-    const listed = qosPods([pod], layout, snapshot, policy.overrides).pods;
-    return { pod, listed, needsTree: hasUnresolvedCgroup(pod, listed, layout), planned: [] as PlannedPod[] };
+    const { pods: listed, warnings } = qosPods([pod], layout, snapshot, {
+      overrides: policy.overrides,
+      tree,
+    });
+    const needsTree = hasUnresolvedCgroup(pod, listed, layout);
+    return {
+      pod,
+      listed,
+      warnings,
+      needsTree,
+      isAwaited: isAwaited(listed, tree),
+      planned: [] as PlannedPod[],
+    };
   };
   const cached = oncePerPod((pod) => resolve(pod));
   const warningsOf = planWarner(layout.kubepods, tree);
@@ -73,6 +95,8 @@ export function desiredLimits(configured: Configured, tree: FileTree): MemoryQos
     });
     for (const entry of entries) {
       if (entry.needsTree) Object.assign(entry, resolve(entry.pod, snapshot));
+      else if (entry.isAwaited && entry.planned.some((one) => !isCurrent(one, atMs)))
+        Object.assign(entry, resolve(entry.pod));
       const [before] = entry.planned;
       if (!isCurrent(before, atMs)) entry.planned = entry.listed.map((listed) => plan(listed, atMs, before));
     }
@@ -84,10 +108,16 @@ export function desiredLimits(configured: Configured, tree: FileTree): MemoryQos
     return {
       values: follower?.adjust(values, summed, atMs) ?? values,
       ...unlistedSums(unlistedPods({ pods, snapshot, layout })?.message, policy, layout),
-      warnings: warningsOf(
-        values,
-        planned.flatMap((pod) => pod.warnings),
-      ),
+      warnings: [
+        ...warningsOf(
+          values,
+          planned.flatMap((pod) => pod.warnings),
+        ),
+        ...ineffectiveValueSummaries([
+          ...entries.flatMap((entry) => entry.warnings),
+          ...planned.flatMap((pod) => pod.ineffective),
+        ]),
+      ],
       ...present('followUsage', follower && ((nowMs: number) => follower.follow(values, nowMs))),
     };
   };
@@ -97,8 +127,16 @@ function isCurrent(planned: PlannedPod | undefined, atMs: number): boolean {
   return planned !== undefined && !planned.isAdjusted && atMs - planned.readAtMs < LIMIT_TTL_MS;
 }
 
+/** Whether a container's cgroup is not there, so that the tree has yet to show where its processes go. */
+function isAwaited(listed: readonly QosPod[], tree: FileTree): boolean {
+  return listed.some(({ containers }) =>
+    containers.some(({ cgroup }) => cgroup !== null && tree.inodeOf(cgroup) === undefined),
+  );
+}
+
 /** Where a runtime has two names for a container's cgroup, only the tree shows which one it uses. */
 function hasUnresolvedCgroup(pod: Pod, listed: readonly QosPod[], layout: CgroupLayout): boolean {
+  if (listed.some(({ sandbox }) => sandbox !== undefined)) return false;
   const unknown = listed.flatMap(({ containers }) => containers).filter(({ cgroup }) => cgroup === null);
   return unknown.some(({ name }) => {
     const id = pod.containers.find((container) => container.name === name)?.containerId;

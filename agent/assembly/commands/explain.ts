@@ -88,8 +88,10 @@ function withoutDuplicates(warnings: readonly Warning[], others: readonly Warnin
   const paths = new Set(others.flatMap(({ path }) => path ?? []));
   const withoutCgroup = new Set(others.filter(({ code }) => code === 'pod-not-found').map(({ pod }) => pod));
   return warnings.filter(
-    ({ code, path, pod }) =>
-      !(path !== undefined && paths.has(path)) && !(code === 'no-cgroup' && withoutCgroup.has(pod)),
+    ({ code, path, pod, message }) =>
+      !others.some((other) => other.message === message) &&
+      !(path !== undefined && paths.has(path)) &&
+      !(code === 'no-cgroup' && withoutCgroup.has(pod)),
   );
 }
 

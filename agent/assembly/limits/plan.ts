@@ -6,10 +6,12 @@ import type { Profile } from '../../../config/nodeqos/settings.ts';
 import { statedThresholds } from '../../../config/policy.ts';
 import { type MemoryQosPlan, memoryQosPlan } from '../../decide/memory-qos/plan.ts';
 import { foreignListWarnings } from '../../decide/pods/list-coverage.ts';
+import { strayWarnings } from '../../decide/pods/stray-processes.ts';
 import { Failure } from '../../exit.ts';
 import { coverageOf, type LoadedNode, loadNode, requireCapacity } from '../../inputs/load-node.ts';
 import { type ClusterTarget, type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
 import { loadReportedMemory, readSummaryText, warnIfStale } from '../../inputs/usage.ts';
+import { findStrayProcesses } from '../../observe/pods/stray-processes.ts';
 import { journalForPlan } from './plan-journal.ts';
 
 /** A plan, and what it was made from; the snapshot is undefined offline. */
@@ -107,7 +109,12 @@ export function planOfNode(node: LoadedNode): PlanOfNode {
     reportedMemory: loadReportedMemory(node),
     hasRelief: nodeqos.stuckContainers.mode === 'enforce',
     isListIncomplete: coverage.unlisted.length > 0,
-    warnings: [...node.warnings, ...foreignListWarnings(coverage), ...warnings],
+    warnings: [
+      ...node.warnings,
+      ...foreignListWarnings(coverage),
+      ...strayWarnings(root && findStrayProcesses(root.cgroups)),
+      ...warnings,
+    ],
   });
   // Without a capacity memory.high would be `max`, which would pass for a real plan.
   if (plan.entries.some(({ needsCapacity }) => needsCapacity === true)) {

@@ -1,3 +1,4 @@
+import { containerLabel } from '../../../cgroup/plan/plan.ts';
 import { applyPlan } from '../../assembly/limits/apply.ts';
 import { type ApplyEntry, type ApplyResult } from '../../assembly/limits/apply-result.ts';
 import { EXIT, Failure } from '../../exit.ts';
@@ -75,7 +76,9 @@ function resultTable(result: ApplyResult, screen: Screen): string {
 const SUM_WORDS: Readonly<Record<string, string>> = { write: 'to write', keep: 'kept' };
 
 /** The pod and container where they are known, else the cgroup's own name. */
-function nameOf({ namespace, pod, container, cgroup }: ApplyEntry): string {
+function nameOf(entry: ApplyEntry): string {
+  const { namespace, pod, cgroup } = entry;
+  const container = containerLabel(entry);
   if (pod !== null) {
     return [`${namespace ?? ''}/${pod}`, ...(container === null ? [] : [container])].join(' ');
   }

@@ -1,5 +1,6 @@
 import { compareBytewise } from '../../../cgroup/byte-order.ts';
 import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
+import { containerLabel } from '../../../cgroup/plan/plan.ts';
 import { isOptionalFile, WRITABLE_FILES } from '../../../cgroup/tree/memory-files.ts';
 import { loadPlan } from '../../assembly/limits/plan.ts';
 import { judgementFinder } from '../../decide/memory-qos/outlook.ts';
@@ -214,16 +215,16 @@ function groupTitle(entry: PlanEntry | undefined): string {
 
 function compareWithin(a: PlanEntry, b: PlanEntry): number {
   return (
-    compareBytewise(a.container ?? '', b.container ?? '') ||
+    compareBytewise(containerLabel(a) ?? '', containerLabel(b) ?? '') ||
     WRITABLE_FILES.indexOf(a.file) - WRITABLE_FILES.indexOf(b.file)
   );
 }
 
 function rowOf(entry: PlanEntry, used: string): Row {
-  const { container, pod, file, current, desired, action, reason } = entry;
+  const { pod, file, current, desired, action, reason } = entry;
   const own = pod === null ? '' : '(pod)';
   return {
-    name: visible(container ?? own),
+    name: visible(containerLabel(entry) ?? own),
     file: file.slice('memory.'.length),
     change: changeText(action, current, desired),
     used,

@@ -68,6 +68,13 @@ export interface CgroupFacts {
   readonly shortfalls?: readonly Shortfall[];
   /** Set if a runtime keeps processes of pods outside kubepods. */
   readonly stray?: StrayProcesses;
+  readonly placements?: Placements;
+}
+
+/** The pods whose processes are not in the cgroups that bear their containers' names. */
+export interface Placements {
+  readonly podsWithSubgroups: number;
+  readonly sandboxedPods: number;
 }
 
 /** Interface files that older kernels do not have. */

@@ -1,15 +1,34 @@
+import { SOCKET_OWNERS } from '../../../cgroup/tree/runtimes.ts';
+import { counted } from '../../text/human.ts';
 import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
 import type { DoctorFacts, NodeqosFacts, SocketFacts } from './facts.ts';
 
 const group = 'runtime' as const;
 const SOCKET: Subject = { id: 'runtime-socket', group, title: 'Container runtime' };
 const ACCESS: Subject = { id: 'runtime-access', group, title: 'Runtime socket access' };
+const CGROUPS: Subject = { id: 'container-cgroups', group, title: 'Container cgroups' };
 
 const NO_RUNTIME =
   'pods cannot come from the runtime (pods.source: cri:SOCKET), nor be evicted through it (eviction.evictor: cri)';
 
 /** Checks where the container runtime listens and whether this user may connect. No request is made. */
-export function runtimeChecks({ runtime, own }: DoctorFacts): readonly DoctorCheck[] {
+export function runtimeChecks(facts: DoctorFacts): readonly DoctorCheck[] {
+  return [...socketChecks(facts), ...placementChecks(facts)];
+}
+
+/** Only where a runtime keeps processes in another cgroup than the container's. Neither case calls for an action. */
+function placementChecks({ cgroup: { placements } }: DoctorFacts): readonly DoctorCheck[] {
+  const { podsWithSubgroups = 0, sandboxedPods = 0 } = placements ?? {};
+  const podsRun = (count: number): string => counted(BigInt(count), 'pod runs', 'pods run');
+  const found = [
+    podsWithSubgroups > 0 && `${podsRun(podsWithSubgroups)} in crun's sub-cgroups, which get the values`,
+    sandboxedPods > 0 &&
+      `${podsRun(sandboxedPods)} in a sandbox (gVisor, Kata Containers), which is protected as a whole; containers in it get no memory.high, memory.swap.max or memory.oom.group`,
+  ].filter((text) => text !== false);
+  return found.length === 0 ? [] : [ok(CGROUPS, found.join('; '))];
+}
+
+function socketChecks({ runtime, own }: DoctorFacts): readonly DoctorCheck[] {
   const { sockets } = runtime;
   if (sockets === undefined) {
     const advice = { consequence: NO_RUNTIME, remedy: 'run the doctor on the node' };
@@ -39,16 +58,10 @@ export function chosenSocket(sockets: readonly SocketFacts[]): SocketFacts | und
 
 function socketCheck(chosen: SocketFacts | undefined, sockets: readonly SocketFacts[]): DoctorCheck {
   if (chosen === undefined) {
-    return problem(
-      SOCKET,
-      'missing',
-      'no socket at the default paths of containerd, CRI-O, cri-dockerd, k3s and microk8s',
-      {
-        consequence: NO_RUNTIME,
-        remedy:
-          'start the runtime, or set runtime.endpoint in nodeqos.yaml; without a runtime nothing is lost',
-      },
-    );
+    return problem(SOCKET, 'missing', `no socket at the default paths of ${SOCKET_OWNERS.join(', ')}`, {
+      consequence: NO_RUNTIME,
+      remedy: 'start the runtime, or set runtime.endpoint in nodeqos.yaml; without a runtime nothing is lost',
+    });
   }
   const { path, state, from } = chosen;
   if (state === 'missing' || state === 'no-socket') {

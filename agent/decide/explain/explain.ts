@@ -1,5 +1,6 @@
 import type { EffectiveProtection } from '../../../cgroup/memory-qos/effective.ts';
 import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
+import { containerLabel } from '../../../cgroup/plan/plan.ts';
 import type { Signal } from '../../../config/signal.ts';
 import type { Pod, QosClass } from '../../model/pod.ts';
 import type { Assumption, VerdictEntry } from '../../model/verdict.ts';
@@ -118,7 +119,7 @@ function podLimitSentence({ name, memoryLimitFromPodBytes: bytes }: ContainerEnt
 }
 
 function cgroupSentence(entry: ExplainedCgroup): string {
-  const whose = entry.container === null ? 'the pod' : `container ${entry.container}`;
+  const whose = entry.container === null ? 'the pod' : `container ${containerLabel(entry) ?? ''}`;
   const prefix = `${entry.desired}: `;
   const reason = entry.reason.startsWith(prefix) ? entry.reason.slice(prefix.length) : entry.reason;
   return `${entry.file} of ${whose} should be ${limitText(entry.desired)}${actionText(entry)}: ${reason}.`;
@@ -143,8 +144,8 @@ function limitText(text: string): string {
 /** One sentence for each cgroup, though it has three files. */
 function protectionSentences(facts: PodFacts): readonly string[] {
   const seen = new Map<string, string>();
-  for (const { cgroup, container, effective, effectiveNow } of facts.cgroups) {
-    if (cgroup === null || effective === undefined || seen.has(cgroup)) continue;
+  for (const { cgroup, container, effective, effectiveNow, isOuter } of facts.cgroups) {
+    if (cgroup === null || isOuter === true || effective === undefined || seen.has(cgroup)) continue;
     const whose = container === null ? 'the pod' : `container ${container}`;
     const [now, planned] = [keptText(effectiveNow ?? effective), keptText(effective)];
     const change =

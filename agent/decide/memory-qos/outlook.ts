@@ -100,5 +100,6 @@ export function judgementFinder({
   const keyOf = ({ namespace, pod, uid, container }: ThrottledCgroup | PlanEntry): string =>
     [namespace, pod, uid, container].join('\0');
   const byKey = new Map(cgroups.map((one) => [keyOf(one), one]));
-  return (entry) => (entry.file === 'memory.high' ? byKey.get(keyOf(entry)) : undefined);
+  return (entry) =>
+    entry.file === 'memory.high' && entry.isOuter !== true ? byKey.get(keyOf(entry)) : undefined;
 }

@@ -18,6 +18,7 @@ import type { CgroupDriver } from '../../../config/kubelet/settings.ts';
 import type { MemoryQosPolicy } from '../../../config/policy.ts';
 import { counted } from '../../text/human.ts';
 import { ancestorWarnings } from './ancestor-warnings.ts';
+import { ineffectiveValueWarnings } from './ineffective-values.ts';
 import { withCgroupLimits } from './limits-in-force.ts';
 import { oomRiskWarnings } from './oom-risk.ts';
 import { type ThrottlingOutlook, throttlingOutlook } from './outlook.ts';
@@ -129,10 +130,15 @@ export function desiredValues(inputs: PlanInputs): {
   readonly warnings: readonly Warning[];
 } {
   const { layout, machine, policy, snapshot, tree } = inputs;
-  const listed = qosPods(inputs.pods, layout, snapshot, policy.overrides);
+  const listed = qosPods(inputs.pods, layout, snapshot, { overrides: policy.overrides, tree });
   const formulas = qosInputs(inputs);
   const inForce = tree && listed.pods.map((pod) => withCgroupLimits(pod, { inputs: formulas, tree }));
-  const warnings = [...listed.warnings, ...(inForce ?? []).flatMap((one) => one.warnings)];
+  const context = tree && { inputs: formulas, tree, isRecursive: machine.memoryRecursiveProt };
+  const warnings = [
+    ...listed.warnings,
+    ...(inForce ?? []).flatMap((one) => one.warnings),
+    ...(context ? listed.pods.flatMap((pod) => ineffectiveValueWarnings(pod, context)) : []),
+  ];
   const desired = desiredMemoryQos(inForce?.map(({ pod }) => pod) ?? listed.pods, formulas);
   const own = machine.ownNamespaceRoot;
   const writable = desired.filter(({ cgroup }) => own === undefined || cgroup !== own);

@@ -1,6 +1,13 @@
 import { compareBytewise } from '../../../cgroup/byte-order.ts';
 import type { QosContainer, QosPod } from '../../../cgroup/memory-qos/model.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
+import {
+  hasProcesses,
+  type PlacementTree,
+  processCgroup,
+  soleOccupiedCgroup,
+} from '../../../cgroup/tree/placement.ts';
+import { RUNTIMES } from '../../../cgroup/tree/runtimes.ts';
 import type { CgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
 import { podWarning, type Warning } from '../../../cgroup/warning.ts';
 import type { OverrideSettings } from '../../../config/nodeqos/overrides.ts';
@@ -34,17 +41,19 @@ export function qosPods(
   pods: readonly Pod[],
   layout: CgroupLayout,
   snapshot: CgroupSnapshot | undefined,
-  overrides?: OverrideSettings,
+  { overrides, tree }: Pick<Context, 'overrides' | 'tree'> = {},
 ): QosPods {
   const warnings: Warning[] = [];
-  const context: Context = { layout, snapshot, overrides, warnings };
+  const context: Context = { layout, snapshot, overrides, tree, warnings };
   return { pods: [...pods].sort(comparePods).map((pod) => qosPod(pod, context)), warnings };
 }
 
 interface Context {
   readonly layout: CgroupLayout;
   readonly snapshot: CgroupSnapshot | undefined;
-  readonly overrides: OverrideSettings | undefined;
+  readonly overrides?: OverrideSettings;
+  /** Shows where the runtime has put the processes; without it they are assumed in the containers' own cgroups. */
+  readonly tree?: PlacementTree;
   readonly warnings: Warning[];
 }
 
@@ -63,8 +72,12 @@ function qosPod(allocated: Pod, context: Context): QosPod {
   const cgroup = podCgroup(pod, qosClass, context);
   const reading = cgroup === null ? undefined : context.snapshot?.byCgroup.get(cgroup);
   const containers = pod.containers.filter(isPlannedFor);
-  const planned = containers.map((container) => qosContainer(pod, container, cgroup, context));
-  if (context.snapshot !== undefined) {
+  const named = containers.map((container) => qosContainer(pod, container, cgroup, context));
+  const sandbox = sandboxOf({ pod, cgroup, planned: named }, context.tree);
+  const planned = named.map((one) =>
+    sandbox === undefined ? placed(one, context) : { ...one, cgroup: null },
+  );
+  if (context.snapshot !== undefined && sandbox === undefined) {
     context.warnings.push(
       ...withoutId(pod, containers),
       ...notFound({ pod, cgroup, planned }, context.snapshot),
@@ -82,6 +95,7 @@ function qosPod(allocated: Pod, context: Context): QosPod {
     overheadBytes: memoryOverheadBytes(pod),
     cgroup,
     containers: planned,
+    sandbox,
     ...(isCritical(pod) ? { isCritical: true } : {}),
     ...(pod.isResizeInProgress === true ? { isResizing: true } : {}),
     ...(context.overrides && { overrides: limitOverrides(pod, context.overrides) }),
@@ -136,6 +150,27 @@ function containerCgroup(pod: Pod, container: Container, cgroup: string, context
     return candidates[0] ?? null;
   }
   return candidates.find((candidate) => context.snapshot?.byCgroup.has(candidate)) ?? null;
+}
+
+function placed(container: QosContainer, context: Context): QosContainer {
+  const { cgroup } = container;
+  if (cgroup === null || context.tree === undefined) return container;
+  const inner = processCgroup(context.tree, cgroup);
+  return inner === cgroup
+    ? container
+    : { ...container, cgroup: sharedPath(inner, context), outerCgroup: cgroup };
+}
+
+/**
+ * The cgroup of a pod's sandbox: its containers have started, yet all its processes are in one cgroup that is not theirs. Without a
+ * pause container, a restart that the list does not show yet looks the same, so there it also takes a RuntimeClass.
+ */
+function sandboxOf({ pod, cgroup, planned }: Located, tree: PlacementTree | undefined): string | undefined {
+  const runtime = pod.containers.find(({ containerId }) => containerId !== undefined)?.containerId?.runtime;
+  if (tree === undefined || cgroup === null || runtime === undefined || runtime === 'other') return undefined;
+  if (!RUNTIMES[runtime].hasPauseContainer && pod.runtimeClassName === undefined) return undefined;
+  if (planned.some((one) => one.cgroup !== null && hasProcesses(tree, one.cgroup))) return undefined;
+  return soleOccupiedCgroup(tree, cgroup);
 }
 
 /** Warns of containers with no ID in the status, whose cgroups cannot be identified. */

@@ -3,8 +3,8 @@ import { dirname } from 'node:path';
 import { isSharedDirectory, isWritableByOthers } from '../../../cgroup/disk/directories.ts';
 import { errorCode } from '../../../cgroup/disk/system-error.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { DEFAULT_SOCKETS } from '../../../cgroup/tree/runtimes.ts';
 import type { SocketFacts, StateDirectoryFacts } from '../../decide/doctor/facts.ts';
-import { DEFAULT_SOCKETS } from '../node/runtime-socket.ts';
 
 /**
  * Returns undefined if a path is writable, else the errno name. access(2) checks the real user and ignores capabilities, so

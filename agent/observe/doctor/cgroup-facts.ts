@@ -19,6 +19,7 @@ import {
 } from '../node/cgroup2.ts';
 import { cgroupMountPoint } from '../node/machine.ts';
 import type { NodeRoot } from '../node/root.ts';
+import { countPlacements } from '../pods/placements.ts';
 import { findStrayProcesses } from '../pods/stray-processes.ts';
 import { writeAccessError } from './access.ts';
 
@@ -43,6 +44,7 @@ export function cgroupFacts(root: NodeRoot, layout: CgroupLayout, overrides: boo
     ...present('limitWrite', limitWrite(root, kubepods, overrides)),
     ancestors: layout.ancestors.map((cgroup) => protectionOf(cgroups, cgroup)),
     ...present('stray', findStrayProcesses(cgroups)),
+    placements: countPlacements(cgroups, layout),
   };
 }
 

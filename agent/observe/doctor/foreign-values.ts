@@ -8,6 +8,7 @@ import {
   type Limit,
   type MemoryFile,
 } from '../../../cgroup/tree/memory-files.ts';
+import { isContainerScope } from '../../../cgroup/tree/runtimes.ts';
 import { type CgroupReading, readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
 import { type JournalRecord } from '../../../cgroup/write/journal.ts';
 import type { ForeignValues, UnitSetting } from '../../decide/doctor/facts.ts';
@@ -69,9 +70,11 @@ const UNIT_DIRECTORIES = [
   'usr/lib/systemd/system',
 ] as const;
 
-/** Slices of pods under any cgroupRoot, and scopes of containers by the three runtimes. */
-const UNIT_OF_PODS =
-  /^(?:(?:.+-)?kubepods(?:-.+)?\.slice|(?:cri-containerd|crio|docker)-[0-9a-f]{64}\.scope)$/;
+/** Slices of pods under any cgroupRoot, and scopes of containers. */
+function isUnitOfPods(unit: string): boolean {
+  return /^(?:.+-)?kubepods(?:-.+)?\.slice$/.test(unit) || isContainerScope(unit);
+}
+
 const MEMORY_LIMIT = /^[ \t]*(MemoryHigh|MemoryLow|MemoryMin)[ \t]*=/gm;
 
 /** The drop-ins found, and the paths that were unreadable. */
@@ -99,9 +102,8 @@ export function unitDropIns(files: FileTree, isOwn: (unit: string, key: string) 
     const listed = files.readDirectory(directory);
     if (listed.kind === 'failed') hidden.push(files.nameOf(directory));
     if (listed.kind !== 'read') continue;
-    for (const name of listed.files.filter((one) => UNIT_OF_PODS.test(one)))
-      inspect(`${directory}/${name}`, name);
-    for (const name of listed.directories.filter((one) => UNIT_OF_PODS.test(one.replace(/\.d$/, '')))) {
+    for (const name of listed.files.filter(isUnitOfPods)) inspect(`${directory}/${name}`, name);
+    for (const name of listed.directories.filter((one) => isUnitOfPods(one.replace(/\.d$/, '')))) {
       const inside = files.readDirectory(`${directory}/${name}`);
       if (inside.kind === 'failed') hidden.push(files.nameOf(`${directory}/${name}`));
       for (const file of inside.kind === 'read' ? inside.files : []) {

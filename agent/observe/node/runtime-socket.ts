@@ -1,17 +1,8 @@
 import { lstatSync, statSync } from 'node:fs';
+import { DEFAULT_SOCKETS } from '../../../cgroup/tree/runtimes.ts';
 import type { KubeletSettings } from '../../../config/kubelet/settings.ts';
 import type { RuntimeAccess } from '../../../config/nodeqos/settings.ts';
 import type { NodeRoot } from './root.ts';
-
-/** The runtimes' default socket paths, most likely first. */
-export const DEFAULT_SOCKETS: readonly { readonly path: string; readonly runtime: string }[] = [
-  { path: '/run/containerd/containerd.sock', runtime: 'containerd' },
-  { path: '/run/crio/crio.sock', runtime: 'CRI-O' },
-  { path: '/run/cri-dockerd.sock', runtime: 'cri-dockerd' },
-  { path: '/run/k3s/containerd/containerd.sock', runtime: 'containerd of k3s' },
-  { path: '/var/snap/microk8s/common/run/containerd.sock', runtime: 'containerd of microk8s' },
-  { path: '/run/k0s/containerd.sock', runtime: 'containerd of k0s' },
-];
 
 /**
  * The socket of this node's container runtime, as a path of this machine: the one that nodeqos.yaml names, else

@@ -1,3 +1,4 @@
+import { runtimeOfScheme } from '../../../cgroup/tree/runtimes.ts';
 import type {
   Container,
   ContainerId,
@@ -84,10 +85,8 @@ function containerIdOf(text: string): ContainerId | undefined {
   if (runtime === undefined || id === undefined) {
     return undefined;
   }
-  return { runtime: KNOWN_RUNTIMES.find((known) => known === runtime) ?? 'other', id };
+  return { runtime: runtimeOfScheme(runtime), id };
 }
-
-const KNOWN_RUNTIMES = ['containerd', 'cri-o', 'docker'] as const;
 
 const NO_RESOURCES: ResourceRequirements = { requests: new Map(), limits: new Map() };
 

@@ -71,6 +71,7 @@ function podOf(pod: Fields): Pod {
   // Only in traces and captures: see report/trace/pod-document.ts.
   add(read, 'mayBeCritical', pod.map('nodeqos').flag('mayBeCritical') === true ? true : undefined);
   add(read, 'priorityClassName', spec.text('priorityClassName'));
+  add(read, 'runtimeClassName', spec.text('runtimeClassName'));
   add(read, 'podGroupName', spec.map('schedulingGroup').text('podGroupName'));
   const controller = metadata.maps('ownerReferences').find((owner) => owner.flag('controller') === true);
   add(read, 'controllerKind', controller?.text('kind'));

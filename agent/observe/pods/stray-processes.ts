@@ -1,31 +1,27 @@
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { childCgroups } from '../../../cgroup/tree/placement.ts';
+import { KATA_OVERHEAD } from '../../../cgroup/tree/runtimes.ts';
 import type { StrayProcesses } from '../../decide/pods/stray-processes.ts';
 import { strayWarnings } from '../../decide/pods/stray-processes.ts';
 import type { NodeReader } from '../../ports.ts';
 import { isPopulated } from './pods-in-tree.ts';
 
-const KATA_OVERHEAD = 'kata_overhead';
 const SERVICES = 'system.slice';
 /** A runtime with the cgroupfs driver takes the name of a pod's slice for a path, below the root or beside itself. */
 const POD_SLICE = /kubepods-(?:burstable-|besteffort-)?pod[^./]+\.slice/;
 
 /** A cgroup outside kubepods in which a runtime keeps processes of pods; undefined if there is none. */
 export function findStrayProcesses(tree: FileTree): StrayProcesses | undefined {
-  const top = childrenOf(tree, '');
-  const units = childrenOf(tree, SERVICES);
-  const inUnits = units.filter((unit) => unit.endsWith('.service')).flatMap((unit) => childrenOf(tree, unit));
+  const top = childCgroups(tree, '');
+  const units = childCgroups(tree, SERVICES);
+  const inUnits = units
+    .filter((unit) => unit.endsWith('.service'))
+    .flatMap((unit) => childCgroups(tree, unit));
   const cgroup = [...top, ...units, ...inUnits].find(
     (one) => (one === KATA_OVERHEAD || POD_SLICE.test(one)) && isPopulated(tree, one),
   );
   if (cgroup === undefined) return undefined;
   return { cgroup, cause: cgroup === KATA_OVERHEAD ? 'kata' : 'runtime-driver' };
-}
-
-function childrenOf(tree: FileTree, cgroup: string): readonly string[] {
-  if (tree.isLeaf?.(cgroup) === true) return [];
-  const read = tree.readDirectory(cgroup);
-  if (read.kind !== 'read') return [];
-  return read.directories.map((name) => (cgroup === '' ? name : `${cgroup}/${name}`));
 }
 
 const SEARCH_INTERVAL_MS = 300_000;

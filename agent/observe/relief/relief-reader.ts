@@ -4,6 +4,8 @@ import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { compareLimits, type Limit, parseLimit } from '../../../cgroup/tree/memory-files.ts';
 import { flatKeyedValue, parseCounter, parsePressure, workingSetInText } from '../../../cgroup/tree/parse.ts';
+import { processCgroup } from '../../../cgroup/tree/placement.ts';
+import { CRUN_SUBGROUP } from '../../../cgroup/tree/runtimes.ts';
 import { isFinished } from '../../decide/pods/pod.ts';
 import { qosClassInForce } from '../../decide/pods/qos-class.ts';
 import type { ThrottleSample } from '../../decide/relief/stuck.ts';
@@ -36,7 +38,7 @@ export class ReliefReader {
     return parseLimit(this.#text(cgroup, file));
   }
 
-  /** The cgroups of these pods and of their running containers, under each name that the runtime may use. */
+  /** The cgroups of these pods and of their running containers, under each name that the runtime may use, and crun's sub-cgroups. */
   cgroupsOf(pods: readonly Pod[]): readonly Throttleable[] {
     const layout = this.#layout();
     return pods.flatMap((pod) => {
@@ -49,7 +51,10 @@ export class ReliefReader {
           ? []
           : layout
               .containerLeafNames(containerId.runtime, containerId.id)
-              .map((leaf) => ({ owner: { ...owner, container: name }, cgroup: `${cgroup}/${leaf}` })),
+              .flatMap((leaf) => [
+                ...new Set([`${cgroup}/${leaf}`, processCgroup(this.#cgroups, `${cgroup}/${leaf}`)]),
+              ])
+              .map((one) => ({ owner: { ...owner, container: name }, cgroup: one })),
       );
       return [{ owner, cgroup }, ...containers];
     });
@@ -85,13 +90,21 @@ export class ReliefReader {
       reclaimedPages: flatKeyedValue(stat, 'pgsteal'),
     };
     if (!isComplete(values)) return undefined;
-    const parentMax = this.limit(posix.dirname(cgroup), 'memory.max') ?? 'max';
     return {
       ...{ owner, cgroup, isThrottled, ...values },
-      max: compareLimits(parentMax, values.max) < 0 ? parentMax : values.max,
+      max: this.#lowestMax(cgroup, values.max),
       refaultedPages: REFAULT_KEYS.reduce((sum, key) => sum + (flatKeyedValue(stat, key) ?? 0n), 0n),
       stalledUs: parsePressure(this.#text(cgroup, 'memory.pressure'))?.full?.totalUs,
     };
+  }
+
+  /** The lowest of a cgroup's own limit and its parent's. For crun's sub-cgroup the pod's is one level further up. */
+  #lowestMax(cgroup: string, own: Limit): Limit {
+    const parent = posix.dirname(cgroup);
+    const above = posix.basename(cgroup) === CRUN_SUBGROUP ? [parent, posix.dirname(parent)] : [parent];
+    return above
+      .map((one) => this.limit(one, 'memory.max') ?? 'max')
+      .reduce((lowest, max) => (compareLimits(max, lowest) < 0 ? max : lowest), own);
   }
 
   #highEvents(cgroup: string, file: string): bigint | undefined {

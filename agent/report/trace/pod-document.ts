@@ -91,6 +91,7 @@ export function podDocument(pod: Pod): PlainRecord {
       nodeName: pod.nodeName,
       priority: pod.priority,
       priorityClassName: pod.priorityClassName,
+      runtimeClassName: pod.runtimeClassName,
       schedulingGroup: pod.podGroupName === undefined ? undefined : { podGroupName: pod.podGroupName },
       terminationGracePeriodSeconds: pod.terminationGracePeriodSeconds,
       hostNetwork: pod.hostNetwork ? true : undefined,

@@ -24,6 +24,7 @@ export interface NodeRecipe {
   readonly usage?: Readonly<Record<string, string>>;
   /** Fields of its KubeletConfiguration. */
   readonly kubelet?: PlainRecord;
+  readonly driver?: 'cgroupfs' | 'systemd';
 }
 
 /** The parts of the commands' JSON documents that tests look at. */
@@ -33,11 +34,11 @@ export interface Answer {
   readonly order: readonly { readonly name: string; readonly usage: number | null; readonly why: string }[];
 }
 
-/** A node of 16Gi under the cgroupfs driver, made by `fake-tree` and removed when the test ends. */
+/** A node of 16Gi, by default under the cgroupfs driver, made by `fake-tree` and removed when the test ends. */
 export class BuiltNode extends Workplace {
   readonly root: string = this.path('node');
 
-  static async of({ pods, usage = {}, kubelet = {} }: NodeRecipe): Promise<BuiltNode> {
+  static async of({ pods, usage = {}, kubelet = {}, driver = 'cgroupfs' }: NodeRecipe): Promise<BuiltNode> {
     const node = new BuiltNode();
     onTestFinished(() => {
       node.remove();
@@ -51,7 +52,7 @@ export class BuiltNode extends Workplace {
       ...kubelet,
     };
     const { status, stderr } = await run(
-      ...['fake-tree', '--dir', node.root, '--driver', 'cgroupfs', '--pods', node.list(pods)],
+      ...['fake-tree', '--dir', node.root, '--driver', driver, '--pods', node.list(pods)],
       ...['--usage', node.json('usage.json', Object.fromEntries(used))],
       ...['--kubelet-config', node.json('kubelet.json', configuration)],
     );

@@ -1,5 +1,5 @@
 #!/bin/bash
-# start-node.sh API_PORT DRIVER RUNTIME [KUBELET_FLAG...]: turns the test machine into a Kubernetes node.
+# start-node.sh API_PORT RUNTIME_DRIVER RUNTIME [KUBELET_FLAG...]: turns the test machine into a Kubernetes node.
 set -euo pipefail
 [[ -e /host/kubelet.json && -e /sys/class/net/vec0 ]] || { echo "this runs only in the test machine" >&2; exit 1; }
 api_port=$1 driver=$2 runtime=$3

@@ -30,7 +30,7 @@ describe('the container runtime', () => {
       'none',
       'runtime-socket',
       { runtime: { sockets: [{ ...CONTAINERD, state: 'missing' }] } },
-      'missing: no socket at the default paths of containerd, CRI-O, cri-dockerd, k3s and microk8s | pods cannot come from the runtime (pods.source: cri:SOCKET), nor be evicted through it (eviction.evictor: cri) | start the runtime, or set runtime.endpoint in nodeqos.yaml; without a runtime nothing is lost',
+      'missing: no socket at the default paths of containerd, CRI-O, cri-dockerd, k3s, microk8s, k0s | pods cannot come from the runtime (pods.source: cri:SOCKET), nor be evicted through it (eviction.evictor: cri) | start the runtime, or set runtime.endpoint in nodeqos.yaml; without a runtime nothing is lost',
     ],
     ...['runtime-socket', 'runtime-access'].map((id): [string, string, FactsChange, string] => [
       'none, in the pod of the chart',
@@ -42,7 +42,7 @@ describe('the container runtime', () => {
       'what is no socket is none',
       'runtime-socket',
       { runtime: { sockets: [{ ...CONTAINERD, state: 'no-socket' }] } },
-      'missing: no socket at the default paths of containerd, CRI-O, cri-dockerd, k3s and microk8s | pods cannot come from the runtime (pods.source: cri:SOCKET), nor be evicted through it (eviction.evictor: cri) | start the runtime, or set runtime.endpoint in nodeqos.yaml; without a runtime nothing is lost',
+      'missing: no socket at the default paths of containerd, CRI-O, cri-dockerd, k3s, microk8s, k0s | pods cannot come from the runtime (pods.source: cri:SOCKET), nor be evicted through it (eviction.evictor: cri) | start the runtime, or set runtime.endpoint in nodeqos.yaml; without a runtime nothing is lost',
     ],
     [
       'one that the kubelet names goes before one that is there',

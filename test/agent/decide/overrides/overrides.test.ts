@@ -52,7 +52,7 @@ function planned(file: string, one: Pod, inForce = policy()): readonly (number |
     pageSizeBytes: 4096,
     reserved: [],
   };
-  return desiredMemoryQos(qosPods([one], layout, undefined, inForce.overrides).pods, {
+  return desiredMemoryQos(qosPods([one], layout, undefined, { overrides: inForce.overrides }).pods, {
     node,
     layout,
     policy: inForce,

@@ -47,6 +47,7 @@ describe('what cgroup v2 is', () => {
       mountPoint: '/node/',
       hierarchy: 'unified',
       isNested: false,
+      placements: { podsWithSubgroups: 0, sandboxedPods: 0 },
       options: ['rw', 'nsdelegate'],
       rootRead: 'read',
       levels: [

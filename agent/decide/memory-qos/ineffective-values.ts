@@ -1,0 +1,88 @@
+// Values that a container is meant to have and that cannot reach its processes.
+import { containerValues } from '../../../cgroup/memory-qos/desired.ts';
+import type { DesiredValue, QosContainer, QosInputs, QosPod } from '../../../cgroup/memory-qos/model.ts';
+import {
+  compareLimits,
+  isProtectionFile,
+  type MemoryFile,
+  parseLimit,
+} from '../../../cgroup/tree/memory-files.ts';
+import { childCgroups, hasProcesses, type PlacementTree } from '../../../cgroup/tree/placement.ts';
+import type { Warning } from '../../../cgroup/warning.ts';
+import { podName } from '../pods/pod.ts';
+
+interface Context {
+  readonly inputs: QosInputs;
+  readonly tree: PlacementTree;
+  /** The mount has memory_recursiveprot. */
+  readonly isRecursive: boolean | undefined;
+}
+
+/** A warning for a sandboxed pod, or for each container that keeps its processes further down, if a value is lost that way. */
+export function ineffectiveValueWarnings(pod: QosPod, context: Context): readonly Warning[] {
+  return pod.sandbox === undefined
+    ? pod.containers.flatMap((container) => innerCgroupWarning(pod, container, context))
+    : sandboxWarning(pod, pod.sandbox, context.inputs);
+}
+
+function sandboxWarning(pod: QosPod, cgroup: string, inputs: QosInputs): readonly Warning[] {
+  const lost = pod.containers
+    .flatMap((container) => containerValues(pod, container, inputs))
+    .filter(({ file, desired }) => !isProtectionFile(file) && desired !== 'max');
+  if (lost.length === 0) return [];
+  const message = `pod ${podName(pod)}: its containers get no ${filesOf(lost)}, since they run inside one sandbox (gVisor, Kata Containers), where no cgroup of the node reaches them; the pod's own limit and protection hold`;
+  return [{ code: 'sandboxed-pod', message, cgroup, pod: podName(pod) }];
+}
+
+function innerCgroupWarning(pod: QosPod, container: QosContainer, context: Context): readonly Warning[] {
+  const { cgroup } = container;
+  const { inputs, tree, isRecursive } = context;
+  if (cgroup === null) return [];
+  const atRisk = containerValues(pod, container, inputs).filter((value) =>
+    canBeOverruled(value, isRecursive),
+  );
+  if (atRisk.length === 0) return [];
+  const inner = childCgroups(tree, cgroup).filter((child) => hasProcesses(tree, child));
+  const lost = atRisk.filter((value) => inner.every((child) => isOverruled(value, child, tree)));
+  if (inner.length === 0 || lost.length === 0) return [];
+  const remedies = [
+    ...(lost.some(({ file }) => isProtectionFile(file)) ? ['mount cgroup2 with memory_recursiveprot'] : []),
+    'if crun has made them, remove the annotation that names its sub-cgroup',
+  ];
+  const message = `pod ${podName(pod)}: the processes of container ${container.name} are in cgroups below its own, such as ${inner[0]?.slice(cgroup.length + 1) ?? ''}, whose values overrule its ${filesOf(lost)}; ${remedies.join(', or ')}`;
+  return [{ code: 'value-overruled', message, cgroup, pod: podName(pod) }];
+}
+
+/** A cap holds for all below it. What grants something does so only as far as the cgroups below agree. */
+function canBeOverruled({ file, desired }: DesiredValue, isRecursive: boolean | undefined): boolean {
+  if (isProtectionFile(file)) return desired !== 0n && isRecursive === false;
+  return file === 'memory.oom.group' ? desired === 0n : file === 'memory.swap.max' && desired !== 0n;
+}
+
+function isOverruled({ file, desired }: DesiredValue, child: string, tree: PlacementTree): boolean {
+  const read = tree.readFile(`${child}/${file}`);
+  const own = read.kind === 'read' ? parseLimit(read.text) : undefined;
+  if (own === undefined) return false;
+  if (file === 'memory.swap.max') return compareLimits(own, desired) < 0;
+  return own === (file === 'memory.oom.group' ? 1n : 0n);
+}
+
+function filesOf(values: readonly { readonly file: MemoryFile }[]): string {
+  const files = [...new Set(values.map(({ file }) => file))];
+  return files.length > 2 ? `${files.slice(0, -1).join(', ')} or ${files.at(-1) ?? ''}` : files.join(' or ');
+}
+
+const SUMMARIES: Readonly<Record<string, string>> = {
+  'sandboxed-pod':
+    'containers in a sandbox (gVisor, Kata Containers) get no memory.high, memory.swap.max or memory.oom.group',
+  'value-overruled': 'some containers keep their processes in cgroups whose values overrule the planned ones',
+  'runtime-not-known': 'containers of an unknown runtime get no values, since their cgroups are not known',
+};
+
+/** These warnings for the agent's log: a sentence for each kind, which stays the same while pods come and go. */
+export function ineffectiveValueSummaries(warnings: readonly Warning[]): readonly string[] {
+  const codes = new Set(warnings.map(({ code }) => code));
+  return Object.entries(SUMMARIES).flatMap(([code, summary]) =>
+    codes.has(code) ? [`${summary} (nodeqos plan names the pods)`] : [],
+  );
+}

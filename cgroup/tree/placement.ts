@@ -1,0 +1,51 @@
+// Where a runtime has put the processes of a container, as far as the tree shows it.
+import { MIB } from '../../config/numbers/bytes.ts';
+import type { FileTree } from './file-tree.ts';
+import { parseCgroupEvents, parseCounter } from './parse.ts';
+import { CRUN_SUBGROUP, isMonitor } from './runtimes.ts';
+
+export type PlacementTree = Pick<FileTree, 'readFile' | 'readDirectory' | 'isLeaf'>;
+
+/** A pause container uses less than 1Mi; an idle sandbox of gVisor, the smallest kind, well over this. */
+const LEAST_SANDBOX_BYTES = 8n * MIB;
+
+/**
+ * The cgroup that has a container's processes and the runtime's limits: crun's sub-cgroup, else the container's own. Any
+ * other cgroup below a container is the workload's business.
+ */
+export function processCgroup(tree: PlacementTree, container: string): string {
+  const [first, ...others] = childCgroups(tree, container);
+  return first === `${container}/${CRUN_SUBGROUP}` && others.length === 0 ? first : container;
+}
+
+/**
+ * The one cgroup with all processes of a pod, if they are more than a pause container: a child, or under cgroupfs the pod's
+ * own, which gVisor joins. Unless that is the cgroup of a container, it is a sandbox.
+ */
+export function soleOccupiedCgroup(tree: PlacementTree, pod: string): string | undefined {
+  if (textOf(tree, `${pod}/cgroup.procs`).trim() !== '') return pod;
+  const [first, ...others] = childCgroups(tree, pod).filter(
+    (child) => !isMonitor(child.slice(pod.length)) && hasProcesses(tree, child),
+  );
+  if (first === undefined || others.length > 0) return undefined;
+  const bytes = parseCounter(textOf(tree, `${first}/memory.current`)) ?? 0n;
+  return bytes >= LEAST_SANDBOX_BYTES ? first : undefined;
+}
+
+/** None if the cgroup cannot be listed. */
+export function childCgroups(tree: PlacementTree, cgroup: string): readonly string[] {
+  if (tree.isLeaf?.(cgroup) === true) return [];
+  const read = tree.readDirectory(cgroup);
+  if (read.kind !== 'read') return [];
+  return read.directories.map((name) => (cgroup === '' ? name : `${cgroup}/${name}`));
+}
+
+/** Whether a cgroup is known to have processes, in it or below. */
+export function hasProcesses(tree: PlacementTree, cgroup: string): boolean {
+  return parseCgroupEvents(textOf(tree, `${cgroup}/cgroup.events`)).populated === true;
+}
+
+function textOf(tree: PlacementTree, path: string): string {
+  const read = tree.readFile(path);
+  return read.kind === 'read' ? read.text : '';
+}
