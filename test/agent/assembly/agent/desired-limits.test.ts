@@ -89,3 +89,13 @@ it("restates an ancestor's need only when it has grown", () => {
   );
   expect(needs).toEqual(['2Gi', '2Gi', '3Gi', undefined]);
 });
+
+it("finds crun's sub-cgroup of a container that was listed before its cgroup existed", () => {
+  const status = { containerStatuses: [{ name: 'app', containerID: 'containerd://abc' }] };
+  const pods = [podOf({ name: 'a', metadata: { uid: 'a' }, spec: { containers: [{ name: 'app' }] }, status })];
+  const tree = treeOf([]);
+  const desired = desiredLimits(planInputs([], { layout: cgroupLayout('cgroupfs', '/') }), tree);
+  expect(desired(pods, 0).values.at(-1)?.cgroup).toBe('kubepods/besteffort/poda/abc');
+  tree.write('kubepods/besteffort/poda/abc/container/memory.min', '0\n');
+  expect(desired(pods, 30_000).values.at(-1)?.cgroup).toBe('kubepods/besteffort/poda/abc/container');
+});
