@@ -12,7 +12,7 @@ import { settingKeys } from '../../systemd/man/setting-keys.ts';
 import { lacking } from './support/tools.ts';
 
 const tree = COMMAND_TREE;
-const pages = manPages({ date: '2026-11-30', version: '0.1.0' });
+const pages = manPages({ date: '2026-11-30', version: '0.2.0' });
 const file = (name: string, section: number): string => `${name}.${section}`;
 
 let folder = '';

@@ -1,10 +1,10 @@
 import { mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { cached, contentHash } from '../machine/cache.ts';
+import { cached } from '../machine/cache.ts';
 import { runTool } from '../machine/run-tool.ts';
 
-/** The commit of 0.1.0. Move it on after each release. */
-const COMMIT = '345df62e0f9ffb8fb60447008d42647c1437d4ca';
+/** The last commit that was released as 0.1.0. Move it on after each release. */
+const COMMIT = '820011e3b874eca9a2089566f16126f4e31a8fbc';
 
 /** Lower than any real version, so dpkg sees an upgrade even before package.json has the next one. */
 export const OLDER_VERSION = '0.0.9';
@@ -17,24 +17,20 @@ export async function hasPreviousRelease(): Promise<boolean> {
   );
 }
 
-/**
- * The package of the previous release, built from the repository's history with the libraries that are installed now.
- * `systeminformation` is among them for this alone.
- */
+/** The package of the previous release, built from the repository's history with the libraries of its own lock file. */
 export async function previousPackage(): Promise<string> {
-  const folder = await cached(
-    'previous-release',
-    [COMMIT, OLDER_VERSION, contentHash('package-lock.json')],
-    async (into) => {
-      const cwd = join(into, 'source');
-      mkdirSync(cwd);
-      await runTool('git', ['archive', '--output', join(cwd, 'source.tar'), COMMIT]);
-      await runTool('tar', ['--extract', '--file', 'source.tar'], { cwd });
-      symlinkSync(resolve('node_modules'), join(cwd, 'node_modules'));
-      const options = ['--version', OLDER_VERSION, '--compression', 'none', '--out', into];
-      await runTool(process.execPath, ['build-tool.js', 'systemd/deb/main.ts', ...options], { cwd });
-      rmSync(cwd, { recursive: true });
-    },
-  );
+  const folder = await cached('previous-release', [COMMIT, OLDER_VERSION], async (into) => {
+    const cwd = join(into, 'source');
+    mkdirSync(cwd);
+    await runTool('git', ['archive', '--output', join(cwd, 'source.tar'), COMMIT]);
+    await runTool('tar', ['--extract', '--file', 'source.tar'], { cwd });
+    await runTool('npm', ['ci', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund'], { cwd });
+    // The pinned Node.js is large, and the present package has fetched it already.
+    mkdirSync('node_modules/.cache', { recursive: true });
+    symlinkSync(resolve('node_modules/.cache'), join(cwd, 'node_modules/.cache'));
+    const options = ['--version', OLDER_VERSION, '--compression', 'none', '--out', into];
+    await runTool(process.execPath, ['build-tool.js', 'systemd/deb/main.ts', ...options], { cwd });
+    rmSync(cwd, { recursive: true });
+  });
   return join(folder, `nodeqos_${OLDER_VERSION}_amd64.deb`);
 }

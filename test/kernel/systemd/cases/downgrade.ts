@@ -25,14 +25,14 @@ function stored(name: string): string {
 
 /** dpkg keeps an edited configuration, and with it settings that the previous release does not know. */
 async function downgrade(service: Service, notes: Notes): Promise<void> {
-  appendFileSync(CONFIGURATION, 'profile: protect\nforecast: {horizon: 10m}\n');
+  appendFileSync(CONFIGURATION, 'profile: protect\n');
   await install('older', notes);
   assert.deepEqual(await service.show('ActiveState', 'ExecMainStatus'), {
     ActiveState: 'failed',
     ExecMainStatus: '78',
   });
   const { MESSAGE } = await service.journalled('unknown key');
-  assert.match(MESSAGE, /nodeqos\.yaml:\d+:\d+: \S+: unknown key; .*remove it.*nodeqos check lists them/);
+  assert.match(MESSAGE, /nodeqos\.yaml:\d+:\d+: profile: unknown key; .*remove it/);
   renameSync(`${CONFIGURATION}.dpkg-dist`, CONFIGURATION);
   await systemctl('start', UNIT);
 }
