@@ -45,7 +45,7 @@ export interface RecordedShortage extends NodeFacts {
 }
 
 /** What a kubelet measured of its node, and the files that it had for that. */
-export interface RecordedSignals extends NodeFacts {
+interface RecordedSignals extends NodeFacts {
   /** By their paths below the node's root. */
   readonly files: Readonly<Record<string, string>>;
   readonly memory: Summary['node']['memory'];
