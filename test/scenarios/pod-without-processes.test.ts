@@ -88,6 +88,7 @@ describe('processes outside the cgroups of their pods', () => {
   it.each([
     ['system.slice/containerd.service/kubepods-burstable-podloader.slice:cri-containerd:c1', 'SystemdCgroup'],
     ['system.slice/kubepods-podloader.slice:cri-containerd:c1', 'SystemdCgroup'],
+    ['runtime.slice/kubepods-podloader.slice:cri-containerd:c1', 'SystemdCgroup'],
     ['kubepods-besteffort-podloader.slice', 'native.cgroupdriver'],
     ['kata_overhead', 'sandbox_cgroup_only'],
   ])('in %s are named by commands, the agent and doctor', async (cgroup, remedy) => {

@@ -6,18 +6,18 @@ import { strayWarnings } from '../../decide/pods/stray-processes.ts';
 import type { NodeReader } from '../../ports.ts';
 import { isPopulated } from './pods-in-tree.ts';
 
-const SERVICES = 'system.slice';
-/** A runtime with the cgroupfs driver takes the name of a pod's slice for a path, below the root or beside itself. */
+/** A runtime with the cgroupfs driver takes a pod's slice for a path: Docker below the root, containerd as `SLICE:PREFIX:ID` beside itself. */
 const POD_SLICE = /kubepods-(?:burstable-|besteffort-)?pod[^./]+\.slice/;
 
 /** A cgroup outside kubepods in which a runtime keeps processes of pods; undefined if there is none. */
 export function findStrayProcesses(tree: FileTree): StrayProcesses | undefined {
   const top = childCgroups(tree, '');
-  const units = childCgroups(tree, SERVICES);
+  // The runtime's service is in system.slice or, as on EKS, in a slice of its own.
+  const units = top.flatMap((slice) => childCgroups(tree, slice));
   const inUnits = units
     .filter((unit) => unit.endsWith('.service'))
     .flatMap((unit) => childCgroups(tree, unit));
-  const cgroup = [...top, ...units, ...inUnits].find(
+  const cgroup = [...top, ...[...units, ...inUnits].filter((one) => one.includes(':'))].find(
     (one) => (one === KATA_OVERHEAD || POD_SLICE.test(one)) && isPopulated(tree, one),
   );
   if (cgroup === undefined) return undefined;
