@@ -11,6 +11,7 @@ import type {
   TaintedNode,
 } from './model/node.ts';
 import type { Pod, PodSnapshot, UsageByUid, UsageDetail } from './model/pod.ts';
+import type { ContainerHistory } from './model/sizing.ts';
 import type { TickRecord } from './model/tick.ts';
 
 /** The agent's source of time. */
@@ -186,6 +187,14 @@ export interface EventSink {
   event(event: TimedEvent): Promise<void> | void;
   /** Called after each tick. */
   tick?(record: TickRecord): void;
+}
+
+/** Where the sizes of containers are kept, by the day. */
+export interface HistoryStore {
+  /** Leaves out what is damaged or cannot be read. */
+  read(day: string): readonly ContainerHistory[];
+  /** Replaces the day. Returns why that failed. */
+  write(day: string, histories: readonly ContainerHistory[]): Promise<string | undefined>;
 }
 
 /** The service manager, if there is one (sd_notify protocol). */

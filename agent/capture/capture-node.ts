@@ -1,4 +1,5 @@
 import { stringify } from 'lossless-json';
+import type { FileTree } from '../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../cgroup/tree/layout.ts';
 import type { Warning } from '../../cgroup/warning.ts';
 import type { TextFile } from '../../config/finding.ts';
@@ -10,6 +11,7 @@ import type { NodeFilesystems, NodeObject, Taint } from '../model/node.ts';
 import type { Pod, Resources } from '../model/pod.ts';
 import type { KubeletStartup } from '../observe/captured/kubelet-startup.ts';
 import {
+  CAPTURED_HISTORY,
   type CapturedInput,
   type CapturedInputs,
   formatManifest,
@@ -19,6 +21,7 @@ import { present } from '../observe/files/present.ts';
 import { cgroupMountPoint } from '../observe/node/machine.ts';
 import { FAKE_MARKER, type NodeRoot } from '../observe/node/root.ts';
 import { ARC_STATS } from '../observe/node/zfs-arc.ts';
+import { historyFiles } from '../observe/sizing/history-files.ts';
 import { podListText } from '../report/trace/pod-document.ts';
 import { CapturedFiles, captureCgroups } from './captured-files.ts';
 import { capturedStartup, withoutWrapper } from './kubelet-inputs.ts';
@@ -53,6 +56,8 @@ export interface CaptureSource {
   readonly memoryCapacityBytes?: bigint;
   readonly cgroupDriver?: 'systemd' | 'cgroupfs';
   readonly stopFile?: string | null;
+  /** The directory of the agent's history. */
+  readonly history?: FileTree;
 }
 
 /** The files under proc/ that any command reads, except mounts. */
@@ -84,6 +89,7 @@ export function captureNode(source: CaptureSource): Parsed<CapturedFiles> {
   }
   captured.copyFile(root.files, 'proc/mounts', 'proc/mounts', cgroupLines);
   captureCgroups(captured, root.cgroups, source.layouts, source.reserved);
+  if (source.history !== undefined) addHistory(captured, source.history);
   const inputs = addInputs(captured, source);
   if (!inputs.ok) {
     return inputs;
@@ -100,6 +106,12 @@ export function captureNode(source: CaptureSource): Parsed<CapturedFiles> {
   });
   captured.add(MANIFEST_FILE, manifest);
   return parsed(captured);
+}
+
+function addHistory(captured: CapturedFiles, directory: FileTree): void {
+  const files = historyFiles(directory);
+  if ('code' in files) captured.copyDirectory(directory, '', CAPTURED_HISTORY);
+  else for (const name of files) captured.copyFile(directory, name, `${CAPTURED_HISTORY}/${name}`);
 }
 
 /** Other mounts reveal volumes and secrets, and no command needs them. */

@@ -20,6 +20,7 @@ const COMMANDS = new Map<string, () => Promise<AnyCommand>>([
   ['status', async () => (await import('./pressure/status.ts')).statusCommand],
   ['top', async () => (await import('./top/command.ts')).topCommand],
   ['explain', async () => (await import('./pressure/explain.ts')).explainCommand],
+  ['advise', async () => (await import('./advise/advise.ts')).adviseCommand],
   ['fleet', async () => (await import('./fleet/fleet.ts')).fleetCommand],
   ['record', async () => (await import('./trace/record.ts')).recordCommand],
   ['replay', async () => (await import('./trace/replay.ts')).replayCommand],

@@ -23,7 +23,7 @@ import { hugepageReservation, readMeminfo } from '../observe/node/machine.ts';
 import { readNodeCounters, swapUseIn } from '../observe/node/node-counters.ts';
 import { findStrayProcesses } from '../observe/pods/stray-processes.ts';
 import { readSummary, type SummaryStatistics } from '../observe/summary/summary.ts';
-import { summaryMemory } from '../observe/summary/summary-memory.ts';
+import { anonymousOutsidePods, summaryMemory } from '../observe/summary/summary-memory.ts';
 import { humanDuration } from '../text/human.ts';
 import type { LoadedNode } from './load-node.ts';
 import type { LoadContext } from './question.ts';
@@ -185,6 +185,11 @@ export function readSummaryText(input: TextFile, of: ExpectedNode): SummaryStati
 /** The memory of pods and containers in the node's summary, if it has one. Throws Failure 65. */
 export function loadReportedMemory({ summary }: LoadedNode): ReportedMemory | undefined {
   return summary && summaryMemory(documentIn(summary));
+}
+
+/** The same for the anonymous memory of all that is no pod. */
+export function loadOutsideBytes({ summary }: LoadedNode): bigint | undefined {
+  return summary && anonymousOutsidePods(documentIn(summary));
 }
 
 function documentIn(input: TextFile): PlainValue {

@@ -29,6 +29,7 @@ export type AgentComponent =
   | 'eviction'
   | 'evictor'
   | 'freezer'
+  | 'history'
   | 'journal'
   | 'listen'
   | 'lock'

@@ -16,6 +16,7 @@ import type { EventReporter } from './event-reporter.ts';
 import type { EvictionRules } from './eviction/rules.ts';
 import type { EvictionStep } from './eviction/step.ts';
 import { ForecastStep } from './forecast-step.ts';
+import type { HistoryStep } from './history-step.ts';
 import type { MemoryQosReconciler } from './memory-qos/reconciler.ts';
 import { UnlistedCheck } from './unlisted-check.ts';
 import { type PerInput, Visibility } from './visibility.ts';
@@ -55,8 +56,10 @@ export interface AgentDependencies {
   readonly reporter: EventReporter;
   readonly evictions: EvictionStep;
   processStatus(): ProcessStatus;
-  /** Follows the memory of each container. */
-  watchContainers?(pods: readonly Pod[], atMs: number): void;
+  /** Follows the memory of each container. Returns whether it has looked at them. */
+  watchContainers?(pods: readonly Pod[], atMs: number): boolean;
+  /** Absent for a single tick. */
+  readonly history?: HistoryStep;
   /** OOM kills since the previous call. */
   oomKills?(pods: readonly Pod[]): readonly OomKill[];
 }
@@ -121,12 +124,13 @@ export class Agent {
     const signals = reader.signals(atMs);
     const pods = reader.pods(atMs);
     await this.#visibility.update({ atMs, signals, pods }, eviction, this.#config.remoteInputs);
-    if (pods.pods !== undefined) this.#deps.watchContainers?.(pods.pods, atMs);
+    const hasLooked = pods.pods !== undefined && this.#deps.watchContainers?.(pods.pods, atMs) === true;
     const oomKills = this.#deps.oomKills?.(pods.pods ?? []) ?? [];
     const decision = await evictions.run({ atMs, signals, pods, oomKills }, reader, eviction);
     await reporter.events(oomKills.map((kill) => ({ kind: 'oom-kill', ...kill })));
     await this.#reconcile(pods, atMs);
     if (this.#config.memoryQos === undefined) await this.#reportUnlisted(pods, atMs);
+    this.#deps.history?.run(pods.pods ?? [], hasLooked, oomKills);
     const forecasts = await this.#forecasts.run({ atMs, signals, pods }, decision, this.#config);
     const now = {
       readings: signals.readings,

@@ -21,11 +21,13 @@ import { OomKills } from '../../observe/node/oom-kills.ts';
 import { systemClock } from '../../observe/node/system-clock.ts';
 import { ContainerWatch } from '../../observe/sizing/container-watch.ts';
 import type { ServiceManager } from '../../ports.ts';
+import { historyStore } from '../../report/history/history-store.ts';
 import { serviceManager } from '../../report/sd-notify.ts';
 import { TraceRing } from '../../report/trace/trace-ring.ts';
 import { Agent, type ProcessStatus } from '../../run/agent.ts';
 import { EventReporter } from '../../run/event-reporter.ts';
 import { EvictionStep } from '../../run/eviction/step.ts';
+import { HistoryStep } from '../../run/history-step.ts';
 import { MemoryQosReconciler } from '../../run/memory-qos/reconciler.ts';
 import type { Relief } from '../../run/relief/relief.ts';
 import { Reload } from '../../run/reload.ts';
@@ -81,6 +83,7 @@ export interface Assembly extends Outputs {
   readonly memoryQos: MemoryQosReconciler;
   readonly relief: Relief;
   readonly containers: ContainerWatch;
+  readonly history: HistoryStep | undefined;
   readonly reload: Reload;
   readonly agent: Agent;
   readonly pressureTrigger: { isArmed: boolean };
@@ -200,15 +203,22 @@ async function assembleFrom(
   });
   const kills = new OomKills(root.cgroups);
   const containers = new ContainerWatch();
+  const store = historyStore(paths.stateDirectory);
+  const history = env.question.once ? undefined : new HistoryStep({ clock, reporter, store, containers });
   const agent: Agent = new Agent(
     {
       clock,
       reporter,
       evictions,
       processStatus,
+      history,
       watchContainers: (pods, atMs) => {
         const { layout, machine } = current.inputs.node;
-        containers.update({ tree: root.cgroups, layout, pageSizeBytes: machine.pageSizeBytes }, pods, atMs);
+        return containers.update(
+          { tree: root.cgroups, layout, pageSizeBytes: machine.pageSizeBytes },
+          pods,
+          atMs,
+        );
       },
       oomKills: (pods) => kills.take(pods, current.inputs.node.layout),
     },
@@ -239,6 +249,7 @@ async function assembleFrom(
     memoryQos,
     relief,
     containers,
+    history,
     reload,
     agent,
     pressureTrigger,

@@ -63,7 +63,7 @@ export async function runAgent(question: RunQuestion, io: Io): Promise<ExitStatu
     process.off('exit', stop);
     memoryQos.halt();
     const clusterDeadline = startClusterDeadline(io);
-    await drain(assembly);
+    await Promise.all([drain(assembly), assembly.history?.close()]);
     if (resetsOnStop(assembly)) await restoreLimits(assembly);
     await reporter.event({ kind: 'stop', reason: io.signal.aborted ? String(io.signal.reason) : 'done' });
 

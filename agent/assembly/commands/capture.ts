@@ -10,6 +10,7 @@ import { withoutSecretMetadata, withoutUrlSecrets } from '../../capture/secret-f
 import { outputFailure } from '../../capture/write-failure.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { stopFileOf } from '../../inputs/first-tick.ts';
+import { historyDirectoryOf } from '../../inputs/history.ts';
 import { type LoadedNode, loadNode, type WithRoot } from '../../inputs/load-node.ts';
 import { type OnNodeQuestion } from '../../inputs/question.ts';
 import { type Io } from '../../io.ts';
@@ -69,6 +70,7 @@ function sourceOf(question: CaptureQuestion, node: WithRoot<LoadedNode>, io: Io)
     pageSizeBytes: node.machine.pageSizeBytes,
     filesystems: filesystemsOf(root),
     host: hostFactsOf(root),
+    history: historyDirectoryOf(node),
     ...node.texts,
     ...podsAndNode(question, node, earlier),
     ...present('statsSummary', summaryOf(question, node, io)),

@@ -11,9 +11,11 @@ import {
 } from '../../decide/node/fleet.ts';
 import { conditionsOf } from '../../decide/node/node-status.ts';
 import { evictionQueue, queueEntries, situationOf, verdictEntry } from '../../decide/overview/queue.ts';
+import { type AdviceReport, acrossNodes, adviceReport, MIN_WATCHED_MS } from '../../decide/sizing/advice.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import { listClusterNodes } from '../../inputs/cluster-nodes.ts';
 import { firstTickOf } from '../../inputs/first-tick.ts';
+import { loadHistory, type NodeHistory } from '../../inputs/history.ts';
 import { loadNode } from '../../inputs/load-node.ts';
 import type { ClusterAccess, LoadContext, NodeQuestion } from '../../inputs/question.ts';
 import { planOfNode } from '../limits/plan.ts';
@@ -42,7 +44,11 @@ export async function surveyFleet(
   question: FleetQuestion,
   context: LoadContext,
   onProgress: (done: number) => void,
-): Promise<{ readonly nodes: readonly FleetNode[]; readonly status: ExitStatus }> {
+): Promise<{
+  readonly nodes: readonly FleetNode[];
+  readonly sizes: AdviceReport;
+  readonly status: ExitStatus;
+}> {
   const members = await membersOf(question, context);
   const queue = members.values();
   const answers: Answer[] = [];
@@ -55,7 +61,10 @@ export async function surveyFleet(
   await Promise.all(workers);
   answers.sort((a, b) => worstFirst(a.node, b.node));
   const deciding = answers.find(({ status }) => status === EXIT.ok) ?? answers[0];
-  return { nodes: answers.map(({ node }) => node), status: deciding?.status ?? EXIT.ok };
+  const known = answers.flatMap(({ history }) => history ?? []);
+  const rules = { minWatchedMs: MIN_WATCHED_MS, nowMs: Math.max(0, ...known.map(({ nowMs }) => nowMs)) };
+  const sizes = adviceReport(acrossNodes(known.flatMap(({ histories }) => histories)), [], rules);
+  return { nodes: answers.map(({ node }) => node), sizes, status: deciding?.status ?? EXIT.ok };
 }
 
 async function membersOf({ each, from }: FleetQuestion, context: LoadContext): Promise<readonly Member[]> {
@@ -79,6 +88,7 @@ async function membersOf({ each, from }: FleetQuestion, context: LoadContext): P
 
 interface Answer {
   readonly node: FleetNode;
+  readonly history?: NodeHistory;
   readonly status: ExitStatus;
 }
 
@@ -88,7 +98,7 @@ async function answerOf(member: Member, { env, signal }: LoadContext): Promise<A
   const logged: Warning[] = [];
   let stderr = '';
   try {
-    const node = await readNode(member, {
+    const { history, ...node } = await readNode(member, {
       env,
       signal,
       warn: (message) => logged.push(warning('input', message)),
@@ -96,8 +106,10 @@ async function answerOf(member: Member, { env, signal }: LoadContext): Promise<A
         stderr += text;
       },
     });
-    const warnings = new Map([...logged, ...node.warnings].map((one) => [one.message, one]));
-    return { node: { ...node, capture, warnings: [...warnings.values()] }, status: EXIT.ok };
+    const warnings = new Map(
+      [...logged, ...node.warnings, ...history.warnings].map((one) => [one.message, one]),
+    );
+    return { node: { ...node, capture, warnings: [...warnings.values()] }, history, status: EXIT.ok };
   } catch (failure) {
     if (!(failure instanceof Failure)) throw failure;
     const lastLine = stderr.trimEnd().split('\n').at(-1) ?? '';
@@ -109,7 +121,7 @@ async function answerOf(member: Member, { env, signal }: LoadContext): Promise<A
 async function readNode(
   { name, question }: Member,
   context: LoadContext,
-): Promise<Omit<ReadNode, 'capture'>> {
+): Promise<Omit<ReadNode, 'capture'> & { readonly history: NodeHistory }> {
   const node = await loadNode(
     question,
     { pods: 'required', cgroups: 'required', statistics: 'required' },
@@ -135,6 +147,7 @@ async function readNode(
     verdict: verdictEntry(queue),
     assumes: tick.assumes,
     memoryQos: memoryQosEffect(plan),
+    history: loadHistory(node, Date.now()),
     warnings: [...tick.warnings.ofSignals, ...rankingWarnings(node, tick, queue.rules), ...plan.warnings],
   };
 }

@@ -6,6 +6,7 @@ type Groups = Readonly<Record<string, readonly string[]>>;
 
 const COMMAND_GROUPS: Groups = {
   'Inspect a node (read-only):': [
+    'advise',
     'plan',
     'rank',
     'status',
@@ -37,10 +38,11 @@ const OPTION_GROUPS: Groups = {
 };
 
 const START = `Start here:
-  nodeqos demo                      A tour on a fake node; needs nothing
-  nodeqos plan --from-cluster NODE  What would Memory QoS write? Needs kubectl
-  nodeqos rank --from-cluster NODE  Which pod would be evicted first?
-  nodeqos doctor                    On a node: what will work there?`;
+  nodeqos demo                        A tour on a fake node; needs nothing
+  nodeqos advise --from-cluster NODE  Whose requests are wrong? Needs kubectl
+  nodeqos plan --from-cluster NODE    What would Memory QoS write?
+  nodeqos rank --from-cluster NODE    Which pod would be evicted first?
+  nodeqos doctor                      On a node: what will work there?`;
 
 /** By command: what an example does, and the arguments after the command's name. */
 const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
@@ -60,6 +62,11 @@ const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     'On the node: why was it evicted, and what should its owner change?': 'shop/db-0 --evicted',
     'The same as a page, from a copy of the audit log':
       'shop/db-0 --audit-log audit.jsonl -o html > db-0.html',
+  },
+  advise: {
+    'A node of your cluster, by one reading': '--from-cluster worker-3',
+    "On the node, by the agent's history": '--all',
+    'After a load test of ten minutes': '--min-watched 10m',
   },
   fleet: {
     'Every node of your cluster': '--cluster --profile protect',

@@ -1,7 +1,10 @@
 import { API_VERSION } from '../../../config/api-version.ts';
 import { parseDuration } from '../../../config/numbers/duration.ts';
 import { type FleetQuestion, surveyFleet } from '../../assembly/commands/fleet.ts';
+import type { AdviceReport } from '../../decide/sizing/advice.ts';
 import { EXIT, Failure } from '../../exit.ts';
+import type { Screen } from '../../io.ts';
+import { adviceText, basisText } from '../advise/advice-text.ts';
 import { defineCommand } from '../console/command.ts';
 import { printDocument } from '../console/print.ts';
 import { Progress } from '../console/progress.ts';
@@ -61,17 +64,30 @@ export const fleetCommand = defineCommand({
   run: async (args, io) => {
     const question = { each: onNodeQuestion(args), from: sourceOf(args) };
     const progress = new Progress(io, 'reading nodes', () => performance.now());
-    const { nodes, status } = await surveyFleet(question, io, (done) => {
+    const { nodes, sizes, status } = await surveyFleet(question, io, (done) => {
       progress.show(done);
     });
     progress.clear();
     for (const message of fleetWarnings(nodes)) io.warn(message);
-    const document = { apiVersion: API_VERSION, kind: 'FleetReport', nodes };
-    printDocument(io, args.output, document, () => fleetText(nodes, args.writes, io));
+    const document = { apiVersion: API_VERSION, kind: 'FleetReport', nodes, ...sizes };
+    printDocument(
+      io,
+      args.output,
+      document,
+      () => `${fleetText(nodes, args.writes, io)}${sizesText(sizes, io)}`,
+    );
     if (status !== EXIT.ok) throw new Failure(status, 'no node could be read; the report says why');
     return EXIT.ok;
   },
 });
+
+const WORST_WORKLOADS = 3;
+
+function sizesText(sizes: AdviceReport, screen: Screen): string {
+  if (sizes.basis.containers === 0) return '';
+  const basis = basisText(sizes, "A capture that is made on a node includes its agent's history.", screen);
+  return `\nBy workload: ${basis}${adviceText(sizes, { most: WORST_WORKLOADS, rest: '-o json lists them' }, screen)}`;
+}
 
 interface SourceArguments {
   readonly captures: readonly string[] | undefined;

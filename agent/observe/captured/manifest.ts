@@ -75,6 +75,8 @@ export interface CaptureManifest {
 /** The manifest's name at the top of a captured root. */
 export const MANIFEST_FILE = 'nodeqos-capture.json';
 
+/** Where the agent's history is in a captured root. */
+export const CAPTURED_HISTORY = 'nodeqos-capture/history';
 /** Where the cgroup2 mount is in a captured root. */
 export const CAPTURED_CGROUPS = 'sys/fs/cgroup';
 

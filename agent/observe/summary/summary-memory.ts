@@ -19,6 +19,14 @@ export function summaryMemory(summary: PlainValue): ReportedMemory {
   return pods;
 }
 
+/** That of the node less that of its system container `pods`; undefined unless it has both. */
+export function anonymousOutsidePods(summary: PlainValue): bigint | undefined {
+  const node = asRecord(valueAt(asRecord(summary), 'node'));
+  const pods = recordsAt(node, 'systemContainers').find((one) => valueAt(one, 'name') === 'pods');
+  const [all, ofPods] = [node, pods].map((one) => memoryUse(asRecord(valueAt(one, 'memory')))?.neededBytes);
+  return all === undefined || ofPods === undefined ? undefined : all - ofPods;
+}
+
 function podMemory(pod: PlainRecord): ReadonlyMap<string | null, MemoryUse> {
   const uses = new Map<string | null, MemoryUse>();
   for (const part of [pod, ...recordsAt(pod, 'containers')]) {

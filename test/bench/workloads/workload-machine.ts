@@ -16,13 +16,14 @@ const SERVICE = ['nodeqos.service', 'nodeqos.slice', 'nodeqos.sysusers', 'deb/la
 export type WorkloadMachine = BenchMachine<Entry, Measurement>;
 
 /** A node with these programs and the present sources, on the User-mode Linux in the folder `kernel`. */
-export async function workloadMachine(
+export async function workloadMachine<Asked = Entry, Answer = Measurement>(
   folder: string,
   kernel: string,
   sets: readonly ProgramSet[],
-): Promise<WorkloadMachine> {
+  guestProgram = `${HERE}/guest/main.ts`,
+): Promise<BenchMachine<Asked, Answer>> {
   const app = join(folder, 'app.img');
-  const guest = await buildGuest(`${HERE}/guest/main.ts`, folder);
+  const guest = await buildGuest(guestProgram, folder);
   const [root, programs] = await Promise.all([
     debianRoot(),
     programsDisk(sets),

@@ -48,8 +48,16 @@ async function query(container: Container, index: number): Promise<void> {
   container.work = { ...container.work, ...workOf(latenciesMs, 1000 * MEASURED_SECONDS) };
 }
 
-/** There is one CPU, so a neighbour that reads gets the same share of it in every variant, and in `alone` only burns that. */
-function capNeighbour(): void {
+/** One database that starts cold and answers queries. */
+export const queries: Play = async ({ subject }) => {
+  await startDatabase(subject, 0, 1);
+  await query(subject, 0);
+};
+
+/** Until it has filled the node. There is one CPU, so it then gets the same share of that in every variant; `spin` only burns it. */
+export async function startReading(neighbour: Container, kind: 'reread' | 'stream' | 'spin'): Promise<void> {
+  void neighbour.start(`exec python3 scripts/load.py ${kind}`);
+  if (kind !== 'spin') await whileRunning(neighbour, () => meminfoMib('MemFree') < 64);
   writeCgroup(`${KUBEPODS}/besteffort`, 'cpu.max', '3000 10000');
   writeCgroup(`${KUBEPODS}/besteffort`, 'cpu.weight', '10000');
 }
@@ -78,9 +86,7 @@ export function besideNeighbour(kind: 'reread' | 'stream' | 'grow'): Play {
       if (!stage.isAlone) void neighbour.start(`exec python3 scripts/load.py grow ${goalMib} 500`);
       await whileRunning(neighbour, () => neighbour.anonMib >= goalMib);
     } else {
-      void neighbour.start(`exec python3 scripts/load.py ${stage.isAlone ? 'spin' : kind}`);
-      if (!stage.isAlone) await whileRunning(neighbour, () => meminfoMib('MemFree') < 64);
-      capNeighbour();
+      await startReading(neighbour, stage.isAlone ? 'spin' : kind);
     }
     await start('cold', 1);
     await sleep(500);

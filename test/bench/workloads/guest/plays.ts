@@ -8,7 +8,7 @@ import { type Play, podOf, whileRunning } from './stage.ts';
 
 const PORT = 8080;
 
-function job(command: string): Play {
+export function job(command: string): Play {
   return async ({ subject }) => {
     await subject.start(command);
     subject.work = { jobMs: subject.ageMs };

@@ -1,4 +1,4 @@
-"""load.py reread | stream | spin | grow MIB MIB_PER_SECOND: a noisy neighbour."""
+"""load.py reread | stream | spin | grow MIB MIB_PER_SECOND | spike MIB: a noisy neighbour."""
 import itertools
 import mmap
 import os
@@ -29,6 +29,14 @@ def grow(goal_mib, mib_per_second):
     signal.pause()
 
 
+def spike(mib):
+    """Rests, holds so much for two seconds, and rests again."""
+    time.sleep(5)
+    with mmap.mmap(-1, mib * MIB, mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | mmap.MAP_POPULATE):
+        time.sleep(2)
+    time.sleep(5)
+
+
 match sys.argv[1:]:
     case ["reread"]:
         read(parts=50, times=2)
@@ -36,6 +44,8 @@ match sys.argv[1:]:
         read(parts=2048, times=1)
     case ["grow", goal, rate]:
         grow(int(goal), int(rate))
+    case ["spike", mib]:
+        spike(int(mib))
     case ["spin"]:
         while True:
             pass

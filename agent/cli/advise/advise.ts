@@ -1,0 +1,48 @@
+import { API_VERSION } from '../../../config/api-version.ts';
+import { parseDuration } from '../../../config/numbers/duration.ts';
+import { adviseNode } from '../../assembly/commands/advise.ts';
+import { MIN_WATCHED_MS } from '../../decide/sizing/advice.ts';
+import { EXIT, Failure } from '../../exit.ts';
+import { reportWarnings } from '../../io.ts';
+import { isDnsSubdomain } from '../../text/dns-subdomain.ts';
+import { defineCommand } from '../console/command.ts';
+import { printDocument } from '../console/print.ts';
+import { CLUSTER_OPTIONS, NODE_OPTIONS, OUTPUT_OPTIONS, STATS_OPTIONS } from '../options.ts';
+import { nodeQuestion, optionValue } from '../question.ts';
+import { adviceText, basisText } from './advice-text.ts';
+
+const ON_ONE_SCREEN = 6;
+
+export const adviseCommand = defineCommand({
+  signature: 'advise',
+  summary: 'List risks and wrong requests and limits, with the values to set',
+  positionals: {},
+  options: {
+    ...NODE_OPTIONS,
+    ...CLUSTER_OPTIONS,
+    ...STATS_OPTIONS,
+    ...OUTPUT_OPTIONS,
+    all: { type: 'boolean', default: false, describe: 'List all advice, not only the worst' },
+    'min-watched': {
+      type: 'string',
+      default: `${MIN_WATCHED_MS / 3_600_000}h`,
+      requiresArg: true,
+      describe: 'Call a request too high only after this long; less if its busiest time was watched',
+    },
+  },
+  run: async (args, io) => {
+    const minWatchedMs = optionValue(`min-watched ${args.minWatched}`, parseDuration(args.minWatched));
+    if (minWatchedMs <= 0) throw new Failure(EXIT.usage, `--min-watched ${args.minWatched}: give a duration above 0, such as 10m`);
+    const { agentPod, warnings, ...report } = await adviseNode(nodeQuestion(args), minWatchedMs, io);
+    reportWarnings(io, warnings);
+    printDocument(io, args.output, { apiVersion: API_VERSION, kind: 'Advice', ...report, warnings }, () => {
+      const entries = adviceText(report, { most: args.all ? Infinity : ON_ONE_SCREEN, rest: '--all lists them' }, io);
+      const [namespace = '', pod = ''] = agentPod?.split('/') ?? [];
+      const basis = [namespace, pod].every(isDnsSubdomain)
+        ? `${basisText(report, "The node's agent has a history:", io)}    kubectl -n ${namespace} exec ${pod} -- nodeqos advise\n`
+        : basisText(report, 'The agent keeps a week of history, in dry-run too, which advise uses on its node.', io);
+      return entries === '' ? basis : `${entries}\n${basis}`;
+    });
+    return EXIT.ok;
+  },
+});

@@ -1,0 +1,191 @@
+// What a container should request and be limited to, by its history. One that is sized well gets no advice, and neither does
+// one that has followed it.
+import { greatest, least, MIB } from '../../../config/numbers/bytes.ts';
+import type { Advice, ContainerHistory } from '../../model/sizing.ts';
+import { humanDuration, preciseBytes as size } from '../../text/human.ts';
+import { percentOf, roundedUp } from './amounts.ts';
+import { pasteOf } from './paste.ts';
+import { isJob } from './workload.ts';
+
+/** In percent: a request of what it needed, a limit of that, and a limit of one at which it was killed. */
+const MARGINS = { request: 115n, limit: 130n, afterOomKill: 150n } as const;
+const NEAR_LIMIT_PERCENT = 90n;
+/** Less than this is not worth a rollout. */
+const WORTH = { raisingBytes: 8n * MIB, loweringBytes: 32n * MIB, loweringToPercent: 80n } as const;
+
+export interface SizingRules {
+  /** Only a container that was watched for this long can be said to request too much. */
+  readonly minWatchedMs: number;
+  readonly nowMs: number;
+}
+
+interface Finding extends Pick<Advice, 'code' | 'severity'> {
+  /** Continues "It ...". */
+  readonly what: string;
+  readonly limitBytes?: bigint;
+}
+
+/** The first that holds is told. Its values mend the later ones too. */
+const CHECKS: readonly ((history: ContainerHistory) => Finding | undefined)[] = [
+  oomKilled,
+  nearLimit,
+  thrashesAtLimit,
+  overRequest,
+  cacheNotCovered,
+];
+
+export function containerAdvice(history: ContainerHistory, rules: SizingRules): Advice | undefined {
+  for (const check of CHECKS) {
+    const finding = check(history);
+    if (finding !== undefined) return adviceOf(history, finding, raised(history, finding), rules);
+  }
+  const lower = isWatchedEnough(history, rules) ? lowered(history) : undefined;
+  if (lower === undefined) return undefined;
+  const what = `never needed more than ${size(history.neededBytes)}, and ${requests(history)}`;
+  return adviceOf(history, { code: 'request-too-high', severity: 'low', what }, lower, rules);
+}
+
+/** Whether it would be told to request less, had it been watched for longer. */
+export function mayRequestTooMuch(history: ContainerHistory, rules: SizingRules): boolean {
+  return containerAdvice(history, rules) === undefined && lowered(history) !== undefined;
+}
+
+function oomKilled({ oomKills, oomLimitBytes = 0n, limitBytes }: ContainerHistory): Finding | undefined {
+  if (limitBytes === undefined || oomLimitBytes < limitBytes) return undefined;
+  return {
+    code: 'oom-killed',
+    severity: 'high',
+    what: `was OOM-killed ${oomKills === 1 ? '' : `${oomKills} times `}at its limit of ${size(limitBytes)}, so its real peak is not known`,
+    limitBytes: percentOf(limitBytes, MARGINS.afterOomKill),
+  };
+}
+
+function nearLimit({ heldBytes, limitBytes }: ContainerHistory): Finding | undefined {
+  if (limitBytes === undefined || heldBytes < percentOf(limitBytes, NEAR_LIMIT_PERCENT)) return undefined;
+  return {
+    code: 'limit-too-low',
+    severity: 'high',
+    what: `held ${size(heldBytes)} that cannot be reclaimed, and is OOM-killed at ${size(limitBytes)}`,
+    limitBytes: percentOf(heldBytes, MARGINS.limit),
+  };
+}
+
+function thrashesAtLimit({
+  thrashedAtBytes = 0n,
+  neededBytes,
+  limitBytes,
+}: ContainerHistory): Finding | undefined {
+  if (
+    limitBytes === undefined ||
+    thrashedAtBytes < percentOf(limitBytes, NEAR_LIMIT_PERCENT) ||
+    neededBytes <= limitBytes
+  )
+    return undefined;
+  return {
+    code: 'thrashing',
+    severity: 'high',
+    what: `kept reading its files again from disk at its limit of ${size(limitBytes)}, and needs about ${size(neededBytes)} with their page cache`,
+    limitBytes: percentOf(neededBytes, MARGINS.limit),
+  };
+}
+
+function overRequest(history: ContainerHistory): Finding | undefined {
+  const { heldBytes, neededBytes, requestBytes, oomKills } = history;
+  if (requestBytes === undefined || heldBytes <= requestBytes) return undefined;
+  const withCache =
+    neededBytes - heldBytes < WORTH.raisingBytes ? '' : ` (${size(neededBytes)} with page cache)`;
+  const risk =
+    history.isCritical === true
+      ? 'the scheduler gives that memory to others too'
+      : 'it is among the first to be evicted';
+  return {
+    code: 'request-too-low',
+    severity: oomKills > 0 ? 'high' : 'medium',
+    what: `held ${size(heldBytes)}${withCache} and ${requests(history)}${oomKills > 0 ? ', and was OOM-killed' : `, so ${risk}`}`,
+  };
+}
+
+function cacheNotCovered(history: ContainerHistory): Finding | undefined {
+  const { heldBytes, neededBytes, requestBytes, thrashedAtBytes, limitBytes = neededBytes } = history;
+  if (requestBytes === undefined) return undefined;
+  const uncoveredBytes = least(neededBytes, limitBytes) - requestBytes;
+  if (uncoveredBytes <= least(WORTH.raisingBytes, requestBytes / 8n)) return undefined;
+  const uses = `held ${size(heldBytes)}, ${size(neededBytes)} with the page cache that it uses, and ${requests(history)}`;
+  return thrashedAtBytes === undefined
+    ? { code: 'cache-not-covered', severity: 'low', what: `${uses}, so a neighbour can take that cache` }
+    : {
+        code: 'cache-not-covered',
+        severity: 'medium',
+        what: `${uses}; it had to read that cache again from disk`,
+      };
+}
+
+function requests({ requestBytes = 0n }: ContainerHistory): string {
+  return requestBytes === 0n ? 'has no request' : `requests ${size(requestBytes)}`;
+}
+
+/** The amounts that change. */
+export type Resize = Pick<ContainerHistory, 'requestBytes' | 'limitBytes'>;
+
+function fittingRequestBytes({ neededBytes }: ContainerHistory): bigint {
+  return roundedUp(percentOf(neededBytes, MARGINS.request));
+}
+
+/** A Guaranteed pod stays one, and no request is above its limit. */
+function raised(history: ContainerHistory, finding: Finding): Resize {
+  const wantedBytes = greatest(fittingRequestBytes(history), history.oomLimitBytes ?? 0n);
+  const limitBytes = finding.limitBytes && greatest(roundedUp(finding.limitBytes), wantedBytes);
+  if (history.requestBytes === undefined) return { limitBytes };
+  if (history.isGuaranteed && limitBytes !== undefined) return { requestBytes: limitBytes, limitBytes };
+  const requestBytes = least(wantedBytes, limitBytes ?? history.limitBytes ?? wantedBytes);
+  return { requestBytes: requestBytes > history.requestBytes ? requestBytes : undefined, limitBytes };
+}
+
+/** A container that was killed, or still grows, has not shown its peak. */
+function lowered(history: ContainerHistory): Resize | undefined {
+  const { requestBytes, neededBytes, isGuaranteed, oomKills, isGrowing } = history;
+  if (requestBytes === undefined || oomKills > 0 || isGrowing === true) return undefined;
+  const bytes = isGuaranteed
+    ? roundedUp(percentOf(neededBytes, MARGINS.limit))
+    : fittingRequestBytes(history);
+  if (requestBytes - bytes < WORTH.loweringBytes || bytes > percentOf(requestBytes, WORTH.loweringToPercent))
+    return undefined;
+  return { requestBytes: bytes, limitBytes: isGuaranteed ? bytes : undefined };
+}
+
+function isWatchedEnough(history: ContainerHistory, { minWatchedMs }: SizingRules): boolean {
+  const { watchedMs, firstSeenMs, lastSeenMs } = history;
+  return watchedMs > 0 && (isJob(history) ? lastSeenMs - firstSeenMs : watchedMs) >= minWatchedMs;
+}
+
+/** A container that was seen longer ago than this has ended. */
+const ENDED_AFTER_MS = 600_000;
+
+function adviceOf(
+  history: ContainerHistory,
+  { code, severity, what }: Finding,
+  resize: Resize,
+  { nowMs }: SizingRules,
+): Advice {
+  const { namespace, kind, workload, container, pod, firstSeenMs, lastSeenMs, ...evidence } = history;
+  const basis = [
+    history.watchedMs === 0 ? 'one reading' : `watched for ${humanDuration(history.watchedMs)}`,
+    ...(nowMs - lastSeenMs > ENDED_AFTER_MS ? [`last ${humanDuration(nowMs - lastSeenMs)} ago`] : []),
+  ];
+  const leak =
+    history.isGrowing === true
+      ? ' It was still growing: a leak outgrows any size, so rule that out first.'
+      : '';
+  const since = history.watchedMs === 0 ? undefined : new Date(firstSeenMs).toISOString();
+  return {
+    code,
+    severity,
+    namespace,
+    pod,
+    container,
+    workload: { kind, name: workload },
+    sentence: `It ${what} (${basis.join(', ')}).${leak}`,
+    evidence: { ...evidence, since, until: since && new Date(lastSeenMs).toISOString() },
+    suggested: { ...resize, paste: pasteOf(history, resize) },
+  };
+}

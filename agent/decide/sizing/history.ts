@@ -1,0 +1,81 @@
+import { greatest } from '../../../config/numbers/bytes.ts';
+import type { Container, Pod } from '../../model/pod.ts';
+import type { ContainerHistory } from '../../model/sizing.ts';
+import { byNumber, byText, orderedBy, reversed, whereFirst } from '../../text/ordered-by.ts';
+import type { Need } from './need.ts';
+import { sizeOf, workloadContainer, workloadKey } from './workload.ts';
+
+/** The history is kept by the day in UTC: today, and the seven days before. */
+export const KEPT_DAYS = 8;
+/** The most containers that a day keeps. */
+export const MAX_CONTAINERS = 2000;
+const DAY_MS = 86_400_000;
+
+export function dayOf(wallMs: number, daysAgo = 0): string {
+  return new Date(wallMs - daysAgo * DAY_MS).toISOString().slice(0, 'YYYY-MM-DD'.length);
+}
+
+/** The history of a single reading. */
+export function seenOnce(pod: Pod, container: Container, need: Need, wallMs: number): ContainerHistory {
+  return {
+    ...workloadContainer(pod, container.name),
+    ...sizeOf(pod, container),
+    firstSeenMs: wallMs,
+    lastSeenMs: wallMs,
+    watchedMs: 0,
+    ...need,
+    oomKills: 0,
+  };
+}
+
+/** Two histories of a container as one. What it has asked for is that of the later. */
+export function joined(earlier: ContainerHistory, later: ContainerHistory): ContainerHistory {
+  const both = (
+    key: 'thrashedAtBytes' | 'oomLimitBytes' | 'refaultedBytes' | 'stalledUs' | 'highEvents',
+    join: (a: bigint, b: bigint) => bigint,
+  ): bigint | undefined => {
+    const [a, b] = [earlier[key], later[key]];
+    return a === undefined || b === undefined ? (a ?? b) : join(a, b);
+  };
+  const sum = (a: bigint, b: bigint): bigint => a + b;
+  return {
+    ...later,
+    firstSeenMs: Math.min(earlier.firstSeenMs, later.firstSeenMs),
+    watchedMs: earlier.watchedMs + later.watchedMs,
+    heldBytes: greatest(earlier.heldBytes, later.heldBytes),
+    neededBytes: greatest(earlier.neededBytes, later.neededBytes),
+    thrashedAtBytes: both('thrashedAtBytes', greatest),
+    isGrowing: later.isGrowing ?? earlier.isGrowing,
+    refaultedBytes: both('refaultedBytes', sum),
+    stalledUs: both('stalledUs', sum),
+    highEvents: both('highEvents', sum),
+    oomKills: earlier.oomKills + later.oomKills,
+    oomLimitBytes: both('oomLimitBytes', greatest),
+  };
+}
+
+/** One history for each container, from any number that are given oldest first. */
+export function byContainer(
+  histories: readonly ContainerHistory[],
+  join = joined,
+): Map<string, ContainerHistory> {
+  const all = new Map<string, ContainerHistory>();
+  for (const one of histories) {
+    const key = workloadKey(one);
+    const known = all.get(key);
+    all.set(key, known === undefined ? one : join(known, one));
+  }
+  return all;
+}
+
+const LASTING_KINDS: readonly string[] = ['Deployment', 'StatefulSet', 'DaemonSet', 'CronJob'];
+
+/** Those that are kept of too many. Thousands of one-off pods must not push out the backup of last night. */
+export function mostWorthKeeping(histories: readonly ContainerHistory[]): readonly ContainerHistory[] {
+  const order = orderedBy<ContainerHistory>(
+    whereFirst(({ kind }) => LASTING_KINDS.includes(kind)),
+    reversed(byNumber(({ lastSeenMs }) => lastSeenMs)),
+    byText(workloadKey),
+  );
+  return histories.length <= MAX_CONTAINERS ? histories : histories.toSorted(order).slice(0, MAX_CONTAINERS);
+}

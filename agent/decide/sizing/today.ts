@@ -1,0 +1,127 @@
+import type { Container, Pod } from '../../model/pod.ts';
+import type { ContainerHistory, ContainerSample, WatchedContainer } from '../../model/sizing.ts';
+import { byContainer, joined, MAX_CONTAINERS, mostWorthKeeping, seenOnce } from './history.ts';
+import { type Growth, isGrowing, needOf, nextGrowth } from './need.ts';
+import { MINUTE_MS, riseBetween } from './samples.ts';
+import { workloadKey } from './workload.ts';
+
+/** A moment by both clocks. */
+export interface Moment {
+  readonly atMs: number;
+  readonly wallMs: number;
+}
+
+/** A running container as it was last noted. */
+interface Noted {
+  readonly key: string;
+  readonly container: Container;
+  readonly sample: ContainerSample;
+  readonly growth: Growth;
+  readonly atMs: number;
+}
+
+/** A container that rests is noted this often, for the time in which it was watched. */
+const NOTE_EVERY_MS = MINUTE_MS;
+/** The agent was stopped or the machine asleep, which is no watching. */
+const LONGEST_GAP_MS = 5 * MINUTE_MS;
+/** A peak is news if it is higher by a twentieth. */
+const NEWS_DIVISOR = 20n;
+const NO_NEED = { heldBytes: 0n, neededBytes: 0n } as const;
+
+/** Sums the samples of containers up into the history of one day. */
+export class Today {
+  #histories: Map<string, ContainerHistory>;
+  /** By cgroup. */
+  #noted = new Map<string, Noted>();
+  /** Up to when the time of each workload's container is counted: once, however many replicas it has. */
+  readonly #watchedUntilMs = new Map<string, number>();
+  #taken: ReadonlyMap<string, ContainerHistory>;
+  #hasNews = false;
+
+  constructor(stored: readonly ContainerHistory[]) {
+    this.#histories = byContainer(stored);
+    this.#taken = new Map(this.#histories);
+  }
+
+  /** Whether there was an OOM kill or a higher peak since the last `take`. */
+  get hasNews(): boolean {
+    return this.#hasNews;
+  }
+
+  /** Notes the containers that have changed or are due, or with `isComplete` all. */
+  note(containers: readonly WatchedContainer[], now: Moment, isComplete = false): void {
+    const noted = new Map<string, Noted>();
+    for (const one of containers) {
+      const known = this.#noted.get(one.cgroup);
+      const isSame = known?.sample === one.latest && known.container === one.container;
+      const untilMs = one.endedAtMs ?? now.atMs;
+      const dueAfterMs = isComplete || one.endedAtMs !== undefined ? 0 : NOTE_EVERY_MS;
+      noted.set(
+        one.cgroup,
+        isSame && untilMs - known.atMs <= dueAfterMs ? known : this.#note(one, known, now),
+      );
+    }
+    this.#noted = noted;
+    if (this.#histories.size > MAX_CONTAINERS * 1.25) this.#prune();
+  }
+
+  /** `isAtOwnLimit`: the limit that it ran into was the container's. */
+  noteOomKill(pod: Pod, container: Container, isAtOwnLimit: boolean, { wallMs }: Moment): void {
+    const seen = seenOnce(pod, container, NO_NEED, wallMs);
+    this.#add(workloadKey(seen), {
+      ...seen,
+      oomKills: 1,
+      oomLimitBytes: isAtOwnLimit ? seen.limitBytes : undefined,
+    });
+  }
+
+  /** The day so far, to be stored. */
+  take(): readonly ContainerHistory[] {
+    this.#prune();
+    this.#taken = new Map(this.#histories);
+    this.#hasNews = false;
+    return [...this.#histories.values()];
+  }
+
+  /** Begins another day. The running containers are followed on. */
+  startOver(stored: readonly ContainerHistory[]): void {
+    this.#histories = byContainer(stored);
+  }
+
+  #note(one: WatchedContainer, known: Noted | undefined, { atMs, wallMs }: Moment): Noted {
+    const { pod, container, latest } = one;
+    const need = needOf(one);
+    const seen = seenOnce(pod, container, need, wallMs);
+    const key = known?.key ?? workloadKey(seen);
+    const growth = nextGrowth(known?.growth, need.heldBytes, atMs);
+    const { refaultedBytes, stalledUs, highEvents } = riseBetween(known?.sample ?? latest, latest);
+    const sinceMs = Math.max(known?.atMs ?? atMs, this.#watchedUntilMs.get(key) ?? 0);
+    if (known !== undefined) this.#watchedUntilMs.set(key, atMs);
+    this.#add(key, {
+      ...seen,
+      watchedMs: atMs - sinceMs > LONGEST_GAP_MS ? 0 : Math.round(atMs - sinceMs),
+      isGrowing: isGrowing(growth, need.heldBytes, atMs),
+      refaultedBytes,
+      stalledUs,
+      highEvents,
+    });
+    return { key, container, sample: latest, growth, atMs };
+  }
+
+  #add(key: string, addition: ContainerHistory): void {
+    const before = this.#histories.get(key);
+    this.#histories.set(key, before === undefined ? addition : joined(before, addition));
+    const { heldBytes = 0n, neededBytes = 0n } = this.#taken.get(key) ?? {};
+    this.#hasNews ||=
+      addition.oomKills > 0 ||
+      addition.heldBytes > heldBytes + heldBytes / NEWS_DIVISOR ||
+      addition.neededBytes > neededBytes + neededBytes / NEWS_DIVISOR;
+  }
+
+  #prune(): void {
+    if (this.#histories.size > MAX_CONTAINERS)
+      this.#histories = byContainer(mostWorthKeeping([...this.#histories.values()]));
+    const running = new Set([...this.#noted.values()].map(({ key }) => key));
+    for (const key of this.#watchedUntilMs.keys()) if (!running.has(key)) this.#watchedUntilMs.delete(key);
+  }
+}

@@ -1,0 +1,90 @@
+// The stored history: in `history/` of the state directory one file a day, with one JSON line for each container.
+import * as z from 'zod';
+import { type FileTree, unreadableFile } from '../../../cgroup/tree/file-tree.ts';
+import { type Warning, warning } from '../../../cgroup/warning.ts';
+import type { ContainerHistory } from '../../model/sizing.ts';
+
+export const HISTORY_DIRECTORY = 'history';
+/** The version is in the name, so that no release overwrites what another has stored. */
+export const HISTORY_FILE = /^(\d{4}-\d{2}-\d{2})\.v(\d+)\.jsonl$/;
+
+export function historyFileOf(day: string): string {
+  return `${day}.v1.jsonl`;
+}
+
+const amount = z.int().nonnegative().transform(BigInt);
+const LATEST_DATE_MS = 8.64e15;
+const milliseconds = z.number().nonnegative().max(LATEST_DATE_MS);
+
+const LINE: z.ZodType<ContainerHistory> = z.object({
+  namespace: z.string(),
+  kind: z.string(),
+  workload: z.string(),
+  container: z.string(),
+  pod: z.string(),
+  requestBytes: amount.optional(),
+  limitBytes: amount.optional(),
+  isGuaranteed: z.boolean(),
+  isCritical: z.literal(true).optional(),
+  firstSeenMs: milliseconds,
+  lastSeenMs: milliseconds,
+  watchedMs: milliseconds,
+  heldBytes: amount,
+  neededBytes: amount,
+  thrashedAtBytes: amount.optional(),
+  isGrowing: z.boolean().optional(),
+  refaultedBytes: amount.optional(),
+  stalledUs: amount.optional(),
+  highEvents: amount.optional(),
+  oomKills: z.int().nonnegative(),
+  oomLimitBytes: amount.optional(),
+});
+
+export interface StoredHistory {
+  /** Oldest day first. */
+  readonly histories: readonly ContainerHistory[];
+  readonly warnings: readonly Warning[];
+}
+
+/** The files of the days from `firstDay` on, oldest first. */
+export function historyFiles(directory: FileTree, firstDay = ''): readonly string[] | Warning {
+  const listing = directory.readDirectory('');
+  if (listing.kind === 'missing') return [];
+  if (listing.kind === 'failed') {
+    const { message } = unreadableFile(directory, '', '', listing.code);
+    return warning(
+      'history-unreadable',
+      `${message}; to use the agent's history, run this as root or as the agent's user`,
+    );
+  }
+  return listing.files.filter((name) => HISTORY_FILE.test(name) && name >= firstDay);
+}
+
+/** A line that is damaged loses only itself. */
+export function readHistoryFile(directory: FileTree, name: string): StoredHistory {
+  const without = (why: string): StoredHistory => ({
+    histories: [],
+    warnings: [warning('history-unreadable', why)],
+  });
+  if (HISTORY_FILE.exec(name)?.[2] !== '1')
+    return without(`${directory.nameOf(name)} is of a newer nodeqos, and is left out`);
+  const read = directory.readFile(name);
+  if (read.kind === 'missing') return { histories: [], warnings: [] };
+  if (read.kind === 'failed')
+    return without(`${unreadableFile(directory, name, '', read.code).message}; that day is left out`);
+  const lines = read.text.split('\n').filter((line) => line.trim() !== '');
+  const histories = lines.flatMap((line) => parseLine(line) ?? []);
+  const damaged = `${directory.nameOf(name)}: ${lines.length - histories.length} of ${lines.length} lines are damaged, and are left out`;
+  return {
+    histories,
+    warnings: histories.length === lines.length ? [] : [warning('history-damaged', damaged)],
+  };
+}
+
+function parseLine(line: string): ContainerHistory | undefined {
+  try {
+    return LINE.safeParse(JSON.parse(line)).data;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,81 @@
+import { finishesWithin } from '../deadline.ts';
+import { dayOf } from '../decide/sizing/history.ts';
+import { heldBytes } from '../decide/sizing/samples.ts';
+import { type Moment, Today } from '../decide/sizing/today.ts';
+import type { OomKill } from '../model/agent-event.ts';
+import type { Pod } from '../model/pod.ts';
+import type { WatchedContainer } from '../model/sizing.ts';
+import type { Clock, HistoryStore } from '../ports.ts';
+import type { EventReporter } from './event-reporter.ts';
+
+/** The day is stored after a tenth of the agent's age, within these bounds, and after the least if there is news. */
+const STORE_EVERY_MS = { least: 10_000, most: 300_000 } as const;
+const LAST_WRITE_MS = 500;
+
+export interface HistoryDependencies {
+  readonly clock: Clock;
+  readonly reporter: Pick<EventReporter, 'trouble'>;
+  readonly store: HistoryStore;
+  readonly containers: { readonly all: readonly WatchedContainer[] };
+}
+
+/** The part of a tick that remembers what each container needed. It never waits for the disk. */
+export class HistoryStep {
+  readonly #deps: HistoryDependencies;
+  readonly #today: Today;
+  readonly #startedAtMs: number;
+  #day: string;
+  #storedAtMs: number;
+  #writing: Promise<void> | undefined;
+
+  constructor(deps: HistoryDependencies) {
+    this.#deps = deps;
+    this.#day = dayOf(deps.clock.wallMs());
+    this.#today = new Today(deps.store.read(this.#day));
+    this.#startedAtMs = deps.clock.nowMs();
+    this.#storedAtMs = this.#startedAtMs;
+  }
+
+  /** `hasLooked`: the containers may have changed since the last call. */
+  run(pods: readonly Pod[], hasLooked: boolean, oomKills: readonly OomKill[]): void {
+    const now = this.#now();
+    if (hasLooked) this.#today.note(this.#deps.containers.all, now);
+    for (const kill of oomKills) this.#noteOomKill(kill, pods, now);
+    const { least, most } = STORE_EVERY_MS;
+    const everyMs = this.#today.hasNews ? least : Math.min(Math.max((now.atMs - this.#startedAtMs) / 10, least), most);
+    if (now.atMs - this.#storedAtMs >= everyMs) this.#writing ??= this.#store(now);
+  }
+
+  /** Stores the day a last time. */
+  async close(): Promise<void> {
+    const last = async (): Promise<void> => {
+      await this.#writing;
+      await this.#store(this.#now());
+    };
+    await finishesWithin(last(), LAST_WRITE_MS, this.#deps.clock);
+  }
+
+  #now(): Moment {
+    return { atMs: this.#deps.clock.nowMs(), wallMs: this.#deps.clock.wallMs() };
+  }
+
+  #noteOomKill(kill: OomKill, pods: readonly Pod[], now: Moment): void {
+    const isVictim = ({ namespace, name }: Pod): boolean => namespace === kill.pod?.namespace && name === kill.pod.name;
+    const watched = this.#deps.containers.all.findLast(({ pod, container }) => isVictim(pod) && container.name === kill.container);
+    const pod = pods.find(isVictim) ?? watched?.pod;
+    const container = pod?.containers.find(({ name }) => name === kill.container);
+    if (pod !== undefined && container !== undefined) this.#today.noteOomKill(pod, container, watched === undefined || heldBytes(watched.latest) > 0n, now);
+  }
+
+  async #store(now: Moment): Promise<void> {
+    const { store, reporter, containers } = this.#deps;
+    this.#storedAtMs = now.atMs;
+    this.#today.note(containers.all, now, true);
+    const [day, histories] = [this.#day, this.#today.take()];
+    this.#day = dayOf(now.wallMs);
+    if (this.#day !== day) this.#today.startOver(store.read(this.#day));
+    const failure = await (histories.length === 0 ? undefined : store.write(day, histories));
+    this.#writing = undefined;
+    await reporter.trouble('history', failure && `${failure}; the sizes of containers are not stored`);
+  }
+}

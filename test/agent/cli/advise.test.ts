@@ -1,0 +1,140 @@
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { dayOf } from '../../../agent/decide/sizing/history.ts';
+import { BuiltNode, MI, runningPod } from '../../fakes/node/built-node.ts';
+import { run } from '../../fakes/program/fake-nodes.ts';
+import { CONTROL_CHARACTER, HOSTILE_NAMES } from '../../fakes/program/hostile-names.ts';
+
+const STORED = 'test/fixtures/state/history/2026-03-01.v1.jsonl';
+
+interface Report {
+  readonly advice: readonly {
+    readonly code: string;
+    readonly pod?: string;
+    readonly suggested: { readonly paste: string } | null;
+  }[];
+  readonly warnings: readonly { readonly code: string }[];
+}
+
+async function report(...argv: readonly string[]): Promise<Report> {
+  return JSON.parse((await run(...argv, '-o', 'json')).stdout) as Report;
+}
+
+function ofPods({ advice }: Report): readonly string[] {
+  return advice.flatMap(({ code, pod }) => (pod === undefined ? [] : `${pod} ${code}`));
+}
+
+function smallNode(hungry = '900Mi'): Promise<BuiltNode> {
+  return BuiltNode.of({
+    pods: [runningPod('idle', '2Gi'), runningPod('hungry', '256Mi'), runningPod('fits', '512Mi')],
+    usage: { 'idle/app': '100Mi', 'hungry/app': hungry, 'fits/app': '440Mi' },
+  });
+}
+
+function dayFile({ root }: BuiltNode, daysAgo: number, version = 1): string {
+  mkdirSync(`${root}/var/lib/nodeqos/history`, { recursive: true });
+  return `${root}/var/lib/nodeqos/history/${dayOf(Date.now(), daysAgo)}.v${version}.jsonl`;
+}
+
+describe('advise', () => {
+  it('tells from one reading what is too low, nothing of what is too high, and says how little it knows', async () => {
+    const node = await smallNode();
+    expect(ofPods(await report('advise', '--root', node.root, '--min-watched', '1ms'))).toEqual([
+      'hungry request-too-low',
+    ]);
+    expect((await node.run('advise')).stdout.replaceAll('\n', ' ')).toContain(
+      '1 of 3 containers should be resized. That rests on one reading',
+    );
+  });
+
+  it('opens version 1 of the history, on the node and in its capture, also for a job that has ended', async () => {
+    const node = await smallNode();
+    copyFileSync(STORED, dayFile(node, 2));
+    await node.run('capture', node.path('node.tar.gz'));
+    for (const root of [node.root, node.path('node.tar.gz')])
+      expect(ofPods(await report('advise', '--root', root))).toEqual([
+        'backup-29538720-k2j4x oom-killed',
+        'hungry request-too-low',
+        'idle request-too-high',
+      ]);
+  });
+
+  it('leaves out days that are older than a week, and warns of those of a newer release', async () => {
+    const node = await smallNode();
+    copyFileSync(STORED, dayFile(node, 9));
+    copyFileSync(STORED, dayFile(node, 1, 2));
+    const answer = await report('advise', '--root', node.root);
+    expect(ofPods(answer)).toEqual(['hungry request-too-low']);
+    expect(answer.warnings).toContainEqual(expect.objectContaining({ code: 'history-unreadable' }));
+  });
+
+  it("advises from the kubelet's statistics, and points to the agent's pod", async () => {
+    const node = await smallNode();
+    const agent = {
+      ...runningPod('nodeqos-x', '128Mi'),
+      metadata: { name: 'nodeqos-x', namespace: 'nodeqos', labels: { 'app.kubernetes.io/name': 'nodeqos' } },
+    };
+    const memory = (rss: number, workingSet = rss) => ({
+      rssBytes: rss * MI,
+      workingSetBytes: workingSet * MI,
+      usageBytes: 9000 * MI,
+    });
+    const pod = (name: string, used: object) => ({
+      podRef: { namespace: 'default', name, uid: name },
+      memory: used,
+      containers: [{ name: 'app', memory: used }],
+    });
+    const summary = node.json('summary.json', {
+      node: {
+        nodeName: 'n1',
+        memory: { ...memory(2000), availableBytes: 14_000 * MI },
+        systemContainers: [{ name: 'pods', memory: memory(1200) }],
+      },
+      pods: [pod('hungry', memory(900)), pod('cached', memory(100, 700))],
+    });
+    const pods = node.list([runningPod('hungry', '256Mi'), runningPod('cached', '256Mi'), agent]);
+    const argv = ['advise', '--offline', '--pods', pods, '--stats', `summary:${summary}`];
+    const answer = await report(...argv);
+    expect(ofPods(answer)).toEqual(['hungry request-too-low', 'cached cache-not-covered']);
+    expect(answer.advice.find(({ code }) => code === 'reservation-too-low')?.suggested?.paste).toBe(
+      'systemReserved: {memory: 1Gi}',
+    );
+    expect((await run(...argv)).stdout).toContain('kubectl -n nodeqos exec nodeqos-x -- nodeqos advise\n');
+  });
+
+  it("names the node's own risks, and none that the profile has mended", async () => {
+    const node = await BuiltNode.of({
+      pods: [runningPod('big', '1Gi')],
+      usage: { 'big/app': '9Gi' },
+      kubelet: { evictionHard: { 'nodefs.available': '10%' }, kubeReserved: { memory: '8Gi' } },
+    });
+    const ofNode = async (...argv: readonly string[]) =>
+      (await report('advise', '--root', node.root, ...argv)).advice.flatMap(({ code, pod }) =>
+        pod === undefined ? code : [],
+      );
+    expect(await ofNode()).toEqual(['overcommitted', 'threshold-too-low', 'profile-off']);
+    expect(await ofNode('--profile', 'protect')).toEqual(['overcommitted']);
+  });
+
+  it('keeps names text', async () => {
+    const node = await smallNode();
+    const line = JSON.parse(readFileSync(STORED, 'utf8').split('\n')[1] ?? '') as object;
+    const lines = Object.values(HOSTILE_NAMES).map((name) =>
+      JSON.stringify({ ...line, namespace: name, workload: name, container: name }),
+    );
+    writeFileSync(dayFile(node, 1), lines.join('\n'));
+    for (const { stdout } of [await node.run('advise', '--all'), await run('fleet', node.root)]) {
+      expect(stdout).toContain('OOM-killed');
+      expect(stdout.replaceAll('\n', '')).not.toMatch(CONTROL_CHARACTER);
+      expect(stdout).not.toMatch(/^forged|kubectl.*[<"]/m);
+    }
+  });
+
+  it('is summed by workload in fleet', async () => {
+    const nodes = [await smallNode('900Mi'), await smallNode('1700Mi')];
+    const { advice } = await report('fleet', ...nodes.map(({ root }) => root));
+    expect(advice).toMatchObject([
+      { pod: 'hungry', suggested: { paste: 'resources: {requests: {memory: 1984Mi}}' } },
+    ]);
+  });
+});

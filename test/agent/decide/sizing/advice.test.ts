@@ -1,0 +1,222 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { acrossNodes, adviceReport } from '../../../../agent/decide/sizing/advice.ts';
+import { containerAdvice } from '../../../../agent/decide/sizing/container-advice.ts';
+import { pasteOf } from '../../../../agent/decide/sizing/paste.ts';
+import { workloadContainer } from '../../../../agent/decide/sizing/workload.ts';
+import type { ContainerHistory } from '../../../../agent/model/sizing.ts';
+import { podOf } from '../../../fakes/cluster/pods.ts';
+import { HOSTILE_NAMES } from '../../../fakes/program/hostile-names.ts';
+
+const DAY_MS = 86_400_000;
+const RULES = { minWatchedMs: DAY_MS, nowMs: 2 * DAY_MS };
+const mi = (count: number) => BigInt(count) << 20n;
+
+function history(parts: Partial<ContainerHistory>): ContainerHistory {
+  const heldBytes = parts.heldBytes ?? mi(400);
+  return {
+    ...{ namespace: 'shop', kind: 'Deployment', workload: 'api', container: 'app', pod: 'api-1' },
+    ...{ firstSeenMs: 0, lastSeenMs: 2 * DAY_MS, watchedMs: 2 * DAY_MS, oomKills: 0, isGuaranteed: false },
+    ...{ requestBytes: mi(512), heldBytes, neededBytes: heldBytes },
+    ...parts,
+  };
+}
+
+function told(parts: Partial<ContainerHistory>) {
+  const advice = containerAdvice(history(parts), RULES);
+  const inMi = (bytes?: bigint) => (bytes === undefined ? '-' : bytes >> 20n);
+  return (
+    advice &&
+    `${advice.severity} ${advice.code} ${inMi(advice.suggested?.requestBytes)}/${inMi(advice.suggested?.limitBytes)}`
+  );
+}
+
+describe('the advice for a container', () => {
+  const guaranteed = (count: number) => ({
+    requestBytes: mi(count),
+    limitBytes: mi(count),
+    isGuaranteed: true,
+  });
+  const killed = { oomKills: 2, oomLimitBytes: mi(1024) };
+
+  it.each([
+    ['is sized well', {}, undefined],
+    ['holds more than its request', { heldBytes: mi(600) }, 'medium request-too-low 704/-'],
+    ['has no request', { requestBytes: 0n, heldBytes: mi(5) }, 'medium request-too-low 16/-'],
+    [
+      'would need more than its limit with the margin',
+      { heldBytes: mi(890), limitBytes: mi(1000) },
+      'medium request-too-low 1000/-',
+    ],
+    ['is close to its limit', { heldBytes: mi(950), limitBytes: mi(1024) }, 'high limit-too-low 1152/1280'],
+    [
+      'is Guaranteed and close to its limit',
+      { ...guaranteed(1024), heldBytes: mi(950) },
+      'high limit-too-low 1280/1280',
+    ],
+    [
+      'was killed at its limit between two readings',
+      { ...killed, limitBytes: mi(1024) },
+      'high oom-killed 1024/1536',
+    ],
+    ['was killed at a limit that has been raised since', { ...killed, limitBytes: mi(1536) }, undefined],
+    [
+      'was killed for the node while over its request',
+      { oomKills: 1, heldBytes: mi(600), limitBytes: mi(2048) },
+      'high request-too-low 704/-',
+    ],
+    ['uses page cache beyond its request', { neededBytes: mi(800) }, 'low cache-not-covered 928/-'],
+    [
+      'lost that page cache to a neighbour',
+      { neededBytes: mi(800), thrashedAtBytes: mi(500) },
+      'medium cache-not-covered 928/-',
+    ],
+    [
+      'thrashes at its limit',
+      { neededBytes: mi(800), thrashedAtBytes: mi(600), limitBytes: mi(600) },
+      'high thrashing 928/1088',
+    ],
+    [
+      'has a tiny request that leaves out its own program',
+      { requestBytes: mi(4), heldBytes: mi(2), neededBytes: mi(6) },
+      'low cache-not-covered 16/-',
+    ],
+    ['requests far too much', { requestBytes: mi(4096), limitBytes: mi(8192) }, 'low request-too-high 464/-'],
+    ['is Guaranteed and requests far too much', guaranteed(4096), 'low request-too-high 544/544'],
+    ['requests too much for one reading', { requestBytes: mi(4096), watchedMs: 0 }, undefined],
+    ['requests too much for an hour', { requestBytes: mi(4096), watchedMs: 3_600_000 }, undefined],
+    [
+      'is a job that ran for minutes on two days',
+      { requestBytes: mi(4096), kind: 'CronJob', watchedMs: 200_000 },
+      'low request-too-high 464/-',
+    ],
+    ['requests too much and still grows', { requestBytes: mi(4096), isGrowing: true }, undefined],
+    ['requests too much and was killed', { requestBytes: mi(4096), oomKills: 1 }, undefined],
+    ['shares a pod-level request', { requestBytes: undefined, heldBytes: mi(600) }, undefined],
+    [
+      'shares one, and is close to its own limit',
+      { requestBytes: undefined, limitBytes: mi(410) },
+      'high limit-too-low -/544',
+    ],
+  ])('that %s', (_, parts, expected) => {
+    expect(told(parts)).toBe(expected);
+  });
+
+  it('says what it rests on, and warns of a leak', () => {
+    const leaker = history({ heldBytes: mi(600), watchedMs: 600_000, lastSeenMs: DAY_MS, isGrowing: true });
+    expect(containerAdvice(leaker, RULES)?.sentence).toBe(
+      'It held 600Mi and requests 512Mi, so it is among the first to be evicted (watched for 10 min, last 24 h ago). It was still growing: a leak outgrows any size, so rule that out first.',
+    );
+  });
+
+  it('is valid, keeps the QoS class, covers the peak, and is not repeated once it is followed', () => {
+    const amount = fc.integer({ min: 0, max: 5000 });
+    const drawn = fc.record({
+      held: amount,
+      cache: amount,
+      request: amount,
+      above: fc.option(amount),
+      isGuaranteed: fc.boolean(),
+      isKilled: fc.boolean(),
+      isThrashing: fc.boolean(),
+    });
+    const property = fc.property(
+      drawn,
+      ({ held, cache, request, above, isGuaranteed, isKilled, isThrashing }) => {
+        const requestBytes = mi(request + Number(isGuaranteed));
+        const limitBytes = isGuaranteed ? requestBytes : above === null ? undefined : mi(request + above + 1);
+        const within = (bytes: bigint) =>
+          limitBytes !== undefined && bytes > limitBytes ? limitBytes : bytes;
+        const heldBytes = within(mi(held));
+        const before = history({
+          ...{ requestBytes, limitBytes, isGuaranteed, heldBytes },
+          neededBytes: isThrashing ? heldBytes + mi(cache) : within(heldBytes + mi(cache)),
+          thrashedAtBytes: isThrashing ? within(heldBytes + mi(cache >> 1)) : undefined,
+          ...(isKilled && { oomKills: 1, oomLimitBytes: limitBytes }),
+        });
+        const { suggested } = containerAdvice(before, RULES) ?? {};
+        const after = {
+          ...before,
+          requestBytes: suggested?.requestBytes ?? requestBytes,
+          limitBytes: suggested?.limitBytes ?? limitBytes,
+        };
+        expect(
+          after.requestBytes >= heldBytes && after.requestBytes <= (after.limitBytes ?? after.requestBytes),
+        ).toBe(true);
+        if (isGuaranteed) expect(after.requestBytes).toBe(after.limitBytes);
+        expect(containerAdvice(after, RULES)).toBeUndefined();
+      },
+    );
+    fc.assert(property, { seed: 1, numRuns: 2000 });
+  });
+});
+
+describe('a report', () => {
+  it('has kills first, then the largest changes, and counts what is too early to tell', () => {
+    const { advice, basis } = adviceReport(
+      [
+        history({ workload: 'small', heldBytes: mi(600) }),
+        history({ workload: 'idle', requestBytes: mi(4096), watchedMs: 1000 }),
+        history({ workload: 'large', heldBytes: mi(6000) }),
+        history({ workload: 'near', heldBytes: mi(9000), limitBytes: mi(9100) }),
+        history({ workload: 'killed', limitBytes: mi(512), oomKills: 1, oomLimitBytes: mi(512) }),
+      ],
+      [],
+      RULES,
+    );
+    expect(advice.map(({ workload }) => workload?.name)).toEqual(['killed', 'near', 'large', 'small']);
+    expect(basis).toMatchObject({ containers: 5, watched: 5, tooEarly: 1 });
+  });
+
+  it('of many nodes has the highest peak and the newest request, and does not add up their hours', () => {
+    const [joined, ...others] = acrossNodes([
+      history({ requestBytes: mi(300), lastSeenMs: 20, watchedMs: 10, oomKills: 1 }),
+      history({ requestBytes: mi(200), lastSeenMs: 10, watchedMs: 7, oomKills: 2, heldBytes: mi(900) }),
+    ]);
+    expect(joined).toMatchObject({ requestBytes: mi(300), heldBytes: mi(900), watchedMs: 10, oomKills: 3 });
+    expect(others).toEqual([]);
+  });
+});
+
+describe('a workload', () => {
+  it.each([
+    [
+      'api-7d9c5b6f48-x2vqn',
+      'ReplicaSet',
+      'api-7d9c5b6f48',
+      { 'pod-template-hash': '7d9c5b6f48' },
+      'Deployment api',
+    ],
+    ['api-7d9c5b6f48-x2vqn', 'ReplicaSet', 'api-7d9c5b6f48', {}, 'Deployment api'],
+    ['api-7d9c5b6f48-x2vqn', undefined, undefined, { 'pod-template-hash': '7d9c5b6f48' }, 'Deployment api'],
+    [
+      'api-7d9c5b6f48-x2vqn',
+      'ReplicaSet',
+      'api-7d9c5b6f48',
+      { 'rollouts-pod-template-hash': '7d9c5b6f48' },
+      'ReplicaSet api-7d9c5b6f48',
+    ],
+    ['shop-frontend-x2vqn', 'ReplicaSet', 'shop-frontend', {}, 'ReplicaSet shop-frontend'],
+    ['backup-29012300-zzk4d', 'Job', 'backup-29012300', {}, 'CronJob backup'],
+    ['migrate-20260301-zzk4d', 'Job', 'migrate-v2', {}, 'Job migrate-v2'],
+    ['db-0', 'StatefulSet', 'db', {}, 'StatefulSet db'],
+    ['etcd-n1', 'Node', 'n1', {}, 'Pod etcd-n1'],
+  ])('of %s, owned by %s %s with %j', (name, kind, owner, labels, expected) => {
+    const ownerReferences =
+      kind === undefined ? [] : [{ apiVersion: 'v1', kind, name: owner, uid: 'u', controller: true }];
+    const found = workloadContainer(podOf({ name, metadata: { labels, ownerReferences } }), 'app');
+    expect(`${found.kind} ${found.workload}`).toBe(expected);
+  });
+
+  it('is set by a command, unless kubectl cannot or its name is not plain', () => {
+    const size = { requestBytes: mi(1024), limitBytes: mi(1536) };
+    const yaml = 'resources: {requests: {memory: 1Gi}, limits: {memory: 1536Mi}}';
+    expect(pasteOf(history({}), size)).toBe(
+      'kubectl -n shop set resources deployment/api -c app --requests=memory=1Gi --limits=memory=1536Mi',
+    );
+    expect(pasteOf(history({ kind: 'Job' }), size)).toBe(yaml);
+    for (const name of [...Object.values(HOSTILE_NAMES).slice(0, -1), '$(reboot)', '*', '--all', 'app\n'])
+      for (const key of ['namespace', 'workload', 'container'])
+        expect(pasteOf(history({ [key]: name }), size)).toBe(yaml);
+  });
+});

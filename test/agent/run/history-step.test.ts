@@ -1,0 +1,301 @@
+// The watch, the day's sums and the files together, on a cgroup tree in memory.
+import { appendFileSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { byContainer, dayOf, KEPT_DAYS, MAX_CONTAINERS } from '../../../agent/decide/sizing/history.ts';
+import type { OomKill } from '../../../agent/model/agent-event.ts';
+import type { Pod } from '../../../agent/model/pod.ts';
+import { ContainerWatch } from '../../../agent/observe/sizing/container-watch.ts';
+import { readHistoryFile } from '../../../agent/observe/sizing/history-files.ts';
+import { historyStore } from '../../../agent/report/history/history-store.ts';
+import { HistoryStep } from '../../../agent/run/history-step.ts';
+import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
+import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { container, podOf } from '../../fakes/cluster/pods.ts';
+import { Workplace } from '../../fakes/program/fake-nodes.ts';
+
+const MI = 2 ** 20;
+const DAY_MS = 86_400_000;
+const mi = (count: number) => BigInt(count * MI);
+
+/** In Mi. */
+const NO_USE = { anon: 0, active: 0, inactive: 0, refaulted: 0, reclaimed: 0, atLimit: 0 };
+type Use = typeof NO_USE;
+
+function podNamed(name: string, kind = 'StatefulSet', owner = name): Pod {
+  return podOf({
+    name,
+    metadata: {
+      uid: name,
+      ownerReferences: [{ apiVersion: 'v1', kind, name: owner, uid: owner, controller: true }],
+    },
+    spec: { containers: [container('app', { memory: '64Mi' }, { memory: '256Mi' })] },
+    status: { phase: 'Running', containerStatuses: [{ name: 'app', containerID: `containerd://${name}` }] },
+  });
+}
+
+class WatchedNode {
+  readonly #place = new Workplace();
+  readonly directory = this.#place.path('history');
+  readonly #uses = new Map<string, Use>();
+  readonly troubles: string[] = [];
+  pods: readonly Pod[] = [];
+  reads = 0;
+  nowMs = 0;
+  #writes: Promise<unknown>[] = [];
+  #agent = this.#started();
+
+  constructor() {
+    onTestFinished(() => {
+      this.#place.remove();
+    });
+  }
+
+  add(pod: Pod, use: Partial<Use>): void {
+    this.pods = [...this.pods, pod];
+    this.#uses.set(pod.name, { ...NO_USE, ...use });
+  }
+
+  remove(name: string): void {
+    this.pods = this.pods.filter((pod) => pod.name !== name);
+    this.#uses.delete(name);
+  }
+
+  use(name: string, use: Partial<Use>): void {
+    this.#uses.set(name, { ...NO_USE, ...this.#uses.get(name), ...use });
+  }
+
+  async tick(times = 1, afterMs = 1000, kills: readonly OomKill[] = []): Promise<void> {
+    const node = { tree: this.#tree, layout: cgroupLayout('cgroupfs', '/'), pageSizeBytes: 4096 };
+    for (let count = 0; count < times; count += 1) {
+      this.nowMs += afterMs;
+      this.#agent.step.run(this.pods, this.#agent.watch.update(node, this.pods, this.nowMs), kills);
+      await Promise.all(this.#writes.splice(0));
+    }
+  }
+
+  /** Restarts the agent, and gives what is stored by workload. */
+  async stored() {
+    await this.#agent.step.close();
+    this.#agent = this.#started();
+    const all = readdirSync(this.directory).flatMap(
+      (name) => readHistoryFile(diskTree(this.directory), name).histories,
+    );
+    return Object.fromEntries([...byContainer(all).values()].map((one) => [one.workload, one]));
+  }
+
+  #started() {
+    const clock = {
+      nowMs: () => this.nowMs,
+      wallMs: () => 20_000 * DAY_MS + this.nowMs,
+      sleep: () => new Promise<void>(() => undefined),
+    };
+    const files = historyStore(this.#place.path(''));
+    const write: typeof files.write = (day, histories) => {
+      const written = files.write(day, histories);
+      this.#writes.push(written);
+      return written;
+    };
+    const trouble = (_: string, sentence?: string) =>
+      Promise.resolve(void (sentence && this.troubles.push(sentence)));
+    const watch = new ContainerWatch();
+    return {
+      watch,
+      step: new HistoryStep({ clock, reporter: { trouble }, store: { ...files, write }, containers: watch }),
+    };
+  }
+
+  readonly #tree = {
+    readFile: (path: string) => {
+      this.reads += 1;
+      const [file, name = ''] = path.split('/').reverse();
+      const use = name === 'kubepods' ? this.#sum() : this.#uses.get(name);
+      const text = use && fileOf(use, file);
+      return text === undefined ? { kind: 'missing' } : { kind: 'read', text };
+    },
+  } as FileTree;
+
+  #sum(): Use {
+    const sum = { ...NO_USE };
+    for (const use of this.#uses.values())
+      for (const key of Object.keys(sum) as (keyof Use)[]) sum[key] += use[key];
+    return sum;
+  }
+}
+
+function fileOf(
+  { anon, active, inactive, refaulted, reclaimed, atLimit }: Use,
+  file?: string,
+): string | undefined {
+  if (file === 'memory.current') return `${(anon + active + inactive) * MI}\n`;
+  if (file === 'memory.events') return `high 0\nmax ${atLimit}\n`;
+  if (file !== 'memory.stat') return undefined;
+  return `anon ${anon * MI}\nactive_file ${active * MI}\ninactive_file ${inactive * MI}\nworkingset_refault_file ${refaulted * 256}\npgsteal ${reclaimed * 256}\n`;
+}
+
+describe('the history of a container', () => {
+  it('has a peak of two seconds, also at a limit where memory.current stands still', async () => {
+    const node = new WatchedNode();
+    node.add(podNamed('free'), { anon: 20 });
+    node.add(podNamed('full'), { anon: 20, inactive: 236, atLimit: 1 });
+    for (const [name, peak, after] of [
+      ['free', { anon: 200 }, { anon: 20 }],
+      ['full', { anon: 180, inactive: 76 }, { anon: 20, inactive: 236 }],
+    ] as const) {
+      await node.tick(100);
+      node.use(name, peak);
+      await node.tick(2);
+      node.use(name, after);
+    }
+    await node.tick(10);
+    expect(await node.stored()).toMatchObject({
+      free: { heldBytes: mi(200), isGrowing: false },
+      full: { heldBytes: mi(180) },
+    });
+  });
+
+  it('counts page cache that is in use or read back, and none that is streamed', async () => {
+    const node = new WatchedNode();
+    for (const name of ['stream', 'again', 'warm', 'scan', 'lookups']) node.add(podNamed(name), { anon: 10 });
+    for (let second = 1; second < 100; second += 1) {
+      node.use('stream', { inactive: 240, reclaimed: 100 * second, atLimit: second });
+      // The refaults of a file that another cgroup had lost.
+      node.use('again', {
+        inactive: 240,
+        refaulted: 240 + 100 * second,
+        reclaimed: 100 * second,
+        atLimit: second,
+      });
+      node.use('lookups', {
+        active: 120,
+        inactive: 120,
+        refaulted: 2 * second,
+        reclaimed: 50 + 2 * second,
+        atLimit: second,
+      });
+      node.use('warm', { active: 90, inactive: 100 });
+      // Round and round through 400Mi.
+      node.use('scan', {
+        inactive: 240,
+        refaulted: 100 * second,
+        reclaimed: 160 + 100 * second,
+        atLimit: second,
+      });
+      await node.tick();
+    }
+    expect(await node.stored()).toMatchObject({
+      stream: { neededBytes: mi(10) },
+      again: { neededBytes: mi(10) },
+      lookups: { neededBytes: mi(300) },
+      warm: { neededBytes: mi(100) },
+      scan: { neededBytes: mi(410), thrashedAtBytes: mi(250), refaultedBytes: mi(9800) },
+    });
+  });
+
+  it('tells a leak from a program that has warmed up', async () => {
+    const node = new WatchedNode();
+    for (const name of ['leak', 'warm']) node.add(podNamed(name), { anon: 10 });
+    for (let second = 0; second < 200; second += 1) {
+      node.use('leak', { anon: 10 + second });
+      node.use('warm', { anon: 10 + Math.min(second, 100) });
+      await node.tick();
+    }
+    expect(await node.stored()).toMatchObject({ leak: { isGrowing: true }, warm: { isGrowing: false } });
+  });
+
+  it('goes on across replicas and restarts of pod and agent, and counts their time once', async () => {
+    const node = new WatchedNode();
+    node.add(podNamed('db-0', 'StatefulSet', 'db'), { anon: 150 });
+    node.add(podNamed('db-1', 'StatefulSet', 'db'), { anon: 30 });
+    await node.tick(601);
+    expect((await node.stored())['db']?.watchedMs).toBe(600_000);
+    node.remove('db-0');
+    node.add(podNamed('db-2', 'StatefulSet', 'db'), { anon: 40 });
+    await node.tick(301);
+    expect((await node.stored())['db']).toMatchObject({
+      heldBytes: mi(150),
+      watchedMs: 900_000,
+      requestBytes: mi(64),
+    });
+  });
+
+  it('takes no reading of a container while the node rests', async () => {
+    const node = new WatchedNode();
+    for (let index = 0; index < 100; index += 1) node.add(podNamed(`p${index}`), { anon: 20 });
+    await node.tick();
+    node.reads = 0;
+    await node.tick(200);
+    expect(node.reads).toBe(200 * 4);
+  });
+});
+
+describe('the stored history', () => {
+  it('loses only the line or the file that is damaged', async () => {
+    const node = new WatchedNode();
+    for (const name of ['first', 'second', 'third']) {
+      node.add(podNamed(name), { anon: 100 });
+      await node.tick(2);
+      node.remove(name);
+      await node.tick(3, DAY_MS / 3);
+    }
+    await node.stored();
+    const [first = '', second = ''] = readdirSync(node.directory);
+    writeFileSync(`${node.directory}/${first}`, '\0'.repeat(300));
+    appendFileSync(`${node.directory}/${second}`, '{"namespace":"default","kind":"Sta');
+    expect(Object.keys(await node.stored())).toEqual(['second', 'third']);
+    expect(readHistoryFile(diskTree(node.directory), second).warnings).toMatchObject([
+      { code: 'history-damaged' },
+    ]);
+  });
+
+  it('is a trouble, and nothing worse, where it cannot be written', async () => {
+    const node = new WatchedNode();
+    mkdirSync(`${node.directory}/new/in-the-way`, { recursive: true });
+    node.add(podNamed('db'), { anon: 100 });
+    await node.tick(12);
+    expect(node.troubles).toEqual([expect.stringContaining('the sizes of containers are not stored')]);
+  });
+
+  it('stays within its bounds for ten days of 500 pods with churn, and keeps a nightly job', async () => {
+    const node = new WatchedNode();
+    const long = 'x'.repeat(40);
+    for (let index = 0; index < 100; index += 1) node.add(podNamed(`lasting-${long}-${index}`), { anon: 50 });
+    // 400 one-off pods are replaced six times a day, which is more than a day keeps.
+    for (let hour = 0; hour < 240; hour += 4) {
+      const pods = Array.from({ length: 400 }, (_, index) => ({
+        ...ONE_OFF,
+        ...oneOff(`run-${long}-${hour}-${index}`),
+      }));
+      if (hour % 24 === 0) pods.push(podNamed(`backup-${hour}`, 'Job', `backup-${29_000_000 + hour}`));
+      for (const pod of pods) node.add(pod, { anon: pod.controllerKind === 'Job' ? 500 - hour : 20 });
+      await node.tick(1, 4 * 3_600_000 - 1000);
+      for (const { name } of pods) node.remove(name);
+      await node.tick();
+    }
+    await node.tick();
+    const stored = await node.stored();
+    const files = readdirSync(node.directory);
+    expect(files).toHaveLength(KEPT_DAYS);
+    expect(files[0]).toContain(dayOf(20_010 * DAY_MS, KEPT_DAYS - 1));
+    for (const name of files) {
+      expect(readHistoryFile(diskTree(node.directory), name).histories.length).toBeLessThanOrEqual(
+        MAX_CONTAINERS,
+      );
+      expect(statSync(`${node.directory}/${name}`).size).toBeLessThan(MI);
+    }
+    expect(Object.keys(stored).filter((name) => name.startsWith('lasting'))).toHaveLength(100);
+    // That of the first three nights is forgotten.
+    expect(stored['backup']).toMatchObject({ kind: 'CronJob', heldBytes: mi(500 - 72) });
+  }, 120_000);
+});
+
+const ONE_OFF = podNamed('run', 'Workflow');
+
+/** Parsing 24,000 pods would take most of the test's time. */
+function oneOff(name: string): Partial<Pod> {
+  const containers = ONE_OFF.containers.map((one) => ({
+    ...one,
+    containerId: { runtime: 'containerd', id: name } as const,
+  }));
+  return { name, cgroupUid: name, controllerName: name, containers };
+}

@@ -1,0 +1,41 @@
+import type { Measurement } from '../workloads/entries.ts';
+
+/** The programs of `bench:workloads`, each with a limit that it fits in. `spike` holds 200Mi for two seconds. */
+export const LIMITS_MIB = {
+  jvm: 512,
+  node: 256,
+  redis: 128,
+  sort: 256,
+  shm: 256,
+  build: 256,
+  sqlite: 256,
+  postgres: 256,
+  'pg-dump': 128,
+  stream: 256,
+  spike: 256,
+} as const;
+
+export type Program = keyof typeof LIMITS_MIB;
+export const PROGRAMS = Object.keys(LIMITS_MIB) as Program[];
+
+export interface Size {
+  readonly requestMib: number;
+  readonly limitMib: number;
+}
+
+/** `watch`: alone, under an agent in dry-run. `check`: beside a noisy neighbour, under the profile. */
+export interface Trial extends Size {
+  readonly program: Program;
+  readonly aim: 'watch' | 'check';
+}
+
+export interface Outcome extends Omit<Measurement, 'lowestAvailableMib'> {
+  /** The program's working set and the memory that cannot be reclaimed, ten times a second while it ran. */
+  readonly workingSetsMib: readonly number[];
+  readonly heldMib: number;
+  /** What `nodeqos advise` said of it afterwards. */
+  readonly advice?: {
+    readonly code: string;
+    readonly suggested: { readonly requestBytes?: number; readonly limitBytes?: number };
+  };
+}
