@@ -37,8 +37,10 @@ export function historyDirectoryOf(node: LoadedNode): FileTree | undefined {
 export function loadHistory(node: LoadedNode, wallMs: number): NodeHistory {
   const isCapture = node.root?.capture !== undefined;
   const directory = historyDirectoryOf(node);
-  const files = directory === undefined ? [] : historyFiles(directory, isCapture ? '' : dayOf(wallMs, KEPT_DAYS - 1));
-  const days = directory === undefined || 'code' in files ? [] : files.map((name) => readHistoryFile(directory, name));
+  const files =
+    directory === undefined ? [] : historyFiles(directory, isCapture ? '' : dayOf(wallMs, KEPT_DAYS - 1));
+  const days =
+    directory === undefined || 'code' in files ? [] : files.map((name) => readHistoryFile(directory, name));
   const stored = days.flatMap(({ histories }) => histories);
   const nowMs = isCapture ? stored.reduce((last, { lastSeenMs }) => Math.max(last, lastSeenMs), 0) : wallMs;
   const present = presentNeeds(node).map(({ pod, container, need }) => seenOnce(pod, container, need, nowMs));
@@ -61,14 +63,19 @@ interface PresentNeed {
 function presentNeeds(node: LoadedNode): readonly PresentNeed[] {
   const { root, layout, machine } = node;
   const pods = node.pods.toSorted(byText(({ startTime = '' }) => startTime));
-  const read = root === undefined ? [] : readContainers({ tree: root.cgroups, layout, pageSizeBytes: machine.pageSizeBytes }, pods, 0);
+  const read =
+    root === undefined
+      ? []
+      : readContainers({ tree: root.cgroups, layout, pageSizeBytes: machine.pageSizeBytes }, pods, 0);
   const inTree = new Map(read.map((one) => [one.container, needOf(one)]));
   const reported = loadReportedMemory(node);
   return pods.flatMap((pod) =>
     pod.containers.flatMap((container) => {
       const use = reported?.get(pod.cgroupUid ?? '')?.get(container.name);
       const heldBytes = use?.neededBytes ?? 0n;
-      const need = inTree.get(container) ?? (use && { heldBytes, neededBytes: greatest(heldBytes, use.neededAtMostBytes ?? 0n) });
+      const need =
+        inTree.get(container) ??
+        (use && { heldBytes, neededBytes: greatest(heldBytes, use.neededAtMostBytes ?? 0n) });
       return need === undefined || container.type === 'ephemeral' ? [] : [{ pod, container, need }];
     }),
   );

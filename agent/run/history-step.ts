@@ -42,7 +42,9 @@ export class HistoryStep {
     if (hasLooked) this.#today.note(this.#deps.containers.all, now);
     for (const kill of oomKills) this.#noteOomKill(kill, pods, now);
     const { least, most } = STORE_EVERY_MS;
-    const everyMs = this.#today.hasNews ? least : Math.min(Math.max((now.atMs - this.#startedAtMs) / 10, least), most);
+    const everyMs = this.#today.hasNews
+      ? least
+      : Math.min(Math.max((now.atMs - this.#startedAtMs) / 10, least), most);
     if (now.atMs - this.#storedAtMs >= everyMs) this.#writing ??= this.#store(now);
   }
 
@@ -60,11 +62,15 @@ export class HistoryStep {
   }
 
   #noteOomKill(kill: OomKill, pods: readonly Pod[], now: Moment): void {
-    const isVictim = ({ namespace, name }: Pod): boolean => namespace === kill.pod?.namespace && name === kill.pod.name;
-    const watched = this.#deps.containers.all.findLast(({ pod, container }) => isVictim(pod) && container.name === kill.container);
+    const isVictim = ({ namespace, name }: Pod): boolean =>
+      namespace === kill.pod?.namespace && name === kill.pod.name;
+    const watched = this.#deps.containers.all.findLast(
+      ({ pod, container }) => isVictim(pod) && container.name === kill.container,
+    );
     const pod = pods.find(isVictim) ?? watched?.pod;
     const container = pod?.containers.find(({ name }) => name === kill.container);
-    if (pod !== undefined && container !== undefined) this.#today.noteOomKill(pod, container, watched === undefined || heldBytes(watched.latest) > 0n, now);
+    if (pod !== undefined && container !== undefined)
+      this.#today.noteOomKill(pod, container, watched === undefined || heldBytes(watched.latest) > 0n, now);
   }
 
   async #store(now: Moment): Promise<void> {

@@ -26,12 +26,23 @@ export interface NodeAdvice extends AdviceReport {
 }
 
 /** `nodeqos advise`. Throws Failure. */
-export async function adviseNode(question: NodeQuestion, minWatchedMs: number, context: LoadContext): Promise<NodeAdvice> {
-  const node = await loadNode(question, { pods: 'required', cgroups: 'unless-summary', statistics: 'required' }, context);
+export async function adviseNode(
+  question: NodeQuestion,
+  minWatchedMs: number,
+  context: LoadContext,
+): Promise<NodeAdvice> {
+  const node = await loadNode(
+    question,
+    { pods: 'required', cgroups: 'unless-summary', statistics: 'required' },
+    context,
+  );
   const { histories, peaksBytes, nowMs, warnings } = loadHistory(node, Date.now());
   const agent = node.pods.find(({ labels }) => labels.get('app.kubernetes.io/name') === 'nodeqos');
   return {
-    ...adviceReport(histories, nodeAdvice({ ...sizesOf(node, context), peaksBytes }), { minWatchedMs, nowMs }),
+    ...adviceReport(histories, nodeAdvice({ ...sizesOf(node, context), peaksBytes }), {
+      minWatchedMs,
+      nowMs,
+    }),
     agentPod: node.root === undefined ? agent && podName(agent) : undefined,
     warnings: [...node.warnings, ...warnings],
   };
@@ -44,14 +55,21 @@ function sizesOf(node: LoadedNode, context: LoadContext): Omit<NodeSizes, 'peaks
   const capacityBytes = machine.memoryCapacityBytes ?? readings.get('memory.available')?.capacity;
   const facts = { ...readNodeFacts(node), capacityBytes };
   const hidden = root && readHiddenMemory(root);
-  const [derived] = derivedThresholds(kubelet.evictionThresholds, facts, PROTECT.eviction.availability).filter(({ signal }) => signal === 'memory.available');
+  const [derived] = derivedThresholds(
+    kubelet.evictionThresholds,
+    facts,
+    PROTECT.eviction.availability,
+  ).filter(({ signal }) => signal === 'memory.available');
   const requests = pods.map(podMemoryRequestBytes).filter((bytes) => bytes > 0n);
   return {
     allocatableBytes: capacityBytes && absoluteAllocatableBytes(capacityBytes, kubelet),
     outsideBytes: outsideBytesOf(node),
     kubeReservedBytes: quantityToInteger(kubelet.kubeReserved.get('memory') ?? ZERO),
     systemReservedBytes: quantityToInteger(kubelet.systemReserved.get('memory') ?? ZERO),
-    headroom: capacityBytes === undefined ? undefined : memoryHeadroom(thresholdsOf(node, readings), { ...hidden, capacityBytes }, nodeqos.eviction),
+    headroom:
+      capacityBytes === undefined
+        ? undefined
+        : memoryHeadroom(thresholdsOf(node, readings), { ...hidden, capacityBytes }, nodeqos.eviction),
     uselessThresholds: thresholdsBehindKubelet(kubelet, nodeqos, facts),
     profile:
       nodeqos.profile === 'protect' || derived === undefined
@@ -75,5 +93,7 @@ function outsideBytesOf(node: LoadedNode): bigint | undefined {
     return anon === undefined ? undefined : anon + (flatKeyedValue(text, 'shmem') ?? 0n);
   };
   const [all, ofPods] = [heldIn('memory.stat'), heldIn(`${layout.kubepods}/memory.stat`)];
-  return all === undefined || ofPods === undefined || findStrayProcesses(root.cgroups) !== undefined ? undefined : all - ofPods;
+  return all === undefined || ofPods === undefined || findStrayProcesses(root.cgroups) !== undefined
+    ? undefined
+    : all - ofPods;
 }

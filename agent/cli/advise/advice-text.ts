@@ -6,7 +6,11 @@ import { visible } from '../../text/visible.ts';
 import { wrapText } from '../console/wrap.ts';
 
 /** Each entry with what to paste, which is never folded. `rest` says where those after the first `most` are. */
-export function adviceText({ advice }: AdviceReport, { most, rest }: { readonly most: number; readonly rest: string }, screen: Screen): string {
+export function adviceText(
+  { advice }: AdviceReport,
+  { most, rest }: { readonly most: number; readonly rest: string },
+  screen: Screen,
+): string {
   const entries = advice.slice(0, most).map((one) => {
     const paste = one.suggested === null ? '' : `    ${one.suggested.paste}\n`;
     return `${one.severity.toUpperCase().padEnd('MEDIUM'.length)}  ${visible(subjectOf(one))}\n${paragraph(`  ${one.sentence}`, screen)}${paste}`;
@@ -16,7 +20,9 @@ export function adviceText({ advice }: AdviceReport, { most, rest }: { readonly 
 }
 
 function subjectOf({ namespace = '', workload, container = '' }: Advice): string {
-  return workload === undefined ? 'the node' : `${workload.kind} ${namespace}/${workload.name}, container ${container}`;
+  return workload === undefined
+    ? 'the node'
+    : `${workload.kind} ${namespace}/${workload.name}, container ${container}`;
 }
 
 /** How many containers need no change, and how much is known. `withHistory` says how to get more. */
@@ -32,7 +38,9 @@ export function basisText({ advice, basis }: AdviceReport, withHistory: string, 
       : `The agent has watched ${watched === containers ? 'them' : `${watched} of them`} for up to ${humanDuration(watchedMs)}.`,
     ...(watched === 0 || tooEarly === 0
       ? []
-      : [`${count(tooEarly)} may request too much; that is told after ${humanDuration(minWatchedMs)}, or earlier with advise --min-watched.`]),
+      : [
+          `${count(tooEarly)} may request too much; that is told after ${humanDuration(minWatchedMs)}, or earlier with advise --min-watched.`,
+        ]),
   ];
   return paragraph(sentences.join(' '), screen, 0);
 }

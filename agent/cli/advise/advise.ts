@@ -32,15 +32,24 @@ export const adviseCommand = defineCommand({
   },
   run: async (args, io) => {
     const minWatchedMs = optionValue(`min-watched ${args.minWatched}`, parseDuration(args.minWatched));
-    if (minWatchedMs <= 0) throw new Failure(EXIT.usage, `--min-watched ${args.minWatched}: give a duration above 0, such as 10m`);
+    if (minWatchedMs <= 0)
+      throw new Failure(EXIT.usage, `--min-watched ${args.minWatched}: give a duration above 0, such as 10m`);
     const { agentPod, warnings, ...report } = await adviseNode(nodeQuestion(args), minWatchedMs, io);
     reportWarnings(io, warnings);
     printDocument(io, args.output, { apiVersion: API_VERSION, kind: 'Advice', ...report, warnings }, () => {
-      const entries = adviceText(report, { most: args.all ? Infinity : ON_ONE_SCREEN, rest: '--all lists them' }, io);
+      const entries = adviceText(
+        report,
+        { most: args.all ? Infinity : ON_ONE_SCREEN, rest: '--all lists them' },
+        io,
+      );
       const [namespace = '', pod = ''] = agentPod?.split('/') ?? [];
       const basis = [namespace, pod].every(isDnsSubdomain)
         ? `${basisText(report, "The node's agent has a history:", io)}    kubectl -n ${namespace} exec ${pod} -- nodeqos advise\n`
-        : basisText(report, 'The agent keeps a week of history, in dry-run too, which advise uses on its node.', io);
+        : basisText(
+            report,
+            'The agent keeps a week of history, in dry-run too, which advise uses on its node.',
+            io,
+          );
       return entries === '' ? basis : `${entries}\n${basis}`;
     });
     return EXIT.ok;

@@ -276,7 +276,7 @@ describe('the stored history', () => {
     const stored = await node.stored();
     const files = readdirSync(node.directory);
     expect(files).toHaveLength(KEPT_DAYS);
-    expect(files[0]).toContain(dayOf(20_010 * DAY_MS, KEPT_DAYS - 1));
+    expect(files[0]).toContain(dayOf(20_009 * DAY_MS, KEPT_DAYS - 1));
     for (const name of files) {
       expect(readHistoryFile(diskTree(node.directory), name).histories.length).toBeLessThanOrEqual(
         MAX_CONTAINERS,
@@ -284,8 +284,8 @@ describe('the stored history', () => {
       expect(statSync(`${node.directory}/${name}`).size).toBeLessThan(MI);
     }
     expect(Object.keys(stored).filter((name) => name.startsWith('lasting'))).toHaveLength(100);
-    // That of the first three nights is forgotten.
-    expect(stored['backup']).toMatchObject({ kind: 'CronJob', heldBytes: mi(500 - 72) });
+    // That of the first two nights is forgotten.
+    expect(stored['backup']).toMatchObject({ kind: 'CronJob', heldBytes: mi(500 - 48) });
   }, 120_000);
 });
 
