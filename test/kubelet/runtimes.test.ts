@@ -106,6 +106,8 @@ async function expectAgent(node: KubeletNode, bursting: RunningContainer, steady
   await hasValues(bursting);
   await node.machine.succeed(`echo max >${bursting.cgroup}/memory.high`);
   await hasValues(bursting);
+  await node.machine.succeed('systemctl daemon-reload');
+  await hasValues(bursting);
   // More than memory.high and the swap together: it ends only if it is relieved.
   expect(await bursting.exec(allocate(60))).toBe(0);
   await says('bursting.*relieved');
@@ -141,8 +143,6 @@ it.each(IS_FULL ? SETUPS : SETUPS.slice(0, 1))(
       await expectThrottlingAndSwap(bursting);
       await expectSingleKill(steady);
       if (!IS_FULL) return;
-      await node.machine.succeed('systemctl daemon-reload');
-      expect(await values()).toEqual([OF_BURSTING, OF_STEADY]);
       await node.nodeqos('reset');
       expect(await values()).toEqual([OF_RUNTIME, OF_RUNTIME]);
       await expectAgent(node, bursting, steady);

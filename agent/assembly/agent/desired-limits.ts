@@ -66,21 +66,7 @@ export function desiredLimits(configured: Configured, tree: FileTree): MemoryQos
       }),
     };
   };
-  const resolve = (pod: Pod, snapshot?: CgroupSnapshot) => {
-    const { pods: listed, warnings } = qosPods([pod], layout, snapshot, {
-      overrides: policy.overrides,
-      tree,
-    });
-    const needsTree = hasUnresolvedCgroup(pod, listed, layout);
-    return {
-      pod,
-      listed,
-      warnings,
-      needsTree,
-      isAwaited: isAwaited(listed, tree),
-      planned: [] as PlannedPod[],
-    };
-  };
+  const resolve = (pod: Pod, snapshot?: CgroupSnapshot) => resolvePod(pod, configured, tree, snapshot);
   const cached = oncePerPod((pod) => resolve(pod));
   const warningsOf = planWarner(layout.kubepods, tree);
   const isFollowed = policy.protection === 'safe' && protectsRequests(policy);
@@ -121,6 +107,27 @@ export function desiredLimits(configured: Configured, tree: FileTree): MemoryQos
       ...present('followUsage', follower && ((nowMs: number) => follower.follow(values, nowMs))),
     };
   };
+}
+
+/** A pod with its cgroups, and the plan that is kept for it. */
+interface ResolvedPod {
+  readonly pod: Pod;
+  readonly listed: readonly QosPod[];
+  readonly warnings: readonly Warning[];
+  readonly needsTree: boolean;
+  readonly isAwaited: boolean;
+  planned: readonly PlannedPod[];
+}
+
+function resolvePod(
+  pod: Pod,
+  { layout, policy }: Configured,
+  tree: FileTree,
+  snapshot?: CgroupSnapshot,
+): ResolvedPod {
+  const { pods: listed, warnings } = qosPods([pod], layout, snapshot, { overrides: policy.overrides, tree });
+  const needsTree = hasUnresolvedCgroup(pod, listed, layout);
+  return { pod, listed, warnings, needsTree, isAwaited: isAwaited(listed, tree), planned: [] };
 }
 
 function isCurrent(planned: PlannedPod | undefined, atMs: number): boolean {
