@@ -3,7 +3,7 @@ import type { CgroupDriver } from '../../config/kubelet/settings.ts';
 import { type Warning, warning } from '../warning.ts';
 import type { FileTree } from './file-tree.ts';
 import { cgroupLayout } from './layout.ts';
-import { parseCgroupEvents } from './parse.ts';
+import { isPopulated } from './populated.ts';
 
 const DRIVERS: readonly CgroupDriver[] = ['systemd', 'cgroupfs'];
 
@@ -19,10 +19,9 @@ export function detectDriver(tree: FileTree, cgroupRoot: string): CgroupDriver |
 
 /** The drivers whose kubepods has processes, or does not tell. */
 export function liveDrivers(tree: FileTree, cgroupRoot: string): readonly CgroupDriver[] {
-  return existingDrivers(tree, cgroupRoot).filter((driver) => {
-    const events = tree.readFile(`${cgroupLayout(driver, cgroupRoot).kubepods}/cgroup.events`);
-    return events.kind !== 'read' || parseCgroupEvents(events.text).populated !== false;
-  });
+  return existingDrivers(tree, cgroupRoot).filter((driver) =>
+    isPopulated(tree, cgroupLayout(driver, cgroupRoot).kubepods),
+  );
 }
 
 function existingDrivers(tree: FileTree, cgroupRoot: string): readonly CgroupDriver[] {

@@ -93,7 +93,7 @@ export function desiredLimits(configured: Configured, tree: FileTree): MemoryQos
       .concat(...planned.map((pod) => pod.values));
     return {
       values: follower?.adjust(values, summed, atMs) ?? values,
-      ...unlistedSums(unlistedPods({ pods, snapshot, layout })?.message, policy, layout),
+      ...unlistedSums(unlistedPods({ pods, snapshot, layout, tree })?.message, policy, layout),
       warnings: [
         ...warningsOf(
           values,

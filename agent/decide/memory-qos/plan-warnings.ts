@@ -2,6 +2,7 @@ import type { EffectiveProtection } from '../../../cgroup/memory-qos/effective.t
 import { releaseRules } from '../../../cgroup/memory-qos/releases.ts';
 import { tierSumKeys } from '../../../cgroup/plan/postponed-lowerings.ts';
 import { type CgroupLayout, parsePodCgroup } from '../../../cgroup/tree/layout.ts';
+import { isPopulated } from '../../../cgroup/tree/populated.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { rulesMinor } from '../../../config/kubelet/version.ts';
 import { protectsRequests, type Reservation } from '../../../config/policy.ts';
@@ -111,14 +112,18 @@ export function unlistedPods({
   pods,
   snapshot,
   layout,
-}: Pick<PlanInputs, 'pods' | 'snapshot' | 'layout'>): Warning | undefined {
+  tree,
+}: Pick<PlanInputs, 'pods' | 'snapshot' | 'layout' | 'tree'>): Warning | undefined {
   const listed = new Set(pods.map(({ cgroupUid }) => cgroupUid));
   // A child of kubepods is a pod or a QoS tier; deeper cgroups are ignored.
   const children = snapshot?.kubepods?.children ?? [];
   const podsAndTiers = children.flatMap((child) => [child, ...child.children]);
   const unlisted = podsAndTiers.filter(({ cgroup }) => {
     const pod = parsePodCgroup(cgroup);
-    return pod !== undefined && !listed.has(pod.cgroupUid);
+    // The cgroup of a deleted pod can stay, empty, until the next boot.
+    return (
+      pod !== undefined && !listed.has(pod.cgroupUid) && (tree === undefined || isPopulated(tree, cgroup))
+    );
   });
   if (unlisted.length === 0) {
     return undefined;

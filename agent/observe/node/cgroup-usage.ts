@@ -7,13 +7,13 @@ import {
   workingSetBytes,
   workingSetInText,
 } from '../../../cgroup/tree/parse.ts';
+import { isPopulated } from '../../../cgroup/tree/populated.ts';
 import { podWarning, type Warning } from '../../../cgroup/warning.ts';
 import { isFinished } from '../../decide/pods/pod.ts';
 import { qosClassInForce } from '../../decide/pods/qos-class.ts';
 import type { Compatibility } from '../../decide/pods/resources.ts';
 import type { Pod, PodUsage, UsageByUid, UsageDetail } from '../../model/pod.ts';
 import { present } from '../files/present.ts';
-import { isPopulated } from '../pods/pods-in-tree.ts';
 import { CgroupReader } from './cgroup-reader.ts';
 import type { SwapUse } from './node-counters.ts';
 

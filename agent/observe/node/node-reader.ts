@@ -1,5 +1,6 @@
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { parseCounter } from '../../../cgroup/tree/parse.ts';
+import { isPopulated } from '../../../cgroup/tree/populated.ts';
 import { withArc } from '../../decide/eviction/signals/honest.ts';
 import { plausiblePodUsage, plausibleReadings } from '../../decide/eviction/signals/plausibility.ts';
 import { filesystemLayout, signalReadings } from '../../decide/eviction/signals/signals.ts';
@@ -7,7 +8,7 @@ import { qosClassInForce } from '../../decide/pods/qos-class.ts';
 import type { Readings } from '../../model/node.ts';
 import type { Pod } from '../../model/pod.ts';
 import type { CachedPods, CgroupIdentity, NodeReader, PodCache, SignalObservation } from '../../ports.ts';
-import { isPopulated, unlistedPodCount } from '../pods/pods-in-tree.ts';
+import { unlistedPodCount } from '../pods/pods-in-tree.ts';
 import { readCgroupUsage } from './cgroup-usage.ts';
 import { type Machine, memoryCapacityOf, readMeminfo } from './machine.ts';
 import { readNodeCounters, swapUseIn } from './node-counters.ts';

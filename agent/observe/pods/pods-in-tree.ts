@@ -1,6 +1,6 @@
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { type CgroupLayout, parsePodCgroup } from '../../../cgroup/tree/layout.ts';
-import { parseCgroupEvents } from '../../../cgroup/tree/parse.ts';
+import { isPopulated } from '../../../cgroup/tree/populated.ts';
 import type { ObservedPods } from '../../decide/pods/list-coverage.ts';
 import { foreignList } from '../../decide/pods/list-coverage.ts';
 import { qosClassInForce } from '../../decide/pods/qos-class.ts';
@@ -63,10 +63,4 @@ export function unlistedPodCount(pods: readonly Pod[], where: PodTree): number {
   return podCgroups(where).filter(
     ({ cgroup, cgroupUid }) => !listed.has(cgroupUid) && isPopulated(where.tree, cgroup),
   ).length;
-}
-
-/** An unreadable cgroup counts as populated. */
-export function isPopulated(tree: PodTree['tree'], cgroup: string): boolean {
-  const events = tree.readFile(`${cgroup}/cgroup.events`);
-  return events.kind !== 'read' || parseCgroupEvents(events.text).populated !== false;
 }

@@ -223,6 +223,8 @@ describe('the pods are not where they are looked for', () => {
     expect(codesOf(await node.ask('rank'))).toContain('pods-not-listed');
     putFiles(node, { [`${tier}/podgone/cgroup.events`]: EMPTY });
     expect(codesOf(await node.ask('rank'))).toEqual([]);
+    expect(codesOf(await node.ask('plan'))).not.toContain('pods-not-listed');
+    node.edit(`${tier}/memory.low`, () => `${10 * GI}\n`);
     await node.tick('--enforce', '--reservation-policy', 'TieredReservation');
     expect(node.cgroupValue('burstable/memory.low')).toBe(100 * MI);
   });
